@@ -8,6 +8,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/agg"
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/matcher"
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
@@ -127,14 +128,30 @@ func checkCollated(stages []bson.D) error {
 		switch name, value := stage[0].Key, stage[0].Value; name {
 		case "$match":
 			found = textComparisonInFilter(value)
-		case "$lookup", "$unionWith", "$facet", "$graphLookup":
+		case "$lookup", "$unionWith", "$graphLookup":
 			found = name
+		case "$facet":
+			if err := checkCollatedFacets(value); err != nil {
+				return err
+			}
 		case "$sort":
 		default:
 			found = textComparison(value)
 		}
 		if found != "" {
 			return mongoerr.Unmodelled(found + " in an aggregation with a collation")
+		}
+	}
+	return nil
+}
+
+// checkCollatedFacets is checkCollated for each pipeline of a $facet.
+func checkCollatedFacets(value any) error {
+	facets, _ := value.(bson.D)
+	for _, facet := range facets {
+		stages, _ := agg.DocumentsOf(facet.Value, "") // the parser rejects what is no pipeline
+		if err := checkCollated(stages); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -220,7 +220,8 @@ func TestACollationThatIsNotModelledIsRefused(t *testing.T) {
 		}
 	}
 	for _, stage := range []bson.D{
-		doc("$lookup", doc()), doc("$set", doc("a", doc("$eq", a{"$n", "x"}))),
+		doc("$lookup", doc()), doc("$facet", doc("f", a{doc("$lookup", doc())})),
+		doc("$set", doc("a", doc("$eq", a{"$n", "x"}))),
 		doc("$match", doc("$expr", doc("$gt", a{"$n", "$m"}))),
 	} {
 		if _, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{

@@ -55,11 +55,11 @@ type Guard struct {
 
 // Init creates the marker collection and its TTL index, unless they exist. Transactions need a
 // replica set or a sharded cluster. Init refuses a collection whose collation would merge the
-// markers of different events, such as one that ignores case. That check needs listIndexes.
+// markers of different events, such as one that ignores case. It asks the server whether keys of
+// visible ASCII stay different, and needs no further right for that.
 //
-// Collations of strength 3 to 5 are accepted, although they merge composed and decomposed accents,
-// and 3 and 4 ignore control and zero-width characters. With those, keep names and event IDs to
-// visible ASCII.
+// A collation that passes can still merge other keys, such as composed and decomposed accents. With
+// any collation, keep names and event IDs to visible ASCII.
 func Init(ctx context.Context, database *mongo.Database, o Options) (*Guard, error) {
 	if o.Retention = cmp.Or(o.Retention, 30*24*time.Hour); o.Retention < time.Hour {
 		return nil, &idempotency.ConfigurationError{

@@ -16,6 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
 	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
 	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
+	"github.com/fencepost-sim/fencepost/mongotest"
 )
 
 type event = engine.Event[int]
@@ -136,6 +137,76 @@ func TestACollationThatMergesMarkersIsRefused(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The model has none of these collations. Each verdict is checked against the _id index itself.
+func TestACollationIsRefusedOnlyIfItsIndexMergesKeys(t *testing.T) {
+	uri, ctx := localmongo.URI(t), t.Context()
+	clustered := bson.M{"key": bson.M{"_id": 1}, "unique": true, "name": "markers"}
+	for _, c := range []struct {
+		collation options.Collation
+		clustered bool
+		merges    bool
+	}{
+		{collation: options.Collation{Locale: "en", Alternate: "shifted"}, merges: true},
+		{collation: options.Collation{Locale: "en", NumericOrdering: true}, merges: true},
+		{collation: options.Collation{Locale: "en", Strength: 2}, clustered: true, merges: true},
+		{collation: options.Collation{Locale: "en", Strength: 1, CaseLevel: true}},
+		{collation: options.Collation{Locale: "en", Strength: 4, Alternate: "shifted"}},
+		{collation: options.Collation{Locale: "en", Strength: 5, NumericOrdering: true}},
+	} {
+		database, create := testmongo.Database(t, uri), options.CreateCollection().SetCollation(&c.collation)
+		if c.clustered {
+			create.SetClusteredIndex(clustered)
+		}
+		err := database.CreateCollection(ctx, "consumed_events", create)
+		if server, ok := errors.AsType[mongo.CommandError](err); ok && c.clustered && server.Code != 0 {
+			t.Log("the server has no clustered collections:", err)
+			continue
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = enginemongo.Init(ctx, database, enginemongo.Options{})
+		_, insertErr := database.Collection("consumed_events").InsertMany(ctx, []bson.M{
+			{"_id": "a1"}, {"_id": "A1"}, {"_id": "a01"}, {"_id": "a-1"},
+		})
+		if (err != nil) != c.merges || errors.Is(err, idempotency.ErrConfiguration) != c.merges || mongo.IsDuplicateKeyError(insertErr) != c.merges {
+			t.Errorf("%+v: Init returns %v, and the insert %v", c, err, insertErr)
+		}
+	}
+}
+
+func TestInitNeedsNoRightToCheckTheCollation(t *testing.T) {
+	const unauthorized, atlasError = 13, 8000
+	for _, c := range []struct {
+		denied            bson.A
+		code              int
+		caseless, refused bool
+	}{
+		{denied: bson.A{"listIndexes"}, code: unauthorized},
+		{denied: bson.A{"listIndexes"}, code: atlasError},
+		{denied: bson.A{"listIndexes"}, code: atlasError, caseless: true, refused: true},
+		{denied: bson.A{"listIndexes", "aggregate"}, code: atlasError, caseless: true},
+	} {
+		database, ctx, create := testmongo.Database(t, mongotest.Start(t)), t.Context(), options.CreateCollection()
+		if c.caseless {
+			create.SetCollation(&options.Collation{Locale: "en", Strength: 2})
+		}
+		deny := bson.D{
+			{Key: "configureFailPoint", Value: "failCommand"}, {Key: "mode", Value: "alwaysOn"},
+			{Key: "data", Value: bson.M{"failCommands": c.denied, "errorCode": c.code}},
+		}
+		err := errors.Join(
+			database.CreateCollection(ctx, "consumed_events", create), database.Client().Database("admin").RunCommand(ctx, deny).Err())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = enginemongo.Init(ctx, database, enginemongo.Options{})
+		if (err != nil) != c.refused || errors.Is(err, idempotency.ErrConfiguration) != c.refused {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
 }
 
 func TestInitWorksInsideATransaction(t *testing.T) {

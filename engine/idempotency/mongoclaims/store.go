@@ -7,7 +7,7 @@
 // A result above 15 MiB does not fit a document: its retries get idempotency.ErrResultNotStored.
 //
 // If the collection's collation merges keys, such as abc and ABC, the store hashes the keys that
-// would collide. It needs listIndexes to notice that; enginemongo.Init says which collations pass.
+// would collide.
 package mongoclaims
 
 import (
@@ -90,7 +90,7 @@ func (s *Store) Check(ctx context.Context) error {
 	if err := majority.EnsureTTL(ctx, s.collection); err != nil {
 		return err
 	}
-	merges, err := majority.MergesKeys(ctx, s.collection)
+	merges, err := majority.MergesKeys(ctx, s.collection, "é") // a collation can also ignore only accents
 	if merges {
 		s.mergesKeys.Store(true)
 	}

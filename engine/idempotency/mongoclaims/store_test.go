@@ -168,3 +168,19 @@ func TestKeysThatACollationMergesStayDifferent(t *testing.T) {
 		t.Errorf("after the first key has expired: got %q, %v", got, err)
 	}
 }
+
+func TestKeysThatDifferInAnAccentStayDifferent(t *testing.T) {
+	database, ctx := testmongo.Database(t, localmongo.URI(t)), t.Context()
+	check(t, database.CreateCollection(ctx, "idempotency_claims",
+		options.CreateCollection().SetCollation(&options.Collation{Locale: "en", Strength: 1, CaseLevel: true})))
+	s := start(t, database)
+	for _, key := range []idempotency.Key{"cafe", "café"} {
+		_, err := s.charge(ctx, key, "first")
+		check(t, err)
+	}
+	expired, err := database.Collection("idempotency_claims").DeleteOne(ctx, bson.M{"_id": "billing:cafe"})
+	check(t, err)
+	if got, err := start(t, database).charge(ctx, "café", "second"); got != "first" || err != nil || expired.DeletedCount != 1 {
+		t.Errorf("after the first key has expired: got %q, %v", got, err)
+	}
+}

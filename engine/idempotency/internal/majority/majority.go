@@ -3,7 +3,6 @@ package majority
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -35,36 +34,4 @@ func EnsureTTL(ctx context.Context, c *mongo.Collection) error {
 		return fmt.Errorf("mongodb: creating the TTL index of %s: %w", c.Name(), err)
 	}
 	return nil
-}
-
-// codeUnauthorized is the server's error for a missing privilege.
-const codeUnauthorized = 13
-
-// MergesKeys reports whether the collection's collation takes different keys for equal, such as
-// "abc" and "ABC". Its _id index then does too, whatever a command asks for. A user who may not
-// list indexes gets false, since the guards need that right for nothing else.
-func MergesKeys(ctx context.Context, c *mongo.Collection) (bool, error) {
-	var indexes []struct {
-		Name      string
-		Collation *struct {
-			Strength        int
-			Alternate       string
-			NumericOrdering bool `bson:"numericOrdering"`
-		}
-	}
-	ctx = mongo.NewSessionContext(ctx, nil) // a transaction cannot list indexes
-	cursor, err := c.Indexes().List(ctx)
-	if err == nil {
-		err = cursor.All(ctx, &indexes)
-	}
-	if server, ok := errors.AsType[mongo.ServerError](err); err != nil && (!ok || !server.HasErrorCode(codeUnauthorized)) {
-		return false, fmt.Errorf("mongodb: reading the collation of %s: %w", c.Name(), err)
-	}
-	for _, index := range indexes {
-		if rules := index.Collation; index.Name == "_id_" && rules != nil {
-			const comparesCase = 3 // the lowest such strength
-			return rules.Strength < comparesCase || rules.NumericOrdering || rules.Alternate == "shifted", nil
-		}
-	}
-	return false, nil
 }
