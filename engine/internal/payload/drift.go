@@ -4,7 +4,8 @@ package payload
 // or in nanoseconds. So a publisher lists where it has written a defined type without a codec, and
 // a consumer refuses an event if its own codec for that type would change such a value. A value of
 // another type, such as an int64 that the consumer reads as a time.Duration, may be meant for the
-// codec.
+// codec. A codec that only normalizes changes nothing in this sense: the consumer reads what it
+// would have read had the publisher used the codec too.
 
 import (
 	"bytes"
@@ -75,14 +76,45 @@ func (d dialect) checkDrift(data any, stored bson.RawValue, format Format) error
 		return coded && (format.Uncoded == nil || slices.ContainsFunc(format.Uncoded, names))
 	}
 	walker{dialect: d, reaches: map[reflect.Type]reach{}, wants: wants, visit: func(p part) {
-		if format.showsUncoded(p) && p.isChanged() {
+		if format.showsUncoded(p) && p.isChanged() && !d.onlyNormalizes(p) {
 			changed = append(changed, fmt.Sprintf("%s was written without a codec, and this client's codec for %v would change it", p.path, p.value.Type()))
 		}
-	}}.walk(part{reflect.ValueOf(data), stored, root, root})
+	}}.walk(part{value: reflect.ValueOf(data), stored: stored, path: root, pattern: root})
 	if len(changed) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s; give the publisher and the consumer the same codec for that type", slices.Min(changed))
+	advice := "give the publisher and the consumer the same codec for that type"
+	if format.Uncoded == nil {
+		advice += ". " + migrationAdvice
+	}
+	return fmt.Errorf("%s; %s", slices.Min(changed), advice)
+}
+
+// migrationAdvice is for the events of earlier releases, in which an int64 that is meant for a
+// codec looks like a time.Duration that is not.
+const migrationAdvice = "This event is of an earlier release, and names no types: if the value was meant for the codec, " +
+	"run the migration in docs/upgrading.md#ambiguous-events"
+
+// onlyNormalizes reports whether the part would be the same had the dialect's codec written it.
+func (d dialect) onlyNormalizes(p part) (same bool) {
+	defer func() { _ = recover() }() // a user's encoder need not expect a misread value
+	t := p.value.Type()
+	if p.codedAsPointer {
+		t = reflect.PointerTo(t)
+	}
+	published := reflect.New(t)
+	if p.stored.Unmarshal(published.Interface()) != nil {
+		return false
+	}
+	document, err := d.encode(published.Elem().Interface())
+	if err != nil {
+		return false
+	}
+	read := reflect.New(t)
+	if document.Lookup(root).UnmarshalWithRegistry(d.registry(), read.Interface()) != nil {
+		return false
+	}
+	return reflect.Indirect(read.Elem()).Equal(p.value)
 }
 
 // The parts of a path, such as data.steps.*.wait. This is a stored format.
@@ -99,6 +131,8 @@ type part struct {
 	stored bson.RawValue
 	// pattern is the path with every in place of the keys whose values all have one type.
 	path, pattern string
+	// codedAsPointer says that the codec is registered for a pointer to the value.
+	codedAsPointer bool
 }
 
 // isChanged reports whether the defaults could have written the stored value, and read another.
@@ -182,7 +216,9 @@ func (w walker) walk(p part) {
 	case isScalar(v.Type()):
 		w.visit(p)
 	case w.isCodedPointer(v.Type()):
-		if p.value = v.Elem(); !v.IsNil() {
+		p.value = v.Elem()
+		p.codedAsPointer = true
+		if !v.IsNil() {
 			w.visit(p)
 		}
 	case v.Type() != reflect.TypeFor[bson.D]() && (lossFinder{w.registry(), w.JSONTags}).hasOwnEncoder(v):
@@ -202,7 +238,7 @@ func (w walker) walkElements(p part) {
 		stored[element.Key()] = element.Value()
 	}
 	enter := func(key string, value reflect.Value, alike bool) {
-		child := part{value, stored[key], p.path + "." + escapeKey(key), p.pattern + "." + every}
+		child := part{value: value, stored: stored[key], path: p.path + "." + escapeKey(key), pattern: p.pattern + "." + every}
 		if !alike {
 			child.pattern = p.pattern + "." + escapeKey(key)
 		}
@@ -213,7 +249,7 @@ func (w walker) walkElements(p part) {
 			switch tag := strings.Split(tagOf(field, w.JSONTags), ","); {
 			case !field.IsExported() || len(tag) == 1 && tag[0] == "-":
 			case slices.Contains(tag, "inline"):
-				w.walk(part{value, p.stored, p.path, p.pattern})
+				w.walk(part{value: value, stored: p.stored, path: p.path, pattern: p.pattern})
 			default:
 				enter(cmp.Or(tag[0], strings.ToLower(field.Name)), value, false)
 			}
@@ -221,16 +257,33 @@ func (w walker) walkElements(p part) {
 		return
 	}
 	for key, value := range v.Seq2() {
-		switch {
-		case value.Type() == reflect.TypeFor[bson.E]():
+		if value.Type() == reflect.TypeFor[bson.E]() {
 			enter(value.Field(0).String(), value.Field(1), false)
-		case key.Kind() == reflect.String:
-			enter(key.String(), value, value.Kind() != reflect.Interface)
-		case key.CanInt():
-			enter(strconv.FormatInt(key.Int(), 10), value, value.Kind() != reflect.Interface)
+		} else {
+			enter(w.keyName(key), value, value.Kind() != reflect.Interface)
 		}
 		if w.patternsOnly && w.reach(value.Type()) == fixed {
 			return
 		}
 	}
+}
+
+// keyName returns the field name under which the key of a map, or an index, is stored.
+func (d dialect) keyName(key reflect.Value) string {
+	switch plain := key.Type().NumMethod() == 0; {
+	case plain && key.Kind() == reflect.String:
+		return key.String()
+	case plain && key.CanInt():
+		return strconv.FormatInt(key.Int(), 10)
+	case plain && key.CanUint():
+		return strconv.FormatUint(key.Uint(), 10)
+	}
+	// The driver chooses among the key's methods, by the client's options.
+	single := reflect.MakeMap(reflect.MapOf(key.Type(), reflect.TypeFor[bool]()))
+	single.SetMapIndex(key, reflect.ValueOf(true))
+	document, err := dialect{Encoder: d.Encoder}.encode(single.Interface())
+	if err != nil {
+		return fmt.Sprint(key) // only StringifyMapKeysWithFmt can have stored it
+	}
+	return document.Lookup(root).Document().Index(0).Key()
 }

@@ -1,7 +1,9 @@
 package payload_test
 
 import (
+	"log/slog"
 	"math/big"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -64,6 +66,33 @@ func TestACodecReadsWhatItLeavesAloneOrMayBeMeantForIt(t *testing.T) {
 			t.Errorf("%T: got %+v, %v", meant, got, err)
 		}
 	}
+}
+
+func TestACodecThatOnlyNormalizesReadsWhatWasWrittenWithoutIt(t *testing.T) {
+	type (
+		email   string
+		alias   string
+		contact struct {
+			To email
+			Cc *alias
+		}
+	)
+	registry := samplecodec.Convert(bson.NewRegistry(),
+		func(e email) string { return strings.ToLower(string(e)) }, func(s string) email { return email(strings.ToLower(s)) })
+	samplecodec.Convert(registry,
+		func(a *alias) string { return string(*a) }, func(s string) *alias { return new(alias(strings.TrimSpace(s))) })
+	stored, format, _ := codecOf(store.Codec{Registry: samplecodec.BigInts()}).Encode(contact{"Ada@Shop", new(alias(" bob "))})
+	got, err := payload.Decode[contact](codecOf(store.Codec{Registry: registry}), stored, format)
+	if err != nil || got.To != "ada@shop" || *got.Cc != "bob" {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+func TestTheCheckOfDriftCoversEveryTypeOfKey(t *testing.T) {
+	refused[map[uint64]time.Duration](t, map[uint64]time.Duration{1: wait}, "data.1 was")
+	refused[map[time.Month]time.Duration](t, map[time.Month]time.Duration{time.May: wait}, "data.5 was")
+	refused[map[slog.Level]time.Duration](t, map[slog.Level]time.Duration{slog.LevelWarn: wait}, "data.WARN was")
+	refused[map[netip.Addr]time.Duration](t, map[netip.Addr]any{netip.IPv6Loopback(): wait}, "data.::1 was")
 }
 
 func TestThePathsOfRelease9163689bShowWhatHadNoCodec(t *testing.T) {
