@@ -78,11 +78,22 @@ func (f fencingChecker) Observe(s *State, event *journal.Event) {
 		s.Violate("expected a stale write to be fenced off; "+
 			"saw %s write attempt %d of delivery %s (%s), whose lease is held by %s",
 			writer, now.Number, now.DeliveryID, pointOf(event), s.Journal.ProcessName(holder.Process))
+	case now.Token == "" && s.exact() && s.hasRunningHandler(before):
+		// The process holds the lease, but the write belongs to one of its earlier leases.
+		s.Violate("expected a stale write to be fenced off; "+
+			"saw %s unlock attempt %d of delivery %s (%s) while its handler runs",
+			writer, now.Number, now.DeliveryID, pointOf(event))
 	case now.Status != "pending" && !f.completing[leaseID{now.ID, before.Token}]:
 		s.Violate("expected only the claimer to complete an attempt; "+
 			"saw %s complete attempt %d of delivery %s without its current token",
 			writer, now.Number, now.DeliveryID)
 	}
+}
+
+// hasRunningHandler reports whether a handler runs, uncancelled, under the attempt's lease.
+func (s *State) hasRunningHandler(attempt *Attempt) bool {
+	h := s.currentHandler(attempt)
+	return h != nil && h.token == attempt.Token && !h.Ended && !h.Cancelled
 }
 
 // pointOf returns the protocol step that made the write.

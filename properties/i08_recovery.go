@@ -13,6 +13,7 @@ import (
 // The bound is the sum of what delays, snoozes, backoffs, leases, polls and handlers may take. The
 // engine then idles. An operator's action restarts the clock, and a paused topic has no bound.
 // What follows a failed attempt is written within a few polls, however many other events wait.
+// A missing first attempt is written within two scans of the backlog, however long that waits.
 var recovery = Property{
 	ID: "I8", Name: "recovery",
 	Statement:     "Once faults stop, every delivery completes within a bounded time.",
@@ -20,7 +21,7 @@ var recovery = Property{
 	New: func() Checker {
 		return &recoveryChecker{
 			dropped: map[string]bool{}, notified: map[string]bool{}, servedSince: map[subscriptionKey]time.Duration{},
-			failedAt: map[string]time.Duration{},
+			failedAt: map[string]time.Duration{}, createdAt: map[string]time.Duration{},
 		}
 	},
 }
@@ -32,6 +33,7 @@ type recoveryChecker struct {
 	dropped     map[string]bool          // events whose notification was dropped
 	notified    map[string]bool          // late events that a change stream has delivered
 	failedAt    map[string]time.Duration // by delivery: when an attempt failed that nothing has followed yet
+	createdAt   map[string]time.Duration // by delivery: when it was created, until it has an attempt
 	subscribers []subscriber
 	servedSince map[subscriptionKey]time.Duration // since when a group has had a subscriber for the topic
 
@@ -53,6 +55,7 @@ func (b *recoveryChecker) Observe(s *State, event *journal.Event) {
 	}
 	b.observeSubscribers(event)
 	b.observeFailures(s)
+	b.observeFirstAttempts(s)
 	switch event.Kind {
 	case journal.ProcessDied, journal.StreamFailed, journal.Withheld, journal.Unsubscribed:
 		b.needsPoll = true
@@ -91,17 +94,48 @@ func (b *recoveryChecker) checkFollowUp(s *State, id string) {
 	if delete(b.failedAt, id); !open || !s.exact() {
 		return
 	}
-	delivery, bound := s.DeliveryOf(id), time.Duration(0)
-	for _, engine := range s.Engines {
-		if engine.Group == delivery.Group {
-			bound = max(bound, 3*engine.PollInterval+time.Second)
-		}
-	}
-	since := max(failed, s.LastFault, b.servedSince[subscriptionKey{delivery.Group, delivery.Topic}])
-	if took := s.Now - since; took > bound && took > bound+s.stallTime(allProcesses, since, s.Now) {
+	if took, bound, late := b.overdue(s, id, failed, followUpPolls); late {
 		s.Violate("expected a retry or the end of delivery %s within %v of its failure and the last fault; saw it take %v",
 			id, bound, took)
 	}
+}
+
+// observeFirstAttempts times the first attempt of each delivery. After a crash, reconciliation may
+// have to scan the whole backlog for it. Each poll must advance that scan by at least one delivery.
+func (b *recoveryChecker) observeFirstAttempts(s *State) {
+	if d := s.Delivery; d != nil && d.Before == nil {
+		b.createdAt[d.After.ID] = s.Now
+	}
+	if s.Attempt == nil || s.Attempt.Before != nil {
+		return
+	}
+	id := s.Attempt.After.DeliveryID
+	created, open := b.createdAt[id]
+	delete(b.createdAt, id)
+	if !open || !s.exact() {
+		return
+	}
+	if took, bound, late := b.overdue(s, id, created, followUpPolls+2*len(s.Deliveries)); late {
+		s.Violate("expected the first attempt of delivery %s within %v of its creation and the last fault; saw it take %v",
+			id, bound, took)
+	}
+}
+
+// followUpPolls is how many polls may pass before a missing write that needs no scan is made.
+const followUpPolls = 3
+
+// overdue judges a write of a delivery that has been missing since the given time. The clock
+// restarts at the last fault, and when the group gets a subscriber again.
+func (b *recoveryChecker) overdue(s *State, id string, missing time.Duration, polls int) (took, bound time.Duration, late bool) {
+	delivery := s.DeliveryOf(id)
+	for _, engine := range s.Engines {
+		if engine.Group == delivery.Group {
+			bound = max(bound, time.Duration(polls)*engine.PollInterval+time.Second)
+		}
+	}
+	since := max(missing, s.LastFault, b.servedSince[subscriptionKey{delivery.Group, delivery.Topic}])
+	took = s.Now - since
+	return took, bound, took > bound && took > bound+s.stallTime(allProcesses, since, s.Now)
 }
 
 // stepsPerPoll is about twice what an idle engine takes for a poll and its change stream.

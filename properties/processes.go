@@ -28,6 +28,7 @@ type Handler struct {
 	Effects             int
 	Cancelled           bool   // its context is done
 	cause               string // of that
+	token               string // of the attempt's lease when the handler started
 	returnedAt          time.Duration
 	postponed           bool // its worker has made the attempt claimable again: see markPostponed
 }
@@ -86,11 +87,17 @@ func (s *State) subscribed(event *journal.Event, subscription *journal.Subscript
 }
 
 func (s *State) handlerStarted(event *journal.Event, attempt *journal.Attempt) {
-	s.Handlers = append(s.Handlers, &Handler{
+	h := &Handler{
 		Process: event.Process, Life: s.lives[event.Process], Task: event.Task, EventID: attempt.Event,
 		Group: attempt.Group, Topic: attempt.Topic,
 		DeliveryID: attempt.Delivery, Number: attempt.Number, Started: event.Time,
-	})
+	}
+	for _, stored := range s.byDelivery[h.DeliveryID] {
+		if stored.Number == h.Number {
+			h.token = stored.Token
+		}
+	}
+	s.Handlers = append(s.Handlers, h)
 }
 
 func (s *State) handler(event *journal.Event) {

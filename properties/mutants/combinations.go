@@ -101,6 +101,26 @@ var ofCombinations = []Mutant{
 		Faults: []faults.Fault{crash(string(protocol.AttemptFail))},
 		Source: []Rewrite{{`resumed; found.partial {`, `resumed; false {`}},
 	},
+	{
+		Name: "scan-starts-over", What: "each pass of reconciliation begins with the same waiting events", Caught: "I8",
+		// The backlog is longer than the first pages and the latest changes together.
+		Workload: scenarios.Workload{ReconcileBatch: 1, JoinAt: time.Second, Topics: []scenarios.TopicLoad{
+			{Options: unordered, Events: 32, Together: 32, Delay: 5 * time.Minute, DelayAll: true},
+		}},
+		Faults: []faults.Fault{crash(string(protocol.DeliveryCreate))},
+		Source: []Rewrite{{`if m.round.after > m.round.until {`, `if true {`}},
+	},
+	{
+		Name: "repair-sees-first-attempts", What: "reconciliation misses a failure after the third attempt", Caught: "I8",
+		Workload: scenarios.Workload{Topics: []scenarios.TopicLoad{{
+			Options: engine.SubscribeOptions{MaxRetries: 4}, Do: scenarios.Work{FailFirst: 4},
+		}}},
+		Faults: []faults.Fault{{
+			Kind: faults.Crash, Process: faults.AnyProcess, Point: string(protocol.AttemptFail),
+			Position: faults.After, Occurrence: 4, Span: 5 * time.Second,
+		}},
+		Source: []Rewrite{{`is("pipeline", lastThree)`, `is("pipeline", bson.A{lastThree[2], lastThree[1]})`}},
+	},
 }
 
 // crowded has a takeover while a delayed event is snoozed, and each event then fails once.

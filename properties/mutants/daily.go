@@ -67,6 +67,18 @@ var ofDailyUse = []Mutant{
 		},
 	},
 	{
+		Name: "snooze-checks-no-token", What: "a late snooze unlocks the attempt under its next worker", Caught: "I3",
+		Workload: topics(scenarios.TopicLoad{Options: unordered, Do: scenarios.Work{SnoozeUntil: time.Second, Time: time.Minute}}),
+		Faults: []faults.Fault{{
+			Kind: faults.LateCommand, Process: faults.AnyProcess, Point: string(protocol.AttemptSnooze),
+			Position: faults.Before, Occurrence: 1, Span: 20 * time.Second,
+		}},
+		Source: []Rewrite{{
+			`attempt.fence(), Pipeline: append(postpone,`,
+			`bson.D{is("_id", attempt.Attempt), isPending, is("lockToken", present)}, Pipeline: append(postpone,`,
+		}},
+	},
+	{
 		Name: "event-not-kept", What: "an event can expire while its attempt is snoozed", Caught: "I10",
 		Workload: snoozing, Swallow: dropStep(protocol.EventKeep),
 	},
