@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
+
 	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
 	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
 )
@@ -32,16 +34,25 @@ var observed = []string{
 	"without case: claims [abc ABC], markers refused true", "a dropped index is restored: true",
 	"the key: [evt:8f9ef28c4be06c3b60acf7d6d21200c60f904651199f8b4d66cf4b091013e4b9]",
 	"outage: 202 waiting, as old as the first event: true", "reminders: 0 waiting, as old as the first event: false",
+	"healthy with tuned indexes: true", "a dropped TTL index stays dropped: true", "healthy while indexes are listed: true",
+	"beside a duplicate: healthy false, others restored true", "a skip in a transaction: aborted, 1 waiting",
+	"a collation that keeps case is refused: false", "without listIndexes: markers start true, claims start true",
+	"for a codec that normalizes: ada@shop", "under unsigned keys: refused", "ambiguous: {1999 5s}",
 }
 
 // silent are the wrong results of all releases up to e135b990.
 var silent = []string{
 	"due after a rerun: 800", "a second guard is reported: false",
 	"without case: claims [abc abc], markers refused false", "a dropped index is restored: false",
+	"beside a duplicate: healthy true, others restored false",
 }
 
 // drifted are the readings of events that do not show where their publisher used a codec.
-var drifted = []string{"from another registry: {1388h53m20s}", "beside another registry's codec: {1999 1388h53m20s}"}
+var drifted = []string{
+	"from another registry: {1388h53m20s}", "beside another registry's codec: {1999 1388h53m20s}", unsignedDrift,
+}
+
+const unsignedDrift = "under unsigned keys: map[1:1388h53m20s]"
 
 // corrected are the wrong results of releases. One that a release causes in its first run, by what
 // it stores or sends, remains after an upgrade.
@@ -55,12 +66,13 @@ var corrected = map[string]struct{ inFirstRun, inSecondRun []string }{
 	},
 	"9163689b": {
 		inFirstRun: []string{
-			"relayed duration: {5µs}",     // it labelled the event as encoded by the defaults
-			"from another registry: {5s}", // likewise, which is right here
+			"relayed duration: {5µs}",                                                 // it labelled the event as encoded by the defaults
+			"from another registry: {5s}",                                             // likewise, which is right here
+			"under unsigned keys: map[1:5s]", "for a codec that normalizes: Ada@Shop", // likewise
 			"keys, removal: 2",
 		},
 		inSecondRun: append([]string{
-			"relayed money: {0}", "codec to named string: refused", "codec to struct: refused",
+			"relayed money: {0}", "codec to named string: refused", "codec to struct: refused", "ambiguous: refused",
 			"outage: 202 waiting, as old as the first event: false",
 		}, silent...),
 	},
@@ -68,7 +80,15 @@ var corrected = map[string]struct{ inFirstRun, inSecondRun []string }{
 		inFirstRun:  drifted,
 		inSecondRun: append([]string{"guard in a transaction: committed false, mails 0"}, silent...),
 	},
-	"1858921c": {},
+	"1858921c": {
+		inFirstRun: []string{unsignedDrift}, // it did not list the types under such keys
+		inSecondRun: []string{
+			"healthy with tuned indexes: false", "a dropped TTL index stays dropped: false", "healthy while indexes are listed: false",
+			"beside a duplicate: healthy false, others restored false", "a skip in a transaction: aborted, 0 waiting",
+			"a collation that keeps case is refused: true", "without listIndexes: markers start false, claims start false",
+			"for a codec that normalizes: refused",
+		},
+	},
 }
 
 func TestAnApplicationSeesTheSameInEveryRelease(t *testing.T) {
@@ -86,9 +106,13 @@ func TestAnApplicationSeesTheSameInEveryRelease(t *testing.T) {
 		first, second := deploy[0], deploy[1]
 		t.Run(first+" then "+second, func(t *testing.T) {
 			t.Parallel()
-			database := testmongo.Database(t, uri).Name()
-			output(t, ".", programs[first], uri, database, "first")
-			lines := strings.Split(output(t, ".", programs[second], uri, database, "second"), "\n")
+			database := testmongo.Database(t, uri)
+			output(t, ".", programs[first], uri, database.Name(), "first")
+			if first != second {
+				ambiguous := must(database.Collection("orionjs.pulse.events").FindOne(t.Context(), bson.M{"topic": "ambiguous"}).Raw())
+				migrate(t, database, ambiguous.Lookup("_id").StringValue())
+			}
+			lines := strings.Split(output(t, ".", programs[second], uri, database.Name(), "second"), "\n")
 			if len(lines) != len(observed) {
 				t.Errorf("got %d observations, want %d", len(lines), len(observed))
 			}

@@ -12,6 +12,7 @@ import (
 	"math/big"
 	"os"
 	"reflect"
+	"strings"
 	"sync"
 	"time"
 
@@ -33,6 +34,7 @@ type (
 	money   struct{ cents int64 }
 	inCents struct{ Cents int64 }
 	label   string
+	email   string
 	invoice struct {
 		Amount *big.Int
 		Wait   time.Duration
@@ -71,6 +73,8 @@ func main() {
 	registry := samplecodec.Milliseconds()
 	samplecodec.Convert(registry, func(m money) inCents { return inCents{m.cents} }, func(c inCents) money { return money{c.Cents} })
 	samplecodec.Convert(registry, (*big.Int).String, func(text string) *big.Int { n, _ := new(big.Int).SetString(text, 10); return n })
+	samplecodec.Convert(registry,
+		func(e email) string { return strings.ToLower(string(e)) }, func(text string) email { return email(strings.ToLower(text)) })
 	database = must(mongo.Connect(options.Client().ApplyURI(os.Args[1]).SetRegistry(registry))).Database(os.Args[2])
 	operator = must(operate.New(operate.Options{Store: mongostore.New(database)}))
 	eng, guard := open(database, "new"), must(mongoclaims.Init(ctx, database, "billing", idempotency.Config{}))
@@ -87,6 +91,12 @@ func main() {
 		all.Go(func() { secondGuard(eng) })
 		all.Go(collation)
 		all.Go(droppedCollection)
+		all.Go(tunedIndexes)
+		all.Go(slowProbes)
+		all.Go(duplicateBesideLostIndexes)
+		all.Go(func() { skipInTransaction(eng) })
+		all.Go(guardsUnderCollations)
+		all.Go(guardsWithoutARight)
 	}
 	all.Wait()
 	must(0, eng.Close(ctx))
@@ -108,6 +118,12 @@ func payloads(eng *engine.Engine) {
 	other := open(database.Client().Database(database.Name(), options.Database().SetRegistry(samplecodec.BigInts())), "other")
 	payload[job]("from another registry", other, eng, sent)
 	payload[invoice]("beside another registry's codec", other, eng, invoice{big.NewInt(1999), sent.Wait})
+	payload[email]("for a codec that normalizes", other, eng, email("Ada@Shop"))
+	payload[map[uint64]time.Duration]("under unsigned keys", other, eng, map[uint64]time.Duration{1: sent.Wait})
+	// The comparison migrates this event when it upgrades.
+	optionsOnly := open(database.Client().Database(database.Name(),
+		options.Database().SetRegistry(bson.NewRegistry()).SetBSONOptions(&options.BSONOptions{NilSliceAsEmpty: true})), "options")
+	payload[invoice]("ambiguous", optionsOnly, eng, bson.M{"amount": "1999", "wait": int64(5000)})
 }
 
 func payload[T any](name string, from, to *engine.Engine, sent any) {
