@@ -474,7 +474,7 @@ var deliveries = []Scenario{
 		Title: "an operator drops the indexes while the engine works",
 		Story: "Only the unique indexes remain, on which the guarantees rest. Queries scan whole " +
 			"collections, and every event is delivered. An engine that misses an index reports " +
-			"that, and builds them all again.",
+			"that, and builds all but the TTL indexes again.",
 		Faults: []faults.Fault{{
 			Kind: faults.DropIndex, Process: faults.AnyProcess, Point: string(protocol.Publish), Position: faults.After, Occurrence: 1,
 		}},

@@ -53,19 +53,19 @@ func TestCallFaultsFireOnlyOnCalls(t *testing.T) {
 	}
 }
 
-// A dropped index is gone for every process until an engine rebuilds it. The TTL indexes make that
-// observable.
-func TestDroppedTTLIndexesAreGoneUntilRebuilt(t *testing.T) {
+// A dropped index is gone for every process until a starting engine rebuilds it. The TTL indexes
+// make that observable.
+func TestDroppedTTLIndexesAreRebuiltOnStart(t *testing.T) {
 	drop := fault(faults.DropIndex, faults.After, string(protocol.OrderClaim), 0)
-	refuse := fault(faults.Refuse, faults.Before, string(protocol.CreateIndexes), time.Hour)
-	refuse.Occurrence = 5 // Open builds those of four collections
+	crash := fault(faults.Crash, faults.After, string(protocol.OrderClaim), 5*time.Second)
+	crash.Occurrence = 2
 	for name, row := range map[string]struct {
 		faults  []faults.Fault
 		expires bool
 	}{
 		"none":                     {nil, true},
-		"dropped":                  {[]faults.Fault{drop, refuse}, false},
-		"dropped, and built again": {[]faults.Fault{drop}, true},
+		"dropped":                  {[]faults.Fault{drop}, false},
+		"dropped, and built again": {[]faults.Fault{drop, crash}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, err := sim.New(sim.Config{Limit: 10 * time.Minute, Plan: faults.Plan{Faults: row.faults}})
