@@ -47,14 +47,3 @@ func (d defect) allowsDuplicates() bool {
 
 // needsWatching reports whether the keeper goes on checking until the defect is gone.
 func (d defect) needsWatching() bool { return d.rebuildable() || d.allowsDuplicates() }
-
-// consequence tells an operator what happens next.
-func (d defect) consequence() string {
-	switch {
-	case d.rebuildable():
-		return "it was lost while the engine ran, which builds it again"
-	case d.actual == nil:
-		return "nothing in the collection expires until you create it again, or the next Open does"
-	}
-	return "the engine leaves it as it is, but the next Open can refuse it"
-}

@@ -149,8 +149,8 @@ func (k *Keeper) restore() error {
 	var errs []error
 	for _, c := range k.collections() {
 		errs = append(errs, k.Check(k.UntilClosing, c.name))
+		k.reportDefects(c)
 	}
-	k.reportDefects()
 	for _, unique := range []bool{true, false} {
 		for _, c := range k.collections() {
 			errs = append(errs, k.rebuild(k.UntilClosing, c, unique))
@@ -162,13 +162,26 @@ func (k *Keeper) restore() error {
 	return errors.Join(errs...)
 }
 
-// reportDefects reports each defect once for as long as it lasts.
-func (k *Keeper) reportDefects() {
-	for _, d := range k.allDefects() {
-		if !k.reported[d.wanted.Name] {
-			k.reported[d.wanted.Name] = true
-			k.Report(fmt.Errorf("%w; %s", k.errorOf(d), d.consequence()))
+// reportDefects reports each defect once for as long as it lasts. The indexes that will be rebuilt
+// share one report, since a dropped collection loses them all.
+func (k *Keeper) reportDefects(c collection) {
+	var lost []store.Index
+	for _, d := range k.defects[c.name] {
+		if k.reported[d.wanted.Name] {
+			continue
 		}
+		k.reported[d.wanted.Name] = true
+		switch {
+		case d.rebuildable():
+			lost = append(lost, d.wanted)
+		case d.actual == nil:
+			k.Report(fmt.Errorf("%w; nothing there expires until you create it again, or the next Open does", k.errorOf(d)))
+		default:
+			k.Report(fmt.Errorf("%w; the engine leaves it as it is, but the next Open can refuse it", k.errorOf(d)))
+		}
+	}
+	if len(lost) > 0 {
+		k.Report(fmt.Errorf("%w; it was lost while the engine ran, which builds it again", k.missingError(c, lost, nil)))
 	}
 }
 
