@@ -22,12 +22,12 @@ type Format struct {
 
 // Formats lists the supported formats.
 var Formats = []Format{
-	{"index.html", "people", writeOverview},
-	{"results.json", "scripts; docs/results.schema.json describes it", writeJSON},
-	{"results.csv", "spreadsheets: a line for each check and for each violation", writeCSV},
-	{"junit.xml", "CI servers: JUnit's XML, a suite for each result, a test case for each check", writeJUnit},
-	{"results.sarif", "code scanning: SARIF 2.1.0, at the line of source that issued the command", writeSARIF},
-	{"summary.md", "GitHub: append it to $GITHUB_STEP_SUMMARY", writeMarkdown},
+	{"index.html", "people", filtered(writeOverview)},
+	{"results.json", "scripts; docs/results.schema.json describes it", filtered(writeJSON)},
+	{"results.csv", "spreadsheets: a line for each check and for each violation", filtered(writeCSV)},
+	{"junit.xml", "CI servers: JUnit's XML, a suite for each result, a test case for each check", filtered(writeJUnit)},
+	{"results.sarif", "code scanning: SARIF 2.1.0, at the line of source that issued the command", filtered(writeSARIF)},
+	{"summary.md", "GitHub: append it to $GITHUB_STEP_SUMMARY", filtered(writeMarkdown)},
 }
 
 // WriteFiles writes the results in every format into a folder, which it creates if needed.

@@ -23,6 +23,14 @@ func writeMarkdown(out io.Writer, results []Result) error {
 	if unchecked := Unchecked(results...); unchecked != "" {
 		b.WriteString(unchecked + "\n\n")
 	}
+	omitted := 0
+	for _, cause := range causesOf(results) {
+		if text := cause.markdown(); b.Len()+len(text) <= maxMarkdownBytes/2 {
+			b.WriteString(text)
+		} else {
+			omitted++
+		}
+	}
 	b.WriteString("| | what | runs | |\n|---|---|---:|---|\n")
 	for _, status := range []Status{Violated, Skipped, Holds} {
 		for i := range results {
@@ -31,7 +39,6 @@ func writeMarkdown(out io.Writer, results []Result) error {
 			}
 		}
 	}
-	omitted := 0
 	for i := range results {
 		for _, story := range storiesOf(&results[i]) {
 			if b.Len()+len(story) > maxMarkdownBytes {
@@ -114,6 +121,9 @@ func storiesOf(r *Result) (stories []string) {
 	for i := range r.Checks {
 		for j := range r.Checks[i].Violations {
 			violation := &r.Checks[i].Violations[j]
+			if violation.Cause > 0 {
+				continue // its cause has the story
+			}
 			if violation.Story != "" && violation.Story == previous {
 				continue // of the same run
 			}

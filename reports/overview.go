@@ -17,6 +17,8 @@ type overview struct {
 	Status            Status
 	Verdict, Headline string
 	Runs              int
+	Causes            []Cause
+	Margins           []marginRow
 	Groups            []violationGroup
 	Results           []Result
 	Kinds             []kindOfResults
@@ -69,7 +71,7 @@ type violationGroup struct {
 }
 
 func overviewOf(results []Result) *overview {
-	o := &overview{Results: results, Status: Holds}
+	o := &overview{Results: results, Status: Holds, Causes: causesOf(results), Margins: marginsOf(results)}
 	counts := map[Status]int{}
 	failed := 0
 	for i := range results {
@@ -77,7 +79,7 @@ func overviewOf(results []Result) *overview {
 		o.count(&results[i])
 		o.Runs, failed = o.Runs+results[i].Runs, failed+results[i].Failed
 		for _, check := range results[i].Checks {
-			if len(check.Violations) > 0 {
+			if len(check.Violations) > 0 && check.Violations[0].Cause == 0 {
 				o.add(check, results[i].Name)
 			}
 		}
@@ -90,9 +92,16 @@ func overviewOf(results []Result) *overview {
 	}
 	o.Verdict, o.Headline = "Everything holds", fmt.Sprintf("%s, and nothing was violated.", what)
 	switch {
+	case len(o.Causes) > 0 && o.Causes[0].Fails:
+		o.Status = Violated
+		o.Verdict = fmt.Sprintf("%d of %d violated", counts[Violated], len(results))
+		o.Headline = fmt.Sprintf("%s. The first is %s", page.Plural(len(o.Causes), "cause"), o.Causes[0].Title)
 	case counts[Violated] > 0:
 		o.Status, o.Verdict = Violated, page.Plural(failures, "check")+" violated"
-		o.Headline = fmt.Sprintf("%s: %s", o.Groups[0].First, page.SentenceOf(shorten(withoutLocation(&o.Groups[0].Violation))))
+		o.Headline = o.Verdict
+		if len(o.Groups) > 0 { // a caller may pass results without their causes
+			o.Headline = fmt.Sprintf("%s: %s", o.Groups[0].First, page.SentenceOf(shorten(withoutLocation(&o.Groups[0].Violation))))
+		}
 	case counts[Skipped] > 0:
 		o.Status, o.Verdict = Skipped, fmt.Sprintf("%d skipped", counts[Skipped])
 		o.Headline = fmt.Sprintf("%d of %d were not checked; nothing else was violated.", counts[Skipped], len(results))

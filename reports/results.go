@@ -34,6 +34,10 @@ type Result struct {
 	Reproduce string `json:"reproduce,omitempty"`
 	// Page is the file of its own page, if there is one beside the results.
 	Page string `json:"page,omitempty"`
+	// Causes lists the causes of which the result is the best example. Only stress sets it.
+	Causes []Cause `json:"causes,omitempty"`
+	// Margins lists the lines that fail only on a slow machine. Only stress sets it.
+	Margins []Margin `json:"margins,omitempty"`
 }
 
 // Check is one condition that must hold, such as an invariant, with its violations.
@@ -66,6 +70,8 @@ type Violation struct {
 	Reproduce string         `json:"reproduce,omitempty"`
 	// Page is the file of the run's page, if there is one beside the results.
 	Page string `json:"page,omitempty"`
+	// Cause is the rank of its Cause, or zero if it has none.
+	Cause int `json:"cause,omitempty"`
 }
 
 // Turn is an event on the way to a violation.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/explore"
 )
@@ -83,6 +84,11 @@ type (
 	}
 )
 
+// messageOf doubles the braces of a text, which SARIF would take for placeholders.
+func messageOf(text string) sarifMessage {
+	return sarifMessage{strings.NewReplacer("{", "{{", "}", "}}").Replace(text)}
+}
+
 const (
 	projectURL  = "https://github.com/fencepost-sim/fencepost"
 	sarifSchema = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json"
@@ -118,11 +124,11 @@ func (run *sarifRun) rule(check *Check) int {
 		return at
 	}
 	rule := sarifRule{
-		ID: check.rule(), Name: check.Name, Short: sarifMessage{check.Title()},
+		ID: check.rule(), Name: check.Name, Short: messageOf(check.Title()),
 		Reference: projectURL + "/tree/main/properties",
 	}
 	if check.Statement != "" {
-		rule.Full = &sarifMessage{check.Statement}
+		rule.Full = new(messageOf(check.Statement))
 	}
 	*rules = append(*rules, rule)
 	return len(*rules) - 1
@@ -148,7 +154,7 @@ func sarifResultOf(r *Result, check *Check, v *Violation, rule int) sarifResult 
 	// The fingerprint omits the step, so the same failure matches across runs.
 	sum := sha256.Sum256([]byte(r.Kind + "\x00" + r.Name + "\x00" + check.Title() + "\x00" + lines[0].File + "\x00" + lines[0].Function))
 	result := sarifResult{
-		RuleID: check.rule(), RuleIndex: rule, Level: "error", Message: sarifMessage{text},
+		RuleID: check.rule(), RuleIndex: rule, Level: "error", Message: messageOf(text),
 		Locations:    []sarifLocation{locationOf(lines[0])},
 		Fingerprints: map[string]string{"fencepost/v1": hex.EncodeToString(sum[:16])},
 	}
@@ -163,7 +169,7 @@ func sarifResultOf(r *Result, check *Check, v *Violation, rule int) sarifResult 
 		var thread sarifThread
 		for _, turn := range v.Path {
 			location := locationOf(turn.Line)
-			location.Message = &sarifMessage{turn.What}
+			location.Message = new(messageOf(turn.What))
 			thread.Locations = append(thread.Locations, sarifFrame{location})
 		}
 		result.Flows = []sarifFlow{{[]sarifThread{thread}}}

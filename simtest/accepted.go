@@ -4,19 +4,21 @@ package simtest
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // Finding describes a known violation, for [Options.Accept]. Invariant and Reason are required, and
 // so is another field besides Site. With Options.KeepGoing, each failure prints its Finding.
 //
-// Fault, Process and Point narrow it to runs in which the violation needs such a fault. A run that
+// Fault, Process, Replica and Point narrow it to runs in which the violation needs such a fault. A run that
 // fails with that fault is repeated without it: if it still fails, that is reported.
 type Finding struct {
 	// Invariant is the name of the violated invariant.
@@ -38,7 +40,12 @@ type Finding struct {
 	// Site is the line that has reported to the invariant, such as "pay.go:31". It is needed only
 	// where several lines violate the invariant for one subject.
 	Site string `json:",omitempty"`
+	// Replica is like Process, but also stands for the replicas of that process: those that run the
+	// same function, or whose names differ only in numbers.
+	Replica string `json:",omitempty"`
 }
+
+func (f Finding) known() runner.Known { return runner.Known(f) }
 
 func (f Finding) check() error {
 	_, known := faults.Lookup(f.Fault)
@@ -48,7 +55,7 @@ func (f Finding) check() error {
 		problem = "Invariant must not be empty"
 	case strings.TrimSpace(f.Reason) == "":
 		problem = "Reason must say why the finding is accepted"
-	case !f.needsFault() && f.Message == "" && f.Subject == "":
+	case !f.known().NeedsFault() && f.Message == "" && f.Subject == "":
 		problem = "set Subject, Message, Fault, Process or Point, or it would accept every violation of the invariant"
 	case f.Fault != "" && !known:
 		problem = fmt.Sprintf("%q is not a kind of package faults", f.Fault)
@@ -58,28 +65,12 @@ func (f Finding) check() error {
 	return fmt.Errorf("%w: Options.Accept, for %q: %s", ErrInvalid, f.Invariant, problem)
 }
 
-func (f Finding) needsFault() bool { return f.Fault != "" || f.Process != "" || f.Point != "" }
-
-func (f Finding) describes(v finding.Violation) bool {
-	if f.Invariant == "" { // of a file; see readAccepted
-		return finding.Mentions(headline(v)+"\n"+v.What, f.Message)
-	}
-	return (f.Invariant == v.Property || f.Invariant == v.PlainName()) && finding.Mentions(v.What, f.Message) && (f.Site == "" || f.Site == v.Site) &&
-		(f.Subject == "" || f.Subject == v.Subject || f.Subject == finding.Pattern(v.Subject))
-}
-
-func (f Finding) causedBy(fault faults.Fault) bool {
-	prefix, wildcard := strings.CutSuffix(f.Point, "*")
-	return (f.Fault == "" || f.Fault == fault.Kind) && (f.Process == "" || f.Process == fault.Process) &&
-		(f.Point == "" || f.Point == fault.Point || wildcard && strings.HasPrefix(fault.Point, prefix))
-}
-
 // String returns the fields that are set, except Reason, as in Go code.
 func (f Finding) String() string {
 	var fields []string
 	for _, field := range [][2]string{
 		{"Invariant", f.Invariant}, {"Subject", f.Subject}, {"Message", f.Message}, {"Site", f.Site},
-		{"Fault", string(f.Fault)}, {"Process", f.Process}, {"Point", f.Point},
+		{"Fault", string(f.Fault)}, {"Process", f.Process}, {"Replica", f.Replica}, {"Point", f.Point},
 	} {
 		if field[1] != "" {
 			fields = append(fields, fmt.Sprintf("%s: %q", field[0], field[1]))
@@ -97,9 +88,10 @@ type Accepted struct {
 	Note string `json:",omitempty"`
 }
 
-// acceptLine shows how to accept a failure. It names the finding and not the fault, which may lead
-// to other bugs too.
-func acceptLine(v finding.Violation) string {
+// acceptLine shows how to accept a failure, on whichever replica it occurs. It names the finding and
+// not the kind of fault, which may lead to other bugs too.
+func acceptLine(failure *finding.Failure, roles runner.Roles) string {
+	v := failure.Violation
 	f := Finding{Invariant: v.PlainName(), Subject: finding.Pattern(v.Subject)}
 	switch {
 	case v.Lock != "":
@@ -108,15 +100,28 @@ func acceptLine(v finding.Violation) string {
 	case v.Site != "" && finding.Mentions(v.What, v.Site):
 		f.Message = v.Site
 	default:
-		headline, _, _ := strings.Cut(headlineOf(v.What), "; ")
-		headline, _, _ = strings.Cut(headline, limitHintStart)
-		parts := strings.Split(finding.Pattern(headline), "*")
-		f.Message = slices.MaxFunc(parts, func(a, b string) int { return len(a) - len(b) })
-		if strings.TrimSpace(f.Message) == "" {
-			f.Message = headline
-		}
+		f.Message = constantPart(v.What, failure.Outcome.Journal.Processes)
+	}
+	if needed := roles.In(failure.Outcome); len(failure.Roles) > 0 && len(needed) > 0 {
+		f.Replica = needed[0]
 	}
 	return fmt.Sprintf("\naccept    Options{Accept: []simtest.Finding{{%s, Reason: \"…\"}}}\n", f)
+}
+
+// constantPart returns the longest part of a message's first clause that has neither a number nor
+// the name of a process.
+func constantPart(what string, processes []string) string {
+	headline, _, _ := strings.Cut(headlineOf(what), "; ")
+	headline, _, _ = strings.Cut(headline, limitHintStart)
+	pattern := headline
+	for _, name := range processes {
+		pattern = regexp.MustCompile(`\b`+regexp.QuoteMeta(name)+`\b`).ReplaceAllString(pattern, "*")
+	}
+	longest := slices.MaxFunc(strings.Split(finding.Pattern(pattern), "*"), func(a, b string) int { return len(a) - len(b) })
+	if strings.TrimSpace(longest) == "" {
+		return headline
+	}
+	return longest
 }
 
 // acceptedInRun is what one run has passed over.
@@ -128,7 +133,7 @@ type acceptedInRun struct {
 // accepts reports whether a violation is accepted whatever the faults.
 func (a *acceptedInRun) accepts(v finding.Violation) (accepted bool) {
 	for i, f := range a.accept {
-		if f.needsFault() || !f.describes(v) {
+		if f.known().NeedsFault() || !f.known().Describes(v) {
 			continue
 		}
 		if a.met == nil {
@@ -179,7 +184,7 @@ func (t *acceptedTotals) addTo(report *Report, o Options) {
 		accepted := Accepted{Finding: f, Runs: t.runs[i]}
 		switch several := f.coversSeveral(t.findings[i]); {
 		case several == "":
-		case f.needsFault():
+		case f.known().NeedsFault():
 			accepted.Note = several
 			o.progress("note: " + several)
 		default:

@@ -1,72 +1,44 @@
 package simtest
 
-// From the shrunk failures of a Check to one report for each cause.
+// One report for each cause of a Check.
 
 import (
 	"cmp"
 	"fmt"
 	"slices"
 	"strings"
-	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 )
 
-// explained is a shrunk failure with what is known about it.
-type explained struct {
-	*finding.Failure
-	story  finding.Story
-	cause  finding.Cause
-	replay freshReplay
-}
-
-// explain tells the story of each failure, and replays those of a search in a fresh process: see
-// replayFailures. An error says why that was impossible.
-func (c checkID) explain(t testing.TB, failures []*finding.Failure) (all []explained, err error) {
-	var runs []recordedRun
-	var replayed []int
-	var searched subject
-	for i, f := range failures {
-		story := finding.StoryOf(f)
-		all = append(all, explained{Failure: f, story: story, cause: finding.CauseOf(f, story)})
-		if s, ours := f.Subject.(subject); ours && s.options.Plan == "" && f.Outcome.Journal != nil && f.Violation.Property != noSpinning {
-			searched, runs, replayed = s, append(runs, recordFailure(f)), append(replayed, i)
-		}
-	}
-	verdicts, err := c.replayFailures(t, searched, runs)
-	for i, v := range verdicts {
-		all[replayed[i]].replay = v
-	}
-	return all, err
-}
-
-// reportCauses fails the test once for each cause, and returns their ranked list.
-func (c checkID) reportCauses(t testing.TB, failures []*finding.Failure) (list string) {
-	t.Helper()
-	all, err := c.explain(t, failures)
-	if err != nil {
-		t.Log(err)
-	}
-	groups, number := finding.ByCause(all, func(e explained) finding.Cause { return e.cause }), 0
+// printCauses fails the test once for each cause, and returns their ranked list.
+func (s *worldSearch) printCauses(records []runner.Record) string {
+	s.t.Helper()
+	groups := runner.ByCause(records)
+	check := s.check
+	var list string
 	for i, group := range groups {
 		var text strings.Builder
-		for k, e := range group {
+		for k, record := range group {
 			if k == 0 {
-				text.WriteString("violated: " + describeWith(e.Failure, e.story) + isolationNote(e.Failure) + e.replay.note() + otherWaits(e.Failure))
+				text.WriteString("violated: " + describeWith(record.Failure, record.Story))
+				text.WriteString(isolationNote(record.Failure) + record.Replay.Note() + otherWaits(record.Failure))
 			} else {
-				fmt.Fprintf(&text, "\nalso      the same cause violates %s\n", headlineOf(e.Violation.String()))
+				fmt.Fprintf(&text, "\nalso      the same cause violates %s\n", headlineOf(record.Violation.String()))
 			}
 			accept := ""
-			if s, ours := e.Subject.(subject); ours && s.options.KeepGoing && e.Outcome.Journal != nil {
-				number++
-				c.finding, accept = number, acceptLine(e.Violation)
+			if searched, ok := record.Subject.(subject); ok && searched.options.KeepGoing && record.Outcome.Journal != nil {
+				check.finding++
+				accept = acceptLine(record.Failure, searched.roles())
 			}
-			text.WriteString(c.replayLine(e.Failure) + accept + c.writeReport(e.Failure, e.story) + keep(t, e.Failure))
+			text.WriteString(check.replayLine(record.Failure) + accept + check.writeReport(record.Failure, record.Story))
+			text.WriteString(keptLine(s.t, record))
 		}
-		t.Error(text.String())
-		title, v := cmp.Or(group[0].cause.Title, "no fault or named switch"), group[0].Violation
-		list += "\n" + fitted(fmt.Sprintf("%2d. %s: violates %q: %s", i+1, title, v.PlainName(), headline(v)))
+		s.t.Error(text.String())
+		title, v := cmp.Or(group[0].Cause.Title, "no fault or named switch"), group[0].Violation
+		list += "\n" + fitted(fmt.Sprintf("%2d. %s: violates %q: %s", i+1, title, v.PlainName(), v.Headline()))
 	}
 	if len(groups) < 2 {
 		return ""
@@ -93,15 +65,6 @@ func otherWaits(f *finding.Failure) string {
 }
 
 func symptomOf(v finding.Violation) string { return cmp.Or(v.Subject, "a deadlock at "+v.Site) }
-
-// headline is one line about a violation, with its source line.
-func headline(v finding.Violation) string {
-	first := strings.TrimSpace(headlineOf(v.What))
-	if v.Site != "" && !strings.Contains(first, v.Site) {
-		return v.Site + ": " + first
-	}
-	return first
-}
 
 // fitted cuts a line to the width of a terminal.
 func fitted(line string) string { return clip.To(line, 119) }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -49,15 +47,11 @@ func TestAPageShowsTheCauseAndNoDatabaseThatTheWorldLacks(t *testing.T) {
 	if err != nil || len(report.Failures) == 0 {
 		t.Fatal(report, err)
 	}
-	path := filepath.Join(t.TempDir(), "page.html")
-	if err := writePage(path, "TestWork", &report.failures[0], finding.Story{}, ""); err != nil {
-		t.Fatal(err)
-	}
-	content, err := os.ReadFile(path)
+	content, err := pageOf("TestWork", &report.failures[0], finding.Story{}, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, page, _ := strings.Cut(string(content), "<main>")
+	_, page, _ := strings.Cut(content, "<main>")
 	story, _, _ := strings.Cut(page, "</section>")
 	for _, want := range []string{"FAULT: freeze", "FAULT: crash", "restarts (incarnation 2)", "step iq", "step qg"} {
 		if !strings.Contains(story, want) {

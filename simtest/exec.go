@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -49,6 +50,7 @@ func (w *World) Exec(name string, program Program) {
 	if main == nil {
 		main = image.Main
 	}
+	w.addReplica(name, reflect.ValueOf(main))
 	w.ordinary, w.programs = true, append(w.programs, name)
 	w.sdk.linked = w.sdk.linked || image.Asserts()
 	w.addProcess(name, func(_ context.Context, p *Process) error {

@@ -1,73 +1,91 @@
 package simtest
 
-// Which failures of a search are news.
+// A world as a subject of package runner.
 
 import (
 	"slices"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
-// acceptedBy returns the first entry of Options.Accept that may cover a failure, or -1.
-func (s subject) acceptedBy(failure finding.Failure) int {
-	fired := slices.DeleteFunc(slices.Clone(failure.Outcome.Plan.Faults), func(f faults.Fault) bool {
-		return f.Point != "" && slices.Contains(failure.Outcome.Unstruck, f) // that of a notification can stay pending
-	})
-	return slices.IndexFunc(s.options.Accept, func(f Finding) bool {
-		return f.describes(failure.Violation) && (!f.needsFault() || slices.ContainsFunc(fired, f.causedBy))
-	})
+// filter returns what tells accepted and known failures from news.
+func (s subject) filter() runner.Filter {
+	s.uncounted = true
+	filter := runner.Filter{Roles: s.roles()}
+	for _, f := range s.options.Accept {
+		filter.Accept = append(filter.Accept, f.known())
+	}
+	filter.Rerun = func(of finding.Failure, plan faults.Plan) ([]finding.Failure, error) {
+		outcome, err := s.Run(plan, of.Outcome.Seed, world.Hooks{})
+		if err != nil {
+			return nil, err
+		}
+		outcome.Journal = nil // shrinking recreates it
+		return s.failures(of.Name, outcome), nil
+	}
+	return filter
 }
 
-// unaccepted returns the failures of one run that Options.Accept does not cover. Each may be of
-// another run than the given one: of its plan without the accepted faults.
-func (s subject) unaccepted(failures []finding.Failure) (rest []finding.Failure, err error) {
-	covered := map[int][]finding.Violation{}
-	s.uncounted = true
-	for _, failure := range failures {
-		entry := s.acceptedBy(failure)
-		for entry >= 0 && s.options.Accept[entry].needsFault() {
-			without := failure.Outcome.Plan
-			without.Faults = slices.DeleteFunc(slices.Clone(without.Faults), s.options.Accept[entry].causedBy)
-			if isFaultFree(without) {
-				break
-			}
-			outcome, err := s.Run(without, failure.Outcome.Seed, world.Hooks{})
-			if err != nil {
-				return nil, err
-			}
-			outcome.Journal = nil
-			again := s.failures(failure.Name, outcome)
-			i := slices.IndexFunc(again, func(f finding.Failure) bool { return f.Violation.Property == failure.Violation.Property })
-			if i < 0 {
-				break
-			}
-			failure, entry = again[i], s.acceptedBy(again[i])
-		}
-		if entry < 0 {
-			rest = append(rest, failure)
-		} else {
-			covered[entry] = append(covered[entry], failure.Violation)
-		}
+// unaccepted returns the failures of one run that Options.Accept does not cover, and counts the rest.
+func (s subject) unaccepted(failures []finding.Failure) ([]finding.Failure, error) {
+	if len(failures) == 0 {
+		return nil, nil
 	}
+	rest, covered, err := s.filter().Unaccepted(failures)
 	for entry, all := range covered {
 		s.seen.accepted.add(entry, all...)
 	}
-	return rest, nil
+	return rest, err
 }
 
-// addFindings appends the failures whose finding is not yet among the known ones.
-func addFindings(known []finding.Failure, failures ...finding.Failure) []finding.Failure {
+// distinctFindings returns the first failure of each finding.
+func distinctFindings(failures []finding.Failure) (first []finding.Failure) {
 	for _, failure := range failures {
-		if !slices.ContainsFunc(known, func(f finding.Failure) bool { return f.Violation.SameFinding(failure.Violation) }) {
-			known = append(known, failure)
+		if !slices.ContainsFunc(first, func(f finding.Failure) bool { return f.Violation.SameFinding(failure.Violation) }) {
+			first = append(first, failure)
 		}
 	}
-	return known
+	return first
 }
 
 // goesOn reports whether a run continues after a violation that is not accepted.
-func (s subject) goesOn(v finding.Violation) bool {
-	return s.options.KeepGoing && (s.stopAt == nil || !s.stopAt.SameFinding(v))
+func (s subject) goesOn(v finding.Violation, plan faults.Plan) bool {
+	switch {
+	case s.stopAt != nil && s.stopAt.SameFinding(v):
+		return false
+	case s.test != nil:
+		return testGoesOn(v, plan)
+	}
+	return s.options.KeepGoing
+}
+
+// Rerunning implements runner.Replayable. A loop that spins is found by real time, so it has no
+// exact replay.
+func (s subject) Rerunning(stopAt *finding.Violation) finding.Subject {
+	if stopAt != nil && stopAt.Property == noSpinning {
+		return nil
+	}
+	s.rerun = true
+	if s.test == nil { // the failures of a test are of whole runs
+		s.stopAt = stopAt
+	}
+	return s
+}
+
+// replayLimit is the real time that a fresh process gets for some runs.
+func (s subject) replayLimit(runs int) time.Duration {
+	return max(s.options.shrinkBudget(), time.Duration(2*runs)*s.seen.pace.longestRun())
+}
+
+// fatalFailure returns the failure of a search that has ended an earlier worker, or nil.
+func (s subject) fatalFailure() *finding.Failure {
+	s.rerun = true
+	run := func(plan faults.Plan, seed uint64) {
+		_, _ = s.simulate(plan, seed, world.Hooks{}) // only its death would say something
+	}
+	return runner.Suspect{Search: s.search, Run: run, Given: s.options.Plan != "", Start: startTime}.FatalFailure()
 }

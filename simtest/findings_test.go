@@ -136,7 +136,7 @@ func payments(paths ...string) func(*World) {
 func TestThePrintedAcceptLineCoversItsFindingAndNoOther(t *testing.T) {
 	test := &logRecorder{TB: t}
 	Check(test, Options{KeepGoing: true, Runs: NoRuns}, payments("charge-1", "charge-2"))
-	printed := Finding{Invariant: "no money moves twice", Subject: "charge-*", Reason: "known"}
+	printed := Finding{Invariant: "no money moves twice", Subject: "charge-*", Replica: "billing", Reason: "known"}
 	if text := test.errors.String(); strings.Count(text, "\naccept ") != 1 || !strings.Contains(text, "{{"+printed.String()+", Reason: ") {
 		t.Fatalf("want only %s in:\n%s", printed, text)
 	}

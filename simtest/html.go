@@ -1,37 +1,21 @@
 package simtest
 
 import (
-	"crypto/sha256"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/page"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 )
 
 // reportDir is the folder for HTML reports. The environment variable is for go test ./..., where
 // not every package defines the flag.
 var reportDir = flag.String("simtest.report", os.Getenv("FENCEPOST_REPORT"), "write an HTML page about each failure into this `folder`")
-
-var unsafeChars = regexp.MustCompile(`[^A-Za-z0-9_.-]+`)
-
-func slug(name string) string { return strings.Trim(unsafeChars.ReplaceAllString(name, "-"), "-") }
-
-// fileName makes a portable file name. It adds a hash if more than separators would be lost.
-func fileName(name string) string {
-	const maxLength = 150
-	short := slug(name)
-	if len(short) <= maxLength && short == strings.NewReplacer("/", "-", " ", "-").Replace(name) {
-		return short
-	}
-	return fmt.Sprintf("%.*s-%.4x", maxLength, short, sha256.Sum256([]byte(name)))
-}
 
 // writeReport writes the HTML report of a failure if reports are enabled, and returns a line that
 // names the file.
@@ -47,10 +31,11 @@ func (c checkID) writeReport(failure *finding.Failure, story finding.Story) stri
 	if c.finding > 1 {
 		test = fmt.Sprintf("%s, finding %d", test, c.finding)
 	}
-	name := fileName(tests+"-"+test+"-"+failure.Violation.Property) + ".html"
-	path, err := filepath.Abs(filepath.Join(*reportDir, name))
+	name := runner.FileName(tests+"-"+test+"-"+failure.Violation.Property) + ".html"
+	path := runner.InPackage(filepath.Join(*reportDir, name))
+	html, err := pageOf(test, failure, story, strings.Replace(replayOptions(failure), "Options{", "simtest.Options{", 1))
 	if err == nil {
-		err = writePage(path, test, failure, story, strings.Replace(replayOptions(failure), "Options{", "simtest.Options{", 1))
+		err = writePage(path, html)
 	}
 	if err != nil {
 		return fmt.Sprintf("\nno report: %v\n", err)
@@ -58,16 +43,19 @@ func (c checkID) writeReport(failure *finding.Failure, story finding.Story) stri
 	return fmt.Sprintf("\nreport    %s\n", path)
 }
 
-func writePage(path, test string, failure *finding.Failure, story finding.Story, reproduce string) error {
+func writePage(path, html string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
 		return err
 	}
-	file, err := os.Create(path)
-	if err != nil {
-		return err
-	}
+	return os.WriteFile(path, []byte(html), 0o666)
+}
+
+// pageOf returns the HTML page of a failure.
+func pageOf(test string, failure *finding.Failure, story finding.Story, reproduce string) (string, error) {
 	p, j := page.OfFailure(test, failure), failure.Outcome.Journal
 	p.Reproduce, p.Evidence, p.Race = reproduce, evidence(j, failure.Violation), story.Text(failure.Violation)
 	p.Sentences = timeline.User(j, engineView(j), p.Evidence)
-	return errors.Join(renderPage(file, p), file.Close())
+	var html strings.Builder
+	err := renderPage(&html, p)
+	return html.String(), err
 }

@@ -3,6 +3,7 @@ package simtest
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,10 +12,8 @@ import (
 	"testing/fstest"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
-	"github.com/fencepost-sim/fencepost/properties"
 )
 
 // errorRecorder is a testing.TB that records errors instead of failing.
@@ -31,7 +30,7 @@ func (n *errorRecorder) Error(args ...any)            { n.output += args[0].(str
 func (n *errorRecorder) Errorf(f string, args ...any) { n.output += f + args[0].(string) }
 
 func TestAPlanThatFailedIsKeptAndTriedFirst(t *testing.T) {
-	t.Chdir(t.TempDir())
+	t.Cleanup(func() { _ = os.RemoveAll("testdata/simtest") }) // git would show what remains
 	t.Setenv(keepVariable, "yes")
 	folder := *reportDir
 	*reportDir = "" // a report needs extra runs, and this test counts runs
@@ -85,46 +84,6 @@ func TestUnacknowledgedDecrementLowersTheBound(t *testing.T) {
 	}
 }
 
-func TestEveryTestNameGetsItsOwnFolder(t *testing.T) {
-	long, seen := strings.Repeat("x", 300), map[string]bool{}
-	for _, test := range []string{"T", "T/заказ", "T/оплата", "T/1+1", "T/1*1", long + "a", long + "b"} {
-		name := fileName(test)
-		if seen[name] || len(name) > 200 || unsafeChars.MatchString(name) {
-			t.Errorf("%s: folder %s", test, name)
-		}
-		seen[name] = true
-	}
-}
-
-func TestKeptPlansOfAnyReleaseAndEditorAreRead(t *testing.T) {
-	t.Chdir(t.TempDir())
-	const rest = " point=driver.insert position=before occurrence=1 span=1s\n"
-	const want = `fault crash process="worker 1"` + rest
-	err := os.CopyFS(keptFolder+"/TestKept", fstest.MapFS{
-		"released.txt": {Data: []byte("# it died\nsecond line\nseed 7\nfault crash process=worker 1" + rest)},
-		"edited.txt":   {Data: []byte("\ufeff\r\n seed\t7 # why\r\n\r\n" + want)},
-		"parents.txt":  {Data: []byte("# test: TestKept\nseed 1\n")},
-		".DS_Store":    {},
-		"README.md":    {Data: []byte("Plans.")},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	paths, err := keptPlans("TestKept/заказ")
-	if err != nil || len(paths) != 2 {
-		t.Fatalf("got %q, %v", paths, err)
-	}
-	for _, path := range paths {
-		var options Options
-		if err := options.readPlan(path); err != nil {
-			t.Fatal(err)
-		}
-		if plan, err := faults.Parse(options.Plan); plan.String() != want || options.Seed != 7 {
-			t.Errorf("%s: seed %d, plan %s, %v", path, options.Seed, plan, err)
-		}
-	}
-}
-
 type logCounter struct {
 	testing.TB
 	logs int
@@ -133,13 +92,13 @@ type logCounter struct {
 func (c *logCounter) Logf(string, ...any) { c.logs++ }
 
 func TestAPlanIsStaleOnlyIfNoCheckOfItsTestUsesIt(t *testing.T) {
-	used, unused := &Report{}, &Report{NotTriggered: []faults.Fault{{Kind: faults.Crash}}}
-	for want, checks := range [][]*Report{0: {unused, used, unused}, 1: {unused, unused}} {
+	used, unused := runner.KeptResult{Path: "plan.txt"}, runner.KeptResult{Path: "plan.txt", Unreached: "crash"}
+	for want, checks := range [][]runner.KeptResult{0: {unused, used, unused}, 1: {unused, unused}} {
 		var counter logCounter
 		t.Run("", func(t *testing.T) {
 			counter.TB = t
-			for _, report := range checks {
-				logIfObsolete(&counter, "plan.txt", report, Options{})
+			for _, plan := range checks {
+				logIfObsolete(&counter, plan, Options{})
 			}
 		})
 		if counter.logs != want {
@@ -150,18 +109,19 @@ func TestAPlanIsStaleOnlyIfNoCheckOfItsTestUsesIt(t *testing.T) {
 
 func TestAKeptPlanOfARaceSaysThatItNeedsTheFlag(t *testing.T) {
 	t.Chdir(t.TempDir())
-	t.Setenv(keepVariable, "yes")
 	notes := filepath.Join(t.TempDir(), "notes")
 	t.Setenv("FENCEPOST_NOTES", notes)
-	for _, invariant := range []string{"another", noRace} {
-		keep(t, &finding.Failure{
-			Violation: properties.Violation{Property: invariant, What: "a.go:1 races with a.go:2"},
-			Outcome:   &finding.Outcome{Seed: 1, Journal: new(Journal).Core()},
-		})
-		checkKept(t, checkID{}, Options{}, func(w *World) {
+	for i, invariant := range []string{"another", noRace} {
+		plan := fstest.MapFS{fmt.Sprint(i, ".txt"): {Data: []byte("# " + invariant + ", at step 1 (0s): a.go:1 races with a.go:2\nseed 1\n")}}
+		if err := os.CopyFS("testdata/simtest/"+t.Name(), plan); err != nil {
+			t.Fatal(err)
+		}
+		s := &worldSearch{t: t, options: Options{Runs: NoRuns}, build: func(w *World) {
 			w.Go("a", func(context.Context, *Process) error { return nil })
 			w.Finally("nothing", func() error { return nil })
-		})
+		}}
+		result, _ := s.runner().Run() // the search after the kept plans finds that nothing happens
+		s.printKept(result)
 		text, _ := os.ReadFile(notes)
 		if strings.Contains(string(text), "not looked for without -race") != (invariant == noRace && !simos.WatchesRaces()) {
 			t.Errorf("%s: %q", invariant, text)

@@ -77,7 +77,7 @@ func isPlain(t reflect.Type, depth int) bool {
 }
 
 // narrateStart adds the line of a call. Its arguments are drawn later, so the line is rewritten.
-func (r *runner) narrateStart(c *call) {
+func (r *scriptRunner) narrateStart(c *call) {
 	if r.narrated {
 		r.narrate(c.text() + " …")
 		output := r.w.core.Journal().Output
@@ -85,10 +85,10 @@ func (r *runner) narrateStart(c *call) {
 	}
 }
 
-func (r *runner) narrateHang(c *call) { r.rewrite(c, " …") }
+func (r *scriptRunner) narrateHang(c *call) { r.rewrite(c, " …") }
 
 // narrateResult keeps a call on one line if nothing has happened during it.
-func (r *runner) narrateResult(c *call, err error, began time.Duration) {
+func (r *scriptRunner) narrateResult(c *call, err error, began time.Duration) {
 	if !r.narrated {
 		return
 	}
@@ -107,11 +107,11 @@ func (r *runner) narrateResult(c *call, err error, began time.Duration) {
 	r.narrate(c.text() + result)
 }
 
-func (r *runner) narrate(text string) {
+func (r *scriptRunner) narrate(text string) {
 	r.w.core.Narrate(slices.Index(r.w.core.Journal().Processes, r.p.Name())+1, text)
 }
 
-func (r *runner) rewrite(c *call, end string) {
+func (r *scriptRunner) rewrite(c *call, end string) {
 	output := r.w.core.Journal().Output
 	for i := len(output) - 1; i >= 0 && r.narrated; i-- {
 		if output[i] == c.line {

@@ -3,6 +3,7 @@ package simtest
 import (
 	"context"
 	"fmt"
+	"reflect"
 
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
@@ -33,6 +34,7 @@ func (w *World) Go(name string, main func(ctx context.Context, p *Process) error
 	if main == nil {
 		panic(fmt.Sprintf("simtest: process %q has no main function", name))
 	}
+	w.addReplica(name, reflect.ValueOf(main))
 	if w.ordinary = true; w.isolate {
 		main = w.isolated(main)
 	}

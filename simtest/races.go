@@ -5,11 +5,12 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 )
 
 // noRace is an invariant of every world under -race.
-const noRace = "no process has a data race"
+const noRace = runner.NoRace
 
 // collectRaces does not end the run. So its journal is the same as without -race, and a race that
 // is accepted hides nothing.

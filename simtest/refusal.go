@@ -3,13 +3,21 @@ package simtest
 // Calls that fail only because they are not simulated, and the violations that follow from them.
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
+
+// refusalError says that a run cannot be simulated. It wraps ErrInvalid.
+type refusalError struct {
+	// cause is what the run has done. lead and advice surround it in the message for simtest's users.
+	lead, cause, advice string
+}
+
+func (e *refusalError) Error() string { return ErrInvalid.Error() + ": " + e.lead + e.cause + e.advice }
+func (e *refusalError) Unwrap() error { return ErrInvalid }
 
 func (w *World) refusedCall(key, text string) {
 	if !slices.ContainsFunc(w.refusals, func(l limit) bool { return l.key == key }) {
@@ -40,8 +48,8 @@ func (s subject) blameRefusal(plan faults.Plan, outcome *finding.Outcome, refusa
 		}
 	}
 	if i := slices.IndexFunc(refusals, suspect); i >= 0 {
-		return fmt.Errorf("%w: not simulated: %s. The run cannot be judged; it ended with: %s",
-			ErrInvalid, refusals[i].text, outcome.Violations[0].What)
+		advice := ". The run cannot be judged; it ended with: " + outcome.Violations[0].What
+		return &refusalError{lead: "not simulated: ", cause: refusals[i].text, advice: advice}
 	}
 	return nil
 }

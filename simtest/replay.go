@@ -13,7 +13,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
@@ -47,11 +49,8 @@ func (o Options) withReplay() Options {
 type checkID struct {
 	test   string
 	number int // among those of the test, from 1
-	// callers is the stack of the call. Unlike number, it holds in a process that makes the test's
-	// calls in another order.
+	// callers is the stack of the call; see runner.Fresh.
 	callers string
-	// alone says that a fresh process cannot disturb another test, and so may start at once.
-	alone bool
 	// finding numbers the failures of Options.KeepGoing, which may violate the same invariant.
 	finding int
 }
@@ -70,6 +69,25 @@ func checkCount(t testing.TB) *atomic.Int64 {
 
 func nextCheck(t testing.TB) checkID {
 	return checkID{test: t.Name(), number: int(checkCount(t).Add(1)), callers: worker.Callers()}
+}
+
+// fresh returns nil for a test that no fresh process can select.
+func (c checkID) fresh(t testing.TB) *runner.Fresh {
+	if _, ok := t.(*testing.T); !ok || c.test == "" {
+		return nil
+	}
+	return &runner.Fresh{Test: c.test, Callers: c.callers}
+}
+
+// answerReplays is all that a search does in a fresh process. It ends the test if it has answered.
+func (c checkID) answerReplays(t testing.TB, prepare func() (runner.Replayable, error)) {
+	done, err := (&runner.Fresh{Test: c.test, Callers: c.callers}).Answer(prepare)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if done {
+		t.SkipNow()
+	}
 }
 
 // selected applies -simtest.check. It is meant for the test that -run names, although go test also
@@ -95,6 +113,11 @@ func (c checkID) selected(t testing.TB) bool {
 
 // replayLine returns the command that runs only the failure's plan, with this test's build flags.
 func (c checkID) replayLine(failure *finding.Failure) string {
+	return "\nreproduce " + c.replayCommand(failure, failure.Outcome.Plan) + "\n"
+}
+
+// replayCommand is replayLine for a form of the failure's plan, without the label.
+func (c checkID) replayCommand(failure *finding.Failure, plan faults.Plan) string {
 	words := []string{"test", "."}
 	if info, known := debug.ReadBuildInfo(); known {
 		if name := strings.TrimSuffix(info.Path, ".test"); name != "" && name != "command-line-arguments" {
@@ -111,14 +134,13 @@ func (c checkID) replayLine(failure *finding.Failure) string {
 	if followsAnother(failure) {
 		words = append(words, "-simtest.keepgoing")
 	}
-	for line := range strings.Lines(failure.Outcome.Plan.String()) {
+	for line := range strings.Lines(plan.String()) {
 		words = append(words, "-simtest.plan", strings.TrimSpace(line))
 	}
-	command := "go " + shell.Join(words...)
 	if simos.Available() && !overlay.Rebuilds {
-		command = shell.Simrun(words...)
+		return shell.Simrun(words...)
 	}
-	return "\nreproduce " + command + "\n"
+	return "go " + shell.Join(words...)
 }
 
 // followsAnother reports whether a run reaches its failure only by going on after another.

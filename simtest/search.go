@@ -11,6 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
@@ -91,20 +92,25 @@ func (h *searcher) run(trial search.Trial, hooks search.Hooks) (j *journal.Journ
 	j, outcome.Journal = outcome.Journal, nil // Shrink recreates it
 	failures, err := h.subject.unaccepted(h.subject.failures(fmt.Sprintf("seed %d", trial.Seed), outcome))
 	return j, func() (news bool) {
-		known := len(h.report.failures)
-		if h.KeepGoing {
-			h.report.failures = addFindings(h.report.failures, failures...)
-		} else {
+		if !h.KeepGoing {
 			h.report.failures = append(h.report.failures, failures...)
+			return len(failures) > 0
 		}
-		return len(h.report.failures) > known
+		for _, failure := range failures {
+			known, grown, err := h.subject.filter().AddNews(h.report.failures, failure)
+			h.report.failures = known
+			h.Err = cmp.Or(h.Err, err)
+			news = news || grown
+		}
+		return news
 	}, err
 }
 
 // countCauses shrinks the failures that are new, since only a shrunk plan shows its cause.
 func (h *searcher) countCauses() int {
-	for _, f := range shrinkEach(h.subject.options, h.report.failures[len(h.causes):]) {
-		h.report.failures[len(h.causes)] = *f
+	first := len(h.causes)
+	for i, f := range runner.ShrinkAll(h.report.failures[first:], h.subject.ShrinkRules().Budget, nil) {
+		h.report.failures[first+i] = *f
 		h.causes = append(h.causes, finding.CauseOf(f, finding.StoryOf(f)))
 	}
 	count := len(finding.ByCause(h.causes, func(c finding.Cause) finding.Cause { return c }))

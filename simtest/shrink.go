@@ -3,11 +3,8 @@ package simtest
 // From a failing run to one that is worth reading.
 
 import (
-	"cmp"
 	"fmt"
-	"runtime"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
@@ -19,61 +16,13 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
-// shrinkEach shrinks the first failure of each invariant, or with KeepGoing of each finding. It
-// prints their plans first if a timeout may end the test meanwhile. A given plan stays as it is.
-func shrinkEach(o Options, failures []finding.Failure) []*finding.Failure {
-	if resolved, _ := o.resolved(); !resolved.KeepGoing && o.Plan == "" { // the search has validated them
-		failures = perInvariant(failures)
-	}
-	failures = addFindings(nil, failures...)
-	smallest := make([]*finding.Failure, len(failures))
-	if len(failures) == 0 || o.Plan != "" {
-		for i := range failures {
-			smallest[i] = &failures[i]
-		}
-		return smallest
-	}
-	s, ours := failures[0].Subject.(subject)
-	if !ours { // a fatal error
-		return []*finding.Failure{&failures[0]}
-	}
-	limit := s.ShrinkRules().Budget
-	end := time.Now().Add(limit)
-	for _, failure := range failures {
-		o.progress(fitted("shrinking a failure: " + headlineOf(failure.Violation.String())))
-		if !o.testEnds.IsZero() && o.testEnds.Before(end.Add(limit)) {
-			o.progress(fmt.Sprintf("-timeout is near; unshrunk, it replays with Seed: %d, Plan: %q",
-				failure.Outcome.Seed, cmp.Or(failure.Outcome.Plan.String(), "\n")))
-		}
-	}
-	var cut atomic.Bool
-	cores := runtime.GOMAXPROCS(0)
-	_ = search.Each(len(failures), func(i int) error { // it returns no error
-		// The failures share one budget. What an earlier one leaves goes to the later ones.
-		own, began := failures[i].Subject.(subject), time.Now()
-		own.shrinkFor = max(time.Until(end)/time.Duration((len(failures)-i+cores-1)/cores), time.Nanosecond)
-		failures[i].Subject = own
-		if smallest[i] = failures[i].Shrink(); time.Since(began) > own.shrinkFor {
-			cut.Store(true)
-		}
-		return nil
-	})
-	if cut.Load() {
-		o.progress(fmt.Sprintf("shrinking stopped after %v, so the plan may not be minimal; "+
-			"Options.Budget gives more time", limit.Round(time.Second)))
-	}
-	return smallest
-}
-
 // shrinkBudget has a minimum, so that even a very short search shrinks its failure.
 func (o Options) shrinkBudget() time.Duration { return max(o.Budget/2, 5*time.Second) }
 
 // ShrinkRules implements search.Ruled.
 func (s subject) ShrinkRules() search.Rules {
 	rules := search.Rules{Budget: s.options.shrinkBudget(), KeepsBug: true}
-	if s.shrinkFor > 0 {
-		rules.Budget = s.shrinkFor
-	} else if deadline := s.seen.deadline.Load(); deadline != nil {
+	if deadline := s.seen.deadline.Load(); deadline != nil {
 		rules.Budget += max(0, time.Until(*deadline))
 	}
 	return rules

@@ -2,14 +2,13 @@ package simtest
 
 import (
 	"context"
-	"io"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 )
 
 // slowNotes writes three notes, and reports what complain says about the time that each takes.
@@ -76,14 +75,23 @@ func TestAFailureIsAnnouncedBeforeItIsShrunk(t *testing.T) {
 		slowNotes(func(_ int, took time.Duration) string { return strings.Repeat("delay", int(min(took/time.Second, 1))) })(w)
 	}
 	options := Options{Budget: time.Hour, testEnds: time.Now().Add(time.Minute), log: func(line string) { happened = append(happened, line) }}
-	report := mustExplore(t, options, build)
+	s := &worldSearch{t: t, report: mustExplore(t, options, build)}
 	searched, happened = true, nil
-	shrinkEach(options, report.failures)
+	r := s.runner()
+	r.Search, r.SkipKept, r.Fresh = alreadyFound{s}, true, nil
+	if _, err := r.Run(); err != nil {
+		t.Fatal(err)
+	}
 	if len(happened) < 3 || !strings.HasPrefix(happened[0], "shrinking a failure: a complaint") || !strings.Contains(happened[1], `Plan: "`) || !strings.Contains(happened[1], "fault ") ||
 		happened[2] != "a run" {
 		t.Errorf("%q", happened)
 	}
 }
+
+// alreadyFound is a search whose report is there.
+type alreadyFound struct{ *worldSearch }
+
+func (s alreadyFound) Find() ([]finding.Failure, error) { return perInvariant(s.report.failures), nil }
 
 func TestOnlyAFaultThatManyAcceptGetsANote(t *testing.T) {
 	accepted := []faults.Kind{
@@ -100,22 +108,5 @@ func TestOnlyAFaultThatManyAcceptGetsANote(t *testing.T) {
 		if strings.Count(note, `{{Kinds: []faults.Kind{"`+string(entry.Kind)+`"}}}}`) != want {
 			t.Errorf("%s: %q", entry.Kind, note)
 		}
-	}
-}
-
-func TestFailuresShareOneBudgetForShrinking(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	options := Options{KeepGoing: true, Budget: time.Hour}
-	failures := mustExplore(t, options, func(w *World) {
-		twoBugs(w)
-		w.Finally("another invariant", func() error { return io.EOF })
-	}).failures
-	whole := failures[0].Subject.(subject).ShrinkRules().Budget
-	shrunk := shrinkEach(options, failures)
-	if len(shrunk) < 2 {
-		t.Fatalf("%d findings", len(shrunk))
-	}
-	if first := shrunk[0].Subject.(subject).ShrinkRules().Budget; first > whole/time.Duration(len(shrunk)) {
-		t.Errorf("the first of %d failures gets %v of %v", len(shrunk), first, whole)
 	}
 }

@@ -11,12 +11,11 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
-	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -80,62 +79,17 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 	}
 	defer gcpolicy.Borrow()()
 	if worker.Replaying() {
-		check.answerReplays(t, func() (subject, error) {
+		check.answerReplays(t, func() (runner.Replayable, error) {
 			options, err := options.resolved()
 			if err != nil {
-				return subject{}, err
+				return nil, err
 			}
 			return newSubject(options, build).prepared()
 		})
 		return
 	}
-	var stale []string
-	if options = options.withReplay().sharingPreparation(); options.Plan == "" {
-		var failed bool
-		if stale, failed = checkKept(t, check, options, build); failed {
-			return
-		}
-	}
-	options = options.logging(t)
-	hasSearched.Store(true)
-	report, err := Explore(options, build)
-	if err != nil {
-		t.Fatal(err)
-	}
-	causes := check.reportCauses(t, shrinkEach(options, report.failures))
-	for _, fault := range report.NotTriggered {
-		if names := report.Journal.Processes; fault.Process != faults.AnyProcess && !slices.Contains(names, fault.Process) {
-			t.Errorf("this fault of Options.Plan names an unknown process: %s; the world has %q", fault, names)
-			continue
-		}
-		t.Errorf("the run never reached the injection point of this fault of Options.Plan: %s", fault)
-	}
-	if len(report.NotTriggered) == 0 && report.unreached() != "" {
-		t.Error("the run never reached a switch of Options.Plan")
-	}
-	for _, fault := range report.Ineffective {
-		t.Errorf("this fault of Options.Plan has no effect: %s", fault)
-	}
-	if j := (*journal.Journal)(report.Journal); j != nil && slices.ContainsFunc(j.Output, func(o journal.Output) bool { return !o.Note }) && len(report.failures) == 0 {
-		var text strings.Builder
-		_ = timeline.Write(&text, j, timeline.User(j, engineView(j), nil)) // a strings.Builder does not fail
-		t.Log("the timeline, with the programs' output:\n" + text.String())
-	}
-	if report.doubt(stale...); options.Plan == "" && report.Status != Failed && report.Warning == "" {
-		if warning, err := check.checkSamples(t, report.searched); warning != "" {
-			report.doubt(warning)
-		} else if err != nil {
-			t.Log(err)
-		}
-	}
-	if options.Plan == "" && report.Status != Failed {
-		report.searched.logOmissions(t)
-	}
-	options, _ = options.resolved() // Explore has validated them
-	report.log(t, options)          // last, so that failures are printed first
-	if causes != "" {
-		t.Log(causes)
-	}
+	s := &worldSearch{t: t, check: check, options: options.withReplay().sharingPreparation(), build: build}
+	s.print(s.runner().Run())
 }
 
 // Explore runs the search of [Check] and returns the result instead of failing a test. A violation
@@ -207,6 +161,9 @@ func (s subject) runSearch() (*Report, error) {
 	if report.failures, err = s.unaccepted(found); err != nil {
 		return nil, err
 	}
+	if s.options.KeepGoing {
+		report.failures = distinctFindings(report.failures)
+	}
 	if len(report.failures) > 0 && (!s.options.KeepGoing || baseline.Journal.Ended() == interrupted) {
 		return report, nil
 	}
@@ -258,7 +215,7 @@ func (s subject) runPlan() (*Report, error) {
 // showAccepted lets a given plan fail with an accepted finding, if it has no other: that is how a
 // user looks at one. Races and the SDK's assertions that are accepted outright stay so.
 func (s subject) showAccepted(outcome *finding.Outcome) (*finding.Outcome, error) {
-	isNew := func(f finding.Failure) bool { return s.acceptedBy(f) < 0 }
+	isNew := func(f finding.Failure) bool { return s.filter().Entry(f) < 0 }
 	if failures := s.failures("", outcome); slices.ContainsFunc(failures, isNew) {
 		outcome.Violations = slices.DeleteFunc(outcome.Violations, func(v finding.Violation) bool {
 			return !isNew(finding.Failure{Outcome: outcome, Violation: v})
@@ -267,7 +224,7 @@ func (s subject) showAccepted(outcome *finding.Outcome) (*finding.Outcome, error
 	}
 	accept := s.options.Accept
 	s.options.Accept = slices.DeleteFunc(slices.Clone(accept), func(f Finding) bool {
-		return f.needsFault() || f.Invariant != noRace && !s.seen.sdk.has(f.Invariant)
+		return f.known().NeedsFault() || f.Invariant != noRace && !s.seen.sdk.has(f.Invariant)
 	})
 	if len(accept) == len(s.options.Accept) || len(outcome.Violations) == 0 && !s.seen.accepted.any() {
 		return outcome, nil

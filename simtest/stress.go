@@ -6,13 +6,18 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/attribute"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/text/inert"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -43,42 +48,103 @@ func Stress(t *testing.T, test func(t *testing.T)) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	request := stress.Request{
-		Budget: options.Budget, Seed: options.Seed, Plan: options.Plan, Replay: options.Plan != "",
-		Keep: os.Getenv(keepVariable) != "", Report: *reportDir,
-	}
-	result, err := searchTest(t, test, request)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, note := range result.Incomplete {
-		t.Log("not simulated: " + note)
-		notify(t, attribute.Incomplete, "not simulated: "+note)
-	}
-	for _, note := range result.Obsolete {
-		t.Log(note)
-		notify(t, attribute.Obsolete, note)
-	}
-	for _, note := range result.Accepted {
-		t.Log(note)
-		notify(t, attribute.Accepted, note)
-	}
-	if result.Class == stress.AlwaysFails && t.Run("unsimulated", test) {
-		result.Class, result.Reason = stress.NotSimulated, stress.OnlyWhenSimulated+result.Reason
-	}
-	switch result.Class {
-	case stress.Fails, stress.AlwaysFails:
-		if result.Kept != "" {
-			attribute.Set(t, attribute.Kept, result.Kept)
+	printStress(t, test, searchWholly(t, test, options))
+}
+
+// searchWholly runs slices until the budget is spent, and returns their results as one.
+func searchWholly(t *testing.T, test func(*testing.T), options Options) stress.Result {
+	t.Helper()
+	request := stress.Request{ShrinkBudget: options.shrinkBudget(), Patience: options.Budget, Pages: *reportDir != ""}
+	request.Seed = options.Seed
+	request.Plan = options.Plan
+	request.Replay = options.Plan != ""
+	request.Keep = os.Getenv(keepVariable) != ""
+	check := nextCheck(t)
+	deadline := time.Now().Add(options.Budget)
+	var all stress.Result
+	for {
+		request.Budget = time.Until(deadline)
+		result, err := searchTest(t, check, test, request, nil)
+		if err != nil {
+			t.Fatal(err)
 		}
-		t.Error("violated: " + result.Story + "\n" + result.Footer())
-	case stress.NotSimulated, stress.Skipped:
-		t.Skipf("%s: %s", result.Class, result.Reason)
-	case stress.Timing:
-		t.Logf("%s, with a margin of %v: %s", result.Class, result.Margin, result.Reason)
-	default:
+		all.Add(result)
+		request.State = result.State
+		failsAlways := slices.ContainsFunc(result.Findings, func(f stress.Finding) bool { return f.Class == stress.AlwaysFails })
+		isOver := result.Status != stress.Searched || result.State.Complete || request.Replay || failsAlways
+		if isOver || time.Now().After(deadline) {
+			return all
+		}
+	}
+}
+
+var noteKeys = map[stress.NoteKind]attribute.Key{
+	stress.Incomplete:     attribute.Incomplete,
+	stress.Obsolete:       attribute.Obsolete,
+	stress.AcceptedMet:    attribute.Accepted,
+	stress.AcceptedNotMet: attribute.Accepted,
+}
+
+func printStress(t *testing.T, test func(*testing.T), result stress.Result) {
+	t.Helper()
+	for _, note := range result.Notes {
+		text := note.String()
+		if note.Kind == stress.Incomplete {
+			text = "not simulated: " + note.Subject
+		}
+		t.Log(inert.Text(text))
+		if key, ok := noteKeys[note.Kind]; ok {
+			notify(t, key, text)
+		}
+	}
+	failsAlways := slices.IndexFunc(result.Findings, func(f stress.Finding) bool { return f.Class == stress.AlwaysFails })
+	if failsAlways >= 0 && t.Run("unsimulated", test) {
+		t.Skipf("%s: %s%s", stress.NotSimulated, stress.OnlyWhenSimulated, inert.Text(result.Findings[failsAlways].Reason(t.Name())))
+	}
+	doubt := ""
+	for i, f := range result.Findings {
+		reason := inert.Text(f.Reason(t.Name()))
+		switch {
+		case f.Replay.Lost:
+			doubt = stress.DoesNotReplay + reason + "; " + strings.Join(strings.Fields(f.Replay.Difference), " ")
+		case f.Class == stress.Timing:
+			t.Logf("%s (%s): %s", f.Class, f.Condition(), reason)
+		default:
+			t.Error("violated: " + reason + "\n" + inert.Text(f.Details()) + "\n" + stressFooter(t, &f, i))
+		}
+	}
+	switch {
+	case t.Failed():
+	case doubt != "":
+		t.Skipf("%s: %s", stress.NotSimulated, doubt)
+	case result.Status != stress.Searched:
+		t.Skipf("%s: %s", result.Status, inert.Text(result.Reason))
+	case len(result.Findings) == 0:
 		t.Logf("no failure in %d runs", result.Runs)
 	}
+}
+
+// stressFooter writes the page of the test's finding with the given index. It returns the command
+// that replays the failure, and the names of its files.
+func stressFooter(t *testing.T, f *stress.Finding, index int) string {
+	t.Helper()
+	text := "reproduce " + f.Reproduce + "\n"
+	if f.Page != "" {
+		name := strings.TrimSuffix(filepath.Base(os.Args[0]), ".test") + "-" + t.Name()
+		if index > 0 {
+			name += fmt.Sprint("-", index+1)
+		}
+		path := runner.InPackage(filepath.Join(*reportDir, runner.FileName(name)+".html"))
+		if err := writePage(path, f.Page); err != nil {
+			t.Error(err)
+		}
+		text += "report    " + path + "\n"
+	}
+	if f.Kept != "" {
+		attribute.Set(t, attribute.Kept, f.Kept)
+		text += "kept      " + f.Kept + ": commit it, and it is tried first from now on\n"
+	}
+	return text
 }
 
 // stressRebuilt runs one test in a binary that has the deterministic runtime.
@@ -110,33 +176,50 @@ func stressRebuilt(t *testing.T) {
 //
 //lint:ignore U1000 see above
 func stressWrapper() func(*testing.T) {
-	text := os.Getenv(stress.Variable)
-	if text == stress.Off || text == "" {
+	path := os.Getenv(stress.Variable)
+	if path == stress.Off || path == "" {
 		return nil
 	}
 	_ = os.Unsetenv(stress.Variable) // the name is valid
+	var request stress.Request
+	text, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(text, &request)
+	}
+	served := false
 	return func(t *testing.T) {
-		var request stress.Request
-		if err := json.Unmarshal([]byte(text), &request); err != nil {
+		switch {
+		case err != nil:
 			t.Fatalf("%s: %v", stress.Variable, err)
-		}
-		if request.List {
+		case request.List:
 			fmt.Println("\n" + stress.Listed + t.Name())
-			return
-		}
-		if _, err := worker.Join(); err != nil {
-			t.Fatal(err)
-		}
-		if request.Debug {
-			*breakStep = 1 // turns the watchdog off
-		}
-		result, err := searchTest(t, nil, request)
-		if err != nil {
-			result = stress.Result{Error: err.Error()}
-		}
-		encoded, _ := json.Marshal(result) // it has only numbers and strings
-		if err := os.WriteFile(request.Output, encoded, 0o600); err != nil {
-			t.Fatal(err)
+		case !served: // a package and its external tests may use one name, and a run has both
+			served = true
+			serveRequest(t, request)
 		}
 	}
+}
+
+// serveRequest searches the test that a binary of simrun stress was started for.
+func serveRequest(t *testing.T, request stress.Request) {
+	if _, err := worker.Join(); err != nil {
+		t.Fatal(err)
+	}
+	if request.Debug {
+		*breakStep = 1 // turns the watchdog off
+	}
+	write := func(result stress.Result) {
+		encoded, err := json.Marshal(result)
+		if err == nil {
+			err = os.WriteFile(request.Output, encoded, 0o600)
+		}
+		if err != nil {
+			t.Error(err)
+		}
+	}
+	result, err := searchTest(t, nextCheck(t), nil, request, write)
+	if err != nil {
+		result = stress.Result{Error: err.Error()}
+	}
+	write(result)
 }

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"os"
 	"regexp"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
@@ -43,48 +45,143 @@ type testRunner interface {
 
 // ordinaryTest builds the world of a test. Without a body, that runs the test binary.
 type ordinaryTest struct {
-	runner   testRunner
-	body     func(*testing.T)
-	setting  simos.TestSetting
-	run      hooks.SimTestRun
-	skipped  atomic.Pointer[string]
+	runner  testRunner
+	body    func(*testing.T)
+	setting simos.TestSetting
+	// pattern selects the test, unless together names several that run in one process.
+	pattern  string
+	together []string
+	// shuffle is stress.Request.Shuffle, and parallel the value of -test.parallel.
+	shuffle  int64
+	parallel int
+	match    func(pattern, name string) (bool, error)
+	facts    *testFacts
+}
+
+// testFacts is what the runs of a test have shown, besides their failures.
+type testFacts struct {
+	// ran says that a test has ended without skipping itself.
+	ran atomic.Bool
+	// matched says that a test has had the subtests that the pattern selects.
+	matched  atomic.Bool
 	parallel atomic.Bool
+	// skipped is the log of a test that has skipped itself.
+	skipped atomic.Pointer[string]
+}
+
+func (f *testFacts) add(end hooks.SimTestEnd) {
+	if end.Skipped {
+		f.skipped.Store(&end.Log)
+	} else {
+		f.ran.Store(true)
+	}
+	if end.Matched {
+		f.matched.Store(true)
+	}
+	if end.Parallel {
+		f.parallel.Store(true)
+	}
 }
 
 func newOrdinaryTest(t *testing.T, body func(*testing.T), request stress.Request) (*ordinaryTest, error) {
+	const cores = 4 // of a simulated process
 	if err := needRewriter(); err != nil {
 		return nil, fmt.Errorf("%w: Stress: %w", ErrInvalid, err)
 	}
 	folder, err := os.Getwd()
-	setting := simos.TestSetting{Args: append([]string{os.Args[0]}, request.Args...), Env: os.Environ(), Dir: folder, Timeout: testTimeout}
-	o := &ordinaryTest{runner: any(t).(testRunner), body: body, setting: setting}
-	o.run = hooks.SimTestRun{Pattern: cmp.Or(shell.RunPattern(request.Together...), worker.AskedPattern()), Match: regexp.MatchString, Linger: int64(linger)}
-	o.run.Parallel = 4
-	o.run.Ended = func(end hooks.SimTestEnd) {
-		o.parallel.Store(end.Parallel)
-		if end.Skipped {
-			o.skipped.Store(&end.Log)
+	env := os.Environ()
+	if body == nil { // simrun stress gives each binary a folder of its own, whose name would not replay
+		env = slices.DeleteFunc(env, func(v string) bool { return strings.HasPrefix(v, "TMPDIR=") })
+		if request.TempDir != "" {
+			env = append(env, "TMPDIR="+request.TempDir)
 		}
 	}
-	return o, err
+	return &ordinaryTest{
+		runner:   any(t).(testRunner),
+		body:     body,
+		setting:  simos.TestSetting{Args: append([]string{os.Args[0]}, request.Args...), Env: env, Dir: folder, Timeout: testTimeout},
+		pattern:  cmp.Or(request.Pattern, worker.AskedPattern()),
+		together: request.Together,
+		shuffle:  request.Shuffle,
+		parallel: cmp.Or(request.Parallel, cores),
+		match:    regexp.MatchString,
+		facts:    &testFacts{},
+	}, err
+}
+
+// subject returns the subject that runs the test.
+func (o *ordinaryTest) subject(options Options) subject {
+	options.Limit = testLimit
+	s := newSubject(options, o.build)
+	s.test = o
+	s.rerun = true // what a test prints belongs in its timeline
+	s.start = testStart
+	return s
+}
+
+// with returns the subject for a variant of its test.
+func (s subject) with(variant ordinaryTest) subject {
+	s.test = &variant
+	s.build = variant.build
+	return s
+}
+
+// Tests implements runner.SeveralTests.
+func (s subject) Tests() []string {
+	if s.test == nil {
+		return nil
+	}
+	return s.test.together
+}
+
+// WithTests implements runner.SeveralTests.
+func (s subject) WithTests(names []string) finding.Subject {
+	variant := *s.test
+	variant.together = names
+	return s.with(variant)
+}
+
+// order returns the value of -test.shuffle for a run, or zero.
+func (o *ordinaryTest) order(seed uint64) int64 {
+	if o.shuffle == stress.AnyOrder {
+		return max(1, int64(seed&math.MaxInt64))
+	}
+	return o.shuffle
 }
 
 // subtests lists those of a top-level test, by a run in which none matches.
-func (o *ordinaryTest) subtests(s subject, test string) (names []string) {
+func (s subject) subtests(test string) (names []string) {
 	const none = "^no subtest$"
-	listing := &ordinaryTest{runner: o.runner, setting: o.setting, run: o.run}
-	listing.run.Pattern, listing.run.Ended = shell.RunPattern(test)+"/"+none, func(hooks.SimTestEnd) {}
-	listing.run.Match = func(pattern, name string) (bool, error) {
+	listing := *s.test
+	listing.facts = &testFacts{}
+	listing.pattern = shell.RunPattern(test) + "/" + none
+	listing.match = func(pattern, name string) (bool, error) {
 		if !strings.HasPrefix(pattern, "^no") {
 			return regexp.MatchString(pattern, name)
-		} else if name != "non-empty" { // package testing tries each pattern on that
+		}
+		if name != "non-empty" { // package testing tries each pattern on that
 			names = append(names, test+"/"+name)
 		}
 		return false, nil
 	}
-	s.build = listing.build
-	_, _ = s.Run(faults.Plan{Goroutines: &faults.Interleaving{}}, 1, world.Hooks{}) // then it has listed fewer
+	plan, _ := faults.Parse(stress.PlainPlan)          // it is valid
+	_, _ = s.with(listing).Run(plan, 1, world.Hooks{}) // then it has listed fewer
 	return slices.Compact(names)
+}
+
+// testGoesOn reports whether the run of a test continues after a failure, as it does in go test.
+// Most runs with a pause fail, and their cleanups after t.Fatal would cost much and show little.
+func testGoesOn(v finding.Violation, plan faults.Plan) bool {
+	return v.Assertion && !(v.Fatal && stress.Pauses(plan))
+}
+
+// followsFromAssertion reports whether a violation is only the consequence of a failed assertion:
+// the exit status, or a panic or a hang after an assertion that will be reported.
+func (w *World) followsFromAssertion(v finding.Violation) bool {
+	if v.Property == stress.Succeeds {
+		return len(w.violations)+len(w.accepted.met) > 0
+	}
+	return !v.Assertion && len(w.violations) > 0
 }
 
 func (o *ordinaryTest) build(w *World) {
@@ -115,9 +212,15 @@ func (o *ordinaryTest) build(w *World) {
 			w.misuse = fmt.Errorf("%w: %w", ErrInvalid, err)
 			return nil
 		}
-		run := o.run
+		run := hooks.SimTestRun{
+			Pattern:  cmp.Or(shell.RunPattern(o.together...), o.pattern),
+			Match:    o.match,
+			Linger:   int64(linger),
+			Shuffle:  o.order(w.stores.seed),
+			Parallel: o.parallel,
+		}
 		run.Ended = func(end hooks.SimTestEnd) {
-			o.run.Ended(end)
+			o.facts.add(end)
 			w.testEnded = true
 		}
 		o.runner.SimRun(o.body, run)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/bubble"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
@@ -32,8 +33,7 @@ type subject struct {
 	uncounted bool          // a run that Report.Runs leaves out
 	start     time.Time     // if set, in place of that of the options
 	search    string        // its name for the supervisor
-	ofTest    bool          // it is an ordinary test, whose runs end at accepted findings too
-	shrinkFor time.Duration // if set, the time for shrinking a failure
+	test      *ordinaryTest // if it is one
 }
 
 func newSubject(options Options, build func(*World)) subject {
@@ -62,7 +62,8 @@ type observations struct {
 	harmless        sync.Map // the keys of refusals in spite of which a run has passed
 	operations      sync.Map // by name: whether a call has succeeded
 	pace            pace
-	samples         samples
+	samples         runner.Samples
+	roles           atomic.Pointer[runner.Roles]
 	waits           limits                 // each mutex that a violation has waited for, with that symptom
 	guarantees      sync.Map               // the invariants that the code under test claims for itself
 	tooSlow         atomic.Pointer[string] // why the fault-free run was abandoned
@@ -99,9 +100,7 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 	}
 }
 
-func isFaultFree(plan faults.Plan) bool {
-	return plan.Size() == 0 && plan.Schedule == "" && plan.Workload == nil && plan.Goroutines == nil
-}
+func isFaultFree(plan faults.Plan) bool { return runner.IsFaultFree(plan) }
 
 // dialWarning returns a warning if a process could not reach its database or server.
 func (o *observations) dialWarning() string {
@@ -132,8 +131,8 @@ func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding
 			s.seen.waits.add([]limit{{wait, wait}})
 		}
 	}
-	if len(outcome.Violations) == 0 && outcome.Journal.Ended() != interrupted && (!s.rerun || s.ofTest) {
-		s.seen.samples.add(outcome)
+	if len(outcome.Violations) == 0 && outcome.Journal.Ended() != interrupted && (!s.rerun || s.test != nil) {
+		s.seen.samples.Add(outcome)
 	}
 	return outcome, nil
 }
@@ -155,7 +154,7 @@ func (s subject) simulate(plan faults.Plan, seed uint64, hooks world.Hooks) (out
 func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals *[]limit) (outcome *finding.Outcome, err error) {
 	start := cmp.Or(s.start, s.options.start())
 	if plan.Machine != nil {
-		if !s.ofTest {
+		if s.test == nil {
 			return nil, fmt.Errorf("%w: the plan's line \"machine\" is only for stress", ErrInvalid)
 		}
 		start = cmp.Or(plan.Machine.Start, start)
@@ -187,15 +186,19 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 		}
 		s.reports.record(w.requiredReports)
 	}
-	if w.goesOn = s.goesOn; !s.ofTest {
-		w.accepted.accept = s.options.Accept
-	}
+	w.goesOn = func(v finding.Violation) bool { return s.goesOn(v, plan) }
+	w.accepted.accept = s.options.Accept
+	w.ofTest = s.test != nil
 	w.narrated = s.rerun || s.options.Plan != "" || isFaultFree(plan)
 	w.beginWorkloads(plan.Workload, seed)
 	defer kernel.OnSDK(w.calledSDK)()
 	if w.populate(s.build); w.misuse != nil {
 		return nil, w.misuse
 	}
+	if s.seen.roles.Load() == nil {
+		s.seen.roles.Store(new(w.roles()))
+	}
+	w.processRoles = s.roles()
 	if len(w.core.Journal().Processes) == 0 {
 		return nil, fmt.Errorf("%w: the world has no process; add one with World.Go or World.Exec", ErrInvalid)
 	}
@@ -208,7 +211,7 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	}
 	w.core.Run()
 	w.collectRaces()
-	if !s.rerun && !s.uncounted {
+	if (!s.rerun || s.test != nil) && !s.uncounted {
 		s.seen.sdk.add(&w.sdk)
 		for entry, met := range w.accepted.met {
 			s.seen.accepted.add(entry, met...)
@@ -219,6 +222,7 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	}
 	*refusals, w.core.Journal().Workload = w.refusals, w.listed()
 	outcome = &finding.Outcome{Seed: seed, Plan: plan, Journal: w.core.Journal(), Deviations: w.core.Deviations(), Unstruck: w.core.Unstruck()}
+	outcome.MetAccepted = len(w.accepted.met) > 0
 	// The user's invariants first: the rest may follow from them.
 	outcome.Violations = slices.Concat(w.violations, judgeEngine(outcome), w.races)
 	return outcome, nil
@@ -243,8 +247,8 @@ func (w *World) kernelConfig(seed uint64, s subject) simos.Config {
 			}
 		}
 	}
-	abort := func(problem string) {
-		w.misuse = cmp.Or(w.misuse, fmt.Errorf("%w: %s", ErrInvalid, problem))
+	abort := func(cause, advice string) {
+		w.misuse = cmp.Or(w.misuse, error(&refusalError{cause: cause, advice: advice}))
 		w.core.End("cannot be simulated")
 	}
 	return simos.Config{
@@ -254,7 +258,7 @@ func (w *World) kernelConfig(seed uint64, s subject) simos.Config {
 		PowerLoss: slices.ContainsFunc(w.faults, losesWrites),
 		Refused:   w.refusedCall,
 		Abort:     abort,
-		Misuse:    func(what string) { abort(what + "\n" + misuseAdvice) },
+		Misuse:    func(what string) { abort(what, "\n"+misuseAdvice) },
 		Served: func(from *simos.Process, host string) http.RoundTripper {
 			if contact := world.InstanceOf(from); contact != nil && w.servers[host] != nil {
 				return &transport{w, contact}

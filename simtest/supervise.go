@@ -6,6 +6,7 @@ package simtest
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -121,7 +122,9 @@ func (s subject) supervise(w *World, kernel *simos.Kernel, plan faults.Plan, see
 				"Look for a very short ticker or sleep, shorten the workload, or raise Options.Budget",
 				s.options.Budget, time.Duration(v.now-w.start.UnixNano()), v.abandoned)))
 		case v.abandoned != "":
-			outcome.Violations, outcome.Abandoned = nil, v.abandoned
+			// The checks of a world have seen half a run, but an assertion of a test has really failed.
+			outcome.Violations = slices.DeleteFunc(outcome.Violations, func(v finding.Violation) bool { return s.test == nil || !v.Assertion })
+			outcome.Abandoned = v.abandoned
 			s.seen.limits.add([]limit{{"abandoned", v.abandoned}})
 		case kernel.Spinning() != "" && len(outcome.Violations) > 0 && outcome.Violations[0].Property != noSpinning:
 			outcome.Violations[0].What += "\n  " + kernel.Spinning()
@@ -254,7 +257,7 @@ func (v *supervisor) isOverdue(took time.Duration) (overdue bool) {
 			usual = p.longest
 		}
 		overdue = took > max(v.options.overrun(), slowFactor*usual)
-		if v.ofTest { // other tests are waiting for their turn
+		if v.test != nil { // other tests are waiting for their turn
 			overdue = min(took, simos.ProcessorTime()-v.processorAtStart) > max(v.options.Budget, slowestTest)
 		}
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
@@ -85,7 +86,7 @@ func (w *World) acceptsOneOf(invariant string, whole error, parts []error) bool 
 	}
 	return slices.ContainsFunc(w.accepted.accept, func(f Finding) bool {
 		return f.Message != "" && slices.ContainsFunc(parts, func(part error) bool {
-			return part != nil && f.describes(finding.Violation{Property: invariant, What: part.Error()})
+			return part != nil && f.known().Describes(finding.Violation{Property: invariant, What: part.Error()})
 		})
 	})
 }
@@ -100,19 +101,28 @@ type verdict struct {
 	stopped    bool           // by a violation
 	violatedAt *time.Duration // the time of the last one, accepted or not
 	fired      firedFaults
+	// processRoles says which processes are replicas of each other.
+	processRoles runner.Roles
+	// ofTest says that the run is that of an ordinary test.
+	ofTest bool
 }
 
 // record adds a violation, and reports whether the run may go on.
 func (w *World) record(v finding.Violation) (goesOn bool) {
 	v.Step, v.Time, v.Late = w.core.Journal().Steps(), w.Now(), w.testEnded && v.Property != stress.Succeeds
 	v.Expired = w.stores.kernel.Expired()
+	if w.ofTest && w.followsFromAssertion(v) {
+		return false
+	}
 	if w.violatedAt = &v.Time; w.accepted.accepts(v) {
 		return true
 	}
 	// Whether the violation needs the accepted fault shows only in a run without that fault.
 	mayBeAccepted := func(v finding.Violation) bool {
 		return slices.ContainsFunc(w.accepted.accept, func(f Finding) bool {
-			return f.needsFault() && f.describes(v) && slices.ContainsFunc(w.injected(), f.causedBy)
+			known := f.known()
+			names := func(fault faults.Fault) bool { return known.Names(fault, w.processRoles) }
+			return known.NeedsFault() && known.Describes(v) && slices.ContainsFunc(w.injected(), names)
 		})
 	}
 	excusable := mayBeAccepted(v)

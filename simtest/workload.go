@@ -67,7 +67,7 @@ func (p *Process) Run(ctx context.Context, load Workload) error {
 		})
 		return nil
 	}
-	r := &runner{Workload: load, p: p, w: p.world, ctx: ctx, script: p.world.scriptOf(p, load)}
+	r := &scriptRunner{Workload: load, p: p, w: p.world, ctx: ctx, script: p.world.scriptOf(p, load)}
 	var goroutines sync.WaitGroup
 	numbers := map[int]bool{}
 	for _, c := range r.calls {
@@ -104,8 +104,8 @@ func (l Workload) resolved() Workload {
 	return l
 }
 
-// runner runs a script in one life of its process.
-type runner struct {
+// scriptRunner runs a script in one life of its process.
+type scriptRunner struct {
 	Workload
 	*script
 	p      *Process
@@ -114,7 +114,7 @@ type runner struct {
 	closed bool
 }
 
-func (r *runner) callAll(goroutine int) {
+func (r *scriptRunner) callAll(goroutine int) {
 	for _, c := range r.calls {
 		if c.Goroutine != goroutine || c.turn > 0 || r.ctx.Err() != nil {
 			continue
@@ -137,7 +137,7 @@ func (r *runner) callAll(goroutine int) {
 	}
 }
 
-func (r *runner) takeTurn(c *call) {
+func (r *scriptRunner) takeTurn(c *call) {
 	r.w.turns++
 	c.turn = r.w.turns
 }
@@ -157,7 +157,7 @@ func contextOf(parent context.Context, kind string) (context.Context, context.Ca
 	return ctx, cancel
 }
 
-func (r *runner) sleep(span time.Duration) (awake bool) {
+func (r *scriptRunner) sleep(span time.Duration) (awake bool) {
 	select {
 	case <-time.After(span):
 		return true
@@ -167,7 +167,7 @@ func (r *runner) sleep(span time.Duration) (awake bool) {
 }
 
 // recovered returns from when calls have to succeed, as far as the faults so far go.
-func (r *runner) recovered() time.Duration {
+func (r *scriptRunner) recovered() time.Duration {
 	if end := r.w.core.Disrupted(); end >= 0 {
 		return end + r.Recovery
 	}
@@ -176,7 +176,7 @@ func (r *runner) recovered() time.Duration {
 
 // timeoutOf returns how long a call may take. Healed may wait, but a hang in it has to show before
 // Options.Limit ends the run.
-func (r *runner) timeoutOf(c *call) time.Duration {
+func (r *scriptRunner) timeoutOf(c *call) time.Duration {
 	const healedTimeouts = 20
 	if !c.isHealed {
 		return r.Timeout
@@ -187,7 +187,7 @@ func (r *runner) timeoutOf(c *call) time.Duration {
 }
 
 // judge makes a call. A fault excuses its error, but no fault excuses a call that never returns.
-func (r *runner) judge(given context.Context, c *call, call func(context.Context) error) {
+func (r *scriptRunner) judge(given context.Context, c *call, call func(context.Context) error) {
 	name, caller, timeout := c.Name, simos.CurrentGoroutine(), r.timeoutOf(c)
 	ctx, cancel := context.WithTimeout(given, timeout)
 	defer cancel()
@@ -233,11 +233,11 @@ func isOver(ctx context.Context) bool {
 	return ctx.Err() != nil || limited && !time.Now().Before(deadline)
 }
 
-func (r *runner) expects(err error) bool { return r.Expected != nil && r.Expected(err) }
+func (r *scriptRunner) expects(err error) bool { return r.Expected != nil && r.Expected(err) }
 
 // judgeClose lets any earlier fault or ended context explain an error, since Close often reports
 // what has failed in the background.
-func (r *runner) judgeClose(err error) {
+func (r *scriptRunner) judgeClose(err error) {
 	if err == nil || r.expects(err) || r.ctx.Err() != nil || r.w.core.Disrupted() >= 0 {
 		return
 	}
@@ -247,7 +247,7 @@ func (r *runner) judgeClose(err error) {
 	}
 }
 
-func (r *runner) violate(subject, what string, wait simos.Wait) {
+func (r *scriptRunner) violate(subject, what string, wait simos.Wait) {
 	r.p.contact.Report("✗ "+headlineOf(what), func() {
 		v := finding.Violation{Property: opsSucceed, Process: r.p.Name(), Subject: subject, What: r.p.Name() + ": " + strings.TrimSpace(what)}
 		r.w.raise(waiting(v, wait))
@@ -256,7 +256,7 @@ func (r *runner) violate(subject, what string, wait simos.Wait) {
 
 // heal waits for the other workloads, ends the faults, and gives the system time to recover. It
 // reports whether the last phase can begin.
-func (r *runner) heal() bool {
+func (r *scriptRunner) heal() bool {
 	r.finished = true
 	busy := func(s *script) bool { return !s.finished && !s.process.core.IsGone() }
 	for slices.ContainsFunc(r.w.scripts, busy) {

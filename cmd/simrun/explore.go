@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
 	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
 )
 
@@ -72,21 +73,28 @@ var mergeCommand = &command{
 	use:      "merge FILE...",
 	summary:  "Combine the shards of a search",
 	examples: `  simrun merge 0.json 1.json --report out`,
-	args:     operands{1, math.MaxInt, "the files that explore --shard has written"},
+	args:     operands{1, math.MaxInt, "the files that explore or stress has written with --shard"},
 	quiet:    true,
 	new:      func() action { return &mergeOptions{} },
 }
 
-type mergeOptions struct{}
+type mergeOptions struct {
+	explore exploreOptions
+	patches string
+}
 
-func (*mergeOptions) define(f *flagSet) {
-	new(exploreOptions).define(f)
+func (o *mergeOptions) define(f *flagSet) {
+	o.explore.define(f)
 	f.VisitAll(func(flag *pflag.Flag) { // the others come from the files
 		flag.Hidden = !slices.Contains([]string{"save", "assertions", "json", "report"}, flag.Name)
 	})
+	f.text(&o.patches, "patches", "FOLDER", "for stress: write a reproducer for each cause")
 }
 
-func (*mergeOptions) run(ctx context.Context, c *call) error {
+func (o *mergeOptions) run(ctx context.Context, c *call) error {
+	if stress.IsShard(c.args[0]) {
+		return mergeStress(c, stressOutput{json: o.explore.JSON}, o.explore.Report, o.patches)
+	}
 	shards, err := campaign.ReadShards(c.args)
 	if err != nil {
 		return err

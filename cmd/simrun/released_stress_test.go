@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	searched "github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
@@ -80,7 +81,7 @@ func TestReleasedPlanOfADataRaceFindsIt(t *testing.T) {
 }
 
 // wantBugInFirstRun requires that the kept plan itself has found the bug, and not the search.
-func wantBugInFirstRun(t *testing.T, results map[string]stress.Result, test, bug string) {
+func wantBugInFirstRun(t *testing.T, results map[string]searched.Result, test, bug string) {
 	t.Helper()
 	if r := results[test]; r.Class != stress.Fails || r.Runs != 1 || !strings.Contains(r.Reason, bug) {
 		t.Errorf("%s: want %q in the first run, got %+v", test, bug, r)

@@ -20,6 +20,27 @@ func wantParts(t *testing.T, text string, parts ...string) {
 	}
 }
 
+func wantInOrder(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	rest := text
+	for _, part := range parts {
+		var ok bool
+		if _, rest, ok = strings.Cut(rest, part); !ok {
+			t.Errorf("%q is missing, or out of order, in:\n%s", part, text)
+			return
+		}
+	}
+}
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
+}
+
 func TestStressRanksCausesAndConfirmsThemWithAPatch(t *testing.T) {
 	inModule(t, "testdata/causes")
 	folder, _ := os.Getwd()
@@ -28,16 +49,23 @@ func TestStressRanksCausesAndConfirmsThemWithAPatch(t *testing.T) {
 		t.Fatal(exit, out, stderr)
 	}
 	wantParts(t, stderr, "with delays for real")
-	wantParts(t, out, "stops between", "m.mutex.Lock() // to read", "m.mutex.Lock() // to clear", "meanwhile goroutine ", "    also      Test",
-		"TestRows/torn fails at", "verdict   in the code: the test fails if a call stops in that window",
+	wantParts(t, out, "stops between", "m.mutex.Lock() // to read", "m.mutex.Lock() // to clear", "meanwhile goroutine ",
+		"also      the cause is that of Test", "TestRows/torn fails at", "--- REAL: ",
+		"verdict   code or test: a goroutine was held in the middle of a call of the code, at meter.go:41",
 		"--- TIMING: 2 more", "left out: 1 example", "3 fail, 5 depend on timing")
-	ranked := regexp.MustCompile(`\n2 causes:\n 1. in the code, confirmed: a switch between meter.go:38 and meter.go:41.* and 1 more\)\n 2. flaky test, confirmed: .*\(TestRows\)\n$`)
+	ranked := regexp.MustCompile(`\n2 causes:\n 1. code or test, confirmed: a switch between meter.go:38 and meter.go:41.* and 1 more\)\n` +
+		`(    .*\n)+ 2. code or test, confirmed: .*\(TestRows\)\n(    .*\n)+$`)
 	if !ranked.MatchString(out) {
 		t.Error("the output does not end with its causes:\n" + out)
 	}
-	junit, _ := os.ReadFile("out/junit.xml")
-	if strings.Index(string(junit), "TestBusy") > strings.Index(string(junit), "TestRows") {
-		t.Error("JUnit has another order")
+	wantInOrder(t, readFile(t, "out/junit.xml"), `name="TestBusy"`, `name="TestRows"`, `name="TestTimingOfALease"`)
+	wantInOrder(t, readFile(t, "out/index.html"), "1. a switch between meter.go:38", "confirmed with the stock Go runtime", "&#43;&#43;&#43; b/meter.go",
+		"2. a switch at causes_test.go", "Tests that depend on timing", "example.com/causes TestTimingOfALease")
+	files, _ := filepath.Glob("out/*") // the pattern is valid
+	for _, file := range files {
+		if strings.Contains(readFile(t, file), folder) {
+			t.Errorf("%s names %s", file, folder)
+		}
 	}
 	pages, _ := filepath.Glob("out/*TestRows.html")
 	html, _ := os.ReadFile(strings.Join(pages, ""))
@@ -83,13 +111,13 @@ func TestStressFindsABugBehindATickerAtEverySeed(t *testing.T) {
 	}
 }
 
-func TestStressTellsAWindowInTheCodeFromALateGoroutine(t *testing.T) {
+func TestStressStatesWhereAGoroutineWasHeld(t *testing.T) {
 	inModule(t, "testdata/causes")
 	_, output := stressResults(t, exitViolated, "--no-real-runs", "-run", "TestRelay|TestBranch|TestBlockedCallback", ".")
-	wantParts(t, output["TestRelay"], "verdict   code or test")
-	wantParts(t, output["TestRelayUnbuffered"], "verdict   code or test")
-	wantParts(t, output["TestBlockedCallback"], "is deadlocked", "verdict   flaky test")
-	wantParts(t, output["TestBranch"], "verdict   in the code", "// the buffer was empty")
+	wantParts(t, output["TestRelay"], "verdict   code or test: a goroutine was held in the ")
+	wantParts(t, output["TestRelayUnbuffered"], "verdict   code or test: a goroutine was held in the ")
+	wantParts(t, output["TestBlockedCallback"], "is deadlocked", "verdict   code or test")
+	wantParts(t, output["TestBranch"], "verdict   code or test: a goroutine was held in the middle of a call", "// the buffer was empty")
 }
 
 func TestStressKeepsThePanicsOfSynctest(t *testing.T) {
@@ -128,7 +156,7 @@ func TestStressSelectsAndBuildsAsGoTestDoes(t *testing.T) {
 		}
 	}
 	exit, out, stderr := simrun("stress", "--no-race", "-json", "./a/...", "./a-b/...")
-	wantParts(t, out, `{"Action":"start","Package":"example.com/causes/a/b-c"}`, `"Action":"pass","Package":"example.com/causes/a/b-c","Test":"TestX"`,
+	wantParts(t, out, `"Action":"start","Package":"example.com/causes/a/b-c"}`, `"Action":"pass","Package":"example.com/causes/a/b-c","Test":"TestX"`,
 		`"Action":"skip","Package":"example.com/causes/a-b/c"`, `"Action":"fail","Package":"example.com/causes/a/broken"`, "undefined: missing")
 	if exit == exitHolds || exit == exitViolated {
 		t.Error(exit, stderr)

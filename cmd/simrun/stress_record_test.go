@@ -13,6 +13,8 @@ import (
 // recordedCause matches a row of the track record of stress: a module, a test and a line.
 var recordedCause = regexp.MustCompile("(?m)^\\| `(\\S+)@(\\S+)` \\| `(Test\\S+)` \\| `(\\S+)`")
 
+var firstIsConfirmed = regexp.MustCompile(`\n 1\. (in the code|code or test), confirmed: `)
+
 // The modules stay in the module cache, so this also confirms findings in a dependency.
 func TestStressFindsAndConfirmsItsTrackRecord(t *testing.T) {
 	if !*allCases {
@@ -34,7 +36,7 @@ func TestStressFindsAndConfirmsItsTrackRecord(t *testing.T) {
 			}
 		}
 		exit, out, stderr := simrun("stress", "--no-race", "--budget=10m", "--timeout=3m", "-run", "^"+test+"$", module)
-		if exit != exitViolated || !strings.Contains(out, " 1. in the code, confirmed: ") || !strings.Contains(out, " at "+line+", in ") {
+		if exit != exitViolated || !firstIsConfirmed.MatchString(out) || !strings.Contains(out, " at "+line+", in ") {
 			t.Errorf("%s: want a confirmed cause at %s, got exit %d:\n%s%s", module, line, exit, out, stderr)
 		}
 		for _, b := range blocks {

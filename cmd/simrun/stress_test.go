@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	searched "github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
 )
 
@@ -28,7 +29,7 @@ func inModule(t *testing.T, source string) {
 }
 
 // stressResults gives a budget that is never spent: each search ends by its number of runs.
-func stressResults(t *testing.T, wantExit int, flags ...string) (results map[string]stress.Result, output map[string]string) {
+func stressResults(t *testing.T, wantExit int, flags ...string) (results map[string]searched.Result, output map[string]string) {
 	t.Helper()
 	if !slices.Contains(flags, "-race") && !slices.Contains(flags, "--no-race=false") {
 		flags = append(flags, "--no-race") // that build takes minutes
@@ -37,11 +38,11 @@ func stressResults(t *testing.T, wantExit int, flags ...string) (results map[str
 	if exit != wantExit {
 		t.Fatalf("exit %d\n%s%s", exit, out, stderr)
 	}
-	results, output = map[string]stress.Result{}, map[string]string{}
+	results, output = map[string]searched.Result{}, map[string]string{}
 	for line := range strings.Lines(out) {
 		var event struct {
 			Test, Output string
-			Stress       *stress.Result
+			Stress       *searched.Result
 		}
 		if err := json.Unmarshal([]byte(line), &event); err != nil {
 			t.Fatal(err, line)
@@ -53,7 +54,7 @@ func stressResults(t *testing.T, wantExit int, flags ...string) (results map[str
 	return results, output
 }
 
-func wantClass(t *testing.T, results map[string]stress.Result, test string, class stress.Class, text string) {
+func wantClass(t *testing.T, results map[string]searched.Result, test string, class stress.Class, text string) {
 	t.Helper()
 	if r := results[test]; r.Class != class || !strings.Contains(r.Reason+r.Story, text) {
 		t.Errorf("%s: want %q with %q, got %+v", test, class, text, r)

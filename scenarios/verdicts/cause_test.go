@@ -206,8 +206,7 @@ func TestARandomScheduleShrinksToItsSwitchAndTellsItsStory(t *testing.T) {
 }
 
 func TestAKeptSwitchOutlivesEditsOrIsCalledObsolete(t *testing.T) {
-	t.Chdir(t.TempDir())
-	t.Setenv("FENCEPOST_KEEP", "1")
+	keepPlans(t)
 	_, rest, _ := strings.Cut(checked(t, simtest.Options{Without: []faults.Kind{faults.Pause}}, lostUpdate), "kept      ")
 	path, _, _ := strings.Cut(rest, ": commit it")
 	kept, _ := os.ReadFile(path)

@@ -177,8 +177,7 @@ func TestAKeptPlanFollowsItsCall(t *testing.T) {
 		simtest.Check(recorder, simtest.Options{Runs: simtest.NoRuns}, build)
 		return recorder.Errors.String()
 	}
-	t.Chdir(t.TempDir())
-	t.Setenv("FENCEPOST_KEEP", "yes")
+	keepPlans(t)
 	check(world("/order", "/order"))
 	t.Setenv("FENCEPOST_KEEP", "")
 	if got := check(world("/order", "/rates", "/rates", "/rates", "/order")); !strings.Contains(got, "has moved from occurrence 1 to 4) fails again") {

@@ -18,99 +18,207 @@ type Cause struct {
 	// Keys identify it: two failures that share any key have the same cause.
 	Keys  []string
 	Place Place
+	// InCall says that a goroutine has to stop in the middle of a call of the code under test.
+	InCall bool `json:",omitempty"`
 	// Size counts the switches and faults.
 	Size int `json:",omitempty"`
 }
 
-// Place says whose fault a failure probably is. Causes are ranked by it.
+// Place says where the evidence of a failure is. Only the first value is a verdict.
 type Place int
 
 const (
-	// InCode is a failure inside the code under test, or one that needs a window in a call of it.
+	// InCode is a data race, a panic or a deadlock in the code under test, for which no timer of a
+	// test has to expire.
 	InCode Place = iota
-	// CodeOrTest only needs the code to be slow. Its contract decides whether the test may rely on
-	// the usual order.
+	// CodeOrTest is any other failure that is in the code under test, or holds a goroutine there.
 	CodeOrTest
-	// InTest needs no goroutine to stop in the code under test.
+	// InTest holds no goroutine in the code under test.
 	InTest
 )
 
-// CauseOf returns the cause of a shrunk failure.
-func CauseOf(f *Failure, story Story) Cause {
-	v, plan := f.Violation, f.Outcome.Plan
-	c, decisive := Cause{Place: InTest, Size: len(story.Holds)}, story.Decisive()
-	if v.InCode {
-		c.Place = InCode
-	}
-	var lines, functions, needs []string
-	for _, h := range story.Holds {
-		// Two functions can misuse the same correct accessors.
-		function := h.Via.Function + " " + h.At().Function
-		lines, functions = append(lines, fmt.Sprint(function, " ", h.At())), append(functions, function)
-		c.Place = min(c.Place, h.place())
-	}
-	if decisive >= 0 {
-		needs = append(needs, story.Holds[decisive].window())
-	}
-	// Without the lines of its calls, only the very same fault and operations are surely one cause.
-	var rest faults.Plan
-	for _, fault := range plan.Faults {
-		if fault.Kind != faults.Pause {
-			c.Size, rest.Workload = c.Size+1, plan.Workload
-			rest.Faults, needs = append(rest.Faults, fault), append(needs, strings.TrimSuffix(fmt.Sprint(fault.Kind, " at ", fault.Point), " at "))
-		}
-	}
-	key := func(parts []string) string {
-		return strings.Join(slices.Compact(slices.Sorted(slices.Values(parts))), "\n") + "\n" + rest.String()
-	}
-	symptom := fmt.Sprintf("%s\n%s\n%s\n%s\n", v.Property, story.Failed.Path, cmp.Or(v.Site, v.Test, Pattern(v.Process)), v.Caller)
-	if len(lines) > 0 {
-		// A window may span several lines of a function, and each of them shows the same symptom.
-		c.Keys = append(c.Keys, key(lines), symptom+Pattern(v.Subject)+key(functions))
-	} else if len(rest.Faults) > 0 && plan.Workload == nil && v.Site != "" {
-		c.Keys = append(c.Keys, v.Site+key(nil))
-	}
-	if v.Site != "" && (v.InCode || c.Place != InCode) && v.Lock == "" {
-		c.Keys = append(c.Keys, symptom+Pattern(v.Subject))
-	}
-	if decisive >= 0 && story.Holds[decisive].Inside {
-		c.Keys = append(c.Keys, key(needs))
-	}
-	// One blocked call shows as a hang, then as a leak, and at last as a deadlock.
-	if v.WaitsAt != "" && plan.Workload != nil {
-		parts := append([]string{"a wait at " + v.WaitsAt}, needs...)
-		for _, op := range plan.Workload.Ops {
-			parts = append(parts, op.Name)
-		}
-		c.Keys = append(c.Keys, key(parts))
-	}
-	switch c.Title = strings.Join(needs[:min(2, len(needs))], ", and "); {
-	case v.Lock != "":
-		c.Title, c.Keys = v.Lock, append(c.Keys, v.Lock)
-	case c.Size == 0 && v.WaitsAt != "" && plan.Workload != nil:
-		c.Title = "a wait at " + v.WaitsAt
-	case c.Size > min(2, len(needs)) && len(needs) > 0:
-		c.Title += fmt.Sprintf(", and %d more in its plan", c.Size-min(2, len(needs)))
-	}
-	return c
+// Same reports whether two failures have one cause.
+func (c Cause) Same(other Cause) bool {
+	return slices.ContainsFunc(c.Keys, func(key string) bool { return slices.Contains(other.Keys, key) })
 }
 
-func (h Hold) place() Place {
-	switch ofCode := h.At().UnderTest && entryOf(h.Callers).Line == 0; { // no test has called it
-	case h.Inside && !(ofCode && h.Received): // to handle a message late is no window
+// Compare orders causes by how much of their evidence is in the code under test.
+func (c Cause) Compare(other Cause) int {
+	switch {
+	case c.Place != other.Place:
+		return cmp.Compare(c.Place, other.Place)
+	case c.InCall == other.InCall:
+		return 0
+	case c.InCall:
+		return -1
+	}
+	return 1
+}
+
+// CauseOf returns the cause of a shrunk failure.
+func CauseOf(f *Failure, story Story) Cause {
+	n := needsOf(f, story)
+	return Cause{
+		Title:  n.title(),
+		Keys:   n.keys(),
+		Place:  n.place(),
+		InCall: n.inCall(),
+		Size:   n.size(),
+	}
+}
+
+// needs is what a shrunk failure needs, and what it shows.
+type needs struct {
+	Violation
+	// Way is that of the failure.
+	Way   string
+	story Story
+	// faults has the faults of the plan, and its workload if there is any fault. The story has its
+	// pauses.
+	faults   faults.Plan
+	workload *faults.Workload
+}
+
+func needsOf(f *Failure, story Story) needs {
+	plan := f.Outcome.Plan
+	n := needs{Violation: f.Violation, Way: strings.Join(f.Roles, " "), story: story, workload: plan.Workload}
+	for _, fault := range plan.Faults {
+		if fault.Kind != faults.Pause {
+			n.faults.Faults = append(n.faults.Faults, fault)
+			n.faults.Workload = plan.Workload
+		}
+	}
+	return n
+}
+
+func (n needs) size() int { return len(n.story.Holds) + len(n.faults.Faults) }
+
+func (n needs) inCall() bool {
+	return slices.ContainsFunc(n.story.Holds, func(h Hold) bool { return h.Inside })
+}
+
+func (n needs) place() Place {
+	switch {
+	case n.InCode && !n.Expired.OfTest:
 		return InCode
-	case ofCode:
+	case n.InCode, slices.ContainsFunc(n.story.Holds, func(h Hold) bool { return h.depth() > inTest }):
 		return CodeOrTest
 	}
 	return InTest
 }
 
-// Decisive returns the index of the last hold that is most clearly in the code under test, or -1.
-// The others usually just lead up to it.
+// parts names the decisive switch and the faults.
+func (n needs) parts() []string {
+	var parts []string
+	if i := n.story.Decisive(); i >= 0 {
+		parts = append(parts, n.story.Holds[i].window())
+	}
+	for _, fault := range n.faults.Faults {
+		if fault.Point == "" {
+			parts = append(parts, string(fault.Kind))
+		} else {
+			parts = append(parts, fmt.Sprint(fault.Kind, " at ", fault.Point))
+		}
+	}
+	return parts
+}
+
+func (n needs) title() string {
+	const maxParts = 2
+	parts := n.parts()
+	shown := parts[:min(maxParts, len(parts))]
+	title := strings.Join(shown, ", and ")
+	switch {
+	case n.Lock != "":
+		return n.Lock
+	case n.size() == 0 && n.WaitsAt != "" && n.workload != nil:
+		return "a wait at " + n.WaitsAt
+	case len(shown) > 0 && n.size() > len(shown):
+		return fmt.Sprintf("%s, and %d more in its plan", title, n.size()-len(shown))
+	}
+	return title
+}
+
+// key joins parts, in any order, with the faults. Without the lines of its calls, only the very
+// same fault and operations are surely one cause.
+func (n needs) key(parts ...string) string {
+	return strings.Join(slices.Compact(slices.Sorted(slices.Values(parts))), "\n") + "\n" + n.faults.String()
+}
+
+func (n needs) keys() []string {
+	where := cmp.Or(n.Site, n.Test, Pattern(n.Process))
+	symptom := strings.Join([]string{n.Property, n.story.Failed.Path, where, n.Caller, Pattern(n.Subject)}, "\n")
+	var keys, lines, functions []string
+	for _, h := range n.story.Holds {
+		// Two functions can misuse the same correct accessors.
+		function := h.Via.Function + " " + h.At().Function
+		functions = append(functions, function)
+		lines = append(lines, function+" "+h.At().String())
+	}
+	if len(lines) > 0 {
+		// A window may span several lines of a function, and each of them shows the same symptom.
+		keys = append(keys, n.key(lines...), symptom+n.key(functions...))
+	} else if len(n.faults.Faults) > 0 && n.workload == nil && n.Site != "" {
+		keys = append(keys, n.Site+n.key())
+	}
+	// One assertion may catch the bugs of several windows, or of several kinds of process.
+	if n.Site != "" && n.Lock == "" && (n.InCode || !n.inCall()) {
+		keys = append(keys, symptom+"\n"+n.Way)
+	}
+	if i := n.story.Decisive(); i >= 0 && n.story.Holds[i].Inside {
+		keys = append(keys, n.key(n.parts()...))
+	}
+	// One blocked call shows as a hang, then as a leak, and at last as a deadlock.
+	if n.WaitsAt != "" && n.workload != nil {
+		parts := append(n.parts(), "a wait at "+n.WaitsAt)
+		for _, op := range n.workload.Ops {
+			parts = append(parts, op.Name)
+		}
+		keys = append(keys, n.key(parts...))
+	}
+	if n.Lock != "" {
+		keys = append(keys, n.Lock)
+	}
+	return keys
+}
+
+// How deep in the code under test a goroutine is held.
+const (
+	inTest = iota
+	inCode
+	inCall
+)
+
+func (h Hold) depth() int {
+	switch {
+	case h.Inside:
+		return inCall
+	case h.At().UnderTest:
+		return inCode
+	}
+	return inTest
+}
+
+// Where says where the goroutine of a hold has stopped.
+func (h Hold) Where() string {
+	switch h.depth() {
+	case inCall:
+		return fmt.Sprintf("a goroutine was held in the middle of a call of the code, at %s", h.At())
+	case inCode:
+		return fmt.Sprintf("a goroutine was held in the code, at %s", h.At())
+	}
+	if h.At().InTest {
+		return fmt.Sprintf("a goroutine was held in the test, at %s", h.At())
+	}
+	return fmt.Sprintf("a goroutine was held in a dependency, at %s", h.At())
+}
+
+// Decisive returns the index of the last hold that is deepest in the code under test, or -1. The
+// others usually just lead up to it.
 func (s Story) Decisive() int {
 	best := -1
 	for i, h := range s.Holds {
-		if best < 0 || h.place() <= s.Holds[best].place() {
+		if best < 0 || h.depth() >= s.Holds[best].depth() {
 			best = i
 		}
 	}
@@ -132,13 +240,11 @@ func (h Hold) window() string {
 // those the simplest. Each group begins with its best example.
 func ByCause[T any](items []T, causeOf func(T) Cause) (groups [][]T) {
 	rank := func(a, b T) int {
-		return cmp.Or(cmp.Compare(causeOf(a).Place, causeOf(b).Place), causeOf(a).Size-causeOf(b).Size)
+		return cmp.Or(causeOf(a).Compare(causeOf(b)), causeOf(a).Size-causeOf(b).Size)
 	}
 	for _, item := range slices.SortedStableFunc(slices.Values(items), rank) {
 		// Only the best example counts, so that a chain of partial matches merges nothing.
-		i := slices.IndexFunc(groups, func(group []T) bool {
-			return slices.ContainsFunc(causeOf(group[0]).Keys, func(key string) bool { return slices.Contains(causeOf(item).Keys, key) })
-		})
+		i := slices.IndexFunc(groups, func(group []T) bool { return causeOf(group[0]).Same(causeOf(item)) })
 		if i < 0 {
 			i, groups = len(groups), append(groups, nil)
 		}

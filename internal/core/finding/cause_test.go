@@ -36,8 +36,8 @@ func TestFailuresAreGroupedOnlyByWhatTheyShare(t *testing.T) {
 		"flaky", "same window", "lock", "window", "other window", "same lock", "crash", "other bug of that crash", "same accessors", "helper", "same helper",
 		"same line",
 	}
-	const want = `[["window" "same window"] ["other window"] ["same accessors"] ["helper"] ["same helper"] ` +
-		`["lock" "same lock"] ["same line" "flaky"] ["crash"] ["other bug of that crash"]]`
+	const want = `[["helper"] ["same helper"] ["lock" "same lock"] ["window" "same window"] ["other window"] ` +
+		`["same accessors"] ["same line" "flaky"] ["crash"] ["other bug of that crash"]]`
 	if got := fmt.Sprintf("%q", ByCause(names, func(name string) Cause { return causes[name] })); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

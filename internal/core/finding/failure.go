@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
@@ -24,6 +25,8 @@ type Outcome struct {
 	Deviations []faults.Choice // the scheduling decisions that were not the default
 	Unstruck   []faults.Fault  // the faults that were not triggered
 	Violations []Violation
+	// MetAccepted says that the run has gone on after a violation that its user accepts.
+	MetAccepted bool
 	// Abandoned says why a run was cut off before it had a verdict.
 	Abandoned string
 	// Source is the subject's own record of the run, if it keeps one.
@@ -60,19 +63,35 @@ type Failure struct {
 	Subject   Subject
 	Outcome   *Outcome
 	Violation Violation
+	// Roles names the kinds of process whose faults the failure needs, if a search has told its ways
+	// apart. Each is named after the first of its replicas.
+	Roles []string
+	// Shrunk says that the plan has been shrunk. Unfinished says that the time for that ran out, so
+	// the plan may have more than the failure needs.
+	Shrunk, Unfinished bool
 }
 
 func (f *Failure) String() string { return fmt.Sprintf("%s: %s", f.Name, f.Violation) }
 
 // Shrink returns a minimal failure with the same violation.
 func (f *Failure) Shrink() *Failure {
+	var rules search.Rules
+	if ruled, ok := f.Subject.(search.Ruled); ok {
+		rules = ruled.ShrinkRules()
+	}
+	return f.shrink(rules)
+}
+
+// ShrinkWithin is Shrink for a user's test, with a limit on the real time.
+func (f *Failure) ShrinkWithin(budget time.Duration) *Failure {
+	return f.shrink(search.Rules{Budget: max(budget, time.Nanosecond), KeepsBug: true})
+}
+
+func (f *Failure) shrink(rules search.Rules) *Failure {
 	smallest := f.Outcome
 	s := search.Shrinker[Subject]{
 		Subject: f.Subject, Trial: search.Trial{Plan: smallest.Plan, Seed: smallest.Seed},
-		Listed: smallest.Listed(), Simpler: simpler,
-	}
-	if ruled, is := f.Subject.(search.Ruled); is {
-		s.Rules = ruled.ShrinkRules()
+		Listed: smallest.Listed(), Simpler: simpler, Rules: rules,
 	}
 	same := func(v Violation) bool {
 		return v.Property == f.Violation.Property && (!s.Rules.KeepsBug || v.SameFinding(f.Violation))
@@ -98,13 +117,19 @@ func (f *Failure) Shrink() *Failure {
 		s.Fired, s.Listed = search.Injected(smallest.Journal), smallest.Listed()
 		s.Concurrent = smallest.Journal.Goroutines.Spawned > 0
 	}
+	began := time.Now()
 	s.Shrink()
+	shrunk := *f
+	shrunk.Shrunk = true
+	shrunk.Unfinished = rules.Budget > 0 && time.Since(began) > rules.Budget
 	// Dozens of switches explain no more than the variant that has chosen them.
 	if listed := smallest.Plan.Goroutines; listed != nil && len(listed.Switches) > 4*search.FewSwitches && f.Outcome.Journal != nil {
-		return f
+		return &shrunk
 	}
-	violation := smallest.Violations[slices.IndexFunc(smallest.Violations, same)]
-	return &Failure{f.Name, s.Subject, smallest, violation}
+	shrunk.Subject = s.Subject
+	shrunk.Outcome = smallest
+	shrunk.Violation = smallest.Violations[slices.IndexFunc(smallest.Violations, same)]
+	return &shrunk
 }
 
 func simpler(subject Subject) iter.Seq[Subject] {

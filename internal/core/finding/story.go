@@ -45,7 +45,9 @@ type Hold struct {
 	// innermost function that spans the window does so.
 	Via Source `json:",omitzero"`
 	// Hit numbers this visit to To among those of all goroutines, from 1.
-	Hit       int           `json:",omitempty"`
+	Hit int `json:",omitempty"`
+	// Visits counts all visits of the run to the line of At.
+	Visits    int           `json:",omitempty"`
 	Span      time.Duration `json:",omitempty"` // the virtual time that passed
 	Meanwhile []Stretch     `json:",omitempty"`
 	// InFile is the switch in a form that outlives edits. It is zero for a fault's pause.
@@ -103,6 +105,9 @@ func StoryOf(f *Failure) Story {
 	}
 	for _, lineage := range slices.Sorted(maps.Keys(n.tracks)) {
 		n.resume(n.tracks[lineage], 0)
+	}
+	for i, h := range n.Holds {
+		n.Holds[i].Visits = n.hits[h.At()]
 	}
 	n.Failed = n.find(f.Violation.Site)
 	return n.Story
@@ -288,9 +293,13 @@ func (n *narrator) stretchesSince(start int, held *track, h *Hold) (chosen []Str
 
 // Portable returns the plan of a failure with switches that name only files, so that it outlives
 // most edits.
-func Portable(f *Failure) faults.Plan {
-	plan, portable := f.Outcome.Plan, &faults.Interleaving{Variant: f.Outcome.Plan.Goroutines.Variant}
-	for _, h := range StoryOf(f).Holds {
+func Portable(f *Failure, story Story) faults.Plan {
+	plan := f.Outcome.Plan
+	if plan.Goroutines == nil || len(plan.Goroutines.Switches) == 0 {
+		return plan
+	}
+	portable := &faults.Interleaving{Variant: plan.Goroutines.Variant}
+	for _, h := range story.Holds {
 		if h.InFile.File != "" {
 			portable.Switches = append(portable.Switches, h.InFile)
 		}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -60,7 +61,7 @@ func (s Story) Text(v Violation) string {
 		if earlier+i < s.Decisive() {
 			h = h.inBrief()
 		}
-		if h.Span > MereSwitch {
+		if h.Span > 0 && (h.Span > MereSwitch || v.Expired.InPause) {
 			say("pause", "of %v at %s, in %s", h.Span, h.At(), h.At().Function)
 		} else {
 			say("switch", "at %s, in %s", h.At(), h.At().Function)
@@ -81,6 +82,14 @@ func (s Story) Text(v Violation) string {
 			}
 			show(other.Lines...)
 		}
+	}
+	if timer := v.Expired; timer.Line > 0 && slices.ContainsFunc(s.Holds, func(h Hold) bool { return h.Span > 0 }) {
+		owner := "a timer"
+		if timer.OfTest {
+			owner = "the test's timer"
+		}
+		say("expires", "%s, which was set at", owner)
+		show(timer.Source)
 	}
 	if len(s.Holds) > 0 && s.Failed.Line > 0 {
 		say("then", "%s fails at", cmp.Or(v.Test, v.Process, "the run"))

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -96,3 +97,26 @@ func Mentions(text, part string) bool {
 
 // wholeLine finds a source line in a text that regexp.QuoteMeta has quoted.
 var wholeLine = regexp.MustCompile(`\w+\\\.go:\d+`)
+
+// Headline is one line about a violation, with its source line.
+func (v Violation) Headline() string {
+	first, _, _ := strings.Cut(v.What, "\n")
+	first = strings.TrimSpace(first)
+	if v.Site != "" && !strings.Contains(first, v.Site) {
+		return v.Site + ": " + first
+	}
+	return first
+}
+
+var sourceLine = regexp.MustCompile(`([\w.+-]+\.go):(\d+)`)
+
+// LinesIn returns the source lines that a site or a message names. Their paths have no folder.
+func LinesIn(text string) []simos.Source {
+	var lines []simos.Source
+	for _, match := range sourceLine.FindAllStringSubmatch(text, -1) {
+		if number, err := strconv.Atoi(match[2]); err == nil {
+			lines = append(lines, simos.Source{Path: match[1], Line: number})
+		}
+	}
+	return lines
+}

@@ -175,6 +175,8 @@ type Scheduling struct {
 	// Visits counts the operations at which a goroutine could have been switched. It measures the
 	// cost of a run independently of the machine's load.
 	Visits int `json:",omitempty"`
+	// BoundFixedAddress says that a process has listened on a port or a path of its own choice.
+	BoundFixedAddress bool `json:",omitempty"`
 }
 
 // Citation lists the indexes of the events that the error of a check is about.

@@ -1,6 +1,7 @@
 package stress
 
-// Whether a failing run shows a bug, or only that the test assumes a fast machine.
+// Whether a failing run shows a bug, or only that the test assumes a fast machine. The class
+// follows from the pause that the failure needs. Nothing else decides a class.
 
 import (
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -20,11 +22,14 @@ const Process = "test"
 const (
 	NoPanic    = "no process panics"
 	NoDeadlock = "no process deadlocks"
-	NoRace     = "no process has a data race"
-	NoFatal    = "no process has a fatal error"
+	NoRace     = runner.NoRace
+	NoFatal    = runner.NoFatal
 	Ends       = "the test ends"
 	Succeeds   = "the test binary succeeds"
 )
+
+// Jitter is a delay that any machine has now and then, however idle it is.
+const Jitter = time.Millisecond
 
 func has(plan faults.Plan, kinds ...faults.Kind) bool {
 	return slices.ContainsFunc(plan.Faults, func(f faults.Fault) bool { return slices.Contains(kinds, f.Kind) })
@@ -37,15 +42,24 @@ func Preempts(plan faults.Plan) bool { return has(plan, faults.PreemptAtomics, f
 func BreaksSockets(plan faults.Plan) bool { return has(plan, faults.LoseCall) }
 
 // InjectsErrors reports whether the test may rightly fail under the plan.
-func InjectsErrors(plan faults.Plan) bool {
-	return has(plan, faults.LoseCall, faults.IOError, faults.ReadError, faults.CloseError)
+func InjectsErrors(plan faults.Plan) bool { return slices.ContainsFunc(plan.Faults, isError) }
+
+func isError(f faults.Fault) bool {
+	return slices.Contains([]faults.Kind{faults.LoseCall, faults.IOError, faults.ReadError, faults.CloseError}, f.Kind)
 }
+
+// Pauses reports whether time passes in a switch or a fault of the plan.
+func Pauses(plan faults.Plan) bool { return longestPause(plan) > 0 }
 
 func switchesOf(plan faults.Plan) []faults.Switch {
 	if plan.Goroutines == nil {
 		return nil
 	}
 	return plan.Goroutines.Switches
+}
+
+func pausesOf(plan faults.Plan) []faults.Switch {
+	return slices.DeleteFunc(slices.Clone(switchesOf(plan)), func(s faults.Switch) bool { return s.Span == 0 })
 }
 
 // longestPause returns 0 for a plan that only changes the schedule. In a kept plan, that may be a
@@ -65,59 +79,83 @@ func longestPause(plan faults.Plan) (longest time.Duration) {
 // undecided is the class of a failure that only further runs can judge.
 const undecided Class = ""
 
-// classOf judges a failure by its own run. An error that the test merely reports passes.
-func classOf(plan faults.Plan, v finding.Violation, overtaken bool) Class {
+// classOf judges a failure by its own run.
+func classOf(plan faults.Plan, v finding.Violation) Class {
+	runtimeError := v.Property == NoPanic && v.InCode && !v.Explicit
 	switch {
-	case v.Property == NoRace, v.Property == NoFatal, v.Property == NoPanic && v.InCode:
+	case v.Property == NoRace, v.Property == NoFatal, runtimeError:
+		return Fails // no delay or error excuses these
+	case InjectsErrors(plan) && (isCrash(v) || v.Property == Ends):
 		return Fails
-	case v.Property == NoDeadlock && (v.InCode || !overtaken), v.Property == Ends && InjectsErrors(plan):
-		return Fails
-	case v.Property == NoDeadlock:
-		return undecided
 	case InjectsErrors(plan):
-		return Passes
-	case longestPause(plan) == 0:
+		return Passes // the test merely reports the error
+	case !Pauses(plan):
 		return Fails
-	case overtaken, v.Property == NoPanic, plan.Goroutines == nil:
-		return Timing
 	}
 	return undecided
 }
 
-func classOfFailure(f *finding.Failure) Class {
-	return classOf(f.Outcome.Plan, f.Violation, f.Violation.Expired.OfTest)
+// isCrash reports whether a violation is a deadlock, or a panic in the code.
+func isCrash(v finding.Violation) bool {
+	return v.Property == NoDeadlock || (v.Property == NoPanic && v.InCode)
 }
 
-// judge returns the class of a shrunk failure. It is a bug if it needs a goroutine to stop in a
-// certain window, and timing if it is enough that one is slow.
+// judge returns the class of a failure whose pause is as short as possible.
 func judge(f *finding.Failure) Class {
-	if class := classOfFailure(f); class != undecided {
+	plan, v := f.Outcome.Plan, f.Violation
+	if class := classOf(plan, v); class != undecided {
 		return class
-	} else if f.Violation.Property == NoDeadlock {
-		return map[bool]Class{true: Timing, false: Fails}[failsIfLate(f)]
 	}
-	// No timer of the test has expired, but the code may have compared the clock with a duration
-	// from the test, such as a time to live. Then any pause that is long enough will do.
-	if withSpan(f, injection.MaxPause) != nil {
+	switch {
+	case longestPause(plan) < Jitter && !v.Expired.InPause:
+		return Fails // the pause outlasts no timer, and only lets the other goroutines run
+	case isCrash(v):
+		return judgeCrash(f)
+	case v.Expired.OfTest, v.Property == NoPanic, plan.Goroutines == nil:
 		return Timing
+	case needsWindow(f):
+		return Fails
+	}
+	return Timing
+}
+
+// judgeCrash tells a bug from a watchdog that has expired, or from a test that waits for something
+// which it has missed. Those two need a timer, and any goroutine that is late enough.
+func judgeCrash(f *finding.Failure) Class {
+	v := f.Violation
+	timerMatters := v.Expired.OfTest || (!v.InCode && v.Expired.Line > 0)
+	if timerMatters && failsIfLate(f) {
+		return Timing
+	}
+	return Fails
+}
+
+// needsWindow reports whether a goroutine has to go on in the middle of a timer's work. Otherwise
+// any pause that is long enough will do, as when the code compares the clock with a time to live.
+func needsWindow(f *finding.Failure) bool {
+	if withSpan(f, injection.MaxPause) != nil {
+		return false
 	}
 	for _, s := range switchesOf(f.Outcome.Plan) {
 		if s.Span == 0 {
-			s.Span, s.After = injection.MaxPause, false
+			s = pauseAt(s, injection.MaxPause)
 		}
-		if slow := again(f, only(f, s), world.Hooks{}); slow != nil && !slow.Violation.Expired.OfTest {
-			return Timing
+		slow := again(f, only(f, s), world.Hooks{})
+		if slow != nil && !slow.Violation.Expired.OfTest {
+			return false
 		}
 	}
-	return Fails
+	return true
 }
 
 // failsIfLate reports whether a failure recurs when its paused goroutine stops as soon as it has
 // started or woken. Then it does not matter where that goroutine stops.
 func failsIfLate(f *finding.Failure) bool {
+	span := max(injection.MaxPause, longestPause(f.Outcome.Plan))
 	pauses := slices.DeleteFunc(atTurnStarts(f), func(s faults.Switch) bool { return s.Span == 0 })
 	for i := range pauses {
-		pauses[i].Span, pauses[i].UntilTimer = injection.MaxPause, false
+		pauses[i].Span = span
+		pauses[i].UntilTimer = false
 	}
 	return again(f, only(f, pauses...), world.Hooks{}) != nil
 }
@@ -149,16 +187,6 @@ func atTurnStarts(f *finding.Failure) (moved []faults.Switch) {
 	return moved
 }
 
-// PlaceOf corrects the place of a test's failure. A window in the code proves nothing if the test
-// also fails when the goroutines are just late.
-func PlaceOf(f *finding.Failure, cause finding.Cause) finding.Place {
-	if cause.Place == finding.InCode && !f.Violation.InCode && len(switchesOf(f.Outcome.Plan)) > 0 &&
-		again(f, only(f, atTurnStarts(f)...), world.Hooks{}) != nil {
-		return finding.CodeOrTest
-	}
-	return cause.Place
-}
-
 // only returns the plan of a failure with other switches.
 func only(f *finding.Failure, switches ...faults.Switch) faults.Plan {
 	plan := f.Outcome.Plan
@@ -176,5 +204,8 @@ func again(f *finding.Failure, plan faults.Plan, hooks world.Hooks) *finding.Fai
 	if i < 0 {
 		return nil
 	}
-	return &finding.Failure{Name: f.Name, Subject: f.Subject, Outcome: outcome, Violation: outcome.Violations[i]}
+	same := *f
+	same.Outcome = outcome
+	same.Violation = outcome.Violations[i]
+	return &same
 }

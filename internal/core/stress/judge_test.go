@@ -6,38 +6,82 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
+func pauseOf(span time.Duration) faults.Plan {
+	return planOf(&faults.Interleaving{Switches: []faults.Switch{{File: "a.go", Line: 1, Goroutine: 1, Occurrence: 1, Span: span}}})
+}
+
 func TestTheCodeIsBlamedOnlyForWhatNoDelayOrErrorExcuses(t *testing.T) {
-	pause := faults.Plan{Goroutines: &faults.Interleaving{Switches: []faults.Switch{{Span: time.Second}}}}
-	runs := []struct {
-		plan      faults.Plan
-		overtaken bool
-	}{
-		{plan: faults.Plan{Faults: []faults.Fault{{Kind: faults.Pause, Span: time.Microsecond}}}},
-		{plan: faults.Plan{Faults: []faults.Fault{{Kind: faults.Pause, Span: time.Second}}}},
-		{plan: faults.Plan{Faults: []faults.Fault{{Kind: faults.IOError}}}},
-		{plan: pause},
-		{plan: pause, overtaken: true},
+	plans := []faults.Plan{
+		{Faults: []faults.Fault{{Kind: faults.Pause, Span: time.Microsecond}}},
+		{Faults: []faults.Fault{{Kind: faults.IOError}}},
+		pauseOf(time.Second),
 	}
 	for _, c := range []struct {
-		property string
-		inCode   bool
-		want     [5]Class // in each run
+		violation finding.Violation
+		want      [3]Class // under each plan
 	}{
-		{"the assertion at a_test.go:1", false, [5]Class{Fails, Timing, Passes, undecided, Timing}},
-		{NoPanic, false, [5]Class{Fails, Timing, Passes, Timing, Timing}},
-		{NoPanic, true, [5]Class{Fails, Fails, Fails, Fails, Fails}},
-		{NoDeadlock, false, [5]Class{Fails, Fails, Fails, Fails, undecided}},
-		{NoDeadlock, true, [5]Class{Fails, Fails, Fails, Fails, Fails}},
-		{NoRace, false, [5]Class{Fails, Fails, Fails, Fails, Fails}},
-		{Ends, false, [5]Class{Fails, Timing, Fails, undecided, Timing}},
+		{finding.Violation{Property: "the assertion at a_test.go:1"}, [3]Class{Fails, Passes, undecided}},
+		{finding.Violation{Property: NoPanic}, [3]Class{Fails, Passes, undecided}},
+		{finding.Violation{Property: NoPanic, InCode: true}, [3]Class{Fails, Fails, Fails}},
+		{finding.Violation{Property: NoPanic, InCode: true, Explicit: true}, [3]Class{Fails, Fails, undecided}},
+		{finding.Violation{Property: NoDeadlock}, [3]Class{Fails, Fails, undecided}},
+		{finding.Violation{Property: NoRace}, [3]Class{Fails, Fails, Fails}},
+		{finding.Violation{Property: Ends}, [3]Class{Fails, Fails, undecided}},
 	} {
-		for i, run := range runs {
-			v := finding.Violation{Property: c.property, InCode: c.inCode}
-			if got := classOf(run.plan, v, run.overtaken); got != c.want[i] {
-				t.Errorf("%+v in run %d: %q, want %q", v, i, got, c.want[i])
+		for i, plan := range plans {
+			if got := classOf(plan, c.violation); got != c.want[i] {
+				t.Errorf("%+v under plan %d: %q, want %q", c.violation, i, got, c.want[i])
 			}
+		}
+	}
+}
+
+// fixedOutcome is a test that fails under every plan, or under none.
+type fixedOutcome struct{ violations []finding.Violation }
+
+func (s fixedOutcome) Run(plan faults.Plan, seed uint64, _ world.Hooks) (*finding.Outcome, error) {
+	return &finding.Outcome{Plan: plan, Seed: seed, Journal: &journal.Journal{}, Violations: s.violations}, nil
+}
+
+func TestTheClassFollowsFromThePauseThatAFailureNeeds(t *testing.T) {
+	line := simos.Source{Path: "a_test.go", Line: 3}
+	during := simos.Timer{Source: line, OfTest: true, InPause: true}
+	afterwards := simos.Timer{Source: line, OfTest: true}
+	assertion := finding.Violation{Property: "the assertion at a_test.go:5"}
+	watchdog := finding.Violation{Property: NoPanic, InCode: true, Explicit: true}
+	deadlock := finding.Violation{Property: NoDeadlock, InCode: true}
+	for name, c := range map[string]struct {
+		violation finding.Violation
+		pause     time.Duration
+		expired   simos.Timer
+		anyPause  bool // it also fails if the goroutine is paused elsewhere, or for longer
+		want      Class
+	}{
+		"a tiny pause that outlasts nothing":   {assertion, time.Nanosecond, afterwards, true, Fails},
+		"a tiny pause that outlasts a sleep":   {assertion, 150 * time.Microsecond, during, true, Timing},
+		"a deadline that a pause uses up":      {assertion, time.Second, afterwards, true, Timing},
+		"a comparison with the clock":          {assertion, time.Second, simos.Timer{}, true, Timing},
+		"a window in a timer's work":           {assertion, time.Second, simos.Timer{Source: line}, false, Fails},
+		"a watchdog":                           {watchdog, time.Second, during, true, Timing},
+		"a panic that needs a window":          {watchdog, time.Second, during, false, Fails},
+		"a panic without a timer of the test":  {watchdog, time.Second, simos.Timer{Source: line}, true, Fails},
+		"a deadlock after a missed deadline":   {deadlock, time.Second, during, true, Timing},
+		"a deadlock in a window after a timer": {deadlock, time.Second, during, false, Fails},
+	} {
+		v := c.violation
+		v.Expired = c.expired
+		subject := fixedOutcome{}
+		if c.anyPause {
+			subject.violations = []finding.Violation{v}
+		}
+		f := &finding.Failure{Subject: subject, Violation: v, Outcome: &finding.Outcome{Plan: pauseOf(c.pause)}}
+		if got := judge(f); got != c.want {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
 }

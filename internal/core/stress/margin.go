@@ -14,17 +14,26 @@ import (
 
 // withSpan returns the same failure with pauses of another length, or nil.
 func withSpan(f *finding.Failure, span time.Duration) *finding.Failure {
-	plan := f.Outcome.Plan
-	if plan.Goroutines == nil {
+	if f.Outcome.Plan.Goroutines == nil {
 		return nil
 	}
-	plan.Goroutines = &faults.Interleaving{Variant: plan.Goroutines.Variant, Switches: slices.Clone(plan.Goroutines.Switches)}
-	for i, s := range plan.Goroutines.Switches {
-		if s.Span > 0 {
-			plan.Goroutines.Switches[i].Span, plan.Goroutines.Switches[i].UntilTimer = span, false
+	return again(f, withPauses(f.Outcome.Plan, span), world.Hooks{})
+}
+
+// withPauses returns a plan in which each pause has the given length.
+func withPauses(plan faults.Plan, span time.Duration) faults.Plan {
+	if plan.Goroutines == nil {
+		return plan
+	}
+	switches := slices.Clone(plan.Goroutines.Switches)
+	for i := range switches {
+		if switches[i].Span > 0 {
+			switches[i].Span = span
+			switches[i].UntilTimer = false
 		}
 	}
-	return again(f, plan, world.Hooks{})
+	plan.Goroutines = &faults.Interleaving{Variant: plan.Goroutines.Variant, Switches: switches}
+	return plan
 }
 
 // shortestPause bisects the span of a failure's pauses, to two digits.

@@ -2,18 +2,11 @@ package stress
 
 import (
 	"cmp"
+	"fmt"
 	"math/rand/v2"
 	"slices"
-	"time"
 
-	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
-	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
-	"github.com/fencepost-sim/fencepost/internal/core/search"
-	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
-	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // points samples the points that one run passes. Each line of code is as likely as any other,
@@ -27,17 +20,49 @@ type points[T any] struct {
 	samples []*sample[T]
 }
 
+// line identifies a point in the code, or an injection point.
 type line struct {
 	point, site string
 	number      int
 	next        int // the line that the goroutine has reached after it, if that is told apart
 }
 
-// sample has a few visits of a line, chosen by reservoir sampling.
+const lineFormat = "%q %q %d %d"
+
+// MarshalText lets a line be a key of a map in a State.
+func (l line) MarshalText() ([]byte, error) {
+	return fmt.Appendf(nil, lineFormat, l.point, l.site, l.number, l.next), nil
+}
+
+// UnmarshalText is the inverse of MarshalText.
+func (l *line) UnmarshalText(text []byte) error {
+	_, err := fmt.Sscanf(string(text), lineFormat, &l.point, &l.site, &l.number, &l.next)
+	return err
+}
+
+// earlyVisits is how many of the first visits to a line are kept.
+const earlyVisits = 3
+
+// sample has a few visits of a line. A loop may visit its lines thousands of times, but its first
+// and last turns are those that meet the start and the end of other work.
 type sample[T any] struct {
 	line
 	visits int
-	kept   [4]T
+	// kept is a uniform sample, chosen by reservoir sampling.
+	kept  [4]T
+	early [earlyVisits]T
+	last  T
+}
+
+// pick returns a visit, which is an early or the last one half of the time.
+func (s *sample[T]) pick(random *rand.Rand) T {
+	if s.visits <= len(s.kept) || random.IntN(2) == 0 {
+		return s.kept[random.IntN(min(s.visits, len(s.kept)))]
+	}
+	if i := random.IntN(len(s.early) + 1); i < len(s.early) {
+		return s.early[i]
+	}
+	return s.last
 }
 
 func newPoints[T any](random *rand.Rand) *points[T] {
@@ -51,6 +76,10 @@ func (p *points[T]) add(at line, visit T) {
 		s = &sample[T]{line: at}
 		p.byLine[at], p.samples = s, append(p.samples, s)
 	}
+	if s.visits < len(s.early) {
+		s.early[s.visits] = visit
+	}
+	s.last = visit
 	slot := s.visits
 	if s.visits++; slot >= len(s.kept) {
 		slot = int(uint64(p.key.Numbers(int64(p.visited))) % uint64(s.visits))
@@ -63,7 +92,7 @@ func (p *points[T]) add(at line, visit T) {
 // pick needs a visited point.
 func (p *points[T]) pick() T {
 	s := p.samples[p.random.IntN(len(p.samples))]
-	return s.kept[p.random.IntN(min(s.visits, len(s.kept)))]
+	return s.pick(p.random)
 }
 
 // leastTried is pick for the line that has been picked least often, which it counts in tries. So
@@ -74,7 +103,7 @@ func (p *points[T]) leastTried(tries map[line]int) T {
 		return cmp.Or(tries[a.line]-tries[b.line], cmp.Compare(a.site, b.site))
 	})
 	tries[s.line]++
-	return s.kept[p.random.IntN(min(s.visits, len(s.kept)))]
+	return s.pick(p.random)
 }
 
 // rarest returns the kept visits of a few lines. A line that fewer runs have passed is chosen more
@@ -93,101 +122,4 @@ func (p *points[T]) rarest(tries, runs map[line]int) (visits []T) {
 		visits = append(visits, s.kept[:min(s.visits, len(s.kept))]...)
 	}
 	return visits
-}
-
-// survey is what a run shows of its goroutines.
-type survey struct {
-	*points[faults.Switch]
-	// branches tells the visits to a line of the code under test apart by where they have led, such
-	// as a read that finds its buffer empty from one that does not.
-	branches *points[faults.Switch]
-	previous map[uint64]faults.Switch // by goroutine
-	// overlaps pairs a visit that a timer has led to with another goroutine's last one before that
-	// timer.
-	overlaps            *points[[2]faults.Switch]
-	latest, beforeTimer faults.Switch
-	instant             time.Duration
-	timers              bool // one was pending at a visit
-	// pairs has the lines in the code under test between which the turn has passed on.
-	pairs     map[[2]line]bool
-	last      line
-	goroutine uint64
-}
-
-func newSurvey(random *rand.Rand) *survey {
-	return &survey{
-		points: newPoints[faults.Switch](random), branches: newPoints[faults.Switch](random),
-		overlaps: newPoints[[2]faults.Switch](random), previous: map[uint64]faults.Switch{}, pairs: map[[2]line]bool{},
-	}
-}
-
-func (s *survey) visiting(v *simos.Visit) {
-	at, here := line{point: v.Here.File, number: v.Line}, v.Here
-	if !v.UnderTest {
-		at.site = "test" // sorts after the lines of the code under test
-	}
-	here.After = v.Kind == hooks.SimGoStatement
-	s.add(at, here)
-	s.follow(v, at, here)
-	if s.timers = s.timers || hooks.Runtime.Switches.NextTimer() > 0; v.UnderTest {
-		if s.goroutine != v.Self.Lineage && s.goroutine != 0 {
-			s.pairs[[2]line{s.last, at}] = true
-		}
-		s.last, s.goroutine = at, v.Self.Lineage
-	}
-}
-
-// follow adds a visit to the branches and the overlaps.
-func (s *survey) follow(v *simos.Visit, at line, here faults.Switch) {
-	if from := s.previous[v.Self.Lineage]; from.Line > 0 {
-		s.branches.add(line{point: from.File, number: from.Line, next: v.Line}, from)
-	}
-	if v.Time-s.instant > finding.MereSwitch { // reading the clock takes a little time too
-		s.beforeTimer = s.latest
-	}
-	// A test that reaches no other file has its subject in its own.
-	if s.instant = v.Time; !v.UnderTest && s.goroutine != 0 || v.Kind == hooks.SimSleep {
-		delete(s.previous, v.Self.Lineage)
-		return
-	}
-	here.Rank = simos.MaxRank // it has to outlast the random switches
-	if s.previous[v.Self.Lineage], s.latest = here, v.Here; s.beforeTimer.Line > 0 && s.beforeTimer.Goroutine != here.Goroutine {
-		s.overlaps.add(at, [2]faults.Switch{s.beforeTimer, here})
-	}
-}
-
-// errorPoints samples the operations that can fail.
-type errorPoints struct {
-	*points[faults.Fault]
-	visits map[string]int // by injection point
-}
-
-func newErrorPoints(random *rand.Rand) errorPoints {
-	return errorPoints{newPoints[faults.Fault](random), map[string]int{}}
-}
-
-func (p errorPoints) visit(kind faults.Kind, at line) {
-	p.visits[at.point]++
-	p.add(at, faultAt(kind, at.point, p.visits[at.point]))
-}
-
-func (p errorPoints) accessing(_ string, _ int, _ time.Duration, point, site string) {
-	kind := faults.ReadError
-	if point == simdisk.PointClose {
-		kind = faults.CloseError
-	}
-	p.visit(kind, line{point: point, site: site})
-}
-
-// addCalls adds a run's calls of a backend.
-func (p errorPoints) addCalls(outcome *finding.Outcome, backend faultspec.Backend, kind faults.Kind) {
-	for _, site := range search.ProcessSites(outcome.Journal) {
-		if site.Of(backend) && faultAt(kind, site.Point, 1).Validate() == nil {
-			p.visit(kind, line{point: site.Point})
-		}
-	}
-}
-
-func faultAt(kind faults.Kind, point string, occurrence int) faults.Fault {
-	return faults.Fault{Kind: kind, Process: Process, Point: point, Occurrence: occurrence, Position: faults.Before}
 }

@@ -1,14 +1,20 @@
 // Package stress searches the schedules of an ordinary test, and tells its bugs from its
 // assumptions about time. It also defines what simrun stress and a test binary tell each other.
+//
+// The command searches a test in slices. For each slice it starts the test binary with a [Request],
+// and gets a [Result]. Both have the [State] of the search, so the next slice goes on where the last
+// one has stopped. A slice ends early at a new failure, so that the command can print it at once.
 package stress
 
 import (
+	"slices"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 )
 
-// Variable holds a Request as JSON, or Off.
+// Variable holds the path of a file with a Request as JSON, or Off.
 const Variable = "FENCEPOST_STRESS"
 
 // Off makes a binary of simrun stress run its tests as go test does.
@@ -17,99 +23,207 @@ const Off = "off"
 // Listed begins a line with the name of a test.
 const Listed = "fencepost lists "
 
-// Request says how to search one test.
-type Request struct {
-	List   bool // only print its name, after Listed
-	Budget time.Duration
-	Seed   uint64
-	// FirstRound continues an earlier search, which has run the kept plans.
-	FirstRound int
-	Subtest    string // the full name of the subtest that the pattern selects, if it is searched alone
-	// Together names the tests that run in place of the selected one, in one process.
-	Together []string
-	Faults   bool          // also inject errors of files and sockets
-	Margin   time.Duration // a shorter margin fails the test
-	Replay   bool          // run only Seed and Plan
-	Plan     string
-	Debug    bool     // a debugger may hold the run
-	Keep     bool     // save a failing plan beside the test
-	Report   string   // the folder for the page of a failure
-	Args     []string // for the test's own flags
-	Command  string   // selects the test; with a seed and a plan it replays a failure
-	Output   string   // the file for the Result
-}
+// PlainPlan is the plan of a run without any switch.
+var PlainPlan = planOf(&faults.Interleaving{}).String()
 
-// Class is the verdict on a test.
-type Class string
-
-// The classes.
+// These begin the reason for a test that is not simulated.
 const (
-	Passes       Class = "passes"
-	Fails        Class = "fails"
-	Timing       Class = "depends on timing"
-	NotSimulated Class = "not simulated"
-	Skipped      Class = "skipped"
-	// AlwaysFails is not final: whether the test or the simulation is at fault, only a run outside
-	// the simulation can tell.
-	AlwaysFails Class = "always fails"
+	OnlyWhenSimulated = "it fails in every simulated run, but not in go test: "
+	DoesNotReplay     = "a failure does not replay, so the test depends on something outside the simulation: "
 )
 
-// Extent says how far the search of a test has got.
-type Extent struct {
-	Runs   int
-	Rounds int `json:",omitempty"`
-	// NewPairs counts the pairs of lines in the code under test between which goroutines first
-	// switched in the second half of the rounds. Complete says that more rounds promise little.
-	NewPairs int  `json:",omitempty"`
-	Complete bool `json:",omitempty"`
-	// Concurrent says that the test has more than one goroutine.
-	Concurrent bool `json:",omitempty"`
+// AnyOrder, as Request.Shuffle, lets the seed of each run choose the order of the tests.
+const AnyOrder = -1
+
+// Options are the settings that all slices of all tests share.
+type Options struct {
+	Seed uint64
+	// Faults also injects errors of files and sockets.
+	Faults bool
+	// Margin makes a test fail if a shorter pause breaks it.
+	Margin time.Duration
+	// Replay runs only Plan, with Seed.
+	Replay bool
+	Plan   string
+	// Debug says that a debugger may hold the run.
+	Debug bool
+	// Keep saves each failing plan beside its test.
+	Keep bool
+	// Args are the test's own flags.
+	Args []string
+	// Parallel is the value of -test.parallel. Zero selects the simulated machine's cores.
+	Parallel int
+	// Target, if set, is the only failure that the search looks for.
+	Target *Target
+	// LongestPause is the longest pause that the search tries. Zero selects the default.
+	LongestPause time.Duration
+	// Changed lists the functions that a change has touched. The search tries their lines first.
+	Changed []Lines
 }
 
-// Result is what the search of one test has found.
+// Request describes one slice of the search of one test.
+type Request struct {
+	Options
+	// List asks only for the name of each test, which is printed after Listed.
+	List bool
+	// Subtest is the full name of a subtest that is searched alone.
+	Subtest string
+	// Together names the tests that run in one process, in place of the selected one.
+	Together []string
+	// Shuffle is the value of -test.shuffle for those tests, or AnyOrder, or zero.
+	Shuffle int64
+	State   State
+	// Hints are tried before the first round.
+	Hints []Hint
+
+	// Budget is the real time for the slice. Its first run takes place in any case.
+	Budget time.Duration
+	// ShrinkBudget is the real time for shrinking the failures of the slice.
+	ShrinkBudget time.Duration
+	// Patience is the real time that one run may take once the budget is spent.
+	Patience time.Duration
+
+	// Command is the command line of simrun stress without the flag -run, whose value is Pattern.
+	Command, Pattern string
+	// Pages asks for the HTML page of each failure.
+	Pages bool
+	// TempDir is the value of TMPDIR for the simulated test. The binary itself has another one.
+	TempDir string
+	// Output is the file for the Result.
+	Output string
+}
+
+// Hint is a run that has failed in another version of the test.
+type Hint struct {
+	Seed uint64
+	Plan string
+}
+
+// ReplayCommand returns the command line that repeats a finding of the request.
+func (r *Request) ReplayCommand(f *Finding) string {
+	words := []string{"-run", r.Pattern}
+	if len(f.Tests) > 0 {
+		words = []string{"-run", shell.RunPattern(f.Tests...), "--together"}
+	}
+	return r.Command + " " + shell.Join(append(words, f.replayFlags()...)...)
+}
+
+// Status says whether a test could be searched.
+type Status string
+
+// The statuses.
+const (
+	// Searched says that the test has run. Result.Findings has its failures.
+	Searched Status = "searched"
+	// Refused says that the test needs something that is not simulated.
+	Refused Status = "not simulated"
+	// SkippedItself says that the test has called Skip.
+	SkippedItself Status = "skipped"
+	// NeverRan says that TestMain has not run the test.
+	NeverRan Status = "never ran"
+	// NoMatch says that the test has no subtest that the pattern selects.
+	NoMatch Status = "no match"
+	// NotReplayed says that the given plan has passed without reaching all its switches and faults.
+	NotReplayed Status = "not replayed"
+)
+
+// Result is what one slice has found.
 type Result struct {
-	Class Class
-	Extent
-	Margin time.Duration `json:",omitempty"` // the shortest pause that fails the test
-	// Reason is one line, and Story has the whole message, the switches and the timeline.
-	Reason, Story string `json:",omitempty"`
-	// Cause and Race are set for a failure. Violation has the typed record behind Reason.
-	Cause      finding.Cause     `json:",omitzero"`
-	Race       finding.Story     `json:",omitzero"`
-	Violation  finding.Violation `json:",omitzero"`
-	Seed       uint64            `json:",omitempty"`
-	Plan       string            `json:",omitempty"`
-	Reproduce  string            `json:",omitempty"`
-	Page, Kept string            `json:",omitempty"` // files
-	// Incomplete says what the runs have left out. Accepted lists the known findings that they met.
-	Incomplete, Accepted []string `json:",omitempty"`
-	// Obsolete lists the kept plans that no longer reach their switches or faults.
-	Obsolete []string `json:",omitempty"`
-	// Parallel says that the test calls t.Parallel. Subtests are listed if they are better searched
-	// one by one.
-	Parallel bool     `json:",omitempty"`
-	Subtests []string `json:",omitempty"`
+	Status Status
+	// Reason says why the test was refused or skipped.
+	Reason string
+	// Findings has the lines that fail for the first time, or under a shorter pause than before.
+	Findings []Finding
+	Notes    []Note
+	State    State
+	Runs     int
+	// Charged is the real time of the slice, without the kept plans and the test's first run.
+	Charged time.Duration
+
+	// Parallel says that the test calls t.Parallel.
+	Parallel bool
+	// Subtests lists the subtests, if they are better searched one by one.
+	Subtests []string
+	// HasRacePlan says that a kept plan of the test needs the race detector.
+	HasRacePlan bool
 	// Error says why there was no search, such as a broken kept plan.
-	Error string `json:",omitempty"`
+	Error string
 }
 
-// OnlyWhenSimulated begins the reason for a test that always fails, but passes in go test.
-const OnlyWhenSimulated = "it fails in every simulated run, but not in go test: "
-
-// NotMet is part of the note on an accepted finding that no run has shown.
-const NotMet = ", not met in this search"
-
-// DoesNotReplay begins the reason for a test whose failure cannot be repeated.
-const DoesNotReplay = "a failure does not replay, so the test depends on something outside the simulation: "
-
-// Footer returns the command that replays a failure, and the files that were written.
-func (r Result) Footer() string {
-	lines := "reproduce " + r.Reproduce + "\n"
-	if r.Page != "" {
-		lines += "report    " + r.Page + "\n"
+// Add merges the result of a later slice of the same test.
+func (r *Result) Add(later Result) {
+	if r.Status == "" {
+		r.Status = later.Status
+		r.Reason = later.Reason
+	} else if later.Status == Refused {
+		r.Notes = WithNote(r.Notes, StoppedLater(later.Reason))
 	}
-	if r.Kept != "" {
-		lines += "kept      " + r.Kept + ": commit it, and it is tried first from now on\n"
+	r.Runs += later.Runs
+	for _, note := range later.Notes {
+		r.Notes = WithNote(r.Notes, note)
 	}
-	return lines
+	for _, f := range later.Findings {
+		r.Findings = slices.DeleteFunc(r.Findings, func(known Finding) bool { return known.Violation.SameFinding(f.Violation) })
+		r.Findings = append(r.Findings, f)
+	}
+}
+
+// NoteKind classifies a Note.
+type NoteKind string
+
+// The kinds of note.
+const (
+	// Incomplete names something that the runs have left out.
+	Incomplete NoteKind = "incomplete"
+	// Obsolete names a kept plan that does not reach its switch or fault.
+	Obsolete NoteKind = "obsolete"
+	// AcceptedMet names an accepted finding that a run has shown, and AcceptedNotMet another.
+	AcceptedMet    NoteKind = "accepted"
+	AcceptedNotMet NoteKind = "accepted, not met"
+	// Old names a failure that the revision of --against has too.
+	Old NoteKind = "not new"
+	// Costly names a line that takes most of the time of the runs.
+	Costly NoteKind = "costly"
+)
+
+// Note is a fact about a search, other than a failure.
+type Note struct {
+	Kind NoteKind
+	// Subject is what the note is about: a limit, a file, or an entry of the file "accepted".
+	Subject string
+}
+
+// StoppedLater returns the note for a test that was refused after some of its search.
+func StoppedLater(reason string) Note {
+	return Note{Kind: Incomplete, Subject: "a later part of the search stopped: " + reason}
+}
+
+// WithNote adds a note that is not known yet. An accepted finding stays met once a slice has met it.
+func WithNote(notes []Note, note Note) []Note {
+	met := Note{Kind: AcceptedMet, Subject: note.Subject}
+	notMet := Note{Kind: AcceptedNotMet, Subject: note.Subject}
+	isCostly := func(n Note) bool { return n.Kind == Costly }
+	switch i := slices.Index(notes, notMet); {
+	case slices.Contains(notes, note):
+	case note == notMet && slices.Contains(notes, met):
+	case note == met && i >= 0:
+		notes[i] = met
+	case isCostly(note) && slices.ContainsFunc(notes, isCostly):
+	default:
+		notes = append(notes, note)
+	}
+	return notes
+}
+
+// String returns the note as a line for people.
+func (n Note) String() string {
+	switch n.Kind {
+	case Obsolete:
+		return n.Subject + " is obsolete: the test does not reach its switch or fault, as after a fix. Delete the plan"
+	case AcceptedMet:
+		return "accepted finding: " + n.Subject
+	case AcceptedNotMet:
+		return "accepted finding, not met in this search: " + n.Subject
+	}
+	return string(n.Kind) + ": " + n.Subject
 }

@@ -1,21 +1,19 @@
 package stress
 
-// The search goes in rounds. Each runs one schedule, and then repeats it with switches, pauses and
-// errors at points that this run has passed.
+// One slice of the search of one test. strategies.go says what a round does.
 
 import (
+	"cmp"
 	"errors"
-	"math"
 	"math/rand/v2"
 	"runtime"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
@@ -24,228 +22,260 @@ const (
 	// roundsPerLine ends the search of a test that has stopped reaching new pairs of lines, which
 	// leaves its time to the others.
 	roundsPerLine = 40
-	// attempts is how many schedules must fail for a test to fail always.
-	attempts = 30
-	// alwaysJudged is how often one symptom is shrunk to tell a bug from timing. After that, only
-	// each doubling of its count is.
-	alwaysJudged = 4
+	// leastRounds is the length of the shortest search of a test that has any choice.
+	leastRounds = 10
+	// ordersTried is the length of the search of tests in random order.
+	ordersTried = 200
+	// runsAfterMatch is the least number of runs that look for a better plan than the first that
+	// has matched a target.
+	runsAfterMatch = 300
+	// maxCostFactor bounds what one strategy may cost, as a multiple of the surveyed runs. A long
+	// pause beside a ticker can cost a hundred times as much as another run.
+	maxCostFactor = 3
 )
 
-// Search is that of one test.
-type Search struct {
-	Request
-	Subject finding.Subject
-	// Accepts reports whether a failure is a known finding.
-	Accepts func(finding.Failure) bool
-
-	mutex                        sync.Mutex
-	runs                         int
-	lines                        int             // the most that a run has passed
-	pairs                        map[[2]line]int // the round that first reached each
-	paused, switched, overlapped map[line]int    // how often each line has been tried
-	held, passedBy               map[line]int    // how often each branch has been tried, and by how many rounds it was passed
-	lastPair                     int
-	alone                        bool // the test has one goroutine and no timer
-	concurrent                   bool
-	passed                       bool
-	cutOff                       string // why a run was abandoned
-	judged                       map[[2]string]int
-	bug                          *finding.Failure
-	shrunk                       bool
-	timing                       *finding.Failure // with the shortest pause
-}
-
-// Verdict is the end of a search. Failure is nil if the test passes.
-type Verdict struct {
-	Class   Class
-	Failure *finding.Failure
-	Margin  time.Duration
-	Extent
-	// Obsolete has the indexes of the given runs that passed without reaching their whole plan.
-	Obsolete []int
-}
+// surveying is the name under which the surveyed runs are counted among the strategies.
+const surveying = "survey"
 
 // Trial is a run.
 type Trial = search.Trial
 
-// Run tries the given runs, and unless it is a replay, searches until the budget is spent or the
-// test fails. An error says that a run could not be simulated.
-func (s *Search) Run(first []Trial) (v Verdict, err error) {
-	s.pairs, s.judged = map[[2]line]int{}, map[[2]string]int{}
-	s.held, s.passedBy = map[line]int{}, map[line]int{}
-	s.paused, s.switched, s.overlapped = map[line]int{}, map[line]int{}, map[line]int{}
-	defer func() {
-		if v.Runs = s.runs; err != nil {
-			v.Class = NotSimulated
+// Search is one slice of the search of a test. It implements runner.Search.
+type Search struct {
+	Request
+	Subject finding.Subject
+	// Found, if set, is called with each failure of the class Fails, before that is shrunk.
+	Found func(*finding.Failure)
+	// Fatal, if set, is the failure with which this slice has ended an earlier process.
+	Fatal *finding.Failure
+	// Unreached is a line of Options.Plan that its run has not reached.
+	Unreached string
+	// FirstRun is the real time that the test's very first run has taken, if it was in this slice.
+	FirstRun time.Duration
+
+	// mutex guards Request.State and the fields below, since rounds are concurrent.
+	mutex sync.Mutex
+	// found has the best failure of each line that has got a new class or margin in this slice.
+	found []*finding.Failure
+	// hasNews says that one of those failures should be reported at once.
+	hasNews bool
+	// abandoned says why a run was cut off.
+	abandoned string
+	// forced says that no seed or schedule can change the run.
+	forced bool
+	// shrinking is the time that this slice has spent on shrinking.
+	shrinking time.Duration
+}
+
+// derivedPlan is a plan, with the name of the strategy that has made it.
+type derivedPlan struct {
+	strategy string
+	plan     faults.Plan
+}
+
+// Try implements runner.Search. It judges the plan as it is.
+func (s *Search) Try(trial Trial) (runner.Attempt, error) {
+	s.State.prepare()
+	outcome, err := s.run(surveying, trial, world.Hooks{})
+	if outcome == nil {
+		return runner.Attempt{}, err
+	}
+	attempt := runner.AttemptOf(outcome)
+	for _, f := range s.wanted(outcome) {
+		if classOf(f.Outcome.Plan, f.Violation) == Passes {
+			continue
 		}
-	}()
-	for i, trial := range first {
-		outcome, err := s.try(trial.Plan, trial.Seed, world.Hooks{}, true)
-		if err != nil || s.bug != nil {
-			return Verdict{Class: Fails, Failure: s.bug}, err
-		}
-		if outcome != nil && len(outcome.Unstruck)+outcome.Journal.Goroutines.Missed > 0 {
-			v.Obsolete = append(v.Obsolete, i)
+		if s.improve(f, judge(f)) {
+			attempt.Failures = append(attempt.Failures, *f)
 		}
 	}
-	if !s.Replay {
-		if v.Extent, err = s.rounds(); err != nil {
-			return v, err
-		}
-	}
+	return attempt, nil
+}
+
+// Find implements runner.Search. It ends when the budget is spent, the search is complete or a new
+// line fails. An error says that a run could not be simulated.
+func (s *Search) Find() ([]finding.Failure, error) {
+	s.State.prepare()
 	switch {
-	case s.bug == nil && !s.passed && s.cutOff != "":
-		err = errors.New(s.cutOff)
-	case s.bug == nil && s.timing == nil:
-		v.Class = Passes
-	case s.bug == nil:
-		v.Class, v.Failure, v.Margin = Timing, s.timing, longestPause(s.timing.Outcome.Plan)
-	case s.bug.Violation.Property != NoRace && !s.canPass():
-		v.Class, v.Failure = AlwaysFails, s.bug
-	case s.shrunk:
-		v.Class, v.Failure = Fails, s.bug
-	default:
-		v.Class, v.Failure = Fails, s.bug.Shrink()
+	case s.Fatal != nil:
+		s.State.Runs++
+		s.State.Complete = true
+		s.improve(s.Fatal, Fails)
+		return []finding.Failure{*s.Fatal}, nil
+	case s.Replay:
+		return s.replay()
 	}
-	plain := func(s faults.Switch) bool { return s.Span > 0 && !s.UntilTimer }
-	if v.Class == Fails && slices.ContainsFunc(switchesOf(v.Failure.Outcome.Plan), plain) {
-		v.Failure = shortestPause(v.Failure)
+	err := s.tryHints()
+	if err == nil {
+		err = s.rounds()
 	}
-	return v, err
+	if err == nil && !s.State.Finished {
+		err = errors.New(s.abandoned)
+	}
+	var failures []finding.Failure
+	for _, f := range s.found {
+		failures = append(failures, *f)
+	}
+	if len(failures) > 0 && err != nil {
+		return failures, nil // the next slice meets the error again
+	}
+	return failures, err
 }
 
-func (s *Search) rounds() (e Extent, err error) {
-	deadline, width, done := time.Now().Add(s.Budget), runtime.GOMAXPROCS(0), 0
-	for err == nil && s.bug == nil && !e.Complete && (done == 0 || time.Now().Before(deadline)) {
-		count := min(width, 1+done) // the first round may show that one is enough
-		err = search.Each(count, func(i int) error { return s.round(s.FirstRound+done+i, deadline) })
-		done += count
-		e.Complete = s.alone || done >= max(roundsPerLine*s.lines, attempts/3, 2*(s.lastPair-s.FirstRound))
+// replay runs only the plan of the options.
+func (s *Search) replay() ([]finding.Failure, error) {
+	plan, err := faults.Parse(s.Plan)
+	if err != nil {
+		return nil, err
 	}
-	e.Rounds, e.Concurrent = done, s.concurrent
-	for _, round := range s.pairs {
-		if round-s.FirstRound >= done/2 {
-			e.NewPairs++
+	attempt, err := s.Try(Trial{Plan: plan, Seed: s.Seed})
+	if err == nil && !s.State.Finished {
+		err = errors.New(s.abandoned)
+	}
+	s.Unreached = attempt.Unreached
+	s.State.Complete = true
+	return attempt.Failures, err
+}
+
+// tryHints runs each hint as it is, and then with longer and longer pauses, since the test may
+// have been given a longer sleep.
+func (s *Search) tryHints() error {
+	const growth = 8
+	if s.State.Rounds > 0 {
+		return nil
+	}
+	for _, hint := range s.Hints {
+		plan, err := faults.Parse(hint.Plan)
+		if err != nil {
+			return err
+		}
+		for span := longestPause(plan); s.State.bestMatch() == nil; {
+			if _, err := s.try(surveying, Trial{Plan: plan, Seed: hint.Seed}, world.Hooks{}); err != nil {
+				return err
+			}
+			if span == 0 || span >= s.LongestPause {
+				break
+			}
+			span = min(growth*span, s.LongestPause)
+			plan = withPauses(plan, span)
 		}
 	}
-	return e, err
+	return nil
 }
 
-const variants = 4
-
-// schedule has random switches in three rounds of four. The first has none, as in most real runs.
-func schedule(round int) faults.Plan {
-	return faults.Plan{Goroutines: &faults.Interleaving{Variant: round % variants}}
+func (s *Search) rounds() error {
+	deadline := time.Now().Add(s.Budget)
+	for {
+		first := s.State.Rounds
+		count := min(runtime.GOMAXPROCS(0), 1+first) // the first round may show that one is enough
+		err := search.Each(count, func(i int) error { return s.round(first+i, deadline) })
+		s.State.Rounds += count
+		s.State.Complete = s.isComplete()
+		if err != nil || s.hasNews || s.State.Complete || time.Now().After(deadline) {
+			return err
+		}
+	}
 }
 
-func with(plan faults.Plan, more ...faults.Fault) faults.Plan {
-	plan.Faults = slices.Concat(plan.Faults, more)
-	return plan
+// isComplete reports whether more rounds promise little.
+func (s *Search) isComplete() bool {
+	state := &s.State
+	switch {
+	case s.forced:
+		return true
+	case s.Target != nil:
+		return s.hasAnswer()
+	case s.Shuffle != 0:
+		return s.Shuffle != AnyOrder || state.Rounds >= ordersTried
+	}
+	return state.Rounds >= max(roundsPerLine*state.Lines, leastRounds, 2*state.lastNewPair())
+}
+
+// hasAnswer reports whether an aimed search has the smallest plan that it is likely to find.
+func (s *Search) hasAnswer() bool {
+	best := s.State.bestMatch()
+	switch {
+	case best == nil:
+		return false
+	case best.Exact && best.Class != Timing:
+		return true
+	}
+	return s.State.Runs >= 2*best.FirstRun+runsAfterMatch
 }
 
 func (s *Search) round(number int, deadline time.Time) error {
-	seed, base := s.Seed+uint64(number), schedule(number)
-	random := rand.New(rand.NewPCG(seed, 0))
-	seen := newSurvey(random)
-	outcome, err := s.try(base, seed, world.Hooks{Visiting: seen.visiting}, false)
+	kind := cycle[number%len(cycle)]
+	if s.Shuffle != 0 {
+		kind = roundKind{} // each test has had its own search, so only the order varies
+	}
+	base := Trial{Plan: planOf(&faults.Interleaving{Variant: kind.variant}), Seed: s.Seed + uint64(number)}
+	random := rand.New(rand.NewPCG(base.Seed, 0))
+	seen := newSurvey(random, s.Changed)
+	began := time.Now()
+	outcome, err := s.run(surveying, base, world.Hooks{Visiting: seen.visiting})
+	if number == 0 {
+		s.FirstRun = time.Since(began)
+	}
 	if outcome == nil {
 		return err
 	}
+	s.record(outcome, number == 0)
+	var plans []derivedPlan
 	s.locked(func() {
-		s.lines = max(s.lines, len(seen.samples))
-		s.concurrent = s.concurrent || outcome.Journal.Goroutines.Spawned > 1
-		s.alone = number == 0 && outcome.Journal.Goroutines.Spawned <= 1 && !seen.timers && !s.Faults
-		for pair := range seen.pairs {
-			if _, known := s.pairs[pair]; !known {
-				s.pairs[pair], s.lastPair = number, max(s.lastPair, number)
-			}
-		}
+		s.learn(number, seen, outcome)
+		plans = s.derivePlans(kind, seen)
 	})
-	var plans []faults.Plan
-	if seen.visited > 0 && (outcome.Journal.Goroutines.Spawned > 1 || seen.timers) {
-		s.locked(func() { plans = s.switchPlans(base, seen, number) })
-	}
 	if s.Faults {
-		failing, err := s.errorPlans(base, seed, random)
+		failing, err := s.errorPlans(base, random)
 		if err != nil {
 			return err
 		}
 		plans = append(plans, failing...)
 	}
-	for _, plan := range plans {
-		if s.foundBug() || number > s.FirstRound && time.Now().After(deadline) {
-			break
+	for _, derived := range plans {
+		if s.shouldStop(deadline) {
+			return nil
 		}
-		if _, err := s.try(plan, seed, world.Hooks{}, false); err != nil {
+		if _, err := s.try(derived.strategy, Trial{Plan: derived.plan, Seed: base.Seed}, world.Hooks{}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// switchPlans returns the other plans of a round: two with other switches, and those with a pause.
-// A bug that needs two switches rarely gets both by chance. So one plan keeps the round's random
-// switches, and adds some at the rare branches to which they have led.
-func (s *Search) switchPlans(base faults.Plan, seen *survey, round int) (plans []faults.Plan) {
-	add := func(switches ...faults.Switch) {
-		plans = append(plans, faults.Plan{Goroutines: &faults.Interleaving{Variant: base.Goroutines.Variant, Switches: switches}})
-	}
-	pause := func(span time.Duration, untilTimer bool) faults.Switch {
-		at := seen.pick()
-		if span == injection.MaxPause && !untilTimer {
-			at = seen.leastTried(s.paused)
+// learn adds the surveyed run of a round to the state.
+func (s *Search) learn(round int, seen *survey, outcome *finding.Outcome) {
+	state := &s.State
+	state.FirstRunPassed = state.FirstRunPassed || (round == 0 && len(outcome.Violations) == 0)
+	state.Lines = max(state.Lines, len(seen.samples))
+	state.Concurrent = state.Concurrent || outcome.Journal.Goroutines.Spawned > 1
+	state.ReachesChange = state.ReachesChange || seen.reachesChange
+	s.forced = round == 0 && !state.Concurrent && !seen.timers && !s.Faults && s.Shuffle == 0
+	for pair := range seen.pairs {
+		if _, ok := state.Pairs[pair]; !ok {
+			state.Pairs[pair] = round
 		}
-		at.After, at.Span, at.UntilTimer = false, span, untilTimer
-		return at
 	}
-	variant := base.Goroutines.Variant
-	if variant == 0 {
-		add(seen.leastTried(s.switched))
-		add([]faults.Switch{seen.pick(), seen.pick(), seen.pick()}[:2+round/variants%2]...)
-	} else {
-		add(seen.branches.rarest(s.held, s.passedBy)...)
-		plans = append(plans, faults.Plan{Goroutines: &faults.Interleaving{Variant: variant + variants}})
+}
+
+func (s *Search) derivePlans(kind roundKind, seen *survey) []derivedPlan {
+	state := &s.State
+	if seen.visited == 0 || (!state.Concurrent && !seen.timers) {
+		return nil
 	}
-	if seen.overlaps.visited > 0 && variant%2 == 0 {
-		// One goroutine waits until the timer fires, and goes on in the middle of the timer's work.
-		both := seen.overlaps.leastTried(s.overlapped)
-		both[0].Span, both[0].UntilTimer = injection.MaxPause, true
-		add(both[:]...)
-	}
-	switch add(pause(injection.MaxPause, false)); {
-	case seen.timers && variant%2 == 1: // with random switches, since the timer's goroutine needs one
-		add(pause(injection.MaxPause, true))
-	case variant == 0:
-		add(pause(randomSpan(seen.random), false))
+	r := &round{roundKind: kind, seen: seen, passedBy: state.PassedBy}
+	r.longestPause = cmp.Or(s.LongestPause, injection.MaxPause)
+	var plans []derivedPlan
+	for _, strategy := range kind.strategies {
+		effort := state.effort(strategy.name)
+		if effort.Visits > maxCostFactor*state.effort(surveying).Visits {
+			continue
+		}
+		if goroutines := strategy.derive(r, effort.Tries); goroutines != nil {
+			plans = append(plans, derivedPlan{strategy.name, planOf(goroutines)})
+		}
 	}
 	return plans
-}
-
-// randomSpan is as likely to be near 1 ms as near 1 s.
-func randomSpan(random *rand.Rand) time.Duration {
-	const shortest = 100 * time.Microsecond
-	return rounded(float64(shortest) * math.Pow(float64(injection.MaxPause/shortest), random.Float64()))
-}
-
-// errorPlans surveys the calls of a run, and returns plans that fail one each.
-func (s *Search) errorPlans(base faults.Plan, seed uint64, random *rand.Rand) (plans []faults.Plan, err error) {
-	files, sockets := newErrorPoints(random), newErrorPoints(random)
-	outcome, err := s.try(base, seed, world.Hooks{Accessing: files.accessing}, false)
-	if outcome == nil {
-		return nil, err
-	}
-	files.addCalls(outcome, faultspec.Files, faults.IOError)
-	// A fault that never fires makes the connections injection points, as they are in the plans.
-	if outcome, err = s.try(with(base, faultAt(faults.LoseCall, "net.send."+Process, math.MaxInt32)), seed, world.Hooks{}, false); outcome != nil {
-		sockets.addCalls(outcome, faultspec.Network, faults.LoseCall)
-	}
-	s.locked(func() { s.lines = max(s.lines, len(files.samples)+len(sockets.samples)) })
-	for _, points := range []errorPoints{files, files, sockets, sockets} {
-		if points.visited > 0 {
-			plans = append(plans, with(base, points.pick()))
-		}
-	}
-	return plans, err
 }
 
 func (s *Search) locked(change func()) {
@@ -254,107 +284,35 @@ func (s *Search) locked(change func()) {
 	change()
 }
 
-func (s *Search) foundBug() (found bool) {
-	s.locked(func() { found = s.bug != nil })
-	return found
+func (s *Search) shouldStop(deadline time.Time) bool {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	return s.hasNews || time.Now().After(deadline)
 }
 
-// try runs a plan, and records what it shows. It returns no outcome if the run fails or is
-// abandoned. A given plan is judged as it is.
-func (s *Search) try(plan faults.Plan, seed uint64, hooks world.Hooks, given bool) (*finding.Outcome, error) {
-	outcome, err := s.Subject.Run(plan, seed, hooks)
-	s.locked(func() { s.runs++ })
+// try runs a plan, and records its failures.
+func (s *Search) try(strategy string, trial Trial, hooks world.Hooks) (*finding.Outcome, error) {
+	outcome, err := s.run(strategy, trial, hooks)
+	if outcome != nil {
+		s.record(outcome, false)
+	}
+	return outcome, err
+}
+
+// run runs a plan, and counts it. It returns no outcome for a run that was abandoned.
+func (s *Search) run(strategy string, trial Trial, hooks world.Hooks) (*finding.Outcome, error) {
+	outcome, err := s.Subject.Run(trial.Plan, trial.Seed, hooks)
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	s.State.Runs++
 	if err != nil {
 		return nil, err
 	}
-	if outcome.Abandoned != "" {
-		s.locked(func() { s.cutOff = outcome.Abandoned })
+	s.State.effort(strategy).Visits += outcome.Journal.Goroutines.Visits
+	if outcome.Abandoned != "" && len(outcome.Violations) == 0 {
+		s.abandoned = outcome.Abandoned
 		return nil, nil
 	}
-	if len(outcome.Violations) == 0 && !InjectsErrors(plan) {
-		s.locked(func() { s.passed = true })
-	}
-	failed := false
-	for _, v := range outcome.Violations {
-		f := &finding.Failure{Name: Process, Subject: s.Subject, Outcome: outcome, Violation: v}
-		if classOfFailure(f) == Passes || s.Accepts(*f) {
-			continue
-		}
-		if failed = true; given {
-			s.keep(f, judge(f), true)
-		} else {
-			s.record(f)
-		}
-	}
-	if failed {
-		return nil, nil
-	}
+	s.State.Finished = true
 	return outcome, nil
-}
-
-// record judges a failure with as few runs as it can, since most are of timing.
-func (s *Search) record(f *finding.Failure) {
-	class := classOfFailure(f)
-	if class == undecided && f.Violation.Property != NoDeadlock {
-		pauses := slices.DeleteFunc(slices.Clone(switchesOf(f.Outcome.Plan)), func(s faults.Switch) bool { return s.Span == 0 })
-		if slow := again(f, only(f, pauses...), world.Hooks{}); slow != nil {
-			f, class = slow, Timing
-		}
-	}
-	if class == undecided {
-		symptom, judged := [2]string{f.Violation.Property, f.Violation.Site}, 0
-		if s.locked(func() { s.judged[symptom]++; judged = s.judged[symptom] }); judged > alwaysJudged && judged&(judged-1) != 0 {
-			return
-		}
-		f = f.Shrink()
-		if class = judge(f); class == Fails {
-			s.keep(f, class, true)
-			return
-		}
-	}
-	if class == Timing {
-		var margin time.Duration
-		s.locked(func() {
-			if s.timing != nil {
-				margin = longestPause(s.timing.Outcome.Plan)
-			}
-		})
-		// One run tells whether this point beats the margin.
-		if margin > 0 && margin <= longestPause(f.Outcome.Plan) {
-			if f = withSpan(f, margin*4/5); f == nil {
-				return
-			}
-		}
-		if f = shortestPause(f); longestPause(f.Outcome.Plan) == 0 {
-			class = Fails
-		}
-	}
-	s.keep(f, class, false)
-}
-
-func (s *Search) keep(f *finding.Failure, class Class, shrunk bool) {
-	s.locked(func() {
-		switch {
-		case class == Fails && s.bug == nil:
-			s.bug, s.shrunk = f, shrunk
-		case class == Timing && (s.timing == nil || longestPause(f.Outcome.Plan) < longestPause(s.timing.Outcome.Plan)):
-			s.timing = f
-		}
-	})
-}
-
-// canPass looks for a schedule under which the test passes.
-func (s *Search) canPass() bool {
-	deadline := time.Now().Add(ShrinkBudget(s.Budget))
-	for i := 0; i < attempts && !s.passed && s.FirstRound == 0 && (i < 3 || time.Now().Before(deadline)); i++ {
-		outcome, err := s.Subject.Run(schedule(i+1), s.Seed+attempts+uint64(i), world.Hooks{})
-		s.runs++
-		s.passed = err == nil && outcome.Abandoned == "" && len(outcome.Violations) == 0
-	}
-	return s.passed || s.FirstRound > 0
-}
-
-// ShrinkBudget is the time for shrinking a failure of a test that has the given share.
-func ShrinkBudget(share time.Duration) time.Duration {
-	return min(max(share/2, 5*time.Second), 20*time.Second)
 }

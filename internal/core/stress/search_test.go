@@ -1,10 +1,13 @@
 package stress
 
 import (
+	"encoding/json"
+	"reflect"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
@@ -12,12 +15,49 @@ import (
 type tooSlow struct{ finding.Subject }
 
 func (tooSlow) Run(faults.Plan, uint64, world.Hooks) (*finding.Outcome, error) {
-	return &finding.Outcome{Abandoned: "too slow"}, nil
+	return &finding.Outcome{Abandoned: "too slow", Journal: &journal.Journal{}}, nil
 }
 
 func TestATestWhoseRunsAreAllAbandonedDoesNotPass(t *testing.T) {
-	verdict, err := (&Search{Subject: tooSlow{}}).Run(nil)
-	if verdict.Class != NotSimulated || err == nil || err.Error() != "too slow" {
-		t.Errorf("got %q, %v", verdict.Class, err)
+	failures, err := (&Search{Subject: tooSlow{}}).Find()
+	if len(failures) > 0 || err == nil || err.Error() != "too slow" {
+		t.Errorf("got %v, %v", failures, err)
+	}
+}
+
+func TestTheStateOfASearchSurvivesJSON(t *testing.T) {
+	var state, decoded State
+	state.prepare()
+	state.Pairs[1<<63] = 3
+	state.PassedBy[line{point: `a "b".go`, number: 7, next: 9}] = 2
+	state.effort(longPause.name).Tries[line{point: "c.go", site: inChange, number: 1}] = 5
+	encoded, err := json.Marshal(state)
+	if err == nil {
+		err = json.Unmarshal(encoded, &decoded)
+	}
+	if err != nil || !reflect.DeepEqual(state, decoded) {
+		t.Errorf("%v: %+v came back as %+v", err, state, decoded)
+	}
+}
+
+func TestATargetMatchesWhateverItsNumbersAre(t *testing.T) {
+	v := finding.Violation{Property: "the assertion at a_test.go:12", Site: "a_test.go:12", What: "got [1 2 3] after 1.5s\n\tat 0xc0001"}
+	at := func(line int) Lines { return Lines{File: "a_test.go", From: line, To: line} }
+	for _, c := range []struct {
+		symptom Symptom
+		want    Match
+	}{
+		{Symptom{}, Exact},
+		{Symptom{Message: "got [7 8] after 20ms at 0xff"}, Exact},
+		{Symptom{Message: "got nothing"}, NoSymptom},
+		{Symptom{Kind: APanic}, NoSymptom},
+		{Symptom{At: at(12)}, Exact},
+		{Symptom{At: at(1)}, NoSymptom},
+		{Symptom{Message: "after", At: at(15), MayHaveMoved: true}, Moved},
+		{Symptom{Message: "after", At: Lines{File: "b_test.go"}, MayHaveMoved: true}, NoSymptom},
+	} {
+		if got := (&Target{Symptoms: []Symptom{c.symptom}}).Match(v); got != c.want {
+			t.Errorf("%+v: %v, want %v", c.symptom, got, c.want)
+		}
 	}
 }

@@ -109,7 +109,7 @@ func (w *World) interleave() (record func()) {
 		k.TraceTurns()
 	}
 	return func() {
-		w.journal.Goroutines = journal.Scheduling{Checksum: k.Checksum(), Spawned: k.Spawned()}
+		w.journal.Goroutines = journal.Scheduling{Checksum: k.Checksum(), Spawned: k.Spawned(), BoundFixedAddress: k.BoundFixedAddress}
 		if in != nil {
 			w.journal.Goroutines.Switches, w.journal.Goroutines.Missed = in.Fired(), in.Missed
 			w.journal.Goroutines.Visits = in.Visits

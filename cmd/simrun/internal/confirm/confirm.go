@@ -7,231 +7,286 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
-	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 )
 
-// Finding is a failure of a test.
+// Finding is a simulated failure of a test.
 type Finding struct {
-	ImportPath, Dir string
-	BuildFlags      []string // of the go command
-	TestFlags       []string // select the test, as for go test: -run=X
-	Args            []string // the test's own
-	Violation       finding.Violation
-	Story           finding.Story
+	Test
+	Violation finding.Violation
+	Holds     []finding.Hold
+	// Isolated says that several real runs of the test cannot disturb each other.
+	Isolated bool
 }
 
-// runs is how often the test runs with one set of delays, and without any.
-const runs = 5
+const (
+	// runs is how often the test runs with one set of delays, and at most without any.
+	runs = 5
+	// most is the majority of those runs.
+	most = runs/2 + 1
+	// plainRuns is how often a test runs at most, if its failure has no switch to turn into a delay.
+	plainRuns = 200
+	// slack is how much longer than expected a run may take before it counts as stuck.
+	slack = 2 * time.Second
+)
 
 // Result says whether a finding has occurred on the stock runtime.
 type Result struct {
-	Failed int    // of the runs
-	Why    string `json:",omitempty"` // it was not confirmed
+	// Failed counts the runs that have failed as the simulation did, among Runs.
+	Failed int
+	Runs   int `json:",omitempty"`
+	// Why is the reason for which the finding is not confirmed.
+	Why string `json:",omitempty"`
 	// Patch is empty if the test needs no delay to fail. It applies in the root of Patched.
 	Patch           string `json:",omitempty"`
-	Tested, Patched Module `json:"-"`
-	Command         string `json:",omitempty"`
-	local           []string
+	Tested, Patched Module `json:",omitzero"`
+	// Command runs the test.
+	Command string `json:",omitempty"`
 }
 
 // Confirmed reports whether any run has failed as in the simulation. r may be nil.
 func (r *Result) Confirmed() bool { return r != nil && r.Failed > 0 }
 
 func (r *Result) String() string {
-	switch {
-	case !r.Confirmed():
+	if !r.Confirmed() {
 		return "not confirmed: " + r.Why
-	case r.Patch == "":
-		return fmt.Sprintf("confirmed with the stock Go runtime, %d of %d runs, without any delay", r.Failed, runs)
 	}
-	return fmt.Sprintf("confirmed with the stock Go runtime, %d of %d runs", r.Failed, runs)
+	text := fmt.Sprintf("confirmed with the stock Go runtime, %d of %d runs", r.Failed, r.Runs)
+	if r.Patch == "" {
+		return text + ", without any delay"
+	}
+	return text
 }
+
+// Steps returns the commands that reproduce the failure with a file that has the patch.
+func (r *Result) Steps(patch string) []string {
+	switch {
+	case r.Patch == "":
+		return []string{r.Command}
+	case r.Patched.Path == r.Tested.Path:
+		return []string{"git apply " + patch, r.Command}
+	}
+	return []string{
+		"git apply " + patch,
+		"# then, in " + r.Tested.Path + ":",
+		"go mod edit -replace " + r.Patched.Path + "=CHECKOUT",
+		r.Command,
+	}
+}
+
+var errTooSlow = errors.New("the test is too slow for the time that --timeout and --budget leave")
 
 // trial is the confirmation of one finding.
 type trial struct {
 	Finding
-	project
-	folder  string
-	timeout time.Duration // of a run
+	project project
+	binary  *Binary
+	result  Result
+	// left is the time that remains for runs. Builds do not count.
+	left time.Duration
+	// usual is the longest time that a passing run without delays has taken.
+	usual time.Duration
 }
 
-// Run takes about the given time, besides the first build of the test.
+// Run takes at most the given time, besides its builds.
 func Run(ctx context.Context, f Finding, limit time.Duration) *Result {
-	r := &Result{}
-	if err := r.confirm(ctx, f, limit); ctx.Err() != nil && !r.Confirmed() {
-		r.Why = "it was interrupted"
-	} else if err != nil && !r.Confirmed() {
-		r.Why = r.withoutLocalPaths(err.Error())
+	t := &trial{Finding: f, left: limit}
+	err := t.confirm(ctx)
+	switch {
+	case t.result.Confirmed():
+	case ctx.Err() != nil:
+		t.result.Why = "it was interrupted"
+	case err != nil:
+		t.result.Why = err.Error()
 	}
-	return r
+	return &t.result
 }
 
-func (r *Result) confirm(ctx context.Context, f Finding, limit time.Duration) (err error) {
-	t := &trial{Finding: f, timeout: limit / runs}
-	if t.project, err = loadProject(ctx, f); err != nil {
+// confirm returns the reason for which the finding is not confirmed, if it is not.
+func (t *trial) confirm(ctx context.Context) (err error) {
+	t.project, err = loadProject(ctx, t.Test)
+	if err != nil {
 		return err
 	}
-	if t.folder, err = os.MkdirTemp("", "fencepost-confirm-"); err != nil {
+	t.result.Tested = t.project.modules[t.Dir]
+	t.result.Command = t.command(1) // a patch may count visits, so it works only in the first run
+	t.binary, err = Build(ctx, t.Test)
+	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(t.folder)
-	r.Tested = t.modules[f.Dir]
-	r.Command, r.local = t.command(), []string{r.Tested.Dir, t.folder, t.GOMODCACHE, t.GOROOT, filepath.Dir(t.GOMOD)}
-	if err := t.build(ctx, nil); err != nil {
+	defer t.binary.Close()
+
+	if err := t.runControl(ctx); err != nil || t.result.Confirmed() {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	began := time.Now()
-	same, other := t.repeat(ctx, runs)
-	if r.Failed = same; same > 0 {
-		return nil
-	} else if ctx.Err() != nil {
-		return errors.New("the test is too slow for --timeout")
-	} else if other > runs/2 { // a test may also be flaky for another reason
-		return fmt.Errorf("without delays, it fails in another way or times out in %d of %d runs", other, runs)
+	if len(t.Holds) == 0 {
+		return t.runPlain(ctx)
 	}
-	usual := time.Since(began) / runs
-	t.timeout = 3*time.Second + 2*usual
-	for _, h := range f.Story.Holds {
-		t.timeout += 2 * h.Span
-	}
-	problem := errors.New("no delay at its lines has made the test fail in that way")
-	for _, delays := range attempts(f.Story.Holds) {
-		if err := r.try(ctx, t, delays); ctx.Err() != nil {
-			return fmt.Errorf("the time of %v is spent (--timeout)", limit.Round(time.Second))
-		} else if err != nil {
+	for _, delays := range attempts(t.Holds) {
+		if err := t.runWith(ctx, delays); err != nil {
 			return err
-		} else if r.Failed >= runs-1 {
+		}
+		if t.result.Failed >= most {
 			break
 		}
 	}
-	return problem
+	return errors.New("no delay at its lines has made the test fail in that way")
 }
 
-// try keeps the delays if they fail the test more often than the best so far.
-func (r *Result) try(ctx context.Context, t *trial, delays []delay) error {
-	files, err := edited(delays)
-	if err != nil {
-		return err
+func (t *trial) command(count int) string {
+	flags := []string{fmt.Sprint("-count=", count)}
+	if stress.KindOf(t.Violation) == stress.AHang {
+		flags = append(flags, "-timeout="+max(30*time.Second, 3*t.usual.Round(time.Second)).String())
 	}
-	module, err := t.moduleOf(files)
-	if err != nil {
-		return err
+	return t.Command(flags...)
+}
+
+// runControl runs the test without delays. It must pass most runs, or fail in the same way. A run
+// that takes too long is never the same failure, since a slow test looks like a blocked one.
+func (t *trial) runControl(ctx context.Context) error {
+	outcomes := t.repeat(ctx, most, t.left/2)
+	if count(outcomes, hasPassed) < most && !slices.ContainsFunc(outcomes, hasTimedOut) {
+		outcomes = append(outcomes, t.repeat(ctx, runs-most, t.left/2)...)
 	}
-	overlaid, err := t.outsideCache(files, module, t.folder)
-	if err = errors.Join(err, t.build(ctx, overlaid)); err != nil {
-		return err
+	for _, o := range outcomes {
+		if o.Ending == Passed {
+			t.usual = max(t.usual, o.Took)
+		}
 	}
-	if same, _ := t.repeat(ctx, 2); same > r.Failed {
-		r.Failed, r.Patch, r.Patched = same, files.patch(module.Dir), module
+	t.result.Command = t.command(1)
+	same := count(outcomes, func(o Outcome) bool { return !hasTimedOut(o) && o.Shows(t.Violation) })
+	passed := count(outcomes, hasPassed)
+	switch {
+	case same > 0:
+		t.result.Failed = same
+		t.result.Runs = len(outcomes)
+		t.result.Command = t.command(4 * runs)
+	case passed >= most:
+	case len(outcomes) < most || slices.ContainsFunc(outcomes, hasTimedOut):
+		return errTooSlow
+	default:
+		return fmt.Errorf("without delays, it fails in another way in %d of %d runs", len(outcomes)-passed, len(outcomes))
 	}
 	return nil
 }
 
-// attempts returns sets of delays. Real goroutines visit a line in another order than simulated
-// ones, so most sets delay every visit, up to a bound that keeps the test within its timeouts.
-func attempts(holds []finding.Hold) (all [][]delay) {
-	const short, long = 2 * time.Millisecond, 25 * time.Millisecond
-	type shape struct {
-		span, step time.Duration // of the first hold, and added for each later one
-		visits     int           // 0 for only that of the simulation
-		pauses     bool          // the holds in which time has passed get that time
+func hasPassed(o Outcome) bool   { return o.Ending == Passed }
+func hasTimedOut(o Outcome) bool { return o.Ending == Blocked || o.Ending == TooSlow }
+
+func count(outcomes []Outcome, holds func(Outcome) bool) int {
+	n := 0
+	for _, o := range outcomes {
+		if holds(o) {
+			n++
+		}
 	}
-	for _, s := range []shape{
-		{short, 0, 500, true}, {long, 0, 0, true}, {long, 0, 40, false}, {short, 0, 500, false},
-		{short, long, 0, true}, {3 * long, -long / 2, 0, true}, {short, 2 * short, 200, true},
-	} {
-		var delays []delay
-		for i, h := range holds {
-			d := delay{h, 1, s.visits, max(short, s.span+time.Duration(i)*s.step)}
-			if h.Span > finding.MereSwitch && !s.pauses {
-				continue
-			} else if h.Span > finding.MereSwitch || s.visits == 0 {
-				d.first, d.last, d.span = max(1, h.Hit), max(1, h.Hit), d.span+h.Span*time.Duration(11+5*len(all))/10
-			}
-			delays = append(delays, d)
+	return n
+}
+
+// runPlain only repeats the test. That suits a failure which needs a random choice, such as the
+// order of a map.
+func (t *trial) runPlain(ctx context.Context) error {
+	const longest = 5 * time.Second
+	limit := 2*t.usual + slack
+	enough := t.left - longest
+	total := most
+	for total < plainRuns && t.left > max(limit, enough) && ctx.Err() == nil {
+		outcomes := t.repeat(ctx, runs, limit)
+		total += len(outcomes)
+		if same := count(outcomes, func(o Outcome) bool { return o.Shows(t.Violation) }); same > 0 {
+			t.result.Failed = same
+			t.result.Runs = total
+			t.result.Command = t.command(4 * total)
+			return nil
 		}
-		same := func(other []delay) bool {
-			return slices.EqualFunc(delays, other, func(a, b delay) bool { return a.first == b.first && a.last == b.last && a.span == b.span })
+	}
+	return fmt.Errorf("it has no switch to turn into a delay, and has not failed in that way in %d runs", total)
+}
+
+// runWith keeps the delays if they fail the test more often than the best so far.
+func (t *trial) runWith(ctx context.Context, delays []delay) error {
+	const first = 2
+	limit := 2*t.usual + slack
+	for _, d := range delays {
+		limit += d.total()
+	}
+	if limit > t.left && stress.KindOf(t.Violation) == stress.AHang {
+		return errTooSlow // a run that is cut short would look blocked
+	}
+	if t.usual >= t.left || ctx.Err() != nil {
+		return errTooSlow
+	}
+	change, err := edit(delays)
+	if err != nil {
+		return err
+	}
+	module, err := t.project.moduleOf(change.compact)
+	if err != nil {
+		return err
+	}
+	overlaid, err := t.project.outsideCache(change.compact, module, t.binary.folder)
+	if err != nil {
+		return err
+	}
+	if err := t.binary.rebuild(ctx, overlaid); err != nil {
+		return err
+	}
+	isSame := func(o Outcome) bool { return o.Shows(t.Violation) && !sleepsInDelay(o, delays) }
+	outcomes := t.repeat(ctx, first, limit)
+	if count(outcomes, isSame) > 0 {
+		outcomes = append(outcomes, t.repeat(ctx, runs-first, limit)...)
+	}
+	if same := count(outcomes, isSame); same > t.result.Failed {
+		t.result.Failed = same
+		t.result.Runs = len(outcomes)
+		t.result.Patch = change.formatted.patch(module.Dir)
+		t.result.Patched = module
+	}
+	return nil
+}
+
+// sleepsInDelay reports whether a run only looks blocked, because it waits for one of our sleeps.
+func sleepsInDelay(o Outcome, delays []delay) bool {
+	if o.Ending != Blocked {
+		return false
+	}
+	for stack := range strings.SplitSeq(o.Output, "\n\n") {
+		atDelay := func(d delay) bool { return finding.Mentions(stack, d.At().String()) }
+		if strings.Contains(stack, "time.Sleep(") && slices.ContainsFunc(delays, atDelay) {
+			return true
 		}
-		if len(delays) > 0 && !slices.ContainsFunc(all, same) {
-			all = append(all, delays)
+	}
+	return false
+}
+
+// repeat runs the test n times, for at most the limit each. Real runs mostly wait, so they overlap
+// if that is safe. A run that the remaining time cuts short is left out.
+func (t *trial) repeat(ctx context.Context, n int, limit time.Duration) []Outcome {
+	width := 1
+	if t.Isolated {
+		width = n
+	}
+	var all []Outcome
+	for len(all) < n && t.left > 0 && ctx.Err() == nil {
+		allowed := min(limit, t.left)
+		outcomes := make([]Outcome, width)
+		began := time.Now()
+		var group sync.WaitGroup
+		for i := range outcomes {
+			group.Go(func() { outcomes[i] = t.binary.Run(ctx, allowed) })
 		}
+		group.Wait()
+		t.left -= time.Since(began)
+		if allowed < limit || ctx.Err() != nil {
+			outcomes = slices.DeleteFunc(outcomes, hasTimedOut)
+		}
+		all = append(all, outcomes...)
 	}
 	return all
-}
-
-func (t *trial) binary() string { return filepath.Join(t.folder, "real.test") }
-
-func (t *trial) build(ctx context.Context, files sources) error {
-	arguments := append([]string{"test", "-c", "-vet=off", "-o", t.binary()}, t.BuildFlags...)
-	if files != nil {
-		path, err := files.overlay(t.folder)
-		if err != nil {
-			return err
-		}
-		arguments = append(arguments, "-overlay="+path)
-	}
-	_, err := goCommand(ctx, append(arguments, t.ImportPath)...)
-	return err
-}
-
-// repeat counts the runs that fail as the simulation did, and those that fail otherwise. It gives
-// up if none of the first few does.
-func (t *trial) repeat(ctx context.Context, patience int) (same, other int) {
-	flags := []string{fmt.Sprint("-test.timeout=", t.timeout)}
-	for _, flag := range t.TestFlags {
-		flags = append(flags, "-test."+flag[1:])
-	}
-	for i := 0; i < runs && (same > 0 || i < patience) && ctx.Err() == nil; i++ {
-		command := exec.CommandContext(ctx, t.binary(), append(flags, t.Args...)...)
-		command.Dir, command.WaitDelay = t.Dir, time.Second
-		command.Env = append(command.Environ(), overlay.NoRebuild)
-		if out, err := command.CombinedOutput(); err != nil && Shows(string(out), t.Violation) {
-			same++
-		} else if err != nil {
-			other++
-		}
-	}
-	return same, other
-}
-
-// Shows reports whether the output of a failed test has the violation's kind and line.
-func Shows(output string, v finding.Violation) bool {
-	hangs := strings.Contains(output, "panic: test timed out") || strings.Contains(output, "all goroutines are asleep")
-	switch v.Property {
-	case stress.NoRace:
-		one, other, _ := strings.Cut(v.Site, " races with ")
-		return strings.Contains(output, "WARNING: DATA RACE") && (finding.Mentions(output, one) || finding.Mentions(output, other))
-	case stress.NoDeadlock, stress.Ends:
-		return hangs && finding.Mentions(output, v.Site)
-	case stress.NoPanic, stress.NoFatal:
-		return !hangs && (strings.Contains(output, "panic: ") || strings.Contains(output, "fatal error: ")) && finding.Mentions(output, v.Site)
-	case stress.Succeeds:
-		return !hangs && !strings.Contains(output, "--- FAIL")
-	}
-	return strings.Contains(output, " "+v.Site+":")
-}
-
-// command returns the go test command that shows the failure, in any folder of the tested module.
-func (t *trial) command() string {
-	words := append([]string{"go", "test", t.ImportPath, "-count=1"}, t.BuildFlags...) // visits are counted once
-	for _, flag := range t.TestFlags {
-		words = append(words, strings.SplitN(flag, "=", 2)...)
-	}
-	if v := t.Violation.Property; v == stress.NoDeadlock || v == stress.Ends {
-		words = append(words, "-timeout=30s")
-	}
-	return shell.Join(append(words, t.Args...)...)
 }

@@ -44,7 +44,7 @@ func TestADelayGoesBeforeItsOperationAndAddsNoLine(t *testing.T) {
 	}{
 		{0, 4, "\tD; mu.Lock()"},
 		{4, 5, "defer group.Done(); defer D"},
-		{6, 6, "n.Store(fencepostPass(n.Load(), 0, 1, 1, 0) + 1)"},
+		{6, 6, "delayed0 := n.Load(); D; n.Store(delayed0 + 1)"},
 		{7, 7, "{ close(a); D; b.Store(1) }"},
 		{7, 0, "go func() { D; close(a)"},
 		{4, 9, "\tD; select {"},
@@ -52,7 +52,7 @@ func TestADelayGoesBeforeItsOperationAndAddsNoLine(t *testing.T) {
 		{4, 12, "D; for range a {\n\t; D }"},
 		{4, 15, "\tD; if ok"},
 		{15, 16, "} else { D; if m := n.Add(1); m > 0 {\n\t} }"},
-		{19, 20, "case fencepostPass(true, 0, 1, 1, 0) && (n.Add(1) > 5 || ok):"},
+		{19, 20, "case func() bool { D; return true }() && (n.Add(1) > 5 || ok):"},
 		{22, 22, "n.Add(1) {\n\t; D }"},
 		{4, 0, "mu.Lock(); D"},
 	} {
@@ -64,7 +64,8 @@ func TestADelayGoesBeforeItsOperationAndAddsNoLine(t *testing.T) {
 		line := func(n int) finding.Source {
 			return map[bool]finding.Source{true: {Path: path, Line: n}}[n > 0]
 		}
-		files, err := edited([]delay{{finding.Hold{From: line(c.from), To: line(c.to)}, 1, 1, 0}})
+		change, err := edit([]delay{{finding.Hold{From: line(c.from), To: line(c.to)}, 1, 1, 0}})
+		files := change.compact
 		got := strings.ReplaceAll(files[path], "fencepostDelay(0, 1, 1, 0)", "D")
 		if err != nil || !strings.Contains(got, c.want) || strings.Count(got, "\n") != strings.Count(sample, "\n") {
 			t.Fatalf("lines %d to %d: %v; want %q in\n%s", c.from, c.to, err, c.want, got)
@@ -80,5 +81,38 @@ func TestADelayGoesBeforeItsOperationAndAddsNoLine(t *testing.T) {
 				t.Errorf("%v: the patch makes\n%s\nand not\n%s", err, patched, content)
 			}
 		}
+	}
+}
+
+func TestAPatchIsFormattedAndExplainsItself(t *testing.T) {
+	const source = "package p\n\nimport (\n\t\"sync/atomic\"\n)\n\nfunc f(n *atomic.Int32) {\n\tn.Store(n.Load() + 1)\n}\n"
+	path := filepath.Join(t.TempDir(), "p.go")
+	if err := os.WriteFile(path, []byte(source), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	at := finding.Source{Path: path, Line: 8}
+	change, err := edit(attempts([]finding.Hold{{From: at, To: at, Visits: 4}})[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	const want = `package p
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+func f(n *atomic.Int32) {
+	delayed0 := n.Load()
+	// This delay lets other goroutines run here, as the scheduler may. It changes no logic.
+	time.Sleep(2 * time.Millisecond)
+	n.Store(delayed0 + 1)
+}
+`
+	if len(change.formatted) != 1 || change.formatted[path] != want {
+		t.Errorf("got %q", change.formatted)
+	}
+	if compact := change.compact[path]; strings.Count(compact, "\n") != strings.Count(source, "\n") {
+		t.Errorf("the form that is run has other lines:\n%s", compact)
 	}
 }

@@ -18,9 +18,14 @@ import (
 
 // Module is as go list describes it.
 type Module struct {
-	Path, Version, Dir, GoMod string
-	Main                      bool
+	Path    string
+	Version string `json:",omitempty"`
+	// Dir and GoMod are paths of this machine.
+	Dir, GoMod string `json:",omitempty"`
 }
+
+// Name returns the path and the version.
+func (m Module) Name() string { return strings.TrimSpace(m.Path + " " + m.Version) }
 
 // project is what the go command says of the current folder.
 type project struct {
@@ -40,7 +45,7 @@ func goCommand(ctx context.Context, arguments ...string) ([]byte, error) {
 	return out, nil
 }
 
-func loadProject(ctx context.Context, f Finding) (p project, err error) {
+func loadProject(ctx context.Context, f Test) (p project, err error) {
 	out, err := goCommand(ctx, "env", "-json", "GOMOD", "GOWORK", "GOMODCACHE", "GOROOT")
 	if err = errors.Join(err, json.Unmarshal(out, &p)); err != nil {
 		return p, err

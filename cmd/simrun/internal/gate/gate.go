@@ -15,6 +15,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/chaosrun"
+	"github.com/fencepost-sim/fencepost/internal/core/text/inert"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
@@ -45,7 +47,7 @@ type step func(context.Context) error
 func (g *Gate) Run(ctx context.Context, out, stderr io.Writer) (passed bool, err error) {
 	g.stderr = stderr
 	if err := g.runStages(ctx, out); err != nil {
-		return false, err
+		return false, errors.Join(err, g.writeUnfinished(err))
 	}
 	if g.Strict {
 		strict := strictness(g.findings.Results)
@@ -69,6 +71,16 @@ func (g *Gate) Run(ctx context.Context, out, stderr io.Writer) (passed bool, err
 		fmt.Fprintln(out, "\nGATE PASSED: all checks passed.")
 	}
 	return true, err
+}
+
+// writeUnfinished writes the results so far, with one that says why the gate has not finished.
+func (g *Gate) writeUnfinished(cause error) error {
+	if g.Report == "" || len(g.findings.Results) == 0 {
+		return nil
+	}
+	why, _, _ := strings.Cut(cause.Error(), "\n")
+	g.findings.Results = append(g.findings.Results, reports.Result{Kind: "gate", Name: "the remaining checks", Skipped: redact.Text(why)})
+	return g.findings.Write(g.Report)
 }
 
 func (g *Gate) runStages(ctx context.Context, out io.Writer) (err error) {
@@ -99,6 +111,12 @@ func fails(r reports.Result) bool {
 }
 
 func printStage(out io.Writer, name string, results []reports.Result, took time.Duration) {
+	var text strings.Builder
+	describeStage(&text, name, results, took)
+	fmt.Fprint(out, inert.Text(text.String()))
+}
+
+func describeStage(out io.Writer, name string, results []reports.Result, took time.Duration) {
 	tests := name == "tests"
 	fmt.Fprintf(out, "%-10s %s, %.1f s\n", name, count(tests, results), took.Seconds())
 	for _, result := range results {

@@ -4,13 +4,17 @@ package gate
 
 import (
 	"context"
+	"errors"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
 )
 
-func (r reader) stress(entries []value) (steps []step) {
+// stress returns one step for all entries, since their causes are ranked together.
+func (r reader) stress(entries []value) []step {
+	var configs []*stress.Config
 	for _, entry := range entries {
-		fields := entry.fields("packages", "budget", "timeout", "margin", "faults", "race", "no-race", "no-real-runs", "short", "run", "skip", "tags", "seed")
+		fields := entry.fields("packages", "budget", "timeout", "margin", "faults", "race", "no-race", "no-real-runs",
+			"short", "run", "skip", "tags", "seed", "shuffle", "against")
 		var packages []string
 		for _, pattern := range fields["packages"].items() {
 			packages = append(packages, pattern.text())
@@ -20,19 +24,34 @@ func (r reader) stress(entries []value) (steps []step) {
 		}
 		delete(fields, "packages")
 		config := parseEntry(entry, fields, r.parse.Stress)
-		steps = append(steps, func(ctx context.Context) error {
-			config.Packages, config.Report, config.Keep = packages, r.Report, true
-			outcome, err := config.Search(ctx, r.stderr, func(t *stress.Test, _, _ int) {
-				if t.Kept != "" {
-					r.kept = append(r.kept, t.Kept)
-				}
-			})
-			if err != nil {
-				return err
-			}
-			r.findings.Results = append(r.findings.Results, outcome.Results()...)
-			return outcome.Broken()
-		})
+		if config != nil {
+			config.Packages = packages
+			configs = append(configs, config)
+		}
 	}
-	return steps
+	if len(configs) == 0 {
+		return nil
+	}
+	return []step{func(ctx context.Context) error { return r.runStress(ctx, configs) }}
+}
+
+func (g *Gate) runStress(ctx context.Context, configs []*stress.Config) error {
+	var outcomes []*stress.Outcome
+	for _, config := range configs {
+		config.Report = g.Report
+		config.Keep = config.Against == ""
+		outcome, err := config.Search(ctx, &stress.Status{Out: g.stderr})
+		if outcome == nil {
+			return err
+		}
+		outcomes = append(outcomes, outcome)
+		if err != nil {
+			break // it was interrupted, which the outcome says
+		}
+	}
+	outcome := stress.Merge(outcomes...)
+	g.kept = append(g.kept, outcome.KeptPlans()...)
+	err := outcome.WriteFiles(g.Report, "")
+	g.findings.Results = append(g.findings.Results, outcome.Results()...)
+	return errors.Join(err, outcome.Broken())
 }

@@ -1,10 +1,9 @@
 package stress
 
-// Running a test binary.
+// Running a test binary for one slice of a search.
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -22,150 +21,207 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 )
 
-// command returns the test's binary, with a request or core.Off.
-func (c *Config) command(ctx context.Context, t *Test, binary, request string, flags ...string) *exec.Cmd {
-	command := exec.CommandContext(ctx, binary, append(flags, fmt.Sprint("-test.short=", c.Short), "-test.skip="+c.Skip)...)
-	command.Args = append(command.Args, c.Args...)
-	command.Dir, command.WaitDelay = t.Dir, time.Second
+// slice is one start of a test binary.
+type slice struct {
+	test *Test
+	race bool
+	// budget and patience are those of core.Request.
+	budget, patience time.Duration
+	cores            int
+}
+
+// child is a test binary with its request, which is in a folder of its own.
+type child struct {
+	*Config
+	binary, dir, folder string
+	request             core.Request
+	// pattern selects the test in whose place the search runs.
+	pattern string
+	cores   int
+}
+
+// newChild writes the request. The caller removes the child's folder.
+func (s *session) newChild(p *Package, binary string, request core.Request) (*child, error) {
+	folder, err := os.MkdirTemp(s.folder, "")
+	if err != nil {
+		return nil, err
+	}
+	request.Output = filepath.Join(folder, "result.json")
+	request.TempDir = os.Getenv("TMPDIR")
+	encoded, err := json.Marshal(request)
+	if err != nil {
+		return nil, err
+	}
+	c := &child{Config: s.Config, binary: binary, dir: p.Dir, folder: folder, request: request, cores: 1}
+	return c, os.WriteFile(c.requestFile(), encoded, 0o600)
+}
+
+func (c *child) requestFile() string { return filepath.Join(c.folder, "request.json") }
+
+func (c *child) command(ctx context.Context) *exec.Cmd {
+	arguments := []string{"-test.run=" + c.pattern}
+	for _, flag := range c.testFlags() {
+		arguments = append(arguments, "-test."+flag[1:])
+	}
+	command := exec.CommandContext(ctx, c.binary, append(arguments, c.Args...)...)
+	command.Dir = c.dir
+	command.WaitDelay = time.Second
 	// A module for Go 1.22 or older would get timers that virtual time cannot serve.
 	debug := strings.TrimPrefix(os.Getenv("GODEBUG")+",asynctimerchan=0", ",")
-	command.Env = append(command.Environ(), core.Variable+"="+request, "GODEBUG="+debug, overlay.NoRebuild)
+	command.Env = append(command.Environ(),
+		core.Variable+"="+c.requestFile(),
+		"GODEBUG="+debug,
+		"TMPDIR="+c.folder, // a binary that is killed leaves its copies of files there
+		fmt.Sprint("GOMAXPROCS=", c.cores),
+		overlay.NoRebuild,
+	)
 	return command
 }
 
-// list returns the top-level tests and the examples that --run and --skip select.
-func (c *Config) list(ctx context.Context, t *Test) (names []string, err error) {
-	request, _ := json.Marshal(core.Request{List: true}) // it has only numbers and strings
-	out, err := c.command(ctx, t, t.binary.path, string(request), "-test.run="+c.Run).CombinedOutput()
+// list returns the top-level tests, fuzz tests and examples that --run and --skip select.
+func (s *session) list(ctx context.Context, p *Package) ([]string, error) {
+	c, err := s.newChild(p, p.binary, core.Request{List: true})
 	if err != nil {
-		return nil, fmt.Errorf("the tests of %s do not start: %w\n%s", t.ImportPath, err, out)
+		return nil, err
 	}
+	defer removeAll(c.folder)
+	c.pattern = s.Run
+	out, err := c.command(ctx).CombinedOutput()
+	if err != nil {
+		return nil, fmt.Errorf("the tests of %s do not start: %w\n%s", p.ImportPath, err, out)
+	}
+	var names []string
 	for line := range strings.Lines(string(out)) {
-		if name, is := strings.CutPrefix(strings.TrimSpace(line), core.Listed); is {
+		if name, ok := strings.CutPrefix(strings.TrimSpace(line), core.Listed); ok {
 			names = append(names, name)
 		}
 	}
 	return names, nil
 }
 
-// selecting returns the pattern that selects the test, and those of its subtests that --run names.
-func (c *Config) selecting(t *Test) string {
-	if t.together != nil {
-		return shell.RunPattern(t.together...)
+// request describes a slice to its binary.
+func (s *session) request(job slice) core.Request {
+	t := job.test
+	r := core.Request{
+		Options:      s.Options,
+		Together:     t.Members,
+		Shuffle:      t.Shuffle,
+		State:        t.progress(job.race).state,
+		Hints:        s.hints,
+		Budget:       job.budget,
+		ShrinkBudget: s.budget.forShrinking(),
+		Patience:     job.patience,
+		Command:      s.command(t.Package, job.race),
+		Pattern:      s.selecting(t),
+		Pages:        s.Report != "" || s.Shard.Of > 0,
 	}
-	var patterns []string
-	for _, subtests := range c.subtestPattern(t.Name) {
-		patterns = append(patterns, shell.RunPattern(t.Name)+"/"+subtests)
+	r.Keep = s.Keep && t.Package.Own // a dependency's folder is not the user's to change
+	if strings.Contains(t.Name, "/") {
+		r.Subtest = t.Name
 	}
-	return cmp.Or(strings.Join(patterns, "|"), shell.RunPattern(t.Name))
+	if t.aim != nil {
+		r.Target = &t.aim.target
+		r.Hints = t.aim.hints
+	}
+	r.State.Know(t.knownLines())
+	return r
 }
 
-// subtestPattern returns what the alternatives of --run ask of a test's subtests, or nil for all.
-func (c *Config) subtestPattern(test string) (patterns []string) {
-	for _, alternative := range splitPattern(c.Run, '|') {
-		levels := splitPattern(alternative, '/')
-		if matches, _ := regexp.MatchString(levels[0], test); matches && len(levels) == 1 { // it was checked
-			return nil
-		} else if matches {
-			patterns = append(patterns, strings.Join(levels[1:], "/"))
-		}
+// runSlice runs a slice, and adds what it has found to the outcome.
+func (s *session) runSlice(ctx, outer context.Context, job slice) (core.Result, error) {
+	if ctx.Err() != nil {
+		return core.Result{}, ctx.Err()
 	}
-	return patterns
-}
-
-// splitPattern splits a pattern as package testing does: not in brackets, nor after a backslash.
-func splitPattern(pattern string, separator byte) (parts []string) {
-	start, brackets, parentheses := 0, 0, 0
-	for i := 0; i < len(pattern); i++ {
-		switch c := pattern[i]; {
-		case c == '\\':
-			i++
-		case c == '[':
-			brackets++
-		case c == ']':
-			brackets = max(0, brackets-1)
-		case brackets > 0:
-		case c == '(':
-			parentheses++
-		case c == ')':
-			parentheses--
-		case c == separator && parentheses == 0:
-			parts, start = append(parts, pattern[start:i]), i+1
-		}
-	}
-	return append(parts, pattern[start:])
-}
-
-// search goes on with the search of a test, in a supervised process.
-func (s *session) search(ctx context.Context, t *Test, share time.Duration, cores int, race bool) error {
-	began, request, binary, selected := time.Now(), s.Request, t.binary.path, s.selecting(t)
-	defer func() { t.Took += time.Since(began) }()
-	if race {
-		binary = t.binary.racePath
-	}
-	if t.together != nil {
-		selected = shell.RunPattern(t.together[0])
-	} else if strings.Contains(t.Name, "/") {
-		request.Subtest = t.Name
-	}
-	if t.Standard {
-		cores = 1 // its runs share their variables
-	}
-	output, err := os.MkdirTemp(s.folder, "result-")
+	var request core.Request
+	s.locked(func() { request = s.request(job) })
+	began := time.Now()
+	result, err := s.ask(ctx, job, request)
 	if err != nil {
-		return err
+		return result, fmt.Errorf("%s: %w", job.test.FullName(), err)
 	}
-	request.Budget, request.Command, request.Output = share, s.commandLine(t, race), filepath.Join(output, "result.json")
-	request.FirstRound, request.Together = t.Rounds, t.together
-	request.Keep = s.Keep && t.Own      // a dependency's folder is not the user's to change
-	encoded, _ := json.Marshal(request) // it has only numbers and strings
-	limited, cancel := context.WithTimeout(ctx, share+s.Timeout)
-	defer cancel()
-	if s.Debug {
-		limited = context.WithoutCancel(ctx) // Ctrl-C is for the debugger
-	}
-	var out bytes.Buffer
-	next := func([]string) *exec.Cmd {
-		command := s.command(limited, t, binary, string(encoded), "-test.run="+selected)
-		command.Env, command.Stdout, command.Stderr = append(command.Env, fmt.Sprint("GOMAXPROCS=", cores)), &out, &out
-		return command
-	}
-	status := 0
-	if s.Debug {
-		err = debug(next(nil))
-	} else if status, err = worker.Supervise(&out, next); ctx.Err() != nil {
-		return errInterrupted
-	}
-	var r core.Result
-	switch text, missing := os.ReadFile(request.Output); {
-	case limited.Err() != nil && missing != nil:
-		r.Class, r.Reason = core.NotSimulated, fmt.Sprintf("its runs took over %v of real time (--timeout)", s.Timeout)
-	case err != nil:
-		return err
-	case missing == nil && json.Unmarshal(text, &r) == nil:
-	case s.Debug:
-		r.Class, r.Reason = core.Skipped, "the debugger ended the run"
-	default:
-		r.Class, r.Reason = core.NotSimulated, fmt.Sprintf("the simulation ended with exit status %d: %s", status, crashOf(out.Bytes()))
-	}
-	if r.Error != "" {
-		return errors.New(r.Error)
-	}
-	if r.Kept != "" {
-		r.Kept = filepath.Join(t.Dir, r.Kept)
-	}
-	t.add(r, race)
-	return nil
+	s.locked(func() { s.add(outer, job, result, time.Since(began)) })
+	return result, ctx.Err()
 }
 
-// debug runs the command under Delve, on the user's terminal.
-func debug(command *exec.Cmd) (err error) {
-	if command.Path, err = exec.LookPath("dlv"); err != nil {
-		return fmt.Errorf("--delve: %w; install it with: go install github.com/go-delve/delve/cmd/dlv@latest", err)
+// ask runs a test binary under a supervisor. If the context ends first, the result has only what
+// the binary has written down by then.
+func (s *session) ask(ctx context.Context, job slice, request core.Request) (core.Result, error) {
+	t := job.test
+	binary := t.Package.binary
+	if job.race {
+		binary = t.Package.raceBinary
 	}
-	command.Args = append([]string{"dlv", "exec", command.Args[0], "--allow-non-terminal-interactive", "--"}, command.Args[1:]...)
-	command.Stdin, command.Stdout, command.Stderr = os.Stdin, os.Stdout, os.Stderr
-	return command.Run()
+	c, err := s.newChild(t.Package, binary, request)
+	if err != nil {
+		return core.Result{}, err
+	}
+	defer removeAll(c.folder)
+	c.pattern = request.Pattern
+	if t.Members != nil {
+		c.pattern = shell.RunPattern(t.Members[0])
+	}
+	if !t.Package.Standard { // the runs of a standard package share their variables
+		c.cores = job.cores
+	}
+	if s.Debug {
+		return c.debug(context.WithoutCancel(ctx)) // Ctrl-C is for the debugger
+	}
+
+	limited, cancel := context.WithTimeout(ctx, request.Budget+request.ShrinkBudget+s.timeout())
+	defer cancel()
+	var out bytes.Buffer
+	status, err := worker.Supervise(&out, func([]string) *exec.Cmd {
+		command := c.command(limited)
+		command.Stdout = &out
+		command.Stderr = &out
+		return command
+	})
+	result, written := c.result()
+	switch {
+	case result.Error != "":
+		return result, errors.New(result.Error)
+	case written, ctx.Err() != nil:
+		return result, nil
+	case limited.Err() != nil:
+		return refused("its runs took over %v of real time (--timeout)", s.Timeout), nil
+	case err != nil:
+		return result, err
+	}
+	return refused("the simulation ended with exit status %d: %s", status, crashOf(out.Bytes())), nil
+}
+
+func refused(format string, values ...any) core.Result {
+	return core.Result{Status: core.Refused, Reason: fmt.Sprintf(format, values...)}
+}
+
+func (c *child) result() (result core.Result, written bool) {
+	text, err := os.ReadFile(c.request.Output)
+	if err != nil || json.Unmarshal(text, &result) != nil {
+		return core.Result{}, false
+	}
+	return result, true
+}
+
+// debug runs the binary under Delve, on the user's terminal.
+func (c *child) debug(ctx context.Context) (core.Result, error) {
+	debugger, err := exec.LookPath("dlv")
+	if err != nil {
+		return core.Result{}, fmt.Errorf("--delve: %w; install it with: go install github.com/go-delve/delve/cmd/dlv@latest", err)
+	}
+	command := c.command(ctx)
+	command.Path = debugger
+	command.Args = append([]string{"dlv", "exec", c.binary, "--allow-non-terminal-interactive", "--"}, command.Args[1:]...)
+	command.Stdin = os.Stdin
+	command.Stdout = os.Stdout
+	command.Stderr = os.Stderr
+	if err := command.Run(); err != nil {
+		return core.Result{}, err
+	}
+	result, written := c.result()
+	if !written {
+		return core.Result{Status: core.SkippedItself, Reason: "the debugger ended the run"}, nil
+	}
+	return result, nil
 }
 
 var crashLine = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
@@ -176,25 +232,4 @@ func crashOf(output []byte) string {
 	}
 	first, _, _ := strings.Cut(strings.TrimSpace(string(output)), "\n")
 	return first
-}
-
-// commandLine selects the test, with the flags that change its runs or their verdict.
-func (c *Config) commandLine(t *Test, race bool) string {
-	words := append(append([]string{"stress", t.ImportPath}, c.buildFlags(race)...), "-run", c.selecting(t))
-	if t.together != nil {
-		words = append(words, "--together")
-	}
-	if c.Short {
-		words = append(words, "-short")
-	}
-	if c.Skip != "" {
-		words = append(words, "-skip", c.Skip)
-	}
-	if c.Margin > 0 {
-		words = append(words, "--margin", c.Margin.String())
-	}
-	for _, arg := range c.Args {
-		words = append(words, "--arg="+arg)
-	}
-	return shell.Simrun(words...)
 }

@@ -1,105 +1,127 @@
 // Package stress runs the unchanged tests of packages under the search. Each test gets a process of
 // its own, so one that crashes or hangs for real costs no other its verdict.
+//
+// A [Config] is searched in a session (session.go), which builds the packages, shares the budget
+// among their tests, groups the findings by cause and confirms each cause. The result is an
+// [Outcome]. Every format is drawn from that: text.go and events.go while the search goes on, and
+// results.go and files.go at its end.
 package stress
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"path/filepath"
-	"strings"
 	"time"
 
 	_ "github.com/fencepost-sim/fencepost" // the source of the harness
-	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/confirm"
-	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 )
 
 // Config is one call of simrun stress.
 type Config struct {
-	core.Request // its Budget is that of all tests
-	Packages     []string
-	Run, Skip    string
-	Tags         string
-	Race, Short  bool
+	core.Options
+	Packages []string
+	// Budget is the real time for all tests together.
+	Budget time.Duration
+	// Timeout is the real time that a test may take beyond its share. Zero sets no limit.
+	Timeout time.Duration
+
+	// These are as in go test.
+	Run, Skip, Tags, Mod, LinkerFlags string
+	Race, Short, FailFast             bool
+	// RunIsGuess says that Run is from a log. If its subtest does not exist, as when the name has a
+	// random part, the whole test is searched.
+	RunIsGuess bool
+	// Shuffle is the value of go test's -shuffle, or core.AnyOrder, or zero.
+	Shuffle int64
+
 	// NoRace leaves out the part of the search that looks for data races.
 	NoRace bool
 	// NoRealRuns keeps every test from running outside the simulation.
 	NoRealRuns bool
 	// AllTogether runs the selected tests of a package in one process, to replay their failure.
 	AllTogether bool
-	Patches     string        // the folder for reproducers
-	Timeout     time.Duration // of one test, beyond its share of the budget
+	// Against is a git revision with which the working tree is compared, or empty.
+	Against string
+	// Shard selects a part of the tests. Its zero value selects all.
+	Shard Shard
+
+	// Report and Patches are the folders for reports and for reproducers. Each may be empty.
+	Report, Patches string
+
+	// mayBeEmpty says that it is no error if the packages have none of the selected tests.
+	mayBeEmpty bool
+	// aims, if set, replaces the tests that Run selects.
+	aims []aim
+	// changedTests names the test functions that a change has touched.
+	changedTests []string
+	// hints are plans that each test tries first.
+	hints []core.Hint
 }
 
-// Test is a top-level test, a subtest that is searched alone, or the parallel tests of a package.
-type Test struct {
-	overlay.TestedPackage
-	Name string
-	core.Result
-	Took time.Duration
-	// Real is the result on the stock runtime, of a test that stands for its cause.
-	Real *confirm.Result
-
-	binary       *binary
-	together     []string
-	race         bool   // its result is of the binary with the race detector
-	patch, issue string // files
+// Listener is told what a search finds. Its methods are never called concurrently.
+type Listener interface {
+	// Progress is called often, and Announce for each build and each real run.
+	Progress(Progress)
+	Announce(text string)
+	// Tell is called with a text that belongs to the results, such as the answer to a question.
+	Tell(text string)
+	// Broken is called for a package that does not build.
+	Broken(*Package)
+	// Found is called with the new failures of a test, which have their causes by then.
+	Found(*Test, []*Finding)
+	// Confirmed is called when the real runs of a finding are over, whatever they have shown.
+	Confirmed(*Finding)
+	// Finished is called once for each test, when its result is final.
+	Finished(*Test)
 }
 
-// binary has the tests of a package.
-type binary struct {
-	path, racePath string
+// Progress is the state of a search.
+type Progress struct {
+	// Searched counts the tests that have had a run, among those that are known so far.
+	Searched, Tests int
+	Causes          int
+	// Left is what remains of the budget.
+	Left time.Duration
 }
 
-// Outcome is the result of simrun stress.
-type Outcome struct {
-	Tests []*Test
-	// Causes groups the failing tests, in the order of their rank.
-	Causes [][]*Test
-	// Examples counts those that were left out. Notes say what else was.
-	Examples int
-	Notes    []string
-}
+// ErrInterrupted is returned with the outcome of a search whose context was cancelled.
+var ErrInterrupted = errors.New("interrupted")
 
-// Search builds the tests and searches each. It calls done after each search, never concurrently.
-func (c *Config) Search(ctx context.Context, progress io.Writer, done func(t *Test, finished, of int)) (*Outcome, error) {
-	folder, err := os.MkdirTemp("", "fencepost-stress-")
+// Search builds the tests and searches them. Unless the error is about the input, it also returns
+// what it has found by then.
+func (c *Config) Search(ctx context.Context, listener Listener) (*Outcome, error) {
+	switch {
+	case c.Against != "":
+		return c.compare(ctx, listener)
+	case c.Target != nil:
+		return c.reproduce(ctx, listener)
+	}
+	s, err := newSession(c, listener)
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(folder)
-	if c.Report != "" {
-		if c.Report, err = filepath.Abs(c.Report); err != nil {
-			return nil, err
-		}
-	}
-	s := &session{Config: c, folder: folder, progress: progress, done: done}
-	if err := s.build(ctx); err != nil {
+	defer s.close()
+	s.confirmsEarly = true
+	if err := s.search(ctx); err != nil {
 		return nil, err
 	}
-	err = s.searchAll(ctx) // an interrupted search still shows what it has found
-	s.Tests = s.where(func(t *Test) bool { return t.Class != "" && t.Class != core.AlwaysFails || t.Name == buildFailure })
-	return &s.Outcome, cmp.Or(err, s.rank(ctx))
+	return s.conclude(ctx)
 }
 
-// session is the state of Search.
-type session struct {
-	*Config
-	Outcome
-	left     time.Duration // of the budget
-	folder   string
-	progress io.Writer
-	done     func(t *Test, finished, of int)
-}
+// BuildFlags returns the flags for the go command.
+func (c *Config) BuildFlags() []string { return c.buildFlags(false) }
 
-func (c *Config) buildFlags(race bool) (flags []string) {
+func (c *Config) buildFlags(race bool) []string {
+	var flags []string
 	if c.Tags != "" {
 		flags = append(flags, "-tags="+c.Tags)
+	}
+	if c.Mod != "" {
+		flags = append(flags, "-mod="+c.Mod)
+	}
+	if c.LinkerFlags != "" {
+		flags = append(flags, "-ldflags="+c.LinkerFlags)
 	}
 	if c.Race || race {
 		flags = append(flags, "-race")
@@ -107,71 +129,25 @@ func (c *Config) buildFlags(race bool) (flags []string) {
 	return flags
 }
 
-// buildFailure stands in for the tests of a package that does not build, or does not start.
-const buildFailure = "[build]"
-
-func (s *session) build(ctx context.Context) error {
-	flags := s.buildFlags(false)
-	if s.Debug {
-		flags = append(flags, "-gcflags=all=-N -l")
+// testFlags returns the flags of package testing that all runs of all tests get.
+func (c *Config) testFlags() []string {
+	var flags []string
+	if c.Short {
+		flags = append(flags, "-short")
 	}
-	build, err := overlay.PrepareStress(flags, s.progress)
-	if err != nil {
-		return err
+	if c.Skip != "" {
+		flags = append(flags, "-skip="+c.Skip)
 	}
-	packages, err := build.Packages(s.Packages)
-	if err != nil {
-		return err
+	if c.Parallel > 0 {
+		flags = append(flags, fmt.Sprint("-parallel=", c.Parallel))
 	}
-	for i, p := range packages {
-		fmt.Fprintf(s.progress, "building %s (%d of %d)\n", p.ImportPath, i+1, len(packages))
-		b := &binary{path: filepath.Join(s.folder, fmt.Sprint(i), strings.ReplaceAll(p.ImportPath, "/", "-")+".test")}
-		var names []string
-		if err = build.Compile(ctx, p.ImportPath, b.path); err == nil {
-			names, err = s.list(ctx, &Test{TestedPackage: p, binary: b})
-		}
-		if err != nil && (len(packages) == 1 || ctx.Err() != nil) {
-			return err
-		} else if err != nil {
-			s.Tests = append(s.Tests, &Test{TestedPackage: p, Name: buildFailure, Result: core.Result{Error: err.Error()}})
-		}
-		var tests []*Test
-		for _, name := range names {
-			if !strings.HasPrefix(name, "Test") {
-				s.Examples++
-			} else {
-				tests = append(tests, &Test{TestedPackage: p, Name: name, binary: b})
-			}
-		}
-		if s.AllTogether && len(tests) > 1 {
-			tests = []*Test{together(tests)}
-		}
-		s.Tests = append(s.Tests, tests...)
-	}
-	switch {
-	case len(s.Tests) == 0:
-		return errors.New("no test matches in " + strings.Join(s.Packages, " "))
-	case s.Replay && len(s.Tests) > 1:
-		return fmt.Errorf("--replay needs one test, but %d match; select it with --run", len(s.Tests))
-	}
-	return nil
+	return flags
 }
 
-// together returns the tests of one package as one.
-func together(tests []*Test) *Test {
-	all := &Test{TestedPackage: tests[0].TestedPackage, Name: "[together]", binary: tests[0].binary}
-	for _, t := range tests {
-		all.together = append(all.together, t.Name)
+// timeout is Timeout, with a very long time in place of zero.
+func (c *Config) timeout() time.Duration {
+	if c.Timeout == 0 {
+		return 365 * 24 * time.Hour
 	}
-	return all
-}
-
-// Broken returns the errors of the packages that do not build.
-func (o *Outcome) Broken() (err error) {
-	for _, t := range o.Tests {
-		if t.Name == buildFailure {
-			err = errors.Join(err, errors.New(t.Error))
-		}
-	}
-	return err
+	return c.Timeout
 }

@@ -8,187 +8,243 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/page"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
-	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 )
 
-// Text describes the result. Unless verbose, it is empty for a plain pass and for a skip.
-func (t *Test) Text(verbose bool) (text string) {
-	name := t.ImportPath + " " + t.Name
-	switch {
-	case t.Name == buildFailure:
-		return fmt.Sprintf("--- FAIL: %s\n%s", name, indented(t.Error))
-	case t.Class == core.Fails:
-		body := fmt.Sprintf("%s\n%s\n%s%s%s", t.Reason, afterFirstLine(t.Story), t.verdict(), t.realText(), t.Footer())
-		text = fmt.Sprintf("--- FAIL: %s (run %d, %.2fs)\n%s", name, t.Runs, t.Took.Seconds(), indented(body))
-	case t.Class == core.Timing:
-		text = fmt.Sprintf("--- TIMING: %s: margin %v: %s\n", name, t.Margin, t.Reason)
-		if verbose {
-			text += "    reproduce " + t.Reproduce + "\n"
+func indented(text string) string {
+	var out strings.Builder
+	for line := range strings.Lines(strings.TrimRight(text, "\n") + "\n") {
+		if line != "\n" {
+			out.WriteString("    ")
 		}
-	case t.Class == core.NotSimulated:
-		text = fmt.Sprintf("--- NOT SIMULATED: %s: %s\n", name, t.Reason)
-		if verbose && t.Story != "" { // it fails only when simulated
-			text += indented(afterFirstLine(t.Story) + "\n" + t.Footer())
-		}
-		return text
-	case t.Class == core.Skipped && verbose:
-		text = fmt.Sprintf("--- SKIP: %s: %s\n", name, t.Reason)
-	case t.Class == core.Passes && (verbose || t.hasNotes()):
-		text = fmt.Sprintf("--- PASS: %s (%d runs, %.2fs)\n", name, t.Runs, t.Took.Seconds())
+		out.WriteString(line)
 	}
-	for _, note := range t.Incomplete {
-		text += "    incomplete: " + strings.ReplaceAll(note, "\n", "\n    ") + "\n"
-	}
-	for _, note := range slices.Concat(t.Accepted, t.Obsolete) {
-		text += "    " + note + "\n"
-	}
-	return text
+	return out.String()
 }
 
-func (t *Test) hasNotes() bool { return len(t.Incomplete)+len(t.Accepted)+len(t.Obsolete) > 0 }
+func (p *Package) brokenText() string {
+	return fmt.Sprintf("--- FAIL: %s %s\n%s", p.ImportPath, buildName, indented(p.BuildError))
+}
 
-// realText says what became of the failure on the stock runtime.
-func (t *Test) realText() (text string) {
-	if t.Real == nil {
+// text describes a finding with its story.
+func (f *Finding) text() string {
+	head := fmt.Sprintf("--- FAIL: %s (run %d, %.2fs)\n    %s\n", f.Test.FullName(), f.Run, f.Test.Took.Seconds(), f.Reason())
+	if f.Class == core.Timing {
+		head = f.timingLine()
+	}
+	return head + indented(f.Text+f.verdictLine()+f.realLines()+f.footer())
+}
+
+// briefText describes a finding whose cause has been told already.
+func (f *Finding) briefText() string {
+	first := f.Group.Findings[0]
+	also := fmt.Sprintf("also      the cause is that of %s, at %s\n", first.testName(), cmp.Or(first.Violation.Site, "its end"))
+	return fmt.Sprintf("--- FAIL: %s: %s\n%s", f.Test.FullName(), f.Reason(), indented(also+f.footer()))
+}
+
+func (f *Finding) timingLine() string {
+	return fmt.Sprintf("--- TIMING: %s: %s: %s\n", f.Test.FullName(), f.Condition(), f.Reason())
+}
+
+func (f *Finding) verdictLine() string {
+	if f.Class == core.Timing {
 		return ""
 	}
-	switch text = "real      " + t.Real.String() + "\n"; {
-	case t.patch != "":
-		text += "patch     " + strings.Join(t.Real.Steps(shell.Quote(t.patch)), "\n          ") + "\n"
-	case t.Real.Patch != "":
-		text += "          --patches FOLDER writes the sleeps that it took as a patch\n"
+	verdict, evidence := f.Verdict()
+	return fmt.Sprintf("verdict   %s: %s\n", verdict, evidence)
+}
+
+// realLines says what became of the failure on the stock runtime.
+func (f *Finding) realLines() string {
+	if f.Real == nil {
+		return ""
 	}
-	if t.issue != "" {
-		text += "issue     " + t.issue + "\n"
+	return "real      " + f.Real.String() + "\n"
+}
+
+// footer has the command that replays a failure, and the file that keeps its plan.
+func (f *Finding) footer() string {
+	text := "reproduce " + f.Reproduce + "\n"
+	if f.Kept != "" {
+		text += "kept      " + f.Kept + ": commit it, and it is tried first from now on\n"
 	}
 	return text
 }
 
-func indented(text string) string {
-	return strings.ReplaceAll("    "+strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n    ")+"\n", "\n    \n", "\n\n")
+// confirmationText follows the text of a finding, when its real runs are over.
+func (f *Finding) confirmationText() string {
+	return fmt.Sprintf("--- REAL: %s: %s\n%s", f.Test.FullName(), f.Reason(), indented(f.realLines()))
 }
 
-func afterFirstLine(text string) string {
-	_, rest, _ := strings.Cut(text, "\n")
-	return rest
+// closingText describes a test apart from its failures and margins. Unless verbose, it is empty for
+// a plain pass and for a skip.
+func (t *Test) closingText(verbose bool) string {
+	var text string
+	switch class := t.Class(); {
+	case class == "" && verbose:
+		text = fmt.Sprintf("--- NOT RUN: %s\n", t.FullName())
+	case class == core.NotSimulated:
+		text = fmt.Sprintf("--- NOT SIMULATED: %s: %s\n", t.FullName(), t.Reason)
+		if verbose && t.Doubtful != nil && !t.Doubtful.Replay.Lost {
+			text += indented(t.Doubtful.Text + t.Doubtful.footer())
+		}
+		return text
+	case t.Status == core.NotReplayed:
+		text = fmt.Sprintf("--- NOT REPLAYED: %s: %s\n", t.FullName(), t.Reason)
+	case class == core.Skipped && (verbose || t.Status == core.NeverRan):
+		text = fmt.Sprintf("--- SKIP: %s: %s\n", t.FullName(), t.Reason)
+	case class == core.Passes && (verbose || len(t.Notes) > 0):
+		text = fmt.Sprintf("--- PASS: %s (%s, %.2fs)\n", t.FullName(), page.Plural(t.Runs, "run"), t.Took.Seconds())
+	case len(t.Notes) > 0:
+		text = fmt.Sprintf("--- NOTE: %s\n", t.FullName())
+	}
+	for _, note := range t.Notes {
+		text += indented(note.String())
+	}
+	return text
 }
 
-// shownMargins is how many timing results are listed by default.
-const shownMargins = 3
-
-// Text describes all results, and ends with the ranked causes. Verbose lists every test, and
-// allTiming every result that depends on timing.
-func (o *Outcome) Text(verbose, allTiming bool) string {
-	var text strings.Builder
-	timing := o.where(func(t *Test) bool { return t.Class == core.Timing })
-	slices.SortStableFunc(timing, func(a, b *Test) int { return cmp.Compare(a.Margin, b.Margin) })
-	for _, t := range o.where(func(t *Test) bool { return t.Class != core.Fails && t.Class != core.Timing }) {
-		text.WriteString(t.Text(verbose))
-	}
-	hidden := 0
-	for i, t := range timing {
-		if verbose || allTiming || i < shownMargins || t.hasNotes() {
-			text.WriteString(t.Text(verbose))
-		} else {
-			hidden++
-		}
-	}
-	if hidden > 0 {
-		fmt.Fprintf(&text, "--- TIMING: %d more, with wider margins; --timing lists all\n", hidden)
-	}
-	for _, tests := range o.Causes {
-		text.WriteString("\n" + tests[0].Text(verbose))
-		for _, t := range tests[1:] {
-			fmt.Fprintf(&text, "    also      %s\n", clip.To(t.Name+": "+t.Reason, 110))
-			if verbose || t.Kept != "" {
-				text.WriteString(indented(t.Footer()))
-			}
-		}
-	}
-	if text.Len() > 0 {
-		text.WriteString("\n")
-	}
-	return text.String() + o.Summary()
+// margins returns the timing results that are not causes, the smallest first.
+func (o *Outcome) margins() []*Finding {
+	all := slices.DeleteFunc(o.findings(), func(f *Finding) bool { return f.Class != core.Timing || f.Group != nil })
+	slices.SortStableFunc(all, func(a, b *Finding) int { return cmp.Compare(a.Width(), b.Width()) })
+	return all
 }
 
 // Summary counts the tests of each class, says how much was searched, and lists the causes.
 func (o *Outcome) Summary() string {
-	count, runs, unfinished, searched := map[core.Class]int{}, 0, 0, map[string]bool{}
-	var packages []string
-	for _, t := range o.where(func(t *Test) bool { return t.Name != buildFailure }) {
-		count[t.Class]++
-		if runs += t.Runs; t.isOpen() && !t.Complete {
-			unfinished++
-		}
-		searched[t.ImportPath] = searched[t.ImportPath] || t.isOpen() || t.Class == core.Fails
-		packages = append(packages, t.ImportPath)
+	var text strings.Builder
+	text.WriteString(o.countsLine())
+	for _, line := range o.omissions() {
+		text.WriteString(line + "\n")
 	}
-	text := fmt.Sprintf("%s in %s: %d fail, %d depend on timing, %d not simulated, %d skipped, %d pass\n",
-		page.Plural(len(packages), "test"), page.Plural(runs, "run"),
+	if len(o.Causes) > 0 {
+		fmt.Fprintf(&text, "\n%s:\n", page.Plural(len(o.Causes), "cause"))
+	}
+	for i, cause := range o.Causes {
+		fmt.Fprintf(&text, "%2d. %s\n", i+1, cause.line())
+		if files := cause.filesText(); files != "" {
+			text.WriteString(indented(files))
+		}
+	}
+	if slices.ContainsFunc(o.Causes, (*Cause).hasUnwrittenPatch) {
+		text.WriteString("--patches FOLDER writes the sleeps of each confirmation as a patch\n")
+	}
+	return text.String()
+}
+
+func (o *Outcome) countsLine() string {
+	count := map[core.Class]int{}
+	runs := 0
+	tests := o.Tests()
+	for _, t := range tests {
+		count[t.Class()]++
+		runs += t.Runs
+	}
+	line := fmt.Sprintf("%s in %s: %d fail, %d depend on timing, %d not simulated, %d skipped, %d pass",
+		page.Plural(len(tests), "test"), page.Plural(runs, "run"),
 		count[core.Fails], count[core.Timing], count[core.NotSimulated], count[core.Skipped], count[core.Passes])
-	if unfinished > 0 && runs > 1 {
-		text += fmt.Sprintf("the budget ended the search of %s; a larger --budget goes on with those\n", page.Plural(unfinished, "test"))
+	if count[""] > 0 {
+		line += fmt.Sprintf(", %d not run", count[""])
 	}
-	if o.Examples > 0 {
-		text += fmt.Sprintf("left out: %s\n", page.Plural(o.Examples, "example"))
+	return line + "\n"
+}
+
+// omissions returns a line for each thing that the search has left out.
+func (o *Outcome) omissions() []string {
+	var lines []string
+	if o.Interrupted {
+		lines = append(lines, "the search was interrupted")
 	}
-	for _, note := range o.Notes {
-		text += note + "\n"
+	if notRun := o.where(func(t *Test) bool { return t.Class() == "" }); len(notRun) > 0 {
+		lines = append(lines, "not run: "+namesOf(notRun))
 	}
-	for _, name := range slices.Compact(packages) {
-		if !searched[name] {
-			text += "WARNING: nothing was searched in " + name + "\n"
+	unfinished := o.where(func(t *Test) bool { return t.Status == core.Searched && !t.Complete && !t.Fails() })
+	if len(unfinished) > 0 && !o.Interrupted && o.Answer == nil {
+		lines = append(lines, fmt.Sprintf("the budget ended the search of %s; a larger --budget goes on with those",
+			page.Plural(len(unfinished), "test")))
+	}
+	if once := slices.DeleteFunc(unfinished, func(t *Test) bool { return t.Runs > 1 }); len(once) > 0 {
+		lines = append(lines, "only one run: "+namesOf(once))
+	}
+	if others := o.leftOut(); others != "" {
+		lines = append(lines, "left out: "+others)
+	}
+	lines = append(lines, o.Notes...)
+	for _, p := range o.Packages {
+		switch {
+		case p.BuildError != "":
+			lines = append(lines, "WARNING: "+p.ImportPath+" does not build")
+		case o.Interrupted && len(p.Tests) == 0:
+			lines = append(lines, "not built: "+p.ImportPath)
+		case len(p.Tests) > 0 && !slices.ContainsFunc(p.Tests, (*Test).wasSearched):
+			lines = append(lines, "WARNING: nothing was searched in "+p.ImportPath)
 		}
 	}
-	for i, tests := range o.Causes {
-		if i == 0 {
-			text += fmt.Sprintf("\n%s:\n", page.Plural(len(o.Causes), "cause"))
-		}
-		text += fmt.Sprintf("%2d. %s\n", i+1, causeLine(tests))
+	return lines
+}
+
+func (o *Outcome) leftOut() string {
+	examples, fuzzTests := 0, 0
+	for _, p := range o.Packages {
+		examples += p.Examples
+		fuzzTests += p.FuzzTests
+	}
+	var parts []string
+	if examples > 0 {
+		parts = append(parts, page.Plural(examples, "example"))
+	}
+	if fuzzTests > 0 {
+		parts = append(parts, page.Plural(fuzzTests, "fuzz test"))
+	}
+	return strings.Join(parts, ", ")
+}
+
+// namesOf lists the first few tests.
+func namesOf(tests []*Test) string {
+	const shown = 5
+	var names []string
+	for _, t := range tests[:min(shown, len(tests))] {
+		names = append(names, t.Name)
+	}
+	text := strings.Join(names, ", ")
+	if len(tests) > shown {
+		text += fmt.Sprintf(" and %d more", len(tests)-shown)
 	}
 	return text
 }
 
-// kind says whose fault a failure probably is, and why.
-func (t *Test) kind() (name, why string) {
-	switch {
-	case t.Violation.InCode:
-		return "in the code", "the failure itself is there"
-	case t.Cause.Place == finding.InCode:
-		return "in the code", "the test fails if a call stops in that window, and passes if it is only late"
-	case t.Cause.Place == finding.CodeOrTest:
-		return "code or test", "the code only has to be late. That is a bug if it promises the order that the test expects"
-	case t.Cause.Size == 0:
-		return "failing test", "it needs no switch"
-	}
-	return "flaky test", "it is enough that one of the test's own goroutines is late"
-}
-
-func (t *Test) verdict() string {
-	name, why := t.kind()
-	return fmt.Sprintf("verdict   %s: %s\n", name, why)
-}
-
-var symptoms = map[string]string{
-	core.NoPanic: "a panic", core.NoDeadlock: "a deadlock", core.NoRace: "a data race", core.NoFatal: "a fatal error", core.Ends: "a hang",
-}
-
-func causeLine(tests []*Test) string {
-	t := tests[0]
-	kind, _ := t.kind()
-	if t.Real.Confirmed() {
-		kind += ", confirmed"
-	}
-	what, names := clip.To(cmp.Or(t.Cause.Title, t.Reason), 120), t.Name
-	if symptom := symptoms[t.Violation.Property]; symptom != "" && t.Cause.Title != "" {
-		what += ", then " + symptom
+func (c *Cause) line() string {
+	tests := c.tests()
+	names := tests[0].Name
+	if needed := c.Example().Tests; len(needed) > 0 {
+		names = strings.Join(needed, " with ")
 	}
 	if len(tests) > 1 {
 		names += fmt.Sprintf(" and %d more", len(tests)-1)
 	}
-	return fmt.Sprintf("%s: %s (%s)", kind, what, names)
+	return fmt.Sprintf("%s: %s (%s)", c.Verdict(), c.Title(), names)
+}
+
+func (c *Cause) hasUnwrittenPatch() bool {
+	real := c.Example().Real
+	return real != nil && real.Patch != "" && c.patchFile == ""
+}
+
+// filesText names the files that were written for a cause.
+func (c *Cause) filesText() string {
+	var text string
+	if file := c.Example().pageFile; file != "" {
+		text += "report    " + file + "\n"
+	}
+	if c.issueFile != "" {
+		text += "issue     " + c.issueFile + "\n"
+	}
+	if c.patchFile != "" {
+		steps := c.Example().Real.Steps(shell.Quote(c.patchFile))
+		text += "patch     " + strings.Join(steps, "\n          ") + "\n"
+	}
+	return text
 }

@@ -43,6 +43,8 @@ type StressBuild struct {
 type TestedPackage struct {
 	ImportPath, Dir string
 	Standard, Own   bool // of the standard library; of a main module
+	// ModuleDir is the root of its module. It is empty for a standard package.
+	ModuleDir string
 }
 
 // PrepareStress sets up builds with the given flags of the go command.
@@ -98,21 +100,30 @@ func (b *build) addHarness() error {
 	})
 }
 
-// Packages returns those that match the patterns and have tests.
+// Folders returns those of the toolchain, of the module cache and of our own cache.
+func (s *StressBuild) Folders() []string {
+	return []string{s.GOROOT, s.GOMODCACHE, string(s.cache)}
+}
+
+// Packages returns those that match the patterns and have tests. It includes each package that the
+// go command cannot load, whose error Compile then reports.
 func (s *StressBuild) Packages(patterns []string) (tested []TestedPackage, err error) {
 	out, err := s.list(append([]string{"-find", "-json=ImportPath,Dir,Standard,Module,TestGoFiles,XTestGoFiles,Error"}, patterns...)...)
 	for decoder := json.NewDecoder(bytes.NewReader(out)); err == nil && decoder.More(); {
 		var p struct {
 			listed
 			Standard bool
-			Module   struct{ Main bool }
-			Error    *struct{ Err string }
+			Module   struct {
+				Main bool
+				Dir  string
+			}
+			Error *struct{ Err string }
 		}
-		switch err = decoder.Decode(&p); {
-		case p.Error != nil:
-			err = errors.New(p.Error.Err)
-		case len(p.TestGoFiles)+len(p.XTestGoFiles) > 0:
-			tested = append(tested, TestedPackage{p.ImportPath, p.Dir, p.Standard, p.Module.Main})
+		err = decoder.Decode(&p)
+		if p.Error != nil || len(p.TestGoFiles)+len(p.XTestGoFiles) > 0 {
+			tested = append(tested, TestedPackage{
+				ImportPath: p.ImportPath, Dir: p.Dir, Standard: p.Standard, Own: p.Module.Main, ModuleDir: p.Module.Dir,
+			})
 		}
 	}
 	return tested, err

@@ -50,7 +50,7 @@ func Read(path string, limit Limit) (string, error) {
 // Decode reads UTF-8 or UTF-16, and returns normalized UTF-8.
 func Decode(in io.Reader, limit Limit) (string, error) {
 	var text strings.Builder
-	decoded := io.LimitReader(toUTF8(bufio.NewReader(in)), int64(limit)+1)
+	decoded := io.LimitReader(ToUTF8(in), int64(limit)+1)
 	if size, err := io.Copy(&text, decoded); err != nil {
 		return "", err
 	} else if size > int64(limit) {
@@ -62,8 +62,10 @@ func Decode(in io.Reader, limit Limit) (string, error) {
 	return Normalize(text.String()), nil
 }
 
-// toUTF8 also detects UTF-16 without a byte order mark: all our formats begin with ASCII.
-func toUTF8(in *bufio.Reader) io.Reader {
+// ToUTF8 converts UTF-16 while it is read, and passes UTF-8 on. It also detects UTF-16 without a
+// byte order mark: all our formats begin with ASCII.
+func ToUTF8(raw io.Reader) io.Reader {
+	in := bufio.NewReader(raw)
 	switch head, _ := in.Peek(2); {
 	case len(head) < 2:
 	case string(head) == "\xff\xfe", head[0] != 0 && head[1] == 0:

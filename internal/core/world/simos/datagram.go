@@ -83,6 +83,7 @@ func (p *Process) BindUDP(network, local, remote string) (net.Conn, error) {
 		peer, peerPort, peerErr := k.parse(remote)
 		s.remote, err = addrPort(peer, peerPort), cmp.Or(err, peerErr)
 	}
+	k.BoundFixedAddress = k.BoundFixedAddress || port != 0
 	if port == 0 {
 		port = k.ephemeral(p.host).Port
 	}

@@ -163,6 +163,7 @@ func (p *Process) Listen(network, address string) (net.Listener, error) {
 			l.bindToLoopback(port == 0)
 		}
 		k.listeners = append(k.listeners, l)
+		k.BoundFixedAddress = k.BoundFixedAddress || port != 0
 		k.unheard[portOf{p.host, l.address.Port}] = ""
 		return l, nil
 	}

@@ -74,6 +74,7 @@ func (p *Process) listenUnix(path string) (net.Listener, error) {
 		return nil, unixError("listen", "bind", s.name, err)
 	}
 	s.listener = &listener{owner: p, address: &net.TCPAddr{Port: -1}, unix: s, tcpTimers: linuxTimers}
+	k.BoundFixedAddress = true
 	k.listeners, k.unixSockets = append(k.listeners, s.listener), append(k.unixSockets, s)
 	return s.listener, nil
 }

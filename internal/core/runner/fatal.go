@@ -1,4 +1,4 @@
-package simtest
+package runner
 
 // Fatal errors, such as a stack overflow, end the whole test binary. Package worker starts another,
 // in which the run that caused one is a finding.
@@ -10,47 +10,61 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
-	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
-// fatalFailure returns the failure of a search that has ended an earlier worker, or nil.
-func (s subject) fatalFailure() *finding.Failure {
-	death := worker.Fatal(s.search, s.trySuspects)
+// Suspect is a search that may have ended an earlier worker.
+type Suspect struct {
+	// Search is its name for the supervisor.
+	Search string
+	// Run runs a plan without announcing it.
+	Run func(plan faults.Plan, seed uint64)
+	// Given says that it runs one plan of the user's, which stays as it is.
+	Given bool
+	// Start is the virtual time at which its runs start.
+	Start time.Time
+}
+
+// FatalFailure returns the failure with which the search has ended an earlier worker, or nil.
+func (s Suspect) FatalFailure() *finding.Failure {
+	death := worker.Fatal(s.Search, s.try)
 	if death == nil {
 		return nil
 	}
-	run := fatalRun{death.Runs[0], fatalViolation(death.Report)}
-	plan, _ := faults.Parse(run.announced.Plan)
-	outcome, _ := run.Run(plan, run.announced.Seed, world.Hooks{})
-	return &finding.Failure{Name: fmt.Sprint("seed ", outcome.Seed), Subject: run, Outcome: outcome, Violation: run.violation}
+	run := fatalRun{announced: death.Runs[0], violation: fatalViolation(death.Report), start: s.Start}
+	plan, _ := faults.Parse(run.announced.Plan)                    // this binary has printed it
+	outcome, _ := run.Run(plan, run.announced.Seed, world.Hooks{}) // it fails only for another plan
+	return &finding.Failure{Name: fmt.Sprint("seed ", outcome.Seed), Subject: run, Outcome: outcome, Violation: run.violation, Shrunk: true}
 }
 
-// trySuspects repeats the runs that were under way when a worker died. Each death costs a process,
-// so there is no shrinking, but each single fault is tried before its whole plan.
-func (s subject) trySuspects(suspects []worker.Run) {
+// try repeats the runs that were under way when a worker died. Each death costs a process, so there
+// is no shrinking, but each single fault is tried before its whole plan.
+func (s Suspect) try(suspects []worker.Run) {
 	const maxSingles = 32
 	var all []worker.Run
 	for _, suspect := range suspects {
-		plan, _ := faults.Parse(suspect.Plan) // this binary has printed it
 		all = append(all, suspect)
-		for i := 0; i < min(len(plan.Faults), maxSingles) && s.options.Plan == ""; i++ {
-			suspect.Plan = faults.Plan{Faults: plan.Faults[i : i+1], Workload: plan.Workload, Goroutines: plan.Goroutines}.String()
+		plan, _ := faults.Parse(suspect.Plan) // this binary has printed it
+		for i := 0; i < min(len(plan.Faults), maxSingles) && !s.Given; i++ {
+			single := search.WithoutFaults(plan)
+			single.Faults = plan.Faults[i : i+1]
+			suspect.Plan = single.String()
 			all = append(all, suspect)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b worker.Run) int { return strings.Count(a.Plan, "\n") - strings.Count(b.Plan, "\n") })
-	s.rerun = true
 	for _, run := range all {
 		plan, _ := faults.Parse(run.Plan)
 		done := worker.Announce(run)
-		_, _ = s.simulate(plan, run.Seed, world.Hooks{}) // only its death would say something
+		s.Run(plan, run.Seed)
 		done()
 	}
 }
@@ -59,6 +73,7 @@ func (s subject) trySuspects(suspects []worker.Run) {
 type fatalRun struct {
 	announced worker.Run
 	violation finding.Violation
+	start     time.Time
 }
 
 // Run implements finding.Subject.
@@ -67,7 +82,7 @@ func (f fatalRun) Run(plan faults.Plan, seed uint64, _ world.Hooks) (*finding.Ou
 		return nil, errors.New("simtest: another plan might end the test binary again")
 	}
 	j := &journal.Journal{}
-	j.Append(journal.Event{Kind: journal.RunStarted, Data: &journal.Start{Clock: startTime.UnixMilli()}})
+	j.Append(journal.Event{Kind: journal.RunStarted, Data: &journal.Start{Clock: f.start.UnixMilli()}})
 	j.Append(journal.Event{Kind: journal.RunEnded, Data: &journal.End{Reason: "a fatal error"}})
 	if plan.Goroutines != nil {
 		j.Goroutines.Switches = plan.Goroutines.Switches
@@ -83,9 +98,9 @@ var printedFrame = regexp.MustCompile(`(?m)^(?:created by )?(\S+?)(?:\([^()]*\))
 func fatalViolation(report string) finding.Violation {
 	const maxFrames = 12
 	_, message, _ := strings.Cut(report, "fatal error: ")
-	v := finding.Violation{Property: stress.NoFatal, What: headlineOf(message), InCode: true}
+	v := finding.Violation{Property: NoFatal, What: firstLine(message), InCode: true}
 	for goroutine := range strings.SplitSeq(report, "\n\n") {
-		if header := headlineOf(goroutine); !strings.Contains(header, "synctest bubble") || v.Site != "" {
+		if header := firstLine(goroutine); !strings.Contains(header, "synctest bubble") || v.Site != "" {
 			continue
 		}
 		shown, last := 0, ""
@@ -100,4 +115,9 @@ func fatalViolation(report string) finding.Violation {
 		}
 	}
 	return v
+}
+
+func firstLine(text string) string {
+	first, _, _ := strings.Cut(text, "\n")
+	return first
 }

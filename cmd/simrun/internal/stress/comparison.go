@@ -1,0 +1,128 @@
+package stress
+
+// What has become of a failure between a revision and the working tree.
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/page"
+	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+)
+
+// Change is the verdict of a Comparison.
+type Change string
+
+// The changes, in the order in which they are listed.
+const (
+	New       Change = "new"
+	Narrowed  Change = "margin narrowed"
+	Unchanged Change = "unchanged"
+	Widened   Change = "margin widened"
+	Gone      Change = "gone"
+	// Unknown says that the working tree's test is missing, skipped or not simulated.
+	Unknown Change = "not compared"
+)
+
+var changes = []Change{New, Narrowed, Unchanged, Widened, Gone, Unknown}
+
+// Comparison is one failure on both sides.
+type Comparison struct {
+	Test, Reason  string
+	Change        Change
+	Before, After Side
+}
+
+// Side is what one side has shown of a failure.
+type Side struct {
+	// Runs is the number of the first run that has failed, or else the number of all runs.
+	Runs  int
+	Fails bool
+	// Margin is zero for a failure that needs no slow machine.
+	Margin time.Duration
+}
+
+// sideOf describes a failure, which is nil if the search of the tests has not shown it.
+func sideOf(f *Finding, tests []*Test) Side {
+	if f != nil {
+		return Side{Runs: f.Run, Fails: true, Margin: f.Margin}
+	}
+	var side Side
+	for _, t := range tests {
+		if t.Status == core.Searched {
+			side.Runs += t.Runs
+		}
+	}
+	return side
+}
+
+// compared needs a failure on at least one side.
+func compared(before *Finding, old []*Test, after *Finding, tree []*Test) Comparison {
+	shown := cmp.Or(after, before)
+	c := Comparison{Test: shown.Test.FullName(), Reason: shown.Reason(), Before: sideOf(before, old), After: sideOf(after, tree)}
+	c.Change = changeOf(c.Before, c.After)
+	if c.Change == Narrowed && after.Class == core.Fails && before.Class == core.Timing {
+		c.Change = New
+	}
+	return c
+}
+
+func changeOf(before, after Side) Change {
+	// A search finds a margin only to about a fifth.
+	isWider := func(a, b time.Duration) bool { return a > b*3/2 }
+	switch {
+	case !before.Fails:
+		return New
+	case !after.Fails && after.Runs == 0:
+		return Unknown
+	case !after.Fails:
+		return Gone
+	case isWider(after.Margin, before.Margin):
+		return Widened
+	case isWider(before.Margin, after.Margin):
+		return Narrowed
+	}
+	return Unchanged
+}
+
+func (s Side) String() string {
+	switch {
+	case !s.Fails && s.Runs == 0:
+		return "the test is missing, skipped or not simulated"
+	case !s.Fails:
+		return "not in " + page.Plural(s.Runs, "run")
+	case s.Margin == 0:
+		return fmt.Sprintf("fails in run %d", s.Runs)
+	}
+	return fmt.Sprintf("fails in run %d, with a margin of %v", s.Runs, s.Margin)
+}
+
+func (c Comparison) verdict() string {
+	if c.Change == Widened || c.Change == Narrowed {
+		return fmt.Sprintf("%s from %v to %v", c.Change, c.Before.Margin, c.After.Margin)
+	}
+	return string(c.Change)
+}
+
+func (o *Outcome) comparisonText() string {
+	sorted := slices.Clone(o.Comparisons)
+	slices.SortStableFunc(sorted, func(a, b Comparison) int {
+		return slices.Index(changes, a.Change) - slices.Index(changes, b.Change)
+	})
+	var text strings.Builder
+	for _, c := range sorted {
+		fmt.Fprintf(&text, "%s: %s: %s\n", c.verdict(), c.Test, c.Reason)
+		fmt.Fprintf(&text, "    at %s: %s\n    in the working tree: %s\n", o.Revision, c.Before, c.After)
+	}
+	if len(sorted) == 0 {
+		text.WriteString("nothing to compare with " + o.Revision + ": no failure was found\n")
+	}
+	if o.Answer != nil && o.Answer.Others > 0 {
+		fmt.Fprintf(&text, "    other failures were met at %s; a search without --from or --failure reports those\n",
+			page.Plural(o.Answer.Others, "line"))
+	}
+	return text.String()
+}

@@ -1,0 +1,76 @@
+package stress
+
+// The patterns and the command lines that select a test.
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
+)
+
+// selecting returns the pattern that selects the test, and those of its subtests that --run names.
+func (c *Config) selecting(t *Test) string {
+	if t.Members != nil {
+		return shell.RunPattern(t.Members...)
+	}
+	var patterns []string
+	for _, subtests := range c.subtestPattern(t.Name) {
+		patterns = append(patterns, shell.RunPattern(t.Name)+"/"+subtests)
+	}
+	return cmp.Or(strings.Join(patterns, "|"), shell.RunPattern(t.Name))
+}
+
+// command returns the command line of simrun stress for a package, with the flags that change its
+// runs or their verdict.
+func (c *Config) command(p *Package, race bool) string {
+	words := append([]string{"stress", p.ImportPath}, c.buildFlags(race)...)
+	for _, flag := range c.testFlags() {
+		words = append(words, strings.SplitN(flag, "=", 2)...)
+	}
+	if c.Margin > 0 {
+		words = append(words, "--margin", c.Margin.String())
+	}
+	for _, arg := range c.Args {
+		words = append(words, fmt.Sprint("--arg=", arg))
+	}
+	return shell.Simrun(words...)
+}
+
+// subtestPattern returns what the alternatives of --run ask of a test's subtests, or nil for all.
+func (c *Config) subtestPattern(test string) (patterns []string) {
+	for _, alternative := range splitPattern(c.Run, '|') {
+		levels := splitPattern(alternative, '/')
+		if matches, _ := regexp.MatchString(levels[0], test); matches && len(levels) == 1 { // it was checked
+			return nil
+		} else if matches {
+			patterns = append(patterns, strings.Join(levels[1:], "/"))
+		}
+	}
+	return patterns
+}
+
+// splitPattern splits a pattern as package testing does: not in brackets, nor after a backslash.
+func splitPattern(pattern string, separator byte) (parts []string) {
+	start, brackets, parentheses := 0, 0, 0
+	for i := 0; i < len(pattern); i++ {
+		switch c := pattern[i]; {
+		case c == '\\':
+			i++
+		case c == '[':
+			brackets++
+		case c == ']':
+			brackets = max(0, brackets-1)
+		case brackets > 0:
+		case c == '(':
+			parentheses++
+		case c == ')':
+			parentheses--
+		case c == separator && parentheses == 0:
+			parts, start = append(parts, pattern[start:i]), i+1
+		}
+	}
+	return append(parts, pattern[start:])
+}

@@ -1,0 +1,162 @@
+package stress
+
+// Tests that fail in every simulated run. Only a real run can tell whether the test or the
+// simulation is to blame.
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/confirm"
+	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+)
+
+// settle starts to judge the tests of a package that always fail. The caller holds the mutex.
+func (s *session) settle(ctx context.Context, p *Package) {
+	var tests []*Test
+	for _, t := range p.Tests {
+		if len(t.unsettled) > 0 && !t.settling {
+			t.settling = true
+			tests = append(tests, t)
+		}
+	}
+	if len(tests) == 0 {
+		return
+	}
+	s.settling.Go(func() {
+		p.realRuns.Lock()
+		defer p.realRuns.Unlock()
+		j := &judge{session: s}
+		defer j.close()
+		for _, t := range tests {
+			excuse := j.excuse(ctx, t)
+			s.locked(func() { s.settleTest(ctx, t, excuse) })
+		}
+	})
+}
+
+// settleTest makes the failures of a test results, unless they have an excuse.
+func (s *session) settleTest(ctx context.Context, t *Test, excuse string) {
+	findings := t.unsettled
+	t.unsettled = nil
+	if excuse != "" {
+		t.doubt(findings[0], excuse+findings[0].Reason())
+		return
+	}
+	for _, f := range findings {
+		f.Class = core.Fails
+		f.FailsForReal = true
+		t.addFinding(f)
+	}
+	t.plain.closed = t.Complete || len(t.Subtests) > 0
+	s.report(ctx, t, findings)
+}
+
+// judge has the stock binary of one package, which it builds when a test needs it.
+type judge struct {
+	*session
+	binary *confirm.Binary
+}
+
+func (j *judge) close() {
+	if j.binary != nil {
+		j.binary.Close()
+	}
+}
+
+// excuse returns why the simulated failure of a test does not count, as the start of a reason. It
+// returns "" if the test fails in go test too.
+func (j *judge) excuse(ctx context.Context, t *Test) string {
+	const notCompared = "it fails in every simulated run, and was not compared with go test"
+	if j.passesAfterEarlierTests(ctx, t) {
+		return "it needs an earlier test, and alone it fails: "
+	}
+	if j.NoRealRuns || ctx.Err() != nil {
+		return notCompared + ": "
+	}
+	if j.binary == nil {
+		binary, err := confirm.Build(ctx, j.realTest(t.Package, false))
+		if err != nil {
+			return fmt.Sprintf("%s (%v): ", notCompared, err)
+		}
+		j.binary = binary
+	}
+	f := t.unsettled[0]
+	j.announceRealRun(f, "")
+	outcome := j.binary.Run(ctx, j.timeout(), j.realSelection(f)...)
+	mustMatch := f.Violation.Late || outcome.Ending == confirm.Blocked
+	switch {
+	case outcome.Ending == confirm.TooSlow:
+		return notCompared + ", which takes longer than --timeout: "
+	case outcome.Ending == confirm.Passed, mustMatch && !outcome.Shows(f.Violation):
+		return core.OnlyWhenSimulated
+	}
+	return ""
+}
+
+// passesAfterEarlierTests simulates a test once after those that go test would run before it. With
+// -shuffle the user has asked for tests that depend on their order, so that is no excuse.
+func (j *judge) passesAfterEarlierTests(ctx context.Context, t *Test) bool {
+	if t.Members != nil || j.Shuffle != 0 || j.Replay || strings.Contains(t.Name, "/") {
+		return false
+	}
+	var job slice
+	var request core.Request
+	j.locked(func() {
+		all := t.Package.Tests
+		earlier := slices.DeleteFunc(slices.Clone(all[:slices.Index(all, t)]), func(other *Test) bool {
+			passes := other.Class() == core.Passes || other.Class() == core.Timing
+			return !passes || other.Parallel || other.Members != nil // parallel tests run last
+		})
+		if len(earlier) > 0 {
+			job = slice{test: groupOf(togetherName, append(earlier, t)), patience: j.timeout() / 2, cores: 1}
+			request = j.request(job)
+		}
+	})
+	if job.test == nil {
+		return false
+	}
+	request.Replay = true
+	request.Plan = core.PlainPlan
+	request.Pages = false
+	request.Target = nil
+	result, err := j.ask(ctx, job, request)
+	return err == nil && result.Status == core.Searched && len(result.Findings) == 0
+}
+
+// realTest describes the tests of a package for the stock toolchain.
+func (s *session) realTest(p *Package, race bool) confirm.Test {
+	return confirm.Test{
+		ImportPath: p.ImportPath,
+		Dir:        p.Dir,
+		BuildFlags: s.buildFlags(race),
+		Flags:      s.testFlags(),
+		Args:       s.Args,
+		TempDir:    s.folder,
+	}
+}
+
+// realSelection returns the flags that select the tests of a finding. What a test leaves behind
+// needs later tests to keep the process alive.
+func (s *session) realSelection(f *Finding) []string {
+	switch {
+	case f.Shuffle != 0:
+		return []string{"-run=" + s.selecting(&Test{Members: f.Tests}), fmt.Sprint("-shuffle=", f.Shuffle)}
+	case f.Violation.Late:
+		return []string{"-run=" + cmp.Or(s.Run, ".")}
+	case len(f.Tests) > 0:
+		return []string{"-run=" + s.selecting(&Test{Members: f.Tests})}
+	}
+	return []string{"-run=" + s.selecting(f.Test)}
+}
+
+func (s *session) announceRealRun(f *Finding, how string) {
+	what := f.Test.Name
+	if f.Violation.Late {
+		what = "the tests of " + f.Test.Package.ImportPath
+	}
+	s.announce("running %s%s for real (--no-real-runs prevents that)", what, how)
+}

@@ -1,0 +1,119 @@
+package main
+
+// The flags --from and --failure of simrun stress.
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/cilog"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/text/inert"
+	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
+)
+
+// aim sets the packages, the test and the target from --from and --failure.
+func (o *stressOptions) aim(ctx context.Context, listener stress.Listener) error {
+	if o.log != "" {
+		if err := o.aimFromLog(ctx, listener); err != nil {
+			return fmt.Errorf("--from %s: %s", o.log, inert.Text(err.Error()))
+		}
+	}
+	if o.failure != "" {
+		o.Target = new(cilog.TargetOf(o.failure))
+	}
+	return nil
+}
+
+func (o *stressOptions) aimFromLog(ctx context.Context, listener stress.Listener) error {
+	failures, err := readLog(o.log)
+	if err != nil {
+		return err
+	}
+	if len(failures) == 0 {
+		return fmt.Errorf("the log has no failure of a Go test; if it was cut, name the test with --run and its message with --failure")
+	}
+	failures = slices.DeleteFunc(failures, func(f cilog.Failure) bool { return !o.selects(f.Test) })
+	if len(failures) == 0 {
+		return fmt.Errorf("no failure in the log is of a test that --run %s selects", o.Run)
+	}
+	packages, err := cilog.ListPackages(ctx, o.Packages, o.BuildFlags())
+	if err != nil {
+		return err
+	}
+	var located []cilog.Located
+	var firstError error
+	for _, f := range failures {
+		one, err := cilog.Locate(f, packages)
+		if err == nil {
+			located = append(located, one)
+		} else if firstError == nil {
+			firstError = err
+		}
+	}
+	if len(located) == 0 {
+		return firstError
+	}
+	o.use(located, listener)
+	return nil
+}
+
+// use aims at the first failure, and names the others.
+func (o *stressOptions) use(located []cilog.Located, listener stress.Listener) {
+	first := located[0]
+	o.Packages = first.Packages
+	o.Target = &first.Target
+	what := "a test"
+	if first.Test != "" {
+		what = first.Test
+		o.Run = shell.RunPattern(first.Test)
+		o.RunIsGuess = true
+	}
+	listener.Announce(fmt.Sprintf("looking for the failure of %s in %s", what, strings.Join(first.Packages, ", ")))
+	var others []string
+	for _, other := range located[1:] {
+		if other.Test != "" {
+			others = append(others, other.Test)
+		}
+	}
+	if len(others) > 0 {
+		listener.Announce("the log has further failures, which --run selects: " + strings.Join(others[:min(len(others), 10)], ", "))
+	}
+}
+
+// selects reports whether --run selects a test of the log. It may select one without a name.
+func (o *stressOptions) selects(test string) bool {
+	if test == "" {
+		return true
+	}
+	names := strings.Split(test, "/")
+	levels := strings.Split(o.Run, "/")
+	for i := range min(len(names), len(levels)) {
+		matches, err := regexp.MatchString(levels[i], names[i])
+		if err != nil { // the slash was within brackets
+			return regexp.MustCompile(o.Run).MatchString(test)
+		}
+		if !matches {
+			return false
+		}
+	}
+	return true
+}
+
+func readLog(path string) ([]cilog.Failure, error) {
+	var in io.Reader = os.Stdin
+	if path != "-" {
+		file, err := os.Open(path)
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close()
+		in = file
+	}
+	return cilog.Read(in)
+}

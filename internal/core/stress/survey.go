@@ -1,0 +1,111 @@
+package stress
+
+// What one run shows of its goroutines, for the strategies to choose from.
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+)
+
+// survey is what a run shows of its goroutines.
+type survey struct {
+	*points[faults.Switch]
+	// pausable leaves out the lines of assertion libraries. A pause there gives the message of a
+	// timeout, but does not explain it.
+	pausable *points[faults.Switch]
+	// branches tells the visits to a line of the code under test apart by where they have led, such
+	// as a read that finds its buffer empty from one that does not.
+	branches *points[faults.Switch]
+	previous map[uint64]faults.Switch // by goroutine
+	// overlaps pairs a visit that a timer has led to with another goroutine's last one before that
+	// timer.
+	overlaps            *points[[2]faults.Switch]
+	latest, beforeTimer faults.Switch
+	instant             time.Duration
+	timers              bool // one was pending at a visit
+	// pairs has a hash of each two lines in the code under test between which the turn has passed.
+	pairs     map[uint64]bool
+	last      line
+	goroutine uint64
+	// changed is Options.Changed.
+	changed       []Lines
+	reachesChange bool
+}
+
+// These values of line.site decide which of two lines is tried first. They sort in that order.
+const (
+	inChange = "a changed function"
+	inCode   = "code"
+	inTest   = "test"
+)
+
+func newSurvey(random *rand.Rand, changed []Lines) *survey {
+	return &survey{
+		points:   newPoints[faults.Switch](random),
+		pausable: newPoints[faults.Switch](random),
+		branches: newPoints[faults.Switch](random),
+		overlaps: newPoints[[2]faults.Switch](random),
+		previous: map[uint64]faults.Switch{},
+		pairs:    map[uint64]bool{},
+		changed:  changed,
+	}
+}
+
+func (s *survey) visiting(v *simos.Visit) {
+	at := line{point: v.Here.File, number: v.Line, site: s.siteOf(v)}
+	here := v.Here
+	here.After = v.Kind == hooks.SimGoStatement
+	s.add(at, here)
+	if !v.InTest || strings.HasSuffix(v.Path, "_test.go") {
+		s.pausable.add(at, here)
+	}
+	s.follow(v, at, here)
+	s.timers = s.timers || hooks.Runtime.Switches.NextTimer() > 0
+	if !v.UnderTest {
+		return
+	}
+	if s.goroutine != v.Self.Lineage && s.goroutine != 0 {
+		pair := digest.Sum(0).Text(s.last.point).Text(at.point).Numbers(int64(s.last.number), int64(at.number))
+		s.pairs[uint64(pair)] = true
+	}
+	s.last = at
+	s.goroutine = v.Self.Lineage
+}
+
+func (s *survey) siteOf(v *simos.Visit) string {
+	switch {
+	case slices.ContainsFunc(s.changed, func(l Lines) bool { return l.contain(v.Path, v.Line) }):
+		s.reachesChange = true
+		return inChange
+	case v.UnderTest:
+		return inCode
+	}
+	return inTest
+}
+
+// follow adds a visit to the branches and the overlaps.
+func (s *survey) follow(v *simos.Visit, at line, here faults.Switch) {
+	if from := s.previous[v.Self.Lineage]; from.Line > 0 {
+		s.branches.add(line{point: from.File, number: from.Line, next: v.Line}, from)
+	}
+	if v.Time-s.instant > finding.MereSwitch { // reading the clock takes a little time too
+		s.beforeTimer = s.latest
+	}
+	// A test that reaches no other file has its subject in its own.
+	if s.instant = v.Time; !v.UnderTest && s.goroutine != 0 || v.Kind == hooks.SimSleep {
+		delete(s.previous, v.Self.Lineage)
+		return
+	}
+	here.Rank = simos.MaxRank // it has to outlast the random switches
+	if s.previous[v.Self.Lineage], s.latest = here, v.Here; s.beforeTimer.Line > 0 && s.beforeTimer.Goroutine != here.Goroutine {
+		s.overlaps.add(at, [2]faults.Switch{s.beforeTimer, here})
+	}
+}

@@ -1,0 +1,175 @@
+package simtest
+
+// Check as a front end of package runner: it translates its options, and prints the records.
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/timeline"
+)
+
+// keepVariable is the environment variable that, if set, enables saving failing plans.
+const keepVariable = "FENCEPOST_KEEP"
+
+// errReplaying keeps a fresh process from repeating searches.
+var errReplaying = errors.New("simtest: this process only replays the runs of a later Check")
+
+// worldSearch is the search of one Check. It implements runner.Search.
+type worldSearch struct {
+	t       testing.TB
+	check   checkID
+	options Options
+	build   func(*World)
+	// report is that of Find.
+	report *Report
+}
+
+func (s *worldSearch) runner() *runner.Runner {
+	fresh := s.check.fresh(s.t)
+	if fresh != nil {
+		fresh.Limit = func(runs int) time.Duration { return s.report.searched.replayLimit(runs) }
+		fresh.Passing = s.passing
+	}
+	return &runner.Runner{
+		Search:       s,
+		Given:        s.options.Plan != "",
+		Plans:        runner.FolderOf(s.t.Name()),
+		ShrinkBudget: func() time.Duration { return s.report.searched.ShrinkRules().Budget },
+		Shrinking:    s.announceShrinking,
+		Fresh:        fresh,
+		Keep:         os.Getenv(keepVariable) != "",
+	}
+}
+
+// Try implements runner.Search.
+func (s *worldSearch) Try(trial search.Trial) (runner.Attempt, error) {
+	options := s.options
+	options.Seed = trial.Seed
+	options.Plan = "\n" + trial.Plan.String() // an empty plan is a plan too
+	options.kept = true
+	report, err := Explore(options, s.build)
+	if err != nil {
+		return runner.Attempt{}, err
+	}
+	attempt := runner.Attempt{Journal: (*journal.Journal)(report.Journal), Ineffective: report.Ineffective}
+	if len(report.failures) == 0 && !report.searched.seen.accepted.any() {
+		attempt.Unreached = report.unreached()
+	}
+	failures, err := report.searched.unaccepted(report.failures)
+	attempt.Failures = perInvariant(failures)
+	return attempt, err
+}
+
+// Find implements runner.Search. It returns the first failure of each invariant, or with KeepGoing
+// of each finding.
+func (s *worldSearch) Find() (_ []finding.Failure, err error) {
+	hasSearched.Store(true)
+	s.report, err = Explore(s.options.logging(s.t), s.build)
+	if err != nil {
+		return nil, err
+	}
+	switch options := s.report.searched.options; {
+	case options.Plan != "":
+		return distinctFindings(s.report.failures), nil
+	case options.KeepGoing:
+		return s.report.failures, nil
+	}
+	return distinctFindings(perInvariant(s.report.failures)), nil
+}
+
+// passing implements runner.Fresh.Passing. A search with a warning may be known to differ already.
+func (s *worldSearch) passing() (runner.Replayable, *runner.Samples) {
+	if s.report.Status == Failed || s.report.Warning != "" {
+		return nil, nil
+	}
+	return s.report.searched, &s.report.searched.seen.samples
+}
+
+// announceShrinking also prints the plans if a timeout may end the test while they are shrunk.
+func (s *worldSearch) announceShrinking(failures []finding.Failure) {
+	o := s.report.searched.options
+	end := time.Now().Add(2 * s.report.searched.ShrinkRules().Budget)
+	for _, failure := range failures {
+		if failure.Shrunk && !failure.Unfinished {
+			continue
+		}
+		o.progress(fitted("shrinking a failure: " + headlineOf(failure.Violation.String())))
+		if !o.testEnds.IsZero() && o.testEnds.Before(end) {
+			o.progress(fmt.Sprintf("-timeout is near; unshrunk, it replays with Seed: %d, Plan: %q",
+				failure.Outcome.Seed, cmp.Or(failure.Outcome.Plan.String(), "\n")))
+		}
+	}
+}
+
+// print reports the result of the runner to the test.
+func (s *worldSearch) print(result runner.Result, err error) {
+	t := s.t
+	t.Helper()
+	stale := s.printKept(result)
+	if broken, ok := errors.AsType[*runner.PlanError](err); ok {
+		err = fmt.Errorf("%w: %w", ErrInvalid, broken)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !result.Searched {
+		return
+	}
+	report, options := s.report, s.report.searched.options
+	if slices.ContainsFunc(result.Records, func(r runner.Record) bool { return r.Unfinished }) {
+		options.progress("shrinking stopped early, so the plan may not be minimal; Options.Budget gives more time")
+	}
+	if result.NotReplayed != nil {
+		t.Log(result.NotReplayed)
+	}
+	causes := s.printCauses(result.Records)
+	s.printGivenPlan()
+	report.doubt(stale...)
+	if result.Differs != nil {
+		report.doubt(result.Differs.String())
+	}
+	if options.Plan == "" && report.Status != Failed {
+		report.searched.logOmissions(t)
+	}
+	report.log(t, options) // last, so that failures are printed first
+	if causes != "" {
+		t.Log(causes)
+	}
+}
+
+// printGivenPlan fails the test if Options.Plan has not done what it says.
+func (s *worldSearch) printGivenPlan() {
+	t, report := s.t, s.report
+	t.Helper()
+	for _, fault := range report.NotTriggered {
+		if names := report.Journal.Processes; fault.Process != faults.AnyProcess && !slices.Contains(names, fault.Process) {
+			t.Errorf("this fault of Options.Plan names an unknown process: %s; the world has %q", fault, names)
+			continue
+		}
+		t.Errorf("the run never reached the injection point of this fault of Options.Plan: %s", fault)
+	}
+	if len(report.NotTriggered) == 0 && report.unreached() != "" {
+		t.Error("the run never reached a switch of Options.Plan")
+	}
+	for _, fault := range report.Ineffective {
+		t.Errorf("this fault of Options.Plan has no effect: %s", fault)
+	}
+	j := (*journal.Journal)(report.Journal)
+	if j != nil && len(report.failures) == 0 && slices.ContainsFunc(j.Output, func(o journal.Output) bool { return !o.Note }) {
+		var text strings.Builder
+		_ = timeline.Write(&text, j, timeline.User(j, engineView(j), nil)) // a strings.Builder does not fail
+		t.Log("the timeline, with the programs' output:\n" + text.String())
+	}
+}
