@@ -28,7 +28,7 @@ type Interleaving struct {
 type Switch struct {
 	// Occurrence counts the visits of one Goroutine to the Line, from 1. Without a Goroutine and a
 	// Line it counts the visits of a whole Process to the File, which outlives most edits.
-	File       string // without its folder
+	File       string // without its folder; a library's may have its import path, as in net/http/server.go
 	Line       int
 	Goroutine  uint32 // a hash of its ancestors
 	Process    string
@@ -39,8 +39,9 @@ type Switch struct {
 	After bool
 	// Rank orders the goroutines that are held back at once: a higher one resumes later. 0 means 1.
 	Rank int
-	// Span makes the switch a pause, in which that much time passes. With UntilTimer it ends when
-	// the next timer of the process fires, if that is sooner.
+	// Span makes the switch a pause, in which that much time passes. With After it begins when the
+	// goroutine wakes or starts. With UntilTimer it ends when the next timer of the process fires, if
+	// that is sooner.
 	Span       time.Duration
 	UntilTimer bool
 }
@@ -150,8 +151,8 @@ func (s Switch) validate() error {
 		problem = "it needs at=FILE:LINE and a goroutine, or at=FILE and a process"
 	case s.Occurrence < 1 || s.Rank < 0 || s.Span < 0:
 		problem = "occurrence, rank and span must be positive"
-	case s.After && s.Span > 0 || s.UntilTimer && s.Span == 0:
-		problem = "until=timer needs a span, and a span needs the position before"
+	case s.UntilTimer && (s.Span == 0 || s.After):
+		problem = "until=timer needs a span and the position before"
 	default:
 		return nil
 	}

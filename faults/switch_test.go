@@ -24,15 +24,15 @@ func TestSwitchesSurviveTheirText(t *testing.T) {
 
 func TestABadSwitchNamesItsProblem(t *testing.T) {
 	for line, want := range map[string]string{
-		"goroutines":                                      "listed or random",
-		"goroutines random variant=x":                     "variant",
-		"switch at=a.go:1":                                "and a goroutine",
-		"switch at=a.go":                                  "and a process",
-		"switch at=a.go:1 goroutine=main":                 "hexadecimal",
-		"switch at=a.go process=p line=3":                 "the fields are",
-		"switch at=a.go process=p span=-1s":               "positive",
-		"switch at=a.go process=p until=timer":            "needs a span",
-		"switch at=a.go process=p span=1s position=after": "position before",
+		"goroutines":                                                  "listed or random",
+		"goroutines random variant=x":                                 "variant",
+		"switch at=a.go:1":                                            "and a goroutine",
+		"switch at=a.go":                                              "and a process",
+		"switch at=a.go:1 goroutine=main":                             "hexadecimal",
+		"switch at=a.go process=p line=3":                             "the fields are",
+		"switch at=a.go process=p span=-1s":                           "positive",
+		"switch at=a.go process=p until=timer":                        "needs a span",
+		"switch at=a.go process=p span=1s position=after until=timer": "position before",
 	} {
 		if _, err := faults.Parse(line); !errors.Is(err, faults.ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", line, err, want)

@@ -177,6 +177,19 @@ type Scheduling struct {
 	Visits int `json:",omitempty"`
 	// BoundFixedAddress says that a process has listened on a port or a path of its own choice.
 	BoundFixedAddress bool `json:",omitempty"`
+	// Concurrent says that two goroutines could have run at once.
+	Concurrent bool `json:",omitempty"`
+
+	// The remaining fields are set only on the realistic machine of faults.Machine.
+
+	// Chose says that the seed has decided something, such as the order of a map.
+	Chose bool `json:",omitempty"`
+	// ClockReadings has the times at which lines of the user's code have first read the clock.
+	ClockReadings []time.Duration `json:",omitempty"`
+	// SlowestInitializer is the line of the package initializer that has taken the most real time,
+	// and InitializerTook is that time. Both may differ between two runs of one plan.
+	SlowestInitializer string        `json:"-"`
+	InitializerTook    time.Duration `json:"-"`
 }
 
 // Citation lists the indexes of the events that the error of a check is about.

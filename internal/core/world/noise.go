@@ -105,12 +105,18 @@ func (w *World) interleave() (record func()) {
 		return func() {}
 	}
 	in := k.Interleave(w.config.Plan.Goroutines, w.Hooks.Visiting)
+	k.Choices.Change = w.Hooks.Choosing
 	if w.Hooks.Turns != nil {
 		k.TraceTurns()
 	}
 	return func() {
 		w.journal.Goroutines = journal.Scheduling{Checksum: k.Checksum(), Spawned: k.Spawned(), BoundFixedAddress: k.BoundFixedAddress}
+		w.journal.Goroutines.Chose = k.Choices.Made
+		w.journal.Goroutines.ClockReadings = k.Choices.ClockReadings
+		w.journal.Goroutines.SlowestInitializer = k.SlowestInitializer.Site
+		w.journal.Goroutines.InitializerTook = k.SlowestInitializer.Took
 		if in != nil {
+			w.journal.Goroutines.Concurrent = in.Concurrent
 			w.journal.Goroutines.Switches, w.journal.Goroutines.Missed = in.Fired(), in.Missed
 			w.journal.Goroutines.Visits = in.Visits
 		}

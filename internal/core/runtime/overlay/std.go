@@ -33,7 +33,7 @@ func stdFiles(goroot, goVersion string) (map[string]string, error) {
 	all := stdEdits(release)
 	maps.Copy(all, systemEdits())
 	maps.Copy(all, networkEdits())
-	for _, more := range []map[string][]edit{mapEdits(release), guardEdits(), raceEdits(), linknameEdits(), stressEdits(), switchEdits()} {
+	for _, more := range []map[string][]edit{mapEdits(release), guardEdits(), raceEdits(), linknameEdits(), stressEdits(), switchEdits(), machineEdits()} {
 		for name, edits := range more {
 			all[name] = slices.Concat(all[name], edits)
 		}
@@ -113,8 +113,7 @@ func linknameEdits() map[string][]edit {
 }
 
 func stdEdits(release string) map[string][]edit {
-	const preempt = "SimPreempt(sys.GetCallerPC())"
-	const askedMemory = "if p := SimCurrent(); p != nil { p.AskedMemory = true }"
+	const preempt = "simPreemptChannel(sys.GetCallerPC())"
 	// sync/sim.go wraps the renamed methods.
 	renameLocks := edit{`(func \(\w+ \*(?:RW)?Mutex\) )((?:Try)?R?(?:Lock|Unlock)\()`, "${1}real${2}", 0}
 	// The runtime yields when the collector needs it, which must not change the seeded order.
@@ -161,8 +160,8 @@ func stdEdits(release string) map[string][]edit {
 			prologue("NumGoroutine", "if simMortal() { return simGoroutines() }"),
 		},
 		// Memory statistics are real, so they can explain why two runs differ.
-		"runtime/mstats.go":  {prologue("ReadMemStats", askedMemory)},
-		"runtime/metrics.go": {prologue("readMetrics", askedMemory)},
+		"runtime/mstats.go":  {prologue("ReadMemStats", `simMeasuring("runtime.ReadMemStats")`)},
+		"runtime/metrics.go": {prologue("readMetrics", `simMeasuring("runtime/metrics")`)},
 		"runtime/malloc.go": {
 			// A huge allocation must end its process, not the test binary.
 			prologue("mallocgcLarge", "simAllocating(size)"),
@@ -196,7 +195,7 @@ func stdEdits(release string) map[string][]edit {
 		},
 		"runtime/select.go": {
 			importSys,
-			prologue("selectgo", "SimPreempt(simsys.GetCallerPC())"), // as in chan.go
+			prologue("selectgo", "simPreemptChannel(simsys.GetCallerPC())"), // as in chan.go
 			replace("getg().bubble != cas.c.bubble", "§ && simCrossing(cas.c)"),
 			// The seed chooses among the cases that are ready.
 			replace("cheaprandn(uint32(norder + 1))", "simTie() % uint32(norder+1)"),

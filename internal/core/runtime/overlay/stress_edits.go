@@ -26,6 +26,7 @@ func stressEdits() map[string][]edit {
 			// Its call of Fail would end the run as a failed assertion, and hide the panic.
 			replace("doPanic := func(err any) {", "§ if simInTest() { didPanic = true; panic(err) };"),
 			replace("if !<-t2.signal {", "if !simAwait(t2.signal) {"),
+			{`(?s)(\nfunc \(c \*common\) Output\(.*?return )n\.o`, "${1}c.simOutput(n.o)", 1},
 			prologue("(m *M) Run", "if simInTest() { return m.simRun() }"),
 		},
 		"testing/allocs.go":    {prologue("AllocsPerRun", `simRefuse("testing.AllocsPerRun")`)},
@@ -38,17 +39,31 @@ func stressEdits() map[string][]edit {
 	}
 }
 
+// machineEdits serve the realistic machine. The code that they call is in
+// _std/runtime/sim_machine.go and sim_choices.go.
+func machineEdits() map[string][]edit {
+	return map[string][]edit{
+		"runtime/synctest.go": {replace("if next == 0 {", "next = bubble.simWakeTime(next); §")},
+		"runtime/select.go":   {replace("pollorder = pollorder[:norder]", "§; simChooseCase(scases, pollorder, nsends)")},
+		"sync/waitgroup.go":   {replace("Go(f func()) { simrt.SimPreempt", "§Go")},
+		"sync/map.go":         {prologue("(m *Map) Range", "simrt.SimRanging()")},
+		"math/rand/rand.go":   {{`globalRandGenerator\.`, "simGenerator().", anyTimes}},
+		"math/rand/rng.go":    {prologue("(rng *rngSource) Seed", "simrt.SimSeeding(uint64(seed))")},
+		"math/rand/v2/pcg.go": {importRuntime, prologue("NewPCG", "simrt.SimSeeding(seed1 | seed2)")},
+	}
+}
+
 // switchEdits serve listed switches, and the supervisor. The code that they call is in
 // _std/runtime/sim_switch.go and sim_supervised.go.
 func switchEdits() map[string][]edit {
 	return map[string][]edit{
-		"runtime/proc.go": {prologue("newproc", "simVisit(sys.GetCallerPC(), SimGoStatement)")},
+		"runtime/proc.go": {prologue("newproc", "simVisit(sys.GetCallerPC(), SimGoStatement, SimMessages)")},
 		"runtime/time.go": {
 			replace("type timer struct {", "§ sim simTimerState;"),
-			prologue("timeSleep", "simVisit(sys.GetCallerPC(), SimSleep)"),
+			prologue("timeSleep", "simVisit(sys.GetCallerPC(), SimSleep, SimMessages)"),
 			replace("gp.sleepWhen = when", "§; simSetSleep(t)"),
-			replace("t.modify(when, period, f, arg, 0)", "simMakeTimer(&t.timer); simSetTimer(&t.timer); §"),
-			prologue("resetTimer", "simSetTimer(&t.timer)"),
+			replace("t.modify(when, period, f, arg, 0)", "simMakeTimer(&t.timer); simSetTimer(&t.timer, when); §"),
+			prologue("resetTimer", "simSetTimer(&t.timer, when)"),
 			replace("bubble.changegstatus(gp, _Gdead, _Grunning)", "simFireTimer(gp, t); §"),
 		},
 		"runtime/panic.go": {

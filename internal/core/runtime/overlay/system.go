@@ -96,8 +96,8 @@ func systemEdits() map[string][]edit {
 			replace("syscall.Unsetenv(", "simUnsetenv("), replace("syscall.Clearenv(", "simClearenv("),
 			replace("syscall.Environ(", "simEnviron("), replace(`"syscall"`, `_ "syscall"`),
 		},
-		// As syscall_Exit, but before package testing turns an exit into a panic.
-		"os/proc.go": {prologue("Exit", "runtime.SimDie(runtime.SimDeath{Code: code})")},
+		// As syscall_Exit, but before the real test binary's package testing turns an exit into a panic.
+		"os/proc.go": {prologue("Exit", "runtime.SimExit(code)")},
 		"os/exec.go": {
 			// The real PID differs between replays.
 			prologue("Getpid", "if p := runtime.SimCurrent(); p != nil { return runtime.SimPID(p) }"),

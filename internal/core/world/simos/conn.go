@@ -117,6 +117,7 @@ func (c *conn) take(into []byte) (n int, err error) {
 		}
 		return 0, err
 	}
+	into = into[:c.readLimit(len(into))]
 	for n < len(into) && len(c.inbox) > 0 && c.inbox[0].end == nil && (n == 0 || passed(c.inbox[0].arrives)) {
 		first := &c.inbox[0]
 		taken := copy(into[n:], first.data)
@@ -192,6 +193,7 @@ func (c *conn) Write(data []byte) (n int, err error) {
 		return 0, c.failure("write", c.owner.refuse("TLS to a handler", "a client other than net/http uses TLS with a host of World.Serve"))
 	}
 	c.refusesTLS = false
+	spend(sendTime)
 	if err = c.awaitRoom(true); err != nil {
 		return 0, c.failure("write", err)
 	}

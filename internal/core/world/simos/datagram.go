@@ -65,6 +65,7 @@ type udpSocket struct {
 	box           *mailbox
 	local, remote netip.AddrPort // remote is zero unless it is connected
 	changed       event
+	reported      net.IP // if set, LocalAddr has it in place of the host's IP
 
 	closed, refused             bool // refused: the peer's port is not open
 	readDeadline, writeDeadline time.Time
@@ -96,10 +97,24 @@ func (p *Process) BindUDP(network, local, remote string) (net.Conn, error) {
 	default:
 		s.local, s.box.socket = addrPort(p.host, port), s
 		s.box.queue = slices.DeleteFunc(s.box.queue, func(d datagram) bool { return passed(d.arrives) })
+		if p.state.Realistic {
+			s.reported = s.boundIP(network, local)
+		}
 		p.udpSockets = append(p.udpSockets, s)
 		return s, nil
 	}
 	return nil, &net.OpError{Op: operation, Net: network, Err: err}
+}
+
+// boundIP returns the IP that Linux reports for the socket, or nil for that of the host.
+func (s *udpSocket) boundIP(network, local string) net.IP {
+	switch {
+	case isLoopback(local), s.remote.Addr().IsLoopback():
+		return ipOf(0).To4()
+	case s.remote.IsValid():
+		return nil
+	}
+	return wildcardOf(network, local)
 }
 
 // Receive is ReadFromUDPAddrPort. The rest of a datagram that does not fit is lost.
@@ -144,6 +159,7 @@ func (s *udpSocket) hears(from netip.AddrPort) bool {
 
 // Send is WriteToUDPAddrPort. A connected socket takes no address.
 func (s *udpSocket) Send(data []byte, to netip.AddrPort) (int, error) {
+	spend(sendTime)
 	switch connected := s.remote.IsValid(); {
 	case connected && to != netip.AddrPort{}:
 		return 0, net.ErrWriteToConnected
@@ -176,6 +192,10 @@ func (s *udpSocket) Send(data []byte, to netip.AddrPort) (int, error) {
 
 func (s *udpSocket) send(data []byte, to portOf) {
 	p, k := s.owner, s.owner.kernel
+	from := s.local
+	if to.host == 0 && p.state.Realistic {
+		from = addrPort(0, int(s.local.Port()))
+	}
 	if to.host == 0 && k.mailboxAt(to).socket == nil || to.host == 0 && k.mailboxAt(portOf{p.host, to.port}).socket != nil {
 		to.host = p.host
 	}
@@ -190,7 +210,7 @@ func (s *udpSocket) send(data []byte, to portOf) {
 			s.refused = s.remote.IsValid()
 			s.changed.signal()
 		default:
-			d := datagram{time.Now().Add(t.Delay), s.local, data}
+			d := datagram{time.Now().Add(t.Delay), from, data}
 			if box.put(d); t.Duplicate {
 				d.arrives = d.arrives.Add(time.Millisecond)
 				box.put(d)
@@ -230,7 +250,12 @@ func (s *udpSocket) close() {
 	s.changed.signal()
 }
 
-func (s *udpSocket) LocalAddr() net.Addr { return net.UDPAddrFromAddrPort(s.local) }
+func (s *udpSocket) LocalAddr() net.Addr {
+	if s.reported != nil {
+		return &net.UDPAddr{IP: s.reported, Port: int(s.local.Port())}
+	}
+	return net.UDPAddrFromAddrPort(s.local)
+}
 
 func (s *udpSocket) RemoteAddr() net.Addr {
 	if !s.remote.IsValid() {

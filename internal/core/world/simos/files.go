@@ -60,6 +60,11 @@ func (h diskHost) Visit(op simdisk.Operation, apply func(fail bool) simdisk.Appl
 	if site := h.CallSite(); site != "" {
 		op.Verb += " at " + site
 	}
+	if op.Point == simdisk.PointSync {
+		spend(fileSyncTime)
+	} else {
+		spend(fileTime)
+	}
 	h.Link.File(op, func(fail bool) simdisk.Applied {
 		applied := apply(fail)
 		if op.Point == simdisk.PointSync {

@@ -67,7 +67,11 @@ type Kernel struct {
 	BoundFixedAddress bool
 	// Culprit is that of the violation that is being reported.
 	Culprit Culprit
+	// Choices and SlowestInitializer are recorded only on the realistic machine.
+	Choices            Choices
+	SlowestInitializer Initializer
 
+	began       time.Duration // by virtualNow
 	interleaver *Interleaver
 	onSDK       func(antithesis.Call)
 	services    *Process
@@ -150,6 +154,7 @@ func Begin(config Config) *Kernel {
 	}
 	hooks.Runtime.Begin(config.Seed, preemptible)
 	k := &Kernel{Config: config, lastPort: firstEphemeralPort, never: make(chan struct{}), unheard: map[portOf]string{}}
+	k.began = virtualNow()
 	if WatchesRaces() {
 		hooks.Runtime.Races.Watch(classify)
 	}

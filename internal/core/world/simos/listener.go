@@ -19,6 +19,8 @@ type listener struct {
 	deadline time.Time
 	// loopbackAt is the line that has bound it to loopback, if one has.
 	loopbackAt string
+	// wildcard, if set, is the IP that it reports in place of its host's.
+	wildcard net.IP
 }
 
 // bindToLoopback keeps working the tests that give a listener's address to another process. An
@@ -69,6 +71,9 @@ func (l *listener) SetDeadline(at time.Time) error {
 func (l *listener) Addr() net.Addr {
 	if l.unix != nil {
 		return l.unix.name
+	}
+	if l.wildcard != nil {
+		return &net.TCPAddr{IP: l.wildcard, Port: l.address.Port}
 	}
 	return l.address
 }

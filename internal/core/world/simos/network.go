@@ -62,6 +62,18 @@ func isLoopback(address string) bool {
 	return strings.EqualFold(name, servicesHost) || net.ParseIP(name).IsLoopback()
 }
 
+// wildcardOf returns the IP that a socket reports if it is bound to all interfaces, or else nil.
+func wildcardOf(network, address string) net.IP {
+	name, _, _ := net.SplitHostPort(address)
+	switch {
+	case name != "" && !net.ParseIP(name).IsUnspecified():
+		return nil
+	case strings.HasSuffix(network, "4"):
+		return net.IPv4zero.To4()
+	}
+	return net.IPv6unspecified
+}
+
 func (k *Kernel) parse(address string) (host, port int, err error) {
 	name, service, err := net.SplitHostPort(address)
 	if err != nil {
@@ -162,6 +174,9 @@ func (p *Process) Listen(network, address string) (net.Listener, error) {
 		if p != k.services && isLoopback(address) {
 			l.bindToLoopback(port == 0)
 		}
+		if p.state.Realistic {
+			l.wildcard = wildcardOf(network, address)
+		}
 		k.listeners = append(k.listeners, l)
 		k.BoundFixedAddress = k.BoundFixedAddress || port != 0
 		k.unheard[portOf{p.host, l.address.Port}] = ""
@@ -196,6 +211,7 @@ func (a namedAddress) String() string { return string(a) }
 var errRefused = os.NewSyscallError("connect", syscall.ECONNREFUSED)
 
 func (p *Process) dial(ctx context.Context, network, address string) (*conn, error) {
+	spend(connectTime)
 	k := p.kernel
 	if err := k.wrongPortOfStore(address); err != nil {
 		return nil, err

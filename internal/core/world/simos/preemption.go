@@ -30,11 +30,18 @@ func DoNotPreempt(paths []string) error {
 	return nil
 }
 
+// preemptible leaves out a module under test that is among the infrastructure, since the plans of
+// earlier releases have no switch there. scopeOf adds it.
 func preemptible(pc uintptr) bool {
 	atomic.StoreUint32(&sitesCached, 1) // a method of an atomic type is itself a preemption point
 	frame, _ := runtime.CallersFrames([]uintptr{pc}).Next()
-	return ofUser(frame) && !slices.ContainsFunc(unpreempted, func(root string) bool {
-		return strings.HasPrefix(packageOf(frame.Function)+"/", root+"/")
+	return ofUser(frame) && !hasPrefix(frame.Function, infrastructure) && !isExempt(frame.Function)
+}
+
+// isExempt reports whether DoNotPreempt covers a function.
+func isExempt(function string) bool {
+	return slices.ContainsFunc(unpreempted, func(root string) bool {
+		return strings.HasPrefix(packageOf(function)+"/", root+"/")
 	})
 }
 

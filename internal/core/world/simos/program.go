@@ -107,10 +107,21 @@ func (p *Process) Boot(image *Image, args, env []string) {
 		p.files.Isolate()
 	}
 	p.booting = true
-	for _, step := range image.steps {
-		step()
+	if p.state.Realistic {
+		p.initializeTimed(image.steps)
+	} else {
+		for _, step := range image.steps {
+			step()
+		}
 	}
 	p.booting = false
+}
+
+// declarationOf returns the file and line of a function.
+func declarationOf(function func()) string {
+	pc := reflect.ValueOf(function).Pointer()
+	file, line := runtime.FuncForPC(pc).FileLine(pc)
+	return lineOf(runtime.Frame{File: file, Line: line})
 }
 
 // Exec is Boot for a whole program. Its output goes to the timeline, its files to its disk, and

@@ -17,6 +17,9 @@ type Source struct {
 	// InTest says that its file is a test's. UnderTest says that it is another file of the tested
 	// module, or of a library that a test imports.
 	InTest, UnderTest bool `json:",omitempty"`
+	// Infrastructure says that the line is not the user's after all, but one of the standard library,
+	// gRPC or their like at which a goroutine can be late.
+	Infrastructure bool `json:",omitempty"`
 }
 
 // testHelpers are the libraries that act for the test which calls them.
@@ -36,7 +39,13 @@ func functionName(function string) string {
 
 func sourceOf(frame runtime.Frame) Source {
 	inTest := strings.HasSuffix(frame.File, "_test.go") || hasPrefix(frame.Function, testHelpers) && ofLibrary(frame.Function)
-	return Source{frame.File, frame.Line, functionName(frame.Function), inTest, !inTest && underTest(frame.Function)}
+	return Source{
+		Path:      frame.File,
+		Line:      frame.Line,
+		Function:  functionName(frame.Function),
+		InTest:    inTest,
+		UnderTest: !inTest && underTest(frame.Function),
+	}
 }
 
 // File returns the name of the file, without its folder.

@@ -43,7 +43,12 @@ func ofUser(frame runtime.Frame) bool {
 		return strings.HasSuffix(frame.File, "_test.go") || strings.HasPrefix(inside, "examples/") ||
 			strings.HasPrefix(inside, "scenarios/programs/")
 	}
-	return !ofStd(frame) && !hasPrefix(frame.Function, infrastructure)
+	return !ofStd(frame) && (!hasPrefix(frame.Function, infrastructure) || ofTestedRepository(frame.Function))
+}
+
+// ofTestedRepository includes the sibling modules of the module under test.
+func ofTestedRepository(function string) bool {
+	return repositoryOf(strings.TrimSuffix(packageOf(function), "_test")) == repositoryOf(mainModule)
 }
 
 func ofStd(frame runtime.Frame) bool {

@@ -41,6 +41,9 @@ type Interleaver struct {
 	Missed int
 	// Visits counts all visits of the run.
 	Visits int
+	// Concurrent says that a goroutine has started another, or has made a visit while another could
+	// run. Tests that only take turns, as t.Run lets them, have done neither.
+	Concurrent bool
 
 	fired        []faults.Switch
 	listed       bool
@@ -129,6 +132,11 @@ func visitedLineAt(pc uintptr) *visitedLine {
 	}
 	frame, _ := runtime.CallersFrames([]uintptr{pc}).Next()
 	l := &visitedLine{Source: sourceOf(frame), file: path.Base(frame.File)}
+	if !ofUser(frame) {
+		l.Infrastructure = true
+		l.UnderTest = false
+		l.file = packageOf(frame.Function) + "/" + l.file // the user may have a server.go too
+	}
 	l.id = digest.Sum(0).Text(l.file).Numbers(int64(l.Line))
 	sources.Store(pc, l)
 	return l
@@ -160,6 +168,11 @@ func GoroutineID(lineage uint64) uint32 { return max(1, uint32(lineage)) }
 // visiting is hooks.SimProcess.Visiting.
 func (p *Process) visiting(pc uintptr, kind hooks.SimVisit) {
 	in, self := p.kernel.interleaver, hooks.Runtime.Switches.Self()
+	if p.booting && p.state.Realistic { // every test would search the same initializers
+		p.work(in.workerOf(self.Lineage))
+		return
+	}
+	in.Concurrent = in.Concurrent || kind == hooks.SimGoStatement || !hooks.Runtime.Switches.Alone()
 	line := in.lines[pc]
 	if line == nil {
 		line = in.addLine(pc)
@@ -200,9 +213,9 @@ func (p *Process) visiting(pc uintptr, kind hooks.SimVisit) {
 		p.holdBefore(random)
 	}
 	if random := v.Here; v.After != nil {
-		in.holdAfter(*v.After, w, kind)
+		p.holdAfter(*v.After, w, kind)
 	} else if random.Rank, random.After = after, true; after > 0 {
-		in.holdAfter(random, w, kind)
+		p.holdAfter(random, w, kind)
 	}
 }
 
@@ -242,7 +255,11 @@ func (p *Process) Paused(span time.Duration) {
 	}
 }
 
-func (in *Interleaver) holdAfter(s faults.Switch, w *worker, kind hooks.SimVisit) {
+func (p *Process) holdAfter(s faults.Switch, w *worker, kind hooks.SimVisit) {
+	in := p.kernel.interleaver
+	if s.Span > 0 && p.state.Synctests == 0 {
+		hooks.Runtime.Switches.DelayNext(int64(s.Span))
+	}
 	if in.fired = append(in.fired, s); kind != hooks.SimGoStatement {
 		w.late, w.lateTurn = len(in.fired), hooks.Runtime.Switches.Self().Turns
 	}

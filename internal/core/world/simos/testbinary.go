@@ -56,7 +56,10 @@ var wholeBinary = sync.OnceValue(func() *Image {
 func (p *Process) ExecTest(s TestSetting) error {
 	p.program, p.loopbackFails = true, s.LoopbackFails
 	p.state.Test, p.state.Confined, p.state.NoPreemption = true, simdisk.Supported, s.NoPreemption
-	p.state.Realistic = s.Realistic
+	p.state.Timeout = int64(s.Timeout)
+	if s.Realistic {
+		p.useRealisticMachine()
+	}
 	p.state.Died = func(death hooks.SimDeath) {
 		switch text := fmt.Sprint(death.Panic); {
 		case text == hooks.SimSynctestBlocked || text == hooks.SimSynctestLeaks:

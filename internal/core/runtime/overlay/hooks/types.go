@@ -81,6 +81,19 @@ type SimProcess = struct {
 	Synctests int
 	// Realistic says that the test runs on the realistic machine of faults.Machine.
 	Realistic bool
+	// Scope, if set, widens the lines at which goroutines switch. It is asked about those that are
+	// not preemptible, and its answers are cached for all runs.
+	Scope func(pc uintptr) SimScope
+	// Choosing, if set, is called before each choice that the seed makes, on its goroutine. A salt
+	// other than 0 changes the choice. pc is 0, except for a reading of the clock.
+	Choosing func(kind SimChoice, pc uintptr) (salt uint64)
+	// Measuring, if set, is called before the named function reads the real runtime's statistics.
+	Measuring func(function string)
+	// GlobalRand is the generator behind the functions of math/rand, on the realistic machine.
+	GlobalRand unsafe.Pointer
+	// RunningTests says that M.Run has not returned. Timeout is that of go test, in nanoseconds.
+	RunningTests bool
+	Timeout      int64
 	// Panicking, if set, is called when a panic begins, on its goroutine.
 	Panicking func(value any)
 	// NoPreemption lets each goroutine run until it blocks, except in synctest.Test.
@@ -105,6 +118,36 @@ const (
 	SimOperation SimVisit = iota
 	SimGoStatement
 	SimSleep
+)
+
+// SimScope says at which operations of a line goroutines switch.
+type SimScope = uint8
+
+const (
+	// SimNoOperation is the scope of most of the standard library.
+	SimNoOperation SimScope = iota
+	// SimMessages are channel operations, go statements and sleeps. Filling a cache takes none.
+	SimMessages
+	// SimAllOperations adds locks and atomics.
+	SimAllOperations
+)
+
+// SimChoice is something that differs between real runs, and that the seed decides.
+type SimChoice = uint8
+
+const (
+	// SimMapOrder is the order of a range over a map with several entries.
+	SimMapOrder SimChoice = iota
+	// SimSelectCase is the case that a select takes, if several are ready.
+	SimSelectCase
+	// SimRandomNumber is one of math/rand, crypto/rand or hash/maphash.
+	SimRandomNumber
+	// SimGeneratorSeed is a seed of math/rand that may have come from the clock.
+	SimGeneratorSeed
+	// SimClockReading is the result of time.Now.
+	SimClockReading
+	// SimReadSize is how much a large read from a socket returns.
+	SimReadSize
 )
 
 // SimSelf describes the calling goroutine.
@@ -134,6 +177,10 @@ type SimSwitchHooks = struct {
 	// go statement to the new goroutine.
 	Hold     func(rank int) bool
 	HoldNext func(rank int)
+	// DelayNext makes the hold of HoldNext a pause of so many nanoseconds.
+	DelayNext func(span int64)
+	// Alone reports whether no other goroutine of the caller's process is waiting for its turn.
+	Alone func() bool
 	// NextTimer returns the nanoseconds until a timer of the caller's process fires, or 0.
 	NextTimer func() int64
 	// Trace records the turns from now on, as many as the slice has capacity for.
@@ -225,6 +272,8 @@ const (
 	// SimSynctestBlocked and SimSynctestLeaks are the panics of synctest.Test.
 	SimSynctestBlocked = "deadlock: all goroutines in bubble are blocked"
 	SimSynctestLeaks   = "deadlock: main bubble goroutine has exited but blocked goroutines remain"
+	// SimReadingTime is the nanoseconds that pass before a test reads the clock.
+	SimReadingTime = 100
 	// SimHugeAllocation is the size from which SimProcess.Allocating is called.
 	SimHugeAllocation = 256 << 20
 	// SimWouldBlock is the panic of the goroutine that called Begin, if it needs a mutex whose
@@ -304,6 +353,11 @@ type SimHooks = struct {
 	StackTop func() uintptr
 	// Callers is runtime.Callers, but faster for a stack that it has seen before.
 	Callers func(skip int, into []uintptr) int
+
+	// Spend lets an operation of the caller take so many nanoseconds, on the realistic machine.
+	Spend func(span int64)
+	// RealTime reads the real monotonic clock, in nanoseconds.
+	RealTime func() int64
 
 	// Races is nil without -race.
 	Races    *SimRaceHooks

@@ -23,7 +23,7 @@ type simRanges struct{ turn, count uint64 }
 func simMapOffset(typ *abi.MapType, entries uint64) uint64 {
 	gp := getg()
 	w, p := simOf(gp), gp.sim.process
-	if w == nil || p == nil || !p.VaryMapOrder {
+	if w == nil || p == nil || !(p.VaryMapOrder || p.Realistic) || (p.Realistic && entries == 1) {
 		return rand()
 	}
 	if w.ranges == nil {
@@ -35,6 +35,9 @@ func simMapOffset(typ *abi.MapType, entries uint64) uint64 {
 		ranges = simRanges{turn: w.maps}
 	}
 	w.ranges[shape] = simRanges{w.maps, ranges.count + 1}
+	if p.Realistic { // each slot is as likely as in Go
+		return simChosen(SimMapOrder, simMix(w.maps+entries, ranges.count))
+	}
 	stream := simStream(w.maps + ranges.count/2)
 	if entries > abi.MapGroupSlots {
 		stream += simStream(ranges.count << 32)

@@ -26,7 +26,7 @@ func SimRand() uint64 {
 	case gp.sim.process == nil:
 		return w.user.next()
 	}
-	return (*simStream)(&gp.sim.process.Random).next()
+	return simChosen(SimRandomNumber, (*simStream)(&gp.sim.process.Random).next())
 }
 
 // SimSeed tells apart the seeds of package maphash, which come from rand and so would be equal
@@ -37,6 +37,7 @@ func SimSeed(random uint64) uint64 {
 	if w == nil {
 		return random
 	}
+	random = simChosen(SimRandomNumber, random)
 	if w.seeds.turn != w.maps {
 		w.seeds = simRanges{turn: w.maps}
 		return random

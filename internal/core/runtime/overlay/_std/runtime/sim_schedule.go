@@ -35,6 +35,7 @@ type simWorld struct {
 	holds, waits       []simLockRequest
 	races              simRaceWorld
 	weak               *simWeak
+	simMachine
 
 	listed         bool // see sim_switch.go
 	seed, checksum uint64
@@ -52,6 +53,9 @@ type simState struct {
 	inKernel       bool   // in SimProcess.Syscall
 	ran            int64  // when it last had the turn
 	spins          int    // calls of Gosched at that time
+	yields         int    // calls of Gosched since it last blocked
+	choosing       bool   // in SimProcess.Choosing
+	shortTimers    uint64 // see simCountShort
 	priority       uint64 // 0 until it is needed
 	race           simRaceState
 	simLeakState
@@ -69,6 +73,7 @@ func (*Frames) SimHooks() *SimHooks {
 		StackTop: simStackTop, Bubble: simBubble, Clock: simClock, Turn: simTurn, Interrupt: simInterrupt,
 		Callers: simCallers, Races: simRaceHooks(), Switches: simSwitchHooks(),
 		OnCrash: simOnCrash, OnTestEnd: simOnTestEnd, AtExit: simAtExit,
+		Spend: simSpend, RealTime: func() int64 { return nanotime() },
 	}
 	return h
 }
@@ -210,6 +215,10 @@ func simQueue(gp *g) bool {
 		gp.sim.queued, gp.sim.behind = true, w.queue
 		w.queue.set(gp)
 		gp.sim.due, gp.sim.late = gp.sim.late, 0
+		simBeginDelay(gp)
+		if reason != waitReasonSimTurn {
+			gp.sim.yields = 0
+		}
 	}
 	unlock(&gp.bubble.mu)
 	return true
@@ -237,7 +246,7 @@ func (b *synctestBubble) simPick() *g {
 	}
 	var chosen *guintptr
 	if w.listed {
-		chosen = w.pickListed()
+		chosen = w.pickListed(b.now)
 	} else {
 		chosen = w.pickRandom()
 	}
@@ -247,6 +256,7 @@ func (b *synctestBubble) simPick() *g {
 	gp := chosen.ptr()
 	w.picked, *chosen = *chosen, gp.sim.behind
 	gp.sim.queued, gp.sim.doomed = false, gp.sim.killed
+	simEndDelay(gp)
 	if gp.sim.ran != b.now {
 		gp.sim.ran, gp.sim.spins = b.now, 0
 	}
@@ -326,14 +336,21 @@ func simYield() {
 }
 
 // simGosched lets time pass in a loop that polls: it may be waiting for a timer or a reply.
+// On the realistic machine only such a loop yields to a goroutine that is held back, since a real
+// Gosched does not wait for another thread.
 func simGosched() {
 	const maxSpins, pause = 100, 10e6
+	const maxYields = 20
 	gp := getg()
 	if gp.sim.spins++; gp.sim.spins > maxSpins && gp.sim.process != nil {
 		timeSleep(pause)
 		return
 	}
-	gp.sim.priority, gp.sim.late = 0, simLast
+	gp.sim.priority = 0
+	gp.sim.yields++
+	if p := gp.sim.process; p == nil || !p.Realistic || gp.sim.yields > maxYields {
+		gp.sim.late = simLast
+	}
 	simYield()
 }
 
@@ -341,13 +358,28 @@ func simGosched() {
 var simSites [1 << 15]atomic.Uint64
 
 // SimPreempt may switch goroutines before the lock or channel operation that pc calls.
-func SimPreempt(pc uintptr) {
+func SimPreempt(pc uintptr) { simPreempt(pc, SimOperation, SimAllOperations) }
+
+// simPreemptChannel is SimPreempt for a channel operation.
+func simPreemptChannel(pc uintptr) { simPreempt(pc, SimOperation, SimMessages) }
+
+// SimPreemptGo is SimPreempt for WaitGroup.Go, which the realistic machine takes for a go statement.
+func SimPreemptGo(pc uintptr) {
+	if p := SimCurrent(); p != nil && p.Realistic {
+		simPreempt(pc, SimGoStatement, SimMessages)
+	} else {
+		SimPreempt(pc)
+	}
+}
+
+// simPreempt visits a line that is preemptible, or has at least the given scope.
+func simPreempt(pc uintptr, kind SimVisit, scope SimScope) {
 	gp := getg()
 	if gp.sim.process == nil || gp != gp.m.curg || gp.m.locks > 0 {
 		return
 	}
 	simCount()
-	simReach(pc)
+	simReach(pc, kind, scope)
 	w := simOf(gp)
 	if w != nil && w.queue != 0 && w.isPreemptible(pc) && w.preempts(gp) {
 		simYield()
@@ -355,12 +387,12 @@ func SimPreempt(pc uintptr) {
 }
 
 // simReach tells the harness of a preemption point, if it has asked.
-func simReach(pc uintptr) {
+func simReach(pc uintptr, kind SimVisit, scope SimScope) {
 	gp := getg()
 	if p := gp.sim.process; p.Reached != nil && p.Synctests == 0 && simMortal() && gp.m.locks == 0 && simOf(gp).isPreemptible(pc) {
 		p.Reached(pc)
 	}
-	simVisit(pc, SimOperation)
+	simVisit(pc, kind, scope)
 }
 
 func (w *simWorld) isPreemptible(pc uintptr) bool {
@@ -375,6 +407,26 @@ func (w *simWorld) isPreemptible(pc uintptr) bool {
 	return site&1 == 1
 }
 
+// simScopes caches SimProcess.Scope, as simSites does, with the answer in the lowest two bits.
+var simScopes [1 << 15]atomic.Uint64
+
+// scopeOf returns the operations of a line at which the goroutines of a process switch.
+func (w *simWorld) scopeOf(p *SimProcess, pc uintptr) SimScope {
+	if w.isPreemptible(pc) {
+		return SimAllOperations
+	}
+	if p.Scope == nil {
+		return SimNoOperation
+	}
+	slot := &simScopes[pc%uintptr(len(simScopes))]
+	site := slot.Load()
+	if site>>2 != uint64(pc) {
+		site = uint64(pc)<<2 | uint64(p.Scope(pc))
+		slot.Store(site)
+	}
+	return SimScope(site & 3)
+}
+
 // SimPreemptAtomic is SimPreempt for the operations that only some plans preempt.
 func SimPreemptAtomic(pc uintptr) {
 	switch p := getg().sim.process; {
@@ -386,6 +438,6 @@ func SimPreemptAtomic(pc uintptr) {
 		fallthrough
 	default:
 		simCount()
-		simReach(pc)
+		simReach(pc, SimOperation, SimAllOperations)
 	}
 }

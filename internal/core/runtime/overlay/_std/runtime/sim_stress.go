@@ -17,12 +17,12 @@ func SimMain() {
 // SimWork lets a little time pass when a test reads the clock, so that no duration is zero. A loop
 // that polls the clock still counts as one instant, and is left to simCount.
 func SimWork(pc uintptr) {
-	const nanoseconds = 100
 	gp := getg()
 	p := gp.sim.process
-	if p == nil || !p.Test || p.Synctests > 0 || !simMayCallHarness() || !simOf(gp).isPreemptible(pc) {
+	if p == nil || !p.Test || p.Synctests > 0 || !simMayCallHarness() || simOf(gp).scopeOf(p, pc) != SimAllOperations {
 		return
 	}
+	nanoseconds := SimReadingTime + int64(simChoose(SimClockReading, pc)%1000)
 	if simCount(); p.Operations <= simPatience && gp.sim.polled != gp.bubble.now {
 		gp.bubble.now += nanoseconds
 		p.Instant = gp.bubble.now
@@ -88,7 +88,7 @@ func SimSettle() {
 		busy := false
 		lock(&gp.bubble.mu)
 		for other := w.queue.ptr(); other != nil; other = other.sim.behind.ptr() {
-			busy = busy || other.sim.process == p && !other.sim.settling
+			busy = busy || (other.sim.process == p && !other.sim.settling && other.sim.notBefore <= gp.bubble.now)
 		}
 		unlock(&gp.bubble.mu)
 		if !busy {

@@ -17,6 +17,8 @@ type simSwitchState struct {
 	due      int       // its rank in the queue; 0 unless it is held back
 	ties     simStream // simWorld.turn, while it is held back in the middle of a turn
 	visit    SimVisit  // SimOperation, unless it is about to run a go statement or a sleep
+	// delay is the pause that goes with late. notBefore is its end, or 0 until it has begun.
+	delay, notBefore int64
 	simOrigin
 }
 
@@ -34,6 +36,8 @@ type simTimerState struct {
 	site        uintptr // see SimProcess.SettingTimer
 	ofTest      bool
 	pausesEnded int // when it was set
+	// repeats is 0 unless the timer is very short. It counts those that its setter has set.
+	repeats uint64
 }
 
 //go:nosplit
@@ -55,16 +59,21 @@ func simInherit(child, parent *g) {
 		if parent.sim.visit == SimGoStatement {
 			child.sim.late, child.sim.pc = parent.sim.late, parent.sim.pc
 			parent.sim.late, parent.sim.visit = 0, SimOperation
+			child.sim.delay = parent.sim.delay
+			parent.sim.delay = 0
 		}
 	}
 }
 
 // pickListed returns the goroutine that has waited longest. One that is held back comes last.
-func (w *simWorld) pickListed() (chosen *guintptr) {
+func (w *simWorld) pickListed(now int64) (chosen *guintptr) {
 	for at := &w.queue; *at != 0; at = &at.ptr().sim.behind {
 		s := &at.ptr().sim
 		if s.killed {
 			return at
+		}
+		if s.notBefore > now {
+			continue
 		}
 		if p := s.process; (p == nil || !p.Frozen && !p.Halted) && (chosen == nil || s.due <= chosen.ptr().sim.due) {
 			chosen = at
@@ -104,12 +113,13 @@ func (w *simWorld) recordTurn(gp *g, now int64) {
 	}
 }
 
-func simVisit(pc uintptr, kind SimVisit) {
+func simVisit(pc uintptr, kind SimVisit, scope SimScope) {
 	gp := getg()
 	p := gp.sim.process
-	if p == nil || gp.m.locks > 0 || !simMortal() || !simOf(gp).isPreemptible(pc) {
+	if p == nil || gp.m.locks > 0 || !simMortal() || simOf(gp).scopeOf(p, pc) < scope {
 		return
 	}
+	gp.sim.delay = 0
 	if gp.sim.pc, gp.sim.late, gp.sim.visit = pc, 0, SimOperation; p.Visiting != nil && !gp.sim.inKernel {
 		p.Visiting(pc, kind)
 		gp.sim.visit = kind
@@ -127,7 +137,7 @@ func simHold(rank int) bool {
 	gp := getg()
 	w := simOf(gp)
 	lock(&gp.bubble.mu)
-	next := w.pickListed()
+	next := w.pickListed(gp.bubble.now)
 	stays := next == nil || next.ptr().sim.due > rank
 	unlock(&gp.bubble.mu)
 	if stays {
@@ -138,12 +148,25 @@ func simHold(rank int) bool {
 	return true
 }
 
+func simAlone() bool {
+	gp := getg()
+	lock(&gp.bubble.mu)
+	other := simOf(gp).queue.ptr()
+	for other != nil && other.sim.process != gp.sim.process {
+		other = other.sim.behind.ptr()
+	}
+	unlock(&gp.bubble.mu)
+	return other == nil
+}
+
 func simSwitchHooks() SimSwitchHooks {
 	return SimSwitchHooks{
 		List: func() { simOf(getg()).listed = true }, Self: simSelf, Hold: simHold, NextTimer: simNextTimer,
-		HoldNext: func(rank int) { getg().sim.late = rank },
-		Trace:    func(into []SimTurn) { simOf(getg()).turns = into[:0] },
-		Checksum: func() (uint64, []SimTurn) { w := simOf(getg()); return w.checksum, w.turns },
+		HoldNext:  func(rank int) { getg().sim.late = rank },
+		Trace:     func(into []SimTurn) { simOf(getg()).turns = into[:0] },
+		Checksum:  func() (uint64, []SimTurn) { w := simOf(getg()); return w.checksum, w.turns },
+		DelayNext: func(span int64) { getg().sim.delay = span },
+		Alone:     simAlone,
 	}
 }
 
@@ -159,14 +182,15 @@ func simSetSleep(t *timer) {
 	gp := getg()
 	if t.sim.simOrigin = gp.sim.simOrigin; gp.sim.visit == SimSleep {
 		gp.sim.visit = SimOperation
-		simSetTimer(t)
+		simSetTimer(t, gp.sleepWhen)
 	} else {
 		t.sim.setter, t.sim.site = nil, 0
 	}
 }
 
 // simSetTimer is called before a timer is set or reset.
-func simSetTimer(t *timer) {
+func simSetTimer(t *timer, when int64) {
+	simCountShort(t, when)
 	gp := getg()
 	p := gp.sim.process
 	t.sim.setter, t.sim.site = p, 0

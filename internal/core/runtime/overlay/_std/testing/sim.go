@@ -11,6 +11,9 @@ func (c *common) simulated() bool { return c.name != "" && runtime.SimOn() }
 // it was taken.
 func (c *common) simReport(message string, failed, fatal bool) bool {
 	const skip = 3 // callSite, simReport, and the exported method
+	if !failed && c.simIsTooLate() {
+		return false
+	}
 	if failed && simInTest() {
 		c.simFail(fatal)
 	}

@@ -6,6 +6,7 @@ package testing
 import (
 	"context"
 	"flag"
+	"io"
 	"math/rand"
 	"os"
 	"runtime"
@@ -54,6 +55,32 @@ func (c *common) simFail(fatal bool) {
 	}
 }
 
+// simIsTooLate reports whether go test panics if the test logs now.
+func (c *common) simIsTooLate() bool {
+	return simInTest() && runtime.SimCurrent().Realistic && c.destination() == nil
+}
+
+// simWriter passes what a test writes to its Output to the simulation, as simReport does for Log.
+type simWriter struct {
+	test *common
+	real io.Writer
+}
+
+func (c *common) simOutput(real io.Writer) io.Writer {
+	if !simInTest() {
+		return real
+	}
+	return simWriter{c, real}
+}
+
+func (w simWriter) Write(text []byte) (int, error) {
+	call := runtime.SimTestCall{Message: string(text), Test: w.test.name}
+	if w.test.simulated() && w.test.destination() != nil && runtime.SimReport(call) {
+		return len(text), nil
+	}
+	return w.real.Write(text)
+}
+
 // simAwait waits for the function of synctest.Test. It looks for a deadlock only after a long wait,
 // since the function may also wait for a socket or a goroutine outside its bubble.
 func simAwait(ended chan bool) bool {
@@ -95,7 +122,7 @@ func (t *T) SimRun(body func(*T), run runtime.SimTestRun) {
 	runtime.SimCurrent().Locals["testing"] = &run
 	if body != nil {
 		_ = flag.CommandLine.Parse(nil) // there is nothing to reject
-		simRunTests([]InternalTest{{t.name, body}})
+		simRunTests([]InternalTest{{t.name, body}}, false)
 		return
 	}
 	runtime.SimMain()
@@ -107,14 +134,18 @@ func (m *M) simRun() int {
 	if !flag.Parsed() {
 		flag.Parse()
 	}
-	if !simRunTests(m.tests) {
+	if !simRunTests(m.tests, true) {
 		m.exitCode = 1
 	}
 	return m.exitCode
 }
 
-// simRunTests is runTests without the state that all runs would share.
-func simRunTests(tests []InternalTest) (passed bool) {
+// simRunTests is runTests without the state that all runs would share. isAll says that the
+// tests are all that the binary has.
+func simRunTests(tests []InternalTest, isAll bool) (passed bool) {
+	// exitTime is about how long a real binary takes from the end of its last test to its exit.
+	const exitTime = 100 * time.Microsecond
+	p := runtime.SimCurrent()
 	run, pattern := runtime.SimCurrent().Locals["testing"].(*runtime.SimTestRun), *match
 	if run.Pattern != "" {
 		pattern = run.Pattern
@@ -131,7 +162,11 @@ func simRunTests(tests []InternalTest) (passed bool) {
 		common: common{signal: make(chan bool, 1), barrier: make(chan bool), w: &log, ctx: ctx, cancelCtx: cancel},
 		tstate: newTestState(run.Parallel, newMatcher(run.Match, pattern, "-test.run", *skip)),
 	}
-	runtime.SimCurrent().Locals[simRootKey] = &root.common
+	p.Locals[simRootKey] = &root.common
+	if p.Realistic && p.Timeout > 0 {
+		root.tstate.deadline = time.Now().Add(time.Duration(p.Timeout))
+	}
+	p.RunningTests = true
 	var ran []*T
 	tRunner(root, func(root *T) {
 		for _, test := range tests {
@@ -145,8 +180,15 @@ func simRunTests(tests []InternalTest) (passed bool) {
 		log := strings.TrimSpace(string(t.output))
 		run.Ended(runtime.SimTestEnd{Parallel: t.isParallel, Skipped: t.skipped, Matched: t.ran, Log: log})
 	}
-	if len(ran) > 0 && !ran[0].skipped && ran[len(ran)-1].name != tests[len(tests)-1].Name {
+	switch {
+	case len(ran) == 0 || ran[0].skipped:
+	case ran[len(ran)-1].name != tests[len(tests)-1].Name:
+		root.done = !p.Realistic // while a later test runs, the root takes what an earlier one logs
 		time.Sleep(time.Duration(run.Linger))
+		root.done = true
+	case p.Realistic && isAll:
+		time.Sleep(exitTime)
 	}
+	p.RunningTests = false
 	return !root.Failed()
 }

@@ -1,0 +1,15 @@
+package rand
+
+import (
+	"runtime"
+	"sync/atomic"
+	"unsafe"
+)
+
+// simGenerator returns the variable that Seed sets. Each run of a test has its own.
+func simGenerator() *atomic.Pointer[Rand] {
+	if p := runtime.SimCurrent(); p != nil && p.Realistic {
+		return (*atomic.Pointer[Rand])(unsafe.Pointer(&p.GlobalRand))
+	}
+	return &globalRandGenerator
+}
