@@ -13,6 +13,7 @@ func TestSwitchesSurviveTheirText(t *testing.T) {
 		"goroutines listed\n",
 		"goroutines random variant=7\nswitch at=pool.go:188 goroutine=0fa9c1e2 occurrence=2 span=6s until=timer\n",
 		"switch at=pool.go process=test occurrence=17 position=after rank=3\n",
+		"switch at=net/http/server.go:698 goroutine=0fa9c1e2 occurrence=1 position=after span=100ms\n",
 		"switch at=\"a b.go\" process=\"my app\" occurrence=1\n",
 	} {
 		plan, err := faults.Parse(text)

@@ -180,6 +180,9 @@ func (s *testSearch) notes(ran runner.Result) []stress.Note {
 	for _, limit := range s.subject.seen.limits.list() {
 		add(stress.Incomplete, limit)
 	}
+	if note, ok := s.State.CostlyNote(); ok {
+		notes = append(notes, note)
+	}
 	if ran.Differs != nil {
 		add(stress.Incomplete, ran.Differs.String())
 	}
@@ -221,6 +224,9 @@ func (s *testSearch) findingOf(record runner.Record) (found stress.Finding, err 
 	}
 	if record.From != nil && s.Keep {
 		found.Kept = record.From.Path
+	}
+	if !stress.Pauses(record.Outcome.Plan) {
+		found.Margin = 0 // that of its line only ranks a failure at a certain time of day
 	}
 	if line.Class == stress.Fails && line.Margin > 0 {
 		found.BelowMargin = s.Margin

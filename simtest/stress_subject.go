@@ -17,6 +17,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
@@ -37,6 +38,13 @@ const (
 // testStart is an unremarkable instant. Tests of schedulers assume that no year, day or minute is
 // just beginning.
 var testStart = time.Date(2026, 2, 11, 10, 17, 23, 456e6, time.UTC)
+
+// startJitter varies testStart, so that a generator which is seeded with the time follows the seed.
+// It is too small to let even a millisecond turn.
+func startJitter(seed uint64) time.Duration {
+	const longest = 100 * time.Microsecond
+	return time.Duration(uint64(digest.Sum(0).Numbers(int64(seed))) % uint64(longest))
+}
 
 // testRunner is the method that the overlay adds to testing.T.
 type testRunner interface {

@@ -133,6 +133,8 @@ func (n needs) title() string {
 		return n.Lock
 	case n.size() == 0 && n.WaitsAt != "" && n.workload != nil:
 		return "a wait at " + n.WaitsAt
+	case n.size() == 0 && len(n.story.Choices) > 0:
+		return n.story.Choices[0].String()
 	case len(shown) > 0 && n.size() > len(shown):
 		return fmt.Sprintf("%s, and %d more in its plan", title, n.size()-len(shown))
 	}

@@ -23,6 +23,8 @@ type Story struct {
 	Holds []Hold `json:",omitempty"`
 	// Random says that goroutines also switch where the seed says.
 	Random bool `json:",omitempty"`
+	// Choices are what a test's failure without any hold depends on.
+	Choices []simos.Choice `json:",omitempty"`
 	// Failed is the line of the violation, if its source was found.
 	Failed Source `json:",omitzero"`
 }
@@ -109,6 +111,9 @@ func StoryOf(f *Failure) Story {
 	for i, h := range n.Holds {
 		n.Holds[i].Visits = n.hits[h.At()]
 	}
+	if f.Subject != nil && plan.Machine != nil && plan.Machine.Start.IsZero() && len(n.Holds) == 0 && !n.Random {
+		n.Choices = neededChoices(f)
+	}
 	n.Failed = n.find(f.Violation.Site)
 	return n.Story
 }
@@ -126,6 +131,12 @@ func (n *narrator) visit(v *simos.Visit) {
 		n.resume(t, v.Time)
 		n.proceed(t, v)
 		return
+	}
+	if v.Infrastructure {
+		n.resume(t, 0)
+		if v.Before == nil && v.After == nil {
+			return // the user's lines tell the story
+		}
 	}
 	n.hits[v.Source]++
 	stack := simos.Callers(0)
@@ -186,9 +197,15 @@ func (n *narrator) open(t *track, hold Hold, step int, now time.Duration) *Hold 
 // reach records the line before which a goroutine is held.
 func (n *narrator) reach(h *Hold, t *track, v *simos.Visit, stack []uintptr) {
 	lines := simos.Sources(stack)
+	if v.Infrastructure {
+		lines = slices.Insert(lines, 0, v.Source)
+	}
 	h.Goroutine, h.To, h.Hit, h.Callers = t.name, v.Source, n.hits[v.Source], lines[min(1, len(lines)):]
 	earlier := simos.Sources(t.stack)
 	h.Received = simos.Receives(t.stack)
+	if v.Infrastructure || h.From.Infrastructure {
+		return
+	}
 	if h.Inside = !h.From.InTest && !v.InTest && t.stack != nil && entryOf(lines) == entryOf(earlier); h.Inside {
 		h.Via = via(earlier, lines)
 	}
@@ -285,7 +302,7 @@ func (n *narrator) stretchesSince(start int, held *track, h *Hold) (chosen []Str
 			newest = other
 		}
 	}
-	if len(chosen) == 0 && newest != nil {
+	if len(chosen) == 0 && newest != nil && !h.At().Infrastructure {
 		return []Stretch{{Goroutine: "the goroutine of this go statement", Lines: []Source{newest.started}}}
 	}
 	return chosen

@@ -51,6 +51,8 @@ func (s *Search) record(outcome *finding.Outcome, isFirst bool) {
 			s.add(f, AlwaysFails)
 		case class == Fails:
 			s.add(f, Fails)
+		case class == Timing:
+			s.add(f, Timing)
 		case known.Class == "", known.Failures <= alwaysJudged, isPowerOfTwo(known.Failures), s.Target != nil:
 			s.recordPause(f, known.Margin)
 		}
@@ -144,7 +146,7 @@ func (s *Search) improve(f *finding.Failure, class Class) bool {
 	line := s.State.failingLine(f.Violation)
 	var margin time.Duration
 	if class == Timing {
-		margin = longestPause(f.Outcome.Plan)
+		margin = marginOf(f.Outcome.Plan)
 	}
 	switch {
 	case line.Class == Fails, line.Class == AlwaysFails:

@@ -76,14 +76,27 @@ func (f *Finding) ParsedPlan() faults.Plan {
 
 // Line returns what a search has to know about the line of the finding.
 func (f *Finding) Line() FailingLine {
-	return FailingLine{Violation: identity(f.Violation), Class: f.Class, Margin: f.Margin, Exact: f.Exact, FirstRun: f.Run}
+	return FailingLine{Violation: identity(f.Violation), Class: f.Class, Margin: max(f.Margin, f.startWidth()), Exact: f.Exact, FirstRun: f.Run}
 }
 
 // Condition says what a failure of the class Timing needs.
-func (f *Finding) Condition() string { return fmt.Sprint("margin ", f.Margin) }
+func (f *Finding) Condition() string {
+	if f.startWidth() > 0 {
+		return "start at " + startOf(f.ParsedPlan()).Format(time.RFC3339Nano)
+	}
+	return fmt.Sprint("margin ", f.Margin)
+}
 
 // Width orders the failures of the class Timing, the likeliest first.
-func (f *Finding) Width() time.Duration { return f.Margin }
+func (f *Finding) Width() time.Duration { return max(f.Margin, f.startWidth()) }
+
+// startWidth is zero unless the failure has the class Timing, and needs a certain start of the clock.
+func (f *Finding) startWidth() time.Duration {
+	if f.Class == Timing && f.Margin == 0 && !startOf(f.ParsedPlan()).IsZero() {
+		return calendarWidth
+	}
+	return 0
+}
 
 func (f *Finding) replayFlags() []string {
 	var words []string
@@ -140,6 +153,12 @@ func (f *Finding) Schedule() string {
 		text += "schedule  random switches, which the seed selects\n"
 	}
 	text = cmp.Or(text, "schedule  no goroutine is interrupted: each runs until it blocks, in the order in which they became ready\n")
+	for _, choice := range f.Story.Choices {
+		text += "choice    it depends on " + choice.String() + "\n"
+	}
+	if start := startOf(plan); !start.IsZero() {
+		text += "clock     the test binary starts at " + start.Format(time.RFC3339Nano) + "\n"
+	}
 	if len(f.Tests) > 1 {
 		text += "tests     " + f.testsText() + "\n"
 	}
@@ -182,6 +201,8 @@ func (f *Finding) Verdict() (verdict, evidence string) {
 		return CodeOrTest, "the switches that it needs are not known"
 	case InjectsErrors(f.ParsedPlan()):
 		return CodeOrTest, "it needs an injected error"
+	case len(f.Story.Choices) > 0:
+		return CodeOrTest, "it needs no switch, and depends on " + f.Story.Choices[0].String()
 	case len(f.Tests) > 1:
 		return CodeOrTest, "it needs another test in the same process"
 	}

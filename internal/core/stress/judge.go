@@ -89,6 +89,8 @@ func classOf(plan faults.Plan, v finding.Violation) Class {
 		return Fails
 	case InjectsErrors(plan):
 		return Passes // the test merely reports the error
+	case !Pauses(plan) && !startOf(plan).IsZero():
+		return Timing // it fails only at the turn of a second, a day or a month
 	case !Pauses(plan):
 		return Fails
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,8 +23,12 @@ const (
 	// roundsPerLine ends the search of a test that has stopped reaching new pairs of lines, which
 	// leaves its time to the others.
 	roundsPerLine = 40
-	// leastRounds is the length of the shortest search of a test that has any choice.
+	// leastRounds is the length of the shortest search of a test whose schedule can vary.
 	leastRounds = 10
+	// seedsTried is the same for a test in which the seed decides something.
+	seedsTried = 200
+	// infrastructureWeight is how many lines of net/http and its like count as one of the user's.
+	infrastructureWeight = 4
 	// ordersTried is the length of the search of tests in random order.
 	ordersTried = 200
 	// runsAfterMatch is the least number of runs that look for a better plan than the first that
@@ -61,8 +66,6 @@ type Search struct {
 	hasNews bool
 	// abandoned says why a run was cut off.
 	abandoned string
-	// forced says that no seed or schedule can change the run.
-	forced bool
 	// shrinking is the time that this slice has spent on shrinking.
 	shrinking time.Duration
 }
@@ -181,14 +184,28 @@ func (s *Search) rounds() error {
 func (s *Search) isComplete() bool {
 	state := &s.State
 	switch {
-	case s.forced:
+	case s.isForced():
 		return true
 	case s.Target != nil:
 		return s.hasAnswer()
 	case s.Shuffle != 0:
 		return s.Shuffle != AnyOrder || state.Rounds >= ordersTried
 	}
-	return state.Rounds >= max(roundsPerLine*state.Lines, leastRounds, 2*state.lastNewPair())
+	needed := state.Starts
+	if state.Chooses {
+		needed = max(needed, seedsTried)
+	}
+	if state.Concurrent || state.Timed || s.Faults {
+		needed = max(needed, roundsPerLine*state.Lines, leastRounds, 2*state.lastNewPair())
+	}
+	return state.Rounds >= needed
+}
+
+// isForced reports whether the runs have shown nothing that another plan or seed could change.
+func (s *Search) isForced() bool {
+	state := &s.State
+	varies := state.Concurrent || state.Timed || state.Chooses || state.StartsTried < state.Starts
+	return state.Finished && !varies && !s.Faults && s.Shuffle == 0
 }
 
 // hasAnswer reports whether an aimed search has the smallest plan that it is likely to find.
@@ -219,11 +236,15 @@ func (s *Search) round(number int, deadline time.Time) error {
 	if outcome == nil {
 		return err
 	}
+	seen.finish()
 	s.record(outcome, number == 0)
 	var plans []derivedPlan
 	s.locked(func() {
 		s.learn(number, seen, outcome)
 		plans = s.derivePlans(kind, seen)
+		if plan, ok := s.State.nextStart(kind.variant, outcome.Journal.Goroutines.ClockReadings); ok {
+			plans = slices.Insert(plans, 0, derivedPlan{turnOfCalendar, plan})
+		}
 	})
 	if s.Faults {
 		failing, err := s.errorPlans(base, random)
@@ -247,10 +268,13 @@ func (s *Search) round(number int, deadline time.Time) error {
 func (s *Search) learn(round int, seen *survey, outcome *finding.Outcome) {
 	state := &s.State
 	state.FirstRunPassed = state.FirstRunPassed || (round == 0 && len(outcome.Violations) == 0)
-	state.Lines = max(state.Lines, len(seen.samples))
-	state.Concurrent = state.Concurrent || outcome.Journal.Goroutines.Spawned > 1
+	state.Lines = max(state.Lines, len(seen.samples)+len(seen.infrastructure.samples)/infrastructureWeight)
+	run := outcome.Journal.Goroutines
+	state.Concurrent = state.Concurrent || run.Concurrent
+	state.Timed = state.Timed || seen.timers
+	state.Chooses = state.Chooses || run.Chose
+	state.Starts = max(state.Starts, startsFor(run.ClockReadings))
 	state.ReachesChange = state.ReachesChange || seen.reachesChange
-	s.forced = round == 0 && !state.Concurrent && !seen.timers && !s.Faults && s.Shuffle == 0
 	for pair := range seen.pairs {
 		if _, ok := state.Pairs[pair]; !ok {
 			state.Pairs[pair] = round
@@ -260,7 +284,7 @@ func (s *Search) learn(round int, seen *survey, outcome *finding.Outcome) {
 
 func (s *Search) derivePlans(kind roundKind, seen *survey) []derivedPlan {
 	state := &s.State
-	if seen.visited == 0 || (!state.Concurrent && !seen.timers) {
+	if seen.visited+seen.infrastructure.visited == 0 || (!state.Concurrent && !seen.timers) {
 		return nil
 	}
 	r := &round{roundKind: kind, seen: seen, passedBy: state.PassedBy}
@@ -301,7 +325,9 @@ func (s *Search) try(strategy string, trial Trial, hooks world.Hooks) (*finding.
 
 // run runs a plan, and counts it. It returns no outcome for a run that was abandoned.
 func (s *Search) run(strategy string, trial Trial, hooks world.Hooks) (*finding.Outcome, error) {
+	began := time.Now()
 	outcome, err := s.Subject.Run(trial.Plan, trial.Seed, hooks)
+	took := time.Since(began)
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	s.State.Runs++
@@ -309,6 +335,7 @@ func (s *Search) run(strategy string, trial Trial, hooks world.Hooks) (*finding.
 		return nil, err
 	}
 	s.State.effort(strategy).Visits += outcome.Journal.Goroutines.Visits
+	s.State.noteInitCost(outcome.Journal.Goroutines, took)
 	if outcome.Abandoned != "" && len(outcome.Violations) == 0 {
 		s.abandoned = outcome.Abandoned
 		return nil, nil

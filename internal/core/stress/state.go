@@ -16,8 +16,16 @@ type State struct {
 	Runs, Rounds int
 	// Complete says that more rounds promise little.
 	Complete bool
-	// Concurrent says that the test has more than one goroutine.
+	// Concurrent says that two goroutines of the test can run at once.
 	Concurrent bool
+	// Timed says that a timer was pending at some visit, so a pause can change the run.
+	Timed bool
+	// Chooses says that the seed decides something, such as the order of a map.
+	Chooses bool
+	// Starts counts the starts of the clock that are worth a run, and StartsTried those that had one.
+	Starts, StartsTried int
+	// InitCosts has the package initializers that have taken most of a run, by their line.
+	InitCosts map[string]InitCost
 	// ReachesChange says that a run has passed a line of Options.Changed.
 	ReachesChange bool
 	// FirstRunPassed says that the run of the first round had no failure.

@@ -28,6 +28,8 @@ var (
 	longPause          = strategy{"long pause", (*round).longPause}
 	pauseUntilTimer    = strategy{"pause until the next timer", (*round).pauseUntilTimer}
 	randomPause        = strategy{"pause of random length", (*round).randomPause}
+	lateStart          = strategy{"late start or wakeup", (*round).lateStart}
+	holdInfrastructure = strategy{"hold in the infrastructure", (*round).holdInfrastructure}
 )
 
 // roundKind is a schedule, and the strategies that suit it.
@@ -40,9 +42,9 @@ type roundKind struct {
 // cycle lists the kinds of round, which take turns. The first has no random switch, as most real
 // runs have none.
 var cycle = []roundKind{
-	{variant: 0, strategies: []strategy{holdOneLine, holdFewLines, overlapTimer, longPause, randomPause}},
+	{variant: 0, strategies: []strategy{holdOneLine, holdFewLines, holdInfrastructure, overlapTimer, longPause, lateStart, randomPause}},
 	{variant: 1, strategies: []strategy{holdAtRareBranches, otherSchedule, longPause, pauseUntilTimer}},
-	{variant: 2, strategies: []strategy{holdAtRareBranches, otherSchedule, overlapTimer, longPause}},
+	{variant: 2, strategies: []strategy{holdAtRareBranches, otherSchedule, holdInfrastructure, overlapTimer, longPause, lateStart}},
 	{variant: 3, strategies: []strategy{holdAtRareBranches, otherSchedule, longPause, pauseUntilTimer}},
 }
 
@@ -66,10 +68,23 @@ func (r *round) with(switches ...faults.Switch) *faults.Interleaving {
 }
 
 func (r *round) holdOneLine(tries map[line]int) *faults.Interleaving {
+	if r.seen.visited == 0 {
+		return nil
+	}
 	return r.with(r.seen.leastTried(tries))
 }
 
+func (r *round) holdInfrastructure(tries map[line]int) *faults.Interleaving {
+	if r.seen.infrastructure.visited == 0 {
+		return nil
+	}
+	return r.with(r.seen.infrastructure.leastTried(tries))
+}
+
 func (r *round) holdFewLines(map[line]int) *faults.Interleaving {
+	if r.seen.visited == 0 {
+		return nil
+	}
 	switches := make([]faults.Switch, 2+r.seen.random.IntN(2))
 	for i := range switches {
 		switches[i] = r.seen.pick()
@@ -109,6 +124,15 @@ func (r *round) longPause(tries map[line]int) *faults.Interleaving {
 	return r.with(pauseAt(r.seen.pausable.leastTried(tries), r.longestPause))
 }
 
+// lateStart also reaches a goroutine that has no visit at which it could pause, such as that of
+// "go server.ListenAndServe()".
+func (r *round) lateStart(tries map[line]int) *faults.Interleaving {
+	if r.seen.wakeups.visited == 0 {
+		return nil
+	}
+	return r.with(pauseAt(r.seen.wakeups.leastTried(tries), r.longestPause))
+}
+
 // pauseUntilTimer suits a round with random switches, since the timer's goroutine needs one too.
 func (r *round) pauseUntilTimer(map[line]int) *faults.Interleaving {
 	if !r.seen.timers || r.seen.pausable.visited == 0 {
@@ -130,7 +154,6 @@ func (r *round) randomPause(map[line]int) *faults.Interleaving {
 }
 
 func pauseAt(visit faults.Switch, span time.Duration) faults.Switch {
-	visit.After = false
 	visit.Span = span
 	return visit
 }

@@ -21,6 +21,14 @@ type survey struct {
 	// pausable leaves out the lines of assertion libraries. A pause there gives the message of a
 	// timeout, but does not explain it.
 	pausable *points[faults.Switch]
+	// wakeups has the go statements, and the last visit of each goroutine, as switches after their
+	// operation. Any other wakeup leads to a visit, where a pause does much the same.
+	wakeups *points[faults.Switch]
+	// lastVisits has those visits until the run is over, in the order in which the goroutines began.
+	lastVisits []lastVisit
+	lastOf     map[uint64]int // indexes lastVisits by goroutine
+	// infrastructure has the visits in net/http and its like, which no other field includes.
+	infrastructure *points[faults.Switch]
 	// branches tells the visits to a line of the code under test apart by where they have led, such
 	// as a read that finds its buffer empty from one that does not.
 	branches *points[faults.Switch]
@@ -40,6 +48,12 @@ type survey struct {
 	reachesChange bool
 }
 
+// lastVisit is the latest visit of a goroutine. It is zero if that is no place for a late wakeup.
+type lastVisit struct {
+	line  line
+	visit faults.Switch
+}
+
 // These values of line.site decide which of two lines is tried first. They sort in that order.
 const (
 	inChange = "a changed function"
@@ -49,13 +63,16 @@ const (
 
 func newSurvey(random *rand.Rand, changed []Lines) *survey {
 	return &survey{
-		points:   newPoints[faults.Switch](random),
-		pausable: newPoints[faults.Switch](random),
-		branches: newPoints[faults.Switch](random),
-		overlaps: newPoints[[2]faults.Switch](random),
-		previous: map[uint64]faults.Switch{},
-		pairs:    map[uint64]bool{},
-		changed:  changed,
+		points:         newPoints[faults.Switch](random),
+		pausable:       newPoints[faults.Switch](random),
+		wakeups:        newPoints[faults.Switch](random),
+		lastOf:         map[uint64]int{},
+		infrastructure: newPoints[faults.Switch](random),
+		branches:       newPoints[faults.Switch](random),
+		overlaps:       newPoints[[2]faults.Switch](random),
+		previous:       map[uint64]faults.Switch{},
+		pairs:          map[uint64]bool{},
+		changed:        changed,
 	}
 }
 
@@ -63,9 +80,14 @@ func (s *survey) visiting(v *simos.Visit) {
 	at := line{point: v.Here.File, number: v.Line, site: s.siteOf(v)}
 	here := v.Here
 	here.After = v.Kind == hooks.SimGoStatement
+	if v.Infrastructure {
+		s.infrastructure.add(at, here)
+		return
+	}
 	s.add(at, here)
 	if !v.InTest || strings.HasSuffix(v.Path, "_test.go") {
-		s.pausable.add(at, here)
+		s.pausable.add(at, v.Here)
+		s.noteWakeup(v, at)
 	}
 	s.follow(v, at, here)
 	s.timers = s.timers || hooks.Runtime.Switches.NextTimer() > 0
@@ -78,6 +100,31 @@ func (s *survey) visiting(v *simos.Visit) {
 	}
 	s.last = at
 	s.goroutine = v.Self.Lineage
+}
+
+func (s *survey) noteWakeup(v *simos.Visit, at line) {
+	i, ok := s.lastOf[v.Self.Lineage]
+	if !ok {
+		i = len(s.lastVisits)
+		s.lastOf[v.Self.Lineage] = i
+		s.lastVisits = append(s.lastVisits, lastVisit{})
+	}
+	after := v.Here
+	after.After = true
+	s.lastVisits[i] = lastVisit{at, after}
+	if v.Kind == hooks.SimGoStatement {
+		s.wakeups.add(at, after)
+		s.lastVisits[i] = lastVisit{}
+	}
+}
+
+// finish is called when the run is over.
+func (s *survey) finish() {
+	for _, last := range s.lastVisits {
+		if last.visit.After {
+			s.wakeups.add(last.line, last.visit)
+		}
+	}
 }
 
 func (s *survey) siteOf(v *simos.Visit) string {

@@ -125,7 +125,7 @@ func TestOnlyOnARealMachine(t *testing.T) {
 
 // The table of package mime outlives a run.
 func TestLeavesStateBehind(t *testing.T) {
-	if t.Run("more than one goroutine", func(*testing.T) {}); mime.TypeByExtension(".left") != "" || mime.AddExtensionType(".left", "a/b") != nil {
+	if runGoroutine(); mime.TypeByExtension(".left") != "" || mime.AddExtensionType(".left", "a/b") != nil {
 		t.Error("set already")
 	}
 }
@@ -180,4 +180,11 @@ func TestRace(*testing.T) {
 	group.Go(func() { calls++ })
 	group.Go(func() { calls++ })
 	group.Wait()
+}
+
+// runGoroutine makes a test concurrent, so that it gets more than one run.
+func runGoroutine() {
+	done := make(chan bool)
+	go close(done)
+	<-done
 }

@@ -20,7 +20,7 @@ type Choice struct {
 
 var choiceNames = map[hooks.SimChoice]string{
 	hooks.SimMapOrder:      "the order of the map",
-	hooks.SimSelectCase:    "the ready case that is taken by the select",
+	hooks.SimSelectCase:    "the case taken by the select",
 	hooks.SimRandomNumber:  "the random number",
 	hooks.SimGeneratorSeed: "the seed of the generator",
 	hooks.SimClockReading:  "the exact time that is read",

@@ -1,0 +1,67 @@
+package finding
+
+// A failure that needs no switch depends on what the seed has chosen, such as the order of a map.
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+)
+
+const (
+	// maxChoices keeps a story readable.
+	maxChoices = 3
+	// saltsPerChoice is how often a choice is made anew. It may well come out the same.
+	saltsPerChoice = 24
+	// choicesBudget is the real time for all those runs.
+	choicesBudget = 2 * time.Second
+)
+
+// neededChoices returns the lines at which another choice, and nothing else, lets the test pass.
+func neededChoices(f *Failure) []simos.Choice {
+	deadline := time.Now().Add(choicesBudget)
+	candidates := choicesOf(f)
+	var needed []simos.Choice
+	for salt := uint64(1); salt <= saltsPerChoice; salt++ {
+		for _, choice := range slices.Backward(candidates) { // the last are nearest to the failure
+			if len(needed) == maxChoices || time.Now().After(deadline) {
+				return needed
+			}
+			if !slices.Contains(needed, choice) && passesWith(f, choice, salt) {
+				needed = append(needed, choice)
+			}
+		}
+	}
+	return needed
+}
+
+// choicesOf lists the choices of a failure's run. The exact time counts only if it may have seeded
+// a generator.
+func choicesOf(f *Failure) []simos.Choice {
+	var choices []simos.Choice
+	seeded := false
+	note := func(choice simos.Choice) uint64 {
+		if choice.Kind == hooks.SimGeneratorSeed {
+			seeded = true
+		} else if !slices.Contains(choices, choice) {
+			choices = append(choices, choice)
+		}
+		return 0
+	}
+	_, _ = f.Subject.Run(f.Outcome.Plan, f.Outcome.Seed, world.Hooks{Choosing: note}) // it has run before
+	return slices.DeleteFunc(choices, func(c simos.Choice) bool { return c.Kind == hooks.SimClockReading && !seeded })
+}
+
+func passesWith(f *Failure, changed simos.Choice, salt uint64) bool {
+	change := func(choice simos.Choice) uint64 {
+		if choice == changed {
+			return salt
+		}
+		return 0
+	}
+	outcome, err := f.Subject.Run(f.Outcome.Plan, f.Outcome.Seed, world.Hooks{Choosing: change})
+	return err == nil && outcome.Abandoned == "" && !slices.ContainsFunc(outcome.Violations, f.Violation.SameFinding)
+}
