@@ -177,6 +177,9 @@ func (o Outcome) Shows(v finding.Violation) bool {
 	case stress.Succeeds:
 		return o.Ending == Failed && !strings.Contains(o.Output, "--- FAIL")
 	}
+	if o.Ending == Panicked && atSite && strings.Contains(o.Output, " in goroutine after ") {
+		return true // the assertion has failed after the end of its test, so only a stack names it
+	}
 	if v.Bare { // t.Fail prints no line
 		return strings.Contains(o.Output, "--- FAIL: "+v.Test+" (")
 	}

@@ -116,6 +116,7 @@ func chooserAt(pc uintptr) chooser {
 		var frame runtime.Frame
 		frame, more = frames.Next()
 		switch library := ofLibrary(frame.Function); {
+		case isIterator(frame):
 		case library && hasPrefix(frame.Function, testHelpers):
 			return chooser{}
 		case ofUser(frame):
@@ -125,6 +126,11 @@ func chooserAt(pc uintptr) chooser {
 		}
 	}
 	return chooser{passesOn: true}
+}
+
+// isIterator goes by the file, since an inlined iterator is named after the function that uses it.
+func isIterator(frame runtime.Frame) bool {
+	return frame.File == stdRoot+"maps/iter.go" || frame.File == stdRoot+"slices/iter.go"
 }
 
 // wholeRead is the most that a real loopback connection always delivers in one piece.

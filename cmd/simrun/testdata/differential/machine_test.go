@@ -1,0 +1,127 @@
+// This setting is that of a module older than Go 1.24, in which rand.Seed has an effect.
+//go:debug randseednop=0
+
+package differential
+
+// These tests hold on every real machine, but not on an ideal one.
+
+import (
+	"fmt"
+	"math/rand"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime"
+	"sync"
+	"testing"
+	"time"
+)
+
+// slowest returns the longest time that one of a few calls takes.
+func slowest(call func()) time.Duration {
+	var longest time.Duration
+	for range 10 {
+		began := time.Now()
+		call()
+		longest = max(longest, time.Since(began))
+	}
+	return longest
+}
+
+func TestSoundFilesTakeTime(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "data")
+	if slowest(func() { must(t, os.WriteFile(file, []byte("data"), 0o600)) }) < time.Microsecond {
+		t.Fatal("writing a file takes no time")
+	}
+}
+
+func TestSoundLoopbackTakesTime(t *testing.T) {
+	socket, err := net.ListenPacket("udp", "127.0.0.1:0")
+	must(t, err)
+	defer socket.Close()
+	echo := func() {
+		_, err := socket.WriteTo([]byte("ping"), socket.LocalAddr())
+		must(t, err)
+		_, from, err := socket.ReadFrom(make([]byte, 4))
+		must(t, err)
+		if !from.(*net.UDPAddr).IP.IsLoopback() {
+			t.Fatal("the datagram is from", from)
+		}
+	}
+	if slowest(echo) < time.Microsecond {
+		t.Fatal("a datagram takes no time")
+	}
+}
+
+func TestSoundTimersAreLate(t *testing.T) {
+	const span = 10 * time.Microsecond
+	if slowest(func() { time.Sleep(span) }) < span+time.Microsecond {
+		t.Fatal("every timer is exact")
+	}
+}
+
+func TestSoundWildcard(t *testing.T) {
+	if ip := listen(t, ":0").Addr().(*net.TCPAddr).IP; !ip.IsUnspecified() {
+		t.Fatal("it listens on", ip)
+	}
+}
+
+func TestSoundGlobalSeed(t *testing.T) {
+	seed := time.Now().UnixNano()
+	//lint:ignore SA1019 Older modules call it.
+	rand.Seed(seed)
+	same := rand.New(rand.NewSource(seed))
+	for range 5000 {
+		if rand.Int63() != same.Int63() {
+			t.Fatal("another run has drawn a number")
+		}
+	}
+}
+
+func TestSoundDeadline(t *testing.T) {
+	if deadline, ok := t.Deadline(); !ok || time.Until(deadline) <= 0 {
+		t.Fatal("the deadline is", deadline)
+	}
+}
+
+func TestFlakyWithOutput(t *testing.T) {
+	fmt.Fprintln(t.Output(), "a clue")
+	if rand.Intn(2) == 0 {
+		t.Fatal("the coin shows tails")
+	}
+}
+
+var registered []string
+
+// The goroutine of this function has ended before any test begins.
+func init() {
+	names := make(chan string)
+	go func() {
+		names <- "uptime"
+		close(names)
+	}()
+	for name := range names {
+		registered = append(registered, name)
+	}
+}
+
+func TestSoundSubtests(t *testing.T) {
+	var mutex sync.Mutex
+	for _, name := range []string{"a", "b"} {
+		t.Run(name, func(t *testing.T) {
+			mutex.Lock()
+			defer mutex.Unlock()
+			if len(registered) != 1 {
+				t.Fatal("the names are", registered)
+			}
+		})
+	}
+}
+
+func TestMeasuresMemory(t *testing.T) {
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	if stats.Mallocs == 0 {
+		t.Fatal("nothing was allocated")
+	}
+}
