@@ -5,8 +5,17 @@ inputs:
     description: What to check, as "simrun gate --init" writes it
     default: fencepost.yaml
   stress:
-    description: Packages for "simrun stress", such as ./..., in place of the file. The module needs no Fencepost.
+    description: Packages for "simrun stress", such as ./..., in place of the file. The module need not require Fencepost.
     default: ""
+  against:
+    description: With "stress", a commit such as the base of a pull request. Only failures that it lacks fail the job.
+    default: ""
+  budget:
+    description: With "stress", the time for the search
+    default: 1m
+  directory:
+    description: With "stress", the folder of the module
+    default: .
   report:
     description: The folder for the reports
     default: fencepost-report
@@ -18,17 +27,33 @@ runs:
   steps:
     - uses: actions/setup-go@v6
       with:
-        go-version-file: go.mod
+        # Stress needs the Go release of Fencepost, however old the module's own go line is.
+        go-version-file: ${{ inputs.stress != '' && format('{0}/go.mod', github.action_path) || 'go.mod' }}
     - name: Stress
       if: inputs.stress != ''
       shell: bash
       env:
         PACKAGES: ${{ inputs.stress }}
+        AGAINST: ${{ inputs.against }}
+        BUDGET: ${{ inputs.budget }}
+        DIRECTORY: ${{ inputs.directory }}
         REPORT: ${{ inputs.report }}
+        GOTOOLCHAIN: auto # for a module that asks for a newer release
       run: |
         set -f
-        GOTOOLCHAIN=auto go -C "$GITHUB_ACTION_PATH" build -o "$RUNNER_TEMP/simrun" ./cmd/simrun
-        GOTOOLCHAIN=$(GOTOOLCHAIN=auto go -C "$GITHUB_ACTION_PATH" env GOVERSION)+auto "$RUNNER_TEMP/simrun" stress --report "$REPORT" $PACKAGES
+        go -C "$GITHUB_ACTION_PATH" build -o "$RUNNER_TEMP/simrun" ./cmd/simrun
+        mkdir -p "$REPORT"
+        flags=(--report "$(cd "$REPORT" && pwd)" --budget "$BUDGET")
+        if [ -n "$AGAINST" ]; then
+          # A checkout has only one commit by default.
+          if ! git rev-parse --verify --quiet --end-of-options "$AGAINST^{commit}" > /dev/null; then
+            git fetch --no-tags --depth=1 --end-of-options origin "${AGAINST#origin/}"
+            AGAINST=$(git rev-parse FETCH_HEAD)
+          fi
+          flags+=(--against "$AGAINST")
+        fi
+        cd "$DIRECTORY"
+        "$RUNNER_TEMP/simrun" stress "${flags[@]}" $PACKAGES
     - name: Check
       if: inputs.stress == ''
       shell: bash

@@ -76,6 +76,20 @@ jobs:
         with:
           file: .ci/gate.yaml
 
+  # Runs its stress mode on a module that does not require Fencepost. The flaky test is not new.
+  action-stress:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v6
+      - run: echo '// A change.' >> examples/flaky/pool.go
+      - uses: ./
+        with:
+          stress: ./...
+          directory: examples/flaky
+          against: HEAD
+          budget: 20s
+          artifact: fencepost-stress
+
   # Validates the GoReleaser configuration.
   release:
     runs-on: ubuntu-latest

@@ -15,11 +15,18 @@ func init() { cobra.EnableCommandSorting = false }
 
 const usageTemplate = `Usage: {{.UseLine}}
 {{- if .HasAvailableSubCommands}}
+{{- range $group := .Groups}}
 
-Commands:
-{{- range .Commands}}{{if .IsAvailableCommand}}
+{{$group.Title}}
+{{- range $.Commands}}{{if eq .GroupID $group.ID}}
+  {{rpad .Name 11}} {{.Short}}
+{{- end}}{{end}}{{end}}
+
+{{if .Groups}}Other:{{else}}Commands:{{end}}
+{{- range .Commands}}{{if and .IsAvailableCommand (not .GroupID)}}
   {{rpad .Name 11}} {{.Short}}
 {{- end}}{{end}}
+
 "simrun help COMMAND" shows flags and examples.
 {{- else}}{{if .HasExample}}
 
@@ -42,6 +49,13 @@ func execute(ctx context.Context, args []string, out, stderr io.Writer) error {
 	root.SetOut(out)
 	root.SetErr(stderr)
 	root.SetUsageTemplate(usageTemplate)
+	titles := map[*command]string{}
+	for _, group := range commandGroups {
+		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
+		for _, cmd := range group.commands {
+			titles[cmd] = group.title
+		}
+	}
 	for _, cmd := range commands {
 		c := cmd.newCall()
 		if len(args) > 0 && args[0] == cmd.name() {
@@ -49,7 +63,9 @@ func execute(ctx context.Context, args []string, out, stderr io.Writer) error {
 				args = c.flags.doubleDashes(args)
 			}
 		}
-		root.AddCommand(c.cobra())
+		subcommand := c.cobra()
+		subcommand.GroupID = titles[cmd]
+		root.AddCommand(subcommand)
 	}
 	// Unlike cobra's defaults, an unknown shell or help topic is an error.
 	root.InitDefaultCompletionCmd()

@@ -24,12 +24,31 @@ const (
 	exitUsage    = 2 // also for an unreadable file or a port in use
 )
 
-// commands are the subcommands, in the order of the help.
-var commands = []*command{
-	stressCommand, initCommand, testCommand, gateCommand, chaosCommand, serveCommand, mutateCommand,
-	listCommand, scenarioCommand, exploreCommand, mergeCommand, mutantsCommand, museumCommand,
-	selfcheckCommand, replayCommand, viewCommand, reportCommand, versionCommand,
-	workCommand, modelCommand, mutantChildCommand, selfcheckChildCommand,
+// commandGroup is a section of the help.
+type commandGroup struct {
+	title    string
+	commands []*command
+}
+
+var commandGroups = []commandGroup{
+	{"For your code:", []*command{
+		stressCommand, initCommand, testCommand, gateCommand, chaosCommand, serveCommand, mutateCommand,
+	}},
+	{"For Fencepost's engine:", []*command{
+		listCommand, scenarioCommand, exploreCommand, mutantsCommand, museumCommand, selfcheckCommand,
+	}},
+	{"Reports:", []*command{mergeCommand, replayCommand, viewCommand, reportCommand}},
+}
+
+// commands are all subcommands, in the order of the help. The last four are hidden.
+var commands = append(groupedCommands(), versionCommand, workCommand, modelCommand, mutantChildCommand, selfcheckChildCommand)
+
+func groupedCommands() []*command {
+	var all []*command
+	for _, group := range commandGroups {
+		all = append(all, group.commands...)
+	}
+	return all
 }
 
 func main() {

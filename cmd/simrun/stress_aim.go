@@ -36,7 +36,7 @@ func (o *stressOptions) aimFromLog(ctx context.Context, listener stress.Listener
 		return err
 	}
 	if len(failures) == 0 {
-		return fmt.Errorf("the log has no failure of a Go test; if it was cut, name the test with --run and its message with --failure")
+		return cilog.ErrNoFailure
 	}
 	failures = slices.DeleteFunc(failures, func(f cilog.Failure) bool { return !o.selects(f.Test) })
 	if len(failures) == 0 {

@@ -114,7 +114,8 @@ func jobProblems(t *testing.T, repository fs.FS) (problems []string, tests int) 
 		if moduleOf(repository, folder) == folder && !slices.Contains(linted, folder) {
 			problems = append(problems, "no job lints "+folder)
 		}
-		if slices.Contains(strings.Split(folder, "/"), "testdata") { // these are the input of other tests
+		// These are the input of other tests.
+		if slices.Contains(strings.Split(folder, "/"), "testdata") || folder == "examples/flaky" {
 			return nil
 		}
 		all, err := testsIn(repository, folder)

@@ -27,6 +27,8 @@ type Failure struct {
 	Test string
 	// Symptoms has the messages of the test, since its failures look like its other messages.
 	Symptoms []Symptom
+	// Unfinished says that the log ends before the test's verdict, so the test may have passed.
+	Unfinished bool
 }
 
 // Symptom is a message of a test, a panic, a timeout or a data race.
@@ -100,7 +102,7 @@ type event struct{ Action, Package, Test, Output string }
 
 // logLine takes a line of text, or an event.
 func (p *reader) logLine(line string) {
-	line = withoutEscapes(line)
+	line = withoutEscapes(strings.TrimPrefix(line, "\ufeff"))
 	start := strings.Index(line, `{"`)
 	var e event
 	if start < 0 || !strings.Contains(line, `"Action"`) || json.NewDecoder(strings.NewReader(line[start:])).Decode(&e) != nil {

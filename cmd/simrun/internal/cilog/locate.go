@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -61,6 +62,9 @@ type Located struct {
 	Target stress.Target
 }
 
+// ErrNoFailure says that a log shows no test that has failed.
+var ErrNoFailure = errors.New("the log has no failure of a Go test; if it was cut, name the test with --run and its message with --failure")
+
 // Locate finds a failure among the packages. An error says that they lack its test.
 func Locate(f Failure, packages []Package) (Located, error) {
 	top, _, _ := strings.Cut(f.Test, "/")
@@ -77,7 +81,10 @@ func Locate(f Failure, packages []Package) (Located, error) {
 	case top == "" && !slices.ContainsFunc(candidates, func(p Package) bool {
 		return p.ImportPath == f.Package || slices.ContainsFunc(f.Symptoms, p.hasFileOf)
 	}):
-		return Located{}, fmt.Errorf("the log names no test, and no package or file of this module")
+		return Located{}, errors.New("the log names no test, and no package or file of this module")
+	}
+	if f.Unfinished && !slices.ContainsFunc(f.Symptoms, candidates[0].mayBeAFailure) {
+		return Located{}, ErrNoFailure
 	}
 	located := Located{Test: f.Test, Target: candidates[0].targetOf(f.Symptoms)}
 	for _, p := range candidates {
@@ -148,6 +155,11 @@ func (p Package) targetOf(symptoms []Symptom) stress.Target {
 		target.Symptoms = []stress.Symptom{{}}
 	}
 	return target
+}
+
+// mayBeAFailure reports whether a message is from a test file, and not from a call of Log.
+func (p Package) mayBeAFailure(s Symptom) bool {
+	return slices.Contains(p.testFiles(), s.At.File) && !logCall.MatchString(p.sourceLine(s))
 }
 
 // isLogged reports whether a message is from a call of Log, and so is no failure. The first word of

@@ -29,6 +29,8 @@ type reader struct {
 	report *report
 	// races wait for the test that package testing blames for them.
 	races []*report
+	// hasMarker says that a test has begun or ended in the log.
+	hasMarker bool
 }
 
 func newReader() *reader { return &reader{open: map[testID]*Failure{}} }
@@ -46,6 +48,7 @@ var (
 // line takes one line of a test's output. The tests of Contains keep a large log fast.
 func (p *reader) line(line string) {
 	if p.marker(line) {
+		p.hasMarker = true
 		return
 	}
 	if p.report != nil && p.reportLine(line) {
@@ -78,6 +81,7 @@ func (p *reader) marker(line string) bool {
 	if m := testEnds.FindStringSubmatch(line); m != nil {
 		p.endReport()
 		p.enter(p.current.pkg, m[2])
+		p.adoptFirstMessages()
 		if m[1] == "FAIL" {
 			p.fail(m[2])
 		} else {
@@ -90,6 +94,19 @@ func (p *reader) marker(line string) bool {
 		return true
 	}
 	return false
+}
+
+// adoptFirstMessages gives the current test the messages before the log's first marker, since a
+// verbose log may begin in the middle of that test.
+func (p *reader) adoptFirstMessages() {
+	first := p.open[testID{}]
+	if p.hasMarker || first == nil || first.Test != "" || slices.Contains(p.failed, first) {
+		return
+	}
+	for _, s := range first.Symptoms {
+		p.record(p.current.test).add(s)
+	}
+	delete(p.open, testID{})
 }
 
 func (p *reader) enter(pkg, test string) {
@@ -245,6 +262,11 @@ func (a *assertion) refine(message string) {
 func (p *reader) failures() []Failure {
 	p.endReport()
 	p.adoptRaces()
+	// Without any verdict, the log may be cut off after the failure's message.
+	if last := p.open[p.current]; len(p.failed) == 0 && last != nil {
+		last.Unfinished = true
+		return []Failure{*last}
+	}
 	var all []Failure
 	for _, f := range p.failed {
 		if !p.hasFailedSubtest(f) {

@@ -119,7 +119,8 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 }
 
 // compareAll searches the packages that the change can affect, and keeps only the new failures. If
-// the user has selected tests, it also searches the revision, to say which failures are gone.
+// the user has selected tests, or if much of the budget is left, it also searches the revision, to
+// say which failures are gone.
 func (c *Config) compareAll(ctx context.Context, listener Listener, rev *revision.Revision) (*Outcome, error) {
 	change, err := rev.Change(ctx, c.Packages, c.buildFlags(false))
 	if err != nil {
@@ -142,10 +143,10 @@ func (c *Config) compareAll(ctx context.Context, listener Listener, rev *revisio
 		return nil, err
 	}
 	defer s.close()
-	if c.Run != "" {
-		if err := s.findGone(ctx, rev); err != nil {
-			return nil, err
-		}
+	if c.Run == "" && s.budget.left(1) < s.Budget/2 {
+		s.note("failures that only " + c.Against + " has were not looked for; --run makes that part of the comparison")
+	} else if err := s.findGone(ctx, rev); err != nil {
+		return nil, err
 	}
 	if err := s.dropOldFailures(ctx, rev); err != nil {
 		return nil, err
@@ -194,6 +195,9 @@ func (s *session) dropOldFailures(ctx context.Context, rev *revision.Revision) e
 
 // findGone searches the revision, and seeks its failures in the working tree.
 func (s *session) findGone(ctx context.Context, rev *revision.Revision) error {
+	if ctx.Err() != nil {
+		return nil
+	}
 	s.announce("searching %s", s.Against)
 	config := s.atRevision(s.Budget)
 	config.Shard = s.Shard

@@ -67,11 +67,14 @@ type Events struct {
 	err      error
 	started  map[*Package]time.Time
 	running  map[*Test]bool
-	reported map[*Test]int // how many findings the test had when it last ended
+	reported map[*Test]reported
 	// pending has output that belongs to no test, until a package has started.
 	pending string
 	current *Package
 }
+
+// reported counts what a test had when it last ended.
+type reported struct{ findings, notes int }
 
 func (p *Events) write(e Event) {
 	e.Time = time.Now()
@@ -89,7 +92,7 @@ func (p *Events) start(pkg *Package) {
 	if p.started == nil {
 		p.started = map[*Package]time.Time{}
 		p.running = map[*Test]bool{}
-		p.reported = map[*Test]int{}
+		p.reported = map[*Test]reported{}
 	}
 	if _, ok := p.started[pkg]; ok {
 		return
@@ -147,12 +150,13 @@ func (p *Events) end(t *Test) {
 	}
 	p.write(e)
 	p.running[t] = false
-	p.reported[t] = len(t.Findings)
+	p.reported[t] = reported{findings: len(t.Findings), notes: len(t.Notes)}
 }
 
 // endIfFirst ends a test at its first failure. The parent of subtests has to wait for those.
 func (p *Events) endIfFirst(t *Test) {
 	if _, hasEnded := p.reported[t]; !hasEnded && p.running[t] && len(t.Subtests) == 0 {
+		p.output(t.Package, t.Name, t.closingText(true))
 		p.end(t)
 	}
 }
@@ -228,7 +232,10 @@ func (p *Events) Finished(t *Test) {
 
 func (p *Events) finish(t *Test) {
 	text := t.timingText() + t.closingText(true)
-	if known, hasEnded := p.reported[t]; hasEnded && !p.running[t] && known == len(t.Findings) {
+	if known, hasEnded := p.reported[t]; hasEnded && !p.running[t] && known.findings == len(t.Findings) {
+		if known.notes < len(t.Notes) {
+			p.output(t.Package, "", t.closingText(true))
+		}
 		return
 	}
 	p.run(t)

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
+	"github.com/fencepost-sim/fencepost/internal/core/text/inert"
 )
 
 // fileList has a line for each written file, with its hash and its name.
@@ -96,7 +97,7 @@ func samePath(a, b string) bool {
 func (o *Outcome) writePages(folder *outputFolder) {
 	for _, f := range o.findings() {
 		if f.Page != "" && f.Fails() {
-			f.pageFile = folder.write(pageName(f), o.Folders.strip(f.Page))
+			f.pageFile = folder.write(pageName(f), inert.Text(o.Folders.strip(f.Page)))
 		}
 	}
 	for i, cause := range o.Causes {

@@ -31,7 +31,7 @@ func (s *session) confirmEarly(ctx context.Context) {
 	}
 	for _, cause := range s.Causes {
 		f := cause.nextToConfirm()
-		if f == nil || !(f.Test.Package.hadFirstLook || ctx.Err() != nil || s.FailFast) {
+		if f == nil || !f.Test.Package.hadFirstLook {
 			continue
 		}
 		isFirst := cause.Confirmation() == nil

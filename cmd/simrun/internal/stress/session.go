@@ -331,6 +331,11 @@ func (s *session) note(text string) {
 	s.locked(func() { s.Notes = append(s.Notes, text) })
 }
 
+// replayProvesNothing is the note for a replay that passes. A plan counts the visits of a file, so
+// it follows lines that move, but not an edit that adds or removes a visit.
+const replayProvesNothing = "a replay that passes does not show a fix, since an edit can move its switch to another line; " +
+	"--against REVISION checks a fix"
+
 // conclude waits for the real runs, ranks the causes, and tells the listener what remains.
 func (s *session) conclude(ctx context.Context) (*Outcome, error) {
 	stop := s.reportProgress()
@@ -340,12 +345,18 @@ func (s *session) conclude(ctx context.Context) (*Outcome, error) {
 		s.budget.start()
 		s.groupNarrowMargins()
 		s.confirmsEarly = true
+		for _, p := range s.Outcome.Packages {
+			p.hadFirstLook = true // a search that has stopped early will find no quicker test
+		}
 		s.confirmEarly(ctx)
 	})
 	s.confirming.Wait()
 	stop()
 	s.rank()
 	s.Interrupted = ctx.Err() != nil
+	if s.Replay && len(s.where(func(t *Test) bool { return t.Class() == core.Passes })) > 0 {
+		s.note(replayProvesNothing)
+	}
 	for _, p := range s.Outcome.Packages {
 		for _, t := range p.Tests {
 			s.finish(t)

@@ -1,0 +1,193 @@
+package stress
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/confirm"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
+	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/reports"
+)
+
+func failureAt(site, message string) *Finding {
+	violation := finding.Violation{Property: "the test passes", Site: site, What: message}
+	found := core.Finding{Class: core.Fails, Violation: violation, Plan: core.PlainPlan, Run: 3, Page: "<p>the run"}
+	found.Cause.Place = finding.InTest
+	return &Finding{Finding: found}
+}
+
+// sampleOutcome has a result of each kind.
+func sampleOutcome() *Outcome {
+	unconfirmed := failureAt("a_test.go:1", "cannot read /home/me/pool/input\n::error::\x1b]0;title\a")
+	unconfirmed.Text = unconfirmed.Details()
+	unconfirmed.Real = notTried("the test is too slow")
+	confirmed := failureAt("a_test.go:2", "an update is lost")
+	confirmed.Real = &confirm.Result{Failed: 4, Runs: 5, Patch: "--- a/pool.go\n", Command: "go test"}
+	slow := failureAt("a_test.go:3", "it has timed out")
+	slow.Class = core.Timing
+	slow.Margin = time.Second
+	pool := &Package{TestedPackage: overlay.TestedPackage{ImportPath: "example.com/pool"}, Tests: []*Test{
+		{Name: "TestA", Status: core.Searched, Findings: []*Finding{unconfirmed}},
+		{Name: "TestSuite", Status: core.Refused, Subtests: []string{"TestSuite/lost", "TestSuite/child"}},
+		{Name: "TestSuite/lost", Status: core.Searched, Findings: []*Finding{confirmed}},
+		{Name: "TestSuite/child", Status: core.Refused, Reason: "it starts a subprocess"},
+		{Name: "TestSlow", Status: core.Searched, Findings: []*Finding{slow}},
+		{Name: "TestLast"},
+	}}
+	broken := &Package{TestedPackage: overlay.TestedPackage{ImportPath: "example.com/broken"}, BuildError: "undefined: missing"}
+	return Merge(&Outcome{Packages: []*Package{pool, broken}, Folders: localFolders{}.with("/home/me/pool")})
+}
+
+func printed(t *testing.T, o *Outcome, printer Printer) {
+	t.Helper()
+	o.Tell(printer)
+	if err := printer.End(o); err != nil {
+		t.Fatal(err)
+	}
+}
+
+var runnerCommand = regexp.MustCompile(`(?m)^\s*::`)
+
+func wantParts(t *testing.T, name, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("%s lacks %q:\n%s", name, part, text)
+		}
+	}
+	if strings.ContainsAny(text, "\x1b\a") || runnerCommand.MatchString(text) {
+		t.Errorf("%s can drive a terminal or a runner:\n%q", name, text)
+	}
+}
+
+func TestTheTextHasEveryResultAndRanksTheConfirmedCauseFirst(t *testing.T) {
+	var out strings.Builder
+	printed(t, sampleOutcome(), &Text{Status: Status{Out: io.Discard}, Results: &out})
+	wantParts(t, "the text", out.String(),
+		"--- FAIL: example.com/broken [build]\n    undefined: missing",
+		"real      not confirmed: the test is too slow",
+		"real      confirmed with the stock Go runtime, 4 of 5 runs",
+		"--- TIMING: example.com/pool TestSlow: margin 1s: a_test.go:3: it has timed out",
+		"--- NOT SIMULATED: example.com/pool TestSuite/child: it starts a subprocess",
+		"2 fail, 1 depend on timing, 1 not simulated, 0 skipped, 0 pass, 1 not run\nnot run: TestLast",
+		" 1. code or test, confirmed: a_test.go:2: an update is lost (TestSuite/lost)\n 2. code or test: a_test.go:1")
+}
+
+func TestTheEventsOfASubtestLieWithinThoseOfItsParent(t *testing.T) {
+	var out bytes.Buffer
+	printed(t, sampleOutcome(), &Events{Status: Status{Out: io.Discard}, Results: &out})
+	var steps []string
+	for decoder := json.NewDecoder(&out); decoder.More(); {
+		var e Event
+		if err := decoder.Decode(&e); err != nil || e.Time.IsZero() {
+			t.Fatal(e, err)
+		}
+		if e.Action != "output" && strings.HasPrefix(e.Test, "TestSuite") {
+			steps = append(steps, e.Action+" "+e.Test)
+		}
+	}
+	want := []string{"run TestSuite", "run TestSuite/lost", "fail TestSuite/lost", "run TestSuite/child", "skip TestSuite/child", "fail TestSuite"}
+	if !slices.Equal(steps, want) {
+		t.Errorf("got %q, want %q", steps, want)
+	}
+}
+
+func TestEveryReportHasTheFailuresAndTheBrokenPackageButNoLocalPath(t *testing.T) {
+	folder := t.TempDir()
+	o := sampleOutcome()
+	if err := errors.Join(o.WriteFiles(folder, ""), reports.WriteFiles(folder, o.Results())); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"junit.xml", "results.sarif", "summary.md", "index.html", "results.json", "results.csv"} {
+		content, err := os.ReadFile(filepath.Join(folder, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantParts(t, name, string(content), "an update is lost", "cannot read", "undefined: missing")
+		if bytes.Contains(content, []byte("/home/me")) {
+			t.Errorf("%s has a local path:\n%s", name, content)
+		}
+	}
+}
+
+func TestOnlyOurOwnUnchangedFilesAreRemovedWhenStale(t *testing.T) {
+	folder := t.TempDir()
+	if err := sampleOutcome().WriteFiles(folder, ""); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(filepath.Join(folder, "cause-1.patch")); err != nil {
+		t.Fatal(err)
+	}
+	users := []string{"cause-2.md", "cause-9.patch"} // the user has edited one, and written the other
+	for _, name := range users {
+		if err := os.WriteFile(filepath.Join(folder, name), []byte("my notes"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := (&Outcome{}).WriteFiles(folder, ""); err != nil {
+		t.Fatal(err)
+	}
+	entries, err := os.ReadDir(folder)
+	if err != nil || !slices.EqualFunc(entries, users, func(e os.DirEntry, name string) bool { return e.Name() == name }) {
+		t.Errorf("%v is left: %v", entries, err)
+	}
+}
+
+func TestShardsAreMergedOnlyIfTheyAreAllOfOneSearch(t *testing.T) {
+	folder := t.TempDir()
+	shard := func(number int, run string, o *Outcome) string {
+		var out bytes.Buffer
+		config := Config{Run: run, Shard: Shard{Number: number, Of: 2}}
+		path := filepath.Join(folder, fmt.Sprint(number, run))
+		if config.WriteShard(&out, o) != nil || os.WriteFile(path, out.Bytes(), 0o600) != nil {
+			t.Fatal("cannot write", path)
+		}
+		return path
+	}
+	first, second, other := shard(0, "", sampleOutcome()), shard(1, "", &Outcome{}), shard(1, "TestA", &Outcome{})
+	merged, err := ReadShards([]string{second, first})
+	if err != nil || merged.Summary() != sampleOutcome().Summary() {
+		t.Errorf("%+v, %v", merged, err)
+	}
+	for want, paths := range map[string][]string{
+		"shard 1/2 is missing": {first}, "are both shard 0/2": {first, first}, "is of another search": {first, other},
+	} {
+		if _, err := ReadShards(paths); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestAComparisonIsGoneOnlyIfTheTestWasSearchedAndHasNotFailed(t *testing.T) {
+	fails, passes := Side{Runs: 3, Fails: true}, Side{Runs: 1000}
+	margin := func(pause time.Duration) Side { return Side{Runs: 3, Fails: true, Margin: pause} }
+	for _, c := range []struct {
+		before, after Side
+		want          Change
+	}{
+		{fails, passes, Gone},
+		{fails, Side{}, Unknown},
+		{passes, fails, New},
+		{fails, fails, Unchanged},
+		{fails, margin(time.Second), Widened},
+		{margin(time.Second), margin(1100 * time.Millisecond), Unchanged},
+		{margin(time.Second), margin(time.Minute), Widened},
+		{margin(time.Minute), margin(time.Second), Narrowed},
+	} {
+		if got := changeOf(c.before, c.after); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}

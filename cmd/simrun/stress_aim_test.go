@@ -1,0 +1,138 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+// inFlakyExample changes into a git repository whose one commit is examples/flaky.
+func inFlakyExample(t *testing.T) {
+	inModule(t, "../../examples/flaky")
+	git(t, "init -q")
+	commit(t)
+}
+
+func git(t *testing.T, line string) string {
+	t.Helper()
+	out, err := exec.Command("git", strings.Fields(line)...).CombinedOutput()
+	if err != nil {
+		t.Fatal(err, string(out))
+	}
+	return string(out)
+}
+
+func commit(t *testing.T) {
+	git(t, "add .")
+	git(t, "-c user.name=test -c user.email=test@example.com commit -qm change")
+}
+
+func editFile(t *testing.T, path, old, replacement string) {
+	t.Helper()
+	text := readFile(t, path)
+	if !strings.Contains(text, old) {
+		t.Fatalf("%s lacks %q", path, old)
+	}
+	if err := os.WriteFile(path, []byte(strings.Replace(text, old, replacement, 1)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+const (
+	faultyOrder = "p.running.Done()\n\t\tp.finished.Add(1)"
+	rightOrder  = "p.finished.Add(1)\n\t\tp.running.Done()"
+)
+
+// stressOutputOf runs simrun stress without the race detector, whose build takes minutes.
+func stressOutputOf(t *testing.T, wantExit int, flags ...string) string {
+	t.Helper()
+	exit, out, stderr := simrun(append([]string{"stress", "--no-race"}, flags...)...)
+	if exit != wantExit {
+		t.Fatalf("%q: exit %d\n%s%s", flags, exit, out, stderr)
+	}
+	return out + stderr
+}
+
+func TestAFailureOfALogIsFoundAfterItsLinesHaveMoved(t *testing.T) {
+	inFlakyExample(t)
+	editFile(t, "pool_test.go", "func Test", "\n\n\nfunc Test")
+	out := stressOutputOf(t, exitViolated, "--from", "ci.log", "--no-real-runs", "--budget=10m")
+	wantInOrder(t, out, "reproduced in run ", "pool_test.go:14: 2 of 3 jobs", "the line is another", "switch    at pool.go:23")
+
+	out = stressOutputOf(t, exitHolds, "--failure", "no test prints this", "--no-real-runs", "--budget=1s")
+	wantInOrder(t, out, "not reproduced in ", "other failures were met at 1 line")
+	wantParts(t, stressOutputOf(t, exitUsage, "--from", "go.mod"), "the log has no failure of a Go test")
+	editFile(t, "ci.log", "TestWaitCountsEveryJob", "TestGone")
+	wantParts(t, stressOutputOf(t, exitUsage, "--from", "ci.log"), `"TestGone" is not in this module`)
+}
+
+func TestAnAimedSearchFailsForAMarginAndTellsItsStory(t *testing.T) {
+	inModule(t, "testdata/causes")
+	out := stressOutputOf(t, exitViolated, "--failure", "report is not written", "-run", "TwoMargins", "--budget=10m", "./hiding")
+	wantInOrder(t, out, "reproduced in run ", "--- TIMING: ", "margin 3", "written.Store(true)", "time.Sleep(30 * time.Millisecond)",
+		"confirmed with the stock Go runtime")
+}
+
+func TestWhatTheSimulationMissesIsTriedWithTheStockGoTest(t *testing.T) {
+	inFlakyExample(t)
+	editFile(t, "pool_test.go", `import "testing"`, `import ("os/exec"; "testing")
+		func TestChild(t *testing.T) { t.Error("the child says", exec.Command("false").Run()) }`)
+	out := stressOutputOf(t, exitViolated, "--failure", "the child says exit status", "-run", "TestChild", "--budget=10m")
+	wantInOrder(t, out, "reproduced by the stock go test in 1 run", "reproduce go test example.com/flaky", "not simulated: TestChild")
+}
+
+func TestALongerSleepIsNoFix(t *testing.T) {
+	inFlakyExample(t)
+	editFile(t, "pool.go", "\tp.running.Wait()\n", "\tp.running.Wait()\n\ttime.Sleep(time.Minute)\n")
+	editFile(t, "pool.go", `"sync/atomic"`, `"sync/atomic"; "time"`)
+	out := stressOutputOf(t, exitViolated, "--from", "ci.log", "--against", "HEAD", "--no-real-runs", "--budget=10m")
+	wantParts(t, out, "margin widened from 0s to 1m")
+	if status := git(t, "status --short"); status != " M pool.go\n" {
+		t.Errorf("git status is %q", status)
+	}
+}
+
+func TestAFixIsNotProvenByARevisionThatLacksTheFailure(t *testing.T) {
+	inFlakyExample(t)
+	editFile(t, "pool.go", faultyOrder, rightOrder)
+	commit(t)
+	out := stressOutputOf(t, exitUsage, "--from", "ci.log", "--against", "HEAD", "--budget=1s")
+	wantParts(t, out, "the revision does not show the failure either")
+}
+
+func TestOnlyANewFailureFailsTheGateOfAPullRequest(t *testing.T) {
+	inFlakyExample(t)
+	flags := []string{"--against", "HEAD", "--no-real-runs", "--budget=4s"}
+	editFile(t, "ci.log", "FAIL", "a file that no test reads")
+	wantParts(t, stressOutputOf(t, exitHolds, flags...), "touches no tested package")
+
+	editFile(t, "pool_test.go", "func Test", "\n\n\nfunc Test")
+	wantParts(t, stressOutputOf(t, exitHolds, flags...), "unchanged: example.com/flaky TestWaitCountsEveryJob")
+
+	editFile(t, "pool.go", faultyOrder, rightOrder)
+	commit(t)
+	editFile(t, "pool.go", rightOrder, faultyOrder)
+	for _, shard := range []string{"0", "1"} {
+		exit, out, stderr := simrun(append([]string{"stress", "--no-race", "--shard", shard + "/2"}, flags...)...)
+		if exit != exitHolds || os.WriteFile(shard+".json", []byte(out), 0o600) != nil {
+			t.Fatal(exit, stderr)
+		}
+	}
+	exit, out, stderr := simrun("merge", "--report=out", "0.json", "1.json")
+	if exit != exitViolated {
+		t.Fatal(exit, out, stderr)
+	}
+	wantInOrder(t, out, "new: example.com/flaky TestWaitCountsEveryJob", "at HEAD: not in ", "switch    at pool.go:23")
+	wantParts(t, readFile(t, "out/junit.xml"), "2 of 3 jobs have finished")
+}
+
+func TestAReplayFollowsMovedLinesAndNeverClaimsAFix(t *testing.T) {
+	inFlakyExample(t)
+	out := stressOutputOf(t, exitViolated, "--no-real-runs", "-failfast")
+	_, line, _ := strings.Cut(reproduceLine.FindString(out), " stress ")
+	editFile(t, "pool.go", "// Pool runs", "\n\n// Pool runs")
+	wantParts(t, stressOutputOf(t, exitViolated, shellWords(line)...), "switch    at pool.go:25")
+	editFile(t, "pool.go", faultyOrder, rightOrder)
+	wantParts(t, stressOutputOf(t, exitHolds, shellWords(line)...), "a replay that passes does not show a fix")
+}

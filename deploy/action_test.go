@@ -1,0 +1,60 @@
+package deploy
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"sigs.k8s.io/yaml"
+)
+
+// stressScript returns the commands of the action's step "Stress".
+func stressScript(t *testing.T) string {
+	var action struct {
+		Runs struct{ Steps []struct{ Name, Run string } }
+	}
+	text, err := os.ReadFile("../action.yml")
+	if err != nil || yaml.Unmarshal(text, &action) != nil {
+		t.Fatal("action.yml cannot be read:", err)
+	}
+	for _, step := range action.Runs.Steps {
+		if step.Name == "Stress" {
+			return step.Run
+		}
+	}
+	t.Fatal("the action has no step Stress")
+	return ""
+}
+
+// pullRequest makes a shallow clone of a module for Go 1.19. Its last commit adds a flaky test.
+const pullRequest = `
+git init -q -b main origin && cd origin
+git config user.name test && git config user.email test@example.com
+mkdir pool && printf 'module example.com/flaky\n\ngo 1.19\n' > pool/go.mod
+cp "$GITHUB_ACTION_PATH/examples/flaky/pool.go" pool
+git add . && git commit -qm base
+git checkout -qb change
+sed 's/for range 3/for i := 0; i < 3; i++/' "$GITHUB_ACTION_PATH/examples/flaky/pool_test.go" > pool/pool_test.go
+git add . && git commit -qm change
+cd .. && git clone -q --depth=1 "file://$PWD/origin" clone && cd clone
+`
+
+func TestTheActionStressesAPullRequestOfAnOldModule(t *testing.T) {
+	root, err := filepath.Abs("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	command := exec.CommandContext(t.Context(), "bash", "-e", "-o", "pipefail", "-c", pullRequest+stressScript(t))
+	command.Dir = t.TempDir()
+	command.Env = append(command.Environ(), "GITHUB_ACTION_PATH="+root, "RUNNER_TEMP="+t.TempDir(), "CGO_ENABLED=0",
+		"PACKAGES=./...", "AGAINST=origin/main", "BUDGET=5s", "DIRECTORY=pool", "REPORT=report")
+	out, _ := command.CombinedOutput()
+	if command.ProcessState.ExitCode() != 1 || !strings.Contains(string(out), "new: example.com/flaky TestWaitCountsEveryJob") {
+		t.Fatalf("want a new failure, got %v:\n%s", command.ProcessState, out)
+	}
+	if _, err := os.Stat(filepath.Join(command.Dir, "clone/report/summary.md")); err != nil {
+		t.Error(err)
+	}
+}
