@@ -28,6 +28,9 @@ func writeDraft(ctx context.Context, c *call) error {
 	for _, gap := range d.Gaps {
 		fmt.Fprintln(c.out, "gap:", gap)
 	}
+	if d.Hint != "" {
+		fmt.Fprintln(c.out, "hint:", d.Hint)
+	}
 	_, err = fmt.Fprintf(c.out, "next: go mod tidy && simrun test -v -run %s %s\n", d.Test, d.Folder)
 	return err
 }

@@ -32,10 +32,14 @@ func (g *generator) fill(d *Draft, subject *types.TypeName) error {
 	if err != nil {
 		return err
 	}
+	if len(g.databases) > 0 && d.Skip == "" {
+		d.Skip = "the field " + g.databases[0] + ", needs a database: open it on simpostgres, simredis or p.URI()"
+	}
 	if d.Skip != "" {
 		d.Gaps = append(d.Gaps, d.Skip+", so the test is skipped")
 	}
 	methods := methodsOf(t)
+	d.Hint = tableHint(methods, len(g.databases) > 0)
 	closer := closerOf(methods)
 	for _, m := range methods {
 		name, signature, doc := m.Name(), m.Signature(), g.docs[m.Origin().Pos()]

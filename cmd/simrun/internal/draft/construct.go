@@ -25,6 +25,7 @@ func (g *generator) construct(d *Draft, subject *types.TypeName) (types.Type, er
 	}
 	var missing error
 	for _, c := range g.constructors(t) {
+		g.databases = nil // those of a constructor that was not chosen
 		call, err := g.call(c.name, c.Signature, set)
 		if err != nil {
 			missing = cmp.Or(missing, fmt.Errorf("%s needs %w", c.name, err))

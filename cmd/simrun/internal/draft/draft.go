@@ -28,6 +28,7 @@ import (
 type Draft struct {
 	Path, Folder, Test string
 	Gaps               []string // what the test leaves out, and why
+	Hint               string   // a ready-made test that may suit the type better
 	Ops                []Op
 
 	Package, Type, Construct, Close string

@@ -22,6 +22,8 @@ type generator struct {
 	others  []*types.Package     // the rest of the module, if it is loaded
 	imports map[string]string    // names by path
 	depth   int                  // of the value that is being written
+	// databases names the fields of the literals so far that need a database.
+	databases []string
 }
 
 func newGenerator(loaded []*packages.Package) *generator {
@@ -267,6 +269,10 @@ func (g *generator) literal(t types.Type, fields *types.Struct, c choice) string
 		case !field.Exported() || strings.HasPrefix(field.Name(), "Min"):
 		case err == nil && (c == drawn || isBasic || isFunction):
 			literal += field.Name() + ": " + value + ",\n"
+		case isDatabase(field.Type()):
+			literal += "// TODO: set " + field.Name() + ", with a client of a simulated server.\n"
+			g.databases = append(g.databases, fmt.Sprintf("%s.%s, of type %s",
+				types.TypeString(elementOf(t), (*types.Package).Name), field.Name(), types.TypeString(field.Type(), (*types.Package).Name)))
 		case isFunction:
 			literal += "// TODO: set " + field.Name() + ", unless it is optional.\n"
 		}
