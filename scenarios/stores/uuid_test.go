@@ -54,3 +54,27 @@ func TestTwoServersShareNoUUID(t *testing.T) {
 		t.Error("want 4 different UUIDs:", ids)
 	}
 }
+
+func TestRandomBytesFollowTheSeed(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{Schema: "create extension pgcrypto"})
+	generate := func(seed uint64) (one, two []byte) {
+		simtest.Check(t, simtest.Options{Seed: seed, Plan: "\n"}, func(w *simtest.World) {
+			db := server.In(w)
+			w.Never("unused")
+			w.Go("a", func(ctx context.Context, _ *simtest.Process) error {
+				conn := must(pgx.Connect(ctx, db.URL()))
+				if _, err := conn.Exec(ctx, "select gen_random_bytes(1025)"); err == nil {
+					t.Error("pgcrypto refuses that length")
+				}
+				return conn.QueryRow(ctx, "select gen_random_bytes(20), gen_random_bytes(20)").Scan(&one, &two)
+			})
+		})
+		return one, two
+	}
+	first, second := generate(1)
+	again, _ := generate(1)
+	other, _ := generate(2)
+	if len(first) != 20 || !slices.Equal(first, again) || slices.Equal(first, second) || slices.Equal(first, other) {
+		t.Errorf("first %x, second %x, again %x, with another seed %x", first, second, again, other)
+	}
+}

@@ -12,6 +12,17 @@ create function pg_catalog.gen_random_uuid() returns uuid language sql volatile 
 	select fencepost_uuid('SALT' || nextval('information_schema.fencepost_uuids')::text)
 $$;
 
+-- Stands in for pgcrypto's gen_random_bytes, and refuses the same lengths.
+create function pg_catalog.fencepost_bytes(length int) returns bytea language plpgsql volatile
+set search_path = pg_catalog as $$
+begin
+	if length not between 1 and 1024 then
+		raise external_routine_invocation_exception using message = 'Length not in range';
+	end if;
+	return substr(decode((select string_agg(md5(gen_random_uuid()::text), '')
+		from generate_series(1, (length + 15) / 16)), 'hex'), 1, length);
+end $$;
+
 -- uuid-ossp and pgcrypto bring generators of their own.
 create function pg_catalog.fencepost_seed() returns event_trigger language plpgsql
 security definer set search_path = pg_catalog as $$
@@ -21,6 +32,10 @@ begin
 	for generator in select oid from pg_proc where prosrc in ('uuid_generate_v4', 'pg_random_uuid') loop
 		execute format('create or replace function %s returns uuid language sql volatile as %L',
 			generator, 'select pg_catalog.gen_random_uuid()');
+	end loop;
+	for generator in select oid from pg_proc where prosrc = 'pg_random_bytes' loop
+		execute format('create or replace function %s returns bytea language sql volatile strict as %L',
+			generator, 'select pg_catalog.fencepost_bytes($1)');
 	end loop;
 end $$;
 
