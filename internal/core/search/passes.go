@@ -39,10 +39,13 @@ var passes = []pass{
 	{"first-occurrence", firstOccurrence},
 }
 
-// conservativePasses only remove and shorten. A fault that is moved may trigger another bug.
+// conservativePasses leave each fault at its injection point. A fault that is moved may trigger
+// another bug.
 var conservativePasses = []pass{
 	{"default-order", defaultOrder},
 	{"drop-fault", DropFaults},
+	{"one-longer-fault", oneLongerFault},
+	{"simpler-kinds", simplerKinds},
 	{"shorter-spans", shorterSpans},
 	{"drop-choices", dropChoices},
 	{"drop-and-shift", dropAndShift},

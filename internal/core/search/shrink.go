@@ -75,7 +75,7 @@ func (s *Shrinker[Subject]) Shrink() {
 	fails := func(plan faults.Plan) bool { return s.try(s.Subject, plan, s.Trial.Seed) }
 	switch listed := s.Listed; {
 	case s.conservative() && len(listed.Choices) > maxChoices: // the seed says the same in one line
-		shorterSpans(s.Trial.Plan, fails)
+		shorterSpans(simplerKinds(oneLongerFault(s.Trial.Plan, fails), fails), fails)
 	case fails(listed): // true unless the subject is nondeterministic
 		applyPasses(allowed, listed, fails)
 	}

@@ -47,7 +47,7 @@ func init() {
 	connected := func(s site, x *setting) bool { return x.Uses(s.Process, faultspec.Network) && x.Allows(faults.Crash) }
 	expendable := func(s site, x *setting) bool { return x.MayLose(s.Process) }
 	either := func(s site, x *setting) bool { return connected(s, x) || expendable(s, x) }
-	define(definition{Kind: faults.SilentCrash, Outage: either, Loses: true, Tries: []try{
+	define(definition{Kind: faults.SilentCrash, Simpler: faults.Crash, Outage: either, Loses: true, Tries: []try{
 		{Position: unanswered, At: in.And(in.Call, expendable)},
 		{Position: before, At: in.And(in.Early, expendable)},
 		{Position: before, At: in.And(waiting, expendable)},
@@ -60,7 +60,7 @@ func init() {
 	// What a stale PID breaks does not depend on the very call, so a few sites are enough.
 	knowsPID := func(s site, x *setting) bool { return slices.Contains(x.KnowPID, s.Process) && x.Allows(faults.Crash) }
 	early := func(s site, _ *setting) bool { return s.Call && s.Occurrence <= 2 }
-	define(definition{Kind: faults.ReusePID, Needs: theRuntime, Outage: knowsPID, Tries: []try{
+	define(definition{Kind: faults.ReusePID, Simpler: faults.Crash, Needs: theRuntime, Outage: knowsPID, Tries: []try{
 		{Position: before, At: in.And(knowsPID, waiting), Spans: restarting},
 		{Position: unanswered, At: in.And(knowsPID, early), Spans: restarting},
 	}}, func(t *Task, f faults.Fault) {

@@ -30,6 +30,8 @@ type Definition struct {
 	// FixedSpan says that the span is a setting of the environment, which shrinking leaves alone:
 	// SIGTERM without a grace period would be a crash.
 	FixedSpan bool
+	// Simpler, if set, is the plainer kind that shrinking tries in its place, with the same span.
+	Simpler faults.Kind
 	// OptIn says that the search tries the fault only in a world that asks for it.
 	OptIn bool
 	// FollowUps are the second faults that are worth trying after it, besides those in its
