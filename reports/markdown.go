@@ -40,6 +40,13 @@ func writeMarkdown(out io.Writer, results []Result) error {
 		}
 	}
 	for i := range results {
+		for _, table := range results[i].CrashTables {
+			if text := table.markdown(); b.Len()+len(text) <= maxMarkdownBytes {
+				b.WriteString(text)
+			}
+		}
+	}
+	for i := range results {
 		for _, story := range storiesOf(&results[i]) {
 			if b.Len()+len(story) > maxMarkdownBytes {
 				omitted++

@@ -27,6 +27,8 @@ type Page struct {
 	Sentence func(*journal.Event) string
 	// Evidence holds the journal indexes of events that the failure's story must include.
 	Evidence []int
+	// Table is the crash table of the run's test, or nil.
+	Table *CrashTable
 }
 
 // PageOf returns the page of a run and its result from Checked. bug is the mutant planted in it.
@@ -96,7 +98,7 @@ func (p *Page) Write(out io.Writer) error {
 	names, run := namesOf(j), (&explore.Failure{Subject: p.Subject, Outcome: &explore.Outcome{Run: p.Run}}).Core()
 	core := page.Page{
 		Title: p.Result.Name, Reproduce: p.Result.Reproduce, Status: string(p.Result.Status()), Hash: p.Run.StoredHash,
-		Run: run.Outcome, Subject: run.Subject, Checks: pageChecks(p.Result.Checks), Evidence: p.Evidence,
+		Run: run.Outcome, Subject: run.Subject, Checks: pageChecks(p.Result.Checks), Evidence: p.Evidence, Table: p.Table,
 		Protocol: page.Protocol{Names: names, Draw: drawEngine(j, names), Lede: describeOutcome(j), Window: windowOf(j)},
 	}
 	for i := range j.Events {

@@ -38,6 +38,8 @@ type Result struct {
 	Causes []Cause `json:"causes,omitempty"`
 	// Margins lists the lines that fail only on a slow machine. Only stress sets it.
 	Margins []Margin `json:"margins,omitempty"`
+	// CrashTables lists the crash tables of a package's tests. Only the gate sets it.
+	CrashTables []TestTable `json:"crashTables,omitempty"`
 }
 
 // Check is one condition that must hold, such as an invariant, with its violations.

@@ -24,7 +24,7 @@ func (s *worldSearch) printCauses(records []runner.Record) string {
 		for k, record := range group {
 			if k == 0 {
 				text.WriteString("violated: " + describeWith(record.Failure, record.Story))
-				text.WriteString(isolationNote(record.Failure) + record.Replay.Note() + otherWaits(record.Failure))
+				text.WriteString(lateNote(record.Failure) + isolationNote(record.Failure) + record.Replay.Note() + otherWaits(record.Failure))
 			} else {
 				fmt.Fprintf(&text, "\nalso      the same cause violates %s\n", headlineOf(record.Violation.String()))
 			}
@@ -33,7 +33,7 @@ func (s *worldSearch) printCauses(records []runner.Record) string {
 				check.finding++
 				accept = acceptLine(record.Failure, searched.roles())
 			}
-			text.WriteString(check.replayLine(record.Failure) + accept + check.writeReport(record.Failure, record.Story))
+			text.WriteString(check.replayLine(record.Failure) + accept + check.writeReport(record.Failure, record.Story, s.report.CrashTable))
 			text.WriteString(keptLine(s.t, record))
 		}
 		s.t.Error(text.String())

@@ -46,7 +46,7 @@ func (s *worldSearch) runner() *runner.Runner {
 		Search:       s,
 		Given:        s.options.Plan != "",
 		Plans:        runner.FolderOf(s.t.Name()),
-		ShrinkBudget: func() time.Duration { return s.report.searched.ShrinkRules().Budget },
+		ShrinkBudget: s.shrinkBudget,
 		Shrinking:    s.announceShrinking,
 		Fresh:        fresh,
 		Keep:         os.Getenv(keepVariable) != "",
@@ -86,7 +86,7 @@ func (s *worldSearch) Find() (_ []finding.Failure, err error) {
 	case options.KeepGoing:
 		return s.report.failures, nil
 	}
-	return distinctFindings(perInvariant(s.report.failures)), nil
+	return distinctFindings(perInvariant(slowLast(s.report.failures))), nil
 }
 
 // passing implements runner.Fresh.Passing. A search with a warning may be known to differ already.
@@ -134,6 +134,7 @@ func (s *worldSearch) print(result runner.Result, err error) {
 	if result.NotReplayed != nil {
 		t.Log(result.NotReplayed)
 	}
+	s.linkTable()
 	causes := s.printCauses(result.Records)
 	s.printGivenPlan()
 	report.doubt(stale...)
@@ -147,6 +148,7 @@ func (s *worldSearch) print(result runner.Result, err error) {
 	if causes != "" {
 		t.Log(causes)
 	}
+	s.printTable()
 }
 
 // printGivenPlan fails the test if Options.Plan has not done what it says.
@@ -167,7 +169,8 @@ func (s *worldSearch) printGivenPlan() {
 		t.Errorf("this fault of Options.Plan has no effect: %s", fault)
 	}
 	j := (*journal.Journal)(report.Journal)
-	if j != nil && len(report.failures) == 0 && slices.ContainsFunc(j.Output, func(o journal.Output) bool { return !o.Note }) {
+	printed := j != nil && slices.ContainsFunc(j.Output, func(o journal.Output) bool { return !o.Note })
+	if len(report.failures) == 0 && (printed || (j != nil && report.searched.seen.isTable.Load())) {
 		var text strings.Builder
 		_ = timeline.Write(&text, j, timeline.User(j, engineView(j), nil)) // a strings.Builder does not fail
 		t.Log("the timeline, with the programs' output:\n" + text.String())

@@ -41,6 +41,7 @@ func describeWith(failure *finding.Failure, story finding.Story) string {
 	if !breaksOwnGuarantee(failure) {
 		head += acceptedNote(withoutNeedlessLosses(failure))
 	}
+	head += slowNote(failure)
 	if repeated := countReplays(failure); repeated < replays || failure.Outcome.Journal == nil {
 		head += fmt.Sprintf("This failure does not repeat reliably: %d of %d replays showed it. %s\n\n",
 			repeated, replays, cmp.Or(notSimulated(), "Runs may share a package variable, such as a library's cache: see DoNotPreempt."))
@@ -59,8 +60,8 @@ const replays = 5
 
 // countReplays returns how many replays violate the failure's invariant again.
 func countReplays(failure *finding.Failure) int {
-	if s, ours := failure.Subject.(subject); !ours || s.options.Plan != "" {
-		return replays // a given plan is a replay itself
+	if s, ours := failure.Subject.(subject); !ours || s.options.Plan != "" || isSlow(failure) {
+		return replays // a given plan is a replay itself, and slowNote speaks for the other
 	}
 	var repeated atomic.Int64
 	_ = search.Each(replays, func(int) error { // it returns no error
@@ -145,30 +146,45 @@ func writeFailureTimeline(out io.Writer, failure *finding.Failure) error {
 		}
 	}
 	texts := timeline.UserWithOrigins(j, engineView(j), named, origins)
-	if slices.ContainsFunc(search.Calls(j), func(s search.Site) bool { return faultspec.Relayed(s.Point) }) {
-		callers := finding.CallersOf(failure.Subject, failure.Outcome)
-		pending := map[int][]finding.Line{} // by task
-		for i, event := range j.Events {
-			if command, is := event.Data.(*journal.Command); is && faultspec.Relayed(command.Point) {
-				pending[event.Task] = callers.Lines(i)
-			}
-			if lines := pending[event.Task]; texts[i] != "" && len(lines) > 0 {
-				delete(pending, event.Task)
-				texts[i] += fmt.Sprintf("  (%s:%d)", path.Base(lines[0].File), lines[0].Line)
-			}
-		}
-	}
+	nameCallers(failure, texts, true)
 	if failure.Violation.Property == noRace {
 		return timeline.WriteLines(out, j, excerptAroundRace(j, texts, failure.Violation))
 	}
 	return timeline.WriteLines(out, j, timeline.Excerpt(j, texts, named, maxLines))
 }
 
+// nameCallers adds to the text of each Redis command and SQL statement the line of the library that
+// has issued it. With own, it adds the line of the user's module too.
+func nameCallers(failure *finding.Failure, texts []string, own bool) {
+	j := failure.Outcome.Journal
+	if isSlow(failure) || !slices.ContainsFunc(search.Calls(j), func(s search.Site) bool { return faultspec.Relayed(s.Point) }) {
+		return
+	}
+	callers := finding.CallersOf(failure.Subject, failure.Outcome)
+	pending := map[int][]string{} // by task
+	for i, event := range j.Events {
+		if command, ok := event.Data.(*journal.Command); ok && faultspec.Relayed(command.Point) {
+			var places []string
+			if line, ok := callers.Library(i); ok {
+				places = append(places, fmt.Sprintf("%s:%d", line.File, line.Line))
+			}
+			if lines := callers.Lines(i); own && len(lines) > 0 {
+				places = append(places, fmt.Sprintf("%s:%d", path.Base(lines[0].File), lines[0].Line))
+			}
+			pending[event.Task] = places
+		}
+		if places := pending[event.Task]; texts[i] != "" && len(places) > 0 {
+			delete(pending, event.Task)
+			texts[i] += "  (" + strings.Join(places, ", from ") + ")"
+		}
+	}
+}
+
 // originsOfSends replays a failure to name the code behind each packet, by its journal index.
 func originsOfSends(failure *finding.Failure) (_ map[int]string, differs bool) {
 	outcome, origins := failure.Outcome, map[int]string{}
 	sends := func(s search.Site) bool { return faultspec.BackendOf(s.Point) == faultspec.Network }
-	if failure.Subject == nil || !slices.ContainsFunc(search.Calls(outcome.Journal), sends) {
+	if failure.Subject == nil || isSlow(failure) || !slices.ContainsFunc(search.Calls(outcome.Journal), sends) {
 		return nil, false
 	}
 	replay, err := failure.Subject.Run(outcome.Plan, outcome.Seed, world.Hooks{Sending: func(event int, origin string) { origins[event] = origin }})

@@ -171,5 +171,6 @@ func renderPage(out io.Writer, p *page.Page) error {
 	}
 	withLeases := reports.PageOfFailure(p.Title, reports.Found{Failure: publicFailure(p.Failure), Reproduce: p.Reproduce})
 	withLeases.Evidence, withLeases.Sentence = p.Evidence, timeline.InOrder(p.Sentences)
+	withLeases.Table = p.Table
 	return withLeases.Write(out)
 }

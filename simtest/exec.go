@@ -8,6 +8,8 @@ import (
 	"path"
 	"reflect"
 	"regexp"
+	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -135,12 +137,37 @@ func commandName(importPath string) string {
 	return path.Base(majorVersion.ReplaceAllString(strings.TrimSuffix(importPath, "_test"), ""))
 }
 
+// closure matches the name of a function literal or a method value.
+var closure = regexp.MustCompile(`\.func\d+(\.\d+)*$|-fm$`)
+
+// imageToIsolate returns the packages that a main function may reach. A closure may call whatever
+// the test has given it, so it gets the test's packages too.
+func imageToIsolate(main func(context.Context, *Process) error) (*simos.Image, error) {
+	image, err := simos.ImageOf(main)
+	if !closure.MatchString(runtime.FuncForPC(reflect.ValueOf(main).Pointer()).Name()) {
+		return image, err
+	}
+	if err == nil {
+		return simos.LoadImage(image.Path, true)
+	}
+	// The closure is Fencepost's own, as in queuetest, and those packages have no image.
+	if info, ok := debug.ReadBuildInfo(); ok {
+		tested := strings.TrimSuffix(info.Path, ".test")
+		for _, path := range []string{tested, tested + "_test"} {
+			if image, err := simos.LoadImage(path, true); err == nil {
+				return image, nil
+			}
+		}
+	}
+	return nil, err
+}
+
 // isolated wraps the main function of World.Go for Options.Isolate.
 func (w *World) isolated(main func(context.Context, *Process) error) func(context.Context, *Process) error {
 	if err := needRewriter(); err != nil {
 		w.refuse(fmt.Errorf("Options.Isolate: %w", err))
 	}
-	image, err := simos.ImageOf(main)
+	image, err := imageToIsolate(main)
 	if err != nil {
 		w.refuse(fmt.Errorf("Options.Isolate: %w", err))
 	}

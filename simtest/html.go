@@ -19,11 +19,19 @@ var reportDir = flag.String("simtest.report", os.Getenv("FENCEPOST_REPORT"), "wr
 
 // writeReport writes the HTML report of a failure if reports are enabled, and returns a line that
 // names the file.
-func (c checkID) writeReport(failure *finding.Failure, story finding.Story) string {
+func (c checkID) writeReport(failure *finding.Failure, story finding.Story, table *CrashTable) string {
 	if *reportDir == "" || failure.Outcome.Journal == nil {
 		return ""
 	}
-	tests := strings.TrimSuffix(filepath.Base(os.Args[0]), ".test") // packages share the folder
+	path := c.pagePath(failure.Violation.Property)
+	if err := c.writeFailurePage(path, failure, story, table); err != nil {
+		return fmt.Sprintf("\nno report: %v\n", err)
+	}
+	return fmt.Sprintf("\nreport    %s\n", path)
+}
+
+// title names the Check on its pages.
+func (c checkID) title() string {
 	test := c.test
 	if c.number > 1 {
 		test = fmt.Sprintf("%s %d", test, c.number)
@@ -31,16 +39,24 @@ func (c checkID) writeReport(failure *finding.Failure, story finding.Story) stri
 	if c.finding > 1 {
 		test = fmt.Sprintf("%s, finding %d", test, c.finding)
 	}
-	name := runner.FileName(tests+"-"+test+"-"+failure.Violation.Property) + ".html"
-	path := runner.InPackage(filepath.Join(*reportDir, name))
-	html, err := pageOf(test, failure, story, strings.Replace(replayOptions(failure), "Options{", "simtest.Options{", 1))
-	if err == nil {
-		err = writePage(path, html)
+	return test
+}
+
+// pagePath returns the file of the Check's page about something.
+func (c checkID) pagePath(about string) string {
+	tests := strings.TrimSuffix(filepath.Base(os.Args[0]), ".test") // packages share the folder
+	name := runner.FileName(tests+"-"+c.title()+"-"+about) + ".html"
+	return runner.InPackage(filepath.Join(*reportDir, name))
+}
+
+func (c checkID) writeFailurePage(path string, failure *finding.Failure, story finding.Story, table *CrashTable) error {
+	p := failurePage(c.title(), failure, story, strings.Replace(replayOptions(failure), "Options{", "simtest.Options{", 1))
+	p.Table = table
+	var html strings.Builder
+	if err := renderPage(&html, p); err != nil {
+		return err
 	}
-	if err != nil {
-		return fmt.Sprintf("\nno report: %v\n", err)
-	}
-	return fmt.Sprintf("\nreport    %s\n", path)
+	return writePage(path, html.String())
 }
 
 func writePage(path, html string) error {
@@ -52,10 +68,15 @@ func writePage(path, html string) error {
 
 // pageOf returns the HTML page of a failure.
 func pageOf(test string, failure *finding.Failure, story finding.Story, reproduce string) (string, error) {
+	var html strings.Builder
+	err := renderPage(&html, failurePage(test, failure, story, reproduce))
+	return html.String(), err
+}
+
+func failurePage(test string, failure *finding.Failure, story finding.Story, reproduce string) *page.Page {
 	p, j := page.OfFailure(test, failure), failure.Outcome.Journal
 	p.Reproduce, p.Evidence, p.Race = reproduce, evidence(j, failure.Violation), story.Text(failure.Violation)
 	p.Sentences = timeline.User(j, engineView(j), p.Evidence)
-	var html strings.Builder
-	err := renderPage(&html, p)
-	return html.String(), err
+	nameCallers(failure, p.Sentences, false) // the page has a place of its own for the user's lines
+	return p
 }

@@ -28,7 +28,7 @@ type Options struct {
 	// Seed is the random seed. Default 1, or FENCEPOST_SEED.
 	Seed uint64
 	// Runs scales how many random plans and follow-ups complete a search. Default 100, for about
-	// 500 in all; NoRuns for none.
+	// 500 in all; NoRuns for none. With NoRuns, a crash table runs only its own plans.
 	Runs int
 	// Pairs tries a hundred times as many pairs of faults. With an engine it also injects a second
 	// crash after each first one, which takes minutes.

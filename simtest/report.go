@@ -53,6 +53,9 @@ type Report struct {
 	Stages []string
 	// Cut says why the search is incomplete. It is empty if the search finished.
 	Cut string
+	// Costly names the goroutine that has taken most of the search's real time, if that was in slow
+	// runs. It is usually a loop that does not wait.
+	Costly string `json:",omitempty"`
 	// Warning describes nondeterminism, an address that a process could not reach, or a likely
 	// mistake in the test.
 	Warning string
@@ -80,6 +83,9 @@ type Report struct {
 	CallSites, CallSitesHit int `json:",omitempty"`
 	// Accepted has an entry for each of Options.Accept.
 	Accepted []Accepted `json:",omitempty"`
+	// CrashTable is the table of packages queuetest and locktest. It is nil for any other world,
+	// for a given plan, and if the run without faults fails.
+	CrashTable *CrashTable `json:",omitempty"`
 
 	searched   subject
 	failures   []finding.Failure
@@ -161,6 +167,12 @@ func (r *Report) log(t testing.TB, options Options) {
 			}
 			notify(t, key, reason)
 			options.alsoWithoutV(string(r.Status) + ": " + headlineOf(reason))
+		}
+	}
+	if r.Costly != "" {
+		t.Log(r.Costly)
+		if r.Status != Failed {
+			options.alsoWithoutV(r.Costly)
 		}
 	}
 	if r.Status == PassedInPart && r.Cut != "" {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
@@ -21,6 +22,8 @@ type searcher struct {
 	subject subject
 	report  *Report
 	causes  []finding.Cause // of the first failures, which have been shrunk
+	// table is nil unless the world is that of a crash table.
+	table *crashtable.Subject
 }
 
 func (h *searcher) search(baseline *journal.Journal) error {
@@ -28,6 +31,9 @@ func (h *searcher) search(baseline *journal.Journal) error {
 	o, deadline := s.options, time.Now().Add(s.options.Budget)
 	shard, _ := o.shard()
 	report.engine, report.concurrent = hasEngine(baseline), s.seen.concurrent.Load()
+	if h.table != nil {
+		o.Lease = cmp.Or(o.Lease, h.table.Recovery)
+	}
 	h.Searcher = search.Searcher{
 		Run: h.run, Baseline: baseline, Survey: h.Survey, Seed: o.Seed, Shard: shard, Deadline: deadline,
 		KeepGoing: o.KeepGoing, Long: o.Long, Progress: func(extent string) { o.progress(fitted("searching: " + extent)) },
@@ -49,10 +55,13 @@ func (h *searcher) search(baseline *journal.Journal) error {
 		h.Err = checkEngineBaseline(baseline)
 	}
 	named := search.ByName(string(o.Strategy))
-	if report.engine && named.Stages == nil {
+	if h.table != nil {
+		h.fillTable()
+	} else if report.engine && named.Stages == nil {
 		h.everyCrash()
 	}
 	switch {
+	case h.table != nil && o.Runs == 0:
 	case named.Stages != nil:
 		named.Stages(&h.Searcher, o.Runs)
 	case o.Pairs:
@@ -89,9 +98,21 @@ func (h *searcher) run(trial search.Trial, hooks search.Hooks) (j *journal.Journ
 	if err != nil {
 		return nil, nil, err
 	}
-	j, outcome.Journal = outcome.Journal, nil // Shrink recreates it
-	failures, err := h.subject.unaccepted(h.subject.failures(fmt.Sprintf("seed %d", trial.Seed), outcome))
-	return j, func() (news bool) {
+	j, failures, err := h.failuresOf(outcome)
+	return j, h.recorder(failures), err
+}
+
+// failuresOf takes the journal out of an outcome, and returns the failures that are not accepted.
+func (h *searcher) failuresOf(outcome *finding.Outcome) (*journal.Journal, []finding.Failure, error) {
+	j := outcome.Journal
+	outcome.Journal = nil // Shrink recreates it
+	failures, err := h.subject.unaccepted(h.subject.failures(fmt.Sprintf("seed %d", outcome.Seed), outcome))
+	return j, failures, err
+}
+
+// recorder returns the function that adds the failures of a run to the report.
+func (h *searcher) recorder(failures []finding.Failure) func() bool {
+	return func() (news bool) {
 		if !h.KeepGoing {
 			h.report.failures = append(h.report.failures, failures...)
 			return len(failures) > 0
@@ -103,7 +124,7 @@ func (h *searcher) run(trial search.Trial, hooks search.Hooks) (j *journal.Journ
 			news = news || grown
 		}
 		return news
-	}, err
+	}
 }
 
 // countCauses shrinks the failures that are new, since only a shrunk plan shows its cause.

@@ -36,7 +36,7 @@ var lossless = map[faults.Kind]faults.Kind{faults.PowerLoss: faults.Crash, fault
 func withoutNeedlessLosses(failure *finding.Failure) faults.Plan {
 	plan := failure.Outcome.Plan
 	for i, fault := range plan.Faults {
-		if kind, loses := lossless[fault.Kind]; loses {
+		if kind, loses := lossless[fault.Kind]; loses && !isSlow(failure) {
 			milder := plan
 			milder.Faults = slices.Clone(plan.Faults)
 			milder.Faults[i].Kind, milder.Faults[i].Count = kind, 0
@@ -53,7 +53,7 @@ func withoutNeedlessLosses(failure *finding.Failure) faults.Plan {
 func isolationNote(failure *finding.Failure) string {
 	s, ours := failure.Subject.(subject)
 	j := failure.Outcome.Journal
-	if !ours || s.options.Isolate || !simos.Rewritten() || j == nil || hasEngine(j) || s.seen.sharing.Load() == 0 {
+	if !ours || s.options.Isolate || !simos.Rewritten() || j == nil || hasEngine(j) || s.seen.sharing.Load() == 0 || isSlow(failure) {
 		return ""
 	}
 	if restarted := slices.ContainsFunc(j.Events, isRestart); !restarted && s.seen.sharing.Load() == 1 {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
@@ -132,6 +133,7 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 		}
 		report.NotSimulated = s.seen.limits.list()
 		report.discountStorage(options)
+		report.Costly = s.seen.profile.costliest(options.Budget)
 		s.seen.sdk.addTo(report, options)
 		report.Excused = s.seen.excused.counts()
 		report.Warning = strings.TrimSpace(unreached + "\n" + report.Warning)
@@ -163,6 +165,10 @@ func (s subject) runSearch() (*Report, error) {
 	}
 	if s.options.KeepGoing {
 		report.failures = distinctFindings(report.failures)
+	}
+	if len(report.failures) > 0 && h.table != nil {
+		report.warn(fmt.Sprintf(failsWithoutFaults, h.table.Title))
+		return report, nil
 	}
 	if len(report.failures) > 0 && (!s.options.KeepGoing || baseline.Journal.Ended() == interrupted) {
 		return report, nil
@@ -248,6 +254,7 @@ func (s subject) failures(name string, outcome *finding.Outcome) (failures []fin
 // may then not replay. The second run is surveyed. It returns the failing run, if there is one.
 func (h *searcher) runBaseline() (baseline *finding.Outcome, err error) {
 	s := h.subject
+	s.judged = func(run *crashtable.Run) { h.table = &run.Subject }
 	first, err := s.runFaultFree(world.Hooks{})
 	if err != nil {
 		return nil, err

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/bubble"
@@ -34,6 +35,10 @@ type subject struct {
 	start     time.Time     // if set, in place of that of the options
 	search    string        // its name for the supervisor
 	test      *ordinaryTest // if it is one
+	// patient makes the run last longer, to tell what is late from what is lost.
+	patient bool
+	// judged, if set, gets the run of a crash table when it is over.
+	judged func(*crashtable.Run)
 }
 
 func newSubject(options Options, build func(*World)) subject {
@@ -43,6 +48,7 @@ func newSubject(options Options, build func(*World)) subject {
 // observations are facts about the last world that its journal does not show.
 type observations struct {
 	invariants      atomic.Bool                   // it has some
+	isTable         atomic.Bool                   // it is that of a crash table
 	linksAssertions atomic.Bool                   // a program of World.Exec has some of the SDK's
 	sharing         atomic.Int64                  // the processes of World.Go
 	concurrent      atomic.Bool                   // a process started a goroutine
@@ -62,6 +68,7 @@ type observations struct {
 	harmless        sync.Map // the keys of refusals in spite of which a run has passed
 	operations      sync.Map // by name: whether a call has succeeded
 	pace            pace
+	profile         profile
 	samples         runner.Samples
 	roles           atomic.Pointer[runner.Roles]
 	waits           limits                 // each mutex that a violation has waited for, with that symptom
@@ -71,6 +78,7 @@ type observations struct {
 
 func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) {
 	o.invariants.Store(len(w.always)+len(w.finalChecks)+w.otherInvariants+len(w.scripts) > 0)
+	o.isTable.Store(w.table.run != nil)
 	o.linksAssertions.Store(w.sdk.linked)
 	o.warnings.add(w.warnings)
 	for _, invariant := range w.guarantees {
@@ -163,6 +171,7 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	w := &World{runState: runState{explicitLimit: s.options.Limit, lease: s.options.Lease, autoLimit: ordinaryLimit, faults: plan.Faults}}
 	w.start, w.isolate, w.unknownHosts = start, s.options.Isolate, &s.seen.unknownHosts
 	w.machine = plan.Machine
+	w.table.patient = s.patient
 	kernel := simos.Begin(w.kernelConfig(seed, s))
 	w.storage = storageOf(kernel)
 	defer func() { err = cmp.Or(err, w.storage.Close()) }()
@@ -211,6 +220,9 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	}
 	w.core.Run()
 	w.collectRaces()
+	if w.table.run != nil && s.judged != nil {
+		s.judged(w.table.run)
+	}
 	if (!s.rerun || s.test != nil) && !s.uncounted {
 		s.seen.sdk.add(&w.sdk)
 		for entry, met := range w.accepted.met {

@@ -76,6 +76,7 @@ type supervisor struct {
 	computing time.Duration // for how long a process has been running at that time
 	processor time.Duration // the test binary's use when that began
 	announced bool
+	took      time.Duration // once the run is over
 
 	heap      uint64  // of the test binary, at the first tick
 	allocated uintptr // in huge allocations; this and tooLarge belong to the simulation
@@ -113,6 +114,9 @@ func (s subject) supervise(w *World, kernel *simos.Kernel, plan faults.Plan, see
 	return func(result **finding.Outcome) {
 		simos.Outside(stop)
 		v.abandoned = cmp.Or(v.tooLarge, v.abandoned)
+		if *result != nil {
+			(*result).Took = v.took
+		}
 		switch outcome := *result; {
 		case outcome == nil:
 		case v.stuck != "": // the checks have seen half a run
@@ -122,7 +126,8 @@ func (s subject) supervise(w *World, kernel *simos.Kernel, plan faults.Plan, see
 				"Look for a very short ticker or sleep, shorten the workload, or raise Options.Budget",
 				s.options.Budget, time.Duration(v.now-w.start.UnixNano()), v.abandoned)))
 		case v.abandoned != "":
-			// The checks of a world have seen half a run, but an assertion of a test has really failed.
+			// The checks of a world have seen half a run, but an assertion of a test has really
+			// failed.
 			outcome.Violations = slices.DeleteFunc(outcome.Violations, func(v finding.Violation) bool { return s.test == nil || !v.Assertion })
 			outcome.Abandoned = v.abandoned
 			s.seen.limits.add([]limit{{"abandoned", v.abandoned}})
@@ -151,6 +156,7 @@ func (v *supervisor) start() (stop func()) {
 		defer mutex.Unlock()
 		timer.Stop()
 		timer = nil
+		v.took = min(time.Since(v.began), simos.ProcessorTime()-v.processorAtStart) // as in isStuck
 		v.withPace(v.recordDuration)
 	}
 }
@@ -182,6 +188,7 @@ func (v *supervisor) tick() {
 	} else if sample = v.monitor.Sample(); sample.Host != "" {
 		v.computing += supervisionTick
 	}
+	v.profile()
 	took := time.Since(v.began)
 	switch {
 	case sample.Host != "" && v.isStuck(sample):

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/kit"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/scenarios/programs/internal/state"
 	"github.com/fencepost-sim/fencepost/simtest"
@@ -111,4 +112,19 @@ func TestCheckThenActOnAnAtomicPointer(t *testing.T) {
 		var owner atomic.Pointer[int]
 		return func() bool { return owner.Swap(new(1)) == nil }
 	}))
+}
+
+func TestIsolateReachesCodeThatAnotherPackageStarts(t *testing.T) {
+	var seen []string
+	once(t, simtest.Options{Isolate: true}, func(w *simtest.World) {
+		for _, name := range []string{"a", "b"} {
+			kit.Go(w, name, func() {
+				seen = append(seen, state.Describe())
+				state.Change()
+			})
+		}
+	})
+	if len(seen) != 2 || seen[0] != freshState || seen[1] != freshState || state.Describe() != freshState {
+		t.Errorf("the processes saw %q, and the test sees %q", seen, state.Describe())
+	}
 }

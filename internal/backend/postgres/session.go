@@ -165,3 +165,9 @@ func (c *session) Abort() {
 	c.process = nil
 	c.store.sessions = slices.DeleteFunc(c.store.sessions, func(other *session) bool { return other == c })
 }
+
+// IsNotification implements backend.Notifier, for what NOTIFY sends.
+func (c *session) IsNotification(data []byte) bool {
+	const header = 5 // the type of the message, and its length without the type
+	return len(data) >= header && data[0] == 'A' && int(binary.BigEndian.Uint32(data[1:])) == len(data)-1
+}

@@ -155,3 +155,9 @@ func (c *session) Abort() {
 		c.conn.Close()
 	}
 }
+
+// IsNotification implements backend.Notifier, for the messages of Pub/Sub.
+func (c *session) IsNotification(data []byte) bool {
+	value, length := resp.Cut(data)
+	return length == len(data) && len(value.Items) > 0 && strings.HasSuffix(value.Items[0].Text, "message")
+}

@@ -19,6 +19,7 @@ const (
 	Gone       Key = "fencepost.gone"       // one that a complete search did not meet
 	NeedsRace  Key = "fencepost.needs-race" // a kept plan of a data race, in a build without -race
 	Kept       Key = "fencepost.kept"       // the file of a plan that was just saved
+	Cell       Key = "fencepost.cell"       // a crash table with one of its cells, as JSON
 )
 
 // Variable is set by the gate. Without it tests set no attributes, which would repeat their log.

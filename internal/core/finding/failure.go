@@ -29,6 +29,8 @@ type Outcome struct {
 	MetAccepted bool
 	// Abandoned says why a run was cut off before it had a verdict.
 	Abandoned string
+	// Took is the real time of the run, if its subject measures that.
+	Took time.Duration
 	// Source is the subject's own record of the run, if it keeps one.
 	Source interface{ Listed() faults.Plan }
 }
@@ -63,8 +65,8 @@ type Failure struct {
 	Subject   Subject
 	Outcome   *Outcome
 	Violation Violation
-	// Roles names the kinds of process whose faults the failure needs, if a search has told its ways
-	// apart. Each is named after the first of its replicas.
+	// Roles names the kinds of process whose faults the failure needs, if a search has told its
+	// ways apart. Each is named after the first of its replicas.
 	Roles []string
 	// Shrunk says that the plan has been shrunk. Unfinished says that the time for that ran out, so
 	// the plan may have more than the failure needs.

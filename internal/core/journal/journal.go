@@ -153,6 +153,8 @@ type Journal struct {
 	Workload *faults.Workload `json:"-"`
 	// Settings has the values of the workload's settings, as "name = value".
 	Settings []string `json:"-"`
+	// Pushed lists the notifications of Redis and PostgreSQL, which are no events.
+	Pushed []Push `json:"-"`
 	// Goroutines is how the goroutines of processes were scheduled.
 	Goroutines Scheduling `json:"-"`
 
@@ -191,6 +193,9 @@ type Scheduling struct {
 	SlowestInitializer string        `json:"-"`
 	InitializerTook    time.Duration `json:"-"`
 }
+
+// Push is a notification that a store has sent to a process. Before is the index of the next event.
+type Push struct{ Process, Before int }
 
 // Citation lists the indexes of the events that the error of a check is about.
 type Citation struct {

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
@@ -29,6 +30,8 @@ type Page struct {
 	Sentences                 []string // for each event; empty for a minor one
 	Evidence                  []int    // the journal indexes of the events that the story must include
 	Race                      string   // the switches of goroutines, with their source
+	// Table is the crash table of the run's test, or nil.
+	Table *crashtable.Table
 	Protocol
 }
 
@@ -114,6 +117,7 @@ type pageData struct {
 	Detail               string // the rest of a violation, such as a stack
 	Race                 string
 	Window               string // the crash window, as the crash table names it
+	Table                *crashtable.Table
 	Checks               []Check
 	Also                 []storyEntry // further violations
 	Output               []storyEntry // what the processes printed
@@ -149,7 +153,7 @@ func (p *Page) Write(out io.Writer) error {
 		Title: p.Title, Variant: p.Variant, Seed: fmt.Sprint(p.Run.Seed), Status: p.Status, Checks: p.Checks, Lede: p.Lede,
 		Plan:      strings.FieldsFunc(p.Run.Plan.String(), func(r rune) bool { return r == '\n' }),
 		Reproduce: p.Reproduce, Hash: cmp.Or(p.Hash, j.Hash()), Steps: j.Steps(), Units: scale.units,
-		Kinds: map[string]bool{}, Output: outputOf(j),
+		Kinds: map[string]bool{}, Output: outputOf(j), Table: p.Table,
 		Lanes: lanes.byProcess(j, scale, p.Evidence), Instants: scale.instants(), Window: p.Window, Race: p.Race,
 	}
 	for _, lane := range d.Lanes {

@@ -61,6 +61,7 @@ type Searcher struct {
 	reported       time.Time     // when Progress was last due
 	failures       int
 	failedAt       time.Time
+	exhaustive     bool // no failure ends the current sequence; see Every
 }
 
 // Result is what a search has done.

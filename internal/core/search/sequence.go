@@ -156,7 +156,8 @@ func (q *sequence) choose() (chosen *source) {
 
 func (q *sequence) isOver() bool {
 	briefly := !q.KeepGoing && q.Failed && (q.Runs-q.FirstFailure >= runsAfterFailure || time.Since(q.failedAt) > timeAfterFailure)
-	return q.Err != nil || q.failures >= MaxFailures || briefly || q.started > 0 && !q.Deadline.IsZero() && time.Now().After(q.Deadline)
+	enough := !q.exhaustive && (q.failures >= MaxFailures || briefly)
+	return q.Err != nil || enough || q.started > 0 && !q.Deadline.IsZero() && time.Now().After(q.Deadline)
 }
 
 // Stopped reports whether a further sequence would do nothing.

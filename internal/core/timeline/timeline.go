@@ -56,12 +56,25 @@ func Fault(fault faults.Fault, explain bool) string {
 		text += ", peers " + fault.Peers
 	}
 	if explain {
-		text, separator = text+": "+entry.What, "; "
+		text, separator = text+": "+explanation(fault, entry), "; "
 	}
 	if fault.Span != 0 {
 		text += separator + entry.Span + " " + fault.Span.String()
 	}
 	return text
+}
+
+// explanation says what a fault has done, where the catalogue only says what its count would mean.
+func explanation(fault faults.Fault, entry faults.Entry) string {
+	switch {
+	case fault.Kind == faults.PostgresFailover && fault.Count == 0:
+		return "PostgreSQL fails over: every session ends, and no commit is lost"
+	case fault.Kind == faults.PostgresFailover && fault.Count > 0:
+		return fmt.Sprintf("PostgreSQL fails over: every session ends, and the last %d of its commits are lost", fault.Count)
+	case fault.Kind == faults.RedisFailover && fault.Count >= 0:
+		return fmt.Sprintf("Redis fails over to a replica that lacks the last %d of its writes", max(1, fault.Count))
+	}
+	return entry.What
 }
 
 // InOrder adapts the texts of all events to journal.Tell, which asks for them in order.

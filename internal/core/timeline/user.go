@@ -182,6 +182,8 @@ func (s *userView) sentence(event *journal.Event) string {
 			command.stalled += data.Span
 		}
 		return "✗ FAULT: " + Fault(data.Fault, true)
+	case *journal.Obstacle:
+		return "✗ FAULT: " + Fault(data.Fault, false)
 	case *journal.Pause:
 		return "" // the fault's line says it
 	case *journal.End:

@@ -45,6 +45,7 @@ type Process struct {
 	// instance identifies the current incarnation. Whatever refers to an earlier one is dead.
 	instance *Instance
 	noise
+	pushed    int // notifications of Redis and PostgreSQL, in all its lives
 	reusedPID int // of every later life; see faults.ReusePID
 }
 

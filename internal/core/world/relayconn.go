@@ -295,6 +295,9 @@ func (c *relayConn) deliver() {
 
 // Push implements backend.Client.
 func (c *relayConn) Push(data []byte) {
+	if c.drops(data) {
+		return
+	}
 	if c.at(replied) {
 		c.held = append(c.held, data...)
 	} else {

@@ -24,7 +24,7 @@ var layers = [][]string{
 	{"internal/backend"},
 	{"engine", "internal/protocol", "internal/opsformat", "internal/mongosession", "internal/samplecodec"},
 	{"internal/core/page", "internal/core/stress"},
-	{"internal/core/runner"},
+	{"internal/core/runner", "internal/core/crashtable"},
 	{"internal/core/timeline", "internal/core/finding"},
 	{"internal/core/search"},
 	{"internal/core/world"},

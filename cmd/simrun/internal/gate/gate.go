@@ -128,6 +128,10 @@ func describeStage(out io.Writer, name string, results []reports.Result, took ti
 		if result.Note != "" {
 			fmt.Fprintf(out, "  note  %s: %s\n", result.Name, result.Note)
 		}
+		for _, table := range result.CrashTables {
+			text := strings.ReplaceAll(table.Table.String(), "\n", "\n        ")
+			fmt.Fprintf(out, "  table %s: %s: %s\n", result.Name, table.Test, text)
+		}
 		for _, check := range result.Checks {
 			shown := check.Violations // those of a test are of different invariants
 			if !tests {

@@ -173,6 +173,7 @@ func (t *testResults) add(event testEvent) {
 			first.What = "a subtest failed"
 		}
 	}
+	t.results[i].CrashTables = append(t.results[i].CrashTables, tablesOf(event.Test, t.takeAll(event, attribute.Cell))...)
 	for _, plan := range t.take(event, attribute.Kept) {
 		t.kept = append(t.kept, path.Join(t.folder(event.Package), plan))
 	}
@@ -195,9 +196,19 @@ func (t *testResults) add(event testEvent) {
 
 // take removes the attributes of a test that have the key, and returns their distinct values.
 func (t *testResults) take(of testEvent, key attribute.Key) (values []string) {
+	for _, value := range t.takeAll(of, key) {
+		if !slices.Contains(values, value) {
+			values = append(values, value)
+		}
+	}
+	return values
+}
+
+// takeAll is take with repeated values.
+func (t *testResults) takeAll(of testEvent, key attribute.Key) (values []string) {
 	t.attributes = slices.DeleteFunc(t.attributes, func(a testEvent) bool {
 		matches := a.Package == of.Package && a.Test == of.Test && a.Key == key
-		if matches && !slices.Contains(values, a.Value) {
+		if matches {
 			values = append(values, a.Value)
 		}
 		return matches

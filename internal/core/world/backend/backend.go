@@ -45,6 +45,12 @@ type Session interface {
 	Abort()
 }
 
+// Notifier is a Session whose server pushes notifications, which a fault may drop.
+type Notifier interface {
+	// IsNotification reports whether pushed data is one whole notification.
+	IsNotification(data []byte) bool
+}
+
 // Request is one command or statement.
 type Request struct {
 	// Point is the injection point. Protocol overhead has none.

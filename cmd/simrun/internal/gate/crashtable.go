@@ -1,0 +1,29 @@
+package gate
+
+import (
+	"encoding/json"
+
+	"github.com/fencepost-sim/fencepost/reports"
+)
+
+// tablesOf puts together the crash tables of a test. Each attribute is a table with one cell, and a
+// cell that comes again begins the table of the test's next Check.
+func tablesOf(test string, attributes []string) []reports.TestTable {
+	var tables []reports.TestTable
+	for _, attribute := range attributes {
+		var part reports.CrashTable
+		if json.Unmarshal([]byte(attribute), &part) != nil || len(part.Cells) != 1 {
+			continue // the test's own output still has the table
+		}
+		cell := part.Cells[0]
+		if len(tables) > 0 {
+			last := &tables[len(tables)-1].Table
+			if last.Title == part.Title && last.Cell(cell.Window, cell.Fault) == nil {
+				last.Cells = append(last.Cells, cell)
+				continue
+			}
+		}
+		tables = append(tables, reports.TestTable{Test: test, Table: part})
+	}
+	return tables
+}

@@ -1,0 +1,46 @@
+package gate
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
+	"github.com/fencepost-sim/fencepost/internal/core/attribute"
+)
+
+func TestCrashTablesReachTheTerminalAndTheSummary(t *testing.T) {
+	const (
+		good = `{"title":"lock","cells":[{"window":"held","fault":"crash","plans":1,"runs":1,"recovery":6000000000}]}`
+		bad  = `{"title":"lock","cells":[{"window":"held","fault":"freeze","plans":1,"runs":1,"outcome":"halted",` +
+			`"invariant":"free","what":"no holder","reproduce":"go test -simtest.seed=1"}]}`
+	)
+	tested := &testResults{output: map[string][]byte{}, running: map[string][]string{}}
+	for _, value := range []string{good, bad, good} { // the last one begins a second table
+		tested.add(testEvent{Action: "attr", Package: "app", Test: "TestLock", Key: attribute.Cell, Value: value})
+	}
+	tested.add(testEvent{Action: "pass", Package: "app", Test: "TestLock"})
+	if tables := tested.results[0].CrashTables; len(tables) != 2 || len(tables[0].Table.Cells) != 2 {
+		t.Fatalf("got %+v", tables)
+	}
+	var terminal strings.Builder
+	describeStage(&terminal, "tests", tested.results, 0)
+	if !strings.Contains(terminal.String(), "held  ok 6s  HALTED") {
+		t.Errorf("got:\n%s", &terminal)
+	}
+	folder := t.TempDir()
+	findings := campaign.Findings{Results: tested.results}
+	if err := findings.Write(folder); err != nil {
+		t.Fatal(err)
+	}
+	summary, err := os.ReadFile(filepath.Join(folder, "summary.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"| held | ok 6s | ❌ **HALTED** |", "held, freeze: no holder\n  go test -simtest.seed=1"} {
+		if !strings.Contains(string(summary), want) {
+			t.Errorf("want %q in:\n%s", want, summary)
+		}
+	}
+}

@@ -1,0 +1,152 @@
+package crashtable
+
+// Which faults have fired, and whom they may have affected. A judge needs that to tell what a fault
+// explains from what it does not. Each doubt goes in favor of the code under test.
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
+)
+
+// Hit is a fault that has fired.
+type Hit struct {
+	Actor
+	Kind    faults.Kind
+	Span    time.Duration
+	At, End time.Duration
+	// Lasting says that the fault stays for the rest of the run, as a skewed clock does.
+	Lasting bool
+	// Global says that it may affect every process, as a failover does.
+	Global bool
+}
+
+// deaths are the faults that end an incarnation, and whose span is over when the next one starts.
+var deaths = []faults.Kind{faults.Crash, faults.SilentCrash, faults.ReusePID, faults.PowerLoss, faults.Terminate}
+
+// local are the other faults that affect only their own process.
+var local = []faults.Kind{
+	faults.Freeze, faults.Pause, faults.Stall, faults.Partition, faults.LoseCall, faults.LoseReply,
+	faults.TruncateReply, faults.Latency, faults.HalfOpen, faults.SplitPacket, faults.Drop,
+}
+
+// Hits lists the faults that have fired so far, except those that only choose a schedule.
+func (r *Run) Hits() []Hit {
+	j := r.world.Journal()
+	for ; r.read < len(j.Events); r.read++ {
+		event := &j.Events[r.read]
+		process := j.ProcessName(event.Process)
+		if event.Kind == journal.ProcessStarted {
+			r.restarted(process, event.Time)
+		}
+		if fault, ok := search.FaultOf(event); ok {
+			r.fired(fault, process, event.Time)
+		}
+	}
+	return r.hits
+}
+
+func (r *Run) restarted(process string, now time.Duration) {
+	r.lives[process]++
+	for i := range r.hits {
+		if hit := &r.hits[i]; hit.Process == process && slices.Contains(deaths, hit.Kind) {
+			hit.End = min(hit.End, now)
+		}
+	}
+}
+
+func (r *Run) fired(fault faults.Fault, process string, now time.Duration) {
+	definition, _ := injection.Lookup(fault.Kind)
+	if definition.Harmless {
+		return
+	}
+	if fault.Kind == faults.Drop && slices.ContainsFunc(r.hits, func(h Hit) bool { return h.Kind == faults.Drop }) {
+		return // one fault drops many notifications
+	}
+	hit := Hit{Actor: Actor{process, r.lives[process]}, Kind: fault.Kind, Span: fault.Span.Abs(), At: now, End: now}
+	hit.Lasting = definition.Lasts == injection.UntilHealed || fault.Count == faults.All
+	hit.Global = r.isServer(process) || !slices.Contains(slices.Concat(deaths, local), fault.Kind)
+	if !hit.Lasting {
+		hit.End += hit.Span
+	}
+	r.hits = append(r.hits, hit)
+}
+
+// Calm returns when the faults that have fired are over, or 0 if there are none.
+func (r *Run) Calm() time.Duration {
+	var calm time.Duration
+	for _, hit := range r.Hits() {
+		calm = max(calm, hit.End)
+	}
+	return calm
+}
+
+// slowCalls is how many calls in a row a recovery may need, each of which a lasting latency delays.
+const slowCalls = 20
+
+// allowance is the time that lasting faults add to a recovery. A lease from a clock that is ahead
+// expires later by the skew.
+func (r *Run) allowance() time.Duration {
+	var extra time.Duration
+	for _, hit := range r.Hits() {
+		switch {
+		case hit.Kind == faults.SetClock:
+			extra += hit.Span
+		case hit.Lasting:
+			extra += slowCalls * hit.Span
+		}
+	}
+	return extra
+}
+
+// HitSince reports whether any fault has been active since a time.
+func (r *Run) HitSince(since time.Duration) bool {
+	return slices.ContainsFunc(r.Hits(), func(h Hit) bool { return h.Lasting || h.End >= since })
+}
+
+// FiredSince reports whether a fault has fired since a time, in the process or with "" in any.
+func (r *Run) FiredSince(process string, since time.Duration) bool {
+	return slices.ContainsFunc(r.Hits(), func(h Hit) bool {
+		return (process == "" || h.Process == process) && (h.Lasting || h.At >= since)
+	})
+}
+
+// Targeted reports whether a fault of the process itself has been active since a time.
+func (r *Run) Targeted(process string, since time.Duration) bool {
+	return slices.ContainsFunc(r.Hits(), func(h Hit) bool {
+		return h.Process == process && !h.Global && (h.Lasting || h.End >= since)
+	})
+}
+
+// Disturbed reports whether a fault may have affected what an incarnation has done since a time. An
+// earlier fault of that incarnation counts too, since it may have left a broken connection.
+func (r *Run) Disturbed(a Actor, since time.Duration) bool {
+	return slices.ContainsFunc(r.Hits(), func(h Hit) bool {
+		survivesRestart := !slices.Contains(deaths, h.Kind) && (h.Lasting || h.End >= since)
+		return h.Global || h.Actor == a || (h.Process == a.Process && survivesRestart)
+	})
+}
+
+// justOver is how soon after the end of a delay a process acts on a reply that was held back.
+const justOver = 100 * time.Millisecond
+
+// Delayed reports whether a fault is holding a process up, or has done so until just now. What the
+// process believes may then be out of date.
+func (r *Run) Delayed(process string, now time.Duration) bool {
+	return slices.ContainsFunc(r.Hits(), func(h Hit) bool {
+		applies := h.Global || (h.Process == process && !slices.Contains(deaths, h.Kind))
+		return applies && h.Span > 0 && (h.Lasting || now <= h.End+justOver)
+	})
+}
+
+// Claim returns the invariant if it is claimed, and otherwise "".
+func Claim(claimed bool, invariant string) string {
+	if claimed {
+		return invariant
+	}
+	return ""
+}

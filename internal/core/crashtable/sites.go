@@ -1,0 +1,175 @@
+package crashtable
+
+// Which injection points of the fault-free run belong to a window. The code under test is a black
+// box, so its calls are told apart by when they happen, and by the stack that makes them.
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
+)
+
+// Shape says how the calls of a span relate to its window.
+type Shape int
+
+// The shapes.
+const (
+	// Leading calls lead up to the end of the span, as a claim leads to the handler.
+	Leading Shape = iota
+	// During calls run in the background, as heartbeats do.
+	During
+	// Trailing calls follow from the start of the span, as an acknowledgement follows the handler.
+	Trailing
+	// Idle calls happen without any work. They belong to no window.
+	Idle
+)
+
+// Span is a stretch of the fault-free run in which a process is in a window.
+type Span struct {
+	Window   string
+	Shape    Shape
+	Process  string
+	From, To Moment
+}
+
+const (
+	// burst is the time within which calls count as one step. Calls take no virtual time.
+	burst = 20 * time.Millisecond
+	// maxCalls bounds the calls of one span that get faults.
+	maxCalls = 5
+)
+
+// call is a site with the moment of its reply.
+type call struct {
+	search.Site
+	answered Moment
+	key      callKey
+}
+
+// callKey is the same for the calls that do the same thing.
+type callKey struct {
+	point, command string
+	code           digest.Sum
+}
+
+func callsOf(j *journal.Journal, sites []search.Site) []call {
+	answers := map[int][]Moment{} // by task
+	for i := range j.Events {
+		if event := &j.Events[i]; event.Kind == journal.Answered {
+			answers[event.Task] = append(answers[event.Task], Moment{i, event.Time})
+		}
+	}
+	var calls []call
+	for _, s := range sites {
+		if !s.Call || s.Of(faultspec.Files) {
+			continue
+		}
+		c := call{Site: s, answered: Moment{s.Event, s.Time}, key: callKey{point: s.Point, code: s.Code}}
+		if i := slices.IndexFunc(answers[s.Task], func(m Moment) bool { return m.Event > s.Event }); i >= 0 {
+			c.answered = answers[s.Task][i]
+		}
+		if faultspec.Relayed(s.Point) { // a client that pipelines sends all commands from one stack
+			c.key.command = commandOf(j.Events[s.Event].Data.(*journal.Command).Name)
+		}
+		calls = append(calls, c)
+	}
+	return calls
+}
+
+// commandOf returns the first two words of a command, without the numbers in the name of a key.
+func commandOf(text string) string {
+	verb, rest, _ := strings.Cut(text, " ")
+	object, _, _ := strings.Cut(rest, " ")
+	if verb == "EVALSHA" {
+		return object
+	}
+	return verb + " " + finding.Pattern(object)
+}
+
+func (s Span) contains(c call) bool {
+	event := c.Event
+	if s.Shape == Leading { // a blocking read is sent long before its work arrives
+		event = c.answered.Event
+	}
+	return s.From.Event < event && event <= s.To.Event
+}
+
+// adjoins reports whether a call is part of the step at which the span begins or ends.
+func (s Span) adjoins(c call) bool {
+	if s.Shape == Leading {
+		return s.To.Time-c.answered.Time < burst
+	}
+	return c.Time-s.From.Time < burst
+}
+
+// chooser picks the calls of each span.
+type chooser struct {
+	subject *Subject
+	calls   []call
+	idle    map[callKey]bool
+	windows map[callKey][]string // in which a call was chosen
+	shapes  map[callKey]Shape    // Leading or Trailing, once a call was chosen as that
+}
+
+func newChooser(subject *Subject, calls []call, spans []Span) *chooser {
+	c := &chooser{subject: subject, calls: calls, idle: map[callKey]bool{}, windows: map[callKey][]string{}}
+	c.shapes = map[callKey]Shape{}
+	for _, span := range spans {
+		for _, one := range calls {
+			if span.Shape == Idle && span.contains(one) {
+				c.idle[one.key] = true
+			}
+		}
+	}
+	return c
+}
+
+// choose returns the calls of a span that its window has not had yet, in the order of the run.
+func (c *chooser) choose(span Span) []call {
+	candidates := slices.DeleteFunc(slices.Clone(c.calls), func(one call) bool { return !c.belongs(span, one) })
+	if span.Shape == Leading {
+		slices.Reverse(candidates)
+	}
+	var chosen []call
+	for _, idle := range []bool{false, true} { // calls that only work causes come first
+		for _, one := range candidates {
+			if c.idle[one.key] == idle && len(chosen) < maxCalls && !slices.Contains(c.windows[one.key], span.Window) {
+				c.windows[one.key] = append(c.windows[one.key], span.Window)
+				chosen = append(chosen, one)
+				if span.Shape != During {
+					c.shapes[one.key] = span.Shape
+				}
+			}
+		}
+	}
+	slices.SortFunc(chosen, func(a, b call) int { return a.Event - b.Event })
+	return chosen
+}
+
+// belongs leaves out the polls that merely fall into a span. A claim or a heartbeat may look like a
+// poll, so those count wherever they may be.
+func (c *chooser) belongs(span Span, one call) bool {
+	own := one.Process == span.Process
+	shape, known := c.shapes[one.key]
+	switch {
+	case !span.contains(one):
+		return false
+	case known && span.Shape != During && shape != span.Shape && !one.Of(faultspec.Network):
+		return false // the next claim may follow an acknowledgement at once
+	case c.subject.isServer(one.Process):
+		return one.Peer == span.Process && span.adjoins(one)
+	case own && (span.Shape == During || span.adjoins(one)):
+		return true
+	case c.idle[one.key] || len(c.windows[one.key]) > 0:
+		return false
+	}
+	// Any worker may prepare the work that another one then claims.
+	amongWorkers := slices.Contains(c.subject.Workers, span.Process) && slices.Contains(c.subject.Workers, one.Process)
+	return own || (span.Shape == Leading && amongWorkers)
+}

@@ -1,0 +1,33 @@
+package world
+
+// The notifications that Redis and PostgreSQL push to their subscribers, and their loss.
+
+import (
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
+)
+
+// drops counts pushed data if it is a notification, and reports whether the plan drops it.
+func (c *relayConn) drops(data []byte) bool {
+	notifier, ok := c.session.(backend.Notifier)
+	if !ok || c.owner == nil || !notifier.IsNotification(data) {
+		return false
+	}
+	w, p := c.relay.world, c.owner.process
+	p.pushed++
+	w.journal.Pushed = append(w.journal.Pushed, journal.Push{Process: p.index, Before: len(w.journal.Events)})
+	for _, planned := range w.faults {
+		fault := planned.Fault
+		if fault.Kind != faults.Drop || planned.Done || !w.targets(&fault, p) ||
+			!faultspec.Covers(fault.Occurrence, fault.Count, p.pushed) {
+			continue
+		}
+		planned.Done = !faultspec.Covers(fault.Occurrence, fault.Count, p.pushed+1)
+		w.Record(journal.Event{Kind: journal.Withheld, Process: p.index, Data: &journal.Obstacle{Fault: fault}})
+		w.DigestFault(fault)
+		return true
+	}
+	return false
+}

@@ -1,0 +1,131 @@
+package simtest
+
+// A crash table in the terminal, on pages and for the gate.
+
+import (
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/attribute"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/page"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
+)
+
+// linkTable gives each cell its command. If pages are written, it writes the table's, and one for
+// each broken cell.
+func (s *worldSearch) linkTable() {
+	table := s.report.CrashTable
+	if table == nil {
+		return
+	}
+	for i := range table.Cells {
+		cell := &table.Cells[i]
+		if cell.Runs == 0 {
+			continue
+		}
+		run := &finding.Failure{Outcome: &finding.Outcome{Seed: s.report.searched.options.Seed}}
+		cell.Reproduce = s.check.replayCommand(run, planOf(cell))
+		if cell.Broken() && *reportDir != "" {
+			cell.Page = filepath.Base(s.check.pagePath(cell.Anchor()))
+		}
+	}
+	if *reportDir == "" {
+		return
+	}
+	if err := s.writeTablePages(table); err != nil {
+		s.t.Logf("no report of the crash table: %v", err)
+	}
+}
+
+func planOf(cell *CrashCell) faults.Plan {
+	plan, _ := faults.Parse(cell.Plan) // it is the text of a fault that has run
+	return plan
+}
+
+func (s *worldSearch) writeTablePages(table *CrashTable) error {
+	searched := s.report.searched
+	searched.rerun = true
+	searched.uncounted = true
+	for i := range table.Cells {
+		cell := &table.Cells[i]
+		if cell.Page == "" {
+			continue
+		}
+		outcome, err := searched.Run(planOf(cell), searched.options.Seed, world.Hooks{})
+		if err != nil {
+			return err
+		}
+		failures := searched.failures(cell.Anchor(), outcome)
+		k := slices.IndexFunc(failures, func(f finding.Failure) bool { return f.Violation.PlainName() == cell.Invariant })
+		if k < 0 { // the run does not repeat, which the result says elsewhere
+			cell.Page = ""
+			continue
+		}
+		if err := s.check.writeFailurePage(s.check.pagePath(cell.Anchor()), &failures[k], finding.Story{}, table); err != nil {
+			return err
+		}
+	}
+	var html strings.Builder
+	if err := page.WriteTable(&html, s.check.title(), table); err != nil {
+		return err
+	}
+	path := s.check.pagePath("crash table")
+	if err := writePage(path, html.String()); err != nil {
+		return err
+	}
+	table.Page = filepath.Base(path)
+	return nil
+}
+
+// printTable comes last, so that the table is what a terminal still shows. Like a part of a pass,
+// it is shown without -v too.
+func (s *worldSearch) printTable() {
+	s.t.Helper()
+	table := s.report.CrashTable
+	if table == nil {
+		return
+	}
+	text := table.String() + cellCommands(table)
+	if table.Page != "" {
+		text += "\npage      " + s.check.pagePath("crash table")
+	}
+	s.t.Log(text)
+	if s.report.Status != Failed {
+		s.report.searched.options.alsoWithoutV(text)
+	}
+	for _, cell := range table.Cells {
+		cell.What = clip.To(cell.What, 400) // test2json takes only short lines for attributes
+		one := CrashTable{Title: table.Title, Page: table.Page, Cells: []CrashCell{cell}}
+		if data, err := json.Marshal(one); err == nil {
+			attribute.Set(s.t, attribute.Cell, string(data))
+		}
+	}
+}
+
+// cellCommands lists the plan of each cell that breaks a claim. A table without any lists one plan
+// for each outcome that it has.
+func cellCommands(table *CrashTable) string {
+	cells := slices.DeleteFunc(slices.Clone(table.Cells), func(c CrashCell) bool { return !c.Broken() })
+	if len(cells) == 0 {
+		for _, cell := range table.Cells {
+			if cell.Outcome != "" && !slices.ContainsFunc(cells, func(c CrashCell) bool { return c.Outcome == cell.Outcome }) {
+				cells = append(cells, cell)
+			}
+		}
+	}
+	if len(cells) == 0 {
+		return ""
+	}
+	command, _, _ := strings.Cut(cells[0].Reproduce, " -simtest.plan")
+	text := "\n\nFor the timeline of a cell, add its plan to: " + command
+	for _, cell := range cells {
+		text += fmt.Sprintf("\n%s, %s: %s\n  %s", cell.Window, cell.Fault, cell.Label(), strings.TrimPrefix(cell.Reproduce, command+" "))
+	}
+	return text
+}

@@ -1,0 +1,62 @@
+package simtest
+
+// Telling what is late from what is lost, by a second run that lasts longer.
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
+)
+
+// longer returns the subject for a second run, which counts for nothing in the report.
+func (s subject) longer() subject {
+	s.patient = true
+	s.rerun = true
+	s.uncounted = true
+	s.stopAt = nil
+	return s
+}
+
+// lateNote says whether an overdue failure is still there in a longer run. It returns "" if that
+// run has no verdict.
+func lateNote(failure *finding.Failure) string {
+	s, ok := failure.Subject.(subject)
+	v := failure.Violation
+	if !ok || !v.Overdue || s.test != nil || isSlow(failure) {
+		return ""
+	}
+	if s.seen.isTable.Load() {
+		return lateInTable(s, failure)
+	}
+	s = s.longer()
+	s.options.Limit = max(30*time.Minute, (2 * v.Time).Round(time.Minute))
+	outcome, err := s.Run(failure.Outcome.Plan, failure.Outcome.Seed, world.Hooks{})
+	if err != nil || outcome.Abandoned != "" {
+		return ""
+	}
+	if outcome.Violates(v.Property) {
+		return fmt.Sprintf("\nnot late  A run with a limit of %v fails in the same way.\n", s.options.Limit)
+	}
+	if len(outcome.Violations) > 0 {
+		return ""
+	}
+	end := outcome.Journal.Events[len(outcome.Journal.Events)-1].Time
+	return fmt.Sprintf("\nlate      This is late, not lost: with Options{Limit: %s} the same plan passes, and ends after %v. "+
+		"Raise the limit if that is soon enough.\n", durationLiteral(s.options.Limit), end.Round(time.Second))
+}
+
+func lateInTable(s subject, failure *finding.Failure) string {
+	run, err := s.runPatiently(failure.Outcome.Plan, failure.Outcome.Seed)
+	if err != nil || run == nil {
+		return ""
+	}
+	if slices.ContainsFunc(run.Harms, crashtable.Harm.Overdue) {
+		return fmt.Sprintf("\nnot late  A run that waits %v longer fails in the same way.\n", tablePatience(run.Recovery))
+	}
+	return fmt.Sprintf("\nlate      This is late, not lost: a longer run recovers %v after the fault. "+
+		"Raise Claims.Recovery if that is soon enough.\n", run.Recovered.Round(time.Second))
+}

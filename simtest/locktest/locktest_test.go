@@ -1,0 +1,99 @@
+package locktest_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/locktest"
+)
+
+func TestMain(m *testing.M) { simtest.Main(m) }
+
+var tableOnly = simtest.Options{Runs: simtest.NoRuns}
+
+func explore(t *testing.T, options simtest.Options, claims locktest.Claims, b bug) *simtest.Report {
+	t.Helper()
+	report, err := locktest.Explore(options, claims, openToy(b))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return report
+}
+
+func TestCorrectLockPassesTheTableAndTheSearch(t *testing.T) {
+	report := explore(t, simtest.Options{Budget: 3 * time.Second}, toyClaims, none)
+	for _, failure := range report.Failures[:min(1, len(report.Failures))] {
+		t.Error(simtest.Describe(&failure))
+	}
+	cell := explore(t, tableOnly, toyClaims, none).CrashTable.Cell("while holding", "no restart")
+	if cell.Outcome != "" || cell.Recovery < 4*time.Second || cell.Recovery > lease+time.Second {
+		t.Errorf("a dead holder's lock must be free when its lease ends: %+v", cell)
+	}
+}
+
+func TestEachInvariantFindsItsBugInItsWindow(t *testing.T) {
+	for _, c := range []struct {
+		bug                               bug
+		invariant, window, fault, outcome string
+	}{
+		{releasesAnyLock, locktest.OneHolder, "during release", "freeze", "overlap"},
+		{waitsForRenewal, locktest.Cancels, "while holding", "partition", "stale"},
+		{countsAtRelease, locktest.RisingTokens, "while holding", "crash", "token"},
+		{expiresLater, locktest.BecomesFree, "during acquire", "crash", "halted"},
+	} {
+		t.Run(string(c.bug), func(t *testing.T) {
+			cell := explore(t, tableOnly, toyClaims, c.bug).CrashTable.Cell(c.window, c.fault)
+			if cell.Invariant != c.invariant || cell.Outcome != c.outcome {
+				t.Fatalf("want %s, got %+v", c.outcome, cell)
+			}
+			replay := explore(t, simtest.Options{Plan: cell.Plan, KeepGoing: true}, toyClaims, c.bug)
+			if replay.Status != simtest.Failed {
+				t.Errorf("the cell's plan has %s", replay.Status)
+			}
+			for _, failure := range replay.Failures {
+				if failure.Violation.Property != c.invariant {
+					t.Fatalf("only %q may find it, but got %v", c.invariant, failure.Violation)
+				}
+			}
+		})
+	}
+}
+
+func TestStaleHolderIsShownButPassesWithoutTheClaim(t *testing.T) {
+	claims := toyClaims
+	claims.Cancels = false
+	report := explore(t, tableOnly, claims, waitsForRenewal)
+	label := report.CrashTable.Cell("while holding", "partition").Label()
+	if report.Status != simtest.Passed || !strings.HasPrefix(label, "stale") {
+		t.Errorf("%s %q, with the cell %q", report.Status, report.Reasons, label)
+	}
+}
+
+func TestAdapterThatFailsWithoutFaultsIsToldSo(t *testing.T) {
+	report := explore(t, tableOnly, toyClaims, noLock)
+	told := slices.ContainsFunc(report.Reasons, func(r string) bool { return strings.Contains(r, "fails without any fault") })
+	if report.Status != simtest.Failed || report.CrashTable != nil || !told {
+		t.Errorf("%s: %q", report.Status, report.Reasons)
+	}
+}
+
+func TestInvalidInputIsNamed(t *testing.T) {
+	empty := func(*simtest.World) locktest.Lock { return locktest.Lock{} }
+	for want, c := range map[string]struct {
+		claims locktest.Claims
+		open   func(*simtest.World) locktest.Lock
+	}{
+		"Claims.Recovery":    {locktest.Claims{}, empty},
+		"Claims.LongestHold": {locktest.Claims{Recovery: time.Minute, LongestHold: -1}, empty},
+		"open is nil":        {toyClaims, nil},
+		"needs Hold":         {toyClaims, empty},
+	} {
+		if _, err := locktest.Explore(tableOnly, c.claims, c.open); !errors.Is(err, simtest.ErrInvalid) || !strings.Contains(err.Error(), want) {
+			t.Errorf("want %q, got %v", want, err)
+		}
+	}
+}

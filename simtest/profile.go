@@ -1,0 +1,64 @@
+package simtest
+
+// Where the real time of slow runs goes. A loop that never waits, in a shutdown or during a fault,
+// can take a search's whole budget without being a violation.
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+)
+
+// profile has one sample for each tick of a supervisor. A run that is shorter than a tick has none.
+type profile struct {
+	mutex      sync.Mutex
+	samples    int
+	goroutines map[string]*hotSpot // by name, since replicas share their code
+}
+
+type hotSpot struct {
+	host    string
+	samples int
+	lines   map[string]int
+}
+
+// profile samples a run of a search.
+func (v *supervisor) profile() {
+	if v.test != nil || v.rerun || v.options.Plan != "" {
+		return
+	}
+	sample := v.monitor.Sample()
+	p := &v.seen.profile
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	p.samples++
+	if sample.Host == "" {
+		return
+	}
+	if p.goroutines == nil {
+		p.goroutines = map[string]*hotSpot{}
+	}
+	spot := cmp.Or(p.goroutines[sample.Goroutine()], &hotSpot{host: sample.Host, lines: map[string]int{}})
+	p.goroutines[sample.Goroutine()] = spot
+	spot.samples++
+	spot.lines[sample.Line()]++
+}
+
+// costliest describes the goroutine that has most of the samples, if they cover a good part of the
+// budget. Otherwise it returns "".
+func (p *profile) costliest(budget time.Duration) string {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	for name, spot := range p.goroutines {
+		if 2*spot.samples <= p.samples || time.Duration(spot.samples)*supervisionTick < max(budget/4, time.Second) {
+			continue
+		}
+		line := slices.MaxFunc(slices.Sorted(maps.Keys(spot.lines)), func(a, b string) int { return spot.lines[a] - spot.lines[b] })
+		return fmt.Sprintf("slow runs have spent %d%% of their time in %s, in %s, mostly at %s. "+
+			"If that is a loop that does not wait, give it a pause", 100*spot.samples/p.samples, spot.host, name, line)
+	}
+	return ""
+}

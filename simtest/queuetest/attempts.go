@@ -1,0 +1,162 @@
+package queuetest
+
+// Safety: whether a job may start again, and what its handler does then.
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+)
+
+// started records an attempt, and decides what it does. It returns nil for an unknown job.
+func (j *judge) started(id string, by crashtable.Actor, now crashtable.Moment) *attempt {
+	i := slices.IndexFunc(j.jobs, func(job *job) bool { return job.id == id && job.enqueued.Event != 0 })
+	if i < 0 {
+		what := fmt.Sprintf("a handler got the job %q, which was not enqueued; the adapter must pass the id on unchanged", id)
+		j.run.Add(crashtable.Harm{Outcome: unknown, Invariant: KnownJobs, Subject: "unknown job", What: what})
+		return nil
+	}
+	job := j.jobs[i]
+	a := &attempt{Actor: by, job: job, start: now, takes: job.script.takes}
+	if job.abandoned || j.finished {
+		return a
+	}
+	a.fails = job.count(failed) < job.script.errors
+	j.noteDeaths(now)
+	j.progressed(job, now)
+	job.owedRetry = nil
+	earlier := job.attempts
+	job.attempts = append(job.attempts, a)
+	j.checkCount(job)
+	if len(earlier) > 0 && !j.mayBeDuplicated(job) && j.Delivery == AtLeastOnce {
+		j.checkSuccession(a, earlier)
+		j.awaitStale(a, earlier[len(earlier)-1])
+	}
+	return a
+}
+
+func (j *judge) ended(a *attempt, how result, now crashtable.Moment) {
+	job := a.job
+	if job.abandoned || j.finished {
+		return
+	}
+	j.checkOverlap(job, now)
+	a.result = how
+	a.end = now
+	j.active = max(j.active, now.Time)
+	if a.probes && how == failed && a == job.attempts[len(job.attempts)-1] && j.isOwedRetry(a) {
+		job.owedRetry = a
+	}
+	if stale := job.staleAttempt(); how == cancelled && stale != nil && !a.stale && !j.run.Disturbed(a.Actor, a.start.Time) {
+		what := fmt.Sprintf("%s loses %s without any fault; %s had lost the job, and reported late", a.Process, job.id, stale.Process)
+		j.add(job, crashtable.Harm{Outcome: unfenced, Invariant: crashtable.Claim(j.Fencing, Fencing), What: what})
+	}
+	if how == cancelled {
+		j.noteUnfinished(a)
+	}
+	if job.count(succeeded) > 1 {
+		j.add(job, crashtable.Harm{Outcome: twice, What: job.id + " was done twice"})
+	}
+}
+
+// noteUnfinished shows an attempt that was cut short, if it was the job's only one.
+func (j *judge) noteUnfinished(a *attempt) {
+	if j.Delivery == AtMostOnce {
+		j.add(a.job, crashtable.Harm{Outcome: dropped, What: "the only attempt of " + a.job.id + " has not finished"})
+	}
+}
+
+// checkCount judges the number of a job's attempts.
+func (j *judge) checkCount(job *job) {
+	starts, hits := len(job.attempts), j.run.Hits()
+	what := fmt.Sprintf("%s has started %d times", job.id, starts)
+	switch {
+	case starts > 2*(maxAttempts+len(hits)):
+		job.abandoned = true
+		j.add(job, crashtable.Harm{Outcome: endless, Invariant: JobsEnd, What: what})
+	case j.mayBeDuplicated(job):
+	case j.Delivery == AtMostOnce && starts > 1:
+		j.add(job, crashtable.Harm{Outcome: twice, Invariant: StartsOnce, What: what})
+	case j.MaxAttempts > 0 && starts > j.MaxAttempts:
+		// A skewed clock can cost any number of attempts.
+		unexplained := starts > j.MaxAttempts+len(hits) && !slices.ContainsFunc(hits, func(h crashtable.Hit) bool { return h.Lasting })
+		what += fmt.Sprintf(", and Claims.MaxAttempts is %d", j.MaxAttempts)
+		j.add(job, crashtable.Harm{Outcome: extraTry, Invariant: crashtable.Claim(unexplained, AttemptsAreBounded), What: what})
+	}
+}
+
+// checkSuccession finds an attempt that nothing has called for: an earlier one is running or has
+// succeeded, and no fault has touched that one. The cause is a stale worker's result if there is
+// such a worker. Otherwise an attempt has had two successors.
+func (j *judge) checkSuccession(a *attempt, earlier []*attempt) {
+	i := slices.IndexFunc(earlier, func(e *attempt) bool {
+		return (e.result == running || e.result == succeeded) && !j.run.Disturbed(e.Actor, e.start.Time)
+	})
+	if i < 0 {
+		return
+	}
+	if j.run.Delayed(a.Process, a.start.Time) { // its claim may be older than the other attempt
+		a.stale = true
+		return
+	}
+	job, state := a.job, "is running it"
+	if earlier[i].result == succeeded {
+		state = "has done it"
+	}
+	what := fmt.Sprintf("%s starts %s again, although %s %s without any fault", a.Process, job.id, earlier[i].Process, state)
+	if stale := job.staleAttempt(); stale != nil {
+		what += fmt.Sprintf("; %s had lost the job, and reported late", stale.Process)
+		j.add(job, crashtable.Harm{Outcome: unfenced, Invariant: crashtable.Claim(j.Fencing, Fencing), What: what})
+		return
+	}
+	j.add(job, crashtable.Harm{Outcome: forked, Invariant: crashtable.Claim(j.OneNextAttempt, OneNextAttempt), What: what})
+}
+
+// lateResult is how long after the end of a fault the result of a stale worker has arrived.
+const lateResult = 2 * time.Second
+
+// awaitStale makes the successor of a stale attempt run until the stale result has arrived, which
+// is when that result can do harm. A late error shows as a further attempt. A late success shows
+// only if the successor fails, and then gets no retry.
+func (j *judge) awaitStale(a, previous *attempt) {
+	heldUp := j.run.IsAlive(previous.Actor) && j.run.Delayed(previous.Process, a.start.Time) &&
+		j.run.Targeted(previous.Process, a.start.Time)
+	if !heldUp || a.job.staleAttempt() != nil {
+		return
+	}
+	previous.stale = true
+	a.takes = max(a.takes, min(j.longestJob(), j.run.Calm()+lateResult-a.start.Time))
+	if !a.fails && !previous.fails && previous.result != cancelled && j.hasAttemptsLeft(a.job) {
+		a.fails = true
+		a.probes = true
+	}
+}
+
+// hasAttemptsLeft is for a job with a stale attempt. The fault behind that has used up no other.
+func (j *judge) hasAttemptsLeft(job *job) bool {
+	return j.MaxAttempts == 0 || len(job.attempts)+len(j.run.Hits())-1 < j.MaxAttempts
+}
+
+// isOwedRetry reports whether only a stale success could keep the queue from retrying a probe.
+func (j *judge) isOwedRetry(probe *attempt) bool {
+	job := probe.job
+	return job.staleAttempt().result == succeeded && !j.run.Disturbed(probe.Actor, probe.start.Time) && j.hasAttemptsLeft(job)
+}
+
+// checkOverlap looks for two attempts that have run together for some time. A handler whose context
+// has ended takes no time to stop.
+func (j *judge) checkOverlap(job *job, now crashtable.Moment) {
+	var awake []*attempt
+	for _, a := range job.attempts {
+		if a.result == running && now.Time-a.start.Time >= time.Millisecond && j.run.IsAwake(a.Actor) {
+			awake = append(awake, a)
+		}
+	}
+	if len(awake) < 2 || job.abandoned || j.mayBeDuplicated(job) {
+		return
+	}
+	what := fmt.Sprintf("%s and %s both run %s, and the context of neither has ended", awake[0].Process, awake[1].Process, job.id)
+	j.add(job, crashtable.Harm{Outcome: overlap, Invariant: crashtable.Claim(j.NoOverlap, NoOverlap), What: what})
+}
