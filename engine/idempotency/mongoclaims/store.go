@@ -90,7 +90,8 @@ func (s *Store) Check(ctx context.Context) error {
 	if err := majority.EnsureTTL(ctx, s.collection); err != nil {
 		return err
 	}
-	merges, err := majority.MergesKeys(ctx, s.collection, "é") // a collation can also ignore only accents
+	// Keys can be any text, and a collation that keeps visible ASCII apart still merges these.
+	merges, err := majority.MergesKeys(ctx, s.collection, "é", "e\u0301")
 	if merges {
 		s.mergesKeys.Store(true)
 	}

@@ -169,18 +169,26 @@ func TestKeysThatACollationMergesStayDifferent(t *testing.T) {
 	}
 }
 
-func TestKeysThatDifferInAnAccentStayDifferent(t *testing.T) {
-	database, ctx := testmongo.Database(t, localmongo.URI(t)), t.Context()
-	check(t, database.CreateCollection(ctx, "idempotency_claims",
-		options.CreateCollection().SetCollation(&options.Collation{Locale: "en", Strength: 1, CaseLevel: true})))
-	s := start(t, database)
-	for _, key := range []idempotency.Key{"cafe", "café"} {
-		_, err := s.charge(ctx, key, "first")
+func TestKeysBeyondVisibleASCIIStayDifferent(t *testing.T) {
+	for _, c := range []struct {
+		collation     options.Collation
+		first, second idempotency.Key
+	}{
+		{options.Collation{Locale: "en", Strength: 1, CaseLevel: true}, "cafe", "café"},
+		{options.Collation{Locale: "en", Alternate: "shifted", MaxVariable: "space"}, "ab", "a b"},
+		{options.Collation{Locale: "en", Strength: 4, Alternate: "shifted"}, "café", "cafe\u0301"},
+	} {
+		database, ctx := testmongo.Database(t, localmongo.URI(t)), t.Context()
+		check(t, database.CreateCollection(ctx, "idempotency_claims", options.CreateCollection().SetCollation(&c.collation)))
+		s := start(t, database)
+		for _, key := range []idempotency.Key{c.first, c.second} {
+			_, err := s.charge(ctx, key, "first")
+			check(t, err)
+		}
+		expired, err := database.Collection("idempotency_claims").DeleteOne(ctx, bson.M{"_id": "billing:" + c.first})
 		check(t, err)
-	}
-	expired, err := database.Collection("idempotency_claims").DeleteOne(ctx, bson.M{"_id": "billing:cafe"})
-	check(t, err)
-	if got, err := start(t, database).charge(ctx, "café", "second"); got != "first" || err != nil || expired.DeletedCount != 1 {
-		t.Errorf("after the first key has expired: got %q, %v", got, err)
+		if got, err := start(t, database).charge(ctx, c.second, "second"); got != "first" || err != nil || expired.DeletedCount != 1 {
+			t.Errorf("%+q, after the first key has expired: got %q, %v", c.second, got, err)
+		}
 	}
 }
