@@ -260,3 +260,61 @@ func TestHealthDoesNotWaitForTheCheckOfIndexes(t *testing.T) {
 		}
 	})
 }
+
+// Operators hide an index to try out the effect of dropping it.
+func TestAnIndexThatIsHiddenAndThenDroppedIsReportedTwice(t *testing.T) {
+	for _, name := range []string{"pulse_deliveries_expires_at_ttl", lifecycle.IndexDelivery} {
+		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+			options, reports := s.collecting("billing")
+			eng := s.engine(options)
+			world := s.platform.(*virtualPlatform).world
+			hide := mongosim.Modification{IndexName: name, Hidden: new(true)}
+			_, _, err := world.Model().CollMod(mongosim.Caller{Now: world.ServerNow()}, sim.Database, "orionjs.pulse.deliveries", hide)
+			if err != nil {
+				s.Fatal(err)
+			}
+			s.probeFor(eng, 2)
+			s.dropIndex("deliveries", name)
+			s.probeFor(eng, 3)
+			if reports.count() != 2 || !strings.Contains(reports.list(), "no such index") {
+				s.Errorf("want two reports of %s, got %q", name, reports.list())
+			}
+		})
+	}
+}
+
+// slowBuild is a store that calls wait before it builds indexes of the events.
+type slowBuild struct {
+	store.Store
+	wait func(context.Context) error
+}
+
+func (b slowBuild) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+	if c.Kind == store.CreateIndexes && c.Collection == "orionjs.pulse.events" {
+		if err := b.wait(ctx); err != nil {
+			return store.Reply{}, err
+		}
+	}
+	return b.Store.Run(ctx, c)
+}
+
+func TestHealthNoticesALostUniqueIndexDuringTheBuildOfAnother(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		options, reported := s.reporting("billing")
+		var build time.Duration
+		options.Store = slowBuild{s.store(), func(ctx context.Context) error { return s.pause(ctx, build) }}
+		eng := s.engine(options)
+		build = 5 * time.Minute
+		s.dropIndex("events", "pulse_events_topic_created_id")
+		s.probeFor(eng, 2)
+		_ = s.pause(s.ctx, time.Second)
+		s.dropIndex("deliveries", lifecycle.IndexDelivery)
+		s.probeFor(eng, 1) // it answers from the last check
+		_ = s.pause(s.ctx, time.Second)
+		if err := eng.Health(s.ctx); !errors.Is(err, engine.ErrIndex) || !reported(lifecycle.IndexDelivery) {
+			s.Errorf("Health says %v; reported: %v", err, reported(lifecycle.IndexDelivery))
+		}
+		_ = s.pause(s.ctx, build)
+		s.probeFor(eng, 1)
+	})
+}

@@ -36,6 +36,14 @@ func sameIfUnhidden(wanted store.Index, actual bson.D) bool {
 	return sameIndex(wanted, slices.DeleteFunc(slices.Clone(actual), isHidden))
 }
 
+// found describes what exists in place of the wanted index.
+func (d defect) found() string {
+	if d.actual == nil {
+		return noSuchIndex
+	}
+	return describe(d.actual)
+}
+
 // rebuildable reports whether a running engine builds the index again. It never builds a TTL index,
 // since that deletes the documents which an operator may have dropped it to keep.
 func (d defect) rebuildable() bool { return d.actual == nil && d.wanted.ExpireAfterSeconds == nil }

@@ -35,16 +35,17 @@ const (
 type Keeper struct {
 	Setup
 	defects   map[string][]defect // by collection, as of its last check
-	reported  map[string]bool     // by index name
+	reported  map[string]string   // by index name: what the last report found
 	refusals  map[string]error    // by index name: why the server refused the last build
 	checkedAt time.Duration       // monotonic
 	running   bool                // its task
+	checking  bool                // a second task, which only checks
 }
 
 // NewKeeper returns the keeper of indexes that Prepare has just checked.
 func NewKeeper(s Setup) *Keeper {
 	return &Keeper{
-		Setup: s, defects: map[string][]defect{}, reported: map[string]bool{}, refusals: map[string]error{},
+		Setup: s, defects: map[string][]defect{}, reported: map[string]string{}, refusals: map[string]error{},
 		checkedAt: s.Now(),
 	}
 }
@@ -74,7 +75,7 @@ func (k *Keeper) awaited(d defect) bool {
 // the database, but starts the next check if one is due.
 func (k *Keeper) Health() error {
 	if k.Now() >= k.checkedAt+healthInterval {
-		k.Suspect()
+		k.startCheck()
 	}
 	for _, d := range k.allDefects() {
 		if d.allowsDuplicates() {
@@ -82,6 +83,22 @@ func (k *Keeper) Health() error {
 		}
 	}
 	return nil
+}
+
+// startCheck does not wait for a running task, which may be in a long build or backing off.
+func (k *Keeper) startCheck() {
+	if !k.running {
+		k.Suspect()
+		return
+	}
+	if k.checking || k.Closing {
+		return
+	}
+	k.checking = true
+	k.Go("index check", func() {
+		defer func() { k.checking = false }()
+		_ = k.Supervise(k.checkAll) // it reports the error
+	})
 }
 
 // Poll calls Suspect if the last check is long ago.
@@ -145,16 +162,24 @@ func (k *Keeper) Suspect() {
 // restore builds the unique indexes first, because writes wait for them. They also get commands of
 // their own, because a command builds all of its indexes or none, and one duplicate makes it fail.
 func (k *Keeper) restore() error {
+	errs := []error{k.checkAll()}
+	for _, unique := range []bool{true, false} {
+		for _, c := range k.collections() {
+			errs = append(errs, k.rebuild(k.UntilClosing, c, unique))
+		}
+	}
+	if k.Closing {
+		return nil
+	}
+	return errors.Join(errs...)
+}
+
+func (k *Keeper) checkAll() error {
 	k.checkedAt = k.Now()
 	var errs []error
 	for _, c := range k.collections() {
 		errs = append(errs, k.Check(k.UntilClosing, c.name))
 		k.reportDefects(c)
-	}
-	for _, unique := range []bool{true, false} {
-		for _, c := range k.collections() {
-			errs = append(errs, k.rebuild(k.UntilClosing, c, unique))
-		}
 	}
 	if k.Closing {
 		return nil
@@ -167,10 +192,10 @@ func (k *Keeper) restore() error {
 func (k *Keeper) reportDefects(c collection) {
 	var lost []store.Index
 	for _, d := range k.defects[c.name] {
-		if k.reported[d.wanted.Name] {
+		if k.reported[d.wanted.Name] == d.found() {
 			continue
 		}
-		k.reported[d.wanted.Name] = true
+		k.reported[d.wanted.Name] = d.found()
 		switch {
 		case d.rebuildable():
 			lost = append(lost, d.wanted)
@@ -221,11 +246,8 @@ func (k *Keeper) allDefects() []defect {
 
 func (k *Keeper) errorOf(d defect) error {
 	problem := IndexProblem{
-		Collection: d.collection, Index: d.wanted.Name, Expected: describeWanted(d.wanted), Actual: noSuchIndex,
+		Collection: d.collection, Index: d.wanted.Name, Expected: describeWanted(d.wanted), Actual: d.found(),
 		Cause: k.refusals[d.wanted.Name],
-	}
-	if d.actual != nil {
-		problem.Actual = describe(d.actual)
 	}
 	return k.IndexError(problem)
 }
