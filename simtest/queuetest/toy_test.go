@@ -105,8 +105,8 @@ func (q toy) work(stop context.Context, _ *simtest.Process, handle queuetest.Han
 	if q.bug == needsItsWakeUp {
 		wake = db.Subscribe(ctx, "wake").Channel()
 	}
-	for ; stop.Err() == nil; time.Sleep(2 * time.Second) {
-		if wake != nil {
+	for idle := false; stop.Err() == nil; time.Sleep(2 * time.Second) {
+		if wake != nil && idle {
 			select {
 			case <-wake:
 			case <-stop.Done():
@@ -118,7 +118,8 @@ func (q toy) work(stop context.Context, _ *simtest.Process, handle queuetest.Han
 		}
 		token := rand.Text()
 		entry, err := db.Eval(ctx, claim, nil, token, q.attempts, q.bug == forgetsAttempts).Text()
-		if err == nil {
+		idle = err != nil
+		if !idle {
 			q.finish(stop, db, token, entry, q.run(stop, db, token, entry, handle))
 		}
 	}
@@ -167,9 +168,6 @@ func (q toy) finish(stop context.Context, db *redis.Client, token, entry string,
 		if db.Eval(ctx, addCopy, nil, token, entry).Err() == nil {
 			db.Eval(ctx, succeed, nil, token, entry)
 		}
-	case q.bug == needsItsWakeUp:
-		db.Eval(ctx, retry, nil, token, entry)
-		db.Publish(ctx, "wake", entry)
 	case q.bug == unfencedError:
 		db.Eval(ctx, retry, nil, "", entry)
 	case q.bug == neverRetries:

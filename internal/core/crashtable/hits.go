@@ -64,8 +64,8 @@ func (r *Run) fired(fault faults.Fault, process string, now time.Duration) {
 	if definition.Harmless {
 		return
 	}
-	if fault.Kind == faults.Drop && slices.ContainsFunc(r.hits, func(h Hit) bool { return h.Kind == faults.Drop }) {
-		return // one fault drops many notifications
+	if fault.Kind == faults.Drop { // one fault drops several notifications, and counts at the last
+		r.hits = slices.DeleteFunc(r.hits, func(h Hit) bool { return h.Kind == faults.Drop })
 	}
 	hit := Hit{Actor: Actor{process, r.lives[process]}, Kind: fault.Kind, Span: fault.Span.Abs(), At: now, End: now}
 	hit.Lasting = definition.Lasts == injection.UntilHealed || fault.Count == faults.All

@@ -76,16 +76,43 @@ func Plans(subject *Subject, x *search.Searcher) (*Table, []Plan) {
 			continue
 		}
 		p.span = span
-		for _, c := range chooser.choose(span) {
+		calls := chooser.choose(span)
+		for _, c := range calls {
 			p.atCall(c)
 		}
 		if span.Shape == During {
 			p.atTime(span.From.Time + intoSpan)
+			p.failOverAtAnyCall(chooser.calls)
 		}
-		p.skewClocks()
+		if p.beginsWindow() {
+			if len(calls) == 0 {
+				p.withoutCalls()
+			}
+			p.skewClocks()
+		}
 		p.dropNotifications()
 	}
 	return p.table, p.plans
+}
+
+// beginsWindow reports whether the span is the first of its window.
+func (p *planner) beginsWindow() bool {
+	first := slices.IndexFunc(p.spans, func(s Span) bool { return s.Window == p.span.Window })
+	return p.spans[first] == p.span
+}
+
+// withoutCalls covers a window whose state is only in memory, as that of a retry may be.
+func (p *planner) withoutCalls() {
+	if p.span.Shape == Trailing && p.span.To.Time-p.span.From.Time > burst {
+		p.atTime(p.span.From.Time + burst)
+	}
+}
+
+// failOverAtAnyCall also reaches a span whose own process makes no call.
+func (p *planner) failOverAtAnyCall(all []call) {
+	if i := slices.IndexFunc(all, p.span.contains); i >= 0 && !all[i].Of(faultspec.Network) {
+		p.failOver(all[i])
+	}
 }
 
 // outage is the span of a fault that outlasts the subject's leases, and the reaping that follows.
@@ -159,6 +186,11 @@ func (p *planner) atCall(c call) {
 		p.add(lostRequest, c.Site, faults.LoseCall, faults.Before, 0)
 	}
 	p.add(lostReply, c.Site, faults.LoseReply, faults.Unanswered, 0)
+	p.failOver(c)
+}
+
+// failOver adds the failure of the server that a call goes to.
+func (p *planner) failOver(c call) {
 	switch c.Backend {
 	case faultspec.Redis:
 		p.add(failover, c.Site, faults.RedisFailover, faults.After, 0)
@@ -195,10 +227,6 @@ func receipt(sent search.Site) search.Site {
 // skewClocks steps the clock of the span's process as the span begins. During a span, the clock of
 // a rival matters too, since that may judge the lease.
 func (p *planner) skewClocks() {
-	first := slices.IndexFunc(p.spans, func(s Span) bool { return s.Window == p.span.Window })
-	if p.spans[first] != p.span {
-		return
-	}
 	processes := []string{p.span.Process}
 	at := max(time.Millisecond, p.span.From.Time-time.Millisecond)
 	if p.span.Shape == During {
@@ -212,7 +240,9 @@ func (p *planner) skewClocks() {
 	}
 }
 
-// dropNotifications drops all notifications from the first one of the span on.
+// dropNotifications drops the first notification of the span. Each process counts its own, and the
+// fault ends when one of them reaches the count: with 2, every listener misses that notification. A
+// loss for good would accuse a queue whose recovery notifies again, and no server behaves so.
 func (p *planner) dropNotifications() {
 	j := p.search.Baseline
 	notifications := slices.Clone(j.Pushed)
@@ -221,7 +251,7 @@ func (p *planner) dropNotifications() {
 			notifications = append(notifications, journal.Push{Process: j.Events[i].Process, Before: i})
 		}
 	}
-	drop := faults.Fault{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All}
+	drop := faults.Fault{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: 2}
 	counts := map[int]int{} // by process
 	for _, n := range notifications {
 		counts[n.Process]++

@@ -166,7 +166,7 @@ func (c *chooser) belongs(span Span, one call) bool {
 		return one.Peer == span.Process && span.adjoins(one)
 	case own && (span.Shape == During || span.adjoins(one)):
 		return true
-	case c.idle[one.key] || len(c.windows[one.key]) > 0:
+	case c.idle[one.key] || (!known && len(c.windows[one.key]) > 0): // a poll or a heartbeat
 		return false
 	}
 	// Any worker may prepare the work that another one then claims.
