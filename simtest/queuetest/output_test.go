@@ -61,7 +61,7 @@ func TestBrokenCellLeadsToItsCommandAndItsPage(t *testing.T) {
 }
 
 func TestKeptPlanFailsAgainWithoutASearch(t *testing.T) {
-	t.Chdir(t.TempDir())
+	t.Cleanup(func() { os.RemoveAll("testdata") }) // plans are kept beside the test, which has no other data
 	t.Setenv("FENCEPOST_KEEP", "yes")
 	for _, want := range []string{"\nkept      ", "fails again: " + queuetest.JobsEnd} {
 		r := &recorder{TB: t}

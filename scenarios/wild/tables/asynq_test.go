@@ -48,7 +48,8 @@ func TestAsynq(t *testing.T) {
 // The claim is too short for asynq's lease, so the crash is a failure that has a timeline.
 func TestTimelineHasTheLibrarysLinesAndLogs(t *testing.T) {
 	claims := queuetest.Claims{Delivery: queuetest.AtLeastOnce, Recovery: 20 * time.Second, LongestJob: 45 * time.Second}
-	report := must(queuetest.Explore(simtest.Options{Plan: "crash process=any point=time.40s span=1s"}, claims, openAsynq))
+	const plan = "crash process=worker-1 point=time.50s span=1s\ncrash process=worker-2 point=time.50s span=1s"
+	report := must(queuetest.Explore(simtest.Options{Plan: plan}, claims, openAsynq))
 	if len(report.Failures) == 0 {
 		t.Fatal("the crash was harmless")
 	}
