@@ -12,6 +12,7 @@ tests:
 # stress:
 #   packages: [./...]
 #   budget: 1m
+#   against: origin/main              # fail only for what this revision lacks
 
 # Your service as real processes, with faults injected. Give it short leases.
 # chaos:
