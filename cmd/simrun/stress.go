@@ -253,8 +253,11 @@ func mergeStress(c *call, output stressOutput, report, patches string) error {
 	if err != nil {
 		return err
 	}
-	if outcome.Interrupted {
+	switch {
+	case outcome.Interrupted:
 		err = errors.New("a shard was interrupted")
+	case outcome.Undecided != "":
+		err = errors.New("a shard has no verdict: " + outcome.Undecided)
 	}
 	printer := output.printer(c, report)
 	outcome.Tell(printer)

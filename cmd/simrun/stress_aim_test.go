@@ -136,3 +136,38 @@ func TestAReplayFollowsMovedLinesAndNeverClaimsAFix(t *testing.T) {
 	editFile(t, "pool.go", faultyOrder, rightOrder)
 	wantParts(t, stressOutputOf(t, exitHolds, shellWords(line)...), "a replay that passes does not show a fix")
 }
+
+func TestAFailureIsNotGoneIfItIsOnlyRewordedMovedOrSkipped(t *testing.T) {
+	inFlakyExample(t)
+	flags := []string{"--failure", "jobs have finished", "--against", "HEAD", "--no-real-runs", "--budget=2s"}
+	editFile(t, "pool_test.go", "%d of 3 jobs have finished", "only %d are done")
+	wantParts(t, stressOutputOf(t, exitViolated, flags...), "unchanged: ")
+
+	git(t, "checkout -q .")
+	git(t, "mv pool_test.go wait_test.go")
+	wantParts(t, stressOutputOf(t, exitViolated, flags...), "unchanged: ")
+
+	editFile(t, "wait_test.go", "func TestWaitCountsEveryJob(t *testing.T) {",
+		"func TestOther(*testing.T) {}\nfunc TestWaitCountsEveryJob(t *testing.T) { t.Skip()")
+	wantParts(t, stressOutputOf(t, exitUsage, append(flags, "--report=out")...), "not compared: ")
+	wantParts(t, readFile(t, "out/summary.md"), "nothing says that it is fixed")
+}
+
+func TestAFailureOfEveryRunIsNewOnlyOnceAndANewPackageIsCompared(t *testing.T) {
+	inFlakyExample(t)
+	flags := []string{"--against", "HEAD", "-failfast", "--budget=1s", "."}
+	editFile(t, "pool.go", "p.finished.Add(1)", "p.finished.Add(0)")
+	wantInOrder(t, stressOutputOf(t, exitViolated, flags...), "new: ", "at HEAD: fails in run ", "in the working tree: fails in every run")
+
+	commit(t)
+	editFile(t, "pool.go", "// Go starts a job.", "// Go starts one job.")
+	if err := os.CopyFS("copy", os.DirFS("sleepy")); err != nil {
+		t.Fatal(err)
+	}
+	editFile(t, "copy/sleepy_test.go", "!saved.Load()", "saved.Load()")
+	out := stressOutputOf(t, exitViolated, append(flags, "./copy")...)
+	wantInOrder(t, out, "new: example.com/flaky/copy ", "unchanged: example.com/flaky ", "1 fail, ")
+	if strings.Contains(out, "WARNING") {
+		t.Error(out)
+	}
+}

@@ -13,8 +13,7 @@ import (
 )
 
 const (
-	// alwaysJudged is how many failures of one line are judged. After that, one is judged each time
-	// their count has doubled.
+	// The first alwaysJudged failures at a line are judged, and then only the 16th, the 32nd and so on.
 	alwaysJudged = 8
 	// otherSchedules is how many more runs must fail at a line, for that line to fail always.
 	otherSchedules = 30
@@ -77,7 +76,7 @@ func (s *Search) recordPause(f *finding.Failure, margin time.Duration) {
 	case slow == nil: // it needs switches too
 		f = s.shrink(f)
 	case margin > 0 && margin <= longestPause(slow.Outcome.Plan):
-		// One run tells whether this point beats the margin.
+		// If the test passes with 80% of the best known margin, this pause is no better.
 		f = withSpan(slow, margin*4/5)
 	default:
 		f = slow

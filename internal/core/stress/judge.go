@@ -1,7 +1,8 @@
 package stress
 
 // Whether a failing run shows a bug, or only that the test assumes a fast machine. The class
-// follows from the pause that the failure needs. Nothing else decides a class.
+// follows from the pause that the failure needs. failures.go adds two cases: a margin below
+// Options.Margin fails, and a line that fails in every run is left to a real run.
 
 import (
 	"slices"
@@ -132,7 +133,7 @@ func judgeCrash(f *finding.Failure) Class {
 	return Fails
 }
 
-// needsWindow reports whether a goroutine has to go on in the middle of a timer's work. Otherwise
+// needsWindow reports whether the paused goroutine has to resume at a certain moment. Otherwise
 // any pause that is long enough will do, as when the code compares the clock with a time to live.
 func needsWindow(f *finding.Failure) bool {
 	if withSpan(f, injection.MaxPause) != nil {

@@ -25,7 +25,7 @@ const (
 	roundsPerLine = 40
 	// leastRounds is the length of the shortest search of a test whose schedule can vary.
 	leastRounds = 10
-	// seedsTried is the same for a test in which the seed decides something.
+	// seedsTried is the least number of rounds if the seed affects the run, as through a map's order.
 	seedsTried = 200
 	// infrastructureWeight is how many lines of net/http and its like count as one of the user's.
 	infrastructureWeight = 4
@@ -100,6 +100,8 @@ func (s *Search) Try(trial Trial) (runner.Attempt, error) {
 func (s *Search) Find() ([]finding.Failure, error) {
 	s.State.prepare()
 	switch {
+	case s.Fatal != nil && s.Target.Match(s.Fatal.Violation) == NoSymptom:
+		return nil, errors.New("another failure ends its process: " + s.Fatal.Violation.Headline())
 	case s.Fatal != nil:
 		s.State.Runs++
 		s.State.Complete = true
@@ -184,7 +186,7 @@ func (s *Search) rounds() error {
 func (s *Search) isComplete() bool {
 	state := &s.State
 	switch {
-	case s.isForced():
+	case s.hasOneRun():
 		return true
 	case s.Target != nil:
 		return s.hasAnswer()
@@ -201,8 +203,8 @@ func (s *Search) isComplete() bool {
 	return state.Rounds >= needed
 }
 
-// isForced reports whether the runs have shown nothing that another plan or seed could change.
-func (s *Search) isForced() bool {
+// hasOneRun reports whether no other plan or seed can change the test's run.
+func (s *Search) hasOneRun() bool {
 	state := &s.State
 	varies := state.Concurrent || state.Timed || state.Chooses || state.StartsTried < state.Starts
 	return state.Finished && !varies && !s.Faults && s.Shuffle == 0

@@ -34,6 +34,8 @@ type Symptom struct {
 	Message string
 	// At has the lines at which the failure was reported. Its File has no folder.
 	At Lines
+	// Also is a second line that the failure's site must have, as the other access of a data race.
+	Also Lines
 	// MayHaveMoved lets the failure match at any line of that file.
 	MayHaveMoved bool
 }
@@ -46,6 +48,10 @@ type Lines struct {
 
 func (l Lines) contain(file string, line int) bool {
 	return l.File == file && l.From <= line && line <= l.To
+}
+
+func (l Lines) isIn(text string) bool {
+	return slices.ContainsFunc(finding.LinesIn(text), func(at finding.Source) bool { return l.contain(at.File(), at.Line) })
 }
 
 // Match is how well a failure matches a target.
@@ -79,6 +85,11 @@ func (t *Target) NeedsRaceDetector() bool {
 // MayBeARace reports whether a data race can match.
 func (t *Target) MayBeARace() bool {
 	return t == nil || slices.ContainsFunc(t.Symptoms, func(s Symptom) bool { return s.Kind == ARace || s.Kind == "" })
+}
+
+// MayBeAHang reports whether the target names a hang.
+func (t *Target) MayBeAHang() bool {
+	return slices.ContainsFunc(t.Symptoms, func(s Symptom) bool { return s.Kind == AHang })
 }
 
 // IsIn reports whether the output of a real run that has failed shows the target. A log has other
@@ -127,6 +138,9 @@ func (s Symptom) match(v finding.Violation) Match {
 	}
 	if s.At.File == "" {
 		return Exact
+	}
+	if s.Also.File != "" && !(s.At.isIn(v.Site) && s.Also.isIn(v.Site)) {
+		return NoSymptom
 	}
 	// The line may be the site, or a frame of a stack in the message.
 	best := NoSymptom

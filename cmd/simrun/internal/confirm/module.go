@@ -33,9 +33,11 @@ type project struct {
 	modules                           map[string]Module // by the folder of each package of the test
 }
 
-func goCommand(ctx context.Context, arguments ...string) ([]byte, error) {
+// goCommand keeps its work files in TempDir, since a cancelled command does not remove them.
+func (t Test) goCommand(ctx context.Context, arguments ...string) ([]byte, error) {
 	var problems bytes.Buffer
 	command := exec.CommandContext(ctx, "go", arguments...)
+	command.Env = append(command.Environ(), "GOTMPDIR="+t.TempDir)
 	command.Stderr = &problems
 	out, err := command.Output()
 	if err != nil {
@@ -46,12 +48,12 @@ func goCommand(ctx context.Context, arguments ...string) ([]byte, error) {
 }
 
 func loadProject(ctx context.Context, f Test) (p project, err error) {
-	out, err := goCommand(ctx, "env", "-json", "GOMOD", "GOWORK", "GOMODCACHE", "GOROOT")
+	out, err := f.goCommand(ctx, "env", "-json", "GOMOD", "GOWORK", "GOMODCACHE", "GOROOT")
 	if err = errors.Join(err, json.Unmarshal(out, &p)); err != nil {
 		return p, err
 	}
 	p.modules = map[string]Module{}
-	out, err = goCommand(ctx, append(append([]string{"list", "-test", "-deps", "-json=Dir,ImportPath,Module"}, f.BuildFlags...), f.ImportPath)...)
+	out, err = f.goCommand(ctx, append(append([]string{"list", "-test", "-deps", "-json=Dir,ImportPath,Module"}, f.BuildFlags...), f.ImportPath)...)
 	for decoder := json.NewDecoder(bytes.NewReader(out)); err == nil && decoder.More(); {
 		var listed struct {
 			Dir, ImportPath string

@@ -80,7 +80,7 @@ func (b *Binary) rebuild(ctx context.Context, files sources) error {
 		}
 		arguments = append(arguments, "-overlay="+path)
 	}
-	_, err := goCommand(ctx, append(arguments, b.ImportPath)...)
+	_, err := b.goCommand(ctx, append(arguments, b.ImportPath)...)
 	return err
 }
 

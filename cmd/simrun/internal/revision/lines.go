@@ -3,8 +3,11 @@ package revision
 // Where a line of one side is on the other.
 
 import (
+	"maps"
+	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -46,46 +49,71 @@ func spanOf(first, count string) span {
 	return s
 }
 
-// ToTree returns the lines of the working tree that correspond to a line of the revision. path is
-// that of the file in the export.
-func (r *Revision) ToTree(path string, line int) (from, to int) {
-	return follow(r.hunksOf(r.Root, path), line)
+// Moved is where a line of one side is on the other.
+type Moved struct {
+	// From and To are equal for a line that has only moved.
+	From, To int
+	// Rewritten says that the change has replaced the line. The range then has all lines that the
+	// change has written there.
+	Rewritten bool
+	// Lost says that the file has no place for the line on the other side.
+	Lost bool
 }
 
-// ToRevision is the inverse of ToTree. path is that of the file in the working tree.
-func (r *Revision) ToRevision(path string, line int) (from, to int) {
+// ToTree follows a line of the revision. path is that of the file in the export, or its bare name.
+func (r *Revision) ToTree(path string, line int) Moved {
+	return follow(r.hunks[r.relative(r.Root, path)], line)
+}
+
+// ToRevision follows a line of the working tree. An added line is not lost, since the revision
+// cannot have it elsewhere, unless its whole file is new, as after a rename.
+func (r *Revision) ToRevision(path string, line int) Moved {
+	relative := r.relative(r.tree, path)
+	if _, err := os.Stat(filepath.Join(r.Root, relative)); err != nil && relative != "" {
+		return Moved{Lost: true}
+	}
 	var reversed []hunk
-	for _, h := range r.hunksOf(r.tree, path) {
+	for _, h := range r.hunks[relative] {
 		reversed = append(reversed, hunk{before: h.after, after: h.before})
 	}
-	return follow(reversed, line)
+	moved := follow(reversed, line)
+	moved.Lost = false
+	return moved
 }
 
-func (r *Revision) hunksOf(root, path string) []hunk {
+// relative returns the path of a file from the root of its side, or "" for a file outside it. A
+// bare name stands for the changed file of that name, if there is only one.
+func (r *Revision) relative(root, path string) string {
+	if !filepath.IsAbs(path) {
+		names := slices.DeleteFunc(slices.Collect(maps.Keys(r.hunks)), func(name string) bool { return filepath.Base(name) != path })
+		if len(names) != 1 {
+			return ""
+		}
+		return names[0]
+	}
 	if real, err := filepath.EvalSymlinks(path); err == nil {
 		path = real
 	}
 	relative, err := filepath.Rel(root, path)
-	if err != nil {
-		return nil
+	if err != nil || !filepath.IsLocal(relative) {
+		return ""
 	}
-	return r.hunks[relative]
+	return relative
 }
 
-// follow returns the one line to which an unchanged line has moved. A line that was changed or
-// removed may now be at any line that the change has written, so follow returns the range of those.
-func follow(hunks []hunk, line int) (from, to int) {
+func follow(hunks []hunk, line int) Moved {
 	shift := 0
 	for _, h := range hunks {
 		last := h.before.first + max(0, h.before.count-1)
 		switch {
 		case h.before.count > 0 && h.before.first <= line && line <= last:
-			return writtenNear(hunks, h)
+			from, to := writtenNear(hunks, h)
+			return Moved{From: from, To: to, Rewritten: h.after.count > 0, Lost: h.after.count == 0}
 		case last < line:
 			shift += h.after.count - h.before.count
 		}
 	}
-	return line + shift, line + shift
+	return Moved{From: line + shift, To: line + shift}
 }
 
 // writtenNear returns the lines of a hunk and of the hunks close to it. A diff often splits one

@@ -107,6 +107,16 @@ func (r *Revision) Inside(ctx context.Context, use func() error) error {
 	if err != nil {
 		return err
 	}
+	if workspace := os.Getenv("GOWORK"); filepath.IsAbs(workspace) { // it would select the working tree's modules
+		exported := filepath.Join(r.Root, r.relative(r.tree, workspace))
+		if info, err := os.Stat(exported); err != nil || info.IsDir() {
+			exported = "off"
+		}
+		defer os.Setenv("GOWORK", workspace)
+		if err := os.Setenv("GOWORK", exported); err != nil {
+			return err
+		}
+	}
 	inside := filepath.Join(r.Root, r.here)
 	if err := errors.Join(os.MkdirAll(inside, 0o777), os.Chdir(inside)); err != nil {
 		return err

@@ -79,11 +79,19 @@ func TestLinesAreFollowedInBothDirections(t *testing.T) {
 	inRepository(t)
 	write(t, "store/store.go", strings.Replace(store, "Get() {\n", "Get() {\n\tprintln()\n\tprintln()\n", 1))
 	r := openHead(t)
-	if from, to := r.ToTree(filepath.Join(r.Root, "store/store.go"), 7); from != 9 || to != 9 {
-		t.Errorf("line 7 is now %d to %d, want 9", from, to)
+	if err := r.Inside(t.Context(), func() error { return nil }); err != nil {
+		t.Fatal(err)
 	}
-	if from, to := r.ToRevision(filepath.Join(r.tree, "store/store.go"), 9); from != 7 || to != 7 {
-		t.Errorf("line 9 was %d to %d, want 7", from, to)
+	for i, c := range []struct{ got, want Moved }{
+		{r.ToTree(filepath.Join(r.Root, "store/store.go"), 7), Moved{From: 9, To: 9}},
+		{r.ToTree("store.go", 7), Moved{From: 9, To: 9}},
+		{r.ToTree("/a/dependency/store.go", 7), Moved{From: 7, To: 7}},
+		{r.ToRevision(filepath.Join(r.tree, "store/store.go"), 9), Moved{From: 7, To: 7}},
+		{r.ToRevision(filepath.Join(r.tree, "store/renamed.go"), 9), Moved{Lost: true}},
+	} {
+		if c.got != c.want {
+			t.Errorf("case %d: got %+v, want %+v", i, c.got, c.want)
+		}
 	}
 	change, err := r.Change(t.Context(), []string{"./..."}, nil)
 	if functions := change.Functions; err != nil || len(functions) != 1 || functions[0].From != 3 || functions[0].To != 6 {
@@ -124,6 +132,21 @@ func TestTheRevisionIsExportedWithoutTouchingTheRepository(t *testing.T) {
 	r.Close()
 	if _, err := os.Stat(r.Root); err == nil || !maps.Equal(before, snapshot(t)) {
 		t.Error("the export is left behind, or the repository has changed")
+	}
+}
+
+func TestTheRevisionDoesNotUseTheWorkspaceOfTheWorkingTree(t *testing.T) {
+	inRepository(t)
+	write(t, "go.work", "go 1.26\n\nuse .\n")
+	r := openHead(t)
+	t.Setenv("GOWORK", filepath.Join(r.tree, "go.work"))
+	var folder []byte
+	err := r.Inside(t.Context(), func() (err error) {
+		folder, err = exec.Command("go", "list", "-f={{.Dir}}", "m/store").Output()
+		return err
+	})
+	if err != nil || !strings.HasPrefix(string(folder), r.Root) {
+		t.Errorf("%s, %v", folder, err)
 	}
 }
 

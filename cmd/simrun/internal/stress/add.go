@@ -81,7 +81,8 @@ func (t *Test) addExtent(job slice, result core.Result, took time.Duration) {
 
 func (t *Test) addNote(note core.Note) { t.Notes = core.WithNote(t.Notes, note) }
 
-// addFinding reports whether a finding is a result now. It replaces an earlier one of its line.
+// addFinding stores a finding, in place of a margin at the same line. It returns false if the
+// finding still needs a real run, or has not replayed.
 func (t *Test) addFinding(f *Finding) bool {
 	switch {
 	case f.Class == core.AlwaysFails:
@@ -98,8 +99,8 @@ func (t *Test) addFinding(f *Finding) bool {
 	return true
 }
 
-// doubt records a failure for which the simulation may be to blame. A test that depends on what is
-// not simulated has no margins either.
+// doubt marks a test as not simulated, because of a failure for which the simulation may be to
+// blame. It drops the test's margins, which are no longer reliable.
 func (t *Test) doubt(f *Finding, reason string) {
 	t.Findings = slices.DeleteFunc(t.Findings, func(known *Finding) bool { return known.Class == core.Timing })
 	t.Doubtful = f

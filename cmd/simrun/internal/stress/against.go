@@ -1,33 +1,25 @@
 package stress
 
 // Comparing the working tree with a git revision. Each failure of one side is sought on the other
-// side, first by its own plan, and then by a search that is aimed at it.
+// side, as seek.go describes. The stages divide one budget.
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/revision"
-	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/page"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 )
 
-const (
-	// longestWait is the longest pause that looks for a failure again. A fix may have made a sleep
-	// of any length, up to the timeout of go test.
-	longestWait = 9 * time.Minute
-	// leastSeeking is the least time for finding failures on the other side.
-	leastSeeking = 10 * time.Second
-)
-
-// ErrNotAtRevision is returned with an outcome in which neither side shows the given failure.
-var ErrNotAtRevision = errors.New("the revision does not show the failure either, so nothing says that it is fixed")
+// longestWait is the longest pause that is tried in the working tree. It is just under the timeout
+// of go test, so that a longer sleep cannot pass for a fix.
+const longestWait = 9 * time.Minute
 
 // compare implements --against.
 func (c *Config) compare(ctx context.Context, listener Listener) (*Outcome, error) {
@@ -47,6 +39,12 @@ func (c *Config) compare(ctx context.Context, listener Listener) (*Outcome, erro
 	}
 	o.Revision = c.Against
 	o.Folders = o.Folders.with(rev.Root)
+	if o.Interrupted { // a search that was cut short is no evidence
+		o.Comparisons = nil
+	}
+	if err != nil {
+		o.Undecided = err.Error()
+	}
 	o.Tell(listener)
 	return o, err
 }
@@ -59,17 +57,15 @@ func (o *Outcome) Tell(listener Listener) {
 	o.tellResults(listener)
 }
 
-// atRevision returns the configuration for a search of the revision, which only has to tell whether
-// a failure occurs there.
-func (c *Config) atRevision(budget time.Duration) *Config {
-	old := *c
-	old.Budget = budget
-	old.NoRealRuns = true
-	old.Report = ""
-	old.Shard = Shard{}
-	old.Changed = nil
-	old.FailFast = false
-	return &old
+// auxiliary returns the configuration for a search that only has to tell whether failures occur.
+func (c *Config) auxiliary(budget time.Duration) *Config {
+	other := *c
+	other.Budget = budget
+	other.Report = ""
+	other.Shard = Shard{}
+	other.Changed = nil
+	other.FailFast = false
+	return &other
 }
 
 // compareTarget searches both sides for the given failure.
@@ -77,7 +73,7 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 	var old *session
 	listener.Announce("searching " + c.Against)
 	err := rev.Inside(ctx, func() (err error) {
-		old, err = c.atRevision(c.Budget/2).searchTarget(ctx, listener)
+		old, err = c.auxiliary(c.Budget/2).searchTarget(ctx, listener)
 		return err
 	})
 	if err != nil {
@@ -90,7 +86,7 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 
 	before := old.answer()
 	tree := *c
-	tree.Budget = max(c.Budget/2, old.budget.left(1)+c.Budget/2)
+	tree.Budget = old.budget.left(1) + c.Budget/2
 	tree.LongestPause = longestWait
 	if before != nil {
 		aim := aimAt(before, rev.ToTree)
@@ -104,18 +100,25 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 	}
 	defer s.close()
 	after := s.answer()
-	if before != nil || after != nil {
-		s.Comparisons = []Comparison{compared(before, old.Tests(), after, s.Tests())}
-	}
-	o, err := s.conclude(ctx)
 	if before == nil && after == nil {
-		o.Notes = append(o.Notes, fmt.Sprintf("at %s the failure was not reproduced in %d runs", c.Against, old.runs()))
-		return o, cmp.Or(err, ErrNotAtRevision)
+		o, err := s.conclude(ctx)
+		const text = "the revision does not show the failure either, in %s, so nothing says that it is fixed"
+		return o, cmp.Or(err, fmt.Errorf(text, page.Plural(old.runs(), "run")))
 	}
-	if after == nil && !slices.ContainsFunc(o.Tests(), (*Test).wasSearched) {
+	shown := cmp.Or(before, after)
+	comparison := compared(before, old.where(shown.isOfTest), after, s.where(shown.isOfTest))
+	s.Comparisons = []Comparison{comparison}
+	o, err := s.conclude(ctx)
+	if comparison.Change == Unknown {
 		return o, cmp.Or(err, errors.New("the test was not searched in the working tree, so nothing says that it is fixed"))
 	}
 	return o, err
+}
+
+// isOfTest reports whether a test of any search is that of the finding, or has it as a subtest.
+func (f *Finding) isOfTest(t *Test) bool {
+	return t.Package.ImportPath == f.Test.Package.ImportPath &&
+		(t.Name == f.Test.Name || strings.HasPrefix(f.testName()+"/", t.Name+"/"))
 }
 
 // compareAll searches the packages that the change can affect, and keeps only the new failures. If
@@ -129,60 +132,70 @@ func (c *Config) compareAll(ctx context.Context, listener Listener, rev *revisio
 	if len(change.Packages) == 0 {
 		return &Outcome{Notes: []string{"the change since " + c.Against + " touches no tested package"}}, nil
 	}
+	third := c.Budget / 3
 	tree := *c
 	tree.Packages = change.Packages
 	tree.Changed = change.Functions
 	tree.changedTests = change.Tests
-	tree.Budget = c.Budget * 2 / 3
+	tree.Budget = 2 * third
 	if c.Run != "" {
-		tree.Budget = c.Budget / 3
+		tree.Budget = third
 	}
 	tree.mayBeEmpty = true
+	tree.FailFast = false // the first failure may be an old one
 	s, err := tree.searched(ctx, silent{listener})
 	if err != nil {
 		return nil, err
 	}
 	defer s.close()
-	if c.Run == "" && s.budget.left(1) < s.Budget/2 {
+	s.locked(s.budget.stop) // what is left of it is for confirming
+
+	switch {
+	case len(s.Tests()) == 0:
+		s.note("no test is selected in the packages that the change can affect")
+	case c.Run == "" && s.budget.left(1) < third:
 		s.note("failures that only " + c.Against + " has were not looked for; --run makes that part of the comparison")
-	} else if err := s.findGone(ctx, rev); err != nil {
-		return nil, err
+	default:
+		err = s.findGone(ctx, rev, third)
 	}
-	if err := s.dropOldFailures(ctx, rev); err != nil {
-		return nil, err
+	if err == nil {
+		err = s.dropOldFailures(ctx, rev, third)
 	}
-	return s.conclude(ctx)
+	o, interrupted := s.conclude(ctx)
+	return o, cmp.Or(interrupted, err)
 }
+
+// isCompared reports whether a finding of the working tree is sought at the revision. A margin
+// fails no gate, and a large project has thousands, so it is sought only in selected tests.
+func (s *session) isCompared(f *Finding) bool { return s.Run != "" || f.Fails() }
 
 // dropOldFailures seeks the failures of the working tree at the revision, and removes those that
 // occur there too.
-func (s *session) dropOldFailures(ctx context.Context, rev *revision.Revision) error {
-	findings := s.findings()
-	if s.Run == "" { // margins fail no gate, and a large project has thousands
-		findings = slices.DeleteFunc(findings, func(f *Finding) bool { return !f.Fails() })
-	}
+func (s *session) dropOldFailures(ctx context.Context, rev *revision.Revision, budget time.Duration) error {
+	findings := slices.DeleteFunc(s.findings(), func(f *Finding) bool { return !s.isCompared(f) })
 	if len(findings) == 0 || ctx.Err() != nil {
 		return nil
 	}
 	s.announce("seeking the failures at %s", s.Against)
-	var sought map[*Finding]*Test
+	var old sought
 	err := rev.Inside(ctx, func() (err error) {
-		sought, err = s.atRevision(s.Budget/2).seek(ctx, s.listener, findings, rev.ToRevision)
+		old, err = s.auxiliary(budget).seek(ctx, s.listener, findings, rev.ToRevision)
 		return err
 	})
-	if err != nil && ctx.Err() == nil {
+	if err != nil {
 		return fmt.Errorf("at %s: %w", s.Against, err)
 	}
 	if ctx.Err() != nil {
 		return nil
 	}
-	for _, f := range findings {
-		var old []*Test
-		var before *Finding
-		if t := sought[f]; t != nil {
-			old, before = []*Test{t}, t.match()
+	for _, p := range old.broken {
+		if p.Dir != "" { // otherwise the package is new
+			s.note(fmt.Sprintf("WARNING: all failures of %s count as new, since at %s %s", p.ImportPath, s.Against, p.BuildError))
 		}
-		comparison := compared(before, old, f, []*Test{f.Test})
+	}
+	for _, f := range findings {
+		before, tests := old.match(f)
+		comparison := compared(before, tests, f, []*Test{f.Test})
 		s.Comparisons = append(s.Comparisons, comparison)
 		if comparison.Change != New && f.Fails() {
 			f.Test.Findings = slices.DeleteFunc(f.Test.Findings, func(other *Finding) bool { return other == f })
@@ -194,16 +207,16 @@ func (s *session) dropOldFailures(ctx context.Context, rev *revision.Revision) e
 }
 
 // findGone searches the revision, and seeks its failures in the working tree.
-func (s *session) findGone(ctx context.Context, rev *revision.Revision) error {
+func (s *session) findGone(ctx context.Context, rev *revision.Revision, budget time.Duration) error {
 	if ctx.Err() != nil {
 		return nil
 	}
 	s.announce("searching %s", s.Against)
-	config := s.atRevision(s.Budget)
+	config := s.auxiliary(budget)
 	config.Shard = s.Shard
 	var old *session
 	err := rev.Inside(ctx, func() (err error) {
-		old, err = config.searched(ctx, s.listener)
+		old, err = config.searched(ctx, silent{s.listener})
 		return err
 	})
 	if err != nil {
@@ -213,105 +226,40 @@ func (s *session) findGone(ctx context.Context, rev *revision.Revision) error {
 	if len(old.findings()) == 0 || ctx.Err() != nil {
 		return nil
 	}
-	tree := s.atRevision(s.Budget / 2)
-	tree.LongestPause = longestWait
-	sought, err := tree.seek(ctx, s.listener, old.findings(), rev.ToTree)
+	config = s.auxiliary(budget / 2)
+	config.LongestPause = longestWait
+	tree, err := config.seek(ctx, s.listener, old.findings(), rev.ToTree)
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
 	for _, before := range old.findings() {
-		t := sought[before]
-		if t == nil {
-			s.Comparisons = append(s.Comparisons, compared(before, []*Test{before.Test}, nil, nil))
-			continue
+		after, tests := tree.match(before)
+		if after != nil {
+			after = s.adopt(after)
 		}
-		// dropOldFailures reports a failure that the tree's own search has met.
-		after := t.match()
-		isKnown := after != nil && slices.ContainsFunc(s.findings(), func(f *Finding) bool {
-			return f.Test.FullName() == t.FullName() && f.Violation.SameFinding(after.Violation)
-		})
-		if !isKnown {
-			s.Comparisons = append(s.Comparisons, compared(before, []*Test{before.Test}, after, []*Test{t}))
+		if after == nil || !s.isCompared(after) { // dropOldFailures compares the others
+			s.Comparisons = append(s.Comparisons, compared(before, []*Test{before.Test}, after, tests))
 		}
 	}
 	return nil
 }
 
-// aim is one failure of the other side, as the target of a search.
-type aim struct {
-	of     *Finding
-	target core.Target
-	hints  []core.Hint
-}
-
-// aimAt describes a finding for the other side. moved returns where a line of a file is there.
-func aimAt(f *Finding, moved func(file string, line int) (from, to int)) aim {
-	v := f.Violation
-	symptom := core.Symptom{Kind: core.KindOf(v)}
-	if symptom.Kind == core.AnAssertion || symptom.Kind == core.APanic {
-		symptom.Message, _, _ = strings.Cut(v.What, "\n")
+// adopt adds a failure that an aimed search of the working tree has found to the session's own
+// test, unless that test has a better one at the same line. It returns the better of the two.
+func (s *session) adopt(f *Finding) *Finding {
+	tests := s.where(f.isOfTest)
+	if len(tests) == 0 {
+		f.Test.Package.Tests = []*Test{f.Test}
+		s.addPackage(f.Test.Package)
+		return f
 	}
-	if lines := finding.LinesIn(v.Site); len(lines) > 0 {
-		symptom.At = core.Lines{File: path.Base(lines[0].Path), From: lines[0].Line, To: lines[0].Line}
-		// Without the file's folder, as in a dependency, its lines are taken to be where they were.
-		if failed := f.Story.Failed; failed.Line > 0 {
-			symptom.At.From, symptom.At.To = moved(failed.Path, failed.Line)
+	own := tests[0]
+	for _, known := range own.Findings {
+		if known.Violation.SameFinding(f.Violation) && (known.Fails() || !f.Fails()) {
+			return known
 		}
 	}
-	return aim{of: f, target: core.Target{Symptoms: []core.Symptom{symptom}}, hints: []core.Hint{{Seed: f.Seed, Plan: f.Plan}}}
-}
-
-// aimedTests returns a test for each aim whose test the package has.
-func aimedTests(p *Package, names []string, aims []aim) []*Test {
-	var tests []*Test
-	for i := range aims {
-		f := aims[i].of
-		top, _, _ := strings.Cut(f.Test.Name, "/")
-		members := slices.DeleteFunc(slices.Clone(f.Tests), func(name string) bool { return !slices.Contains(names, name) })
-		if f.Test.Package.ImportPath == p.ImportPath && (len(members) > 0 || slices.Contains(names, top)) {
-			t := &Test{Package: p, Name: f.Test.Name, Shuffle: f.Test.Shuffle, aim: &aims[i]}
-			if len(members) > 0 {
-				t.Members = members
-			}
-			tests = append(tests, t)
-		}
-	}
-	return tests
-}
-
-// match returns the failure that an aimed test has shown, or nil.
-func (t *Test) match() *Finding { return cmp.Or(bestMatch(t.Findings), t.Doubtful) }
-
-// seek searches the current folder for findings of the other side. It returns the test that was
-// searched for each, unless this side lacks that test.
-func (c *Config) seek(ctx context.Context, listener Listener, findings []*Finding, moved func(string, int) (int, int)) (map[*Finding]*Test, error) {
-	sought := map[*Finding]*Test{}
-	for _, race := range []bool{false, true} {
-		config := *c
-		config.Race = race
-		config.Budget = max(c.Budget, leastSeeking)
-		config.Packages = nil
-		config.mayBeEmpty = true
-		for _, f := range findings {
-			if f.Race != race {
-				continue
-			}
-			config.aims = append(config.aims, aimAt(f, moved))
-			if name := f.Test.Package.ImportPath; !slices.Contains(config.Packages, name) {
-				config.Packages = append(config.Packages, name)
-			}
-		}
-		if config.aims == nil {
-			continue
-		}
-		s, err := config.searched(ctx, listener)
-		if err != nil {
-			return nil, err
-		}
-		s.close()
-		for _, t := range s.Tests() {
-			sought[t.aim.of] = t
-		}
-	}
-	return sought, nil
+	f.Test = own
+	own.addFinding(f)
+	return f
 }

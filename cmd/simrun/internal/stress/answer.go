@@ -185,12 +185,18 @@ func (s *session) tryStock(ctx context.Context) *StockRuns {
 // repeatStock runs batches that grow until each takes about a second. A test that cannot run twice
 // in one process gets a process for each run.
 func (s *session) repeatStock(ctx context.Context, binary *confirm.Binary, limit time.Duration, result *StockRuns) {
-	const maxRuns = 100_000
+	const maxRuns, leastHang = 100_000, 10 * time.Second
 	deadline := time.Now().Add(limit)
 	count, mayGrow := 1, true
+	var longest time.Duration // of a batch that has passed
 	for time.Now().Before(deadline) && result.Runs < maxRuns && ctx.Err() == nil {
 		outcome := binary.Run(ctx, time.Until(deadline), fmt.Sprint("-count=", count), "-failfast")
+		hangs := outcome.Ending == confirm.Blocked && longest > 0 && outcome.Took > max(10*longest, leastHang)
 		switch {
+		case hangs && s.Target.MayBeAHang():
+			result.Runs += count
+			result.Output = fmt.Sprintf("all goroutines are blocked after %v", outcome.Took.Round(time.Second))
+			return
 		case outcome.Ending == confirm.TooSlow, outcome.Ending == confirm.Blocked:
 			return // the limit has cut the batch short, which is no evidence of a hang
 		case outcome.Ending != confirm.Passed && s.Target.IsIn(outcome.Output):
@@ -202,6 +208,7 @@ func (s *session) repeatStock(ctx context.Context, binary *confirm.Binary, limit
 			count, mayGrow = 1, false
 		default:
 			result.Runs += count
+			longest = max(longest, outcome.Took)
 			if mayGrow && outcome.Took < time.Second {
 				count *= 2
 			}

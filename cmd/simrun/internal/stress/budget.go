@@ -16,7 +16,8 @@ const (
 	longestFirstSlice = time.Second
 	// shortestSlice is worth the start of a process. longestSlice bounds what an interruption loses.
 	shortestSlice, longestSlice = 300 * time.Millisecond, 10 * time.Second
-	// Shrinking may end a quarter of a budget late, and confirming half a budget, or else by these.
+	// Shrinking may overrun the budget by a quarter, and confirming by a half. These are the least
+	// overruns, for short budgets.
 	leastShrinking, leastConfirming = 5 * time.Second, 15 * time.Second
 	// longestShrinking is the most for the failures of one slice.
 	longestShrinking = 20 * time.Second
@@ -116,7 +117,7 @@ func nextSlice(open []*Test, race bool, left time.Duration, workers int) (*Test,
 			cmp.Compare(weights[b], weights[a]),
 		)
 	})
-	// Half of its share, so that what other tests leave over is shared again.
+	// It gets only half of its share now, so that time which others leave unused is shared later.
 	slice := time.Duration(float64(left) * float64(workers) * weights[next] / sum / 2)
 	if next.progress(race).spent > 0 {
 		slice = max(slice, shortestSlice)

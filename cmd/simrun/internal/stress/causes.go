@@ -78,8 +78,8 @@ func (c *Cause) tests() []*Test {
 	return tests
 }
 
-// group adds a finding to its cause. Only the first finding of a cause counts, so that a chain of
-// partial matches merges nothing.
+// group adds a finding to its cause. It compares only with the first finding of each cause.
+// Otherwise a finding that resembles two unrelated ones would merge them.
 func (o *Outcome) group(f *Finding) {
 	i := slices.IndexFunc(o.Causes, func(c *Cause) bool {
 		first := c.Findings[0]

@@ -41,6 +41,8 @@ type Side struct {
 	// Runs is the number of the first run that has failed, or else the number of all runs.
 	Runs  int
 	Fails bool
+	// Always says that the line fails in every simulated run, and in go test too.
+	Always bool `json:",omitempty"`
 	// Margin is zero for a failure that needs no slow machine.
 	Margin time.Duration
 }
@@ -48,7 +50,7 @@ type Side struct {
 // sideOf describes a failure, which is nil if the search of the tests has not shown it.
 func sideOf(f *Finding, tests []*Test) Side {
 	if f != nil {
-		return Side{Runs: f.Run, Fails: true, Margin: f.Margin}
+		return Side{Runs: f.Run, Fails: true, Always: f.FailsForReal, Margin: f.Margin}
 	}
 	var side Side
 	for _, t := range tests {
@@ -64,7 +66,7 @@ func compared(before *Finding, old []*Test, after *Finding, tree []*Test) Compar
 	shown := cmp.Or(after, before)
 	c := Comparison{Test: shown.Test.FullName(), Reason: shown.Reason(), Before: sideOf(before, old), After: sideOf(after, tree)}
 	c.Change = changeOf(c.Before, c.After)
-	if c.Change == Narrowed && after.Class == core.Fails && before.Class == core.Timing {
+	if before != nil && after != nil && before.Class == core.Timing && after.Class == core.Fails {
 		c.Change = New
 	}
 	return c
@@ -80,6 +82,8 @@ func changeOf(before, after Side) Change {
 		return Unknown
 	case !after.Fails:
 		return Gone
+	case after.Always && !before.Always:
+		return New
 	case isWider(after.Margin, before.Margin):
 		return Widened
 	case isWider(before.Margin, after.Margin):
@@ -94,6 +98,8 @@ func (s Side) String() string {
 		return "the test is missing, skipped or not simulated"
 	case !s.Fails:
 		return "not in " + page.Plural(s.Runs, "run")
+	case s.Always:
+		return "fails in every run"
 	case s.Margin == 0:
 		return fmt.Sprintf("fails in run %d", s.Runs)
 	}
@@ -107,6 +113,11 @@ func (c Comparison) verdict() string {
 	return string(c.Change)
 }
 
+func (c Comparison) text(revision string) string {
+	const format = "%s: %s: %s\n    at %s: %s\n    in the working tree: %s\n"
+	return fmt.Sprintf(format, c.verdict(), c.Test, c.Reason, revision, c.Before, c.After)
+}
+
 func (o *Outcome) comparisonText() string {
 	sorted := slices.Clone(o.Comparisons)
 	slices.SortStableFunc(sorted, func(a, b Comparison) int {
@@ -114,10 +125,12 @@ func (o *Outcome) comparisonText() string {
 	})
 	var text strings.Builder
 	for _, c := range sorted {
-		fmt.Fprintf(&text, "%s: %s: %s\n", c.verdict(), c.Test, c.Reason)
-		fmt.Fprintf(&text, "    at %s: %s\n    in the working tree: %s\n", o.Revision, c.Before, c.After)
+		text.WriteString(c.text(o.Revision))
 	}
-	if len(sorted) == 0 {
+	switch {
+	case o.Undecided != "":
+		text.WriteString("not compared with " + o.Revision + ": " + o.Undecided + "\n")
+	case len(sorted) == 0:
 		text.WriteString("nothing to compare with " + o.Revision + ": no failure was found\n")
 	}
 	if o.Answer != nil && o.Answer.Others > 0 {

@@ -24,6 +24,8 @@ type Event struct {
 	Elapsed         float64         `json:",omitempty"`
 	Stress          *Result         `json:",omitempty"`
 	Real            *confirm.Result `json:",omitempty"`
+	// Comparisons has the verdicts of --against. Only the event that ends the last package has it.
+	Comparisons []Comparison `json:",omitempty"`
 }
 
 // Result is the result of a test in an Event. The fields from Margin to Kept describe its first
@@ -247,6 +249,9 @@ func (p *Events) finish(t *Test) {
 
 // End implements Printer.
 func (p *Events) End(o *Outcome) error {
+	if len(o.Packages) == 0 {
+		p.output(&Package{}, "", p.pending+o.Summary())
+	}
 	for i, pkg := range o.Packages {
 		p.start(pkg)
 		for _, t := range pkg.Tests {
@@ -254,12 +259,13 @@ func (p *Events) End(o *Outcome) error {
 				p.finish(t)
 			}
 		}
+		e := Event{Action: "pass", Package: pkg.ImportPath, Elapsed: time.Since(p.started[pkg]).Seconds()}
 		if i == len(o.Packages)-1 {
 			p.output(pkg, "", o.Summary())
+			e.Comparisons = o.Comparisons
 		}
-		e := Event{Action: "pass", Package: pkg.ImportPath, Elapsed: time.Since(p.started[pkg]).Seconds()}
 		failsForReal := o.Answer != nil && o.Answer.Stock.Failed()
-		if pkg.BuildError != "" || o.Interrupted || failsForReal || slices.ContainsFunc(pkg.Tests, (*Test).Fails) {
+		if pkg.BuildError != "" || o.Interrupted || o.Undecided != "" || failsForReal || slices.ContainsFunc(pkg.Tests, (*Test).Fails) {
 			e.Action = "fail"
 		}
 		p.write(e)

@@ -28,6 +28,8 @@ type Outcome struct {
 	// Revision is set if the working tree was compared with it. Comparisons has the results.
 	Revision    string       `json:",omitempty"`
 	Comparisons []Comparison `json:",omitempty"`
+	// Undecided is the error that has left the search or the comparison without a verdict.
+	Undecided string `json:",omitempty"`
 	// Folders lists the folders of this machine, which reports leave out.
 	Folders localFolders
 }

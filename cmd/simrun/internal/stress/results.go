@@ -40,8 +40,32 @@ func (o *Outcome) Results() []reports.Result {
 	if o.Answer != nil && o.Answer.Stock.Failed() {
 		results = append(results, o.stockResult())
 	}
-	if o.Interrupted {
-		results = append(results, reports.Result{Kind: resultKind, Name: "the rest of the search", Skipped: "it was interrupted"})
+	return append(results, o.overallResults()...)
+}
+
+// overallResults has what concerns the whole search, and no single test.
+func (o *Outcome) overallResults() []reports.Result {
+	var results []reports.Result
+	add := func(name, note, skipped string) {
+		strip := func(text string) string { return o.Folders.strip(strings.Join(strings.Fields(text), " ")) }
+		results = append(results, reports.Result{Kind: resultKind, Name: name, Note: strip(note), Skipped: strip(skipped)})
+	}
+	for _, c := range o.Comparisons {
+		if c.Change != New { // a new failure has the result of its test
+			add("against "+o.Revision, strings.ReplaceAll(strings.TrimSpace(c.text(o.Revision)), "\n", ";"), "")
+		}
+	}
+	if o.Answer != nil && o.Revision == "" && !o.Fails() {
+		add("the given failure", o.answerText(), "")
+	}
+	if len(o.Notes) > 0 {
+		add("notes", strings.Join(o.Notes, "; "), "")
+	}
+	switch {
+	case o.Interrupted:
+		add("the rest of the search", "", "it was interrupted")
+	case o.Undecided != "":
+		add("the rest of the search", "", o.Undecided)
 	}
 	return results
 }

@@ -104,7 +104,8 @@ func (s *session) search(outer context.Context) error {
 	return err
 }
 
-// runStages gives real runs the outer context, so that they outlast the search.
+// runStages has two contexts. ctx ends with the search, and outer is for the real runs, which
+// outlast it.
 func (s *session) runStages(ctx, outer context.Context) error {
 	if err := s.firstLook(ctx, outer); err != nil {
 		return err
@@ -121,7 +122,7 @@ func (s *session) runStages(ctx, outer context.Context) error {
 	if err := s.share(ctx, outer, false, plainShare); err != nil {
 		return err
 	}
-	// A test that turns out to fail in go test too is open again.
+	// Settling reopens the tests that fail in go test too, so they share what is left afterwards.
 	s.settling.Wait()
 	if err := s.share(ctx, outer, false, plainShare); err != nil || !s.looksForRaces() {
 		return err
@@ -306,7 +307,7 @@ func (s *session) searchForRaces(ctx, outer context.Context) error {
 	}
 	var until float64
 	s.locked(func() {
-		// The race detector gains little from more than its part, and needs all of that.
+		// This stage gets exactly its share of the budget, however much the plain stage has used.
 		until = float64(s.budget.used())/float64(s.Budget) + raceShare
 		s.budget.start()
 	})
@@ -323,6 +324,12 @@ func (s *session) searchForRaces(ctx, outer context.Context) error {
 // mayHaveARace reports whether the race detector could add to the test's result.
 func (t *Test) mayHaveARace() bool {
 	return t.hasRacePlan || (t.Status == core.Searched && t.Concurrent && len(t.Subtests) == 0 && t.Shuffle == 0)
+}
+
+func (s *session) hasFindings() bool {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	return len(s.findings()) > 0
 }
 
 func (s *session) hasAnswer() bool { return s.Target != nil && len(s.findings()) > 0 }
@@ -346,7 +353,7 @@ func (s *session) conclude(ctx context.Context) (*Outcome, error) {
 		s.groupNarrowMargins()
 		s.confirmsEarly = true
 		for _, p := range s.Outcome.Packages {
-			p.hadFirstLook = true // a search that has stopped early will find no quicker test
+			p.hadFirstLook = true // the search is over, so confirmEarly need not wait for more tests
 		}
 		s.confirmEarly(ctx)
 	})

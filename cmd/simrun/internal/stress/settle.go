@@ -29,7 +29,7 @@ func (s *session) settle(ctx context.Context, p *Package) {
 	s.settling.Go(func() {
 		p.realRuns.Lock()
 		defer p.realRuns.Unlock()
-		j := &judge{session: s}
+		j := &stockJudge{session: s}
 		defer j.close()
 		for _, t := range tests {
 			excuse := j.excuse(ctx, t)
@@ -55,13 +55,13 @@ func (s *session) settleTest(ctx context.Context, t *Test, excuse string) {
 	s.report(ctx, t, findings)
 }
 
-// judge has the stock binary of one package, which it builds when a test needs it.
-type judge struct {
+// stockJudge has the stock binary of one package, which it builds when a test needs it.
+type stockJudge struct {
 	*session
 	binary *confirm.Binary
 }
 
-func (j *judge) close() {
+func (j *stockJudge) close() {
 	if j.binary != nil {
 		j.binary.Close()
 	}
@@ -69,7 +69,7 @@ func (j *judge) close() {
 
 // excuse returns why the simulated failure of a test does not count, as the start of a reason. It
 // returns "" if the test fails in go test too.
-func (j *judge) excuse(ctx context.Context, t *Test) string {
+func (j *stockJudge) excuse(ctx context.Context, t *Test) string {
 	const notCompared = "it fails in every simulated run, and was not compared with go test"
 	if j.passesAfterEarlierTests(ctx, t) {
 		return "it needs an earlier test, and alone it fails: "
@@ -99,7 +99,7 @@ func (j *judge) excuse(ctx context.Context, t *Test) string {
 
 // passesAfterEarlierTests simulates a test once after those that go test would run before it. With
 // -shuffle the user has asked for tests that depend on their order, so that is no excuse.
-func (j *judge) passesAfterEarlierTests(ctx context.Context, t *Test) bool {
+func (j *stockJudge) passesAfterEarlierTests(ctx context.Context, t *Test) bool {
 	if t.Members != nil || j.Shuffle != 0 || j.Replay || strings.Contains(t.Name, "/") {
 		return false
 	}
@@ -139,8 +139,8 @@ func (s *session) realTest(p *Package, race bool) confirm.Test {
 	}
 }
 
-// realSelection returns the flags that select the tests of a finding. What a test leaves behind
-// needs later tests to keep the process alive.
+// realSelection returns the flags that select the tests of a finding. A failure after the test has
+// returned needs all selected tests, so that the process lives long enough.
 func (s *session) realSelection(f *Finding) []string {
 	switch {
 	case f.Shuffle != 0:

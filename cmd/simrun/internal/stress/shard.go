@@ -4,6 +4,7 @@ package stress
 // combines them.
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -124,6 +125,7 @@ func Merge(outcomes ...*Outcome) *Outcome {
 		}
 		merged.Interrupted = merged.Interrupted || o.Interrupted
 		merged.Revision = o.Revision
+		merged.Undecided = cmp.Or(merged.Undecided, o.Undecided)
 		merged.Comparisons = append(merged.Comparisons, o.Comparisons...)
 		merged.Folders = merged.Folders.with(o.Folders...)
 	}

@@ -8,6 +8,7 @@
 package stress
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,10 +104,15 @@ func (c *Config) Search(ctx context.Context, listener Listener) (*Outcome, error
 	}
 	defer s.close()
 	s.confirmsEarly = true
-	if err := s.search(ctx); err != nil {
-		return nil, err
+	failed := s.search(ctx)
+	if failed != nil && !s.hasFindings() {
+		return nil, failed
 	}
-	return s.conclude(ctx)
+	o, err := s.conclude(ctx)
+	if failed != nil {
+		o.Undecided = failed.Error()
+	}
+	return o, cmp.Or(failed, err)
 }
 
 // BuildFlags returns the flags for the go command.

@@ -12,6 +12,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/pprof"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -123,5 +125,16 @@ func TestMeasuresMemory(t *testing.T) {
 	runtime.ReadMemStats(&stats)
 	if stats.Mallocs == 0 {
 		t.Fatal("nothing was allocated")
+	}
+}
+
+func TestSoundProfileHasOnlyOwnGoroutines(t *testing.T) {
+	stop := make(chan struct{})
+	defer close(stop)
+	go func() { <-stop }()
+	var profile strings.Builder
+	must(t, pprof.Lookup("goroutine").WriteTo(&profile, 1))
+	if strings.Contains(profile.String(), "fencepost/internal/core/search") {
+		t.Fatal("the profile has goroutines of other runs:", profile.String())
 	}
 }

@@ -135,7 +135,13 @@ func (s *StressBuild) Compile(ctx context.Context, importPath, binary string) er
 	if !s.mayBeDebugged() {
 		arguments = append([]string{"-ldflags=-w"}, arguments...)
 	}
-	if out, err := collectLess(s.test(ctx, arguments)).CombinedOutput(); err != nil {
+	// A cancelled build does not remove its work files, so they go where the caller cleans up.
+	if err := os.MkdirAll(filepath.Dir(binary), 0o700); err != nil {
+		return err
+	}
+	command := collectLess(s.test(ctx, arguments))
+	command.Env = append(command.Env, "GOTMPDIR="+filepath.Dir(binary))
+	if out, err := command.CombinedOutput(); err != nil {
 		return fmt.Errorf("the tests of %s do not build: %w\n%s", importPath, err, bytes.TrimSpace(out))
 	}
 	return nil

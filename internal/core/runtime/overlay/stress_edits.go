@@ -12,6 +12,11 @@ func stressEdits() map[string][]edit {
 			prologue("tracebackothers", "if p := me.sim.process; p != nil && p.Test "+
 				"{ tracebacksomeothers(me, func(gp *g) bool { return gp.sim.process == p }); return }"),
 		},
+		"runtime/mprof.go": {
+			replace("return goroutineProfileWithLabelsConcurrent(p, labels)",
+				"if SimInTest() { return goroutineProfileWithLabelsSync(p, labels) }; §"),
+			replace("if isSystemGoroutine(gp1, false) {\n\t\t\treturn false", "if gp1.sim.process != gp.sim.process { return false }; §"),
+		},
 		"runtime/panic.go": {prologue("gopanic", "simPanicking(e)")},
 		"net/dial.go": {
 			prologue("(d *Dialer) DialContext",
