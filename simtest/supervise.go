@@ -14,6 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
@@ -272,7 +273,8 @@ func (v *supervisor) isOverdue(took time.Duration) (overdue bool) {
 }
 
 func (v *supervisor) describe(sample simos.Sample) string {
-	text := fmt.Sprintf("seed %d, plan %q", v.seed, strings.TrimSpace(v.plan.String()))
+	const longestPlan = 500 // a listed schedule can have thousands of lines
+	text := fmt.Sprintf("seed %d, plan %q", v.seed, clip.To(strings.TrimSpace(v.plan.String()), longestPlan))
 	if sample.Host != "" {
 		text += fmt.Sprintf("; %s was computing at %s", sample.Host, sample.Line())
 	}

@@ -52,6 +52,8 @@ func (s *Search) record(outcome *finding.Outcome, isFirst bool) {
 			s.add(f, Fails)
 		case class == Timing:
 			s.add(f, Timing)
+		case known.Class != "" && time.Now().After(s.deadline):
+			// There is no time to look for a smaller margin.
 		case known.Class == "", known.Failures <= alwaysJudged, isPowerOfTwo(known.Failures), s.Target != nil:
 			s.recordPause(f, known.Margin)
 		}
@@ -84,7 +86,7 @@ func (s *Search) recordPause(f *finding.Failure, margin time.Duration) {
 	if f == nil {
 		return
 	}
-	f = shortestPause(f)
+	f = shortestPause(f, s.deadline.Add(s.ShrinkBudget))
 	f.Shrunk = true
 	s.add(f, judge(f))
 }

@@ -36,8 +36,8 @@ func withPauses(plan faults.Plan, span time.Duration) faults.Plan {
 	return plan
 }
 
-// shortestPause bisects the span of a failure's pauses, to two digits.
-func shortestPause(f *finding.Failure) *finding.Failure {
+// shortestPause bisects the span of a failure's pauses, to two digits or until the deadline.
+func shortestPause(f *finding.Failure, deadline time.Time) *finding.Failure {
 	if mere := withSpan(f, 0); mere != nil {
 		return mere
 	}
@@ -45,6 +45,11 @@ func shortestPause(f *finding.Failure) *finding.Failure {
 		span := rounded(math.Sqrt(float64(passes) * float64(fails)))
 		if span <= passes || span >= fails {
 			return f
+		}
+		if time.Now().After(deadline) {
+			unfinished := *f
+			unfinished.Unfinished = true
+			return &unfinished
 		}
 		if shorter := withSpan(f, span); shorter != nil {
 			f, fails = shorter, span

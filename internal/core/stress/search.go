@@ -58,6 +58,9 @@ type Search struct {
 	// FirstRun is the real time that the test's very first run has taken, if it was in this slice.
 	FirstRun time.Duration
 
+	// deadline is the end of the slice's budget.
+	deadline time.Time
+
 	// mutex guards Request.State and the fields below, since rounds are concurrent.
 	mutex sync.Mutex
 	// found has the best failure of each line that has got a new class or margin in this slice.
@@ -99,6 +102,7 @@ func (s *Search) Try(trial Trial) (runner.Attempt, error) {
 // line fails. An error says that a run could not be simulated.
 func (s *Search) Find() ([]finding.Failure, error) {
 	s.State.prepare()
+	s.deadline = time.Now().Add(s.Budget)
 	switch {
 	case s.Fatal != nil && s.Target.Match(s.Fatal.Violation) == NoSymptom:
 		return nil, errors.New("another failure ends its process: " + s.Fatal.Violation.Headline())
@@ -169,14 +173,13 @@ func (s *Search) tryHints() error {
 }
 
 func (s *Search) rounds() error {
-	deadline := time.Now().Add(s.Budget)
 	for {
 		first := s.State.Rounds
 		count := min(runtime.GOMAXPROCS(0), 1+first) // the first round may show that one is enough
-		err := search.Each(count, func(i int) error { return s.round(first+i, deadline) })
+		err := search.Each(count, func(i int) error { return s.round(first + i) })
 		s.State.Rounds += count
 		s.State.Complete = s.isComplete()
-		if err != nil || s.hasNews || s.State.Complete || time.Now().After(deadline) {
+		if err != nil || s.hasNews || s.State.Complete || time.Now().After(s.deadline) {
 			return err
 		}
 	}
@@ -222,7 +225,7 @@ func (s *Search) hasAnswer() bool {
 	return s.State.Runs >= 2*best.FirstRun+runsAfterMatch
 }
 
-func (s *Search) round(number int, deadline time.Time) error {
+func (s *Search) round(number int) error {
 	kind := cycle[number%len(cycle)]
 	if s.Shuffle != 0 {
 		kind = roundKind{} // each test has had its own search, so only the order varies
@@ -256,7 +259,7 @@ func (s *Search) round(number int, deadline time.Time) error {
 		plans = append(plans, failing...)
 	}
 	for _, derived := range plans {
-		if s.shouldStop(deadline) {
+		if s.shouldStop() {
 			return nil
 		}
 		if _, err := s.try(derived.strategy, Trial{Plan: derived.plan, Seed: base.Seed}, world.Hooks{}); err != nil {
@@ -310,10 +313,10 @@ func (s *Search) locked(change func()) {
 	change()
 }
 
-func (s *Search) shouldStop(deadline time.Time) bool {
+func (s *Search) shouldStop() bool {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
-	return s.hasNews || time.Now().After(deadline)
+	return s.hasNews || time.Now().After(s.deadline)
 }
 
 // try runs a plan, and records its failures.

@@ -33,7 +33,7 @@ func (s *Search) Shrink(f *finding.Failure, budget time.Duration) *finding.Failu
 	}
 	f = withFewerTests(f, deadline)
 	if slices.ContainsFunc(switchesOf(f.Outcome.Plan), isPlainPause) {
-		return shortestPause(f)
+		return shortestPause(f, deadline.Add(budget/2))
 	}
 	return f
 }

@@ -138,3 +138,37 @@ func TestSoundProfileHasOnlyOwnGoroutines(t *testing.T) {
 		t.Fatal("the profile has goroutines of other runs:", profile.String())
 	}
 }
+
+func TestSoundLoopbackAddressesHaveTheirOwnPorts(t *testing.T) {
+	first, err := net.Listen("tcp", "127.0.0.10:0")
+	must(t, err)
+	defer first.Close()
+	_, port, _ := net.SplitHostPort(first.Addr().String())
+	second, err := net.Listen("tcp", "127.0.0.11:"+port)
+	must(t, err)
+	defer second.Close()
+	client, err := net.Dial("tcp", second.Addr().String())
+	must(t, err)
+	defer client.Close()
+	server, err := second.Accept()
+	must(t, err)
+	defer server.Close()
+	if got := server.LocalAddr().String(); got != "127.0.0.11:"+port {
+		t.Error("the connection is to", got)
+	}
+
+	sender, err := net.ListenPacket("udp", "127.0.0.10:0")
+	must(t, err)
+	defer sender.Close()
+	_, port, _ = net.SplitHostPort(sender.LocalAddr().String())
+	receiver, err := net.ListenPacket("udp", "127.0.0.11:"+port)
+	must(t, err)
+	defer receiver.Close()
+	_, err = sender.WriteTo([]byte("ping"), receiver.LocalAddr())
+	must(t, err)
+	_, from, err := receiver.ReadFrom(make([]byte, 4))
+	must(t, err)
+	if from.String() != "127.0.0.10:"+port {
+		t.Error("the datagram is from", from)
+	}
+}

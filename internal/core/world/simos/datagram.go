@@ -37,10 +37,17 @@ type mailbox struct {
 	order  Order
 }
 
-func (k *Kernel) mailboxAt(at portOf) *mailbox {
+// mailboxKey is a port of a host, on a loopback alias or on none.
+type mailboxKey struct {
+	portOf
+	alias netip.Addr
+}
+
+func (k *Kernel) mailboxAt(port portOf, alias netip.Addr) *mailbox {
 	if k.mailboxes == nil {
-		k.mailboxes = map[portOf]*mailbox{}
+		k.mailboxes = map[mailboxKey]*mailbox{}
 	}
+	at := mailboxKey{port, alias}
 	if k.mailboxes[at] == nil {
 		k.mailboxes[at] = &mailbox{}
 	}
@@ -66,6 +73,8 @@ type udpSocket struct {
 	local, remote netip.AddrPort // remote is zero unless it is connected
 	changed       event
 	reported      net.IP // if set, LocalAddr has it in place of the host's IP
+	// alias is what Process.aliasOf returns for its address.
+	alias netip.Addr
 
 	closed, refused             bool // refused: the peer's port is not open
 	readDeadline, writeDeadline time.Time
@@ -83,12 +92,17 @@ func (p *Process) BindUDP(network, local, remote string) (net.Conn, error) {
 		operation = "dial"
 		peer, peerPort, peerErr := k.parse(remote)
 		s.remote, err = addrPort(peer, peerPort), cmp.Or(err, peerErr)
+		if alias := p.aliasOf(remote); alias.IsValid() {
+			s.remote = netip.AddrPortFrom(alias, s.remote.Port())
+		}
 	}
 	k.BoundFixedAddress = k.BoundFixedAddress || port != 0
 	if port == 0 {
 		port = k.ephemeral(p.host).Port
 	}
-	switch s.box = k.mailboxAt(portOf{p.host, port}); {
+	s.alias = p.aliasOf(local)
+	s.box = k.mailboxAt(portOf{p.host, port}, s.alias)
+	switch {
 	case err != nil:
 	case host != 0 && host != p.host:
 		err = os.NewSyscallError("bind", syscall.EADDRNOTAVAIL)
@@ -109,6 +123,8 @@ func (p *Process) BindUDP(network, local, remote string) (net.Conn, error) {
 // boundIP returns the IP that Linux reports for the socket, or nil for that of the host.
 func (s *udpSocket) boundIP(network, local string) net.IP {
 	switch {
+	case s.alias.IsValid():
+		return s.alias.AsSlice()
 	case isLoopback(local), s.remote.Addr().IsLoopback():
 		return ipOf(0).To4()
 	case s.remote.IsValid():
@@ -185,21 +201,25 @@ func (s *udpSocket) Send(data []byte, to netip.AddrPort) (int, error) {
 		name = to.Addr().Unmap().String()
 	}
 	if host, err := s.owner.kernel.resolve(name); err == nil { // otherwise the result names the address
-		s.send(bytes.Clone(data), portOf{host, int(to.Port())})
+		s.send(bytes.Clone(data), portOf{host, int(to.Port())}, s.owner.aliasOf(to.String()))
 	}
 	return len(data), nil
 }
 
-func (s *udpSocket) send(data []byte, to portOf) {
+func (s *udpSocket) send(data []byte, to portOf, alias netip.Addr) {
 	p, k := s.owner, s.owner.kernel
 	from := s.local
 	if to.host == 0 && p.state.Realistic {
-		from = addrPort(0, int(s.local.Port()))
+		from = netip.AddrPortFrom(cmp.Or(s.alias, addrPort(0, 0).Addr()), s.local.Port())
 	}
-	if to.host == 0 && k.mailboxAt(to).socket == nil || to.host == 0 && k.mailboxAt(portOf{p.host, to.port}).socket != nil {
+	own := portOf{p.host, to.port}
+	if all := k.mailboxAt(own, netip.Addr{}).socket; all != nil && all.reported.IsUnspecified() {
+		alias = netip.Addr{} // a socket on all interfaces hears every alias
+	}
+	if to.host == 0 && (k.mailboxAt(to, alias).socket == nil || k.mailboxAt(own, alias).socket != nil) {
 		to.host = p.host
 	}
-	box, name := k.mailboxAt(to), k.hosts[to.host]
+	box, name := k.mailboxAt(to, alias), k.hosts[to.host]
 	box.order.Release()
 	what := fmt.Sprintf("datagram to %s:%d: %s", name, to.port, preview(data))
 	// The sender never learns of a loss.

@@ -80,7 +80,7 @@ type Kernel struct {
 	listeners   []*listener
 	endpoints   []*Endpoint
 	unheard     map[portOf]string // see dialedInVain
-	mailboxes   map[portOf]*mailbox
+	mailboxes   map[mailboxKey]*mailbox
 	sockets     []*conn // that have a descriptor
 	lastPort    int
 	storage     simdisk.Storage

@@ -2,6 +2,7 @@ package simos
 
 import (
 	"net"
+	"net/netip"
 	"os"
 	"time"
 )
@@ -21,7 +22,12 @@ type listener struct {
 	loopbackAt string
 	// wildcard, if set, is the IP that it reports in place of its host's.
 	wildcard net.IP
+	// alias is what Process.aliasOf returns for its address.
+	alias netip.Addr
 }
+
+// hears reports whether the listener has its port on a loopback alias, or on none.
+func (l *listener) hears(alias netip.Addr) bool { return l.alias == alias || l.wildcard != nil }
 
 // bindToLoopback keeps working the tests that give a listener's address to another process. An
 // ephemeral port is unique in the simulation, so it leads here from every host. With a fixed port,
@@ -71,6 +77,9 @@ func (l *listener) SetDeadline(at time.Time) error {
 func (l *listener) Addr() net.Addr {
 	if l.unix != nil {
 		return l.unix.name
+	}
+	if l.alias.IsValid() {
+		return &net.TCPAddr{IP: l.alias.AsSlice(), Port: l.address.Port}
 	}
 	if l.wildcard != nil {
 		return &net.TCPAddr{IP: l.wildcard, Port: l.address.Port}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"slices"
 	"strconv"
@@ -60,6 +61,18 @@ func (k *Kernel) hostNamed(name string) (host int, known bool) {
 func isLoopback(address string) bool {
 	name, _, _ := net.SplitHostPort(address)
 	return strings.EqualFold(name, servicesHost) || net.ParseIP(name).IsLoopback()
+}
+
+// aliasOf returns the IP of an address in 127.0.0.0/8 other than 127.0.0.1. On the realistic machine
+// each of those has ports of its own, as on Linux. For any other address it returns the zero value.
+func (p *Process) aliasOf(address string) netip.Addr {
+	name, _, _ := net.SplitHostPort(address)
+	ip, _ := netip.ParseAddr(name)
+	ip = ip.Unmap()
+	if !p.state.Realistic || !ip.Is4() || !ip.IsLoopback() || ip == addrPort(0, 0).Addr() {
+		return netip.Addr{}
+	}
+	return ip
 }
 
 // wildcardOf returns the IP that a socket reports if it is bound to all interfaces, or else nil.
@@ -117,9 +130,9 @@ func (k *Kernel) ephemeral(host int) *net.TCPAddr {
 }
 
 // listenerAt prefers IPv4, since hosts have no other addresses.
-func (k *Kernel) listenerAt(host, port int) (found *listener) {
+func (k *Kernel) listenerAt(host, port int, alias netip.Addr) (found *listener) {
 	for _, l := range k.listeners {
-		if l.owner.host == host && l.address.Port == port && (found == nil || found.family == 6) {
+		if l.owner.host == host && l.address.Port == port && l.hears(alias) && (found == nil || found.family == 6) {
 			found = l
 		}
 	}
@@ -157,8 +170,10 @@ func (p *Process) Listen(network, address string) (net.Listener, error) {
 	k := p.kernel
 	host, port, err := p.parseTCP(network, address)
 	family := familyOf(network, address)
+	alias := p.aliasOf(address)
 	conflicts := func(l *listener) bool {
-		return l.owner.host == p.host && l.address.Port == port && (family == 0 || l.family == 0 || family == l.family)
+		sharesIP := l.hears(alias) || wildcardOf(network, address) != nil
+		return l.owner.host == p.host && l.address.Port == port && sharesIP && (family == 0 || l.family == 0 || family == l.family)
 	}
 	switch {
 	case err != nil:
@@ -169,7 +184,7 @@ func (p *Process) Listen(network, address string) (net.Listener, error) {
 			diskHost{p}.Refuse("SO_REUSEPORT", "a process listens twice on one port, with SO_REUSEPORT")
 		}
 	default:
-		l := &listener{owner: p, address: k.ephemeral(p.host), family: family, tcpTimers: goTimers}
+		l := &listener{owner: p, address: k.ephemeral(p.host), family: family, alias: alias, tcpTimers: goTimers}
 		l.address.Port = cmp.Or(port, l.address.Port)
 		if p != k.services && isLoopback(address) {
 			l.bindToLoopback(port == 0)
@@ -223,14 +238,15 @@ func (p *Process) dial(ctx context.Context, network, address string) (*conn, err
 		address = k.HandlerAddress(name)
 	}
 	host, port, err := p.parseTCP(network, address)
+	alias := p.aliasOf(address)
 	switch {
 	case err != nil:
 		return nil, err
-	case host == 0 && k.listenerAt(p.host, port) != nil:
+	case host == 0 && k.listenerAt(p.host, port, alias) != nil:
 		host = p.host
-	case host == 0 && k.listenerAt(0, port) == nil && k.loopbackPorts[port] != 0:
+	case host == 0 && k.listenerAt(0, port, alias) == nil && k.loopbackPorts[port] != 0:
 		host = k.loopbackPorts[port]
-	case host == 0 && k.listenerAt(0, port) == nil:
+	case host == 0 && k.listenerAt(0, port, alias) == nil:
 		k.dialedInVain(portOf{p.host, port}, address)
 		return nil, fmt.Errorf("%w (simulated: dial another process by its name)", errRefused)
 	}
@@ -239,13 +255,13 @@ func (p *Process) dial(ctx context.Context, network, address string) (*conn, err
 	if p.linkTo(host).SendPacket(Packet{Point: PointDial + k.hosts[host], Text: what}, func(t Transit) { delay = t.Delay }) != nil {
 		return nil, errRefused
 	}
-	if l := k.listenerAt(host, port); l != nil {
+	if l := k.listenerAt(host, port, alias); l != nil {
 		delay = max(delay, p.cutOffFrom(l.owner), l.owner.cutOffFrom(p))
 	}
 	if err := p.awaitHandshake(ctx, what, host, delay); err != nil {
 		return nil, err
 	}
-	l := k.listenerAt(host, port)
+	l := k.listenerAt(host, port, alias)
 	if l == nil {
 		p.linkTo(host).Note(what + faultspec.Refused)
 		return nil, errRefused
@@ -253,6 +269,9 @@ func (p *Process) dial(ctx context.Context, network, address string) (*conn, err
 	from, to := k.ephemeral(p.host), &net.TCPAddr{IP: ipOf(host), Port: port}
 	if named, _, _ := k.parse(address); named == 0 && host == p.host { // by loopback
 		from.IP, to.IP = ipOf(0), ipOf(0)
+		if alias.IsValid() {
+			to.IP = alias.AsSlice()
+		}
 	} else if host != p.host && p != k.services && l.loopbackAt != "" {
 		k.NotSimulated("loopback "+l.loopbackAt, "a process reaches a listener that "+k.hosts[host]+" has bound to loopback, at "+
 			l.loopbackAt+". In production only that host could")
