@@ -40,7 +40,6 @@ func TestDocumentedOutputMatchesTheCommands(t *testing.T) {
 			case planErr == nil, servePlanErr == nil:
 			case strings.HasSuffix(page, "/tutorial.md"): // tested in examples/wallet
 			case strings.HasSuffix(page, "/races.md"): // tested in scenarios/races
-			case strings.HasPrefix(b.Text, "--- FAIL: github.com/"): // tested in stress_record_test.go
 			case isOfFlakyExample(b): // tested in stress_documented_test.go
 			case strings.HasPrefix(b.Text, "ACL "): // tested in package redisstore
 			case strings.HasPrefix(b.Text, "serving the MongoDB model on "):

@@ -30,7 +30,6 @@ func flakySamples(t *testing.T, pages ...string) []sample {
 			if !found {
 				t.Fatalf("%s has no command before:\n%s", page, b.Text)
 			}
-			line, _, _ = strings.Cut(line, "#")
 			samples = append(samples, sample{flags: shellWords(strings.TrimSpace(line)), output: b})
 		}
 	}
@@ -49,7 +48,7 @@ func TestTheManualShowsWhatStressPrintsForTheFlakyExample(t *testing.T) {
 		case strings.HasPrefix(s.output.Text, "gone: "): // the reader has fixed the bug
 			editFile(t, "pool.go", faultyOrder, rightOrder)
 		case strings.HasPrefix(s.output.Text, "unchanged: "): // the reader has changed something else
-			editFile(t, "pool.go", "// Go starts a job.", "// Go starts one job.")
+			editFile(t, "pool.go", "Load()\n}\n", "Load()\n}\n// A comment.\n")
 		}
 		_, out, _ := simrun(append([]string{"stress", "--no-race", "--budget=4s"}, s.flags...)...)
 		s.output.ExpectIn(t, out)

@@ -6,8 +6,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 )
 
 // recordedCause matches a row of the track record of stress: a module, a test and a line.
@@ -20,13 +18,11 @@ func TestStressFindsAndConfirmsItsTrackRecord(t *testing.T) {
 	if !*allCases {
 		t.Skip("with -all it downloads public modules")
 	}
-	blocks := documented.Blocks(t, "../../README.md")
 	record, err := os.ReadFile("../../scenarios/wild/README.md")
 	rows := recordedCause.FindAllStringSubmatch(string(record), -1)
 	if len(rows) == 0 {
 		t.Fatal("the track record has no row:", err)
 	}
-	shown := false
 	for _, row := range rows {
 		module, version, test, line := row[1], row[2], row[3], row[4]
 		t.Chdir(t.TempDir())
@@ -39,14 +35,5 @@ func TestStressFindsAndConfirmsItsTrackRecord(t *testing.T) {
 		if exit != exitViolated || !firstIsConfirmed.MatchString(out) || !strings.Contains(out, " at "+line+", in ") {
 			t.Errorf("%s: want a confirmed cause at %s, got exit %d:\n%s%s", module, line, exit, out, stderr)
 		}
-		for _, b := range blocks {
-			if strings.HasPrefix(b.Text, "--- FAIL: "+module+" ") {
-				b.ExpectIn(t, out)
-				shown = true
-			}
-		}
-	}
-	if !shown {
-		t.Error("the README's finding is not in the track record")
 	}
 }

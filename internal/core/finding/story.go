@@ -102,8 +102,12 @@ func StoryOf(f *Failure) Story {
 		n.switches = plan.Goroutines.Switches
 	}
 	pauses := slices.ContainsFunc(plan.Faults, func(f faults.Fault) bool { return f.Kind == faults.Pause })
+	visit := n.visit
+	if !pauses && len(n.switches) == 0 { // nothing is held, so the costly stacks are not needed
+		visit = func(v *simos.Visit) { n.hits[v.Source]++ }
+	}
 	if f.Subject != nil && (pauses || plan.Goroutines != nil) {
-		_, _ = f.Subject.Run(plan, f.Outcome.Seed, world.Hooks{Visiting: n.visit}) // it has run before
+		_, _ = f.Subject.Run(plan, f.Outcome.Seed, world.Hooks{Visiting: visit}) // it has run before
 	}
 	for _, lineage := range slices.Sorted(maps.Keys(n.tracks)) {
 		n.resume(n.tracks[lineage], 0)

@@ -157,6 +157,9 @@ func (p *Process) Lookup(name string) (net.IP, error) {
 	if ip := p.kernel.storeIP(name); ip != nil {
 		return ip, nil
 	}
+	if alias := p.aliasOf(net.JoinHostPort(name, "")); alias.IsValid() {
+		return alias.AsSlice(), nil
+	}
 	host, err := p.kernel.resolve(name)
 	return ipOf(host), err
 }
