@@ -104,6 +104,15 @@ func TestTheWorkersAfterAFatalErrorGetThePortAndTheFolder(t *testing.T) {
 	r.want(t, 1, "setup setup "+once, "violated: no process has a fatal error", "--- PASS: TestInnerIsInItsFolder")
 }
 
+func TestEachRepetitionReportsAFatalError(t *testing.T) {
+	command := innerCommand(t, t.TempDir(), "HasAFatalError")
+	command.Args = append(command.Args, "-test.count=2")
+	output, _ := command.CombinedOutput() // it fails
+	if strings.Count(string(output), "--- FAIL: TestInnerHasAFatalError") != 2 || strings.Contains(string(output), "none of these runs") {
+		t.Error(string(output))
+	}
+}
+
 func TestWithoutTheSupervisorAFatalErrorEndsTheBinary(t *testing.T) {
 	runInner(t, "HasAFatalError", "FENCEPOST_SUPERVISOR=off").want(t, 2, "setup", "fatal error: go of nil func")
 }

@@ -5,6 +5,7 @@ package worker
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -75,6 +76,8 @@ func writeTo(shared string, afterCrash func()) (err error) {
 func recordEnd(name string, failed bool) {
 	mutex.Lock()
 	defer mutex.Unlock()
+	// Under -count, each repetition gives its searches the same names, and so knows their deaths.
+	maps.DeleteFunc(searches, func(test string, _ int) bool { return test == name || strings.HasPrefix(test, name+"/") })
 	if ended == nil {
 		unwritten = fmt.Appendln(unwritten, name, failed)
 		return
