@@ -158,6 +158,16 @@ func (s *Search) tryHints() error {
 		if err != nil {
 			return err
 		}
+		if plan.String() == PlainPlan { // the line may fail in every run, which record has to check
+			outcome, err := s.run(surveying, Trial{Plan: plan, Seed: hint.Seed}, world.Hooks{})
+			if err != nil {
+				return err
+			}
+			if outcome != nil {
+				s.record(outcome, true)
+			}
+			continue
+		}
 		for span := longestPause(plan); s.State.bestMatch() == nil; {
 			if _, err := s.try(surveying, Trial{Plan: plan, Seed: hint.Seed}, world.Hooks{}); err != nil {
 				return err

@@ -95,10 +95,9 @@ func (t *Target) MayBeAHang() bool {
 // IsIn reports whether the output of a real run that has failed shows the target. A log has other
 // messages too, so an assertion counts only if it is in a test file, or is the last symptom.
 func (t *Target) IsIn(output string) bool {
-	text := comparableText(output)
 	for i, s := range t.Symptoms {
 		isLikely := s.Kind != AnAssertion || strings.HasSuffix(s.At.File, "_test.go") || i == len(t.Symptoms)-1
-		if isLikely && s.isIn(output) && strings.Contains(text, comparableText(s.Message)) {
+		if isLikely && s.isIn(output) && hasMessage(output, s.Message) {
 			return true
 		}
 	}
@@ -133,7 +132,7 @@ func (s Symptom) match(v finding.Violation) Match {
 	if s.Kind != "" && s.Kind != KindOf(v) {
 		return NoSymptom
 	}
-	if !strings.Contains(comparableText(v.Site+": "+v.What), comparableText(s.Message)) {
+	if !hasMessage(v.Site+": "+v.What, s.Message) {
 		return NoSymptom
 	}
 	if s.At.File == "" {
@@ -156,6 +155,12 @@ func (s Symptom) match(v finding.Violation) Match {
 	return best
 }
 
+// hasMessage reports whether a text has a message, which may have the paths of another machine.
+func hasMessage(text, message string) bool {
+	contains := func(text, part string) bool { return strings.Contains(comparableText(text), comparableText(part)) }
+	return contains(text, message) || contains(folders.ReplaceAllString(text, ""), folders.ReplaceAllString(message, ""))
+}
+
 // comparableText drops what differs between two runs, or between a terminal and a log.
 func comparableText(text string) string {
 	text = addresses.ReplaceAllString(text, "0")
@@ -164,6 +169,7 @@ func comparableText(text string) string {
 }
 
 var (
+	folders        = regexp.MustCompile(`\S*[/\\]\b`)
 	addresses      = regexp.MustCompile(`0x[0-9a-fA-F]+`)
 	listsOfNumbers = regexp.MustCompile(`\*([ ,]+\*)+`)
 )

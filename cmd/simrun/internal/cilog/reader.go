@@ -173,7 +173,13 @@ func lineAt(file, number string) stress.Lines {
 }
 
 func (f *Failure) add(s Symptom) {
-	s.Message = strings.Clone(strings.TrimSuffix(clip.To(s.Message, maxMessage), "…"))
+	if len(s.Message) > maxMessage {
+		s.Message = strings.TrimSuffix(clip.To(s.Message, maxMessage), "…")
+		if end := strings.LastIndexByte(s.Message, ' '); end > 0 {
+			s.Message = s.Message[:end] // a part of a path or of a number would match nothing
+		}
+	}
+	s.Message = strings.Clone(s.Message)
 	s.At.File = strings.Clone(s.At.File)
 	if slices.Contains(f.Symptoms, s) {
 		return

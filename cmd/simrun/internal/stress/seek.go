@@ -29,12 +29,8 @@ type follower func(path string, line int) revision.Moved
 
 // aimAt describes a finding for the other side.
 func aimAt(f *Finding, follow follower) aim {
-	a := aim{of: f, target: core.Target{Symptoms: []core.Symptom{symptomOf(f, follow)}}}
-	// A failure of every run needs no hint. Only a search from its start can tell that it is one.
-	if !f.FailsForReal {
-		a.hints = []core.Hint{{Seed: f.Seed, Plan: f.Plan}}
-	}
-	return a
+	target := core.Target{Symptoms: []core.Symptom{symptomOf(f, follow)}}
+	return aim{of: f, target: target, hints: []core.Hint{{Seed: f.Seed, Plan: f.Plan}}}
 }
 
 func symptomOf(f *Finding, follow follower) core.Symptom {

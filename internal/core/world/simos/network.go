@@ -154,11 +154,11 @@ func familyOf(network, address string) int {
 
 // Lookup is net.LookupHost.
 func (p *Process) Lookup(name string) (net.IP, error) {
-	if ip := p.kernel.storeIP(name); ip != nil {
-		return ip, nil
-	}
 	if alias := p.aliasOf(net.JoinHostPort(name, "")); alias.IsValid() {
 		return alias.AsSlice(), nil
+	}
+	if ip := p.kernel.storeIP(name); ip != nil {
+		return ip, nil
 	}
 	host, err := p.kernel.resolve(name)
 	return ipOf(host), err

@@ -302,14 +302,17 @@ func (p *Process) work(w *worker) {
 	if w.recent++; w.recent%64 != 0 {
 		return
 	}
-	if now := virtualNow(); now-w.instant >= sliceTime {
+	pausing := p.state.PausesBegun > p.state.PausesEnded // only the end of the pause can change anything
+	switch now := virtualNow(); {
+	case now-w.instant >= sliceTime:
 		w.instant, w.recent = now, 0
+	case pausing && p.state.Realistic:
+		w.instant = now // a poll that is too fast to ever block counts as busy, although the clock moves
 	}
 	if w.recent < sliceVisits {
 		return
 	}
 	in, span := p.kernel.interleaver, sliceTime
-	pausing := p.state.PausesBegun > p.state.PausesEnded // only the end of the pause can change anything
 	if in.slices++; pausing || in.slices > endlessSlices || in.slices > pollingSlices && hooks.Runtime.Switches.NextTimer() > 0 {
 		span = max(span, in.busy/sliceFraction)
 	}
@@ -317,7 +320,9 @@ func (p *Process) work(w *worker) {
 	if p.state.Synctests > 0 {
 		hooks.Runtime.Switches.Hold(MaxRank)
 	} else {
-		p.sleep(span, true, 1)
+		// If each tick of a fast poll woke the busy goroutine, the pause would take millions of slices.
+		fastPoll := pausing && p.state.Realistic && time.Duration(hooks.Runtime.Switches.NextTimer()) < sliceTime
+		p.sleep(span, !fastPoll, 1)
 	}
 	w.instant, w.recent = virtualNow(), 0
 	in.busy += w.instant - began
