@@ -80,6 +80,11 @@ func TestWhatTheSimulationMissesIsTriedWithTheStockGoTest(t *testing.T) {
 		func TestChild(t *testing.T) { t.Error("the child says", exec.Command("false").Run()) }`)
 	out := stressOutputOf(t, exitViolated, "--failure", "the child says exit status", "-run", "TestChild", "--budget=10m")
 	wantInOrder(t, out, "reproduced by the stock go test in 1 run", "reproduce go test example.com/flaky", "not simulated: TestChild")
+
+	commit(t)
+	editFile(t, "pool_test.go", `t.Error("the child says"`, `t.Log("the child says"`)
+	out = stressOutputOf(t, exitHolds, "--failure", "the child says exit status", "-run", "TestChild", "--against=HEAD", "--budget=2s")
+	wantInOrder(t, out, "gone: ", "at HEAD: fails within 1 run of the stock go test", "in the working tree: not in ")
 }
 
 func TestALongerSleepIsNoFix(t *testing.T) {

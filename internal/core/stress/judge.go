@@ -112,6 +112,8 @@ func judge(f *finding.Failure) Class {
 	switch {
 	case longestPause(plan) < Jitter && !v.Expired.InPause:
 		return Fails // the pause outlasts no timer, and only lets the other goroutines run
+	case v.Explicit && v.Expired.OfTest:
+		return Timing // a watchdog, in whichever file it stands
 	case isCrash(v):
 		return judgeCrash(f)
 	case v.Expired.OfTest, v.Property == NoPanic, plan.Goroutines == nil:
@@ -122,8 +124,8 @@ func judge(f *finding.Failure) Class {
 	return Timing
 }
 
-// judgeCrash tells a bug from a watchdog that has expired, or from a test that waits for something
-// which it has missed. Those two need a timer, and any goroutine that is late enough.
+// judgeCrash tells a bug from a test that waits for something which it has missed. Such a test
+// needs a timer to expire, and any goroutine that is late enough.
 func judgeCrash(f *finding.Failure) Class {
 	v := f.Violation
 	timerMatters := v.Expired.OfTest || (!v.InCode && v.Expired.Line > 0)

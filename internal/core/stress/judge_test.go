@@ -62,16 +62,16 @@ func TestTheClassFollowsFromThePauseThatAFailureNeeds(t *testing.T) {
 		anyPause  bool // it also fails if the goroutine is paused elsewhere, or for longer
 		want      Class
 	}{
-		"a tiny pause that outlasts nothing":   {assertion, time.Nanosecond, afterwards, true, Fails},
-		"a tiny pause that outlasts a sleep":   {assertion, 150 * time.Microsecond, during, true, Timing},
-		"a deadline that a pause uses up":      {assertion, time.Second, afterwards, true, Timing},
-		"a comparison with the clock":          {assertion, time.Second, simos.Timer{}, true, Timing},
-		"a window in a timer's work":           {assertion, time.Second, simos.Timer{Source: line}, false, Fails},
-		"a watchdog":                           {watchdog, time.Second, during, true, Timing},
-		"a panic that needs a window":          {watchdog, time.Second, during, false, Fails},
-		"a panic without a timer of the test":  {watchdog, time.Second, simos.Timer{Source: line}, true, Fails},
-		"a deadlock after a missed deadline":   {deadlock, time.Second, during, true, Timing},
-		"a deadlock in a window after a timer": {deadlock, time.Second, during, false, Fails},
+		"a tiny pause that outlasts nothing":      {assertion, time.Nanosecond, afterwards, true, Fails},
+		"a tiny pause that outlasts a sleep":      {assertion, 150 * time.Microsecond, during, true, Timing},
+		"a deadline that a pause uses up":         {assertion, time.Second, afterwards, true, Timing},
+		"a comparison with the clock":             {assertion, time.Second, simos.Timer{}, true, Timing},
+		"a window in a timer's work":              {assertion, time.Second, simos.Timer{Source: line}, false, Fails},
+		"a watchdog":                              {watchdog, time.Second, during, true, Timing},
+		"a watchdog that waits for one goroutine": {watchdog, time.Second, during, false, Timing},
+		"a panic without a timer of the test":     {watchdog, time.Second, simos.Timer{Source: line}, true, Fails},
+		"a deadlock after a missed deadline":      {deadlock, time.Second, during, true, Timing},
+		"a deadlock in a window after a timer":    {deadlock, time.Second, during, false, Fails},
 	} {
 		v := c.violation
 		v.Expired = c.expired

@@ -74,6 +74,9 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 	listener.Announce("searching " + c.Against)
 	err := rev.Inside(ctx, func() (err error) {
 		old, err = c.auxiliary(c.Budget/2).searchTarget(ctx, listener)
+		if err == nil && old.answer() == nil && old.Outcome.Broken() == nil && !c.NoRealRuns {
+			old.Answer.Stock = old.tryStock(ctx)
+		}
 		return err
 	})
 	if err != nil {
@@ -86,7 +89,10 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 
 	before := old.answer()
 	tree := *c
-	tree.Budget = old.budget.left(1) + c.Budget/2
+	tree.Budget = c.Budget / 2
+	if before != nil {
+		tree.Budget += old.budget.left(1)
+	}
 	tree.LongestPause = longestWait
 	if before != nil {
 		aim := aimAt(before, rev.ToTree)
@@ -100,6 +106,9 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 	}
 	defer s.close()
 	after := s.answer()
+	if old.Answer.Stock.Failed() {
+		return s.compareWithStock(ctx, old.Answer.Stock)
+	}
 	if before == nil && after == nil {
 		o, err := s.conclude(ctx)
 		const text = "the revision does not show the failure either, in %s, so nothing says that it is fixed"
@@ -111,6 +120,34 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 	o, err := s.conclude(ctx)
 	if comparison.Change == Unknown {
 		return o, cmp.Or(err, errors.New("the test was not searched in the working tree, so nothing says that it is fixed"))
+	}
+	return o, err
+}
+
+// compareWithStock concludes a comparison in which only the stock go test has failed at the
+// revision. The simulation has missed that failure, so only real runs can say that it is gone.
+func (s *session) compareWithStock(ctx context.Context, old *StockRuns) (*Outcome, error) {
+	comparison := Comparison{Test: "go test -run " + s.Run, Reason: "the given failure", Before: old.side()}
+	if f := s.answer(); f != nil {
+		comparison.After = sideOf(f, nil)
+	} else {
+		s.Answer.Stock = s.tryStock(ctx)
+		comparison.After = s.Answer.Stock.side()
+	}
+	// By chance alone, a failure that remains is missed in so many runs once in twenty times.
+	const enough = 3
+	switch {
+	case comparison.After.Fails:
+		comparison.Change = Unchanged
+	case comparison.After.Runs >= enough*old.Runs:
+		comparison.Change = Gone
+	default:
+		comparison.Change = Unknown
+	}
+	s.Comparisons = []Comparison{comparison}
+	o, err := s.conclude(ctx)
+	if comparison.Change == Unknown {
+		err = cmp.Or(err, errors.New("too few real runs of the working tree to tell; raise --budget"))
 	}
 	return o, err
 }

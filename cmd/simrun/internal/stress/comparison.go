@@ -43,6 +43,8 @@ type Side struct {
 	Fails bool
 	// Always says that the line fails in every simulated run, and in go test too.
 	Always bool `json:",omitempty"`
+	// Real says that the runs are those of the stock go test.
+	Real bool `json:",omitempty"`
 	// Margin is zero for a failure that needs no slow machine.
 	Margin time.Duration
 }
@@ -60,6 +62,8 @@ func sideOf(f *Finding, tests []*Test) Side {
 	}
 	return side
 }
+
+func (s *StockRuns) side() Side { return Side{Runs: s.Runs, Fails: s.Failed(), Real: true} }
 
 // compared needs a failure on at least one side.
 func compared(before *Finding, old []*Test, after *Finding, tree []*Test) Comparison {
@@ -94,6 +98,10 @@ func changeOf(before, after Side) Change {
 
 func (s Side) String() string {
 	switch {
+	case s.Real && s.Fails:
+		return "fails within " + page.Plural(s.Runs, "run") + " of the stock go test"
+	case s.Real:
+		return "not in " + page.Plural(s.Runs, "run") + " of the stock go test"
 	case !s.Fails && s.Runs == 0:
 		return "the test is missing, skipped or not simulated"
 	case !s.Fails:
