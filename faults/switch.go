@@ -40,8 +40,8 @@ type Switch struct {
 	// Rank orders the goroutines that are held back at once: a higher one resumes later. 0 means 1.
 	Rank int
 	// Span makes the switch a pause, in which that much time passes. With After it begins when the
-	// goroutine wakes or starts. With UntilTimer it ends when the next timer of the process fires, if
-	// that is sooner.
+	// goroutine wakes or starts. With UntilTimer it ends when the next timer of the process fires,
+	// if that is sooner.
 	Span       time.Duration
 	UntilTimer bool
 }

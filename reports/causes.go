@@ -26,7 +26,8 @@ type Cause struct {
 	Story string `json:"story"`
 	// Confirmation says what the stock runtime has shown.
 	Confirmation string `json:"confirmation,omitempty"`
-	// Patch adds the sleeps with which the stock runtime fails, and Steps are the commands for that.
+	// Patch adds the sleeps with which the stock runtime fails, and Steps are the commands for
+	// that.
 	Patch string   `json:"patch,omitempty"`
 	Steps []string `json:"steps,omitempty"`
 	// Reproduce is the command line that replays the simulated run.

@@ -18,8 +18,8 @@ import (
 // Finding describes a known violation, for [Options.Accept]. Invariant and Reason are required, and
 // so is another field besides Site. With Options.KeepGoing, each failure prints its Finding.
 //
-// Fault, Process, Replica and Point narrow it to runs in which the violation needs such a fault. A run that
-// fails with that fault is repeated without it: if it still fails, that is reported.
+// Fault, Process, Replica and Point narrow it to runs in which the violation needs such a fault. A
+// run that fails with that fault is repeated without it: if it still fails, that is reported.
 type Finding struct {
 	// Invariant is the name of the violated invariant.
 	Invariant string
@@ -88,8 +88,8 @@ type Accepted struct {
 	Note string `json:",omitempty"`
 }
 
-// acceptLine shows how to accept a failure, on whichever replica it occurs. It names the finding and
-// not the kind of fault, which may lead to other bugs too.
+// acceptLine shows how to accept a failure, on whichever replica it occurs. It names the finding
+// and not the kind of fault, which may lead to other bugs too.
 func acceptLine(failure *finding.Failure, roles runner.Roles) string {
 	v := failure.Violation
 	f := Finding{Invariant: v.PlainName(), Subject: finding.Pattern(v.Subject)}

@@ -30,7 +30,8 @@ func (s subject) filter() runner.Filter {
 	return filter
 }
 
-// unaccepted returns the failures of one run that Options.Accept does not cover, and counts the rest.
+// unaccepted returns the failures of one run that Options.Accept does not cover, and counts the
+// rest.
 func (s subject) unaccepted(failures []finding.Failure) ([]finding.Failure, error) {
 	if len(failures) == 0 {
 		return nil, nil

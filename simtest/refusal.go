@@ -12,7 +12,8 @@ import (
 
 // refusalError says that a run cannot be simulated. It wraps ErrInvalid.
 type refusalError struct {
-	// cause is what the run has done. lead and advice surround it in the message for simtest's users.
+	// cause is what the run has done. lead and advice surround it in the message for simtest's
+	// users.
 	lead, cause, advice string
 }
 

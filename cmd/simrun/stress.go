@@ -229,7 +229,8 @@ func (o stressOutput) printer(c *call, report string) stress.Printer {
 	return &stress.Text{Status: status, Results: out, Verbose: o.verbose, AllMargins: o.timing}
 }
 
-// conclude writes the reports, also after the search has ended with an error, and gives the verdict.
+// conclude writes the reports, also after the search has ended with an error, and gives the
+// verdict.
 func (o stressOutput) conclude(c *call, printer stress.Printer, outcome *stress.Outcome, report, patches string, searched error) error {
 	err := errors.Join(searched, outcome.WriteFiles(report, patches))
 	if report != "" {

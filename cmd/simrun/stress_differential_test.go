@@ -20,8 +20,8 @@ type flakyTest struct {
 	class stress.Class
 	// story is a part of the report.
 	story string
-	// often says that it fails in at least one real run of nine, so stockRuns miss it less than once
-	// in a billion times.
+	// often says that it fails in at least one real run of nine, so stockRuns miss it less than
+	// once in a billion times.
 	often bool
 }
 
@@ -99,8 +99,8 @@ func TestStressAgreesWithGoTest(t *testing.T) {
 
 var loggedLine = regexp.MustCompile(`(?m)^ +(\w+_test\.go:\d+): `)
 
-// runStock runs a test as go test does. If that fails, it returns the lines that have logged, and an
-// error with the output.
+// runStock runs a test as go test does. If that fails, it returns the lines that have logged, and
+// an error with the output.
 func runStock(binary, test string, count int) (lines []string, err error) {
 	flags := []string{"-test.run=^" + test + "$", fmt.Sprint("-test.count=", count), "-test.timeout=10m", "-test.paniconexit0"}
 	out, err := exec.Command(binary, flags...).CombinedOutput()

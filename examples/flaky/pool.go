@@ -1,6 +1,6 @@
-// Package flaky has a bug that makes its test fail now and then. ci.log is the output of such a run,
-// and "simrun stress --from ci.log" finds the cause. The package is a module of its own, so that the
-// test is not part of Fencepost's.
+// Package flaky has a bug that makes its test fail now and then. ci.log is the output of such a
+// run, and "simrun stress --from ci.log" finds the cause. The package is a module of its own, so
+// that the test is not part of Fencepost's.
 package flaky
 
 import (

@@ -99,6 +99,8 @@ func (n needs) inCall() bool {
 
 func (n needs) place() Place {
 	switch {
+	case n.InCode && n.Explicit && n.Caller == "":
+		return CodeOrTest // no other code has called the function that panics, so it may be a watchdog
 	case n.InCode && !n.Expired.OfTest:
 		return InCode
 	case n.InCode, slices.ContainsFunc(n.story.Holds, func(h Hold) bool { return h.depth() > inTest }):

@@ -145,8 +145,8 @@ var (
 	testLine = regexp.MustCompile(`(?m)^# test: (\S+)`)
 )
 
-// isPlan skips other files, and the plans of another test that has the same folder, as TestA/b-c and
-// TestA/b/c do. A broken .txt file counts, so that it is reported.
+// isPlan skips other files, and the plans of another test that has the same folder, as TestA/b-c
+// and TestA/b/c do. A broken .txt file counts, so that it is reported.
 func (f Folder) isPlan(path, text string) bool {
 	owner := testLine.FindStringSubmatch(text)
 	if owner != nil && owner[1] != f.Test && strings.EqualFold(folderOfTest(owner[1]), filepath.Dir(path)) {

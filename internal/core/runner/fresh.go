@@ -275,8 +275,8 @@ func (d *Difference) String() string {
 		d.Where, d.Seed, cmp.Or(d.Plan, "\n"))
 }
 
-// checkSamples returns a passing run of the search that does not replay, or nil. It checks that only
-// on request, since the fresh process runs TestMain beside the other tests.
+// checkSamples returns a passing run of the search that does not replay, or nil. It checks that
+// only on request, since the fresh process runs TestMain beside the other tests.
 func (f *Fresh) checkSamples() (*Difference, error) {
 	if !worker.ReplaysPasses() || !simos.Available() {
 		return nil, nil

@@ -20,8 +20,8 @@ func (r *Runner) shrink(failures []finding.Failure) []*finding.Failure {
 	return ShrinkAll(failures, r.ShrinkBudget(), r.Shrink)
 }
 
-// ShrinkAll shrinks failures on all cores. What an earlier one leaves of the budget goes to the later
-// ones. shrink may be nil.
+// ShrinkAll shrinks failures on all cores. What an earlier one leaves of the budget goes to the
+// later ones. shrink may be nil.
 func ShrinkAll(failures []finding.Failure, budget time.Duration, shrink func(*finding.Failure, time.Duration) *finding.Failure) []*finding.Failure {
 	if shrink == nil {
 		shrink = shrinkOnce

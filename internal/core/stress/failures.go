@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// The first alwaysJudged failures at a line are judged, and then only the 16th, the 32nd and so on.
+	// The first alwaysJudged failures at a line are judged, and then only the 16th, the 32nd and so
+	// on.
 	alwaysJudged = 8
 	// otherSchedules is how many more runs must fail at a line, for that line to fail always.
 	otherSchedules = 30

@@ -90,7 +90,8 @@ func (f *Finding) Condition() string {
 // Width orders the failures of the class Timing, the likeliest first.
 func (f *Finding) Width() time.Duration { return max(f.Margin, f.startWidth()) }
 
-// startWidth is zero unless the failure has the class Timing, and needs a certain start of the clock.
+// startWidth is zero unless the failure has the class Timing, and needs a certain start of the
+// clock.
 func (f *Finding) startWidth() time.Duration {
 	if f.Class == Timing && f.Margin == 0 && !startOf(f.ParsedPlan()).IsZero() {
 		return calendarWidth

@@ -2,8 +2,9 @@
 // assumptions about time. It also defines what simrun stress and a test binary tell each other.
 //
 // The command searches a test in slices. For each slice it starts the test binary with a [Request],
-// and gets a [Result]. Both have the [State] of the search, so the next slice goes on where the last
-// one has stopped. A slice ends early at a new failure, so that the command can print it at once.
+// and gets a [Result]. Both have the [State] of the search, so the next slice goes on where the
+// last one has stopped. A slice ends early at a new failure, so that the command can print it at
+// once.
 package stress
 
 import (
@@ -198,7 +199,8 @@ func StoppedLater(reason string) Note {
 	return Note{Kind: Incomplete, Subject: "a later part of the search stopped: " + reason}
 }
 
-// WithNote adds a note that is not known yet. An accepted finding stays met once a slice has met it.
+// WithNote adds a note that is not known yet. An accepted finding stays met once a slice has met
+// it.
 func WithNote(notes []Note, note Note) []Note {
 	met := Note{Kind: AcceptedMet, Subject: note.Subject}
 	notMet := Note{Kind: AcceptedNotMet, Subject: note.Subject}

@@ -25,7 +25,8 @@ const (
 	roundsPerLine = 40
 	// leastRounds is the length of the shortest search of a test whose schedule can vary.
 	leastRounds = 10
-	// seedsTried is the least number of rounds if the seed affects the run, as through a map's order.
+	// seedsTried is the least number of rounds if the seed affects the run, as through a map's
+	// order.
 	seedsTried = 200
 	// infrastructureWeight is how many lines of net/http and its like count as one of the user's.
 	infrastructureWeight = 4

@@ -42,8 +42,8 @@ func (s *Search) Shrink(f *finding.Failure, budget time.Duration) *finding.Failu
 const manySwitches = 200
 
 // withOneSwitch looks for a single switch that does the work of several. The switches of a random
-// schedule often only decide which of some like goroutines gets to the one that matters. So it tries
-// the early visits of their lines, whichever goroutine makes those.
+// schedule often only decide which of some like goroutines gets to the one that matters. So it
+// tries the early visits of their lines, whichever goroutine makes those.
 func withOneSwitch(f *finding.Failure, deadline time.Time) *finding.Failure {
 	const maxTries = 16
 	if Pauses(f.Outcome.Plan) {

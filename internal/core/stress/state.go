@@ -22,7 +22,8 @@ type State struct {
 	Timed bool
 	// Chooses says that the seed decides something, such as the order of a map.
 	Chooses bool
-	// Starts counts the starts of the clock that are worth a run, and StartsTried those that had one.
+	// Starts counts the starts of the clock that are worth a run, and StartsTried those that had
+	// one.
 	Starts, StartsTried int
 	// InitCosts has the package initializers that have taken most of a run, by their line.
 	InitCosts map[string]InitCost

@@ -93,7 +93,8 @@ func (r *round) holdFewLines(map[line]int) *faults.Interleaving {
 }
 
 // holdAtRareBranches is for a bug that needs two switches, which rarely gets both by chance. The
-// plan keeps the round's random switches, and adds some at the rare branches to which they have led.
+// plan keeps the round's random switches, and adds some at the rare branches to which they have
+// led.
 func (r *round) holdAtRareBranches(tries map[line]int) *faults.Interleaving {
 	return r.with(r.seen.branches.rarest(tries, r.passedBy)...)
 }

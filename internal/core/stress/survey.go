@@ -24,7 +24,8 @@ type survey struct {
 	// wakeups has the go statements, and the last visit of each goroutine, as switches after their
 	// operation. Any other wakeup leads to a visit, where a pause does much the same.
 	wakeups *points[faults.Switch]
-	// lastVisits has those visits until the run is over, in the order in which the goroutines began.
+	// lastVisits has those visits until the run is over, in the order in which the goroutines
+	// began.
 	lastVisits []lastVisit
 	lastOf     map[uint64]int // indexes lastVisits by goroutine
 	// infrastructure has the visits in net/http and its like, which no other field includes.

@@ -115,7 +115,7 @@ func jobProblems(t *testing.T, repository fs.FS) (problems []string, tests int) 
 			problems = append(problems, "no job lints "+folder)
 		}
 		// These are the input of other tests.
-		if slices.Contains(strings.Split(folder, "/"), "testdata") || folder == "examples/flaky" {
+		if slices.Contains(strings.Split(folder, "/"), "testdata") || strings.HasPrefix(folder, "examples/flaky") {
 			return nil
 		}
 		all, err := testsIn(repository, folder)

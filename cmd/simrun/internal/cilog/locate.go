@@ -147,7 +147,8 @@ func (p Package) targetOf(symptoms []Symptom) stress.Target {
 		if (hasRace && !isRace(s)) || (s.Kind == stress.AnAssertion && isLogged(s, source)) {
 			continue
 		}
-		// A generic message says little, so its line has to match while that still has an assertion.
+		// A generic message says little, so its line has to match while that still has an
+		// assertion.
 		s.MayHaveMoved = !s.Generic || !assertionCall.MatchString(source)
 		target.Symptoms = append(target.Symptoms, s.Symptom)
 	}
@@ -195,7 +196,8 @@ func (p Package) testAround(symptoms []stress.Symptom) string {
 
 var lineAndMessage = regexp.MustCompile(`(?s)^(\S+\.go):(\d+):?(?:\s+(.*))?$`)
 
-// TargetOf reads a part of a message, a line such as pool_test.go:81, or both as go test prints them.
+// TargetOf reads a part of a message, a line such as pool_test.go:81, or both as go test prints
+// them.
 func TargetOf(text string) stress.Target {
 	text = strings.TrimSpace(text)
 	symptom := stress.Symptom{Message: text}

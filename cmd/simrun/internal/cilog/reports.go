@@ -15,7 +15,8 @@ type report struct {
 	message string
 	// pkg is the package, if the log gives that with each line.
 	pkg string
-	// sites has the first line outside the standard library: of a panic, or of each access of a race.
+	// sites has the first line outside the standard library: of a panic, or of each access of a
+	// race.
 	sites []stress.Lines
 	// wanted is how many sites the stacks so far should have given.
 	wanted int
@@ -24,7 +25,8 @@ type report struct {
 	// test is the test that the report itself names. running is the one that the log was in, and
 	// onStack the first that a stack has.
 	test, running, onStack string
-	// waitsForTurn says that the goroutine being read is that of a parallel test which has not begun.
+	// waitsForTurn says that the goroutine being read is that of a parallel test which has not
+	// begun.
 	waitsForTurn bool
 }
 

@@ -30,7 +30,8 @@ const (
 	runs = 5
 	// most is the majority of those runs.
 	most = runs/2 + 1
-	// plainRuns is how often a test runs at most, if its failure has no switch to turn into a delay.
+	// plainRuns is how often a test runs at most, if its failure has no switch to turn into a
+	// delay.
 	plainRuns = 200
 	// slack is how much longer than expected a run may take before it counts as stuck.
 	slack = 2 * time.Second

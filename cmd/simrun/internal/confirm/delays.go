@@ -37,8 +37,9 @@ type shape struct {
 
 const short, long = 2 * time.Millisecond, 25 * time.Millisecond
 
-// shapes lists what is tried, in order. Real goroutines visit a line in another order than simulated
-// ones, so most shapes delay every visit, up to a bound that keeps the test within its timeouts.
+// shapes lists what is tried, in order. Real goroutines visit a line in another order than
+// simulated ones, so most shapes delay every visit, up to a bound that keeps the test within its
+// timeouts.
 var shapes = []shape{
 	{name: "short sleep at every visit", sleep: short, maxVisits: 500, pauseFactor: 1.1},
 	{name: "long sleep at the simulated visit", sleep: long, pauseFactor: 1.6},

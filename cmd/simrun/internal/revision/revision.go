@@ -1,6 +1,6 @@
 // Package revision gives access to a git revision of the repository in the current folder. It uses
-// an index file of its own, so it changes neither the user's files, nor the index, nor anything else
-// in the git folder.
+// an index file of its own, so it changes neither the user's files, nor the index, nor anything
+// else in the git folder.
 package revision
 
 import (

@@ -14,7 +14,8 @@ const (
 	firstLookShare, raceShare = 0.3, 0.2
 	// longestFirstSlice lets every test have its turn early, however large the budget is.
 	longestFirstSlice = time.Second
-	// shortestSlice is worth the start of a process. longestSlice bounds what an interruption loses.
+	// shortestSlice is worth the start of a process. longestSlice bounds what an interruption
+	// loses.
 	shortestSlice, longestSlice = 300 * time.Millisecond, 10 * time.Second
 	// Shrinking may overrun the budget by a quarter, and confirming by a half. These are the least
 	// overruns, for short budgets.

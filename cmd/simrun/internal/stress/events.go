@@ -29,8 +29,8 @@ type Event struct {
 }
 
 // Result is the result of a test in an Event. The fields from Margin to Kept describe its first
-// failure, or else its smallest margin. Findings has all of them. For a test that fails, Runs counts
-// those up to that failure.
+// failure, or else its smallest margin. Findings has all of them. For a test that fails, Runs
+// counts those up to that failure.
 type Result struct {
 	Class core.Class
 	Extent

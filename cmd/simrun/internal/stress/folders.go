@@ -46,7 +46,8 @@ func (l localFolders) strip(text string) string {
 		if !strings.Contains(text, folder) {
 			continue
 		}
-		// The folder must be a whole path: neither the end of another, nor the start of a longer name.
+		// The folder must be a whole path: neither the end of another, nor the start of a longer
+		// name.
 		const before = `(^|[^\w./-]|\\[nt])`
 		quoted := regexp.QuoteMeta(folder)
 		text = regexp.MustCompile(before+quoted+`/`).ReplaceAllString(text, "$1")

@@ -89,7 +89,8 @@ type sought struct {
 	broken []*Package
 }
 
-// match returns the failure that corresponds to a finding, or nil, and the tests that were searched.
+// match returns the failure that corresponds to a finding, or nil, and the tests that were
+// searched.
 func (s sought) match(f *Finding) (*Finding, []*Test) {
 	t := s.tests[f]
 	if t == nil {

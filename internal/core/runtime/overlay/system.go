@@ -96,7 +96,8 @@ func systemEdits() map[string][]edit {
 			replace("syscall.Unsetenv(", "simUnsetenv("), replace("syscall.Clearenv(", "simClearenv("),
 			replace("syscall.Environ(", "simEnviron("), replace(`"syscall"`, `_ "syscall"`),
 		},
-		// As syscall_Exit, but before the real test binary's package testing turns an exit into a panic.
+		// As syscall_Exit, but before the real test binary's package testing turns an exit into a
+		// panic.
 		"os/proc.go": {prologue("Exit", "runtime.SimExit(code)")},
 		"os/exec.go": {
 			// The real PID differs between replays.

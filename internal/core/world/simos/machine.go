@@ -15,8 +15,8 @@ import (
 const (
 	sendTime     = 5 * time.Microsecond
 	connectTime  = 20 * time.Microsecond
-	fileTime     = 5 * time.Microsecond
-	fileSyncTime = 50 * time.Microsecond
+	fileTime     = 30 * time.Microsecond
+	fileSyncTime = 200 * time.Microsecond
 )
 
 // spend lets an operation of the caller take time, if the caller is on the realistic machine.
@@ -48,7 +48,8 @@ func scopeOf(pc uintptr) hooks.SimScope {
 }
 
 // measuring is hooks.SimProcess.Measuring. The figures include the work of parallel runs. A test
-// that reads them itself asserts something about them, whereas other code usually just exports them.
+// that reads them itself asserts something about them, whereas other code usually just exports
+// them.
 func (p *Process) measuring(function string) {
 	if p.booting {
 		return

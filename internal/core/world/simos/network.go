@@ -63,8 +63,9 @@ func isLoopback(address string) bool {
 	return strings.EqualFold(name, servicesHost) || net.ParseIP(name).IsLoopback()
 }
 
-// aliasOf returns the IP of an address in 127.0.0.0/8 other than 127.0.0.1. On the realistic machine
-// each of those has ports of its own, as on Linux. For any other address it returns the zero value.
+// aliasOf returns the IP of an address in 127.0.0.0/8 other than 127.0.0.1. On the realistic
+// machine each of those has ports of its own, as on Linux. For any other address it returns the
+// zero value.
 func (p *Process) aliasOf(address string) netip.Addr {
 	name, _, _ := net.SplitHostPort(address)
 	ip, _ := netip.ParseAddr(name)

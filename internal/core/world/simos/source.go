@@ -17,8 +17,8 @@ type Source struct {
 	// InTest says that its file is a test's. UnderTest says that it is another file of the tested
 	// module, or of a library that a test imports.
 	InTest, UnderTest bool `json:",omitempty"`
-	// Infrastructure says that the line is not the user's after all, but one of the standard library,
-	// gRPC or their like at which a goroutine can be late.
+	// Infrastructure says that the line is not the user's after all, but one of the standard
+	// library, gRPC or their like at which a goroutine can be late.
 	Infrastructure bool `json:",omitempty"`
 }
 

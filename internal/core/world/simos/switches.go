@@ -320,7 +320,8 @@ func (p *Process) work(w *worker) {
 	if p.state.Synctests > 0 {
 		hooks.Runtime.Switches.Hold(MaxRank)
 	} else {
-		// If each tick of a fast poll woke the busy goroutine, the pause would take millions of slices.
+		// If each tick of a fast poll woke the busy goroutine, the pause would take millions of
+		// slices.
 		fastPoll := pausing && p.state.Realistic && time.Duration(hooks.Runtime.Switches.NextTimer()) < sliceTime
 		p.sleep(span, !fastPoll, 1)
 	}

@@ -7,9 +7,11 @@ const (
 	simTimerLateness = 10e3
 	// simGranularity is the shortest sleep of an idle machine, whose poller counts milliseconds.
 	simGranularity = 1e6
-	// simPollsAfter is how often a timer of at most simGranularity repeats before it counts as a poll.
+	// simPollsAfter is how often a timer of at most simGranularity repeats before it counts as a
+	// poll.
 	simPollsAfter = 128
-	// simLongestBurst is for how long one goroutine may spend time while others wait for their turn.
+	// simLongestBurst is for how long one goroutine may spend time while others wait for their
+	// turn.
 	simLongestBurst = 500e3
 )
 

@@ -363,7 +363,8 @@ func SimPreempt(pc uintptr) { simPreempt(pc, SimOperation, SimAllOperations) }
 // simPreemptChannel is SimPreempt for a channel operation.
 func simPreemptChannel(pc uintptr) { simPreempt(pc, SimOperation, SimMessages) }
 
-// SimPreemptGo is SimPreempt for WaitGroup.Go, which the realistic machine takes for a go statement.
+// SimPreemptGo is SimPreempt for WaitGroup.Go, which the realistic machine takes for a go
+// statement.
 func SimPreemptGo(pc uintptr) {
 	if p := SimCurrent(); p != nil && p.Realistic {
 		simPreempt(pc, SimGoStatement, SimMessages)
