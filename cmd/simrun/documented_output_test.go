@@ -40,6 +40,7 @@ func TestDocumentedOutputMatchesTheCommands(t *testing.T) {
 			case planErr == nil, servePlanErr == nil:
 			case strings.HasSuffix(page, "/tutorial.md"): // tested in examples/wallet
 			case strings.HasSuffix(page, "/races.md"): // tested in scenarios/races
+			case strings.Contains(b.Text, "\nduring enqueue "): // tested in examples/jobqueue
 			case isOfFlakyExample(b): // tested in stress_documented_test.go
 			case strings.HasPrefix(b.Text, "ACL "): // tested in package redisstore
 			case strings.HasPrefix(b.Text, "serving the MongoDB model on "):

@@ -3,11 +3,14 @@ package jobqueue
 import (
 	"context"
 	"flag"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/queuetest"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
@@ -47,6 +50,14 @@ func TestBugLosesAJobAfterAnError(t *testing.T) {
 	}
 	if label := report.CrashTable.Cell("after an error", "crash").Label(); label != "LOST" {
 		t.Errorf("got %q in the %s", label, report.CrashTable)
+	}
+	for _, page := range []string{"../../README.md", "../../docs/crash-table.md"} {
+		blocks := documented.Blocks(t, page)
+		i := slices.IndexFunc(blocks, func(b documented.Block) bool { return strings.Contains(b.Text, "\nduring enqueue ") })
+		if i < 0 {
+			t.Fatal(page, "does not show the table")
+		}
+		blocks[i].ExpectIn(t, report.CrashTable.String())
 	}
 	for _, cell := range report.CrashTable.Cells {
 		if cell.Broken() && cell.Window != "after an error" {
