@@ -102,7 +102,7 @@ func acceptLine(failure *finding.Failure, roles runner.Roles) string {
 	default:
 		f.Message = constantPart(v.What, failure.Outcome.Journal.Processes)
 	}
-	if needed := roles.In(failure.Outcome); len(failure.Roles) > 0 && len(needed) > 0 {
+	if needed := roles.In(failure.Outcome); len(failure.Roles()) > 0 && len(needed) > 0 {
 		f.Replica = needed[0]
 	}
 	return fmt.Sprintf("\naccept    Options{Accept: []simtest.Finding{{%s, Reason: \"…\"}}}\n", f)

@@ -26,7 +26,8 @@ type (
 )
 
 const failsWithoutFaults = "there is no crash table, since the %s fails without any fault. " +
-	"Check the adapter and the claims first: the timeline shows what was called, and how long it took"
+	"Check the adapter and the claims first, also LongestJob or LongestHold if leases are not renewed: " +
+	"the timeline shows what was called, and how long it took"
 
 // tableRun is the part of a World that belongs to a crash table.
 type tableRun struct {

@@ -137,10 +137,24 @@ func (c checkID) replayCommand(failure *finding.Failure, plan faults.Plan) strin
 	for line := range strings.Lines(plan.String()) {
 		words = append(words, "-simtest.plan", strings.TrimSpace(line))
 	}
+	words = append(words, ownSwitches()...)
 	if simos.Available() && !overlay.Rebuilds {
 		return shell.Simrun(words...)
 	}
 	return "go " + shell.Join(words...)
+}
+
+// ownSwitches returns the test's own boolean flags that are set, since the failure may need them.
+// Any other flag may have a secret for its value.
+func ownSwitches() []string {
+	var words []string
+	flag.Visit(func(f *flag.Flag) {
+		boolean, ok := f.Value.(interface{ IsBoolFlag() bool })
+		if ok && boolean.IsBoolFlag() && !strings.HasPrefix(f.Name, "test.") && !strings.HasPrefix(f.Name, "simtest.") {
+			words = append(words, "-"+f.Name+"="+f.Value.String())
+		}
+	})
+	return words
 }
 
 // followsAnother reports whether a run reaches its failure only by going on after another.

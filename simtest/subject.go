@@ -269,7 +269,7 @@ func (w *World) kernelConfig(seed uint64, s subject) simos.Config {
 		Stores: &w.stores, NotSimulated: func(key, text string) { w.limits = append(w.limits, limit{key, text}) },
 		PowerLoss: slices.ContainsFunc(w.faults, losesWrites),
 		Refused:   w.refusedCall,
-		Abort:     abort,
+		Abort:     func(problem string) { abort(problem, "") },
 		Misuse:    func(what string) { abort(what, "\n"+misuseAdvice) },
 		Served: func(from *simos.Process, host string) http.RoundTripper {
 			if contact := world.InstanceOf(from); contact != nil && w.servers[host] != nil {

@@ -92,7 +92,7 @@ func TestALongerSleepIsNoFix(t *testing.T) {
 	editFile(t, "pool.go", "\tp.running.Wait()\n", "\tp.running.Wait()\n\ttime.Sleep(time.Minute)\n")
 	editFile(t, "pool.go", `"sync/atomic"`, `"sync/atomic"; "time"`)
 	out := stressOutputOf(t, exitViolated, "--from", "ci.log", "--against", "HEAD", "--no-real-runs", "--budget=10m")
-	wantParts(t, out, "margin widened from 0s to 1m")
+	wantParts(t, out, "margin widened from none to 1m")
 	if status := git(t, "status --short"); status != " M pool.go\n" {
 		t.Errorf("git status is %q", status)
 	}
@@ -130,6 +130,11 @@ func TestOnlyANewFailureFailsTheGateOfAPullRequest(t *testing.T) {
 	}
 	wantInOrder(t, out, "new: example.com/flaky TestWaitCountsEveryJob", "at HEAD: not in ", "switch    at pool.go:23")
 	wantParts(t, readFile(t, "out/junit.xml"), "2 of 3 jobs have finished")
+
+	editFile(t, "1.json", `"HEAD=`, `"HEAD=another`)
+	if exit, _, stderr := simrun("merge", "0.json", "1.json"); exit != exitUsage || !strings.Contains(stderr, "another search") {
+		t.Error(exit, stderr)
+	}
 }
 
 func TestAReplayFollowsMovedLinesAndNeverClaimsAFix(t *testing.T) {
@@ -142,11 +147,15 @@ func TestAReplayFollowsMovedLinesAndNeverClaimsAFix(t *testing.T) {
 	wantParts(t, stressOutputOf(t, exitHolds, shellWords(line)...), "a replay that passes does not show a fix")
 }
 
-func TestAFailureIsNotGoneIfItIsOnlyRewordedMovedOrSkipped(t *testing.T) {
+func TestAFailureIsNotGoneIfItIsOnlyRewordedHiddenMovedOrSkipped(t *testing.T) {
 	inFlakyExample(t)
 	flags := []string{"--failure", "jobs have finished", "--against", "HEAD", "--no-real-runs", "--budget=2s"}
 	editFile(t, "pool_test.go", "%d of 3 jobs have finished", "only %d are done")
 	wantParts(t, stressOutputOf(t, exitViolated, flags...), "unchanged: ")
+
+	git(t, "checkout -q .")
+	editFile(t, "pool.go", "p.running.Add(1)", "p.running.Add(2)")
+	wantParts(t, stressOutputOf(t, exitUsage, flags...), "not compared: ", "every run fails in another way")
 
 	git(t, "checkout -q .")
 	git(t, "mv pool_test.go wait_test.go")

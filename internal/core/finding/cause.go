@@ -81,7 +81,7 @@ type needs struct {
 
 func needsOf(f *Failure, story Story) needs {
 	plan := f.Outcome.Plan
-	n := needs{Violation: f.Violation, Way: strings.Join(f.Roles, " "), story: story, workload: plan.Workload}
+	n := needs{Violation: f.Violation, Way: strings.Join(f.Roles(), " "), story: story, workload: plan.Workload}
 	for _, fault := range plan.Faults {
 		if fault.Kind != faults.Pause {
 			n.faults.Faults = append(n.faults.Faults, fault)

@@ -65,9 +65,8 @@ type Failure struct {
 	Subject   Subject
 	Outcome   *Outcome
 	Violation Violation
-	// Roles names the kinds of process whose faults the failure needs, if a search has told its
-	// ways apart. Each is named after the first of its replicas.
-	Roles []string
+	// roles is a pointer, so that failures stay comparable.
+	roles *[]string
 	// Shrunk says that the plan has been shrunk. Unfinished says that the time for that ran out, so
 	// the plan may have more than the failure needs.
 	Shrunk, Unfinished bool
@@ -140,3 +139,15 @@ func simpler(subject Subject) iter.Seq[Subject] {
 	}
 	return func(func(Subject) bool) {}
 }
+
+// Roles names the kinds of process whose faults the failure needs, if a search has told its ways
+// apart. Each is named after the first of its replicas.
+func (f *Failure) Roles() []string {
+	if f.roles == nil {
+		return nil
+	}
+	return *f.roles
+}
+
+// SetRoles sets what Roles returns.
+func (f *Failure) SetRoles(roles []string) { f.roles = &roles }

@@ -153,17 +153,17 @@ func (f Filter) AddNews(known []finding.Failure, failure finding.Failure) (_ []f
 		return append(known, failure), true, nil
 	}
 	// explains holds if a known failure needs no role that the new one lacks.
-	explains := func(other finding.Failure) bool { return isSame(other) && isSubset(other.Roles, failure.Roles) }
-	failure.Roles = f.Roles.In(failure.Outcome)
-	needsNoFault := func(other finding.Failure) bool { return isSame(other) && len(other.Roles) == 0 }
-	if slices.ContainsFunc(known, needsNoFault) || (len(failure.Roles) == 1 && slices.ContainsFunc(known, explains)) {
+	explains := func(other finding.Failure) bool { return isSame(other) && isSubset(other.Roles(), failure.Roles()) }
+	failure.SetRoles(f.Roles.In(failure.Outcome))
+	needsNoFault := func(other finding.Failure) bool { return isSame(other) && len(other.Roles()) == 0 }
+	if slices.ContainsFunc(known, needsNoFault) || (len(failure.Roles()) == 1 && slices.ContainsFunc(known, explains)) {
 		return known, false, nil
 	}
 	failure, err = f.withFewestRoles(failure, known)
 	if err != nil || slices.ContainsFunc(known, explains) {
 		return known, false, err
 	}
-	simplifies := func(other finding.Failure) bool { return isSame(other) && isSubset(failure.Roles, other.Roles) }
+	simplifies := func(other finding.Failure) bool { return isSame(other) && isSubset(failure.Roles(), other.Roles()) }
 	if i := slices.IndexFunc(known, simplifies); i >= 0 {
 		known[i] = failure
 		return known, false, nil
@@ -176,23 +176,23 @@ func (f Filter) AddNews(known []finding.Failure, failure finding.Failure) (_ []f
 func (f Filter) withFewestRoles(failure finding.Failure, known []finding.Failure) (finding.Failure, error) {
 	isKnown := func(role string) bool {
 		return slices.ContainsFunc(known, func(other finding.Failure) bool {
-			return other.Violation.SameFinding(failure.Violation) && slices.Contains(other.Roles, role)
+			return other.Violation.SameFinding(failure.Violation) && slices.Contains(other.Roles(), role)
 		})
 	}
-	knownRoles := slices.DeleteFunc(slices.Clone(failure.Roles), func(role string) bool { return !isKnown(role) })
-	otherRoles := slices.DeleteFunc(slices.Clone(failure.Roles), isKnown)
+	knownRoles := slices.DeleteFunc(slices.Clone(failure.Roles()), func(role string) bool { return !isKnown(role) })
+	otherRoles := slices.DeleteFunc(slices.Clone(failure.Roles()), isKnown)
 	for _, role := range slices.Concat(knownRoles, otherRoles) {
 		fewer, err := f.without(failure, Known{Replica: role}, failure.Violation.SameFinding)
 		if err != nil {
 			return failure, err
 		}
 		isAlone := func(other finding.Failure) bool {
-			return other.Violation.SameFinding(failure.Violation) && slices.Equal(other.Roles, []string{role})
+			return other.Violation.SameFinding(failure.Violation) && slices.Equal(other.Roles(), []string{role})
 		}
 		switch {
 		case fewer != nil && f.Entry(*fewer) < 0:
 			failure = *fewer
-			failure.Roles = f.Roles.In(failure.Outcome)
+			failure.SetRoles(f.Roles.In(failure.Outcome))
 		case slices.ContainsFunc(known, isAlone):
 			return failure, nil // it needs the role of a known way, so it is that way
 		}

@@ -209,7 +209,7 @@ func TestWaysToBreakOneInvariantAreToldApartByTheirRoles(t *testing.T) {
 		}
 		var roles [][]string
 		for _, f := range known {
-			roles = append(roles, f.Roles)
+			roles = append(roles, f.Roles())
 		}
 		if got := fmt.Sprint(roles); got != "[[worker-1] [producer]]" {
 			t.Errorf("%v: the ways are %s", order, got)

@@ -357,5 +357,8 @@ func (s *Search) run(strategy string, trial Trial, hooks world.Hooks) (*finding.
 		return nil, nil
 	}
 	s.State.Finished = true
+	if len(outcome.Violations) == 0 {
+		s.State.Passed++
+	}
 	return outcome, nil
 }

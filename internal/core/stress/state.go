@@ -14,6 +14,8 @@ import (
 type State struct {
 	// Runs and Rounds count those of all slices so far.
 	Runs, Rounds int
+	// Passed counts the runs that have had no failure at all.
+	Passed int
 	// Complete says that more rounds promise little.
 	Complete bool
 	// Concurrent says that two goroutines of the test can run at once.

@@ -119,7 +119,7 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 	s.Comparisons = []Comparison{comparison}
 	o, err := s.conclude(ctx)
 	if comparison.Change == Unknown {
-		return o, cmp.Or(err, errors.New("the test was not searched in the working tree, so nothing says that it is fixed"))
+		return o, cmp.Or(err, errors.New("no run of the test has passed in the working tree, so nothing says that it is fixed"))
 	}
 	return o, err
 }
@@ -189,9 +189,11 @@ func (c *Config) compareAll(ctx context.Context, listener Listener, rev *revisio
 
 	switch {
 	case len(s.Tests()) == 0:
-		s.note("no test is selected in the packages that the change can affect")
+		if c.Shard.Of == 0 && ctx.Err() == nil {
+			s.note("no test is selected in the packages that the change can affect")
+		}
 	case c.Run == "" && s.budget.left(1) < third:
-		s.note("failures that only " + c.Against + " has were not looked for; --run makes that part of the comparison")
+		s.note("failures that the change has fixed are not listed; select a test with -run to see those")
 	default:
 		err = s.findGone(ctx, rev, third)
 	}

@@ -69,6 +69,9 @@ func (c *Config) searchTarget(ctx context.Context, listener Listener) (*session,
 	best := bestMatch(s.findings())
 	for _, t := range s.Tests() {
 		s.Answer.Others += max(len(t.plain.state.Others), len(t.withRace.state.Others))
+		if t.failsOtherwise() {
+			t.addNote(core.Note{Kind: core.Incomplete, Subject: "every run fails in another way, at " + t.plain.state.Others[0].Site})
+		}
 		t.Findings = slices.DeleteFunc(t.Findings, func(f *Finding) bool { return f != best })
 	}
 	if best != nil {
@@ -133,7 +136,7 @@ func (o *Outcome) answerText() string {
 // missText describes runs of the stock go test that have passed. s may be nil.
 func (s *StockRuns) missText() string {
 	switch {
-	case s == nil:
+	case s == nil, s.Runs == 0 && s.Error == "":
 		return ""
 	case s.Error != "":
 		return indented("the stock go test was not tried: " + s.Error)

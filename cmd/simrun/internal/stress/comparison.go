@@ -38,13 +38,16 @@ type Comparison struct {
 
 // Side is what one side has shown of a failure.
 type Side struct {
-	// Runs is the number of the first run that has failed, or else the number of all runs.
+	// Runs is the number of the first run that has failed, or else counts the runs that have
+	// passed.
 	Runs  int
 	Fails bool
 	// Always says that the line fails in every simulated run, and in go test too.
 	Always bool `json:",omitempty"`
 	// Real says that the runs are those of the stock go test.
 	Real bool `json:",omitempty"`
+	// Why says why no run has passed.
+	Why string `json:",omitempty"`
 	// Margin is zero for a failure that needs no slow machine.
 	Margin time.Duration
 }
@@ -56,14 +59,25 @@ func sideOf(f *Finding, tests []*Test) Side {
 	}
 	var side Side
 	for _, t := range tests {
-		if t.Status == core.Searched {
-			side.Runs += t.Runs
+		switch {
+		case t.failsOtherwise():
+			side.Why = "every run fails in another way, at " + t.plain.state.Others[0].Site
+		case t.Status == core.Searched:
+			side.Runs += t.plain.state.Passed
+		default:
+			side.Why = "the test is " + string(cmp.Or(t.Class(), "not run"))
 		}
 	}
 	return side
 }
 
 func (s *StockRuns) side() Side { return Side{Runs: s.Runs, Fails: s.Failed(), Real: true} }
+
+// failsOtherwise reports whether every run of an aimed search has failed, but not as it looks for.
+func (t *Test) failsOtherwise() bool {
+	state := &t.plain.state
+	return t.Status == core.Searched && state.Passed == 0 && len(state.Others) > 0 && len(t.Findings) == 0
+}
 
 // compared needs a failure on at least one side.
 func compared(before *Finding, old []*Test, after *Finding, tree []*Test) Comparison {
@@ -103,7 +117,7 @@ func (s Side) String() string {
 	case s.Real:
 		return "not in " + page.Plural(s.Runs, "run") + " of the stock go test"
 	case !s.Fails && s.Runs == 0:
-		return "the test is missing, skipped or not simulated"
+		return cmp.Or(s.Why, "there is no test of this name and package")
 	case !s.Fails:
 		return "not in " + page.Plural(s.Runs, "run")
 	case s.Always:
@@ -114,9 +128,16 @@ func (s Side) String() string {
 	return fmt.Sprintf("fails in run %d, with a margin of %v", s.Runs, s.Margin)
 }
 
+func (s Side) marginText() string {
+	if s.Margin == 0 {
+		return "none"
+	}
+	return s.Margin.String()
+}
+
 func (c Comparison) verdict() string {
 	if c.Change == Widened || c.Change == Narrowed {
-		return fmt.Sprintf("%s from %v to %v", c.Change, c.Before.Margin, c.After.Margin)
+		return fmt.Sprintf("%s from %s to %s", c.Change, c.Before.marginText(), c.After.marginText())
 	}
 	return string(c.Change)
 }

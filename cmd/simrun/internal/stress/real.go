@@ -104,6 +104,13 @@ func (s *session) confirm(ctx context.Context, f *Finding) *confirm.Result {
 	}
 	test := s.realTest(f.Test.Package, f.Violation.Property == core.NoRace)
 	test.Flags = append(s.realSelection(f), test.Flags...)
-	s.announceRealRun(f, " with delays")
+	s.announceRealRun(f, howConfirmed(f))
 	return confirm.Run(ctx, confirm.Finding{Test: test, Violation: f.Violation, Holds: f.Story.Holds, Isolated: isolated}, limit)
+}
+
+func howConfirmed(f *Finding) string {
+	if len(f.Story.Holds) == 0 {
+		return ""
+	}
+	return " with delays"
 }

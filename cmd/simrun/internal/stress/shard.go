@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"os/exec"
 	"slices"
 	"strings"
 
@@ -39,7 +40,21 @@ const shardVersion = 1
 // WriteShard writes the outcome of the configured shard.
 func (c *Config) WriteShard(out io.Writer, o *Outcome) error {
 	selection := slices.Concat(c.Packages, c.buildFlags(false), c.testFlags(), []string{"-run=" + c.Run, "--against=" + c.Against})
+	selection = append(selection, commitsOf("HEAD", c.Against)...)
 	return json.NewEncoder(out).Encode(shardFile{Stress: shardVersion, Selection: selection, Shard: c.Shard, Outcome: o})
+}
+
+// commitsOf resolves revisions, so that shards of different commits are not merged. It leaves out
+// what git cannot resolve, as outside a repository.
+func commitsOf(revisions ...string) []string {
+	var commits []string
+	for _, name := range revisions {
+		out, err := exec.Command("git", "rev-parse", "--verify", "--quiet", "--end-of-options", name+"^{commit}").Output()
+		if err == nil {
+			commits = append(commits, name+"="+strings.TrimSpace(string(out)))
+		}
+	}
+	return commits
 }
 
 // IsShard reports whether a file begins as those of WriteShard do.

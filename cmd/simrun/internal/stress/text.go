@@ -95,6 +95,8 @@ func (t *Test) closingText(verbose bool) string {
 		text = fmt.Sprintf("--- NOT REPLAYED: %s: %s\n", t.FullName(), t.Reason)
 	case class == core.Skipped && (verbose || t.Status == core.NeverRan):
 		text = fmt.Sprintf("--- SKIP: %s: %s\n", t.FullName(), t.Reason)
+	case class == core.Passes && slices.ContainsFunc(t.Notes, func(n core.Note) bool { return n.Kind == core.Old }):
+		text = fmt.Sprintf("--- NOT NEW: %s\n", t.FullName())
 	case class == core.Passes && (verbose || len(t.Notes) > 0):
 		text = fmt.Sprintf("--- PASS: %s (%s, %.2fs)\n", t.FullName(), page.Plural(t.Runs, "run"), t.Took.Seconds())
 	case len(t.Notes) > 0:

@@ -27,7 +27,7 @@ func (p *Process) locate(seen string, write bool) (string, error) {
 	real, err := p.disk.Path(seen)
 	switch {
 	case err != nil:
-		p.host.Abort("the disk of a process cannot be created: "+err.Error(), "")
+		p.host.Abort("the disk of a process cannot be created: " + err.Error())
 	case own || !p.disk.showsMachine(seen):
 	case !write:
 		real = seen

@@ -208,7 +208,6 @@ type Host interface {
 	Refuse(key, what string)
 	// ReadsMachine notes a source of values that may differ between runs.
 	ReadsMachine(source string)
-	// Abort ends the run with an error that is no finding. It does not return. advice follows the
-	// problem, or is empty.
-	Abort(problem, advice string)
+	// Abort ends the run with an error that is no finding. It does not return.
+	Abort(problem string)
 }

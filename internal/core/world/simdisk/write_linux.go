@@ -47,8 +47,8 @@ func (p *Process) full() bool {
 
 func (p *Process) spend(bytes int64) {
 	if p.written += bytes; p.written > p.Limit {
-		p.host.Abort(fmt.Sprintf("the run writes more than %d bytes to files, the last at %s", p.Limit, p.host.CallSite()),
-			"; write less, or raise the limit with World.LimitWrites")
+		p.host.Abort(fmt.Sprintf("the run writes more than %d bytes to files, the last at %s; "+
+			"write less, or raise the limit with World.LimitWrites", p.Limit, p.host.CallSite()))
 	}
 }
 

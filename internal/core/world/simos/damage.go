@@ -9,7 +9,7 @@ func (k *Kernel) DamageDisk(host string, seed int, truncate bool) string {
 	}
 	what, err := k.storage.Disk(host).Damage(seed, truncate)
 	if err != nil {
-		k.Abort(fmt.Sprintf("the files of %s cannot be damaged: %v", host, err), "")
+		k.Abort(fmt.Sprintf("the files of %s cannot be damaged: %v", host, err))
 	}
 	return what
 }

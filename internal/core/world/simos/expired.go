@@ -58,3 +58,13 @@ func (p *Process) settingTimer() (site uintptr, ofTest bool) {
 	}
 	return site, false
 }
+
+// Overtaken returns the line of the test's own timer that a pause has outlasted, or "".
+//
+// Deprecated: use Expired.
+func (k *Kernel) Overtaken() string {
+	if timer := k.Expired(); timer.OfTest {
+		return timer.Source.String()
+	}
+	return ""
+}

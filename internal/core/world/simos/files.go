@@ -29,7 +29,7 @@ func (k *Kernel) CutPower(host string, outcome int, tearFirst bool) []string {
 	}
 	lost, err := k.storage.Disk(host).CutPower(simdisk.Outcome(outcome), tearFirst)
 	if err != nil {
-		k.Abort(fmt.Sprintf("the power loss of %s cannot be applied to its files: %v", host, err), "")
+		k.Abort(fmt.Sprintf("the power loss of %s cannot be applied to its files: %v", host, err))
 	}
 	return lost
 }
@@ -98,8 +98,8 @@ func (h diskHost) Refuse(key, what string) {
 	h.kernel.Refused(key, what+", at "+callSite(callers())+". The call fails")
 }
 
-func (h diskHost) Abort(problem, advice string) {
-	h.kernel.Abort("process "+h.state.Host+": "+problem, advice)
+func (h diskHost) Abort(problem string) {
+	h.kernel.Abort("process " + h.state.Host + ": " + problem)
 	h.Exit(errors.New("cannot be simulated"), func() {})
 	h.halt()
 }

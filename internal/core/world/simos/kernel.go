@@ -36,8 +36,8 @@ type Config struct {
 	NotSimulated func(key, text string)
 	// Refused is NotSimulated for a call that fails because of it.
 	Refused func(key, text string)
-	// Abort ends the run with an error that is no finding. advice follows the problem, or is empty.
-	Abort func(problem, advice string)
+	// Abort ends the run with an error that is no finding.
+	Abort func(problem string)
 	// PowerLoss says that the plan has a fault which takes back writes to files.
 	PowerLoss bool
 	// Served returns the transport to a host that is an http.Handler, or nil.

@@ -28,7 +28,7 @@ func (p *Process) Changing(name string) {
 	}
 	site := callSite(callers())
 	if p.program {
-		diskHost{p}.Abort(fmt.Sprintf("it would change the real file %s, at %s. %s", filepath.Base(name), site, onlyOnLinux), "")
+		diskHost{p}.Abort(fmt.Sprintf("it would change the real file %s, at %s. %s", filepath.Base(name), site, onlyOnLinux))
 	}
 	p.kernel.NotSimulated("real files", UntestedStorage+"a process changes a real file, at "+site+
 		". It gets no fault, and stays open after a crash. "+onlyOnLinux)
