@@ -31,7 +31,7 @@ func TestStressFindsAndConfirmsItsTrackRecord(t *testing.T) {
 				t.Fatal(err, string(out))
 			}
 		}
-		exit, out, stderr := simrun("stress", "--no-race", "--budget=10m", "--timeout=3m", "-run", "^"+test+"$", module)
+		exit, out, stderr := simrun("stress", "--no-race", "--budget=10m", "--timeout=3m", "-failfast", "-run", "^"+test+"$", module)
 		if exit != exitViolated || !firstIsConfirmed.MatchString(out) || !strings.Contains(out, " at "+line+", in ") {
 			t.Errorf("%s: want a confirmed cause at %s, got exit %d:\n%s%s", module, line, exit, out, stderr)
 		}
