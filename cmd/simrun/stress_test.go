@@ -179,7 +179,8 @@ func TestStressFindsDataRaces(t *testing.T) {
 
 func TestStressPausesInsideATestedStandardPackage(t *testing.T) {
 	inStressModule(t)
-	results, _ := stressResults(t, exitHolds, "-run", "^TestTxContextWait$", "database/sql")
+	// An aimed search ends soon after its match. A complete one would take minutes, on one core.
+	results, _ := stressResults(t, exitViolated, "--failure=sql_test.go", "--no-real-runs", "-run", "^TestTxContextWait$", "database/sql")
 	wantClass(t, results, "TestTxContextWait", stress.Timing, ", in sql.")
 }
 

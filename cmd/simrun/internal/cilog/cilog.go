@@ -103,6 +103,7 @@ type event struct{ Action, Package, Test, Output string }
 // logLine takes a line of text, or an event.
 func (p *reader) logLine(line string) {
 	line = withoutEscapes(strings.TrimPrefix(line, "\ufeff"))
+	line = strings.ReplaceAll(line, "\u00a0", " ") // as in a log that was copied from a web page
 	start := strings.Index(line, `{"`)
 	var e event
 	if start < 0 || !strings.Contains(line, `"Action"`) || json.NewDecoder(strings.NewReader(line[start:])).Decode(&e) != nil {

@@ -52,6 +52,7 @@ var savings = map[string]func(string) string{
 	"GitHub's archive":  withPrefix("2026-03-01T10:00:00.1234567Z "),
 	"gh run view --log": withPrefix("test (1.26)\tRun go test\t2026-03-01T10:00:00.1234567Z "),
 	"Jenkins":           withPrefix("[2026-03-01T10:00:00.123Z] "),
+	"a web page":        func(log string) string { return strings.ReplaceAll(log, "go:13: ", "go:13:\u00a0") },
 	"Docker":            withPrefix("#12 3.456 "),
 	"colours":           func(log string) string { return withPrefix("\x1b[31m")(strings.ReplaceAll(log, "\n", "\x1b[0m\n")) },
 	"among other steps": func(log string) string { return "go: downloading a v1\n" + log + "make: *** [test] Error 1" },
