@@ -180,8 +180,8 @@ func TestStressFindsDataRaces(t *testing.T) {
 func TestStressPausesInsideATestedStandardPackage(t *testing.T) {
 	inStressModule(t)
 	// An aimed search ends soon after its match. A complete one would take minutes, on one core.
-	results, _ := stressResults(t, exitViolated, "--failure=sql_test.go", "--no-real-runs", "-run", "^TestTxContextWait$", "database/sql")
-	wantClass(t, results, "TestTxContextWait", stress.Timing, ", in sql.")
+	results, _ := stressResults(t, exitViolated, "--failure=sql_test.go", "--no-real-runs", "-run", "^TestIssue20575$", "database/sql")
+	wantClass(t, results, "TestIssue20575", stress.Timing, ", in sql.")
 }
 
 func TestStressRefusesBadFlags(t *testing.T) {
