@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -38,7 +37,7 @@ func (o *stressOptions) aimFromLog(ctx context.Context, listener stress.Listener
 	if len(failures) == 0 {
 		return cilog.ErrNoFailure
 	}
-	failures = slices.DeleteFunc(failures, func(f cilog.Failure) bool { return !o.selects(f.Test) })
+	failures = slices.DeleteFunc(failures, func(f cilog.Failure) bool { return f.Test != "" && !o.Selects(f.Test) })
 	if len(failures) == 0 {
 		return fmt.Errorf("no failure in the log is of a test that --run %s selects", o.Run)
 	}
@@ -84,25 +83,6 @@ func (o *stressOptions) use(located []cilog.Located, listener stress.Listener) {
 	if len(others) > 0 {
 		listener.Announce("the log has further failures, which --run selects: " + strings.Join(others[:min(len(others), 10)], ", "))
 	}
-}
-
-// selects reports whether --run selects a test of the log. It may select one without a name.
-func (o *stressOptions) selects(test string) bool {
-	if test == "" {
-		return true
-	}
-	names := strings.Split(test, "/")
-	levels := strings.Split(o.Run, "/")
-	for i := range min(len(names), len(levels)) {
-		matches, err := regexp.MatchString(levels[i], names[i])
-		if err != nil { // the slash was within brackets
-			return regexp.MustCompile(o.Run).MatchString(test)
-		}
-		if !matches {
-			return false
-		}
-	}
-	return true
 }
 
 func readLog(path string) ([]cilog.Failure, error) {

@@ -147,13 +147,16 @@ func (s *survey) follow(v *simos.Visit, at line, here faults.Switch) {
 	if v.Time-s.instant > finding.MereSwitch { // reading the clock takes a little time too
 		s.beforeTimer = s.latest
 	}
+	s.instant = v.Time
 	// A test that reaches no other file has its subject in its own.
-	if s.instant = v.Time; !v.UnderTest && s.goroutine != 0 || v.Kind == hooks.SimSleep {
+	if (!v.UnderTest && s.goroutine != 0) || v.Kind == hooks.SimSleep {
 		delete(s.previous, v.Self.Lineage)
 		return
 	}
 	here.Rank = simos.MaxRank // it has to outlast the random switches
-	if s.previous[v.Self.Lineage], s.latest = here, v.Here; s.beforeTimer.Line > 0 && s.beforeTimer.Goroutine != here.Goroutine {
+	s.previous[v.Self.Lineage] = here
+	s.latest = v.Here
+	if s.beforeTimer.Line > 0 && s.beforeTimer.Goroutine != here.Goroutine {
 		s.overlaps.add(at, [2]faults.Switch{s.beforeTimer, here})
 	}
 }

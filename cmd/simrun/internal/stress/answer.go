@@ -70,7 +70,7 @@ func (c *Config) searchTarget(ctx context.Context, listener Listener) (*session,
 	for _, t := range s.Tests() {
 		s.Answer.Others += max(len(t.plain.state.Others), len(t.withRace.state.Others))
 		if t.failsOtherwise() {
-			t.addNote(core.Note{Kind: core.Incomplete, Subject: "every run fails in another way, at " + t.plain.state.Others[0].Site})
+			t.addNote(core.Note{Kind: core.Incomplete, Subject: t.otherFailureText()})
 		}
 		t.Findings = slices.DeleteFunc(t.Findings, func(f *Finding) bool { return f != best })
 	}
@@ -126,11 +126,16 @@ func (o *Outcome) answerText() string {
 	if f == nil {
 		text.WriteString(o.notSimulatedText())
 	}
-	if o.Answer.Others > 0 {
-		fmt.Fprintf(&text, "    other failures were met at %s; a search without --from or --failure reports those\n",
-			page.Plural(o.Answer.Others, "line"))
-	}
+	text.WriteString(o.Answer.othersText())
 	return text.String()
+}
+
+// othersText counts the failures that the search was not aimed at. a may be nil.
+func (a *Answer) othersText() string {
+	if a == nil || a.Others == 0 {
+		return ""
+	}
+	return indented("other failures were met at " + page.Plural(a.Others, "line") + "; a search without --from or --failure reports those")
 }
 
 // missText describes runs of the stock go test that have passed. s may be nil.

@@ -61,7 +61,7 @@ func sideOf(f *Finding, tests []*Test) Side {
 	for _, t := range tests {
 		switch {
 		case t.failsOtherwise():
-			side.Why = "every run fails in another way, at " + t.plain.state.Others[0].Site
+			side.Why = t.otherFailureText()
 		case t.Status == core.Searched:
 			side.Runs += t.plain.state.Passed
 		default:
@@ -77,6 +77,11 @@ func (s *StockRuns) side() Side { return Side{Runs: s.Runs, Fails: s.Failed(), R
 func (t *Test) failsOtherwise() bool {
 	state := &t.plain.state
 	return t.Status == core.Searched && state.Passed == 0 && len(state.Others) > 0 && len(t.Findings) == 0
+}
+
+// otherFailureText is for a test of which failsOtherwise holds.
+func (t *Test) otherFailureText() string {
+	return "every run fails in another way, at " + t.plain.state.Others[0].Site
 }
 
 // compared needs a failure on at least one side.
@@ -162,9 +167,6 @@ func (o *Outcome) comparisonText() string {
 	case len(sorted) == 0:
 		text.WriteString("nothing to compare with " + o.Revision + ": no failure was found\n")
 	}
-	if o.Answer != nil && o.Answer.Others > 0 {
-		fmt.Fprintf(&text, "    other failures were met at %s; a search without --from or --failure reports those\n",
-			page.Plural(o.Answer.Others, "line"))
-	}
+	text.WriteString(o.Answer.othersText())
 	return text.String()
 }

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
@@ -37,6 +38,20 @@ func (c *Config) command(p *Package, race bool) string {
 		words = append(words, fmt.Sprint("--arg=", arg))
 	}
 	return shell.Simrun(words...)
+}
+
+// Selects reports whether Run selects a test or subtest, or one of its subtests.
+func (c *Config) Selects(test string) bool {
+	names := strings.Split(test, "/")
+	return slices.ContainsFunc(splitPattern(c.Run, '|'), func(alternative string) bool {
+		levels := splitPattern(alternative, '/')
+		for i := range min(len(names), len(levels)) {
+			if matches, _ := regexp.MatchString(levels[i], names[i]); !matches { // the pattern was checked
+				return false
+			}
+		}
+		return true
+	})
 }
 
 // subtestPattern returns what the alternatives of --run ask of a test's subtests, or nil for all.
