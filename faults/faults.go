@@ -81,6 +81,8 @@ const (
 	ShortScan  Kind = "short-scan"  // makes a Redis scan return an empty page, then a short one
 	RepeatScan Kind = "repeat-scan" // makes a Redis scan return the elements of a page twice
 
+	DropMessages Kind = "drop-messages" // drops messages of Redis's Pub/Sub and PostgreSQL's NOTIFY
+
 	PreemptAtomics Kind = "preempt-atomics" // also switches goroutines at atomic functions
 	Prioritize     Kind = "prioritize"      // schedules goroutines by random priorities
 	Pause          Kind = "pause"           // stops one goroutine at a lock, channel or atomic
@@ -314,6 +316,7 @@ var UserCode = []Entry{
 		Positions: Positions, Span: "restarts in", Shrinks: "remove; shorter span"},
 	{Kind: TruncateFile, What: "crash, and cut a file off; count selects the place",
 		Positions: Positions, Span: "restarts in", Shrinks: "remove; shorter span"},
+	{Kind: DropMessages, What: "drop messages of Pub/Sub and NOTIFY", Stream: true, Shrinks: "remove"},
 }
 
 // Lookup returns the entry of a kind.

@@ -86,7 +86,9 @@ func replayOptions(failure *finding.Failure) string {
 		if s.options.Lease > 0 {
 			fields += ", Lease: " + durationLiteral(s.options.Lease)
 		}
-		if s.options.Isolate {
+		if s.options.IsolateAll {
+			fields += ", IsolateAll: true"
+		} else if s.options.Isolate {
 			fields += ", Isolate: true"
 		}
 		if followsAnother(failure) {

@@ -8,7 +8,6 @@ import (
 	"path"
 	"reflect"
 	"regexp"
-	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -137,20 +136,17 @@ func commandName(importPath string) string {
 	return path.Base(majorVersion.ReplaceAllString(strings.TrimSuffix(importPath, "_test"), ""))
 }
 
-// closure matches the name of a function literal or a method value.
-var closure = regexp.MustCompile(`\.func\d+(\.\d+)*$|-fm$`)
-
-// imageToIsolate returns the packages that a main function may reach. A closure may call whatever
-// the test has given it, so it gets the test's packages too.
-func imageToIsolate(main func(context.Context, *Process) error) (*simos.Image, error) {
+// imageToIsolate returns the packages of which a main function gets its own variables. The main
+// functions of a crash table only call the test's adapter, so they need what the tests import.
+func (w *World) imageToIsolate(main func(context.Context, *Process) error) (*simos.Image, error) {
 	image, err := simos.ImageOf(main)
-	if !closure.MatchString(runtime.FuncForPC(reflect.ValueOf(main).Pointer()).Name()) {
+	if !w.isolateAll && w.table.run == nil {
 		return image, err
 	}
 	if err == nil {
 		return simos.LoadImage(image.Path, true)
 	}
-	// The closure is Fencepost's own, as in queuetest, and those packages have no image.
+	// The function is Fencepost's own, and those packages have no image.
 	if info, ok := debug.ReadBuildInfo(); ok {
 		tested := strings.TrimSuffix(info.Path, ".test")
 		for _, path := range []string{tested, tested + "_test"} {
@@ -167,7 +163,7 @@ func (w *World) isolated(main func(context.Context, *Process) error) func(contex
 	if err := needRewriter(); err != nil {
 		w.refuse(fmt.Errorf("Options.Isolate: %w", err))
 	}
-	image, err := imageToIsolate(main)
+	image, err := w.imageToIsolate(main)
 	if err != nil {
 		w.refuse(fmt.Errorf("Options.Isolate: %w", err))
 	}

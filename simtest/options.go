@@ -95,6 +95,10 @@ type Options struct {
 	// each variable of your module that one of them writes. Variables of test files are always
 	// shared.
 	Isolate bool
+	// IsolateAll is Isolate for all packages that the tests import. Isolate covers only the package
+	// that declares a main function, with its imports. That is too little if a helper package
+	// starts a process which then calls back into the test.
+	IsolateAll bool
 
 	log           func(line string) // see logging
 	testEnds      time.Time         // by go test -timeout
@@ -200,6 +204,7 @@ func (o Options) resolved() (Options, error) {
 		err = fmt.Errorf("%w: %w", ErrInvalid, wrong)
 	}
 	o.Seed, o.Runs = cmp.Or(o.Seed, 1), max(0, cmp.Or(o.Runs, 100))
+	o.Isolate = o.Isolate || o.IsolateAll
 	o.defaultBudget = o.defaultBudget || o.Budget == 0
 	o.Budget, o.ClockSkew = cmp.Or(o.Budget, 20*time.Second), cmp.Or(o.ClockSkew, 30*time.Second)
 	return o, err

@@ -82,7 +82,7 @@ func (s subject) prepared() (subject, error) {
 }
 
 func (p *preparation) run(o Options) error {
-	options := Options{Isolate: o.Isolate, Lease: o.Lease, Accept: o.Accept}
+	options := Options{Isolate: o.Isolate, IsolateAll: o.IsolateAll, Lease: o.Lease, Accept: o.Accept}
 	if o.Limit > ordinaryLimit { // a shorter one is meant for the workload
 		options.Limit = o.Limit
 	}

@@ -170,6 +170,7 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	time.Sleep(time.Until(start))
 	w := &World{runState: runState{explicitLimit: s.options.Limit, lease: s.options.Lease, autoLimit: ordinaryLimit, faults: plan.Faults}}
 	w.start, w.isolate, w.unknownHosts = start, s.options.Isolate, &s.seen.unknownHosts
+	w.isolateAll = s.options.IsolateAll
 	w.machine = plan.Machine
 	w.table.patient = s.patient
 	kernel := simos.Begin(w.kernelConfig(seed, s))

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/testutil/kit"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/scenarios/programs/internal/state"
+	"github.com/fencepost-sim/fencepost/scenarios/programs/testdata/kit"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
@@ -114,9 +114,26 @@ func TestCheckThenActOnAnAtomicPointer(t *testing.T) {
 	}))
 }
 
-func TestIsolateReachesCodeThatAnotherPackageStarts(t *testing.T) {
+func TestIsolateLeavesTheTestsSettingsToAHelpersProcess(t *testing.T) {
+	defer func(limit int) { state.Limit = limit }(state.Limit)
+	state.Limit = 77
+	var seen int
+	once(t, simtest.Options{Isolate: true}, func(w *simtest.World) { kit.Go(w, "a", func() { seen = state.Limit }) })
+	if seen != 77 {
+		t.Errorf("the process saw %d", seen)
+	}
+}
+
+func TestAWriteBeyondIsolateNamesIsolateAll(t *testing.T) {
+	report := once(t, simtest.Options{Isolate: true}, func(w *simtest.World) { kit.Go(w, "a", func() { state.Count() }) })
+	if notes := report.NotSimulated; len(notes) != 1 || !strings.Contains(notes[0], "Options.IsolateAll") {
+		t.Errorf("got %q", notes)
+	}
+}
+
+func TestIsolateAllReachesCodeThatAnotherPackageStarts(t *testing.T) {
 	var seen []string
-	once(t, simtest.Options{Isolate: true}, func(w *simtest.World) {
+	once(t, simtest.Options{IsolateAll: true}, func(w *simtest.World) {
 		for _, name := range []string{"a", "b"} {
 			kit.Go(w, name, func() {
 				seen = append(seen, state.Describe())

@@ -120,6 +120,10 @@ var postgresScripts = []script[*pgx.Conn]{
 		got := must(a.client.WaitForNotification(a))
 		a.record(got.Payload, got.PID)
 	}, steps("begin", "notify jobs, 'hello'", "3s", "commit")), "03s a: hello 2"},
+	{"a dropped notification", "fault drop-messages process=a", all(func(a *pg) {
+		steps("listen jobs")(a)
+		a.record(must(a.client.WaitForNotification(a)).Payload)
+	}, steps("1s", "notify jobs, 'lost'", "1s", "notify jobs, 'next'")), "02s a: next"},
 	{"random values replay", "", all(func(a *pg) {
 		var one, two string
 		must(0, a.client.QueryRow(a, "insert into log default values returning key, gen_random_uuid()").Scan(&one, &two))

@@ -91,6 +91,8 @@ var redisScripts = []script[*redis.Client]{
 		sleep(7)
 		a.client.Eval(a, "for i = 1, 3 do redis.call('publish', 'news', i) end", nil)
 	}), "07s a: 1 2 3"},
+	{"a dropped message", "fault drop-messages process=a",
+		all(subscribes, commands("2s", "publish news x", "1s", "publish news y")), "03s a: y"},
 	{"a partition delays a message", "fault partition process=a point=redis.subscribe position=unanswered span=6s",
 		all(subscribes, commands("2s", "publish news x")), "06s a: x"},
 	{"crash before", "fault crash process=a point=redis.incr position=before", incrThenRead, "01s b: <nil>; 30s b: <nil>"},

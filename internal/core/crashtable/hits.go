@@ -31,7 +31,7 @@ var deaths = []faults.Kind{faults.Crash, faults.SilentCrash, faults.ReusePID, fa
 // local are the other faults that affect only their own process.
 var local = []faults.Kind{
 	faults.Freeze, faults.Pause, faults.Stall, faults.Partition, faults.LoseCall, faults.LoseReply,
-	faults.TruncateReply, faults.Latency, faults.HalfOpen, faults.SplitPacket, faults.Drop,
+	faults.TruncateReply, faults.Latency, faults.HalfOpen, faults.SplitPacket, faults.Drop, faults.DropMessages,
 }
 
 // Hits lists the faults that have fired so far, except those that only choose a schedule.
@@ -64,8 +64,9 @@ func (r *Run) fired(fault faults.Fault, process string, now time.Duration) {
 	if definition.Harmless {
 		return
 	}
-	if fault.Kind == faults.Drop { // one fault drops several notifications, and counts at the last
-		r.hits = slices.DeleteFunc(r.hits, func(h Hit) bool { return h.Kind == faults.Drop })
+	// One fault drops several notifications, and counts at the last.
+	if fault.Kind == faults.Drop || fault.Kind == faults.DropMessages {
+		r.hits = slices.DeleteFunc(r.hits, func(h Hit) bool { return h.Kind == fault.Kind })
 	}
 	hit := Hit{Actor: Actor{process, r.lives[process]}, Kind: fault.Kind, Span: fault.Span.Abs(), At: now, End: now}
 	hit.Lasting = definition.Lasts == injection.UntilHealed || fault.Count == faults.All

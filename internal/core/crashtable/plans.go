@@ -240,30 +240,40 @@ func (p *planner) skewClocks() {
 	}
 }
 
-// dropNotifications drops the first notification of the span. Each process counts its own, and the
-// fault ends when one of them reaches the count: with 2, every listener misses that notification. A
-// loss for good would accuse a queue whose recovery notifies again, and no server behaves so.
+// dropNotifications covers both the change events of MongoDB and the messages of the other stores.
 func (p *planner) dropNotifications() {
 	j := p.search.Baseline
-	notifications := slices.Clone(j.Pushed)
+	var changes []journal.Push
 	for i := range j.Events {
 		if j.Events[i].Kind == journal.Notified {
-			notifications = append(notifications, journal.Push{Process: j.Events[i].Process, Before: i})
+			changes = append(changes, journal.Push{Process: j.Events[i].Process, Before: i})
 		}
 	}
-	drop := faults.Fault{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: 2}
+	p.dropFirst(faults.Drop, changes)
+	p.dropFirst(faults.DropMessages, j.Pushed)
+	// The journal does not list the change events that a driver reads, so only the first is known.
+	watches := slices.ContainsFunc(p.search.AllSites(), func(s search.Site) bool { return s.Has(operation.Watches) })
+	if len(changes) == 0 && watches && p.span == p.spans[0] {
+		p.drop(faults.Drop, 1)
+	}
+}
+
+// dropFirst drops the first of the notifications that falls into the span.
+func (p *planner) dropFirst(kind faults.Kind, notifications []journal.Push) {
 	counts := map[int]int{} // by process
 	for _, n := range notifications {
 		counts[n.Process]++
 		if p.span.From.Event < n.Before && n.Before <= p.span.To.Event {
-			drop.Occurrence = counts[n.Process]
-			p.addFault(notification, search.Site{}, drop)
+			p.drop(kind, counts[n.Process])
 			return
 		}
 	}
-	// The journal does not list the change events that a driver reads, so only the first is known.
-	watches := slices.ContainsFunc(p.search.AllSites(), func(s search.Site) bool { return s.Has(operation.Watches) })
-	if len(notifications) == 0 && watches && p.span == p.spans[0] {
-		p.addFault(notification, search.Site{}, drop)
-	}
+}
+
+// drop makes every listener miss a notification. Each process counts its own, and the fault ends
+// when one of them reaches the count, which therefore is 2. A loss for good would accuse a queue
+// whose recovery notifies again, and no server behaves so.
+func (p *planner) drop(kind faults.Kind, occurrence int) {
+	fault := faults.Fault{Kind: kind, Process: faults.AnyProcess, Occurrence: occurrence, Count: 2}
+	p.addFault(notification, search.Site{}, fault)
 }

@@ -6,8 +6,18 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
+
+// No search tries the fault, since most programs that use Pub/Sub accept such a loss. A crash table
+// brings its own plans.
+func init() {
+	ofStore := func(s site, _ *setting) bool { return s.Of(faultspec.Redis) || s.Of(faultspec.Postgres) }
+	injection.Define(definition{
+		Kind: faults.DropMessages, Needs: injection.Requirement{What: "Redis or PostgreSQL", Holds: ofStore},
+	})
+}
 
 // drops counts pushed data if it is a notification, and reports whether the plan drops it.
 func (c *relayConn) drops(data []byte) bool {
@@ -20,7 +30,7 @@ func (c *relayConn) drops(data []byte) bool {
 	w.journal.Pushed = append(w.journal.Pushed, journal.Push{Process: p.index, Before: len(w.journal.Events)})
 	for _, planned := range w.faults {
 		fault := planned.Fault
-		if fault.Kind != faults.Drop || planned.Done || !w.targets(&fault, p) ||
+		if fault.Kind != faults.DropMessages || planned.Done || !w.targets(&fault, p) ||
 			!faultspec.Covers(fault.Occurrence, fault.Count, p.pushed) {
 			continue
 		}

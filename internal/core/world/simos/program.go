@@ -157,8 +157,10 @@ func (p *Process) wroteShared(variable string, pinned bool) {
 	switch {
 	case pinned:
 		advice = "It cannot be isolated, because assembly or a linkname directive refers to it"
-	case p.state.Globals != nil:
+	case p.state.Globals != nil && p.program:
 		advice = "Its package is not among the imports of that process's program"
+	case p.state.Globals != nil:
+		advice = "Its package is not among the imports of that process's program; Options.IsolateAll adds those of the tests"
 	}
 	p.kernel.NotSimulated(variable, fmt.Sprintf(
 		"the package variable %s is written at %s. All processes and runs share it, and it survives a crash. %s",

@@ -46,9 +46,13 @@ func ofUser(frame runtime.Frame) bool {
 	return !ofStd(frame) && (!hasPrefix(frame.Function, infrastructure) || ofTestedRepository(frame.Function))
 }
 
-// ofTestedRepository includes the sibling modules of the module under test.
+// stressBinary says that simrun stress has built the harness, with a standard import path.
+var stressBinary = !strings.Contains(module, ".")
+
+// ofTestedRepository includes the sibling modules of the module that simrun stress searches. In any
+// other test binary the infrastructure stays exempt, also from the checks for leaks and races.
 func ofTestedRepository(function string) bool {
-	return repositoryOf(strings.TrimSuffix(packageOf(function), "_test")) == repositoryOf(mainModule)
+	return stressBinary && repositoryOf(strings.TrimSuffix(packageOf(function), "_test")) == repositoryOf(mainModule)
 }
 
 func ofStd(frame runtime.Frame) bool {
