@@ -5,6 +5,8 @@ package simtest
 import (
 	"cmp"
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -65,16 +67,31 @@ func (w *World) checkTable() {
 	}
 }
 
+// endTable returns the table's run with every violation, accepted ones too. It returns nil in any
+// other world.
+func (w *World) endTable(violations []finding.Violation) *crashtable.Run {
+	if w.table.run == nil {
+		return nil
+	}
+	for _, entry := range slices.Sorted(maps.Keys(w.accepted.met)) {
+		violations = slices.Concat(violations, w.accepted.met[entry])
+	}
+	for _, v := range violations {
+		w.table.run.AddForeign(v.PlainName(), v.Headline())
+	}
+	return w.table.run
+}
+
 // fillTable runs the table's plans. As with the crashes of an engine, only a budget that the user
 // has set cuts them short.
 func (h *searcher) fillTable() {
 	table, plans := crashtable.Plans(h.table, &h.Searcher)
 	h.report.CrashTable = table
-	verdicts := h.runTable(plans)
+	results := h.runTable(plans)
 	err := search.Each(len(table.Cells), func(cell int) error {
 		var ofCell []crashtable.Verdict
 		for _, plan := range plans {
-			if verdict := verdicts[plan.Fault]; plan.Cell == cell && verdict.Fault.Kind != "" {
+			if verdict := results[plan.Fault].verdict; plan.Cell == cell && verdict != nil {
 				ofCell = append(ofCell, *verdict)
 			}
 		}
@@ -83,15 +100,22 @@ func (h *searcher) fillTable() {
 		return err
 	})
 	h.Err = cmp.Or(h.Err, err)
+	h.report.failedInTable = h.Failed
 }
 
-// runTable returns a verdict for each fault. That of a run which has no result is zero.
-func (h *searcher) runTable(plans []crashtable.Plan) map[faults.Fault]*crashtable.Verdict {
+// tableResult is what came of one plan. It is zero if the plan has not run, or was abandoned.
+type tableResult struct {
+	verdict *crashtable.Verdict
+	missed  bool // the fault has not fired
+}
+
+// runTable returns a result for each fault.
+func (h *searcher) runTable(plans []crashtable.Plan) map[faults.Fault]*tableResult {
 	var all []faults.Fault
-	verdicts := map[faults.Fault]*crashtable.Verdict{}
+	results := map[faults.Fault]*tableResult{}
 	for _, plan := range plans {
-		if verdicts[plan.Fault] == nil {
-			verdicts[plan.Fault] = &crashtable.Verdict{}
+		if results[plan.Fault] == nil {
+			results[plan.Fault] = &tableResult{}
 			all = append(all, plan.Fault)
 		}
 	}
@@ -112,27 +136,31 @@ func (h *searcher) runTable(plans []crashtable.Plan) map[faults.Fault]*crashtabl
 			return nil, nil, err
 		}
 		j, failures, err := h.failuresOf(outcome)
-		if fault := trial.Plan.Faults[0]; outcome.Abandoned == "" && len(search.Injected(j)) > 0 {
-			*verdicts[fault] = verdictOf(fault, run, failures)
+		fault := trial.Plan.Faults[0]
+		switch {
+		case outcome.Abandoned != "": // the result names it
+		case len(search.Injected(j)) == 0:
+			results[fault].missed = true
+		default:
+			results[fault].verdict = new(verdictOf(fault, run, failures))
 		}
 		return j, h.recorder(failures), err
 	}
 	h.Every("plans of the crash table", all)
-	return verdicts
+	missed := slices.DeleteFunc(all, func(f faults.Fault) bool { return !results[f].missed })
+	if len(missed) > 0 {
+		h.report.warn(fmt.Sprintf("%d plans of the crash table never reached their injection point, "+
+			"so their cells are incomplete; the first is: %s", len(missed), missed[0]))
+	}
+	return results
 }
 
 // verdictOf sums up a run. failures are its violations that the options do not accept.
 func verdictOf(fault faults.Fault, run *crashtable.Run, failures []finding.Failure) crashtable.Verdict {
 	verdict := crashtable.Verdict{Fault: fault, Recovery: run.Recovered}
-	var broken []crashtable.Harm
-	for _, failure := range failures {
-		v := failure.Violation
-		harm := crashtable.Harm{Outcome: crashtable.Fails, Invariant: v.PlainName(), What: v.Headline()}
-		if i := slices.IndexFunc(run.Harms, func(h crashtable.Harm) bool { return h.Invariant == v.Property }); i >= 0 {
-			harm = run.Harms[i]
-		}
-		broken = append(broken, harm)
-	}
+	broken := slices.DeleteFunc(slices.Clone(run.Harms), func(harm crashtable.Harm) bool {
+		return !slices.ContainsFunc(failures, func(f finding.Failure) bool { return f.Violation.PlainName() == harm.Invariant })
+	})
 	if len(broken) > 0 {
 		verdict.Harm = run.Worst(broken)
 		return verdict
@@ -161,15 +189,21 @@ func (h *searcher) tellLateFromLost(verdicts []crashtable.Verdict) error {
 	return nil
 }
 
-// runPatiently repeats a run of a crash table with longer deadlines. It returns nil if that run is
-// abandoned.
+// runPatiently repeats a run of a crash table with longer deadlines. It returns nil if that run
+// shows neither an overdue job nor a recovery, because something else has ended it.
 func (s subject) runPatiently(plan faults.Plan, seed uint64) (*crashtable.Run, error) {
 	var run *crashtable.Run
 	s = s.longer()
+	if s.options.Limit < defaultLimit {
+		s.options.Limit = 0 // the user's would cut the extra time short
+	}
 	s.judged = func(r *crashtable.Run) { run = r }
 	outcome, err := s.Run(plan, seed, world.Hooks{})
 	if err != nil || outcome.Abandoned != "" {
 		return nil, err
+	}
+	if !run.Finished && !slices.ContainsFunc(run.Harms, crashtable.Harm.Overdue) {
+		return nil, nil
 	}
 	return run, nil
 }

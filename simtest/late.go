@@ -29,7 +29,8 @@ func lateNote(failure *finding.Failure) string {
 	if !ok || !v.Overdue || s.test != nil || isSlow(failure) {
 		return ""
 	}
-	if s.seen.isTable.Load() {
+	atLimit := s.options.Limit > 0 && v.Time >= s.options.Limit
+	if s.seen.isTable.Load() && !atLimit {
 		return lateInTable(s, failure)
 	}
 	s = s.longer()

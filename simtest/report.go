@@ -92,6 +92,8 @@ type Report struct {
 	engine     bool // the world has one
 	concurrent bool // a process starts goroutines
 	atLimit    bool // KeepGoing has found all the causes that it may
+	// failedInTable says that a plan of the crash table has failed, which stops none of the others.
+	failedInTable bool
 }
 
 // CutShort is the prefix of the log line that reports an incomplete search. go test shows that line
@@ -269,6 +271,8 @@ func (r *Report) summary(o Options) string {
 		return fmt.Sprintf("stopped at the limit of %d causes, after %d runs (%s tried)", search.MaxFailures, r.Runs, tried)
 	case o.KeepGoing && tried != "":
 		return fmt.Sprintf("went on after each failure, for %d runs: %s tried", r.Runs, tried)
+	case r.failedInTable:
+		return fmt.Sprintf("the crash table went on after each failure, for %d runs: %s tried", r.Runs, tried)
 	case tried == "" && r.Failures[0].Violation.Property == stress.NoFatal:
 		return "stopped at a fatal error, which ended the first search"
 	case tried == "":

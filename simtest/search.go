@@ -70,8 +70,11 @@ func (h *searcher) search(baseline *journal.Journal) error {
 		h.Standard(o.Runs, 0)
 	}
 	if h.Cut != "" {
-		report.Cut = fmt.Sprintf("the budget of %v was spent after %s. World.Until ends runs earlier, "+
-			"Options.Budget gives more time.", o.Budget, h.Cut)
+		shorter := "World.Until ends runs earlier"
+		if h.table != nil {
+			shorter = "Options{Runs: NoRuns} runs only the crash table"
+		}
+		report.Cut = fmt.Sprintf("the budget of %v was spent after %s. %s, Options.Budget gives more time.", o.Budget, h.Cut, shorter)
 	}
 	if h.FirstFailure > 0 {
 		report.FirstFailure = report.Runs + h.FirstFailure

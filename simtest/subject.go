@@ -221,9 +221,6 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	}
 	w.core.Run()
 	w.collectRaces()
-	if w.table.run != nil && s.judged != nil {
-		s.judged(w.table.run)
-	}
 	if (!s.rerun || s.test != nil) && !s.uncounted {
 		s.seen.sdk.add(&w.sdk)
 		for entry, met := range w.accepted.met {
@@ -238,6 +235,9 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	outcome.MetAccepted = len(w.accepted.met) > 0
 	// The user's invariants first: the rest may follow from them.
 	outcome.Violations = slices.Concat(w.violations, judgeEngine(outcome), w.races)
+	if run := w.endTable(outcome.Violations); run != nil && s.judged != nil {
+		s.judged(run)
+	}
 	return outcome, nil
 }
 

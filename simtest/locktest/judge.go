@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 )
 
@@ -71,7 +72,7 @@ func (j *judge) entered(t *turn, token int64, now crashtable.Moment) time.Durati
 	t.entered = now
 	t.token = token
 	t.holds = true
-	t.late = j.run.Delayed(t.Process, now.Time) && j.run.FiredSince(t.Process, t.asked.Time)
+	t.late = j.run.Delayed(t.Process, now.Time) && j.mayBeCutOff(t)
 	j.checkToken(t)
 	j.turns = append(j.turns, t)
 	if len(j.turns)-1 == longTurn {
@@ -122,6 +123,19 @@ func (j *judge) step(now crashtable.Moment) bool {
 	return j.finished
 }
 
+// corrupting are the faults that change a clock or undo a write. They keep nobody from renewing a
+// lease, so they excuse no second holder.
+var corrupting = []faults.Kind{faults.SetClock, faults.Drift, faults.RouterClock, faults.RedisFailover, faults.Rollback}
+
+// mayBeCutOff reports whether a fault, of the process or of a server, may have delayed a turn or
+// cost it its lease.
+func (j *judge) mayBeCutOff(t *turn) bool {
+	return slices.ContainsFunc(j.run.Hits(), func(h crashtable.Hit) bool {
+		reaches := h.Process == t.Process || h.Global
+		return reaches && h.ActiveSince(t.asked.Time) && !slices.Contains(corrupting, h.Kind)
+	})
+}
+
 // checkHolders looks for two processes that have held the lock together for some time. If a fault
 // has hit one of them, its lease may have run out, and the lock has only failed to tell it.
 func (j *judge) checkHolders(now crashtable.Moment) {
@@ -133,10 +147,10 @@ func (j *judge) checkHolders(now crashtable.Moment) {
 	}
 	what := fmt.Sprintf("%s and %s both hold the lock", awake[0].Process, awake[1].Process)
 	mayHaveExpired := func(t *turn) bool {
-		return j.run.Targeted(t.Process, t.asked.Time) && (t == awake[0] || t.late)
+		return j.mayBeCutOff(t) && (t == awake[0] || t.late)
 	}
 	if i := slices.IndexFunc(awake, mayHaveExpired); i >= 0 {
-		what += fmt.Sprintf(": a fault has hit %s, and its context has not ended", awake[i].Process)
+		what += fmt.Sprintf(": a fault may have cost %s its lease, and its context has not ended", awake[i].Process)
 		j.add(stale, crashtable.Claim(j.Cancels, Cancels), what, awake...)
 		return
 	}

@@ -58,10 +58,10 @@ type Claims struct {
 
 // The invariants, for [simtest.Finding].
 const (
-	// OneHolder says that two processes never hold the lock at once, unless a fault has hit one of
-	// them.
+	// OneHolder says that two processes never hold the lock at once, unless a fault has delayed one
+	// of them or cut it off. A skewed clock or a lost write is no excuse.
 	OneHolder = "the lock has one holder"
-	// Cancels is the claim of that name. It covers the holders that a fault has hit.
+	// Cancels is the claim of that name. It covers the holders that OneHolder excuses.
 	Cancels = "a holder's context ends before its lease"
 	// RisingTokens is the claim of that name.
 	RisingTokens = "fencing tokens rise"

@@ -1,7 +1,10 @@
 package locktest_test
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -70,6 +73,87 @@ func TestStaleHolderIsShownButPassesWithoutTheClaim(t *testing.T) {
 	label := report.CrashTable.Cell("while holding", "partition").Label()
 	if report.Status != simtest.Passed || !strings.HasPrefix(label, "stale") {
 		t.Errorf("%s %q, with the cell %q", report.Status, report.Reasons, label)
+	}
+}
+
+func TestLockThatChecksAndThenActsFailsWithoutFaults(t *testing.T) {
+	report := explore(t, tableOnly, locktest.Claims{Recovery: toyClaims.Recovery}, checksFirst)
+	if report.CrashTable != nil || report.Failures[0].Violation.Property != locktest.OneHolder {
+		t.Errorf("%s, with the %s", report.Status, report.CrashTable)
+	}
+}
+
+// openBrokered returns a lock whose server is a process. It does not renew or cancel.
+func openBrokered(w *simtest.World) locktest.Lock {
+	var token int64 // as if it were on disk
+	var expires time.Time
+	w.Go("server", func(ctx context.Context, _ *simtest.Process) error {
+		listener, err := net.Listen("tcp", ":7000")
+		if err != nil {
+			return err
+		}
+		context.AfterFunc(ctx, func() { listener.Close() })
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return nil
+			}
+			var reply int64
+			if time.Now().After(expires) {
+				token++
+				reply = token
+				expires = time.Now().Add(lease)
+			}
+			go func() {
+				fmt.Fprintln(conn, reply)
+				conn.Close()
+			}()
+		}
+	})
+	return locktest.Lock{Hold: func(ctx context.Context, _ *simtest.Process, work locktest.Work) error {
+		for ; ctx.Err() == nil; time.Sleep(time.Second) {
+			conn, err := net.Dial("tcp", "server:7000")
+			if err != nil {
+				return err
+			}
+			var token int64
+			_, _ = fmt.Fscanln(conn, &token) // without a reply it asks again
+			conn.Close()
+			if token != 0 {
+				work(ctx, token)
+				break
+			}
+		}
+		return nil
+	}}
+}
+
+func TestFaultOfTheServerMakesAHolderStale(t *testing.T) {
+	claims := locktest.Claims{Recovery: toyClaims.Recovery, LongestHold: 5 * time.Second, RisingTokens: true}
+	report, err := locktest.Explore(tableOnly, claims, openBrokered)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if report.Status != simtest.Passed {
+		t.Fatalf("%s %q, with the %s", report.Status, report.Reasons, report.CrashTable)
+	}
+	if cell := report.CrashTable.Cell("during acquire", "stalled call"); cell.Outcome != "stale" {
+		t.Errorf("a grant that arrives after its lease must show: %+v", cell)
+	}
+}
+
+func TestCutLinkMakesAHolderStale(t *testing.T) {
+	claims := locktest.Claims{Recovery: toyClaims.Recovery}
+	options := simtest.Options{Plan: "cut-link process=node-3 peers=redis point=time.6s span=12s"}
+	for _, cancels := range []bool{false, true} {
+		claims.Cancels = cancels
+		var broken []string
+		for _, failure := range explore(t, options, claims, waitsForRenewal).Failures {
+			broken = append(broken, failure.Violation.Property)
+		}
+		if slices.Contains(broken, locktest.OneHolder) || slices.Contains(broken, locktest.Cancels) != cancels {
+			t.Errorf("with Cancels %t: %q", cancels, broken)
+		}
 	}
 }
 

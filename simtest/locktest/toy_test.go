@@ -21,6 +21,7 @@ const (
 	waitsForRenewal bug = "cancels only when a renewal is refused"
 	countsAtRelease bug = "stores its token only when it releases"
 	expiresLater    bug = "sets the expiry in a second command"
+	checksFirst     bug = "looks whether the lock is free, and then takes it"
 	noLock          bug = "does not lock"
 )
 
@@ -101,6 +102,10 @@ func (l toy) acquire(ctx context.Context, db *redis.Client) (token int64, asked 
 	}
 	for {
 		asked = time.Now()
+		if l.bug == checksFirst && db.Exists(ctx, "lock").Val() == 0 {
+			token = db.Incr(ctx, "tokens").Val()
+			return token, asked, db.Set(ctx, "lock", token, lease).Err()
+		}
 		token, err = db.Eval(ctx, acquire, nil, seconds, step).Int64()
 		if err == nil && l.bug == expiresLater {
 			err = db.Eval(ctx, renew, nil, token).Err()

@@ -17,12 +17,16 @@ const observer = "observer"
 var contenders = []string{"node-1", "node-2", "node-3"}
 
 const (
-	// stagger separates the first tries of the contenders, and is off the usual periods of timers.
+	// stagger is off the usual periods of timers.
 	stagger = 730 * time.Millisecond
 	// rest is the time between a release and the next try, in which another contender gets its
 	// turn.
 	rest = 3 * time.Second
 )
+
+// firstTries has the delay of each contender. Two of them race for the free lock, which shows an
+// acquisition that is not atomic. Under a fault that would look like an expired lease.
+var firstTries = []time.Duration{stagger, stagger, 2 * stagger}
 
 func build(claims Claims, open func(*simtest.World) Lock) func(*simtest.World) {
 	return func(w *simtest.World) {
@@ -38,7 +42,7 @@ func build(claims Claims, open func(*simtest.World) Lock) func(*simtest.World) {
 		}
 		for i, name := range contenders {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
-				return contend(ctx, p, j, lock, time.Duration(i+1)*stagger)
+				return contend(ctx, p, j, lock, firstTries[i])
 			})
 		}
 		w.Client(observer, func(ctx context.Context, p *simtest.Process) error {

@@ -53,19 +53,25 @@ func (j *judge) ended(a *attempt, how result, now crashtable.Moment) {
 		what := fmt.Sprintf("%s loses %s without any fault; %s had lost the job, and reported late", a.Process, job.id, stale.Process)
 		j.add(job, crashtable.Harm{Outcome: unfenced, Invariant: crashtable.Claim(j.Fencing, Fencing), What: what})
 	}
-	if how == cancelled {
-		j.noteUnfinished(a)
-	}
 	if job.count(succeeded) > 1 {
 		j.add(job, crashtable.Harm{Outcome: twice, What: job.id + " was done twice"})
 	}
 }
 
-// noteUnfinished shows an attempt that was cut short, if it was the job's only one.
-func (j *judge) noteUnfinished(a *attempt) {
-	if j.Delivery == AtMostOnce {
-		j.add(a.job, crashtable.Harm{Outcome: dropped, What: "the only attempt of " + a.job.id + " has not finished"})
+// checkFinished judges, at the end, a job that has used up its attempts without a success because
+// one of them was cut short. That takes a fault.
+func (j *judge) checkFinished(job *job) {
+	cutShort := job.count(cancelled) + job.count(died)
+	if cutShort == 0 || job.count(succeeded) > 0 || job.script.errors == always || job.closed || job.abandoned {
+		return
 	}
+	disturbed := func(a *attempt) bool { return j.run.Disturbed(a.Actor, a.start.Time) }
+	if j.hitsOf(job) > 0 || slices.ContainsFunc(job.attempts, disturbed) {
+		j.add(job, crashtable.Harm{Outcome: dropped, What: job.id + " was cut short, and has no attempt left"})
+		return
+	}
+	what := fmt.Sprintf("%s has no attempt left, and its handler was stopped without any fault; it takes %v", job.id, job.script.takes)
+	j.add(job, crashtable.Harm{Outcome: crashtable.Lost, Invariant: JobsEnd, What: what})
 }
 
 // checkCount judges the number of a job's attempts.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 )
 
@@ -30,6 +31,8 @@ const (
 	// gap separates two jobs, so that the calls which finish one are not taken for those of the
 	// next.
 	gap = 3 * time.Second
+	// producerRestart is how long the producer is down after an error of Enqueue.
+	producerRestart = time.Second
 )
 
 // judge is the state of one run. See crashtable.Run for who may touch it.
@@ -77,7 +80,8 @@ func (j *judge) mayBeDuplicated(job *job) bool {
 		return job.mayBeDuplicated
 	}
 	return slices.ContainsFunc(j.run.Hits(), func(h crashtable.Hit) bool {
-		return (h.Process == producer || h.Global) && h.End >= job.enqueued.Time
+		delays := h.End >= job.enqueued.Time || (h.Lasting && h.Kind != faults.SetClock)
+		return delays && (h.Process == producer || h.Global)
 	})
 }
 
@@ -114,6 +118,11 @@ func (j *judge) step(now crashtable.Moment) bool {
 		return false
 	}
 	j.finished = j.releaseNext(now)
+	if j.finished {
+		for _, job := range j.jobs {
+			j.checkFinished(job)
+		}
+	}
 	return j.finished
 }
 
@@ -123,7 +132,6 @@ func (j *judge) noteDeaths(now crashtable.Moment) {
 		for _, a := range job.attempts {
 			if a.result == running && !j.run.IsAlive(a.Actor) {
 				a.result = died
-				j.noteUnfinished(a)
 				j.active = max(j.active, now.Time-j.run.Tick())
 			}
 		}
@@ -165,11 +173,15 @@ func (j *judge) awaits(job *job) bool {
 
 // checkDeadline judges a job that is waiting, while no handler runs.
 func (j *judge) checkDeadline(job *job, now crashtable.Moment) {
-	if !j.run.IsQuiet(j.active, now.Time) {
+	at := now.Time
+	if job.accepted.Event == 0 { // the queue is not to blame for the delays of the producer
+		at -= producerRestart + j.run.Tick()
+	}
+	if !j.run.IsQuiet(j.active, at) {
 		return
 	}
 	harm := j.harmOfWaiting(job)
-	if harm.Overdue() && !j.run.IsOverdue(j.active, now.Time) {
+	if harm.Overdue() && !j.run.IsOverdue(j.active, at) {
 		return
 	}
 	job.closed = true
@@ -190,7 +202,7 @@ func (j *judge) harmOfWaiting(job *job) crashtable.Harm {
 		what := fmt.Sprintf("%s is not retried after the error of %s: the late success of %s has ended it",
 			job.id, job.owedRetry.Process, job.staleAttempt().Process)
 		return crashtable.Harm{Outcome: unfenced, Invariant: crashtable.Claim(j.Fencing, Fencing), What: what}
-	case j.Delivery == AtMostOnce && j.run.HitSince(job.released):
+	case j.Delivery == AtMostOnce && j.hitsOf(job) > 0:
 		return crashtable.Harm{Outcome: dropped, What: job.id + " was accepted, but has never started"}
 	case j.mayBeExhausted(job) && job.script.errors == always:
 		return crashtable.Harm{}
@@ -199,7 +211,7 @@ func (j *judge) harmOfWaiting(job *job) crashtable.Harm {
 	case len(job.attempts) > 0:
 		what := fmt.Sprintf("%s has not succeeded, and attempt %d has not started %s", job.id, len(job.attempts)+1, within)
 		return crashtable.Harm{Outcome: crashtable.Lost, Invariant: JobsEnd, What: what}
-	case len(j.run.Hits()) > 0 && !j.run.FiredSince("", job.released):
+	case len(j.run.Hits()) > 0 && !j.run.FiredSince(job.released):
 		what := fmt.Sprintf("%s was accepted after the last fault, but has not started %s", job.id, within)
 		return crashtable.Harm{Outcome: crashtable.Halted, Invariant: LaterJobsRun, What: what}
 	}
@@ -209,8 +221,12 @@ func (j *judge) harmOfWaiting(job *job) crashtable.Harm {
 
 // mayBeExhausted allows for an attempt that a fault has used up before any handler saw it.
 func (j *judge) mayBeExhausted(job *job) bool {
-	return j.MaxAttempts > 0 && len(job.attempts)+len(j.run.Hits()) >= j.MaxAttempts
+	return j.MaxAttempts > 0 && len(job.attempts)+j.hitsOf(job) >= j.MaxAttempts
 }
+
+// hitsOf counts the faults that may have cost a job an attempt. A broker may still deliver to a
+// dead worker for a while, but not once the time to recover is over.
+func (j *judge) hitsOf(job *job) int { return j.run.HitsSince(job.released - j.Recovery) }
 
 func (j *judge) add(job *job, harm crashtable.Harm) {
 	harm.Subject = job.id

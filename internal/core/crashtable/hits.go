@@ -104,22 +104,29 @@ func (r *Run) allowance() time.Duration {
 	return extra
 }
 
-// HitSince reports whether any fault has been active since a time.
-func (r *Run) HitSince(since time.Duration) bool {
-	return slices.ContainsFunc(r.Hits(), func(h Hit) bool { return h.Lasting || h.End >= since })
+// ActiveSince reports whether the fault has been active at or after a time.
+func (h Hit) ActiveSince(since time.Duration) bool { return h.Lasting || h.End >= since }
+
+// HitsSince counts the faults that have been active since a time.
+func (r *Run) HitsSince(since time.Duration) int {
+	count := 0
+	for _, hit := range r.Hits() {
+		if hit.ActiveSince(since) {
+			count++
+		}
+	}
+	return count
 }
 
-// FiredSince reports whether a fault has fired since a time, in the process or with "" in any.
-func (r *Run) FiredSince(process string, since time.Duration) bool {
-	return slices.ContainsFunc(r.Hits(), func(h Hit) bool {
-		return (process == "" || h.Process == process) && (h.Lasting || h.At >= since)
-	})
+// FiredSince reports whether a fault has fired since a time, or lasts.
+func (r *Run) FiredSince(since time.Duration) bool {
+	return slices.ContainsFunc(r.Hits(), func(h Hit) bool { return h.Lasting || h.At >= since })
 }
 
 // Targeted reports whether a fault of the process itself has been active since a time.
 func (r *Run) Targeted(process string, since time.Duration) bool {
 	return slices.ContainsFunc(r.Hits(), func(h Hit) bool {
-		return h.Process == process && !h.Global && (h.Lasting || h.End >= since)
+		return h.Process == process && !h.Global && h.ActiveSince(since)
 	})
 }
 
@@ -127,7 +134,7 @@ func (r *Run) Targeted(process string, since time.Duration) bool {
 // earlier fault of that incarnation counts too, since it may have left a broken connection.
 func (r *Run) Disturbed(a Actor, since time.Duration) bool {
 	return slices.ContainsFunc(r.Hits(), func(h Hit) bool {
-		survivesRestart := !slices.Contains(deaths, h.Kind) && (h.Lasting || h.End >= since)
+		survivesRestart := !slices.Contains(deaths, h.Kind) && h.ActiveSince(since)
 		return h.Global || h.Actor == a || (h.Process == a.Process && survivesRestart)
 	})
 }

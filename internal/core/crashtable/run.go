@@ -53,6 +53,8 @@ type Run struct {
 	// Harms lists what has gone wrong so far, and Recovered is the longest wait after a fault.
 	Harms     []Harm
 	Recovered time.Duration
+	// Finished says that the judge has seen the whole run, which no violation or limit has ended.
+	Finished bool
 
 	world    *world.World
 	start    time.Time
@@ -102,6 +104,7 @@ func (r *Run) Watch(ctx context.Context, by Actor, step func(Moment) (done bool)
 			r.Report(by, "▶ "+harm.What, func(Moment) {}) // invariants are checked after a report
 		}
 	}
+	r.Inspect(func(Moment) { r.Finished = true })
 	return nil
 }
 
@@ -124,6 +127,13 @@ func (r *Run) Add(harm Harm) {
 	}
 	if !slices.ContainsFunc(r.Harms, same) {
 		r.Harms = append(r.Harms, harm)
+	}
+}
+
+// AddForeign records, once the run is over, a violation that the judge has not raised.
+func (r *Run) AddForeign(invariant, what string) {
+	if !slices.ContainsFunc(r.Harms, func(h Harm) bool { return h.Invariant == invariant }) {
+		r.Harms = append(r.Harms, Harm{Outcome: Fails, Invariant: invariant, What: what})
 	}
 }
 

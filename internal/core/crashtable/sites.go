@@ -136,20 +136,41 @@ func (c *chooser) choose(span Span) []call {
 	if span.Shape == Leading {
 		slices.Reverse(candidates)
 	}
-	var chosen []call
-	for _, idle := range []bool{false, true} { // calls that only work causes come first
-		for _, one := range candidates {
-			if c.idle[one.key] == idle && len(chosen) < maxCalls && !slices.Contains(c.windows[one.key], span.Window) {
-				c.windows[one.key] = append(c.windows[one.key], span.Window)
-				chosen = append(chosen, one)
-				if span.Shape != During {
-					c.shapes[one.key] = span.Shape
-				}
+	slices.SortStableFunc(candidates, func(a, b call) int { return c.rank(span, a) - c.rank(span, b) })
+	var chosen, repeated []call
+	for _, one := range candidates {
+		switch {
+		case slices.ContainsFunc(chosen, func(other call) bool { return other.key == one.key }):
+			// Of several fetches in a row, any may be the one that has got the work.
+			if span.Shape == Leading && one.Process == span.Process && span.adjoins(one) && !one.Of(faultspec.Network) {
+				repeated = append(repeated, one)
 			}
+		case !slices.Contains(c.windows[one.key], span.Window):
+			chosen = append(chosen, one)
+		}
+	}
+	chosen = append(chosen, repeated...)
+	chosen = chosen[:min(len(chosen), maxCalls)]
+	for _, one := range chosen {
+		c.windows[one.key] = append(c.windows[one.key], span.Window)
+		if span.Shape != During {
+			c.shapes[one.key] = span.Shape
 		}
 	}
 	slices.SortFunc(chosen, func(a, b call) int { return a.Event - b.Event })
 	return chosen
+}
+
+// rank puts the calls that only work causes before those that look like a poll. A rival's come
+// last, or its vain try would stand for the same call of the winner.
+func (c *chooser) rank(span Span, one call) int {
+	switch {
+	case one.Process != span.Process && !c.subject.isServer(one.Process):
+		return 2
+	case c.idle[one.key]:
+		return 1
+	}
+	return 0
 }
 
 // belongs leaves out the polls that merely fall into a span. A claim or a heartbeat may look like a
