@@ -27,6 +27,7 @@ func (j *judge) started(id string, by crashtable.Actor, now crashtable.Moment) *
 	j.noteDeaths(now)
 	j.progressed(job, now)
 	job.owedRetry = nil
+	a.buffered = j.mayBeBuffered(a)
 	earlier := job.attempts
 	job.attempts = append(job.attempts, a)
 	j.checkCount(job)
@@ -93,6 +94,20 @@ func (j *judge) checkCount(job *job) {
 	}
 }
 
+// backToBack is the gap within which a worker goes on with a delivery that it already has.
+const backToBack = 100 * time.Millisecond
+
+// mayBeBuffered reports whether an attempt's delivery may have waited in a worker that a fault has
+// held up. A broker can push several, and the worker then runs one after the other.
+func (j *judge) mayBeBuffered(a *attempt) bool {
+	follows := func(e *attempt) bool {
+		adjoins := e.Actor == a.Actor && e.end.Event != 0 && a.start.Time-e.end.Time <= backToBack
+		return adjoins && (e.buffered || e.stale)
+	}
+	return j.run.Delayed(a.Process, a.start.Time) ||
+		slices.ContainsFunc(j.jobs, func(job *job) bool { return slices.ContainsFunc(job.attempts, follows) })
+}
+
 // checkSuccession finds an attempt that nothing has called for: an earlier one is running or has
 // succeeded, and no fault has touched that one. The cause is a stale worker's result if there is
 // such a worker. Otherwise an attempt has had two successors.
@@ -103,7 +118,7 @@ func (j *judge) checkSuccession(a *attempt, earlier []*attempt) {
 	if i < 0 {
 		return
 	}
-	if j.run.Delayed(a.Process, a.start.Time) { // its claim may be older than the other attempt
+	if a.buffered { // its claim may be older than the other attempt
 		a.stale = true
 		return
 	}

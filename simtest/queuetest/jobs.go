@@ -90,6 +90,8 @@ type attempt struct {
 	result     result
 	// stale says that another attempt took the job over while a fault held this one's worker up.
 	stale bool
+	// buffered says that its delivery may be much older than its start.
+	buffered bool
 	// probes says that the attempt fails only to show whether a stale success has ended the job.
 	probes bool
 }
