@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -51,9 +52,25 @@ type interval struct {
 	duration time.Duration
 }
 
-// computedIn returns the intervals that a statement computes. They may be leases.
-func computedIn(sql string, values []parameter) (all []interval) {
-	if sql = strings.ToLower(sql); !strings.Contains(sql, "interval") {
+// formula is an interval as a statement computes it. Its amount may be a parameter, such as $1.
+type formula struct{ source, amount, unit string }
+
+func formulasIn(text string, patterns ...*regexp.Regexp) (all []formula) {
+	for _, pattern := range patterns {
+		for _, match := range pattern.FindAllStringSubmatch(text, -1) {
+			unit := goUnits.Replace(match[pattern.SubexpIndex("unit")])
+			all = append(all, formula{amount: match[pattern.SubexpIndex("amount")], unit: unit})
+		}
+	}
+	for _, match := range asClock.FindAllStringSubmatch(text, -1) {
+		all = append(all, formula{source: match[0], amount: match[1] + "h" + match[2] + "m" + match[3], unit: "s"})
+	}
+	return all
+}
+
+// computed returns the intervals that the statement computes. They may be leases.
+func (s *statement) computed(values []parameter) (all []interval) {
+	if !s.hasInterval {
 		return nil
 	}
 	add := func(source, duration string) {
@@ -61,25 +78,21 @@ func computedIn(sql string, values []parameter) (all []interval) {
 			all = append(all, interval{source, d})
 		}
 	}
-	scan := func(text string, patterns ...*regexp.Regexp) {
-		for _, pattern := range patterns {
-			for _, match := range pattern.FindAllStringSubmatch(text, -1) {
-				number := match[pattern.SubexpIndex("amount")]
-				if i, _ := strconv.Atoi(number[1:]); number[0] == '$' && 0 < i && i <= len(values) {
-					number = values[i-1].value
-				}
-				add(number, number+goUnits.Replace(match[pattern.SubexpIndex("unit")]))
+	evaluate := func(formulas []formula) {
+		for _, f := range formulas {
+			number := f.amount
+			if i, _ := strconv.Atoi(number[1:]); number[0] == '$' && 0 < i && i <= len(values) {
+				number = values[i-1].value
 			}
-		}
-		for _, match := range asClock.FindAllStringSubmatch(text, -1) {
-			add(match[0], match[1]+"h"+match[2]+"m"+match[3]+"s")
+			add(cmp.Or(f.source, number), number+f.unit)
 		}
 	}
-	scan(sql, computedIntervals...)
+	evaluate(s.formulas)
 	for _, p := range values {
 		const maxLength = 40
 		if quoted := `"` + p.value + `"`; p.isText && len(p.value) <= maxLength {
-			if scan(quoted, inWords); p.value != "0" && !inWords.MatchString(quoted) {
+			evaluate(formulasIn(quoted, inWords))
+			if p.value != "0" && !inWords.MatchString(quoted) {
 				add(quoted, p.value) // PostgreSQL also reads Go's 2m0s
 			}
 		}

@@ -23,6 +23,10 @@ type statement struct {
 	paramOIDs []uint32
 	columns   []pgproto3.FieldDescription
 	secret    bool
+	// The intervals in its text are found once, since a poll binds it again and again.
+	literals    []time.Duration
+	hasInterval bool
+	formulas    []formula
 }
 
 var (
@@ -47,7 +51,13 @@ func newStatement(sql string, paramOIDs []uint32) *statement {
 	if secret {
 		sql = literal.ReplaceAllString(sql, "'…'")
 	}
-	return &statement{portal: portal{pointOf(lower), sql}, paramOIDs: paramOIDs, secret: secret}
+	s := &statement{portal: portal{pointOf(lower), sql}, paramOIDs: paramOIDs, secret: secret}
+	s.literals = literalIntervals(sql)
+	s.hasInterval = strings.Contains(lower, "interval")
+	if s.hasInterval {
+		s.formulas = formulasIn(lower, computedIntervals...)
+	}
+	return s
 }
 
 // pointOf names a statement by its verb and its first table, such as postgres.update.jobs.
@@ -72,7 +82,7 @@ func pointOf(sql string) string {
 }
 
 func (s *statement) bind(bind *pgproto3.Bind) bound {
-	b := bound{portal: s.portal, source: s, resultFormats: bind.ResultFormatCodes, leases: literalIntervals(s.text)}
+	b := bound{portal: s.portal, source: s, resultFormats: bind.ResultFormatCodes, leases: slices.Clone(s.literals)}
 	if s.secret {
 		return b
 	}
@@ -86,7 +96,7 @@ func (s *statement) bind(bind *pgproto3.Bind) bound {
 		values = append(values, decodeParameter(oid, isBinary(bind.ParameterFormatCodes, i), value))
 		shown, b.leases = append(shown, fmt.Sprintf("$%d = %s", i+1, values[i])), append(b.leases, values[i].duration.Abs())
 	}
-	for _, computed := range computedIn(s.text, values) {
+	for _, computed := range s.computed(values) {
 		shown = append(shown, fmt.Sprintf("%s = interval %v", computed.source, computed.duration))
 		b.leases = append(b.leases, computed.duration)
 	}
