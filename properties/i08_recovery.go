@@ -138,17 +138,41 @@ func (b *recoveryChecker) overdue(s *State, id string, missing time.Duration, po
 	return took, bound, took > bound && took > bound+s.stallTime(allProcesses, since, s.Now)
 }
 
-// stepsPerPoll is about twice what an idle engine takes for a poll and its change stream.
-const stepsPerPoll = 10
+// Upper bounds for the steps of an idle engine's periodic work.
+const (
+	stepsPerPoll = 10 // with its change stream
+	// Each poll also reconciles the pending deliveries, at worst one in each batch.
+	stepsPerPendingDelivery = 3
+	// The scans for rare work run once in protocol.SweepLeases.
+	stepsPerRareScan = 20
+	// A guard's sweeper has its own interval, which no workload sets below sweepInterval.
+	stepsPerSweep = 30
+	sweepInterval = 2 * time.Second
+)
 
-// idleSteps is how many steps polling explains. Hours of short polls reach the step limit too.
-func idleSteps(s *State) (steps int) {
-	polls := make([]int, len(s.Journal.Processes)+1) // by process
-	for _, engine := range s.Engines {
-		polls[engine.Process] = max(polls[engine.Process], int(s.Now/max(engine.PollInterval, time.Millisecond)))
+// idleSteps is how many steps periodic work explains. Hours of it reach the step limit too.
+func idleSteps(s *State) int {
+	rounds := func(period time.Duration) int { return int(s.Now / max(period, time.Millisecond)) }
+	poll := stepsPerPoll
+	for _, delivery := range s.Deliveries {
+		if !delivery.Terminal() {
+			poll += stepsPerPendingDelivery
+		}
 	}
-	for _, n := range polls {
-		steps += stepsPerPoll * n
+	engines := make([]int, len(s.Journal.Processes)+1) // by process
+	for _, engine := range s.Engines {
+		work := poll*rounds(engine.PollInterval) + stepsPerRareScan*rounds(protocol.SweepLeases*engine.LockTimeout)
+		engines[engine.Process] = max(engines[engine.Process], work)
+	}
+	sweepers := make([]int, len(engines))
+	for i := range s.Journal.Events {
+		if event := &s.Journal.Events[i]; event.Kind == journal.GuardOpened {
+			sweepers[event.Process] = stepsPerSweep * rounds(sweepInterval)
+		}
+	}
+	steps := 0
+	for process := range engines {
+		steps += engines[process] + sweepers[process]
 	}
 	return steps
 }

@@ -1,6 +1,7 @@
 package properties_test
 
 import (
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/properties"
+	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -28,5 +30,34 @@ func TestTheStepLimitIsABusyLoopOnlyIfPollsDoNotExplainIt(t *testing.T) {
 		if accused != busy {
 			t.Errorf("%d steps in %v: accused of a busy loop: %v", end.Step, end.Time, accused)
 		}
+	}
+}
+
+// The takeover leaves an at-most-once event behind, so the workload waits for it until the step
+// limit. Meanwhile leases of a second, pending deliveries and sweepers all cause periodic work.
+func TestMaintenanceAndSweepsAreNoBusyLoop(t *testing.T) {
+	file, err := os.Open("testdata/released-after-a-takeover.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	kept, err := reports.ReadReplay(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	run, err := kept.Again(scenarios.Bug{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if ended := run.Journal.Ended(); ended != sim.EndedStepLimit {
+		t.Fatalf("the run has ended by %q, and no longer shows this", ended)
+	}
+	for _, violation := range properties.Violations(run.Journal) {
+		t.Error(violation)
+	}
+	end := &run.Journal.Events[len(run.Journal.Events)-1]
+	end.Step *= 10
+	if found := properties.Violations(run.Journal); len(found) != 1 || !strings.Contains(found[0].What, "busy loop") {
+		t.Errorf("ten times as many steps must be a busy loop: %v", found)
 	}
 }
