@@ -18,10 +18,6 @@ const (
 
 var asynqCases = []libraryCase{
 	{
-		module: asynqModule, part: "tasks on the embedded Redis", source: asynqFeatures, guarantee: asynqGuarantee,
-		build: onEmbeddedRedis(asynqWorld), slow: true,
-	},
-	{
 		module: asynqModule, part: "tasks on the real Redis", source: asynqFeatures, guarantee: asynqGuarantee,
 		buildOnRedis: asynqWorld, slow: true,
 	},

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/redis/rueidis"
-	"github.com/redis/rueidis/rueidislock"
 
 	"github.com/fencepost-sim/fencepost/simtest"
 )
@@ -19,15 +18,6 @@ var rueidisCases = []libraryCase{
 		guarantee:    "With default options, a cached value is invalidated when its key changes.",
 		source:       "https://github.com/redis/rueidis#server-assisted-client-side-caching",
 		buildOnRedis: rueidisCacheWorld, slow: true,
-	},
-	{
-		module: rueidisModule, part: "rueidislock",
-		guarantee: "The lock's context is cancelled as soon as the keys are no longer held.",
-		source:    "https://github.com/redis/rueidis/blob/main/rueidislock/README.md",
-		violation: "An extension is delayed. `monitoring` waits for it until the deadline that it asks for, not the one " +
-			"that the key has. So the key expires and another process locks, while the context lives on.",
-		upstream: "no report was found",
-		build:    onEmbeddedRedis(rueidisLockWorld),
 	},
 }
 
@@ -63,35 +53,4 @@ func rueidisCacheWorld(w *simtest.World, address string) {
 		}
 		return nil
 	})
-}
-
-func rueidisLockWorld(w *simtest.World, address string) {
-	holders := w.AtMostOne("one process has a live lock context")
-	for _, name := range workers {
-		w.Go(name, func(ctx context.Context, p *simtest.Process) error {
-			locker, err := rueidislock.NewLocker(rueidislock.LockerOption{
-				KeyMajority: 1, TryNextAfter: time.Second,
-				ClientOption: rueidis.ClientOption{InitAddress: []string{address}, DisableCache: true},
-			})
-			if err != nil {
-				return err
-			}
-			defer locker.Close()
-			held, release, err := locker.WithContext(ctx, "report")
-			if err != nil {
-				return err
-			}
-			defer release()
-			if held.Err() != nil {
-				return held.Err()
-			}
-			holders.Enter(p)
-			defer holders.Leave(p)
-			select {
-			case <-held.Done():
-			case <-time.After(8 * time.Second): // beyond the key's first validity
-			}
-			return nil
-		})
-	}
 }

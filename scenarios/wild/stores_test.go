@@ -9,7 +9,6 @@ import (
 
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
-	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
 
 // shopSchema has orders, each of which must get one row of effects.
@@ -37,10 +36,6 @@ func goWithPool(
 			return main(ctx, p, must(pgxpool.New(ctx, db.URL()+"&pool_max_conns=4")))
 		})
 	}
-}
-
-func onEmbeddedRedis(build func(w *simtest.World, address string)) func(*simtest.World) {
-	return func(w *simtest.World) { build(w, simredis.New(w, simredis.Options{}).Addr()) }
 }
 
 var workers = []string{"a", "b"}

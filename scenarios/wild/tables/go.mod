@@ -22,6 +22,7 @@ require (
 )
 
 require (
+	example.org/listqueue v0.0.0
 	github.com/BurntSushi/toml v1.3.2 // indirect
 	github.com/alicebob/miniredis/v2 v2.41.0 // indirect
 	github.com/anishathalye/porcupine v1.3.0 // indirect
@@ -103,3 +104,5 @@ tool (
 )
 
 replace github.com/golang/snappy => github.com/golang/snappy v0.0.4
+
+replace example.org/listqueue => ./listqueue

@@ -12,6 +12,7 @@ import (
 	"github.com/redis/rueidis"
 	"github.com/redis/rueidis/rueidislock"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/locktest"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
@@ -43,7 +44,11 @@ func TestRedsync(t *testing.T) {
 
 func TestRueidislock(t *testing.T) {
 	claims := locktest.Claims{Recovery: 15 * time.Second, Cancels: true}
-	lock(t, tableOnly, claims, onRedis(func(ctx context.Context, addr string, work locktest.Work) error {
+	options := tableOnly
+	options.Accept = []simtest.Finding{
+		{Invariant: locktest.OneHolder, Fault: faults.SetClock, Reason: "its manual promises nothing about clocks"},
+	}
+	lock(t, options, claims, onRedis(func(ctx context.Context, addr string, work locktest.Work) error {
 		locker, err := rueidislock.NewLocker(rueidislock.LockerOption{
 			KeyMajority: 1, TryNextAfter: time.Second,
 			ClientOption: rueidis.ClientOption{InitAddress: []string{addr}, DisableCache: true},
