@@ -2,17 +2,25 @@ package gate
 
 import (
 	"encoding/json"
+	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/attribute"
 	"github.com/fencepost-sim/fencepost/reports"
 )
+
+// isCellLine reports whether output only repeats the attribute of a cell. A table has dozens, which
+// would bury the log of a failure.
+func isCellLine(event testEvent) bool {
+	return strings.HasPrefix(event.Output, "=== ATTR  "+event.Test+" "+string(attribute.Cell)+" ")
+}
 
 // tablesOf puts together the crash tables of a test. Each attribute is a table with one cell, and a
 // cell that comes again begins the table of the test's next Check.
 func tablesOf(test string, attributes []string) []reports.TestTable {
 	var tables []reports.TestTable
-	for _, attribute := range attributes {
+	for _, value := range attributes {
 		var part reports.CrashTable
-		if json.Unmarshal([]byte(attribute), &part) != nil || len(part.Cells) != 1 {
+		if json.Unmarshal([]byte(value), &part) != nil || len(part.Cells) != 1 {
 			continue // the test's own output still has the table
 		}
 		cell := part.Cells[0]

@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,7 +13,7 @@ import (
 
 func TestCrashTablesReachTheTerminalAndTheSummary(t *testing.T) {
 	const (
-		good = `{"title":"lock","cells":[{"window":"held","fault":"crash","plans":1,"runs":1,"recovery":6000000000}]}`
+		good = `{"title":"lock","page":"table.html","cells":[{"window":"held","fault":"crash","plans":1,"runs":1,"recovery":6000000000}]}`
 		bad  = `{"title":"lock","cells":[{"window":"held","fault":"freeze","plans":1,"runs":1,"outcome":"halted",` +
 			`"invariant":"free","what":"no holder","reproduce":"go test -simtest.seed=1"}]}`
 	)
@@ -34,6 +35,9 @@ func TestCrashTablesReachTheTerminalAndTheSummary(t *testing.T) {
 	if err := findings.Write(folder); err != nil {
 		t.Fatal(err)
 	}
+	if index, err := os.ReadFile(filepath.Join(folder, "index.html")); !strings.Contains(string(index), `href="table.html"`) {
+		t.Error("the index has no link to the table's page", err)
+	}
 	summary, err := os.ReadFile(filepath.Join(folder, "summary.md"))
 	if err != nil {
 		t.Fatal(err)
@@ -42,5 +46,16 @@ func TestCrashTablesReachTheTerminalAndTheSummary(t *testing.T) {
 		if !strings.Contains(string(summary), want) {
 			t.Errorf("want %q in:\n%s", want, summary)
 		}
+	}
+}
+
+func TestLogOfAFailureLeavesOutTheCells(t *testing.T) {
+	tested := &testResults{output: map[string][]byte{}, running: map[string][]string{}}
+	for _, line := range []string{"    a_test.go:9: violated: free\n", "=== ATTR  TestLock " + string(attribute.Cell) + " {}\n"} {
+		tested.add(testEvent{Action: "output", Package: "app", Test: "TestLock", Output: line})
+	}
+	tested.add(testEvent{Action: "fail", Package: "app", Test: "TestLock"})
+	if got := fmt.Sprint(tested.results[0].Checks); !strings.Contains(got, "violated: free") || strings.Contains(got, "ATTR") {
+		t.Error(got)
 	}
 }

@@ -120,7 +120,9 @@ func (t *testResults) add(event testEvent) {
 	result := &t.results[i]
 	switch event.Action {
 	case "output":
-		t.output[key] = append(t.output[key], event.Output...)
+		if !isCellLine(event) {
+			t.output[key] = append(t.output[key], event.Output...)
+		}
 		return
 	case "attr":
 		t.attributes = append(t.attributes, event)
