@@ -54,7 +54,8 @@ type Report struct {
 	// Cut says why the search is incomplete. It is empty if the search finished.
 	Cut string
 	// Costly names the goroutine that has taken most of the search's real time, if that was in slow
-	// runs. It is usually a loop that does not wait.
+	// runs. It is usually a loop that does not wait. Otherwise it names a process that has made
+	// calls without a pause because of a fault, if there is one.
 	Costly string `json:",omitempty"`
 	// Warning describes nondeterminism, an address that a process could not reach, or a likely
 	// mistake in the test.

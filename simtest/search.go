@@ -24,6 +24,7 @@ type searcher struct {
 	causes  []finding.Cause // of the first failures, which have been shrunk
 	// table is nil unless the world is that of a crash table.
 	table *crashtable.Subject
+	spins spins
 }
 
 func (h *searcher) search(baseline *journal.Journal) error {
@@ -80,6 +81,7 @@ func (h *searcher) search(baseline *journal.Journal) error {
 		report.FirstFailure = report.Runs + h.FirstFailure
 	}
 	report.Runs, report.Stages, report.Tried, report.NotTried = report.Runs+h.Runs, h.Stages, h.Tried, h.notTried()
+	report.Costly = h.spins.worst.String()
 	report.InWorkload = h.Covered.Faults
 	report.CallSitesHit, report.CallSites = h.Covered.CallSites()
 	if err := cmp.Or(h.Err, h.checkReached()); err != nil {
@@ -108,6 +110,7 @@ func (h *searcher) run(trial search.Trial, hooks search.Hooks) (j *journal.Journ
 // failuresOf takes the journal out of an outcome, and returns the failures that are not accepted.
 func (h *searcher) failuresOf(outcome *finding.Outcome) (*journal.Journal, []finding.Failure, error) {
 	j := outcome.Journal
+	h.spins.add(h.Baseline, j, outcome.Plan)
 	outcome.Journal = nil // Shrink recreates it
 	failures, err := h.subject.unaccepted(h.subject.failures(fmt.Sprintf("seed %d", outcome.Seed), outcome))
 	return j, failures, err

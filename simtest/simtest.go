@@ -133,7 +133,7 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 		}
 		report.NotSimulated = s.seen.limits.list()
 		report.discountStorage(options)
-		report.Costly = s.seen.profile.costliest(options.Budget)
+		report.Costly = cmp.Or(s.seen.profile.costliest(options.Budget), report.Costly)
 		s.seen.sdk.addTo(report, options)
 		report.Excused = s.seen.excused.counts()
 		report.Warning = strings.TrimSpace(unreached + "\n" + report.Warning)

@@ -155,6 +155,9 @@ type Journal struct {
 	Settings []string `json:"-"`
 	// Pushed lists the notifications of Redis and PostgreSQL, which are no events.
 	Pushed []Push `json:"-"`
+	// Throttled has, for each reply that the world has delayed to slow a busy loop down, the index
+	// of the next event.
+	Throttled []int `json:"-"`
 	// Goroutines is how the goroutines of processes were scheduled.
 	Goroutines Scheduling `json:"-"`
 

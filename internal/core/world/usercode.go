@@ -151,6 +151,7 @@ func (w *World) latency(remote bool) time.Duration {
 		return time.Microsecond
 	}
 	w.lastAdvanceStep = w.step - busyLoopSteps - 1
+	w.journal.Throttled = append(w.journal.Throttled, len(w.journal.Events))
 	return 10 * time.Millisecond
 }
 
