@@ -24,3 +24,32 @@ func TestALockedMutexInMappedMemoryMayBeFreed(t *testing.T) {
 		return syscall.Munmap(memory)
 	}))
 }
+
+// dgraph-io/ristretto takes the new size of a mapping from the second result of mremap.
+func TestASystemCallHasTheSecondResultOfARealOne(t *testing.T) {
+	const page, mayMove = 4096, 1
+	remap := func() (second uintptr, err error) {
+		address, _, errno := syscall.Syscall6(syscall.SYS_MMAP, 0, page, syscall.PROT_READ, syscall.MAP_ANON|syscall.MAP_PRIVATE, ^uintptr(0), 0)
+		if errno == 0 {
+			address, second, errno = syscall.Syscall6(syscall.SYS_MREMAP, address, page, 2*page, mayMove, 0, 0)
+		}
+		if errno == 0 {
+			_, _, errno = syscall.Syscall(syscall.SYS_MUNMAP, address, 2*page, 0)
+		}
+		if errno != 0 {
+			return 0, errno
+		}
+		return second, nil
+	}
+	want, err := remap()
+	if err != nil {
+		t.Fatal(err)
+	}
+	twins.Passes(t, oneProcess(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
+		if got, err := remap(); got != want || err != nil {
+			t.Errorf("got %d, %v, want %d", got, err, want)
+		}
+		_ = write(ctx, p) // only an injection point
+		return nil
+	}))
+}

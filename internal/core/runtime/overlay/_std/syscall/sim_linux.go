@@ -8,7 +8,15 @@ import (
 //go:nosplit
 func simSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) {
 	r1, errno := runtime.SimIntercept(trap, a1, a2, a3, a4, a5, a6)
-	return r1, 0, Errno(errno)
+	// The second result is a register that the kernel leaves alone. Callers of mremap rely on it.
+	switch {
+	case errno != 0:
+	case runtime.GOARCH == "amd64":
+		r2 = a3
+	case runtime.GOARCH == "arm64":
+		r2 = a2
+	}
+	return r1, r2, Errno(errno)
 }
 
 // simRealSyscall is RawSyscall6 without the hook, whose frames would not fit the callers' stacks.
