@@ -17,7 +17,11 @@ func (c *common) simReport(message string, failed, fatal bool) bool {
 	if failed && simInTest() {
 		c.simFail(fatal)
 	}
-	return runtime.SimReport(runtime.SimTestCall{Site: c.callSite(skip), Message: message, Test: c.name, Failed: failed, Fatal: fatal})
+	owner := c
+	if c.isSynctest {
+		owner = c.parent // it has the functions that have called Helper
+	}
+	return runtime.SimReport(runtime.SimTestCall{Site: owner.callSite(skip), Message: message, Test: c.name, Failed: failed, Fatal: fatal})
 }
 
 // simInProgram reports whether the caller belongs to a program, which must behave as it is shipped.
