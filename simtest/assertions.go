@@ -6,6 +6,7 @@ package simtest
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"path"
 	"regexp"
 	"runtime"
@@ -84,6 +85,10 @@ func (w *World) assertionFailed(call hooks.SimTestCall) {
 	v.Assertion, v.Fatal, v.Bare = true, call.Fatal, call.Message == ""
 	if simos.InTest() {
 		v.Test = call.Test
+		v.Stack = fmt.Sprint(simos.Sources(simos.Callers(0)))
+	}
+	if failing := w.core.Hooks.Failing; failing != nil {
+		failing(site)
 	}
 	fail := func() { w.raise(v) }
 	if world.InstanceOf(process) != nil {

@@ -64,6 +64,8 @@ type Stretch struct {
 	Goroutine string
 	Lines     []Source // in the order of their last visits
 	Omitted   int      `json:",omitempty"`
+	// Callers are the last lines of test files that the goroutine has run, if it fails.
+	Callers []Source `json:",omitempty"`
 }
 
 // Bounds that keep a story readable.
@@ -77,7 +79,9 @@ type track struct {
 	stack   []uintptr
 	step    int            // of its last visit
 	lines   map[Source]int // the step of its last visit to each
-	hold    *openHold
+	// testLines is like lines, for the lines of test files from which those visits were reached.
+	testLines map[Source]int
+	hold      *openHold
 }
 
 type openHold struct {
@@ -91,12 +95,18 @@ type narrator struct {
 	tracks   map[uint64]*track
 	hits     map[Source]int
 	step     int
+	// site is that of the violation. failing is the goroutine whose assertion has failed there.
+	site    string
+	failing *track
+	// testLines has each goroutine's last lines in test files, by the index of a hold.
+	testLines map[int]map[*track][]Source
 }
 
 // StoryOf replays a failure to tell its story.
 func StoryOf(f *Failure) Story {
 	plan := f.Outcome.Plan
-	n := &narrator{tracks: map[uint64]*track{}, hits: map[Source]int{}}
+	n := &narrator{tracks: map[uint64]*track{}, hits: map[Source]int{}, site: f.Violation.Site}
+	n.testLines = map[int]map[*track][]Source{}
 	n.Random = plan.Goroutines == nil || plan.Goroutines.Variant != 0
 	if plan.Goroutines != nil {
 		n.switches = plan.Goroutines.Switches
@@ -107,7 +117,7 @@ func StoryOf(f *Failure) Story {
 		visit = func(v *simos.Visit) { n.hits[v.Source]++ }
 	}
 	if f.Subject != nil && (pauses || plan.Goroutines != nil) {
-		_, _ = f.Subject.Run(plan, f.Outcome.Seed, world.Hooks{Visiting: visit}) // it has run before
+		_, _ = f.Subject.Run(plan, f.Outcome.Seed, world.Hooks{Visiting: visit, Failing: n.fail}) // it has run before
 	}
 	for _, lineage := range slices.Sorted(maps.Keys(n.tracks)) {
 		n.resume(n.tracks[lineage], 0)
@@ -115,6 +125,7 @@ func StoryOf(f *Failure) Story {
 	for i, h := range n.Holds {
 		n.Holds[i].Visits = n.hits[h.At()]
 	}
+	n.addFailingGoroutine()
 	if f.Subject != nil && plan.Machine != nil && plan.Machine.Start.IsZero() && len(n.Holds) == 0 && !n.Random {
 		n.Choices = neededChoices(f)
 	}
@@ -124,7 +135,7 @@ func StoryOf(f *Failure) Story {
 
 func (n *narrator) track(lineage uint64) *track {
 	if n.tracks[lineage] == nil {
-		n.tracks[lineage] = &track{lines: map[Source]int{}}
+		n.tracks[lineage] = &track{lines: map[Source]int{}, testLines: map[Source]int{}}
 	}
 	return n.tracks[lineage]
 }
@@ -168,7 +179,11 @@ func (n *narrator) proceed(t *track, v *simos.Visit) {
 	if v.Kind == hooks.SimGoStatement {
 		n.track(v.Self.NextChild).started, n.track(v.Self.NextChild).step = v.Source, n.step
 	}
-	if t.lines[v.Source] = n.step; v.After != nil {
+	if n.failing == nil { // what follows the failure does not explain it
+		t.lines[v.Source] = n.step
+		t.noteTestLine(n.step)
+	}
+	if v.After != nil {
 		hold := Hold{Goroutine: t.name, From: v.Source, Late: true, InFile: portable(v, v.After)}
 		if v.Kind == hooks.SimGoStatement {
 			t, hold.Goroutine = n.track(v.Self.NextChild), "the new goroutine"
@@ -250,6 +265,7 @@ func (n *narrator) resume(t *track, now time.Duration) {
 			h.Span = now - t.hold.since
 		}
 	}
+	n.keepTestLines(t)
 	t.hold = nil
 	h.Meanwhile = n.stretchesSince(start, t, h)
 }
@@ -285,7 +301,8 @@ func (n *narrator) stretchesSince(start int, held *track, h *Hold) (chosen []Str
 		slices.SortFunc(lines, func(a, b Source) int { return cmp.Or(relevance(b)-relevance(a), byStep(b, a)) })
 		c := candidate{relevance: relevance(lines[0]), step: other.lines[lines[0]]}
 		c.planned = slices.ContainsFunc(n.switches, func(s faults.Switch) bool { return s.Goroutine == simos.GoroutineID(lineage) })
-		c.Stretch = Stretch{other.name, lines[:min(len(lines), maxStretchLines)], max(0, len(lines)-maxStretchLines)}
+		shown := min(len(lines), maxStretchLines)
+		c.Stretch = Stretch{Goroutine: other.name, Lines: lines[:shown], Omitted: len(lines) - shown}
 		slices.SortFunc(c.Lines, byStep)
 		all = append(all, c)
 	}

@@ -53,12 +53,14 @@ func (s Story) Text(v Violation) string {
 			}
 		}
 	}
-	earlier := max(0, len(s.Holds)-search.FewSwitches)
-	if earlier > 0 {
-		say("switches", "%d come first, and then these:", earlier)
+	groups := s.groups()
+	groups = groups[max(0, len(groups)-search.FewSwitches):]
+	if len(groups) > 0 && groups[0].first > 0 {
+		say("switches", "%d come first, and then these:", groups[0].first)
 	}
-	for i, h := range s.Holds[earlier:] {
-		if earlier+i < s.Decisive() {
+	for _, group := range groups {
+		h := s.Holds[group.last]
+		if group.last < s.Decisive() {
 			h = h.inBrief()
 		}
 		if h.Span > 0 && (h.Span > MereSwitch || v.Expired.InPause) {
@@ -69,10 +71,15 @@ func (s Story) Text(v Violation) string {
 		say("", "%s %s", h.Goroutine, h.how())
 		if show(h.From, h.To); len(h.Callers) > 0 {
 			var callers []string
-			for _, caller := range h.Callers[:min(len(h.Callers), maxCallers)] {
+			for _, caller := range h.shownCallers() {
 				callers = append(callers, caller.String())
 			}
 			say("", "called from %s", strings.Join(callers, ", "))
+		}
+		if others := group.last - group.first; others == 1 {
+			say("", "another goroutine is held at the same line")
+		} else if others > 1 {
+			say("", "%d more goroutines are held at the same line", others)
 		}
 		for _, other := range h.Meanwhile {
 			if other.Omitted > 0 {
@@ -81,6 +88,10 @@ func (s Story) Text(v Violation) string {
 				say("meanwhile", "%s runs", other.Goroutine)
 			}
 			show(other.Lines...)
+			if len(other.Callers) > 0 {
+				say("", "called from")
+				show(other.Callers...)
+			}
 		}
 	}
 	if timer := v.Expired; timer.Line > 0 && slices.ContainsFunc(s.Holds, func(h Hold) bool { return h.Span > 0 }) {
@@ -104,13 +115,33 @@ const (
 	maxCallers = 4
 )
 
+// holdGroup has the indexes of consecutive holds, with both ends.
+type holdGroup struct{ first, last int }
+
+// groups joins the pauses of several goroutines at one line, which are told once.
+func (s Story) groups() []holdGroup {
+	var groups []holdGroup
+	for i, h := range s.Holds {
+		if i > 0 && h.pausesLike(s.Holds[i-1]) {
+			groups[len(groups)-1].last = i
+		} else {
+			groups = append(groups, holdGroup{i, i})
+		}
+	}
+	return groups
+}
+
+func (h Hold) pausesLike(other Hold) bool {
+	return h.Span > MereSwitch && other.Span > MereSwitch && h.At() == other.At() && h.Goroutine != other.Goroutine
+}
+
 // inBrief keeps only where the last goroutine has got to, for a hold that leads up to another.
 func (h Hold) inBrief() Hold {
 	const maxLines = 2
 	if len(h.Meanwhile) > 0 {
 		last := h.Meanwhile[len(h.Meanwhile)-1]
 		dropped := max(0, len(last.Lines)-maxLines)
-		h.Meanwhile = []Stretch{{last.Goroutine, last.Lines[dropped:], last.Omitted + dropped}}
+		h.Meanwhile = []Stretch{{Goroutine: last.Goroutine, Lines: last.Lines[dropped:], Omitted: last.Omitted + dropped}}
 	}
 	return h
 }

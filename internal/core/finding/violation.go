@@ -38,6 +38,9 @@ type Violation struct {
 	// Caller has called the function whose panic statement is at Site, which may be a helper that
 	// checks many things. It is empty if a test has.
 	Caller string `json:",omitempty"`
+	// Stack lists the lines from which an ordinary test has made an assertion. Which of them is
+	// Site depends on the calls of t.Helper.
+	Stack string `json:",omitempty"`
 	// Explicit says that a panic comes from a panic statement, and is no runtime error.
 	Explicit bool `json:",omitempty"`
 

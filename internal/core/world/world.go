@@ -47,6 +47,8 @@ type Hooks struct {
 	Accessing func(process string, life int, now time.Duration, point, callSite string)
 	// Visiting precedes each line at which a goroutine may switch, on that goroutine.
 	Visiting func(*simos.Visit)
+	// Failing gets the site of each failed assertion, on its goroutine.
+	Failing func(site string)
 	// Choosing precedes each choice of the seed on the realistic machine. See simos.Choices.Change.
 	Choosing func(simos.Choice) (salt uint64)
 	// Turns gets the scheduling decisions behind the journal's checksum, when the run is over.
