@@ -2,6 +2,7 @@ package faults
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -10,11 +11,15 @@ import (
 //
 //	machine realistic
 //	machine realistic start=2026-02-28T23:59:59.95Z
+//	machine realistic work=650000
 //
 // A plan without it gets the ideal machine, on which the plans of earlier releases were found.
 type Machine struct {
 	// Start is the time at which the test binary starts. Zero selects an unremarkable instant.
 	Start time.Time `json:",omitzero"`
+	// Work is how many lock, channel and atomic operations of a run take their usual time during a
+	// pause. A goroutine that is busy after those is taken to spin, and is slowed down.
+	Work int `json:",omitzero"`
 }
 
 // The range of Machine.Start. The virtual clock cannot go back beyond the year 2000.
@@ -22,13 +27,17 @@ const firstYear, lastYear = 2001, 2099
 
 // String formats the machine as a line of a plan. m may be nil.
 func (m *Machine) String() string {
-	switch {
-	case m == nil:
+	if m == nil {
 		return ""
-	case m.Start.IsZero():
-		return "machine realistic\n"
 	}
-	return "machine realistic start=" + m.Start.UTC().Format(time.RFC3339Nano) + "\n"
+	line := "machine realistic"
+	if !m.Start.IsZero() {
+		line += " start=" + m.Start.UTC().Format(time.RFC3339Nano)
+	}
+	if m.Work != 0 {
+		line += " work=" + strconv.Itoa(m.Work)
+	}
+	return line + "\n"
 }
 
 func (m *Machine) parseLine(words []string) error {
@@ -36,24 +45,41 @@ func (m *Machine) parseLine(words []string) error {
 		return fmt.Errorf("%w: machine must be followed by realistic", ErrInvalid)
 	}
 	for _, word := range words[2:] {
-		text, ok := strings.CutPrefix(word, "start=")
-		if !ok {
-			return fmt.Errorf("%w: machine field %q is unknown; the only field is start", ErrInvalid, word)
+		if err := m.parseField(word); err != nil {
+			return err
 		}
+	}
+	return m.validate()
+}
+
+func (m *Machine) parseField(word string) error {
+	switch key, text, _ := strings.Cut(word, "="); key {
+	case "start":
 		start, err := time.Parse(time.RFC3339Nano, text)
 		if err != nil {
 			return fmt.Errorf("%w: machine field %q must be a time such as 2026-02-28T23:59:59Z", ErrInvalid, word)
 		}
 		m.Start = start.UTC()
+	case "work":
+		work, err := strconv.Atoi(text)
+		if err != nil {
+			return fmt.Errorf("%w: machine field %q must be a number of operations", ErrInvalid, word)
+		}
+		m.Work = work
+	default:
+		return fmt.Errorf("%w: machine field %q is unknown; the fields are start and work", ErrInvalid, word)
 	}
-	return m.validate()
+	return nil
 }
 
 func (m *Machine) validate() error {
-	if m == nil || m.Start.IsZero() {
+	if m == nil {
 		return nil
 	}
-	if year := m.Start.Year(); year < firstYear || year > lastYear {
+	if m.Work < 0 {
+		return fmt.Errorf("%w: machine work must not be negative", ErrInvalid)
+	}
+	if year := m.Start.Year(); !m.Start.IsZero() && (year < firstYear || year > lastYear) {
 		return fmt.Errorf("%w: machine start: the year must be from %d to %d", ErrInvalid, firstYear, lastYear)
 	}
 	return nil

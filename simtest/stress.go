@@ -172,10 +172,10 @@ func stressRebuilt(t *testing.T) {
 }
 
 // stressWrapper returns what a binary of simrun stress runs in place of each test, or nil. The
-// overlay adds the call.
+// overlay adds the call. reachesChange reports whether this process has run a changed function.
 //
 //lint:ignore U1000 see above
-func stressWrapper() func(*testing.T) {
+func stressWrapper(reachesChange func() bool) func(*testing.T) {
 	path := os.Getenv(stress.Variable)
 	if path == stress.Off || path == "" {
 		return nil
@@ -195,13 +195,13 @@ func stressWrapper() func(*testing.T) {
 			fmt.Println("\n" + stress.Listed + t.Name())
 		case !served: // a package and its external tests may use one name, and a run has both
 			served = true
-			serveRequest(t, request)
+			serveRequest(t, request, reachesChange)
 		}
 	}
 }
 
 // serveRequest searches the test that a binary of simrun stress was started for.
-func serveRequest(t *testing.T, request stress.Request) {
+func serveRequest(t *testing.T, request stress.Request, reachesChange func() bool) {
 	if _, err := worker.Join(); err != nil {
 		t.Fatal(err)
 	}
@@ -209,6 +209,7 @@ func serveRequest(t *testing.T, request stress.Request) {
 		*breakStep = 1 // turns the watchdog off
 	}
 	write := func(result stress.Result) {
+		result.ReachesChange = reachesChange()
 		encoded, err := json.Marshal(result)
 		if err == nil {
 			err = os.WriteFile(request.Output, encoded, 0o600)

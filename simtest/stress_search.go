@@ -180,7 +180,7 @@ func (s *testSearch) notes(ran runner.Result) []stress.Note {
 	for _, limit := range s.subject.seen.limits.list() {
 		add(stress.Incomplete, limit)
 	}
-	if note, ok := s.State.CostlyNote(); ok {
+	if note, ok := s.State.CostlyNote(); ok && s.subject.test.facts.ran.Load() {
 		notes = append(notes, note)
 	}
 	if ran.Differs != nil {

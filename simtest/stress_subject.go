@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -112,9 +113,25 @@ func newOrdinaryTest(t *testing.T, body func(*testing.T), request stress.Request
 		together: request.Together,
 		shuffle:  request.Shuffle,
 		parallel: cmp.Or(request.Parallel, cores),
-		match:    regexp.MatchString,
+		match:    matchName,
 		facts:    &testFacts{},
 	}, err
+}
+
+// namePatterns has each *regexp.Regexp that matchName has compiled, by its text.
+var namePatterns sync.Map
+
+// matchName is regexp.MatchString with a cache, since each run matches the name of every test.
+func matchName(pattern, name string) (bool, error) {
+	if known, ok := namePatterns.Load(pattern); ok {
+		return known.(*regexp.Regexp).MatchString(name), nil
+	}
+	compiled, err := regexp.Compile(pattern)
+	if err != nil {
+		return false, err
+	}
+	namePatterns.Store(pattern, compiled)
+	return compiled.MatchString(name), nil
 }
 
 // subject returns the subject that runs the test.
@@ -165,7 +182,7 @@ func (s subject) subtests(test string) (names []string) {
 	listing.pattern = shell.RunPattern(test) + "/" + none
 	listing.match = func(pattern, name string) (bool, error) {
 		if !strings.HasPrefix(pattern, "^no") {
-			return regexp.MatchString(pattern, name)
+			return matchName(pattern, name)
 		}
 		if name != "non-empty" { // package testing tries each pattern on that
 			names = append(names, test+"/"+name)
@@ -194,7 +211,11 @@ func (w *World) followsFromAssertion(v finding.Violation) bool {
 
 func (o *ordinaryTest) build(w *World) {
 	plan, setting := faults.Plan{Faults: w.faults}, o.setting
-	setting.Realistic = w.machine != nil
+	if w.machine != nil {
+		setting.Realistic = true
+		setting.Work = w.machine.Work
+		setting.Paused = w.paused
+	}
 	setting.NoPreemption, setting.LoopbackFails = !stress.Preempts(plan), stress.BreaksSockets(plan)
 	setting.Failed = func(status int) {
 		w.fail(stress.Succeeds, withLastOutput(w, fmt.Sprintf("it exits with status %d", status)))

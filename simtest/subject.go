@@ -17,6 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/bubble"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
+	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -172,6 +173,7 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	w.start, w.isolate, w.unknownHosts = start, s.options.Isolate, &s.seen.unknownHosts
 	w.isolateAll = s.options.IsolateAll
 	w.machine = plan.Machine
+	w.paused = stress.TotalPause(plan)
 	w.table.patient = s.patient
 	kernel := simos.Begin(w.kernelConfig(seed, s))
 	w.storage = storageOf(kernel)

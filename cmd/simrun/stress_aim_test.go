@@ -1,8 +1,11 @@
 package main
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -85,6 +88,12 @@ func TestWhatTheSimulationMissesIsTriedWithTheStockGoTest(t *testing.T) {
 	editFile(t, "pool_test.go", `t.Error("the child says"`, `t.Log("the child says"`)
 	out = stressOutputOf(t, exitHolds, "--failure", "the child says exit status", "-run", "TestChild", "--against=HEAD", "--budget=2s")
 	wantInOrder(t, out, "gone: ", "at HEAD: fails within 1 run of the stock go test", "in the working tree: not in ")
+
+	flags := []string{"--failure", "the child says exit status", "-run", "TestChild", "--against=HEAD", "--budget=1s"}
+	editFile(t, "pool_test.go", `t.Log("the child says"`, `t.Error("reworded"`)
+	wantParts(t, stressOutputOf(t, exitUsage, flags...), "real runs of the working tree fail in another way")
+	editFile(t, "pool_test.go", `t.Error("reworded"`, `t.Skip(); t.Error("reworded"`)
+	wantParts(t, stressOutputOf(t, exitUsage, flags...), "the working tree skips TestChild")
 }
 
 func TestALongerSleepIsNoFix(t *testing.T) {
@@ -137,6 +146,71 @@ func TestOnlyANewFailureFailsTheGateOfAPullRequest(t *testing.T) {
 	}
 }
 
+// inMeterModule changes into a repository whose working tree has lost the lock of a getter. Only
+// the last of many tests calls that.
+func inMeterModule(t *testing.T) {
+	inModule(t, "../../examples/flaky")
+	const code = `package meter
+
+import "sync"
+
+type Meter struct {
+	mutex sync.Mutex
+	count int
+}
+
+func (m *Meter) Add() {
+	m.mutex.Lock()
+	defer m.mutex.Unlock()
+	m.count++
+}
+
+func (m *Meter) Count() int {
+` + meterLock + `	return m.count
+}
+`
+	tests := "package meter\n\nimport (\n\t\"sync\"\n\t\"testing\"\n)\n"
+	const test = "\nfunc Test%s(t *testing.T) {\n\tvar m Meter\n\tvar g sync.WaitGroup\n\tg.Go(m.Add)\n\t%s\n\tg.Wait()\n}\n"
+	for i := range 40 {
+		tests += fmt.Sprintf(test, fmt.Sprint("Add", i), "m.Add()")
+	}
+	tests += fmt.Sprintf(test, "Count", "t.Log(m.Count())")
+	err := errors.Join(
+		os.Mkdir("meter", 0o700),
+		os.WriteFile("meter/meter.go", []byte(code), 0o600),
+		os.WriteFile("meter/meter_test.go", []byte(tests), 0o600),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+	git(t, "init -q")
+	commit(t)
+	editFile(t, "meter/meter.go", meterLock+"\treturn", "\treturn")
+}
+
+const meterLock = "\tm.mutex.Lock()\n\tdefer m.mutex.Unlock()\n"
+
+func TestTheGateKnowsWhichTestsRunAFunctionThatDoesNotSynchronize(t *testing.T) {
+	inMeterModule(t)
+	folder, err := os.Getwd()
+	link := filepath.Join(t.TempDir(), "link") // git and the go command spell its paths differently
+	if err := errors.Join(err, os.Symlink(folder, link)); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(link)
+	out := stressOutputOf(t, exitHolds, "--against", "HEAD", "--no-real-runs", "--budget=1s", "./...")
+	wantParts(t, out, "the changed functions are run by 1 of 41 tests")
+}
+
+func TestTheGateFindsARemovedLockWhateverItsBudgetIs(t *testing.T) {
+	if !*allCases {
+		t.Skip("with -all it builds the standard library with -race")
+	}
+	inMeterModule(t)
+	out := stressOutputOf(t, exitViolated, "--no-race=false", "--against", "HEAD", "--no-real-runs", "--budget=10ms", "./...")
+	wantParts(t, out, "new: example.com/flaky/meter TestCount", "races with")
+}
+
 func TestAReplayFollowsMovedLinesAndNeverClaimsAFix(t *testing.T) {
 	inFlakyExample(t)
 	out := stressOutputOf(t, exitViolated, "--no-real-runs", "-failfast")
@@ -165,6 +239,16 @@ func TestAFailureIsNotGoneIfItIsOnlyRewordedHiddenMovedOrSkipped(t *testing.T) {
 		"func TestOther(*testing.T) {}\nfunc TestWaitCountsEveryJob(t *testing.T) { t.Skip()")
 	wantParts(t, stressOutputOf(t, exitUsage, append(flags, "--report=out")...), "not compared: ")
 	wantParts(t, readFile(t, "out/summary.md"), "nothing says that it is fixed")
+}
+
+func TestAFailureIsNotGoneIfAHelperNowReportsItAtTheCaller(t *testing.T) {
+	inFlakyExample(t)
+	editFile(t, "pool_test.go", "func TestWaitCountsEveryJob(t *testing.T) {",
+		"func TestWaitCountsEveryJob(t *testing.T) { check(t) }\n\nfunc check(t *testing.T) {")
+	commit(t)
+	editFile(t, "pool_test.go", "func check(t *testing.T) {", "func check(t *testing.T) {\n\tt.Helper()")
+	out := stressOutputOf(t, exitViolated, "--failure", "jobs have finished", "--against", "HEAD", "--no-real-runs", "--budget=2s")
+	wantParts(t, out, "unchanged: ")
 }
 
 func TestAFailureOfEveryRunIsNewOnlyOnceAndANewPackageIsCompared(t *testing.T) {

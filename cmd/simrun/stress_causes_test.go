@@ -162,3 +162,34 @@ func TestStressSelectsAndBuildsAsGoTestDoes(t *testing.T) {
 		t.Error(exit, stderr)
 	}
 }
+
+func TestStressTakesTheFlagsOfGoTestAndALogOnStandardInput(t *testing.T) {
+	inModule(t, "../../examples/flaky")
+	const source = `package flaky
+
+import "testing"
+
+var version string
+
+func TestVersion(t *testing.T) {
+	if version != "v7" {
+		t.Skip("the linker has not set it")
+	}
+}
+`
+	if err := os.WriteFile("version_test.go", []byte(source), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	flags := []string{"-count=1", "-timeout=0", "-parallel=1", "-mod=readonly", "-failfast", "-ldflags=-X example.com/flaky.version=v7"}
+	results, _ := stressResults(t, exitHolds, append(flags, "-run=TestVersion", ".")...)
+	wantClass(t, results, "TestVersion", stress.Passes, "")
+
+	log, err := os.Open("ci.log")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	defer func(original *os.File) { os.Stdin = original }(os.Stdin)
+	os.Stdin = log
+	wantParts(t, stressOutputOf(t, exitViolated, "--from", "-", "--no-real-runs"), "reproduced in run ")
+}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
 )
@@ -28,21 +29,25 @@ type flakyTest struct {
 const stockRuns = 200
 
 var flakyTests = map[string]flakyTest{
-	"TestFlakyMapOrder":    {class: stress.Fails, story: "the order of the map at choices_test.go:23", often: true},
-	"TestFlakyTwoRanges":   {class: stress.Fails, story: "the order of the map at choices_test.go:", often: true},
-	"TestFlakyRandomNames": {class: stress.Fails, story: "the random number at choices_test.go:43", often: true},
-	"TestFlakyToken":       {class: stress.Fails, story: "the random number at choices_test.go:56", often: true},
-	"TestFlakyClockSeed":   {class: stress.Fails, story: "the exact time that is read at choices_test.go:69", often: true},
-	"TestFlakySelect":      {class: stress.Fails, story: "the case taken by the select at choices_test.go:88", often: true},
-	"TestFlakyWithOutput":  {class: stress.Fails, story: "│ a clue", often: true},
-	"TestFlakyLargeRead":   {class: stress.Fails, story: "the size of the read from a socket at choices_test.go:150"},
-	"TestFlakySameSecond":  {class: stress.Timing, story: "the test binary starts at 2026-02-11T"},
-	"TestFlakyNextMonth":   {class: stress.Timing, story: "the test binary starts at 2026-0"},
-	"TestFlakyTwoAdds":     {class: stress.Fails, story: "switch    at schedules_test.go:20"},
-	"TestFlakyPoll":        {class: stress.Fails, story: "switch    at schedules_test.go:20"},
-	"TestFlakyYield":       {class: stress.Fails, story: "switch    at schedules_test.go:"},
-	"TestFlakyLateStart":   {class: stress.Timing, story: "the new goroutine is late to run after"},
-	"TestFlakyShutdown":    {class: stress.Fails, story: "switch    at server.go:"},
+	"TestFlakyMapOrder":         {class: stress.Fails, story: "the order of the map at choices_test.go:23", often: true},
+	"TestFlakyTwoRanges":        {class: stress.Fails, story: "the order of the map at choices_test.go:", often: true},
+	"TestFlakyRandomNames":      {class: stress.Fails, story: "the random number at choices_test.go:43", often: true},
+	"TestFlakyToken":            {class: stress.Fails, story: "the random number at choices_test.go:56", often: true},
+	"TestFlakyClockSeed":        {class: stress.Fails, story: "the exact time that is read at choices_test.go:69", often: true},
+	"TestFlakySelect":           {class: stress.Fails, story: "the case taken by the select at choices_test.go:88", often: true},
+	"TestFlakyWithOutput":       {class: stress.Fails, story: "│ a clue", often: true},
+	"TestFlakyLargeRead":        {class: stress.Fails, story: "the size of the read from a socket at choices_test.go:150"},
+	"TestFlakySameSecond":       {class: stress.Timing, story: "the test binary starts at 2026-02-11T"},
+	"TestFlakyNextMonth":        {class: stress.Timing, story: "the test binary starts at 2026-0"},
+	"TestFlakyTwoAdds":          {class: stress.Fails, story: "switch    at schedules_test.go:20"},
+	"TestFlakyPoll":             {class: stress.Fails, story: "switch    at schedules_test.go:20"},
+	"TestFlakyYield":            {class: stress.Fails, story: "switch    at schedules_test.go:"},
+	"TestFlakyLateStart":        {class: stress.Timing, story: "the new goroutine is late to run after"},
+	"TestFlakyBusyProducer":     {class: stress.Fails, story: "switch    at schedules_test.go:"},
+	"TestFlakyWholePool":        {class: stress.Timing, story: "3 more goroutines are held at the same line"},
+	"TestFlakyHelperInSynctest": {class: stress.Fails, story: "the order of the map at synctest_test.go:10", often: true},
+	"TestFlakyRequestsInTurn":   {class: stress.Timing, story: "pause     of 1"},
+	"TestFlakyShutdown":         {class: stress.Fails, story: "switch    at server.go:"},
 }
 
 func TestStressAgreesWithGoTest(t *testing.T) {
@@ -51,9 +56,13 @@ func TestStressAgreesWithGoTest(t *testing.T) {
 	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-o", binary).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-skip=Broken", ".")
+	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-skip=Broken|MuchWork", ".")
 
 	wantClass(t, results, "TestMeasuresMemory", stress.NotSimulated, "runtime.ReadMemStats")
+	wantClass(t, results, "TestCountsAllocations", stress.NotSimulated, "testing.AllocsPerRun")
+	if margin := results["TestFlakyRequestsInTurn"].Margin; margin < 900*time.Millisecond {
+		t.Errorf("a deadline of 1s has a margin of %v", margin)
+	}
 	for _, test := range []string{"TestSoundSubtests", "TestSoundFixedSeed", "TestSoundSelect", "TestSoundWildcard"} {
 		if runs := results[test].Runs; runs != 1 {
 			t.Errorf("%s has %d runs, although nothing can vary in it", test, runs)
@@ -95,6 +104,15 @@ func TestStressAgreesWithGoTest(t *testing.T) {
 		}
 		wantClass(t, results, test, stress.Fails, message)
 	}
+}
+
+// A whole search of these tests would take minutes, so this one ends at its first failure.
+func TestAPauseOutlastsMuchWorkOfOtherGoroutines(t *testing.T) {
+	inModule(t, "testdata/differential")
+	results, _ := stressResults(t, exitViolated, "--no-real-runs", "--margin=1s", "-failfast", "-run=FlakyBehindMuchWork", ".")
+	wantClass(t, results, "TestFlakyBehindMuchWork", stress.Fails, "it has not flushed yet")
+	results, _ = stressResults(t, exitHolds, "--margin=1s", "--budget=2s", "-run=SoundBehindMuchWork", ".")
+	wantClass(t, results, "TestSoundBehindMuchWork", stress.Passes, "")
 }
 
 var loggedLine = regexp.MustCompile(`(?m)^ +(\w+_test\.go:\d+): `)

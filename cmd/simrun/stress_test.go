@@ -187,7 +187,7 @@ func TestStressPausesInsideATestedStandardPackage(t *testing.T) {
 func TestStressRefusesBadFlags(t *testing.T) {
 	for line, want := range map[string]string{
 		"--plan nonsense": "--plan", "--delve": "need --replay", "--run (": "regular expressions", "--budget 0": "positive duration",
-		"--race --no-race": "exclude each other",
+		"--race --no-race": "exclude each other", "-count=5": "count", "-cpu=1,4": "cpu",
 	} {
 		if exit, _, stderr := simrun(strings.Fields("stress " + line)...); exit != exitUsage || !strings.Contains(stderr, want) {
 			t.Errorf("%s: exit %d, %s", line, exit, stderr)

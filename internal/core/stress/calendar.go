@@ -26,6 +26,15 @@ const calendarWidth = 24 * time.Hour
 // startsFor counts the starts that are worth trying for a run's readings of the clock.
 func startsFor(readings []time.Duration) int { return len(turns) * len(readings) }
 
+// roundsPerStart is how many rounds share one start. A concurrent test is more likely to fail by
+// its schedule than by the date.
+func (s *State) roundsPerStart() int {
+	if s.Concurrent {
+		return len(cycle)
+	}
+	return 1
+}
+
 // nextStart returns the plan with the next start that is untried, if there is any. variant is that
 // of the surveyed run.
 func (s *State) nextStart(variant int, readings []time.Duration) (faults.Plan, bool) {

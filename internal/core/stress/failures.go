@@ -4,6 +4,7 @@ package stress
 // without a pause is better than one with a pause, and a short pause is better than a long one.
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -75,9 +76,16 @@ func (s *Search) count(v finding.Violation) FailingLine {
 // recordPause judges a failure whose plan has a pause. margin is the best one of its line, or 0.
 func (s *Search) recordPause(f *finding.Failure, margin time.Duration) {
 	slow := again(f, only(f, pausesOf(f.Outcome.Plan)...), world.Hooks{})
+	if slow != nil && len(pausesOf(slow.Outcome.Plan)) > 1 {
+		// Pauses may add up, so their length says nothing until the needless ones are dropped.
+		slow = cmp.Or(s.shrink(slow), unfinished(slow))
+	}
 	switch {
 	case slow == nil: // it needs switches too
 		f = s.shrink(f)
+	case slow.Unfinished:
+		s.add(slow, judge(slow))
+		return
 	case margin > 0 && margin <= longestPause(slow.Outcome.Plan):
 		// If the test passes with 80% of the best known margin, this pause is no better.
 		f = withSpan(slow, margin*4/5)

@@ -52,6 +52,14 @@ func isError(f faults.Fault) bool {
 // Pauses reports whether time passes in a switch or a fault of the plan.
 func Pauses(plan faults.Plan) bool { return longestPause(plan) > 0 }
 
+// TotalPause is the most time that the switches of a plan can add to a run.
+func TotalPause(plan faults.Plan) (total time.Duration) {
+	for _, s := range switchesOf(plan) {
+		total += s.Span
+	}
+	return total
+}
+
 func switchesOf(plan faults.Plan) []faults.Switch {
 	if plan.Goroutines == nil {
 		return nil
@@ -138,12 +146,13 @@ func judgeCrash(f *finding.Failure) Class {
 // needsWindow reports whether the paused goroutine has to resume at a certain moment. Otherwise
 // any pause that is long enough will do, as when the code compares the clock with a time to live.
 func needsWindow(f *finding.Failure) bool {
-	if withSpan(f, injection.MaxPause) != nil {
+	span := longPauseFor(f)
+	if !passesIfLonger(f, span) {
 		return false
 	}
 	for _, s := range switchesOf(f.Outcome.Plan) {
 		if s.Span == 0 {
-			s = pauseAt(s, injection.MaxPause)
+			s = pauseAt(s, span)
 		}
 		slow := again(f, only(f, s), world.Hooks{})
 		if slow != nil && !slow.Violation.Expired.OfTest {
@@ -153,10 +162,35 @@ func needsWindow(f *finding.Failure) bool {
 	return true
 }
 
+// passesIfLonger reports whether a longer pause than that of a failure avoids it. A run that fails
+// in another way, as by a watchdog, shows nothing, so a shorter pause is tried then.
+func passesIfLonger(f *finding.Failure, span time.Duration) bool {
+	const step = 4
+	if !slices.ContainsFunc(switchesOf(f.Outcome.Plan), isPlainPause) {
+		return withSpan(f, span) == nil // its pause ends with a timer, and has no length of its own
+	}
+	for shortest := longestPause(f.Outcome.Plan); span > shortest; span /= step {
+		outcome, err := f.Subject.Run(withPauses(f.Outcome.Plan, span), f.Outcome.Seed, world.Hooks{})
+		switch {
+		case err != nil, slices.ContainsFunc(outcome.Violations, f.Violation.SameFinding):
+			return false
+		case len(outcome.Violations) == 0 && outcome.Abandoned == "":
+			return true
+		}
+	}
+	return false
+}
+
+// longPauseFor returns a pause that is long enough for a failure. The check of a fix tries longer
+// pauses than a search does.
+func longPauseFor(f *finding.Failure) time.Duration {
+	return max(injection.MaxPause, longestPause(f.Outcome.Plan))
+}
+
 // failsIfLate reports whether a failure recurs when its paused goroutine stops as soon as it has
 // started or woken. Then it does not matter where that goroutine stops.
 func failsIfLate(f *finding.Failure) bool {
-	span := max(injection.MaxPause, longestPause(f.Outcome.Plan))
+	span := longPauseFor(f)
 	pauses := slices.DeleteFunc(atTurnStarts(f), func(s faults.Switch) bool { return s.Span == 0 })
 	for i := range pauses {
 		pauses[i].Span = span

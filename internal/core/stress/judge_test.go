@@ -85,3 +85,42 @@ func TestTheClassFollowsFromThePauseThatAFailureNeeds(t *testing.T) {
 		}
 	}
 }
+
+// byPause is a test whose failures depend only on the plan's pauses.
+type byPause func(plan faults.Plan) []finding.Violation
+
+func (fails byPause) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding.Outcome, error) {
+	return fixedOutcome{fails(plan)}.Run(plan, seed, hooks)
+}
+
+func TestAWindowNeedsALongerPauseThatPasses(t *testing.T) {
+	v := finding.Violation{Property: "the assertion at a_test.go:5"}
+	v.Expired = simos.Timer{Source: simos.Source{Path: "conn.go", Line: 3}, InPause: true}
+	watchdog := finding.Violation{Property: "the assertion at a_test.go:9"}
+	const never = time.Hour
+	for name, c := range map[string]struct {
+		from, until, watchdog time.Duration // of the pauses that fail
+		want                  Class
+	}{
+		"longer than the pauses of a search": {30 * time.Second, never, never, Timing},
+		"hidden by a watchdog":               {10 * time.Millisecond, never, time.Second, Timing},
+		"just below a watchdog":              {900 * time.Millisecond, never, time.Second, Timing},
+		"a window below a watchdog":          {10 * time.Millisecond, 11 * time.Millisecond, time.Second, Fails},
+	} {
+		subject := byPause(func(plan faults.Plan) []finding.Violation {
+			switch pause := longestPause(plan); {
+			case pause >= c.watchdog:
+				return []finding.Violation{watchdog}
+			case pause >= c.from && pause < c.until && len(switchesOf(plan)) == 2:
+				return []finding.Violation{v}
+			}
+			return nil
+		})
+		plan := pauseOf(c.from)
+		plan.Goroutines.Switches = append(plan.Goroutines.Switches, faults.Switch{File: "b.go", Line: 1, Goroutine: 2, Occurrence: 1})
+		f := &finding.Failure{Subject: subject, Violation: v, Outcome: &finding.Outcome{Plan: plan}}
+		if got := judge(f); got != c.want {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}

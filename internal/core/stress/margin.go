@@ -47,9 +47,7 @@ func shortestPause(f *finding.Failure, deadline time.Time) *finding.Failure {
 			return f
 		}
 		if time.Now().After(deadline) {
-			unfinished := *f
-			unfinished.Unfinished = true
-			return &unfinished
+			return unfinished(f)
 		}
 		if shorter := withSpan(f, span); shorter != nil {
 			f, fails = shorter, span
@@ -57,6 +55,13 @@ func shortestPause(f *finding.Failure, deadline time.Time) *finding.Failure {
 			passes = span
 		}
 	}
+}
+
+// unfinished marks a failure whose plan may have more than it needs.
+func unfinished(f *finding.Failure) *finding.Failure {
+	marked := *f
+	marked.Unfinished = true
+	return &marked
 }
 
 // rounded keeps two digits of a number of nanoseconds.

@@ -17,6 +17,8 @@ type points[T any] struct {
 	key     digest.Sum
 	visited int
 	byLine  map[line]*sample[T]
+	// recent caches byLine by the number of a line, since a busy run would mostly hash file names.
+	recent  [64]*sample[T]
 	samples []*sample[T]
 }
 
@@ -69,13 +71,23 @@ func newPoints[T any](random *rand.Rand) *points[T] {
 	return &points[T]{random: random, key: digest.Sum(random.Uint64()), byLine: map[line]*sample[T]{}}
 }
 
+// sampleOf adds a sample for a new line.
+func (p *points[T]) sampleOf(at line) *sample[T] {
+	cached := &p.recent[(at.number+at.next)%len(p.recent)]
+	if *cached != nil && (*cached).line == at {
+		return *cached
+	}
+	if p.byLine[at] == nil {
+		p.byLine[at] = &sample[T]{line: at}
+		p.samples = append(p.samples, p.byLine[at])
+	}
+	*cached = p.byLine[at]
+	return *cached
+}
+
 func (p *points[T]) add(at line, visit T) {
 	p.visited++
-	s := p.byLine[at]
-	if s == nil {
-		s = &sample[T]{line: at}
-		p.byLine[at], p.samples = s, append(p.samples, s)
-	}
+	s := p.sampleOf(at)
 	if s.visits < len(s.early) {
 		s.early[s.visits] = visit
 	}

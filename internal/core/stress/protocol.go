@@ -143,6 +143,8 @@ type Result struct {
 
 	// Parallel says that the test calls t.Parallel.
 	Parallel bool
+	// ReachesChange says that a run of the slice has called a function of Options.Changed.
+	ReachesChange bool
 	// Subtests lists the subtests, if they are better searched one by one.
 	Subtests []string
 	// HasRacePlan says that a kept plan of the test needs the race detector.

@@ -3,7 +3,6 @@ package stress
 // One slice of the search of one test. strategies.go says what a round does.
 
 import (
-	"cmp"
 	"errors"
 	"math/rand/v2"
 	"runtime"
@@ -207,7 +206,7 @@ func (s *Search) isComplete() bool {
 	case s.Shuffle != 0:
 		return s.Shuffle != AnyOrder || state.Rounds >= ordersTried
 	}
-	needed := state.Starts
+	needed := state.Starts * state.roundsPerStart()
 	if state.Chooses {
 		needed = max(needed, seedsTried)
 	}
@@ -258,6 +257,9 @@ func (s *Search) round(number int) error {
 	s.locked(func() {
 		s.learn(number, seen, outcome)
 		plans = s.derivePlans(kind, seen)
+		if number%s.State.roundsPerStart() != 0 {
+			return
+		}
 		if plan, ok := s.State.nextStart(kind.variant, outcome.Journal.Goroutines.ClockReadings); ok {
 			plans = slices.Insert(plans, 0, derivedPlan{turnOfCalendar, plan})
 		}
@@ -290,7 +292,6 @@ func (s *Search) learn(round int, seen *survey, outcome *finding.Outcome) {
 	state.Timed = state.Timed || seen.timers
 	state.Chooses = state.Chooses || run.Chose
 	state.Starts = max(state.Starts, startsFor(run.ClockReadings))
-	state.ReachesChange = state.ReachesChange || seen.reachesChange
 	for pair := range seen.pairs {
 		if _, ok := state.Pairs[pair]; !ok {
 			state.Pairs[pair] = round
@@ -304,7 +305,11 @@ func (s *Search) derivePlans(kind roundKind, seen *survey) []derivedPlan {
 		return nil
 	}
 	r := &round{roundKind: kind, seen: seen, passedBy: state.PassedBy}
-	r.longestPause = cmp.Or(s.LongestPause, injection.MaxPause)
+	r.longestPause = injection.MaxPause
+	// A pause of minutes mostly ends in a watchdog, which hides what a shorter one would show.
+	if s.LongestPause > 0 && seen.random.IntN(2) == 0 {
+		r.longestPause = s.LongestPause
+	}
 	var plans []derivedPlan
 	for _, strategy := range kind.strategies {
 		effort := state.effort(strategy.name)
@@ -312,7 +317,7 @@ func (s *Search) derivePlans(kind roundKind, seen *survey) []derivedPlan {
 			continue
 		}
 		if goroutines := strategy.derive(r, effort.Tries); goroutines != nil {
-			plans = append(plans, derivedPlan{strategy.name, planOf(goroutines)})
+			plans = append(plans, derivedPlan{strategy.name, r.plan(goroutines)})
 		}
 	}
 	return plans

@@ -29,8 +29,6 @@ type State struct {
 	Starts, StartsTried int
 	// InitCosts has the package initializers that have taken most of a run, by their line.
 	InitCosts map[string]InitCost
-	// ReachesChange says that a run has passed a line of Options.Changed.
-	ReachesChange bool
 	// FirstRunPassed says that the run of the first round had no failure.
 	FirstRunPassed bool
 	// Finished says that some run has had a verdict, and was not abandoned.

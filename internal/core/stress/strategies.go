@@ -26,6 +26,8 @@ var (
 	otherSchedule      = strategy{"another random schedule", (*round).otherSchedule}
 	overlapTimer       = strategy{"overlap a timer's work", (*round).overlapTimer}
 	longPause          = strategy{"long pause", (*round).longPause}
+	shortPause         = strategy{"short pause", (*round).shortPause}
+	slowLine           = strategy{"pause all at one line", (*round).slowLine}
 	pauseUntilTimer    = strategy{"pause until the next timer", (*round).pauseUntilTimer}
 	randomPause        = strategy{"pause of random length", (*round).randomPause}
 	lateStart          = strategy{"late start or wakeup", (*round).lateStart}
@@ -42,10 +44,18 @@ type roundKind struct {
 // cycle lists the kinds of round, which take turns. The first has no random switch, as most real
 // runs have none.
 var cycle = []roundKind{
-	{variant: 0, strategies: []strategy{holdOneLine, holdFewLines, holdInfrastructure, overlapTimer, longPause, lateStart, randomPause}},
-	{variant: 1, strategies: []strategy{holdAtRareBranches, otherSchedule, longPause, pauseUntilTimer}},
-	{variant: 2, strategies: []strategy{holdAtRareBranches, otherSchedule, holdInfrastructure, overlapTimer, longPause, lateStart}},
-	{variant: 3, strategies: []strategy{holdAtRareBranches, otherSchedule, longPause, pauseUntilTimer}},
+	{variant: 0, strategies: []strategy{
+		holdOneLine, holdFewLines, holdInfrastructure, overlapTimer, longPause, shortPause, slowLine, lateStart, randomPause,
+	}},
+	{variant: 1, strategies: []strategy{
+		holdAtRareBranches, otherSchedule, longPause, shortPause, lateStart, pauseUntilTimer,
+	}},
+	{variant: 2, strategies: []strategy{
+		holdAtRareBranches, otherSchedule, holdInfrastructure, overlapTimer, longPause, shortPause, lateStart,
+	}},
+	{variant: 3, strategies: []strategy{
+		holdAtRareBranches, otherSchedule, longPause, shortPause, lateStart, pauseUntilTimer,
+	}},
 }
 
 // round is what the strategies know.
@@ -60,6 +70,17 @@ type round struct {
 // planOf returns a plan on the realistic machine.
 func planOf(goroutines *faults.Interleaving) faults.Plan {
 	return faults.Plan{Goroutines: goroutines, Machine: &faults.Machine{}}
+}
+
+// plan puts a strategy's switches on the realistic machine. A failure may need the other goroutines
+// to do all the work of the surveyed run during a pause, so that work must not count as spinning.
+func (r *round) plan(goroutines *faults.Interleaving) faults.Plan {
+	const littleWork = 1 << 15 // fits into any long pause
+	plan := planOf(goroutines)
+	if work := r.seen.visited + r.seen.infrastructure.visited; work > littleWork && Pauses(plan) {
+		plan.Machine.Work = work + work/4
+	}
+	return plan
 }
 
 // with adds switches to the random ones of the round.
@@ -125,6 +146,19 @@ func (r *round) longPause(tries map[line]int) *faults.Interleaving {
 	return r.with(pauseAt(r.seen.pausable.leastTried(tries), r.longestPause))
 }
 
+// slowLine pauses each goroutine that gets to one line. If only one of several like goroutines is
+// paused, such as a worker of a pool, another does its work.
+func (r *round) slowLine(tries map[line]int) *faults.Interleaving {
+	if !r.seen.timers || r.seen.crowds.visited == 0 {
+		return nil
+	}
+	var pauses []faults.Switch
+	for _, visit := range r.seen.crowds.leastTried(tries) {
+		pauses = append(pauses, pauseAt(visit, r.longestPause))
+	}
+	return r.with(pauses...)
+}
+
 // lateStart also reaches a goroutine that has no visit at which it could pause, such as that of
 // "go server.ListenAndServe()".
 func (r *round) lateStart(tries map[line]int) *faults.Interleaving {
@@ -144,14 +178,29 @@ func (r *round) pauseUntilTimer(map[line]int) *faults.Interleaving {
 	return r.with(pause)
 }
 
-// randomPause is as likely to last about 1 ms as about 1 s.
+// shortPause is the delay of a loaded machine, which lets the others get past their polls and short
+// sleeps. A long pause at the same line may fail a watchdog first, or be costly beside a busy loop.
+func (r *round) shortPause(tries map[line]int) *faults.Interleaving {
+	const longest = 20 * time.Millisecond
+	if !r.seen.timers || r.seen.pausable.visited == 0 {
+		return nil
+	}
+	return r.with(pauseAt(r.seen.pausable.leastTried(tries), r.spanUpTo(longest)))
+}
+
 func (r *round) randomPause(map[line]int) *faults.Interleaving {
-	const shortest = 100 * time.Microsecond
 	if r.seen.pausable.visited == 0 {
 		return nil
 	}
-	factor := math.Pow(float64(r.longestPause/shortest), r.seen.random.Float64())
-	return r.with(pauseAt(r.seen.pausable.pick(), rounded(float64(shortest)*factor)))
+	span := r.spanUpTo(r.longestPause)
+	return r.with(pauseAt(r.seen.pausable.pick(), span))
+}
+
+// spanUpTo is log-uniform, so a span of about 1 ms is as likely as one of about 10 ms.
+func (r *round) spanUpTo(longest time.Duration) time.Duration {
+	const shortest = 100 * time.Microsecond
+	factor := math.Pow(float64(longest/shortest), r.seen.random.Float64())
+	return rounded(float64(shortest) * factor)
 }
 
 func pauseAt(visit faults.Switch, span time.Duration) faults.Switch {

@@ -21,13 +21,17 @@ type survey struct {
 	// pausable leaves out the lines of assertion libraries. A pause there gives the message of a
 	// timeout, but does not explain it.
 	pausable *points[faults.Switch]
-	// wakeups has the go statements, and the last visit of each goroutine, as switches after their
-	// operation. Any other wakeup leads to a visit, where a pause does much the same.
+	// wakeups has the go statements and the last visit of each goroutine, as switches after their
+	// operation, and the start of each goroutine's last turn. Those delay the end of its work.
 	wakeups *points[faults.Switch]
 	// lastVisits has those visits until the run is over, in the order in which the goroutines
 	// began.
 	lastVisits []lastVisit
 	lastOf     map[uint64]int // indexes lastVisits by goroutine
+	// crowds has the lines that several goroutines reach, with the first visit of each. arrivals
+	// has those visits until the run is over.
+	crowds   *points[[]faults.Switch]
+	arrivals map[line][]faults.Switch
 	// infrastructure has the visits in net/http and its like, which no other field includes.
 	infrastructure *points[faults.Switch]
 	// branches tells the visits to a line of the code under test apart by where they have led, such
@@ -45,12 +49,17 @@ type survey struct {
 	last      line
 	goroutine uint64
 	// changed is Options.Changed.
-	changed       []Lines
-	reachesChange bool
+	changed []Lines
 }
 
-// lastVisit is the latest visit of a goroutine. It is zero if that is no place for a late wakeup.
+// lastVisit is the latest visit of a goroutine, and the first of its latest turn.
 type lastVisit struct {
+	// latest is zero if that is no place for a late wakeup.
+	latest, turnStart visitAt
+	turn              int
+}
+
+type visitAt struct {
 	line  line
 	visit faults.Switch
 }
@@ -68,6 +77,8 @@ func newSurvey(random *rand.Rand, changed []Lines) *survey {
 		pausable:       newPoints[faults.Switch](random),
 		wakeups:        newPoints[faults.Switch](random),
 		lastOf:         map[uint64]int{},
+		crowds:         newPoints[[]faults.Switch](random),
+		arrivals:       map[line][]faults.Switch{},
 		infrastructure: newPoints[faults.Switch](random),
 		branches:       newPoints[faults.Switch](random),
 		overlaps:       newPoints[[2]faults.Switch](random),
@@ -89,6 +100,7 @@ func (s *survey) visiting(v *simos.Visit) {
 	if !v.InTest || strings.HasSuffix(v.Path, "_test.go") {
 		s.pausable.add(at, v.Here)
 		s.noteWakeup(v, at)
+		s.noteArrival(v, at)
 	}
 	s.follow(v, at, here)
 	s.timers = s.timers || hooks.Runtime.Switches.NextTimer() > 0
@@ -110,20 +122,39 @@ func (s *survey) noteWakeup(v *simos.Visit, at line) {
 		s.lastOf[v.Self.Lineage] = i
 		s.lastVisits = append(s.lastVisits, lastVisit{})
 	}
-	after := v.Here
-	after.After = true
-	s.lastVisits[i] = lastVisit{at, after}
+	last := &s.lastVisits[i]
+	if last.turn != v.Self.Turns {
+		last.turn = v.Self.Turns
+		last.turnStart = visitAt{at, v.Here}
+	}
+	last.latest = visitAt{at, v.Here}
+	last.latest.visit.After = true
 	if v.Kind == hooks.SimGoStatement {
-		s.wakeups.add(at, after)
-		s.lastVisits[i] = lastVisit{}
+		s.wakeups.add(at, last.latest.visit)
+		last.latest = visitAt{}
+	}
+}
+
+func (s *survey) noteArrival(v *simos.Visit, at line) {
+	const largestCrowd = 64
+	if v.Here.Occurrence == 1 && len(s.arrivals[at]) < largestCrowd {
+		s.arrivals[at] = append(s.arrivals[at], v.Here)
 	}
 }
 
 // finish is called when the run is over.
 func (s *survey) finish() {
 	for _, last := range s.lastVisits {
-		if last.visit.After {
-			s.wakeups.add(last.line, last.visit)
+		if last.latest.visit.After {
+			s.wakeups.add(last.latest.line, last.latest.visit)
+		}
+		if last.turn > 1 { // its go statement stands for the first turn
+			s.wakeups.add(last.turnStart.line, last.turnStart.visit)
+		}
+	}
+	for _, at := range s.pausable.samples {
+		if crowd := s.arrivals[at.line]; len(crowd) > 1 {
+			s.crowds.add(at.line, crowd)
 		}
 	}
 }
@@ -131,7 +162,6 @@ func (s *survey) finish() {
 func (s *survey) siteOf(v *simos.Visit) string {
 	switch {
 	case slices.ContainsFunc(s.changed, func(l Lines) bool { return l.contain(v.Path, v.Line) }):
-		s.reachesChange = true
 		return inChange
 	case v.UnderTest:
 		return inCode

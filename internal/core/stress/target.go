@@ -47,7 +47,7 @@ type Lines struct {
 }
 
 func (l Lines) contain(file string, line int) bool {
-	return l.File == file && l.From <= line && line <= l.To
+	return l.From <= line && line <= l.To && l.File == file
 }
 
 func (l Lines) isIn(text string) bool {
@@ -140,6 +140,9 @@ func (s Symptom) match(v finding.Violation) Match {
 	}
 	if s.Also.File != "" && !(s.At.isIn(v.Site) && s.Also.isIn(v.Site)) {
 		return NoSymptom
+	}
+	if s.Message != "" && s.At.isIn(v.Stack) { // a call of t.Helper may have moved its site
+		return Exact
 	}
 	// The line may be the site, or a frame of a stack in the message.
 	best := NoSymptom

@@ -10,6 +10,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -24,8 +25,6 @@ type Change struct {
 	Packages []string
 	// Functions has the lines of each function that was changed or added.
 	Functions []stress.Lines
-	// Tests names the test functions among those.
-	Tests []string
 }
 
 // listedPackage is a package as go list describes it.
@@ -156,7 +155,7 @@ func (c *Change) addFunctions(path string, hunks []hunk) {
 		if !ok {
 			continue
 		}
-		lines := stress.Lines{File: filepath.ToSlash(path), From: positions.Position(function.Pos()).Line, To: positions.Position(function.End()).Line}
+		lines := stress.Lines{File: filepath.ToSlash(asBuilt(path)), From: positions.Position(function.Pos()).Line, To: positions.Position(function.End()).Line}
 		touches := func(h hunk) bool {
 			return h.after.first <= lines.To && lines.From <= h.after.first+max(0, h.after.count-1)
 		}
@@ -164,8 +163,17 @@ func (c *Change) addFunctions(path string, hunks []hunk) {
 			continue
 		}
 		c.Functions = append(c.Functions, lines)
-		if strings.HasPrefix(function.Name.Name, "Test") && strings.HasSuffix(path, "_test.go") {
-			c.Tests = append(c.Tests, function.Name.Name)
-		}
 	}
+}
+
+// asBuilt spells a real path, as git reports it, in the way of the go command. That starts from the
+// working directory, which may be reached through a symbolic link.
+func asBuilt(path string) string {
+	here, _ := os.Getwd() // without it, Rel fails
+	real, _ := filepath.EvalSymlinks(here)
+	relative, err := filepath.Rel(real, path)
+	if err != nil {
+		return path
+	}
+	return filepath.Join(here, relative)
 }

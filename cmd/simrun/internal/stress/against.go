@@ -128,28 +128,45 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 // revision. The simulation has missed that failure, so only real runs can say that it is gone.
 func (s *session) compareWithStock(ctx context.Context, old *StockRuns) (*Outcome, error) {
 	comparison := Comparison{Test: "go test -run " + s.Run, Reason: "the given failure", Before: old.side()}
-	if f := s.answer(); f != nil {
-		comparison.After = sideOf(f, nil)
-	} else {
+	f := s.answer()
+	if f == nil || f.Class == core.Timing {
 		s.Answer.Stock = s.tryStock(ctx)
 		comparison.After = s.Answer.Stock.side()
+	} else {
+		comparison.After = sideOf(f, nil)
 	}
-	// By chance alone, a failure that remains is missed in so many runs once in twenty times.
-	const enough = 3
-	switch {
-	case comparison.After.Fails:
-		comparison.Change = Unchanged
-	case comparison.After.Runs >= enough*old.Runs:
-		comparison.Change = Gone
-	default:
-		comparison.Change = Unknown
+	var undecided error
+	comparison.Change, undecided = s.changeSinceStock(old, comparison.After)
+	if f != nil && !s.Answer.Stock.Failed() {
+		comparison.After = sideOf(f, nil)
 	}
 	s.Comparisons = []Comparison{comparison}
 	o, err := s.conclude(ctx)
-	if comparison.Change == Unknown {
-		err = cmp.Or(err, errors.New("too few real runs of the working tree to tell; raise --budget"))
+	return o, cmp.Or(err, undecided)
+}
+
+// changeSinceStock judges the working tree of compareWithStock. An error says why the change is
+// Unknown.
+func (s *session) changeSinceStock(old *StockRuns, after Side) (Change, error) {
+	// By chance alone, a failure that remains is missed in so many runs once in twenty times.
+	const enough = 3
+	f := s.answer()
+	skipped := s.where(func(t *Test) bool { return t.Class() == core.Skipped })
+	switch {
+	case after.Fails:
+		return Unchanged, nil
+	case f != nil && (after.Runs < enough*old.Runs || f.Margin < core.Jitter):
+		return Unchanged, nil
+	case f != nil:
+		return Widened, nil
+	case s.Answer.Stock.Others > 0:
+		return Unknown, errors.New("real runs of the working tree fail in another way")
+	case len(skipped) > 0:
+		return Unknown, errors.New("the working tree skips " + skipped[0].Name)
+	case after.Runs < enough*old.Runs:
+		return Unknown, errors.New("too few real runs of the working tree to tell; raise --budget")
 	}
-	return o, err
+	return Gone, nil
 }
 
 // isOfTest reports whether a test of any search is that of the finding, or has it as a subtest.
@@ -173,7 +190,6 @@ func (c *Config) compareAll(ctx context.Context, listener Listener, rev *revisio
 	tree := *c
 	tree.Packages = change.Packages
 	tree.Changed = change.Functions
-	tree.changedTests = change.Tests
 	tree.Budget = 2 * third
 	if c.Run != "" {
 		tree.Budget = third
@@ -187,6 +203,9 @@ func (c *Config) compareAll(ctx context.Context, listener Listener, rev *revisio
 	defer s.close()
 	s.locked(s.budget.stop) // what is left of it is for confirming
 
+	if len(change.Functions) > 0 && ctx.Err() == nil {
+		s.noteReach()
+	}
 	switch {
 	case len(s.Tests()) == 0:
 		if c.Shard.Of == 0 && ctx.Err() == nil {
@@ -202,6 +221,19 @@ func (c *Config) compareAll(ctx context.Context, listener Listener, rev *revisio
 	}
 	o, interrupted := s.conclude(ctx)
 	return o, cmp.Or(interrupted, err)
+}
+
+// noteReach says how many tests run the changed functions.
+func (s *session) noteReach() {
+	tests := s.where(func(t *Test) bool { return t.Members == nil && len(t.Subtests) == 0 })
+	reaching := slices.DeleteFunc(slices.Clone(tests), func(t *Test) bool { return !t.reachesChange })
+	text := fmt.Sprintf("the changed functions are run by %d of %s", len(reaching), page.Plural(len(tests), "test"))
+	if s.Shard.Of > 0 {
+		text += fmt.Sprintf(" in shard %d", s.Shard.Number)
+	}
+	if len(tests) > 0 {
+		s.note(text)
+	}
 }
 
 // isCompared reports whether a finding of the working tree is sought at the revision. A margin

@@ -26,6 +26,8 @@ type Answer struct {
 // StockRuns is the result of go test -count, for a failure that the simulation has missed.
 type StockRuns struct {
 	Runs int
+	// Others counts the runs that have failed in another way, each in a process of its own.
+	Others int
 	// Output is that of the run which has failed in the given way. It is empty if none has.
 	Output  string
 	Command string
@@ -213,6 +215,9 @@ func (s *session) repeatStock(ctx context.Context, binary *confirm.Binary, limit
 			return
 		case outcome.Ending != confirm.Passed:
 			result.Runs++
+			if count == 1 {
+				result.Others++
+			}
 			count, mayGrow = 1, false
 		default:
 			result.Runs += count

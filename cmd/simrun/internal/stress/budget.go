@@ -60,6 +60,11 @@ func (b *budget) stop() {
 	b.since = time.Time{}
 }
 
+// forgiveBeyond sets the clock back to a part of the budget, if it is beyond that.
+func (b *budget) forgiveBeyond(part float64) {
+	b.charged -= max(0, b.used()-time.Duration(part*float64(b.total)))
+}
+
 // firstSlice returns the time for a test's first slice. The packages get equal parts, since the
 // tests of later packages are not known yet.
 func (b *budget) firstSlice(packages, testsOfPackage int) time.Duration {
@@ -86,7 +91,7 @@ func (t *Test) weight() float64 {
 	if state.NewPairs() > 0 {
 		weight *= 2 // its search still reaches new orders
 	}
-	if state.ReachesChange || t.isChanged {
+	if t.reachesChange {
 		weight *= 4
 	}
 	if !state.Concurrent && state.Rounds > 0 {

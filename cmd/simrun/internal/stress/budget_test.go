@@ -40,7 +40,7 @@ func TestEqualTestsGetEqualSharesOfExactlyTheBudget(t *testing.T) {
 func TestSharesFollowWhatATestPromises(t *testing.T) {
 	tests := concurrentTests(4)
 	usual, changed, sequential, failing := tests[0], tests[1], tests[2], tests[3]
-	changed.plain.state.ReachesChange = true
+	changed.reachesChange = true
 	sequential.plain.state.Concurrent = false
 	failing.Findings = []*Finding{{Finding: core.Finding{Class: core.Fails}}}
 	spend(tests, 10*time.Minute)

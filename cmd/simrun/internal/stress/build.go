@@ -36,7 +36,7 @@ func (s *session) prepare() (*overlay.StressBuild, error) {
 	if s.Debug {
 		flags = append(flags, "-gcflags=all=-N -l")
 	}
-	build, err := overlay.PrepareStress(flags, announcer{s})
+	build, err := overlay.PrepareStress(flags, s.probes(), announcer{s})
 	if err != nil {
 		return nil, err
 	}
@@ -54,6 +54,16 @@ func (s *session) prepare() (*overlay.StressBuild, error) {
 		}
 	}
 	return build, nil
+}
+
+// probes lists the changed functions for a build.
+func (c *Config) probes() overlay.Probes {
+	probes := overlay.Probes{}
+	for _, function := range c.Changed {
+		path := filepath.FromSlash(function.File)
+		probes[path] = append(probes[path], function.From)
+	}
+	return probes
 }
 
 // build compiles the package with the given index, and lists its tests. A package that does not
@@ -105,7 +115,7 @@ func (s *session) addTests(p *Package, names []string) {
 	default:
 		for i, name := range tests {
 			if !s.splitsPackages || s.Shard.has(i) {
-				p.Tests = append(p.Tests, &Test{Package: p, Name: name, isChanged: slices.Contains(s.changedTests, name)})
+				p.Tests = append(p.Tests, &Test{Package: p, Name: name})
 			}
 		}
 	}
@@ -158,7 +168,7 @@ func groupOf(name string, tests []*Test) *Test {
 
 // buildWithRace builds the packages of the tests with the race detector.
 func (s *session) buildWithRace(ctx context.Context, tests []*Test) error {
-	build, err := overlay.PrepareStress(s.buildFlags(true), announcer{s})
+	build, err := overlay.PrepareStress(s.buildFlags(true), nil, announcer{s})
 	if err != nil {
 		return err
 	}

@@ -134,6 +134,9 @@ func (s Side) String() string {
 }
 
 func (s Side) marginText() string {
+	if s.Real {
+		return "a real machine's delays"
+	}
 	if s.Margin == 0 {
 		return "none"
 	}

@@ -81,9 +81,9 @@ type Test struct {
 	unsettled   []*Finding
 	settling    bool
 	hasRacePlan bool
-	// isChanged says that a change has touched the test's own function.
-	isChanged bool
-	finished  bool
+	// reachesChange says that the test runs a changed function, which may be its own.
+	reachesChange bool
+	finished      bool
 }
 
 // Extent says how far the search of a test has got.

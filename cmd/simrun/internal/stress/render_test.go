@@ -191,3 +191,13 @@ func TestAComparisonIsGoneOnlyIfTheTestWasSearchedAndHasNotFailed(t *testing.T) 
 		}
 	}
 }
+
+func TestATerminalHasOneProgressLineWithTheTimeLeft(t *testing.T) {
+	var out strings.Builder
+	status := Status{Out: &out, Live: true}
+	status.Progress(Progress{Searched: 1, Tests: 3, Left: 42 * time.Second})
+	status.Progress(Progress{Searched: 2, Tests: 3, Causes: 1, Left: 41 * time.Second})
+	if got := out.String(); strings.Contains(got, "\n") || !strings.HasSuffix(got, "\r2 of 3 tests searched, 1 cause, 41s left") {
+		t.Errorf("got %q", got)
+	}
+}

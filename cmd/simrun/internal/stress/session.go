@@ -273,8 +273,8 @@ func (s *session) share(ctx, outer context.Context, race bool, part float64) err
 func (s *session) chooseSlice(race bool, part float64, workers int) slice {
 	open := s.where(func(t *Test) bool { return !t.progress(race).closed })
 	left := s.budget.left(part)
-	if left == 0 { // kept plans come on top of the budget
-		open = slices.DeleteFunc(open, func(t *Test) bool { return !race || !t.hasRacePlan || t.withRace.spent > 0 })
+	if left == 0 {
+		open = slices.DeleteFunc(open, func(t *Test) bool { return !race || !t.isOwedARaceRun() })
 	}
 	workers = min(workers, len(open))
 	t, time := nextSlice(open, race, left, workers)
@@ -283,6 +283,11 @@ func (s *session) chooseSlice(race bool, part float64, workers int) slice {
 	}
 	t.progress(race).running = true
 	return slice{test: t, race: race, budget: time, patience: time, cores: s.budget.cores / workers}
+}
+
+// isOwedARaceRun reports whether a test gets a run under the race detector, on top of the budget.
+func (t *Test) isOwedARaceRun() bool {
+	return t.withRace.spent == 0 && (t.hasRacePlan || t.reachesChange)
 }
 
 // searchForRaces builds the packages again, and searches the tests that could have a race.
@@ -314,6 +319,7 @@ func (s *session) searchForRaces(ctx, outer context.Context) error {
 	if err := s.share(ctx, outer, true, until); err != nil {
 		return err
 	}
+	s.locked(func() { s.budget.forgiveBeyond(until) }) // the runs that were owed come on top
 	tests = slices.DeleteFunc(tests, func(t *Test) bool { return t.withRace.spent > 0 })
 	if len(tests) > 0 && ctx.Err() == nil {
 		s.note(fmt.Sprintf("the budget left %s without a run under the race detector", page.Plural(len(tests), "test")))

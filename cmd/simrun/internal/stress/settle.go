@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/confirm"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
@@ -70,10 +71,17 @@ func (j *stockJudge) close() {
 // excuse returns why the simulated failure of a test does not count, as the start of a reason. It
 // returns "" if the test fails in go test too.
 func (j *stockJudge) excuse(ctx context.Context, t *Test) string {
-	const notCompared = "it fails in every simulated run, and was not compared with go test"
-	if j.passesAfterEarlierTests(ctx, t) {
+	excuse := j.stockExcuse(ctx, t)
+	// The run with all earlier tests is costly, so it comes second.
+	if excuse != core.OnlyWhenSimulated && j.passesAfterEarlierTests(ctx, t) {
 		return "it needs an earlier test, and alone it fails: "
 	}
+	return excuse
+}
+
+// stockExcuse is excuse for a real run of the test alone.
+func (j *stockJudge) stockExcuse(ctx context.Context, t *Test) string {
+	const notCompared = "it fails in every simulated run, and was not compared with go test"
 	if j.NoRealRuns || ctx.Err() != nil {
 		return notCompared + ": "
 	}
@@ -105,7 +113,9 @@ func (j *stockJudge) passesAfterEarlierTests(ctx context.Context, t *Test) bool 
 	}
 	var job slice
 	var request core.Request
+	var limit time.Duration
 	j.locked(func() {
+		limit = max(j.budget.forConfirming(), leastShrinking)
 		all := t.Package.Tests
 		earlier := slices.DeleteFunc(slices.Clone(all[:slices.Index(all, t)]), func(other *Test) bool {
 			passes := other.Class() == core.Passes || other.Class() == core.Timing
@@ -123,6 +133,8 @@ func (j *stockJudge) passesAfterEarlierTests(ctx context.Context, t *Test) bool 
 	request.Plan = core.PlainPlan
 	request.Pages = false
 	request.Target = nil
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
 	result, err := j.ask(ctx, job, request)
 	return err == nil && result.Status == core.Searched && len(result.Findings) == 0
 }

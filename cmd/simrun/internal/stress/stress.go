@@ -54,8 +54,6 @@ type Config struct {
 	mayBeEmpty bool
 	// aims, if set, replaces the tests that Run selects.
 	aims []aim
-	// changedTests names the test functions that a change has touched.
-	changedTests []string
 	// hints are plans that each test tries first.
 	hints []core.Hint
 }

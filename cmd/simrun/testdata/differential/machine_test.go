@@ -174,3 +174,9 @@ func TestSoundLoopbackAddressesHaveTheirOwnPorts(t *testing.T) {
 		t.Error("the datagram is from", from)
 	}
 }
+
+func TestCountsAllocations(t *testing.T) {
+	if count := testing.AllocsPerRun(1, func() {}); count > 100 {
+		t.Fatal(count, "allocations")
+	}
+}

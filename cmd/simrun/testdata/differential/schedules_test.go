@@ -148,3 +148,110 @@ func must(t *testing.T, err error) {
 		t.Fatal(err)
 	}
 }
+
+// fillQueue keeps a queue of one item full, without ever blocking, until it is told to stop.
+func fillQueue(queue chan<- int, stop <-chan struct{}) {
+	for {
+		select {
+		case <-stop:
+			return
+		case queue <- 1:
+		default:
+		}
+	}
+}
+
+// isFullAfter lets a consumer take one item, and polls until it is ready to look at the queue.
+func isFullAfter(isReady func(taken bool, queued int) bool) bool {
+	queue := make(chan int, 1)
+	stop := make(chan struct{})
+	defer close(stop)
+	var taken atomic.Bool
+	go func() {
+		<-queue
+		taken.Store(true)
+	}()
+	go fillQueue(queue, stop)
+	for !isReady(taken.Load(), len(queue)) {
+		time.Sleep(time.Microsecond)
+	}
+	return len(queue) == 1
+}
+
+func TestFlakyBusyProducer(t *testing.T) {
+	if !isFullAfter(func(taken bool, _ int) bool { return taken }) {
+		t.Fatal("the queue is not full yet")
+	}
+}
+
+func TestSoundBusyProducer(t *testing.T) {
+	if !isFullAfter(func(taken bool, queued int) bool { return taken && queued == 1 }) {
+		t.Fatal("the queue is not full yet")
+	}
+}
+
+// startWorkers starts a pool, any of whose workers can do the one job.
+func startWorkers(done *atomic.Bool) *sync.WaitGroup {
+	var workers sync.WaitGroup
+	for range 4 {
+		workers.Go(func() { done.Store(true) })
+	}
+	return &workers
+}
+
+func TestFlakyWholePool(t *testing.T) {
+	var done atomic.Bool
+	defer startWorkers(&done).Wait()
+	time.Sleep(2 * time.Millisecond)
+	if !done.Load() {
+		t.Fatal("no worker has done the job")
+	}
+}
+
+func TestSoundWholePool(t *testing.T) {
+	var done atomic.Bool
+	startWorkers(&done).Wait()
+	if !done.Load() {
+		t.Fatal("no worker has done the job")
+	}
+}
+
+// flushesDuring reports whether a goroutine has flushed by the time that much other work is done.
+func flushesDuring(wait func(*sync.WaitGroup)) bool {
+	var flushed atomic.Bool
+	var flusher sync.WaitGroup
+	defer flusher.Wait()
+	flusher.Go(func() { flushed.Store(true) })
+	var work atomic.Int64
+	for range 250_000 {
+		work.Add(1)
+	}
+	wait(&flusher)
+	return flushed.Load()
+}
+
+func TestFlakyBehindMuchWork(t *testing.T) {
+	if !flushesDuring(func(*sync.WaitGroup) {}) {
+		t.Fatal("it has not flushed yet")
+	}
+}
+
+func TestSoundBehindMuchWork(t *testing.T) {
+	if !flushesDuring((*sync.WaitGroup).Wait) {
+		t.Fatal("it has not flushed yet")
+	}
+}
+
+// Pauses of its requests add up, but its margin is the whole deadline.
+func TestFlakyRequestsInTurn(t *testing.T) {
+	deadline := time.After(time.Second)
+	for range 8 {
+		done := make(chan struct{})
+		go func() { close(done) }()
+		select {
+		case <-done:
+		case <-deadline:
+			t.Fatal("too late")
+		}
+	}
+}

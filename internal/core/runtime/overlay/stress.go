@@ -30,7 +30,16 @@ const stdHarness = "fencepostsim"
 // file is here because it compiles only with the overlay.
 const (
 	linkHarness  = "package testdeps\n\nimport _ \"" + stdHarness + "/simtest\"\n"
-	startHarness = "package simtest\n\nimport \"testing\"\n\nfunc init() { testing.SimWrap = stressWrapper() }\n"
+	startHarness = `package simtest
+
+import (
+	"testing"
+
+	"` + probePackage + `"
+)
+
+func init() { testing.SimWrap = stressWrapper(probe.Reached) }
+`
 )
 
 // StressBuild compiles tests for simrun stress.
@@ -47,8 +56,8 @@ type TestedPackage struct {
 	ModuleDir string
 }
 
-// PrepareStress sets up builds with the given flags of the go command.
-func PrepareStress(flags []string, progress io.Writer) (*StressBuild, error) {
+// PrepareStress sets up builds with the given flags of the go command. probes may be nil.
+func PrepareStress(flags []string, probes Probes, progress io.Writer) (*StressBuild, error) {
 	b, err := prepare(flags, allPackages, progress)
 	if err != nil {
 		return nil, err
@@ -59,6 +68,9 @@ func PrepareStress(flags []string, progress io.Writer) (*StressBuild, error) {
 		return nil, fmt.Errorf("stress needs the deterministic runtime: %s", b.fallback)
 	}
 	if err := b.addHarness(); err != nil {
+		return nil, err
+	}
+	if err := b.addProbes(probes); err != nil {
 		return nil, err
 	}
 	file, err := b.cache.overlay(b.files)
@@ -83,6 +95,7 @@ func (b *build) addHarness() error {
 	root = filepath.Join(root, "src")
 	b.files[filepath.Join(root, "testing", "internal", "testdeps", "sim.go")] = linkHarness
 	b.files[filepath.Join(root, stdHarness, "simtest", "start.go")] = startHarness
+	b.files[filepath.Join(root, filepath.FromSlash(probePackage), "probe.go")] = probeSource
 	return fs.WalkDir(HarnessSource, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() || strings.HasSuffix(name, "_test.go") || strings.Contains(name, "/testdata/") {
 			return err

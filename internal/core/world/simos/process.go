@@ -35,6 +35,7 @@ type Process struct {
 	diskFailed       bool // it has seen EIO or ENOSPC
 	program, booting bool
 	loopbackFails    bool // see TestSetting
+	realWork         int  // see TestSetting.Work
 	testPanic        testPanic
 	files            *simdisk.Process // nil for the services
 	reusesPorts      bool             // it has set SO_REUSEPORT

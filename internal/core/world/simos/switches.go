@@ -47,7 +47,7 @@ type Interleaver struct {
 
 	fired        []faults.Switch
 	listed       bool
-	pauses       bool // the plan has a switch in which time passes
+	longestPause time.Duration // of the plan's switches
 	random       randomSwitches
 	planned      map[faults.Switch]*faults.Switch // by their address
 	byFile       bool                             // visits to files need counting
@@ -55,7 +55,7 @@ type Interleaver struct {
 	lines        map[uintptr]*runLine
 	numbered     map[digest.Sum]int     // by the id of a line
 	plannedLines map[faults.Switch]bool // by their file and line alone
-	inFile       map[faults.Switch]int
+	inFile       map[faults.Switch]*int // counts the visits of a process to a file
 	last         *worker
 	slices       int           // see work
 	busy         time.Duration // the time that they have taken
@@ -73,6 +73,9 @@ type runLine struct {
 	*visitedLine
 	number  int // in the order of their first visits
 	planned bool
+	// inFile caches the entry of Interleaver.inFile for visitor, the process that was last here.
+	inFile  *int
+	visitor *Process
 }
 
 // worker is what the Interleaver knows of a goroutine.
@@ -97,7 +100,7 @@ func (k *Kernel) Interleave(plan *faults.Interleaving, watch func(*Visit)) *Inte
 	in := &Interleaver{
 		Watch: watch, byFile: watch != nil, began: virtualNow(), planned: map[faults.Switch]*faults.Switch{},
 		lines: map[uintptr]*runLine{}, numbered: map[digest.Sum]int{}, plannedLines: map[faults.Switch]bool{},
-		inFile: map[faults.Switch]int{}, workers: map[uint64]*worker{},
+		inFile: map[faults.Switch]*int{}, workers: map[uint64]*worker{},
 	}
 	k.interleaver, k.services.state.Visiting = in, k.services.visiting
 	if plan == nil {
@@ -108,7 +111,8 @@ func (k *Kernel) Interleave(plan *faults.Interleaving, watch func(*Visit)) *Inte
 	for i, s := range plan.Switches {
 		address := faults.Switch{File: s.File, Line: s.Line, Goroutine: s.Goroutine, Process: s.Process, Occurrence: s.Occurrence, After: s.After}
 		in.plannedLines[faults.Switch{File: s.File, Line: s.Line}] = true
-		in.planned[address], in.byFile, in.pauses = &plan.Switches[i], in.byFile || s.Line == 0, in.pauses || s.Span > 0
+		in.planned[address], in.byFile = &plan.Switches[i], in.byFile || s.Line == 0
+		in.longestPause = max(in.longestPause, s.Span)
 	}
 	return in
 }
@@ -118,7 +122,7 @@ func virtualNow() time.Duration { return time.Duration(hooks.Runtime.Clock(hooks
 // interleave lets a new process take part.
 func (p *Process) interleave() {
 	if in := p.kernel.interleaver; in != nil {
-		if p.state.Visiting = p.visiting; in.pauses {
+		if p.state.Visiting = p.visiting; in.longestPause > 0 {
 			p.state.SettingTimer = p.settingTimer
 		}
 	}
@@ -189,13 +193,14 @@ func (p *Process) visiting(pc uintptr, kind hooks.SimVisit) {
 	}
 	w.visits[line.number]++
 	in.Visits++
+	if !in.byFile && !line.planned && in.random.key == 0 {
+		return // nobody watches, and no goroutine can switch here
+	}
 	v := &w.visit
 	*v = Visit{Source: line.Source, Process: p.state.Host, Self: self, Kind: kind, Paused: w.paused}
 	v.Here, w.paused = faults.Switch{File: line.file, Line: line.Line, Goroutine: GoroutineID(self.Lineage), Occurrence: w.visits[line.number]}, 0
 	if in.byFile {
-		v.InFile = faults.Switch{File: line.file, Process: p.state.Host}
-		in.inFile[v.InFile]++
-		v.InFile.Occurrence = in.inFile[v.InFile]
+		v.InFile = faults.Switch{File: line.file, Process: p.state.Host, Occurrence: in.countInFile(line, p)}
 	}
 	if line.planned {
 		v.Before, v.After = in.plannedAt(v, false), in.plannedAt(v, true)
@@ -217,6 +222,20 @@ func (p *Process) visiting(pc uintptr, kind hooks.SimVisit) {
 	} else if random.Rank, random.After = after, true; after > 0 {
 		p.holdAfter(random, w, kind)
 	}
+}
+
+// countInFile counts a visit, and returns its number among those of the process to that file.
+func (in *Interleaver) countInFile(line *runLine, p *Process) int {
+	if line.visitor != p {
+		file := faults.Switch{File: line.file, Process: p.state.Host}
+		if in.inFile[file] == nil {
+			in.inFile[file] = new(int)
+		}
+		line.inFile = in.inFile[file]
+		line.visitor = p
+	}
+	*line.inFile++
+	return *line.inFile
 }
 
 func (in *Interleaver) watch(v *Visit) {
@@ -296,6 +315,8 @@ const (
 	// After pollingSlices, a run is probably polling until a timer fires. After endlessSlices it is
 	// probably spinning. Each further slice then adds a fraction of the time of those before it.
 	pollingSlices, endlessSlices, sliceFraction = 1 << 9, 1 << 14, 16
+	// pauseSliceFraction replaces sliceFraction during a pause on the realistic machine.
+	pauseSliceFraction = 4
 )
 
 func (p *Process) work(w *worker) {
@@ -313,7 +334,13 @@ func (p *Process) work(w *worker) {
 		return
 	}
 	in, span := p.kernel.interleaver, sliceTime
-	if in.slices++; pausing || in.slices > endlessSlices || in.slices > pollingSlices && hooks.Runtime.Switches.NextTimer() > 0 {
+	in.slices++
+	spins := pausing && in.Visits >= p.realWork
+	switch {
+	case spins && p.state.Realistic:
+		// The upper bound keeps the last slice from lasting much longer than the pause.
+		span = max(span, min(in.busy/pauseSliceFraction, in.longestPause/sliceFraction))
+	case spins, in.slices > endlessSlices, in.slices > pollingSlices && hooks.Runtime.Switches.NextTimer() > 0:
 		span = max(span, in.busy/sliceFraction)
 	}
 	began := virtualNow()

@@ -30,12 +30,16 @@ type TestSetting struct {
 	NoPreemption bool
 	// Realistic selects the machine of faults.Machine, in place of the ideal one.
 	Realistic bool
+	// Work is faults.Machine.Work.
+	Work int
 	// LoopbackFails makes the connections within the process injection points.
 	LoopbackFails bool
 	// Timeout is the virtual time after which Stuck is called. A deadlock leaves no goroutine of a
 	// test running.
 	Timeout time.Duration
-	Stuck   func(what string, deadlock bool)
+	// Paused is the sum of the plan's pauses. It extends Timeout, so that none looks like a hang.
+	Paused time.Duration
+	Stuck  func(what string, deadlock bool)
 	// Failed is called if the process exits with a status other than 0.
 	Failed func(status int)
 }
@@ -59,6 +63,7 @@ func (p *Process) ExecTest(s TestSetting) error {
 	p.state.Timeout = int64(s.Timeout)
 	if s.Realistic {
 		p.useRealisticMachine()
+		p.realWork = s.Work
 	}
 	p.state.Died = func(death hooks.SimDeath) {
 		switch text := fmt.Sprint(death.Panic); {
@@ -71,7 +76,7 @@ func (p *Process) ExecTest(s TestSetting) error {
 		}
 	}
 	p.state.Panicking = p.testPanic.note
-	p.watchTest(s, s.Timeout)
+	p.watchTest(s, s.Timeout+s.Paused)
 	if p.files.Confine(); simdisk.Supported {
 		if err := os.Chdir(s.Dir); err != nil {
 			return err
