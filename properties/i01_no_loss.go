@@ -13,7 +13,7 @@ var noLoss = Property{
 
 type noLossChecker struct {
 	open   map[int]bool // processes that have not begun to close
-	closed int          // step at which the last one began to close, or 0
+	closed int          // step at which the last one began to close, or to close its last engine; or 0
 }
 
 func (l *noLossChecker) Observe(s *State, event *journal.Event) {
@@ -24,16 +24,26 @@ func (l *noLossChecker) Observe(s *State, event *journal.Event) {
 	}
 	switch event.Kind {
 	case journal.ProcessStarted:
-		l.open[event.Process], l.closed = true, 0
+		l.open[event.Process] = true
 	case journal.ProcessDied, journal.ProcessClosing:
-		if delete(l.open, event.Process); len(l.open) == 0 && l.closed == 0 {
-			l.closed = event.Step
+		delete(l.open, event.Process)
+	case journal.EngineOpened, journal.EngineClosing:
+	default:
+		return
+	}
+	for process := 1; process <= len(s.Journal.Processes); process++ {
+		if l.open[process] && !s.closedAllEngines(process) {
+			l.closed = 0
+			return
 		}
+	}
+	if l.closed == 0 {
+		l.closed = event.Step
 	}
 }
 
-// Finish ignores events that a running handler published after every process began to close: no
-// process is left to deliver them.
+// Finish ignores events that a running handler published after every engine began to close: no
+// engine is left to deliver them.
 func (l *noLossChecker) Finish(s *State) {
 	for _, event := range s.Events {
 		if !event.Acknowledged || l.closed > 0 && event.step > l.closed {

@@ -61,6 +61,8 @@ func (b *recoveryChecker) Observe(s *State, event *journal.Event) {
 		b.needsPoll = true
 	case journal.ProcessClosing:
 		b.needsPoll = b.needsPoll || !s.Settled()
+	case journal.EngineClosing:
+		b.needsPoll = b.needsPoll || stopsConsuming(event)
 	}
 	switch event.Kind {
 	case journal.Withheld:
@@ -191,6 +193,14 @@ func (b *recoveryChecker) observeSubscribers(event *journal.Event) {
 		left := event.Data.(*journal.Subscription)
 		b.subscribers = slices.DeleteFunc(b.subscribers,
 			func(sub subscriber) bool { return sub == subscriber{event.Process, left.Group, left.Topic} })
+	case journal.EngineClosing:
+		closing := event.Data.(*journal.Closing)
+		for _, topic := range closing.Topics {
+			// Another engine of the process may have the same subscription.
+			if i := slices.Index(b.subscribers, subscriber{event.Process, closing.Group, topic}); i >= 0 {
+				b.subscribers = slices.Delete(b.subscribers, i, i+1)
+			}
+		}
 	case journal.ProcessDied, journal.ProcessClosing:
 		b.subscribers = slices.DeleteFunc(b.subscribers, func(sub subscriber) bool { return sub.process == event.Process })
 	}

@@ -28,6 +28,9 @@ func (concurrencyChecker) Observe(s *State, event *journal.Event) {
 	}
 	started, running := event.Data.(*journal.Attempt), 0
 	for _, h := range s.Handlers {
+		if s.closingTasks[h.Task] { // the limit is that of the engine that has taken over
+			continue
+		}
 		if !h.Ended && h.Process == event.Process && h.Topic == started.Topic && h.Group == started.Group {
 			running++
 		}

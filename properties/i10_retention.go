@@ -24,11 +24,11 @@ var retention = Property{
 }
 
 type retentionChecker struct {
-	closing time.Duration // when a process last began to close
+	closing time.Duration // when an engine last began to close
 }
 
 func (d *retentionChecker) Observe(s *State, event *journal.Event) {
-	if event.Kind == journal.ProcessClosing {
+	if event.Kind == journal.EngineClosing || (event.Kind == journal.ProcessClosing && !s.closedAllEngines(event.Process)) {
 		d.closing = event.Time
 	}
 	if c := s.Subscription; c != nil && c.Before != nil && c.After.Cursors != c.Before.Cursors &&

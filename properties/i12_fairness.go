@@ -95,7 +95,7 @@ func (f *fairnessChecker) claimed(s *State, claimed *Attempt) {
 func (f *fairnessChecker) started(s *State, process int, attempt *journal.Attempt) {
 	limit := maxTopicOvertakes * len(s.Subscriptions)
 	for _, engine := range s.Engines {
-		if engine.Process != process || engine.Life != s.Life(process) || engine.Group != attempt.Group {
+		if engine.Process != process || engine.Life != s.Life(process) || engine.Group != attempt.Group || engine.closing {
 			continue
 		}
 		for _, slots := range engine.Limits {

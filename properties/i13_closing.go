@@ -123,7 +123,8 @@ func (d *closingChecker) checkTime(s *State, event *journal.Event) {
 	case problem == "" && request.timeout > 0 && took > request.timeout && !slow:
 		s.Violate("expected %s to close within %v; saw it take %v", name, request.timeout, took)
 	case problem == "" && request.timeout > 0 && slices.ContainsFunc(s.Handlers, func(h *Handler) bool {
-		return h.Process == event.Process && h.Life == s.Life(event.Process) && causeClosed.begins(h.cause)
+		return h.Process == event.Process && h.Life == s.Life(event.Process) && causeClosed.begins(h.cause) &&
+			!s.closingTasks[h.Task]
 	}):
 		s.Violate("expected an error from Close in %s, which cancelled a handler; saw none", name)
 	case problem == "" && s.earliest(event.Time) > max(request.since, d.idleSince[event.Process])+maxIdleClose && !slow:

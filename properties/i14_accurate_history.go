@@ -23,7 +23,7 @@ var truth = Property{
 }
 
 type truthChecker struct {
-	closing   map[int]bool     // processes whose Close was called
+	closing   map[int]bool     // processes in which Close was called
 	reported  []*journal.Event // errors that no stall explains
 	disrupted *time.Duration   // by the first fault, death of a process or broken change stream
 }
@@ -42,7 +42,7 @@ func (h *truthChecker) Observe(s *State, event *journal.Event) {
 				s.Journal.ProcessName(event.Process), problem)
 		}
 		checkFencedOut(s, event)
-	case journal.ProcessClosing:
+	case journal.ProcessClosing, journal.EngineClosing:
 		h.closing[event.Process] = true
 	case journal.ProcessDied:
 		delete(h.closing, event.Process)
@@ -52,6 +52,10 @@ func (h *truthChecker) Observe(s *State, event *journal.Event) {
 		}
 	case journal.ProcessClosed:
 		if event.Data.(*journal.Problem).Error != "" {
+			h.disrupted = cmp.Or(h.disrupted, new(event.Time))
+		}
+	case journal.EngineClosed:
+		if event.Data.(*journal.Closing).Error != "" {
 			h.disrupted = cmp.Or(h.disrupted, new(event.Time))
 		}
 	case journal.Wrote:

@@ -90,7 +90,8 @@ func (r *leaseReleaseChecker) checkExpired(s *State, lease Lease, since time.Dur
 	holder := s.Claimer(lease.Token)
 	term := s.shortestLease(holder.Process)
 	lastHalf, observed := lease.Until-term/2, r.started[holder.Process] <= s.latest(lease.Until-term)
-	if observed && holder.Life == s.Life(holder.Process) && !r.stopped[holder.Process] && s.latest(since) <= lastHalf {
+	stopped := r.stopped[holder.Process] || s.closingTasks[holder.Task]
+	if observed && holder.Life == s.Life(holder.Process) && !stopped && s.latest(since) <= lastHalf {
 		blameHolder(s, holder.Process, lastHalf, lease.Until, what, "expire")
 	}
 }

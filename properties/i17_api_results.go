@@ -88,6 +88,7 @@ func (a *apiResultsChecker) Observe(s *State, event *journal.Event) {
 		case causeClaimLost.in(publication.Error), causeTimeout.in(publication.Error), interruptedCaller(s, event):
 			// The caller's context was cancelled: by a guard, by its timeout, or by Close.
 		case publication.Error == "", publication.InTransaction, slices.Contains(a.closed, event.Process):
+		case causeClosed.in(publication.Error) && s.closedAnEngine(event.Process):
 		case s.excused(byFault, s.recentlyFaulted(event.Process, event.Time)):
 		case s.excused(byInexactTime, !s.exact()): // real publishers give up, too
 		case s.excused(byStall, s.stallMayCauseError(event.Process)):

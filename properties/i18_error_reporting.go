@@ -16,7 +16,7 @@ import (
 var errorReporting = Property{
 	ID: "I18", Name: "heard", Conformance: true,
 	Statement: "Every failure is returned to the caller or reported to OnError, " +
-		"unless the process dies or closes first.",
+		"unless the process dies or the engine closes first.",
 	New: func() Checker { return &errorReportingChecker{reaped: map[string]bool{}, loops: map[int]bool{}} },
 }
 
@@ -61,13 +61,27 @@ func (u *errorReportingChecker) Observe(s *State, event *journal.Event) {
 	case journal.ErrorReported:
 		u.reported(s, event.Process, event.Data.(*journal.Problem).Error)
 	case journal.ProcessClosing:
-		u.closing(s, event.Process)
-	case journal.ProcessClosed, journal.ProcessDied:
-		for _, f := range u.take(func(f commandFailure) bool { return f.process == event.Process }) {
-			if f.due && event.Kind == journal.ProcessClosed {
-				s.Violate("expected a report that %s failed in %s at %v; saw none for: %s",
-					f.point, s.Journal.ProcessName(f.process), f.at, f.message)
-			}
+		u.take(func(f commandFailure) bool { return f.process == event.Process && f.ofCaller })
+		u.closing(s, event.Process, func(task int) bool { return !s.closingTasks[task] })
+	case journal.EngineClosing:
+		tasks := event.Data.(*journal.Closing).Tasks
+		u.closing(s, event.Process, func(task int) bool { return slices.Contains(tasks, task) })
+	case journal.ProcessClosed:
+		u.closed(s, func(f commandFailure) bool { return f.process == event.Process })
+	case journal.EngineClosed:
+		tasks := event.Data.(*journal.Closing).Tasks
+		u.closed(s, func(f commandFailure) bool { return !f.ofCaller && slices.Contains(tasks, f.task) })
+	case journal.ProcessDied:
+		u.take(func(f commandFailure) bool { return f.process == event.Process })
+	}
+}
+
+// closed judges the matching failures, whose engine has returned from Close.
+func (u *errorReportingChecker) closed(s *State, match func(commandFailure) bool) {
+	for _, f := range u.take(match) {
+		if f.due {
+			s.Violate("expected a report that %s failed in %s at %v; saw none for: %s",
+				f.point, s.Journal.ProcessName(f.process), f.at, f.message)
 		}
 	}
 }
@@ -156,16 +170,20 @@ func (u *errorReportingChecker) reported(s *State, process int, report string) {
 	})
 }
 
-// closing marks the failures that precede Close, and judges the outcomes that the process has had
-// time to record.
-func (u *errorReportingChecker) closing(s *State, process int) {
-	u.take(func(f commandFailure) bool { return f.process == process && f.ofCaller })
+// closing marks the failures that precede Close, and judges the outcomes that there has been time
+// to record. It looks only at the tasks whose engine begins to close now.
+func (u *errorReportingChecker) closing(s *State, process int, closes func(task int) bool) {
 	for i, f := range u.failures {
-		u.failures[i].due = f.due || f.process == process && s.latest(f.at) < s.Now && !f.busy
+		if f.process == process && closes(f.task) && !f.ofCaller && s.latest(f.at) < s.Now && !f.busy {
+			u.failures[i].due = true
+		}
 	}
 	recorded := s.Now - 3*s.shortestLease(process)
 	for _, h := range u.outcomes {
-		if h.Process != process || h.Life != s.Life(process) || h.postponed || max(h.returnedAt, s.LastFault) >= recorded {
+		if h.Process != process || h.Life != s.Life(process) || !closes(h.Task) {
+			continue
+		}
+		if h.postponed || max(h.returnedAt, s.LastFault) >= recorded {
 			continue
 		}
 		lost := func(a *Attempt) bool { return a.Number == h.Number && u.reaped[a.ID] }

@@ -39,6 +39,8 @@ func (p *progressChecker) Observe(s *State, event *journal.Event) {
 		}
 	case journal.ProcessDied, journal.ProcessClosing, journal.Unsubscribed:
 		p.disturbed = true
+	case journal.EngineClosing:
+		p.disturbed = p.disturbed || stopsConsuming(event)
 	}
 	if c := s.Delivery; c != nil && c.Before == nil && !p.discovered[groupEvent{c.After.Group, c.After.EventID}] {
 		p.checkWait(s, c.After)

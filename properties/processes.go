@@ -43,6 +43,7 @@ type Engine struct {
 	Retention     time.Duration // of history; zero for no expiry
 	KeepsEvents   time.Duration // retention of events; zero for no expiry
 	Limits        []Limit       // by topic
+	closing       bool          // user code has called Close
 }
 
 // Limit is how many handlers of a topic may run at once in a process.
@@ -57,6 +58,50 @@ func (s *State) opened(process int, engine *journal.Engine) {
 		LockTimeout: engine.LockTimeout, PollInterval: engine.PollInterval, Retention: engine.HistoryRetention,
 		KeepsEvents: engine.EventRetention,
 	})
+}
+
+// enginesOf lists the engines that the present incarnation of a process has opened, in order.
+func (s *State) enginesOf(process int) (engines []*Engine) {
+	for _, engine := range s.Engines {
+		if engine.Process == process && engine.Life == s.Life(process) {
+			engines = append(engines, engine)
+		}
+	}
+	return engines
+}
+
+// engineClosing applies both events of a Close by user code.
+func (s *State) engineClosing(process int, closing *journal.Closing) {
+	if engines := s.enginesOf(process); closing.Engine >= 1 && closing.Engine <= len(engines) {
+		engines[closing.Engine-1].closing = true
+	}
+	for _, task := range closing.Tasks {
+		s.closingTasks[task] = true
+	}
+	if len(closing.Topics) > 0 {
+		s.left[process] = true
+	}
+	if closing.Abandoned { // the engine stops renewing its leases, as after a crash
+		s.faulted[process] = true
+		s.disturbed[process] = max(s.disturbed[process], s.Now)
+		s.riskOf(process).until = max(s.riskOf(process).until, s.Now)
+	}
+}
+
+// closedAnEngine reports whether user code has begun to close an engine of the process.
+func (s *State) closedAnEngine(process int) bool {
+	return slices.ContainsFunc(s.enginesOf(process), func(e *Engine) bool { return e.closing })
+}
+
+// closedAllEngines reports whether the process has engines, and user code has begun to close each.
+func (s *State) closedAllEngines(process int) bool {
+	return s.closedAnEngine(process) &&
+		!slices.ContainsFunc(s.enginesOf(process), func(e *Engine) bool { return !e.closing })
+}
+
+// stopsConsuming reports whether user code begins to close an engine that has subscriptions.
+func stopsConsuming(event *journal.Event) bool {
+	return event.Kind == journal.EngineClosing && len(event.Data.(*journal.Closing).Topics) > 0
 }
 
 func (s *State) endHandlers(process int) {

@@ -48,8 +48,9 @@ type State struct {
 	deliveries    map[string]*Delivery
 	attempts      map[string]*Attempt
 	byDelivery    map[string][]*Attempt
-	lives         map[int]int // process → incarnation
-	tasks         map[int]int // task → incarnation of its process
+	lives         map[int]int  // process → incarnation
+	tasks         map[int]int  // task → incarnation of its process
+	closingTasks  map[int]bool // those of the engines that user code has begun to close
 	claimers      map[string]Claimer
 	faulted       map[int]bool
 	allFaulted    bool
@@ -60,7 +61,7 @@ type State struct {
 	leases        map[int]*leaseRisk    // by process
 	deposed       time.Duration         // until when a client may mistake a former primary for the primary
 	frozen        map[int]bool
-	left          map[int]bool // unsubscribed
+	left          map[int]bool // unsubscribed, or closed an engine that had subscribed
 	thawed        map[int]time.Duration
 	drift         map[int]time.Duration // the most that a process's clock gains in an hour
 	frozenAt      map[int]time.Duration // when a process last froze
@@ -74,7 +75,7 @@ func newState(j *journal.Journal) *State {
 		deliveries: map[string]*Delivery{}, attempts: map[string]*Attempt{}, byDelivery: map[string][]*Attempt{},
 		lives: map[int]int{}, tasks: map[int]int{}, claimers: map[string]Claimer{}, faulted: map[int]bool{},
 		disturbed: map[int]time.Duration{}, leases: map[int]*leaseRisk{}, deposed: -1, frozen: map[int]bool{},
-		left: map[int]bool{}, thawed: map[int]time.Duration{},
+		left: map[int]bool{}, thawed: map[int]time.Duration{}, closingTasks: map[int]bool{},
 		frozenAt: map[int]time.Duration{}, drift: map[int]time.Duration{}, origins: map[groupTopic]string{},
 	}
 }
@@ -146,6 +147,8 @@ func (s *State) apply(event *journal.Event) {
 		}
 	case journal.EngineOpened:
 		s.opened(event.Process, event.Data.(*journal.Engine))
+	case journal.EngineClosing, journal.EngineClosed:
+		s.engineClosing(event.Process, event.Data.(*journal.Closing))
 	case journal.Subscribed:
 		s.subscribed(event, event.Data.(*journal.Subscription))
 	case journal.Unsubscribed:

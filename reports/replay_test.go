@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -14,7 +15,9 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/properties"
+	"github.com/fencepost-sim/fencepost/reports/internal/journalfile"
 	"github.com/fencepost-sim/fencepost/scenarios"
+	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 func TestReleasedRunsOpenFromTheirJournals(t *testing.T) {
@@ -69,6 +72,25 @@ func TestAStoredJournalEncodesToTheSameLines(t *testing.T) {
 		}
 		if err != nil {
 			t.Errorf("%s: %v", scenario.Name, err)
+		}
+	}
+}
+
+// No scenario closes an engine from user code.
+func TestAStoredJournalKeepsTheClosingOfAnEngine(t *testing.T) {
+	closing := &journal.Closing{
+		Engine: 2, Group: "billing", Topics: []string{"orders", "refunds"}, Tasks: []int{3, 4},
+		Error: "context canceled", Abandoned: true,
+	}
+	for _, kind := range []journal.Kind{journal.EngineClosing, journal.EngineClosed} {
+		written := journal.Journal{Processes: []string{"shop"}}
+		written.Append(journal.Event{Step: 1, Kind: kind, Process: 1, Task: 5, Data: closing})
+		decoder := journalfile.Decoder{Format: 3}
+		if err := decoder.Add(written.Lines()[0]); err != nil {
+			t.Fatal(err)
+		}
+		if got := decoder.Journal.Events[0]; !reflect.DeepEqual(got, written.Events[0]) {
+			t.Errorf("%s: got %+v, want %+v", kind, got.Data, closing)
 		}
 	}
 }

@@ -39,6 +39,12 @@ func (t *engineView) sentence(event *journal.Event) string {
 		}
 	case journal.ProcessClosed:
 		return "closed"
+	case journal.EngineClosing:
+		return "closes its engine of group " + event.Data.(*journal.Closing).Group
+	case journal.EngineClosed:
+		if closed := event.Data.(*journal.Closing); closed.Error != "" {
+			return "stops waiting for its engine of group " + closed.Group + ": " + closed.Error
+		}
 	case journal.Withheld:
 		obstacle := event.Data.(*journal.Obstacle)
 		return "✗ FAULT: notification about " + t.name(obstacle.Key) + ": " + string(obstacle.Fault.Kind)

@@ -59,9 +59,11 @@ func (h *simulatedHost) NewID() string {
 	return string(text[:])
 }
 
-func (h *simulatedHost) Go(name string, run func()) {
+func (h *simulatedHost) Go(name string, run func()) { h.spawn(name, run) }
+
+func (h *simulatedHost) spawn(name string, run func()) *world.Task {
 	h.task()
-	h.process.world.core.Spawn(h.process.core, name, run)
+	return h.process.world.core.Spawn(h.process.core, name, run)
 }
 
 func (h *simulatedHost) Sleep(ctx context.Context, wait time.Duration) error {

@@ -26,6 +26,8 @@ func (w plugin) RunStarted() {
 func (w plugin) ProcessStarted(started *world.Process) {
 	p := processOf(started)
 	p.instance, p.engines, p.closers, p.postgres = started.Instance(), nil, nil, nil
+	p.lifetimes = nil
+	p.draining = 0
 	p.ids = world.NewRandom(w.config.Seed, uint64(p.index)<<16|uint64(p.Incarnation()))
 }
 

@@ -35,6 +35,18 @@ func OpenedEngine(opened observe.Engine) *Engine {
 	}
 }
 
+// Closing describes an engine that user code closes.
+type Closing struct {
+	Engine int // counts the EngineOpened events of the process's incarnation, from 1
+	Group  string
+	Topics []string // those that were subscribed when the engine began to close
+	Tasks  []int    // all that the engine has started
+	// Error is the result of Close, and Abandoned says that tasks were still running. Both are set
+	// only in EngineClosed.
+	Error     string
+	Abandoned bool
+}
+
 // Subscription is a process's subscription to a topic. Concurrency is how many handlers it may run
 // at once; the rest is the group's policy as the process saw it.
 type Subscription struct {

@@ -32,6 +32,32 @@ func (e *Engine) AppendFields(line []byte) []byte {
 }
 
 // AppendFields implements Data.
+func (c *Closing) AppendFields(line []byte) []byte {
+	line = corejournal.AppendNumber(line, "engine", int64(c.Engine))
+	line = corejournal.AppendString(line, "group", c.Group)
+	line = appendArray(line, "topics", c.Topics, corejournal.AppendQuoted)
+	line = appendArray(line, "tasks", c.Tasks, func(line []byte, task int) []byte {
+		return strconv.AppendInt(line, int64(task), 10)
+	})
+	line = corejournal.AppendString(line, "error", c.Error)
+	return appendFlag(line, "abandoned", c.Abandoned)
+}
+
+func appendArray[T any](line []byte, key string, values []T, appendValue func([]byte, T) []byte) []byte {
+	if len(values) == 0 {
+		return line
+	}
+	line = append(corejournal.AppendKey(line, key), '[')
+	for i, value := range values {
+		if i > 0 {
+			line = append(line, ',')
+		}
+		line = appendValue(line, value)
+	}
+	return append(line, ']')
+}
+
+// AppendFields implements Data.
 func (s *Subscription) AppendFields(line []byte) []byte {
 	line = corejournal.AppendString(line, "group", s.Group)
 	line = corejournal.AppendString(line, "topic", s.Topic)

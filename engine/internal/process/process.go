@@ -20,6 +20,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/telemetry"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
 )
 
 // Package engine exports and documents these errors.
@@ -42,6 +43,7 @@ type Config struct {
 	Logger    *slog.Logger
 	OnError   func(error)
 	Telemetry *telemetry.Telemetry
+	Lifetime  observe.Lifetime // nil outside simulations
 	// Invalid returns an *engine.ConfigurationError.
 	Invalid func(field string, value any, allowed string) error
 }
@@ -95,10 +97,15 @@ func (p *Process) Now() time.Duration { return p.Host.Monotonic() }
 // Go starts a task that Drain waits for. Saved runs record the name, so it must not change.
 func (p *Process) Go(name string, run func()) {
 	p.BeginTask()
-	p.Host.Go(name, func() {
+	task := func() {
 		defer p.EndTask()
 		run()
-	})
+	}
+	if p.Lifetime != nil {
+		p.Lifetime.Go(name, task)
+		return
+	}
+	p.Host.Go(name, task)
 }
 
 // BeginTask makes Drain wait for the caller, until it calls EndTask.

@@ -97,6 +97,11 @@ const (
 	// Notes from user code, such as that it holds a lock or has finished a job.
 	Remarked // Process, Task; Remark
 
+	// User code closes one engine, and its process may live on. A process's own shutdown shows only
+	// as ProcessClosing and ProcessClosed.
+	EngineClosing // Process, Task; Closing: the first call of Close
+	EngineClosed  // Process, Task; Closing: a call that has waited for the engine returns
+
 	endOfKinds
 )
 
@@ -115,7 +120,7 @@ var kindNames = [endOfKinds]string{
 	FaultStruck:        "fault-struck", RunStarted: "run-started", RunEnded: "run-ended",
 	PrimaryElected: "primary-elected", WritesRolledBack: "writes-rolled-back",
 	Called: "called", Returned: "returned", EffectForgotten: "effect-forgotten",
-	Remarked: "remarked",
+	Remarked: "remarked", EngineClosing: "engine-closing", EngineClosed: "engine-closed",
 }
 
 func (k Kind) String() string {

@@ -24,6 +24,23 @@ type Observer interface {
 	Unsubscribed(group, topic string)
 }
 
+// Tracker is an Observer that tells the engines of one host apart.
+type Tracker interface {
+	// Track is called once for each engine, before the engine starts.
+	Track() Lifetime
+}
+
+// Lifetime follows one engine, which may end before its process. Its methods run in the host's
+// turn.
+type Lifetime interface {
+	// Go starts a task of the engine, in place of the host's Go.
+	Go(name string, task func())
+	// Closing is called when user code calls Close, with the topics that are subscribed.
+	Closing(topics []string)
+	// Closed is called with the result of such a call, if the call has waited for the engine.
+	Closed(err error)
+}
+
 // Engine describes an open engine.
 type Engine struct {
 	Group            string
@@ -32,7 +49,9 @@ type Engine struct {
 	PollInterval     time.Duration
 	HistoryRetention time.Duration // negative means forever, also for EventRetention
 	EventRetention   time.Duration
-	Close            func(context.Context) error
+	Lifetime         Lifetime // nil unless the host is a Tracker
+	// Close is for the host's own shutdown, so Lifetime does not see the call.
+	Close func(context.Context) error
 }
 
 // Publication describes a published event.

@@ -27,8 +27,8 @@ type Decoder struct {
 
 // fields is the union of what a line may hold.
 type fields struct {
-	Step, Task, Ready, Life, Concurrency, Member, Undone int
-	Clock, Documents, MaxRetries, Attempt, Fence         int64
+	Step, Task, Ready, Life, Concurrency, Member, Undone, Engine int
+	Clock, Documents, MaxRetries, Attempt, Fence                 int64
 
 	Time, Span, Slack, Lease, RetryDelay                        time.Duration
 	LockTimeout, PollInterval, HistoryRetention, EventRetention time.Duration
@@ -36,11 +36,12 @@ type fields struct {
 	Kind, Process, Name, Error, Reason, Point, Command, Collection, Script, Key string
 	Group, Prefix, Topic, Event, Delivery, Claim, Token, Store, Text, Result    string
 
-	Latest, InTransaction, Row bool
-	Arguments, Reply           []string
-	Fault                      faults.Fault
-	Document                   storedDocument
-	Number                     int64 // format 2 only
+	Latest, InTransaction, Row, Abandoned bool
+	Arguments, Reply, Topics              []string
+	Tasks                                 []int
+	Fault                                 faults.Fault
+	Document                              storedDocument
+	Number                                int64 // format 2 only
 }
 
 var kinds = sync.OnceValue(func() map[string]journal.Kind {
@@ -123,6 +124,11 @@ func (f *fields) data(kind journal.Kind) journal.Data {
 			Group: f.Group, Prefix: f.Prefix,
 			LockTimeout: f.LockTimeout, PollInterval: f.PollInterval,
 			HistoryRetention: f.HistoryRetention, EventRetention: f.EventRetention,
+		}
+	case journal.EngineClosing, journal.EngineClosed:
+		return &journal.Closing{
+			Engine: f.Engine, Group: f.Group, Topics: f.Topics, Tasks: f.Tasks,
+			Error: f.Error, Abandoned: f.Abandoned,
 		}
 	case journal.Subscribed, journal.Unsubscribed:
 		return &journal.Subscription{
