@@ -128,8 +128,10 @@ func (s subject) supervise(w *World, kernel *simos.Kernel, plan faults.Plan, see
 				s.options.Budget, time.Duration(v.now-w.start.UnixNano()), v.abandoned)))
 		case v.abandoned != "":
 			// The checks of a world have seen half a run, but an assertion of a test has really
-			// failed.
-			outcome.Violations = slices.DeleteFunc(outcome.Violations, func(v finding.Violation) bool { return s.test == nil || !v.Assertion })
+			// failed, and a data race has really happened.
+			outcome.Violations = slices.DeleteFunc(outcome.Violations, func(v finding.Violation) bool {
+				return s.test == nil || !(v.Assertion || v.Property == noRace)
+			})
 			outcome.Abandoned = v.abandoned
 			s.seen.limits.add([]limit{{"abandoned", v.abandoned}})
 		case kernel.Spinning() != "" && len(outcome.Violations) > 0 && outcome.Violations[0].Property != noSpinning:

@@ -40,6 +40,8 @@ type session struct {
 	budget   budget
 	// splitsPackages says that the shards divide the tests of each package, and not the packages.
 	splitsPackages bool
+	// owedPatience is the time for a run that a test is owed under the race detector.
+	owedPatience time.Duration
 	// confirmedCauses counts the causes that have had real runs.
 	confirmedCauses int
 }
@@ -215,6 +217,9 @@ func (s *session) firstSlice(ctx, outer context.Context, t *Test) error {
 		packages, tests := len(s.Outcome.Packages), len(t.Package.Tests)
 		job.budget = s.budget.firstSlice(packages, tests)
 		job.patience = s.Budget * time.Duration(s.budget.cores) / time.Duration(3*packages*tests)
+		if t.aim != nil { // a failure would count as new if its run were abandoned on this side
+			job.patience = max(job.patience, t.aim.of.Test.Took)
+		}
 		if packages*tests == 1 {
 			job.cores = s.budget.cores
 		}
@@ -281,8 +286,12 @@ func (s *session) chooseSlice(race bool, part float64, workers int) slice {
 	if t == nil {
 		return slice{}
 	}
+	job := slice{test: t, race: race, budget: time, patience: time, cores: s.budget.cores / workers}
+	if race && t.isOwedARaceRun() {
+		job.patience = max(time, s.owedPatience)
+	}
 	t.progress(race).running = true
-	return slice{test: t, race: race, budget: time, patience: time, cores: s.budget.cores / workers}
+	return job
 }
 
 // isOwedARaceRun reports whether a test gets a run under the race detector, on top of the budget.
@@ -315,6 +324,8 @@ func (s *session) searchForRaces(ctx, outer context.Context) error {
 		// This stage gets exactly its share of the budget, however much the plain stage has used.
 		until = float64(s.budget.used())/float64(s.Budget) + raceShare
 		s.budget.start()
+		owed := slices.DeleteFunc(slices.Clone(tests), func(t *Test) bool { return !t.isOwedARaceRun() })
+		s.owedPatience = s.budget.forEachOf(len(owed))
 	})
 	if err := s.share(ctx, outer, true, until); err != nil {
 		return err
