@@ -183,6 +183,9 @@ func (s *testSearch) notes(ran runner.Result) []stress.Note {
 	if note, ok := s.State.CostlyNote(); ok && s.subject.test.facts.ran.Load() {
 		notes = append(notes, note)
 	}
+	if facts := s.subject.test.facts; facts.ran.Load() && facts.skipped.Load() != nil && len(s.Together) == 0 {
+		add(stress.Incomplete, stress.SometimesSkips)
+	}
 	if ran.Differs != nil {
 		add(stress.Incomplete, ran.Differs.String())
 	}

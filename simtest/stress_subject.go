@@ -201,12 +201,12 @@ func testGoesOn(v finding.Violation, plan faults.Plan) bool {
 }
 
 // followsFromAssertion reports whether a violation is only the consequence of a failed assertion:
-// the exit status, or a panic or a hang after an assertion that will be reported.
+// the exit status, or a panic, a hang or a bare Fail after an assertion that will be reported.
 func (w *World) followsFromAssertion(v finding.Violation) bool {
 	if v.Property == stress.Succeeds {
 		return len(w.violations)+len(w.accepted.met) > 0
 	}
-	return !v.Assertion && len(w.violations) > 0
+	return (!v.Assertion || v.Bare) && len(w.violations) > 0
 }
 
 func (o *ordinaryTest) build(w *World) {

@@ -112,7 +112,7 @@ func (w *World) record(v finding.Violation) (goesOn bool) {
 	v.Step, v.Time, v.Late = w.core.Journal().Steps(), w.Now(), w.testEnded && v.Property != stress.Succeeds
 	v.Expired = w.stores.kernel.Expired()
 	if w.ofTest && w.followsFromAssertion(v) {
-		return false
+		return v.Assertion && w.goesOn(v)
 	}
 	if w.violatedAt = &v.Time; w.accepted.accepts(v) {
 		return true

@@ -61,7 +61,7 @@ func TestAFailureOfALogIsFoundAfterItsLinesHaveMoved(t *testing.T) {
 	inFlakyExample(t)
 	editFile(t, "pool_test.go", "func Test", "\n\n\nfunc Test")
 	out := stressOutputOf(t, exitViolated, "--from", "ci.log", "--no-real-runs", "--budget=10m")
-	wantInOrder(t, out, "reproduced in run ", "pool_test.go:14: 2 of 3 jobs", "the line is another", "switch    at pool.go:23")
+	wantInOrder(t, out, "reproduced in run ", "pool_test.go:14: 2 of 3 jobs", "only the message or only the line is the same", "switch    at pool.go:23")
 
 	out = stressOutputOf(t, exitHolds, "--failure", "no test prints this", "--no-real-runs", "--budget=1s")
 	wantInOrder(t, out, "not reproduced in ", "other failures were met at 1 line")
@@ -232,6 +232,19 @@ func TestAFailureIsNotGoneIfItIsOnlyRewordedHiddenMovedOrSkipped(t *testing.T) {
 	wantParts(t, stressOutputOf(t, exitUsage, flags...), "not compared: ", "every run fails in another way")
 
 	git(t, "checkout -q .")
+	editFile(t, "pool_test.go", "t.Errorf", "t.Skipf")
+	wantParts(t, stressOutputOf(t, exitUsage, flags...), "not compared: ", "skips itself in some runs")
+
+	git(t, "checkout -q .")
+	editFile(t, "pool_test.go", `t.Errorf("%d of 3 jobs have finished", finished)`, "report(t, finished)")
+	const helper = "package flaky\n\nimport \"testing\"\n\n" +
+		"func report(t *testing.T, n int64) { t.Errorf(\"%d of 3 jobs have finished\", n) }\n"
+	if err := os.WriteFile("report_test.go", []byte(helper), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	wantParts(t, stressOutputOf(t, exitViolated, append([]string{"--from", "ci.log"}, flags[2:]...)...), "unchanged: ")
+
+	git(t, "checkout -q .")
 	git(t, "mv pool_test.go wait_test.go")
 	wantParts(t, stressOutputOf(t, exitViolated, flags...), "unchanged: ")
 
@@ -265,7 +278,23 @@ func TestAFailureOfEveryRunIsNewOnlyOnceAndANewPackageIsCompared(t *testing.T) {
 	editFile(t, "copy/sleepy_test.go", "!saved.Load()", "saved.Load()")
 	out := stressOutputOf(t, exitViolated, append(flags, "./copy")...)
 	wantInOrder(t, out, "new: example.com/flaky/copy ", "unchanged: example.com/flaky ", "1 fail, ")
-	if strings.Contains(out, "WARNING") {
+}
+
+func TestTheGateCallsNoFailureNewIfTheRevisionDoesNotBuild(t *testing.T) {
+	inFlakyExample(t)
+	editFile(t, "pool.go", "// Go starts a job.", "var _ = generated")
+	err := errors.Join(
+		os.WriteFile(".gitignore", []byte("generated.go\n"), 0o600),
+		os.WriteFile("generated.go", []byte("package flaky\n\nconst generated = 1\n"), 0o600),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+	commit(t)
+	editFile(t, "pool.go", "var _ = generated", "var _ = generated + 1")
+	out := stressOutputOf(t, exitUsage, "--against", "HEAD", "--no-real-runs", "--budget=1s")
+	wantParts(t, out, "not compared with HEAD", "undefined: generated")
+	if strings.Contains(out, "new: ") {
 		t.Error(out)
 	}
 }

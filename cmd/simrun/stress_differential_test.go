@@ -45,8 +45,11 @@ var flakyTests = map[string]flakyTest{
 	"TestFlakyLateStart":        {class: stress.Timing, story: "the new goroutine is late to run after"},
 	"TestFlakyBusyProducer":     {class: stress.Fails, story: "switch    at schedules_test.go:"},
 	"TestFlakyWholePool":        {class: stress.Timing, story: "3 more goroutines are held at the same line"},
-	"TestFlakyHelperInSynctest": {class: stress.Fails, story: "the order of the map at synctest_test.go:10", often: true},
+	"TestFlakyHelperInSynctest": {class: stress.Fails, story: "the order of the map at synctest_test.go:11", often: true},
 	"TestFlakyRequestsInTurn":   {class: stress.Timing, story: "pause     of 1"},
+	"TestFlakyTimedSleep":       {class: stress.Timing, story: "pause     of"},
+	"TestFlakyTickCount":        {class: stress.Timing, story: "pause     of"},
+	"TestFlakyCountedPolls":     {class: stress.Timing, story: "pause     of 3"},
 	"TestFlakyShutdown":         {class: stress.Fails, story: "switch    at server.go:"},
 }
 
@@ -60,6 +63,10 @@ func TestStressAgreesWithGoTest(t *testing.T) {
 
 	wantClass(t, results, "TestMeasuresMemory", stress.NotSimulated, "runtime.ReadMemStats")
 	wantClass(t, results, "TestCountsAllocations", stress.NotSimulated, "testing.AllocsPerRun")
+	wantClass(t, results, "TestTimesABubble", stress.NotSimulated, "time inside synctest.Test")
+	if findings := results["TestFlakyHelperInSynctest"].Findings; len(findings) != 1 {
+		t.Errorf("one assertion gives %d findings", len(findings))
+	}
 	if margin := results["TestFlakyRequestsInTurn"].Margin; margin < 900*time.Millisecond {
 		t.Errorf("a deadline of 1s has a margin of %v", margin)
 	}

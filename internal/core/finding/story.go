@@ -100,6 +100,8 @@ type narrator struct {
 	failing *track
 	// testLines has each goroutine's last lines in test files, by the index of a hold.
 	testLines map[int]map[*track][]Source
+	// testLineAt caches testLineIn by program counter.
+	testLineAt map[uintptr]Source
 }
 
 // StoryOf replays a failure to tell its story.
@@ -107,6 +109,7 @@ func StoryOf(f *Failure) Story {
 	plan := f.Outcome.Plan
 	n := &narrator{tracks: map[uint64]*track{}, hits: map[Source]int{}, site: f.Violation.Site}
 	n.testLines = map[int]map[*track][]Source{}
+	n.testLineAt = map[uintptr]Source{}
 	n.Random = plan.Goroutines == nil || plan.Goroutines.Variant != 0
 	if plan.Goroutines != nil {
 		n.switches = plan.Goroutines.Switches
@@ -181,7 +184,9 @@ func (n *narrator) proceed(t *track, v *simos.Visit) {
 	}
 	if n.failing == nil { // what follows the failure does not explain it
 		t.lines[v.Source] = n.step
-		t.noteTestLine(n.step)
+		if line := n.testLineIn(t.stack); line.Line > 0 {
+			t.testLines[line] = n.step
+		}
 	}
 	if v.After != nil {
 		hold := Hold{Goroutine: t.name, From: v.Source, Late: true, InFile: portable(v, v.After)}

@@ -25,12 +25,23 @@ func (n *narrator) fail(site string) {
 	}
 }
 
-// noteTestLine records the innermost line of a test file in the stack of the last visit.
-func (t *track) noteTestLine(step int) {
-	lines := simos.Sources(t.stack)
-	if i := slices.IndexFunc(lines, isOfTestFile); i >= 0 {
-		t.testLines[lines[i]] = step
+// testLineIn returns the innermost line of a test file in a stack, or zero. It is called at each
+// visit, so it resolves each program counter only once.
+func (n *narrator) testLineIn(stack []uintptr) Source {
+	for _, pc := range stack {
+		line, known := n.testLineAt[pc]
+		if !known {
+			lines := simos.Sources([]uintptr{pc})
+			if i := slices.IndexFunc(lines, isOfTestFile); i >= 0 {
+				line = lines[i]
+			}
+			n.testLineAt[pc] = line
+		}
+		if line.Line > 0 {
+			return line
+		}
 	}
+	return Source{}
 }
 
 // keepTestLines is called at the end of a hold, which may precede the failure. So it keeps the

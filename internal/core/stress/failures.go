@@ -48,7 +48,7 @@ func (s *Search) record(outcome *finding.Outcome, isFirst bool) {
 		known := s.count(f.Violation)
 		switch {
 		case known.Class == Fails, known.Class == AlwaysFails:
-		case class == Fails && isFirst && s.failsAlways(f):
+		case class == Fails && (f.Violation.SeesSynctestTime || (isFirst && s.failsAlways(f))):
 			s.add(f, AlwaysFails)
 		case class == Fails:
 			s.add(f, Fails)

@@ -25,7 +25,7 @@ const (
 	NotSimulated Class = "not simulated"
 	Skipped      Class = "skipped"
 	// AlwaysFails is not final: whether the test or the simulation is at fault, only a run outside
-	// the simulation can tell.
+	// the simulation can tell. A failure with Violation.SeesSynctestTime has this class too.
 	AlwaysFails Class = "always fails"
 )
 

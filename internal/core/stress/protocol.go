@@ -33,6 +33,9 @@ const (
 	DoesNotReplay     = "a failure does not replay, so the test depends on something outside the simulation: "
 )
 
+// SometimesSkips is the subject of a note of the kind Incomplete.
+const SometimesSkips = "the test skips itself in some runs"
+
 // AnyOrder, as Request.Shuffle, lets the seed of each run choose the order of the tests.
 const AnyOrder = -1
 

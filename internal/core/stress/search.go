@@ -251,7 +251,7 @@ func (s *Search) round(number int) error {
 	if outcome == nil {
 		return err
 	}
-	seen.finish()
+	seen.finish(outcome.Journal.Goroutines)
 	s.record(outcome, number == 0)
 	var plans []derivedPlan
 	s.locked(func() {

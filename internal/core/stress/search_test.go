@@ -53,6 +53,7 @@ func TestATargetMatchesWhateverItsNumbersAre(t *testing.T) {
 		{Symptom{Kind: APanic}, NoSymptom},
 		{Symptom{At: at(12)}, Exact},
 		{Symptom{At: at(1)}, NoSymptom},
+		{Symptom{Kind: AnAssertion, Message: "on Tuesday", At: at(12)}, Moved},
 		{Symptom{Message: "after", At: at(15), MayHaveMoved: true}, Moved},
 		{Symptom{Message: "after", At: Lines{File: "b_test.go"}, MayHaveMoved: true}, NoSymptom},
 	} {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
@@ -43,7 +44,10 @@ type survey struct {
 	overlaps            *points[[2]faults.Switch]
 	latest, beforeTimer faults.Switch
 	instant             time.Duration
-	timers              bool // one was pending at a visit
+	// timers says that a timer was pending at a visit, or that a goroutine has waited for one.
+	timers bool
+	// sleeps says that a goroutine has slept, and asleep that the last visit was a sleep.
+	sleeps, asleep bool
 	// pairs has a hash of each two lines in the code under test between which the turn has passed.
 	pairs     map[uint64]bool
 	last      line
@@ -102,8 +106,8 @@ func (s *survey) visiting(v *simos.Visit) {
 		s.noteWakeup(v, at)
 		s.noteArrival(v, at)
 	}
+	s.noteTimers(v)
 	s.follow(v, at, here)
-	s.timers = s.timers || hooks.Runtime.Switches.NextTimer() > 0
 	if !v.UnderTest {
 		return
 	}
@@ -113,6 +117,14 @@ func (s *survey) visiting(v *simos.Visit) {
 	}
 	s.last = at
 	s.goroutine = v.Self.Lineage
+}
+
+// noteTimers also goes by the clock, since the timer of a channel is pending only during a receive.
+func (s *survey) noteTimers(v *simos.Visit) {
+	hasWaited := v.Self.Test != "" && s.visited > 1 && !s.asleep && v.Time-s.instant >= Jitter
+	s.timers = s.timers || hasWaited || hooks.Runtime.Switches.NextTimer() > 0
+	s.asleep = v.Kind == hooks.SimSleep
+	s.sleeps = s.sleeps || s.asleep
 }
 
 func (s *survey) noteWakeup(v *simos.Visit, at line) {
@@ -143,7 +155,8 @@ func (s *survey) noteArrival(v *simos.Visit, at line) {
 }
 
 // finish is called when the run is over.
-func (s *survey) finish() {
+func (s *survey) finish(run journal.Scheduling) {
+	s.timers = s.timers || (s.sleeps && len(run.ClockReadings) > 0) // it may time its sleep
 	for _, last := range s.lastVisits {
 		if last.latest.visit.After {
 			s.wakeups.add(last.latest.line, last.latest.visit)

@@ -60,7 +60,8 @@ type Match int
 // The degrees of Match.
 const (
 	NoSymptom Match = iota
-	// Moved is a failure with the right message, at another line of the right file.
+	// Moved is a failure with the right message at another line of the right file, or one with
+	// another message at the right line.
 	Moved
 	Exact
 )
@@ -133,6 +134,9 @@ func (s Symptom) match(v finding.Violation) Match {
 		return NoSymptom
 	}
 	if !hasMessage(v.Site+": "+v.What, s.Message) {
+		if s.Kind == AnAssertion && s.At.isIn(v.Site) {
+			return Moved // its message may have a date or a random name
+		}
 		return NoSymptom
 	}
 	if s.At.File == "" {

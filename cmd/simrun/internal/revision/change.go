@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"go/ast"
 	"go/parser"
 	"go/token"
 	"os"
@@ -16,6 +15,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
 )
 
@@ -150,12 +150,8 @@ func (c *Change) addFunctions(path string, hunks []hunk) {
 	if err != nil {
 		return // the file was removed, or its package will not build
 	}
-	for _, declaration := range file.Decls {
-		function, ok := declaration.(*ast.FuncDecl)
-		if !ok {
-			continue
-		}
-		lines := stress.Lines{File: filepath.ToSlash(asBuilt(path)), From: positions.Position(function.Pos()).Line, To: positions.Position(function.End()).Line}
+	for _, function := range overlay.Functions(file) {
+		lines := stress.Lines{File: filepath.ToSlash(asBuilt(path)), From: positions.Position(function.Pos).Line, To: positions.Position(function.Body.End()).Line}
 		touches := func(h hunk) bool {
 			return h.after.first <= lines.To && lines.From <= h.after.first+max(0, h.after.count-1)
 		}

@@ -96,6 +96,11 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 	tree.LongestPause = longestWait
 	if before != nil {
 		aim := aimAt(before, rev.ToTree)
+		for _, given := range c.Target.Symptoms {
+			if given.At.File == "" && given.Message != "" { // the text counts wherever it has moved
+				aim.target.Symptoms = append(aim.target.Symptoms, given)
+			}
+		}
 		tree.Target = &aim.target
 		tree.hints = aim.hints
 	}
@@ -119,7 +124,7 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 	s.Comparisons = []Comparison{comparison}
 	o, err := s.conclude(ctx)
 	if comparison.Change == Unknown {
-		return o, cmp.Or(err, errors.New("no run of the test has passed in the working tree, so nothing says that it is fixed"))
+		return o, cmp.Or(err, errors.New("the test does not run to a pass in the working tree, so nothing says that it is fixed"))
 	}
 	return o, err
 }
@@ -259,9 +264,11 @@ func (s *session) dropOldFailures(ctx context.Context, rev *revision.Revision, b
 	if ctx.Err() != nil {
 		return nil
 	}
+	var undecided error
 	for _, p := range old.broken {
 		if p.Dir != "" { // otherwise the package is new
-			s.note(fmt.Sprintf("WARNING: all failures of %s count as new, since at %s %s", p.ImportPath, s.Against, p.BuildError))
+			undecided = fmt.Errorf("at %s, %s", s.Against, p.BuildError)
+			findings = slices.DeleteFunc(findings, func(f *Finding) bool { return f.Test.Package.ImportPath == p.ImportPath })
 		}
 	}
 	for _, f := range findings {
@@ -274,7 +281,7 @@ func (s *session) dropOldFailures(ctx context.Context, rev *revision.Revision, b
 		}
 	}
 	s.regroup()
-	return nil
+	return undecided
 }
 
 // findGone searches the revision, and seeks its failures in the working tree.

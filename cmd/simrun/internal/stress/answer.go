@@ -115,7 +115,7 @@ func (o *Outcome) answerText() string {
 	case f != nil:
 		fmt.Fprintf(&text, "reproduced in run %d: %s: %s\n", f.Run, f.Test.FullName(), f.Reason())
 		if !f.Exact {
-			text.WriteString("    the message is the same, but the line is another, as after an edit\n")
+			text.WriteString("    only the message or only the line is the same, as after an edit\n")
 		}
 	case stock.Failed():
 		fmt.Fprintf(&text, "reproduced by the stock go test in %s, but not in %s\n",

@@ -62,6 +62,8 @@ func sideOf(f *Finding, tests []*Test) Side {
 		switch {
 		case t.failsOtherwise():
 			side.Why = t.otherFailureText()
+		case slices.Contains(t.Notes, core.Note{Kind: core.Incomplete, Subject: core.SometimesSkips}):
+			side.Why = core.SometimesSkips // those may be the runs that would fail
 		case t.Status == core.Searched:
 			side.Runs += t.plain.state.Passed
 		default:

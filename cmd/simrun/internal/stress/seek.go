@@ -29,11 +29,14 @@ type follower func(path string, line int) revision.Moved
 
 // aimAt describes a finding for the other side.
 func aimAt(f *Finding, follow follower) aim {
-	target := core.Target{Symptoms: []core.Symptom{symptomOf(f, follow)}}
+	target := core.Target{Symptoms: symptomsOf(f, follow)}
 	return aim{of: f, target: target, hints: []core.Hint{{Seed: f.Seed, Plan: f.Plan}}}
 }
 
-func symptomOf(f *Finding, follow follower) core.Symptom {
+// symptomsOf has two symptoms for a line that was rewritten: any failure at its new lines, and the
+// old message from a function that those call.
+func symptomsOf(f *Finding, follow follower) []core.Symptom {
+	isRewritten := false
 	v := f.Violation
 	symptom := core.Symptom{Kind: core.KindOf(v)}
 	if symptom.Kind == core.AnAssertion || symptom.Kind == core.APanic {
@@ -49,9 +52,7 @@ func symptomOf(f *Finding, follow follower) core.Symptom {
 		if moved.Lost {
 			continue // the line may be in another file now, so only its message can tell
 		}
-		if moved.Rewritten {
-			symptom.Message = ""
-		}
+		isRewritten = isRewritten || moved.Rewritten
 		lines = append(lines, core.Lines{File: at.File(), From: moved.From, To: moved.To})
 	}
 	if len(lines) > 0 {
@@ -60,7 +61,12 @@ func symptomOf(f *Finding, follow follower) core.Symptom {
 	if len(lines) > 1 {
 		symptom.Also = lines[1]
 	}
-	return symptom
+	if !isRewritten {
+		return []core.Symptom{symptom}
+	}
+	anyMessage := symptom
+	anyMessage.Message = ""
+	return []core.Symptom{symptom, anyMessage}
 }
 
 // aimedTests returns a test for each aim whose test the package has.

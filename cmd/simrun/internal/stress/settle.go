@@ -43,6 +43,9 @@ func (s *session) settle(ctx context.Context, p *Package) {
 func (s *session) settleTest(ctx context.Context, t *Test, excuse string) {
 	findings := t.unsettled
 	t.unsettled = nil
+	if excuse != "" && findings[0].Violation.SeesSynctestTime {
+		excuse = "time inside synctest.Test also passes outside it here, which may explain that it fails: "
+	}
 	if excuse != "" {
 		t.doubt(findings[0], excuse+findings[0].Reason())
 		return

@@ -3,6 +3,7 @@ package differential
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 func wantFirstKey(t *testing.T, keys map[string]bool, want string) {
@@ -20,4 +21,18 @@ func TestFlakyHelperInSynctest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		wantFirstKey(t, map[string]bool{"a": true, "b": true, "c": true}, "a")
 	})
+}
+
+// A bubble has a clock of its own, so this test cannot fail.
+func TestTimesABubble(t *testing.T) {
+	began := time.Now()
+	synctest.Test(t, func(*testing.T) {
+		for hours := range map[time.Duration]bool{0: true, 1: true} {
+			time.Sleep(hours * time.Hour)
+			return
+		}
+	})
+	if time.Since(began) >= time.Hour {
+		t.Fatal("it has taken an hour")
+	}
 }

@@ -53,6 +53,31 @@ func (b *build) addProbes(probes Probes) error {
 	return nil
 }
 
+// Function is a declared function, or a literal in the value of a package variable.
+type Function struct {
+	Pos  token.Pos
+	Body *ast.BlockStmt
+}
+
+// Functions returns those of a file that can have a probe, in their order.
+func Functions(file *ast.File) []Function {
+	var functions []Function
+	ast.Inspect(file, func(node ast.Node) bool {
+		switch node := node.(type) {
+		case *ast.FuncDecl:
+			if node.Body != nil {
+				functions = append(functions, Function{node.Pos(), node.Body})
+			}
+		case *ast.FuncLit:
+			functions = append(functions, Function{node.Pos(), node.Body})
+		default:
+			return true
+		}
+		return false
+	})
+	return functions
+}
+
 // withProbes adds a probe to each function that begins at one of the lines. It leaves a file that
 // does not parse to the compiler.
 func withProbes(text string, lines []int) string {
@@ -62,9 +87,8 @@ func withProbes(text string, lines []int) string {
 		return text
 	}
 	var bodies []int
-	for _, declaration := range file.Decls {
-		function, ok := declaration.(*ast.FuncDecl)
-		if ok && function.Body != nil && slices.Contains(lines, positions.Position(function.Pos()).Line) {
+	for _, function := range Functions(file) {
+		if slices.Contains(lines, positions.Position(function.Pos).Line) {
 			bodies = append(bodies, positions.Position(function.Body.Lbrace).Offset+1)
 		}
 	}

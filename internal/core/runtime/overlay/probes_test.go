@@ -15,6 +15,8 @@ func (t *T[K]) method(
 	a struct{},
 ) {
 }
+
+var hook = func() {}
 `
 	const want = `package p` + importProbe + ` // import "example.com/p"
 
@@ -28,8 +30,10 @@ func (t *T[K]) method(
 	a struct{},
 ) {` + callProbe + `
 }
+
+var hook = func() {` + callProbe + `}
 `
-	if got := withProbes(text, []int{3, 7, 9}); got != want {
+	if got := withProbes(text, []int{3, 7, 9, 14}); got != want {
 		t.Errorf("got:\n%s", got)
 	}
 	// An import without a call would not compile.

@@ -62,6 +62,9 @@ type SimProcess = struct {
 	// SettingTimer, if set, is called before a timer is set. It returns the user's line that sets
 	// it, or 0, and whether that line is a test's.
 	SettingTimer func() (site uintptr, ofTest bool)
+	// SynctestTime has passed in the calls of synctest.Test that have returned. SynctestBegan is
+	// the start of the others.
+	SynctestTime, SynctestBegan int64
 	// ExpiredOfTest is the line of the test's last sleep or deadline that was pending in a pause,
 	// and then fired. ExpiredOther is the same for tickers, and for the timers of other code.
 	ExpiredOfTest, ExpiredOther uintptr
@@ -158,6 +161,8 @@ type SimSelf = struct {
 	Lineage, NextChild uint64
 	Turns              int    // how often it has started or woken
 	Test               string // the test or subtest that it belongs to
+	// SeesSynctestTime says that it is outside synctest.Test, and that time has passed inside.
+	SeesSynctestTime bool
 }
 
 // SimTurn is a scheduling decision: a goroutine starts or resumes, after its operation at PC.

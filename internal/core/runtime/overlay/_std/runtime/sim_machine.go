@@ -10,6 +10,9 @@ const (
 	// simPollsAfter is how often a timer of at most simGranularity repeats before it counts as a
 	// poll.
 	simPollsAfter = 128
+	// simExactPolls is how many polls of a pause are on time, so that a test which counts its tries
+	// has the right margin. It covers the longest pause of a search.
+	simExactPolls = 8192
 	// simLongestBurst is for how long one goroutine may spend time while others wait for their
 	// turn.
 	simLongestBurst = 500e3
@@ -19,6 +22,7 @@ const (
 type simMachine struct {
 	idleAt   int64 // when all goroutines were last blocked
 	pollStep int64 // how far the clock moves for a poll; it grows while a pause lasts
+	polls    int   // during the current pause
 }
 
 // simIsInexact reports whether the durations of a process are those of a real machine.
@@ -84,7 +88,11 @@ func (b *synctestBubble) simLateTime(due int64) int64 {
 		return due + simTimerLateness
 	}
 	w := &b.sim
-	if p.PausesBegun > p.PausesEnded {
+	w.polls++
+	if p.PausesBegun == p.PausesEnded {
+		w.polls = 0
+	}
+	if w.polls > simExactPolls {
 		w.pollStep = min(max(simGranularity, w.pollStep+w.pollStep/8), 1e9)
 	} else {
 		w.pollStep = simGranularity

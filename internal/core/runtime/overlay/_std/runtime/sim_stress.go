@@ -36,12 +36,14 @@ func SimSynctest(run func()) {
 	gp, p := getg(), SimCurrent()
 	if p.Synctests++; p.Synctests == 1 {
 		p.ClockOffset = year2000 - gp.bubble.now
+		p.SynctestBegan = gp.bubble.now
 	}
 	gp.sim.synctest = new(byte)
 	defer func() {
 		gp.sim.synctest = nil
 		if p.Synctests--; p.Synctests == 0 {
 			p.ClockOffset = 0
+			p.SynctestTime += gp.bubble.now - p.SynctestBegan
 		}
 	}()
 	run()
@@ -51,6 +53,20 @@ func SimSynctest(run func()) {
 			panic(synctestDeadlockError{reason: SimSynctestLeaks})
 		}
 	}
+}
+
+// simSeesSynctestTime reports whether a goroutine is outside SimSynctest, although time has passed
+// inside. A real bubble would have had a clock of its own.
+func simSeesSynctestTime(gp *g) bool {
+	p := gp.sim.process
+	if p == nil || gp.sim.synctest != nil {
+		return false
+	}
+	passed := p.SynctestTime
+	if p.Synctests > 0 {
+		passed += gp.bubble.now - p.SynctestBegan
+	}
+	return passed >= simGranularity
 }
 
 // SimCheckSynctest panics as synctest.Test does, if the goroutines of the caller's SimSynctest are

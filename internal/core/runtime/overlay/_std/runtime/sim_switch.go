@@ -129,7 +129,10 @@ func simVisit(pc uintptr, kind SimVisit, scope SimScope) {
 func simSelf() SimSelf {
 	gp := getg()
 	s := &gp.sim
-	return SimSelf{ID: s.id, Lineage: s.lineage, NextChild: simMix(s.lineage, s.children+1), Turns: s.turns, Test: s.test}
+	return SimSelf{
+		ID: s.id, Lineage: s.lineage, NextChild: simMix(s.lineage, s.children+1), Turns: s.turns, Test: s.test,
+		SeesSynctestTime: simSeesSynctestTime(gp),
+	}
 }
 
 // simHold holds the caller back, and reports whether another goroutine has run.
