@@ -14,6 +14,11 @@ import (
 // withPlanLabels runs a world with the seed and plan as goroutine labels. An unrecovered panic ends
 // the program before a failure can be printed, but Go's traceback shows the labels.
 func withPlanLabels(plan faults.Plan, seed uint64, run func()) {
+	if plan.Machine != nil {
+		// Stress reports its own panics, and a long label would slow down runtime.Stack.
+		run()
+		return
+	}
 	showLabels()
 	labels := pprof.Labels("simtest.Options.Seed", strconv.FormatUint(seed, 10), "simtest.Options.Plan", plan.String())
 	pprof.Do(context.Background(), labels, func(context.Context) { run() })

@@ -81,10 +81,13 @@ func dropGroups[Subject, T any](s *Shrinker[Subject], current func() []T, few in
 // tryEach adopts the first of the plans that fails. It runs them on all cores, which does not
 // change the result.
 func (s *Shrinker[Subject]) tryEach(plans ...faults.Plan) bool {
-	plans = slices.DeleteFunc(plans, func(p faults.Plan) bool { return s.passed[Trial{p, s.Trial.Seed}.key()] })
-	for batch := range slices.Chunk(plans, runtime.GOMAXPROCS(0)) {
-		if s.spent() {
-			break
+	for len(plans) > 0 && !s.spent() {
+		// The key of a plan with thousands of switches is costly, so it is made only when needed.
+		var batch []faults.Plan
+		for ; len(plans) > 0 && len(batch) < runtime.GOMAXPROCS(0); plans = plans[1:] {
+			if !s.passed[Trial{plans[0], s.Trial.Seed}.key()] {
+				batch = append(batch, plans[0])
+			}
 		}
 		verdicts := make([]Verdict, len(batch))
 		_ = Each(len(batch), func(i int) error { // it returns no error
