@@ -112,6 +112,9 @@ func (s *testSearch) result(before stress.State, ran runner.Result, refusal erro
 		Parallel: s.subject.test.facts.parallel.Load(),
 		Notes:    s.notes(ran),
 	}
+	for name := range s.subject.test.facts.skippedNames.Range {
+		result.Skipped = append(result.Skipped, name.(string))
+	}
 	result.HasRacePlan = slices.ContainsFunc(ran.Plans, func(p runner.KeptResult) bool { return p.NeedsRace })
 	for _, record := range ran.Records {
 		found, err := s.findingOf(record)
@@ -184,7 +187,7 @@ func (s *testSearch) notes(ran runner.Result) []stress.Note {
 		notes = append(notes, note)
 	}
 	if facts := s.subject.test.facts; facts.ran.Load() && facts.skipped.Load() != nil && len(s.Together) == 0 {
-		add(stress.Incomplete, stress.SometimesSkips)
+		add(stress.Incomplete, "the test skips itself in some runs")
 	}
 	if ran.Differs != nil {
 		add(stress.Incomplete, ran.Differs.String())

@@ -76,6 +76,8 @@ type testFacts struct {
 	parallel atomic.Bool
 	// skipped is the log of a test that has skipped itself.
 	skipped atomic.Pointer[string]
+	// skippedNames has the name of each test and subtest that has done so, as a key.
+	skippedNames sync.Map
 }
 
 func (f *testFacts) add(end hooks.SimTestEnd) {
@@ -201,12 +203,13 @@ func testGoesOn(v finding.Violation, plan faults.Plan) bool {
 }
 
 // followsFromAssertion reports whether a violation is only the consequence of a failed assertion:
-// the exit status, or a panic, a hang or a bare Fail after an assertion that will be reported.
+// the exit status, or a panic, a hang or the FailNow of synctest.Test after one that is reported.
 func (w *World) followsFromAssertion(v finding.Violation) bool {
 	if v.Property == stress.Succeeds {
 		return len(w.violations)+len(w.accepted.met) > 0
 	}
-	return (!v.Assertion || v.Bare) && len(w.violations) > 0
+	endsBubble := v.Bare && strings.HasPrefix(v.Site, "synctest.go:")
+	return (!v.Assertion || endsBubble) && len(w.violations) > 0
 }
 
 func (o *ordinaryTest) build(w *World) {
@@ -248,6 +251,7 @@ func (o *ordinaryTest) build(w *World) {
 			Shuffle:  o.order(w.stores.seed),
 			Parallel: o.parallel,
 		}
+		run.Skipping = func(name string) { o.facts.skippedNames.Store(name, true) }
 		run.Ended = func(end hooks.SimTestEnd) {
 			o.facts.add(end)
 			w.testEnded = true

@@ -61,7 +61,7 @@ func TestAFailureOfALogIsFoundAfterItsLinesHaveMoved(t *testing.T) {
 	inFlakyExample(t)
 	editFile(t, "pool_test.go", "func Test", "\n\n\nfunc Test")
 	out := stressOutputOf(t, exitViolated, "--from", "ci.log", "--no-real-runs", "--budget=10m")
-	wantInOrder(t, out, "reproduced in run ", "pool_test.go:14: 2 of 3 jobs", "only the message or only the line is the same", "switch    at pool.go:23")
+	wantInOrder(t, out, "reproduced in run ", "pool_test.go:14: 2 of 3 jobs", "the line is another", "switch    at pool.go:23")
 
 	out = stressOutputOf(t, exitHolds, "--failure", "no test prints this", "--no-real-runs", "--budget=1s")
 	wantInOrder(t, out, "not reproduced in ", "other failures were met at 1 line")
@@ -252,6 +252,16 @@ func TestAFailureIsNotGoneIfItIsOnlyRewordedHiddenMovedOrSkipped(t *testing.T) {
 		"func TestOther(*testing.T) {}\nfunc TestWaitCountsEveryJob(t *testing.T) { t.Skip()")
 	wantParts(t, stressOutputOf(t, exitUsage, append(flags, "--report=out")...), "not compared: ")
 	wantParts(t, readFile(t, "out/summary.md"), "nothing says that it is fixed")
+}
+
+func TestAFailureOfASubtestIsNotGoneIfItHasBecomeASkip(t *testing.T) {
+	inFlakyExample(t)
+	editFile(t, "pool_test.go", "func TestWaitCountsEveryJob(t *testing.T) {",
+		"func TestWaitCountsEveryJob(t *testing.T) { t.Run(\"row\", check) }\n\nfunc check(t *testing.T) {")
+	commit(t)
+	editFile(t, "pool_test.go", "t.Errorf", "t.Skipf")
+	out := stressOutputOf(t, exitUsage, "--failure", "jobs have finished", "--against", "HEAD", "--no-real-runs", "--budget=2s")
+	wantParts(t, out, "not compared: ", "skips itself in some runs")
 }
 
 func TestAFailureIsNotGoneIfAHelperNowReportsItAtTheCaller(t *testing.T) {

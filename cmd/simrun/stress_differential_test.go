@@ -50,6 +50,7 @@ var flakyTests = map[string]flakyTest{
 	"TestFlakyTimedSleep":       {class: stress.Timing, story: "pause     of"},
 	"TestFlakyTickCount":        {class: stress.Timing, story: "pause     of"},
 	"TestFlakyCountedPolls":     {class: stress.Timing, story: "pause     of 3"},
+	"TestFlakyAfterABubble":     {class: stress.Fails, story: "switch    at schedules_test.go:20"},
 	"TestFlakyShutdown":         {class: stress.Fails, story: "switch    at server.go:"},
 }
 

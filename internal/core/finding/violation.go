@@ -47,8 +47,8 @@ type Violation struct {
 	// Assertion marks a call of t.Error, t.Fatal or their kin. Fatal says that the call ends its
 	// test, and Bare that the call has no message, as t.Fail has none.
 	Assertion, Fatal, Bare bool `json:",omitempty"`
-	// SeesSynctestTime marks an assertion outside synctest.Test, after time has passed inside. The
-	// simulation has one clock for both, so the failure may be its own.
+	// SeesSynctestTime marks an assertion outside synctest.Test, in a test that may have timed
+	// that call. The simulation has one clock for both, so the failure may be its own.
 	SeesSynctestTime bool `json:",omitempty"`
 	// Overdue says that the run had reached a limit, so a longer one might not have the violation.
 	Overdue bool `json:",omitempty"`

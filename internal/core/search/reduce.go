@@ -81,11 +81,13 @@ func dropGroups[Subject, T any](s *Shrinker[Subject], current func() []T, few in
 // tryEach adopts the first of the plans that fails. It runs them on all cores, which does not
 // change the result.
 func (s *Shrinker[Subject]) tryEach(plans ...faults.Plan) bool {
+	taken := map[string]bool{}
 	for len(plans) > 0 && !s.spent() {
 		// The key of a plan with thousands of switches is costly, so it is made only when needed.
 		var batch []faults.Plan
 		for ; len(plans) > 0 && len(batch) < runtime.GOMAXPROCS(0); plans = plans[1:] {
-			if !s.passed[Trial{plans[0], s.Trial.Seed}.key()] {
+			if key := (Trial{plans[0], s.Trial.Seed}).key(); !s.passed[key] && !taken[key] {
+				taken[key] = true
 				batch = append(batch, plans[0])
 			}
 		}

@@ -48,7 +48,7 @@ func (s *Search) record(outcome *finding.Outcome, isFirst bool) {
 		known := s.count(f.Violation)
 		switch {
 		case known.Class == Fails, known.Class == AlwaysFails:
-		case class == Fails && (f.Violation.SeesSynctestTime || (isFirst && s.failsAlways(f))):
+		case class == Fails && isFirst && s.failsAlways(f):
 			s.add(f, AlwaysFails)
 		case class == Fails:
 			s.add(f, Fails)
@@ -163,6 +163,8 @@ func (s *Search) improve(f *finding.Failure, class Class) bool {
 		return false
 	case line.Class == Timing && class == Timing && margin >= line.Margin:
 		return false
+	case class == Fails && f.Violation.SeesSynctestTime && f.Outcome.Plan.Machine != nil:
+		class = AlwaysFails
 	case class == Timing && margin < s.Margin:
 		class = Fails
 	}

@@ -33,9 +33,6 @@ const (
 	DoesNotReplay     = "a failure does not replay, so the test depends on something outside the simulation: "
 )
 
-// SometimesSkips is the subject of a note of the kind Incomplete.
-const SometimesSkips = "the test skips itself in some runs"
-
 // AnyOrder, as Request.Shuffle, lets the seed of each run choose the order of the tests.
 const AnyOrder = -1
 
@@ -146,6 +143,8 @@ type Result struct {
 
 	// Parallel says that the test calls t.Parallel.
 	Parallel bool
+	// Skipped names the tests and subtests that have skipped themselves in some run of the slice.
+	Skipped []string
 	// ReachesChange says that a run of the slice has called a function of Options.Changed.
 	ReachesChange bool
 	// Subtests lists the subtests, if they are better searched one by one.

@@ -53,12 +53,19 @@ func TestATargetMatchesWhateverItsNumbersAre(t *testing.T) {
 		{Symptom{Kind: APanic}, NoSymptom},
 		{Symptom{At: at(12)}, Exact},
 		{Symptom{At: at(1)}, NoSymptom},
-		{Symptom{Kind: AnAssertion, Message: "on Tuesday", At: at(12)}, Moved},
+		{Symptom{Message: "another message", At: at(12)}, NoSymptom},
 		{Symptom{Message: "after", At: at(15), MayHaveMoved: true}, Moved},
 		{Symptom{Message: "after", At: Lines{File: "b_test.go"}, MayHaveMoved: true}, NoSymptom},
 	} {
 		if got := (&Target{Symptoms: []Symptom{c.symptom}}).Match(v); got != c.want {
 			t.Errorf("%+v: %v, want %v", c.symptom, got, c.want)
 		}
+	}
+}
+
+func TestAMessageMatchesWhateverItsDatesAndIDsAre(t *testing.T) {
+	const text = "job 21ec0a6cbbf4df86 was lost at Wed, 11 Feb 2026 10:17:23 UTC"
+	if !hasMessage(text, "job 994a536b4f24d16 was lost at Tue, 29 Dec 2026 15:02:11 UTC") {
+		t.Error("it does not match")
 	}
 }

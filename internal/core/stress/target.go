@@ -60,8 +60,7 @@ type Match int
 // The degrees of Match.
 const (
 	NoSymptom Match = iota
-	// Moved is a failure with the right message at another line of the right file, or one with
-	// another message at the right line.
+	// Moved is a failure with the right message, at another line of the right file.
 	Moved
 	Exact
 )
@@ -134,9 +133,6 @@ func (s Symptom) match(v finding.Violation) Match {
 		return NoSymptom
 	}
 	if !hasMessage(v.Site+": "+v.What, s.Message) {
-		if s.Kind == AnAssertion && s.At.isIn(v.Site) {
-			return Moved // its message may have a date or a random name
-		}
 		return NoSymptom
 	}
 	if s.At.File == "" {
@@ -170,13 +166,15 @@ func hasMessage(text, message string) bool {
 
 // comparableText drops what differs between two runs, or between a terminal and a log.
 func comparableText(text string) string {
-	text = addresses.ReplaceAllString(text, "0")
+	text = hexNumbers.ReplaceAllString(text, "0")
+	text = namesInDates.ReplaceAllString(text, "0")
 	text = strings.Join(strings.Fields(finding.Pattern(text)), " ")
 	return listsOfNumbers.ReplaceAllString(text, "*")
 }
 
 var (
 	folders        = regexp.MustCompile(`\S*[/\\]\b`)
-	addresses      = regexp.MustCompile(`0x[0-9a-fA-F]+`)
+	hexNumbers     = regexp.MustCompile(`0x[0-9a-fA-F]+|\b[0-9a-f]{8,15}\b`) // finding.Pattern has the longer ones
+	namesInDates   = regexp.MustCompile(`\b(Mon|Tue|Wed|Thu|Fri|Sat|Sun|Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)\b`)
 	listsOfNumbers = regexp.MustCompile(`\*([ ,]+\*)+`)
 )

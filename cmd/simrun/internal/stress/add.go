@@ -72,6 +72,7 @@ func (t *Test) addExtent(job slice, result core.Result, took time.Duration) {
 	t.Runs += result.Runs
 	t.Rounds = max(t.Rounds, t.plain.state.Rounds+t.withRace.state.Rounds)
 	t.Concurrent = t.Concurrent || result.State.Concurrent
+	t.skipped = append(t.skipped, result.Skipped...)
 	t.reachesChange = t.reachesChange || result.ReachesChange
 	t.hasRacePlan = t.hasRacePlan || result.HasRacePlan
 	if !job.race {

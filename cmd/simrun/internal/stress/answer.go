@@ -3,6 +3,7 @@ package stress
 // A search that is aimed at one failure, and its answer.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,8 +18,8 @@ import (
 
 // Answer is what an aimed search has besides the finding that matches.
 type Answer struct {
-	// Others counts the lines at which tests have failed in another way.
-	Others int
+	// Others has the lines at which tests have failed in another way.
+	Others []string
 	// Stock is the try with the stock go test, if there was one.
 	Stock *StockRuns
 }
@@ -70,7 +71,11 @@ func (c *Config) searchTarget(ctx context.Context, listener Listener) (*session,
 	s.Answer = &Answer{}
 	best := bestMatch(s.findings())
 	for _, t := range s.Tests() {
-		s.Answer.Others += max(len(t.plain.state.Others), len(t.withRace.state.Others))
+		for _, v := range slices.Concat(t.plain.state.Others, t.withRace.state.Others) {
+			if site := cmp.Or(v.Site, v.Property); !slices.Contains(s.Answer.Others, site) {
+				s.Answer.Others = append(s.Answer.Others, site)
+			}
+		}
 		if t.failsOtherwise() {
 			t.addNote(core.Note{Kind: core.Incomplete, Subject: t.otherFailureText()})
 		}
@@ -115,7 +120,7 @@ func (o *Outcome) answerText() string {
 	case f != nil:
 		fmt.Fprintf(&text, "reproduced in run %d: %s: %s\n", f.Run, f.Test.FullName(), f.Reason())
 		if !f.Exact {
-			text.WriteString("    only the message or only the line is the same, as after an edit\n")
+			text.WriteString("    the message is the same, but the line is another, as after an edit\n")
 		}
 	case stock.Failed():
 		fmt.Fprintf(&text, "reproduced by the stock go test in %s, but not in %s\n",
@@ -134,10 +139,13 @@ func (o *Outcome) answerText() string {
 
 // othersText counts the failures that the search was not aimed at. a may be nil.
 func (a *Answer) othersText() string {
-	if a == nil || a.Others == 0 {
+	const named = 3
+	if a == nil || len(a.Others) == 0 {
 		return ""
 	}
-	return indented("other failures were met at " + page.Plural(a.Others, "line") + "; a search without --from or --failure reports those")
+	const format = "other failures were met at %s, such as %s; a search without --from or --failure reports those"
+	examples := strings.Join(a.Others[:min(len(a.Others), named)], ", ")
+	return indented(fmt.Sprintf(format, page.Plural(len(a.Others), "line"), examples))
 }
 
 // missText describes runs of the stock go test that have passed. s may be nil.

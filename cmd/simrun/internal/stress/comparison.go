@@ -62,8 +62,6 @@ func sideOf(f *Finding, tests []*Test) Side {
 		switch {
 		case t.failsOtherwise():
 			side.Why = t.otherFailureText()
-		case slices.Contains(t.Notes, core.Note{Kind: core.Incomplete, Subject: core.SometimesSkips}):
-			side.Why = core.SometimesSkips // those may be the runs that would fail
 		case t.Status == core.Searched:
 			side.Runs += t.plain.state.Passed
 		default:
@@ -90,11 +88,19 @@ func (t *Test) otherFailureText() string {
 func compared(before *Finding, old []*Test, after *Finding, tree []*Test) Comparison {
 	shown := cmp.Or(after, before)
 	c := Comparison{Test: shown.Test.FullName(), Reason: shown.Reason(), Before: sideOf(before, old), After: sideOf(after, tree)}
+	if after == nil && slices.ContainsFunc(tree, before.isSkippedBy) {
+		c.After = Side{Why: "the test skips itself in some runs or all"} // those may be the failing ones
+	}
 	c.Change = changeOf(c.Before, c.After)
 	if before != nil && after != nil && before.Class == core.Timing && after.Class == core.Fails {
 		c.Change = New
 	}
 	return c
+}
+
+// isSkippedBy reports whether a search has seen a skip of the finding's test, or of its parent.
+func (f *Finding) isSkippedBy(t *Test) bool {
+	return slices.ContainsFunc(t.skipped, func(name string) bool { return strings.HasPrefix(f.testName()+"/", name+"/") })
 }
 
 func changeOf(before, after Side) Change {

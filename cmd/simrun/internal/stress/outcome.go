@@ -81,6 +81,8 @@ type Test struct {
 	unsettled   []*Finding
 	settling    bool
 	hasRacePlan bool
+	// skipped has the test's name and those of its subtests, if they have skipped in some run.
+	skipped []string
 	// reachesChange says that the test runs a changed function, which may be its own.
 	reachesChange bool
 	finished      bool

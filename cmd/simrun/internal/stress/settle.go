@@ -43,6 +43,7 @@ func (s *session) settle(ctx context.Context, p *Package) {
 func (s *session) settleTest(ctx context.Context, t *Test, excuse string) {
 	findings := t.unsettled
 	t.unsettled = nil
+	t.settling = false
 	if excuse != "" && findings[0].Violation.SeesSynctestTime {
 		excuse = "time inside synctest.Test also passes outside it here, which may explain that it fails: "
 	}
@@ -52,7 +53,7 @@ func (s *session) settleTest(ctx context.Context, t *Test, excuse string) {
 	}
 	for _, f := range findings {
 		f.Class = core.Fails
-		f.FailsForReal = true
+		f.FailsForReal = !f.Violation.SeesSynctestTime // that one need not fail in every run
 		t.addFinding(f)
 	}
 	t.plain.closed = t.Complete || len(t.Subtests) > 0

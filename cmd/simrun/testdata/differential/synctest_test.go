@@ -36,3 +36,11 @@ func TestTimesABubble(t *testing.T) {
 		t.Fatal("it has taken an hour")
 	}
 }
+
+// Nothing here depends on the time that the bubble takes.
+func TestFlakyAfterABubble(t *testing.T) {
+	synctest.Test(t, func(*testing.T) { time.Sleep(time.Hour) })
+	if addTwice(loseUpdate) != 2 {
+		t.Fatal("an update is lost")
+	}
+}

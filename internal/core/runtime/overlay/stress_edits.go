@@ -27,6 +27,7 @@ func stressEdits() map[string][]edit {
 			replace("registerCover(deps.InitRuntimeCoverage())", "if simInTest() { return simStart(tests) }; "+
 				"if SimWrap != nil { simWrapAll(deps, tests, fuzzTargets, examples) }; §"),
 			prologue("tRunner", "runtime.SimTestBegins(t.name)"),
+			prologue("(c *common) SkipNow", "c.simSkipping()"),
 			prologue("(t *T) report", "if t.level == 1 { defer runtime.SimTestEnds(t.name, t.Failed()) }"),
 			// Its call of Fail would end the run as a failed assertion, and hide the panic.
 			replace("doPanic := func(err any) {", "§ if simInTest() { didPanic = true; panic(err) };"),

@@ -65,6 +65,9 @@ type SimProcess = struct {
 	// SynctestTime has passed in the calls of synctest.Test that have returned. SynctestBegan is
 	// the start of the others.
 	SynctestTime, SynctestBegan int64
+	// TestUsedClock says that a test has read the clock or set a timer outside synctest.Test, and
+	// TimesSynctest that it had done so before a call of that.
+	TestUsedClock, TimesSynctest bool
 	// ExpiredOfTest is the line of the test's last sleep or deadline that was pending in a pause,
 	// and then fired. ExpiredOther is the same for tickers, and for the timers of other code.
 	ExpiredOfTest, ExpiredOther uintptr
@@ -161,7 +164,7 @@ type SimSelf = struct {
 	Lineage, NextChild uint64
 	Turns              int    // how often it has started or woken
 	Test               string // the test or subtest that it belongs to
-	// SeesSynctestTime says that it is outside synctest.Test, and that time has passed inside.
+	// SeesSynctestTime says that it is outside synctest.Test, and may have noticed the time inside.
 	SeesSynctestTime bool
 }
 
@@ -205,6 +208,8 @@ type SimTestRun = struct {
 	Parallel int
 	// Ended is called for each top-level test that has run.
 	Ended func(SimTestEnd)
+	// Skipping is called when a test or subtest skips itself.
+	Skipping func(name string)
 }
 
 // SimTestEnd describes a top-level test that has ended.

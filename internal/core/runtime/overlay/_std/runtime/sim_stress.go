@@ -22,6 +22,7 @@ func SimWork(pc uintptr) {
 	if p == nil || !p.Test || p.Synctests > 0 || !simMayCallHarness() || simOf(gp).scopeOf(p, pc) != SimAllOperations {
 		return
 	}
+	simNoteClockUse(gp)
 	nanoseconds := SimReadingTime + int64(simChoose(SimClockReading, pc)%1000)
 	if simCount(); p.Operations <= simPatience && gp.sim.polled != gp.bubble.now {
 		gp.bubble.now += nanoseconds
@@ -37,6 +38,7 @@ func SimSynctest(run func()) {
 	if p.Synctests++; p.Synctests == 1 {
 		p.ClockOffset = year2000 - gp.bubble.now
 		p.SynctestBegan = gp.bubble.now
+		p.TimesSynctest = p.TestUsedClock
 	}
 	gp.sim.synctest = new(byte)
 	defer func() {
@@ -55,11 +57,18 @@ func SimSynctest(run func()) {
 	}
 }
 
-// simSeesSynctestTime reports whether a goroutine is outside SimSynctest, although time has passed
-// inside. A real bubble would have had a clock of its own.
+// simNoteClockUse is called when a goroutine reads the clock or sets a timer.
+func simNoteClockUse(gp *g) {
+	if p := gp.sim.process; p != nil && gp.sim.test != "" && gp.sim.synctest == nil {
+		p.TestUsedClock = true
+	}
+}
+
+// simSeesSynctestTime reports whether a goroutine outside SimSynctest may have noticed the time
+// that has passed inside. A real bubble would have had a clock of its own.
 func simSeesSynctestTime(gp *g) bool {
 	p := gp.sim.process
-	if p == nil || gp.sim.synctest != nil {
+	if p == nil || gp.sim.synctest != nil || !p.TimesSynctest {
 		return false
 	}
 	passed := p.SynctestTime

@@ -197,6 +197,7 @@ func simSetTimer(t *timer, when int64) {
 	gp := getg()
 	p := gp.sim.process
 	t.sim.setter, t.sim.site = p, 0
+	simNoteClockUse(gp)
 	if p != nil && p.SettingTimer != nil && simMayCallHarness() {
 		t.sim.site, t.sim.ofTest = p.SettingTimer()
 		t.sim.pausesEnded = p.PausesEnded

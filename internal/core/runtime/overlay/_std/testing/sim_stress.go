@@ -55,6 +55,15 @@ func (c *common) simFail(fatal bool) {
 	}
 }
 
+func (c *common) simSkipping() {
+	if !simInTest() {
+		return
+	}
+	if run, ok := runtime.SimCurrent().Locals["testing"].(*runtime.SimTestRun); ok {
+		run.Skipping(c.name)
+	}
+}
+
 // simIsTooLate reports whether go test panics if the test logs now.
 func (c *common) simIsTooLate() bool {
 	return simInTest() && runtime.SimCurrent().Realistic && c.destination() == nil
