@@ -156,7 +156,7 @@ func fillQueue(queue chan<- int, stop <-chan struct{}) {
 		case <-stop:
 			return
 		case queue <- 1:
-		default:
+		default: //lint:ignore SA5004 it is meant to spin
 		}
 	}
 }
