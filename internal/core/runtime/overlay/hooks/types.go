@@ -164,8 +164,6 @@ type SimSelf = struct {
 	Lineage, NextChild uint64
 	Turns              int    // how often it has started or woken
 	Test               string // the test or subtest that it belongs to
-	// SeesSynctestTime says that it is outside synctest.Test, and may have noticed the time inside.
-	SeesSynctestTime bool
 }
 
 // SimTurn is a scheduling decision: a goroutine starts or resumes, after its operation at PC.
@@ -195,6 +193,9 @@ type SimSwitchHooks = struct {
 	Trace func(into []SimTurn)
 	// Checksum returns a hash of all turns so far, and those that were traced.
 	Checksum func() (uint64, []SimTurn)
+	// SeesSynctestTime reports whether the caller is outside synctest.Test, and may have noticed
+	// the time that has passed inside.
+	SeesSynctestTime func() bool
 }
 
 // SimTestRun says which tests a process runs, and gets what becomes of them.

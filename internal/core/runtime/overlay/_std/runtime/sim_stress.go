@@ -64,9 +64,10 @@ func simNoteClockUse(gp *g) {
 	}
 }
 
-// simSeesSynctestTime reports whether a goroutine outside SimSynctest may have noticed the time
-// that has passed inside. A real bubble would have had a clock of its own.
-func simSeesSynctestTime(gp *g) bool {
+// simSeesSynctestTime reports whether the caller is outside SimSynctest, and may have noticed the
+// time that has passed inside. A real bubble would have had a clock of its own.
+func simSeesSynctestTime() bool {
+	gp := getg()
 	p := gp.sim.process
 	if p == nil || gp.sim.synctest != nil || !p.TimesSynctest {
 		return false

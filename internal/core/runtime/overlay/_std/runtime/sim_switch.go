@@ -129,10 +129,7 @@ func simVisit(pc uintptr, kind SimVisit, scope SimScope) {
 func simSelf() SimSelf {
 	gp := getg()
 	s := &gp.sim
-	return SimSelf{
-		ID: s.id, Lineage: s.lineage, NextChild: simMix(s.lineage, s.children+1), Turns: s.turns, Test: s.test,
-		SeesSynctestTime: simSeesSynctestTime(gp),
-	}
+	return SimSelf{ID: s.id, Lineage: s.lineage, NextChild: simMix(s.lineage, s.children+1), Turns: s.turns, Test: s.test}
 }
 
 // simHold holds the caller back, and reports whether another goroutine has run.
@@ -170,6 +167,8 @@ func simSwitchHooks() SimSwitchHooks {
 		Checksum:  func() (uint64, []SimTurn) { w := simOf(getg()); return w.checksum, w.turns },
 		DelayNext: func(span int64) { getg().sim.delay = span },
 		Alone:     simAlone,
+
+		SeesSynctestTime: simSeesSynctestTime,
 	}
 }
 
