@@ -94,6 +94,8 @@ func TestWhatTheSimulationMissesIsTriedWithTheStockGoTest(t *testing.T) {
 	wantParts(t, stressOutputOf(t, exitUsage, flags...), "real runs of the working tree fail in another way")
 	editFile(t, "pool_test.go", `t.Error("reworded"`, `t.Skip(); t.Error("reworded"`)
 	wantParts(t, stressOutputOf(t, exitUsage, flags...), "the working tree skips TestChild")
+	editFile(t, "pool_test.go", `t.Skip(); t.Error("reworded"`, `t.Run("row", func(t *testing.T) { t.Skip() }); t.Log("reworded"`)
+	wantParts(t, stressOutputOf(t, exitUsage, flags...), "real runs of the working tree skip a test")
 }
 
 func TestALongerSleepIsNoFix(t *testing.T) {

@@ -135,7 +135,7 @@ func (s *session) compareWithStock(ctx context.Context, old *StockRuns) (*Outcom
 	comparison := Comparison{Test: "go test -run " + s.Run, Reason: "the given failure", Before: old.side()}
 	f := s.answer()
 	if f == nil || f.Class == core.Timing {
-		s.Answer.Stock = s.tryStock(ctx)
+		s.Answer.Stock = s.tryStock(ctx, "-v")
 		comparison.After = s.Answer.Stock.side()
 	} else {
 		comparison.After = sideOf(f, nil)
@@ -168,6 +168,8 @@ func (s *session) changeSinceStock(old *StockRuns, after Side) (Change, error) {
 		return Unknown, errors.New("real runs of the working tree fail in another way")
 	case len(skipped) > 0:
 		return Unknown, errors.New("the working tree skips " + skipped[0].Name)
+	case s.Answer.Stock.Skips:
+		return Unknown, errors.New("real runs of the working tree skip a test")
 	case after.Runs < enough*old.Runs:
 		return Unknown, errors.New("too few real runs of the working tree to tell; raise --budget")
 	}

@@ -29,6 +29,8 @@ type StockRuns struct {
 	Runs int
 	// Others counts the runs that have failed in another way, each in a process of its own.
 	Others int
+	// Skips says that a test or subtest has skipped itself. Only the flag -v shows that.
+	Skips bool
 	// Output is that of the run which has failed in the given way. It is empty if none has.
 	Output  string
 	Command string
@@ -176,14 +178,14 @@ func (o *Outcome) notSimulatedText() string {
 }
 
 // tryStock repeats the selected tests with the stock toolchain, for what is left of the budget and
-// half a budget more.
-func (s *session) tryStock(ctx context.Context) *StockRuns {
+// half a budget more. The flags are those of go test.
+func (s *session) tryStock(ctx context.Context, flags ...string) *StockRuns {
 	packages := slices.DeleteFunc(slices.Clone(s.Outcome.Packages), func(p *Package) bool { return len(p.Tests) == 0 })
 	limit := s.budget.left(1) + s.Budget/2
 	result := &StockRuns{}
 	for _, p := range packages {
 		test := s.realTest(p, false)
-		test.Flags = append([]string{"-run=" + s.Run}, test.Flags...)
+		test.Flags = slices.Concat([]string{"-run=" + s.Run}, flags, test.Flags)
 		s.announce("running the tests of %s for real (--no-real-runs prevents that)", p.ImportPath)
 		binary, err := confirm.Build(ctx, test)
 		if err != nil {
@@ -229,6 +231,7 @@ func (s *session) repeatStock(ctx context.Context, binary *confirm.Binary, limit
 			count, mayGrow = 1, false
 		default:
 			result.Runs += count
+			result.Skips = result.Skips || strings.Contains(outcome.Output, "--- SKIP: ")
 			longest = max(longest, outcome.Took)
 			if mayGrow && outcome.Took < time.Second {
 				count *= 2
