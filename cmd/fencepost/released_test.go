@@ -9,7 +9,7 @@ import (
 // The files record what each release accepted. Never regenerate them.
 func TestReleasedCommandsAndFlags(t *testing.T) {
 	var text []byte
-	for _, release := range []string{"0182653d", "8f79ceb7", "9163689b", "e135b990", "1858921c"} {
+	for _, release := range []string{"0182653d", "8f79ceb7", "9163689b", "e135b990", "1858921c", "8bad2db9"} {
 		lines, err := os.ReadFile("testdata/flags-" + release + ".txt")
 		if err != nil {
 			t.Fatal(err)

@@ -71,6 +71,54 @@ func TestReleasedPlansWithSwitchesFindTheirBugs(t *testing.T) {
 	}
 }
 
+func TestReleasedPlansOfTheRealisticMachineFindTheirBugs(t *testing.T) {
+	inReleasedModule(t, "8bad2db9")
+	results, _ := stressResults(t, exitViolated, "--no-real-runs", "--margin=1s", "-skip", "Alternation|DataRace|NextMonth|Sound")
+	for test, bug := range map[string]string{
+		"TestErrorPathOfFile":   "code.go:57: the test is deadlocked",
+		"TestErrorPathOfSocket": "code.go:69: test panics",
+		"TestFaultyExpiry":      "code.go:41: test panics",
+		"TestFaultyLargeRead":   "the message is incomplete",
+		"TestFaultyLostUpdate":  "total is 1",
+		"TestFaultyLostWakeUp":  "the test is deadlocked",
+		"TestFaultyMapOrder":    "the pears come first",
+		"TestFaultyRandomNames": "two names collide",
+		"TestFaultyRelease":     "still busy",
+		"TestFaultySelect":      "the cancellation was not noticed",
+		"TestFaultyShutdown":    "the connection is not idle yet",
+		"TestFaultyStartOrder":  "the goroutines run in reverse order",
+		"TestTimingLateStart":   "the worker has not started",
+	} {
+		wantBugInFirstRun(t, results, test, bug)
+	}
+}
+
+// Release 8bad2db9 wrote the shards in its module. Only the name of the home folder was changed.
+func TestReleasedShardsOfStressAreMerged(t *testing.T) {
+	for search, want := range map[string][]string{
+		"stress": {
+			"--- FAIL: example.com/kept TestFaultyLostUpdate", "kept_test.go:20        mu.Lock()",
+			"confirmed with the stock Go runtime, 5 of 5 runs", "--- FAIL: example.com/kept TestFaultyExpiry",
+			"--- TIMING: example.com/kept TestTimingLateStart: margin 2ms",
+			"2 fail, 1 depend on timing, 0 not simulated, 1 skipped, 1 pass", "2 causes:",
+		},
+		"against": {"new: example.com/kept TestFaultyExpiry", "unchanged: example.com/kept TestFaultyRelease"},
+	} {
+		shard := "testdata/released/8bad2db9/" + search + "-shard-"
+		folder := t.TempDir()
+		exit, out, problems := simrun("merge", shard+"0.json", shard+"1.json", "--report", folder, "--patches", folder)
+		if exit != exitViolated {
+			t.Errorf("%s: exit %d: %s", search, exit, problems)
+		}
+		wantParts(t, out, want...)
+		for _, pattern := range []string{"*TestFaultyExpiry*.html", "*.patch"} {
+			if files, _ := filepath.Glob(filepath.Join(folder, pattern)); len(files) == 0 {
+				t.Errorf("%s: no file matches %s", search, pattern)
+			}
+		}
+	}
+}
+
 func TestReleasedPlanOfADataRaceFindsIt(t *testing.T) {
 	if !*allCases {
 		t.Skip("with -all it builds the standard library with -race")
@@ -89,11 +137,15 @@ func wantBugInFirstRun(t *testing.T, results map[string]searched.Result, test, b
 }
 
 func TestReleasedJSONFieldsOfStress(t *testing.T) {
-	fields, err := textfile.Read("testdata/released/1858921c/stress-json.txt", textfile.Plan)
-	if err != nil {
-		t.Fatal(err)
+	var fields string
+	for _, release := range []string{"1858921c", "8bad2db9"} {
+		text, err := textfile.Read("testdata/released/"+release+"/stress-json.txt", textfile.Plan)
+		if err != nil {
+			t.Fatal(err)
+		}
+		fields += text
 	}
-	inReleasedModule(t, "1858921c")
+	inReleasedModule(t, "8bad2db9")
 	exit, out, problems := simrun("stress", "--json", "--no-race", "--budget=10h", "--timeout=10m",
 		"--keep", "--report=out", "--patches=patches", "-run", "Expiry|LostUpdate|LostWakeUp|OfFile")
 	if exit != exitViolated {

@@ -22,7 +22,7 @@ import (
 
 func releasedLines(t *testing.T, name string) (lines []string) {
 	t.Helper()
-	for _, release := range []string{".", "0182653d", "8f79ceb7", "9163689b", "e135b990", "1858921c"} {
+	for _, release := range []string{".", "0182653d", "8f79ceb7", "9163689b", "e135b990", "1858921c", "8bad2db9"} {
 		text, err := textfile.Read(filepath.Join("testdata/released", release, name), textfile.Plan)
 		if err != nil {
 			t.Fatal(err)
@@ -96,7 +96,7 @@ func TestReleasedFlags(t *testing.T) {
 }
 
 func TestReleasedGateFiles(t *testing.T) {
-	for _, name := range []string{"init.yaml", "every-key.yaml", "9163689b/init.yaml", "e135b990/init.yaml", "1858921c/init.yaml"} {
+	for _, name := range []string{"init.yaml", "every-key.yaml", "9163689b/init.yaml", "e135b990/init.yaml", "1858921c/init.yaml", "8bad2db9/init.yaml"} {
 		if _, err := gate.Read("testdata/released/"+name, gateCommands); err != nil {
 			t.Error(err)
 		}

@@ -33,7 +33,7 @@ func KeptPlanFails(t *testing.T, invariant string, build func(*simtest.World)) {
 	}
 	check := &Recorder{TB: t}
 	simtest.Check(check, defaults, build)
-	for _, path := range keptPlans(t) {
+	for _, path := range KeptPlans(t) {
 		if needs := NeedsOtherVersion[filepath.Base(path)]; needs != "" {
 			t.Logf("%s is not required to find its bug: it was found with %s", path, needs)
 			continue
@@ -55,8 +55,8 @@ func KeptPlanFails(t *testing.T, invariant string, build func(*simtest.World)) {
 
 var foundItsBug sync.Map // by path
 
-// keptPlans lists the files that name the test.
-func keptPlans(t *testing.T) (paths []string) {
+// KeptPlans lists the files that name the test.
+func KeptPlans(t testing.TB) (paths []string) {
 	all, _ := filepath.Glob("testdata/simtest/*/*.txt") // the pattern is valid
 	for _, path := range all {
 		text, err := os.ReadFile(path)

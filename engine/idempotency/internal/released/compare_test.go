@@ -89,6 +89,7 @@ var corrected = map[string]struct{ inFirstRun, inSecondRun []string }{
 			"for a codec that normalizes: refused",
 		},
 	},
+	"8bad2db9": {},
 }
 
 func TestAnApplicationSeesTheSameInEveryRelease(t *testing.T) {
