@@ -365,6 +365,10 @@ const AnyProcess = "any"
 // All, as Fault.Count, means every notification from Fault.Occurrence on.
 const All = -1
 
+// Forever, as the span of a Stall, makes a call that never returns. A plan has it as span=forever.
+// Unlike any shorter fault, it does not keep the run from ending.
+const Forever = faultspec.Forever
+
 // ErrInvalid is wrapped by every error about an invalid fault or plan.
 var ErrInvalid = errors.New("faults: invalid")
 
@@ -382,6 +386,8 @@ func (f Fault) Validate() error {
 		return fmt.Errorf("%w: %s: span %v must not be negative", ErrInvalid, f.Kind, f.Span)
 	case entry.Most > 0 && max(f.Span, -f.Span) > entry.Most:
 		return fmt.Errorf("%w: %s: span %v must be at most %v", ErrInvalid, f.Kind, f.Span, entry.Most)
+	case f.Span == Forever && f.Kind != Stall:
+		return fmt.Errorf("%w: %s: only a stall can last forever", ErrInvalid, f.Kind)
 	case f.Span != 0 && entry.Span == "":
 		return fmt.Errorf("%w: %s: span %v is given, but this kind takes none", ErrInvalid, f.Kind, f.Span)
 	case f.Span == 0 && entry.Span != "" && entry.Zero == "":

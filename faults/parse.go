@@ -51,13 +51,26 @@ func (p *Plan) parseLine(line string) error {
 	case words[0] == "machine":
 		p.Machine = &Machine{}
 		return p.Machine.parseLine(words)
+	case words[0] == "scene":
+		return p.parseScene(words)
 	case words[0] == "choose":
 		var choice Choice
 		err := parseIntFields("choice", words[1:], map[string]*int{"step": &choice.Step, "take": &choice.Take})
 		p.Choices = append(p.Choices, choice)
 		return cmp.Or(err, Plan{Choices: []Choice{choice}}.Validate())
 	}
-	return fmt.Errorf("%w: %.80q must begin with schedule, fault, choose, workload, setting or op, or with goroutines, switch or machine", ErrInvalid, line)
+	return fmt.Errorf("%w: %.80q must begin with schedule, fault, choose, workload, setting or op, or with goroutines, switch, machine or scene", ErrInvalid, line)
+}
+
+func (p *Plan) parseScene(words []string) error {
+	if len(words) != 2 || words[1] == "" {
+		return fmt.Errorf("%w: scene takes one name, such as backlog", ErrInvalid)
+	}
+	if p.Scene != "" {
+		return fmt.Errorf("%w: a plan has one scene, and this one has %q already", ErrInvalid, p.Scene)
+	}
+	p.Scene = words[1]
+	return nil
 }
 
 // ParseFault reads the words of a fault: its kind, and unquoted fields like process=worker-1.

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
 
@@ -58,6 +59,9 @@ type Plan struct {
 	Goroutines *Interleaving `json:",omitempty"`
 	// Machine describes the machine of an ordinary test. With nil it is an ideal one.
 	Machine *Machine `json:",omitempty"`
+	// Scene names the short workload of a crash table that the run plays, such as "backlog". Without
+	// one, the run plays the workload of the general search.
+	Scene string `json:",omitempty"`
 }
 
 // Size returns the number of faults and choices, which shrinking minimizes.
@@ -122,7 +126,7 @@ func (f Fault) String() string {
 		field("peers", f.Peers)
 	}
 	if f.Span != 0 {
-		field("span", f.Span.String())
+		field("span", faultspec.FormatSpan(f.Span))
 	}
 	return b.String()
 }
@@ -144,5 +148,8 @@ func (p Plan) String() string {
 		fmt.Fprintf(&b, "choose step=%d take=%d\n", choice.Step, choice.Take)
 	}
 	b.WriteString(p.Machine.String() + p.Goroutines.String() + p.Workload.String())
+	if p.Scene != "" {
+		fmt.Fprintf(&b, "scene %s\n", textfile.Quote(p.Scene))
+	}
 	return b.String()
 }

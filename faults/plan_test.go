@@ -127,3 +127,20 @@ func TestPointsBetweenCallsAreValidated(t *testing.T) {
 		}
 	}
 }
+
+func TestSceneAndEndlessStallSurviveTheirText(t *testing.T) {
+	const text = "fault stall process=w point=redis.eval position=before occurrence=1 span=forever\nscene backlog\n"
+	plan, err := Parse(text)
+	if err != nil || plan.Scene != "backlog" || plan.Faults[0].Span != Forever || plan.String() != text {
+		t.Errorf("got %q, %v", plan, err)
+	}
+	for text, want := range map[string]string{
+		"scene":                             "takes one name",
+		"scene a\nscene b":                  `has "a" already`,
+		"freeze point=time.1s span=forever": "only a stall",
+	} {
+		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: want %q, got %v", text, want, err)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
@@ -98,7 +99,9 @@ func (w *World) extendLimit() time.Duration {
 	}
 	lease := w.lease
 	for _, fault := range w.faults {
-		lease = max(lease, fault.Span*4/5)
+		if fault.Span != faults.Forever {
+			lease = max(lease, fault.Span*4/5)
+		}
 	}
 	for _, d := range leases(w.core.Journal()) {
 		lease = max(lease, d)
@@ -123,7 +126,7 @@ func (w *World) extendLimit() time.Duration {
 // calmSince returns when the faults that have fired so far are over.
 func (w *World) calmSince() (calm time.Duration) {
 	for _, event := range w.core.Journal().Events {
-		if fault, is := event.Data.(*journal.Fault); is {
+		if fault, is := event.Data.(*journal.Fault); is && fault.Span != faults.Forever {
 			calm = max(calm, event.Time+fault.Span)
 		}
 	}

@@ -41,7 +41,7 @@ func oneLongerFault(p faults.Plan, fails func(faults.Plan) bool) faults.Plan {
 func isOutage(fault faults.Fault) bool {
 	entry, _ := faults.Lookup(fault.Kind)
 	d, _ := injection.Lookup(fault.Kind)
-	return fault.Span > 0 && !entry.Signed && !d.FixedSpan && d.Lasts == injection.ForItsSpan
+	return fault.Span > 0 && fault.Span != faults.Forever && !entry.Signed && !d.FixedSpan && d.Lasts == injection.ForItsSpan
 }
 
 // simplerKinds tries the plainer kind of each fault that has one. A process that never restarts

@@ -26,6 +26,9 @@ func shorterSpans(p faults.Plan, fails func(faults.Plan) bool) faults.Plan {
 		if d, _ := injection.Lookup(fault.Kind); entry.Zero != "" || d.FixedSpan { // Zero: as the restart delay of a crash
 			continue
 		}
+		if fault.Span == faults.Forever { // a call that does return is another fault
+			continue
+		}
 		high, _ := slices.BinarySearch(roundSpans, fault.Span.Abs())
 		for low := 0; low < high; {
 			middle, candidate := (low+high)/2, p

@@ -58,6 +58,9 @@ func Fault(fault faults.Fault, explain bool) string {
 	if explain {
 		text, separator = text+": "+explanation(fault, entry), "; "
 	}
+	if fault.Span == faults.Forever {
+		return text + separator + "never returns"
+	}
 	if fault.Span != 0 {
 		text += separator + entry.Span + " " + fault.Span.String()
 	}

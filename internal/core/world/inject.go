@@ -124,8 +124,12 @@ func (t *Task) Take(kind faults.Kind) (fault faults.Fault, fired bool) {
 	return fault, fired
 }
 
-// HoldRun calls onEnd after a fault's duration, and keeps the run open until then.
+// HoldRun calls onEnd after a fault's duration, and keeps the run open until then. No run waits for
+// a fault that never ends.
 func (w *World) HoldRun(span time.Duration, onEnd func()) *timer {
+	if span >= faults.Forever {
+		return w.After(span, onEnd)
+	}
 	return w.startFaultTimer(&w.activeFaults, span, onEnd)
 }
 

@@ -176,5 +176,13 @@ func (p *Process) terminate(position faults.Position, grace time.Duration) {
 	})
 }
 
+// Retire stops the process for good, as a deployment does when it scales down: SIGTERM, and SIGKILL
+// after the grace period. That is no fault, and the process does not restart.
+func (p *Process) Retire() {
+	p.retired = true
+	p.stopUserCode()
+	p.world.After(gracePeriod, func() { p.Kill(DiedByExit, 0) })
+}
+
 // updateOS publishes the process's clock offset and frozen state to its user goroutines.
 func (p *Process) updateOS() { p.instance.os.Set(p.clock.offset, p.frozen > 0) }

@@ -30,6 +30,7 @@ type Process struct {
 	incarnation      int
 	started          time.Duration
 	dead             bool
+	retired          bool          // see Retire
 	frozen           int           // number of active freezes
 	thawed           time.Duration // when it thawed last
 	tasks            []*Task
@@ -142,8 +143,7 @@ func (p *Process) start() {
 	p.started, p.tasks, p.parked = w.now, nil, nil
 	p.instance = &Instance{process: p}
 	w.config.Plugin.ProcessStarted(p)
-	life := &journal.Life{Number: p.incarnation, InShutdown: w.closing}
-	w.Record(journal.Event{Kind: journal.ProcessStarted, Process: p.index, Data: life})
+	w.Record(journal.Event{Kind: journal.ProcessStarted, Process: p.index, Data: &journal.Life{Number: p.incarnation}})
 	inst := p.instance
 	inst.inMain = true
 	w.Spawn(p, "main", func() {
@@ -182,7 +182,7 @@ func (p *Process) Kill(reason string, restart time.Duration) {
 	w.Record(journal.Event{Kind: journal.ProcessDied, Process: p.index, Data: &journal.End{Reason: reason}})
 	p.unwind()
 	w.config.Plugin.ProcessDied(p)
-	if restart > 0 {
+	if restart > 0 && !p.retired {
 		p.restart = w.HoldRun(restart, p.start)
 	}
 }

@@ -98,7 +98,7 @@ func (s *Spec) set(key, value string) (err error) {
 			err = errors.New("must be a positive number, or all")
 		}
 	case "span", "for":
-		s.Span, err = duration(value)
+		s.Span, err = span(value)
 	case "after":
 		s.After, err = duration(value)
 	case "code":
@@ -118,6 +118,27 @@ func Number(text string) (int, error) {
 		return 0, errors.New("must be a whole number")
 	}
 	return n, nil
+}
+
+// Forever is the span of a fault that never ends. It is about 18 years, so that sums of a few spans
+// do not overflow, and no round number, so that no other span equals it.
+const Forever time.Duration = 1 << 59
+
+const foreverText = "forever"
+
+// FormatSpan formats a span as in a plan.
+func FormatSpan(span time.Duration) string {
+	if span == Forever {
+		return foreverText
+	}
+	return span.String()
+}
+
+func span(text string) (time.Duration, error) {
+	if text == foreverText {
+		return Forever, nil
+	}
+	return duration(text)
 }
 
 func duration(text string) (time.Duration, error) {
