@@ -44,6 +44,9 @@ func (t TestTable) markdown() string {
 		b.WriteString("\n")
 	}
 	fmt.Fprintf(&b, "\n%s\n", escapeCell(t.Table.Legend()))
+	for _, note := range t.Table.Notes() {
+		fmt.Fprintf(&b, "\n%s\n", escapeCell(note))
+	}
 	if commands.Len() > 0 {
 		fence := fenceFor(commands.String())
 		fmt.Fprintf(&b, "\n<details><summary>The commands that print the timelines</summary>\n\n%stext\n%s%s\n\n</details>\n",

@@ -1,7 +1,6 @@
 package sim
 
-// User code may close an engine before its process ends, and a process closes its engines in turn.
-// The journal then says which engine it was.
+// User code may close an engine before its process ends. The journal then says which engine it was.
 
 import (
 	"slices"
@@ -21,13 +20,18 @@ type engineLifetime struct {
 	topics  []string
 	tasks   []int
 	running int  // counts the tasks that have not ended
-	closing bool // the journal has its Close
+	closing bool // user code has called Close
 }
 
 // Track implements observe.Tracker.
 func (h *simulatedHost) Track() observe.Lifetime { return &engineLifetime{host: h} }
 
 func closedByUser(eng observe.Engine) bool { return eng.Lifetime.(*engineLifetime).closing }
+
+// closedAnEngine reports whether user code has closed an engine of the current incarnation.
+func (p *Process) closedAnEngine() bool {
+	return slices.ContainsFunc(p.lifetimes, func(l *engineLifetime) bool { return l.closing })
+}
 
 func (l *engineLifetime) Go(name string, run func()) {
 	task := l.host.spawn(name, func() {

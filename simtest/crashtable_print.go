@@ -99,12 +99,19 @@ func (s *worldSearch) printTable() {
 	if s.report.Status != Failed {
 		s.report.searched.options.alsoWithoutV(text)
 	}
+	// test2json takes only short lines for attributes, so the gate gets the table in parts.
 	for _, cell := range table.Cells {
-		cell.What = clip.To(cell.What, 400) // test2json takes only short lines for attributes
-		one := CrashTable{Title: table.Title, Page: table.Page, Cells: []CrashCell{cell}}
-		if data, err := json.Marshal(one); err == nil {
-			attribute.Set(s.t, attribute.Cell, string(data))
-		}
+		cell.What = clip.To(cell.What, 400)
+		s.sendPart(CrashTable{Title: table.Title, Page: table.Page, Cells: []CrashCell{cell}})
+	}
+	for _, claim := range table.Claims {
+		s.sendPart(CrashTable{Title: table.Title, Claims: []CrashClaim{claim}})
+	}
+}
+
+func (s *worldSearch) sendPart(part CrashTable) {
+	if data, err := json.Marshal(part); err == nil {
+		attribute.Set(s.t, attribute.Cell, string(data))
 	}
 }
 

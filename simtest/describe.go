@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
@@ -110,6 +111,8 @@ func replayOptions(failure *finding.Failure) string {
 	switch {
 	case strings.Contains(plan, "`"):
 		return fmt.Sprintf("Options{%s, Plan: %q}%s", fields, plan, through)
+	case plan != "" && plan == faults.Plan{Scene: failure.Outcome.Plan.Scene}.String():
+		return fmt.Sprintf("This happens without any fault, with Options{%s, Plan: %q}%s.", fields, strings.TrimSpace(plan), through)
 	case plan != "":
 		return fmt.Sprintf("Options{%s, Plan: `\n%s`}%s", fields, plan, through)
 	case fields+through != "Seed: 1":

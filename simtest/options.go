@@ -38,13 +38,14 @@ type Options struct {
 	// Plan, if set, is the only plan to run. Paste it from a failure, or write it in the syntax of
 	// [faults.Parse]. Check fails if one of its faults is not triggered or has no effect.
 	Plan string
-	// Budget bounds the search, in real time. Default 20 s, or FENCEPOST_BUDGET. In a world with an
-	// engine, the default begins only after the crash at every step. Shrinking all failures gets
-	// what the search has left, and half a budget or 5 s on top.
+	// Budget bounds the search, in real time. Default 20 s, or FENCEPOST_BUDGET. The default begins
+	// only after a crash table, or after the crash at every step of an engine. Shrinking all
+	// failures gets what the search has left, and half a budget or 5 s on top.
 	Budget time.Duration
 	// Limit is the virtual time at which a run is shut down, at least 1 ms. Default 4 hours with an
 	// engine. Without one it is 5 minutes, or three times the longest lease or fault. A run with
-	// many faults, or with a [Workload], gets time to recover on top.
+	// many faults, or with a [Workload], gets time to recover on top. It does not cut a scene of a
+	// crash table short.
 	Limit time.Duration
 	// Lease is how long a crashed process can keep holding a resource, such as a lock. The search
 	// includes faults that last longer. By default it is inferred from the documents and commands

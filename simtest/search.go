@@ -149,18 +149,26 @@ func (h *searcher) countCauses() int {
 // only by a budget that the user has set.
 func (h *searcher) everyCrash() {
 	o := h.subject.options
-	if o.defaultBudget {
-		h.Deadline = time.Time{}
-		defer func() {
-			h.Deadline = time.Now().Add(o.Budget)
-			h.subject.seen.deadline.Store(new(h.Deadline))
-		}()
-	}
+	defer h.suspendDefaultBudget()()
 	h.report.Windows = len(search.Windows(h.Baseline))
 	if missed := h.EveryCrash(); missed > 0 {
 		h.report.Cut = fmt.Sprintf("%d crashes never reached their injection point, since runs differ", missed)
 	}
 	if o.Pairs {
 		h.SecondCrashes()
+	}
+}
+
+// suspendDefaultBudget lifts the deadline until begin is called, which starts the whole budget
+// anew. It leaves a budget that the user has set alone.
+func (h *searcher) suspendDefaultBudget() (begin func()) {
+	o := h.subject.options
+	if !o.defaultBudget {
+		return func() {}
+	}
+	h.Deadline = time.Time{}
+	return func() {
+		h.Deadline = time.Now().Add(o.Budget)
+		h.subject.seen.deadline.Store(new(h.Deadline))
 	}
 }

@@ -166,11 +166,11 @@ func (s subject) runSearch() (*Report, error) {
 	if s.options.KeepGoing {
 		report.failures = distinctFindings(report.failures)
 	}
-	if len(report.failures) > 0 && h.table != nil {
+	if len(report.failures) > 0 && h.table != nil && !h.table.TableDespiteFailure {
 		report.warn(fmt.Sprintf(failsWithoutFaults, h.table.Title))
 		return report, nil
 	}
-	if len(report.failures) > 0 && (!s.options.KeepGoing || baseline.Journal.Ended() == interrupted) {
+	if len(report.failures) > 0 && h.table == nil && (!s.options.KeepGoing || baseline.Journal.Ended() == interrupted) {
 		return report, nil
 	}
 	if err = h.search(baseline.Journal); len(report.failures) > 0 && errors.Is(err, ErrNothingHappens) {

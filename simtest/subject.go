@@ -100,7 +100,7 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 	hosts, loopback := kernel.Missing()
 	if !isFaultFree(plan) {
 		loopback = nil // a fault may have kept the process from listening
-	} else {
+	} else if plan.Scene == "" {
 		ready := cmp.Or(time.Duration(w.ready.Load()), w.sdk.ready)
 		o.scope.Store(&scope{w.drivers, w.expendable, ready, w.until != nil, w.limit(), slices.Sorted(maps.Keys(w.servers)), w.healedAt, w.chosen != nil, w.shapes(), w.operations})
 	}
@@ -175,6 +175,10 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	w.machine = plan.Machine
 	w.paused = stress.TotalPause(plan)
 	w.table.patient = s.patient
+	w.table.scene = plan.Scene
+	if plan.Scene != "" && w.explicitLimit < defaultLimit {
+		w.explicitLimit = 0 // it was chosen for another workload, and the observer ends a scene
+	}
 	kernel := simos.Begin(w.kernelConfig(seed, s))
 	w.storage = storageOf(kernel)
 	defer func() { err = cmp.Or(err, w.storage.Close()) }()
@@ -207,6 +211,9 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	if w.populate(s.build); w.misuse != nil {
 		return nil, w.misuse
 	}
+	if plan.Scene != "" && w.table.run == nil {
+		return nil, fmt.Errorf("%w: the plan's line \"scene\" is only for queuetest and locktest", ErrInvalid)
+	}
 	if s.seen.roles.Load() == nil {
 		s.seen.roles.Store(new(w.roles()))
 	}
@@ -237,8 +244,11 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	outcome.MetAccepted = len(w.accepted.met) > 0
 	// The user's invariants first: the rest may follow from them.
 	outcome.Violations = slices.Concat(w.violations, judgeEngine(outcome), w.races)
-	if run := w.endTable(outcome.Violations); run != nil && s.judged != nil {
-		s.judged(run)
+	if w.table.run != nil {
+		w.endTable(outcome)
+		if s.judged != nil {
+			s.judged(w.table.run)
+		}
 	}
 	return outcome, nil
 }

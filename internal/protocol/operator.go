@@ -1,10 +1,6 @@
 package protocol
 
-import (
-	"slices"
-
-	"github.com/fencepost-sim/fencepost/engine/store"
-)
+import "github.com/fencepost-sim/fencepost/engine/store"
 
 // The steps of an operator's actions. A run without an operator reaches none of them.
 const (
@@ -39,9 +35,4 @@ func OperatorSteps() []Step {
 		{RemoveHistory, true, "part of its history; the operator removes it again"},
 		{RemoveEnd, true, "nothing"},
 	}
-}
-
-// IsOperatorStep reports whether the point is among [OperatorSteps].
-func IsOperatorStep(point store.Point) bool {
-	return slices.ContainsFunc(OperatorSteps(), func(step Step) bool { return step.Point == point })
 }

@@ -1,6 +1,6 @@
 package locktest
 
-// The invariants of a lock, and the windows of its fault-free run.
+// The invariants of a lock.
 
 import (
 	"fmt"
@@ -11,40 +11,18 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 )
 
-// The rows of the table.
-const (
-	acquiring = "during acquire"
-	holding   = "while holding"
-	releasing = "during release"
-)
-
-var windows = []string{acquiring, holding, releasing}
-
-// The outcomes besides those of every table.
-const (
-	overlap = "overlap"
-	token   = "token"
-	stale   = "stale"
-)
-
-var outcomes = []string{overlap, token, stale}
-
-const (
-	shortHold = 2370 * time.Millisecond
-	// longTurn is the index of the turn that holds the lock for as long as the claims allow.
-	longTurn = 1
-	// minTurns is how many turns a run has without faults.
-	minTurns = 4
-	// subject is that of every finding, since a run has one lock.
-	subject = "lock"
-)
+// subject is that of every finding, since a run has one lock.
+const subject = "lock"
 
 // turn is one call of Lock.Hold.
 type turn struct {
 	crashtable.Actor
-	asked, entered, left, returned crashtable.Moment
-	token                          int64
-	holds                          bool
+	asked, entered, left, returned, gaveUp crashtable.Moment
+	token                                  int64
+	takes                                  time.Duration
+	holds                                  bool
+	// grantedAfter is the earliest time at which its server can have given it the lock.
+	grantedAfter time.Duration
 	// late says that a fault has delayed the news of its acquisition, so its token may be an old
 	// one.
 	late bool
@@ -54,11 +32,17 @@ type turn struct {
 type judge struct {
 	Claims
 	run   *crashtable.Run
+	scene *scene
+	asks  []*turn
 	turns []*turn // those that have got the lock, in order
+	// checkup is when that began, or 0.
+	checkup time.Duration
 	// free is when the last holder left.
 	free     time.Duration
 	finished bool
 }
+
+func (j *judge) inScene() bool { return j.run.Scene != "" }
 
 // entered records a new holder, and returns how long it holds the lock.
 func (j *judge) entered(t *turn, token int64, now crashtable.Moment) time.Duration {
@@ -72,17 +56,47 @@ func (j *judge) entered(t *turn, token int64, now crashtable.Moment) time.Durati
 	t.entered = now
 	t.token = token
 	t.holds = true
+	t.grantedAfter = j.lastHeld(t)
 	t.late = j.run.Delayed(t.Process, now.Time) && j.mayBeCutOff(t)
+	t.takes = j.holdOf(t)
 	j.checkToken(t)
-	j.turns = append(j.turns, t)
-	if len(j.turns)-1 == longTurn {
-		return j.longestHold()
+	j.run.Succeeded(t.Process, now.Time)
+	if slices.ContainsFunc(j.turns, j.isOvertaken) {
+		j.run.Exercise(Cancels)
 	}
-	// A holder stays until a fault's victim is back, since only then can that one do harm.
-	return min(j.longestHold(), max(shortHold, j.run.Calm()+j.Recovery/2-now.Time))
+	j.turns = append(j.turns, t)
+	return t.takes
 }
 
-func (j *judge) left(t *turn, now crashtable.Moment) {
+// holdOf returns how long a new holder stays. That is until a fault's victim is back, since only
+// then can that one do harm.
+func (j *judge) holdOf(t *turn) time.Duration {
+	if index := len(j.turns); index < len(j.scene.holds) && j.scene.holds[index] > 0 {
+		return j.scene.holds[index]
+	}
+	if j.inScene() {
+		return min(j.longestHold(), j.holdInScene(t))
+	}
+	return min(j.longestHold(), max(shortHold, j.run.Calm()+j.Recovery/2-t.entered.Time))
+}
+
+// lastHeld returns until when another turn has certainly had the lock, or when t has asked for it.
+func (j *judge) lastHeld(t *turn) time.Duration {
+	held := t.asked.Time
+	for _, earlier := range j.turns {
+		if !j.mayBeCutOff(earlier) {
+			held = max(held, earlier.left.Time)
+		}
+	}
+	return held
+}
+
+// isOvertaken reports whether a turn that was cut off would still be working, had nothing told it.
+func (j *judge) isOvertaken(t *turn) bool {
+	return j.mayBeCutOff(t) && j.run.IsAlive(t.Actor) && (t.holds || t.left.Time < t.entered.Time+t.takes)
+}
+
+func (j *judge) left(t *turn, cancelled bool, now crashtable.Moment) {
 	if j.finished {
 		return
 	}
@@ -90,6 +104,10 @@ func (j *judge) left(t *turn, now crashtable.Moment) {
 	t.holds = false
 	t.left = now
 	j.free = now.Time
+	if cancelled && j.KeepsLock && j.run.IsHealthy(t.Actor, t.asked.Time) {
+		what := fmt.Sprintf("%s is healthy, but its context has ended after %v", t.Process, (now.Time - t.entered.Time).Round(time.Millisecond))
+		j.add(crashtable.Evicted, KeepsLock, what, t)
+	}
 }
 
 func (j *judge) holders() []*turn {
@@ -109,14 +127,22 @@ func (j *judge) noteDeaths(now crashtable.Moment) {
 	}
 }
 
-// step is called at each tick, and reports whether the run is over. That takes two turns after the
-// faults, since the first may have got the lock before them.
+// step is called at each tick, and reports whether the run is over. Without a scene that takes two
+// turns after the faults, since the first may have got the lock before them.
 func (j *judge) step(now crashtable.Moment) bool {
 	j.noteDeaths(now)
 	j.checkHolders(now)
-	j.finished = len(j.turns) >= minTurns && j.turnsSince(j.run.Calm()) >= 2
+	if j.inScene() {
+		j.beginCheckup(now)
+		j.finished = j.checkup > 0 && len(j.owed()) == 0 && len(j.holders()) == 0
+	} else {
+		j.finished = len(j.turns) >= j.scene.turns && j.turnsSince(j.run.Calm()) >= 2
+	}
 	if !j.finished && len(j.holders()) == 0 && j.run.IsOverdue(j.free, now.Time) {
 		what := fmt.Sprintf("no process has got the lock within %v (Claims.Recovery)", j.Recovery)
+		if slices.ContainsFunc(contenders, j.hasPassed) {
+			what = fmt.Sprintf("%s is alive, but has not got the free lock within %v (Claims.Recovery), even without a rival", j.owed()[0], j.Recovery)
+		}
 		j.add(crashtable.Halted, BecomesFree, what, j.turns[max(0, len(j.turns)-1):]...)
 		j.finished = true
 	}
@@ -127,12 +153,23 @@ func (j *judge) step(now crashtable.Moment) bool {
 // lease, so they excuse no second holder.
 var corrupting = []faults.Kind{faults.SetClock, faults.Drift, faults.RouterClock, faults.RedisFailover, faults.Rollback}
 
+// ofOneCall are the faults that leave the other calls of their process alone.
+var ofOneCall = []faults.Kind{faults.Stall, faults.LateCommand, faults.LoseCall, faults.LoseReply, faults.TruncateReply}
+
 // mayBeCutOff reports whether a fault, of the process or of a server, may have delayed a turn or
-// cost it its lease.
+// cost it its lease. A call that was made before the lease began, and was over once the turn had
+// entered, can have been neither its acquisition nor a renewal.
 func (j *judge) mayBeCutOff(t *turn) bool {
 	return slices.ContainsFunc(j.run.Hits(), func(h crashtable.Hit) bool {
 		reaches := h.Process == t.Process || h.Global
-		return reaches && h.ActiveSince(t.asked.Time) && !slices.Contains(corrupting, h.Kind)
+		earlierCall := slices.Contains(ofOneCall, h.Kind) && !h.Global && h.At < t.grantedAfter
+		switch {
+		case !reaches, slices.Contains(corrupting, h.Kind), j.run.Tolerates(h):
+			return false
+		case earlierCall:
+			return h.ActiveSince(t.entered.Time + crashtable.JustOver)
+		}
+		return h.ActiveSince(t.asked.Time)
 	})
 }
 
@@ -151,10 +188,10 @@ func (j *judge) checkHolders(now crashtable.Moment) {
 	}
 	if i := slices.IndexFunc(awake, mayHaveExpired); i >= 0 {
 		what += fmt.Sprintf(": a fault may have cost %s its lease, and its context has not ended", awake[i].Process)
-		j.add(stale, crashtable.Claim(j.Cancels, Cancels), what, awake...)
+		j.add(crashtable.Stale, crashtable.Claim(j.Cancels, Cancels), what, awake...)
 		return
 	}
-	j.add(overlap, OneHolder, what, awake...)
+	j.add(crashtable.Overlap, OneHolder, what, awake...)
 }
 
 func (j *judge) checkToken(t *turn) {
@@ -164,7 +201,7 @@ func (j *judge) checkToken(t *turn) {
 	for _, earlier := range slices.Backward(j.turns) {
 		if t.token == earlier.token || (t.token < earlier.token && !t.late) {
 			what := fmt.Sprintf("%s has got token %d after %s got %d", t.Process, t.token, earlier.Process, earlier.token)
-			j.add(token, RisingTokens, what, earlier, t)
+			j.add(crashtable.Token, RisingTokens, what, earlier, t)
 			return
 		}
 	}
@@ -176,19 +213,4 @@ func (j *judge) add(outcome, invariant, what string, turns ...*turn) {
 		harm.Evidence = append(harm.Evidence, t.entered)
 	}
 	j.run.Add(harm)
-}
-
-// spans returns the windows of the first two turns. One finds the lock free and holds it briefly,
-// and the other has to wait for it and holds it long.
-func (j *judge) spans() []crashtable.Span {
-	var spans []crashtable.Span
-	add := func(window string, shape crashtable.Shape, t *turn, from, to crashtable.Moment) {
-		spans = append(spans, crashtable.Span{Window: window, Shape: shape, Process: t.Process, From: from, To: to})
-	}
-	for _, t := range j.turns[:min(longTurn+1, len(j.turns))] {
-		add(acquiring, crashtable.Leading, t, t.asked, t.entered)
-		add(holding, crashtable.During, t, t.entered, t.left)
-		add(releasing, crashtable.Trailing, t, t.left, t.returned)
-	}
-	return spans
 }

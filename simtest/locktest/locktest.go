@@ -12,8 +12,8 @@
 //	}
 //
 // The package supplies three contenders and the invariants, and judges only by what holders see. As
-// in package queuetest, the table's plans run first, and the general search of [simtest.Check] gets
-// the rest of the budget.
+// in package queuetest, the table's plans run first, and the general search of [simtest.Check]
+// follows.
 package locktest
 
 import (
@@ -21,7 +21,6 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/fencepost-sim/fencepost/simtest"
 )
@@ -30,45 +29,21 @@ import (
 // token is the fencing token, or 0 if the lock has none.
 type Work func(ctx context.Context, token int64)
 
-// Lock adapts a lock or an election.
+// Client is Lock.Hold on a client that is already open. Several goroutines call it at once.
+type Client func(ctx context.Context, work Work) error
+
+// Lock adapts a lock or an election. It has Open with Claims.SharedClient, and otherwise Hold.
 type Lock struct {
 	// Hold waits for the lock until ctx ends, calls work once, and releases the lock. The context
 	// that it gives to work should end when the lock is lost. Hold runs in a simulated process, and
 	// opens its own client. It is called again a few seconds after it returns; after an error, the
 	// process restarts first.
 	Hold func(ctx context.Context, p *simtest.Process, work Work) error
+	// Open is called once in each incarnation of a process, and its client is used until that ends.
+	// An error of the client restarts the process, unless the caller has given up. Return nil for
+	// an error after which the client is meant to be used again.
+	Open func(ctx context.Context, p *simtest.Process) (Client, error)
 }
-
-// Claims is what a lock guarantees, as its adapter configures it. Recovery is required. The table
-// shows in lower case what happens without breaking a claim.
-type Claims struct {
-	// Recovery is the longest that the lock stays without a holder while no fault is active. It
-	// must cover the lease, the delay between two tries, and 3 s for which a contender rests.
-	// Faults last a quarter longer, so that they outlast the lease.
-	Recovery time.Duration
-	// LongestHold is how long a process may hold the lock, at least 1 s. With 0 there is no limit,
-	// as when the lease is renewed, and the longest hold takes one and a half times Recovery.
-	LongestHold time.Duration
-	// Cancels says that a holder's context ends before its lease does, even if the holder is cut
-	// off from its server. A frozen holder is excused until a second after it thaws.
-	Cancels bool
-	// RisingTokens says that each holder gets a greater token than those before it.
-	RisingTokens bool
-}
-
-// The invariants, for [simtest.Finding].
-const (
-	// OneHolder says that two processes never hold the lock at once, unless a fault has delayed one
-	// of them or cut it off. A skewed clock or a lost write is no excuse.
-	OneHolder = "the lock has one holder"
-	// Cancels is the claim of that name. It covers the holders that OneHolder excuses.
-	Cancels = "a holder's context ends before its lease"
-	// RisingTokens is the claim of that name.
-	RisingTokens = "fencing tokens rise"
-	// BecomesFree says that the lock gets a new holder in the claimed time, even after a holder's
-	// death.
-	BecomesFree = "the lock becomes free"
-)
 
 // Check is [simtest.Check] for a lock. It also logs the crash table.
 //
@@ -91,23 +66,12 @@ func Explore(options simtest.Options, claims Claims, open func(w *simtest.World)
 }
 
 func validate(c Claims, open func(*simtest.World) Lock) error {
-	var problem error
-	switch {
-	case open == nil:
+	problem := c.check()
+	if open == nil {
 		problem = errors.New("open is nil; it must be a function that returns the adapter")
-	case c.Recovery <= rest || c.Recovery > 24*time.Hour:
-		problem = fmt.Errorf("Claims.Recovery is %v, but must be over %v and at most 24h", c.Recovery, rest)
-	case c.LongestHold != 0 && (c.LongestHold < time.Second || c.LongestHold > 10*c.Recovery):
-		problem = fmt.Errorf("Claims.LongestHold is %v, but must be from 1s to ten times Recovery, or 0 for no limit", c.LongestHold)
-	default:
-		return nil
 	}
-	return fmt.Errorf("%w: locktest: %w", simtest.ErrInvalid, problem)
-}
-
-func (c Claims) longestHold() time.Duration {
-	if c.LongestHold == 0 {
-		return c.Recovery * 3 / 2
+	if problem != nil {
+		return fmt.Errorf("%w: locktest: %w", simtest.ErrInvalid, problem)
 	}
-	return c.LongestHold
+	return nil
 }

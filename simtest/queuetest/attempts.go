@@ -15,7 +15,7 @@ func (j *judge) started(id string, by crashtable.Actor, now crashtable.Moment) *
 	i := slices.IndexFunc(j.jobs, func(job *job) bool { return job.id == id && job.enqueued.Event != 0 })
 	if i < 0 {
 		what := fmt.Sprintf("a handler got the job %q, which was not enqueued; the adapter must pass the id on unchanged", id)
-		j.run.Add(crashtable.Harm{Outcome: unknown, Invariant: KnownJobs, Subject: "unknown job", What: what})
+		j.run.Add(crashtable.Harm{Outcome: crashtable.Unknown, Invariant: KnownJobs, Subject: "unknown job", What: what})
 		return nil
 	}
 	job := j.jobs[i]
@@ -24,16 +24,31 @@ func (j *judge) started(id string, by crashtable.Actor, now crashtable.Moment) *
 		return a
 	}
 	a.fails = job.count(failed) < job.script.errors
+	if !a.fails {
+		a.takes = max(a.takes, job.script.lastTakes)
+	}
 	j.noteDeaths(now)
-	j.progressed(job, now)
+	j.resumes(job, now)
+	j.noteCapacity(a)
+	j.run.Succeeded(a.Process, now.Time)
 	job.owedRetry = nil
 	a.buffered = j.mayBeBuffered(a)
 	earlier := job.attempts
 	job.attempts = append(job.attempts, a)
+	if job.script.checks {
+		j.noteStart(a)
+	}
+	j.checkEarly(a)
 	j.checkCount(job)
-	if len(earlier) > 0 && !j.mayBeDuplicated(job) && j.Delivery == AtLeastOnce {
+	if len(earlier) > 0 && !j.mayBeDuplicated(job) && j.Delivery != AtMostOnce {
+		previous := earlier[len(earlier)-1]
+		j.run.Exercise(OneNextAttempt)
 		j.checkSuccession(a, earlier)
-		j.awaitStale(a, earlier[len(earlier)-1])
+		j.checkRecorded(a, previous)
+		if previous.result == running && !a.buffered {
+			j.checkKept(previous, a.Process+" has started it too")
+		}
+		j.awaitStale(a, previous)
 	}
 	return a
 }
@@ -44,18 +59,23 @@ func (j *judge) ended(a *attempt, how result, now crashtable.Moment) {
 		return
 	}
 	j.checkOverlap(job, now)
+	j.checkSlots(now)
 	a.result = how
 	a.end = now
 	j.active = max(j.active, now.Time)
+	j.checkDrained(a)
+	if how == cancelled {
+		j.checkKept(a, "its context has ended")
+	}
 	if a.probes && how == failed && a == job.attempts[len(job.attempts)-1] && j.isOwedRetry(a) {
 		job.owedRetry = a
 	}
 	if stale := job.staleAttempt(); how == cancelled && stale != nil && !a.stale && !j.run.Disturbed(a.Actor, a.start.Time) {
 		what := fmt.Sprintf("%s loses %s without any fault; %s had lost the job, and reported late", a.Process, job.id, stale.Process)
-		j.add(job, crashtable.Harm{Outcome: unfenced, Invariant: crashtable.Claim(j.Fencing, Fencing), What: what})
+		j.add(job, crashtable.Harm{Outcome: crashtable.Unfenced, Invariant: crashtable.Claim(j.Fencing, Fencing), What: what})
 	}
 	if job.count(succeeded) > 1 {
-		j.add(job, crashtable.Harm{Outcome: twice, What: job.id + " was done twice"})
+		j.add(job, crashtable.Harm{Outcome: crashtable.Twice, What: job.id + " was done twice"})
 	}
 }
 
@@ -68,7 +88,7 @@ func (j *judge) checkFinished(job *job) {
 	}
 	disturbed := func(a *attempt) bool { return j.run.Disturbed(a.Actor, a.start.Time) }
 	if j.hitsOf(job) > 0 || slices.ContainsFunc(job.attempts, disturbed) {
-		j.add(job, crashtable.Harm{Outcome: dropped, What: job.id + " was cut short, and has no attempt left"})
+		j.add(job, crashtable.Harm{Outcome: crashtable.Dropped, What: job.id + " was cut short, and has no attempt left"})
 		return
 	}
 	what := fmt.Sprintf("%s has no attempt left, and its handler was stopped without any fault; it takes %v", job.id, job.script.takes)
@@ -82,15 +102,15 @@ func (j *judge) checkCount(job *job) {
 	switch {
 	case starts > 2*(maxAttempts+len(hits)):
 		job.abandoned = true
-		j.add(job, crashtable.Harm{Outcome: endless, Invariant: JobsEnd, What: what})
+		j.add(job, crashtable.Harm{Outcome: crashtable.Endless, Invariant: JobsEnd, What: what})
 	case j.mayBeDuplicated(job):
 	case j.Delivery == AtMostOnce && starts > 1:
-		j.add(job, crashtable.Harm{Outcome: twice, Invariant: StartsOnce, What: what})
+		j.add(job, crashtable.Harm{Outcome: crashtable.Twice, Invariant: StartsOnce, What: what})
 	case j.MaxAttempts > 0 && starts > j.MaxAttempts:
 		// A skewed clock can cost any number of attempts.
 		unexplained := starts > j.MaxAttempts+len(hits) && !slices.ContainsFunc(hits, func(h crashtable.Hit) bool { return h.Lasting })
 		what += fmt.Sprintf(", and Claims.MaxAttempts is %d", j.MaxAttempts)
-		j.add(job, crashtable.Harm{Outcome: extraTry, Invariant: crashtable.Claim(unexplained, AttemptsAreBounded), What: what})
+		j.add(job, crashtable.Harm{Outcome: crashtable.Extra, Invariant: crashtable.Claim(unexplained, AttemptsAreBounded), What: what})
 	}
 }
 
@@ -129,10 +149,10 @@ func (j *judge) checkSuccession(a *attempt, earlier []*attempt) {
 	what := fmt.Sprintf("%s starts %s again, although %s %s without any fault", a.Process, job.id, earlier[i].Process, state)
 	if stale := job.staleAttempt(); stale != nil {
 		what += fmt.Sprintf("; %s had lost the job, and reported late", stale.Process)
-		j.add(job, crashtable.Harm{Outcome: unfenced, Invariant: crashtable.Claim(j.Fencing, Fencing), What: what})
+		j.add(job, crashtable.Harm{Outcome: crashtable.Unfenced, Invariant: crashtable.Claim(j.Fencing, Fencing), What: what})
 		return
 	}
-	j.add(job, crashtable.Harm{Outcome: forked, Invariant: crashtable.Claim(j.OneNextAttempt, OneNextAttempt), What: what})
+	j.add(job, crashtable.Harm{Outcome: crashtable.Forked, Invariant: crashtable.Claim(j.OneNextAttempt, OneNextAttempt), What: what})
 }
 
 // lateResult is how long after the end of a fault the result of a stale worker has arrived.
@@ -149,9 +169,23 @@ func (j *judge) awaitStale(a, previous *attempt) {
 	}
 	previous.stale = true
 	a.takes = max(a.takes, min(j.longestJob(), j.run.Calm()+lateResult-a.start.Time))
+	j.run.Exercise(NoOverlap)
+	j.meetStale(a, previous)
 	if !a.fails && !previous.fails && previous.result != cancelled && j.hasAttemptsLeft(a.job) {
 		a.fails = true
 		a.probes = true
+	}
+}
+
+// meetStale sees to it that Fencing is exercised. If LongestJob ends the successor before the stale
+// result can arrive, it asks for a run with a shorter fault.
+func (j *judge) meetStale(a, stale *attempt) {
+	switch calm := j.run.Calm(); {
+	case !j.Fencing || a.Process == stale.Process || calm < a.start.Time:
+	case a.start.Time+a.takes < calm+lateResult/2:
+		j.run.TakenOver(stale.Process, a.start.Time)
+	case j.hasAttemptsLeft(a.job):
+		j.run.Exercise(Fencing)
 	}
 }
 
@@ -179,5 +213,5 @@ func (j *judge) checkOverlap(job *job, now crashtable.Moment) {
 		return
 	}
 	what := fmt.Sprintf("%s and %s both run %s, and the context of neither has ended", awake[0].Process, awake[1].Process, job.id)
-	j.add(job, crashtable.Harm{Outcome: overlap, Invariant: crashtable.Claim(j.NoOverlap, NoOverlap), What: what})
+	j.add(job, crashtable.Harm{Outcome: crashtable.Overlap, Invariant: crashtable.Claim(j.NoOverlap, NoOverlap), What: what})
 }

@@ -42,7 +42,7 @@ func TestBrokenCellLeadsToItsCommandAndItsPage(t *testing.T) {
 	queuetest.Check(r, only(faults.LoseCall), toyClaims, openToy(slowAfterError, 4))
 	const plan = "fault lose-request process=worker-1 point=redis.eval"
 	mustContain(t, r.text.String(), "violated: "+queuetest.JobsEnd, "This is late, not lost", "crash table of the job queue",
-		"after an error, lost request: LATE 599s\n  -simtest.plan '"+plan)
+		"after an error, lost request: LATE 600s\n  -simtest.plan '"+plan)
 	read := func(pattern string) (name, html string) {
 		names, _ := filepath.Glob(filepath.Join(folder, pattern))
 		if len(names) != 1 {
@@ -55,9 +55,10 @@ func TestBrokenCellLeadsToItsCommandAndItsPage(t *testing.T) {
 		return filepath.Base(names[0]), string(data)
 	}
 	cell, html := read("*lost-request.html")
-	mustContain(t, html, "Crash table of the job queue", "returns an error for job-2")
+	mustContain(t, html, "Crash table of the job queue", "returns an error for job-1")
 	_, html = read("*table.html")
-	mustContain(t, html, `<td class="broken"><a href="`+cell+`"`, plan)
+	mustContain(t, html, `<td class="broken"><a href="`+cell+`"`, plan, `<td class="harm">`, `<td class="ok">`, `<td class="unchecked">off`,
+		"<b>late</b></dt><dd>the work goes on", "<code>Recovery: 9s</code></li>", "<code>Fencing</code> <b>was not checked.</b>")
 }
 
 func TestKeptPlanFailsAgainWithoutASearch(t *testing.T) {

@@ -1,8 +1,9 @@
 package queuetest
 
-// Convergence: the judge releases the jobs one after the other, and says when one is overdue.
+// Convergence: the judge releases the jobs, and says when one is overdue.
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -10,20 +11,6 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 )
-
-// The outcomes besides those of every table.
-const (
-	endless  = "endless"
-	unknown  = "unknown"
-	unfenced = "unfenced"
-	forked   = "forked"
-	overlap  = "overlap"
-	extraTry = "extra"
-	dropped  = "dropped"
-	twice    = "twice"
-)
-
-var outcomes = []string{endless, unknown, unfenced, forked, overlap, extraTry, dropped, twice}
 
 const (
 	// startUp is when the first job is released.
@@ -38,26 +25,39 @@ const (
 // judge is the state of one run. See crashtable.Run for who may touch it.
 type judge struct {
 	Claims
-	run     *crashtable.Run
-	scripts []script
-	jobs    []*job
+	run   *crashtable.Run
+	scene *scene // nil for the sequence
+	jobs  []*job
 	// active is when a job last made progress.
 	active time.Duration
-	// idle is when the last scripted job had been over for a gap.
-	idle     crashtable.Moment
-	finished bool
+	// idle is when the last job of the scene or the sequence had been over for a gap.
+	idle crashtable.Moment
+	// capacity is how many jobs a worker has been seen to have room for.
+	capacity int
+	// workBegan is when each worker has first called Work.
+	workBegan map[string]crashtable.Moment
+	checkup   checkup
+	finished  bool
 }
 
-func newJudge(claims Claims) *judge { return &judge{Claims: claims, scripts: scriptsFor(claims)} }
+func newJudge(claims Claims) *judge {
+	return &judge{Claims: claims, workBegan: map[string]crashtable.Moment{}, checkup: checkup{peak: map[string]int{}}}
+}
 
+func (j *judge) release(s script, now crashtable.Moment) *job {
+	released := &job{id: fmt.Sprint("job-", len(j.jobs)+1), script: s, released: now.Time}
+	j.jobs = append(j.jobs, released)
+	j.active = now.Time
+	return released
+}
+
+// toEnqueue returns the first job that the queue has yet to accept, or nil.
 func (j *judge) toEnqueue() *job {
-	if len(j.jobs) == 0 || j.finished {
+	i := slices.IndexFunc(j.jobs, func(job *job) bool { return job.accepted.Event == 0 && !job.abandoned })
+	if i < 0 || j.finished {
 		return nil
 	}
-	if last := j.jobs[len(j.jobs)-1]; last.accepted.Event == 0 && !last.abandoned {
-		return last
-	}
-	return nil
+	return j.jobs[i]
 }
 
 func (j *judge) enqueuing(job *job, now crashtable.Moment) {
@@ -71,7 +71,8 @@ func (j *judge) enqueuing(job *job, now crashtable.Moment) {
 func (j *judge) accepted(job *job, now crashtable.Moment) {
 	job.mayBeDuplicated = j.mayBeDuplicated(job)
 	job.accepted = now
-	j.progressed(job, now)
+	j.noteWait(j.run.Waited(j.active, now.Time), false)
+	j.active = max(j.active, now.Time)
 }
 
 // mayBeDuplicated also covers a client that repeats a command inside one call of Enqueue.
@@ -85,17 +86,24 @@ func (j *judge) mayBeDuplicated(job *job) bool {
 	})
 }
 
-// progressed notes the end of a wait. The wait counts as a recovery if a fault has hit the job.
-func (j *judge) progressed(job *job, now crashtable.Moment) {
-	if len(j.run.Hits()) > 0 && job.released <= j.run.Calm() && !j.busy() {
-		j.run.Recovered = max(j.run.Recovered, j.run.Waited(j.active, now.Time))
+// resumes is called when an attempt of a job starts. The first after a fault is the job's recovery,
+// if the job was there while the fault was active.
+func (j *judge) resumes(job *job, now crashtable.Moment) {
+	since := max(j.active, job.due())
+	if len(job.attempts) > 0 {
+		since = job.attempts[len(job.attempts)-1].end.Time
 	}
+	wasHit := len(j.run.Hits()) > 0 && !job.resumed && !job.script.checks && job.released <= j.run.Calm()
+	j.noteWait(j.run.Waited(since, now.Time), wasHit)
+	job.resumed = job.resumed || wasHit
 	j.active = max(j.active, now.Time)
 }
 
-// busy reports whether a handler is running.
-func (j *judge) busy() bool {
-	return slices.ContainsFunc(j.jobs, func(job *job) bool { return !job.abandoned && job.count(running) > 0 })
+// noteWait also takes a wait for a recovery if only the patience of a second run has allowed it.
+func (j *judge) noteWait(waited time.Duration, recovers bool) {
+	if recovers || (j.run.IsPatient() && waited > j.Recovery) {
+		j.run.Recovered = max(j.run.Recovered, waited)
+	}
 }
 
 // step is called at each tick, and reports whether the run is over.
@@ -104,20 +112,20 @@ func (j *judge) step(now crashtable.Moment) bool {
 	for _, job := range j.jobs {
 		j.checkOverlap(job, now)
 	}
-	if j.busy() {
-		return false
-	}
-	waiting := false
+	j.checkSlots(now)
+	j.releaseDue(now)
+	j.addSpare(now)
+	pending := len(j.running()) > 0
 	for _, job := range j.jobs {
 		if j.awaits(job) {
 			j.checkDeadline(job, now)
-			waiting = true
+			pending = true
 		}
 	}
-	if waiting || now.Time < max(startUp, j.active+gap) {
+	if pending {
 		return false
 	}
-	j.finished = j.releaseNext(now)
+	j.finished = j.goOn(now)
 	if j.finished {
 		for _, job := range j.jobs {
 			j.checkFinished(job)
@@ -132,19 +140,49 @@ func (j *judge) noteDeaths(now crashtable.Moment) {
 		for _, a := range job.attempts {
 			if a.result == running && !j.run.IsAlive(a.Actor) {
 				a.result = died
+				a.end.Time = j.run.DiedAt(a.Actor)
 				j.active = max(j.active, now.Time-j.run.Tick())
+				j.checkDrained(a)
 			}
 		}
 	}
 }
 
-// releaseNext releases the next job, and reports whether none is left. After the scripted jobs it
-// waits for duplicates. Then it releases later jobs, until no fault has hit one.
+// releaseDue releases the jobs of a scene at their times, whatever has become of the others.
+func (j *judge) releaseDue(now crashtable.Moment) {
+	for j.scene != nil && len(j.jobs) < len(j.scene.jobs) && now.Time >= startUp+j.scene.jobs[len(j.jobs)].after {
+		j.release(j.scene.jobs[len(j.jobs)], now)
+	}
+}
+
+// goOn is called while no job runs or waits, and reports whether the run is over. After the last
+// job it waits for duplicates.
+func (j *judge) goOn(now crashtable.Moment) (done bool) {
+	switch {
+	case j.checkup.rounds > 0:
+		return j.nextRound(now)
+	case now.Time < max(startUp, j.active+gap):
+		return false
+	case j.scene == nil:
+		return j.releaseNext(now)
+	case len(j.jobs) < len(j.scene.jobs):
+		return false
+	case j.idle.Event == 0:
+		j.idle = now
+		return false
+	case now.Time <= j.run.Calm(), len(j.jobs) > 0 && !j.run.IsQuiet(j.active, now.Time):
+		return false
+	}
+	return j.nextRound(now)
+}
+
+// releaseNext releases the next job of the sequence, and reports whether none is left. After those
+// it releases later jobs, until no fault has hit one.
 func (j *judge) releaseNext(now crashtable.Moment) (done bool) {
-	next := later
+	next, sequence := later, j.sequence()
 	switch last := len(j.jobs) - 1; {
-	case len(j.jobs) < len(j.scripts):
-		next = j.scripts[len(j.jobs)]
+	case len(j.jobs) < len(sequence):
+		next = sequence[len(j.jobs)]
 	case j.jobs[last].script == later && j.jobs[last].released > j.run.Calm():
 		return true
 	case j.idle.Event == 0:
@@ -153,8 +191,7 @@ func (j *judge) releaseNext(now crashtable.Moment) (done bool) {
 	case !j.run.IsQuiet(j.active, now.Time):
 		return false
 	}
-	j.jobs = append(j.jobs, &job{id: fmt.Sprint("job-", len(j.jobs)+1), script: next, released: now.Time})
-	j.active = now.Time
+	j.release(next, now)
 	return false
 }
 
@@ -171,20 +208,21 @@ func (j *judge) awaits(job *job) bool {
 	return job.count(succeeded) == 0 && (j.MaxAttempts == 0 || len(job.attempts) < j.MaxAttempts)
 }
 
-// checkDeadline judges a job that is waiting, while no handler runs.
+// checkDeadline judges a job that the queue has not ended.
 func (j *judge) checkDeadline(job *job, now crashtable.Moment) {
-	at := now.Time
+	since, at := max(j.active, job.due()), now.Time
 	if job.accepted.Event == 0 { // the queue is not to blame for the delays of the producer
 		at -= producerRestart + j.run.Tick()
 	}
-	if !j.run.IsQuiet(j.active, at) {
+	if !j.run.IsQuiet(since, at) || !j.hasRoom(job, now.Time) {
 		return
 	}
 	harm := j.harmOfWaiting(job)
-	if harm.Overdue() && !j.run.IsOverdue(j.active, at) {
+	if harm.Overdue() && !j.run.IsOverdue(since, at) {
 		return
 	}
 	job.closed = true
+	j.checkup.failed = j.checkup.failed || (job.script.checks && harm.Invariant != "")
 	job.abandoned = job.accepted.Event == 0
 	if harm.Outcome != "" {
 		j.add(job, harm)
@@ -194,20 +232,25 @@ func (j *judge) checkDeadline(job *job, now crashtable.Moment) {
 // harmOfWaiting says what it means that a job has waited for too long. It may be nothing.
 func (j *judge) harmOfWaiting(job *job) crashtable.Harm {
 	within := fmt.Sprintf("within %v (Claims.Recovery)", j.Recovery)
+	ofCheckup, isOfCheckup := j.harmOfCheckup(job)
 	switch {
 	case job.accepted.Event == 0:
 		what := fmt.Sprintf("Enqueue has not succeeded for %s %s", job.id, within)
 		return crashtable.Harm{Outcome: crashtable.Halted, Invariant: LaterJobsRun, What: what}
+	case isOfCheckup:
+		return ofCheckup
 	case job.owedRetry != nil:
 		what := fmt.Sprintf("%s is not retried after the error of %s: the late success of %s has ended it",
 			job.id, job.owedRetry.Process, job.staleAttempt().Process)
-		return crashtable.Harm{Outcome: unfenced, Invariant: crashtable.Claim(j.Fencing, Fencing), What: what}
+		return crashtable.Harm{Outcome: crashtable.Unfenced, Invariant: crashtable.Claim(j.Fencing, Fencing), What: what}
 	case j.Delivery == AtMostOnce && j.hitsOf(job) > 0:
-		return crashtable.Harm{Outcome: dropped, What: job.id + " was accepted, but has never started"}
+		return crashtable.Harm{Outcome: crashtable.Dropped, What: job.id + " was accepted, but has never started"}
 	case j.mayBeExhausted(job) && job.script.errors == always:
 		return crashtable.Harm{}
 	case j.mayBeExhausted(job):
-		return crashtable.Harm{Outcome: dropped, What: "faults may have used up the attempts of " + job.id}
+		return crashtable.Harm{Outcome: crashtable.Dropped, What: "faults may have used up the attempts of " + job.id}
+	case j.Delivery == BestEffort && j.hitsOf(job) > 0:
+		return crashtable.Harm{Outcome: crashtable.Dropped, What: job.id + " was accepted, but has never succeeded"}
 	case len(job.attempts) > 0:
 		what := fmt.Sprintf("%s has not succeeded, and attempt %d has not started %s", job.id, len(job.attempts)+1, within)
 		return crashtable.Harm{Outcome: crashtable.Lost, Invariant: JobsEnd, What: what}
@@ -225,11 +268,21 @@ func (j *judge) mayBeExhausted(job *job) bool {
 }
 
 // hitsOf counts the faults that may have cost a job an attempt. A broker may still deliver to a
-// dead worker for a while, but not once the time to recover is over.
-func (j *judge) hitsOf(job *job) int { return j.run.HitsSince(job.released - j.Recovery) }
+// dead worker for a while, but not once the time to recover is over. A clock that stays wrong can
+// cut attempts short, but does not keep a job from starting.
+func (j *judge) hitsOf(job *job) int {
+	since, count := job.released-j.Recovery, 0
+	for _, hit := range j.run.Hits() {
+		oldStep := hit.Kind == faults.SetClock && hit.At < since && len(job.attempts) == 0
+		if hit.ActiveSince(since) && !oldStep {
+			count++
+		}
+	}
+	return count
+}
 
 func (j *judge) add(job *job, harm crashtable.Harm) {
-	harm.Subject = job.id
+	harm.Subject = cmp.Or(harm.Subject, job.id)
 	harm.Evidence = job.evidence()
 	j.run.Add(harm)
 }

@@ -84,7 +84,7 @@ func TestEachInvariantFindsItsBugInItsWindow(t *testing.T) {
 		{acknowledgesFirst, faults.Crash, queuetest.JobsEnd, "claimed", "crash", "LOST"},
 		{dropsAtShutdown, faults.Terminate, queuetest.JobsEnd, "in the handler", "SIGTERM", "LOST"},
 		{retriesInTwoSteps, faults.Crash, queuetest.JobsEnd, "after an error", "no restart", "LOST"},
-		{slowAfterError, faults.LoseCall, queuetest.JobsEnd, "after an error", "lost request", "LATE 599s"},
+		{slowAfterError, faults.LoseCall, queuetest.JobsEnd, "after an error", "lost request", "LATE 600s"},
 		{needsItsWakeUp, faults.DropMessages, queuetest.JobsEnd, "during enqueue", "dropped notify", "LATE"},
 		{keepsItsGate, faults.Crash, queuetest.LaterJobsRun, "after the effect", "crash", "HALTED"},
 		{ignoresLostLease, faults.Partition, queuetest.NoOverlap, "in the handler", "partition", "OVERLAP"},
@@ -169,12 +169,16 @@ func TestAdapterThatFailsWithoutFaultsIsToldSo(t *testing.T) {
 func TestInvalidInputIsNamed(t *testing.T) {
 	empty := func(*simtest.World) queuetest.Queue { return queuetest.Queue{} }
 	for want, change := range map[string]func(*queuetest.Claims){
-		"Claims.Delivery":       func(c *queuetest.Claims) { c.Delivery = 0 },
-		"Claims.Recovery":       func(c *queuetest.Claims) { c.Recovery = 0 },
-		"from 0 to 10":          func(c *queuetest.Claims) { c.MaxAttempts = 25 },
-		"allows one attempt":    func(c *queuetest.Claims) { c.Delivery = queuetest.AtMostOnce },
-		"Claims.LongestJob":     func(c *queuetest.Claims) { c.LongestJob = time.Millisecond },
-		"both Enqueue and Work": func(*queuetest.Claims) {},
+		"Claims.Delivery":        func(c *queuetest.Claims) { c.Delivery = 0 },
+		"Claims.Recovery":        func(c *queuetest.Claims) { c.Recovery = 0 },
+		"from 0 to 10":           func(c *queuetest.Claims) { c.MaxAttempts = 25 },
+		"allows one attempt":     func(c *queuetest.Claims) { c.Delivery = queuetest.AtMostOnce },
+		"Claims.LongestJob":      func(c *queuetest.Claims) { c.LongestJob = time.Millisecond },
+		"Claims.Slots":           func(c *queuetest.Claims) { c.Slots = 100 },
+		"Claims.Drain":           func(c *queuetest.Claims) { c.Drain = time.Minute },
+		"needs Claims.KeepsJobs": func(c *queuetest.Claims) { c.Latency = time.Second },
+		"Claims.CallTimeout":     func(c *queuetest.Claims) { c.CallTimeout = -1 },
+		"both Enqueue and Work":  func(*queuetest.Claims) {},
 	} {
 		claims := toyClaims
 		change(&claims)

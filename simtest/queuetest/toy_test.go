@@ -5,6 +5,7 @@ package queuetest_test
 import (
 	"context"
 	"crypto/rand"
+	"strings"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -140,7 +141,7 @@ func (q toy) run(stop context.Context, db *redis.Client, token, entry string, ha
 			}
 		}
 	}()
-	return handle(job, entry[:min(len(entry), len("job-1"))])
+	return handle(job, strings.TrimRight(entry, "+"))
 }
 
 func (q toy) finish(stop context.Context, db *redis.Client, token, entry string, result error) {

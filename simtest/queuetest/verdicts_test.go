@@ -182,7 +182,7 @@ func TestSummarySaysThatTheTableWentOn(t *testing.T) {
 func TestPlanThatNeverFiresMakesThePassPartial(t *testing.T) {
 	var runs atomic.Int64
 	report := explore(t, only(faults.LoseReply), listClaims, func(w *simtest.World) queuetest.Queue {
-		const withoutFaults = 2
+		const withoutFaults = 2 + 5 // the run without a scene, twice, and each scene
 		return list{scripted: runs.Add(1) > withoutFaults}.open(w)
 	})
 	told := slices.ContainsFunc(report.Reasons, func(r string) bool { return strings.Contains(r, "never reached their injection point") })

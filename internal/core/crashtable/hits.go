@@ -16,9 +16,13 @@ import (
 // Hit is a fault that has fired.
 type Hit struct {
 	Actor
-	Kind    faults.Kind
-	Span    time.Duration
-	At, End time.Duration
+	Kind     faults.Kind
+	Position faults.Position
+	Span     time.Duration
+	At, End  time.Duration
+	// Hangs says that a call never returns. End is then when the claimed timeout expires, and Span
+	// is that timeout. Without the claim, the caller may give up at any time, or never.
+	Hangs bool
 	// Lasting says that the fault stays for the rest of the run, as a skewed clock does.
 	Lasting bool
 	// Global says that it may affect every process, as a failover does.
@@ -32,22 +36,33 @@ var deaths = []faults.Kind{faults.Crash, faults.SilentCrash, faults.ReusePID, fa
 var local = []faults.Kind{
 	faults.Freeze, faults.Pause, faults.Stall, faults.Partition, faults.LoseCall, faults.LoseReply,
 	faults.TruncateReply, faults.Latency, faults.HalfOpen, faults.SplitPacket, faults.Drop, faults.DropMessages,
+	faults.LateCommand,
 }
 
 // Hits lists the faults that have fired so far, except those that only choose a schedule.
 func (r *Run) Hits() []Hit {
+	r.follow()
+	return r.hits
+}
+
+// follow reads the events that are new.
+func (r *Run) follow() {
 	j := r.world.Journal()
 	for ; r.read < len(j.Events); r.read++ {
 		event := &j.Events[r.read]
 		process := j.ProcessName(event.Process)
-		if event.Kind == journal.ProcessStarted {
+		switch event.Kind {
+		case journal.ProcessStarted:
 			r.restarted(process, event.Time)
+		case journal.ProcessDied:
+			r.diedAt[Actor{process, r.lives[process]}] = event.Time
+		case journal.Issued:
+			r.calling[process] = true
 		}
 		if fault, ok := search.FaultOf(event); ok {
 			r.fired(fault, process, event.Time)
 		}
 	}
-	return r.hits
 }
 
 func (r *Run) restarted(process string, now time.Duration) {
@@ -68,13 +83,27 @@ func (r *Run) fired(fault faults.Fault, process string, now time.Duration) {
 	if fault.Kind == faults.Drop || fault.Kind == faults.DropMessages {
 		r.hits = slices.DeleteFunc(r.hits, func(h Hit) bool { return h.Kind == fault.Kind })
 	}
-	hit := Hit{Actor: Actor{process, r.lives[process]}, Kind: fault.Kind, Span: fault.Span.Abs(), At: now, End: now}
+	hit := Hit{Actor: Actor{process, r.lives[process]}, Kind: fault.Kind, Position: fault.Position, Span: fault.Span.Abs(), At: now, End: now}
+	if fault.Span == faults.Forever {
+		hit.Hangs = true
+		hit.Span = r.CallTimeout
+	}
 	hit.Lasting = definition.Lasts == injection.UntilHealed || fault.Count == faults.All
 	hit.Global = r.isServer(process) || !slices.Contains(slices.Concat(deaths, local), fault.Kind)
 	if !hit.Lasting {
 		hit.End += hit.Span
 	}
 	r.hits = append(r.hits, hit)
+	if hit.Hangs {
+		r.Exercise(timesOut)
+	}
+	if r.Tolerates(hit) {
+		r.Exercise(toleratesLatency)
+	}
+}
+
+func (r *Run) hangs() bool {
+	return slices.ContainsFunc(r.Hits(), func(h Hit) bool { return h.Hangs })
 }
 
 // Calm returns when the faults that have fired are over, or 0 if there are none.
@@ -105,18 +134,9 @@ func (r *Run) allowance() time.Duration {
 }
 
 // ActiveSince reports whether the fault has been active at or after a time.
-func (h Hit) ActiveSince(since time.Duration) bool { return h.Lasting || h.End >= since }
+func (h Hit) ActiveSince(since time.Duration) bool { return h.isEndless() || h.End >= since }
 
-// HitsSince counts the faults that have been active since a time.
-func (r *Run) HitsSince(since time.Duration) int {
-	count := 0
-	for _, hit := range r.Hits() {
-		if hit.ActiveSince(since) {
-			count++
-		}
-	}
-	return count
-}
+func (h Hit) isEndless() bool { return h.Lasting || (h.Hangs && h.Span == 0) }
 
 // FiredSince reports whether a fault has fired since a time, or lasts.
 func (r *Run) FiredSince(since time.Duration) bool {
@@ -133,28 +153,31 @@ func (r *Run) Targeted(process string, since time.Duration) bool {
 // Disturbed reports whether a fault may have affected what an incarnation has done since a time. An
 // earlier fault of that incarnation counts too, since it may have left a broken connection.
 func (r *Run) Disturbed(a Actor, since time.Duration) bool {
-	return slices.ContainsFunc(r.Hits(), func(h Hit) bool {
-		survivesRestart := !slices.Contains(deaths, h.Kind) && h.ActiveSince(since)
-		return h.Global || h.Actor == a || (h.Process == a.Process && survivesRestart)
-	})
+	return slices.ContainsFunc(r.Hits(), func(h Hit) bool { return h.disturbs(a, since) })
 }
 
-// justOver is how soon after the end of a delay a process acts on a reply that was held back.
-const justOver = 100 * time.Millisecond
+func (h Hit) disturbs(a Actor, since time.Duration) bool {
+	survivesRestart := !slices.Contains(deaths, h.Kind) && h.ActiveSince(since)
+	return h.Global || h.Actor == a || (h.Process == a.Process && survivesRestart)
+}
+
+// IsHealthy reports whether nothing has disturbed an incarnation since a time, except for the
+// latency that the subject claims to tolerate.
+func (r *Run) IsHealthy(a Actor, since time.Duration) bool {
+	return !slices.ContainsFunc(r.Hits(), func(h Hit) bool { return h.disturbs(a, since) && !r.Tolerates(h) })
+}
+
+// Tolerates reports whether a fault is no more than the claimed latency.
+func (r *Run) Tolerates(h Hit) bool { return h.Kind == faults.Latency && h.Span <= r.Latency }
+
+// JustOver is how soon after the end of a delay a process acts on a reply that was held back.
+const JustOver = 100 * time.Millisecond
 
 // Delayed reports whether a fault is holding a process up, or has done so until just now. What the
 // process believes may then be out of date.
 func (r *Run) Delayed(process string, now time.Duration) bool {
 	return slices.ContainsFunc(r.Hits(), func(h Hit) bool {
 		applies := h.Global || (h.Process == process && !slices.Contains(deaths, h.Kind))
-		return applies && h.Span > 0 && (h.Lasting || now <= h.End+justOver)
+		return applies && (h.Span > 0 || h.Hangs) && (h.isEndless() || now <= h.End+JustOver)
 	})
-}
-
-// Claim returns the invariant if it is claimed, and otherwise "".
-func Claim(claimed bool, invariant string) string {
-	if claimed {
-		return invariant
-	}
-	return ""
 }

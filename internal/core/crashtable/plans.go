@@ -18,87 +18,172 @@ import (
 
 // The columns.
 const (
+	noFault      = "no fault"
 	crash        = "crash"
 	noRestart    = "no restart"
 	sigterm      = "SIGTERM"
 	freeze       = "freeze"
 	stall        = "stalled call"
+	hang         = "hung call"
 	partition    = "partition"
 	lostRequest  = "lost request"
 	lostReply    = "lost reply"
 	notification = "dropped notify"
 	skew         = "clock skew"
 	failover     = "failover"
+	latency      = "latency"
 )
 
-var columns = []string{
-	crash, noRestart, sigterm, freeze, stall, partition, lostRequest, lostReply, notification, skew, failover,
+func (s *Subject) columns() []string {
+	columns := []string{
+		noFault, crash, noRestart, sigterm, freeze, stall, hang, partition, lostRequest, lostReply, notification, skew, failover,
+	}
+	if s.Latency > 0 {
+		columns = append(columns, latency)
+	}
+	return columns
 }
 
 const (
-	// gracePeriod is the time between SIGTERM and SIGKILL, as in Kubernetes.
-	gracePeriod = 30 * time.Second
+	// GracePeriod is the time between SIGTERM and SIGKILL, as in Kubernetes.
+	GracePeriod = 30 * time.Second
 	// restartDelay is shorter than a lease, so that a process comes back while its old one lasts.
 	restartDelay = time.Second
 	electionTime = 5 * time.Second
-	// intoSpan is how long after its start a span gets the faults that need no call.
-	intoSpan = 500 * time.Millisecond
+	// IntoSpan is how long after its start a span gets the faults that need no call.
+	IntoSpan = 500 * time.Millisecond
 )
 
-// Plan is a single fault, with the index of its cell.
-type Plan struct {
+// Trial is a scene with one fault. Without a fault, Fault is zero.
+type Trial struct {
+	Scene string
 	Fault faults.Fault
-	Cell  int
+}
+
+// Plan returns the plan of the trial's run.
+func (t Trial) Plan() faults.Plan {
+	if t.Fault.Kind == "" {
+		return faults.Plan{Scene: t.Scene}
+	}
+	return faults.Plan{Scene: t.Scene, Faults: []faults.Fault{t.Fault}}
+}
+
+// Plan is a trial, with the index of its cell. Several cells may share a trial.
+type Plan struct {
+	Trial
+	Cell int
+}
+
+// Baseline is the fault-free run of a scene.
+type Baseline struct {
+	Scene
+	Journal *journal.Journal
+	Sites   []search.Site
+	Spans   []Span
+	// Failed says that a violation has ended the run, so its faults could add nothing.
+	Failed bool
+}
+
+// Scope is what the options allow.
+type Scope struct {
+	Permits   func(faults.Fault, search.Site) bool
+	ClockSkew time.Duration
 }
 
 type planner struct {
+	Scope
 	subject *Subject
-	search  *search.Searcher
 	table   *Table
 	plans   []Plan
-	spans   []Span
-	span    Span // whose plans are being added
+	// begun has the windows that have had a span.
+	begun map[string]bool
+	// baseline and span are those whose plans are being added.
+	baseline *Baseline
+	span     Span
 }
 
-// Plans returns the empty table of a subject, and the plans that fill it. The subject's run is the
-// baseline of the searcher, which has begun.
-func Plans(subject *Subject, x *search.Searcher) (*Table, []Plan) {
-	p := &planner{subject: subject, search: x, table: &Table{Title: subject.Title}}
-	for _, window := range subject.Windows {
-		for _, column := range columns {
+// Plans returns the empty table of a subject, and the plans that fill it. Those of the first column
+// have no fault: they are the baselines themselves.
+func Plans(subject *Subject, scope Scope, baselines []Baseline) (*Table, []Plan) {
+	p := &planner{Scope: scope, subject: subject, table: &Table{Title: subject.Title}, begun: map[string]bool{}}
+	for _, window := range subject.windows() {
+		for _, column := range subject.columns() {
 			p.table.Cells = append(p.table.Cells, Cell{Window: window, Fault: column})
 		}
 	}
-	p.spans = subject.Spans()
-	chooser := newChooser(subject, callsOf(x.Baseline, x.AllSites()), p.spans)
-	for _, span := range p.spans {
-		if span.Shape == Idle {
-			continue
-		}
-		p.span = span
-		calls := chooser.choose(span)
-		for _, c := range calls {
-			p.atCall(c)
-		}
-		if span.Shape == During {
-			p.atTime(span.From.Time + intoSpan)
-			p.failOverAtAnyCall(chooser.calls)
-		}
-		if p.beginsWindow() {
-			if len(calls) == 0 {
-				p.withoutCalls()
+	chooser := newChooser(subject)
+	calls := make([][]call, len(baselines))
+	for i, baseline := range baselines {
+		calls[i] = callsOf(baseline.Journal, baseline.Sites)
+		chooser.notePolls(calls[i], baseline.Spans)
+	}
+	for i := range baselines {
+		p.baseline = &baselines[i]
+		p.withoutFaults()
+		for _, span := range p.baseline.Spans {
+			if span.Shape != Idle {
+				p.span = span
+				p.inSpan(chooser.choose(span, calls[i]), calls[i])
 			}
-			p.skewClocks()
 		}
-		p.dropNotifications()
 	}
 	return p.table, p.plans
 }
 
-// beginsWindow reports whether the span is the first of its window.
-func (p *planner) beginsWindow() bool {
-	first := slices.IndexFunc(p.spans, func(s Span) bool { return s.Window == p.span.Window })
-	return p.spans[first] == p.span
+// withoutFaults adds the baseline to the first column. If it has failed, each other cell of its
+// rows lacks a run.
+func (p *planner) withoutFaults() {
+	for _, window := range p.baseline.Windows {
+		p.plans = append(p.plans, Plan{Trial{Scene: p.baseline.Name}, p.table.index(window, noFault)})
+		for _, column := range p.subject.columns() {
+			if column == noFault || p.baseline.Failed {
+				p.table.Cell(window, column).Plans++
+			}
+		}
+	}
+}
+
+// inSpan adds the plans of a span. all lists every call of its scene.
+func (p *planner) inSpan(chosen, all []call) {
+	switch {
+	case p.span.Effort == OnlyLatency:
+		p.addLatency()
+		return
+	case p.span.Effort == FewCalls:
+		for _, c := range chosen {
+			p.atCallAlone(c)
+		}
+	case p.span.Shape == Starting:
+		p.atStart(chosen)
+	default:
+		for _, c := range chosen {
+			p.atCall(c)
+		}
+	}
+	if p.span.Shape == During {
+		p.atTime(p.span.From.Time + IntoSpan)
+		p.failOverAtAnyCall(all)
+	}
+	if !p.begun[p.span.Window] {
+		if len(chosen) == 0 {
+			p.withoutCalls()
+		}
+		p.skewClocks()
+		p.addLatency()
+	}
+	p.dropNotifications()
+	p.begun[p.span.Window] = true
+}
+
+// atStart makes each step of a start fail, which takes short runs. The other faults hit only its
+// first and its last step.
+func (p *planner) atStart(calls []call) {
+	for i, c := range calls {
+		if i == 0 || i == len(calls)-1 {
+			p.atCall(c)
+		}
+		p.add(lostRequest, c.Site, faults.LoseCall, faults.Before, 0)
+	}
 }
 
 // withoutCalls covers a window whose state is only in memory, as that of a retry may be.
@@ -115,11 +200,6 @@ func (p *planner) failOverAtAnyCall(all []call) {
 	}
 }
 
-// outage is the span of a fault that outlasts the subject's leases, and the reaping that follows.
-func (p *planner) outage() time.Duration {
-	return (p.subject.Recovery * 5 / 4).Round(time.Millisecond)
-}
-
 func (p *planner) add(column string, s search.Site, kind faults.Kind, position faults.Position, span time.Duration) {
 	fault := s.Fault(kind, position)
 	fault.Span = span
@@ -127,10 +207,10 @@ func (p *planner) add(column string, s search.Site, kind faults.Kind, position f
 }
 
 func (p *planner) addFault(column string, s search.Site, fault faults.Fault) {
-	i := slices.Index(p.subject.Windows, p.span.Window)*len(columns) + slices.Index(columns, column)
+	i := p.table.index(p.span.Window, column)
 	cell := &p.table.Cells[i]
-	switch plan := (Plan{fault, i}); {
-	case !p.search.Permits(fault, s):
+	switch plan := (Plan{Trial{p.baseline.Name, fault}, i}); {
+	case !p.Permits(fault, s):
 		cell.Excluded = true
 	case !slices.Contains(p.plans, plan):
 		cell.Plans++
@@ -144,15 +224,15 @@ func (p *planner) ofProcess(s search.Site, position faults.Position) {
 	if slices.Contains(p.subject.Workers, s.Process) { // the run cannot go on without a helper
 		p.add(noRestart, s, faults.Crash, position, 0)
 	}
-	p.add(sigterm, s, faults.Terminate, position, gracePeriod)
-	p.add(freeze, s, faults.Freeze, position, p.outage())
-	p.add(partition, s, faults.Partition, position, p.outage())
+	p.add(sigterm, s, faults.Terminate, position, GracePeriod)
+	p.add(freeze, s, faults.Freeze, position, p.subject.outage())
+	p.add(partition, s, faults.Partition, position, p.subject.outage())
 }
 
 func (p *planner) atTime(at time.Duration) {
 	s := timeSite(p.span.Process, at)
 	p.ofProcess(s, faults.Before)
-	for _, process := range p.search.Baseline.Processes {
+	for _, process := range p.baseline.Journal.Processes {
 		if p.subject.isServer(process) {
 			p.add(failover, timeSite(process, at), faults.Crash, faults.Before, restartDelay)
 		}
@@ -164,29 +244,55 @@ func timeSite(process string, at time.Duration) search.Site {
 	return injection.SiteAt(search.Visit{Process: process, Point: faultspec.TimePoint(at), Occurrence: 1}, at)
 }
 
-// atCall hits a leading call once it has taken effect, and a trailing one before it does. Those are
+// position hits a leading call once it has taken effect, and any other before it does. Those are
 // the moments at which the process and its server disagree.
+func (p *planner) position() faults.Position {
+	if p.span.Shape == Leading {
+		return faults.Unanswered
+	}
+	return faults.Before
+}
+
 func (p *planner) atCall(c call) {
 	if p.subject.isServer(c.Process) {
 		p.atPacketOfServer(c.Site)
 		return
 	}
-	position := faults.Before
-	if p.span.Shape == Leading {
-		position = faults.Unanswered
-	}
 	if p.span.Shape != During {
-		p.ofProcess(c.Site, position)
+		p.ofProcess(c.Site, p.position())
 	}
+	p.atCallAlone(c)
+	if c.Event > p.span.From.Event {
+		p.add(hang, c.Site, faults.Stall, faults.Before, faults.Forever)
+		p.lateCommand(c)
+	}
+	p.failOver(c)
+}
+
+// atCallAlone adds the faults that delay or lose one call.
+func (p *planner) atCallAlone(c call) {
+	if p.subject.isServer(c.Process) {
+		p.add(lostReply, c.Site, faults.LoseCall, faults.Before, 0)
+		return
+	}
+	position := p.position()
 	if c.Of(faultspec.Network) { // a packet has no reply to delay
 		position = faults.Before
 	}
-	p.add(stall, c.Site, faults.Stall, position, p.outage())
+	p.add(stall, c.Site, faults.Stall, position, p.subject.outage())
 	if c.Event > p.span.From.Event {
 		p.add(lostRequest, c.Site, faults.LoseCall, faults.Before, 0)
 	}
 	p.add(lostReply, c.Site, faults.LoseReply, faults.Unanswered, 0)
-	p.failOver(c)
+}
+
+// lateCommand lets a write of MongoDB arrive after its client has given up. There, a stall loses
+// the request instead.
+func (p *planner) lateCommand(c call) {
+	if c.Of(faultspec.Mongo) && c.Has(operation.Writes) {
+		entry, _ := faults.Lookup(faults.LateCommand)
+		p.add(stall, c.Site, faults.LateCommand, faults.Before, min(entry.Most, p.subject.Recovery-justAfter))
+	}
 }
 
 // failOver adds the failure of the server that a call goes to.
@@ -199,7 +305,7 @@ func (p *planner) failOver(c call) {
 	case faultspec.Mongo, faultspec.Engine:
 		p.add(failover, c.Site, faults.Failover, faults.Unanswered, electionTime)
 	case faultspec.Network:
-		if strings.HasPrefix(c.Point, simos.PointSend) && slices.Contains(p.search.Baseline.Processes, c.Peer) {
+		if strings.HasPrefix(c.Point, simos.PointSend) && slices.Contains(p.baseline.Journal.Processes, c.Peer) {
 			p.add(failover, receipt(c.Site), faults.Crash, faults.After, restartDelay)
 		}
 	}
@@ -212,7 +318,8 @@ func (p *planner) atPacketOfServer(s search.Site) {
 	}
 	if p.span.Shape == Leading {
 		p.ofProcess(receipt(s), faults.Before)
-		p.add(stall, s, faults.Stall, faults.Before, p.outage())
+		p.add(stall, s, faults.Stall, faults.Before, p.subject.outage())
+		p.add(hang, s, faults.Stall, faults.Before, faults.Forever)
 	}
 	p.add(lostReply, s, faults.LoseCall, faults.Before, 0)
 	p.add(failover, s, faults.Crash, faults.Before, restartDelay)
@@ -228,21 +335,33 @@ func receipt(sent search.Site) search.Site {
 // a rival matters too, since that may judge the lease.
 func (p *planner) skewClocks() {
 	processes := []string{p.span.Process}
-	at := max(time.Millisecond, p.span.From.Time-time.Millisecond)
 	if p.span.Shape == During {
 		processes = p.subject.Workers
-		at = p.span.From.Time + intoSpan
 	}
 	for _, process := range processes {
-		for _, offset := range []time.Duration{p.search.ClockSkew, -p.search.ClockSkew} {
-			p.add(skew, timeSite(process, at), faults.SetClock, faults.Before, offset)
+		for _, offset := range []time.Duration{p.ClockSkew, -p.ClockSkew} {
+			p.add(skew, timeSite(process, p.onset()), faults.SetClock, faults.Before, offset)
 		}
 	}
 }
 
+func (p *planner) addLatency() {
+	if p.subject.Latency > 0 {
+		p.add(latency, timeSite(p.span.Process, p.onset()), faults.Latency, faults.Before, p.subject.Latency)
+	}
+}
+
+// onset is when a fault begins that lasts for the rest of the run.
+func (p *planner) onset() time.Duration {
+	if p.span.Shape == During {
+		return p.span.From.Time + IntoSpan
+	}
+	return max(time.Millisecond, p.span.From.Time-time.Millisecond)
+}
+
 // dropNotifications covers both the change events of MongoDB and the messages of the other stores.
 func (p *planner) dropNotifications() {
-	j := p.search.Baseline
+	j := p.baseline.Journal
 	var changes []journal.Push
 	for i := range j.Events {
 		if j.Events[i].Kind == journal.Notified {
@@ -252,8 +371,8 @@ func (p *planner) dropNotifications() {
 	p.dropFirst(faults.Drop, changes)
 	p.dropFirst(faults.DropMessages, j.Pushed)
 	// The journal does not list the change events that a driver reads, so only the first is known.
-	watches := slices.ContainsFunc(p.search.AllSites(), func(s search.Site) bool { return s.Has(operation.Watches) })
-	if len(changes) == 0 && watches && p.span == p.spans[0] {
+	watches := slices.ContainsFunc(p.baseline.Sites, func(s search.Site) bool { return s.Has(operation.Watches) })
+	if len(changes) == 0 && watches && len(p.begun) == 0 {
 		p.drop(faults.Drop, 1)
 	}
 }

@@ -12,27 +12,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
-// Subject describes the world of a front end.
-type Subject struct {
-	Title string
-	// Windows names the rows.
-	Windows []string
-	// Outcomes lists the subject's own outcomes, the worst first.
-	Outcomes []string
-	// Recovery is the claimed time to recover. Faults outlast it.
-	Recovery time.Duration
-	// Workers names the processes that compete for work, and Helpers the front end's other ones.
-	// Any further process is the user's, and counts as a server.
-	Workers, Helpers []string
-	// Spans returns the windows of a fault-free run, once that has ended.
-	Spans func() []Span
-}
-
-// isServer reports whether the user has added a process, as one does for a broker.
-func (s *Subject) isServer(process string) bool {
-	return !slices.Contains(s.Workers, process) && !slices.Contains(s.Helpers, process)
-}
-
 // Moment is a point of a run. Event is the index of the last event of the journal.
 type Moment struct {
 	Event int
@@ -50,7 +29,10 @@ type Actor struct {
 // methods are for use inside them.
 type Run struct {
 	Subject
-	// Harms lists what has gone wrong so far, and Recovered is the longest wait after a fault.
+	// Scene is that of the run's plan. It is empty for the workload of the general search.
+	Scene string
+	// Harms lists what has gone wrong so far. Recovered is how long after the end of its faults the
+	// work that they have hit went on.
 	Harms     []Harm
 	Recovered time.Duration
 	// Finished says that the judge has seen the whole run, which no violation or limit has ended.
@@ -63,11 +45,23 @@ type Run struct {
 	hits     []Hit
 	lives    map[string]int // by process
 	read     int            // events
+	// calling has the processes that have made a call, and diedAt when each incarnation has ended.
+	calling map[string]bool
+	diedAt  map[Actor]time.Duration
+	// exercised has the invariants that the run could have violated.
+	exercised map[string]bool
+	// shorterSpan is the span of a follow-up, or 0.
+	shorterSpan time.Duration
+	// retiring is the worker that the observer stops next.
+	retiring string
 }
 
 // NewRun returns the run of a world that has begun at start. patience extends every deadline.
-func NewRun(subject Subject, w *world.World, start time.Time, patience time.Duration) *Run {
-	return &Run{Subject: subject, world: w, start: start, patience: patience, lives: map[string]int{}}
+func NewRun(subject Subject, scene string, w *world.World, start time.Time, patience time.Duration) *Run {
+	return &Run{
+		Subject: subject, Scene: scene, world: w, start: start, patience: patience,
+		lives: map[string]int{}, calling: map[string]bool{}, diedAt: map[Actor]time.Duration{}, exercised: map[string]bool{},
+	}
 }
 
 // Report adds a line to the timeline of the calling process, and calls update in the same step.
@@ -95,18 +89,31 @@ func (r *Run) Watch(ctx context.Context, by Actor, step func(Moment) (done bool)
 			return err
 		}
 		var news []Harm
+		var retiring string
 		r.Inspect(func(now Moment) {
 			known := len(r.Harms)
 			done = step(now)
 			news = slices.Clone(r.Harms[known:])
+			retiring = r.retiring
+			r.retiring = ""
 		})
 		for _, harm := range news {
 			r.Report(by, "▶ "+harm.What, func(Moment) {}) // invariants are checked after a report
+		}
+		if retiring != "" {
+			text := "▶ stops " + retiring + ", to see whether the other works alone"
+			r.Report(by, text, func(Moment) { r.world.Process(retiring).Retire() })
 		}
 	}
 	r.Inspect(func(Moment) { r.Finished = true })
 	return nil
 }
+
+// Retire makes the observer stop a worker for good. Call it from the step of Watch.
+func (r *Run) Retire(worker string) { r.retiring = worker }
+
+// Exercise says that the run has come into a situation in which it could violate an invariant.
+func (r *Run) Exercise(invariant string) { r.exercised[invariant] = true }
 
 // Sleep waits for a duration, or returns the error of ctx if that ends first.
 func Sleep(ctx context.Context, d time.Duration) error {
@@ -122,6 +129,9 @@ func Sleep(ctx context.Context, d time.Duration) error {
 
 // Add records a harm, unless the run has the same already.
 func (r *Run) Add(harm Harm) {
+	if r.ExcusesAll() {
+		harm.Invariant = ""
+	}
 	same := func(h Harm) bool {
 		return h.Outcome == harm.Outcome && h.Invariant == harm.Invariant && h.Subject == harm.Subject
 	}
@@ -130,12 +140,17 @@ func (r *Run) Add(harm Harm) {
 	}
 }
 
-// AddForeign records, once the run is over, a violation that the judge has not raised.
+// AddForeign records, once the run is over, a violation that the judge has not raised. invariant is
+// empty if the violation is excused.
 func (r *Run) AddForeign(invariant, what string) {
-	if !slices.ContainsFunc(r.Harms, func(h Harm) bool { return h.Invariant == invariant }) {
+	if invariant == "" || !slices.ContainsFunc(r.Harms, func(h Harm) bool { return h.Invariant == invariant }) {
 		r.Harms = append(r.Harms, Harm{Outcome: Fails, Invariant: invariant, What: what})
 	}
 }
+
+// ExcusesAll reports whether a call hangs for ever, and no timeout is claimed. The subject has
+// guaranteed nothing for that case.
+func (r *Run) ExcusesAll() bool { return r.CallTimeout == 0 && r.hangs() }
 
 // TakeViolations returns the harms since the last call that break a claim.
 func (r *Run) TakeViolations() []Harm {
@@ -165,6 +180,29 @@ func (r *Run) IsAlive(a Actor) bool { return r.world.Process(a.Process).IsAlive(
 // IsAwake reports whether the incarnation is alive, and neither frozen nor just thawed.
 func (r *Run) IsAwake(a Actor) bool { return r.world.Process(a.Process).IsAwake(a.Life, thawGrace) }
 
+// LiveWorkers lists the workers that run or will restart. A process that has made no call is no
+// worker: an adapter may leave one idle, if its queue allows only one consumer.
+func (r *Run) LiveWorkers() []string {
+	r.follow()
+	return slices.DeleteFunc(slices.Clone(r.Workers), func(worker string) bool {
+		return r.IsGone(worker) || !r.calling[worker]
+	})
+}
+
+// IsGone reports whether a process has ended, and will not restart.
+func (r *Run) IsGone(process string) bool { return r.world.Process(process).IsGone() }
+
+// Current returns the latest incarnation of a process.
+func (r *Run) Current(process string) Actor {
+	return Actor{process, r.world.Process(process).Incarnation()}
+}
+
+// DiedAt returns when an incarnation that is not alive has ended.
+func (r *Run) DiedAt(a Actor) time.Duration {
+	r.follow()
+	return r.diedAt[a]
+}
+
 // Waited returns how long there has been no progress since a time, not counting the faults.
 func (r *Run) Waited(since, now time.Duration) time.Duration { return now - max(since, r.Calm()) }
 
@@ -173,5 +211,14 @@ func (r *Run) IsQuiet(since, now time.Duration) bool {
 	return r.Waited(since, now) > r.Recovery+r.allowance()
 }
 
-// IsOverdue is IsQuiet for a deadline whose miss is a violation, which a longer second run extends.
-func (r *Run) IsOverdue(since, now time.Duration) bool { return r.IsQuiet(since, now-r.patience) }
+// IsPatient reports whether this is a second run, whose deadlines are extended.
+func (r *Run) IsPatient() bool { return r.patience > 0 }
+
+// IsOverdue is IsQuiet for a deadline whose miss is harm. A longer second run extends it. So does a
+// call that hangs, since the subject may have a timeout that it does not claim.
+func (r *Run) IsOverdue(since, now time.Duration) bool {
+	if r.ExcusesAll() && !r.IsQuiet(r.Calm()+r.outage(), now) {
+		return false
+	}
+	return r.IsQuiet(since, now-r.patience)
+}

@@ -26,6 +26,8 @@ const (
 	During
 	// Trailing calls follow from the start of the span, as an acknowledgement follows the handler.
 	Trailing
+	// Starting calls are the first of a process. Each is a step of its own, and may fail.
+	Starting
 	// Idle calls happen without any work. They belong to no window.
 	Idle
 )
@@ -36,14 +38,46 @@ type Span struct {
 	Shape    Shape
 	Process  string
 	From, To Moment
+	Effort   Effort
 }
+
+// Effort says which faults a span gets.
+type Effort int
+
+// The efforts.
+const (
+	// Thorough spans get a fault of every column.
+	Thorough Effort = iota
+	// FewCalls spans repeat the calls of another window in a new state. Only the two calls that are
+	// closest to that state get faults, and only those of a single call.
+	FewCalls
+	// NoCalls spans leave their calls to a longer span of the same window.
+	NoCalls
+	// OnlyLatency spans are too long for any fault whose run has to outlast it.
+	OnlyLatency
+)
 
 const (
 	// burst is the time within which calls count as one step. Calls take no virtual time.
 	burst = 20 * time.Millisecond
 	// maxCalls bounds the calls of one span that get faults.
 	maxCalls = 5
+	fewCalls = 2
+	// maxStartingCalls is larger, since a start takes many steps, and most of its runs are short.
+	maxStartingCalls = 16
 )
+
+func (s Span) maxCalls() int {
+	switch {
+	case s.Shape == Starting:
+		return maxStartingCalls
+	case s.Effort == FewCalls:
+		return fewCalls
+	case s.Effort == NoCalls, s.Effort == OnlyLatency:
+		return 0
+	}
+	return maxCalls
+}
 
 // call is a site with the moment of its reply.
 type call struct {
@@ -108,18 +142,20 @@ func (s Span) adjoins(c call) bool {
 	return c.Time-s.From.Time < burst
 }
 
-// chooser picks the calls of each span.
+// chooser picks the calls of each span. What it learns of a call holds in every scene.
 type chooser struct {
 	subject *Subject
-	calls   []call
 	idle    map[callKey]bool
 	windows map[callKey][]string // in which a call was chosen
 	shapes  map[callKey]Shape    // Leading or Trailing, once a call was chosen as that
 }
 
-func newChooser(subject *Subject, calls []call, spans []Span) *chooser {
-	c := &chooser{subject: subject, calls: calls, idle: map[callKey]bool{}, windows: map[callKey][]string{}}
-	c.shapes = map[callKey]Shape{}
+func newChooser(subject *Subject) *chooser {
+	return &chooser{subject: subject, idle: map[callKey]bool{}, windows: map[callKey][]string{}, shapes: map[callKey]Shape{}}
+}
+
+// notePolls remembers the calls that a scene makes without any work.
+func (c *chooser) notePolls(calls []call, spans []Span) {
 	for _, span := range spans {
 		for _, one := range calls {
 			if span.Shape == Idle && span.contains(one) {
@@ -127,12 +163,11 @@ func newChooser(subject *Subject, calls []call, spans []Span) *chooser {
 			}
 		}
 	}
-	return c
 }
 
 // choose returns the calls of a span that its window has not had yet, in the order of the run.
-func (c *chooser) choose(span Span) []call {
-	candidates := slices.DeleteFunc(slices.Clone(c.calls), func(one call) bool { return !c.belongs(span, one) })
+func (c *chooser) choose(span Span, calls []call) []call {
+	candidates := slices.DeleteFunc(slices.Clone(calls), func(one call) bool { return !c.belongs(span, one) })
 	if span.Shape == Leading {
 		slices.Reverse(candidates)
 	}
@@ -150,10 +185,10 @@ func (c *chooser) choose(span Span) []call {
 		}
 	}
 	chosen = append(chosen, repeated...)
-	chosen = chosen[:min(len(chosen), maxCalls)]
+	chosen = chosen[:min(len(chosen), span.maxCalls())]
 	for _, one := range chosen {
 		c.windows[one.key] = append(c.windows[one.key], span.Window)
-		if span.Shape != During {
+		if span.Shape == Leading || span.Shape == Trailing {
 			c.shapes[one.key] = span.Shape
 		}
 	}
@@ -181,6 +216,8 @@ func (c *chooser) belongs(span Span, one call) bool {
 	switch {
 	case !span.contains(one):
 		return false
+	case span.Shape == Starting:
+		return own
 	case known && span.Shape != During && shape != span.Shape && !one.Of(faultspec.Network):
 		return false // the next claim may follow an acknowledgement at once
 	case c.subject.isServer(one.Process):

@@ -2,9 +2,9 @@
 // each window of a protocol and a column for each fault, and says what came of that fault in that
 // window.
 //
-// A front end describes its world as a [Subject], and judges each run through a [Run]. [Plans]
-// turns the windows of the fault-free run into single faults. Package simtest runs those before its
-// general search, and adds each [Verdict] to a [Cell].
+// A front end describes its world as a [Subject], whose scenes are short workloads, and judges each
+// run through a [Run]. [Plans] turns the windows of each scene's fault-free run into single faults.
+// Package simtest runs those before its general search, and adds each [Verdict] to a [Cell].
 package crashtable
 
 import (
@@ -23,6 +23,16 @@ type Table struct {
 	Cells []Cell `json:"cells"`
 	// Page is the file of the table's HTML page, if one was written.
 	Page string `json:"page,omitempty"`
+	// Claims lists what the test has claimed.
+	Claims []TableClaim `json:"claims,omitempty"`
+}
+
+// TableClaim is a claim of the test.
+type TableClaim struct {
+	// Name has the field of the claims, with its value unless that is true.
+	Name string `json:"name"`
+	// Unchecked is empty if a run has exercised the claim. Otherwise it says what that takes.
+	Unchecked string `json:"unchecked,omitempty"`
 }
 
 // Cell is what one kind of fault has led to in one window.
@@ -42,11 +52,17 @@ type Cell struct {
 	// outcome. Accepted says that the options accept the violation.
 	Invariant string `json:"invariant,omitempty"`
 	Accepted  bool   `json:"accepted,omitempty"`
+	// Usual says that a run has the harm that it has without a fault too. Outcome leaves that out.
+	Usual bool `json:"usual,omitempty"`
+	// Outcomes lists all outcomes of the runs, with commas between them. It is set only in the column
+	// "no fault".
+	Outcomes string `json:"outcomes,omitempty"`
 	// What describes the outcome in one line.
 	What string `json:"what,omitempty"`
-	// Recovery is the longest wait for progress once the fault was over.
+	// Recovery is the longest that the work which the fault has hit waited once that was over.
 	Recovery time.Duration `json:"recovery"`
-	// Plan is the fault of the worst run, and Reproduce is the command that prints its timeline.
+	// Plan has the fault and the scene of the worst run, for Options.Plan. Reproduce is the command
+	// that prints its timeline.
 	Plan      string `json:"plan,omitempty"`
 	Reproduce string `json:"reproduce,omitempty"`
 	// Page is the file of that run's HTML page, if one was written.
@@ -59,6 +75,7 @@ func (c Cell) Broken() bool { return c.Invariant != "" && !c.Accepted }
 // The labels of the cells that have no outcome.
 const (
 	labelOK       = "ok"
+	labelUsual    = "same"
 	labelNoPlan   = "-"
 	labelExcluded = "off"
 	labelNotRun   = "not run"
@@ -68,7 +85,7 @@ const (
 // Label is the text of the cell. It is "ok" only if every plan has run.
 func (c Cell) Label() string {
 	recovery := fmt.Sprintf(" %.0fs", c.Recovery.Seconds())
-	if c.Outcome == Lost || c.Outcome == Halted {
+	if c.Outcome == Lost || c.Outcome == Halted || c.Fault == noFault {
 		recovery = ""
 	}
 	switch {
@@ -80,23 +97,43 @@ func (c Cell) Label() string {
 		return labelNoPlan
 	case c.Runs == 0:
 		return labelNotRun
-	case c.Runs < c.Plans:
+	case c.Runs < c.Plans, c.Excluded:
 		return labelPartial
 	case c.Accepted:
 		return c.Outcome + "*" + recovery
 	case c.Outcome != "":
 		return c.Outcome + recovery
+	case c.Usual:
+		return labelUsual + recovery
 	}
 	return labelOK + recovery
 }
 
+// Class is the style of the cell on a page: "broken", "harm" for harm that fails no test, "ok", or
+// "unchecked" for a cell that lacks runs.
+func (c Cell) Class() string {
+	switch {
+	case c.Broken():
+		return "broken"
+	case c.Outcome != "", c.Usual:
+		return "harm"
+	case c.Runs == 0, c.Runs < c.Plans, c.Excluded:
+		return "unchecked"
+	}
+	return "ok"
+}
+
 // Cell returns the cell of a window and a fault, or nil.
 func (t *Table) Cell(window, fault string) *Cell {
-	i := slices.IndexFunc(t.Cells, func(c Cell) bool { return c.Window == window && c.Fault == fault })
+	i := t.index(window, fault)
 	if i < 0 {
 		return nil
 	}
 	return &t.Cells[i]
+}
+
+func (t *Table) index(window, fault string) int {
+	return slices.IndexFunc(t.Cells, func(c Cell) bool { return c.Window == window && c.Fault == fault })
 }
 
 // Rows returns the cells of each window.
@@ -120,26 +157,6 @@ func (t *Table) Runs() int {
 	return runs
 }
 
-// Legend explains the labels that the table uses.
-func (t *Table) Legend() string {
-	legend := []string{"Times are the longest wait after the fault."}
-	explain := func(text string, applies func(Cell) bool) {
-		if slices.ContainsFunc(t.Cells, applies) {
-			legend = append(legend, text)
-		}
-	}
-	labelled := func(label string) func(Cell) bool {
-		return func(c Cell) bool { return c.Label() == label }
-	}
-	explain("CAPITALS break a claim.", Cell.Broken)
-	explain("* is accepted.", func(c Cell) bool { return c.Accepted })
-	explain(`"-" was not reached: the fault has no place there.`, labelled(labelNoPlan))
-	explain(`"off" is left out by the options.`, labelled(labelExcluded))
-	explain(`"not run" has no finished run.`, labelled(labelNotRun))
-	explain(`"partial" lacks some of its runs.`, labelled(labelPartial))
-	return strings.Join(legend, " ")
-}
-
 // String formats the table for a terminal.
 func (t *Table) String() string {
 	var grid strings.Builder
@@ -159,7 +176,7 @@ func (t *Table) String() string {
 	for line := range strings.Lines(grid.String()) {
 		text += strings.TrimRight(line, " \n") + "\n"
 	}
-	return text + t.Legend()
+	return text + strings.Join(append([]string{t.Legend()}, t.Notes()...), "\n")
 }
 
 // header puts the names of the columns on two lines, which keeps the table narrow.

@@ -4,20 +4,8 @@ package crashtable
 
 import (
 	"slices"
+	"strings"
 	"time"
-
-	"github.com/fencepost-sim/fencepost/faults"
-)
-
-// The outcomes that every table has. A Subject adds its own.
-const (
-	// Fails is the violation of an invariant that is not the table's, such as a panic.
-	Fails = "fails"
-	// Lost and Halted say that progress was overdue: of the work that the fault has hit, and of
-	// later work. Late replaces them if a longer run shows that progress does come.
-	Lost   = "lost"
-	Halted = "halted"
-	Late   = "late"
 )
 
 // Harm is something that has gone wrong in a run.
@@ -37,17 +25,49 @@ func (h Harm) Overdue() bool { return h.Invariant != "" && (h.Outcome == Lost ||
 
 // Verdict is what a cell needs to know of one run.
 type Verdict struct {
-	Fault    faults.Fault
+	Trial
 	Harm     Harm // the worst; zero if there is none
 	Accepted bool
+	// Usual says that the run has harm which its scene has without any fault too.
+	Usual    bool
 	Recovery time.Duration
+
+	// The other fields are those of the run.
+	harms       []Harm
+	exercised   map[string]bool
+	shorterSpan time.Duration
 }
 
-// Worst returns the harm that a cell shows. It is zero if there are none.
-func (s *Subject) Worst(harms []Harm) Harm {
+// Verdict sums up a run that is over. violated lists the invariants that it violates, unless the
+// options accept that. usual is the harm of its scene without a fault, which no fault is to blame
+// for.
+func (r *Run) Verdict(trial Trial, violated []string, usual []Harm) Verdict {
+	verdict := Verdict{Trial: trial, Recovery: r.Recovered, harms: r.Harms, exercised: r.exercised, shorterSpan: r.shorterSpan}
+	var broken, added []Harm
+	for _, harm := range r.Harms {
+		switch {
+		case slices.Contains(violated, harm.Invariant):
+			broken = append(broken, harm)
+		case slices.ContainsFunc(usual, func(h Harm) bool { return h.Outcome == harm.Outcome && h.Invariant == harm.Invariant }):
+			verdict.Usual = true
+		default:
+			added = append(added, harm)
+		}
+	}
+	if len(broken) > 0 {
+		verdict.Harm = worstOf(broken)
+		return verdict
+	}
+	verdict.Harm = worstOf(added)
+	verdict.Accepted = verdict.Harm.Invariant != ""
+	return verdict
+}
+
+// worstOf returns the harm that a cell shows. It is zero if there are none.
+func worstOf(harms []Harm) Harm {
 	var worst Verdict
 	for _, harm := range harms {
-		if candidate := (Verdict{Harm: harm}); s.severity(candidate) > s.severity(worst) {
+		if candidate := (Verdict{Harm: harm}); candidate.severity() > worst.severity() {
 			worst = candidate
 		}
 	}
@@ -55,35 +75,61 @@ func (s *Subject) Worst(harms []Harm) Harm {
 }
 
 // severity ranks a broken claim above an accepted one, and that above harm which the claims allow.
-func (s *Subject) severity(v Verdict) int {
-	order := slices.Concat([]string{Fails, Lost, Halted}, s.Outcomes, []string{Late, ""})
-	severity := len(order) - slices.Index(order, v.Harm.Outcome)
+func (v Verdict) severity() int {
 	switch {
 	case v.Accepted:
-		return len(order) + severity
+		return len(meanings) + rank(v.Harm.Outcome)
 	case v.Harm.Invariant != "":
-		return 2*len(order) + severity
+		return 2*len(meanings) + rank(v.Harm.Outcome)
 	}
-	return severity
+	return rank(v.Harm.Outcome)
 }
 
 // Fill sums up the verdicts of a cell's runs. Of equally bad runs, the slowest is the example.
-func (s *Subject) Fill(cell *Cell, verdicts []Verdict) {
+func Fill(cell *Cell, verdicts []Verdict) {
 	if len(verdicts) == 0 {
 		return
 	}
 	worst := verdicts[0]
 	for _, v := range verdicts {
 		cell.Recovery = max(cell.Recovery, v.Recovery)
-		difference := s.severity(v) - s.severity(worst)
+		cell.Usual = cell.Usual || v.Usual
+		difference := v.severity() - worst.severity()
 		if difference > 0 || (difference == 0 && v.Recovery > worst.Recovery) {
 			worst = v
 		}
+	}
+	if cell.Fault == noFault {
+		cell.Outcomes = outcomesOf(verdicts)
 	}
 	cell.Runs = len(verdicts)
 	cell.Outcome = worst.Harm.Outcome
 	cell.Invariant = worst.Harm.Invariant
 	cell.Accepted = worst.Accepted
 	cell.What = worst.Harm.What
-	cell.Plan = worst.Fault.String()
+	cell.Plan = strings.TrimSpace(strings.TrimPrefix(worst.Plan().String(), "fault "))
+}
+
+func outcomesOf(verdicts []Verdict) string {
+	var outcomes []string
+	for _, v := range verdicts {
+		for _, harm := range v.harms {
+			outcomes = append(outcomes, harm.Outcome)
+		}
+	}
+	return listOutcomes(outcomes)
+}
+
+// Claims lists the guarantees, and says of each that none of the runs has exercised what it needs.
+func (s *Subject) Claims(runs []Verdict) []TableClaim {
+	var claims []TableClaim
+	for _, guarantee := range s.Guarantees {
+		claim := TableClaim{Name: guarantee.Name}
+		exercises := func(v Verdict) bool { return v.exercised[guarantee.Invariant] }
+		if guarantee.Invariant != "" && !slices.ContainsFunc(runs, exercises) {
+			claim.Unchecked = guarantee.Needs
+		}
+		claims = append(claims, claim)
+	}
+	return claims
 }

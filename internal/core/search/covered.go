@@ -17,15 +17,22 @@ type Covered struct {
 	Faults map[faults.Kind]int
 	// callSites are those of the fault-free workload, and whether a fault has fired at each.
 	callSites map[callSite]bool
-	atVisit   map[Visit]callSite
+	atVisit   map[sceneVisit]callSite
+}
+
+// sceneVisit is a visit of the fault-free run of a scene. The baseline has no scene.
+type sceneVisit struct {
+	scene string
+	Visit
 }
 
 func (x *Searcher) newCovered() Covered {
-	c := Covered{map[faults.Kind]int{}, map[callSite]bool{}, map[Visit]callSite{}}
+	c := Covered{map[faults.Kind]int{}, map[callSite]bool{}, map[sceneVisit]callSite{}}
 	for _, s := range x.sites {
 		if s.Call && x.phases.Of(s) == Workload && x.hasFaults(s) {
-			c.atVisit[s.Visit] = callSiteOf(s).inAnyProcess()
-			c.callSites[c.atVisit[s.Visit]] = false
+			at := callSiteOf(s).inAnyProcess()
+			c.atVisit[sceneVisit{Visit: s.Visit}] = at
+			c.callSites[at] = false
 		}
 	}
 	return c
@@ -50,7 +57,7 @@ type hit struct {
 
 // hits lists those of a run. After its first fault a run leaves the path of the fault-free one, so
 // the call sites of later faults are known only from the run's own survey, which may be nil.
-func (x *Searcher) hits(j *journal.Journal, survey *Survey) (all []hit) {
+func (x *Searcher) hits(scene string, j *journal.Journal, survey *Survey) (all []hit) {
 	phases, first := x.phases.endingAs(j), true
 	for i := range j.Events {
 		fault, fired := FaultOf(&j.Events[i])
@@ -61,7 +68,7 @@ func (x *Searcher) hits(j *journal.Journal, survey *Survey) (all []hit) {
 		if survey != nil && at != i {
 			h.at = callSite{"", fault.Point, survey.code(j, at)}
 		} else if first {
-			h.at = x.Covered.atVisit[injection.VisitOf(fault)]
+			h.at = x.Covered.atVisit[sceneVisit{scene, injection.VisitOf(fault)}]
 		}
 		event := &j.Events[at]
 		s := siteAt(j.ProcessName(event.Process), fault.Point, 0, event.Time)

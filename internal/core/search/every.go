@@ -2,17 +2,37 @@ package search
 
 // Plans that the caller has chosen, and of which it needs every result.
 
-import "github.com/fencepost-sim/fencepost/faults"
+import (
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+)
 
-// AllSites lists the sites of the baseline. The caller must not change them.
-func (x *Searcher) AllSites() []Site { return x.sites }
+// AddScene returns the sites of the fault-free run of a scene. It also notes their call sites, so
+// that the faults of the scene's plans count in Covered.
+func (x *Searcher) AddScene(scene string, j *journal.Journal, survey *Survey) []Site {
+	sites := survey.sites(j)
+	for _, s := range sites {
+		if s.Call {
+			x.Covered.atVisit[sceneVisit{scene, s.Visit}] = callSiteOf(s).inAnyProcess()
+		}
+	}
+	return sites
+}
 
 // Permits reports whether the options allow a fault at a site.
 func (x *Searcher) Permits(f faults.Fault, s Site) bool { return x.permits(f, s) }
 
-// Every tries each of the faults alone. Only the deadline or an error stops it, and no failure.
-func (x *Searcher) Every(name string, all []faults.Fault) {
+// Every tries each of the plans. Only the deadline or an error stops it, and no failure, also none
+// of an earlier call.
+func (x *Searcher) Every(name string, shard Shard, plans []faults.Plan) {
+	trials := make([]Trial, len(plans))
+	for i, plan := range plans {
+		trials[i] = Trial{plan, x.Seed}
+	}
+	own := x.Shard
+	x.Shard = shard
 	x.exhaustive = true
-	x.interleave(x.alone(name, all))
+	x.interleave(listed(name, trials))
 	x.exhaustive = false
+	x.Shard = own
 }

@@ -162,7 +162,8 @@ func (q *sequence) isOver() bool {
 
 // Stopped reports whether a further sequence would do nothing.
 func (x *Searcher) Stopped() bool {
-	return x.Err != nil || x.Cut != "" || x.Failed && (!x.KeepGoing || x.failures >= MaxFailures)
+	enough := x.Failed && (!x.KeepGoing || x.failures >= MaxFailures)
+	return x.Err != nil || x.Cut != "" || (enough && !x.exhaustive)
 }
 
 func (x *Searcher) execute(r *run) {
@@ -182,7 +183,7 @@ func (x *Searcher) execute(r *run) {
 		return
 	}
 	defer j.Recycle()
-	if r.injected, r.hits = Injected(j), x.hits(j, survey); read != nil {
+	if r.injected, r.hits = Injected(j), x.hits(trial.Plan.Scene, j, survey); read != nil {
 		r.learn = read(j)
 	}
 }

@@ -14,14 +14,21 @@ func isCellLine(event testEvent) bool {
 	return strings.HasPrefix(event.Output, "=== ATTR  "+event.Test+" "+string(attribute.Cell)+" ")
 }
 
-// tablesOf puts together the crash tables of a test. Each attribute is a table with one cell, and a
-// cell that comes again begins the table of the test's next Check.
+// tablesOf puts together the crash tables of a test. Each attribute is a table with one cell or one
+// claim, and a cell that comes again begins the table of the test's next Check.
 func tablesOf(test string, attributes []string) []reports.TestTable {
 	var tables []reports.TestTable
 	for _, value := range attributes {
 		var part reports.CrashTable
-		if json.Unmarshal([]byte(value), &part) != nil || len(part.Cells) != 1 {
+		if json.Unmarshal([]byte(value), &part) != nil {
 			continue // the test's own output still has the table
+		}
+		if len(part.Cells) != 1 {
+			if len(tables) > 0 {
+				last := &tables[len(tables)-1].Table
+				last.Claims = append(last.Claims, part.Claims...)
+			}
+			continue
 		}
 		cell := part.Cells[0]
 		if len(tables) > 0 {

@@ -1,0 +1,48 @@
+package locktest
+
+// The end of every scene: once the faults are over, each process that lives has to get the lock. One
+// that has had its turn stops asking, so that it can hide no other.
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+)
+
+// beginCheckup waits for Recovery after a fault has fired, however short that was. Until then a run
+// must not depend on the length of its fault; see crashtable.Run.Succeeded.
+func (j *judge) beginCheckup(now crashtable.Moment) {
+	recent := func(h crashtable.Hit) bool { return now.Time <= max(h.End, h.At+j.Recovery) }
+	if j.checkup == 0 && len(j.turns) >= j.scene.turns && !slices.ContainsFunc(j.run.Hits(), recent) {
+		j.checkup = now.Time
+	}
+}
+
+// owed lists the processes that have yet to get the lock in the checkup.
+func (j *judge) owed() []string { return slices.DeleteFunc(j.run.LiveWorkers(), j.hasPassed) }
+
+func (j *judge) hasPassed(process string) bool {
+	return j.checkup > 0 && slices.ContainsFunc(j.turns, func(t *turn) bool { return t.Process == process && t.entered.Time > j.checkup })
+}
+
+// abstains reports whether a process stops asking. A long hold needs its rivals.
+func (j *judge) abstains(process string) bool {
+	return j.hasPassed(process) && !slices.ContainsFunc(j.holders(), func(t *turn) bool { return t.takes > shortHold })
+}
+
+// holdInScene returns how long a new holder stays. In the checkup, a process that a fault has hit
+// shows that it still renews its lease.
+func (j *judge) holdInScene(t *turn) time.Duration {
+	if j.checkup > 0 && !j.hasPassed(t.Process) && j.run.Disturbed(t.Actor, j.checkup) {
+		return j.longestHold()
+	}
+	takes := shortHold
+	for _, hit := range j.run.Hits() {
+		// The sender of a late request must get the lock again while that is on its way.
+		if !j.run.IsStraggler(hit) {
+			takes = max(takes, hit.End+j.Recovery/2-t.entered.Time)
+		}
+	}
+	return takes
+}

@@ -1,0 +1,146 @@
+package locktest
+
+// The workloads. A cell's run plays one short scene, and then the checkup. A plan without a scene
+// runs the workload of the general search, which kept plans depend on.
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+)
+
+// The rows of the table.
+const (
+	acquiring  = "during acquire"
+	holding    = "while holding"
+	releasing  = "during release"
+	atStartUp  = "at start-up"
+	givingUp   = "while giving up"
+	inLongHold = "in a long hold"
+)
+
+const (
+	// stagger and shortHold are off the usual periods of timers.
+	stagger   = 730 * time.Millisecond
+	shortHold = 2370 * time.Millisecond
+	// rest is the time between a release and the next try, in which another contender gets its
+	// turn.
+	rest = 3 * time.Second
+)
+
+type scene struct {
+	crashtable.Scene
+	// firstTries has the delay of each contender.
+	firstTries []time.Duration
+	// holds has the length of the first turns. The judge chooses where it is 0, and after those.
+	holds []time.Duration
+	// turns is how many the scene has at least.
+	turns int
+	// impatient lists further goroutines.
+	impatient []impatient
+	spans     func(*judge) []crashtable.Span
+}
+
+// impatient is a goroutine that asks once, and gives up if it has to wait for too long.
+type impatient struct {
+	process      string
+	at, patience time.Duration
+}
+
+// racing lets two contenders race for the free lock, which shows an acquisition that is not atomic.
+// Under a fault that would look like an expired lease.
+var racing = []time.Duration{stagger, stagger, 2 * stagger}
+
+// withoutScene is the workload of the general search.
+func (c Claims) withoutScene() *scene {
+	return &scene{firstTries: racing, holds: []time.Duration{0, c.longestHold()}, turns: 4}
+}
+
+func newScene(name string, spans func(*judge) []crashtable.Span, windows ...string) scene {
+	return scene{Scene: crashtable.Scene{Name: name, Windows: windows}, firstTries: racing, turns: 2, spans: spans}
+}
+
+func (c Claims) scenes() []scene {
+	long := newScene("long-hold", (*judge).holdSpans, holding)
+	long.holds = []time.Duration{c.longestHold()}
+	scenes := []scene{newScene("turns", (*judge).turnSpans, acquiring, holding, releasing), long}
+	if c.SharedClient {
+		scenes = append(scenes, newScene("start-up", (*judge).startSpans, atStartUp), c.giveUp())
+	}
+	if c.KeepsLock {
+		// An error of one renewal may have to add up over many before it costs the lease.
+		endures := newScene("many-renewals", (*judge).renewalSpans, inLongHold)
+		endures.holds = []time.Duration{cmp.Or(c.LongestHold, 10*c.Recovery)}
+		scenes = append(scenes, endures)
+	}
+	return scenes
+}
+
+// giveUp has three goroutines that give up unless they get the lock soon. The first finds it free,
+// so it gives up only under a fault. One waits in front of a goroutine of its own process, and one
+// beside the holder.
+func (c Claims) giveUp() scene {
+	hold := min(shortHold, c.longestHold())
+	s := newScene("give-up", (*judge).giveUpSpans, givingUp)
+	s.firstTries = []time.Duration{stagger + 2*hold, stagger + hold/4, stagger + hold/3}
+	s.impatient = []impatient{
+		{contenders[0], stagger, hold / 2},
+		{contenders[1], stagger + hold/8, hold / 2},
+		{contenders[0], stagger + hold/6, hold / 4},
+	}
+	return s
+}
+
+// subject describes the table of the scenes.
+func (c Claims) subject(scenes []scene) crashtable.Subject {
+	subject := crashtable.Subject{
+		Title: "lock", Guarantees: c.guarantees(), Recovery: c.Recovery, CallTimeout: c.CallTimeout, Latency: c.latency(),
+		Workers: contenders, Helpers: []string{observer},
+	}
+	for _, s := range scenes {
+		subject.Scenes = append(subject.Scenes, s.Scene)
+	}
+	return subject
+}
+
+func span(window string, shape crashtable.Shape, t *turn, from, to crashtable.Moment) crashtable.Span {
+	return crashtable.Span{Window: window, Shape: shape, Process: t.Process, From: from, To: to}
+}
+
+// turnSpans follows the first two turns. One finds the lock free, and the other has to wait for it.
+func (j *judge) turnSpans() []crashtable.Span {
+	var spans []crashtable.Span
+	for _, t := range j.turns[:2] {
+		spans = append(spans, span(acquiring, crashtable.Leading, t, t.asked, t.entered), span(releasing, crashtable.Trailing, t, t.left, t.returned))
+	}
+	return spans
+}
+
+func (j *judge) holdSpans() []crashtable.Span {
+	t := j.turns[0]
+	return []crashtable.Span{span(holding, crashtable.During, t, t.entered, t.left), span(releasing, crashtable.Trailing, t, t.left, t.returned)}
+}
+
+func (j *judge) startSpans() []crashtable.Span {
+	t := j.asks[0]
+	return []crashtable.Span{span(atStartUp, crashtable.Starting, t, crashtable.Moment{}, t.asked)}
+}
+
+func (j *judge) giveUpSpans() []crashtable.Span {
+	first := j.turns[0]
+	spans := []crashtable.Span{span(givingUp, crashtable.Leading, first, first.asked, first.entered)}
+	if i := slices.IndexFunc(j.asks, func(t *turn) bool { return t.gaveUp.Event != 0 && t.Process != first.Process }); i >= 0 {
+		t := j.asks[i]
+		spans = append(spans, span(givingUp, crashtable.Leading, t, t.asked, t.gaveUp), span(givingUp, crashtable.Trailing, t, t.gaveUp, t.returned))
+	}
+	return spans
+}
+
+func (j *judge) renewalSpans() []crashtable.Span {
+	t := j.turns[0]
+	held := span(inLongHold, crashtable.During, t, t.entered, t.left)
+	held.Effort = crashtable.OnlyLatency
+	return []crashtable.Span{held}
+}

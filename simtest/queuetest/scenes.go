@@ -1,0 +1,141 @@
+package queuetest
+
+// The workloads. A cell's run plays one short scene, and then the checkup. A plan without a scene
+// runs the sequence of the general search, which kept plans depend on.
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+)
+
+// The rows of the table.
+const (
+	duringEnqueue = "during enqueue"
+	claimed       = "claimed"
+	inHandler     = "in the handler"
+	afterEffect   = "after the effect"
+	afterError    = "after an error"
+	inBacklog     = "in a backlog"
+	atStartUp     = "at start-up"
+	whileDelayed  = "while delayed"
+	afterPanic    = "after a panic"
+	inLongJob     = "in a long job"
+)
+
+// shortJob is off the usual periods of timers.
+const shortJob = 1370 * time.Millisecond
+
+// script is what the handlers do with a job.
+type script struct {
+	description string
+	// after is when a scene releases the job, counted from its first one. delay is the job's own.
+	after, delay time.Duration
+	// takes is the time of an attempt. lastTakes, if set, is that of one which succeeds.
+	takes, lastTakes time.Duration
+	// errors is how many attempts fail before one succeeds. panics makes them panic.
+	errors int
+	panics bool
+	// lingers makes a handler go on while another job waits although there is room for it.
+	lingers bool
+	// checks marks a job that is enqueued once the faults are over.
+	checks bool
+}
+
+const always = math.MaxInt
+
+var (
+	plain       = script{description: "succeeds", takes: shortJob}
+	failsOnce   = script{description: "fails once", takes: shortJob, errors: 1}
+	alwaysFails = script{description: "always fails", takes: shortJob, errors: always}
+	later       = script{description: "shows that the queue still works", takes: shortJob, checks: true}
+)
+
+func (c Claims) longJob() script { return script{description: "takes long", takes: c.longestJob()} }
+
+// sequence lists the jobs of a run without a scene. Each is enqueued when the last one has ended.
+func (c Claims) sequence() []script {
+	if c.MaxAttempts > 1 {
+		return []script{plain, failsOnce, alwaysFails, c.longJob()}
+	}
+	return []script{plain, failsOnce, c.longJob()}
+}
+
+type scene struct {
+	crashtable.Scene
+	jobs []script
+	// secondStart is when the second worker starts.
+	secondStart time.Duration
+	spans       func(*judge) []crashtable.Span
+}
+
+func newScene(name string, spans func(*judge) []crashtable.Span, jobs []script, windows ...string) scene {
+	return scene{Scene: crashtable.Scene{Name: name, Windows: windows}, jobs: jobs, spans: spans}
+}
+
+func (c Claims) scenes() []scene {
+	scenes := []scene{
+		newScene("one-job", (*judge).jobSpans, []script{plain}, duringEnqueue, claimed, inHandler, afterEffect),
+		newScene("retry", (*judge).jobSpans, []script{failsOnce}, afterError),
+	}
+	if c.MaxAttempts > 1 {
+		scenes = append(scenes, newScene("last-attempt", (*judge).jobSpans, []script{alwaysFails}, afterError))
+	}
+	scenes = append(scenes, newScene("long-job", (*judge).jobSpans, []script{c.longJob()}, inHandler), c.backlog(), startUpScene())
+	if c.Delays {
+		// The delay outlasts the leases, and any window in which a queue treats a job as due soon.
+		delayed := script{description: "is delayed", takes: shortJob, delay: max(10*time.Second, c.Recovery*5/4).Round(time.Second)}
+		scenes = append(scenes, newScene("delay", (*judge).delaySpans, []script{delayed}, whileDelayed))
+	}
+	if c.SurvivesPanics {
+		panics := script{description: "panics once", takes: shortJob, errors: 1, panics: true}
+		scenes = append(scenes, newScene("panic", (*judge).panicSpans, []script{panics}, afterPanic))
+	}
+	if c.KeepsJobs {
+		// An error of one renewal may have to add up over many before it costs the lease.
+		endures := script{description: "takes very long", takes: cmp.Or(c.LongestJob, 10*c.Recovery)}
+		scenes = append(scenes, newScene("many-renewals", (*judge).renewalSpans, []script{endures}, inLongJob))
+	}
+	return scenes
+}
+
+// backlog is a burst of long and short jobs. The workers poll out of step, so that one tends to get
+// both long ones. The last job comes while those run, and shows whether a busy worker fetches.
+func (c Claims) backlog() scene {
+	long := script{description: "takes long", takes: min(c.longestJob(), 8*time.Second), lingers: true}
+	straggler := plain
+	straggler.after = gap
+	s := newScene("backlog", (*judge).backlogSpans, []script{long, long, plain, plain, plain, straggler}, inBacklog)
+	s.secondStart = 730 * time.Millisecond
+	return s
+}
+
+// startUpScene has no job of its own. One worker is the first of its queue, and the other joins.
+func startUpScene() scene {
+	s := newScene("start-up", (*judge).startSpans, nil, atStartUp)
+	s.secondStart = 2 * time.Second
+	return s
+}
+
+// subject describes the table of the scenes.
+func (c Claims) subject(scenes []scene) crashtable.Subject {
+	subject := crashtable.Subject{
+		Title: "job queue", Guarantees: c.guarantees(), Recovery: c.Recovery, CallTimeout: c.CallTimeout, Latency: c.latency(),
+		Workers: workers, Helpers: []string{producer, observer},
+	}
+	for _, s := range scenes {
+		subject.Scenes = append(subject.Scenes, s.Scene)
+	}
+	return subject
+}
+
+// sceneNamed returns nil for the run without a scene.
+func sceneNamed(scenes []scene, name string) *scene {
+	if i := slices.IndexFunc(scenes, func(s scene) bool { return s.Name == name }); i >= 0 {
+		return &scenes[i]
+	}
+	return nil
+}
