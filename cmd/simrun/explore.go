@@ -4,12 +4,15 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/spf13/pflag"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
 )
 
@@ -92,10 +95,14 @@ func (o *mergeOptions) define(f *flagSet) {
 }
 
 func (o *mergeOptions) run(ctx context.Context, c *call) error {
-	if stress.IsShard(c.args[0]) {
-		return mergeStress(c, stressOutput{json: o.explore.JSON}, o.explore.Report, o.patches)
+	files, err := textfile.ReadAll(c.args, textfile.Recording)
+	if err != nil {
+		return err
 	}
-	shards, err := campaign.ReadShards(c.args)
+	if stress.IsShard(files[0]) {
+		return mergeStress(c, files, stressOutput{json: o.explore.JSON}, o.explore.Report, o.patches)
+	}
+	shards, err := campaign.ParseShards(files)
 	if err != nil {
 		return err
 	}
@@ -110,8 +117,28 @@ func (o *mergeOptions) run(ctx context.Context, c *call) error {
 		return err
 	}
 	if search.Mutant != nil && !planting.Here(search.Mutant) {
-		return c.delegate(search.Mutant)
+		return delegateMerge(c, search, files)
 	}
 	search.Merge(shards)
 	return verdict(search.Run(ctx, c.out, c.stderr))
+}
+
+// delegateMerge gives the mutant's program a copy of each shard that has come from a pipe.
+func delegateMerge(c *call, search *campaign.Search, files []textfile.File) error {
+	folder, err := os.MkdirTemp("", "fencepost-shards-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(folder)
+	for i, file := range files {
+		if info, err := os.Stat(file.Path); err == nil && info.Mode().IsRegular() {
+			continue
+		}
+		copied := filepath.Join(folder, fmt.Sprint(i, ".json"))
+		if err := os.WriteFile(copied, []byte(file.Text), 0o600); err != nil {
+			return err
+		}
+		c.line[slices.Index(c.line, file.Path)] = copied
+	}
+	return c.delegate(search.Mutant)
 }

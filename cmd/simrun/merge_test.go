@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
 
 func TestMergedRandomShardsMatchASingleSearch(t *testing.T) {
@@ -58,6 +60,39 @@ func TestMergedRandomShardsMatchASingleSearch(t *testing.T) {
 	}
 }
 
+// As in: simrun merge <(gunzip -c 0.gz) <(gunzip -c 1.gz)
+func TestMergeReadsShardsFromPipes(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("a pipe has no path there")
+	}
+	t.Chdir(t.TempDir())
+	for _, search := range []string{"explore --runs 2", "explore --runs 12 --mutant failure-as-success"} {
+		wantExit, want, _ := simrun(strings.Fields(search)...)
+		merge := []string{"merge"}
+		for number := range 2 {
+			_, out, _ := simrun(strings.Fields(fmt.Sprint(search, " --shard ", number, "/2"))...)
+			merge = append(merge, pipeWith(t, out))
+		}
+		if exit, got, stderr := simrun(merge...); exit != wantExit || got != want {
+			t.Errorf("%s: exit %d, want %d; %s\n%s\nwant\n%s", search, exit, wantExit, stderr, got, want)
+		}
+	}
+}
+
+// pipeWith returns the path of a pipe that delivers the text once.
+func pipeWith(t *testing.T, text string) string {
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { reader.Close() })
+	go func() {
+		defer writer.Close()
+		fmt.Fprint(writer, text)
+	}()
+	return fmt.Sprint("/dev/fd/", reader.Fd())
+}
+
 // The enumerating strategies make thousands of runs, so they get a single small base here. "places"
 // would still take seconds, so package explore tests merging its shards.
 func TestMergedEnumeratingShardsMatchASingleSearch(t *testing.T) {
@@ -88,15 +123,12 @@ func TestMergedEnumeratingShardsMatchASingleSearch(t *testing.T) {
 		if strategy != "orders" && !strings.Contains(want, "FAIL") {
 			t.Errorf("%s has not found the planted bug:\n%s", strategy, want)
 		}
-		var files []string
+		var files []textfile.File
 		for number := range 2 {
 			out := search(func(x *campaign.Search) { x.Shard = explore.Shard{Number: number, Of: 2} })
-			files = append(files, fmt.Sprint(strategy, number, ".json"))
-			if err := os.WriteFile(files[number], []byte(out), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			files = append(files, textfile.File{Path: fmt.Sprint(strategy, number), Text: out})
 		}
-		shards, err := campaign.ReadShards(files)
+		shards, err := campaign.ParseShards(files)
 		if err != nil {
 			t.Fatal(err)
 		}

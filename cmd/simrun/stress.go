@@ -16,6 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
 	"github.com/fencepost-sim/fencepost/faults"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
 
 var stressCommand = &command{
@@ -249,8 +250,8 @@ func (o stressOutput) conclude(c *call, printer stress.Printer, outcome *stress.
 }
 
 // mergeStress implements simrun merge for the shards of stress.
-func mergeStress(c *call, output stressOutput, report, patches string) error {
-	outcome, err := stress.ReadShards(c.args)
+func mergeStress(c *call, files []textfile.File, output stressOutput, report, patches string) error {
+	outcome, err := stress.ParseShards(files)
 	if err != nil {
 		return err
 	}

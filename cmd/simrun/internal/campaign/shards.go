@@ -92,14 +92,12 @@ func (x *Search) Merge(shards []*ShardFile) {
 	}
 }
 
-// ReadShards reads all shards of one search.
-func ReadShards(files []string) (shards []*ShardFile, err error) {
+// ParseShards parses all shards of one search.
+func ParseShards(files []textfile.File) (shards []*ShardFile, err error) {
 	seen := map[int]string{}
-	for _, path := range files {
-		text, err := textfile.Read(path, textfile.Recording)
-		if err != nil {
-			return nil, err
-		}
+	for _, read := range files {
+		path := read.Path
+		text := read.Text
 		file := &ShardFile{}
 		err = json.Unmarshal([]byte(text), file)
 		shards = append(shards, file)
@@ -116,7 +114,7 @@ func ReadShards(files []string) (shards []*ShardFile, err error) {
 			return nil, fmt.Errorf("%s is not a shard that this version has written; pass what explore --shard writes", path)
 		case !reflect.DeepEqual(file.Args, shards[0].Args) || file.Shard.Of != shards[0].Shard.Of:
 			return nil, fmt.Errorf("%s is of another search than %s: explore %s, in %d shards",
-				path, files[0], strings.Join(file.Args, " "), file.Shard.Of)
+				path, files[0].Path, strings.Join(file.Args, " "), file.Shard.Of)
 		case seen[file.Shard.Number] != "":
 			return nil, fmt.Errorf("%s and %s are the same shard", seen[file.Shard.Number], path)
 		}

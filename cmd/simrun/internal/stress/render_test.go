@@ -18,6 +18,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
@@ -146,25 +147,23 @@ func TestOnlyOurOwnUnchangedFilesAreRemovedWhenStale(t *testing.T) {
 }
 
 func TestShardsAreMergedOnlyIfTheyAreAllOfOneSearch(t *testing.T) {
-	folder := t.TempDir()
-	shard := func(number int, run string, o *Outcome) string {
+	shard := func(number int, run string, o *Outcome) textfile.File {
 		var out bytes.Buffer
 		config := Config{Run: run, Shard: Shard{Number: number, Of: 2}}
-		path := filepath.Join(folder, fmt.Sprint(number, run))
-		if config.WriteShard(&out, o) != nil || os.WriteFile(path, out.Bytes(), 0o600) != nil {
-			t.Fatal("cannot write", path)
+		if err := config.WriteShard(&out, o); err != nil {
+			t.Fatal(err)
 		}
-		return path
+		return textfile.File{Path: fmt.Sprint(number, run), Text: out.String()}
 	}
 	first, second, other := shard(0, "", sampleOutcome()), shard(1, "", &Outcome{}), shard(1, "TestA", &Outcome{})
-	merged, err := ReadShards([]string{second, first})
+	merged, err := ParseShards([]textfile.File{second, first})
 	if err != nil || merged.Summary() != sampleOutcome().Summary() {
 		t.Errorf("%+v, %v", merged, err)
 	}
-	for want, paths := range map[string][]string{
+	for want, files := range map[string][]textfile.File{
 		"shard 1/2 is missing": {first}, "are both shard 0/2": {first, first}, "is of another search": {first, other},
 	} {
-		if _, err := ReadShards(paths); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := ParseShards(files); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

@@ -58,19 +58,19 @@ func commitsOf(revisions ...string) []string {
 }
 
 // IsShard reports whether a file begins as those of WriteShard do.
-func IsShard(path string) bool {
-	text, err := textfile.Read(path, textfile.Recording)
+func IsShard(file textfile.File) bool {
 	var head struct{ Stress int }
-	return err == nil && json.Unmarshal([]byte(text), &head) == nil && head.Stress > 0
+	return json.Unmarshal([]byte(file.Text), &head) == nil && head.Stress > 0
 }
 
-// ReadShards reads all shards of one search, and merges them.
-func ReadShards(paths []string) (*Outcome, error) {
+// ParseShards parses all shards of one search, and merges them.
+func ParseShards(files []textfile.File) (*Outcome, error) {
 	var first *shardFile
 	var outcomes []*Outcome
 	seen := map[int]string{}
-	for _, path := range paths {
-		file, err := readShard(path)
+	for _, read := range files {
+		path := read.Path
+		file, err := parseShard(path, read.Text)
 		if err != nil {
 			return nil, err
 		}
@@ -79,7 +79,7 @@ func ReadShards(paths []string) (*Outcome, error) {
 		}
 		if !slices.Equal(file.Selection, first.Selection) || file.Shard.Of != first.Shard.Of {
 			return nil, fmt.Errorf("%s is of another search than %s: stress %s, in %d shards",
-				path, paths[0], strings.Join(file.Selection, " "), file.Shard.Of)
+				path, files[0].Path, strings.Join(file.Selection, " "), file.Shard.Of)
 		}
 		if other := seen[file.Shard.Number]; other != "" {
 			return nil, fmt.Errorf("%s and %s are both shard %d/%d", other, path, file.Shard.Number, file.Shard.Of)
@@ -95,11 +95,7 @@ func ReadShards(paths []string) (*Outcome, error) {
 	return Merge(outcomes...), nil
 }
 
-func readShard(path string) (*shardFile, error) {
-	text, err := textfile.Read(path, textfile.Recording)
-	if err != nil {
-		return nil, err
-	}
+func parseShard(path, text string) (*shardFile, error) {
 	file := &shardFile{}
 	if err := json.Unmarshal([]byte(text), file); err != nil {
 		return nil, fmt.Errorf("%s: %w; save only the standard output of stress --shard", path, err)

@@ -47,6 +47,22 @@ func Read(path string, limit Limit) (string, error) {
 	return text, err
 }
 
+// File is a file that has been read. A pipe can be read only once.
+type File struct{ Path, Text string }
+
+// ReadAll is Read for several files.
+func ReadAll(paths []string, limit Limit) ([]File, error) {
+	var files []File
+	for _, path := range paths {
+		text, err := Read(path, limit)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, File{Path: path, Text: text})
+	}
+	return files, nil
+}
+
 // Decode reads UTF-8 or UTF-16, and returns normalized UTF-8.
 func Decode(in io.Reader, limit Limit) (string, error) {
 	var text strings.Builder
