@@ -12,6 +12,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 
@@ -34,11 +35,25 @@ func TestMain(m *testing.M) {
 		must(err)
 		defer stub.Close()
 	}
+	if os.Getenv("INNER_NOT_EXECUTABLE") != "" {
+		must(os.Chmod(os.Args[0], 0o600))
+	}
 	simtest.Setup()
 	must(os.WriteFile(fixture(), nil, 0o600))
+	before := temporaryFiles()
 	m.Run()
+	if after := temporaryFiles(); !slices.Equal(before, after) {
+		record(fmt.Sprint("leaked", after))
+	}
 	must(os.Remove(fixture()))
 	record("teardown")
+}
+
+// temporaryFiles serves a check for leaked files, as some suites have one.
+func temporaryFiles() []string {
+	names, err := filepath.Glob(filepath.Join(os.TempDir(), "*"))
+	must(err)
+	return names
 }
 
 func fixture() string { return filepath.Join(folder, "fixture") }

@@ -104,6 +104,23 @@ func TestTheWorkersAfterAFatalErrorGetThePortAndTheFolder(t *testing.T) {
 	r.want(t, 1, "setup setup "+once, "violated: no process has a fatal error", "--- PASS: TestInnerIsInItsFolder")
 }
 
+func TestAFatalErrorIsPrintedIfTheBinaryCannotStartAgain(t *testing.T) {
+	folder := t.TempDir()
+	program, err := os.ReadFile(os.Args[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	command := innerCommand(t, folder, "HasAFatalError", "INNER_NOT_EXECUTABLE=1")
+	command.Path = filepath.Join(folder, "copy.test")
+	command.Args[0] = command.Path
+	if err := os.WriteFile(command.Path, program, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	output, _ := command.CombinedOutput() // the result has its status
+	r := result{status: command.ProcessState.ExitCode(), output: string(output)}
+	r.want(t, 2, "", "fatal error: go of nil func", "cannot start "+command.Path+" again")
+}
+
 func TestEachRepetitionReportsAFatalError(t *testing.T) {
 	command := innerCommand(t, t.TempDir(), "HasAFatalError")
 	command.Args = append(command.Args, "-test.count=2")

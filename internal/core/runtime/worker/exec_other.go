@@ -4,10 +4,13 @@ package worker
 
 import (
 	"errors"
+	"os"
 	"os/exec"
 )
 
 // canExec is false where a process cannot replace itself. The supervisor then starts first.
 const canExec = false
 
-func prepareExec(*exec.Cmd, string) (execute func(), err error) { return nil, errors.ErrUnsupported }
+func passToSuccessor(*os.File) {}
+
+func prepareExec(*exec.Cmd) (execute func(), err error) { return nil, errors.ErrUnsupported }

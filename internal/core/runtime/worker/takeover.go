@@ -12,7 +12,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 )
 
-// takeoverVariable names the folder that a process has left when it died.
+// takeoverVariable has the descriptor of the index of the files that a process has left when it
+// died. See unlinked.go.
 const takeoverVariable = "FENCEPOST_TAKEOVER"
 
 // fatalStatus is the exit status of a Go program after a fatal error.
@@ -21,24 +22,36 @@ const fatalStatus = 2
 // init takes over before the test's package is initialized, which may open ports or files that the
 // next worker needs.
 func init() {
-	if folder := os.Getenv(takeoverVariable); folder != "" {
-		os.Exit(takeOver(folder))
+	index := os.Getenv(takeoverVariable)
+	if index == "" {
+		return
 	}
+	files, err := readUnlinked(index)
+	status := fatalStatus
+	if err == nil {
+		status, err = takeOver(files)
+	}
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "%s\nfencepost: the tests cannot go on after this fatal error: %v\n", files[crashFile], err)
+		status = fatalStatus
+	}
+	os.Exit(status)
 }
 
-func takeOver(folder string) (status int) {
-	defer os.RemoveAll(folder)
-	s := supervisor{folder: folder, out: os.Stderr}
-	death := deathIn(folder)
-	if !s.goesOnAfter(death) {
-		return fatalStatus
-	}
-	status, err := s.run(again)
+func takeOver(files map[string]string) (status int, err error) {
+	folder, err := os.MkdirTemp("", folderPrefix)
 	if err != nil {
-		fmt.Fprintf(os.Stderr, "%s\nfencepost: the tests cannot go on after this fatal error: %v\n", death.Report, err)
-		return fatalStatus
+		return 0, err
 	}
-	return status
+	defer os.RemoveAll(folder)
+	if err := writeFiles(folder, files); err != nil {
+		return 0, err
+	}
+	s := supervisor{folder: folder, out: os.Stderr}
+	if !s.goesOnAfter(deathIn(folder)) {
+		return fatalStatus, nil
+	}
+	return s.run(again)
 }
 
 // beforeSearch is called before each search. See Start.
@@ -51,7 +64,7 @@ func Start() {
 	case joined || !wanted():
 	case canExec:
 		hooks.Runtime.OnTestEnd(recordEnd)
-		// A process that never simulates keeps the stock behavior, and needs no folder.
+		// A process that never simulates keeps the stock behavior, and needs no files.
 		temporary := os.TempDir()
 		beforeSearch = sync.OnceFunc(func() { warnUnsupervised(prepareTakeover(temporary)) })
 	default:
@@ -71,18 +84,17 @@ func wanted() bool {
 }
 
 func prepareTakeover(temporary string) error {
-	created, err := os.MkdirTemp(temporary, folderPrefix)
+	files, err := newUnlinkedFolder(temporary)
 	if err != nil {
 		return err
 	}
-	hooks.Runtime.AtExit(func() { _ = os.RemoveAll(created) }) // nobody is left to tell
 	command := self(startArgs[1:]...)
-	command.Env = append(command.Env, takeoverVariable+"="+created)
-	execute, err := prepareExec(command, created)
+	command.Env = append(command.Env, fmt.Sprint(takeoverVariable, "=", files.index.Fd()))
+	execute, err := prepareExec(command)
 	if err != nil {
 		return err
 	}
-	return writeTo(created, execute)
+	return writeTo(files.create, execute)
 }
 
 func warnUnsupervised(err error) {

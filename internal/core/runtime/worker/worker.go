@@ -5,6 +5,7 @@ package worker
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -18,9 +19,12 @@ import (
 )
 
 var (
-	folder string // "" while no supervisor could read it
+	// create makes a file for the supervisor. It is nil while no supervisor could read one.
+	create func(name string) (*os.File, error)
 	deaths []Death
 	crash  *os.File // the runtime has its descriptor, so it must stay open
+	// crashDescriptor is that descriptor, since a dying runtime cannot call crash.Fd.
+	crashDescriptor uintptr
 
 	mutex  sync.Mutex
 	idle   []*os.File // for announcements
@@ -35,8 +39,8 @@ var (
 
 // Join makes this process a worker if a supervisor has started it, and reports whether it is one.
 func Join() (bool, error) {
-	if folder != "" || os.Getenv(folderVariable) == "" {
-		return folder != "", nil
+	if create != nil || os.Getenv(folderVariable) == "" {
+		return create != nil, nil
 	}
 	shared := os.Getenv(folderVariable)
 	_ = os.Unsetenv(folderVariable) // a test may start its binary again
@@ -48,27 +52,34 @@ func Join() (bool, error) {
 		return true, err
 	}
 	hooks.Runtime.OnTestEnd(recordEnd)
-	return true, writeTo(shared, nil)
+	inFolder := func(name string) (*os.File, error) {
+		return os.OpenFile(filepath.Join(shared, name), os.O_WRONLY|os.O_CREATE, 0o600)
+	}
+	return true, writeTo(inFolder, nil)
 }
 
-// writeTo makes this process record its runs, its ended tests and its fatal error in a folder. The
-// runtime calls afterCrash, unless it is nil, when it has written the report.
-func writeTo(shared string, afterCrash func()) (err error) {
+// writeTo makes this process record its runs, its ended tests and its fatal error in the files
+// that open returns. The runtime calls afterCrash, unless it is nil, when it has written the report.
+func writeTo(open func(name string) (*os.File, error), afterCrash func()) (err error) {
 	mutex.Lock()
 	defer mutex.Unlock()
-	ended, err = os.OpenFile(filepath.Join(shared, endedFile), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	ended, err = open(endedFile)
 	if err != nil {
+		return err
+	}
+	if _, err := ended.Seek(0, io.SeekEnd); err != nil { // earlier workers have written to it
 		return err
 	}
 	if _, err := ended.Write(unwritten); err != nil {
 		return err
 	}
-	crash, err = os.Create(filepath.Join(shared, crashFile))
+	crash, err = open(crashFile)
 	if err != nil {
 		return err
 	}
-	folder = shared
-	hooks.Runtime.OnCrash(crash.Fd(), afterCrash)
+	create = open
+	crashDescriptor = crash.Fd()
+	hooks.Runtime.OnCrash(crashDescriptor, afterCrash)
 	return nil
 }
 
@@ -88,7 +99,7 @@ func recordEnd(name string, failed bool) {
 // NextSearch names the caller's next search in a way that holds in the next worker too.
 func NextSearch() string {
 	beforeSearch()
-	if folder == "" {
+	if create == nil {
 		return ""
 	}
 	test := hooks.Runtime.Switches.Self().Test
@@ -119,7 +130,7 @@ func Fatal(search string, try func(suspects []Run)) *Death {
 
 // Announce tells the supervisor of a run, until done is called.
 func Announce(run Run) (done func()) {
-	if folder == "" {
+	if create == nil {
 		return func() {}
 	}
 	var lock sync.Locker = &exclusive
@@ -150,7 +161,7 @@ func announcementFile() (file *os.File) {
 		return file
 	}
 	opened++
-	file, _ = os.Create(filepath.Join(folder, fmt.Sprint(runFiles, opened))) // writes to nil fail
+	file, _ = create(fmt.Sprint(runFiles, opened)) // writes to nil fail
 	return file
 }
 
