@@ -28,12 +28,24 @@ func (k Known) NeedsFault() bool {
 // Describes reports whether the entry fits a violation, whatever has led to that.
 func (k Known) Describes(v finding.Violation) bool {
 	if k.Invariant == "" {
-		return finding.Mentions(v.Headline()+"\n"+v.What, k.Message)
+		return k.isPartOf(v) || (strings.Contains(k.Message, ".go") && k.isPartOf(atHelper(v)))
 	}
 	sameInvariant := k.Invariant == v.Property || k.Invariant == v.PlainName()
 	sameSite := k.Site == "" || k.Site == v.Site
 	sameSubject := k.Subject == "" || k.Subject == v.Subject || k.Subject == finding.Pattern(v.Subject)
 	return sameInvariant && sameSite && sameSubject && finding.Mentions(v.What, k.Message)
+}
+
+func (k Known) isPartOf(v finding.Violation) bool {
+	return finding.Mentions(v.Headline()+"\n"+v.What, k.Message)
+}
+
+// atHelper returns an assertion as it is reported if nothing calls t.Helper.
+func atHelper(v finding.Violation) finding.Violation {
+	if lines := finding.LinesIn(v.Stack); len(lines) > 0 {
+		v.Site = lines[0].String()
+	}
+	return v
 }
 
 // Names reports whether a fault is one of those that the entry names.
