@@ -85,7 +85,6 @@ func (w *World) assertionFailed(call hooks.SimTestCall) {
 	v.Assertion, v.Fatal, v.Bare = true, call.Fatal, call.Message == ""
 	if simos.InTest() {
 		v.Test = call.Test
-		v.SeesSynctestTime = hooks.Runtime.Switches.SeesSynctestTime()
 		v.Stack = fmt.Sprint(simos.Sources(simos.Callers(0)))
 	}
 	if failing := w.core.Hooks.Failing; failing != nil {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -97,16 +98,19 @@ func printStress(t *testing.T, test func(*testing.T), result stress.Result) {
 			notify(t, key, text)
 		}
 	}
+	passesUnsimulated := sync.OnceValue(func() bool { return t.Run("unsimulated", test) })
 	failsAlways := slices.IndexFunc(result.Findings, func(f stress.Finding) bool { return f.Class == stress.AlwaysFails })
-	if failsAlways >= 0 && t.Run("unsimulated", test) {
+	if failsAlways >= 0 && passesUnsimulated() {
 		t.Skipf("%s: %s%s", stress.NotSimulated, stress.OnlyWhenSimulated, inert.Text(result.Findings[failsAlways].Reason(t.Name())))
 	}
-	doubt := ""
+	doubt := result.Unchecked
 	for i, f := range result.Findings {
 		reason := inert.Text(f.Reason(t.Name()))
 		switch {
 		case f.Replay.Lost:
 			doubt = stress.DoesNotReplay + reason + "; " + strings.Join(strings.Fields(f.Replay.Difference), " ")
+		case f.Class == stress.Doubtful && passesUnsimulated():
+			doubt = stress.InDoubt(f.Violation) + reason
 		case f.Class == stress.Timing:
 			t.Logf("%s (%s): %s", f.Class, f.Condition(), reason)
 		default:

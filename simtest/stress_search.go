@@ -115,6 +115,9 @@ func (s *testSearch) result(before stress.State, ran runner.Result, refusal erro
 	for name := range s.subject.test.facts.skippedNames.Range {
 		result.Skipped = append(result.Skipped, name.(string))
 	}
+	if function := s.subject.test.facts.measured.Load(); function != nil {
+		result.Unchecked = stress.Measures(*function)
+	}
 	result.HasRacePlan = slices.ContainsFunc(ran.Plans, func(p runner.KeptResult) bool { return p.NeedsRace })
 	for _, record := range ran.Records {
 		found, err := s.findingOf(record)

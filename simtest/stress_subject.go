@@ -78,6 +78,8 @@ type testFacts struct {
 	skipped atomic.Pointer[string]
 	// skippedNames has the name of each test and subtest that has done so, as a key.
 	skippedNames sync.Map
+	// measured names a function with which the test has read memory statistics.
+	measured atomic.Pointer[string]
 }
 
 func (f *testFacts) add(end hooks.SimTestEnd) {
@@ -205,11 +207,11 @@ func testGoesOn(v finding.Violation, plan faults.Plan) bool {
 // followsFromAssertion reports whether a violation is only the consequence of a failed assertion:
 // the exit status, or a panic, a hang or the FailNow of synctest.Test after one that is reported.
 func (w *World) followsFromAssertion(v finding.Violation) bool {
-	if v.Property == stress.Succeeds {
+	endsBubble := v.Bare && strings.HasPrefix(v.Site, "synctest.go:")
+	if v.Property == stress.Succeeds || endsBubble {
 		return len(w.violations)+len(w.accepted.met) > 0
 	}
-	endsBubble := v.Bare && strings.HasPrefix(v.Site, "synctest.go:")
-	return (!v.Assertion || endsBubble) && len(w.violations) > 0
+	return !v.Assertion && len(w.violations) > 0
 }
 
 func (o *ordinaryTest) build(w *World) {
@@ -223,6 +225,7 @@ func (o *ordinaryTest) build(w *World) {
 	setting.Failed = func(status int) {
 		w.fail(stress.Succeeds, withLastOutput(w, fmt.Sprintf("it exits with status %d", status)))
 	}
+	setting.Measuring = func(function string) { o.facts.measured.Store(&function) }
 	setting.Stuck = func(stacks string, deadlock bool) {
 		if deadlock {
 			w.failInKernel(stress.NoDeadlock, "the test is deadlocked"+stacks)

@@ -111,6 +111,9 @@ type verdict struct {
 func (w *World) record(v finding.Violation) (goesOn bool) {
 	v.Step, v.Time, v.Late = w.core.Journal().Steps(), w.Now(), w.testEnded && v.Property != stress.Succeeds
 	v.Expired = w.stores.kernel.Expired()
+	if v.Property != stress.NoRace {
+		v.SeesSynctestTime, v.Measured = w.stores.kernel.Unsimulated()
+	}
 	if w.ofTest && w.followsFromAssertion(v) {
 		return v.Assertion && w.goesOn(v)
 	}
@@ -169,6 +172,8 @@ func (w *World) failInKernel(property, what string) {
 	at := w.stores.kernel.Culprit
 	v := finding.Violation{Property: property, What: what, Process: at.Host, Site: at.Site, Test: at.Test, InCode: !at.InTest, Caller: at.Caller}
 	v.Explicit = at.Explicit
+	v.ForTest = at.ForTest
+	v.BlocksCall = at.BlocksCall
 	w.raise(waiting(v, at.Wait))
 }
 

@@ -62,8 +62,8 @@ func TestMergedRandomShardsMatchASingleSearch(t *testing.T) {
 
 // As in: simrun merge <(gunzip -c 0.gz) <(gunzip -c 1.gz)
 func TestMergeReadsShardsFromPipes(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("a pipe has no path there")
+	if runtime.GOOS != "linux" {
+		t.Skip("it names pipes as Linux does")
 	}
 	t.Chdir(t.TempDir())
 	for _, search := range []string{"explore --runs 2", "explore --runs 12 --mutant failure-as-success"} {

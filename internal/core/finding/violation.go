@@ -43,13 +43,21 @@ type Violation struct {
 	Stack string `json:",omitempty"`
 	// Explicit says that a panic comes from a panic statement, and is no runtime error.
 	Explicit bool `json:",omitempty"`
+	// ForTest says that the panic statement or the wait at Site acts for a test, in whichever file
+	// it stands: it is a helper's, a watchdog's, or that of a Must function which the test calls.
+	ForTest bool `json:",omitempty"`
+	// BlocksCall says that a call from the test waits in the code, while a goroutine of the code
+	// cannot send. Site may only be where the test waits for that call.
+	BlocksCall bool `json:",omitempty"`
 
 	// Assertion marks a call of t.Error, t.Fatal or their kin. Fatal says that the call ends its
 	// test, and Bare that the call has no message, as t.Fail has none.
 	Assertion, Fatal, Bare bool `json:",omitempty"`
-	// SeesSynctestTime marks an assertion outside synctest.Test, in a test that may have timed
-	// that call. The simulation has one clock for both, so the failure may be its own.
+	// SeesSynctestTime says that time inside synctest.Test had reached a timer or a reading of the
+	// clock outside it. The simulation has one clock for both, so the failure may be its own.
 	SeesSynctestTime bool `json:",omitempty"`
+	// Measured names a function with which the test had read memory statistics by then.
+	Measured string `json:",omitempty"`
 	// Overdue says that the run had reached a limit, so a longer one might not have the violation.
 	Overdue bool `json:",omitempty"`
 	// Expired is the last timer that a pause had outlasted by then. It is zero without a pause.

@@ -48,7 +48,7 @@ func (s *Search) record(outcome *finding.Outcome, isFirst bool) {
 		known := s.count(f.Violation)
 		switch {
 		case known.Class == Fails, known.Class == AlwaysFails:
-		case class == Fails && isFirst && s.failsAlways(f):
+		case class == Fails && isFirst && !sawUnsimulated(f.Violation) && s.failsAlways(f):
 			s.add(f, AlwaysFails)
 		case class == Fails:
 			s.add(f, Fails)
@@ -135,7 +135,7 @@ func (s *Search) failsAlways(f *finding.Failure) bool {
 // add makes a failure of the search the one that is reported for its line, unless a better one is
 // known.
 func (s *Search) add(f *finding.Failure, class Class) {
-	if !s.improve(f, class) {
+	if !s.improve(f, withDoubt(f, class, false)) {
 		return
 	}
 	class = s.Line(f.Violation).Class
@@ -161,10 +161,10 @@ func (s *Search) improve(f *finding.Failure, class Class) bool {
 	switch {
 	case line.Class == Fails, line.Class == AlwaysFails:
 		return false
+	case line.Class == Doubtful && class != Fails:
+		return false
 	case line.Class == Timing && class == Timing && margin >= line.Margin:
 		return false
-	case class == Fails && f.Violation.SeesSynctestTime && f.Outcome.Plan.Machine != nil:
-		class = AlwaysFails
 	case class == Timing && margin < s.Margin:
 		class = Fails
 	}

@@ -25,8 +25,11 @@ const (
 	NotSimulated Class = "not simulated"
 	Skipped      Class = "skipped"
 	// AlwaysFails is not final: whether the test or the simulation is at fault, only a run outside
-	// the simulation can tell. A failure with Violation.SeesSynctestTime has this class too.
+	// the simulation can tell.
 	AlwaysFails Class = "always fails"
+	// Doubtful is not final either: the failure may come from something that is not simulated, and
+	// counts if the stock runtime confirms it.
+	Doubtful Class = "doubtful"
 )
 
 // Finding is a failure at one line of a test, with the smallest plan that was found for it.

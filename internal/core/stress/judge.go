@@ -2,7 +2,8 @@ package stress
 
 // Whether a failing run shows a bug, or only that the test assumes a fast machine. The class
 // follows from the pause that the failure needs. failures.go adds two cases: a margin below
-// Options.Margin fails, and a line that fails in every run is left to a real run.
+// Options.Margin fails, and a line that fails in every run is left to a real run. So is a failure
+// that may come from the simulation: see doubt.go.
 
 import (
 	"slices"
@@ -120,10 +121,12 @@ func judge(f *finding.Failure) Class {
 	switch {
 	case longestPause(plan) < Jitter && !v.Expired.InPause:
 		return Fails // the pause outlasts no timer, and only lets the other goroutines run
-	case v.Explicit && v.Expired.OfTest:
-		return Timing // a watchdog, in whichever file it stands
-	case isCrash(v):
-		return judgeCrash(f)
+	case crashesInCode(v):
+		return Fails // whichever timer has expired
+	case v.Property == NoDeadlock && v.Expired.ForTest && failsIfLate(f):
+		return Timing // the test waits for something that it has missed
+	case v.Property == NoDeadlock:
+		return Fails
 	case v.Expired.OfTest, v.Property == NoPanic, plan.Goroutines == nil:
 		return Timing
 	case needsWindow(f):
@@ -132,15 +135,11 @@ func judge(f *finding.Failure) Class {
 	return Timing
 }
 
-// judgeCrash tells a bug from a test that waits for something which it has missed. Such a test
-// needs a timer to expire, and any goroutine that is late enough.
-func judgeCrash(f *finding.Failure) Class {
-	v := f.Violation
-	timerMatters := v.Expired.OfTest || (!v.InCode && v.Expired.Line > 0)
-	if timerMatters && failsIfLate(f) {
-		return Timing
-	}
-	return Fails
+// crashesInCode reports whether a violation is a deadlock or a panic of the code's own, and not the
+// way in which the test gives up.
+func crashesInCode(v finding.Violation) bool {
+	givesUp := v.ForTest && v.Expired.ForTest
+	return isCrash(v) && (v.BlocksCall || (v.InCode && !givesUp))
 }
 
 // needsWindow reports whether the paused goroutine has to resume at a certain moment. Otherwise
@@ -155,7 +154,7 @@ func needsWindow(f *finding.Failure) bool {
 			s = pauseAt(s, span)
 		}
 		slow := again(f, only(f, s), world.Hooks{})
-		if slow != nil && !slow.Violation.Expired.OfTest {
+		if slow != nil && !slow.Violation.Expired.ForTest {
 			return false
 		}
 	}

@@ -50,11 +50,14 @@ func (s fixedOutcome) Run(plan faults.Plan, seed uint64, _ world.Hooks) (*findin
 
 func TestTheClassFollowsFromThePauseThatAFailureNeeds(t *testing.T) {
 	line := simos.Source{Path: "a_test.go", Line: 3}
-	during := simos.Timer{Source: line, OfTest: true, InPause: true}
-	afterwards := simos.Timer{Source: line, OfTest: true}
+	during := simos.Timer{Source: line, OfTest: true, ForTest: true, InPause: true}
+	afterwards := simos.Timer{Source: line, OfTest: true, ForTest: true}
 	assertion := finding.Violation{Property: "the assertion at a_test.go:5"}
-	watchdog := finding.Violation{Property: NoPanic, InCode: true, Explicit: true}
-	deadlock := finding.Violation{Property: NoDeadlock, InCode: true}
+	watchdog := finding.Violation{Property: NoPanic, InCode: true, Explicit: true, ForTest: true}
+	panics := finding.Violation{Property: NoPanic, InCode: true, Explicit: true}
+	deadlock := finding.Violation{Property: NoDeadlock}
+	deadlockInCode := finding.Violation{Property: NoDeadlock, InCode: true}
+	blockedCall := finding.Violation{Property: NoDeadlock, BlocksCall: true}
 	for name, c := range map[string]struct {
 		violation finding.Violation
 		pause     time.Duration
@@ -72,6 +75,10 @@ func TestTheClassFollowsFromThePauseThatAFailureNeeds(t *testing.T) {
 		"a panic without a timer of the test":     {watchdog, time.Second, simos.Timer{Source: line}, true, Fails},
 		"a deadlock after a missed deadline":      {deadlock, time.Second, during, true, Timing},
 		"a deadlock in a window after a timer":    {deadlock, time.Second, during, false, Fails},
+		"a deadlock after the code's own timer":   {deadlock, time.Second, simos.Timer{Source: line}, true, Fails},
+		"a deadlock in the code after a deadline": {deadlockInCode, time.Second, during, true, Fails},
+		"a blocked call after a deadline":         {blockedCall, time.Second, during, true, Fails},
+		"a panic in the code after a deadline":    {panics, time.Second, during, true, Fails},
 	} {
 		v := c.violation
 		v.Expired = c.expired

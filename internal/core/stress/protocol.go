@@ -8,6 +8,7 @@
 package stress
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -133,6 +134,8 @@ type Result struct {
 	Status Status
 	// Reason says why the test was refused or skipped.
 	Reason string
+	// Unchecked names a part of a searched test that is not simulated, so that it cannot pass.
+	Unchecked string
 	// Findings has the lines that fail for the first time, or under a shorter pause than before.
 	Findings []Finding
 	Notes    []Note
@@ -164,6 +167,7 @@ func (r *Result) Add(later Result) {
 		r.Notes = WithNote(r.Notes, StoppedLater(later.Reason))
 	}
 	r.Runs += later.Runs
+	r.Unchecked = cmp.Or(r.Unchecked, later.Unchecked)
 	for _, note := range later.Notes {
 		r.Notes = WithNote(r.Notes, note)
 	}

@@ -91,7 +91,8 @@ func (s *Search) Try(trial Trial) (runner.Attempt, error) {
 		if classOf(f.Outcome.Plan, f.Violation) == Passes {
 			continue
 		}
-		if s.improve(f, judge(f)) {
+		isKept := !s.Replay
+		if s.improve(f, withDoubt(f, judge(f), isKept)) {
 			attempt.Failures = append(attempt.Failures, *f)
 		}
 	}

@@ -32,6 +32,9 @@ func (s *session) add(ctx context.Context, job slice, result core.Result, took t
 	case result.Status == core.Refused:
 		t.addNote(core.StoppedLater(result.Reason))
 	}
+	if result.Unchecked != "" {
+		t.simulateInPart(result.Unchecked)
+	}
 	search.closed = result.Status != core.Searched || result.State.Complete || s.Replay
 	if isFirst && len(result.Subtests) > 1 && len(s.subtestPattern(t.Name)) == 0 && t.aim == nil {
 		t.Subtests = result.Subtests
@@ -45,11 +48,13 @@ func (s *session) add(ctx context.Context, job slice, result core.Result, took t
 		if f.Kept != "" {
 			f.Kept = filepath.Join(t.Package.Dir, f.Kept)
 		}
-		if t.addFinding(f) && f.Class == core.Fails {
+		if f.Class == core.Doubtful {
+			s.resolveDoubt(ctx, f)
+		} else if t.addFinding(f) && f.Class == core.Fails {
 			news = append(news, f)
 		}
 	}
-	if len(t.unsettled) > 0 || t.Doubtful != nil {
+	if len(t.unsettled) > 0 || (t.Doubtful != nil && !t.inPart) {
 		search.closed = true
 	}
 	if t.Package.hadFirstLook {
@@ -84,9 +89,14 @@ func (t *Test) addExtent(job slice, result core.Result, took time.Duration) {
 func (t *Test) addNote(note core.Note) { t.Notes = core.WithNote(t.Notes, note) }
 
 // addFinding stores a finding, in place of a margin at the same line. It returns false if the
-// finding still needs a real run, or has not replayed.
+// finding still needs a real run, has not replayed, or has been confirmed meanwhile.
 func (t *Test) addFinding(f *Finding) bool {
+	isKnown := func(known *Finding) bool {
+		return known.Class == core.Fails && known.Violation.SameFinding(f.Violation)
+	}
 	switch {
+	case len(t.doubted) > 0 && slices.ContainsFunc(t.Findings, isKnown):
+		return false
 	case f.Class == core.AlwaysFails:
 		t.unsettled = append(t.unsettled, f)
 		return false
@@ -106,6 +116,7 @@ func (t *Test) addFinding(f *Finding) bool {
 func (t *Test) doubt(f *Finding, reason string) {
 	t.Findings = slices.DeleteFunc(t.Findings, func(known *Finding) bool { return known.Class == core.Timing })
 	t.Doubtful = f
+	t.inPart = false
 	t.Status = core.Refused
 	t.Reason = reason
 	if len(t.Findings) > 0 {
@@ -126,6 +137,7 @@ func (t *Test) knownLines() []core.FailingLine {
 		for _, f := range other.Findings {
 			lines = append(lines, f.Line())
 		}
+		lines = append(lines, other.doubted...)
 	}
 	return lines
 }
@@ -152,5 +164,5 @@ func (s *session) report(ctx context.Context, t *Test, news []*Finding) {
 func (s *session) isFinal(t *Test) bool {
 	awaitsRaces := s.looksForRaces() && t.mayHaveARace()
 	hasOwnResult := t.Status != core.NoMatch && len(t.Subtests) == 0
-	return t.plain.closed && !awaitsRaces && hasOwnResult && len(t.Findings)+len(t.unsettled) == 0
+	return t.plain.closed && !awaitsRaces && hasOwnResult && len(t.Findings)+len(t.unsettled)+t.openDoubts == 0
 }

@@ -81,6 +81,12 @@ type Test struct {
 	unsettled   []*Finding
 	settling    bool
 	hasRacePlan bool
+	// inPart says that the test is searched, although its status is that it is not simulated.
+	inPart bool
+	// doubted has the lines whose failures may come from the simulation. openDoubts counts those
+	// whose real runs are under way.
+	doubted    []core.FailingLine
+	openDoubts int
 	// skipped has the test's name and those of its subtests, if they have skipped in some run.
 	skipped []string
 	// reachesChange says that the test runs a changed function, which may be its own.
@@ -125,7 +131,7 @@ func (t *Test) Class() core.Class {
 		return core.Fails
 	case len(t.Findings) > 0:
 		return core.Timing
-	case t.Status == "", len(t.unsettled) > 0:
+	case t.Status == "", len(t.unsettled)+t.openDoubts > 0:
 		return ""
 	case t.Status == core.Searched:
 		return core.Passes

@@ -65,7 +65,7 @@ func (s *session) whyNotConfirm(ctx context.Context, f *Finding, isFirst bool) s
 		return "it was interrupted"
 	case core.InjectsErrors(f.ParsedPlan()):
 		return "it needs an injected error, which no delay can cause"
-	case !f.Fails() && s.Patches == "":
+	case f.Class == core.Timing && !f.Fails() && s.Patches == "":
 		return "a margin is tried only with --patches"
 	case isFirst && s.confirmedCauses >= maxConfirmed && f.Cause.Place != finding.InCode:
 		return fmt.Sprintf("only the first %d causes are tried", maxConfirmed)

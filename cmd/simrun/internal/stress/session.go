@@ -340,7 +340,8 @@ func (s *session) searchForRaces(ctx, outer context.Context) error {
 
 // mayHaveARace reports whether the race detector could add to the test's result.
 func (t *Test) mayHaveARace() bool {
-	return t.hasRacePlan || (t.Status == core.Searched && t.Concurrent && len(t.Subtests) == 0 && t.Shuffle == 0)
+	isSearched := t.Status == core.Searched || t.inPart
+	return t.hasRacePlan || (isSearched && t.Concurrent && len(t.Subtests) == 0 && t.Shuffle == 0)
 }
 
 func (s *session) hasFindings() bool {

@@ -44,16 +44,13 @@ func (s *session) settleTest(ctx context.Context, t *Test, excuse string) {
 	findings := t.unsettled
 	t.unsettled = nil
 	t.settling = false
-	if excuse != "" && findings[0].Violation.SeesSynctestTime {
-		excuse = "time inside synctest.Test also passes outside it here, which may explain that it fails: "
-	}
 	if excuse != "" {
 		t.doubt(findings[0], excuse+findings[0].Reason())
 		return
 	}
 	for _, f := range findings {
 		f.Class = core.Fails
-		f.FailsForReal = !f.Violation.SeesSynctestTime // that one need not fail in every run
+		f.FailsForReal = true
 		t.addFinding(f)
 	}
 	t.plain.closed = t.Complete || len(t.Subtests) > 0

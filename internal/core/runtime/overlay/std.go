@@ -160,8 +160,8 @@ func stdEdits(release string) map[string][]edit {
 			prologue("NumGoroutine", "if simMortal() { return simGoroutines() }"),
 		},
 		// Memory statistics are real, so they can explain why two runs differ.
-		"runtime/mstats.go":  {prologue("ReadMemStats", `simMeasuring("runtime.ReadMemStats")`)},
-		"runtime/metrics.go": {prologue("readMetrics", `simMeasuring("runtime/metrics")`)},
+		"runtime/mstats.go":  {prologue("ReadMemStats", `if SimMeasuring("runtime.ReadMemStats") { simFixedMemStats(m); return }`)},
+		"runtime/metrics.go": {prologue("readMetrics", `SimMeasuring("runtime/metrics")`)},
 		"runtime/malloc.go": {
 			// A huge allocation must end its process, not the test binary.
 			prologue("mallocgcLarge", "simAllocating(size)"),

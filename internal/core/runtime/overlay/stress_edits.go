@@ -22,7 +22,10 @@ func stressEdits() map[string][]edit {
 			prologue("(d *Dialer) DialContext",
 				"if trace := simTraceOf(ctx); trace != nil { return d.simTracedDial(ctx, trace, network, address) }"),
 		},
-		"time/time.go": {imports("simstress", "runtime"), importSys, prologue("Now", work), prologue("Since", work)},
+		"time/time.go": {
+			imports("simstress", "runtime"), importSys,
+			prologue("Now", work), prologue("Since", work), prologue("Until", "simstress.SimNoteReading()"),
+		},
 		"testing/testing.go": {
 			replace("registerCover(deps.InitRuntimeCoverage())", "if simInTest() { return simStart(tests) }; "+
 				"if SimWrap != nil { simWrapAll(deps, tests, fuzzTargets, examples) }; §"),
@@ -35,7 +38,7 @@ func stressEdits() map[string][]edit {
 			{`(?s)(\nfunc \(c \*common\) Output\(.*?return )n\.o`, "${1}c.simOutput(n.o)", 1},
 			prologue("(m *M) Run", "if simInTest() { return m.simRun() }"),
 		},
-		"testing/allocs.go":    {prologue("AllocsPerRun", `simRefuse("testing.AllocsPerRun")`)},
+		"testing/allocs.go":    {prologue("AllocsPerRun", "if simInTest() { return simAllocsPerRun(runs, f) }")},
 		"testing/benchmark.go": {prologue("Benchmark", `simRefuse("testing.Benchmark")`)},
 		"testing/synctest/synctest.go": {
 			importRuntime,

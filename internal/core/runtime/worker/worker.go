@@ -59,7 +59,7 @@ func Join() (bool, error) {
 }
 
 // writeTo makes this process record its runs, its ended tests and its fatal error in the files
-// that open returns. The runtime calls afterCrash, unless it is nil, when it has written the report.
+// that open returns. The runtime calls afterCrash, unless it is nil, after writing its report.
 func writeTo(open func(name string) (*os.File, error), afterCrash func()) (err error) {
 	mutex.Lock()
 	defer mutex.Unlock()

@@ -13,6 +13,8 @@ type Culprit struct {
 	Caller string // see finding.Violation
 	// Explicit says that a panic comes from a panic statement, and is no runtime error.
 	Explicit bool
+	// ForTest and BlocksCall are as in finding.Violation.
+	ForTest, BlocksCall bool
 }
 
 // report calls Panic, Deadlock or their like, which find the culprit in Kernel.Culprit.
@@ -43,6 +45,10 @@ func (p *Process) reportWait(to func(what string), g goroutine, all []goroutine,
 		}
 	}
 	at.InTest = at.InTest || p.state.Test && slices.ContainsFunc(all, waitsInCallback)
+	if p.state.Test {
+		at.ForTest = at.Wait.Lock == "" && stopsInTestCode(g.Stack)
+		at.BlocksCall = blocksACall(all)
+	}
 	to(what)
 }
 

@@ -47,19 +47,49 @@ func scopeOf(pc uintptr) hooks.SimScope {
 	return hooks.SimNoOperation
 }
 
-// measuring is hooks.SimProcess.Measuring. The figures include the work of parallel runs. A test
-// that reads them itself asserts something about them, whereas other code usually just exports
-// them.
-func (p *Process) measuring(function string) {
+// HasFixedFigures reports whether a function that measures memory gives a test the same figures in
+// each run.
+func HasFixedFigures(function string) bool { return function != "runtime/metrics" }
+
+// measuring is hooks.SimProcess.Measuring. The real figures include the work of parallel runs. A
+// test that reads them itself may assert something about them, whereas other code usually just
+// exports them.
+func (p *Process) measuring(function string) (fixed bool) {
+	// maxMeasurements ends a test that waits for the figures to change.
+	const maxMeasurements = 1000
 	if p.booting {
-		return
+		return false
 	}
-	lines := Sources(callers())
-	if len(lines) > 0 && lines[0].InTest {
+	if function != "testing.AllocsPerRun" && !stopsInTestCode(callers()) {
+		p.kernel.NotSimulated(function, function+" describes the real test binary, with all its runs")
+		return false
+	}
+	p.measurements++
+	if p.measurements > maxMeasurements {
 		hooks.Runtime.Current().Died(hooks.SimDeath{Misuse: function + ", which measures the real machine"})
 		p.halt()
 	}
-	p.kernel.NotSimulated(function, function+" describes the real test binary, with all its runs")
+	if HasFixedFigures(p.measured) {
+		p.measured = function
+	}
+	if p.onMeasuring != nil {
+		p.onMeasuring(function)
+	}
+	return HasFixedFigures(function)
+}
+
+// Unsimulated says what a test on the realistic machine has seen so far that a real machine would
+// not show. measured names a function with which it has measured memory. k may be nil.
+func (k *Kernel) Unsimulated() (synctestTime bool, measured string) {
+	if k == nil {
+		return false, ""
+	}
+	for _, p := range k.processes {
+		if p.state.Realistic {
+			return p.state.SawSynctestTime, p.measured
+		}
+	}
+	return false, ""
 }
 
 // Initializer is a package's init function, or the initial value of one of its variables.

@@ -37,12 +37,17 @@ type Process struct {
 	loopbackFails    bool // see TestSetting
 	realWork         int  // see TestSetting.Work
 	testPanic        testPanic
-	files            *simdisk.Process // nil for the services
-	reusesPorts      bool             // it has set SO_REUSEPORT
-	pollers          []*poller
-	udpSockets       []*udpSocket
-	written          []string // shared variables that were reported
-	onKill           []*func()
+	// measured names a function with which a test has measured memory, and measurements counts the
+	// calls. onMeasuring is TestSetting.Measuring.
+	measured     string
+	measurements int
+	onMeasuring  func(function string)
+	files        *simdisk.Process // nil for the services
+	reusesPorts  bool             // it has set SO_REUSEPORT
+	pollers      []*poller
+	udpSockets   []*udpSocket
+	written      []string // shared variables that were reported
+	onKill       []*func()
 }
 
 // system is a process as the patched standard library calls it. Released API reaches Process, so
@@ -145,8 +150,10 @@ func (p *Process) halt() {
 
 func (p *Process) died(death hooks.SimDeath) {
 	frames, test := callers(), hooks.Runtime.Switches.Self().Test
+	forTest := false
 	if p.state.Test {
 		frames = p.testPanic.origin(death.Panic, frames)
+		forTest = death.Panic != nil && panicsForTest(frames, p.kernel.Expired())
 	}
 	k, stack, text := p.kernel, formatStack(frames), p.kernel.WithoutFolders(fmt.Sprint(death.Panic))
 	if strings.Contains(text, "synctest") { // a fatal error of package sync
@@ -168,6 +175,7 @@ func (p *Process) died(death hooks.SimDeath) {
 				if _, accident := death.Panic.(runtime.Error); !accident {
 					k.Culprit.Caller = callerInCode(frames)
 					k.Culprit.Explicit = true
+					k.Culprit.ForTest = forTest
 				}
 				k.Panic(fmt.Sprintf("%s panics: %s%s", p.state.Host, text, stack))
 			}

@@ -95,6 +95,7 @@ const unknownLine = "an unknown line"
 type place struct {
 	own, library string // the innermost line of the user's module, and of a dependency
 	test         bool   // it has a line of a test
+	beginsInTest bool   // its innermost line of the user's is a test's or a helper's
 	testLog      bool   // package testing records file accesses for Go's cache
 }
 
@@ -108,6 +109,9 @@ func placeOf(pc uintptr) (p place) {
 		var frame runtime.Frame
 		frame, more = frames.Next()
 		line := lineOf(frame)
+		if ofUser(frame) && p.own == "" && p.library == "" {
+			p.beginsInTest = isTestCode(frame)
+		}
 		p.test = p.test || ofUser(frame) && sourceOf(frame).InTest
 		switch {
 		case strings.HasPrefix(frame.Function, "testing/internal/"):

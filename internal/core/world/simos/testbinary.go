@@ -42,6 +42,8 @@ type TestSetting struct {
 	Stuck  func(what string, deadlock bool)
 	// Failed is called if the process exits with a status other than 0.
 	Failed func(status int)
+	// Measuring is called when the test reads memory statistics with the named function.
+	Measuring func(function string)
 }
 
 // wholeBinary has every package.
@@ -64,6 +66,7 @@ func (p *Process) ExecTest(s TestSetting) error {
 	if s.Realistic {
 		p.useRealisticMachine()
 		p.realWork = s.Work
+		p.onMeasuring = s.Measuring
 	}
 	p.state.Died = func(death hooks.SimDeath) {
 		switch text := fmt.Sprint(death.Panic); {

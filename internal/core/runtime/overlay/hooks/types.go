@@ -60,18 +60,21 @@ type SimProcess = struct {
 	// Entered counts the goroutines of the harness that have entered it.
 	Entered uint64
 	// SettingTimer, if set, is called before a timer is set. It returns the user's line that sets
-	// it, or 0, and whether that line is a test's.
-	SettingTimer func() (site uintptr, ofTest bool)
+	// it, or 0, and whose timer it is.
+	SettingTimer func() (site uintptr, owner SimTimerOwner)
 	// SynctestTime has passed in the calls of synctest.Test that have returned. SynctestBegan is
-	// the start of the others.
-	SynctestTime, SynctestBegan int64
+	// the start of the others. SynctestUntil is when the last of their timers is due.
+	SynctestTime, SynctestBegan, SynctestUntil int64
+	// SawSynctestTime says that a test has noticed that time outside synctest.Test, by a timer or
+	// by the clock.
+	SawSynctestTime bool
 	// TestUsedClock says that a test has read the clock or set a timer outside synctest.Test, and
 	// TimesSynctest that it had done so before a call of that.
 	TestUsedClock, TimesSynctest bool
-	// ExpiredOfTest is the line of the test's last sleep or deadline that was pending in a pause,
-	// and then fired. ExpiredOther is the same for tickers, and for the timers of other code.
-	ExpiredOfTest, ExpiredOther uintptr
-	// ExpiredInPause says that a timer of either kind has fired while a pause lasted.
+	// Expired has, for each owner, the line of its last timer that was pending in a pause, and then
+	// fired.
+	Expired [SimTimerOfTest + 1]uintptr
+	// ExpiredInPause says that a timer has fired while a pause lasted.
 	ExpiredInPause           bool
 	PausesBegun, PausesEnded int
 
@@ -94,7 +97,8 @@ type SimProcess = struct {
 	// other than 0 changes the choice. pc is 0, except for a reading of the clock.
 	Choosing func(kind SimChoice, pc uintptr) (salt uint64)
 	// Measuring, if set, is called before the named function reads the real runtime's statistics.
-	Measuring func(function string)
+	// It reports whether runtime.ReadMemStats is to return fixed figures.
+	Measuring func(function string) (fixed bool)
 	// GlobalRand is the generator behind the functions of math/rand, on the realistic machine.
 	GlobalRand unsafe.Pointer
 	// RunningTests says that M.Run has not returned. Timeout is that of go test, in nanoseconds.
@@ -115,6 +119,18 @@ type SimProcess = struct {
 	// Allocating is called before an allocation of SimHugeAllocation bytes or more.
 	Allocating func(bytes uintptr)
 }
+
+// SimTimerOwner says who has set a timer.
+type SimTimerOwner = uint8
+
+const (
+	// SimTimerOfCode is a ticker, or a timer that the code has set on a goroutine of its own.
+	SimTimerOfCode SimTimerOwner = iota
+	// SimTimerOfCall is one that the code has set in a call from a test.
+	SimTimerOfCall
+	// SimTimerOfTest is one that a test or its helper has set.
+	SimTimerOfTest
+)
 
 // SimVisit is what a goroutine is about to do.
 type SimVisit = uint8
@@ -193,9 +209,9 @@ type SimSwitchHooks = struct {
 	Trace func(into []SimTurn)
 	// Checksum returns a hash of all turns so far, and those that were traced.
 	Checksum func() (uint64, []SimTurn)
-	// SeesSynctestTime reports whether the caller is outside synctest.Test, and may have noticed
-	// the time that has passed inside.
-	SeesSynctestTime func() bool
+	// IsWatchdog reports whether a timer that was set in a call from a test has started the caller,
+	// which has not synchronized since. Then nothing but that timer has led to what it does.
+	IsWatchdog func() bool
 }
 
 // SimTestRun says which tests a process runs, and gets what becomes of them.
@@ -233,6 +249,7 @@ type SimSyscall = struct {
 type SimPackage = struct {
 	Path                 string
 	Imports, TestImports string // separated by spaces
+	TestingFiles         string // the files that import package testing and are no test files, likewise
 	Limit                string // why its isolation is incomplete, if it is
 	Own                  bool   // it is the user's, not a dependency
 	Always               bool   // every program initializes it

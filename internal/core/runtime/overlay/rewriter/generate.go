@@ -23,7 +23,7 @@ import _simUnsafe "unsafe"
 func _simLookup(index uint32, write bool) _simUnsafe.Pointer
 
 //go:linkname _simPackage runtime.simAddPackage
-func _simPackage(path, imports, testImports, limit string, own, always, tested bool, main func(), steps []func())
+func _simPackage(path, imports, testImports, testingFiles, limit string, own, always, tested bool, main func(), steps []func())
 
 //go:linkname _simVariable runtime.simAddGlobal
 func _simVariable(name string, address interface{}, pinned bool, first func()) uint32
@@ -95,6 +95,7 @@ func (r *rewriter) generate() string {
 type packageEntry struct {
 	path, limit, main    string
 	imports, testImports []string
+	testingFiles         []string
 	own, always, tested  bool
 	steps                []string
 }
@@ -105,16 +106,20 @@ func (e *packageEntry) addImports(name string, tree *ast.File) {
 		list, e.tested = &e.testImports, true
 	}
 	for _, spec := range tree.Imports {
-		if path, _ := strconv.Unquote(spec.Path.Value); !slices.Contains(*list, path) {
+		path, _ := strconv.Unquote(spec.Path.Value)
+		if !slices.Contains(*list, path) {
 			*list = append(*list, path)
+		}
+		if path == "testing" && !isTest(name) {
+			e.testingFiles = append(e.testingFiles, filepath.Base(name))
 		}
 	}
 }
 
 func (e packageEntry) String() string {
-	return fmt.Sprintf("_simPackage(%q, %q, %q, %q, %t, %t, %t, %s, []func(){%s})", e.path,
-		strings.Join(e.imports, " "), strings.Join(e.testImports, " "), e.limit, e.own, e.always, e.tested, e.main,
-		strings.Join(e.steps, ", "))
+	return fmt.Sprintf("_simPackage(%q, %q, %q, %q, %q, %t, %t, %t, %s, []func(){%s})", e.path,
+		strings.Join(e.imports, " "), strings.Join(e.testImports, " "), strings.Join(e.testingFiles, " "),
+		e.limit, e.own, e.always, e.tested, e.main, strings.Join(e.steps, ", "))
 }
 
 // markShared returns the arguments that compile the original source, with the record of why it was

@@ -23,9 +23,9 @@ var (
 )
 
 //go:linkname simAddPackage
-func simAddPackage(path, imports, testImports, limit string, own, always, tested bool, main func(), steps []func()) {
+func simAddPackage(path, imports, testImports, testingFiles, limit string, own, always, tested bool, main func(), steps []func()) {
 	simPackages = append(simPackages, &SimPackage{
-		Path: path, Imports: imports, TestImports: testImports, Limit: limit,
+		Path: path, Imports: imports, TestImports: testImports, TestingFiles: testingFiles, Limit: limit,
 		Own: own, Always: always, Tested: tested, Main: main, Steps: steps,
 	})
 }

@@ -133,14 +133,23 @@ func SimExit(code int) {
 	SimDie(SimDeath{Code: code})
 }
 
-// simMeasuring is called before a function reads the statistics of the real runtime.
-func simMeasuring(function string) {
+// SimMeasuring is called before a function reads the statistics of the real runtime. It reports
+// whether the caller is to get fixed figures.
+func SimMeasuring(function string) (fixed bool) {
 	p := SimCurrent()
 	if p == nil {
-		return
+		return false
 	}
 	p.AskedMemory = true
-	if p.Measuring != nil && simMayCallHarness() {
-		p.Measuring(function)
+	return p.Measuring != nil && simMayCallHarness() && p.Measuring(function)
+}
+
+// simFixedMemStats describes a small heap. Few figures are zero, since tests divide by them.
+func simFixedMemStats(m *MemStats) {
+	const size, objects = 1 << 20, 1 << 10
+	*m = MemStats{
+		Alloc: size, TotalAlloc: 2 * size, Sys: 8 * size, Mallocs: 2 * objects, Frees: objects,
+		HeapAlloc: size, HeapSys: 4 * size, HeapIdle: 3 * size, HeapInuse: size, HeapObjects: objects,
+		StackInuse: size, StackSys: size, NextGC: 4 * size, NumGC: 1, EnableGC: true,
 	}
 }

@@ -19,10 +19,13 @@ func SimMain() {
 func SimWork(pc uintptr) {
 	gp := getg()
 	p := gp.sim.process
-	if p == nil || !p.Test || p.Synctests > 0 || !simMayCallHarness() || simOf(gp).scopeOf(p, pc) != SimAllOperations {
+	if p == nil || !p.Test || !simMayCallHarness() || simOf(gp).scopeOf(p, pc) != SimAllOperations {
 		return
 	}
-	simNoteClockUse(gp)
+	SimNoteReading()
+	if p.Synctests > 0 {
+		return
+	}
 	nanoseconds := SimReadingTime + int64(simChoose(SimClockReading, pc)%1000)
 	if simCount(); p.Operations <= simPatience && gp.sim.polled != gp.bubble.now {
 		gp.bubble.now += nanoseconds
@@ -57,26 +60,59 @@ func SimSynctest(run func()) {
 	}
 }
 
-// simNoteClockUse is called when a goroutine reads the clock or sets a timer.
-func simNoteClockUse(gp *g) {
-	if p := gp.sim.process; p != nil && gp.sim.test != "" && gp.sim.synctest == nil {
-		p.TestUsedClock = true
+// A real bubble has a clock of its own, and its time takes none outside. The next functions notice
+// when a test can tell the difference.
+
+// simSynctestTime returns how much time has passed inside SimSynctest.
+func simSynctestTime(p *SimProcess, now int64) int64 {
+	if p.Synctests > 0 {
+		return p.SynctestTime + now - p.SynctestBegan
+	}
+	return p.SynctestTime
+}
+
+// outsideSynctest reports whether a goroutine or a timer is a test's, and belongs to no bubble.
+func (o simOrigin) outsideSynctest() bool { return o.test != "" && o.synctest == nil }
+
+// SimNoteReading is called when a goroutine reads the clock.
+func SimNoteReading() {
+	gp := getg()
+	p := gp.sim.process
+	if p == nil || gp.bubble == nil || !gp.sim.outsideSynctest() {
+		return
+	}
+	p.TestUsedClock = true
+	if p.TimesSynctest && simSynctestTime(p, gp.bubble.now) >= simGranularity {
+		p.SawSynctestTime = true
 	}
 }
 
-// simSeesSynctestTime reports whether the caller is outside SimSynctest, and may have noticed the
-// time that has passed inside. A real bubble would have had a clock of its own.
-func simSeesSynctestTime() bool {
-	gp := getg()
+// simNoteTimer is called when a goroutine sets a timer.
+func simNoteTimer(gp *g, t *timer, when int64) {
 	p := gp.sim.process
-	if p == nil || gp.sim.synctest != nil || !p.TimesSynctest {
-		return false
+	if p == nil || gp.bubble == nil {
+		return
 	}
-	passed := p.SynctestTime
-	if p.Synctests > 0 {
-		passed += gp.bubble.now - p.SynctestBegan
+	t.sim.due = when
+	t.sim.synctestTime = simSynctestTime(p, gp.bubble.now)
+	if gp.sim.outsideSynctest() {
+		p.TestUsedClock = true
 	}
-	return passed >= simGranularity
+	if gp.sim.synctest != nil {
+		p.SynctestUntil = max(p.SynctestUntil, when)
+	}
+}
+
+// simNoteFiring notices a timer outside a bubble that the bubble's time has brought forward. A
+// bubble that has no timer left waits in real time, so it brings nothing forward.
+func simNoteFiring(t *timer) {
+	p := t.sim.setter
+	if p == nil || !t.sim.outsideSynctest() || (p.Synctests > 0 && t.sim.due > p.SynctestUntil) {
+		return
+	}
+	if simSynctestTime(p, getg().bubble.now)-t.sim.synctestTime >= simGranularity {
+		p.SawSynctestTime = true
+	}
 }
 
 // SimCheckSynctest panics as synctest.Test does, if the goroutines of the caller's SimSynctest are

@@ -19,6 +19,7 @@ type simSwitchState struct {
 	visit    SimVisit  // SimOperation, unless it is about to run a go statement or a sleep
 	// delay is the pause that goes with late. notBefore is its end, or 0 until it has begun.
 	delay, notBefore int64
+	watchdog         bool // see SimSwitchHooks.IsWatchdog
 	simOrigin
 }
 
@@ -34,8 +35,10 @@ type simTimerState struct {
 	simOrigin
 	setter      *SimProcess
 	site        uintptr // see SimProcess.SettingTimer
-	ofTest      bool
+	owner       SimTimerOwner
 	pausesEnded int // when it was set
+	// due is when it first fires. synctestTime had passed inside synctest.Test when it was set.
+	due, synctestTime int64
 	// repeats is 0 unless the timer is very short. It counts those that its setter has set.
 	repeats uint64
 }
@@ -56,6 +59,7 @@ func (s *simSwitchState) nextChild() uint64 {
 func simInherit(child, parent *g) {
 	if child.sim.process != nil {
 		child.sim.lineage, child.sim.simOrigin = parent.sim.nextChild(), parent.sim.simOrigin
+		child.sim.watchdog = parent.sim.watchdog
 		if parent.sim.visit == SimGoStatement {
 			child.sim.late, child.sim.pc = parent.sim.late, parent.sim.pc
 			parent.sim.late, parent.sim.visit = 0, SimOperation
@@ -120,6 +124,7 @@ func simVisit(pc uintptr, kind SimVisit, scope SimScope) {
 		return
 	}
 	gp.sim.delay = 0
+	gp.sim.watchdog = false
 	if gp.sim.pc, gp.sim.late, gp.sim.visit = pc, 0, SimOperation; p.Visiting != nil && !gp.sim.inKernel {
 		p.Visiting(pc, kind)
 		gp.sim.visit = kind
@@ -162,13 +167,12 @@ func simAlone() bool {
 func simSwitchHooks() SimSwitchHooks {
 	return SimSwitchHooks{
 		List: func() { simOf(getg()).listed = true }, Self: simSelf, Hold: simHold, NextTimer: simNextTimer,
-		HoldNext:  func(rank int) { getg().sim.late = rank },
-		Trace:     func(into []SimTurn) { simOf(getg()).turns = into[:0] },
-		Checksum:  func() (uint64, []SimTurn) { w := simOf(getg()); return w.checksum, w.turns },
-		DelayNext: func(span int64) { getg().sim.delay = span },
-		Alone:     simAlone,
-
-		SeesSynctestTime: simSeesSynctestTime,
+		HoldNext:   func(rank int) { getg().sim.late = rank },
+		Trace:      func(into []SimTurn) { simOf(getg()).turns = into[:0] },
+		Checksum:   func() (uint64, []SimTurn) { w := simOf(getg()); return w.checksum, w.turns },
+		DelayNext:  func(span int64) { getg().sim.delay = span },
+		Alone:      simAlone,
+		IsWatchdog: func() bool { return getg().sim.watchdog },
 	}
 }
 
@@ -196,9 +200,9 @@ func simSetTimer(t *timer, when int64) {
 	gp := getg()
 	p := gp.sim.process
 	t.sim.setter, t.sim.site = p, 0
-	simNoteClockUse(gp)
+	simNoteTimer(gp, t, when)
 	if p != nil && p.SettingTimer != nil && simMayCallHarness() {
-		t.sim.site, t.sim.ofTest = p.SettingTimer()
+		t.sim.site, t.sim.owner = p.SettingTimer()
 		t.sim.pausesEnded = p.PausesEnded
 	}
 }
@@ -207,6 +211,8 @@ func simSetTimer(t *timer, when int64) {
 func simFireTimer(gp *g, t *timer) {
 	t.sim.fired++
 	gp.sim.lineage, gp.sim.children, gp.sim.simOrigin = t.sim.lineage, t.sim.fired, t.sim.simOrigin
+	gp.sim.watchdog = t.sim.site != 0 && t.sim.owner != SimTimerOfCode
+	simNoteFiring(t)
 	p := t.sim.setter
 	if t.sim.site == 0 || p.PausesBegun <= t.sim.pausesEnded {
 		return
@@ -214,10 +220,10 @@ func simFireTimer(gp *g, t *timer) {
 	if p.PausesBegun > p.PausesEnded {
 		p.ExpiredInPause = true
 	}
-	if t.sim.ofTest && t.period == 0 {
-		p.ExpiredOfTest = t.sim.site
+	if t.period == 0 {
+		p.Expired[t.sim.owner] = t.sim.site
 	} else {
-		p.ExpiredOther = t.sim.site
+		p.Expired[SimTimerOfCode] = t.sim.site
 	}
 }
 

@@ -35,6 +35,15 @@ func simRefuse(what string) {
 	}
 }
 
+// simAllocsPerRun makes the calls of AllocsPerRun, and counts nothing.
+func simAllocsPerRun(runs int, f func()) float64 {
+	for range 1 + runs {
+		f()
+	}
+	runtime.SimMeasuring("testing.AllocsPerRun")
+	return 0
+}
+
 // simFail records a failure that the simulation takes, since the test may go on after it.
 // The real test that has started the simulation stays as it is.
 func (c *common) simFail(fatal bool) {
@@ -94,10 +103,14 @@ func (w simWriter) Write(text []byte) (int, error) {
 // since the function may also wait for a socket or a goroutine outside its bubble.
 func simAwait(ended chan bool) bool {
 	for patience := time.Hour; simInTest(); patience *= 2 {
+		p := runtime.SimCurrent()
+		until := p.SynctestUntil
+		timeout := time.After(patience)
+		p.SynctestUntil = until // this timer is none of the bubble's
 		select {
 		case ok := <-ended:
 			return ok
-		case <-time.After(patience):
+		case <-timeout:
 			runtime.SimCheckSynctest(ended)
 		}
 	}

@@ -1,0 +1,101 @@
+package main
+
+// An expired timer and a gap of the simulation excuse only the failures that follow from them.
+// Release 1858921c has kept the plans of this module, and has reported the line that it accepts.
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/core/stress"
+)
+
+const seatTaken = "the seat is taken twice"
+
+// unexcusedBugs has a part of the failure of each faulty test.
+var unexcusedBugs = map[string]string{
+	"TestFaultyDeadlockAfterTheTestsDeadline": "code.go:35: the test is deadlocked",
+	"TestFaultyDeadlockAfterTheCodesDeadline": "code.go:35: the test is deadlocked",
+	"TestFaultyDeadlockOnAnotherGoroutine":    "the test is deadlocked",
+	"TestFaultyLostCallback":                  "the test is deadlocked",
+	"TestFaultyPanicAfterTheTestsDeadline":    "requests are open",
+	"TestFaultyPanicAfterTheCodesTimer":       "the token has expired",
+	"TestFaultyPanicInTheCodesTimer":          "the token expires in use",
+	"TestFaultyPanicBesideAWatchdog":          "the token has expired",
+	"TestFaultyAfterABubble":                  seatTaken,
+	"TestFaultyDeadlockInABubble":             "all goroutines in bubble are blocked",
+	"TestFaultyBeforeMeasuring":               seatTaken,
+	"TestFaultyWhileMeasuring":                seatTaken,
+	"TestFaultyBesideAFalseFailure":           seatTaken,
+	"TestFaultyAfterCountingAllocations":      seatTaken,
+}
+
+func inExcusesModule(t *testing.T) { inModule(t, "testdata/released/1858921c/excuses") }
+
+func inExcusesModuleWithoutPlans(t *testing.T) {
+	inExcusesModule(t)
+	if err := os.RemoveAll("testdata"); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestReleasedPlansStayFailures(t *testing.T) {
+	inExcusesModule(t)
+	plans, _ := filepath.Glob("testdata/simtest/*/*.txt") // the pattern is valid
+	var tests []string
+	for _, path := range plans {
+		tests = append(tests, filepath.Base(filepath.Dir(path)))
+	}
+	if len(tests) != 13 {
+		t.Errorf("%d plans, want 13", len(tests))
+	}
+	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-run", strings.Join(tests, "|"))
+	for _, test := range tests {
+		wantBugInFirstRun(t, results, test, unexcusedBugs[test])
+	}
+}
+
+func TestReleasedEntryAcceptsTheLineOfAHelper(t *testing.T) {
+	inExcusesModule(t)
+	results, _ := stressResults(t, exitHolds, "--no-real-runs", "-run", "Accepted")
+	wantParts(t, strings.Join(results["TestAcceptedInABubble"].Accepted, "\n"), `accepted finding: "unsimulated_test.go:17"`)
+}
+
+func TestReleasedFindingsAreStillFound(t *testing.T) {
+	inExcusesModuleWithoutPlans(t)
+	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-skip", "Accepted")
+	if verdict, _ := results["TestFaultyPanicAfterTheCodesTimer"].Findings[0].Verdict(); verdict != stress.InTheCode {
+		t.Errorf("a panic after the code's own timer has the verdict %q", verdict)
+	}
+	for test, bug := range unexcusedBugs {
+		wantClass(t, results, test, stress.Fails, bug)
+	}
+	for test, reason := range map[string]string{
+		"TestDoubtfulAfterATimedBubble":  "time inside synctest.Test",
+		"TestDoubtfulAfterMetrics":       "runtime/metrics",
+		"TestSoundDeadlineInABubble":     "time inside synctest.Test",
+		"TestSoundWatchdogAroundABubble": "time inside synctest.Test",
+		"TestSoundWaitAfterABubble":      "time inside synctest.Test",
+		"TestSoundBoundOnAllocations":    "runtime.ReadMemStats",
+		"TestSoundRandomAllocation":      "runtime.ReadMemStats",
+		"TestSoundWaitForACollection":    "runtime.ReadMemStats",
+	} {
+		wantClass(t, results, test, stress.NotSimulated, reason)
+	}
+	if len(results) != 7 {
+		t.Errorf("%d tests that give up, want 7", len(results))
+	}
+	for test := range results {
+		wantClass(t, results, test, stress.Timing, "")
+	}
+}
+
+func TestTheStockRuntimeDecidesADoubtfulFailure(t *testing.T) {
+	inExcusesModuleWithoutPlans(t)
+	results, output := stressResults(t, exitViolated, "-run", "DoubtfulAfterATimedBubble|SoundDeadline")
+	wantClass(t, results, "TestDoubtfulAfterATimedBubble", stress.Fails, seatTaken)
+	wantParts(t, output["TestDoubtfulAfterATimedBubble"], "confirmed with the stock Go runtime")
+	wantClass(t, results, "TestSoundDeadlineInABubble", stress.NotSimulated, "not confirmed")
+}

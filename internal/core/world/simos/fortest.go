@@ -1,0 +1,81 @@
+package simos
+
+// Code that acts for a test, although it is in no test file. When it gives up, the test has.
+
+import (
+	"path"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+)
+
+// testingFiles has the files that import package testing, each after its package's import path.
+var testingFiles = sync.OnceValue(func() map[string]bool {
+	files := map[string]bool{}
+	if hooks.Runtime == nil {
+		return files
+	}
+	for _, p := range hooks.Runtime.Packages() {
+		for name := range strings.FieldsSeq(p.TestingFiles) {
+			files[path.Join(p.Path, name)] = true
+		}
+	}
+	return files
+})
+
+// isTestCode reports whether a frame is a test's or a test helper's. A helper is in a file that
+// imports package testing, or in a package such as testutil.
+func isTestCode(frame runtime.Frame) bool {
+	importPath := packageOf(frame.Function)
+	inHelperPackage := strings.HasPrefix(path.Base(importPath), "test") && !hasPrefix(frame.Function, tested)
+	return sourceOf(frame).InTest || inHelperPackage || testingFiles()[path.Join(importPath, path.Base(frame.File))]
+}
+
+// userFrames returns the frames of the user's code in a stack, from the innermost.
+func userFrames(stack []uintptr) []runtime.Frame {
+	return slices.DeleteFunc(framesOf(stack), func(f runtime.Frame) bool { return !ofUser(f) })
+}
+
+// stopsInTestCode reports whether the innermost line of the user's is a test's or a helper's.
+func stopsInTestCode(stack []uintptr) bool {
+	frames := userFrames(stack)
+	return len(frames) > 0 && isTestCode(frames[0])
+}
+
+// panicsForTest reports whether the panic statement at which the calling goroutine has died stands
+// for a failed assertion, or for a timeout of the test.
+func panicsForTest(stack []uintptr, expired Timer) bool {
+	frames := userFrames(stack)
+	// The closure of an inlined helper is named after the helper's caller, so its file decides.
+	besideTimer := len(frames) > 0 && expired.OfTest && frames[0].File == expired.Path
+	testCallsMust := len(frames) > 1 && isMust(frames[0].Function) && isTestCode(frames[1])
+	return stopsInTestCode(stack) || besideTimer || testCallsMust || hooks.Runtime.Switches.IsWatchdog()
+}
+
+// isMust reports whether a function's name says that it turns its caller's error into a panic.
+func isMust(function string) bool {
+	name := strings.TrimSuffix(function, "[...]")
+	name = name[strings.LastIndex(name, ".")+1:]
+	return strings.HasPrefix(name, "Must") || strings.HasPrefix(name, "must")
+}
+
+// blocksACall reports whether a call from a test waits in the code, while a goroutine of the code's
+// own cannot send. Unlike a server that waits for work, that is a deadlock of the code, wherever
+// the test waits for the call.
+func blocksACall(stuck []goroutine) bool {
+	var call, sender bool
+	for _, g := range stuck {
+		frames := userFrames(g.Stack)
+		switch {
+		case len(frames) == 0 || isTestCode(frames[0]):
+		case slices.ContainsFunc(frames, isTestCode):
+			call = true
+		case sending(g):
+			sender = true
+		}
+	}
+	return call && sender
+}
