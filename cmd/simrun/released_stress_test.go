@@ -10,6 +10,7 @@ import (
 	searched "github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
+	"github.com/fencepost-sim/fencepost/internal/testutil/ratchet"
 )
 
 // inReleasedModule changes into a copy of the module in which a release ran "simrun stress --keep".
@@ -133,6 +134,11 @@ func wantBugInFirstRun(t *testing.T, results map[string]searched.Result, test, b
 	t.Helper()
 	if r := results[test]; r.Class != stress.Fails || r.Runs != 1 || !strings.Contains(r.Reason, bug) {
 		t.Errorf("%s: want %q in the first run, got %+v", test, bug, r)
+		return
+	}
+	plans, _ := filepath.Glob(filepath.Join("testdata/simtest", test, "*.txt")) // the pattern is valid
+	if len(plans) == 1 {
+		ratchet.SawPlan(t, plans[0])
 	}
 }
 

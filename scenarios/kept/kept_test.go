@@ -17,6 +17,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/ratchet"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
@@ -39,8 +40,9 @@ func failsAgain(t *testing.T, invariant string, build func(*simtest.World)) {
 	simtest.Check(check, simtest.Options{Budget: time.Hour}, build)
 	before, after, _ := strings.Cut(check.errors.String(), " fails again: ")
 	if len(plans) != 1 || !strings.HasPrefix(before, plans[0]) || !strings.Contains(after, invariant) {
-		t.Errorf("want a violation of %q by the one plan in %q, got:\n%s", invariant, plans, &check.errors)
+		t.Fatalf("want a violation of %q by the one plan in %q, got:\n%s", invariant, plans, &check.errors)
 	}
+	ratchet.SawPlan(t, plans[0])
 }
 
 func post(address string) error {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/ratchet"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/locktest"
@@ -89,7 +90,9 @@ func (r *recorder) wantKeptPlans(invariant string) {
 		violated, _, _ := strings.Cut(strings.TrimPrefix(string(text), "# "), ", at step ")
 		if !strings.Contains(output, path+" fails again: "+violated) {
 			r.TB.Errorf("%s no longer violates %q:\n%s", path, violated, output)
+			continue
 		}
+		ratchet.SawPlan(r.TB, path)
 	}
 	if !strings.Contains(output, " fails again: "+invariant) {
 		r.TB.Errorf("no kept plan violates %q:\n%s", invariant, output)

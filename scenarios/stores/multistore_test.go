@@ -29,7 +29,7 @@ func TestThreeStoresAndHTTPInOneReport(t *testing.T) {
 	must(0, flag.Set("simtest.report", pages))
 	check := &errorRecorder{TB: t}
 	plan := "fault crash process=a point=redis.incr position=after span=1s"
-	simtest.Check(check, simtest.Options{Plan: plan}, func(w *simtest.World) {
+	world := func(w *simtest.World) {
 		db, cache := server.In(w), simredis.New(w, simredis.Options{})
 		counters := all(postgresCounter(db), redisCounter(cache.Addr()), mongoCounter(w))
 		w.Serve("audit", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
@@ -49,10 +49,12 @@ func TestThreeStoresAndHTTPInOneReport(t *testing.T) {
 			}
 			return nil
 		})
-	})
+	}
+	simtest.Check(check, simtest.Options{Plan: plan}, world)
 	contains(t, check.text, "they have [2 0] 2 [{1}]")
 	page := string(must(os.ReadFile(must(filepath.Glob(pages + "/*.html"))[0])))
 	for _, text := range all(check.text, page) {
 		contains(t, text, "update counter set n", "INCR n", "bench_test.go")
 	}
+	twins.KeptPlanFails(t, "the stores agree", world)
 }

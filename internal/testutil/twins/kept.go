@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/ratchet"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
@@ -40,6 +41,7 @@ func KeptPlanFails(t *testing.T, invariant string, build func(*simtest.World)) {
 		}
 		if strings.Contains(check.Errors.String(), path+" fails again: ") {
 			foundItsBug.Store(path, true)
+			ratchet.SawPlan(t, path)
 		}
 		t.Cleanup(func() { // a test may have several twins, each with a plan of its own
 			if _, found := foundItsBug.Load(path); !found {
@@ -55,7 +57,7 @@ func KeptPlanFails(t *testing.T, invariant string, build func(*simtest.World)) {
 
 var foundItsBug sync.Map // by path
 
-// KeptPlans lists the files that name the test.
+// KeptPlans lists the files that name the test, or lie in its folder since it was renamed.
 func KeptPlans(t testing.TB) (paths []string) {
 	all, _ := filepath.Glob("testdata/simtest/*/*.txt") // the pattern is valid
 	for _, path := range all {
@@ -63,7 +65,8 @@ func KeptPlans(t testing.TB) (paths []string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if strings.Contains(string(text), "\n# test: "+t.Name()+"\n") {
+		inFolder := filepath.Base(filepath.Dir(path)) == strings.ReplaceAll(t.Name(), "/", "-")
+		if inFolder || strings.Contains(string(text), "\n# test: "+t.Name()+"\n") {
 			paths = append(paths, path)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+	"github.com/fencepost-sim/fencepost/internal/testutil/ratchet"
 	"github.com/fencepost-sim/fencepost/internal/testutil/searchbench"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
@@ -116,6 +117,7 @@ func Fails(t *testing.T, invariant string, build func(*simtest.World), without .
 	if err != nil {
 		t.Fatalf("%v: %s", err, description)
 	}
+	ratchet.SawTwin(t)
 	KeptPlanFails(t, invariant, build)
 	t.Logf("found in run %d; journal %s, seed %d%s", report.FirstFailure, hash[:16], printed.Seed, printed.Plan)
 	return description
