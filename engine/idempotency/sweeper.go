@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/recheck"
 )
 
 // SweeperConfig configures the sweeper, which deletes expired claims so that they do not use space
@@ -135,9 +136,18 @@ func (g *Guard) sweep(ctx context.Context) error {
 }
 
 // recheckStore repeats the store's Check, because a failover may have changed the server.
-func (g *Guard) recheckStore(ctx context.Context) (err error) {
-	if checker, ok := g.config.Store.(claims.Checker); ok {
-		err = g.callStore(func() error { return checker.Check(ctx) })
+func (g *Guard) recheckStore(ctx context.Context) error {
+	checker, ok := g.config.Store.(claims.Checker)
+	if !ok {
+		return nil
+	}
+	var again recheck.Recheck
+	if g.storeChecked { // otherwise the store has yet to create what it needs
+		ctx = recheck.With(ctx, &again)
+	}
+	err := g.callStore(func() error { return checker.Check(ctx) })
+	if again.Warning != nil {
+		g.report(again.Warning)
 	}
 	return err
 }

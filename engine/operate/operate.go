@@ -9,8 +9,8 @@
 // One fenced write commits each action. If the caller dies after it, any replica completes the
 // action. After an error that wraps [store.ErrUnknownOutcome], repeat the call.
 //
-// With the context of a transaction, an action takes effect if and only if that commits. It reads
-// the transaction's snapshot, so Skip cannot wait there for an event to be discovered.
+// An action joins a transaction of its context if it can finish there. The manual's section
+// "Actions in a transaction" has the rule.
 package operate
 
 import (

@@ -5,6 +5,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -24,6 +25,9 @@ func (c *Client) Resume(ctx context.Context, scope Scope, request Request) (Resu
 func (c *Client) setPaused(ctx context.Context, scope Scope, request Request, paused bool) (r Result, err error) {
 	if err := request.Validate(); err != nil {
 		return r, err
+	}
+	if !request.DryRun {
+		ctx = attempt.BypassTransaction(ctx)
 	}
 	s, err := c.subscription(ctx, scope)
 	if err == nil && paused {

@@ -8,6 +8,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -32,6 +33,7 @@ func (c *Client) Remove(ctx context.Context, scope Scope, request Request) (r Re
 	if err := request.Validate(); err != nil {
 		return r, err
 	}
+	ctx = attempt.FollowBypass(ctx) // after a pause outside, the transaction would conflict
 	s, err := c.subscription(ctx, scope)
 	if errors.Is(err, ErrNotFound) {
 		return c.removeCopies(ctx, scope, request, err)

@@ -2,10 +2,18 @@ package operate_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"testing"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
 	"github.com/fencepost-sim/fencepost/engine/operate"
+	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
+	"github.com/fencepost-sim/fencepost/internal/testutil/outage"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
 )
 
 func TestActionsTakeEffectOnlyIfTheirTransactionCommits(t *testing.T) {
@@ -16,7 +24,7 @@ func TestActionsTakeEffectOnlyIfTheirTransactionCommits(t *testing.T) {
 		for _, step := range []struct {
 			end     error
 			actions int
-		}{{errors.New("aborted"), 0}, {nil, 2}} {
+		}{{errAborted, 0}, {nil, 2}} {
 			_, err := session.WithTransaction(ctx, func(ctx context.Context) (any, error) {
 				if _, err := c.Skip(ctx, head, request); err != nil {
 					return nil, err
@@ -32,6 +40,115 @@ func TestActionsTakeEffectOnlyIfTheirTransactionCommits(t *testing.T) {
 			if actions := must(c.Show(ctx, head)).Actions; !errors.Is(err, step.end) || len(actions) != step.actions {
 				s.Errorf("a transaction that ends with %v: got %v, and the actions %+v", step.end, err, actions)
 			}
+		}
+	})
+}
+
+func TestActionsRunBesideTheTransactionOfAnotherClient(t *testing.T) {
+	testmongo.Both(t, func(t *testing.T, uri string) {
+		ctx, database := t.Context(), testmongo.Database(t, uri)
+		s := must(outage.Start(ctx, mongostore.New(database)))
+		defer s.Close()
+		head := billing(s.Entries[0])
+		session := must(testmongo.Database(t, uri).Client().StartSession())
+		defer session.EndSession(ctx)
+		_, err := session.WithTransaction(ctx, func(ctx context.Context) (any, error) {
+			if _, err := s.Client.Show(ctx, head); err != nil {
+				return nil, err
+			}
+			if _, err := s.Client.Skip(ctx, head, request); err != nil {
+				return nil, err
+			}
+			return nil, errAborted
+		})
+		if actions := must(s.Client.Show(ctx, head)).Actions; !errors.Is(err, errAborted) || len(actions) != 1 {
+			t.Errorf("got %v, and the actions %+v", err, actions)
+		}
+	})
+}
+
+var errAborted = errors.New("aborted")
+
+// guarded runs a handler in the transaction of a guard. It fails the test at a rerun.
+func (s shop) guarded(handle func(context.Context) error) error {
+	guard := must(enginemongo.Init(s.Context(), s.database, enginemongo.Options{}))
+	runs := 0
+	handler := enginemongo.Handler(guard, func(ctx context.Context, _ engine.Event[int]) error {
+		runs++
+		if runs > 1 {
+			return errors.New("the transaction has conflicted")
+		}
+		return handle(ctx)
+	})
+	return handler(s.Context(), engine.Event[int]{ID: rand.Text(), Topic: "quotas", ConsumerGroup: "billing"})
+}
+
+func (s shop) isPaused(ctx context.Context, scope operate.Scope) bool {
+	return must(s.Client.Overview(ctx, scope))[0].Paused
+}
+
+func TestPauseAndResumeDoNotJoinTheTransactionOfAGuard(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		head := billing(s.Entries[0])
+		scope := must(s.Client.Show(ctx, head)).Scope
+		err := s.guarded(func(inside context.Context) error {
+			s.changes(1, 0)(s.Client.Pause(inside, scope, request))
+			if !s.isPaused(inside, scope) {
+				s.Error("the handler does not see its pause")
+			}
+			s.changes(1, 0)(s.Client.Skip(inside, head, request))
+			return errAborted
+		})
+		if !errors.Is(err, errAborted) || !s.isPaused(ctx, scope) {
+			s.Errorf("the pause has not outlasted the handler, which ended with %v", err)
+		}
+		if actions := must(s.Client.Show(ctx, head)).Actions; len(actions) != 0 {
+			s.Errorf("the skip has outlasted the transaction: %+v", actions)
+		}
+
+		err = s.guarded(func(inside context.Context) error {
+			// Discovery writes the subscription likewise.
+			must(s.collection("subscriptions").UpdateMany(ctx, bson.M{}, bson.M{"$inc": bson.M{"traffic": 1}}))
+			_, err := s.Client.Resume(inside, scope, request)
+			return err
+		})
+		if err != nil || s.isPaused(ctx, scope) {
+			s.Errorf("not resumed under traffic: %v", err)
+		}
+	})
+}
+
+func TestPauseJoinsATransactionThatAGuardedHandlerStarts(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		scope := must(s.Client.Show(ctx, billing(s.Entries[0]))).Scope
+		session := must(s.database.Client().StartSession())
+		defer session.EndSession(ctx)
+		err := s.guarded(func(inside context.Context) error {
+			_, err := session.WithTransaction(inside, func(own context.Context) (any, error) {
+				if _, err := s.Client.Pause(own, scope, request); err != nil {
+					return nil, err
+				}
+				return nil, errAborted
+			})
+			return err
+		})
+		if !errors.Is(err, errAborted) || s.isPaused(ctx, scope) {
+			s.Errorf("the pause has outlasted its transaction, which ended with %v", err)
+		}
+	})
+}
+
+func TestAGuardedHandlerPausesAndRemovesAGroup(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		scope := must(s.Client.Show(ctx, billing(s.Entries[0]))).Scope
+		s.Shop.Close()
+		err := s.guarded(func(inside context.Context) error {
+			s.changes(1, 0)(s.Client.Pause(inside, scope, request))
+			_, err := s.Client.Remove(inside, scope, request)
+			return err
+		})
+		if _, gone := s.Client.Overview(ctx, scope); err != nil || !errors.Is(gone, operate.ErrNotFound) {
+			s.Errorf("got %v, and then %v", err, gone)
 		}
 	})
 }

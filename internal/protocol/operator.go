@@ -1,6 +1,10 @@
 package protocol
 
-import "github.com/fencepost-sim/fencepost/engine/store"
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/engine/store"
+)
 
 // The steps of an operator's actions. A run without an operator reaches none of them.
 const (
@@ -35,4 +39,9 @@ func OperatorSteps() []Step {
 		{RemoveHistory, true, "part of its history; the operator removes it again"},
 		{RemoveEnd, true, "nothing"},
 	}
+}
+
+// IsOperatorStep reports whether the point is among [OperatorSteps].
+func IsOperatorStep(point store.Point) bool {
+	return slices.ContainsFunc(OperatorSteps(), func(step Step) bool { return step.Point == point })
 }

@@ -17,6 +17,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/readpref"
 	"go.mongodb.org/mongo-driver/v2/mongo/writeconcern"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 	"github.com/fencepost-sim/fencepost/internal/mongosession"
 )
 
@@ -84,7 +85,12 @@ func (g *Guard) transact(ctx context.Context, session *mongo.Session, event stri
 	if err != nil {
 		return fmt.Errorf("enginemongo: starting a transaction: %w", err)
 	}
-	inside := mongo.NewSessionContext(ctx, session)
+	inside := attempt.WithTransaction(mongo.NewSessionContext(ctx, session), func(ctx context.Context) context.Context {
+		if mongo.SessionFromContext(ctx) != session {
+			return ctx
+		}
+		return mongo.NewSessionContext(ctx, nil)
+	})
 	first := true
 	for _, marker := range markers {
 		if err == nil && first {

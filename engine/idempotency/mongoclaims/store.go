@@ -40,6 +40,8 @@ type Store struct {
 	timeout    time.Duration
 	// mergesKeys says that the collection's collation takes some different keys for equal.
 	mergesKeys atomic.Bool
+	// lastTTL is the string that described the TTL index at the last check.
+	lastTTL atomic.Value
 }
 
 var _ claims.Checker = (*Store)(nil)
@@ -83,11 +85,12 @@ func Init(ctx context.Context, database *mongo.Database, serviceID string,
 }
 
 // Check creates the TTL index, unless it exists, and reads the collection's collation. The guard
-// calls it before its first claim.
+// calls it before its first claim. When the guard repeats it after a sweep, it leaves a dropped or
+// changed index as it is, and the guard's OnError gets an *engine.IndexError once.
 func (s *Store) Check(ctx context.Context) error {
 	ctx, cancel := s.operation(ctx)
 	defer cancel()
-	if err := majority.EnsureTTL(ctx, s.collection); err != nil {
+	if err := s.checkTTL(ctx); err != nil {
 		return err
 	}
 	// Keys can be any text, and a collation that keeps visible ASCII apart still merges these.

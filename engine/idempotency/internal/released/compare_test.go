@@ -38,14 +38,25 @@ var observed = []string{
 	"beside a duplicate: healthy false, others restored true", "a skip in a transaction: aborted, 1 waiting",
 	"a collation that keeps case is refused: false", "without listIndexes: markers start true, claims start true",
 	"for a codec that normalizes: ada@shop", "under unsigned keys: refused", "ambiguous: {1999 5s}",
+	"a skip beside another client's transaction works: true", "paused by a guarded handler that fails: true",
+	"paused by a guarded handler under traffic: true", "a guard's TTL index: stays dropped true, reported true",
 }
 
+// joined are the wrong results of the releases whose actions join every transaction.
+var joined = []string{
+	"a skip beside another client's transaction works: false", "paused by a guarded handler that fails: false",
+	"paused by a guarded handler under traffic: false",
+}
+
+// restoredTTL is the wrong result of all releases up to 8bad2db9.
+const restoredTTL = "a guard's TTL index: stays dropped false, reported false"
+
 // silent are the wrong results of all releases up to e135b990.
-var silent = []string{
+var silent = append([]string{
 	"due after a rerun: 800", "a second guard is reported: false",
 	"without case: claims [abc abc], markers refused false", "a dropped index is restored: false",
-	"beside a duplicate: healthy true, others restored false",
-}
+	"beside a duplicate: healthy true, others restored false", restoredTTL,
+}, joined...)
 
 // drifted are the readings of events that do not show where their publisher used a codec.
 var drifted = []string{
@@ -86,10 +97,10 @@ var corrected = map[string]struct{ inFirstRun, inSecondRun []string }{
 			"healthy with tuned indexes: false", "a dropped TTL index stays dropped: false", "healthy while indexes are listed: false",
 			"beside a duplicate: healthy false, others restored false", "a skip in a transaction: aborted, 0 waiting",
 			"a collation that keeps case is refused: true", "without listIndexes: markers start false, claims start false",
-			"for a codec that normalizes: refused",
+			"for a codec that normalizes: refused", restoredTTL,
 		},
 	},
-	"8bad2db9": {},
+	"8bad2db9": {inSecondRun: append([]string{restoredTTL}, joined...)},
 }
 
 func TestAnApplicationSeesTheSameInEveryRelease(t *testing.T) {

@@ -95,6 +95,10 @@ func main() {
 		all.Go(slowProbes)
 		all.Go(duplicateBesideLostIndexes)
 		all.Go(func() { skipInTransaction(eng) })
+		all.Go(func() { skipBesideAnotherClient(eng) })
+		all.Go(func() { circuitBreaker(markers) })
+		all.Go(func() { quota(markers) })
+		all.Go(droppedTTLOfClaims)
 		all.Go(guardsUnderCollations)
 		all.Go(guardsWithoutARight)
 	}

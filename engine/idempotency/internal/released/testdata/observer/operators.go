@@ -5,11 +5,11 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -20,7 +20,6 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/mongoclaims"
-	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
 )
@@ -94,19 +93,13 @@ func duplicateBesideLostIndexes() {
 	must(0, eng.Close(ctx))
 }
 
-func skipInTransaction(eng *engine.Engine) {
-	topic := engine.NewTopic[int]("cancellations")
-	must(topic.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(context.Context, engine.Event[int]) error { return nil }))
-	id := must(topic.Publish(ctx, eng, 1, engine.PublishOptions{Delay: time.Hour}))
-	await("history", bson.M{"eventId": id}, 1)
-	_, err := must(database.Client().StartSession()).WithTransaction(ctx, func(ctx context.Context) (any, error) {
-		if _, err := operator.Skip(ctx, operate.Ref{Group: "new", EventID: id}, onCall); err != nil {
-			return nil, err
-		}
-		return nil, errors.New("aborted")
-	})
-	waiting := must(database.Collection("orionjs.pulse.history").CountDocuments(ctx, bson.M{"eventId": id, "status": "pending"}))
-	fmt.Printf("a skip in a transaction: %v, %d waiting\n", err, waiting)
+func droppedTTLOfClaims() {
+	var reported atomic.Bool
+	claims := must(mongoclaims.New(database, "billing", mongoclaims.Options{Collection: "kept_claims"}))
+	guard := must(idempotency.Init(ctx, idempotency.Config{Store: claims, OnError: func(error) { reported.Store(true) }}))
+	must(0, database.Collection("kept_claims").Indexes().DropAll(ctx))
+	must(0, guard.Sweep(ctx))
+	fmt.Printf("a guard's TTL index: stays dropped %v, reported %v\n", !hasIndex("kept_claims", "expiresAt_1"), reported.Load())
 }
 
 func guardsUnderCollations() {
