@@ -12,7 +12,7 @@ var noLoss = Property{
 }
 
 type noLossChecker struct {
-	open   map[int]bool // processes that have not begun to close
+	open   map[int]bool // processes that are in service: neither they nor the run have begun to close
 	closed int          // step at which the last one began to close, or to close its last engine; or 0
 }
 
@@ -24,7 +24,7 @@ func (l *noLossChecker) Observe(s *State, event *journal.Event) {
 	}
 	switch event.Kind {
 	case journal.ProcessStarted:
-		l.open[event.Process] = true
+		l.open[event.Process] = !event.Data.(*journal.Life).InShutdown
 	case journal.ProcessDied, journal.ProcessClosing:
 		delete(l.open, event.Process)
 	case journal.EngineOpened, journal.EngineClosing:
@@ -42,8 +42,8 @@ func (l *noLossChecker) Observe(s *State, event *journal.Event) {
 	}
 }
 
-// Finish ignores events that a running handler published after every engine began to close: no
-// engine is left to deliver them.
+// Finish expects the delivery of the events that were published while, or before, some process was
+// in service. No engine is given the time to deliver a later one.
 func (l *noLossChecker) Finish(s *State) {
 	for _, event := range s.Events {
 		if !event.Acknowledged || l.closed > 0 && event.step > l.closed {

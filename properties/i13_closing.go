@@ -10,14 +10,18 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Close fails only at its deadline. It then cancels the handlers, and within a grace period frees
-// the leases of those that return. Unsubscribing also stops new work.
+// Each engine is judged from its own Close: a process closes its engines in turn, and a later one
+// works until then. Close fails only at its deadline. It then cancels the handlers, and within a
+// grace period frees the leases of those that return. Unsubscribing also stops new work.
 var closing = Property{
 	ID: "I13", Name: "closing",
 	Statement: "Close waits for running handlers, starts no new ones, and returns promptly " +
 		"when they are done.",
 	New: func() Checker {
-		return &closingChecker{requests: map[int]closeRequest{}, left: map[subscriber]time.Duration{}, idleSince: map[int]time.Duration{}}
+		return &closingChecker{
+			requests: map[int]closeRequest{}, told: map[*Engine]time.Duration{},
+			left: map[subscriber]time.Duration{}, idleSince: map[int]time.Duration{},
+		}
 	},
 }
 
@@ -26,6 +30,7 @@ type closingChecker struct {
 	faulty    bool      // a fault has been injected
 	tasks     []liveTask
 	requests  map[int]closeRequest         // by process: its latest Close
+	told      map[*Engine]time.Duration    // when its Close was first called
 	timedOut  []int                        // processes whose Close timed out, and that will exit
 	left      map[subscriber]time.Duration // when a process unsubscribed
 	idleSince map[int]time.Duration        // since when a process has been idle
@@ -37,7 +42,6 @@ const maxIdleClose = time.Second
 // closeRequest is when Close was called, and its timeout (zero for none).
 type closeRequest struct {
 	since, timeout time.Duration
-	early          bool // an engine was opened afterwards, and has not heard of it
 }
 
 // liveTask is a task that has not ended.
@@ -69,6 +73,20 @@ func (d *closingChecker) Observe(s *State, event *journal.Event) {
 		} else if d.requests[event.Process].timeout == 0 { // a repeated Close keeps the first one's timeout
 			d.requests[event.Process] = closeRequest{since: event.Time}
 		}
+		if engines := s.enginesOf(event.Process); len(engines) == 1 {
+			d.tell(engines[0], event.Time)
+		}
+	case journal.EngineClosing:
+		for _, engine := range s.enginesOf(event.Process) {
+			if engine.closing {
+				d.tell(engine, event.Time)
+			}
+		}
+		d.idleSince[event.Process] = event.Time // each Close has its own time
+	case journal.EngineClosed:
+		if closed := event.Data.(*journal.Closing); closed.Error == "" {
+			checkDrained(s, event.Process, func(h *Handler) bool { return slices.Contains(closed.Tasks, h.Task) })
+		}
 	case journal.Subscribed:
 		given := event.Data.(*journal.Subscription)
 		delete(d.left, subscriber{event.Process, given.Group, given.Topic})
@@ -82,18 +100,8 @@ func (d *closingChecker) Observe(s *State, event *journal.Event) {
 		}
 		d.checkTasks(s, event)
 		d.closed = append(d.closed, Claimer{Process: event.Process, Life: s.Life(event.Process)})
-		for _, h := range s.Handlers {
-			if !h.Ended && h.Process == event.Process {
-				s.Violate("expected %s to wait for its handlers on Close; "+
-					"saw the one for event %s still running",
-					s.Journal.ProcessName(event.Process), h.EventID)
-			}
-		}
+		checkDrained(s, event.Process, func(*Handler) bool { return true })
 	case journal.EngineOpened:
-		if request, closing := d.requests[event.Process]; closing {
-			request.early = true
-			d.requests[event.Process] = request
-		}
 		d.idleSince[event.Process] = event.Time
 	case journal.HandlerEnded:
 		d.idleSince[event.Process] = event.Time
@@ -109,6 +117,34 @@ func (d *closingChecker) Observe(s *State, event *journal.Event) {
 	case journal.RunEnded:
 		if s.Ended == sim.EndedCloseLimit && s.Now > s.LastFault { // otherwise a process may still wait for a server
 			s.Violate("expected all processes to close in time; saw some still running")
+		}
+	}
+}
+
+func (d *closingChecker) tell(engine *Engine, at time.Duration) {
+	if _, ok := d.told[engine]; !ok {
+		d.told[engine] = at
+	}
+}
+
+// lastTold returns the latest first call of Close among the engines, and whether all have had one.
+func (d *closingChecker) lastTold(engines []*Engine) (last time.Duration, all bool) {
+	all = len(engines) > 0
+	for _, engine := range engines {
+		at, ok := d.told[engine]
+		last = max(last, at)
+		all = all && ok
+	}
+	return last, all
+}
+
+// checkDrained checks that a Close has waited for the handlers that it covers.
+func checkDrained(s *State, process int, covers func(*Handler) bool) {
+	for _, h := range s.Handlers {
+		if !h.Ended && h.Process == process && covers(h) {
+			s.Violate("expected %s to wait for its handlers on Close; "+
+				"saw the one for event %s still running",
+				s.Journal.ProcessName(process), h.EventID)
 		}
 	}
 }
@@ -140,7 +176,8 @@ func (d *closingChecker) checkTime(s *State, event *journal.Event) {
 	default:
 		d.timedOut = append(d.timedOut, event.Process)
 		if !d.faulty && s.exact() && !s.excused(byStall, s.stalledSince(event.Process, request.since-2*s.longestLease())) {
-			checkGrace(s, event.Process, request.since+request.timeout+protocol.CloseGrace)
+			lastCall, _ := d.lastTold(s.enginesOf(event.Process))
+			checkGrace(s, event.Process, max(request.since+request.timeout, lastCall)+protocol.CloseGrace)
 		}
 	}
 }
@@ -186,9 +223,10 @@ func (d *closingChecker) checkNoNewWork(s *State, process int, started *journal.
 			"saw %s start event %s of topic %s, which it left at %v",
 			name, started.Event, started.Topic, at)
 	}
-	if request, closing := d.requests[process]; closing && !request.early && startsTooLate(s, process, request.since) {
+	ofGroup := slices.DeleteFunc(s.enginesOf(process), func(e *Engine) bool { return e.Group != started.Group })
+	if at, all := d.lastTold(ofGroup); all && startsTooLate(s, process, at) {
 		s.Violate("expected no new work after Close; saw %s start event %s after the request at %v",
-			name, started.Event, request.since)
+			name, started.Event, at)
 	}
 }
 

@@ -43,7 +43,7 @@ type Engine struct {
 	Retention     time.Duration // of history; zero for no expiry
 	KeepsEvents   time.Duration // retention of events; zero for no expiry
 	Limits        []Limit       // by topic
-	closing       bool          // user code has called Close
+	closing       bool          // the journal has its own Close
 }
 
 // Limit is how many handlers of a topic may run at once in a process.
@@ -70,7 +70,7 @@ func (s *State) enginesOf(process int) (engines []*Engine) {
 	return engines
 }
 
-// engineClosing applies both events of a Close by user code.
+// engineClosing applies both events of one engine's Close.
 func (s *State) engineClosing(process int, closing *journal.Closing) {
 	if engines := s.enginesOf(process); closing.Engine >= 1 && closing.Engine <= len(engines) {
 		engines[closing.Engine-1].closing = true
@@ -88,18 +88,18 @@ func (s *State) engineClosing(process int, closing *journal.Closing) {
 	}
 }
 
-// closedAnEngine reports whether user code has begun to close an engine of the process.
+// closedAnEngine reports whether an engine of the process has begun to close on its own.
 func (s *State) closedAnEngine(process int) bool {
 	return slices.ContainsFunc(s.enginesOf(process), func(e *Engine) bool { return e.closing })
 }
 
-// closedAllEngines reports whether the process has engines, and user code has begun to close each.
+// closedAllEngines reports whether the process has engines, and each has begun its own Close.
 func (s *State) closedAllEngines(process int) bool {
 	return s.closedAnEngine(process) &&
 		!slices.ContainsFunc(s.enginesOf(process), func(e *Engine) bool { return !e.closing })
 }
 
-// stopsConsuming reports whether user code begins to close an engine that has subscriptions.
+// stopsConsuming reports whether an engine that has subscriptions begins its own Close.
 func stopsConsuming(event *journal.Event) bool {
 	return event.Kind == journal.EngineClosing && len(event.Data.(*journal.Closing).Topics) > 0
 }

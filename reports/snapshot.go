@@ -96,7 +96,7 @@ func (p *processSnapshot) observe(event *journal.Event) {
 	case journal.ProcessClosing:
 		p.state = "is closing"
 	case journal.ProcessClosed:
-		p.state = "has closed an engine"
+		p.state = "has closed its engines"
 	case journal.TaskStarted:
 		p.tasks = append(p.tasks, taskSnapshot{event.Task, event.Data.(*journal.Task).Name, "has not been scheduled yet"})
 	case journal.TaskEnded:

@@ -1,6 +1,7 @@
 package sim
 
-// User code may close an engine before its process ends. The journal then says which engine it was.
+// User code may close an engine before its process ends, and a process closes its engines in turn.
+// The journal then says which engine it was.
 
 import (
 	"slices"
@@ -20,18 +21,13 @@ type engineLifetime struct {
 	topics  []string
 	tasks   []int
 	running int  // counts the tasks that have not ended
-	closing bool // user code has called Close
+	closing bool // the journal has its Close
 }
 
 // Track implements observe.Tracker.
 func (h *simulatedHost) Track() observe.Lifetime { return &engineLifetime{host: h} }
 
 func closedByUser(eng observe.Engine) bool { return eng.Lifetime.(*engineLifetime).closing }
-
-// closedAnEngine reports whether user code has closed an engine of the current incarnation.
-func (p *Process) closedAnEngine() bool {
-	return slices.ContainsFunc(p.lifetimes, func(l *engineLifetime) bool { return l.closing })
-}
 
 func (l *engineLifetime) Go(name string, run func()) {
 	task := l.host.spawn(name, func() {

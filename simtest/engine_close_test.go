@@ -37,6 +37,12 @@ func TestClosingAnEngineInALiveProcessViolatesNothing(t *testing.T) {
 		"a handler outlasts its Close": {1, noFaults, abandonHandler},
 		"the next engine is busy at SIGTERM": {
 			1, "fault terminate process=shop point=time.10s span=1m", replaceEngine},
+		"the process restarts in the final shutdown": {
+			1, "fault crash process=shop point=handler.end position=before occurrence=2 span=5s", abandonHandler},
+		"the second engine works while the first drains": {
+			1, "fault terminate process=shop point=time.10s span=1m", twoEngines("billing", "mail")},
+		"so does one of the same group": {
+			1, "fault terminate process=shop point=time.10s span=1m", twoEngines("billing", "billing")},
 	} {
 		t.Run(name, func(t *testing.T) { simtest.Check(t, simtest.Options{Seed: row.seed, Plan: row.plan}, row.build) })
 	}
@@ -195,4 +201,39 @@ func replaceEngine(w *simtest.World) {
 		}
 		return err
 	})
+}
+
+// twoEngines has one slow handler in its first engine, and a backlog in its second.
+func twoEngines(first, second string) func(*simtest.World) {
+	return func(w *simtest.World) {
+		w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
+			if err := workOff(ctx, p, first, "invoices", 1, 15*time.Second); err != nil {
+				return err
+			}
+			if err := workOff(ctx, p, second, "mails", 5, 4*time.Second); err != nil {
+				return err
+			}
+			p.Wait(ctx)
+			return nil
+		})
+	}
+}
+
+// workOff opens an engine that publishes events, and handles each for the given time.
+func workOff(ctx context.Context, p *simtest.Process, group, name string, events int, takes time.Duration) error {
+	eng, err := p.Engine(ctx, engine.Options{ConsumerGroup: group})
+	if err != nil {
+		return err
+	}
+	topic := engine.NewTopic[int](name)
+	options := engine.SubscribeOptions{OffsetReset: engine.Earliest}
+	_, err = topic.Subscribe(ctx, eng, options, func(context.Context, engine.Event[int]) error {
+		time.Sleep(takes)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	_, err = topic.PublishAll(ctx, eng, make([]engine.Message[int], events))
+	return err
 }

@@ -35,7 +35,7 @@ func OpenedEngine(opened observe.Engine) *Engine {
 	}
 }
 
-// Closing describes an engine that user code closes.
+// Closing describes an engine that is closed on its own: by user code, or as one of several.
 type Closing struct {
 	Engine int // counts the EngineOpened events of the process's incarnation, from 1
 	Group  string

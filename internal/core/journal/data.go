@@ -36,7 +36,11 @@ type Start struct {
 type End struct{ Reason string }
 
 // Life is one incarnation of a process, counted from 1.
-type Life struct{ Number int }
+type Life struct {
+	Number int
+	// InShutdown says that the process restarts when the run is already shutting down.
+	InShutdown bool
+}
 
 // Pause is for how long a process is frozen.
 type Pause struct{ Span time.Duration }

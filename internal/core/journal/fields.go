@@ -18,7 +18,6 @@ func (s *Start) AppendFields(line []byte) []byte {
 	return AppendSpan(AppendNumber(line, "clock", s.Clock), "slack", s.Slack)
 }
 func (e *End) AppendFields(line []byte) []byte   { return AppendString(line, "reason", e.Reason) }
-func (l *Life) AppendFields(line []byte) []byte  { return AppendNumber(line, "life", int64(l.Number)) }
 func (p *Pause) AppendFields(line []byte) []byte { return AppendSpan(line, "span", p.Span) }
 
 func (c *Command) AppendFields(line []byte) []byte {
@@ -84,4 +83,12 @@ func appendList(line []byte, key string, texts []string) []byte {
 		line = AppendQuoted(line, text)
 	}
 	return append(line, ']')
+}
+
+func (l *Life) AppendFields(line []byte) []byte {
+	line = AppendNumber(line, "life", int64(l.Number))
+	if l.InShutdown {
+		line = append(AppendKey(line, "inShutdown"), "true"...)
+	}
+	return line
 }

@@ -97,8 +97,8 @@ const (
 	// Notes from user code, such as that it holds a lock or has finished a job.
 	Remarked // Process, Task; Remark
 
-	// User code closes one engine, and its process may live on. A process's own shutdown shows only
-	// as ProcessClosing and ProcessClosed.
+	// One engine closes: user code closes it, or the shutdown of a process with several has come to
+	// it. The shutdown of a process's only engine shows as ProcessClosing and ProcessClosed alone.
 	EngineClosing // Process, Task; Closing: the first call of Close
 	EngineClosed  // Process, Task; Closing: a call that has waited for the engine returns
 

@@ -143,7 +143,8 @@ func (p *Process) start() {
 	p.started, p.tasks, p.parked = w.now, nil, nil
 	p.instance = &Instance{process: p}
 	w.config.Plugin.ProcessStarted(p)
-	w.Record(journal.Event{Kind: journal.ProcessStarted, Process: p.index, Data: &journal.Life{Number: p.incarnation}})
+	life := &journal.Life{Number: p.incarnation, InShutdown: w.closing}
+	w.Record(journal.Event{Kind: journal.ProcessStarted, Process: p.index, Data: life})
 	inst := p.instance
 	inst.inMain = true
 	w.Spawn(p, "main", func() {

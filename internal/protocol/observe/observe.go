@@ -35,7 +35,7 @@ type Tracker interface {
 type Lifetime interface {
 	// Go starts a task of the engine, in place of the host's Go.
 	Go(name string, task func())
-	// Closing is called when user code calls Close, with the topics that are subscribed.
+	// Closing is called by a tracked Close, with the topics that are subscribed.
 	Closing(topics []string)
 	// Closed is called with the result of such a call, if the call has waited for the engine.
 	Closed(err error)
@@ -52,6 +52,8 @@ type Engine struct {
 	Lifetime         Lifetime // nil unless the host is a Tracker
 	// Close is for the host's own shutdown, so Lifetime does not see the call.
 	Close func(context.Context) error
+	// CloseTracked is the Close of user code, which Lifetime sees.
+	CloseTracked func(context.Context) error
 }
 
 // Publication describes a published event.

@@ -36,12 +36,12 @@ type fields struct {
 	Kind, Process, Name, Error, Reason, Point, Command, Collection, Script, Key string
 	Group, Prefix, Topic, Event, Delivery, Claim, Token, Store, Text, Result    string
 
-	Latest, InTransaction, Row, Abandoned bool
-	Arguments, Reply, Topics              []string
-	Tasks                                 []int
-	Fault                                 faults.Fault
-	Document                              storedDocument
-	Number                                int64 // format 2 only
+	Latest, InTransaction, InShutdown, Row, Abandoned bool
+	Arguments, Reply, Topics                          []string
+	Tasks                                             []int
+	Fault                                             faults.Fault
+	Document                                          storedDocument
+	Number                                            int64 // format 2 only
 }
 
 var kinds = sync.OnceValue(func() map[string]journal.Kind {
@@ -92,7 +92,7 @@ func (f *fields) data(kind journal.Kind) journal.Data {
 	case journal.TaskEnded, journal.ProcessClosed, journal.ErrorReported:
 		return &journal.Problem{Error: f.Error}
 	case journal.ProcessStarted:
-		return &journal.Life{Number: f.Life}
+		return &journal.Life{Number: f.Life, InShutdown: f.InShutdown}
 	case journal.ProcessDied, journal.RunEnded:
 		return &journal.End{Reason: f.Reason}
 	case journal.ProcessFrozen:
