@@ -153,16 +153,13 @@ func (j *judge) step(now crashtable.Moment) bool {
 // lease, so they excuse no second holder.
 var corrupting = []faults.Kind{faults.SetClock, faults.Drift, faults.RouterClock, faults.RedisFailover, faults.Rollback}
 
-// ofOneCall are the faults that leave the other calls of their process alone.
-var ofOneCall = []faults.Kind{faults.Stall, faults.LateCommand, faults.LoseCall, faults.LoseReply, faults.TruncateReply}
-
 // mayBeCutOff reports whether a fault, of the process or of a server, may have delayed a turn or
 // cost it its lease. A call that was made before the lease began, and was over once the turn had
 // entered, can have been neither its acquisition nor a renewal.
 func (j *judge) mayBeCutOff(t *turn) bool {
 	return slices.ContainsFunc(j.run.Hits(), func(h crashtable.Hit) bool {
 		reaches := h.Process == t.Process || h.Global
-		earlierCall := slices.Contains(ofOneCall, h.Kind) && !h.Global && h.At < t.grantedAfter
+		earlierCall := h.IsOfOneCall() && h.At < t.grantedAfter
 		switch {
 		case !reaches, slices.Contains(corrupting, h.Kind), j.run.Tolerates(h):
 			return false

@@ -20,6 +20,8 @@ type Hit struct {
 	Position faults.Position
 	Span     time.Duration
 	At, End  time.Duration
+	// Event is the index of the event that records it.
+	Event int
 	// Hangs says that a call never returns. End is then when the claimed timeout expires, and Span
 	// is that timeout. Without the claim, the caller may give up at any time, or never.
 	Hangs bool
@@ -56,8 +58,8 @@ func (r *Run) follow() {
 			r.restarted(process, event.Time)
 		case journal.ProcessDied:
 			r.diedAt[Actor{process, r.lives[process]}] = event.Time
-		case journal.Issued:
-			r.calling[process] = true
+		case journal.Issued, journal.Applied, journal.Answered:
+			r.followCall(event, Actor{process, r.lives[process]})
 		}
 		if fault, ok := search.FaultOf(event); ok {
 			r.fired(fault, process, event.Time)
@@ -83,7 +85,7 @@ func (r *Run) fired(fault faults.Fault, process string, now time.Duration) {
 	if fault.Kind == faults.Drop || fault.Kind == faults.DropMessages {
 		r.hits = slices.DeleteFunc(r.hits, func(h Hit) bool { return h.Kind == fault.Kind })
 	}
-	hit := Hit{Actor: Actor{process, r.lives[process]}, Kind: fault.Kind, Position: fault.Position, Span: fault.Span.Abs(), At: now, End: now}
+	hit := Hit{Actor: Actor{process, r.lives[process]}, Kind: fault.Kind, Position: fault.Position, Span: fault.Span.Abs(), At: now, End: now, Event: r.read}
 	if fault.Span == faults.Forever {
 		hit.Hangs = true
 		hit.Span = r.CallTimeout
@@ -105,6 +107,12 @@ func (r *Run) fired(fault faults.Fault, process string, now time.Duration) {
 func (r *Run) hangs() bool {
 	return slices.ContainsFunc(r.Hits(), func(h Hit) bool { return h.Hangs })
 }
+
+// ofOneCall are the faults that leave the other calls of their process alone.
+var ofOneCall = []faults.Kind{faults.Stall, faults.LateCommand, faults.LoseCall, faults.LoseReply, faults.TruncateReply}
+
+// IsOfOneCall reports whether the fault hits a single call of a worker.
+func (h Hit) IsOfOneCall() bool { return slices.Contains(ofOneCall, h.Kind) && !h.Global }
 
 // Calm returns when the faults that have fired are over, or 0 if there are none.
 func (r *Run) Calm() time.Duration {
@@ -157,8 +165,12 @@ func (r *Run) Disturbed(a Actor, since time.Duration) bool {
 }
 
 func (h Hit) disturbs(a Actor, since time.Duration) bool {
-	survivesRestart := !slices.Contains(deaths, h.Kind) && h.ActiveSince(since)
-	return h.Global || h.Actor == a || (h.Process == a.Process && survivesRestart)
+	return h.Global || h.Actor == a || (h.Reaches(a) && h.ActiveSince(since))
+}
+
+// Reaches reports whether the fault acts on an incarnation while it is active.
+func (h Hit) Reaches(a Actor) bool {
+	return h.Global || h.Actor == a || (h.Process == a.Process && !slices.Contains(deaths, h.Kind))
 }
 
 // IsHealthy reports whether nothing has disturbed an incarnation since a time, except for the

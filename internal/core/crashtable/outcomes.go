@@ -17,6 +17,9 @@ const (
 	Halted = "halted"
 	Late   = "late"
 
+	// Stuck is overdue too: a request that is never accepted.
+	Stuck = "stuck"
+
 	Endless  = "endless"
 	Unknown  = "unknown"
 	Unfenced = "unfenced"
@@ -42,6 +45,7 @@ var meanings = []Meaning{
 	{Fails, "another invariant is violated, as by a panic"},
 	{Lost, "accepted work is never finished"},
 	{Halted, "a process lives, but takes no more work"},
+	{Stuck, "a request is never accepted: its key stays blocked, or replays a failure"},
 	{Endless, "a job is started without end"},
 	{Unknown, "a handler gets a job that was never enqueued"},
 	{Unfenced, "the late result of a stale worker has an effect"},
@@ -74,3 +78,6 @@ func listOutcomes(outcomes []string) string {
 	slices.SortFunc(outcomes, func(a, b string) int { return rank(b) - rank(a) })
 	return strings.Join(slices.Compact(outcomes), ", ")
 }
+
+// neverEnds reports whether an outcome is a wait that has not ended.
+func neverEnds(outcome string) bool { return outcome == Lost || outcome == Halted || outcome == Stuck }

@@ -50,6 +50,8 @@ const (
 	// restartDelay is shorter than a lease, so that a process comes back while its old one lasts.
 	restartDelay = time.Second
 	electionTime = 5 * time.Second
+	// BriefStall is shorter than any lease or timeout, and longer than a rival's whole request.
+	BriefStall = 500 * time.Millisecond
 	// IntoSpan is how long after its start a span gets the faults that need no call.
 	IntoSpan = 500 * time.Millisecond
 )
@@ -247,7 +249,7 @@ func timeSite(process string, at time.Duration) search.Site {
 // position hits a leading call once it has taken effect, and any other before it does. Those are
 // the moments at which the process and its server disagree.
 func (p *planner) position() faults.Position {
-	if p.span.Shape == Leading {
+	if p.span.Shape == Leading || p.span.Shape == Serving {
 		return faults.Unanswered
 	}
 	return faults.Before
@@ -262,6 +264,9 @@ func (p *planner) atCall(c call) {
 		p.ofProcess(c.Site, p.position())
 	}
 	p.atCallAlone(c)
+	if p.span.Effort == Racing && !c.Of(faultspec.Network) {
+		p.add(stall, c.Site, faults.Stall, faults.Unanswered, BriefStall)
+	}
 	if c.Event > p.span.From.Event {
 		p.add(hang, c.Site, faults.Stall, faults.Before, faults.Forever)
 		p.lateCommand(c)
@@ -305,7 +310,7 @@ func (p *planner) failOver(c call) {
 	case faultspec.Mongo, faultspec.Engine:
 		p.add(failover, c.Site, faults.Failover, faults.Unanswered, electionTime)
 	case faultspec.Network:
-		if strings.HasPrefix(c.Point, simos.PointSend) && slices.Contains(p.baseline.Journal.Processes, c.Peer) {
+		if strings.HasPrefix(c.Point, simos.PointSend) && slices.Contains(p.baseline.Journal.Processes, c.Peer) && p.subject.isServer(c.Peer) {
 			p.add(failover, receipt(c.Site), faults.Crash, faults.After, restartDelay)
 		}
 	}

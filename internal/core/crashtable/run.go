@@ -48,6 +48,9 @@ type Run struct {
 	// calling has the processes that have made a call, and diedAt when each incarnation has ended.
 	calling map[string]bool
 	diedAt  map[Actor]time.Duration
+	// inFlight has the calls that have not ended, oldest first.
+	inFlight  []*Call
+	lastWrite *Call
 	// exercised has the invariants that the run could have violated.
 	exercised map[string]bool
 	// shorterSpan is the span of a follow-up, or 0.
@@ -59,7 +62,7 @@ type Run struct {
 // NewRun returns the run of a world that has begun at start. patience extends every deadline.
 func NewRun(subject Subject, scene string, w *world.World, start time.Time, patience time.Duration) *Run {
 	return &Run{
-		Subject: subject, Scene: scene, world: w, start: start, patience: patience,
+		Subject: subject, Scene: scene, world: w, start: start, patience: patience, lastWrite: &Call{},
 		lives: map[string]int{}, calling: map[string]bool{}, diedAt: map[Actor]time.Duration{}, exercised: map[string]bool{},
 	}
 }
@@ -72,9 +75,10 @@ func (r *Run) Report(by Actor, text string, update func(Moment)) {
 }
 
 // Inspect calls read outside the calling process, and leaves no trace in the journal.
-func (r *Run) Inspect(read func(Moment)) {
-	simos.Detached(func() { read(Moment{len(r.world.Journal().Events) - 1, time.Since(r.start)}) })
-}
+func (r *Run) Inspect(read func(Moment)) { simos.Detached(func() { read(r.Now()) }) }
+
+// Now returns the present moment.
+func (r *Run) Now() Moment { return Moment{len(r.world.Journal().Events) - 1, time.Since(r.start)} }
 
 // Tick is the interval at which a front end polls its judge. It is off the usual periods, so that
 // the workload does not run in step with the timers of the code under test.

@@ -28,6 +28,8 @@ const (
 	Trailing
 	// Starting calls are the first of a process. Each is a step of its own, and may fail.
 	Starting
+	// Serving calls are made for one request, however long after it has arrived.
+	Serving
 	// Idle calls happen without any work. They belong to no window.
 	Idle
 )
@@ -48,6 +50,8 @@ type Effort int
 const (
 	// Thorough spans get a fault of every column.
 	Thorough Effort = iota
+	// Racing spans also have each call stalled briefly, which lets a rival overtake it there.
+	Racing
 	// FewCalls spans repeat the calls of another window in a new state. Only the two calls that are
 	// closest to that state get faults, and only those of a single call.
 	FewCalls
@@ -65,12 +69,15 @@ const (
 	fewCalls = 2
 	// maxStartingCalls is larger, since a start takes many steps, and most of its runs are short.
 	maxStartingCalls = 16
+	maxServingCalls  = 8
 )
 
 func (s Span) maxCalls() int {
 	switch {
 	case s.Shape == Starting:
 		return maxStartingCalls
+	case s.Shape == Serving:
+		return maxServingCalls
 	case s.Effort == FewCalls:
 		return fewCalls
 	case s.Effort == NoCalls, s.Effort == OnlyLatency:
@@ -180,7 +187,7 @@ func (c *chooser) choose(span Span, calls []call) []call {
 			if span.Shape == Leading && one.Process == span.Process && span.adjoins(one) && !one.Of(faultspec.Network) {
 				repeated = append(repeated, one)
 			}
-		case !slices.Contains(c.windows[one.key], span.Window):
+		case span.Shape == Serving, !slices.Contains(c.windows[one.key], span.Window): // a rival's same call has another result
 			chosen = append(chosen, one)
 		}
 	}
@@ -218,6 +225,8 @@ func (c *chooser) belongs(span Span, one call) bool {
 		return false
 	case span.Shape == Starting:
 		return own
+	case span.Shape == Serving:
+		return own && (!c.idle[one.key] || span.To.Event == one.Event)
 	case known && span.Shape != During && shape != span.Shape && !one.Of(faultspec.Network):
 		return false // the next claim may follow an acknowledgement at once
 	case c.subject.isServer(one.Process):

@@ -85,7 +85,7 @@ const (
 // Label is the text of the cell. It is "ok" only if every plan has run.
 func (c Cell) Label() string {
 	recovery := fmt.Sprintf(" %.0fs", c.Recovery.Seconds())
-	if c.Outcome == Lost || c.Outcome == Halted || c.Fault == noFault {
+	if neverEnds(c.Outcome) || c.Fault == noFault {
 		recovery = ""
 	}
 	switch {

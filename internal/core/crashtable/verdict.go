@@ -21,7 +21,7 @@ type Harm struct {
 }
 
 // Overdue reports whether a longer run might end without the harm.
-func (h Harm) Overdue() bool { return h.Invariant != "" && (h.Outcome == Lost || h.Outcome == Halted) }
+func (h Harm) Overdue() bool { return h.Invariant != "" && neverEnds(h.Outcome) }
 
 // Verdict is what a cell needs to know of one run.
 type Verdict struct {

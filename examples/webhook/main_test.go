@@ -1,0 +1,41 @@
+package main
+
+import (
+	"flag"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/queuetest"
+	"github.com/fencepost-sim/fencepost/simtest/simredis"
+)
+
+var bug = flag.Bool("bug", false, "test the receiver with its bug")
+
+func TestMain(m *testing.M) { simtest.Main(m) }
+
+var (
+	claims    = queuetest.ServiceClaims{Recovery: 12 * time.Second, Deduplicates: true}
+	tableOnly = simtest.Options{Runs: simtest.NoRuns}
+)
+
+func adapter(bug bool) func(*simtest.World) queuetest.Service {
+	return func(w *simtest.World) queuetest.Service {
+		env := []string{"REDIS_ADDR=" + simredis.New(w, simredis.Options{}).Addr()}
+		if bug {
+			env = append(env, "BUG=1")
+		}
+		return queuetest.Service{
+			Program: simtest.Program{Main: main, Env: env},
+			Port:    8080,
+			Request: func(id string) *http.Request { return httptest.NewRequest("POST", "/events/"+id, nil) },
+			Host:    "ledger.example",
+		}
+	}
+}
+
+func TestCrashTable(t *testing.T) {
+	queuetest.CheckService(t, tableOnly, claims, adapter(*bug))
+}
