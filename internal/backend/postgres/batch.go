@@ -88,13 +88,13 @@ func (c *session) Parse(data []byte) (backend.Request, int, error) {
 func (c *session) add(b *batch, m message) {
 	switch b.last = m[0]; m[0] {
 	case 'Q':
-		b.bound = newStatement(m.text(), nil).bind(&pgproto3.Bind{})
+		b.bound = c.store.server.statementOf(m.text(), nil).bind(&pgproto3.Bind{})
 	case 'P':
 		var parse pgproto3.Parse
 		if !m.decodes(&parse) {
 			return
 		}
-		prepared := newStatement(parse.Query, parse.ParameterOIDs)
+		prepared := c.store.server.statementOf(parse.Query, parse.ParameterOIDs)
 		c.statements[parse.Name], b.text = prepared, prepared.text
 	case 'D':
 		if name, is := strings.CutPrefix(m.text(), "S"); is {
@@ -120,5 +120,5 @@ func (c *session) statement(name string) *statement {
 	if known := c.statements[name]; known != nil {
 		return known
 	}
-	return newStatement("execute "+name, nil) // prepared in SQL
+	return newStatement("execute " + name) // prepared in SQL
 }

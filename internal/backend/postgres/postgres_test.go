@@ -19,7 +19,7 @@ func TestStatementsInTheJournal(t *testing.T) {
 		"alter role a password $p$x$p$":                  {"postgres.alter", "alter role a password '…'"},
 		"()":                                             {"postgres.statement", "()"},
 	} {
-		if got := newStatement(sql, nil).portal; got != want {
+		if got := newStatement(sql).portal; got != want {
 			t.Errorf("%q: %q, want %q", sql, got, want)
 		}
 	}
@@ -30,7 +30,7 @@ func TestFirstValuesHideSecrets(t *testing.T) {
 		{Name: []byte("id"), DataTypeOID: pgtype.Int2OID}, {Name: []byte("owner")}, {Name: []byte("api_token")},
 	}}), encode(&pgproto3.DataRow{Values: [][]byte{{0, 7}, nil, []byte("hunter2")}})}
 	for sql, want := range map[string]string{"table t": "id = 7, owner = NULL, api_token = …", "table secrets": ""} {
-		b := batch{bound: bound{source: newStatement(sql, nil), resultFormats: []int16{pgtype.BinaryFormatCode}}}
+		b := batch{bound: bound{source: newStatement(sql), resultFormats: []int16{pgtype.BinaryFormatCode}}}
 		if got := b.firstValues(output); got != want {
 			t.Errorf("%s: %q, want %q", sql, got, want)
 		}

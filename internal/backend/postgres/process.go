@@ -53,6 +53,7 @@ func (s *server) connect(parameters map[string]string) *process {
 
 func (p *process) adopt() (err error) {
 	s := p.server
+	s.shareClock()
 	if p.data, err = lockstep.NewSocket(s.path(".s.PGSQL.5432"), false); err != nil {
 		return err
 	}
@@ -118,6 +119,7 @@ func (p *process) turn(data []byte, signal syscall.Signal) (output []message) {
 
 // begin sends struct turn.
 func (p *process) begin(signal syscall.Signal) {
+	p.server.shareClock()
 	var turn [16]byte
 	binary.NativeEndian.PutUint64(turn[:], uint64(p.commitDelay.Microseconds()))
 	if turn[8] = byte(signal); p.inspect {

@@ -24,7 +24,9 @@ type server struct {
 	shared     *os.File        // the clock, and the backend to adopt
 	turns      lockstep.Socket // adopted backends connect here
 	now        int64
+	sharedNow  int64 // what the clock's file has
 	processes  []*process
+	statements map[string]*statement // by their text
 	runs       int
 	signals    int   // counts the turns that may have woken another backend
 	altered    bool  // in a way that no reset undoes
@@ -46,7 +48,7 @@ var settings = []string{
 
 // start runs a server on dir/data.
 func (c *Cluster) start(dir string) (*server, error) {
-	s := &server{dir: dir}
+	s := &server{dir: dir, statements: map[string]*statement{}}
 	log, err := os.Create(s.path("log"))
 	if err != nil {
 		return nil, err
@@ -57,6 +59,7 @@ func (c *Cluster) start(dir string) (*server, error) {
 	s.shared, sharedErr = os.Create(s.path("clock"))
 	s.turns, turnsErr = lockstep.NewSocket(s.path("turns"), true)
 	s.setClock(lockstep.Epoch)
+	s.shareClock()
 	s.share(adoptOffset, 0)
 
 	cmd := c.command(dir, "postgres", "-D", s.path("data"), "-k", dir)
@@ -113,6 +116,7 @@ func (s *server) awaitReady() error {
 // stop writes a checkpoint only if the data is kept.
 func (s *server) stop(keepData bool) (err error) {
 	if s.postmaster != nil {
+		s.shareClock()
 		signal := syscall.SIGQUIT
 		if keepData {
 			signal = syscall.SIGINT
@@ -147,10 +151,13 @@ func (s *server) share(offset, value int64) {
 	}
 }
 
-func (s *server) setClock(now time.Time) {
-	if micros := now.UnixMicro(); micros != s.now {
-		s.now = micros
-		s.share(clockOffset, micros)
+func (s *server) setClock(now time.Time) { s.now = now.UnixMicro() }
+
+// shareClock is called before the server runs. Most steps of a run do not involve it.
+func (s *server) shareClock() {
+	if s.sharedNow != s.now {
+		s.sharedNow = s.now
+		s.share(clockOffset, s.now)
 	}
 }
 

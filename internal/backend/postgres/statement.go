@@ -34,7 +34,24 @@ var (
 	literalOrComment = regexp.MustCompile(`(?s)'[^']*'|--[^\n]*|/\*.*?\*/`)
 )
 
-func newStatement(sql string, paramOIDs []uint32) *statement {
+// statementOf is newStatement for a session. Each connection of each run prepares the same few
+// statements, so the server remembers what their text says.
+func (s *server) statementOf(sql string, paramOIDs []uint32) *statement {
+	const most = 1000 // texts with literals may all differ
+	known := s.statements[sql]
+	if known == nil {
+		if len(s.statements) == most {
+			clear(s.statements)
+		}
+		known = newStatement(sql)
+		s.statements[strings.Clone(sql)] = known
+	}
+	own := *known
+	own.paramOIDs = paramOIDs
+	return &own
+}
+
+func newStatement(sql string) *statement {
 	if strings.Contains(sql, "--") || strings.Contains(sql, "/*") {
 		sql = literalOrComment.ReplaceAllStringFunc(sql, func(match string) string {
 			if match[0] == '\'' {
@@ -51,7 +68,7 @@ func newStatement(sql string, paramOIDs []uint32) *statement {
 	if secret {
 		sql = literal.ReplaceAllString(sql, "'…'")
 	}
-	s := &statement{portal: portal{pointOf(lower), sql}, paramOIDs: paramOIDs, secret: secret}
+	s := &statement{portal: portal{pointOf(lower), sql}, secret: secret}
 	s.literals = literalIntervals(sql)
 	s.hasInterval = strings.Contains(lower, "interval")
 	if s.hasInterval {

@@ -49,6 +49,9 @@ func idleArgument(command []string) int {
 
 // fromNow is 0 unless the argument is a Unix time, in any unit, within an hour of now.
 func fromNow(argument string, now time.Time) time.Duration {
+	if argument == "" || argument[0] > '9' { // a word, whose parse would allocate an error
+		return 0
+	}
 	number, _ := strconv.ParseFloat(argument, 64)
 	for _, unit := range []float64{1e9, 1e6, 1e3, 1} {
 		const limit = float64(time.Hour + time.Second)
