@@ -61,6 +61,14 @@ func TestTimePassesInALoopThatPolls(t *testing.T) {
 			time.AfterFunc(wait, func() { mutex.Lock(); ready = true; mutex.Unlock() })
 			return func() bool { mutex.Lock(); defer mutex.Unlock(); return ready }
 		},
+		"a read lock, beside a writer": func() func() bool {
+			var mutex sync.RWMutex
+			ready := false
+			for at := wait / 100; at <= wait; at += wait / 100 {
+				time.AfterFunc(at, func() { mutex.Lock(); ready = at == wait; mutex.Unlock() })
+			}
+			return func() bool { mutex.RLock(); defer mutex.RUnlock(); return ready }
+		},
 		"an atomic": func() func() bool {
 			var ready atomic.Bool
 			time.AfterFunc(wait, func() { ready.Store(true) })
