@@ -59,8 +59,8 @@ type Plan struct {
 	Goroutines *Interleaving `json:",omitempty"`
 	// Machine describes the machine of an ordinary test. With nil it is an ideal one.
 	Machine *Machine `json:",omitempty"`
-	// Scene names the short workload of a crash table that the run plays, such as "backlog". Without
-	// one, the run plays the workload of the general search.
+	// Scene names the short workload of a crash table that the run plays, such as "backlog".
+	// Without one, the run plays the workload of the general search.
 	Scene string `json:",omitempty"`
 }
 

@@ -39,7 +39,8 @@ type tableRun struct {
 	patient bool
 }
 
-// CrashTable is where packages queuetest and locktest attach. Tests do not call it.
+// CrashTable is where packages queuetest and locktest attach. Tests cannot call it, since its
+// argument is internal. So are the members of that argument and of its result, which may change.
 func (w *World) CrashTable(subject crashtable.Subject) *crashtable.Run {
 	if w.stores.kernel == nil {
 		w.refuse(errors.New("queuetest and locktest need the deterministic runtime. " + notSimulated()))

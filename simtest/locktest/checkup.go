@@ -1,7 +1,7 @@
 package locktest
 
-// The end of every scene: once the faults are over, each process that lives has to get the lock. One
-// that has had its turn stops asking, so that it can hide no other.
+// The end of every scene: once the faults are over, each process that lives has to get the lock.
+// One that has had its turn stops asking, so that it can hide no other.
 
 import (
 	"slices"

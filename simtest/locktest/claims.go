@@ -30,8 +30,8 @@ type Claims struct {
 	// SharedClient says that a process may open one client, with Lock.Open, and that its goroutines
 	// may share it. They exclude each other too, and one that gives up waiting harms no other.
 	SharedClient bool
-	// KeepsLock says that a holder without a fault of its own keeps the lock, however long it works,
-	// and even if its requests and replies are delayed by up to Latency.
+	// KeepsLock says that a holder without a fault of its own keeps the lock, however long it
+	// works, and even if its requests and replies are delayed by up to Latency.
 	KeepsLock bool
 	// Latency belongs to KeepsLock. It is at most 10 s, and 200 ms by default.
 	Latency time.Duration

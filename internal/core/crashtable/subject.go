@@ -34,8 +34,8 @@ type Subject struct {
 // Scene is a short workload.
 type Scene struct {
 	Name string
-	// Windows names the rows that show what the scene does without a fault. Its spans may also be in
-	// the rows of earlier scenes.
+	// Windows names the rows that show what the scene does without a fault. Its spans may also
+	// be in the rows of earlier scenes.
 	Windows []string
 }
 

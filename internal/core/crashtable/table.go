@@ -54,8 +54,8 @@ type Cell struct {
 	Accepted  bool   `json:"accepted,omitempty"`
 	// Usual says that a run has the harm that it has without a fault too. Outcome leaves that out.
 	Usual bool `json:"usual,omitempty"`
-	// Outcomes lists all outcomes of the runs, with commas between them. It is set only in the column
-	// "no fault".
+	// Outcomes lists all outcomes of the runs, with commas between them. It is set only in the
+	// column "no fault".
 	Outcomes string `json:"outcomes,omitempty"`
 	// What describes the outcome in one line.
 	What string `json:"what,omitempty"`
