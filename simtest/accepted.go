@@ -18,8 +18,9 @@ import (
 // Finding describes a known violation, for [Options.Accept]. Invariant and Reason are required, and
 // so is another field besides Site. With Options.KeepGoing, each failure prints its Finding.
 //
-// Fault, Process, Replica and Point narrow it to runs in which the violation needs such a fault. A
-// run that fails with that fault is repeated without it: if it still fails, that is reported.
+// Fault, Process, Replica, Point and Window narrow it to runs in which the violation needs such a
+// fault. A run that fails with that fault is repeated without it: if it still fails, that is
+// reported.
 type Finding struct {
 	// Invariant is the name of the violated invariant.
 	Invariant string
@@ -43,6 +44,10 @@ type Finding struct {
 	// Replica is like Process, but also stands for the replicas of that process: those that run the
 	// same function, or whose names differ only in numbers.
 	Replica string `json:",omitempty"`
+	// Window narrows a job that [Tally.Did] has got twice. It is "inside" if a fault fell between
+	// the first effect and its record, so that a crash there repeats the job as well. Any other
+	// repeat that needs a fault is "outside". Empty covers both.
+	Window string `json:",omitempty"`
 }
 
 func (f Finding) known() runner.Known { return runner.Known(f) }
@@ -59,6 +64,8 @@ func (f Finding) check() error {
 		problem = "set Subject, Message, Fault, Process or Point, or it would accept every violation of the invariant"
 	case f.Fault != "" && !known:
 		problem = fmt.Sprintf("%q is not a kind of package faults", f.Fault)
+	case !slices.Contains([]finding.Window{"", finding.InsideWindow, finding.OutsideWindow}, finding.Window(f.Window)):
+		problem = fmt.Sprintf("Window is %q, but must be %q, %q or empty", f.Window, finding.InsideWindow, finding.OutsideWindow)
 	default:
 		return nil
 	}
@@ -70,7 +77,7 @@ func (f Finding) String() string {
 	var fields []string
 	for _, field := range [][2]string{
 		{"Invariant", f.Invariant}, {"Subject", f.Subject}, {"Message", f.Message}, {"Site", f.Site},
-		{"Fault", string(f.Fault)}, {"Process", f.Process}, {"Replica", f.Replica}, {"Point", f.Point},
+		{"Fault", string(f.Fault)}, {"Process", f.Process}, {"Replica", f.Replica}, {"Point", f.Point}, {"Window", f.Window},
 	} {
 		if field[1] != "" {
 			fields = append(fields, fmt.Sprintf("%s: %q", field[0], field[1]))
@@ -92,7 +99,7 @@ type Accepted struct {
 // and not the kind of fault, which may lead to other bugs too.
 func acceptLine(failure *finding.Failure, roles runner.Roles) string {
 	v := failure.Violation
-	f := Finding{Invariant: v.PlainName(), Subject: finding.Pattern(v.Subject)}
+	f := Finding{Invariant: v.PlainName(), Subject: finding.Pattern(v.Subject), Window: string(v.Window)}
 	switch {
 	case v.Lock != "":
 		f.Subject, f.Message = "", v.Lock
@@ -200,6 +207,8 @@ func (t *acceptedTotals) addTo(report *Report, o Options) {
 func (f Finding) coversSeveral(met []finding.Violation) string {
 	switch {
 	case len(met) < 2 || f.Message != "":
+	case !met[0].Window.MayBe(met[1].Window):
+		return fmt.Sprintf("{%s} of Options.Accept covers repeats inside and outside the window before the record; give it a Window", f)
 	case f.Subject == "":
 		return fmt.Sprintf("{%s} of Options.Accept covers several findings, such as %q and %q; a Subject or a Message narrows it",
 			f, headlineOf(met[0].What), headlineOf(met[1].What))

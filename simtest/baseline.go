@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/antithesis"
@@ -33,10 +34,9 @@ func (s subject) checkEvaluated(report *Report) error {
 
 // checkBaseline rejects a world without an engine whose search would pass vacuously.
 func (s subject) checkBaseline(j *journal.Journal) error {
-	for i, name := range j.Processes {
+	for i := range j.Processes {
 		if crashLooping(j, i+1) {
-			return fmt.Errorf("%w: process %s keeps failing, even without faults%s%s",
-				ErrNothingHappens, name, lastError(j), lastOutput(j, i+1))
+			return errKeepsFailing(j, i+1)
 		}
 	}
 	switch {
@@ -46,6 +46,40 @@ func (s subject) checkBaseline(j *journal.Journal) error {
 		return fmt.Errorf("%w: no process called a database or a server, so no fault can be injected%s", ErrNothingHappens, lastError(j))
 	}
 	return nil
+}
+
+// checkStarts rejects a fault-free run whose only failure is that the time ran out, while a program
+// failed at each start. Replays would only start it some thousand times more.
+func (s subject) checkStarts(outcome *finding.Outcome) error {
+	inTime := func(v finding.Violation) bool { return !v.Overdue }
+	if len(outcome.Violations) == 0 || slices.ContainsFunc(outcome.Violations, inTime) {
+		return nil
+	}
+	j, programs := outcome.Journal, s.seen.programs.Load()
+	for i, name := range j.Processes {
+		if programs != nil && slices.Contains(*programs, name) && crashLooping(j, i+1) {
+			return errKeepsFailing(j, i+1)
+		}
+	}
+	return nil
+}
+
+func errKeepsFailing(j *journal.Journal, process int) error {
+	return fmt.Errorf("%w: process %s keeps failing, even without faults%s%s",
+		ErrNothingHappens, j.ProcessName(process), lastWords(j, process), lastOutput(j, process))
+}
+
+// lastWords returns the last error of a process and the last line that it has printed, for the
+// first line of a failure.
+func lastWords(j *journal.Journal, process int) string {
+	text := headlineOf(lastErrorOf(j, func(event int) bool { return j.Events[event].Process == process }))
+	for _, output := range slices.Backward(j.Output) {
+		printed := strings.TrimSpace(output.Text)
+		if output.Process == process && !output.Note && printed != "" {
+			return text + "; its last output: " + timeline.Printable(printed[strings.LastIndex(printed, "\n")+1:])
+		}
+	}
+	return text
 }
 
 // lastOutput quotes the end of what a program printed, which usually says why it exits.

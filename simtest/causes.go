@@ -24,7 +24,8 @@ func (s *worldSearch) printCauses(records []runner.Record) string {
 		for k, record := range group {
 			if k == 0 {
 				text.WriteString("violated: " + describeWith(record.Failure, record.Story))
-				text.WriteString(lateNote(record.Failure) + isolationNote(record.Failure) + record.Replay.Note() + otherWaits(record.Failure))
+				text.WriteString(windowNote(record.Violation) + lateNote(record.Failure))
+				text.WriteString(isolationNote(record.Failure) + record.Replay.Note() + otherWaits(record.Failure))
 			} else {
 				fmt.Fprintf(&text, "\nalso      the same cause violates %s\n", headlineOf(record.Violation.String()))
 			}

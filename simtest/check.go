@@ -72,6 +72,13 @@ func (s *worldSearch) Try(trial search.Trial) (runner.Attempt, error) {
 	return attempt, err
 }
 
+// WithoutWaiting implements runner.Waiting.
+func (s *worldSearch) WithoutWaiting() runner.Search {
+	early := *s
+	early.options.endsEarly = true
+	return &early
+}
+
 // Find implements runner.Search. It returns the first failure of each invariant, or with KeepGoing
 // of each finding.
 func (s *worldSearch) Find() (_ []finding.Failure, err error) {

@@ -69,6 +69,7 @@ func (t *transport) serve(host string, e *exchange, request *http.Request) {
 		}
 		e.finish(value == http.ErrAbortHandler)
 	}()
+	defer t.world.beginServing(t.contact)()
 	t.world.servers[host].ServeHTTP(responseWriter{e}, request)
 }
 

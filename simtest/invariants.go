@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
@@ -82,9 +83,11 @@ func (h *Holders) Leave(p *Process) {
 // Tally counts how often each job is done. [World.ExactlyOnce], [World.AtMostOnce] and
 // [World.AtLeastOnce] create it.
 type Tally struct {
+	world   *World
 	mutex   sync.Mutex
 	names   []string
 	times   map[string]int
+	first   map[string]finding.Effect
 	repeats []*breach // since the last check
 }
 
@@ -95,14 +98,19 @@ func (t *Tally) Did(p *Process, name string) {
 		if t.times[name] == 0 && !slices.Contains(t.names, name) {
 			t.names = append(t.names, name)
 		}
-		if t.times[name]++; t.times[name] == 2 {
-			t.repeats = append(t.repeats, &breach{subject: name, origin: from})
+		t.times[name]++
+		switch t.times[name] {
+		case 1:
+			t.first[name] = t.world.effectOf(p)
+		case 2:
+			t.repeats = append(t.repeats, &breach{subject: name, origin: from, first: t.first[name]})
 		}
 	})
 }
 
 func (w *World) tally(invariant string, names []string) *Tally {
-	t := &Tally{names: slices.Clone(names), times: map[string]int{}}
+	t := &Tally{world: w, names: slices.Clone(names), times: map[string]int{}, first: map[string]finding.Effect{}}
+	w.tallies = append(w.tallies, t)
 	w.requireReport(invariant, "Did", "where that is done", func() bool {
 		t.mutex.Lock()
 		defer t.mutex.Unlock()
@@ -128,14 +136,20 @@ func (t *Tally) missing() (err error) {
 	defer t.mutex.Unlock()
 	for _, name := range t.names {
 		if t.times[name] == 0 {
-			err = errors.Join(err, About("missing "+name, fmt.Errorf("%s: 0 times", name)))
+			err = errors.Join(err, &breach{error: fmt.Errorf("%s: 0 times", name), subject: "missing " + name, missing: true})
 		}
 	}
 	return err
 }
 
+func (t *Tally) isIncomplete() bool {
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	return len(t.times) < len(t.names) && slices.ContainsFunc(t.names, func(name string) bool { return t.times[name] == 0 })
+}
+
 // ExactlyOnce checks that no job is reported to [Tally.Did] twice, and that each of the listed jobs
-// has been reported by the end of the run.
+// has been reported by the end of the run. It waits for them as [World.AtLeastOnce] does.
 func (w *World) ExactlyOnce(invariant string, jobs ...string) *Tally {
 	t := w.tally(invariant, jobs)
 	w.Always(invariant, t.repeated)
@@ -151,6 +165,8 @@ func (w *World) AtMostOnce(invariant string) *Tally {
 }
 
 // AtLeastOnce checks that each of the jobs has been reported to [Tally.Did] by the end of the run.
+// Unless the test calls [World.Until], a run goes on while one is missing, up to Options.Limit.
+//
 // It panics if no job is listed, because the invariant could never be violated.
 func (w *World) AtLeastOnce(invariant string, jobs ...string) *Tally {
 	if len(jobs) == 0 {
@@ -273,7 +289,7 @@ func (b *breaches) add(from origin, subject string, err error) {
 	if b.pending == nil {
 		b.pending = new([]error)
 	}
-	*b.pending = append(*b.pending, &breach{err, subject, from})
+	*b.pending = append(*b.pending, &breach{error: err, subject: subject, origin: from})
 }
 
 func (b *breaches) take() (err error) {

@@ -24,7 +24,8 @@ func (s *worldSearch) printKept(result runner.Result) (stale []string) {
 			plan += " (" + record.From.Moved + ")"
 		}
 		t.Errorf("%s fails again: %s", plan,
-			describeWith(record.Failure, record.Story)+s.check.replayLine(record.Failure)+s.check.writeReport(record.Failure, record.Story, nil))
+			describeWith(record.Failure, record.Story)+earlyEndNote(record.Failure)+
+				s.check.replayLine(record.Failure)+s.check.writeReport(record.Failure, record.Story, nil))
 	}
 	for _, plan := range result.Plans {
 		if plan.Moved != "" && !plan.Fails {

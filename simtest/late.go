@@ -34,20 +34,35 @@ func lateNote(failure *finding.Failure) string {
 		return lateInTable(s, failure)
 	}
 	s = s.longer()
+	s.options.KeepGoing = true // or another violation would end the run before its final checks
 	s.options.Limit = max(30*time.Minute, (2 * v.Time).Round(time.Minute))
 	outcome, err := s.Run(failure.Outcome.Plan, failure.Outcome.Seed, world.Hooks{})
 	if err != nil || outcome.Abandoned != "" {
 		return ""
 	}
-	if outcome.Violates(v.Property) {
+	same := func(other finding.Violation) bool { return other.SameFinding(v) && other.Subject == v.Subject }
+	if slices.ContainsFunc(outcome.Violations, same) {
 		return fmt.Sprintf("\nnot late  A run with a limit of %v fails in the same way.\n", s.options.Limit)
 	}
 	if len(outcome.Violations) > 0 {
-		return ""
+		return lateDespite(outcome, v, s.options.Limit)
 	}
 	end := outcome.Journal.Events[len(outcome.Journal.Events)-1].Time
 	return fmt.Sprintf("\nlate      This is late, not lost: with Options{Limit: %s} the same plan passes, and ends after %v. "+
 		"Raise the limit if that is soon enough.\n", durationLiteral(s.options.Limit), end.Round(time.Second))
+}
+
+// lateDespite is the note for a longer run that has only other violations.
+func lateDespite(longer *finding.Outcome, v finding.Violation, limit time.Duration) string {
+	// A run that does not finish reports that only if no other violation explains it.
+	unfinished := slices.ContainsFunc(longer.Violations, func(other finding.Violation) bool { return other.Overdue })
+	ended := longer.Journal.Ended()
+	if (v.Property == "done" && unfinished) || (ended != world.EndedClosed && ended != world.EndedCloseLimit) {
+		return ""
+	}
+	other := longer.Violations[0]
+	return fmt.Sprintf("\nlate      This is late, not lost: with Options{Limit: %s} it does not occur. That run violates %q instead: %s\n",
+		durationLiteral(limit), other.PlainName(), headlineOf(other.What))
 }
 
 func lateInTable(s subject, failure *finding.Failure) string {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
@@ -135,13 +136,33 @@ func (w *World) calmSince() (calm time.Duration) {
 
 const limitHintStart = ". The run was over after "
 
-// limitHint returns a remark for a violation that a longer run might have avoided: the run reached
-// its limit, and a lease had not expired, Until did not hold, or there was no fault.
-func (w *World) limitHint() string {
-	if w.Now() < w.limit() {
-		return ""
+// withLimitHint adds a remark to a violation of a run that has reached its limit, if a longer run
+// might have avoided it: a process was stuck, a lease had not expired, Until did not hold, or there
+// was no fault.
+func (w *World) withLimitHint(v finding.Violation, stuck stuckCause) finding.Violation {
+	over := fmt.Sprintf("%s%v (Options.Limit)", limitHintStart, w.limit())
+	lease := w.pendingLease()
+	hint := ""
+	switch {
+	case lease != "":
+		hint = over + lease
+	case w.until != nil && !w.finished:
+		hint = over + ", since the condition of World.Until never held"
+	case len(w.faults) == 0 || w.awaitsJobs:
+		hint = over
 	}
-	hint := fmt.Sprintf("%s%v (Options.Limit)", limitHintStart, w.limit())
+	if stuck.String() == "" {
+		v.What += hint
+		return v
+	}
+	v.Formerly = v.What + hint
+	headline := headlineOf(v.What)
+	v.What = headline + over + ", and " + stuck.String() + lease + v.What[len(headline):]
+	return v
+}
+
+// pendingLease names a document whose lease has outlasted the run, or returns "".
+func (w *World) pendingLease() string {
 	seen := map[[2]string]bool{} // by collection and key
 	for _, event := range slices.Backward(w.core.Journal().Events) {
 		changer, is := event.Data.(journal.Changer)
@@ -155,16 +176,10 @@ func (w *World) limitHint() string {
 		seen[[2]string{write.Collection, write.Key}] = true
 		for _, lease := range write.Durations(w.start.Add(event.Time)) {
 			if lease > w.limit()/3 && lease > w.Now()-event.Time && lease <= 24*time.Hour {
-				return hint + fmt.Sprintf(", and %s %s shows a time of %v: if a process waits for that, let runs last longer",
+				return fmt.Sprintf(", and %s %s shows a time of %v: if a process waits for that, let runs last longer",
 					write.Collection, write.Key, lease.Round(time.Second))
 			}
 		}
-	}
-	switch {
-	case w.until != nil && !w.finished:
-		return hint + ", since the condition of World.Until never held"
-	case len(w.faults) == 0:
-		return hint
 	}
 	return ""
 }

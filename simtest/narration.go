@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
@@ -27,11 +26,8 @@ func (w *World) noteOfServer(by *simos.Process, text string) {
 		w.core.Narrate(slices.Index(j.Processes, by.Host())+1, text)
 		return
 	}
-	for _, event := range slices.Backward(j.Events) {
-		if event.Kind == journal.Issued {
-			w.core.Narrate(event.Process, "● the server reports: "+text)
-			return
-		}
+	if process := w.callerOfServer(); process > 0 {
+		w.core.Narrate(process, "● the server reports: "+text)
 	}
 }
 

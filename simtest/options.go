@@ -45,7 +45,7 @@ type Options struct {
 	// Limit is the virtual time at which a run is shut down, at least 1 ms. Default 4 hours with an
 	// engine. Without one it is 5 minutes, or three times the longest lease or fault. A run with
 	// many faults, or with a [Workload], gets time to recover on top. It does not cut a scene of a
-	// crash table short.
+	// crash table short. If you set it, the search shortens each fault that would outlast it.
 	Limit time.Duration
 	// Lease is how long a crashed process can keep holding a resource, such as a lock. The search
 	// includes faults that last longer. By default it is inferred from the documents and commands
@@ -105,6 +105,7 @@ type Options struct {
 	testEnds      time.Time         // by go test -timeout
 	prepared      *preparation      // see sharingPreparation
 	kept          bool              // Plan is a kept one, for which Accept holds as in a search
+	endsEarly     bool              // Plan was kept by a release whose runs did not wait for jobs
 	defaultBudget bool              // neither Budget nor its variable is set
 }
 

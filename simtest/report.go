@@ -93,6 +93,8 @@ type Report struct {
 	engine     bool // the world has one
 	concurrent bool // a process starts goroutines
 	atLimit    bool // KeepGoing has found all the causes that it may
+	// shortened says which faults Options.Limit has shortened, if any.
+	shortened string
 	// failedInTable says that a plan of the crash table has failed, which stops none of the others.
 	failedInTable bool
 }
@@ -155,6 +157,9 @@ func (r *Report) log(t testing.TB, options Options) {
 	t.Helper()
 	if text := r.faultSummary(); text != "" {
 		t.Log(text)
+	}
+	if r.shortened != "" {
+		t.Log(r.shortened)
 	}
 	r.logAssertions(t)
 	r.logExcused(t)

@@ -24,13 +24,14 @@ func (w *World) checkRestarts() {
 	j := w.core.Journal()
 	for i, name := range j.Processes {
 		restarted := w.core.Process(name).Incarnation() > 1 // which spares most runs a scan of the journal
-		if !restarted || len(w.faults) == 0 || w.stopped || w.storage.Disk(name).Damaged || !failsForGood(j, i+1) {
+		if !restarted || len(w.faults) == 0 || w.stopped || w.storage.Disk(name).Damaged || !failsForGood(j, i+1, maxFailing) {
 			continue
 		}
 		own := lastErrorOf(j, func(event int) bool { return j.Events[event].Process == i+1 })
 		if slices.Contains(w.programs, name) || slices.ContainsFunc(w.scripts, func(s *script) bool { return s.process.Name() == name }) {
-			what := fmt.Sprintf("%s keeps failing%s%s", name, own, lastOutput(j, i+1))
-			w.stopped = !w.record(finding.Violation{Property: programsRecover, What: what, Process: name})
+			what := fmt.Sprintf("%s keeps failing%s%s", name, lastWords(j, i+1), lastOutput(j, i+1))
+			formerly := fmt.Sprintf("%s keeps failing%s%s", name, own, lastOutput(j, i+1))
+			w.stopped = !w.record(finding.Violation{Property: programsRecover, What: what, Formerly: formerly, Process: name})
 		} else if w.violatedAt == nil && w.completed() {
 			key := name + " keeps failing after a fault"
 			w.warnings = append(w.warnings, limit{key, key + ", and no invariant notices that; add one with World.Finally" + own})
@@ -38,8 +39,9 @@ func (w *World) checkRestarts() {
 	}
 }
 
-// failsForGood reports whether a process is still failing, at its usual pace, when the run ends.
-func failsForGood(j *journal.Journal, process int) bool {
+// failsForGood reports whether a process is still failing, at its usual pace, when the run ends,
+// and has been for at least the given time.
+func failsForGood(j *journal.Journal, process int, atLeast time.Duration) bool {
 	var calm, end time.Duration // when the faults are over, and when the shutdown begins
 	var exits []time.Duration
 	for i := range j.Events {
@@ -57,5 +59,5 @@ func failsForGood(j *journal.Journal, process int) bool {
 		}
 	}
 	last := len(exits) - 1
-	return last >= 2 && exits[last]-exits[0] >= maxFailing && end-exits[last] <= 2*(exits[last]-exits[last-1])
+	return last >= 2 && exits[last]-exits[0] >= atLeast && end-exits[last] <= 2*(exits[last]-exits[last-1])
 }

@@ -25,6 +25,8 @@ type searcher struct {
 	// table is nil unless the world is that of a crash table.
 	table *crashtable.Subject
 	spins spins
+	// room is nil unless faults have to end before Options.Limit.
+	room *room
 }
 
 func (h *searcher) search(baseline *journal.Journal) error {
@@ -49,6 +51,9 @@ func (h *searcher) search(baseline *journal.Journal) error {
 	s.seen.deadline.Store(&deadline)
 	if err := h.applyScope(); err != nil {
 		return err
+	}
+	if o.Limit > 0 && h.table == nil {
+		h.room = newRoom(baseline, o.Limit)
 	}
 	h.Begin()
 	report.Windows = len(search.Calls(baseline))
@@ -81,6 +86,7 @@ func (h *searcher) search(baseline *journal.Journal) error {
 		report.FirstFailure = report.Runs + h.FirstFailure
 	}
 	report.Runs, report.Stages, report.Tried, report.NotTried = report.Runs+h.Runs, h.Stages, h.Tried, h.notTried()
+	report.shortened = h.room.note()
 	report.Costly = h.spins.worst.String()
 	report.InWorkload = h.Covered.Faults
 	report.CallSitesHit, report.CallSites = h.Covered.CallSites()
@@ -99,7 +105,7 @@ func (h *searcher) allows(kind faults.Kind) bool {
 }
 
 func (h *searcher) run(trial search.Trial, hooks search.Hooks) (j *journal.Journal, record func() bool, err error) {
-	outcome, err := h.subject.Run(trial.Plan, trial.Seed, hooks)
+	outcome, err := h.subject.Run(h.room.fit(trial.Plan), trial.Seed, hooks)
 	if err != nil {
 		return nil, nil, err
 	}

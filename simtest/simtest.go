@@ -259,6 +259,9 @@ func (h *searcher) runBaseline() (baseline *finding.Outcome, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := s.checkStarts(first); err != nil {
+		return nil, err
+	}
 	second, err := s.runFaultFree(world.Hooks{Issuing: h.Survey.Issuing, Synchronizing: h.Survey.Synchronizing, Accessing: h.Survey.Accessing})
 	if err != nil {
 		return nil, err

@@ -38,6 +38,10 @@ type subject struct {
 	test      *ordinaryTest // if it is one
 	// patient makes the run last longer, to tell what is late from what is lost.
 	patient bool
+	// awaitsJobs makes the run go on while a listed job is missing. Without it, endedEarly is told
+	// if that could have made a difference. See simulate.
+	awaitsJobs bool
+	endedEarly *bool
 	// judged, if set, gets the run of a crash table when it is over.
 	judged func(*crashtable.Run)
 }
@@ -59,6 +63,10 @@ type observations struct {
 	optIns          atomic.Pointer[[]faults.Kind] // those that it or its stores asked for
 	atomicHosts     atomic.Pointer[[]string]
 	pidHosts        atomic.Pointer[[]string]
+	programs        atomic.Pointer[[]string] // the processes of World.Exec
+	drivers         atomic.Pointer[[]string]
+	someRunWaits    atomic.Bool // for a missing job
+	baselineWaits   atomic.Bool
 	likelyCause     atomic.Pointer[string]    // of nondeterminism
 	scope           atomic.Pointer[scope]     // of a fault-free run
 	deadline        atomic.Pointer[time.Time] // of the search
@@ -93,6 +101,8 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 	o.sharing.Store(int64(len(w.core.Journal().Processes) - len(w.programs)))
 	o.concurrent.Store(kernel.Concurrent())
 	o.optIns.Store(new(slices.Concat(w.stores.failovers, w.optIns)))
+	o.programs.Store(new(w.programs))
+	o.drivers.Store(new(w.drivers))
 	o.pidHosts.Store(new(kernel.PIDHosts()))
 	o.likelyCause.Store(new(kernel.LikelyNondeterminism()))
 	o.atomicHosts.Store(new(kernel.AtomicHosts()))
@@ -135,6 +145,7 @@ func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding
 	if err != nil {
 		return nil, err
 	}
+	s.classifyRepeats(outcome)
 	for _, v := range outcome.Violations {
 		if wait := v.Lock + "\n" + symptomOf(v); v.Lock != "" {
 			s.seen.waits.add([]limit{{wait, wait}})
@@ -146,7 +157,7 @@ func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding
 	return outcome, nil
 }
 
-func (s subject) simulate(plan faults.Plan, seed uint64, hooks world.Hooks) (outcome *finding.Outcome, err error) {
+func (s subject) simulateOnce(plan faults.Plan, seed uint64, hooks world.Hooks) (outcome *finding.Outcome, err error) {
 	var refusals []limit
 	withWatchdog(func(clock *runClock) {
 		s.clock = clock
@@ -173,6 +184,7 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	w.start, w.isolate, w.unknownHosts = start, s.options.Isolate, &s.seen.unknownHosts
 	w.isolateAll = s.options.IsolateAll
 	w.machine = plan.Machine
+	w.awaitsJobs = s.awaitsJobs
 	w.paused = stress.TotalPause(plan)
 	w.table.patient = s.patient
 	w.table.scene = plan.Scene
@@ -230,6 +242,10 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	}
 	w.core.Run()
 	w.collectRaces()
+	if s.endedEarly != nil && s.lacksJobs(w, plan) {
+		*s.endedEarly = true
+		s.uncounted = true
+	}
 	if (!s.rerun || s.test != nil) && !s.uncounted {
 		s.seen.sdk.add(&w.sdk)
 		for entry, met := range w.accepted.met {

@@ -35,6 +35,8 @@ type breach struct {
 	error
 	subject string
 	origin
+	missing bool           // see finding.Violation
+	first   finding.Effect // of a repeated job
 }
 
 func (b *breach) Unwrap() error { return b.error }
@@ -73,7 +75,10 @@ func (w *World) violationsOf(invariant string, err error) (all []finding.Violati
 			all = append(all, w.violationsOf(invariant, one)...)
 		}
 	} else if identified {
-		all = append(all, finding.Violation{Property: invariant, What: err.Error(), Process: b.process, Site: b.site(), Subject: b.subject})
+		all = append(all, finding.Violation{
+			Property: invariant, What: err.Error(), Process: b.process, Site: b.site(), Subject: b.subject,
+			Missing: b.missing, First: b.first,
+		})
 	} else if err != nil {
 		all = append(all, finding.Violation{Property: invariant, What: err.Error()})
 	}

@@ -93,7 +93,7 @@ func printedEntries(text string) []simtest.Finding {
 		}
 		entries = append(entries, simtest.Finding{
 			Invariant: fields["Invariant"], Subject: fields["Subject"], Message: fields["Message"],
-			Replica: fields["Replica"], Reason: "known",
+			Replica: fields["Replica"], Window: fields["Window"], Reason: "known",
 		})
 	}
 	return entries

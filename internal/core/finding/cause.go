@@ -151,7 +151,7 @@ func (n needs) key(parts ...string) string {
 
 func (n needs) keys() []string {
 	where := cmp.Or(n.Site, n.Test, Pattern(n.Process))
-	symptom := strings.Join([]string{n.Property, n.story.Failed.Path, where, n.Caller, Pattern(n.Subject)}, "\n")
+	symptom := strings.Join([]string{n.Property, n.story.Failed.Path, where, n.Caller, Pattern(n.Subject), string(n.Window)}, "\n")
 	var keys, lines, functions []string
 	for _, h := range n.story.Holds {
 		// Two functions can misuse the same correct accessors.

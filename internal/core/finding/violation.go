@@ -62,7 +62,35 @@ type Violation struct {
 	Overdue bool `json:",omitempty"`
 	// Expired is the last timer that a pause had outlasted by then. It is zero without a pause.
 	Expired simos.Timer `json:",omitzero"`
+
+	// Missing says that a listed job was not done by the end of the run.
+	Missing bool `json:"-"`
+	// First is where a repeated job was done for the first time. It is zero for other violations.
+	First Effect `json:"-"`
+	// Window says what has led to a repeated job, and is a part of the finding's identity. It takes
+	// further runs to tell, so it is empty during the run, and if nobody needs to know.
+	Window Window `json:",omitempty"`
+	// Formerly is What as earlier releases have worded it, which users' entries may quote.
+	Formerly string `json:"-"`
 }
+
+// Effect is a place in a journal.
+type Effect struct {
+	Event int // an index
+	Task  int // the call of an outside host that has had the effect, or 0
+}
+
+// Window says whether a fault fell between an effect and its record.
+type Window string
+
+// The values of a known Window.
+const (
+	InsideWindow  Window = "inside"
+	OutsideWindow Window = "outside"
+)
+
+// MayBe reports whether two windows are equal, as far as they are known.
+func (w Window) MayBe(other Window) bool { return w == other || w == "" || other == "" }
 
 // SameFinding reports whether two violations show one bug, whatever faults have led to them.
 // Subjects are compared without their numbers. Replicas that fail at one line share a bug, so the
@@ -72,7 +100,7 @@ func (v Violation) SameFinding(other Violation) bool {
 		return v.Lock == other.Lock
 	}
 	return v.Property == other.Property && v.Site == other.Site && samePattern(v.Subject, other.Subject) &&
-		(v.Site != "" || samePattern(v.Process, other.Process))
+		(v.Site != "" || samePattern(v.Process, other.Process)) && v.Window.MayBe(other.Window)
 }
 
 func samePattern(a, b string) bool { return a == b || Pattern(a) == Pattern(b) }

@@ -33,7 +33,12 @@ type Start struct {
 }
 
 // End says why something ended.
-type End struct{ Reason string }
+type End struct {
+	Reason string
+	// Unhandled says that a program has died of SIGTERM, for which it had no handler. It is not
+	// hashed, so that the hashes of earlier releases hold.
+	Unhandled bool `json:",omitempty"`
+}
 
 // Life is one incarnation of a process, counted from 1.
 type Life struct {

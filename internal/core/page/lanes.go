@@ -11,6 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 )
 
 // A page's swim lanes show what each process did, from left to right. Most activity happens in many
@@ -90,7 +91,7 @@ func (l *Lanes) Draw(event *journal.Event) {
 	case journal.ProcessDied:
 		l.stop(event)
 		l.Finish(process, event, "") // it may have been frozen
-		if reason := event.Data.(*journal.End).Reason; reason == "done" {
+		if reason := timeline.Death(event.Data.(*journal.End)); reason == "done" {
 			l.Begin(process, &Bar{Kind: "done", Label: "ended", Title: "has ended"}, event)
 		} else {
 			l.Begin(process, &Bar{Kind: "dead", Label: "dead", Title: "dead: " + reason}, event)

@@ -18,11 +18,12 @@ type Known struct {
 	Fault                          faults.Kind
 	Process, Point                 string
 	Reason, Subject, Site, Replica string
+	Window                         string
 }
 
 // NeedsFault reports whether the entry accepts only failures that need certain faults.
 func (k Known) NeedsFault() bool {
-	return k.Fault != "" || k.Process != "" || k.Point != "" || k.Replica != ""
+	return k.Fault != "" || k.Process != "" || k.Point != "" || k.Replica != "" || k.Window != ""
 }
 
 // Describes reports whether the entry fits a violation, whatever has led to that.
@@ -33,7 +34,9 @@ func (k Known) Describes(v finding.Violation) bool {
 	sameInvariant := k.Invariant == v.Property || k.Invariant == v.PlainName()
 	sameSite := k.Site == "" || k.Site == v.Site
 	sameSubject := k.Subject == "" || k.Subject == v.Subject || k.Subject == finding.Pattern(v.Subject)
-	return sameInvariant && sameSite && sameSubject && finding.Mentions(v.What, k.Message)
+	sameWindow := k.Window == "" || (v.First != finding.Effect{} && v.Window.MayBe(finding.Window(k.Window)))
+	sameText := finding.Mentions(v.What, k.Message) || finding.Mentions(v.Formerly, k.Message)
+	return sameInvariant && sameSite && sameSubject && sameWindow && sameText
 }
 
 func (k Known) isPartOf(v finding.Violation) bool {
@@ -167,6 +170,14 @@ func (f Filter) AddNews(known []finding.Failure, failure finding.Failure) (_ []f
 	// explains holds if a known failure needs no role that the new one lacks.
 	explains := func(other finding.Failure) bool { return isSame(other) && isSubset(other.Roles(), failure.Roles()) }
 	failure.SetRoles(f.Roles.In(failure.Outcome))
+	// A window is reached by many plans, and shrinking moves no fault. A single one shows it best.
+	isLonger := func(other finding.Failure) bool {
+		return explains(other) && !other.Shrunk && other.Violation.Window != "" && len(other.Outcome.Plan.Faults) > 1
+	}
+	if i := slices.IndexFunc(known, isLonger); i >= 0 && len(failure.Outcome.Plan.Faults) == 1 {
+		known[i] = failure
+		return known, false, nil
+	}
 	needsNoFault := func(other finding.Failure) bool { return isSame(other) && len(other.Roles()) == 0 }
 	if slices.ContainsFunc(known, needsNoFault) || (len(failure.Roles()) == 1 && slices.ContainsFunc(known, explains)) {
 		return known, false, nil

@@ -94,6 +94,16 @@ type Plan struct {
 // IsOf reports whether the plan was kept for a violation of the invariant.
 func (p *Plan) IsOf(invariant string) bool { return strings.HasPrefix(p.text, "# "+invariant+",") }
 
+// awaitsJobs marks the plan of a missing job, whose run has waited for that job.
+const awaitsJobs = "# the run waits for missing jobs\n"
+
+// endsEarly reports whether the plan was kept for a missing job by a release whose runs did not
+// wait for it. Its bug may be that the shutdown drops the job, which a longer run would not show.
+func (p *Plan) endsEarly() bool {
+	violation, _, _ := strings.Cut(p.text, "\n")
+	return strings.Contains(violation, ": 0 times") && !strings.Contains(p.text, strings.TrimSpace(awaitsJobs))
+}
+
 // Read returns the plans of the test, including those in the folder that version 0.1 used.
 func (f Folder) Read() ([]Plan, error) {
 	folders := []string{folderOfTest(f.Test)}
@@ -198,7 +208,11 @@ func (f Folder) Save(failure *finding.Failure, plan faults.Plan) (string, error)
 	}
 	path := filepath.Join(folderOfTest(f.Test), name+".txt")
 	comment := strings.ReplaceAll(strings.Join(strings.Fields(failure.Violation.String()), " "), "\x00", "")
-	text := fmt.Sprintf("# %s\n# test: %s\n%sseed %d\n%s", comment, f.Test, callComments(outcome), outcome.Seed, plan)
+	notes := callComments(outcome)
+	if failure.Violation.Missing {
+		notes += awaitsJobs
+	}
+	text := fmt.Sprintf("# %s\n# test: %s\n%sseed %d\n%s", comment, f.Test, notes, outcome.Seed, plan)
 	file := filepath.Join(f.roots[0], path)
 	if err := os.MkdirAll(filepath.Dir(file), 0o777); err != nil {
 		return "", err

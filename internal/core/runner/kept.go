@@ -24,19 +24,27 @@ type KeptResult struct {
 	NeedsRace bool
 }
 
+// Waiting is a Search whose runs wait for missing jobs.
+type Waiting interface{ WithoutWaiting() Search }
+
 func (r *Runner) runKept(result *Result) error {
 	plans, err := r.Plans.Read()
 	if err != nil {
 		return &PlanError{err}
 	}
 	for _, plan := range plans {
-		attempt, err := r.Search.Try(plan.Trial)
+		search := r.Search
+		waiting, waits := search.(Waiting)
+		if waits && plan.endsEarly() {
+			search = waiting.WithoutWaiting()
+		}
+		attempt, err := search.Try(plan.Trial)
 		if err != nil {
 			return fmt.Errorf("%s: %w", plan.Path, err)
 		}
 		kept := &KeptResult{Path: plan.Path, NeedsRace: plan.IsOf(NoRace) && !simos.WatchesRaces()}
 		if len(attempt.Failures) == 0 {
-			attempt, kept.Moved = follower{r.Search, plan}.follow(attempt)
+			attempt, kept.Moved = follower{search, plan}.follow(attempt)
 		}
 		kept.Fails = len(attempt.Failures) > 0
 		kept.Ineffective = attempt.Ineffective

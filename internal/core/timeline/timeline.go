@@ -21,7 +21,7 @@ func Describe(event *journal.Event) string {
 		}
 		return "starts"
 	case journal.ProcessDied:
-		return "✗ DIES (" + event.Data.(*journal.End).Reason + ")"
+		return "✗ DIES (" + Death(event.Data.(*journal.End)) + ")"
 	case journal.ProcessFrozen:
 		return "✗ FREEZES for " + event.Data.(*journal.Pause).Span.String()
 	case journal.ProcessThawed:
@@ -41,6 +41,14 @@ func Describe(event *journal.Event) string {
 		return "the run ends: " + event.Data.(*journal.End).Reason
 	}
 	return ""
+}
+
+// Death says why a process has ended.
+func Death(end *journal.End) string {
+	if end.Unhandled {
+		return "SIGTERM, not handled"
+	}
+	return end.Reason
 }
 
 // Fault describes a fault, with the catalogue's explanation if explain is set.

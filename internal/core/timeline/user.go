@@ -190,7 +190,7 @@ func (s *userView) sentence(event *journal.Event) string {
 		if event.Kind == journal.ProcessDied && data.Reason == "exit" && s.closing {
 			return "exits"
 		}
-		if event.Kind == journal.ProcessDied && data.Reason == "done" {
+		if event.Kind == journal.ProcessDied && data.Reason == "done" && !data.Unhandled {
 			return "its main function has returned"
 		}
 	case *journal.Problem:

@@ -180,7 +180,8 @@ func (p *Process) Kill(reason string, restart time.Duration) {
 	}
 	p.dead, p.instance.dead = true, true
 	p.killUserCode()
-	w.Record(journal.Event{Kind: journal.ProcessDied, Process: p.index, Data: &journal.End{Reason: reason}})
+	end := &journal.End{Reason: reason, Unhandled: reason == "done" && p.instance.os.DiedOfSIGTERM()}
+	w.Record(journal.Event{Kind: journal.ProcessDied, Process: p.index, Data: end})
 	p.unwind()
 	w.config.Plugin.ProcessDied(p)
 	if restart > 0 && !p.retired {

@@ -29,6 +29,7 @@ type Process struct {
 	family
 
 	terminated int64 // when it first got SIGTERM
+	unhandled  bool  // see DiedOfSIGTERM
 	population int   // of goroutines, at that time
 	mayIdle    bool
 

@@ -103,6 +103,7 @@ func (p *Process) Terminate() {
 	if p.program && !p.handles(syscall.SIGTERM) && !p.Ignored(syscall.SIGTERM) && !p.state.Halted {
 		p.CheckDeadlock()
 		p.state.Halted = true
+		p.unhandled = true
 		p.Exit(nil, func() {})
 		return
 	}
@@ -111,3 +112,6 @@ func (p *Process) Terminate() {
 	}
 	p.deliver(syscall.SIGTERM)
 }
+
+// DiedOfSIGTERM reports whether that signal has ended a program without a handler. p may be nil.
+func (p *Process) DiedOfSIGTERM() bool { return p != nil && p.unhandled }

@@ -1,0 +1,212 @@
+package verdicts
+
+// Verdicts on services that must have an effect once: which repeats are one cause, and how long a
+// run waits for the effect.
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+// shop charges for an order unless its ledger has it, and then records it in two calls. A careless
+// one takes an error of the lookup for "not seen".
+func shop(careless bool) func(*simtest.World) {
+	return func(w *simtest.World) {
+		count(w, "bank", w.AtMostOnce(twice))
+		committed := false
+		w.Serve("ledger", http.HandlerFunc(func(reply http.ResponseWriter, r *http.Request) {
+			committed = committed || r.URL.Path == "/commit"
+			if r.URL.Path == "/lookup" && !committed {
+				reply.WriteHeader(http.StatusNotFound)
+			}
+		}))
+		pay := func() bool {
+			status := post("ledger/lookup")
+			if status == http.StatusOK || (status != http.StatusNotFound && !careless) {
+				return status == http.StatusOK
+			}
+			return post("bank/order-1") == http.StatusOK && post("ledger/begin") == http.StatusOK && post("ledger/commit") == http.StatusOK
+		}
+		w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
+			go http.ListenAndServe(":80", http.HandlerFunc(func(reply http.ResponseWriter, _ *http.Request) {
+				if !pay() {
+					reply.WriteHeader(http.StatusBadGateway)
+				}
+			}))
+			p.Wait(ctx)
+			return nil
+		})
+		w.Client("buyer", func(ctx context.Context, _ *simtest.Process) error {
+			for answers := 0; answers < 2 && ctx.Err() == nil; {
+				time.Sleep(5 * time.Second)
+				if post("shop/") == http.StatusOK {
+					answers++
+				}
+			}
+			return nil
+		})
+	}
+}
+
+func TestTheWindowBeforeTheRecordHidesNoOtherRepeat(t *testing.T) {
+	options := simtest.Options{KeepGoing: true, Runs: 10, Budget: time.Hour}
+	inside := simtest.Finding{Invariant: twice, Subject: "/order-*", Replica: "shop", Window: "inside", Reason: "known"}
+	outside := inside
+	outside.Window = "outside"
+	text := checked(t, options, shop(true))
+	wantAll(t, text, "2 causes:", "A fault fell between", "No fault fell between")
+	if strings.Count(text, "✗ FAULT: ") != 2 {
+		t.Errorf("each cause needs only one fault:\n%s", text)
+	}
+	if entries := printedEntries(text); len(entries) != 2 || !slices.Contains(entries, inside) || !slices.Contains(entries, outside) {
+		t.Fatalf("the entries are %v", entries)
+	}
+	for _, pair := range [][2]simtest.Finding{{inside, outside}, {outside, inside}} {
+		options.Accept = pair[:1]
+		if rest := printedEntries(checked(t, options, shop(true))); !slices.Equal(rest, pair[1:]) {
+			t.Errorf("with %v accepted, these remain: %v", pair[0], rest)
+		}
+	}
+	wantAll(t, checked(t, simtest.Options{Accept: []simtest.Finding{inside}}, shop(true)), "No fault fell between")
+	if text := checked(t, simtest.Options{Runs: 30, Accept: []simtest.Finding{inside}}, shop(false)); strings.Contains(text, "violated: ") {
+		t.Errorf("the careful shop has more than its window:\n%s", text)
+	}
+	inside.Window = ""
+	options.Accept = []simtest.Finding{inside}
+	report := explore(t, options, shop(true))
+	if report.Status != simtest.Passed || !strings.Contains(report.Accepted[0].Note, "give it a Window") {
+		t.Errorf("an entry without a window: %s, %v, %v", report.Status, report.Failures, report.Accepted)
+	}
+}
+
+func TestAnUnknownWindowIsRefused(t *testing.T) {
+	entry := simtest.Finding{Invariant: twice, Window: "before", Reason: "known"}
+	_, err := simtest.Explore(simtest.Options{Accept: []simtest.Finding{entry}}, shop(true))
+	if !errors.Is(err, simtest.ErrInvalid) || !strings.Contains(err.Error(), `Window is "before"`) {
+		t.Errorf("got %v", err)
+	}
+}
+
+const posted = "each letter is posted"
+
+// outbox has a relay that posts a letter some time after its writer has returned. With retries it
+// is correct.
+func outbox(retries bool) func(*simtest.World) {
+	return func(w *simtest.World) {
+		count(w, "post", w.AtLeastOnce(posted, "/letter"))
+		pending := false
+		w.Go("relay", func(ctx context.Context, _ *simtest.Process) error {
+			for {
+				select {
+				case <-ctx.Done():
+					return nil
+				case <-time.After(5 * time.Second):
+				}
+				if pending {
+					pending = post("post/letter") != http.StatusOK && retries
+				}
+			}
+		})
+		w.Client("writer", func(context.Context, *simtest.Process) error {
+			pending = true
+			return nil
+		})
+	}
+}
+
+func TestARunWaitsForItsListedJobs(t *testing.T) {
+	options := simtest.Options{Runs: 10, Budget: time.Hour}
+	if report := explore(t, options, outbox(true)); report.Status != simtest.Passed || report.CallSitesHit == 0 {
+		t.Errorf("the correct outbox: %s, %v, %v", report.Status, report.Reasons, report.Failures)
+	}
+	wantAll(t, checked(t, options, outbox(false)), "/letter: 0 times. The run was over after 5m0s", "\nnot late ", "point=http.post")
+	withUntil := func(w *simtest.World) {
+		outbox(true)(w)
+		w.Until(func() bool { return true })
+	}
+	wantAll(t, checked(t, options, withUntil), "/letter: 0 times", "This happens without any fault")
+}
+
+func TestARunDoesNotWaitInVain(t *testing.T) {
+	lost := simtest.Finding{Invariant: posted, Subject: "missing /lost", Reason: "known"}
+	var longest atomic.Int64
+	report := explore(t, simtest.Options{Runs: simtest.NoRuns, Accept: []simtest.Finding{lost}}, func(w *simtest.World) {
+		jobs := w.AtLeastOnce(posted, "/flushed", "/lost")
+		w.Serve("post", http.NotFoundHandler())
+		w.Go("relay", func(ctx context.Context, p *simtest.Process) error {
+			post("post/")
+			<-ctx.Done()
+			jobs.Did(p, "/flushed")
+			return nil
+		})
+		w.Client("writer", func(context.Context, *simtest.Process) error {
+			time.Sleep(time.Second)
+			return nil
+		})
+		w.Finally("the time is noted", func() error {
+			if w.Now() >= 5*time.Minute {
+				longest.Store(int64(w.Now()))
+			}
+			return nil
+		})
+	})
+	if len(report.Failures) > 0 || longest.Load() > 0 {
+		t.Errorf("a run took %v; failures: %v", time.Duration(longest.Load()), report.Failures)
+	}
+}
+
+func TestAnOldPlanOfAMissingJobDoesNotWait(t *testing.T) {
+	folder := keepPlans(t)
+	options := simtest.Options{Runs: simtest.NoRuns}
+	ended := func(w *simtest.World) { // its failure does not mention the limit
+		outbox(true)(w)
+		w.Until(func() bool { return true })
+	}
+	checked(t, options, ended)
+	plans, _ := filepath.Glob(filepath.Join(folder, "*.txt"))
+	if len(plans) != 1 {
+		t.Fatalf("%s has the plans %q", folder, plans)
+	}
+	if text := checked(t, options, outbox(true)); strings.Contains(text, "fails again") {
+		t.Errorf("a new plan does not wait:\n%s", text)
+	}
+	const old = "# each letter is posted, at step 12 (2µs): /letter: 0 times\nseed 1\n"
+	if err := os.WriteFile(plans[0], []byte(old), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	wantAll(t, checked(t, options, outbox(true)), "fails again", "With the wait it passes")
+}
+
+func TestNoFaultOfTheSearchOutlastsAGivenLimit(t *testing.T) {
+	twins.NeedRuntime(t)
+	build := func(w *simtest.World) {
+		count(w, "post", w.AtLeastOnce(posted, "/letter"))
+		done := false
+		w.Until(func() bool { return done })
+		w.Go("relay", func(context.Context, *simtest.Process) error {
+			for post("post/letter") != http.StatusOK {
+				time.Sleep(time.Second)
+			}
+			done = true
+			return nil
+		})
+	}
+	options := simtest.Options{Lease: 30 * time.Minute, Limit: 10 * time.Minute, Runs: 20}
+	text := checked(t, options, build)
+	if strings.Contains(text, "violated: ") || !strings.Contains(text, "shortened to end before Options.Limit (10m0s)") {
+		t.Errorf("the search:\n%s", text)
+	}
+	options.Plan = "fault partition process=relay point=http.post span=20m"
+	wantAll(t, checked(t, options, build), "violated: ", "late, not lost")
+}

@@ -1,0 +1,82 @@
+package simtest
+
+// A run goes on while a listed job is missing, since background work may outlast the clients.
+//
+// Whether it has to shows only afterwards: a program may do the job in its shutdown, and waiting
+// would then take every run to its limit. So a run ends as soon as it can, and is repeated with the
+// wait only if it would fail for a missing job.
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
+)
+
+func (s subject) simulate(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding.Outcome, error) {
+	if s.options.endsEarly {
+		return s.simulateOnce(plan, seed, hooks)
+	}
+	// Hooks count what they see, so they must see one run. If a second is likely, the first is only
+	// a probe.
+	likely := s.seen.baselineWaits.Load() || (s.rerun && s.seen.someRunWaits.Load())
+	probes := likely && !reflect.ValueOf(hooks).IsZero()
+	endedEarly := false
+	first, firstHooks := s, hooks
+	first.endedEarly = &endedEarly
+	if probes {
+		first.uncounted = true
+		firstHooks = world.Hooks{}
+	}
+	outcome, err := first.simulateOnce(plan, seed, firstHooks)
+	if err != nil || !(endedEarly || probes) {
+		return outcome, err
+	}
+	if endedEarly {
+		s.awaitsJobs = true
+		s.seen.someRunWaits.Store(true)
+	}
+	if endedEarly && isFaultFree(plan) && seed == s.options.Seed {
+		s.seen.baselineWaits.Store(true)
+	}
+	if !probes && !s.rerun && s.options.Plan == "" {
+		hooks = world.Hooks{} // the search makes do with what the first run has shown
+	}
+	return s.simulateOnce(plan, seed, hooks)
+}
+
+// lacksJobs reports whether a run that is over should have waited. It need not for a job whose loss
+// is accepted.
+func (s subject) lacksJobs(w *World, plan faults.Plan) bool {
+	if w.hasUntil || len(w.violations) == 0 {
+		return false
+	}
+	events := w.core.Journal().Events
+	shutdown := slices.IndexFunc(events, func(e journal.Event) bool { return e.Kind == journal.ProcessClosing })
+	if shutdown < 0 || events[shutdown].Time >= w.limit() {
+		return false
+	}
+	outcome := &finding.Outcome{Plan: plan, Unstruck: w.core.Unstruck()}
+	return slices.ContainsFunc(w.violations, func(v finding.Violation) bool {
+		return v.Missing && s.filter().Entry(finding.Failure{Outcome: outcome, Violation: v}) < 0
+	})
+}
+
+// earlyEndNote explains the failure of an old kept plan that would pass with the wait.
+func earlyEndNote(failure *finding.Failure) string {
+	s, ok := failure.Subject.(subject)
+	if !ok || !s.options.endsEarly || !failure.Violation.Missing {
+		return ""
+	}
+	s.options.endsEarly = false
+	s.uncounted = true
+	outcome, err := s.Run(failure.Outcome.Plan, failure.Outcome.Seed, world.Hooks{})
+	if err != nil || len(outcome.Violations) > 0 {
+		return ""
+	}
+	return "\nlate      This plan was kept when runs did not wait for missing jobs, and replays that way. With the wait it passes, " +
+		"also as Options.Plan. Delete it unless the shutdown has to finish the job.\n"
+}
