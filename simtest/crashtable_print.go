@@ -11,9 +11,11 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/attribute"
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/page"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
+	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
@@ -133,6 +135,15 @@ func cellCommands(table *CrashTable) string {
 	text := "\n\nFor the timeline of a cell, add its plan to: " + command
 	for _, cell := range cells {
 		text += fmt.Sprintf("\n%s, %s: %s\n  %s", cell.Window, cell.Fault, cell.Label(), strings.TrimPrefix(cell.Reproduce, command+" "))
+		text += "\n  " + fitted(timeline.Printable(whatHappened(cell)))
 	}
 	return text
+}
+
+// whatHappened also names an invariant that is not the table's own.
+func whatHappened(cell CrashCell) string {
+	if cell.Outcome == crashtable.Fails && cell.Invariant != "" {
+		return cell.Invariant + ": " + cell.What
+	}
+	return cell.What
 }

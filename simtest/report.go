@@ -186,7 +186,8 @@ func (r *Report) log(t testing.TB, options Options) {
 	if r.Status == PassedInPart && r.Cut != "" {
 		options.alsoWithoutV("faults tried: " + r.coverage())
 	}
-	if r.Status == Passed && options.Plan == "" && r.concurrent && simos.Available() && !simos.WatchesRaces() {
+	searched := options.Plan == "" && (r.CrashTable == nil || options.Runs > 0)
+	if r.Status == Passed && searched && r.concurrent && simos.Available() && !simos.WatchesRaces() {
 		t.Log("the search was complete, so there is time for -race, which also finds data races; -cover shows what no run reached")
 	}
 	t.Log(string(r.Status) + ": " + r.summary(options))

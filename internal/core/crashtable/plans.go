@@ -237,6 +237,8 @@ func (p *planner) atTime(at time.Duration) {
 	for _, process := range p.baseline.Journal.Processes {
 		if p.subject.isServer(process) {
 			p.add(failover, timeSite(process, at), faults.Crash, faults.Before, restartDelay)
+			// A client may reconnect at once, but not after it has waited in vain for a while.
+			p.add(failover, timeSite(process, at), faults.Crash, faults.Before, p.subject.outage())
 		}
 	}
 }

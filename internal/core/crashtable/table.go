@@ -148,11 +148,13 @@ func (t *Table) Rows() [][]Cell {
 	return rows
 }
 
-// Runs counts the runs that the table is made of.
+// Runs counts the runs with a fault that the table is made of.
 func (t *Table) Runs() int {
 	runs := 0
 	for _, cell := range t.Cells {
-		runs += cell.Runs
+		if cell.Fault != noFault { // several rows show the same run there
+			runs += cell.Runs
+		}
 	}
 	return runs
 }
@@ -176,7 +178,11 @@ func (t *Table) String() string {
 	for line := range strings.Lines(grid.String()) {
 		text += strings.TrimRight(line, " \n") + "\n"
 	}
-	return text + strings.Join(append([]string{t.Legend()}, t.Notes()...), "\n")
+	lines := []string{t.Legend()}
+	for _, meaning := range t.Meanings() {
+		lines = append(lines, meaning.Outcome+": "+meaning.Text)
+	}
+	return text + strings.Join(append(lines, t.Notes()...), "\n")
 }
 
 // header puts the names of the columns on two lines, which keeps the table narrow.
