@@ -163,7 +163,7 @@ func (d *closingChecker) checkTime(s *State, event *journal.Event) {
 			!s.closingTasks[h.Task]
 	}):
 		s.Violate("expected an error from Close in %s, which cancelled a handler; saw none", name)
-	case problem == "" && s.earliest(event.Time) > max(request.since, d.idleSince[event.Process])+maxIdleClose && !slow:
+	case problem == "" && d.knowsCall(s, event.Process) && s.earliest(event.Time) > max(request.since, d.idleSince[event.Process])+maxIdleClose && !slow:
 		s.Violate("expected %s to close promptly after the request at %v; saw it idle since %v",
 			name, request.since, d.idleSince[event.Process])
 	case problem == "":
@@ -180,6 +180,16 @@ func (d *closingChecker) checkTime(s *State, event *journal.Event) {
 			checkGrace(s, event.Process, max(request.since+request.timeout, lastCall)+protocol.CloseGrace)
 		}
 	}
+}
+
+// knowsCall reports whether the journal says when Close was called. It does not if a main function
+// has returned by itself, and has left its engine open.
+func (d *closingChecker) knowsCall(s *State, process int) bool {
+	_, requested := d.requests[process]
+	for engine := range d.told {
+		requested = requested || (engine.Process == process && engine.Life == s.Life(process))
+	}
+	return requested
 }
 
 // checkGrace checks a Close that has timed out, and whose grace period ends at the given time.

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/queuetest"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
@@ -38,4 +39,17 @@ func adapter(bug bool) func(*simtest.World) queuetest.Service {
 
 func TestCrashTable(t *testing.T) {
 	queuetest.CheckService(t, tableOnly, claims, adapter(*bug))
+}
+
+func TestBugCreditsTwoCopiesAtOnce(t *testing.T) {
+	report, err := queuetest.ExploreService(tableOnly, claims, adapter(true))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, cell := range report.CrashTable.Cells {
+		if cell.Broken() != (cell.Window == "two at once" && cell.Fault == "no fault") {
+			t.Errorf("got %q in %+v", cell.Label(), cell)
+		}
+	}
+	documented.Blocks(t, "../../docs/side-effects.md")[1].ExpectIn(t, report.CrashTable.String())
 }

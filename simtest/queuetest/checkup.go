@@ -73,6 +73,9 @@ func (j *judge) chooseWorker(live []string, now crashtable.Moment) bool {
 		j.noteUnfilled()
 		return false
 	}
+	for _, job := range c.jobs {
+		job.abandoned = true // the stop may come before its record, and so repeat it
+	}
 	c.jobs = nil
 	if i := slices.IndexFunc(live, func(w string) bool { return w != c.worker && c.peak[w] > 0 }); i >= 0 {
 		c.stopped = live[i]

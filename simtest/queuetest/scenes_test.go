@@ -248,6 +248,24 @@ func TestWorkerThatTheAdapterLeavesIdleIsNotHalted(t *testing.T) {
 	mustPass(t, report)
 }
 
+func TestStopInTheCheckupIsNoDuplicate(t *testing.T) {
+	// It records its jobs only every 4 s, and not at its stop. Until then they have a lease.
+	const claim = `local now = redis.call('time')[1]
+local id = redis.call('zrangebyscore', 'jobs', 0, now, 'limit', 0, 1)[1]
+if id then redis.call('zadd', 'jobs', now + 8, id) end
+return id`
+	add := func(ctx context.Context, db *redis.Client, id string) error {
+		return db.ZAdd(ctx, "jobs", redis.Z{Member: id}).Err()
+	}
+	open := onRedis(add, func(ctx context.Context, db *redis.Client, handle queuetest.Handler) {
+		if id, err := db.Eval(ctx, claim, nil).Text(); err == nil && handle(ctx, id) == nil {
+			time.AfterFunc(4*time.Second, func() { db.ZRem(ctx, "jobs", id) })
+		}
+	})
+	claims := queuetest.Claims{Delivery: queuetest.AtLeastOnce, Recovery: 12 * time.Second, LongestJob: 2 * time.Second, OneNextAttempt: true}
+	mustPass(t, explore(t, only(faults.LoseReply), claims, open))
+}
+
 func TestUnknownSceneIsNamed(t *testing.T) {
 	_, err := queuetest.Explore(simtest.Options{Plan: "scene delay"}, listClaims, list{}.open)
 	if !errors.Is(err, simtest.ErrInvalid) {

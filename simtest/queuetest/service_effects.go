@@ -92,6 +92,9 @@ func (j *serviceJudge) recordedBy(r *request, e effect) time.Duration {
 // checkRepeats judges each effect of a request that follows another, so that one which no store
 // can prevent excuses no further one.
 func (j *serviceJudge) checkRepeats(r *request) {
+	if r.checks && j.stopped != "" && !j.NeverRepeats {
+		return // the stop may have come before its record
+	}
 	for i := 1; i < len(r.effects); i++ {
 		earlier, repeat := r.effects[i-1], r.effects[i]
 		what := fmt.Sprintf("%s repeats the effect of %s, which %s has already had", repeat.call.Process, r.name, earlier.call.Process)
