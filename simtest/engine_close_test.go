@@ -219,6 +219,16 @@ func twoEngines(first, second string) func(*simtest.World) {
 	}
 }
 
+func TestMainThatReturnsLateWithItsEngineOpenViolatesNothing(t *testing.T) {
+	simtest.Check(t, simtest.Options{Plan: "\n"}, func(w *simtest.World) {
+		w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
+			err := workOff(ctx, p, "billing", "invoices", 1, time.Second)
+			time.Sleep(time.Minute)
+			return err
+		})
+	})
+}
+
 // workOff opens an engine that publishes events, and handles each for the given time.
 func workOff(ctx context.Context, p *simtest.Process, group, name string, events int, takes time.Duration) error {
 	eng, err := p.Engine(ctx, engine.Options{ConsumerGroup: group})

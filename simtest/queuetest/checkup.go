@@ -87,7 +87,8 @@ func (j *judge) chooseWorker(live []string, now crashtable.Moment) bool {
 }
 
 // leastProven returns the worker that has filled the fewest slots. If all have filled theirs, it
-// returns one that a fault has hit, or "".
+// returns one that a fault has hit, or "". A run without a fault picks any, so that no fault is
+// blamed for what the stop of a worker does.
 func (j *judge) leastProven(live []string) string {
 	if len(live) == 0 {
 		return ""
@@ -98,6 +99,9 @@ func (j *judge) leastProven(live []string) string {
 	}
 	if i := slices.IndexFunc(live, j.wasHit); i >= 0 {
 		return live[i]
+	}
+	if len(j.run.Hits()) == 0 {
+		return live[0]
 	}
 	return ""
 }

@@ -266,6 +266,25 @@ return id`
 	mustPass(t, explore(t, only(faults.LoseReply), claims, open))
 }
 
+func TestWorkerWhoseStopHaltsTheOtherFailsWithoutAFault(t *testing.T) {
+	report := explore(t, only(faults.SetClock), listClaims, func(w *simtest.World) queuetest.Queue {
+		queue, stopped := list{}.open(w), false // stands for a message to all workers
+		work := queue.Work
+		queue.Work = func(ctx context.Context, p *simtest.Process, handle queuetest.Handler) error {
+			defer func() { stopped = true }()
+			return work(ctx, p, func(ctx context.Context, id string) error {
+				if stopped {
+					return nil
+				}
+				return handle(ctx, id)
+			})
+		}
+		return queue
+	})
+	wantLabel(t, report, "claimed", "no fault", "HALTED")
+	wantLabel(t, report, "claimed", "clock skew", "not run")
+}
+
 func TestUnknownSceneIsNamed(t *testing.T) {
 	_, err := queuetest.Explore(simtest.Options{Plan: "scene delay"}, listClaims, list{}.open)
 	if !errors.Is(err, simtest.ErrInvalid) {

@@ -249,6 +249,9 @@ func (j *serviceJudge) checkReplica(replica string, now crashtable.Moment) {
 func (j *serviceJudge) checkAlone(now crashtable.Moment) (done bool) {
 	live := j.liveReplicas()
 	hit := slices.IndexFunc(live, func(name string) bool { return j.run.Disturbed(j.run.Current(name), now.Time) })
+	if len(j.run.Hits()) == 0 {
+		hit = 0 // no fault is to be blamed for what the stop does
+	}
 	failed := slices.ContainsFunc(j.requests, func(r *request) bool { return r.checks && r.closed })
 	switch {
 	case j.stopped == "" && (len(live) < 2 || hit < 0 || failed || !slices.ContainsFunc(j.requests, (*request).hasBackgroundEffect)):

@@ -31,7 +31,11 @@ func TestNeoq(t *testing.T) {
 	})
 	// Its backoff cannot be set, and is up to 92 s before the second retry.
 	claims := queuetest.Claims{Delivery: queuetest.AtLeastOnce, Recovery: 135 * time.Second, LongestJob: 10 * time.Second}
-	queue(t, tableOnly, claims, func(w *simtest.World) queuetest.Queue {
+	options := tableOnly
+	options.Accept = []simtest.Finding{
+		{Invariant: queuetest.LaterJobsRun, Message: "even with", Reason: "Shutdown tells the listeners of all workers to stop"},
+	}
+	queue(t, options, claims, func(w *simtest.World) queuetest.Queue {
 		url := server.In(w).URL() + "&pool_max_conns=4"
 		return queuetest.Queue{
 			Enqueue: func(ctx context.Context, _ *simtest.Process, id string) error {
