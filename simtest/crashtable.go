@@ -36,6 +36,7 @@ const failsWithoutFaults = "there is no crash table, since the %s fails without 
 type tableRun struct {
 	run     *crashtable.Run // nil in any other world
 	scene   string          // of the plan
+	options Options
 	patient bool
 }
 
@@ -52,12 +53,31 @@ func (w *World) CrashTable(subject crashtable.Subject) *crashtable.Run {
 	if w.table.patient {
 		patience = tablePatience(subject.Recovery)
 	}
-	w.table.run = crashtable.NewRun(subject, w.table.scene, w.core, w.start, patience)
+	hasOwnChecks := func() bool { return len(w.always)+len(w.finalChecks)+w.otherInvariants > 1 } // the table is one
+	test := crashtable.Test{Scene: w.table.scene, MayStop: w.table.options.mayStop, HasOwnChecks: hasOwnChecks}
+	w.table.run = crashtable.NewRun(subject, test, w.core, w.start, patience)
 	w.otherInvariants++
 	w.lease = cmp.Or(w.lease, subject.Recovery)
 	// The table's observer ends every run, so the limit only has to stay out of its way.
 	w.autoLimit = max(defaultLimit, 40*subject.Recovery)
 	return w.table.run
+}
+
+// mayStop reports whether a table may stop a worker for good. That is like SIGTERM and like a crash
+// without a restart, so it may not if the options exclude either, or accept what comes of it.
+func (o Options) mayStop(worker string) bool {
+	for _, kind := range []faults.Kind{faults.Terminate, faults.Crash} {
+		excludes := func(e Exclusion) bool {
+			return e.Peer == "" && e.Process == worker && (len(e.Kinds) == 0 || slices.Contains(e.Kinds, kind))
+		}
+		accepts := func(f Finding) bool {
+			return f.known().NeedsFault() && cmp.Or(f.Fault, kind) == kind && cmp.Or(f.Process, worker) == worker
+		}
+		if !o.allows(kind) || slices.ContainsFunc(o.Exclude, excludes) || slices.ContainsFunc(o.Accept, accepts) {
+			return false
+		}
+	}
+	return true
 }
 
 // tablePatience is how much longer a second run waits. Reapers often run every ten minutes.

@@ -188,6 +188,7 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	w.paused = stress.TotalPause(plan)
 	w.table.patient = s.patient
 	w.table.scene = plan.Scene
+	w.table.options = s.options
 	if plan.Scene != "" && w.explicitLimit < defaultLimit {
 		w.explicitLimit = 0 // it was chosen for another workload, and the observer ends a scene
 	}

@@ -154,20 +154,22 @@ func (j *judge) step(now crashtable.Moment) bool {
 var corrupting = []faults.Kind{faults.SetClock, faults.Drift, faults.RouterClock, faults.RedisFailover, faults.Rollback}
 
 // mayBeCutOff reports whether a fault, of the process or of a server, may have delayed a turn or
-// cost it its lease. A call that was made before the lease began, and was over once the turn had
-// entered, can have been neither its acquisition nor a renewal.
+// cost it its lease.
 func (j *judge) mayBeCutOff(t *turn) bool {
 	return slices.ContainsFunc(j.run.Hits(), func(h crashtable.Hit) bool {
 		reaches := h.Process == t.Process || h.Global
-		earlierCall := h.IsOfOneCall() && h.At < t.grantedAfter
-		switch {
-		case !reaches, slices.Contains(corrupting, h.Kind), j.run.Tolerates(h):
-			return false
-		case earlierCall:
-			return h.ActiveSince(t.entered.Time + crashtable.JustOver)
-		}
-		return h.ActiveSince(t.asked.Time)
+		harmless := slices.Contains(corrupting, h.Kind) || j.run.Tolerates(h) || t.isUnaffectedBy(h)
+		return reaches && h.ActiveSince(t.asked.Time) && !harmless
 	})
+}
+
+// isUnaffectedBy reports whether a fault has hit a call that can have been neither the acquisition
+// nor a renewal. The call was made while another turn still had the lock. And this turn has not
+// waited for it: it has failed at once, or has arrived just after the turn has entered.
+func (t *turn) isUnaffectedBy(h crashtable.Hit) bool {
+	failed := h.Span == 0 && !h.Hangs
+	straggled := t.entered.Time < h.End && h.End < t.entered.Time+crashtable.JustOver
+	return h.IsOfOneCall() && h.At < t.grantedAfter && (failed || straggled)
 }
 
 // checkHolders looks for two processes that have held the lock together for some time. If a fault

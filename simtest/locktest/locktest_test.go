@@ -2,6 +2,7 @@ package locktest_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
@@ -10,8 +11,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/locktest"
+	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
 
 func TestMain(m *testing.M) { simtest.Main(m) }
@@ -154,6 +158,45 @@ func TestCutLinkMakesAHolderStale(t *testing.T) {
 		if slices.Contains(broken, locktest.OneHolder) || slices.Contains(broken, locktest.Cancels) != cancels {
 			t.Errorf("with Cancels %t: %q", cancels, broken)
 		}
+	}
+}
+
+func TestLateReplyOfAnAcquisitionMakesAHolderStale(t *testing.T) {
+	claims := locktest.Claims{Recovery: toyClaims.Recovery, LongestHold: 2 * time.Second}
+	report, err := locktest.Explore(tableOnly, claims, func(w *simtest.World) locktest.Lock {
+		options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, ReadTimeout: -1}
+		return locktest.Lock{Hold: func(ctx context.Context, _ *simtest.Process, work locktest.Work) error {
+			db, token := redis.NewClient(new(options)), rand.Text()
+			defer db.Close()
+			for !db.SetNX(ctx, "lock", token, 4*time.Second).Val() {
+				if !pause(ctx, time.Second) {
+					return nil
+				}
+			}
+			work(ctx, 0)
+			db.Eval(ctx, fenced+`return redis.call('del', 'lock')`, nil, token) // or else it expires
+			return nil
+		}}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if cell := report.CrashTable.Cell("during acquire", "stalled call"); report.Status != simtest.Passed || cell.Outcome != "stale" {
+		t.Errorf("%s %q, with the %s", report.Status, report.Reasons, report.CrashTable)
+	}
+}
+
+func TestAcceptedLockThatNobodyGetsHasATable(t *testing.T) {
+	options := tableOnly
+	options.Accept = []simtest.Finding{{Invariant: locktest.BecomesFree, Subject: "lock", Reason: "known"}}
+	report, err := locktest.Explore(options, locktest.Claims{Recovery: 5 * time.Second, KeepsLock: true}, func(w *simtest.World) locktest.Lock {
+		addr := simredis.New(w, simredis.Options{}).Addr()
+		return locktest.Lock{Hold: func(ctx context.Context, _ *simtest.Process, _ locktest.Work) error {
+			return redis.NewClient(&redis.Options{Addr: addr}).Ping(ctx).Err()
+		}}
+	})
+	if err != nil || report.CrashTable.Cell("during acquire", "no fault").Label() != "halted*" {
+		t.Errorf("%v, %v", report, err)
 	}
 }
 

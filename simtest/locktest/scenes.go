@@ -109,10 +109,18 @@ func span(window string, shape crashtable.Shape, t *turn, from, to crashtable.Mo
 	return crashtable.Span{Window: window, Shape: shape, Process: t.Process, From: from, To: to}
 }
 
+// spans has none for a scene that an accepted violation has cut short.
+func (j *judge) spans() []crashtable.Span {
+	if len(j.turns) == 0 {
+		return nil
+	}
+	return j.scene.spans(j)
+}
+
 // turnSpans follows the first two turns. One finds the lock free, and the other has to wait for it.
 func (j *judge) turnSpans() []crashtable.Span {
 	var spans []crashtable.Span
-	for _, t := range j.turns[:2] {
+	for _, t := range j.turns[:min(2, len(j.turns))] {
 		spans = append(spans, span(acquiring, crashtable.Leading, t, t.asked, t.entered), span(releasing, crashtable.Trailing, t, t.left, t.returned))
 	}
 	return spans

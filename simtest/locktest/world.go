@@ -22,7 +22,7 @@ func build(claims Claims, open func(*simtest.World) Lock) func(*simtest.World) {
 	return func(w *simtest.World) {
 		j := &judge{Claims: claims, scene: claims.withoutScene()}
 		subject := claims.subject(scenes)
-		subject.Spans = func() []crashtable.Span { return j.scene.spans(j) }
+		subject.Spans = j.spans
 		j.run = w.CrashTable(subject)
 		if i := slices.Index(subject.SceneNames(), j.run.Scene); i >= 0 {
 			j.scene = &scenes[i]

@@ -2,7 +2,8 @@ package queuetest
 
 // The end of every scene: once the faults are over, each worker has to show that it still works.
 // The first round has jobs for all slots. A healthy worker may take them all, or do the other's
-// housekeeping, so it is then stopped, and the other gets a round alone.
+// housekeeping, so it is then stopped, and the other gets a round alone. The first comes back for
+// the long job of that round.
 
 import (
 	"fmt"
@@ -23,6 +24,8 @@ type checkup struct {
 	spares int
 	// worker is the one that a later round is for, and stopped the one that has made way for it.
 	worker, stopped string
+	// accompanied says that the options have kept the other worker from being stopped.
+	accompanied bool
 	// peak is the most jobs that each worker has run at once.
 	peak map[string]int
 	// failed says that a job has missed its deadline, so further rounds would only repeat that.
@@ -36,6 +39,9 @@ func (j *judge) noteStart(a *attempt) {
 	if c.peak[a.Process] == j.Slots {
 		j.run.Exercise(HasItsSlots)
 	}
+	if c.stopped != "" && a.takes == a.job.script.lastTakes { // only a rival shows a lease that has expired
+		j.run.Revive(c.stopped)
+	}
 }
 
 func (j *judge) slots() int { return max(1, j.Slots) }
@@ -44,9 +50,13 @@ func (j *judge) slots() int { return max(1, j.Slots) }
 func (j *judge) nextRound(now crashtable.Moment) (done bool) {
 	c := &j.checkup
 	live := j.run.LiveWorkers()
-	switch {
-	case c.rounds == 0:
+	if c.began.Event == 0 {
 		c.began = now
+	}
+	switch missing, ok := j.missingFromSequence(); {
+	case ok:
+		j.release(missing, now)
+	case c.rounds == 0:
 		count := j.slots() * max(1, len(live))
 		if j.Slots > 0 {
 			count++ // a worker without a limit takes one too many
@@ -54,22 +64,37 @@ func (j *judge) nextRound(now crashtable.Moment) (done bool) {
 		j.beginRound(now, later, count)
 	case c.failed:
 		return true
-	case c.stopped != "" && !j.run.IsGone(c.stopped):
 	case c.stopped != "" && len(c.jobs) == 0:
-		j.beginRound(now, j.thorough(), j.slots())
+		if j.run.IsGone(c.stopped) {
+			j.beginRound(now, j.thorough(), j.slots())
+		}
 	default:
 		return !j.chooseWorker(live, now)
 	}
 	return false
 }
 
+// missingFromSequence returns a job that the user's own checks may expect, since every run without
+// a scene has it.
+func (j *judge) missingFromSequence() (script, bool) {
+	for i, s := range j.sequence() {
+		if j.run.HasOwnChecks() && !j.hasJob(i+1) {
+			return s, true
+		}
+	}
+	return script{}, false
+}
+
 // chooseWorker prepares a round for one worker, and reports false if none needs any.
 func (j *judge) chooseWorker(live []string, now crashtable.Moment) bool {
 	c := &j.checkup
 	const maxRounds = 3 // the second may only show that the wrong one of two silent workers fetches
-	wasAlone := c.worker != "" && len(live) == 1
+	if len(live) == 1 && len(j.run.Hits()) == 0 {
+		j.run.WorksAlone()
+	}
+	wasLast := c.worker != "" && (c.stopped != "" || c.accompanied || len(live) == 1)
 	c.worker = j.leastProven(live)
-	if c.worker == "" || wasAlone || c.rounds == maxRounds {
+	if c.worker == "" || wasLast || c.rounds == maxRounds {
 		j.noteUnfilled()
 		return false
 	}
@@ -78,9 +103,11 @@ func (j *judge) chooseWorker(live []string, now crashtable.Moment) bool {
 	}
 	c.jobs = nil
 	if i := slices.IndexFunc(live, func(w string) bool { return w != c.worker && c.peak[w] > 0 }); i >= 0 {
-		c.stopped = live[i]
-		j.run.Retire(c.stopped)
-		return true
+		if j.run.Retire(live[i]) {
+			c.stopped = live[i]
+			return true
+		}
+		c.accompanied = true
 	}
 	j.beginRound(now, j.thorough(), j.slots())
 	return true
@@ -120,9 +147,7 @@ func (j *judge) thorough() script {
 	if j.retries() {
 		s.errors = 1
 	}
-	if j.LongestJob == 0 {
-		s.lastTakes = j.longestJob()
-	}
+	s.lastTakes = j.longestJob()
 	return s
 }
 
@@ -163,7 +188,7 @@ func (j *judge) harmOfCheckup(job *job) (crashtable.Harm, bool) {
 		what := fmt.Sprintf("%s runs only %d jobs, and has not started %s %s, although Claims.Slots is %d",
 			a.Process, j.load(a.Actor, j.active), job.id, within, j.Slots)
 		return crashtable.Harm{Outcome: crashtable.Unfilled, Invariant: HasItsSlots, Subject: a.Process, What: what}, true
-	case c.worker == "":
+	case c.worker == "", c.accompanied:
 	case !c.hasStarted():
 		what := fmt.Sprintf("%s is alive, but has started none of %d new jobs %s", c.worker, len(c.jobs), within)
 		if c.stopped != "" {

@@ -152,6 +152,7 @@ func (c Claims) guarantees() []crashtable.Guarantee {
 	var g crashtable.Guarantees
 	g.Add(true, "Delivery: "+deliveryNames[c.Delivery])
 	g.Add(true, fmt.Sprint("Recovery: ", c.Recovery))
+	g.AddAlone("worker")
 	g.Add(c.MaxAttempts > 0, fmt.Sprint("MaxAttempts: ", c.MaxAttempts))
 	g.Add(c.LongestJob > 0, fmt.Sprint("LongestJob: ", c.LongestJob))
 	g.AddChecked(c.NoOverlap, "NoOverlap", NoOverlap, takeOver+c.prevents(2))

@@ -55,7 +55,7 @@ func TestBrokenCellLeadsToItsCommandAndItsPage(t *testing.T) {
 		return filepath.Base(names[0]), string(data)
 	}
 	cell, html := read("*lost-request.html")
-	mustContain(t, html, "Crash table of the job queue", "returns an error for job-1")
+	mustContain(t, html, "Crash table of the job queue", "returns an error for job-2")
 	_, html = read("*table.html")
 	mustContain(t, html, `<td class="broken"><a href="`+cell+`"`, plan, `<td class="harm">`, `<td class="ok">`, `<td class="unchecked">off`,
 		"<b>late</b></dt><dd>the work goes on", "<code>Recovery: 9s</code></li>", "<code>Fencing</code> <b>was not checked.</b>")

@@ -45,10 +45,34 @@ func newJudge(claims Claims) *judge {
 }
 
 func (j *judge) release(s script, now crashtable.Moment) *job {
-	released := &job{id: fmt.Sprint("job-", len(j.jobs)+1), script: s, released: now.Time}
+	released := &job{id: jobID(j.numberFor(s)), script: s, released: now.Time}
 	j.jobs = append(j.jobs, released)
 	j.active = now.Time
 	return released
+}
+
+func jobID(number int) string { return fmt.Sprint("job-", number) }
+
+func (j *judge) hasJob(number int) bool {
+	return slices.ContainsFunc(j.jobs, func(job *job) bool { return job.id == jobID(number) })
+}
+
+// numberFor gives a job of the sequence the same number in every scene, since Options.Accept and
+// the user's own checks may name it.
+func (j *judge) numberFor(s script) int {
+	sequence := j.sequence()
+	number := slices.Index(sequence, s) + 1
+	switch {
+	case number > 0 && !j.hasJob(number):
+	case s.checks || j.run.HasOwnChecks():
+		number = len(sequence) + 1
+	default:
+		number = 1
+	}
+	for j.hasJob(number) {
+		number++
+	}
+	return number
 }
 
 // toEnqueue returns the first job that the queue has yet to accept, or nil.
@@ -159,10 +183,10 @@ func (j *judge) releaseDue(now crashtable.Moment) {
 // job it waits for duplicates.
 func (j *judge) goOn(now crashtable.Moment) (done bool) {
 	switch {
-	case j.checkup.rounds > 0:
-		return j.nextRound(now)
 	case now.Time < max(startUp, j.active+gap):
 		return false
+	case j.checkup.began.Event != 0:
+		return j.nextRound(now)
 	case j.scene == nil:
 		return j.releaseNext(now)
 	case len(j.jobs) < len(j.scene.jobs):

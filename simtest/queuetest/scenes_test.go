@@ -5,6 +5,8 @@ package queuetest_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -33,10 +35,20 @@ func with(change func(*queuetest.Claims)) queuetest.Claims {
 	return claims
 }
 
+// checking is only, but lets the checkup stop a worker. Crashes and SIGTERM still hit few places.
+func checking(kind faults.Kind) simtest.Options {
+	stops := []faults.Kind{faults.Crash, faults.Terminate}
+	options := only(append(stops, kind)...)
+	if !slices.Contains(stops, kind) {
+		options.Exclude = []simtest.Exclusion{{Peer: "redis", Kinds: stops}}
+	}
+	return options
+}
+
 func TestCorrectPoolKeepsAndExercisesEveryClaim(t *testing.T) {
 	report := explore(t, tableOnly, poolClaims, openPool(none))
 	mustPass(t, report)
-	if notes := report.CrashTable.Notes(); report.Status != simtest.Passed || len(notes) > 0 || len(report.CrashTable.Claims) != 10 {
+	if notes := report.CrashTable.Notes(); report.Status != simtest.Passed || len(notes) > 0 || len(report.CrashTable.Claims) != 11 {
 		t.Errorf("%s %q, with the claims %v and the notes %q", report.Status, report.Reasons, report.CrashTable.Claims, notes)
 	}
 }
@@ -45,7 +57,7 @@ func TestOtherDesignsAreNotAccused(t *testing.T) {
 	withSlots := with(func(c *queuetest.Claims) { c.Slots = poolSlots })
 	for design, claims := range map[bug]queuetest.Claims{standsBy: withSlots, prefetches: withSlots, batches: basicClaims} {
 		t.Run(string(design), func(t *testing.T) {
-			mustPass(t, explore(t, only(faults.Crash, faults.LoseReply), claims, openPoolFor(claims, design)))
+			mustPass(t, explore(t, only(faults.Crash, faults.Terminate), claims, openPoolFor(claims, design)))
 		})
 	}
 }
@@ -85,7 +97,11 @@ func TestEachSceneFindsItsBug(t *testing.T) {
 	} {
 		t.Run(string(c.bug), func(t *testing.T) {
 			open := openPoolFor(c.claims, c.bug)
-			report := explore(t, only(c.kind), c.claims, open)
+			options := only(c.kind)
+			if c.label == "HALTED" || c.bug == reaperDies || c.bug == panicLeaksSlot {
+				options = checking(c.kind)
+			}
+			report := explore(t, options, c.claims, open)
 			wantLabel(t, report, c.window, c.column, c.label)
 			replay := explore(t, simtest.Options{Plan: report.CrashTable.Cell(c.window, c.column).Plan}, c.claims, open)
 			if len(replay.Failures) != 1 || replay.Failures[0].Violation.Property != c.invariant {
@@ -96,7 +112,7 @@ func TestEachSceneFindsItsBug(t *testing.T) {
 }
 
 func TestHungCallBreaksNothingWithoutTheClaim(t *testing.T) {
-	report := explore(t, only(faults.Stall), basicClaims, openPoolFor(basicClaims, waitsForEver))
+	report := explore(t, checking(faults.Stall), basicClaims, openPoolFor(basicClaims, waitsForEver))
 	mustPass(t, report)
 	wantLabel(t, report, "claimed", "hung call", "halted")
 }
@@ -123,8 +139,8 @@ func TestFencingIsExercisedInSpiteOfLongestJob(t *testing.T) {
 	claims.LongestJob = 2 * time.Second
 	report := explore(t, only(faults.Freeze), claims, openToy(none, 4))
 	mustPass(t, report)
-	if notes := report.CrashTable.Notes(); len(notes) > 0 {
-		t.Error(notes)
+	if text := report.CrashTable.String(); strings.Contains(text, "not checked: Fencing") {
+		t.Error(text)
 	}
 	wantLabel(t, explore(t, only(faults.Freeze), claims, openToy(unfencedSuccess, 4)), "after the effect", "freeze", "UNFENCED")
 }
@@ -135,10 +151,11 @@ func TestClaimThatNoRunExercisesIsNamedWithItsSetting(t *testing.T) {
 	report := explore(t, only(faults.Freeze), claims, openToy(none, 2))
 	mustPass(t, report)
 	notes := report.CrashTable.Notes()
-	if len(notes) != 1 {
+	if len(notes) != 2 {
 		t.Fatal(notes)
 	}
-	mustContain(t, notes[0], "not checked: Fencing", "which MaxAttempts: 2 prevents")
+	mustContain(t, notes[0], "not checked: Recovery of each worker alone", "its crash or SIGTERM")
+	mustContain(t, notes[1], "not checked: Fencing", "which MaxAttempts: 2 prevents")
 }
 
 func TestCellWithAnExcludedPlanIsPartial(t *testing.T) {
@@ -263,11 +280,11 @@ return id`
 		}
 	})
 	claims := queuetest.Claims{Delivery: queuetest.AtLeastOnce, Recovery: 12 * time.Second, LongestJob: 2 * time.Second, OneNextAttempt: true}
-	mustPass(t, explore(t, only(faults.LoseReply), claims, open))
+	mustPass(t, explore(t, checking(faults.LoseReply), claims, open))
 }
 
 func TestWorkerWhoseStopHaltsTheOtherFailsWithoutAFault(t *testing.T) {
-	report := explore(t, only(faults.SetClock), listClaims, func(w *simtest.World) queuetest.Queue {
+	open := func(w *simtest.World) queuetest.Queue {
 		queue, stopped := list{}.open(w), false // stands for a message to all workers
 		work := queue.Work
 		queue.Work = func(ctx context.Context, p *simtest.Process, handle queuetest.Handler) error {
@@ -280,9 +297,40 @@ func TestWorkerWhoseStopHaltsTheOtherFailsWithoutAFault(t *testing.T) {
 			})
 		}
 		return queue
-	})
+	}
+	report := explore(t, checking(faults.SetClock), listClaims, open)
 	wantLabel(t, report, "claimed", "no fault", "HALTED")
 	wantLabel(t, report, "claimed", "clock skew", "not run")
+	mustPass(t, explore(t, only(faults.SetClock, faults.Crash), listClaims, open)) // SIGTERM is left out
+}
+
+func TestWorkerThatNoLongerRenewsMeetsItsRival(t *testing.T) {
+	claims := toyClaims
+	claims.OneNextAttempt = false
+	wantLabel(t, explore(t, checking(faults.LoseCall), claims, openToy(renewerDies, 4)), "after the effect", "lost request", "OVERLAP")
+}
+
+func TestOwnChecksSeeTheJobsOfTheSequenceInEveryScene(t *testing.T) {
+	mustPass(t, explore(t, only(faults.SetClock), toyClaims, func(w *simtest.World) queuetest.Queue {
+		queue, failures := openToy(none, 4)(w), map[string]int{}
+		work := queue.Work
+		queue.Work = func(ctx context.Context, p *simtest.Process, handle queuetest.Handler) error {
+			return work(ctx, p, func(ctx context.Context, id string) error {
+				err := handle(ctx, id)
+				if err != nil {
+					failures[id]++
+				}
+				return err
+			})
+		}
+		w.Finally("the second job fails once, and the third always", func() error {
+			if failures["job-2"] != 1 || failures["job-3"] != 4 {
+				return fmt.Errorf("the failures are %v", failures)
+			}
+			return nil
+		})
+		return queue
+	}))
 }
 
 func TestUnknownSceneIsNamed(t *testing.T) {

@@ -38,8 +38,8 @@ type Service struct {
 	Send func(ctx context.Context, p *simtest.Process, replica, id string) error
 
 	// Host is an outside HTTP service that the package adds to the world, such as "bank.example". A
-	// request to it is an effect if it has the ID in its URL, a header or its body, and is neither a
-	// GET nor a HEAD. Set Host, Count or both.
+	// request to it is an effect if it has the ID in its URL, a header or its body, and is neither
+	// a GET nor a HEAD. Set Host, Count or both.
 	Host string
 	// Reply answers the requests to Host. By default each gets the status 200 and an empty object.
 	Reply http.Handler
@@ -113,6 +113,7 @@ func (c ServiceClaims) deduplicates() bool { return c.Deduplicates || c.NeverRep
 func (c ServiceClaims) guarantees() []crashtable.Guarantee {
 	var g crashtable.Guarantees
 	g.Add(true, fmt.Sprint("Recovery: ", c.Recovery))
+	g.AddAlone("replica")
 	g.Add(c.Deduplicates, "Deduplicates")
 	g.Add(c.NeverRepeats, "NeverRepeats")
 	g.AddCallTimeout(c.CallTimeout)

@@ -11,10 +11,32 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// effect is one occurrence of a request's side effect, with the call that has caused it.
+// effect is one occurrence of a request's side effect.
 type effect struct {
-	call *crashtable.Call
-	at   crashtable.Moment
+	// causes lists the calls that may have had it, the likeliest first. Without any, every replica
+	// may have.
+	causes []*crashtable.Call
+	at     crashtable.Moment
+}
+
+func (e effect) author() string {
+	if len(e.causes) == 0 {
+		return "a replica"
+	}
+	return e.causes[0].Process
+}
+
+// isReachedBy reports whether a fault acts on a replica that may have had the effect.
+func (e effect) isReachedBy(h crashtable.Hit) bool {
+	return len(e.causes) == 0 || slices.ContainsFunc(e.causes, func(c *crashtable.Call) bool { return h.Reaches(c.Actor) })
+}
+
+// precedes reports whether a fault may have fired after the effect.
+func (e effect) precedes(h crashtable.Hit) bool {
+	if len(e.causes) == 0 {
+		return h.At >= e.at.Time-time.Second
+	}
+	return slices.ContainsFunc(e.causes, func(c *crashtable.Call) bool { return h.Event > c.At.Event })
 }
 
 // reachesHost is called when the outside host gets a request's effect. It reports whether the host
@@ -34,11 +56,10 @@ func (j *serviceJudge) reachesHost(r *request, now crashtable.Moment) (declined 
 // recount is a check that never fails. It asks Service.Count after each write, so that it knows
 // which call has had an effect. A failover can also take an effect back.
 func (j *serviceJudge) recount() error {
-	write := j.run.LastWrite()
-	if write == j.counted || j.finished {
+	causes, changed := j.run.Causes()
+	if !changed || j.finished {
 		return nil
 	}
-	j.counted = write
 	for _, r := range j.requests {
 		count := j.service.Count(r.id)
 		if count < 0 {
@@ -46,7 +67,7 @@ func (j *serviceJudge) recount() error {
 		}
 		r.effects = r.effects[:min(count, len(r.effects))]
 		for len(r.effects) < count {
-			j.happened(r, effect{write, j.run.Now()})
+			j.happened(r, effect{causes, j.run.Now()})
 		}
 	}
 	return nil
@@ -97,7 +118,7 @@ func (j *serviceJudge) checkRepeats(r *request) {
 	}
 	for i := 1; i < len(r.effects); i++ {
 		earlier, repeat := r.effects[i-1], r.effects[i]
-		what := fmt.Sprintf("%s repeats the effect of %s, which %s has already had", repeat.call.Process, r.name, earlier.call.Process)
+		what := fmt.Sprintf("%s repeats the effect of %s, which %s has already had", repeat.author(), r.name, earlier.author())
 		harm := crashtable.Harm{Outcome: crashtable.Twice, What: what}
 		switch {
 		case j.NeverRepeats:
@@ -119,10 +140,9 @@ func (j *serviceJudge) isInDoubt(r *request, earlier, repeat effect) bool {
 	sentLater := slices.ContainsFunc(r.deliveries, func(d *delivery) bool { return d.began.Time > recorded && d.isOpenAt(repeat.at) })
 	return slices.ContainsFunc(j.run.Hits(), func(h crashtable.Hit) bool {
 		inTime := h.At <= min(recorded, repeat.at.Time)
-		follows := h.Event > earlier.call.At.Event
 		lasts := (h.Hangs || h.Span > crashtable.BriefStall || h.Lasting) && h.ActiveSince(earlier.at.Time-crashtable.JustOver)
-		hindersRecord := h.Reaches(earlier.call.Actor) && (follows || (lasts && !h.IsOfOneCall()))
-		outlastsClaim := lasts && !sentLater && (h.Reaches(earlier.call.Actor) || h.Reaches(repeat.call.Actor))
+		hindersRecord := earlier.isReachedBy(h) && (earlier.precedes(h) || (lasts && !h.IsOfOneCall()))
+		outlastsClaim := lasts && !sentLater && (earlier.isReachedBy(h) || repeat.isReachedBy(h))
 		return inTime && (hindersRecord || outlastsClaim)
 	})
 }

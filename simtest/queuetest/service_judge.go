@@ -27,10 +27,8 @@ type serviceJudge struct {
 	idle, checkupBegan crashtable.Moment
 	// stopped is the replica that the checkup has stopped, and alone says that the other has got
 	// its request.
-	stopped string
-	alone   bool
-	// counted is the last write after which Service.Count was called.
-	counted  *crashtable.Call
+	stopped  string
+	alone    bool
 	finished bool
 }
 
@@ -187,7 +185,7 @@ func (j *serviceJudge) add(r *request, harm crashtable.Harm) {
 		harm.Evidence = append(harm.Evidence, d.began, d.ended)
 	}
 	for _, e := range r.effects {
-		harm.Evidence = append(harm.Evidence, e.call.At)
+		harm.Evidence = append(harm.Evidence, e.at)
 	}
 	harm.Evidence = slices.DeleteFunc(harm.Evidence, func(m crashtable.Moment) bool { return m.Event == 0 })
 	j.run.Add(harm)
@@ -254,11 +252,14 @@ func (j *serviceJudge) checkAlone(now crashtable.Moment) (done bool) {
 	}
 	failed := slices.ContainsFunc(j.requests, func(r *request) bool { return r.checks && r.closed })
 	switch {
-	case j.stopped == "" && (len(live) < 2 || hit < 0 || failed || !slices.ContainsFunc(j.requests, (*request).hasBackgroundEffect)):
+	case !slices.ContainsFunc(j.requests, (*request).hasBackgroundEffect):
+		j.run.WorksAlone() // each has served its own request
+		return true
+	case j.stopped == "" && (len(live) < 2 || hit < 0 || failed):
 		return true
 	case j.stopped == "":
 		j.stopped = live[1-hit]
-		j.run.Retire(j.stopped)
+		return !j.run.Retire(j.stopped)
 	case !j.run.IsGone(j.stopped):
 	case j.alone || len(live) == 0:
 		return true

@@ -78,7 +78,10 @@ func (j *serviceJudge) spans() []crashtable.Span {
 // a relay or a consumer has first had to fetch the request.
 func (j *serviceJudge) requestSpans() []crashtable.Span {
 	r := j.requests[0]
-	d, call := r.deliveries[0], r.effects[0].call
+	if len(r.effects) == 0 || len(r.effects[0].causes) == 0 { // its loss is accepted, or no call has caused it
+		return j.serving(beforeEffect, r.deliveries[0].began)
+	}
+	d, call := r.deliveries[0], r.effects[0].causes[0]
 	justBefore := crashtable.Moment{Event: call.At.Event - 1, Time: call.At.Time}
 	spans := []crashtable.Span{span(beforeEffect, crashtable.Serving, replicas[0], d.began, justBefore)}
 	if d.ended.Event < call.At.Event {

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"flag"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -253,7 +254,11 @@ func TestEachRowOfAServiceFindsItsBug(t *testing.T) {
 		{relayDies, openOutbox, outboxClaims, faults.LoseCall, queuetest.ReplicasRecover, "after the effect", "lost request", "HALTED"},
 	} {
 		t.Run(string(c.bug)+", "+c.window, func(t *testing.T) {
-			report := exploreService(t, only(c.kind), c.claims, c.open(c.bug))
+			options := only(c.kind)
+			if c.bug == relayDies {
+				options = checking(c.kind)
+			}
+			report := exploreService(t, options, c.claims, c.open(c.bug))
 			wantLabel(t, report, c.window, c.column, c.label)
 			replay := exploreService(t, simtest.Options{Plan: report.CrashTable.Cell(c.window, c.column).Plan}, c.claims, c.open(c.bug))
 			if len(replay.Failures) != 1 || replay.Failures[0].Violation.Property != c.invariant {
@@ -270,6 +275,20 @@ func TestUnavoidableRepeatExcusesNoFurtherOne(t *testing.T) {
 	if len(report.Failures) != 1 || report.Failures[0].Violation.Property != queuetest.EffectsHappenOnce {
 		t.Errorf("%s: %v", report.Status, report.Failures)
 	}
+}
+
+func TestEffectThatTheUserCountsAtAHostHasItsAuthor(t *testing.T) {
+	report := exploreService(t, only(faults.Crash, faults.LoseReply), dedupClaims, func(w *simtest.World) queuetest.Service {
+		service, charges := openEndpoint(none)(w), map[string]int{}
+		service.Reply = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			id, _ := io.ReadAll(r.Body) // it is in memory
+			charges[string(id)]++
+		})
+		service.Count = func(id string) int { return charges[id] }
+		return service
+	})
+	mustPass(t, report)
+	wantLabel(t, report, "at the effect", "crash", "twice")
 }
 
 func TestStuckKeyIsReportedWithItsLastAnswer(t *testing.T) {

@@ -117,6 +117,9 @@ func (j *judge) startSpans() []crashtable.Span {
 
 func (j *judge) delaySpans() []crashtable.Span {
 	job := j.jobs[0]
+	if len(job.attempts) == 0 { // its loss is accepted
+		return nil
+	}
 	a := job.attempts[0]
 	spans := []crashtable.Span{
 		span(whileDelayed, crashtable.Leading, producer, job.enqueued, job.accepted),
@@ -131,10 +134,16 @@ func (j *judge) delaySpans() []crashtable.Span {
 }
 
 func (j *judge) panicSpans() []crashtable.Span {
+	if len(j.jobs[0].attempts) == 0 {
+		return nil
+	}
 	return []crashtable.Span{j.after(afterPanic, j.jobs[0], 0)}
 }
 
 func (j *judge) renewalSpans() []crashtable.Span {
+	if len(j.jobs[0].attempts) == 0 {
+		return nil
+	}
 	a := j.jobs[0].attempts[0]
 	running := span(inLongJob, crashtable.During, a.Process, a.start, a.end)
 	running.Effort = crashtable.OnlyLatency

@@ -32,6 +32,7 @@ const (
 	forgetsAttempts     bug = "forgets the attempts of a job whose lease has expired"
 	neverRetries        bug = "takes an error for a success, but redelivers after a lost lease"
 	needsItsWakeUp      bug = "polls only every five minutes"
+	renewerDies         bug = "renews no lease after an acknowledgement has failed"
 	changesTheID        bug = "changes the id"
 	neverStartsAWorker  bug = "never works"
 	panicsAtLostRequest bug = "panics if its acknowledgement fails"
@@ -63,11 +64,13 @@ type toy struct {
 	addr     string
 	bug      bug
 	attempts int
+	// broken belongs to one worker.
+	broken *bool
 }
 
 func openToy(b bug, attempts int) func(*simtest.World) queuetest.Queue {
 	return func(w *simtest.World) queuetest.Queue {
-		q := toy{simredis.New(w, simredis.Options{}).Addr(), b, attempts}
+		q := toy{simredis.New(w, simredis.Options{}).Addr(), b, attempts, nil}
 		return queuetest.Queue{Enqueue: q.enqueue, Work: q.work}
 	}
 }
@@ -99,6 +102,7 @@ func (q toy) enqueue(ctx context.Context, _ *simtest.Process, id string) error {
 
 func (q toy) work(stop context.Context, _ *simtest.Process, handle queuetest.Handler) error {
 	db, ctx := q.client(), context.Background()
+	q.broken = new(bool)
 	if q.bug == neverStartsAWorker {
 		<-stop.Done()
 	}
@@ -135,7 +139,7 @@ func (q toy) run(stop context.Context, db *redis.Client, token, entry string, ha
 	job, cancel := context.WithCancel(stop)
 	defer cancel()
 	go func() {
-		for time.Sleep(2 * time.Second); job.Err() == nil; time.Sleep(2 * time.Second) {
+		for time.Sleep(2 * time.Second); job.Err() == nil && !*q.broken; time.Sleep(2 * time.Second) {
 			if db.Eval(job, renew, nil, token, entry).Err() != nil && q.bug != ignoresLostLease {
 				cancel()
 			}
@@ -153,9 +157,11 @@ func (q toy) finish(stop context.Context, db *redis.Client, token, entry string,
 		db.Eval(ctx, fenced+`redis.call('set', 'gate', 1) return redis.call('zrem', 'due', ARGV[2])`, nil, token, entry)
 		db.Del(ctx, "gate")
 	case result == nil, q.bug == dropsAtShutdown && stop.Err() != nil:
-		if err := db.Eval(ctx, succeed, nil, token, entry).Err(); err != nil && q.bug == panicsAtLostRequest {
+		err := db.Eval(ctx, succeed, nil, token, entry).Err()
+		if err != nil && q.bug == panicsAtLostRequest {
 			panic(err)
 		}
+		*q.broken = *q.broken || (err != nil && q.bug == renewerDies)
 	case q.bug == retriesInTwoSteps:
 		if db.Eval(ctx, succeed, nil, token, entry).Err() == nil {
 			db.ZAdd(ctx, "due", redis.Z{Member: entry})

@@ -40,18 +40,35 @@ func (r *Run) followCall(event *journal.Event, by Actor) {
 	r.inFlight = slices.Delete(r.inFlight, i, i+1)
 	// PostgreSQL tells which of its statements commit a write.
 	if op := call.command.Operation(); event.Kind == journal.Applied && (op.Backend != faultspec.Postgres || op.Has(operation.Commits)) {
-		r.lastWrite = call
+		r.written = append(r.written[max(0, len(r.written)-maxWritten):], call)
 	}
 }
 
-// LastWrite returns the last call that may have changed a store. Before the first, it has no actor.
-func (r *Run) LastWrite() *Call {
+// maxWritten bounds Run.written in a run whose judge never asks for it.
+const maxWritten = 16
+
+// Causes returns the workers' calls that may have changed something since the last call of Causes,
+// the likeliest first. It reports false if no call of any process may have.
+func (r *Run) Causes() (causes []*Call, changed bool) {
 	r.follow()
-	return r.lastWrite
+	var atHosts []*Call // a host acts before its call ends
+	for _, call := range r.inFlight {
+		if call.command.Operation().Backend == faultspec.HTTP && r.Now().Time-call.At.Time < time.Minute {
+			atHosts = append(atHosts, call)
+		}
+	}
+	slices.Reverse(r.written)
+	all := append(atHosts, r.written...)
+	r.written = nil
+	changed = len(all) > 0
+	return slices.DeleteFunc(all, func(c *Call) bool {
+		return !slices.Contains(r.Workers, c.Process) || slices.Contains(r.Helpers, c.command.Operation().Peer)
+	}), changed
 }
 
-// Served is called by the handler of an outside host, and returns the call that it serves.
-func (r *Run) Served(point string) *Call {
+// Served is called by the handler of an outside host, and returns the call that it serves. It
+// returns none for a request that has come over a connection of its own.
+func (r *Run) Served(point string) []*Call {
 	r.follow()
 	// A host serves one call at a time, in order, except for those that a fault holds up.
 	var oldest *Call
@@ -63,11 +80,11 @@ func (r *Run) Served(point string) *Call {
 			oldest = call
 		}
 	}
-	if oldest == nil { // it has come over a connection of its own
-		return r.lastWrite
+	if oldest == nil {
+		return nil
 	}
 	oldest.served = true
-	return oldest
+	return []*Call{oldest}
 }
 
 func (r *Run) isHeldUp(c *Call) bool {

@@ -30,11 +30,18 @@ func (g *Guarantees) AddChecked(claimed bool, name, invariant, needs string) {
 	}
 }
 
-// The claims that a fault exercises by itself.
+// The claims that this package exercises.
 const (
 	timesOut         = "a call times out"
 	toleratesLatency = "latency costs no lease"
+	worksAlone       = "a worker works alone"
 )
+
+// AddAlone adds the part of Recovery that takes the stop of another worker.
+func (g *Guarantees) AddAlone(worker string) {
+	g.AddChecked(true, "Recovery of each "+worker+" alone", worksAlone,
+		"the stop of the other "+worker+", which is left out if the options exclude or accept its crash or SIGTERM")
+}
 
 // AddLatency adds the claim, with the given name, that a healthy holder keeps its lease.
 func (g *Guarantees) AddLatency(name string, latency time.Duration) {

@@ -24,13 +24,22 @@ type Actor struct {
 	Life    int
 }
 
+// Test is what a run has to know of its plan and of the user's test.
+type Test struct {
+	// Scene is that of the plan. It is empty for the workload of the general search.
+	Scene string
+	// MayStop reports whether the options allow the shutdown and the loss of a worker.
+	MayStop func(worker string) bool
+	// HasOwnChecks reports whether the adapter has added invariants.
+	HasOwnChecks func() bool
+}
+
 // Run is one run of a subject. The judge's state belongs to no process, so the judge touches it
 // only in the functions that it passes to Report, Inspect and Watch. Those never overlap. The other
 // methods are for use inside them.
 type Run struct {
 	Subject
-	// Scene is that of the run's plan. It is empty for the workload of the general search.
-	Scene string
+	Test
 	// Harms lists what has gone wrong so far. Recovered is how long after the end of its faults the
 	// work that they have hit went on.
 	Harms     []Harm
@@ -49,20 +58,21 @@ type Run struct {
 	calling map[string]bool
 	diedAt  map[Actor]time.Duration
 	// inFlight has the calls that have not ended, oldest first.
-	inFlight  []*Call
-	lastWrite *Call
+	inFlight []*Call
+	// written has the calls that may have changed something since Causes was last called.
+	written []*Call
 	// exercised has the invariants that the run could have violated.
 	exercised map[string]bool
 	// shorterSpan is the span of a follow-up, or 0.
 	shorterSpan time.Duration
-	// retiring is the worker that the observer stops next.
-	retiring string
+	// next is what the observer does after its step, or nil.
+	next *action
 }
 
 // NewRun returns the run of a world that has begun at start. patience extends every deadline.
-func NewRun(subject Subject, scene string, w *world.World, start time.Time, patience time.Duration) *Run {
+func NewRun(subject Subject, test Test, w *world.World, start time.Time, patience time.Duration) *Run {
 	return &Run{
-		Subject: subject, Scene: scene, world: w, start: start, patience: patience, lastWrite: &Call{},
+		Subject: subject, Test: test, world: w, start: start, patience: patience,
 		lives: map[string]int{}, calling: map[string]bool{}, diedAt: map[Actor]time.Duration{}, exercised: map[string]bool{},
 	}
 }
@@ -93,28 +103,48 @@ func (r *Run) Watch(ctx context.Context, by Actor, step func(Moment) (done bool)
 			return err
 		}
 		var news []Harm
-		var retiring string
+		var next *action
 		r.Inspect(func(now Moment) {
 			known := len(r.Harms)
 			done = step(now)
 			news = slices.Clone(r.Harms[known:])
-			retiring = r.retiring
-			r.retiring = ""
+			next = r.next
+			r.next = nil
 		})
 		for _, harm := range news {
 			r.Report(by, "▶ "+harm.What, func(Moment) {}) // invariants are checked after a report
 		}
-		if retiring != "" {
-			text := "▶ stops " + retiring + ", to see whether the other works alone"
-			r.Report(by, text, func(Moment) { r.world.Process(retiring).Retire() })
+		if next != nil {
+			r.Report(by, next.text, func(Moment) { next.apply() })
 		}
 	}
 	r.Inspect(func(Moment) { r.Finished = true })
 	return nil
 }
 
-// Retire makes the observer stop a worker for good. Call it from the step of Watch.
-func (r *Run) Retire(worker string) { r.retiring = worker }
+// action is a change of the world, with its line in the timeline.
+type action struct {
+	text  string
+	apply func()
+}
+
+// Retire makes the observer stop a worker for good. It reports false if the options forbid that.
+func (r *Run) Retire(worker string) bool {
+	if !r.MayStop(worker) {
+		return false
+	}
+	r.WorksAlone()
+	r.next = &action{"▶ stops " + worker + ", to see whether the other works alone", r.world.Process(worker).Retire}
+	return true
+}
+
+// WorksAlone says that no other worker can hide the one that the checkup is for.
+func (r *Run) WorksAlone() { r.Exercise(worksAlone) }
+
+// Revive makes the observer start a worker again that it has stopped.
+func (r *Run) Revive(worker string) {
+	r.next = &action{"▶ starts " + worker + " again, as a rival", r.world.Process(worker).Revive}
+}
 
 // Exercise says that the run has come into a situation in which it could violate an invariant.
 func (r *Run) Exercise(invariant string) { r.exercised[invariant] = true }

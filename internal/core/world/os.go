@@ -179,9 +179,22 @@ func (p *Process) terminate(position faults.Position, grace time.Duration) {
 // Retire stops the process for good, as a deployment does when it scales down: SIGTERM, and SIGKILL
 // after the grace period. That is no fault, and the process does not restart.
 func (p *Process) Retire() {
+	inst := p.instance
 	p.retired = true
 	p.stopUserCode()
-	p.world.After(gracePeriod, func() { p.Kill(DiedByExit, 0) })
+	p.world.After(gracePeriod, func() {
+		if !inst.dead {
+			p.Kill(DiedByExit, 0)
+		}
+	})
+}
+
+// Revive starts a process again that has retired.
+func (p *Process) Revive() {
+	if p.retired && p.dead {
+		p.retired = false
+		p.start()
+	}
 }
 
 // updateOS publishes the process's clock offset and frozen state to its user goroutines.
