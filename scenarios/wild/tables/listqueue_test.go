@@ -3,6 +3,7 @@ package tables
 import (
 	"context"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -36,8 +37,9 @@ func TestLostReplyOfAFetchStrandsAJob(t *testing.T) {
 	report := must(queuetest.Explore(tableOnly, listClaims, openListQueue(false)))
 	t.Log(report.CrashTable)
 	for _, cell := range report.CrashTable.Cells {
-		if cell.Broken() && cell.Window != "claimed" {
-			t.Errorf("the bug is not in the window of %+v", cell)
+		fetches := cell.Window == "claimed" || cell.Window == "in a backlog"
+		if cell.Broken() && !(fetches && strings.Contains(cell.Plan, "point=redis.rpoplpush")) {
+			t.Errorf("the bug is in the fetch, which is not hit by %+v", cell)
 		}
 	}
 	cell := report.CrashTable.Cell("claimed", "lost reply")
