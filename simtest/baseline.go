@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -69,10 +70,13 @@ func errKeepsFailing(j *journal.Journal, process int) error {
 		ErrNothingHappens, j.ProcessName(process), lastWords(j, process), lastOutput(j, process))
 }
 
+var lineBreak = regexp.MustCompile(`\s*\n\s*`)
+
 // lastWords returns the last error of a process and the last line that it has printed, for the
 // first line of a failure.
 func lastWords(j *journal.Journal, process int) string {
-	text := headlineOf(lastErrorOf(j, func(event int) bool { return j.Events[event].Process == process }))
+	text := lastErrorOf(j, func(event int) bool { return j.Events[event].Process == process })
+	text = lineBreak.ReplaceAllString(text, " ") // the cause of an error may be in a later line
 	for _, output := range slices.Backward(j.Output) {
 		printed := strings.TrimSpace(output.Text)
 		if output.Process == process && !output.Note && printed != "" {
