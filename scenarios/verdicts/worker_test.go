@@ -35,11 +35,13 @@ var fatalErrors = map[string]func(){
 		go map[bool]func(){}[true]()
 	},
 	"wild pointer": func() {
-		address := uintptr(unsafe.Pointer(&make([]byte, 96<<20)[64<<20])) // far from what is allocated next
-		runtime.GC()
-		wild := *(**byte)(unsafe.Pointer(&address))
-		runtime.GC()
-		*wild = 1
+		for range 50 { // whether the collector notices depends on the heap's earlier use
+			address := uintptr(unsafe.Pointer(&make([]byte, 96<<20)[64<<20])) // far from what is allocated next
+			runtime.GC()
+			wild := *(**byte)(unsafe.Pointer(&address))
+			runtime.GC()
+			*wild = 1
+		}
 	},
 }
 
