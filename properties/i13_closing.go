@@ -186,10 +186,10 @@ func (d *closingChecker) checkTime(s *State, event *journal.Event) {
 // has returned by itself, and has left its engine open.
 func (d *closingChecker) knowsCall(s *State, process int) bool {
 	_, requested := d.requests[process]
-	for engine := range d.told {
-		requested = requested || (engine.Process == process && engine.Life == s.Life(process))
-	}
-	return requested
+	return requested || slices.ContainsFunc(s.enginesOf(process), func(engine *Engine) bool {
+		_, told := d.told[engine]
+		return told
+	})
 }
 
 // checkGrace checks a Close that has timed out, and whose grace period ends at the given time.
