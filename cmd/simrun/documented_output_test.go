@@ -41,6 +41,7 @@ func TestDocumentedOutputMatchesTheCommands(t *testing.T) {
 			case strings.HasSuffix(page, "/tutorial.md"): // tested in examples/wallet
 			case strings.HasSuffix(page, "/races.md"): // tested in scenarios/races
 			case strings.Contains(b.Text, "\nduring enqueue "): // tested in examples/jobqueue
+			case strings.Contains(b.Text, "\nbefore the effect "): // tested in examples/webhook
 			case isOfFlakyExample(b): // tested in stress_documented_test.go
 			case strings.HasPrefix(b.Text, "ACL "): // tested in package redisstore
 			case strings.HasPrefix(b.Text, "serving the MongoDB model on "):
