@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
+	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/wire"
 )
 
@@ -65,6 +66,27 @@ func TestDocumentedOutputMatchesTheCommands(t *testing.T) {
 	}
 }
 
+// crashRow matches a row of the README's crash table: its scenario, attempts and charges.
+var crashRow = regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\|.*\\| (\\d) \\| \\**(\\d)\\** \\|$")
+
+func TestTheCrashTableOfTheREADMEMatchesItsScenarios(t *testing.T) {
+	listed := map[string]bool{}
+	for _, row := range crashRow.FindAllStringSubmatch(readFile(t, "../../README.md"), -1) {
+		name, attempts, charges := row[1], row[2], row[3]
+		listed[name] = true
+		exit, out, stderr := simrun("--scenario", name)
+		if exit != exitHolds {
+			t.Errorf("%s: exit %d, %s", name, exit, stderr)
+		}
+		wantParts(t, out, "side effects: "+charges+",", " "+attempts+" success, delivery: success")
+	}
+	for _, scenario := range scenarios.All {
+		if scenario.Row != nil && !listed[scenario.Name] {
+			t.Errorf("the README's crash table lacks %s", scenario.Name)
+		}
+	}
+}
+
 // TestProgramsOfThePageFailAsDocumented builds the packages that a reader copies from the page, and
 // runs their tests.
 func TestProgramsOfThePageFailAsDocumented(t *testing.T) {
@@ -89,10 +111,11 @@ func TestProgramsOfThePageFailAsDocumented(t *testing.T) {
 	}
 }
 
-func TestTheProgramOfTheREADMEChargesTwice(t *testing.T) {
+func TestTheFirstProgramOfTheGuideChargesTwice(t *testing.T) {
 	t.Parallel()
 	program := map[string]string{}
-	for _, b := range documented.Blocks(t, "../../README.md") {
+	blocks := documented.Blocks(t, "../../docs/first-test.md")
+	for _, b := range blocks {
 		if strings.HasPrefix(b.Text, "package ") {
 			addSource(t, program, b.Text)
 		}
@@ -101,7 +124,8 @@ func TestTheProgramOfTheREADMEChargesTwice(t *testing.T) {
 	if !strings.Contains(out, "violated: no order is charged twice") {
 		t.Error(out)
 	}
-	for _, b := range documented.Blocks(t, "../../docs/concepts.md") { // it explains this failure
+	explanation := documented.Blocks(t, "../../docs/concepts.md")
+	for _, b := range append(blocks, explanation...) {
 		if b.Language == "text" {
 			b.ExpectIn(t, out)
 		}

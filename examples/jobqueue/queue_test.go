@@ -51,14 +51,12 @@ func TestBugLosesAJobAfterAnError(t *testing.T) {
 	if label := report.CrashTable.Cell("after an error", "crash").Label(); label != "LOST" {
 		t.Errorf("got %q in the %s", label, report.CrashTable)
 	}
-	for _, page := range []string{"../../README.md", "../../docs/crash-table.md"} {
-		blocks := documented.Blocks(t, page)
-		i := slices.IndexFunc(blocks, func(b documented.Block) bool { return strings.Contains(b.Text, "\nduring enqueue ") })
-		if i < 0 {
-			t.Fatal(page, "does not show the table")
-		}
-		blocks[i].ExpectIn(t, report.CrashTable.String())
+	blocks := documented.Blocks(t, "../../docs/crash-table.md")
+	i := slices.IndexFunc(blocks, func(b documented.Block) bool { return strings.Contains(b.Text, "\nduring enqueue ") })
+	if i < 0 {
+		t.Fatal("the manual does not show the table")
 	}
+	blocks[i].ExpectIn(t, report.CrashTable.String())
 	for _, cell := range report.CrashTable.Cells {
 		if cell.Broken() && cell.Window != "after an error" {
 			t.Errorf("the bug is not in the window of %+v", cell)
