@@ -125,7 +125,7 @@ func TestEveryCaseIsListed(t *testing.T) {
 	}
 }
 
-// line returns the case as the record shows it.
+// line returns the case as the record shows it. A row of the table of bugs has further columns.
 func (c libraryCase) line() string {
 	library := strings.TrimPrefix(c.module, "github.com/")
 	if c.module != fencepost {
@@ -135,5 +135,5 @@ func (c libraryCase) line() string {
 	if c.violation == "" {
 		return fmt.Sprintf("- %s: %s\n", library, guarantee)
 	}
-	return fmt.Sprintf("| %s, %s | %s | %s | %s |\n", library, c.part, guarantee, c.violation, cmp.Or(c.upstream, "–"))
+	return fmt.Sprintf("| %s, %s | %s | %s | %s |", library, c.part, guarantee, c.violation, cmp.Or(c.upstream, "–"))
 }
