@@ -11,6 +11,9 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
+// recordTakes is how long after its answer a replica may take to record an effect.
+const recordTakes = time.Second
+
 // effect is one occurrence of a request's side effect.
 type effect struct {
 	// causes lists the calls that may have had it, the likeliest first. Without any, every replica
@@ -78,6 +81,17 @@ func (j *serviceJudge) happened(r *request, e effect) {
 		j.progressed(r, r.deliveries[0].began.Time, e.at.Time)
 	}
 	r.effects = append(r.effects, e)
+	j.noteOvertaking(r, e.at)
+}
+
+// noteOvertaking asks for a follow-up in which a request that a fault holds up goes on just after
+// another has had its effect. A longer fault would make it time out, and start afresh.
+func (j *serviceJudge) noteOvertaking(by *request, now crashtable.Moment) {
+	for _, r := range j.requests {
+		if d := r.deliveries[0]; r != by && !r.checks && d.isOpenAt(now) && d.failure == "" {
+			j.run.TakenOver(d.replicas[0], now.Time)
+		}
+	}
 }
 
 // isInBackground reports whether an effect has come when no sender was waiting.
@@ -107,15 +121,12 @@ func (j *serviceJudge) recordedBy(r *request, e effect) time.Duration {
 			by = max(by, j.run.Now().Time)
 		}
 	}
-	return by + time.Second
+	return by + recordTakes
 }
 
 // checkRepeats judges each effect of a request that follows another, so that one which no store
 // can prevent excuses no further one.
 func (j *serviceJudge) checkRepeats(r *request) {
-	if r.checks && j.stopped != "" && !j.NeverRepeats {
-		return // the stop may have come before its record
-	}
 	for i := 1; i < len(r.effects); i++ {
 		earlier, repeat := r.effects[i-1], r.effects[i]
 		what := fmt.Sprintf("%s repeats the effect of %s, which %s has already had", repeat.author(), r.name, earlier.author())
@@ -123,12 +134,21 @@ func (j *serviceJudge) checkRepeats(r *request) {
 		switch {
 		case j.NeverRepeats:
 			harm.Invariant = EffectsHappenOnce
+		case j.stopHindersRecord(r, earlier, repeat):
+			continue // that is the harm of the checkup, and not of the cell's fault
 		case j.Deduplicates && !j.isInDoubt(r, earlier, repeat):
 			harm.Invariant = EffectsHappenOnce
 			harm.What += "; no fault fell between that effect and its record"
 		}
 		j.add(r, harm)
 	}
+}
+
+// stopHindersRecord reports whether the checkup may have stopped a replica between an effect and
+// its record.
+func (j *serviceJudge) stopHindersRecord(r *request, earlier, repeat effect) bool {
+	inTime := j.stopped != "" && j.stoppedAt <= min(j.recordedBy(r, earlier), repeat.at.Time)
+	return inTime && earlier.isReachedBy(crashtable.Hit{Actor: crashtable.Actor{Process: j.stopped}})
 }
 
 // isInDoubt reports whether a fault explains a repeat that no store of keys could prevent. It may

@@ -27,8 +27,11 @@ type serviceJudge struct {
 	idle, checkupBegan crashtable.Moment
 	// stopped is the replica that the checkup has stopped, and alone says that the other has got
 	// its request.
-	stopped  string
-	alone    bool
+	stopped   string
+	stoppedAt time.Duration
+	alone     bool
+	// resent says that the requests of the checkup have been sent again.
+	resent   bool
 	finished bool
 }
 
@@ -174,7 +177,7 @@ func (j *serviceJudge) giveUp(r *request, harm crashtable.Harm) {
 	if r.checks && len(j.run.Hits()) > 0 {
 		harm.Outcome = crashtable.Halted
 		harm.Invariant = ReplicasRecover
-		harm.What = fmt.Sprintf("at %s, after the last fault, %s", r.deliveries[0].replicas[0], harm.What)
+		harm.What = fmt.Sprintf("at %s, after the last fault, %s", r.deliveries[len(r.deliveries)-1].replicas[0], harm.What)
 	}
 	j.add(r, harm)
 }
@@ -195,7 +198,7 @@ func (j *serviceJudge) add(r *request, harm crashtable.Harm) {
 func (j *serviceJudge) goOn(now crashtable.Moment) (done bool) {
 	switch {
 	case j.checkupBegan.Event != 0:
-		return j.checkAlone(now)
+		return j.continueCheckup(now)
 	case now.Time < max(startUp, j.active+gap):
 	case j.acted < len(j.scene.acts):
 		j.beginAct(now)
@@ -224,6 +227,10 @@ func (j *serviceJudge) beginAct(now crashtable.Moment) {
 		r := j.newRequest()
 		j.release(r, now, first, second)
 		j.release(r, now, second, first)
+	case sendSeveral:
+		j.release(j.newRequest(), now, first, second)
+		j.release(j.newRequest(), now, second, first)
+		j.release(j.newRequest(), now, first, second)
 	default:
 		r := j.newRequest()
 		r.fails = act == sendFailing
@@ -240,6 +247,32 @@ func (j *serviceJudge) checkReplica(replica string, now crashtable.Moment) {
 	r := j.newRequest()
 	r.checks = true
 	j.release(r, now, replica)
+}
+
+// continueCheckup reports whether the checkup is over.
+func (j *serviceJudge) continueCheckup(now crashtable.Moment) (done bool) {
+	switch {
+	case !j.deduplicates():
+	case now.Time <= j.active+effectTakes+recordTakes: // a record or a repeat may be on its way
+		return false
+	case !j.resent:
+		j.resendChecks(now)
+		return false
+	}
+	return j.checkAlone(now)
+}
+
+// resendChecks sends each request of the checkup to the next replica, since one that a fault has
+// hit may have stopped reading or writing its keys.
+func (j *serviceJudge) resendChecks(now crashtable.Moment) {
+	j.resent = true
+	live := j.liveReplicas()
+	for _, r := range j.requests {
+		if r.checks && !r.closed && len(live) > 0 {
+			next := slices.Index(live, r.deliveries[0].replicas[0]) + 1
+			j.release(r, now, live[next%len(live)])
+		}
+	}
 }
 
 // checkAlone ends the checkup, and reports whether it is over. Where effects happen in the
@@ -259,6 +292,7 @@ func (j *serviceJudge) checkAlone(now crashtable.Moment) (done bool) {
 		return true
 	case j.stopped == "":
 		j.stopped = live[1-hit]
+		j.stoppedAt = now.Time
 		return !j.run.Retire(j.stopped)
 	case !j.run.IsGone(j.stopped):
 	case j.alone || len(live) == 0:

@@ -15,6 +15,7 @@ const (
 	sentAgain    = "sent again"
 	twoAtOnce    = "two at once"
 	afterFailure = "after a failure"
+	amongOthers  = "among others"
 )
 
 // act is a step of a scene. It begins when the one before it is settled.
@@ -26,6 +27,7 @@ const (
 	sendLate        // the same, once any lease of its key is over
 	sendTwice       // a new request, to both replicas at once
 	sendFailing     // a new request whose effect fails once
+	sendSeveral     // three new requests at once, two of them to the same replica
 )
 
 type serviceScene struct {
@@ -51,6 +53,7 @@ func serviceScenes(claims ServiceClaims, service Service) []serviceScene {
 		}
 		add("effect-fails", (*serviceJudge).failureSpans, []string{afterFailure}, acts...)
 	}
+	add("among-others", (*serviceJudge).severalSpans, []string{amongOthers}, sendSeveral)
 	add("start-up", (*serviceJudge).startSpans, []string{atStartUp})
 	return scenes
 }
@@ -108,6 +111,10 @@ func (j *serviceJudge) twiceSpans() []crashtable.Span {
 
 func (j *serviceJudge) failureSpans() []crashtable.Span {
 	return j.serving(afterFailure, j.requests[0].declined)
+}
+
+func (j *serviceJudge) severalSpans() []crashtable.Span {
+	return j.serving(amongOthers, j.requests[0].deliveries[0].began)
 }
 
 // serving returns a span for each replica, until the end of the scene.

@@ -3,6 +3,7 @@ package queuetest_test
 // An endpoint with a store of keys and an outbox, both correct unless a bug is selected.
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,17 +27,19 @@ import (
 )
 
 const (
-	failsOpen        bug = "takes an error of its store for a new key"
-	checksThenActs   bug = "looks a key up, and does not claim it"
-	claimsForGood    bug = "claims a key without a lease"
-	storesFailure    bug = "replays a failure for good"
-	acceptsInFlight  bug = "accepts a request whose key is only claimed"
-	recordsNothing   bug = "leaves its claim in place of a record"
-	releasesAnyState bug = "deletes its key after a failure, whatever that has become"
-	deletesFirst     bug = "removes a message before it sends it"
-	relayDies        bug = "ends its relay at an error"
-	insertsEachTime  bug = "gives each copy a document of its own"
-	staysUnavailable bug = "refuses everything after an error"
+	failsOpen         bug = "takes an error of its store for a new key"
+	checksThenActs    bug = "looks a key up, and does not claim it"
+	claimsForGood     bug = "claims a key without a lease"
+	storesFailure     bug = "replays a failure for good"
+	acceptsInFlight   bug = "accepts a request whose key is only claimed"
+	recordsNothing    bug = "leaves its claim in place of a record"
+	releasesAnyState  bug = "deletes its key after a failure, whatever that has become"
+	deletesFirst      bug = "removes a message before it sends it"
+	relayDies         bug = "ends its relay at an error"
+	insertsEachTime   bug = "gives each copy a document of its own"
+	staysUnavailable  bug = "refuses everything after an error"
+	startsWithoutKeys bug = "does without its store if that fails at the start"
+	skipsLateRows     bug = "moves its cursor past a row that is not yet visible"
 )
 
 var (
@@ -70,11 +74,21 @@ func openEndpoint(b bug) func(*simtest.World) queuetest.Service {
 		addr := simredis.New(w, simredis.Options{}).Addr()
 		return queuetest.Service{
 			Handler: func(context.Context, *simtest.Process) (http.Handler, error) {
-				return &endpoint{db: newRedis(addr), bug: b}, nil
+				db := newRedis(addr)
+				if b == startsWithoutKeys && db.Ping(context.Background()).Err() != nil {
+					return http.HandlerFunc(chargeEachCopy), nil
+				}
+				return &endpoint{db: db, bug: b}, nil
 			},
 			Request: keyed,
 			Host:    "bank.example",
 		}
+	}
+}
+
+func chargeEachCopy(w http.ResponseWriter, r *http.Request) {
+	if !charge(r.Header.Get("Idempotency-Key")) {
+		w.WriteHeader(http.StatusBadGateway)
 	}
 }
 
@@ -163,6 +177,49 @@ func relay(ctx context.Context, db *redis.Client, b bug) error {
 	return err
 }
 
+// openLog adapts an outbox whose rows get a number first, and become visible later, as in SQL.
+func openLog(b bug) func(*simtest.World) queuetest.Service {
+	return func(w *simtest.World) queuetest.Service {
+		addr := simredis.New(w, simredis.Options{}).Addr()
+		return queuetest.Service{
+			Handler: func(ctx context.Context, _ *simtest.Process) (http.Handler, error) {
+				db := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, ReadTimeout: 4 * time.Second, DisableIndentity: true})
+				go func() {
+					for pause(ctx, 2*time.Second) {
+						relayLog(ctx, db, b)
+					}
+				}()
+				return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					number, err := db.Incr(ctx, "sequence").Result()
+					row := redis.Z{Score: float64(number), Member: r.Header.Get("Idempotency-Key")}
+					if err != nil || db.ZAdd(ctx, "log", row).Err() != nil {
+						w.WriteHeader(http.StatusServiceUnavailable)
+					}
+				}), nil
+			},
+			Request: keyed,
+			Host:    "bank.example",
+		}
+	}
+}
+
+func relayLog(ctx context.Context, db *redis.Client, b bug) {
+	after := "0"
+	if b == skipsLateRows {
+		after = cmp.Or(db.Get(ctx, "cursor").Val(), after)
+	}
+	for _, row := range db.ZRangeByScoreWithScores(ctx, "log", &redis.ZRangeBy{Min: "(" + after, Max: "+inf"}).Val() {
+		if !charge(row.Member.(string)) {
+			return
+		}
+		if b == skipsLateRows {
+			db.Set(ctx, "cursor", row.Score, 0)
+		} else {
+			db.ZRem(ctx, "log", row.Member)
+		}
+	}
+}
+
 type credit struct {
 	ID    string `bson:"_id"`
 	Event string
@@ -231,6 +288,10 @@ func TestCorrectServicesPass(t *testing.T) {
 	}
 }
 
+func TestOutboxThatWaitsForLateRowsPasses(t *testing.T) {
+	mustPass(t, exploreService(t, only(faults.Stall), outboxClaims, openLog(none)))
+}
+
 func TestEachRowOfAServiceFindsItsBug(t *testing.T) {
 	for _, c := range []struct {
 		bug                              bug
@@ -244,6 +305,8 @@ func TestEachRowOfAServiceFindsItsBug(t *testing.T) {
 		{checksThenActs, openEndpoint, dedupClaims, faults.SetClock, queuetest.EffectsHappenOnce, "two at once", "no fault", "TWICE"},
 		{recordsNothing, openEndpoint, dedupClaims, faults.SetClock, queuetest.EffectsHappenOnce, "sent again", "no fault", "TWICE"},
 		{releasesAnyState, openEndpoint, dedupClaims, faults.Stall, queuetest.EffectsHappenOnce, "after a failure", "stalled call", "TWICE"},
+		{startsWithoutKeys, openEndpoint, dedupClaims, faults.LoseCall, queuetest.EffectsHappenOnce, "at start-up", "lost request", "TWICE"},
+		{skipsLateRows, openLog, outboxClaims, faults.Stall, queuetest.EffectsHappen, "among others", "stalled call", "LOST"},
 		{none, openEndpoint, strictClaims, faults.Crash, queuetest.EffectsHappenOnce, "at the effect", "crash", "TWICE"},
 		{insertsEachTime, openLedger, dedupClaims, faults.Stall, queuetest.EffectsHappenOnce, "two at once", "stalled call", "TWICE"},
 		{claimsForGood, openEndpoint, dedupClaims, faults.Crash, queuetest.RequestsAreAccepted, "before the effect", "crash", "STUCK"},
@@ -274,6 +337,42 @@ func TestUnavoidableRepeatExcusesNoFurtherOne(t *testing.T) {
 	report := exploreService(t, simtest.Options{Plan: plan + "\nlose-request process=replica-2 point=redis.set occurrence=6"}, dedupClaims, openEndpoint(failsOpen))
 	if len(report.Failures) != 1 || report.Failures[0].Violation.Property != queuetest.EffectsHappenOnce {
 		t.Errorf("%s: %v", report.Status, report.Failures)
+	}
+}
+
+// The checkup stops replica-2. Only an effect of that replica may then lack its record.
+func TestStopOfTheCheckupExcusesOnlyItsOwnRepeats(t *testing.T) {
+	for _, doublesAlone := range []bool{false, true} {
+		report := exploreService(t, simtest.Options{Plan: "scene one-request"}, dedupClaims, func(*simtest.World) queuetest.Service {
+			var accepted []string
+			sent, alone := 0, false
+			return queuetest.Service{
+				Run: func(ctx context.Context, p *simtest.Process) error {
+					for pause(ctx, time.Second) {
+						if sent < len(accepted) && (alone || p.Name() == "replica-2") {
+							id := accepted[sent]
+							sent++
+							if charge(id) && alone && doublesAlone {
+								charge(id)
+							}
+						}
+					}
+					sent-- // its last record is lost
+					alone = true
+					return nil
+				},
+				Send: func(_ context.Context, _ *simtest.Process, _, id string) error {
+					if !slices.Contains(accepted, id) {
+						accepted = append(accepted, id)
+					}
+					return nil
+				},
+				Host: "bank.example",
+			}
+		})
+		if failed := len(report.Failures) > 0; failed != doublesAlone {
+			t.Errorf("doubles when alone: %t; failures: %v", doublesAlone, report.Failures)
+		}
 	}
 }
 
