@@ -45,8 +45,9 @@ type Finding struct {
 	// same function, or whose names differ only in numbers.
 	Replica string `json:",omitempty"`
 	// Window narrows a job that [Tally.Did] has got twice. It is "inside" if a fault fell between
-	// the first effect and its record, so that a crash there repeats the job as well. Any other
-	// repeat that needs a fault is "outside". Empty covers both.
+	// the first effect and its record, so that a crash there repeats the job as well. It is "stale"
+	// if a process was held up before the first effect, and went on after another try had taken its
+	// job over. Any other repeat that needs a fault is "outside". Empty covers all three.
 	Window string `json:",omitempty"`
 }
 
@@ -64,8 +65,9 @@ func (f Finding) check() error {
 		problem = "set Subject, Message, Fault, Process or Point, or it would accept every violation of the invariant"
 	case f.Fault != "" && !known:
 		problem = fmt.Sprintf("%q is not a kind of package faults", f.Fault)
-	case !slices.Contains([]finding.Window{"", finding.InsideWindow, finding.OutsideWindow}, finding.Window(f.Window)):
-		problem = fmt.Sprintf("Window is %q, but must be %q, %q or empty", f.Window, finding.InsideWindow, finding.OutsideWindow)
+	case !slices.Contains([]finding.Window{"", finding.InsideWindow, finding.StaleWindow, finding.OutsideWindow}, finding.Window(f.Window)):
+		problem = fmt.Sprintf("Window is %q, but must be %q, %q, %q or empty",
+			f.Window, finding.InsideWindow, finding.StaleWindow, finding.OutsideWindow)
 	default:
 		return nil
 	}

@@ -5,6 +5,9 @@ package simtest
 //
 // We do not know which call is the record. But before it a crash repeats the job, and after it a
 // crash does not. So we replace the first fault after the effect by a crash, and see.
+//
+// Nor can a program keep a process that was held up from acting after its lease. That is the cause
+// if the job does not repeat with a crash in place of the delay.
 
 import (
 	"slices"
@@ -39,18 +42,51 @@ func (s subject) windowOf(outcome *finding.Outcome, v finding.Violation) finding
 	s.options.KeepGoing = true
 	s.options.Accept = nil
 	s.stopAt = &v
-	for _, all := range s.crashesInPlace(outcome.Journal, v) {
+	repeatsWith := func(all []faults.Fault) bool {
 		plan := outcome.Plan
 		plan.Faults = all
 		crashed, err := s.simulate(plan, outcome.Seed, world.Hooks{})
 		repeats := func(other finding.Violation) bool {
 			return other.Property == v.Property && finding.Pattern(other.Subject) == finding.Pattern(v.Subject)
 		}
-		if err == nil && slices.ContainsFunc(crashed.Violations, repeats) {
-			return finding.InsideWindow
+		return err == nil && slices.ContainsFunc(crashed.Violations, repeats)
+	}
+	if slices.ContainsFunc(s.crashesInPlace(outcome.Journal, v), repeatsWith) {
+		return finding.InsideWindow
+	}
+	for _, all := range crashesForDelays(outcome.Journal, v.First) {
+		if !repeatsWith(all) {
+			return finding.StaleWindow
 		}
 	}
 	return finding.OutsideWindow
+}
+
+// delays are the faults after which a process, or its call, goes on as if no time had passed.
+var delays = []faults.Kind{faults.Freeze, faults.Pause, faults.Stall, faults.Partition, faults.LateCommand}
+
+// crashesForDelays returns the faults of a plan for each delay that lasts until the first effect,
+// or until just before it: all that have fired, with a crash in place of that delay.
+func crashesForDelays(j *journal.Journal, first finding.Effect) (plans [][]faults.Fault) {
+	var fired []faults.Fault
+	var held []int // indexes of fired
+	for i := range j.Events {
+		fault, injected := search.FaultOf(&j.Events[i])
+		if !injected || slices.Contains(fired, fault) {
+			continue
+		}
+		lasts := i < first.Event && j.Events[first.Event].Time-j.Events[i].Time-injection.ShortSpan <= fault.Span
+		if lasts && fault.Point != "" && slices.Contains(delays, fault.Kind) {
+			held = append(held, len(fired))
+		}
+		fired = append(fired, fault)
+	}
+	for _, i := range held {
+		all := slices.Clone(fired)
+		all[i] = injection.VisitOf(fired[i]).Crash(fired[i].Position)
+		plans = append(plans, all)
+	}
+	return plans
 }
 
 // isDisturbed reports whether a task's call has had a fault or an error. Task 0 has no call.
@@ -129,6 +165,9 @@ func windowNote(v finding.Violation) string {
 	case finding.InsideWindow:
 		return "\nwindow    A fault fell between the first effect and its record. " +
 			"Only an idempotency key at the receiver, or one transaction for both, prevents that.\n"
+	case finding.StaleWindow:
+		return "\nwindow    A process was held up before the first effect, and went on after its job had been taken over. " +
+			"No lease prevents that, only a key or a fencing token that the receiver checks.\n"
 	case finding.OutsideWindow:
 		return "\nwindow    No fault fell between the first effect and its record: a crash in its place would not repeat the job.\n"
 	}

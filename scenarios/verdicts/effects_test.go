@@ -90,6 +90,63 @@ func TestTheWindowBeforeTheRecordHidesNoOtherRepeat(t *testing.T) {
 	}
 }
 
+// leased has two workers that send an invoice under a lease, and then look at it once more. A
+// careless one takes an error of that second look for "not sent".
+func leased(careless bool) func(*simtest.World) {
+	return func(w *simtest.World) {
+		count(w, "bank", w.AtMostOnce(twice))
+		var expires time.Time
+		sent := false
+		w.Serve("ledger", http.HandlerFunc(func(reply http.ResponseWriter, r *http.Request) {
+			switch {
+			case sent || r.URL.Path == "/record":
+				sent = true
+			case time.Now().Before(expires):
+				reply.WriteHeader(http.StatusConflict)
+			default:
+				expires = time.Now().Add(10 * time.Second)
+				reply.WriteHeader(http.StatusCreated)
+			}
+		}))
+		work := func(ctx context.Context, _ *simtest.Process) error {
+			for answers := 0; answers < 2 && ctx.Err() == nil; time.Sleep(2 * time.Second) {
+				status := post("ledger/claim")
+				failed := status != http.StatusOK && status != http.StatusConflict
+				if status == http.StatusCreated || (failed && careless && answers > 0) {
+					post("bank/order-1")
+					post("ledger/record")
+				}
+				if status == http.StatusOK {
+					answers++
+				}
+			}
+			return nil
+		}
+		w.Go("worker-1", work)
+		w.Go("worker-2", work)
+	}
+}
+
+func TestAStaleHolderHidesNoOtherRepeat(t *testing.T) {
+	windows := func(options simtest.Options, careless bool) (all []string) {
+		for _, entry := range printedEntries(checked(t, options, leased(careless))) {
+			all = append(all, entry.Window)
+		}
+		slices.Sort(all)
+		return slices.Compact(all)
+	}
+	options := simtest.Options{KeepGoing: true, Runs: 10, Budget: time.Hour}
+	if got := windows(options, false); !slices.Equal(got, []string{"inside", "stale"}) {
+		t.Errorf("the careful workers have the windows %q", got)
+	}
+	for _, window := range []string{"inside", "stale"} {
+		options.Accept = append(options.Accept, simtest.Finding{Invariant: twice, Replica: "worker-1", Window: window, Reason: "known"})
+	}
+	if got := windows(options, true); !slices.Equal(got, []string{"outside"}) {
+		t.Errorf("of the careless workers, these windows remain: %q", got)
+	}
+}
+
 func TestAnUnknownWindowIsRefused(t *testing.T) {
 	entry := simtest.Finding{Invariant: twice, Window: "before", Reason: "known"}
 	_, err := simtest.Explore(simtest.Options{Accept: []simtest.Finding{entry}}, shop(true))

@@ -86,6 +86,7 @@ type Window string
 // The values of a known Window.
 const (
 	InsideWindow  Window = "inside"
+	StaleWindow   Window = "stale" // the fault came before the effect, and held a process up
 	OutsideWindow Window = "outside"
 )
 
