@@ -42,6 +42,8 @@ type subject struct {
 	// if that could have made a difference. See simulate.
 	awaitsJobs bool
 	endedEarly *bool
+	// redeploys restarts the processes when that wait begins.
+	redeploys bool
 	// judged, if set, gets the run of a crash table when it is over.
 	judged func(*crashtable.Run)
 }
@@ -185,6 +187,7 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	w.isolateAll = s.options.IsolateAll
 	w.machine = plan.Machine
 	w.awaitsJobs = s.awaitsJobs
+	w.redeploys = s.redeploys
 	w.paused = stress.TotalPause(plan)
 	w.table.patient = s.patient
 	w.table.scene = plan.Scene

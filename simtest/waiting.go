@@ -5,10 +5,14 @@ package simtest
 // Whether it has to shows only afterwards: a program may do the job in its shutdown, and waiting
 // would then take every run to its limit. So a run ends as soon as it can, and is repeated with the
 // wait only if it would fail for a missing job.
+//
+// The wait must not hide a shutdown that drops the job. So a run that passes with the wait has to
+// pass as well if its processes are restarted where it would have ended.
 
 import (
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
@@ -45,7 +49,39 @@ func (s subject) simulate(plan faults.Plan, seed uint64, hooks world.Hooks) (*fi
 	if !probes && !s.rerun && s.options.Plan == "" {
 		hooks = world.Hooks{} // the search makes do with what the first run has shown
 	}
-	return s.simulateOnce(plan, seed, hooks)
+	outcome, err = s.simulateOnce(plan, seed, hooks)
+	if err != nil || !endedEarly || len(outcome.Violations) > 0 || !s.shutdownDropsJobs(plan, seed) {
+		return outcome, err
+	}
+	return s.simulateRedeploy(plan, seed, hooks)
+}
+
+func (s subject) shutdownDropsJobs(plan faults.Plan, seed uint64) bool {
+	probe := s
+	probe.seen = &observations{} // what a restart leads to, such as a refused dial, is no warning
+	outcome, err := probe.simulateRedeploy(plan, seed, world.Hooks{})
+	return err == nil && s.hasMissingJob(outcome)
+}
+
+const droppedHint = ". It is done if the run waits, but a shutdown and a restart after the clients' end lose it. " +
+	"If they may, wait for it with World.Until"
+
+// simulateRedeploy judges only the missing jobs, since no fault of the plan has caused the restart.
+func (s subject) simulateRedeploy(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding.Outcome, error) {
+	s.redeploys = true
+	s.uncounted = true
+	outcome, err := s.simulateOnce(plan, seed, hooks)
+	if err != nil {
+		return nil, err
+	}
+	outcome.Violations = slices.DeleteFunc(outcome.Violations, func(v finding.Violation) bool { return !v.Missing })
+	for i := range outcome.Violations {
+		v := &outcome.Violations[i]
+		job, _, _ := strings.Cut(v.What, limitHintStart)
+		v.What = job + droppedHint
+		v.Overdue = false
+	}
+	return outcome, nil
 }
 
 // lacksJobs reports whether a run that is over should have waited. It need not for a job whose loss
@@ -59,8 +95,11 @@ func (s subject) lacksJobs(w *World, plan faults.Plan) bool {
 	if shutdown < 0 || events[shutdown].Time >= w.limit() {
 		return false
 	}
-	outcome := &finding.Outcome{Plan: plan, Unstruck: w.core.Unstruck()}
-	return slices.ContainsFunc(w.violations, func(v finding.Violation) bool {
+	return s.hasMissingJob(&finding.Outcome{Plan: plan, Unstruck: w.core.Unstruck(), Violations: w.violations})
+}
+
+func (s subject) hasMissingJob(outcome *finding.Outcome) bool {
+	return slices.ContainsFunc(outcome.Violations, func(v finding.Violation) bool {
 		return v.Missing && s.filter().Entry(finding.Failure{Outcome: outcome, Violation: v}) < 0
 	})
 }

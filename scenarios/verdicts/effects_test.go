@@ -195,6 +195,39 @@ func TestARunWaitsForItsListedJobs(t *testing.T) {
 	wantAll(t, checked(t, options, withUntil), "/letter: 0 times", "This happens without any fault")
 }
 
+// buffer posts a letter from its memory after five seconds. One that flushes also does so in its
+// shutdown.
+func buffer(flushes bool) func(*simtest.World) {
+	return func(w *simtest.World) {
+		letters := w.AtLeastOnce(posted, "letter")
+		w.Go("buffer", func(ctx context.Context, p *simtest.Process) error {
+			var timer *time.Timer
+			go http.ListenAndServe(":80", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+				timer = time.AfterFunc(5*time.Second, func() { letters.Did(p, "letter") })
+			}))
+			p.Wait(ctx)
+			if timer != nil && timer.Stop() && flushes {
+				letters.Did(p, "letter")
+			}
+			return nil
+		})
+		w.Client("writer", func(context.Context, *simtest.Process) error {
+			time.Sleep(time.Second)
+			post("buffer/")
+			return nil
+		})
+	}
+}
+
+func TestTheWaitHidesNoShutdownThatDropsAJob(t *testing.T) {
+	twins.NeedRuntime(t)
+	options := simtest.Options{Plan: "# no fault"}
+	wantAll(t, checked(t, options, buffer(false)), "letter: 0 times", "a shutdown and a restart after the clients' end lose it")
+	if report := explore(t, options, buffer(true)); len(report.Failures) > 0 {
+		t.Errorf("the buffer that flushes: %v", report.Failures)
+	}
+}
+
 func TestARunDoesNotWaitInVain(t *testing.T) {
 	lost := simtest.Finding{Invariant: posted, Subject: "missing /lost", Reason: "known"}
 	var longest atomic.Int64

@@ -189,6 +189,24 @@ func (p *Process) Retire() {
 	})
 }
 
+// Redeploy terminates the live processes that are not spared, after which they restart. Like the
+// shutdown of a run, it waits for the faults to end: until then it does nothing, and reports false.
+func (w *World) Redeploy(spared []string) bool {
+	if w.activeFaults+w.ambientFaults > 0 {
+		return false
+	}
+	for _, p := range w.processes {
+		if p.dead || slices.Contains(spared, w.journal.ProcessName(p.index)) {
+			continue
+		}
+		if p.instance.goroutines != nil { // otherwise terminate records it
+			w.Record(journal.Event{Kind: journal.ProcessClosing, Process: p.index})
+		}
+		p.terminate(faults.Before, gracePeriod)
+	}
+	return true
+}
+
 // Revive starts a process again that has retired.
 func (p *Process) Revive() {
 	if p.retired && p.dead {
