@@ -113,8 +113,23 @@ func (j *serviceJudge) failureSpans() []crashtable.Span {
 	return j.serving(afterFailure, j.requests[0].declined)
 }
 
+// severalSpans covers the first request until its answer, and the work in the background from the
+// first effect to the last. The calls before and after those are as for a single request.
 func (j *serviceJudge) severalSpans() []crashtable.Span {
-	return j.serving(amongOthers, j.requests[0].deliveries[0].began)
+	d := j.requests[0].deliveries[0]
+	spans := []crashtable.Span{span(amongOthers, crashtable.Serving, replicas[0], d.began, d.ended)}
+	var calls []*crashtable.Call
+	for _, r := range j.requests {
+		if !r.checks && r.hasBackgroundEffect() && len(r.effects[0].causes) > 0 {
+			calls = append(calls, r.effects[0].causes[0])
+		}
+	}
+	if len(calls) < 2 {
+		return spans
+	}
+	slices.SortFunc(calls, func(a, b *crashtable.Call) int { return a.At.Event - b.At.Event })
+	first, last := calls[0], calls[len(calls)-1]
+	return append(spans, span(amongOthers, crashtable.Serving, first.Process, first.At, last.At))
 }
 
 // serving returns a span for each replica, until the end of the scene.

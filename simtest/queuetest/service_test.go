@@ -39,6 +39,7 @@ const (
 	insertsEachTime   bug = "gives each copy a document of its own"
 	staysUnavailable  bug = "refuses everything after an error"
 	startsWithoutKeys bug = "does without its store if that fails at the start"
+	clearsBatch       bug = "removes all messages once it has sent the first"
 	skipsLateRows     bug = "moves its cursor past a row that is not yet visible"
 )
 
@@ -169,6 +170,9 @@ func relay(ctx context.Context, db *redis.Client, b bug) error {
 			db.LRem(ctx, "outbox", 0, id)
 		}
 		if charge(id) {
+			if b == clearsBatch {
+				db.LTrim(ctx, "outbox", int64(len(ids)), -1)
+			}
 			err = errors.Join(err, db.LRem(ctx, "outbox", 0, id).Err())
 		} else if b == deletesFirst {
 			db.RPush(ctx, "outbox", id)
@@ -307,6 +311,7 @@ func TestEachRowOfAServiceFindsItsBug(t *testing.T) {
 		{releasesAnyState, openEndpoint, dedupClaims, faults.Stall, queuetest.EffectsHappenOnce, "after a failure", "stalled call", "TWICE"},
 		{startsWithoutKeys, openEndpoint, dedupClaims, faults.LoseCall, queuetest.EffectsHappenOnce, "at start-up", "lost request", "TWICE"},
 		{skipsLateRows, openLog, outboxClaims, faults.Stall, queuetest.EffectsHappen, "among others", "stalled call", "LOST"},
+		{clearsBatch, openOutbox, outboxClaims, faults.Crash, queuetest.EffectsHappen, "among others", "crash", "LOST"},
 		{none, openEndpoint, strictClaims, faults.Crash, queuetest.EffectsHappenOnce, "at the effect", "crash", "TWICE"},
 		{insertsEachTime, openLedger, dedupClaims, faults.Stall, queuetest.EffectsHappenOnce, "two at once", "stalled call", "TWICE"},
 		{claimsForGood, openEndpoint, dedupClaims, faults.Crash, queuetest.RequestsAreAccepted, "before the effect", "crash", "STUCK"},
