@@ -112,10 +112,13 @@ func (j *serviceJudge) sending(d *delivery, now crashtable.Moment) {
 }
 
 // answered records the result of a try, and reports whether another is to follow.
-func (j *serviceJudge) answered(d *delivery, err error, now crashtable.Moment) (again bool) {
+func (j *serviceJudge) answered(d *delivery, replica string, err error, now crashtable.Moment) (again bool) {
 	if err != nil {
-		d.failed = d.tried
-		d.failure = err.Error()
+		// A replica that is gone says nothing about the request, while another can serve it.
+		if !j.run.IsGone(replica) || len(j.liveReplicas()) == 0 {
+			d.failed = d.tried
+			d.failure = err.Error()
+		}
 		return !d.request.closed && !j.finished
 	}
 	d.ended = now

@@ -400,6 +400,15 @@ func TestStuckKeyIsReportedWithItsLastAnswer(t *testing.T) {
 	mustContain(t, report.Failures[0].Violation.What, "request-1 is not accepted within 8s", "the last answer: status 502")
 }
 
+func TestReplicaThatIsGoneDoesNotGiveTheLastAnswer(t *testing.T) {
+	const plan = "crash process=replica-1 point=redis.set position=unanswered\nscene one-request"
+	for _, recovery := range []time.Duration{8 * time.Second, 9 * time.Second} { // either replica has the last try
+		claims := queuetest.ServiceClaims{Recovery: recovery, Deduplicates: true}
+		report := exploreService(t, simtest.Options{Plan: plan}, claims, openEndpoint(claimsForGood))
+		mustContain(t, report.Failures[0].Violation.What, "the last answer: status 409")
+	}
+}
+
 func TestEffectThatTheHostCannotSeeIsExplained(t *testing.T) {
 	report := exploreService(t, simtest.Options{Plan: "scene one-request"}, dedupClaims, func(w *simtest.World) queuetest.Service {
 		service := openEndpoint(none)(w)

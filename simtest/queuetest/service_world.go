@@ -103,7 +103,7 @@ func deliver(ctx context.Context, p *simtest.Process, j *serviceJudge, d *delive
 		if err != nil {
 			text = fmt.Sprintf("■ %s has not accepted %s: %v", replica, d.request.name, err)
 		}
-		j.run.Report(actorOf(p), text, func(now crashtable.Moment) { goOn = j.answered(d, err, now) })
+		j.run.Report(actorOf(p), text, func(now crashtable.Moment) { goOn = j.answered(d, replica, err, now) })
 		goOn = goOn && crashtable.Sleep(ctx, j.retryDelay()) == nil
 	}
 }
