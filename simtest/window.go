@@ -7,7 +7,7 @@ package simtest
 // crash does not. So we replace the first fault after the effect by a crash, and see.
 //
 // Nor can a program keep a process that was held up from acting after its lease. That is the cause
-// if the job does not repeat with a crash in place of the delay.
+// if the repeat needs a delay before the first effect and no later fault, and a crash will not do.
 
 import (
 	"slices"
@@ -54,8 +54,11 @@ func (s subject) windowOf(outcome *finding.Outcome, v finding.Violation) finding
 	if slices.ContainsFunc(s.crashesInPlace(outcome.Journal, v), repeatsWith) {
 		return finding.InsideWindow
 	}
-	for _, all := range crashesForDelays(outcome.Journal, v.First) {
-		if !repeatsWith(all) {
+	fired, delayed := faultsBefore(outcome.Journal, v.First)
+	for _, i := range delayed {
+		without := slices.Delete(slices.Clone(fired), i, i+1)
+		crashed := append(slices.Clone(without), injection.VisitOf(fired[i]).Crash(fired[i].Position))
+		if !repeatsWith(without) && !repeatsWith(crashed) && repeatsWith(fired) {
 			return finding.StaleWindow
 		}
 	}
@@ -65,28 +68,21 @@ func (s subject) windowOf(outcome *finding.Outcome, v finding.Violation) finding
 // delays are the faults after which a process, or its call, goes on as if no time had passed.
 var delays = []faults.Kind{faults.Freeze, faults.Pause, faults.Stall, faults.Partition, faults.LateCommand}
 
-// crashesForDelays returns the faults of a plan for each delay that lasts until the first effect,
-// or until just before it: all that have fired, with a crash in place of that delay.
-func crashesForDelays(j *journal.Journal, first finding.Effect) (plans [][]faults.Fault) {
-	var fired []faults.Fault
-	var held []int // indexes of fired
-	for i := range j.Events {
+// faultsBefore returns the faults that have fired before the first effect, and the indexes of the
+// delays among them that last until that effect, or until just before it.
+func faultsBefore(j *journal.Journal, first finding.Effect) (fired []faults.Fault, delayed []int) {
+	for i := range first.Event {
 		fault, injected := search.FaultOf(&j.Events[i])
 		if !injected || slices.Contains(fired, fault) {
 			continue
 		}
-		lasts := i < first.Event && j.Events[first.Event].Time-j.Events[i].Time-injection.ShortSpan <= fault.Span
+		lasts := j.Events[first.Event].Time-j.Events[i].Time-injection.ShortSpan <= fault.Span
 		if lasts && fault.Point != "" && slices.Contains(delays, fault.Kind) {
-			held = append(held, len(fired))
+			delayed = append(delayed, len(fired))
 		}
 		fired = append(fired, fault)
 	}
-	for _, i := range held {
-		all := slices.Clone(fired)
-		all[i] = injection.VisitOf(fired[i]).Crash(fired[i].Position)
-		plans = append(plans, all)
-	}
-	return plans
+	return fired, delayed
 }
 
 // isDisturbed reports whether a task's call has had a fault or an error. Task 0 has no call.

@@ -147,6 +147,11 @@ func TestAStaleHolderHidesNoOtherRepeat(t *testing.T) {
 	}
 }
 
+func TestADelayThatARepeatDoesNotNeedMakesNothingStale(t *testing.T) {
+	const plan = "freeze process=shop point=http.ledger span=1ms\nlose-request process=shop point=http.ledger occurrence=4"
+	wantAll(t, checked(t, simtest.Options{KeepGoing: true, Plan: plan}, shop(true)), "No fault fell between")
+}
+
 func TestAnUnknownWindowIsRefused(t *testing.T) {
 	entry := simtest.Finding{Invariant: twice, Window: "before", Reason: "known"}
 	_, err := simtest.Explore(simtest.Options{Accept: []simtest.Finding{entry}}, shop(true))
