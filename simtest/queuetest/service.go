@@ -22,8 +22,8 @@ type Service struct {
 	// Program is a replica with an unmodified main function. Set one of Program, Handler and Run.
 	Program simtest.Program
 	// Handler opens the clients of a replica, starts its background work, and returns what it
-	// serves. ctx ends at SIGTERM, after which requests in flight may finish. If the background work
-	// fails, end the replica with log.Fatal, as a main function would: it then restarts.
+	// serves. ctx ends at SIGTERM, after which requests in flight may finish. If the background
+	// work fails, end the replica with log.Fatal, as a main function would: it then restarts.
 	Handler func(ctx context.Context, p *simtest.Process) (http.Handler, error)
 	// Run is the main function of any other replica, such as a consumer. It returns when ctx ends.
 	Run func(ctx context.Context, p *simtest.Process) error
