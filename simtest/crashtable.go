@@ -93,21 +93,24 @@ func (w *World) checkTable() {
 	}
 }
 
-// endTable tells the table's run of every violation, accepted ones too. It removes them from the
-// outcome if the claims do not cover the run's fault.
+// endTable tells the table's run of every violation, accepted ones too. It removes those from the
+// outcome that a hung call explains.
 func (w *World) endTable(outcome *finding.Outcome) {
 	violations := outcome.Violations
 	for _, entry := range slices.Sorted(maps.Keys(w.accepted.met)) {
 		violations = slices.Concat(violations, w.accepted.met[entry])
 	}
-	excused := w.table.run.ExcusesAll()
+	hangs := w.table.run.HangsWithoutTimeout()
+	excused := func(v finding.Violation) bool { return hangs && mayNeedProgress(v) }
 	for _, v := range violations {
-		w.table.run.AddForeign(crashtable.Claim(!excused, v.PlainName()), v.Headline())
+		w.table.run.AddForeign(crashtable.Claim(!excused(v), v.PlainName()), v.Headline())
 	}
-	if excused {
-		outcome.Violations = nil
-	}
+	outcome.Violations = slices.DeleteFunc(outcome.Violations, excused)
 }
+
+// mayNeedProgress reports whether correct code can violate an invariant while one of its calls
+// hangs. Any check of the user may count on a deadline, so only a panic and a race are certain bugs.
+func mayNeedProgress(v finding.Violation) bool { return v.Property != noPanic && v.Property != noRace }
 
 // runPatiently repeats a run of a crash table with longer deadlines. It returns nil if that run
 // shows neither an overdue job nor a recovery, because something else has ended it.

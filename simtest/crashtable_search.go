@@ -47,7 +47,12 @@ func (h *searcher) fillTable() {
 	if h.Err != nil {
 		return
 	}
-	table, plans := crashtable.Plans(h.table, crashtable.Scope{Permits: h.Permits, ClockSkew: h.ClockSkew}, baselines)
+	scope := crashtable.Scope{Permits: h.Permits, ClockSkew: h.ClockSkew}
+	recovery := crashtable.FirstCrash(h.table, scope, baselines)
+	if h.Err = t.runRecovery(&recovery); h.Err != nil {
+		return
+	}
+	table, plans := crashtable.Plans(h.table, scope, baselines, recovery)
 	h.report.CrashTable = table
 	t.runAll("plans of the crash table", h.Shard, plans)
 	followUps := t.followUps(table, plans)
@@ -89,6 +94,28 @@ func (t *tableSearch) runBaselines() ([]crashtable.Baseline, error) {
 	return baselines, nil
 }
 
+// runRecovery only looks for the calls that follow a crash. That crash is judged in its own cell.
+func (t *tableSearch) runRecovery(recovery *crashtable.Recovery) error {
+	if recovery.Crash.Kind == "" {
+		return nil
+	}
+	var survey search.Survey
+	var run *crashtable.Run
+	s := t.subject
+	s.uncounted = true
+	s.judged = func(r *crashtable.Run) { run = r }
+	trial := crashtable.Trial{Scene: recovery.Name, Fault: recovery.Crash}
+	outcome, err := s.Run(trial.Plan(), t.Seed, search.Hooks{Issuing: survey.Issuing})
+	if err != nil {
+		return err
+	}
+	recovery.Journal = outcome.Journal
+	recovery.Sites = survey.Sites(outcome.Journal)
+	recovery.Until = run.Checkup
+	recovery.Failed = len(outcome.Violations) > 0 || !run.Finished
+	return nil
+}
+
 // runAll runs the trials that are new.
 func (t *tableSearch) runAll(name string, shard search.Shard, plans []crashtable.Plan) {
 	var all []faults.Plan
@@ -100,7 +127,7 @@ func (t *tableSearch) runAll(name string, shard search.Shard, plans []crashtable
 	}
 	defer func() { t.Run = t.run }()
 	t.Run = func(trial search.Trial, hooks search.Hooks) (*journal.Journal, func() bool, error) {
-		outcome, err := t.runOne(crashtable.Trial{Scene: trial.Plan.Scene, Fault: trial.Plan.Faults[0]}, hooks)
+		outcome, err := t.runOne(crashtable.TrialOf(trial.Plan), hooks)
 		return outcome.journal, t.recorder(outcome.failures), err
 	}
 	t.Every(name, shard, all)
@@ -122,7 +149,7 @@ func (t *tableSearch) runOne(trial crashtable.Trial, hooks search.Hooks) (o tabl
 	}
 	switch {
 	case outcome.Abandoned != "": // the result names it
-	case len(outcome.Plan.Faults) > 0 && len(search.Injected(o.journal)) == 0:
+	case len(search.Injected(o.journal)) < len(outcome.Plan.Faults):
 		t.results[trial].missed = true
 	default:
 		t.results[trial].verdict = new(o.run.Verdict(trial, violated, t.usual[trial.Scene]))

@@ -14,8 +14,8 @@ import (
 // must not depend on the length of its fault; see crashtable.Run.Succeeded.
 func (j *judge) beginCheckup(now crashtable.Moment) {
 	recent := func(h crashtable.Hit) bool { return now.Time <= max(h.End, h.At+j.Recovery) }
-	if j.checkup == 0 && len(j.turns) >= j.scene.turns && !slices.ContainsFunc(j.run.Hits(), recent) {
-		j.checkup = now.Time
+	if j.run.Checkup.Time == 0 && len(j.turns) >= j.scene.turns && !slices.ContainsFunc(j.run.Hits(), recent) {
+		j.run.Checkup = now
 	}
 }
 
@@ -23,18 +23,21 @@ func (j *judge) beginCheckup(now crashtable.Moment) {
 func (j *judge) owed() []string { return slices.DeleteFunc(j.run.LiveWorkers(), j.hasPassed) }
 
 func (j *judge) hasPassed(process string) bool {
-	return j.checkup > 0 && slices.ContainsFunc(j.turns, func(t *turn) bool { return t.Process == process && t.entered.Time > j.checkup })
+	return j.run.Checkup.Time > 0 && slices.ContainsFunc(j.turns, func(t *turn) bool { return t.Process == process && t.entered.Time > j.run.Checkup.Time })
 }
 
 // abstains reports whether a process stops asking. A long hold needs its rivals.
 func (j *judge) abstains(process string) bool {
+	if j.scene.alone && len(j.turns) < j.scene.turns && len(j.run.Hits()) == 0 {
+		return process != contenders[0]
+	}
 	return j.hasPassed(process) && !slices.ContainsFunc(j.holders(), func(t *turn) bool { return t.takes > shortHold })
 }
 
 // holdInScene returns how long a new holder stays. In the checkup, a process that a fault has hit
 // shows that it still renews its lease.
 func (j *judge) holdInScene(t *turn) time.Duration {
-	if j.checkup > 0 && !j.hasPassed(t.Process) && j.run.Disturbed(t.Actor, j.checkup) {
+	if j.run.Checkup.Time > 0 && !j.hasPassed(t.Process) && j.run.Disturbed(t.Actor, j.run.Checkup.Time) {
 		return j.longestHold()
 	}
 	takes := shortHold

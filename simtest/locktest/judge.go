@@ -35,8 +35,6 @@ type judge struct {
 	scene *scene
 	asks  []*turn
 	turns []*turn // those that have got the lock, in order
-	// checkup is when that began, or 0.
-	checkup time.Duration
 	// free is when the last holder left.
 	free     time.Duration
 	finished bool
@@ -57,7 +55,7 @@ func (j *judge) entered(t *turn, token int64, now crashtable.Moment) time.Durati
 	t.token = token
 	t.holds = true
 	t.grantedAfter = j.lastHeld(t)
-	t.late = j.run.Delayed(t.Process, now.Time) && j.mayBeCutOff(t)
+	t.late = j.run.Delayed(t.Process, now.Time) && j.mayBeCutOff(t) && !j.isBrieflyDelayed()
 	t.takes = j.holdOf(t)
 	j.checkToken(t)
 	j.run.Succeeded(t.Process, now.Time)
@@ -134,7 +132,7 @@ func (j *judge) step(now crashtable.Moment) bool {
 	j.checkHolders(now)
 	if j.inScene() {
 		j.beginCheckup(now)
-		j.finished = j.checkup > 0 && len(j.owed()) == 0 && len(j.holders()) == 0
+		j.finished = j.run.Checkup.Time > 0 && len(j.owed()) == 0 && len(j.holders()) == 0
 	} else {
 		j.finished = len(j.turns) >= j.scene.turns && j.turnsSince(j.run.Calm()) >= 2
 	}
@@ -161,6 +159,14 @@ func (j *judge) mayBeCutOff(t *turn) bool {
 		harmless := slices.Contains(corrupting, h.Kind) || j.run.Tolerates(h) || t.isUnaffectedBy(h)
 		return reaches && h.ActiveSince(t.asked.Time) && !harmless
 	})
+}
+
+// isBrieflyDelayed reports whether the last fault of a scene is too short for a new lease to end
+// before its holder hears of it.
+func (j *judge) isBrieflyDelayed() bool {
+	hits := j.run.Hits()
+	last := hits[len(hits)-1]
+	return j.inScene() && !last.Lasting && !last.Hangs && last.Span < min(crashtable.BriefStall, j.longestHold())
 }
 
 // isUnaffectedBy reports whether a fault has hit a call that can have been neither the acquisition

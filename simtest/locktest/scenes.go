@@ -18,6 +18,7 @@ const (
 	releasing  = "during release"
 	atStartUp  = "at start-up"
 	givingUp   = "while giving up"
+	handingOn  = "within a process"
 	inLongHold = "in a long hold"
 )
 
@@ -40,7 +41,9 @@ type scene struct {
 	turns int
 	// impatient lists further goroutines.
 	impatient []impatient
-	spans     func(*judge) []crashtable.Span
+	// alone keeps the other processes away from the first one's turns, unless a fault fires.
+	alone bool
+	spans func(*judge) []crashtable.Span
 }
 
 // impatient is a goroutine that asks once, and gives up if it has to wait for too long.
@@ -67,7 +70,7 @@ func (c Claims) scenes() []scene {
 	long.holds = []time.Duration{c.longestHold()}
 	scenes := []scene{newScene("turns", (*judge).turnSpans, acquiring, holding, releasing), long}
 	if c.SharedClient {
-		scenes = append(scenes, newScene("start-up", (*judge).startSpans, atStartUp), c.giveUp())
+		scenes = append(scenes, newScene("start-up", (*judge).startSpans, atStartUp), c.giveUp(), c.siblings())
 	}
 	if c.KeepsLock {
 		// An error of one renewal may have to add up over many before it costs the lease.
@@ -93,11 +96,23 @@ func (c Claims) giveUp() scene {
 	return s
 }
 
+// siblings has a goroutine that waits while another of its process renews the lock, and then
+// releases it. No rival asks, since its turn could wake a waiter that has missed the release.
+func (c Claims) siblings() scene {
+	hold := min(shortHold, c.longestHold())
+	s := newScene("siblings", (*judge).siblingSpans, handingOn)
+	s.firstTries = []time.Duration{stagger + hold/4, stagger, stagger}
+	s.impatient = []impatient{{contenders[0], stagger, hold / 2}}
+	s.holds = []time.Duration{c.longestHold()}
+	s.alone = true
+	return s
+}
+
 // subject describes the table of the scenes.
 func (c Claims) subject(scenes []scene) crashtable.Subject {
 	subject := crashtable.Subject{
 		Title: "lock", Guarantees: c.guarantees(), Recovery: c.Recovery, CallTimeout: c.CallTimeout, Latency: c.latency(),
-		Workers: contenders, Helpers: []string{observer},
+		Workers: contenders, Helpers: []string{observer}, CrashIn: holding,
 	}
 	for _, s := range scenes {
 		subject.Scenes = append(subject.Scenes, s.Scene)
@@ -142,6 +157,20 @@ func (j *judge) giveUpSpans() []crashtable.Span {
 	if i := slices.IndexFunc(j.asks, func(t *turn) bool { return t.gaveUp.Event != 0 && t.Process != first.Process }); i >= 0 {
 		t := j.asks[i]
 		spans = append(spans, span(givingUp, crashtable.Leading, t, t.asked, t.gaveUp), span(givingUp, crashtable.Trailing, t, t.gaveUp, t.returned))
+	}
+	return spans
+}
+
+// siblingSpans has the release of the first goroutine, and the calls by which the second follows.
+func (j *judge) siblingSpans() []crashtable.Span {
+	first := j.turns[0]
+	spans := []crashtable.Span{span(handingOn, crashtable.Trailing, first, first.left, first.returned)}
+	if len(j.turns) > 1 {
+		second := j.turns[1]
+		spans = append(spans, span(handingOn, crashtable.Leading, second, first.left, second.entered))
+	}
+	for i := range spans {
+		spans[i].Effort = crashtable.FewCalls
 	}
 	return spans
 }

@@ -20,6 +20,7 @@ import (
 const (
 	triesShareToken bug = "uses one token for all tries, and releases after each that fails"
 	gateStaysShut   bug = "keeps the gate of its process if a waiter gives up"
+	missesRelease   bug = "wakes a waiter at the gate only if that has waited for less than 5 s"
 	renewalDrifts   bug = "renews by a period, but waits for that period after each reply"
 	waitsForEver    bug = "has no timeout"
 	givesUpForGood  bug = "stops trying after an error"
@@ -72,9 +73,15 @@ func pause(ctx context.Context, d time.Duration) (completed bool) {
 }
 
 func (l *gated) hold(ctx context.Context, work locktest.Work) error {
+	arrived := time.Now()
 	select {
 	case l.gate <- struct{}{}:
 	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if l.bug == missesRelease && time.Since(arrived) > 5*time.Second {
+		<-l.gate
+		<-ctx.Done()
 		return ctx.Err()
 	}
 	token, expires, ok := l.acquire(ctx)
@@ -174,6 +181,7 @@ func TestEachSceneFindsItsBug(t *testing.T) {
 	}{
 		{triesShareToken, onlyRecovery, locktest.OneHolder, "during acquire", "stalled call", "OVERLAP"},
 		{gateStaysShut, shares, locktest.BecomesFree, "while giving up", "no fault", "HALTED"},
+		{missesRelease, shares, locktest.BecomesFree, "within a process", "no fault", "HALTED"},
 		{givesUpForGood, shares, locktest.BecomesFree, "during acquire", "lost request", "HALTED"},
 		{opensOnce, shares, locktest.BecomesFree, "at start-up", "lost request", "HALTED"},
 		{renewalDrifts, keeps, locktest.KeepsLock, "in a long hold", "latency", "EVICTED"},

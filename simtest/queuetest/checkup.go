@@ -17,7 +17,6 @@ import (
 const spareJobs = 2
 
 type checkup struct {
-	began  crashtable.Moment
 	rounds int
 	// jobs are those of the current round. spares counts the ones that were added to it.
 	jobs   []*job
@@ -50,8 +49,8 @@ func (j *judge) slots() int { return max(1, j.Slots) }
 func (j *judge) nextRound(now crashtable.Moment) (done bool) {
 	c := &j.checkup
 	live := j.run.LiveWorkers()
-	if c.began.Event == 0 {
-		c.began = now
+	if j.run.Checkup.Event == 0 {
+		j.run.Checkup = now
 	}
 	switch missing, ok := j.missingFromSequence(); {
 	case ok:
@@ -135,7 +134,7 @@ func (j *judge) leastProven(live []string) string {
 
 // wasHit reports whether a fault may have left a trace in the current incarnation of a worker.
 func (j *judge) wasHit(worker string) bool {
-	return j.run.Disturbed(j.run.Current(worker), j.checkup.began.Time)
+	return j.run.Disturbed(j.run.Current(worker), j.run.Checkup.Time)
 }
 
 // thorough returns a job that needs a worker's background work too: a retry, and renewals.

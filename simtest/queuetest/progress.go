@@ -185,7 +185,7 @@ func (j *judge) goOn(now crashtable.Moment) (done bool) {
 	switch {
 	case now.Time < max(startUp, j.active+gap):
 		return false
-	case j.checkup.began.Event != 0:
+	case j.run.Checkup.Event != 0:
 		return j.nextRound(now)
 	case j.scene == nil:
 		return j.releaseNext(now)

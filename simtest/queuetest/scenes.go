@@ -124,7 +124,7 @@ func startUpScene() scene {
 func (c Claims) subject(scenes []scene) crashtable.Subject {
 	subject := crashtable.Subject{
 		Title: "job queue", Guarantees: c.guarantees(), Recovery: c.Recovery, CallTimeout: c.CallTimeout, Latency: c.latency(),
-		Workers: workers, Helpers: []string{producer, observer},
+		Workers: workers, Helpers: []string{producer, observer}, CrashIn: inHandler,
 	}
 	for _, s := range scenes {
 		subject.Scenes = append(subject.Scenes, s.Scene)

@@ -13,7 +13,7 @@ func span(window string, shape crashtable.Shape, process string, from, to crasht
 }
 
 func (j *judge) spans() []crashtable.Span {
-	return append(j.scene.spans(j), span("", crashtable.Idle, "", j.idle, j.checkup.began))
+	return append(j.scene.spans(j), span("", crashtable.Idle, "", j.idle, j.run.Checkup))
 }
 
 // jobSpans follows the one job of a scene. Of several attempts, the first and the last differ most:

@@ -58,7 +58,7 @@ func TestVerdictShowsWhatTheFaultAdds(t *testing.T) {
 
 func TestCellHasThePlanOfItsWorstRun(t *testing.T) {
 	trial := func(span time.Duration) Trial {
-		return Trial{"backlog", faults.Fault{Kind: faults.Freeze, Process: "w", Point: "time.1s", Position: faults.Before, Occurrence: 1, Span: span}}
+		return Trial{Scene: "backlog", Fault: faults.Fault{Kind: faults.Freeze, Process: "w", Point: "time.1s", Position: faults.Before, Occurrence: 1, Span: span}}
 	}
 	var cell Cell
 	Fill(&cell, []Verdict{
@@ -135,7 +135,7 @@ func plan(permits func(faults.Fault, search.Site) bool, baselines ...Baseline) (
 	for _, b := range baselines {
 		subject.Scenes = append(subject.Scenes, b.Scene)
 	}
-	return Plans(subject, Scope{Permits: permits, ClockSkew: time.Minute}, baselines)
+	return Plans(subject, Scope{Permits: permits, ClockSkew: time.Minute}, baselines, Recovery{})
 }
 
 func permitAll(faults.Fault, search.Site) bool { return true }

@@ -15,8 +15,12 @@ import (
 const justAfter = 10 * time.Millisecond
 
 // Succeeded says that a process has got a job or the lock. A request of its own that is still on
-// its way may undo that, if the server cannot tell the two tries apart.
+// its way may undo that, if the server cannot tell the two tries apart. So may the write of a
+// recovery that a fault has held up, since another process has recovered the work meanwhile.
 func (r *Run) Succeeded(process string, now time.Duration) {
+	if hits := r.Hits(); len(hits) == 2 {
+		r.TakenOver(hits[1].Process, now)
+	}
 	for _, hit := range r.Hits() {
 		inFlight := hit.Hangs || now < hit.End
 		if hit.Process == process && r.IsStraggler(hit) && inFlight && now-hit.At+justAfter < r.Recovery {

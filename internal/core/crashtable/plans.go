@@ -60,14 +60,27 @@ const (
 type Trial struct {
 	Scene string
 	Fault faults.Fault
+	// After is the crash whose recovery Fault hits. It is zero in the other rows.
+	After faults.Fault
 }
 
 // Plan returns the plan of the trial's run.
 func (t Trial) Plan() faults.Plan {
-	if t.Fault.Kind == "" {
-		return faults.Plan{Scene: t.Scene}
+	plan := faults.Plan{Scene: t.Scene}
+	for _, fault := range []faults.Fault{t.After, t.Fault} {
+		if fault.Kind != "" {
+			plan.Faults = append(plan.Faults, fault)
+		}
 	}
-	return faults.Plan{Scene: t.Scene, Faults: []faults.Fault{t.Fault}}
+	return plan
+}
+
+// TrialOf is the inverse of Trial.Plan, for a plan that has a fault.
+func TrialOf(plan faults.Plan) Trial {
+	if len(plan.Faults) == 2 {
+		return Trial{Scene: plan.Scene, After: plan.Faults[0], Fault: plan.Faults[1]}
+	}
+	return Trial{Scene: plan.Scene, Fault: plan.Faults[0]}
 }
 
 // Plan is a trial, with the index of its cell. Several cells may share a trial.
@@ -99,14 +112,15 @@ type planner struct {
 	plans   []Plan
 	// begun has the windows that have had a span.
 	begun map[string]bool
-	// baseline and span are those whose plans are being added.
+	// baseline and span are those whose plans are being added, and after is their first fault.
 	baseline *Baseline
 	span     Span
+	after    faults.Fault
 }
 
 // Plans returns the empty table of a subject, and the plans that fill it. Those of the first column
 // have no fault: they are the baselines themselves.
-func Plans(subject *Subject, scope Scope, baselines []Baseline) (*Table, []Plan) {
+func Plans(subject *Subject, scope Scope, baselines []Baseline, recovery Recovery) (*Table, []Plan) {
 	p := &planner{Scope: scope, subject: subject, table: &Table{Title: subject.Title}, begun: map[string]bool{}}
 	for _, window := range subject.windows() {
 		for _, column := range subject.columns() {
@@ -128,6 +142,9 @@ func Plans(subject *Subject, scope Scope, baselines []Baseline) (*Table, []Plan)
 				p.inSpan(chooser.choose(span, calls[i]), calls[i])
 			}
 		}
+	}
+	if subject.CrashIn != "" {
+		p.inRecovery(recovery, slices.Concat(calls...))
 	}
 	return p.table, p.plans
 }
@@ -211,7 +228,7 @@ func (p *planner) add(column string, s search.Site, kind faults.Kind, position f
 func (p *planner) addFault(column string, s search.Site, fault faults.Fault) {
 	i := p.table.index(p.span.Window, column)
 	cell := &p.table.Cells[i]
-	switch plan := (Plan{Trial{p.baseline.Name, fault}, i}); {
+	switch plan := (Plan{Trial{Scene: p.baseline.Name, Fault: fault, After: p.after}, i}); {
 	case !p.Permits(fault, s):
 		cell.Excluded = true
 	case !slices.Contains(p.plans, plan):

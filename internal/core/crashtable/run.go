@@ -46,6 +46,8 @@ type Run struct {
 	Recovered time.Duration
 	// Finished says that the judge has seen the whole run, which no violation or limit has ended.
 	Finished bool
+	// Checkup is when the judge has begun its final check, which assumes that no fault follows.
+	Checkup Moment
 
 	world    *world.World
 	start    time.Time
@@ -163,7 +165,7 @@ func Sleep(ctx context.Context, d time.Duration) error {
 
 // Add records a harm, unless the run has the same already.
 func (r *Run) Add(harm Harm) {
-	if r.ExcusesAll() {
+	if r.HangsWithoutTimeout() {
 		harm.Invariant = ""
 	}
 	same := func(h Harm) bool {
@@ -182,9 +184,9 @@ func (r *Run) AddForeign(invariant, what string) {
 	}
 }
 
-// ExcusesAll reports whether a call hangs for ever, and no timeout is claimed. The subject has
-// guaranteed nothing for that case.
-func (r *Run) ExcusesAll() bool { return r.CallTimeout == 0 && r.hangs() }
+// HangsWithoutTimeout reports whether a call hangs for ever, and no timeout is claimed. The claims
+// guarantee nothing for that case.
+func (r *Run) HangsWithoutTimeout() bool { return r.CallTimeout == 0 && r.hangs() }
 
 // TakeViolations returns the harms since the last call that break a claim.
 func (r *Run) TakeViolations() []Harm {
@@ -251,7 +253,7 @@ func (r *Run) IsPatient() bool { return r.patience > 0 }
 // IsOverdue is IsQuiet for a deadline whose miss is harm. A longer second run extends it. So does a
 // call that hangs, since the subject may have a timeout that it does not claim.
 func (r *Run) IsOverdue(since, now time.Duration) bool {
-	if r.ExcusesAll() && !r.IsQuiet(r.Calm()+r.outage(), now) {
+	if r.HangsWithoutTimeout() && !r.IsQuiet(r.Calm()+r.outage(), now) {
 		return false
 	}
 	return r.IsQuiet(since, now-r.patience)

@@ -12,6 +12,9 @@ type Subject struct {
 	Title string
 	// Scenes lists the workloads of the table.
 	Scenes []Scene
+	// CrashIn names a window with a During span. If it is set, the table has a last row whose
+	// faults hit the recovery from a crash in that window.
+	CrashIn string
 	// Guarantees lists what the user has claimed.
 	Guarantees []Guarantee
 	// Recovery is the claimed time to recover. Faults outlast it.
@@ -48,6 +51,9 @@ func (s *Subject) windows() []string {
 				windows = append(windows, window)
 			}
 		}
+	}
+	if s.CrashIn != "" {
+		windows = append(windows, duringRecovery)
 	}
 	return windows
 }

@@ -10,7 +10,7 @@ import (
 // AddScene returns the sites of the fault-free run of a scene. It also notes their call sites, so
 // that the faults of the scene's plans count in Covered.
 func (x *Searcher) AddScene(scene string, j *journal.Journal, survey *Survey) []Site {
-	sites := survey.sites(j)
+	sites := survey.Sites(j)
 	for _, s := range sites {
 		if s.Call {
 			x.Covered.atVisit[sceneVisit{scene, s.Visit}] = callSiteOf(s).inAnyProcess()

@@ -80,7 +80,7 @@ type Result struct {
 // Begin enumerates the faults.
 func (x *Searcher) Begin() {
 	x.Tried, x.baselineVisits, x.reported = map[faults.Kind]int{}, map[Visit]int{}, time.Now()
-	x.sites, x.phases = x.Survey.sites(x.Baseline), PhasesOf(x.Baseline, x.Ready)
+	x.sites, x.phases = x.Survey.Sites(x.Baseline), PhasesOf(x.Baseline, x.Ready)
 	for _, s := range x.sites {
 		x.baselineVisits[Visit{Process: s.Process, Point: s.Point}]++
 	}

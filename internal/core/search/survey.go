@@ -109,8 +109,8 @@ func (s *Survey) pausable(wanted func(Site) bool) []Site {
 	return append(own, evenly(library, 1+len(own)/7)...)
 }
 
-// sites lists every site of the surveyed run.
-func (s *Survey) sites(j *journal.Journal) []Site {
+// Sites lists every site of the surveyed run.
+func (s *Survey) Sites(j *journal.Journal) []Site {
 	all := ProcessSites(j)
 	for i, site := range all {
 		if site.Call {
