@@ -151,3 +151,19 @@ func TestAGRPCErrorComesBeforeOrAfterTheEffect(t *testing.T) {
 		}
 	}
 }
+
+var errNoAccount = status.Error(codes.NotFound, "no such account")
+
+func TestIsolatedProcessesShareASentinelErrorOfGRPC(t *testing.T) {
+	simtest.Check(t, simtest.Options{Isolate: true, Plan: "\n"}, func(w *simtest.World) {
+		for _, name := range []string{"first", "second"} {
+			w.Client(name, func(context.Context, *simtest.Process) error {
+				received := status.ErrorProto(status.Convert(errNoAccount).Proto()) // as a server and its client do
+				if !errors.Is(received, errNoAccount) {
+					t.Errorf("%s has received %v", name, received)
+				}
+				return nil
+			})
+		}
+	})
+}
