@@ -12,6 +12,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 const delivered = "every message is delivered"
@@ -137,6 +138,9 @@ func TestThePrintedAcceptLineCoversItsFindingAndNoOther(t *testing.T) {
 	test := &logRecorder{TB: t}
 	Check(test, Options{KeepGoing: true, Runs: NoRuns}, payments("charge-1", "charge-2"))
 	printed := Finding{Invariant: "no money moves twice", Subject: "charge-*", Replica: "billing", Reason: "known"}
+	if simos.Available() { // only there does a tally know the call behind an effect
+		printed.Window = "inside"
+	}
 	if text := test.errors.String(); strings.Count(text, "\naccept ") != 1 || !strings.Contains(text, "{{"+printed.String()+", Reason: ") {
 		t.Fatalf("want only %s in:\n%s", printed, text)
 	}

@@ -3,6 +3,7 @@ package overlay
 import (
 	"errors"
 	"io/fs"
+	"path"
 	"strings"
 	"testing"
 )
@@ -11,9 +12,9 @@ func TestTheLowestAndNewestLibrariesTakeTheirPatches(t *testing.T) {
 	t.Chdir("../../../..")
 	for modfile, mayLackFiles := range map[string]bool{"go.mod": true, ".ci/newest.mod": false} {
 		for _, l := range libraries {
-			inside := l.module // a package, because listing one downloads its module
+			inside := path.Join(l.module, path.Dir(l.file)) // a package, because listing one downloads its module
 			if strings.HasPrefix(l.module, driverV1) {
-				inside += "/bson"
+				inside = l.module + "/bson"
 			}
 			root, err := goOutput("list", "-modfile="+modfile, "-find", "-f", "{{.Module.Dir}}", inside)
 			must(t, err)
