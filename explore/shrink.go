@@ -3,7 +3,10 @@ package explore
 import (
 	"iter"
 	"slices"
+	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -25,12 +28,14 @@ func (f *Failure) Shrink() *Failure { return FailureOf(f.Core().Shrink()) }
 
 // ShrinkEach shrinks the first failure of each invariant, on all cores.
 func ShrinkEach(failures []Failure) []*Failure {
-	first := PerProperty(failures)
-	smallest := make([]*Failure, len(first))
-	_ = Each(len(first), func(i int) error {
-		smallest[i] = first[i].Shrink()
-		return nil
-	})
+	var first []finding.Failure
+	for _, failure := range PerProperty(failures) {
+		first = append(first, *failure.Core())
+	}
+	smallest := []*Failure{}
+	for _, f := range runner.ShrinkAll(first, 0, func(f *finding.Failure, _ time.Duration) *finding.Failure { return f.Shrink() }) {
+		smallest = append(smallest, FailureOf(f))
+	}
 	return smallest
 }
 

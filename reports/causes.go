@@ -1,6 +1,6 @@
 package reports
 
-// The causes and the margins that simrun stress finds. Every format puts the causes first.
+// The causes of failures, and the margins that simrun stress finds.
 
 import (
 	"cmp"
@@ -22,7 +22,8 @@ type Cause struct {
 	Evidence string `json:"evidence,omitempty"`
 	// Failures has a line for each test that shows the cause.
 	Failures []string `json:"failures"`
-	// Story is the message, the switches and the timeline of one failure, as multi-line text.
+	// Story is the message, the switches and the timeline of one failure, as multi-line text. It is
+	// empty if each violation has its own.
 	Story string `json:"story"`
 	// Confirmation says what the stock runtime has shown.
 	Confirmation string `json:"confirmation,omitempty"`
@@ -56,6 +57,13 @@ func causesOf(results []Result) []Cause {
 	slices.SortStableFunc(all, func(a, b Cause) int { return cmp.Compare(a.Rank, b.Rank) })
 	return all
 }
+
+// toldCauses returns those that have a story, which a format shows in place of their violations.
+func toldCauses(results []Result) []Cause {
+	return slices.DeleteFunc(causesOf(results), func(c Cause) bool { return c.Story == "" })
+}
+
+func (v *Violation) isToldByCause() bool { return v.Cause > 0 && v.causeTitle == "" }
 
 // marginRow is a margin with the name of its result.
 type marginRow struct {

@@ -36,7 +36,7 @@ func TestJUnitAndCSVShowWhatWasNotChecked(t *testing.T) {
 			t.Errorf("JUnit skips %d with %q, want %q", suite.Skipped, skipped, c.skipped)
 		}
 		var out strings.Builder
-		if err := writeCSV(&out, []Result{result}); err != nil {
+		if err := filtered(writeCSV)(&out, []Result{result}); err != nil {
 			t.Fatal(err)
 		}
 		rows, err := csv.NewReader(strings.NewReader(out.String())).ReadAll()
@@ -61,7 +61,7 @@ func TestMergedResultsAndSummariesShowWhatWasNotChecked(t *testing.T) {
 	if c := all.Checks; c[0].Runs != nil || *c[1].Runs != (explore.RunCount{Exercised: 2}) || *c[2].Runs != (explore.RunCount{Excused: 1}) {
 		t.Errorf("got %v, %v and %v", c[0].Runs, c[1].Runs, c[2].Runs)
 	}
-	for _, write := range []func(io.Writer, []Result) error{writeMarkdown, writeOverview} {
+	for _, write := range []func(io.Writer, []Result) error{filtered(writeMarkdown), filtered(writeOverview)} {
 		var out strings.Builder
 		if err := write(&out, []Result{all}); err != nil || !strings.Contains(out.String(), "Not exercised, or always excused: I6.") {
 			t.Errorf("%v\n%s", err, out.String())

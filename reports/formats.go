@@ -61,13 +61,23 @@ type jsonResult struct {
 	Result
 }
 
-func writeJSON(out io.Writer, results []Result) error {
+type jsonNote struct {
+	Kind string `json:"kind"`
+	Name string `json:"name"`
+	Note string `json:"note"`
+}
+
+func writeJSON(out io.Writer, all report) error {
 	document := struct {
 		Version int            `json:"version"`
 		Totals  map[Status]int `json:"totals"`
 		Results []jsonResult   `json:"results"`
-	}{jsonVersion, map[Status]int{Holds: 0, Violated: 0, Skipped: 0}, []jsonResult{}}
-	for _, result := range results {
+		Notes   []jsonNote     `json:"notes,omitempty"`
+	}{Version: jsonVersion, Totals: map[Status]int{Holds: 0, Violated: 0, Skipped: 0}, Results: []jsonResult{}}
+	for _, note := range all.Notes {
+		document.Notes = append(document.Notes, jsonNote{note.Kind, note.Name, note.Note})
+	}
+	for _, result := range all.Results {
 		status := result.Status()
 		document.Totals[status]++
 		// Encode empty lists as [], not null.
@@ -87,7 +97,7 @@ func writeJSON(out io.Writer, results []Result) error {
 var formula = regexp.MustCompile(`^\s*[=+@-]`)
 
 // writeCSV writes a line for each check that holds, and for each violation.
-func writeCSV(out io.Writer, results []Result) error {
+func writeCSV(out io.Writer, all report) error {
 	w := csv.NewWriter(out)
 	// w.Error reports write errors at the end.
 	line := func(fields ...string) {
@@ -100,7 +110,7 @@ func writeCSV(out io.Writer, results []Result) error {
 	}
 	line("kind", "name", "runs", "failed", "check", "status", "step", "virtual_seconds", "what", "line", "reproduce",
 		"exercise")
-	for _, r := range results {
+	for _, r := range all.Results {
 		head := []string{r.Kind, r.Name, strconv.Itoa(r.Runs), strconv.Itoa(r.Failed)}
 		if len(r.Checks) == 0 || r.Skipped != "" {
 			line(append(head, "", string(r.Status()), "", "", r.Skipped, "", r.Reproduce, "")...)

@@ -19,6 +19,7 @@ type (
 		Name     string      `xml:"name,attr"`
 		Tests    int         `xml:"tests,attr"`
 		Failures int         `xml:"failures,attr"`
+		Errors   int         `xml:"errors,attr"` // required, although every problem is a failure
 		Skipped  int         `xml:"skipped,attr"`
 		Time     string      `xml:"time,attr,omitempty"`
 		Cases    []junitCase `xml:"testcase"`
@@ -39,10 +40,10 @@ type (
 
 // writeJUnit writes JUnit's XML: a suite for each result, and a test case for each of its checks.
 // An invariant that judged no case is skipped.
-func writeJUnit(out io.Writer, results []Result) error {
+func writeJUnit(out io.Writer, of report) error {
 	all := junitSuites{}
-	for i := range results {
-		suite := junitSuiteOf(&results[i])
+	for i := range of.Results {
+		suite := junitSuiteOf(&of.Results[i])
 		all.Tests += suite.Tests
 		all.Failures += suite.Failures
 		all.Suites = append(all.Suites, suite)

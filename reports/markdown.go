@@ -13,7 +13,8 @@ const maxMarkdownBytes = 400_000
 
 // writeMarkdown writes a summary in GitHub's Markdown: a table with violations first, then their
 // collapsed timelines.
-func writeMarkdown(out io.Writer, results []Result) error {
+func writeMarkdown(out io.Writer, all report) error {
+	results := all.Results
 	var b strings.Builder
 	counts := map[Status]int{}
 	for i := range results {
@@ -23,8 +24,11 @@ func writeMarkdown(out io.Writer, results []Result) error {
 	if unchecked := Unchecked(results...); unchecked != "" {
 		b.WriteString(unchecked + "\n\n")
 	}
+	for _, note := range all.Notes {
+		fmt.Fprintf(&b, "**%s**: %s\n\n", escapeCell(note.Name), escapeCell(note.Note))
+	}
 	omitted := 0
-	for _, cause := range causesOf(results) {
+	for _, cause := range toldCauses(results) {
 		if text := cause.markdown(); b.Len()+len(text) <= maxMarkdownBytes/2 {
 			b.WriteString(text)
 		} else {
@@ -128,7 +132,7 @@ func storiesOf(r *Result) (stories []string) {
 	for i := range r.Checks {
 		for j := range r.Checks[i].Violations {
 			violation := &r.Checks[i].Violations[j]
-			if violation.Cause > 0 {
+			if violation.isToldByCause() {
 				continue // its cause has the story
 			}
 			if violation.Story != "" && violation.Story == previous {

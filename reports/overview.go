@@ -20,7 +20,7 @@ type overview struct {
 	Causes            []Cause
 	Margins           []marginRow
 	Groups            []violationGroup
-	Results           []Result
+	Results, Notes    []Result
 	Kinds             []kindOfResults
 	Skipped           []Result
 
@@ -70,21 +70,26 @@ type violationGroup struct {
 	Name             string // of the result
 }
 
-func overviewOf(results []Result) *overview {
-	o := &overview{Results: results, Status: Holds, Causes: causesOf(results), Margins: marginsOf(results)}
+func overviewOf(all report) *overview {
+	results := all.Results
+	o := &overview{Results: results, Notes: all.Notes, Status: Holds, Causes: toldCauses(results), Margins: marginsOf(results)}
 	counts := map[Status]int{}
 	failed := 0
+	violated := map[string]bool{} // the checks
 	for i := range results {
 		counts[results[i].Status()]++
 		o.count(&results[i])
 		o.Runs, failed = o.Runs+results[i].Runs, failed+results[i].Failed
 		for _, check := range results[i].Checks {
-			if len(check.Violations) > 0 && check.Violations[0].Cause == 0 {
-				o.add(check, results[i].Name)
+			for _, v := range check.Violations {
+				if !v.isToldByCause() {
+					o.add(check, v, results[i].Name)
+					violated[check.Label()] = true
+				}
 			}
 		}
 	}
-	failures := len(o.Groups)
+	failures := len(violated)
 	o.mergeByRun()
 	what := page.Plural(len(results), "result")
 	if o.Runs > 0 {
@@ -123,23 +128,29 @@ func withoutLocation(v *Violation) string {
 // shorten truncates the IDs in a text.
 func shorten(text string) string { return (&names{}).Abbreviate(text) }
 
-// add merges a check's violations into its group.
-func (o *overview) add(check Check, name string) {
-	i := slices.IndexFunc(o.Groups, func(g violationGroup) bool { return g.Title == check.Label() })
+// add merges a violation into the group of its check. A test has a group for each invariant.
+func (o *overview) add(check Check, v Violation, name string) {
+	isOwn := func(g violationGroup) bool { return g.Title == check.Label() && g.Violation.Invariant == v.Invariant }
+	i := slices.IndexFunc(o.Groups, isOwn)
 	if i < 0 {
+		i = len(o.Groups)
 		o.Groups = append(o.Groups, violationGroup{
-			Title: check.Label(), First: check.Label(), Statement: check.Statement, Violation: check.Violations[0],
-			Name: name,
+			Title: check.Label(), First: check.Label(), Statement: check.Statement, Violation: v, Name: name,
 		})
-		i = len(o.Groups) - 1
 	}
-	o.Groups[i].Times += len(check.Violations)
-	for _, v := range check.Violations {
-		if len(v.Plan) < len(o.Groups[i].Violation.Plan) {
-			o.Groups[i].Violation, o.Groups[i].Name = v, name
-		}
+	group := &o.Groups[i]
+	group.Times++
+	if len(v.Plan) < len(group.Violation.Plan) {
+		group.Violation = v
+		group.Name = name
 	}
 }
+
+// Cause is the title of the cause of the group's example, or "".
+func (g violationGroup) Cause() string { return g.Violation.causeTitle }
+
+// Location is the line of the group's example to look at first, or nil.
+func (g violationGroup) Location() *Location { return g.Violation.location() }
 
 // mergeByRun merges the groups whose example is the same run.
 func (o *overview) mergeByRun() {
@@ -165,4 +176,4 @@ func (o *overview) write(out io.Writer) error {
 var sweepTemplate string
 
 // writeOverview writes a page about all results.
-func writeOverview(out io.Writer, results []Result) error { return overviewOf(results).write(out) }
+func writeOverview(out io.Writer, all report) error { return overviewOf(all).write(out) }

@@ -1,13 +1,16 @@
 package reports
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/page"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -26,6 +29,9 @@ type Result struct {
 	Took time.Duration `json:"took,omitempty"`
 	// Note says what a reader must know, such as that a limit cut a search short.
 	Note string `json:"note,omitempty"`
+	// OnlyNote says that the result has nothing but its note, which concerns a whole search. No
+	// format counts it, or lists it among the results.
+	OnlyNote bool `json:"-"`
 	// Skipped says why nothing was checked. A skipped result does not count as one that holds.
 	Skipped string `json:"skipped,omitempty"`
 	// Checks lists what was checked. A result without any holds, unless it was skipped.
@@ -34,7 +40,8 @@ type Result struct {
 	Reproduce string `json:"reproduce,omitempty"`
 	// Page is the file of its own page, if there is one beside the results.
 	Page string `json:"page,omitempty"`
-	// Causes lists the causes of which the result is the best example. Only stress sets it.
+	// Causes lists the causes of which the result is the best example. A format adds those
+	// of the violations that have none yet.
 	Causes []Cause `json:"causes,omitempty"`
 	// Margins lists the lines that fail only on a slow machine. Only stress sets it.
 	Margins []Margin `json:"margins,omitempty"`
@@ -58,6 +65,14 @@ type Check struct {
 // Violation is one failure of a check, with the context needed to understand it.
 type Violation struct {
 	What string `json:"what"`
+	// Test, Invariant, Message, Seed and Locations are set for the failure of a simulated run. Test
+	// includes the subtest, and for the engine it names the run.
+	Test      string  `json:"test,omitempty"`
+	Invariant string  `json:"invariant,omitempty"`
+	Message   string  `json:"message,omitempty"`
+	Seed      *uint64 `json:"seed,omitempty"`
+	// Locations lists the lines to look at, the most telling first.
+	Locations []Location `json:"locations,omitempty"`
 	// Step and Time are the scheduler's step and the virtual time, of simulated runs.
 	Step int           `json:"step,omitempty"`
 	Time time.Duration `json:"time,omitempty"`
@@ -74,6 +89,13 @@ type Violation struct {
 	Page string `json:"page,omitempty"`
 	// Cause is the rank of its Cause, or zero if it has none.
 	Cause int `json:"cause,omitempty"`
+
+	// found is the cause in its record, or nil.
+	found *finding.Cause
+	// causeTitle is set if its cause has no story, so that a format shows the violation's own.
+	causeTitle string
+	// isWorded says that What is a whole sentence, which needs no step before it.
+	isWorded bool
 }
 
 // Turn is an event on the way to a violation.
@@ -136,12 +158,12 @@ func Checked(run *scenarios.Run, bug scenarios.Bug) Result {
 	if run.Scenario == nil {
 		result.Kind = "run"
 	}
-	reporter := violationReporter{run: run, bug: bug, reproduce: summary.Reproduce}
+	reporter := violationReporter{name: cmp.Or(result.Name, result.Kind), run: run, bug: bug, reproduce: summary.Reproduce}
 	if summary.Compared {
 		check := Check{Name: "as expected", Statement: "The run comes out as its scenario says.", Violations: []Violation{}}
 		for _, difference := range summary.Unexpected {
 			check.Violations = append(check.Violations, reporter.violation(properties.Violation{
-				Step: summary.Steps, Time: lastTime(run), What: difference,
+				Property: check.Name, Step: summary.Steps, Time: lastTime(run), What: difference,
 			}))
 		}
 		result.Checks = append(result.Checks, check)
@@ -190,13 +212,14 @@ func Searched(name string, runs, failed int, found []Found) Result {
 }
 
 func (f Found) describe() Violation {
-	reporter := violationReporter{run: f.Outcome.Run, subject: f.Subject, reproduce: f.Reproduce}
+	reporter := violationReporter{name: f.Name, run: f.Outcome.Run, subject: f.Subject, reproduce: f.Reproduce}
 	return reporter.violation(f.Violation)
 }
 
 // violationReporter adds context to the violations of one run. It computes what they share once, on
 // first use.
 type violationReporter struct {
+	name      string
 	run       *scenarios.Run
 	bug       scenarios.Bug
 	subject   explore.Subject // nil: the run's workload
@@ -216,10 +239,16 @@ func (t *violationReporter) violation(v properties.Violation) Violation {
 		t.callers = explore.CallersOf(t.subject, &explore.Outcome{Run: t.run})
 		t.buildTimeline()
 	}
-	return Violation{
-		What: v.What, Step: v.Step, Time: v.Time, Plan: planLines(t.run), Story: t.story, Lines: t.callers.At(v.Step),
-		Path: t.path(v), Reproduce: t.reproduce,
-	}
+	failure := explore.Failure{Outcome: &explore.Outcome{Run: t.run}, Violation: v}
+	record := runner.Explain(failure.Core()).Record
+	record.TestName = t.name
+	record.Issuers = t.callers.SourcesAt(v.Step)
+	record.Reproduce = t.reproduce
+	violation := ViolationOf(record, v.What, t.story)
+	violation.isWorded = false
+	violation.Lines = t.callers.At(v.Step)
+	violation.Path = t.path(v)
+	return violation
 }
 
 // buildTimeline describes every event of the run.
@@ -252,7 +281,7 @@ func (t *violationReporter) path(v properties.Violation) (turns []Turn) {
 
 // sentence says what is wrong, and where.
 func (v *Violation) sentence() string {
-	if v.Step == 0 {
+	if v.Step == 0 || v.isWorded {
 		return v.What
 	}
 	return fmt.Sprintf("at step %d (%v): %s", v.Step, v.Time, v.What)
@@ -264,6 +293,9 @@ func (v *Violation) details() string {
 	b.WriteString(v.sentence() + "\n")
 	if len(v.Lines) > 0 {
 		fmt.Fprintf(&b, "\nissued by %s:%d (%s)\n", v.Lines[0].File, v.Lines[0].Line, v.Lines[0].Function)
+	}
+	if v.causeTitle != "" {
+		fmt.Fprintf(&b, "\ncause     %s\n", v.causeTitle)
 	}
 	if len(v.Plan) > 0 {
 		fmt.Fprintf(&b, "\n%s\n", strings.Join(v.Plan, "\n"))

@@ -1,10 +1,12 @@
 package reports
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"io"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -46,6 +48,13 @@ type (
 		Stacks       []sarifStack      `json:"stacks,omitempty"`
 		Flows        []sarifFlow       `json:"codeFlows,omitempty"`
 		Fingerprints map[string]string `json:"partialFingerprints"`
+		Properties   sarifProperties   `json:"properties,omitzero"`
+	}
+	sarifProperties struct {
+		Invariant string   `json:"invariant,omitempty"`
+		Cause     string   `json:"cause,omitempty"`
+		Seed      *uint64  `json:"seed,omitempty"`
+		Plan      []string `json:"plan,omitempty"`
 	}
 	sarifMessage struct {
 		Text string `json:"text"`
@@ -94,19 +103,26 @@ const (
 	sarifSchema = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json"
 )
 
-// writeSARIF writes SARIF 2.1.0, which code scanning shows beside the source. A violation points at
-// the line that issued its step's command. Without such a line it points at go.mod, because GitHub
-// requires a location.
-func writeSARIF(out io.Writer, results []Result) error {
+// writeSARIF writes SARIF 2.1.0, which code scanning shows beside the source. A violation without
+// any line points at go.mod, because GitHub requires a location.
+func writeSARIF(out io.Writer, all report) error {
+	results := all.Results
 	run := sarifRun{
 		Tool:    sarifTool{sarifDriver{Name: "Fencepost", InformationURI: projectURL, Rules: []sarifRule{}}},
 		Results: []sarifResult{},
+	}
+	titles := map[int]string{} // by rank
+	for _, cause := range causesOf(results) {
+		titles[cause.Rank] = cause.Title
 	}
 	for i := range results {
 		for _, check := range results[i].Checks {
 			rule := run.rule(&check)
 			for j := range check.Violations {
-				run.Results = append(run.Results, sarifResultOf(&results[i], &check, &check.Violations[j], rule))
+				v := &check.Violations[j]
+				result := sarifResultOf(&results[i], &check, v, rule)
+				result.Properties = sarifProperties{Invariant: v.Invariant, Cause: titles[v.Cause], Seed: v.Seed, Plan: v.Plan}
+				run.Results = append(run.Results, result)
 			}
 		}
 	}
@@ -155,20 +171,20 @@ func sarifResultOf(r *Result, check *Check, v *Violation, rule int) sarifResult 
 	sum := sha256.Sum256([]byte(r.Kind + "\x00" + r.Name + "\x00" + check.Title() + "\x00" + lines[0].File + "\x00" + lines[0].Function))
 	result := sarifResult{
 		RuleID: check.rule(), RuleIndex: rule, Level: "error", Message: messageOf(text),
-		Locations:    []sarifLocation{locationOf(lines[0])},
+		Locations:    []sarifLocation{sarifLocationOf(*cmp.Or(v.location(), new(locationOf(lines[0]))))},
 		Fingerprints: map[string]string{"fencepost/v1": hex.EncodeToString(sum[:16])},
 	}
 	if len(lines) > 1 {
 		stack := sarifStack{Message: sarifMessage{"The caller."}}
 		for _, line := range lines {
-			stack.Frames = append(stack.Frames, sarifFrame{locationOf(line)})
+			stack.Frames = append(stack.Frames, sarifFrame{sarifLocationOf(locationOf(line))})
 		}
 		result.Stacks = []sarifStack{stack}
 	}
 	if len(v.Path) > 0 {
 		var thread sarifThread
 		for _, turn := range v.Path {
-			location := locationOf(turn.Line)
+			location := sarifLocationOf(locationOf(turn.Line))
 			location.Message = new(messageOf(turn.What))
 			thread.Locations = append(thread.Locations, sarifFrame{location})
 		}
@@ -177,8 +193,9 @@ func sarifResultOf(r *Result, check *Check, v *Violation, rule int) sarifResult 
 	return result
 }
 
-func locationOf(line explore.Line) sarifLocation {
-	location := sarifLocation{Physical: sarifPhysical{sarifArtifact{line.File, "%SRCROOT%"}, sarifRegion{line.Line}}}
+func sarifLocationOf(line Location) sarifLocation {
+	uri := url.URL{Path: line.File}
+	location := sarifLocation{Physical: sarifPhysical{sarifArtifact{uri.String(), "%SRCROOT%"}, sarifRegion{line.Line}}}
 	if line.Function != "" {
 		location.Logical = []sarifName{{line.Function}}
 	}

@@ -191,7 +191,7 @@ func link(results []Result, f Found, page string) {
 
 // overview builds the overview and writes the pages of the examples.
 func (s *Sweep) overview(folder string, results []Result) (*overview, error) {
-	o := overviewOf(inertResults(results))
+	o := overviewOf(reportOf(results))
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	if s.covered == nil {

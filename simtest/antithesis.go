@@ -72,7 +72,7 @@ func (r *sdkRun) count(call antithesis.Call) {
 	if a == nil {
 		a = &Assertion{Message: call.Message, Site: call.Site, Invariant: key.invariant}
 		if a.Site == "" {
-			a.Site, _ = simos.SDKCaller()
+			_, a.Site, _ = simos.SDKCaller()
 		}
 		if r.assertions == nil {
 			r.assertions = map[assertionKey]*Assertion{}
@@ -91,7 +91,7 @@ func (r *sdkRun) count(call antithesis.Call) {
 }
 
 func (w *World) sdkAssertionFailed(call antithesis.Call) {
-	site, stack := simos.SDKCaller()
+	at, site, stack := simos.SDKCaller()
 	site = cmp.Or(call.Site, site)
 	invariant := call.Message
 	if strings.TrimSpace(invariant) == "" {
@@ -106,7 +106,7 @@ func (w *World) sdkAssertionFailed(call antithesis.Call) {
 		what += ", with " + details
 	}
 	what += stack
-	v := finding.Violation{Property: invariant, What: what, Process: who, Site: site}
+	v := finding.Violation{Property: invariant, What: what, Process: who, Site: site, At: finding.LineAmong(site, at)}
 	if w.accepted.accepts(v) {
 		return
 	}

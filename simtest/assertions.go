@@ -83,9 +83,12 @@ func (w *World) assertionFailed(call hooks.SimTestCall) {
 	// Each line is an invariant of its own, so that shrinking keeps to it.
 	v := finding.Violation{Property: "the assertion at " + site, What: message, Process: (*Process)(nil).Name(), Site: site}
 	v.Assertion, v.Fatal, v.Bare = true, call.Fatal, call.Message == ""
+	frames := simos.Sources(simos.Callers(0))
+	v.At = finding.LineAmong(site, frames...)
 	if simos.InTest() {
 		v.Test = call.Test
-		v.Stack = fmt.Sprint(simos.Sources(simos.Callers(0)))
+		v.Stack = fmt.Sprint(frames)
+		v.Frames = &frames
 	}
 	if failing := w.core.Hooks.Failing; failing != nil {
 		failing(site)

@@ -14,14 +14,15 @@ import (
 )
 
 // printCauses fails the test once for each cause, and returns their ranked list.
-func (s *worldSearch) printCauses(records []runner.Record) string {
+func (s *worldSearch) printCauses(records []runner.Explained) string {
 	s.t.Helper()
 	groups := runner.ByCause(records)
 	check := s.check
 	var list string
 	for i, group := range groups {
 		var text strings.Builder
-		for k, record := range group {
+		for k := range group {
+			record := &group[k]
 			if k == 0 {
 				text.WriteString("violated: " + describeWith(record.Failure, record.Story))
 				text.WriteString(windowNote(record.Violation) + lateNote(record.Failure))
@@ -30,15 +31,16 @@ func (s *worldSearch) printCauses(records []runner.Record) string {
 				fmt.Fprintf(&text, "\nalso      the same cause violates %s\n", headlineOf(record.Violation.String()))
 			}
 			accept := ""
-			if searched, ok := record.Subject.(subject); ok && searched.options.KeepGoing && record.Outcome.Journal != nil {
+			if searched, ok := record.Failure.Subject.(subject); ok && searched.options.KeepGoing && record.Failure.Outcome.Journal != nil {
 				check.finding++
 				accept = acceptLine(record.Failure, searched.roles())
 			}
-			text.WriteString(check.replayLine(record.Failure) + accept + check.writeReport(record.Failure, record.Story, s.report.CrashTable))
-			text.WriteString(keptLine(s.t, record))
+			text.WriteString(check.replayLine(record) + accept + check.writeReport(record, s.report.CrashTable))
+			text.WriteString(keptLine(s.t, *record))
 		}
-		s.t.Error(text.String())
-		title, v := cmp.Or(group[0].Cause.Title, "no fault or named switch"), group[0].Violation
+		group[0].Text = text.String()
+		failWith(s.t, withIssuers(group[0]))
+		title, v := cmp.Or(group[0].Cause.Title, finding.NeedsNothing), group[0].Violation
 		list += "\n" + fitted(fmt.Sprintf("%2d. %s: violates %q: %s", i+1, title, v.PlainName(), v.Headline()))
 	}
 	if len(groups) < 2 {

@@ -42,15 +42,18 @@ func (s *worldSearch) runner() *runner.Runner {
 		fresh.Limit = func(runs int) time.Duration { return s.report.searched.replayLimit(runs) }
 		fresh.Passing = s.passing
 	}
-	return &runner.Runner{
+	r := &runner.Runner{
 		Search:       s,
 		Given:        s.options.Plan != "",
 		Plans:        runner.FolderOf(s.t.Name()),
 		ShrinkBudget: s.shrinkBudget,
 		Shrinking:    s.announceShrinking,
 		Fresh:        fresh,
-		Keep:         os.Getenv(keepVariable) != "",
 	}
+	if os.Getenv(keepVariable) != "" {
+		r.Keep = r.Plans
+	}
+	return r
 }
 
 // Try implements runner.Search.
@@ -135,7 +138,7 @@ func (s *worldSearch) print(result runner.Result, err error) {
 		return
 	}
 	report, options := s.report, s.report.searched.options
-	if slices.ContainsFunc(result.Records, func(r runner.Record) bool { return r.Unfinished }) {
+	if slices.ContainsFunc(result.Records, func(r runner.Explained) bool { return r.Unfinished }) {
 		options.progress("shrinking stopped early, so the plan may not be minimal; Options.Budget gives more time")
 	}
 	if result.NotReplayed != nil {

@@ -19,14 +19,15 @@ var reportDir = flag.String("simtest.report", os.Getenv("FENCEPOST_REPORT"), "wr
 
 // writeReport writes the HTML report of a failure if reports are enabled, and returns a line that
 // names the file.
-func (c checkID) writeReport(failure *finding.Failure, story finding.Story, table *CrashTable) string {
-	if *reportDir == "" || failure.Outcome.Journal == nil {
+func (c checkID) writeReport(record *runner.Explained, table *CrashTable) string {
+	if *reportDir == "" || record.Failure.Outcome.Journal == nil {
 		return ""
 	}
-	path := c.pagePath(failure.Violation.Property)
-	if err := c.writeFailurePage(path, failure, story, table); err != nil {
+	path := c.pagePath(record.Violation.Property)
+	if err := c.writeFailurePage(path, record.Failure, record.Story, table); err != nil {
 		return fmt.Sprintf("\nno report: %v\n", err)
 	}
+	record.PageFile = filepath.Base(path)
 	return fmt.Sprintf("\nreport    %s\n", path)
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -36,7 +36,7 @@ func TestAFailureNamesItsPage(t *testing.T) {
 	}
 	failure := report.Failures[0].Shrink()
 	failure.Outcome.Journal.Output = []journal.Output{{Before: 1, Process: 1, Text: "<b>dials mongodb://a:secret@db\n"}}
-	output := checkID{test: "TestOrders/one", number: 1}.writeReport(failure.Core(), finding.Story{}, nil)
+	output := checkID{test: "TestOrders/one", number: 1}.writeReport(new(runner.Explain(failure.Core())), nil)
 	path := strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(output), "report"))
 	if !strings.HasSuffix(path, "TestOrders-one-nothing-is-ordered.html") {
 		t.Errorf("got %q", output)

@@ -23,9 +23,9 @@ func (s *worldSearch) printKept(result runner.Result) (stale []string) {
 		if record.From.Moved != "" {
 			plan += " (" + record.From.Moved + ")"
 		}
-		t.Errorf("%s fails again: %s", plan,
-			describeWith(record.Failure, record.Story)+earlyEndNote(record.Failure)+
-				s.check.replayLine(record.Failure)+s.check.writeReport(record.Failure, record.Story, nil))
+		record.Text = plan + " fails again: " + describeWith(record.Failure, record.Story) + earlyEndNote(record.Failure)
+		record.Text += s.check.replayLine(&record) + s.check.writeReport(&record, nil)
+		failWith(t, withIssuers(record))
 	}
 	for _, plan := range result.Plans {
 		if plan.Moved != "" && !plan.Fails {
@@ -43,7 +43,7 @@ func (s *worldSearch) printKept(result runner.Result) (stale []string) {
 }
 
 // keptLine names the file in which the plan of a failure was saved.
-func keptLine(t testing.TB, record runner.Record) string {
+func keptLine(t testing.TB, record runner.Explained) string {
 	switch {
 	case record.KeepError != nil:
 		return fmt.Sprintf("\nnot kept: %v\n", record.KeepError)

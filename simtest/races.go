@@ -5,20 +5,20 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
-	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 )
 
 // noRace is an invariant of every world under -race.
-const noRace = runner.NoRace
+const noRace = finding.NoRace
 
 // collectRaces does not end the run. So its journal is the same as without -race, and a race that
 // is accepted hides nothing.
 func (w *World) collectRaces() {
 	for _, race := range w.stores.kernel.NewRaces() {
 		v := finding.Violation{Property: noRace, What: race.What, Process: race.Host, Site: race.Site, Step: w.core.Journal().Steps()}
+		v.At, v.Also = race.At, race.Also
 		v.InCode = !race.InTest
-		v.Time = race.At.Sub(w.start) // a goroutine may wake long before the next step
+		v.Time = race.Time.Sub(w.start) // a goroutine may wake long before the next step
 		v.Step = w.core.Journal().Events[eventBefore(w.core.Journal(), v)].Step
 		if !w.accepted.accepts(v) {
 			w.races = append(w.races, v)

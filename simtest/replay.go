@@ -111,12 +111,13 @@ func (c checkID) selected(t testing.TB) bool {
 	return c.number == *replayCheck
 }
 
-// replayLine returns the command that runs only the failure's plan, with this test's build flags.
-func (c checkID) replayLine(failure *finding.Failure) string {
-	return "\nreproduce " + c.replayCommand(failure, failure.Outcome.Plan) + "\n"
+// replayLine gives a record its command, and returns the line that shows it.
+func (c checkID) replayLine(record *runner.Explained) string {
+	record.Reproduce = c.replayCommand(record.Failure, record.Failure.Outcome.Plan)
+	return "\nreproduce " + record.Reproduce + "\n"
 }
 
-// replayCommand is replayLine for a form of the failure's plan, without the label.
+// replayCommand runs only a form of the failure's plan, with this test's build flags.
 func (c checkID) replayCommand(failure *finding.Failure, plan faults.Plan) string {
 	words := []string{"test", "."}
 	if info, known := debug.ReadBuildInfo(); known {

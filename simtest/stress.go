@@ -114,7 +114,8 @@ func printStress(t *testing.T, test func(*testing.T), result stress.Result) {
 		case f.Class == stress.Timing:
 			t.Logf("%s (%s): %s", f.Class, f.Condition(), reason)
 		default:
-			t.Error("violated: " + reason + "\n" + inert.Text(f.Details()) + "\n" + stressFooter(t, &f, i))
+			f.Text = "violated: " + reason + "\n" + inert.Text(f.Details()) + "\n" + stressFooter(t, &f, i)
+			failWith(t, f.Record)
 		}
 	}
 	switch {
@@ -142,6 +143,7 @@ func stressFooter(t *testing.T, f *stress.Finding, index int) string {
 		if err := writePage(path, f.Page); err != nil {
 			t.Error(err)
 		}
+		f.PageFile = filepath.Base(path)
 		text += "report    " + path + "\n"
 	}
 	if f.Kept != "" {

@@ -79,7 +79,7 @@ func (s *testSearch) runner() *runner.Runner {
 		}
 		return s.subject, &s.subject.seen.samples
 	}
-	return &runner.Runner{
+	r := &runner.Runner{
 		Search:       &s.Search,
 		Given:        s.Replay,
 		Plans:        runner.FolderOf(s.name()),
@@ -88,14 +88,17 @@ func (s *testSearch) runner() *runner.Runner {
 		Shrink:       s.Shrink,
 		Fresh:        fresh,
 		Counts:       func(f *finding.Failure) bool { return s.Line(f.Violation).Class == stress.Fails },
-		Keep:         s.Keep && !s.Replay && len(s.Together) == 0,
 	}
+	if s.Keep && !s.Replay && len(s.Together) == 0 {
+		r.Keep = r.Plans
+	}
+	return r
 }
 
 // provisional describes a failure that is neither shrunk nor explained.
 func (s *testSearch) provisional(f *finding.Failure) stress.Result {
-	found := stress.Finding{Class: stress.Fails, Violation: f.Violation, Seed: f.Outcome.Seed, Plan: f.Outcome.Plan.String()}
-	found.Unfinished = true
+	record := runner.Record{Violation: f.Violation, Seed: f.Outcome.Seed, Plan: f.Outcome.Plan.String(), Unfinished: true}
+	found := stress.Finding{Record: record, Class: stress.Fails}
 	found.Story.Random = true
 	found.Cause.Place = finding.InTest
 	s.addTests(&found, f)
@@ -214,27 +217,20 @@ func (s *testSearch) notes(ran runner.Result) []stress.Note {
 	return notes
 }
 
-func (s *testSearch) findingOf(record runner.Record) (found stress.Finding, err error) {
+func (s *testSearch) findingOf(record runner.Explained) (found stress.Finding, err error) {
 	line := s.Line(record.Violation)
 	found = stress.Finding{
-		Class:      line.Class,
-		Violation:  record.Violation,
-		Margin:     line.Margin,
-		Seed:       record.Outcome.Seed,
-		Plan:       record.Portable.String(),
-		Run:        line.FirstRun,
-		Unfinished: record.Unfinished,
-		Exact:      line.Exact,
-		Story:      record.Story,
-		Cause:      record.Cause,
-		Replay:     record.Replay,
-		Isolated:   isIsolated(record.Outcome),
-		Kept:       record.Kept,
+		Record:   record.Record,
+		Class:    line.Class,
+		Margin:   line.Margin,
+		Run:      line.FirstRun,
+		Exact:    line.Exact,
+		Isolated: isIsolated(record.Failure.Outcome),
 	}
 	if record.From != nil && s.Keep {
 		found.Kept = record.From.Path
 	}
-	if !stress.Pauses(record.Outcome.Plan) {
+	if !stress.Pauses(record.Failure.Outcome.Plan) {
 		found.Margin = 0 // that of its line only ranks a failure at a certain time of day
 	}
 	if line.Class == stress.Fails && line.Margin > 0 {
@@ -255,8 +251,10 @@ func (s *testSearch) findingOf(record runner.Record) (found stress.Finding, err 
 	return found, cmp.Or(err, record.KeepError)
 }
 
-// addTests names the tests of a failure in a process with several, in the order in which they ran.
+// addTests names the test of a failure, and in a process with several tests all of those, in the
+// order in which they ran.
 func (s *testSearch) addTests(found *stress.Finding, f *finding.Failure) {
+	found.TestName = cmp.Or(f.Violation.Test, s.name())
 	found.Tests = runner.TestsOf(f.Subject)
 	if len(found.Tests) == 0 || s.Shuffle == 0 {
 		return

@@ -275,8 +275,8 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 
 // The invariants of every world under the deterministic runtime.
 const (
-	noPanic    = "no process panics"
-	noDeadlock = "no process deadlocks"
+	noPanic    = finding.NoPanic
+	noDeadlock = finding.NoDeadlock
 )
 
 const misuseAdvice = "A package variable outlives crashes, and all runs share it. " +

@@ -5,7 +5,6 @@ package simtest
 import (
 	"errors"
 	"fmt"
-	"path"
 	"runtime"
 	"slices"
 	"strings"
@@ -54,12 +53,12 @@ func originOf(p *Process) origin {
 	return origin{p.Name(), pc[0]}
 }
 
-func (o origin) site() string {
+func (o origin) line() finding.Source {
 	if o.pc == 0 {
-		return ""
+		return finding.Source{}
 	}
 	frame, _ := runtime.CallersFrames([]uintptr{o.pc}).Next()
-	return fmt.Sprintf("%s:%d", path.Base(frame.File), frame.Line)
+	return simos.SourceOf(frame)
 }
 
 // violationsOf returns one violation for each subject that the error of a check names. Other joined
@@ -76,8 +75,8 @@ func (w *World) violationsOf(invariant string, err error) (all []finding.Violati
 		}
 	} else if identified {
 		all = append(all, finding.Violation{
-			Property: invariant, What: err.Error(), Process: b.process, Site: b.site(), Subject: b.subject,
-			Missing: b.missing, First: b.first,
+			Property: invariant, What: err.Error(), Process: b.process, Site: b.line().String(), At: b.line(),
+			Subject: b.subject, Missing: b.missing, First: b.first,
 		})
 	} else if err != nil {
 		all = append(all, finding.Violation{Property: invariant, What: err.Error()})
@@ -175,7 +174,12 @@ func (w *World) fail(property, what string) {
 // failInKernel raises a violation that the kernel is reporting.
 func (w *World) failInKernel(property, what string) {
 	at := w.stores.kernel.Culprit
-	v := finding.Violation{Property: property, What: what, Process: at.Host, Site: at.Site, Test: at.Test, InCode: !at.InTest, Caller: at.Caller}
+	v := finding.Violation{Property: property, What: what, Process: at.Host, Test: at.Test, InCode: !at.InTest, Caller: at.Caller}
+	v.At = at.At
+	v.Site = at.At.String()
+	if w.ofTest {
+		v.Frames = &at.Stack
+	}
 	v.Explicit = at.Explicit
 	v.ForTest = at.ForTest
 	v.BlocksCall = at.BlocksCall
@@ -197,5 +201,5 @@ const endedByViolation = journal.EndedByViolation
 func (w *World) serverPanicked(host string, value any, place string) {
 	site, _, _ := strings.Cut(place, " ")
 	what := fmt.Sprintf("the server %s panics: %v, at %s", host, value, place)
-	w.raise(finding.Violation{Property: "no server panics", What: what, Process: host, Site: site})
+	w.raise(finding.Violation{Property: "no server panics", What: what, Process: host, Site: site, At: finding.LineAmong(site)})
 }

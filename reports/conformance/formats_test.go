@@ -8,6 +8,7 @@ import (
 	"html"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -134,12 +135,35 @@ func TestSARIFIsValidAndPointsAtTheSource(t *testing.T) {
 	}
 }
 
+// fill sets every exported field, so that the schema has to know it.
+func fill(v reflect.Value) {
+	switch {
+	case !v.CanSet():
+	case v.Kind() == reflect.String:
+		v.SetString("text")
+	case v.Kind() == reflect.Bool:
+		v.SetBool(true)
+	case v.CanInt():
+		v.SetInt(1)
+	case v.Kind() == reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		fill(v.Index(0))
+	case v.Kind() == reflect.Struct:
+		for i := range v.NumField() {
+			fill(v.Field(i))
+		}
+	}
+}
+
 func TestJSONMatchesSchema(t *testing.T) {
+	var full, note reports.Result
+	fill(reflect.ValueOf(&full).Elem())
+	note, full.OnlyNote = full, false
 	schema, err := os.ReadFile("../../docs/results.schema.json")
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := formatted(t, "results.json", sampleResults(t))
+	text := formatted(t, "results.json", append(sampleResults(t), full, note))
 	validation, err := gojsonschema.Validate(gojsonschema.NewBytesLoader(schema), gojsonschema.NewBytesLoader(text))
 	if err != nil || !validation.Valid() {
 		t.Fatalf("%v, %v", validation, err)

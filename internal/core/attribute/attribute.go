@@ -20,6 +20,7 @@ const (
 	NeedsRace  Key = "fencepost.needs-race" // a kept plan of a data race, in a build without -race
 	Kept       Key = "fencepost.kept"       // the file of a plan that was just saved
 	Cell       Key = "fencepost.cell"       // a crash table with one of its cells, as JSON
+	Record     Key = "fencepost.record"     // a part of the record of a failure; see Send
 )
 
 // Variable is set by the gate. Without it tests set no attributes, which would repeat their log.

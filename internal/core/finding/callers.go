@@ -10,6 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // Line is a line of source that issues a command, or calls a function that does.
@@ -59,7 +60,10 @@ func CallersOf(subject Subject, outcome *Outcome) *Callers {
 }
 
 // Lines returns the line that issued the command at a journal index, followed by its callers.
-func (c *Callers) Lines(event int) (lines []Line) {
+func (c *Callers) Lines(event int) []Line { return linesOf(c.frames(event)) }
+
+// frames returns those of a command's stack that are shown.
+func (c *Callers) frames(event int) (shown []runtime.Frame) {
 	stack := c.stacks[event]
 	if len(stack) == 0 {
 		return nil
@@ -68,17 +72,50 @@ func (c *Callers) Lines(event int) (lines []Line) {
 	for more := true; more; {
 		var frame runtime.Frame
 		frame, more = frames.Next()
-		if file, shown := fileOf(frame); shown {
-			lines = append(lines, Line{file, frame.Line, frame.Function[strings.LastIndexByte(frame.Function, '/')+1:]})
+		if _, ok := fileOf(frame); ok {
+			shown = append(shown, frame)
 		}
 	}
+	return shown
+}
+
+func linesOf(frames []runtime.Frame) (lines []Line) {
+	for _, frame := range frames {
+		file, _ := fileOf(frame)
+		lines = append(lines, Line{file, frame.Line, frame.Function[strings.LastIndexByte(frame.Function, '/')+1:]})
+	}
 	return lines
+}
+
+func sourcesOf(frames []runtime.Frame) (sources []Source) {
+	for _, frame := range frames {
+		sources = append(sources, simos.SourceOf(frame))
+	}
+	return sources
 }
 
 // At returns the lines that issued the last command of the task that ran in a step. If that task
 // has sent none, as with a handler, it uses the process's last write. For a step of no process,
 // such as the end of the run, it uses the command of the last fault, or else the last command.
-func (c *Callers) At(step int) []Line {
+func (c *Callers) At(step int) []Line { return linesOf(c.framesAt(step)) }
+
+// SourcesAt is At, with the packages and the paths of the lines.
+func (c *Callers) SourcesAt(step int) []Source { return sourcesOf(c.framesAt(step)) }
+
+// SourcesOfFault returns the lines that issued the last command which a fault has hit, or nil.
+func (c *Callers) SourcesOfFault() []Source {
+	for i, event := range slices.Backward(c.journal.Events) {
+		if event.Kind != journal.FaultStruck {
+			continue
+		}
+		if frames := c.issuedBy(event.Task, i); frames != nil {
+			return sourcesOf(frames)
+		}
+	}
+	return nil
+}
+
+func (c *Callers) framesAt(step int) []runtime.Frame {
 	events := c.journal.Events
 	last := len(events) - 1
 	for last > 0 && events[last].Step > step {
@@ -110,16 +147,18 @@ func (c *Callers) At(step int) []Line {
 
 // Behind returns the lines that issued the command behind the event at a journal index: the last
 // command of its task.
-func (c *Callers) Behind(event int) []Line { return c.issuedBy(c.journal.Events[event].Task, event) }
+func (c *Callers) Behind(event int) []Line {
+	return linesOf(c.issuedBy(c.journal.Events[event].Task, event))
+}
 
 // issuedBy returns the lines of a task's last command up to a journal index.
-func (c *Callers) issuedBy(task, until int) []Line {
+func (c *Callers) issuedBy(task, until int) []runtime.Frame {
 	if task == 0 {
 		return nil
 	}
 	for i, event := range slices.Backward(c.journal.Events[:until+1]) {
 		if event.Task == task && event.Kind == journal.Issued {
-			return c.Lines(i)
+			return c.frames(i)
 		}
 	}
 	return nil

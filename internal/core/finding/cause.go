@@ -37,6 +37,23 @@ const (
 	InTest
 )
 
+// NeedsNothing stands for the title of a cause that has none.
+const NeedsNothing = "no fault or named switch"
+
+// The verdicts on whose fault a failure is.
+const (
+	InTheCode    = "in the code"
+	InCodeOrTest = "code or test"
+)
+
+// Verdict returns InTheCode or InCodeOrTest.
+func (c Cause) Verdict() string {
+	if c.Place == InCode {
+		return InTheCode
+	}
+	return InCodeOrTest
+}
+
 // Same reports whether two failures have one cause.
 func (c Cause) Same(other Cause) bool {
 	return slices.ContainsFunc(c.Keys, func(key string) bool { return slices.Contains(other.Keys, key) })

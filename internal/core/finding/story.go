@@ -132,7 +132,7 @@ func StoryOf(f *Failure) Story {
 	if f.Subject != nil && plan.Machine != nil && plan.Machine.Start.IsZero() && len(n.Holds) == 0 && !n.Random {
 		n.Choices = neededChoices(f)
 	}
-	n.Failed = n.find(f.Violation.Site)
+	n.Failed = n.find(f.Violation)
 	return n.Story
 }
 

@@ -6,10 +6,8 @@ import (
 	"cmp"
 	"fmt"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -19,25 +17,32 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
-// find returns the source of a site such as "pool.go:81". A site names no folder, so find tries the
-// files that the run has visited, and the test's folder.
-func (n *narrator) find(site string) Source {
-	site, _, _ = strings.Cut(site, " ") // that of a data race has two lines
-	file, number, _ := strings.Cut(site, ":")
-	line, err := strconv.Atoi(number)
-	found := ""
+// find returns the line of a violation with the path of its source, or zero if there is none.
+func (n *narrator) find(v Violation) Source {
+	lines := v.Lines()
+	if len(lines) == 0 {
+		return Source{}
+	}
+	line := lines[0]
+	if filepath.IsAbs(line.Path) {
+		return line
+	}
+	// The build has trimmed its path, or only the name of its file is known.
+	file, found := line.File(), ""
 	for visited := range n.hits {
-		if path.Base(visited.Path) == file {
+		if visited.File() == file {
 			found = max(found, visited.Path)
 		}
 	}
 	if _, missing := os.Stat(file); found == "" && missing == nil {
 		found, _ = filepath.Abs(file) // without it there is no source
 	}
-	if err != nil || found == "" {
+	if found == "" {
 		return Source{}
 	}
-	return Source{Path: filepath.ToSlash(found), Line: line, InTest: strings.HasSuffix(file, "_test.go")}
+	line.Path = filepath.ToSlash(found)
+	line.InTest = isOfTestFile(line)
+	return line
 }
 
 // Text tells the story that ends with a violation. It is "" without a hold.

@@ -25,6 +25,8 @@ type Violation struct {
 	Process string `json:",omitempty"`
 	Site    string `json:",omitempty"` // the line of the user's code, such as "pool.go:81"
 	Subject string `json:",omitempty"` // what it is about, such as a job or a key
+	// At is the line that Site names, and Also the second one of a data race.
+	At, Also Source `json:",omitzero"`
 	// Lock, for a hang or a deadlock behind a mutex, replaces all those: whichever calls wait for
 	// that mutex, they show one bug.
 	Lock string `json:",omitempty"`
@@ -41,6 +43,9 @@ type Violation struct {
 	// Stack lists the lines from which an ordinary test has made an assertion. Which of them is
 	// Site depends on the calls of t.Helper.
 	Stack string `json:",omitempty"`
+	// Frames has the user's lines in the stack of an ordinary test's assertion, panic or wait, from
+	// the innermost. It is a pointer, so that violations stay comparable.
+	Frames *[]Source `json:",omitempty"`
 	// Explicit says that a panic comes from a panic statement, and is no runtime error.
 	Explicit bool `json:",omitempty"`
 	// ForTest says that the panic statement or the wait at Site acts for a test, in whichever file
@@ -93,19 +98,6 @@ const (
 // MayBe reports whether two windows are equal, as far as they are known.
 func (w Window) MayBe(other Window) bool { return w == other || w == "" || other == "" }
 
-// SameFinding reports whether two violations show one bug, whatever faults have led to them.
-// Subjects are compared without their numbers. Replicas that fail at one line share a bug, so the
-// process counts only if the line is unknown.
-func (v Violation) SameFinding(other Violation) bool {
-	if v.Lock != "" || other.Lock != "" {
-		return v.Lock == other.Lock
-	}
-	return v.Property == other.Property && v.Site == other.Site && samePattern(v.Subject, other.Subject) &&
-		(v.Site != "" || samePattern(v.Process, other.Process)) && v.Window.MayBe(other.Window)
-}
-
-func samePattern(a, b string) bool { return a == b || Pattern(a) == Pattern(b) }
-
 // variable matches what differs from run to run: UUIDs, other random IDs, numbers and durations.
 var variable = regexp.MustCompile(`\b[0-9a-f]{8}(-[0-9a-f]{4}){4}[0-9a-f]{8}\b|\b[0-9a-f]{16,}\b|\b[A-Z2-7]{26}\b` +
 	`|(\B-)?\d+(\.\d+)?((ns|µs|ms|s|m|h)(\d+(\.\d+)?[ms])*\b)?`)
@@ -155,7 +147,7 @@ func (v Violation) Headline() string {
 
 var sourceLine = regexp.MustCompile(`([\w.+-]+\.go):(\d+)`)
 
-// LinesIn returns the source lines that a site or a message names. Their paths have no folder.
+// LinesIn returns the source lines that a log or a message names. Their paths have no folder.
 func LinesIn(text string) []simos.Source {
 	var lines []simos.Source
 	for _, match := range sourceLine.FindAllStringSubmatch(text, -1) {
@@ -164,4 +156,38 @@ func LinesIn(text string) []simos.Source {
 		}
 	}
 	return lines
+}
+
+// LineAmong returns the candidate that a site such as "pool.go:81" names. Package testing and the
+// runtime give only that text, so without such a candidate the result has just a file and a line.
+func LineAmong(site string, candidates ...Source) Source {
+	named := LinesIn(site)
+	if len(named) == 0 {
+		return Source{}
+	}
+	for _, candidate := range candidates {
+		if candidate.File() == named[0].Path && candidate.Line == named[0].Line {
+			return candidate
+		}
+	}
+	return named[0]
+}
+
+// Lines returns the lines of the violation's site, which are two for a data race.
+func (v Violation) Lines() []Source {
+	switch {
+	case v.Also.Line > 0:
+		return []Source{v.At, v.Also}
+	case v.At.Line > 0:
+		return []Source{v.At}
+	}
+	return LinesIn(v.Site) // as in a shard that a release has written, or in a user's own value
+}
+
+// Callers returns Frames, or nil.
+func (v Violation) Callers() []Source {
+	if v.Frames == nil {
+		return nil
+	}
+	return *v.Frames
 }

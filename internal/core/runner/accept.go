@@ -45,7 +45,7 @@ func (k Known) isPartOf(v finding.Violation) bool {
 
 // atHelper returns an assertion as it is reported if nothing calls t.Helper.
 func atHelper(v finding.Violation) finding.Violation {
-	if lines := finding.LinesIn(v.Stack); len(lines) > 0 {
+	if lines := v.Callers(); v.Assertion && len(lines) > 0 {
 		v.Site = lines[0].String()
 	}
 	return v
@@ -161,7 +161,7 @@ func (f Filter) Unaccepted(failures []finding.Failure) (rest []finding.Failure, 
 // only if they also need faults in the same roles.
 func (f Filter) AddNews(known []finding.Failure, failure finding.Failure) (_ []finding.Failure, grown bool, err error) {
 	isSame := func(other finding.Failure) bool { return other.Violation.SameFinding(failure.Violation) }
-	if v := failure.Violation; v.InCode || v.Lock != "" || v.Property == NoRace {
+	if v := failure.Violation; v.InCode || v.Lock != "" || v.Property == finding.NoRace {
 		if slices.ContainsFunc(known, isSame) {
 			return known, false, nil
 		}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -98,7 +99,7 @@ var printedFrame = regexp.MustCompile(`(?m)^(?:created by )?(\S+?)(?:\([^()]*\))
 func fatalViolation(report string) finding.Violation {
 	const maxFrames = 12
 	_, message, _ := strings.Cut(report, "fatal error: ")
-	v := finding.Violation{Property: NoFatal, What: firstLine(message), InCode: true}
+	v := finding.Violation{Property: finding.NoFatal, What: firstLine(message), InCode: true}
 	for goroutine := range strings.SplitSeq(report, "\n\n") {
 		if header := firstLine(goroutine); !strings.Contains(header, "synctest bubble") || v.Site != "" {
 			continue
@@ -109,6 +110,8 @@ func fatalViolation(report string) finding.Violation {
 			if site != last && shown < maxFrames && simos.OfUser(frame[1], frame[2][:strings.LastIndex(frame[2], ":")]) {
 				if shown++; shown == 1 {
 					v.Site, v.InCode = site, !strings.Contains(site, "_test.go:")
+					file, _, _ := strings.Cut(frame[2], ".go:")
+					v.At = simos.SourceOf(runtime.Frame{Function: frame[1], File: file + ".go", Line: finding.LineAmong(site).Line})
 				}
 				v.What, last = v.What+"\n    "+site+" "+path.Base(frame[1]), site
 			}

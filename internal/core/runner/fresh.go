@@ -190,9 +190,9 @@ func (r *freshRequest) agreement(index int, replay replayedRun) int {
 
 // checkFailures gives each record its verdict if the test runs alone. Otherwise it prints the
 // verdicts after all tests, since the fresh process runs the setup and the teardown of TestMain.
-func (f *Fresh) checkFailures(records []*Record) error {
-	records = slices.DeleteFunc(records, func(r *Record) bool {
-		subject, ok := r.Subject.(Replayable)
+func (f *Fresh) checkFailures(records []*Explained) error {
+	records = slices.DeleteFunc(records, func(r *Explained) bool {
+		subject, ok := r.Failure.Subject.(Replayable)
 		return !ok || subject.Rerunning(&r.Violation) == nil
 	})
 	if len(records) == 0 || !worker.ReplaysFailures() || !simos.Available() {
@@ -200,12 +200,12 @@ func (f *Fresh) checkFailures(records []*Record) error {
 	}
 	var runs []recordedRun
 	for _, r := range records {
-		run := recordRun(r.Outcome)
+		run := recordRun(r.Failure.Outcome)
 		run.StopAt = &r.Violation
-		run.Tests = TestsOf(r.Subject)
+		run.Tests = TestsOf(r.Failure.Subject)
 		runs = append(runs, run)
 	}
-	request := f.request(records[0].Subject.(Replayable), runs)
+	request := f.request(records[0].Failure.Subject.(Replayable), runs)
 	if !f.Alone {
 		worker.AfterTests(request.printVerdicts)
 		return nil

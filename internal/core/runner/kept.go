@@ -5,6 +5,7 @@ package runner
 import (
 	"fmt"
 
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
@@ -42,7 +43,7 @@ func (r *Runner) runKept(result *Result) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", plan.Path, err)
 		}
-		kept := &KeptResult{Path: plan.Path, NeedsRace: plan.IsOf(NoRace) && !simos.WatchesRaces()}
+		kept := &KeptResult{Path: plan.Path, NeedsRace: plan.IsOf(finding.NoRace) && !simos.WatchesRaces()}
 		if len(attempt.Failures) == 0 {
 			attempt, kept.Moved = follower{search, plan}.follow(attempt)
 		}
@@ -52,7 +53,7 @@ func (r *Runner) runKept(result *Result) error {
 			kept.Unreached = attempt.Unreached
 		}
 		for i := range attempt.Failures {
-			record := explain(&attempt.Failures[i])
+			record := Explain(&attempt.Failures[i])
 			record.From = kept
 			result.Records = append(result.Records, record)
 		}

@@ -1,5 +1,5 @@
-// Package runner owns the way from a test to its findings. Check and stress search differently, but
-// both take this sequence:
+// Package runner owns the way from a test to its findings. Check, stress and the engine search
+// differently, but all take this sequence:
 //
 //  1. Run the kept plans (kept.go, follow.go). If one fails, there is no search.
 //  2. Search. The search leaves out the failures that the user accepts (accept.go).
@@ -8,7 +8,7 @@
 //  5. Replay it in a fresh process (fresh.go).
 //  6. Keep its plan.
 //
-// The result is typed records. The caller turns them into text.
+// The result is a Record of each failure (record.go), from which the caller draws its reports.
 package runner
 
 import (
@@ -18,12 +18,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
-)
-
-// The invariants whose failures the runner treats specially.
-const (
-	NoRace  = "no process has a data race"
-	NoFatal = "no process has a fatal error"
 )
 
 // Search is an algorithm with its subject. Neither method returns a failure that the user accepts.
@@ -68,6 +62,7 @@ type Runner struct {
 	SkipKept bool
 
 	// ShrinkBudget returns the real time that all failures share. It is called after the search.
+	// Without it, and without Shrink, nothing is shrunk.
 	ShrinkBudget func() time.Duration
 	// Shrinking is called before the failures are shrunk.
 	Shrinking func([]finding.Failure)
@@ -79,15 +74,20 @@ type Runner struct {
 	// Counts selects the failures that fail the test. Only those are replayed and kept. With nil,
 	// all count.
 	Counts func(*finding.Failure) bool
-	// Keep saves the plan of each failure that counts.
-	Keep bool
+	// Keep, if set, saves the plan of each failure that counts.
+	Keep Keeper
+}
+
+// Keeper saves a failure in its subject's own format. A Folder is one.
+type Keeper interface {
+	Save(failure *finding.Failure, plan faults.Plan) (file string, err error)
 }
 
 // Result is all that the sequence has found.
 type Result struct {
 	// Plans has an entry for each kept plan, and Records one for each failure.
 	Plans   []KeptResult
-	Records []Record
+	Records []Explained
 	// Searched is false if a kept plan has failed.
 	Searched bool
 	// Searching is the real time of all steps after the kept plans.
@@ -96,21 +96,6 @@ type Result struct {
 	Differs *Difference
 	// NotReplayed says why no fresh process could check the runs.
 	NotReplayed error
-}
-
-// Record is one failure, with all that is known about it.
-type Record struct {
-	*finding.Failure
-	Story  finding.Story
-	Cause  finding.Cause
-	Replay Replay
-	// Portable is the plan in a form that outlives most edits.
-	Portable faults.Plan
-	// From is the kept plan that has failed, or nil for a failure of the search.
-	From *KeptResult
-	// Kept is the file in which the plan was saved. KeepError says why it was not.
-	Kept      string
-	KeepError error
 }
 
 // Run takes all steps. With an error, the result has the steps that came before it.
@@ -128,17 +113,12 @@ func (r *Runner) Run() (Result, error) {
 	}
 	result.Searched = true
 	for _, f := range r.shrink(failures) {
-		result.Records = append(result.Records, explain(f))
+		result.Records = append(result.Records, Explain(f))
 	}
 	r.replay(&result)
 	r.keep(result.Records)
 	result.Searching = time.Since(began)
 	return result, nil
-}
-
-func explain(f *finding.Failure) Record {
-	story := finding.StoryOf(f)
-	return Record{Failure: f, Story: story, Cause: finding.CauseOf(f, story), Portable: finding.Portable(f, story)}
 }
 
 func (r *Runner) counts(f *finding.Failure) bool {
@@ -154,7 +134,7 @@ func (r *Runner) replay(result *Result) {
 		result.Differs, result.NotReplayed = r.Fresh.checkSamples()
 		return
 	}
-	var records []*Record
+	var records []*Explained
 	for i := range result.Records {
 		if r.counts(result.Records[i].Failure) {
 			records = append(records, &result.Records[i])
@@ -163,18 +143,18 @@ func (r *Runner) replay(result *Result) {
 	result.NotReplayed = r.Fresh.checkFailures(records)
 }
 
-func (r *Runner) keep(records []Record) {
+func (r *Runner) keep(records []Explained) {
 	for i := range records {
 		record := &records[i]
-		if r.Keep && r.counts(record.Failure) && !record.Replay.Lost {
-			record.Kept, record.KeepError = r.Plans.Save(record.Failure, record.Portable)
+		if r.Keep != nil && r.counts(record.Failure) && !record.Replay.Lost {
+			record.Kept, record.KeepError = r.Keep.Save(record.Failure, record.Portable)
 		}
 	}
 }
 
 // ByCause groups records, and ranks the groups.
-func ByCause(records []Record) [][]Record {
-	return finding.ByCause(records, func(r Record) finding.Cause { return r.Cause })
+func ByCause(records []Explained) [][]Explained {
+	return finding.ByCause(records, func(r Explained) finding.Cause { return r.Cause })
 }
 
 // SeveralTests is a subject that runs several ordinary tests in one process.

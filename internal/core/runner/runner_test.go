@@ -74,14 +74,14 @@ func TestAFailureIsShrunkExplainedAndKeptAndThenRunsFirst(t *testing.T) {
 		Search:       subject,
 		Plans:        Folder{Test: "TestToy", roots: []string{root}},
 		ShrinkBudget: func() time.Duration { return time.Hour },
-		Keep:         true,
 	}
+	r.Keep = r.Plans
 	first, err := r.Run()
 	if err != nil || len(first.Records) != 1 {
 		t.Fatal(first, err)
 	}
 	record := first.Records[0]
-	if got := record.Outcome.Plan.String(); got != crashes("b").String() || record.Unfinished {
+	if got := record.Plan; got != crashes("b").String() || record.Unfinished {
 		t.Errorf("it was shrunk to %q", got)
 	}
 	if record.Cause.Title != "crash at driver.insert" {
@@ -115,11 +115,11 @@ func TestOnlyWhatCountsIsKeptAndAGivenPlanStaysAsItIs(t *testing.T) {
 		Given:        true,
 		Plans:        Folder{Test: "TestToy", roots: []string{t.TempDir()}},
 		ShrinkBudget: func() time.Duration { return time.Hour },
-		Keep:         true,
 		Counts:       func(*finding.Failure) bool { return false },
 	}
+	r.Keep = r.Plans
 	result, err := r.Run()
-	if err != nil || result.Records[0].Kept != "" || len(result.Records[0].Outcome.Plan.Faults) != 2 {
+	if err != nil || result.Records[0].Kept != "" || len(result.Records[0].Portable.Faults) != 2 {
 		t.Error(result, err)
 	}
 }

@@ -11,13 +11,17 @@ import (
 )
 
 func (r *Runner) shrink(failures []finding.Failure) []*finding.Failure {
-	if r.Given || r.ShrinkBudget == nil || len(failures) == 0 {
+	if r.Given || (r.ShrinkBudget == nil && r.Shrink == nil) || len(failures) == 0 {
 		return ShrinkAll(failures, 0, func(f *finding.Failure, _ time.Duration) *finding.Failure { return f })
 	}
 	if r.Shrinking != nil {
 		r.Shrinking(failures)
 	}
-	return ShrinkAll(failures, r.ShrinkBudget(), r.Shrink)
+	var budget time.Duration
+	if r.ShrinkBudget != nil {
+		budget = r.ShrinkBudget()
+	}
+	return ShrinkAll(failures, budget, r.Shrink)
 }
 
 // ShrinkAll shrinks failures on all cores. What an earlier one leaves of the budget goes to the

@@ -28,7 +28,7 @@ func (s *Search) wanted(outcome *finding.Outcome) []*finding.Failure {
 	var failures []*finding.Failure
 	for _, v := range outcome.Violations {
 		switch {
-		case s.Target.Match(v) != NoSymptom:
+		case s.Target.Match(v) != finding.NoMatch:
 			failures = append(failures, &finding.Failure{Name: Process, Subject: s.Subject, Outcome: outcome, Violation: v})
 		case !slices.ContainsFunc(s.State.Others, v.SameFinding):
 			s.State.Others = append(s.State.Others, identity(v))
@@ -170,7 +170,7 @@ func (s *Search) improve(f *finding.Failure, class Class) bool {
 	}
 	line.Class = class
 	line.Margin = margin
-	line.Exact = s.Target != nil && s.Target.Match(f.Violation) == Exact
+	line.Exact = s.Target != nil && s.Target.Match(f.Violation) >= finding.InStack
 	return true
 }
 

@@ -34,41 +34,29 @@ const (
 
 // Finding is a failure at one line of a test, with the smallest plan that was found for it.
 type Finding struct {
-	Class     Class
-	Violation finding.Violation
+	runner.Record
+	Class Class
 	// Margin is the shortest pause that causes a failure of the class Timing. BelowMargin is set if
 	// the failure has the class Fails only because Options.Margin is longer.
 	Margin      time.Duration `json:",omitempty"`
 	BelowMargin time.Duration `json:",omitempty"`
 
-	Seed uint64
-	Plan string
 	// Run is the number of the first run that has shown the failure, among those of its test.
 	Run int
 	// Tests names the tests that the failure needs in one process, if several were run together.
 	// Shuffle is then the value of -test.shuffle that gives their order, or zero.
 	Tests   []string `json:",omitempty"`
 	Shuffle int64    `json:",omitempty"`
-	// Unfinished says that the time for shrinking ran out, so the plan may not be minimal.
-	Unfinished bool `json:",omitempty"`
 	// Exact says that the failure is at the very line that Options.Target names.
 	Exact bool `json:",omitempty"`
 
-	Story  finding.Story `json:",omitzero"`
-	Cause  finding.Cause `json:",omitzero"`
-	Replay runner.Replay `json:",omitzero"`
 	// Timeline lists what the run has printed, and its calls of files and sockets.
 	Timeline string `json:",omitempty"`
 	// Isolated says that the run neither listens on a fixed address nor changes a file, so several
 	// real runs of the test cannot disturb each other.
 	Isolated bool `json:",omitempty"`
-
-	// Reproduce is the command line that replays the failure.
-	Reproduce string `json:",omitempty"`
 	// Page is the HTML page of the run, if one was asked for.
 	Page string `json:",omitempty"`
-	// Kept is the file in which the plan was saved, relative to the test's folder.
-	Kept string `json:",omitempty"`
 }
 
 // ParsedPlan returns the plan. A test binary has printed it, so it is valid.
@@ -188,8 +176,8 @@ func (f *Finding) isRandom() bool {
 
 // The verdicts on whose fault a failure is.
 const (
-	InTheCode  = "in the code"
-	CodeOrTest = "code or test"
+	InTheCode  = finding.InTheCode
+	CodeOrTest = finding.InCodeOrTest
 )
 
 // Verdict returns InTheCode or CodeOrTest, and the evidence for it.

@@ -12,7 +12,6 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
-	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -22,11 +21,11 @@ const Process = "test"
 
 // The invariants that an ordinary test has, besides its assertions.
 const (
-	NoPanic    = "no process panics"
-	NoDeadlock = "no process deadlocks"
-	NoRace     = runner.NoRace
-	NoFatal    = runner.NoFatal
-	Ends       = "the test ends"
+	NoPanic    = finding.NoPanic
+	NoDeadlock = finding.NoDeadlock
+	NoRace     = finding.NoRace
+	NoFatal    = finding.NoFatal
+	Ends       = finding.TestEnds
 	Succeeds   = "the test binary succeeds"
 )
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 )
 
@@ -60,7 +61,7 @@ type Options struct {
 	// LongestPause is the longest pause that the search tries. Zero selects the default.
 	LongestPause time.Duration
 	// Changed lists the functions that a change has touched. The search tries their lines first.
-	Changed []Lines
+	Changed []finding.Lines
 }
 
 // Request describes one slice of the search of one test.

@@ -105,7 +105,7 @@ func (s *Search) Find() ([]finding.Failure, error) {
 	s.State.prepare()
 	s.deadline = time.Now().Add(s.Budget)
 	switch {
-	case s.Fatal != nil && s.Target.Match(s.Fatal.Violation) == NoSymptom:
+	case s.Fatal != nil && s.Target.Match(s.Fatal.Violation) == finding.NoMatch:
 		return nil, errors.New("another failure ends its process: " + s.Fatal.Violation.Headline())
 	case s.Fatal != nil:
 		s.State.Runs++

@@ -42,22 +42,22 @@ func TestTheStateOfASearchSurvivesJSON(t *testing.T) {
 
 func TestATargetMatchesWhateverItsNumbersAre(t *testing.T) {
 	v := finding.Violation{Property: "the assertion at a_test.go:12", Site: "a_test.go:12", What: "got [1 2 3] after 1.5s\n\tat 0xc0001"}
-	at := func(line int) Lines { return Lines{File: "a_test.go", From: line, To: line} }
+	at := func(line int) finding.Lines { return finding.Lines{File: "a_test.go", From: line, To: line} }
 	for _, c := range []struct {
-		symptom Symptom
-		want    Match
+		symptom finding.Identity
+		want    finding.Match
 	}{
-		{Symptom{}, Exact},
-		{Symptom{Message: "got [7 8] after 20ms at 0xff"}, Exact},
-		{Symptom{Message: "got nothing"}, NoSymptom},
-		{Symptom{Kind: APanic}, NoSymptom},
-		{Symptom{At: at(12)}, Exact},
-		{Symptom{At: at(1)}, NoSymptom},
-		{Symptom{Message: "another message", At: at(12)}, NoSymptom},
-		{Symptom{Message: "after", At: at(15), MayHaveMoved: true}, Moved},
-		{Symptom{Message: "after", At: Lines{File: "b_test.go"}, MayHaveMoved: true}, NoSymptom},
+		{finding.Identity{}, finding.Exact},
+		{finding.Identity{Message: "got [7 8] after 20ms at 0xff"}, finding.Exact},
+		{finding.Identity{Message: "got nothing"}, finding.NoMatch},
+		{finding.Identity{Kind: finding.APanic}, finding.NoMatch},
+		{finding.Identity{At: at(12)}, finding.Exact},
+		{finding.Identity{At: at(1)}, finding.NoMatch},
+		{finding.Identity{Message: "another message", At: at(12)}, finding.NoMatch},
+		{finding.Identity{Message: "after", At: at(15), MayHaveMoved: true}, finding.Moved},
+		{finding.Identity{Message: "after", At: finding.Lines{File: "b_test.go"}, MayHaveMoved: true}, finding.NoMatch},
 	} {
-		if got := (&Target{Symptoms: []Symptom{c.symptom}}).Match(v); got != c.want {
+		if got := (&Target{Symptoms: []finding.Identity{c.symptom}}).Match(v); got != c.want {
 			t.Errorf("%+v: %v, want %v", c.symptom, got, c.want)
 		}
 	}
@@ -65,7 +65,7 @@ func TestATargetMatchesWhateverItsNumbersAre(t *testing.T) {
 
 func TestAMessageMatchesWhateverItsDatesAndIDsAre(t *testing.T) {
 	const text = "job 21ec0a6cbbf4df86 was lost at Wed, 11 Feb 2026 10:17:23 UTC"
-	if !hasMessage(text, "job 994a536b4f24d16 was lost at Tue, 29 Dec 2026 15:02:11 UTC") {
+	if !finding.HasMessage(text, "job 994a536b4f24d16 was lost at Tue, 29 Dec 2026 15:02:11 UTC") {
 		t.Error("it does not match")
 	}
 }

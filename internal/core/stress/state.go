@@ -103,7 +103,7 @@ func (s *State) failingLine(v finding.Violation) *FailingLine {
 
 // identity keeps only the fields by which violations are compared.
 func identity(v finding.Violation) finding.Violation {
-	return finding.Violation{Property: v.Property, Process: v.Process, Site: v.Site, Subject: v.Subject, Lock: v.Lock}
+	return finding.Violation{Property: v.Property, Process: v.Process, Site: v.Site, At: v.At, Also: v.Also, Subject: v.Subject, Lock: v.Lock}
 }
 
 // NewPairs counts the pairs of lines that the second half of the rounds has reached first.

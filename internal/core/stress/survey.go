@@ -53,7 +53,7 @@ type survey struct {
 	last      line
 	goroutine uint64
 	// changed is Options.Changed.
-	changed []Lines
+	changed []finding.Lines
 }
 
 // lastVisit is the latest visit of a goroutine, and the first of its latest turn.
@@ -75,7 +75,7 @@ const (
 	inTest   = "test"
 )
 
-func newSurvey(random *rand.Rand, changed []Lines) *survey {
+func newSurvey(random *rand.Rand, changed []finding.Lines) *survey {
 	return &survey{
 		points:         newPoints[faults.Switch](random),
 		pausable:       newPoints[faults.Switch](random),
@@ -174,7 +174,7 @@ func (s *survey) finish(run journal.Scheduling) {
 
 func (s *survey) siteOf(v *simos.Visit) string {
 	switch {
-	case slices.ContainsFunc(s.changed, func(l Lines) bool { return l.contain(v.Path, v.Line) }):
+	case slices.ContainsFunc(s.changed, func(l finding.Lines) bool { return l.Contain(v.Source) }):
 		return inChange
 	case v.UnderTest:
 		return inCode

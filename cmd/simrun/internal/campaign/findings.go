@@ -4,10 +4,9 @@ import (
 	"cmp"
 	"context"
 	"io"
-	"os"
-	"path/filepath"
 
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -73,18 +72,14 @@ func (r *Scenario) writeReport(tally *variantTally) error {
 	return r.seen.WriteFiles(r.Report, tally.results, found)
 }
 
+// saveShrunk puts the failures of scenarios beside their report.
 func saveShrunk(folder string, failures []explore.Failure) (found []reports.Found, err error) {
-	if err := os.MkdirAll(folder, 0o777); err != nil {
-		return nil, err
+	known := engineSearch(func() ([]explore.Failure, error) { return failures, nil })
+	records, err := known.run(runFolder{folder, func(finding.Violation) string { return "found" }})
+	for _, record := range records {
+		found = append(found, reports.Found{Failure: explore.FailureOf(record.Failure), Reproduce: reproduceFile(record.Kept, nil)})
 	}
-	for _, smallest := range explore.ShrinkEach(failures) {
-		path := filepath.Join(folder, "found-"+smallest.Outcome.Journal.Hash()[:8]+".txt")
-		if err := writeReplay(path, smallest.Outcome.Run); err != nil {
-			return nil, err
-		}
-		found = append(found, reports.Found{Failure: smallest, Reproduce: reproduceFile(path, nil)})
-	}
-	return found, nil
+	return found, err
 }
 
 // variantTally aggregates the runs of a sweep into one result per variant.

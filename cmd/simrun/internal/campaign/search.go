@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/reports"
 )
@@ -97,6 +97,33 @@ func (x *Search) search(ctx context.Context, stderr io.Writer) (*searchResult, e
 		}
 	}
 	defer bar.Clear()
+	var result *searchResult
+	records, err := engineSearch(func() (_ []explore.Failure, err error) {
+		if result, err = x.runStrategy(ctx); err != nil || x.Shard.Of > 0 {
+			return nil, err // merge shrinks the failures of a shard
+		}
+		bar.Say("shrinking failures")
+		return result.failures, nil
+	}).run(runFolder{x.Save, savedPrefix})
+	if err != nil {
+		return nil, err
+	}
+	for _, record := range records {
+		result.Found = append(result.Found, shrunkFailure{
+			Violation: record.Violation.String(), Where: record.Failure.Name, Plan: strings.Split(strings.TrimSpace(record.Plan), "\n"),
+			File: record.Kept, Reproduce: reproduceFile(record.Kept, x.Mutant), failure: explore.FailureOf(record.Failure),
+		})
+	}
+	return result, nil
+}
+
+// savedPrefix names the invariant by its ID, as in "fencepost-I3".
+func savedPrefix(v finding.Violation) string {
+	id, _, _ := strings.Cut(v.Property, " ")
+	return "fencepost-" + id
+}
+
+func (x *Search) runStrategy(ctx context.Context) (*searchResult, error) {
 	result, err := Strategies.ByName(x.Strategy).Stages(x)
 	if err != nil {
 		return nil, err
@@ -105,12 +132,10 @@ func (x *Search) search(ctx context.Context, stderr io.Writer) (*searchResult, e
 		result.Exercised, result.uncounted = nil, true
 	}
 	result.Interrupted = ctx.Err() != nil && !result.Complete
-	if x.Shard.Of > 0 {
-		return result, nil // merge shrinks the failures
+	if x.Shard.Of == 0 {
+		result.Strategy, result.Seed, result.Failed = x.Strategy, x.Seed, len(result.failures)
 	}
-	bar.Say("shrinking failures")
-	result.Strategy, result.Seed, result.Failed = x.Strategy, x.Seed, len(result.failures)
-	return result, x.shrink(result)
+	return result, nil
 }
 
 // Run runs the search and prints the result.
@@ -135,28 +160,6 @@ func (x *Search) Run(ctx context.Context, out, stderr io.Writer) (holds bool, er
 }
 
 func (r *searchResult) holds() bool { return r.Failed == 0 && !r.CoverageFailed && !r.Interrupted }
-
-// shrink shrinks the first failure of each invariant and saves it to a file.
-func (x *Search) shrink(result *searchResult) error {
-	if len(result.failures) > 0 {
-		if err := os.MkdirAll(x.Save, 0o777); err != nil {
-			return fmt.Errorf("--save: %w", err)
-		}
-	}
-	for _, smallest := range explore.ShrinkEach(result.failures) {
-		outcome, plan := smallest.Outcome, smallest.Outcome.Plan
-		id, _, _ := strings.Cut(smallest.Violation.Property, " ")
-		path := filepath.Join(x.Save, fmt.Sprintf("fencepost-%s-%s.txt", id, outcome.Journal.Hash()[:8]))
-		if err := writeReplay(path, outcome.Run); err != nil {
-			return err
-		}
-		result.Found = append(result.Found, shrunkFailure{
-			Violation: smallest.Violation.String(), Where: smallest.Name, Plan: strings.Split(strings.TrimSpace(plan.String()), "\n"),
-			File: path, Reproduce: reproduceFile(path, x.Mutant), failure: smallest,
-		})
-	}
-	return nil
-}
 
 func (r *searchResult) writeText(out io.Writer) error {
 	var b strings.Builder

@@ -15,7 +15,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
 
@@ -33,7 +33,7 @@ type Failure struct {
 
 // Symptom is a message of a test, a panic, a timeout or a data race.
 type Symptom struct {
-	stress.Symptom
+	finding.Identity
 	// Generic says that the message is one of an assertion library, which many lines can print.
 	Generic bool
 }

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 )
 
 // describe reads a log, and returns a line for each symptom of each failure.
@@ -227,14 +227,14 @@ func TestALogOnlySelectsAmongTheModulesTests(t *testing.T) {
 }
 
 func TestTheTextOfTheFlagIsAMessageALineOrBoth(t *testing.T) {
-	at := stress.Lines{File: "pool_test.go", From: 81, To: 81}
-	for text, want := range map[string]stress.Symptom{
+	at := finding.Lines{File: "pool_test.go", From: 81, To: 81}
+	for text, want := range map[string]finding.Identity{
 		"pool is closed":               {Message: "pool is closed"},
 		"pool/pool_test.go:81":         {At: at},
 		"  pool_test.go:81: it is off": {Message: "it is off", At: at, MayHaveMoved: true},
-		"panic: close of nil channel":  {Kind: stress.APanic, Message: "close of nil channel"},
-		"panic: test timed out after":  {Kind: stress.AHang},
-		"WARNING: DATA RACE":           {Kind: stress.ARace},
+		"panic: close of nil channel":  {Kind: finding.APanic, Message: "close of nil channel"},
+		"panic: test timed out after":  {Kind: finding.AHang},
+		"WARNING: DATA RACE":           {Kind: finding.ARace},
 	} {
 		if got := TargetOf(text).Symptoms; len(got) != 1 || got[0] != want {
 			t.Errorf("%q: got %+v, want %+v", text, got, want)

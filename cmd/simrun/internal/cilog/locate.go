@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
 )
 
@@ -139,21 +140,21 @@ var (
 
 // targetOf turns symptoms into a target. A failure without any may be any failure of its test.
 func (p Package) targetOf(symptoms []Symptom) stress.Target {
-	isRace := func(s Symptom) bool { return s.Kind == stress.ARace }
+	isRace := func(s Symptom) bool { return s.Kind == finding.ARace }
 	hasRace := slices.ContainsFunc(symptoms, isRace)
 	var target stress.Target
 	for _, s := range symptoms {
 		source := p.sourceLine(s)
-		if (hasRace && !isRace(s)) || (s.Kind == stress.AnAssertion && isLogged(s, source)) {
+		if (hasRace && !isRace(s)) || (s.Kind == finding.AnAssertion && isLogged(s, source)) {
 			continue
 		}
 		// A generic message says little, so its line has to match while that still has an
 		// assertion.
 		s.MayHaveMoved = !s.Generic || !assertionCall.MatchString(source)
-		target.Symptoms = append(target.Symptoms, s.Symptom)
+		target.Symptoms = append(target.Symptoms, s.Identity)
 	}
 	if len(target.Symptoms) == 0 {
-		target.Symptoms = []stress.Symptom{{}}
+		target.Symptoms = []finding.Identity{{}}
 	}
 	return target
 }
@@ -171,7 +172,7 @@ func isLogged(s Symptom, source string) bool {
 }
 
 // testAround returns the test whose function has the line of one of the symptoms, or "".
-func (p Package) testAround(symptoms []stress.Symptom) string {
+func (p Package) testAround(symptoms []finding.Identity) string {
 	for _, s := range slices.Backward(symptoms) {
 		if !slices.Contains(p.testFiles(), s.At.File) {
 			continue
@@ -200,19 +201,19 @@ var lineAndMessage = regexp.MustCompile(`(?s)^(\S+\.go):(\d+):?(?:\s+(.*))?$`)
 // them.
 func TargetOf(text string) stress.Target {
 	text = strings.TrimSpace(text)
-	symptom := stress.Symptom{Message: text}
+	symptom := finding.Identity{Message: text}
 	if m := lineAndMessage.FindStringSubmatch(text); m != nil {
-		symptom = stress.Symptom{Message: m[3], At: lineAt(m[1], m[2]), MayHaveMoved: m[3] != ""}
+		symptom = finding.Identity{Message: m[3], At: lineAt(m[1], m[2]), MayHaveMoved: m[3] != ""}
 	}
 	if message, ok := strings.CutPrefix(symptom.Message, "panic: "); ok {
-		symptom.Kind = stress.APanic
+		symptom.Kind = finding.APanic
 		symptom.Message = message
 	}
 	switch {
 	case strings.HasPrefix(symptom.Message, "test timed out"):
-		symptom = stress.Symptom{Kind: stress.AHang}
+		symptom = finding.Identity{Kind: finding.AHang}
 	case strings.Contains(symptom.Message, "DATA RACE"), strings.HasPrefix(symptom.Message, "race detected"):
-		symptom = stress.Symptom{Kind: stress.ARace}
+		symptom = finding.Identity{Kind: finding.ARace}
 	}
-	return stress.Target{Symptoms: []stress.Symptom{symptom}}
+	return stress.Target{Symptoms: []finding.Identity{symptom}}
 }

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 )
 
@@ -167,9 +167,9 @@ func (p *reader) endPackage(name string, failed bool) {
 	p.enter("", "")
 }
 
-func lineAt(file, number string) stress.Lines {
+func lineAt(file, number string) finding.Lines {
 	line, _ := strconv.Atoi(number) // one that is too large matches nothing
-	return stress.Lines{File: clip.To(path.Base(strings.ReplaceAll(file, `\`, "/")), maxMessage), From: line, To: line}
+	return finding.Lines{File: clip.To(path.Base(strings.ReplaceAll(file, `\`, "/")), maxMessage), From: line, To: line}
 }
 
 func (f *Failure) add(s Symptom) {
@@ -191,7 +191,7 @@ func (f *Failure) add(s Symptom) {
 }
 
 // message takes a line that a test has logged.
-func (p *reader) message(at stress.Lines, text string) {
+func (p *reader) message(at finding.Lines, text string) {
 	p.assertion = nil
 	switch {
 	case strings.HasPrefix(text, "race detected during execution of test"):
@@ -202,13 +202,13 @@ func (p *reader) message(at stress.Lines, text string) {
 	case text == "": // testify begins its message on the next line
 		p.assertion = &assertion{at: at}
 	default:
-		p.record(p.current.test).add(Symptom{Symptom: stress.Symptom{Kind: stress.AnAssertion, Message: text, At: at}})
+		p.record(p.current.test).add(Symptom{Identity: finding.Identity{Kind: finding.AnAssertion, Message: text, At: at}})
 	}
 }
 
 // assertion is a message of testify, which has a label before each of its parts.
 type assertion struct {
-	at stress.Lines
+	at finding.Lines
 	// headline is the first line of the part "Error", and column is where that begins in its line.
 	headline string
 	column   int
@@ -250,7 +250,7 @@ func (p *reader) assertionLine(line string) bool {
 		a.column = m[4] - 1
 		a.awaitsCause = value == "Received unexpected error:"
 		a.failure = p.record(p.current.test)
-		a.failure.add(Symptom{Symptom: stress.Symptom{Kind: stress.AnAssertion, Message: strings.TrimRight(value, ": "), At: a.at}, Generic: true})
+		a.failure.add(Symptom{Identity: finding.Identity{Kind: finding.AnAssertion, Message: strings.TrimRight(value, ": "), At: a.at}, Generic: true})
 		p.addFailed(a.failure) // the log may end before the test does
 	case name == "Test" && a.failure != nil && a.failure.Test == "":
 		a.failure.Test = clip.To(value, maxMessage)
@@ -261,7 +261,7 @@ func (p *reader) assertionLine(line string) bool {
 // refine replaces the message of the assertion with one that is not generic.
 func (a *assertion) refine(message string) {
 	a.failure.Symptoms = slices.DeleteFunc(a.failure.Symptoms, func(s Symptom) bool { return s.Generic && s.At == a.at })
-	a.failure.add(Symptom{Symptom: stress.Symptom{Kind: stress.AnAssertion, Message: message, At: a.at}})
+	a.failure.add(Symptom{Identity: finding.Identity{Kind: finding.AnAssertion, Message: message, At: a.at}})
 }
 
 // failures ends the log.

@@ -6,18 +6,18 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 )
 
 // report is a panic, a timeout or a data race, with what its stacks say.
 type report struct {
-	kind    stress.SymptomKind
+	kind    finding.Kind
 	message string
 	// pkg is the package, if the log gives that with each line.
 	pkg string
 	// sites has the first line outside the standard library: of a panic, or of each access of a
 	// race.
-	sites []stress.Lines
+	sites []finding.Lines
 	// wanted is how many sites the stacks so far should have given.
 	wanted int
 	// function is the frame whose line comes next.
@@ -44,7 +44,7 @@ var (
 func (p *reader) beginReport(line string) bool {
 	if strings.Contains(line, "WARNING: DATA RACE") {
 		p.endReport()
-		p.report = &report{kind: stress.ARace, pkg: p.current.pkg, running: p.current.test}
+		p.report = &report{kind: finding.ARace, pkg: p.current.pkg, running: p.current.test}
 		return true
 	}
 	if !strings.Contains(line, "panic: ") && !strings.Contains(line, "fatal error: ") {
@@ -55,9 +55,9 @@ func (p *reader) beginReport(line string) bool {
 		return false
 	}
 	p.endReport()
-	r := &report{kind: stress.APanic, message: line[m[2]:m[3]], pkg: p.current.pkg, running: p.current.test, wanted: 1}
+	r := &report{kind: finding.APanic, message: line[m[2]:m[3]], pkg: p.current.pkg, running: p.current.test, wanted: 1}
 	if strings.HasPrefix(r.message, "test timed out") || strings.HasPrefix(r.message, "all goroutines are asleep") {
-		r.kind = stress.AHang
+		r.kind = finding.AHang
 		r.message = ""
 		r.wanted = 0
 	}
@@ -72,13 +72,13 @@ func (p *reader) beginReport(line string) bool {
 func (p *reader) reportLine(line string) bool {
 	r := p.report
 	switch {
-	case r.kind == stress.ARace && strings.Contains(line, "=================="):
+	case r.kind == finding.ARace && strings.Contains(line, "=================="):
 		p.endReport()
-	case r.kind == stress.ARace && raceAccess.MatchString(line):
+	case r.kind == finding.ARace && raceAccess.MatchString(line):
 		r.wanted = len(r.sites) + 1
 	case strings.Contains(line, "goroutine ") && strings.HasSuffix(strings.TrimSpace(line), "]:"):
 		r.waitsForTurn = false
-	case r.kind == stress.AHang && r.function == "" && runningTest.MatchString(line):
+	case r.kind == finding.AHang && r.function == "" && runningTest.MatchString(line):
 		name := runningTest.FindStringSubmatch(line)[1]
 		if r.test == "" || strings.HasPrefix(name, r.test+"/") {
 			r.test = name
@@ -88,7 +88,7 @@ func (p *reader) reportLine(line string) bool {
 		r.addFrame(lineAt(m[1], m[2]))
 	case frameCall.MatchString(line):
 		r.function = frameCall.FindStringSubmatch(line)[1]
-	case r.kind == stress.APanic && r.function == "" && strings.Contains(line, "panic: "):
+	case r.kind == finding.APanic && r.function == "" && strings.Contains(line, "panic: "):
 		// A panic that package testing has recovered is printed twice.
 	default:
 		return false
@@ -96,7 +96,7 @@ func (p *reader) reportLine(line string) bool {
 	return true
 }
 
-func (r *report) addFrame(at stress.Lines) {
+func (r *report) addFrame(at finding.Lines) {
 	if len(r.sites) < r.wanted && (!isStandard(r.function) || strings.HasSuffix(at.File, "_test.go")) {
 		r.sites = append(r.sites, at)
 	}
@@ -118,11 +118,11 @@ func (p *reader) endReport() {
 	p.report = nil
 	switch {
 	case r == nil:
-	case r.kind == stress.ARace && len(p.races) < maxFailures:
+	case r.kind == finding.ARace && len(p.races) < maxFailures:
 		p.races = append(p.races, r)
-	case r.kind == stress.APanic && r.function == "" && r.running == "":
+	case r.kind == finding.APanic && r.function == "" && r.running == "":
 		// Without a stack or a test, a program has only printed the word.
-	case r.kind != stress.ARace:
+	case r.kind != finding.ARace:
 		p.blame(r)
 	}
 }
@@ -154,9 +154,9 @@ func (p *reader) blame(r *report) {
 
 func (r *report) addTo(f *Failure) {
 	if len(r.sites) == 0 {
-		f.add(Symptom{Symptom: stress.Symptom{Kind: r.kind, Message: r.message}})
+		f.add(Symptom{Identity: finding.Identity{Kind: r.kind, Message: r.message}})
 	}
 	for _, site := range r.sites {
-		f.add(Symptom{Symptom: stress.Symptom{Kind: r.kind, Message: r.message, At: site}})
+		f.add(Symptom{Identity: finding.Identity{Kind: r.kind, Message: r.message, At: site}})
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	"github.com/fencepost-sim/fencepost/internal/core/stress"
 )
 
 // Finding is a simulated failure of a test.
@@ -142,7 +141,7 @@ func (t *trial) confirm(ctx context.Context) (err error) {
 
 func (t *trial) command(count int) string {
 	flags := []string{fmt.Sprint("-count=", count)}
-	if stress.KindOf(t.Violation) == stress.AHang {
+	if t.Violation.Kind() == finding.AHang {
 		flags = append(flags, "-timeout="+max(30*time.Second, 3*t.usual.Round(time.Second)).String())
 	}
 	return t.Command(flags...)
@@ -217,7 +216,7 @@ func (t *trial) runWith(ctx context.Context, delays []delay) error {
 	for _, d := range delays {
 		limit += d.total()
 	}
-	if limit > t.left && stress.KindOf(t.Violation) == stress.AHang {
+	if limit > t.left && t.Violation.Kind() == finding.AHang {
 		return errTooSlow // a run that is cut short would look blocked
 	}
 	if t.usual >= t.left || ctx.Err() != nil {

@@ -167,7 +167,7 @@ func (o Outcome) Shows(v finding.Violation) bool {
 	switch v.Property {
 	case stress.NoRace:
 		mentioned := func(at finding.Source) bool { return finding.Mentions(o.Output, at.String()) }
-		return strings.Contains(o.Output, "WARNING: DATA RACE") && slices.ContainsFunc(finding.LinesIn(v.Site), mentioned)
+		return strings.Contains(o.Output, "WARNING: DATA RACE") && slices.ContainsFunc(v.Lines(), mentioned)
 	case stress.NoDeadlock, stress.Ends:
 		// A deadlock or a leak in synctest.Test is a panic.
 		inSynctest := o.Ending == Panicked && strings.Contains(o.Output, "panic: deadlock: ")

@@ -2,17 +2,9 @@ package gate
 
 import (
 	"encoding/json"
-	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/core/attribute"
 	"github.com/fencepost-sim/fencepost/reports"
 )
-
-// isCellLine reports whether output only repeats the attribute of a cell. A table has dozens, which
-// would bury the log of a failure.
-func isCellLine(event testEvent) bool {
-	return strings.HasPrefix(event.Output, "=== ATTR  "+event.Test+" "+string(attribute.Cell)+" ")
-}
 
 // tablesOf puts together the crash tables of a test. Each attribute is a table with one cell or one
 // claim, and a cell that comes again begins the table of the test's next Check.

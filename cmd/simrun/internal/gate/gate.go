@@ -155,7 +155,7 @@ func count(tests bool, results []reports.Result) string {
 		switch {
 		case strings.HasSuffix(results[i].Name, outdatedPlan):
 			outdated++
-		case strings.HasSuffix(results[i].Name, goneFinding):
+		case strings.HasSuffix(results[i].Name, goneFinding), results[i].OnlyNote:
 		case results[i].Skipped != "" && !fails(results[i]):
 			skipped++
 			all++

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -30,11 +29,6 @@ func reason(output, folder string) string {
 	}
 	last, messages := "", message.FindAllStringSubmatch(output, -1)
 	for _, m := range messages {
-		if replayLine.MatchString(m[4]) { // a simtest failure, whatever its search logged before
-			return fmt.Sprintf("%s:%s: %s", m[1], m[2], m[3])
-		}
-	}
-	for _, m := range messages {
 		text := cmp.Or(strings.TrimSpace(m[3]), strings.Join(strings.Fields(m[4]), " "))
 		text = fmt.Sprintf("%s:%s: %s", m[1], m[2], text)
 		switch source := sourceLine(filepath.Join(folder, m[1]), m[2]); {
@@ -54,12 +48,6 @@ func reason(output, folder string) string {
 		}
 	}
 	return noReason
-}
-
-// laterFailures returns the messages of all simtest failures but the first.
-func laterFailures(output string) []string {
-	all := slices.DeleteFunc(message.FindAllString(output, -1), func(m string) bool { return !replayLine.MatchString(m) })
-	return all[min(1, len(all)):]
 }
 
 // sourceLine is empty if the line cannot be read.

@@ -47,7 +47,7 @@ func (g *Gate) test(ctx context.Context, suite testSuite) error {
 	if err != nil {
 		return err
 	}
-	command.Env = append(command.Environ(), "FENCEPOST_KEEP=yes", attribute.Variable+"=yes")
+	command.Env = append(command.Environ(), "FENCEPOST_KEEP=yes", attribute.Variable+"="+attribute.WithRecords)
 	if suite.budget != "" {
 		command.Env = append(command.Env, "FENCEPOST_BUDGET="+suite.budget)
 	}
@@ -120,7 +120,7 @@ func (t *testResults) add(event testEvent) {
 	result := &t.results[i]
 	switch event.Action {
 	case "output":
-		if !isCellLine(event) {
+		if !isDataLine(event) {
 			t.output[key] = append(t.output[key], event.Output...)
 		}
 		return
@@ -166,9 +166,7 @@ func (t *testResults) add(event testEvent) {
 		if len(failed) > 0 {
 			rerun += " -run " + shell.Quote(shell.RunPattern(failed...))
 		}
-		for _, text := range append([]string{output}, laterFailures(output)...) {
-			check.Violations = append(check.Violations, t.violation(event, text, rerun))
-		}
+		check.Violations = t.violations(event, output, rerun)
 		if first := &check.Violations[0]; first.What == noReason && slices.ContainsFunc(result.Checks, func(c reports.Check) bool {
 			return len(c.Violations) > 0 && strings.HasPrefix(c.Name, event.Test+"/")
 		}) {
@@ -218,16 +216,6 @@ func (t *testResults) takeAll(of testEvent, key attribute.Key) (values []string)
 	return values
 }
 
-// violation describes the first failure in a test's output.
-func (t *testResults) violation(event testEvent, output, rerun string) reports.Violation {
-	// The kept plan stays on the CI machine, and a shorter local search may miss the failure.
-	if replay := replayLine.FindStringSubmatch(output); replay != nil && event.Test != "" {
-		rerun += replay[1] + replay[2]
-	}
-	what := reason(output, t.folder(event.Package))
-	return reports.Violation{What: what, Story: output, Lines: t.lines(event, what), Reproduce: rerun, Page: pageIn(output)}
-}
-
 // packageFailure explains a package that failed without a failing test: a build error, or a test
 // that never ended because of a panic or timeout. It also returns the top-level tests to rerun.
 func (t *testResults) packageFailure(event testEvent) (text string, topLevel []string) {
@@ -246,9 +234,6 @@ const (
 	outdatedPlan = " (kept plan)"
 	goneFinding  = " (accepted finding)"
 )
-
-// replayLine captures the flags that replay a simtest failure: those of the build, and the plan's.
-var replayLine = regexp.MustCompile(`(?m)^\s*reproduce .*?(?:((?: '?-(?:race|tags)=\S+)+) .*?)?( -simtest\.seed=.*)$`)
 
 // currentModule returns the module of the working directory, or "" if there is none.
 func currentModule(ctx context.Context) string {
@@ -278,15 +263,4 @@ func (t *testResults) lines(event testEvent, what string) []explore.Line {
 // folder returns a package's folder, relative to the module root.
 func (t *testResults) folder(name string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(name, t.module), "/")
-}
-
-// pageLine matches the line in which simtest names a failure's page.
-var pageLine = regexp.MustCompile(`(?m)^\s*report    (.+\.html)$`)
-
-// pageIn returns the name of the page that a test wrote to the report folder.
-func pageIn(output string) string {
-	if match := pageLine.FindStringSubmatch(output); match != nil {
-		return filepath.Base(match[1])
-	}
-	return ""
 }

@@ -15,8 +15,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
-	"github.com/fencepost-sim/fencepost/internal/core/stress"
 )
 
 // Change is how the working tree differs from a revision.
@@ -24,7 +24,7 @@ type Change struct {
 	// Packages has the import path of each package whose tests the change can affect.
 	Packages []string
 	// Functions has the lines of each function that was changed or added.
-	Functions []stress.Lines
+	Functions []finding.Lines
 }
 
 // listedPackage is a package as go list describes it.
@@ -151,7 +151,7 @@ func (c *Change) addFunctions(path string, hunks []hunk) {
 		return // the file was removed, or its package will not build
 	}
 	for _, function := range overlay.Functions(file) {
-		lines := stress.Lines{File: filepath.ToSlash(asBuilt(path)), From: positions.Position(function.Pos).Line, To: positions.Position(function.Body.End()).Line}
+		lines := finding.Lines{File: filepath.ToSlash(asBuilt(path)), From: positions.Position(function.Pos).Line, To: positions.Position(function.Body.End()).Line}
 		touches := func(h hunk) bool {
 			return h.after.first <= lines.To && lines.From <= h.after.first+max(0, h.after.count-1)
 		}

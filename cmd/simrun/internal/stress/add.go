@@ -44,7 +44,8 @@ func (s *session) add(ctx context.Context, job slice, result core.Result, took t
 
 	var news []*Finding
 	for _, found := range result.Findings {
-		f := &Finding{Finding: found, Test: t, Text: found.Details(), Meeting: found.Schedule(), Race: job.race || s.Race}
+		f := &Finding{Finding: found, Test: t, Meeting: found.Schedule(), Race: job.race || s.Race}
+		f.Text = found.Details()
 		if f.Kept != "" {
 			f.Kept = filepath.Join(t.Package.Dir, f.Kept)
 		}

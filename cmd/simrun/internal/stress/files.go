@@ -97,7 +97,10 @@ func samePath(a, b string) bool {
 func (o *Outcome) writePages(folder *outputFolder) {
 	for _, f := range o.findings() {
 		if f.Page != "" && f.Fails() {
-			f.pageFile = folder.write(pageName(f), inert.Text(o.Folders.strip(f.Page)))
+			f.pagePath = folder.write(pageName(f), inert.Text(o.Folders.strip(f.Page)))
+			if f.pagePath != "" {
+				f.PageFile = filepath.Base(f.pagePath)
+			}
 		}
 	}
 	for i, cause := range o.Causes {

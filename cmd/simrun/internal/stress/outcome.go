@@ -180,9 +180,9 @@ type Finding struct {
 	core.Finding
 	Test  *Test  `json:"-"`
 	Group *Cause `json:"-"`
-	// Text is core.Finding.Details, and Meeting is core.Finding.Schedule. Both were made while the
-	// source files were at hand.
-	Text, Meeting string
+	// Meeting is core.Finding.Schedule, and the record's Text is core.Finding.Details. Both were
+	// made while the source files were at hand.
+	Meeting string
 	// Race says that the failure is from the binary with the race detector.
 	Race bool `json:",omitempty"`
 	// FailsForReal says that the line fails in every simulated run, and that go test fails too.
@@ -192,8 +192,8 @@ type Finding struct {
 	// Real is the result on the stock runtime. It is nil if no confirmation was considered.
 	Real *confirm.Result `json:",omitempty"`
 
-	// pageFile is where its page was written.
-	pageFile string
+	// pagePath is where its page was written.
+	pagePath string
 }
 
 // Fails reports whether the finding makes the command fail.

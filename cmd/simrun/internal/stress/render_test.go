@@ -16,6 +16,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/confirm"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
@@ -24,7 +25,7 @@ import (
 
 func failureAt(site, message string) *Finding {
 	violation := finding.Violation{Property: "the test passes", Site: site, What: message}
-	found := core.Finding{Class: core.Fails, Violation: violation, Plan: core.PlainPlan, Run: 3, Page: "<p>the run"}
+	found := core.Finding{Record: runner.Record{Violation: violation, Plan: core.PlainPlan}, Class: core.Fails, Run: 3, Page: "<p>the run"}
 	found.Cause.Place = finding.InTest
 	return &Finding{Finding: found}
 }

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/explore"
-	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
@@ -48,7 +48,9 @@ func (o *Outcome) overallResults() []reports.Result {
 	var results []reports.Result
 	add := func(name, note, skipped string) {
 		strip := func(text string) string { return o.Folders.strip(strings.Join(strings.Fields(text), " ")) }
-		results = append(results, reports.Result{Kind: resultKind, Name: name, Note: strip(note), Skipped: strip(skipped)})
+		results = append(results, reports.Result{
+			Kind: resultKind, Name: name, Note: strip(note), Skipped: strip(skipped), OnlyNote: skipped == "",
+		})
 	}
 	for _, c := range o.Comparisons {
 		if c.Change != New { // a new failure has the result of its test
@@ -131,16 +133,13 @@ func (o *Outcome) resultOf(t *Test) reports.Result {
 
 func (o *Outcome) violationOf(f *Finding) reports.Violation {
 	strip := o.Folders.strip
-	v := reports.Violation{
-		What:      strip(f.Reason()),
-		Story:     strip(f.Reason() + "\n" + f.Text + f.verdictLine() + f.realLines()),
-		Reproduce: strip(f.Reproduce),
-		Lines:     f.lines(),
-		Cause:     slices.Index(o.Causes, f.Group) + 1,
-	}
-	if f.pageFile != "" {
-		v.Page = filepath.Base(f.pageFile)
-	}
+	record := f.Record
+	record.TestName = f.testName() // a released shard has none
+	record.Violation.What = strip(redact.Text(record.Violation.What))
+	record.Reproduce = strip(record.Reproduce)
+	v := reports.ViolationOf(record, strip(f.Reason()), strip(f.Reason()+"\n"+f.Text+f.verdictLine()+f.realLines()))
+	v.Lines = f.lines()
+	v.Cause = slices.Index(o.Causes, f.Group) + 1
 	return v
 }
 
@@ -167,12 +166,10 @@ func (o *Outcome) causeOf(c *Cause) reports.Cause {
 		Evidence:  evidence,
 		Story:     strip(f.Reason() + "\n" + f.Text),
 		Reproduce: strip(f.Reproduce),
+		Page:      f.PageFile,
 	}
 	for _, other := range c.Findings {
 		cause.Failures = append(cause.Failures, strip(other.Test.FullName()+": "+other.Reason()))
-	}
-	if f.pageFile != "" {
-		cause.Page = filepath.Base(f.pageFile)
 	}
 	if real := c.Confirmation(); real != nil {
 		cause.Confirmation = strip(real.String())
@@ -186,12 +183,8 @@ func (o *Outcome) causeOf(c *Cause) reports.Cause {
 
 // lines returns the line to look at first, if its file is under the working directory.
 func (f *Finding) lines() []explore.Line {
-	sources := []finding.Source{f.Story.Failed}
-	if i := f.Story.Decisive(); i >= 0 && f.Cause.Place != finding.InTest {
-		sources = slices.Insert(sources, 0, f.Story.Holds[i].At())
-	}
 	here, _ := os.Getwd() // without it, Rel fails
-	for _, source := range sources {
+	for _, source := range f.Locations() {
 		if file, err := filepath.Rel(here, source.Path); err == nil && filepath.IsLocal(file) {
 			return []explore.Line{{File: filepath.ToSlash(file), Line: source.Line, Function: f.Test.Name}}
 		}

@@ -33,40 +33,32 @@ func aimAt(f *Finding, follow follower) aim {
 	return aim{of: f, target: target, hints: []core.Hint{{Seed: f.Seed, Plan: f.Plan}}}
 }
 
-// symptomsOf has two symptoms for a line that was rewritten: any failure at its new lines, and the
-// old message from a function that those call.
-func symptomsOf(f *Finding, follow follower) []core.Symptom {
-	isRewritten := false
+// symptomsOf has two identities for a line that was rewritten: any failure at its new lines, and
+// the old message from a function that those call. The name of an assertion's invariant has its
+// line, so the kind and the message stand in for that.
+func symptomsOf(f *Finding, follow follower) []finding.Identity {
 	v := f.Violation
-	symptom := core.Symptom{Kind: core.KindOf(v)}
-	if symptom.Kind == core.AnAssertion || symptom.Kind == core.APanic {
+	symptom := finding.Identity{Kind: v.Kind()}
+	if symptom.Kind == finding.AnAssertion || symptom.Kind == finding.APanic {
 		symptom.Message, _, _ = strings.Cut(v.What, "\n")
 	}
-	var lines []core.Lines
-	for _, at := range finding.LinesIn(v.Site) {
-		path := at.Path
-		if failed := f.Story.Failed; failed.File() == at.File() {
-			path = failed.Path // the site has no folder
-		}
-		moved := follow(path, at.Line)
+	isRewritten := false
+	var ranges []finding.Lines
+	for _, at := range f.Lines() {
+		moved := follow(at.Path, at.Line)
 		if moved.Lost {
 			continue // the line may be in another file now, so only its message can tell
 		}
 		isRewritten = isRewritten || moved.Rewritten
-		lines = append(lines, core.Lines{File: at.File(), From: moved.From, To: moved.To})
+		ranges = append(ranges, finding.Lines{File: at.File(), From: moved.From, To: moved.To})
 	}
-	if len(lines) > 0 {
-		symptom.At = lines[0]
-	}
-	if len(lines) > 1 {
-		symptom.Also = lines[1]
-	}
+	symptom.SetLines(ranges)
 	if !isRewritten {
-		return []core.Symptom{symptom}
+		return []finding.Identity{symptom}
 	}
 	anyMessage := symptom
 	anyMessage.Message = ""
-	return []core.Symptom{symptom, anyMessage}
+	return []finding.Identity{symptom, anyMessage}
 }
 
 // aimedTests returns a test for each aim whose test the package has.

@@ -238,7 +238,7 @@ func (c *Cause) hasUnwrittenPatch() bool {
 // filesText names the files that were written for a cause.
 func (c *Cause) filesText() string {
 	var text string
-	if file := c.Example().pageFile; file != "" {
+	if file := c.Example().pagePath; file != "" {
 		text += "report    " + file + "\n"
 	}
 	if c.issueFile != "" {

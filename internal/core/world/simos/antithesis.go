@@ -52,7 +52,7 @@ func dispatchSDK(function string, arguments []any) (skip bool) {
 }
 
 // SDKCaller returns the line that has called the SDK, and the user's frames that led there.
-func SDKCaller() (site, stack string) {
+func SDKCaller() (at Source, site, stack string) {
 	inSDK := false
 	for frames, more := runtime.CallersFrames(callers()), true; more; {
 		var frame runtime.Frame
@@ -62,12 +62,13 @@ func SDKCaller() (site, stack string) {
 			inSDK = true
 		case strings.HasPrefix(frame.Function, "runtime."):
 		case inSDK && site == "":
+			at = SourceOf(frame)
 			site = line
 		case inSDK && ofUser(frame):
 			stack += fmt.Sprintf("\n    %s %s", line, path.Base(frame.Function))
 		}
 	}
-	return cmp.Or(site, "a go statement"), stack
+	return at, cmp.Or(site, "a go statement"), stack
 }
 
 // SDKUse is what the test binary links of the SDK.

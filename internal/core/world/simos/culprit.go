@@ -5,7 +5,10 @@ import "slices"
 // Culprit says where the kernel has seen a violation, so that nobody has to parse its text.
 type Culprit struct {
 	Host string
-	Site string // the file and line of the user's code, if it is known
+	// At is the line of the user's code, if it is known. Also is the other line of a data race.
+	At, Also Source
+	// Stack has the user's lines of the goroutine, from the innermost.
+	Stack []Source
 	// InTest says that the line is a test's. Test is the test or subtest that was running it.
 	InTest bool
 	Test   string
@@ -25,8 +28,10 @@ func (p *Process) report(to func(what string), stack []uintptr, what string) {
 
 func (p *Process) culprit(stack []uintptr) Culprit {
 	at := Culprit{Host: p.state.Host}
-	if site := callSite(stack); site != unknownLine {
-		at.Site, at.InTest = site, Sources(stack)[0].InTest
+	if frame, ok := callFrame(stack); ok {
+		at.At = SourceOf(frame)
+		at.Stack = Sources(stack)
+		at.InTest = at.Stack[0].InTest
 	}
 	return at
 }
@@ -36,10 +41,10 @@ func (p *Process) culprit(stack []uintptr) Culprit {
 func (p *Process) reportWait(to func(what string), g goroutine, all []goroutine, what string) {
 	at := &p.kernel.Culprit
 	*at = p.culprit(g.Stack)
-	at.Test, at.Wait = g.Test, Wait{Lock: heldLock(g), At: at.Site}
+	at.Test, at.Wait = g.Test, Wait{Lock: heldLock(g), At: at.At.String()}
 	for _, other := range all {
 		if line := p.culprit(other.Stack); at.InTest && mayLeak(other) {
-			if at.Wait.At = line.Site; !line.InTest {
+			if at.Wait.At = line.At.String(); !line.InTest {
 				break
 			}
 		}

@@ -31,7 +31,7 @@ var testingFiles = sync.OnceValue(func() map[string]bool {
 func isTestCode(frame runtime.Frame) bool {
 	importPath := packageOf(frame.Function)
 	inHelperPackage := strings.HasPrefix(path.Base(importPath), "test") && !hasPrefix(frame.Function, tested)
-	return sourceOf(frame).InTest || inHelperPackage || testingFiles()[path.Join(importPath, path.Base(frame.File))]
+	return SourceOf(frame).InTest || inHelperPackage || testingFiles()[path.Join(importPath, path.Base(frame.File))]
 }
 
 // userFrames returns the frames of the user's code in a stack, from the innermost.

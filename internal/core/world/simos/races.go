@@ -106,11 +106,12 @@ type raceLog struct {
 
 func (l *raceLog) records(line string) bool { return slices.Contains(l.recording, line) }
 
-// Race describes a data race. Its Site names both lines.
+// Race describes a data race.
 type Race struct {
 	Culprit
+	Site string // names both lines
 	What string
-	At   time.Time // of the later access
+	Time time.Time // of the later access
 }
 
 // NewRaces returns the data races since its last call, once for each pair of source lines. k may
@@ -130,10 +131,15 @@ func (k *Kernel) NewRaces() (races []Race) {
 			continue
 		}
 		k.races.described = append(k.races.described, lines)
-		at := Culprit{Host: race.Process.Host, Site: lines[0] + " races with " + lines[1], InTest: sourceOf(earlier).InTest || sourceOf(later).InTest}
+		at := Culprit{Host: race.Process.Host, At: SourceOf(earlier), Also: SourceOf(later)}
+		if lineOf(earlier) != lines[0] {
+			at.At, at.Also = at.Also, at.At
+		}
+		at.InTest = at.At.InTest || at.Also.InTest
+		site := lines[0] + " races with " + lines[1]
 		what := fmt.Sprintf("%s, in %s\n  %s\n  and then, by another goroutine, %s",
-			at.Site, at.Host, describeAccess(race.Accesses[0]), describeAccess(race.Accesses[1]))
-		races = append(races, Race{at, what, time.Unix(0, race.At)})
+			site, at.Host, describeAccess(race.Accesses[0]), describeAccess(race.Accesses[1]))
+		races = append(races, Race{at, site, what, time.Unix(0, race.At)})
 	}
 	return races
 }

@@ -14,6 +14,7 @@ type Source struct {
 	Path     string // of its file
 	Line     int
 	Function string // with the last element of its import path
+	Package  string `json:",omitempty"` // the import path
 	// InTest says that its file is a test's. UnderTest says that it is another file of the tested
 	// module, or of a library that a test imports.
 	InTest, UnderTest bool `json:",omitempty"`
@@ -37,12 +38,14 @@ func functionName(function string) string {
 	return name
 }
 
-func sourceOf(frame runtime.Frame) Source {
+// SourceOf describes the line of a frame.
+func SourceOf(frame runtime.Frame) Source {
 	inTest := strings.HasSuffix(frame.File, "_test.go") || hasPrefix(frame.Function, testHelpers) && ofLibrary(frame.Function)
 	return Source{
 		Path:      frame.File,
 		Line:      frame.Line,
 		Function:  functionName(frame.Function),
+		Package:   packageOf(frame.Function),
 		InTest:    inTest,
 		UnderTest: !inTest && underTest(frame.Function),
 	}
@@ -63,7 +66,7 @@ func (s Source) String() string {
 func Sources(stack []uintptr) (lines []Source) {
 	for _, frame := range framesOf(stack) {
 		if ofUser(frame) {
-			lines = append(lines, sourceOf(frame))
+			lines = append(lines, SourceOf(frame))
 		}
 	}
 	return lines

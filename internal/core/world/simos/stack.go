@@ -80,13 +80,20 @@ func lineOf(frame runtime.Frame) string {
 
 // callSite returns the innermost line of the user's code.
 func callSite(stack []uintptr) string {
+	if frame, ok := callFrame(stack); ok {
+		return lineOf(frame)
+	}
+	return unknownLine
+}
+
+func callFrame(stack []uintptr) (runtime.Frame, bool) {
 	for frames, more := runtime.CallersFrames(stack), true; more; {
 		var frame runtime.Frame
 		if frame, more = frames.Next(); ofUser(frame) && !strings.HasPrefix(frame.Function, "golang.org/x/sys/") {
-			return lineOf(frame)
+			return frame, true
 		}
 	}
-	return unknownLine
+	return runtime.Frame{}, false
 }
 
 const unknownLine = "an unknown line"
@@ -112,7 +119,7 @@ func placeOf(pc uintptr) (p place) {
 		if ofUser(frame) && p.own == "" && p.library == "" {
 			p.beginsInTest = isTestCode(frame)
 		}
-		p.test = p.test || ofUser(frame) && sourceOf(frame).InTest
+		p.test = p.test || ofUser(frame) && SourceOf(frame).InTest
 		switch {
 		case strings.HasPrefix(frame.Function, "testing/internal/"):
 			p.testLog = true

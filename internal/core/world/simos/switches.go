@@ -135,7 +135,7 @@ func visitedLineAt(pc uintptr) *visitedLine {
 		return known.(*visitedLine)
 	}
 	frame, _ := runtime.CallersFrames([]uintptr{pc}).Next()
-	l := &visitedLine{Source: sourceOf(frame), file: path.Base(frame.File)}
+	l := &visitedLine{Source: SourceOf(frame), file: path.Base(frame.File)}
 	if !ofUser(frame) {
 		l.Infrastructure = true
 		l.UnderTest = false

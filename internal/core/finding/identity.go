@@ -1,0 +1,182 @@
+package finding
+
+// Whether two failures are the same. Shrinking, grouping, aiming at a log's failure and comparing
+// revisions all ask Identity.Match. They differ only in how much their identity knows.
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// The invariants that the runtime checks in every run.
+const (
+	NoPanic    = "no process panics"
+	NoFatal    = "no process has a fatal error"
+	NoDeadlock = "no process deadlocks"
+	NoRace     = "no process has a data race"
+	TestEnds   = "the test ends"
+)
+
+// Kind is the way in which a test fails, as far as a log can tell.
+type Kind string
+
+// The kinds.
+const (
+	AnAssertion Kind = "assertion"
+	APanic      Kind = "panic"
+	AHang       Kind = "hang"
+	ARace       Kind = "data race"
+)
+
+// Kind returns AnAssertion for any invariant but the runtime's.
+func (v Violation) Kind() Kind {
+	switch v.Property {
+	case NoPanic, NoFatal:
+		return APanic
+	case NoDeadlock, TestEnds:
+		return AHang
+	case NoRace:
+		return ARace
+	}
+	return AnAssertion
+}
+
+// Identity is what is known about a failure. Each field that is set must match.
+type Identity struct {
+	Kind      Kind
+	Invariant string
+	// Message is a part of the failure's text. Its numbers and its white space need not match.
+	Message string
+	// At has the lines at which the failure is reported, and Also those of a race's other access.
+	At, Also Lines
+	// MayHaveMoved lets the failure match at any line of the file of At.
+	MayHaveMoved bool
+	// Subject and Process are compared without their numbers.
+	Subject, Process string
+	Lock             string
+	Window           Window
+}
+
+// Lines is a range of lines in a file, with both ends. File is its path, or only its name.
+type Lines struct {
+	File     string
+	From, To int
+}
+
+// LinesOf returns the range of one line.
+func LinesOf(line Source) Lines { return Lines{File: line.File(), From: line.Line, To: line.Line} }
+
+// Contain reports whether a line is in the range.
+func (l Lines) Contain(line Source) bool {
+	return l.From <= line.Line && line.Line <= l.To && (l.File == line.File() || l.File == line.Path)
+}
+
+// SetLines sets At and Also, as far as there are ranges.
+func (id *Identity) SetLines(ranges []Lines) {
+	if len(ranges) > 0 {
+		id.At = ranges[0]
+	}
+	if len(ranges) > 1 {
+		id.Also = ranges[1]
+	}
+}
+
+// Identity returns what identifies a violation among those of the same source code. The message is
+// left out, since one line words the same bug differently from run to run. Replicas that fail at
+// one line share a bug, so the process counts only if the line is unknown.
+func (v Violation) Identity() Identity {
+	if v.Lock != "" {
+		return Identity{Lock: v.Lock}
+	}
+	id := Identity{Invariant: v.Property, Subject: v.Subject, Window: v.Window}
+	var ranges []Lines
+	for _, line := range v.Lines() {
+		ranges = append(ranges, LinesOf(line))
+	}
+	id.SetLines(ranges)
+	if v.Site == "" {
+		id.Process = v.Process
+	}
+	return id
+}
+
+// SameFinding reports whether two violations show one bug, whatever faults have led to them.
+// Subjects are compared without their numbers.
+func (v Violation) SameFinding(other Violation) bool {
+	return v.Identity().Match(other) == Exact && other.Identity().Match(v) == Exact
+}
+
+// Match is how well a violation matches an identity.
+type Match int
+
+// The degrees of Match.
+const (
+	NoMatch Match = iota
+	// Moved is at another line of the right file.
+	Moved
+	// InStack has the line among its callers, or in its message.
+	InStack
+	Exact
+)
+
+// Match compares a violation with the identity.
+func (id Identity) Match(v Violation) Match {
+	switch {
+	case id.Kind != "" && id.Kind != v.Kind(),
+		id.Invariant != "" && id.Invariant != v.Property,
+		id.Lock != "" && id.Lock != v.Lock,
+		id.Subject != "" && !samePattern(id.Subject, v.Subject),
+		id.Process != "" && !samePattern(id.Process, v.Process),
+		!id.Window.MayBe(v.Window),
+		id.Message != "" && !HasMessage(v.Site+": "+v.What, id.Message):
+		return NoMatch
+	}
+	return id.matchLines(v)
+}
+
+func (id Identity) matchLines(v Violation) Match {
+	own := v.Lines()
+	isAt := slices.ContainsFunc(own, id.At.Contain)
+	switch {
+	case id.Also.File != "" && !(isAt && slices.ContainsFunc(own, id.Also.Contain)):
+		return NoMatch
+	case id.At.File == "", isAt:
+		return Exact
+	case id.Message != "" && slices.ContainsFunc(v.Callers(), id.At.Contain): // as after a new t.Helper
+		return InStack
+	}
+	// A log has the same message, and may have been read at any line that this names.
+	named := LinesIn(v.What)
+	inFile := func(line Source) bool { return line.File() == id.At.File }
+	switch {
+	case slices.ContainsFunc(named, id.At.Contain):
+		return InStack
+	case id.MayHaveMoved && slices.ContainsFunc(slices.Concat(own, named), inFile):
+		return Moved
+	}
+	return NoMatch
+}
+
+func samePattern(a, b string) bool { return a == b || Pattern(a) == Pattern(b) }
+
+// HasMessage reports whether a text has a message, which may have the paths of another machine.
+func HasMessage(text, message string) bool {
+	contains := func(text, part string) bool { return strings.Contains(comparableText(text), comparableText(part)) }
+	return contains(text, message) || contains(folders.ReplaceAllString(text, ""), folders.ReplaceAllString(message, ""))
+}
+
+// comparableText drops what differs between two runs, or between a terminal and a log.
+func comparableText(text string) string {
+	text = hexNumbers.ReplaceAllString(text, "0")
+	text = namesInDates.ReplaceAllString(text, "0")
+	text = strings.Join(strings.Fields(Pattern(text)), " ")
+	return listsOfNumbers.ReplaceAllString(text, "*")
+}
+
+var (
+	folders        = regexp.MustCompile(`\S*[/\\]\b`)
+	hexNumbers     = regexp.MustCompile(`0x[0-9a-fA-F]+|\b[0-9a-f]{8,15}\b`) // Pattern has the longer ones
+	namesInDates   = regexp.MustCompile(`\b(Mon|Tue|Wed|Thu|Fri|Sat|Sun|Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)\b`)
+	listsOfNumbers = regexp.MustCompile(`\*([ ,]+\*)+`)
+)

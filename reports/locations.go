@@ -1,0 +1,92 @@
+package reports
+
+// Lines of source in a report. Code scanning takes each path to start at the root of the
+// repository, wherever the module and the working directory are.
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+)
+
+// Location is a line of source.
+type Location struct {
+	// Package is the import path. It and Function are empty if only a log has named the line.
+	Package  string `json:"package,omitempty"`
+	Function string `json:"function,omitempty"`
+	// File starts at the root of the repository, and has slashes.
+	File string `json:"file"`
+	Line int    `json:"line"`
+	// External says that the file is not in the repository. File is then only its name.
+	External bool `json:"external,omitempty"`
+}
+
+func locationsOf(lines []finding.Source) []Location {
+	var all []Location
+	for _, line := range lines {
+		location := Location{Package: line.Package, Function: line.Function, File: line.File(), Line: line.Line, External: true}
+		if file, ok := fromRoot(line.Path); ok && filepath.IsAbs(line.Path) {
+			location.File = file
+			location.External = false
+		}
+		all = append(all, location)
+	}
+	return all
+}
+
+// location returns the first of a violation's locations that is in the repository, or else the first
+// of its lines, or nil.
+func (v *Violation) location() *Location {
+	if i := slices.IndexFunc(v.Locations, func(l Location) bool { return !l.External }); i >= 0 {
+		return &v.Locations[i]
+	}
+	if len(v.Lines) > 0 {
+		return new(locationOf(v.Lines[0]))
+	}
+	return nil
+}
+
+func locationOf(line finding.Line) Location {
+	file, _ := fromRoot(line.File)
+	return Location{Function: line.Function, File: file, Line: line.Line}
+}
+
+// fromRoot returns the path of a file from the root of the repository, and reports whether it is in
+// there. A relative path starts at the working directory, or else at the nearest folder above it
+// that has such a file, as that of the module does.
+func fromRoot(file string) (string, bool) {
+	folders := foldersToRoot()
+	root := folders[len(folders)-1]
+	for _, folder := range folders {
+		path := filepath.FromSlash(file)
+		if !filepath.IsAbs(path) {
+			path = filepath.Join(folder, path)
+		}
+		relative, err := filepath.Rel(root, path)
+		if err == nil && filepath.IsLocal(relative) && exists(path) {
+			return filepath.ToSlash(relative), true
+		}
+	}
+	return file, false
+}
+
+// foldersToRoot lists the working directory and those above it, up to the root of its repository.
+// Outside a repository, the working directory is the root.
+func foldersToRoot() []string {
+	here, _ := os.Getwd() // without it, no file is found
+	folders := []string{here}
+	for folder := here; !exists(filepath.Join(folder, ".git")); folders = append(folders, folder) {
+		if folder == filepath.Dir(folder) {
+			return folders[:1]
+		}
+		folder = filepath.Dir(folder)
+	}
+	return folders
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
