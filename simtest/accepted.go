@@ -48,6 +48,13 @@ type Finding struct {
 	// the first effect and its record, so that a crash there repeats the job as well. It is "stale"
 	// if a process was held up before the first effect, and went on after another try had taken its
 	// job over. Any other repeat that needs a fault is "outside". Empty covers all three.
+	//
+	// The search does not know which call writes the record, so it replaces the first fault after
+	// the effect by a crash. If the job still repeats, there was no record yet. A record that a
+	// crash loses, such as one in memory, therefore counts as none. A process was stale if the
+	// repeat needs a delay that lasts until the first effect, needs no later fault, and does not
+	// happen with a crash in place of that delay. Without the deterministic runtime, a report from
+	// a server's handler has no window.
 	Window string `json:",omitempty"`
 }
 

@@ -45,11 +45,18 @@ type Options struct {
 	// Limit is the virtual time at which a run is shut down, at least 1 ms. Default 4 hours with an
 	// engine. Without one it is 5 minutes, or three times the longest lease or fault. A run with
 	// many faults, or with a [Workload], gets time to recover on top. It does not cut a scene of a
-	// crash table short. If you set it, the search shortens each fault that would outlast it.
+	// crash table short.
+	//
+	// If you set it, a long fault could leave correct code no time to recover. So the search
+	// shortens a fault that would outlast the limit, or leave no time for the work, to half of the
+	// time that is left. The log says so, since that fault may no longer outlast a lease. A given
+	// or kept plan runs as written.
 	Limit time.Duration
 	// Lease is how long a crashed process can keep holding a resource, such as a lock. The search
-	// includes faults that last longer. By default it is inferred from the documents and commands
-	// of a run.
+	// includes faults that last longer. By default it is inferred from the timestamps and TTLs in
+	// the documents and commands of a run: any such duration from 2 s to an hour counts, but that
+	// of a TTL index only up to 10 minutes. Set it for a lease that those do not show, such as one
+	// inside a SQL function. It adds to the inferred ones.
 	Lease time.Duration
 	// Prepare builds a world that runs once, without faults, such as a migration or the first start
 	// of a cluster. Every run starts with the files and stores that it has left, all durable, and
