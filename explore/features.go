@@ -140,7 +140,7 @@ func drawTakeover(s Source, w *scenarios.Workload) {
 
 func drawRollback(s Source, w *scenarios.Workload) {
 	drawTakeover(s, w)
-	// Commands of the stopped deploy can arrive for a minute, which docs/operating.md waits out.
+	// The stopped deploy's commands can arrive for a minute; docs/engine/operating.md waits too.
 	w.RollBackFor, w.RemoveCopies = 65*time.Second, oneOf(s, "remove copies", false, false, true)
 }
 

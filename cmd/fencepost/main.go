@@ -1,4 +1,4 @@
-// Command fencepost inspects and operates a Fencepost engine. See docs/operating.md.
+// Command fencepost inspects and operates a Fencepost engine. See docs/engine/operating.md.
 package main
 
 import (

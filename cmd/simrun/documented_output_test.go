@@ -25,6 +25,11 @@ func TestDocumentedOutputMatchesTheCommands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	inFolders, err := filepath.Glob("../../docs/*/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pages = append(pages, inFolders...)
 	command := regexp.MustCompile(`(?m)^(?:go run \./cmd/|go tool )?simrun (--scenario .*)\n\z`)
 	compared := 0
 	for _, page := range append(pages, "../../README.md", "../../scenarios/README.md") {
@@ -94,7 +99,7 @@ func TestProgramsOfThePageFailAsDocumented(t *testing.T) {
 	folder := t.TempDir()
 	program := map[string]string{} // the overlay: virtual path to real path
 	shown := 0
-	for _, b := range documented.Blocks(t, "../../docs/test-your-own-code.md") {
+	for _, b := range documented.Blocks(t, "../../docs/guide/test-your-own-code.md") {
 		switch {
 		case strings.HasPrefix(b.Text, "package "):
 			addSource(t, program, b.Text)
@@ -114,7 +119,7 @@ func TestProgramsOfThePageFailAsDocumented(t *testing.T) {
 func TestTheFirstProgramOfTheGuideChargesTwice(t *testing.T) {
 	t.Parallel()
 	program := map[string]string{}
-	blocks := documented.Blocks(t, "../../docs/first-test.md")
+	blocks := documented.Blocks(t, "../../docs/guide/first-test.md")
 	for _, b := range blocks {
 		if strings.HasPrefix(b.Text, "package ") {
 			addSource(t, program, b.Text)
@@ -124,7 +129,7 @@ func TestTheFirstProgramOfTheGuideChargesTwice(t *testing.T) {
 	if !strings.Contains(out, "violated: no order is charged twice") {
 		t.Error(out)
 	}
-	explanation := documented.Blocks(t, "../../docs/concepts.md")
+	explanation := documented.Blocks(t, "../../docs/guide/concepts.md")
 	for _, b := range append(blocks, explanation...) {
 		if b.Language == "text" {
 			b.ExpectIn(t, out)

@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// Cache is the subject of docs/workloads.md.
+// Cache is the subject of docs/guide/workloads.md.
 type Cache struct{ shards []shard }
 
 type shard struct {

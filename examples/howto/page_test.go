@@ -20,7 +20,7 @@ func TestEverySnippetIsTested(t *testing.T) {
 		}
 		source += strings.ReplaceAll(string(text), "github.com/fencepost-sim/fencepost/examples/", "example.com/")
 	}
-	for _, page := range []string{"how-to.md", "search.md", "workloads.md"} {
+	for _, page := range []string{"guide/how-to.md", "guide/workloads.md", "search.md"} {
 		for _, block := range documented.Blocks(t, "../../docs/"+page) {
 			if block.Language == "go" {
 				block.ExpectIn(t, source)

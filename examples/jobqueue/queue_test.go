@@ -51,7 +51,7 @@ func TestBugLosesAJobAfterAnError(t *testing.T) {
 	if label := report.CrashTable.Cell("after an error", "crash").Label(); label != "LOST" {
 		t.Errorf("got %q in the %s", label, report.CrashTable)
 	}
-	blocks := documented.Blocks(t, "../../docs/crash-table.md")
+	blocks := documented.Blocks(t, "../../docs/guide/crash-table.md")
 	i := slices.IndexFunc(blocks, func(b documented.Block) bool { return strings.Contains(b.Text, "\nduring enqueue ") })
 	if i < 0 {
 		t.Fatal("the manual does not show the table")

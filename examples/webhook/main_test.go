@@ -51,5 +51,5 @@ func TestBugCreditsTwoCopiesAtOnce(t *testing.T) {
 			t.Errorf("got %q in %+v", cell.Label(), cell)
 		}
 	}
-	documented.Blocks(t, "../../docs/side-effects.md")[1].ExpectIn(t, report.CrashTable.String())
+	documented.Blocks(t, "../../docs/guide/side-effects.md")[1].ExpectIn(t, report.CrashTable.String())
 }

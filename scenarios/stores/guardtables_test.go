@@ -1,7 +1,7 @@
 package stores
 
 // The crash tables of Fencepost's own guards, through the public adapter. They must agree with
-// "When an effect can repeat" in docs/idempotency.md.
+// "When an effect can repeat" in docs/engine/idempotency.md.
 
 import (
 	"context"

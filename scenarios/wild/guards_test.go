@@ -17,7 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
 
-const fencepost, guardDocs = "github.com/fencepost-sim/fencepost", "../../docs/idempotency.md"
+const fencepost, guardDocs = "github.com/fencepost-sim/fencepost", "../../docs/engine/idempotency.md"
 
 var guardCases = []libraryCase{
 	{

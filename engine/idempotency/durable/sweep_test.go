@@ -23,7 +23,7 @@ func TestPartitionedSweepKeepsFreshClaimsWithDocumentedGrants(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	manual, err := os.ReadFile("../../../docs/idempotency.md")
+	manual, err := os.ReadFile("../../../docs/engine/idempotency.md")
 	check(err)
 	admin, err := pgx.Connect(ctx, address)
 	check(err)

@@ -441,12 +441,12 @@ func TestStoreLinksNoPostgresOrWebServer(t *testing.T) {
 	}
 }
 
-// The ACL is read from docs/idempotency.md.
+// The ACL is read from docs/engine/idempotency.md.
 func TestDocumentedACLIsSufficientAndMinimal(t *testing.T) {
 	address := testserver.Redis(t)
 	admin := redis.NewClient(&redis.Options{Addr: address, DB: 1})
 	defer admin.Close()
-	page, err := os.ReadFile("../../../docs/idempotency.md")
+	page, err := os.ReadFile("../../../docs/engine/idempotency.md")
 	if err != nil {
 		t.Fatal(err)
 	}

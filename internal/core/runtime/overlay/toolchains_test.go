@@ -18,7 +18,7 @@ func TestEachSupportedReleaseIsTestedAndDocumented(t *testing.T) {
 	for _, tested := range toolchains {
 		mentions(".ci/long", "GOTOOLCHAIN="+tested+" .ci/toolchain plain")
 		mentions(".ci/long", "GOTOOLCHAIN="+tested+" .ci/toolchain race")
-		for _, page := range []string{"README.md", "docs/tutorial.md", "docs/runtime.md"} {
+		for _, page := range []string{"README.md", "docs/guide/tutorial.md", "docs/runtime.md"} {
 			mentions(page, strings.Replace(version.Lang(tested), "go", " ", 1))
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	simulated "github.com/fencepost-sim/fencepost/scenarios"
 )
 
-func TestReadmeListsTheScenariosThatLoseOrRepeatAnEffect(t *testing.T) {
-	page, err := os.ReadFile("README.md")
+func TestTheManualListsTheScenariosThatLoseOrRepeatAnEffect(t *testing.T) {
+	page, err := os.ReadFile("../../docs/engine/guard-guarantees.md")
 	if err != nil {
 		t.Fatal(err)
 	}
