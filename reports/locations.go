@@ -36,8 +36,8 @@ func locationsOf(lines []finding.Source) []Location {
 	return all
 }
 
-// location returns the first of a violation's locations that is in the repository, or else the first
-// of its lines, or nil.
+// location returns the first of a violation's locations that is in the repository, or else the
+// first of its lines, or nil.
 func (v *Violation) location() *Location {
 	if i := slices.IndexFunc(v.Locations, func(l Location) bool { return !l.External }); i >= 0 {
 		return &v.Locations[i]

@@ -109,7 +109,7 @@ func (w *World) endTable(outcome *finding.Outcome) {
 }
 
 // mayNeedProgress reports whether correct code can violate an invariant while one of its calls
-// hangs. Any check of the user may count on a deadline, so only a panic and a race are certain bugs.
+// hangs. Any check of the user may count on a deadline, so only a panic or a race is a sure bug.
 func mayNeedProgress(v finding.Violation) bool { return v.Property != noPanic && v.Property != noRace }
 
 // runPatiently repeats a run of a crash table with longer deadlines. It returns nil if that run

@@ -75,8 +75,8 @@ func (p *planner) leaveOutRecovery(excluded bool) {
 	}
 }
 
-// recoveryCalls returns the workers' calls that no fault-free run makes. Writes are preferred, since
-// the others are often only the new connections of a pool.
+// recoveryCalls returns the workers' calls that no fault-free run makes. Writes are preferred,
+// since the others are often only the new connections of a pool.
 func (p *planner) recoveryCalls(until Moment, usual []call) []call {
 	known := map[callKey]bool{}
 	for _, c := range usual {

@@ -1,7 +1,7 @@
 package gate
 
-// A project may pin a release of package simtest that hands over no records, and run a newer simrun.
-// The text that those releases print is frozen, so it can be parsed.
+// A project may pin a release of package simtest that hands over no records, and run a newer
+// simrun. The text that those releases print is frozen, so it can be parsed.
 
 import (
 	"fmt"

@@ -30,8 +30,8 @@ var libraries = []library{
 		prologue("getV7Time", `last := simrt.SimVariable("uuid"); if last == nil { last = &(lastV7time) }`),
 		{`(<= |= |\t)lastV7time`, "${1}*last", 3},
 	}},
-	// Processes share a sentinel error of gRPC. Its message caches the type information of the first
-	// one that uses it, and protobuf panics if another process mixes that with its own.
+	// Processes share a sentinel error of gRPC. Its message caches the type information of the
+	// first one that uses it, and protobuf panics if another process mixes that with its own.
 	{module: "google.golang.org/genproto/googleapis/rpc", file: "status/status.pb.go", edits: []edit{
 		{`\breturn ms\b`, "if ms.LoadMessageInfo() == mi { ${0} }", 1},
 	}},
