@@ -174,7 +174,7 @@ func (j *judge) noteDeaths(now crashtable.Moment) {
 
 // releaseDue releases the jobs of a scene at their times, whatever has become of the others.
 func (j *judge) releaseDue(now crashtable.Moment) {
-	for j.scene != nil && len(j.jobs) < len(j.scene.jobs) && now.Time >= startUp+j.scene.jobs[len(j.jobs)].after {
+	for j.scene != nil && len(j.jobs) < len(j.scene.jobs) && now.Time >= startUp+j.scene.age+j.scene.jobs[len(j.jobs)].after {
 		j.release(j.scene.jobs[len(j.jobs)], now)
 	}
 }

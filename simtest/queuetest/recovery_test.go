@@ -19,6 +19,7 @@ import (
 const (
 	reapsInTwoSteps   bug = "removes an expired lease before it requeues the job"
 	reapsByID         bug = "requeues a job whatever has become of it since the scan"
+	reapsOnce         bug = "never resets the timer of its reaper"
 	panicsIfCallHangs bug = "panics once a call has taken 20 s"
 )
 
@@ -53,6 +54,10 @@ func openReaped(b bug) func(*simtest.World) queuetest.Queue {
 			Work: func(ctx context.Context, _ *simtest.Process, handle queuetest.Handler) error {
 				db := redis.NewClient(new(options))
 				go func() {
+					if b == reapsOnce && pause(ctx, 15*time.Second) {
+						reap(ctx, db, b)
+						return
+					}
 					for pause(ctx, 2*time.Second) {
 						reap(ctx, db, b)
 					}
@@ -133,6 +138,10 @@ func TestLateWriteOfAReaperMeetsTheNextAttempt(t *testing.T) {
 	for b, label := range map[bug]string{none: "ok", reapsByID: "OVERLAP"} {
 		wantLabel(t, explore(t, only(faults.Crash, faults.Freeze), claims, openReaped(b)), "during recovery", "freeze", label)
 	}
+}
+
+func TestReaperThatRunsOnlyOnceLosesALaterJob(t *testing.T) {
+	wantLabel(t, explore(t, only(faults.Crash), reapedClaims, openReaped(reapsOnce)), "in the handler", "no restart", "LOST")
 }
 
 func TestRowOfRecoverySaysWhyItHasNoRuns(t *testing.T) {

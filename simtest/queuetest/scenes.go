@@ -69,7 +69,9 @@ type scene struct {
 	jobs []script
 	// secondStart is when the second worker starts.
 	secondStart time.Duration
-	spans       func(*judge) []crashtable.Span
+	// age is how much longer than in other scenes the workers have run before the first job.
+	age   time.Duration
+	spans func(*judge) []crashtable.Span
 }
 
 func newScene(name string, spans func(*judge) []crashtable.Span, jobs []script, windows ...string) scene {
@@ -84,7 +86,7 @@ func (c Claims) scenes() []scene {
 	if c.MaxAttempts > 1 {
 		scenes = append(scenes, newScene("last-attempt", (*judge).jobSpans, []script{alwaysFails}, afterError))
 	}
-	scenes = append(scenes, newScene("long-job", (*judge).jobSpans, []script{c.longJob()}, inHandler), c.backlog(), startUpScene())
+	scenes = append(scenes, c.longJobScene(), c.backlog(), startUpScene())
 	if c.Delays {
 		// The delay outlasts the leases, and any window in which a queue treats a job as due soon.
 		delayed := script{description: "is delayed", takes: shortJob, delay: max(10*time.Second, c.Recovery*5/4).Round(time.Second)}
@@ -100,6 +102,14 @@ func (c Claims) scenes() []scene {
 		scenes = append(scenes, newScene("many-renewals", (*judge).renewalSpans, []script{endures}, inLongJob))
 	}
 	return scenes
+}
+
+// longJobScene begins once all periodic work has had its first turn. The other scenes begin early,
+// so they would miss a reaper that runs only once.
+func (c Claims) longJobScene() scene {
+	s := newScene("long-job", (*judge).jobSpans, []script{c.longJob()}, inHandler)
+	s.age = c.Recovery
+	return s
 }
 
 // backlog is a burst of long and short jobs. The workers poll out of step, so that one tends to get
