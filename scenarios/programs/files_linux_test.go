@@ -144,6 +144,8 @@ func TestAProgramChangesNoFileOutsideItsDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	// The program sees the machine's temporary folder, so the name must be one that is free there.
+	temporary := filepath.Base(filepath.Dir(machine)) + ".txt"
 	var seen, checked []string
 	main := func() {
 		read := func(name string) {
@@ -152,7 +154,7 @@ func TestAProgramChangesNoFileOutsideItsDisk(t *testing.T) {
 		}
 		err := errors.Join(create(machine+"/changed", "own"), os.Remove(machine+"/removed"), create(machine+"/new", "own"),
 			os.Symlink(machine+"/linked", "link"), create("link", "own"), os.MkdirAll("/var/lib/app", 0o700),
-			create("/var/lib/app/state", "own"), create("../../../up", "own"), create(filepath.Join(os.TempDir(), "t"), "own"))
+			create("/var/lib/app/state", "own"), create("../../../up", "own"), create(filepath.Join(os.TempDir(), temporary), "own"))
 		for _, name := range []string{"/read", "/changed", "/removed", "/linked"} {
 			read(machine + name)
 		}
@@ -165,7 +167,7 @@ func TestAProgramChangesNoFileOutsideItsDisk(t *testing.T) {
 		w.Disk("a").CopyFS("conf", fstest.MapFS{"seeded": {Data: []byte("seed")}})
 		w.Exec("a", simtest.Program{Main: main})
 		w.Finally("its disk has the files", func() error {
-			for _, name := range []string{machine + "/new", "/var/lib/app/state", "/up", "/tmp/t"} {
+			for _, name := range []string{machine + "/new", "/var/lib/app/state", "/up", "/tmp/" + temporary} {
 				content, _ := w.Disk("a").ReadFile(name)
 				checked = append(checked, string(content))
 			}
