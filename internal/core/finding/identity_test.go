@@ -49,3 +49,13 @@ func TestTheSameFindingIsMutual(t *testing.T) {
 		}
 	}
 }
+
+func TestASiteMayHaveAnyNameOfAFile(t *testing.T) {
+	frame := Source{Path: "/src/größe #1_test.go", Line: 7, Function: "size.TestSize"}
+	if got := LineAmong("größe #1_test.go:7", Source{Path: frame.Path, Line: 6}, frame); got != frame {
+		t.Errorf("got %+v", got)
+	}
+	if got := LinesIn("    größe_test.go:7: too large"); len(got) != 1 || got[0].Path != "größe_test.go" {
+		t.Errorf("got %+v", got)
+	}
+}

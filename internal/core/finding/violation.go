@@ -145,7 +145,7 @@ func (v Violation) Headline() string {
 	return first
 }
 
-var sourceLine = regexp.MustCompile(`([\w.+-]+\.go):(\d+)`)
+var sourceLine = regexp.MustCompile(`([\pL\pM\pN_.+-]+\.go):(\d+)`)
 
 // LinesIn returns the source lines that a log or a message names. Their paths have no folder.
 func LinesIn(text string) []simos.Source {
@@ -161,16 +161,18 @@ func LinesIn(text string) []simos.Source {
 // LineAmong returns the candidate that a site such as "pool.go:81" names. Package testing and the
 // runtime give only that text, so without such a candidate the result has just a file and a line.
 func LineAmong(site string, candidates ...Source) Source {
-	named := LinesIn(site)
-	if len(named) == 0 {
+	colon := strings.LastIndexByte(site, ':')
+	number, err := strconv.Atoi(site[colon+1:])
+	if colon < 0 || err != nil {
 		return Source{}
 	}
+	named := Source{Path: site[:colon], Line: number}
 	for _, candidate := range candidates {
-		if candidate.File() == named[0].Path && candidate.Line == named[0].Line {
+		if candidate.File() == named.File() && candidate.Line == named.Line {
 			return candidate
 		}
 	}
-	return named[0]
+	return named
 }
 
 // Lines returns the lines of the violation's site, which are two for a data race.
