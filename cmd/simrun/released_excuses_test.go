@@ -99,3 +99,21 @@ func TestTheStockRuntimeDecidesADoubtfulFailure(t *testing.T) {
 	wantParts(t, output["TestDoubtfulAfterATimedBubble"], "confirmed with the stock Go runtime")
 	wantClass(t, results, "TestSoundDeadlineInABubble", stress.NotSimulated, "not confirmed")
 }
+
+// What counts as a test's helper or timer must not change the verdicts of release 8bad2db9.
+func TestReleasedVerdictsOnHelpersAndTimersStay(t *testing.T) {
+	inModule(t, "testdata/released/8bad2db9/excuses")
+	results, _ := stressResults(t, exitViolated, "--no-real-runs")
+	wantClass(t, results, "TestFaultyInAFileThatImportsTesting", stress.Fails, "the token has expired")
+	wantClass(t, results, "TestFaultyInAPackageThatIsNamedAsAHelper", stress.Fails, "the token has expired")
+	wantBugInFirstRun(t, results, "TestFaultyForARareInput", "it is wrong for one input")
+	delete(results, "TestFaultyForARareInput")
+	wantClass(t, results, "TestSoundExport", stress.Passes, "")
+	wantClass(t, results, "TestSoundCountOfAllocations", stress.NotSimulated, "testing.AllocsPerRun")
+	if len(results) != 4 {
+		t.Errorf("%d tests that give up, want 4", len(results))
+	}
+	for test := range results {
+		wantClass(t, results, test, stress.Timing, "")
+	}
+}

@@ -38,18 +38,22 @@ func withDoubt(f *finding.Failure, class Class, kept bool) Class {
 	// Fixed figures cannot explain that one schedule fails and another passes. Time can: a deadline
 	// that has passed too early shows only if the test has to wait.
 	sawFixedFigures := !v.SeesSynctestTime && simos.HasFixedFigures(v.Measured)
-	if (sawFixedFigures || kept) && passesInAnotherOrder(f) {
+	if (sawFixedFigures || kept) && passesInAnotherOrder(f, f.Outcome.Seed) {
+		return Fails
+	}
+	// The bug of a kept plan may need a random input, and no schedule.
+	if kept && passesInAnotherOrder(f, f.Outcome.Seed+1) {
 		return Fails
 	}
 	return Doubtful
 }
 
-// passesInAnotherOrder reports whether some schedule avoids a failure, with the same seed.
-func passesInAnotherOrder(f *finding.Failure) bool {
+// passesInAnotherOrder reports whether some schedule avoids a failure, with the given seed.
+func passesInAnotherOrder(f *finding.Failure, seed uint64) bool {
 	for _, kind := range cycle {
 		plan := f.Outcome.Plan
 		plan.Goroutines = &faults.Interleaving{Variant: kind.variant}
-		outcome, err := f.Subject.Run(plan, f.Outcome.Seed, world.Hooks{})
+		outcome, err := f.Subject.Run(plan, seed, world.Hooks{})
 		if err != nil || outcome.Abandoned != "" {
 			return false
 		}

@@ -122,11 +122,11 @@ func judge(f *finding.Failure) Class {
 		return Fails // the pause outlasts no timer, and only lets the other goroutines run
 	case crashesInCode(v):
 		return Fails // whichever timer has expired
-	case v.Property == NoDeadlock && v.Expired.ForTest && failsIfLate(f):
+	case v.Property == NoDeadlock && (v.Expired.ForTest || v.Expired.InTest) && failsIfLate(f):
 		return Timing // the test waits for something that it has missed
 	case v.Property == NoDeadlock:
 		return Fails
-	case v.Expired.OfTest, v.Property == NoPanic, plan.Goroutines == nil:
+	case v.Expired.ForTest, v.Property == NoPanic, plan.Goroutines == nil:
 		return Timing
 	case needsWindow(f):
 		return Fails

@@ -12,7 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 )
 
-// testingFiles has the files that import package testing, each after its package's import path.
+// testingFiles has the files that name testing.T or its like, each after its package's import path.
 var testingFiles = sync.OnceValue(func() map[string]bool {
 	files := map[string]bool{}
 	if hooks.Runtime == nil {
@@ -26,11 +26,37 @@ var testingFiles = sync.OnceValue(func() map[string]bool {
 	return files
 })
 
-// isTestCode reports whether a frame is a test's or a test helper's. A helper is in a file that
-// imports package testing, or in a package such as testutil.
+// helperPackages has those that are named like testutil or httptest, unless other code than tests
+// and helpers imports them. That tells a helper from a package such as "attest".
+var helperPackages = sync.OnceValue(func() map[string]bool {
+	helpers := map[string]bool{}
+	if hooks.Runtime == nil {
+		return helpers
+	}
+	all := hooks.Runtime.Packages()
+	for _, p := range all {
+		helpers[p.Path] = isNamedAsHelper(p.Path)
+	}
+	for _, p := range all {
+		if isNamedAsHelper(p.Path) || p.TestingFiles != "" {
+			continue
+		}
+		for imported := range strings.FieldsSeq(p.Imports) {
+			helpers[imported] = false
+		}
+	}
+	return helpers
+})
+
+func isNamedAsHelper(importPath string) bool {
+	name := path.Base(importPath)
+	return strings.HasPrefix(name, "test") || strings.HasSuffix(name, "test")
+}
+
+// isTestCode reports whether a frame is a test's or a test helper's.
 func isTestCode(frame runtime.Frame) bool {
 	importPath := packageOf(frame.Function)
-	inHelperPackage := strings.HasPrefix(path.Base(importPath), "test") && !hasPrefix(frame.Function, tested)
+	inHelperPackage := helperPackages()[importPath] && !hasPrefix(frame.Function, tested)
 	return SourceOf(frame).InTest || inHelperPackage || testingFiles()[path.Join(importPath, path.Base(frame.File))]
 }
 
@@ -51,7 +77,8 @@ func panicsForTest(stack []uintptr, expired Timer) bool {
 	frames := userFrames(stack)
 	// The closure of an inlined helper is named after the helper's caller, so its file decides.
 	besideTimer := len(frames) > 0 && expired.OfTest && frames[0].File == expired.Path
-	testCallsMust := len(frames) > 1 && isMust(frames[0].Function) && isTestCode(frames[1])
+	caller := slices.IndexFunc(frames, func(f runtime.Frame) bool { return !isMust(f.Function) })
+	testCallsMust := caller > 0 && isTestCode(frames[caller])
 	return stopsInTestCode(stack) || besideTimer || testCallsMust || hooks.Runtime.Switches.IsWatchdog()
 }
 

@@ -249,7 +249,7 @@ type SimSyscall = struct {
 type SimPackage = struct {
 	Path                 string
 	Imports, TestImports string // separated by spaces
-	TestingFiles         string // the files that import package testing and are no test files, likewise
+	TestingFiles         string // the files that name testing.T or its like and are no test files, likewise
 	Limit                string // why its isolation is incomplete, if it is
 	Own                  bool   // it is the user's, not a dependency
 	Always               bool   // every program initializes it

@@ -110,10 +110,26 @@ func (e *packageEntry) addImports(name string, tree *ast.File) {
 		if !slices.Contains(*list, path) {
 			*list = append(*list, path)
 		}
-		if path == "testing" && !isTest(name) {
-			e.testingFiles = append(e.testingFiles, filepath.Base(name))
+	}
+	if !isTest(name) && namesATest(tree) {
+		e.testingFiles = append(e.testingFiles, filepath.Base(name))
+	}
+}
+
+// namesATest reports whether a file names testing.T or its like. Importing that package is not
+// enough, since production code may call testing.Testing.
+func namesATest(tree *ast.File) bool {
+	for node := range ast.Preorder(tree) {
+		selector, is := node.(*ast.SelectorExpr)
+		if !is {
+			continue
+		}
+		qualifier, is := selector.X.(*ast.Ident)
+		if is && qualifier.Name == "testing" && slices.Contains([]string{"T", "TB", "B", "F", "M"}, selector.Sel.Name) {
+			return true
 		}
 	}
+	return false
 }
 
 func (e packageEntry) String() string {

@@ -40,7 +40,9 @@ func simAllocsPerRun(runs int, f func()) float64 {
 	for range 1 + runs {
 		f()
 	}
-	runtime.SimMeasuring("testing.AllocsPerRun")
+	if !runtime.SimMeasuring("testing.AllocsPerRun") { // as under a plan that an old release has kept
+		simRefuse("testing.AllocsPerRun")
+	}
 	return 0
 }
 

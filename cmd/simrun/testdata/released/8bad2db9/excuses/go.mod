@@ -1,0 +1,3 @@
+module example.com/excuses
+
+go 1.26
