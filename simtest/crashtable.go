@@ -67,17 +67,22 @@ func (w *World) CrashTable(subject crashtable.Subject) *crashtable.Run {
 // without a restart, so it may not if the options exclude either, or accept what comes of it.
 func (o Options) mayStop(worker string) bool {
 	for _, kind := range []faults.Kind{faults.Terminate, faults.Crash} {
-		excludes := func(e Exclusion) bool {
-			return e.Peer == "" && e.Process == worker && (len(e.Kinds) == 0 || slices.Contains(e.Kinds, kind))
-		}
 		accepts := func(f Finding) bool {
 			return f.known().NeedsFault() && cmp.Or(f.Fault, kind) == kind && cmp.Or(f.Process, worker) == worker
 		}
-		if !o.allows(kind) || slices.ContainsFunc(o.Exclude, excludes) || slices.ContainsFunc(o.Accept, accepts) {
+		if !o.mayHit(worker, kind) || slices.ContainsFunc(o.Accept, accepts) {
 			return false
 		}
 	}
 	return true
+}
+
+// mayHit reports whether the options allow a kind of fault somewhere in a process.
+func (o Options) mayHit(process string, kind faults.Kind) bool {
+	excludes := func(e Exclusion) bool {
+		return e.Peer == "" && e.Process == process && (len(e.Kinds) == 0 || slices.Contains(e.Kinds, kind))
+	}
+	return o.allows(kind) && !slices.ContainsFunc(o.Exclude, excludes)
 }
 
 // tablePatience is how much longer a second run waits. Reapers often run every ten minutes.

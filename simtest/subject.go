@@ -218,7 +218,8 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 		}
 		s.reports.record(w.requiredReports)
 	}
-	w.goesOn = func(v finding.Violation) bool { return s.goesOn(v, plan) }
+	// After a redeploy only the missing jobs count, which the final checks have yet to find.
+	w.goesOn = func(v finding.Violation) bool { return s.redeploys || s.goesOn(v, plan) }
 	w.accepted.accept = s.options.Accept
 	w.ofTest = s.test != nil
 	w.narrated = s.rerun || s.options.Plan != "" || isFaultFree(plan)

@@ -162,8 +162,9 @@ func windowNote(v finding.Violation) string {
 		return "\nwindow    A fault fell between the first effect and its record. " +
 			"Only an idempotency key at the receiver, or one transaction for both, prevents that.\n"
 	case finding.StaleWindow:
-		return "\nwindow    A process was held up before the first effect, and went on after its job had been taken over. " +
-			"No lease prevents that, only a key or a fencing token that the receiver checks.\n"
+		return "\nwindow    A process was held up before the first effect, and went on after another try had done its job. " +
+			"If it had no lease, or a longer one than the delay, that is a bug. " +
+			"Past its lease, only a key or a fencing token that the receiver checks prevents it.\n"
 	case finding.OutsideWindow:
 		return "\nwindow    No fault fell between the first effect and its record: a crash in its place would not repeat the job.\n"
 	}

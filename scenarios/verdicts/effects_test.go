@@ -233,6 +233,42 @@ func TestTheWaitHidesNoShutdownThatDropsAJob(t *testing.T) {
 	}
 }
 
+func TestTheRestartAlsoShowsADroppedJobBesideOtherEvents(t *testing.T) {
+	twins.NeedRuntime(t)
+	for name, add := range map[string]func(*simtest.World){
+		"the last client ends while nothing else is due": func(w *simtest.World) {
+			w.Client("sleeper", func(context.Context, *simtest.Process) error {
+				time.Sleep(2 * time.Second)
+				return nil
+			})
+		},
+		"the restart violates another invariant": func(w *simtest.World) {
+			greetings := w.AtMostOnce("there is one greeting")
+			w.Go("greeter", func(ctx context.Context, p *simtest.Process) error {
+				greetings.Did(p, "hello")
+				p.Wait(ctx)
+				return nil
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			world := func(w *simtest.World) {
+				buffer(false)(w)
+				add(w)
+			}
+			wantAll(t, checked(t, simtest.Options{Plan: "# no fault"}, world), "letter: 0 times")
+		})
+	}
+}
+
+func TestTheRestartSparesAProcessThatTheOptionsExclude(t *testing.T) {
+	twins.NeedRuntime(t)
+	options := simtest.Options{Plan: "# no fault", Exclude: []simtest.Exclusion{{Process: "buffer"}}}
+	if report := explore(t, options, buffer(false)); len(report.Failures) > 0 {
+		t.Error(report.Failures)
+	}
+}
+
 func TestARunDoesNotWaitInVain(t *testing.T) {
 	lost := simtest.Finding{Invariant: posted, Subject: "missing /lost", Reason: "known"}
 	var longest atomic.Int64

@@ -191,12 +191,12 @@ func (p *Process) Retire() {
 
 // Redeploy terminates the live processes that are not spared, after which they restart. Like the
 // shutdown of a run, it waits for the faults to end: until then it does nothing, and reports false.
-func (w *World) Redeploy(spared []string) bool {
+func (w *World) Redeploy(spared func(process string) bool) bool {
 	if w.activeFaults+w.ambientFaults > 0 {
 		return false
 	}
 	for _, p := range w.processes {
-		if p.dead || slices.Contains(spared, w.journal.ProcessName(p.index)) {
+		if p.dead || spared(w.journal.ProcessName(p.index)) {
 			continue
 		}
 		if p.instance.goroutines != nil { // otherwise terminate records it
@@ -204,6 +204,7 @@ func (w *World) Redeploy(spared []string) bool {
 		}
 		p.terminate(faults.Before, gracePeriod)
 	}
+	w.redeployed = true
 	return true
 }
 

@@ -66,7 +66,9 @@ func (w *World) checkIdle() (over bool) {
 		w.closeAll()
 		return true // tasks are ready now
 	}
-	return false
+	redeployed := w.redeployed
+	w.redeployed = false
+	return redeployed // or else the clock would move before the signals arrive
 }
 
 func (w *World) isDone() bool {

@@ -106,6 +106,7 @@ type World struct {
 	lastFaultEnd  time.Duration
 	lastDelayEnd  time.Duration // of faults.Latency
 	askingDone    bool          // Checks.Done is running
+	redeployed    bool          // that call has sent signals, which user code has yet to get
 
 	refusals     []string                 // injection points whose calls are refused
 	rateLimits   map[string]time.Duration // by injection point: when it ends
