@@ -59,6 +59,7 @@ func (h *searcher) fillTable() {
 	t.runAll("shorter faults", search.Shard{}, followUps) // each shard follows up its own runs
 	plans = append(plans, followUps...)
 	h.Err = cmp.Or(h.Err, t.fill(table, plans))
+	table.Claims = append(table.Claims, recovery.Unchecked()...)
 	t.warnOfMissed(plans)
 	h.report.failedInTable = h.Failed
 }

@@ -161,12 +161,18 @@ func (j *judge) mayBeCutOff(t *turn) bool {
 	})
 }
 
-// isBrieflyDelayed reports whether the last fault of a scene is too short for a new lease to end
-// before its holder hears of it.
+// isBrieflyDelayed reports whether the second fault of a scene is too short for a new lease to end
+// before its holder hears of it. The first fault tells a lower bound of the lease: the holder that
+// it has killed had held the lock for some time without a renewal.
 func (j *judge) isBrieflyDelayed() bool {
 	hits := j.run.Hits()
-	last := hits[len(hits)-1]
-	return j.inScene() && !last.Lasting && !last.Hangs && last.Span < min(crashtable.BriefStall, j.longestHold())
+	if !j.inScene() || len(hits) != 2 || hits[0].Kind != faults.Crash || hits[1].Lasting || hits[1].Hangs {
+		return false
+	}
+	return slices.ContainsFunc(j.turns, func(t *turn) bool {
+		diedHolding := t.Actor == hits[0].Actor && t.left.Event == 0
+		return diedHolding && hits[1].Span < min(j.run.SilentBeforeDeath(t.Actor), hits[0].At-t.entered.Time)
+	})
 }
 
 // isUnaffectedBy reports whether a fault has hit a call that can have been neither the acquisition

@@ -5,6 +5,7 @@ package locktest_test
 import (
 	"context"
 	"crypto/rand"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -66,5 +67,60 @@ func TestRowOfRecoveryFindsATakeoverThatIsNotAtomic(t *testing.T) {
 		if !strings.HasPrefix(label, want) || (len(report.Failures) == 0) != (b == none) {
 			t.Errorf("%q: %s, with the %s", b, report.Status, report.CrashTable)
 		}
+	}
+}
+
+// openBrief renews a lease of 300 ms. It counts each takeover before it begins to work.
+func openBrief(w *simtest.World) locktest.Lock {
+	const (
+		take = `local time = redis.call('time')
+local now, expiry = time[1] * 1000 + time[2] / 1000, tonumber(redis.call('get', 'expiry') or 0)
+local holder = redis.call('get', 'lock')
+if holder and holder ~= ARGV[1] and now <= expiry then return 'busy' end
+redis.call('set', 'lock', ARGV[1]) redis.call('set', 'expiry', now + 300)
+return holder and holder ~= ARGV[1] and 'taken over' or ''`
+		release = fenced + `return redis.call('del', 'lock')`
+	)
+	options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, ReadTimeout: -1, DisableIndentity: true}
+	return locktest.Lock{Hold: func(ctx context.Context, _ *simtest.Process, work locktest.Work) error {
+		db := redis.NewClient(new(options))
+		defer db.Close()
+		token := rand.Text()
+		state, err := db.Eval(ctx, take, nil, token).Text()
+		for err == nil && state == "busy" && pause(ctx, 110*time.Millisecond) {
+			state, err = db.Eval(ctx, take, nil, token).Text()
+		}
+		if err != nil || state == "busy" {
+			return err
+		}
+		if state == "taken over" {
+			db.Incr(ctx, "takeovers")
+		}
+		held, cancel := context.WithCancel(ctx)
+		defer cancel()
+		go func() {
+			for pause(held, 100*time.Millisecond) {
+				db.Eval(held, fenced+take, nil, token)
+			}
+		}()
+		work(held, 0)
+		db.Eval(context.Background(), release, nil, token)
+		return nil
+	}}
+}
+
+func TestBriefDelayMayOutlastAShortLease(t *testing.T) {
+	options := tableOnly
+	for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
+		if entry.Kind != faults.Crash && entry.Kind != faults.Stall {
+			options.Without = append(options.Without, entry.Kind)
+		}
+	}
+	report, err := locktest.Explore(options, locktest.Claims{Recovery: 4 * time.Second}, openBrief)
+	if err != nil || report.CrashTable == nil {
+		t.Fatal(err, report)
+	}
+	if label := report.CrashTable.Cell("during recovery", "stalled call").Label(); !strings.HasPrefix(label, "stale") {
+		t.Errorf("want stale in the %s", report.CrashTable)
 	}
 }

@@ -149,7 +149,9 @@ func TestRowOfRecoverySaysWhyItHasNoRuns(t *testing.T) {
 	// Its one command claims a job, and takes it over too.
 	wantLabel(t, explore(t, only(faults.Crash), toyClaims, openToy(none, 4)), "during recovery", "crash", "-")
 	// The first crash alone loses the job.
-	wantLabel(t, explore(t, only(faults.Crash), toyClaims, openToy(acknowledgesFirst, 4)), "during recovery", "crash", "not run")
+	report := explore(t, only(faults.Crash), toyClaims, openToy(acknowledgesFirst, 4))
+	wantLabel(t, report, "during recovery", "crash", "not run")
+	mustContain(t, report.CrashTable.String(), "not checked: all claims during recovery")
 }
 
 func TestHungCallExcusesNoPanic(t *testing.T) {

@@ -28,6 +28,7 @@ type Call struct {
 func (r *Run) followCall(event *journal.Event, by Actor) {
 	if command, ok := event.Data.(*journal.Command); ok {
 		r.calling[by.Process] = true
+		r.calledAt[by] = event.Time
 		r.inFlight = append(r.inFlight, &Call{Actor: by, At: Moment{r.read, event.Time}, command: command, task: event.Task})
 		return
 	}

@@ -48,6 +48,14 @@ func FirstCrash(subject *Subject, scope Scope, baselines []Baseline) Recovery {
 	return Recovery{}
 }
 
+// Unchecked returns the claim that the row could not check, if its first crash has done harm.
+func (r Recovery) Unchecked() []TableClaim {
+	if !r.Failed {
+		return nil
+	}
+	return []TableClaim{{Name: "all claims " + duringRecovery, Unchecked: "a first crash that breaks no claim, not even an accepted one"}}
+}
+
 // inRecovery adds the plans of the row. usual lists the calls of all fault-free runs.
 func (p *planner) inRecovery(recovery Recovery, usual []call) {
 	if recovery.Journal == nil || recovery.Failed {

@@ -56,9 +56,10 @@ type Run struct {
 	hits     []Hit
 	lives    map[string]int // by process
 	read     int            // events
-	// calling has the processes that have made a call, and diedAt when each incarnation has ended.
-	calling map[string]bool
-	diedAt  map[Actor]time.Duration
+	// calling has the processes that have made a call. calledAt is when each incarnation has made
+	// its last one, and diedAt when it has ended.
+	calling          map[string]bool
+	calledAt, diedAt map[Actor]time.Duration
 	// inFlight has the calls that have not ended, oldest first.
 	inFlight []*Call
 	// written has the calls that may have changed something since Causes was last called.
@@ -75,7 +76,8 @@ type Run struct {
 func NewRun(subject Subject, test Test, w *world.World, start time.Time, patience time.Duration) *Run {
 	return &Run{
 		Subject: subject, Test: test, world: w, start: start, patience: patience,
-		lives: map[string]int{}, calling: map[string]bool{}, diedAt: map[Actor]time.Duration{}, exercised: map[string]bool{},
+		lives: map[string]int{}, calling: map[string]bool{}, exercised: map[string]bool{},
+		calledAt: map[Actor]time.Duration{}, diedAt: map[Actor]time.Duration{},
 	}
 }
 
@@ -238,6 +240,9 @@ func (r *Run) DiedAt(a Actor) time.Duration {
 	r.follow()
 	return r.diedAt[a]
 }
+
+// SilentBeforeDeath returns for how long an incarnation that is not alive had made no call.
+func (r *Run) SilentBeforeDeath(a Actor) time.Duration { return r.DiedAt(a) - r.calledAt[a] }
 
 // Waited returns how long there has been no progress since a time, not counting the faults.
 func (r *Run) Waited(since, now time.Duration) time.Duration { return now - max(since, r.Calm()) }
