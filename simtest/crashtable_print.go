@@ -32,7 +32,7 @@ func (s *worldSearch) linkTable() {
 			continue
 		}
 		run := &finding.Failure{Outcome: &finding.Outcome{Seed: s.report.searched.options.Seed}}
-		cell.Reproduce = s.check.replayCommand(run, planOf(cell))
+		cell.Reproduce, _ = s.check.replayCommand(run, planOf(cell))
 		if cell.Broken() && *reportDir != "" {
 			cell.Page = filepath.Base(s.check.pagePath(cell.Anchor()))
 		}

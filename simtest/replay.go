@@ -113,36 +113,39 @@ func (c checkID) selected(t testing.TB) bool {
 
 // replayLine gives a record its command, and returns the line that shows it.
 func (c checkID) replayLine(record *runner.Explained) string {
-	record.Reproduce = c.replayCommand(record.Failure, record.Failure.Outcome.Plan)
+	record.Reproduce, record.Flags = c.replayCommand(record.Failure, record.Failure.Outcome.Plan)
 	return "\nreproduce " + record.Reproduce + "\n"
 }
 
-// replayCommand runs only a form of the failure's plan, with this test's build flags.
-func (c checkID) replayCommand(failure *finding.Failure, plan faults.Plan) string {
-	words := []string{"test", "."}
+// replayCommand runs only a form of the failure's plan, with this test's build flags. It also
+// returns the command's flags, without -run.
+func (c checkID) replayCommand(failure *finding.Failure, plan faults.Plan) (command string, flags []string) {
+	tested := "."
+	var build []string
 	if info, known := debug.ReadBuildInfo(); known {
 		if name := strings.TrimSuffix(info.Path, ".test"); name != "" && name != "command-line-arguments" {
-			words[1] = name
+			tested = name
 		}
 		for _, setting := range info.Settings {
 			if setting.Key == "-tags" || setting.Key == "-race" {
-				words = append(words, setting.Key+"="+setting.Value)
+				build = append(build, setting.Key+"="+setting.Value)
 			}
 		}
 	}
-	words = append(words, "-run", shell.RunPattern(c.test),
-		fmt.Sprint("-simtest.seed=", failure.Outcome.Seed), fmt.Sprint("-simtest.check=", c.number))
+	run := []string{fmt.Sprint("-simtest.seed=", failure.Outcome.Seed), fmt.Sprint("-simtest.check=", c.number)}
 	if followsAnother(failure) {
-		words = append(words, "-simtest.keepgoing")
+		run = append(run, "-simtest.keepgoing")
 	}
 	for line := range strings.Lines(plan.String()) {
-		words = append(words, "-simtest.plan", strings.TrimSpace(line))
+		run = append(run, "-simtest.plan", strings.TrimSpace(line))
 	}
-	words = append(words, ownSwitches()...)
+	run = append(run, ownSwitches()...)
+	words := slices.Concat([]string{"test", tested}, build, []string{"-run", shell.RunPattern(c.test)}, run)
+	command = "go " + shell.Join(words...)
 	if simos.Available() && !overlay.Rebuilds {
-		return shell.Simrun(words...)
+		command = shell.Simrun(words...)
 	}
-	return "go " + shell.Join(words...)
+	return command, slices.Concat(build, run)
 }
 
 // ownSwitches returns the test's own boolean flags that are set, since the failure may need them.

@@ -242,7 +242,7 @@ func (s *testSearch) findingOf(record runner.Explained) (found stress.Finding, e
 	s.addTests(&found, record.Failure)
 	found.Reproduce = s.ReplayCommand(&found)
 	if s.Command == "" {
-		found.Reproduce = s.check.replayCommand(record.Failure, record.Portable)
+		found.Reproduce, found.Flags = s.check.replayCommand(record.Failure, record.Portable)
 	}
 	found.Timeline, err = testTimeline(record.Failure)
 	if err == nil && s.Pages && (found.Class != stress.Timing || s.Target != nil) {

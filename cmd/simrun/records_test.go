@@ -122,6 +122,7 @@ func TestACheckHandsItsRecordToTheGate(t *testing.T) {
 	if exit != exitViolated || !strings.Contains(out, "TestCharges/once: queue_test.go:14: violated: no order is charged twice") {
 		t.Fatalf("exit %d: %s%s", exit, out, stderr)
 	}
+	wantParts(t, out, "reproduce simrun test example.com/user/queue -run '^TestCharges$/^once$' ", " -simtest.seed=1 ")
 	wantRecord(t, "out", "TestCharges/once", "no order is charged twice", "queue/queue.go")
 	wantInFile(t, "out/results.sarif", `"invariant": "no order is charged twice"`, `"cause": "`, `"fault `)
 	wantInFile(t, "out/index.html", "<b>Cause</b>", "fault ", "queue/queue")

@@ -3,6 +3,7 @@ package runner
 // The record of a failure, from which every report is drawn.
 
 import (
+	"path/filepath"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
@@ -31,6 +32,8 @@ type Record struct {
 	Text string `json:",omitempty"`
 	// Reproduce is the command line that replays the failure.
 	Reproduce string `json:",omitempty"`
+	// Flags are those of that command which go test needs, besides the package and the test.
+	Flags []string `json:",omitempty"`
 	// PageFile is the name of the run's page in the folder of the report, if one was written.
 	PageFile string `json:",omitempty"`
 	// Kept is the file in which the plan was saved.
@@ -41,7 +44,7 @@ type Record struct {
 func (r *Record) Lines() []finding.Source {
 	lines := r.Violation.Lines()
 	for i := range lines {
-		if failed := r.Story.Failed; failed.File() == lines[i].File() {
+		if failed := r.Story.Failed; !filepath.IsAbs(lines[i].Path) && failed.File() == lines[i].File() {
 			lines[i].Path = failed.Path
 		}
 	}

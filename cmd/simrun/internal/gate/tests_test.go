@@ -2,12 +2,16 @@ package gate
 
 import (
 	"context"
+	"encoding/base64"
+	"encoding/json"
 	"io"
 	"regexp"
 	"runtime"
 	"strings"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/core/attribute"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
@@ -70,5 +74,24 @@ func TestLongOutputIsNotCopiedForEachLine(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	if copies := (after.TotalAlloc - before.TotalAlloc) / uint64(len(output)); copies > 200 {
 		t.Errorf("allocated %d times the output", copies)
+	}
+}
+
+func TestAFailureThatTheTestExpectsIsNotReported(t *testing.T) {
+	record, err := json.Marshal(runner.Record{Text: "violated: the planted bug"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	tested := &testResults{output: map[string][]byte{}, running: map[string][]string{}}
+	for _, event := range []testEvent{
+		{Action: "attr", Key: attribute.Record, Value: base64.StdEncoding.EncodeToString(record)},
+		{Action: "output", Output: "    a_test.go:9: the real reason\n"},
+		{Action: "fail"},
+	} {
+		event.Package, event.Test = "pay", "TestPay"
+		tested.add(event)
+	}
+	if got := tested.results[0].Checks[0].Violations; len(got) != 1 || got[0].What != "a_test.go:9: the real reason" {
+		t.Errorf("got %+v", got)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/attribute"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
+	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
@@ -24,7 +25,12 @@ func isDataLine(event testEvent) bool {
 func (t *testResults) violations(event testEvent, output, rerun string) []reports.Violation {
 	var all []reports.Violation
 	for _, record := range attribute.Receive[runner.Record](t.takeAll(event, attribute.Record)) {
-		all = append(all, t.recorded(event, record, output))
+		if what, printed := headlineOf(record, output); printed {
+			record.Reproduce = rerun + " " + shell.Join(record.Flags...)
+			violation := reports.ViolationOf(record, what, record.Text)
+			violation.Lines = t.lines(event, what)
+			all = append(all, violation)
+		}
 	}
 	if all == nil {
 		all = t.releasedViolations(event, output, rerun)
@@ -37,16 +43,14 @@ func (t *testResults) violations(event testEvent, output, rerun string) []report
 	return all
 }
 
-// recorded begins the headline with the line at which go test has printed the record's text.
-func (t *testResults) recorded(event testEvent, record runner.Record, output string) reports.Violation {
-	what, _, _ := strings.Cut(record.Text, "\n")
+// headlineOf returns the first line of a record's text, after the line at which go test has printed
+// it. It reports false if the test has expected the failure, and has kept it from go test.
+func headlineOf(record runner.Record, output string) (headline string, printed bool) {
+	first, _, _ := strings.Cut(record.Text, "\n")
 	for _, m := range message.FindAllStringSubmatch(output, -1) {
-		if m[3] == what {
-			what = fmt.Sprintf("%s:%s: %s", m[1], m[2], m[3])
-			break
+		if m[3] == first {
+			return fmt.Sprintf("%s:%s: %s", m[1], m[2], m[3]), true
 		}
 	}
-	violation := reports.ViolationOf(record, what, record.Text)
-	violation.Lines = t.lines(event, what)
-	return violation
+	return first, strings.Contains(output, first)
 }
