@@ -16,9 +16,9 @@ const noRace = finding.NoRace
 func (w *World) collectRaces() {
 	for _, race := range w.stores.kernel.NewRaces() {
 		v := finding.Violation{Property: noRace, What: race.What, Process: race.Host, Site: race.Site, Step: w.core.Journal().Steps()}
-		v.At, v.Also = race.At, race.Also
+		v.At, v.Also = race.Culprit.At, race.Also
 		v.InCode = !race.InTest
-		v.Time = race.Time.Sub(w.start) // a goroutine may wake long before the next step
+		v.Time = race.At.Sub(w.start) // a goroutine may wake long before the next step
 		v.Step = w.core.Journal().Events[eventBefore(w.core.Journal(), v)].Step
 		if !w.accepted.accepts(v) {
 			w.races = append(w.races, v)

@@ -176,9 +176,9 @@ func (w *World) failInKernel(property, what string) {
 	at := w.stores.kernel.Culprit
 	v := finding.Violation{Property: property, What: what, Process: at.Host, Test: at.Test, InCode: !at.InTest, Caller: at.Caller}
 	v.At = at.At
-	v.Site = at.At.String()
+	v.Site = at.Site
 	if w.ofTest {
-		v.Frames = &at.Stack
+		v.Frames = at.Stack
 	}
 	v.Explicit = at.Explicit
 	v.ForTest = at.ForTest

@@ -5,10 +5,12 @@ import "slices"
 // Culprit says where the kernel has seen a violation, so that nobody has to parse its text.
 type Culprit struct {
 	Host string
-	// At is the line of the user's code, if it is known. Also is the other line of a data race.
+	Site string // the file and line of the user's code, if it is known
+	// At is that line, and Also the other one of a data race.
 	At, Also Source
-	// Stack has the user's lines of the goroutine, from the innermost.
-	Stack []Source
+	// Stack has the user's lines of the goroutine, from the innermost. It is a pointer, so that
+	// culprits stay comparable.
+	Stack *[]Source
 	// InTest says that the line is a test's. Test is the test or subtest that was running it.
 	InTest bool
 	Test   string
@@ -30,8 +32,9 @@ func (p *Process) culprit(stack []uintptr) Culprit {
 	at := Culprit{Host: p.state.Host}
 	if frame, ok := callFrame(stack); ok {
 		at.At = SourceOf(frame)
-		at.Stack = Sources(stack)
-		at.InTest = at.Stack[0].InTest
+		at.Site = at.At.String()
+		at.Stack = new(Sources(stack))
+		at.InTest = (*at.Stack)[0].InTest
 	}
 	return at
 }
@@ -41,10 +44,10 @@ func (p *Process) culprit(stack []uintptr) Culprit {
 func (p *Process) reportWait(to func(what string), g goroutine, all []goroutine, what string) {
 	at := &p.kernel.Culprit
 	*at = p.culprit(g.Stack)
-	at.Test, at.Wait = g.Test, Wait{Lock: heldLock(g), At: at.At.String()}
+	at.Test, at.Wait = g.Test, Wait{Lock: heldLock(g), At: at.Site}
 	for _, other := range all {
 		if line := p.culprit(other.Stack); at.InTest && mayLeak(other) {
-			if at.Wait.At = line.At.String(); !line.InTest {
+			if at.Wait.At = line.Site; !line.InTest {
 				break
 			}
 		}

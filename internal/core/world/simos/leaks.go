@@ -73,7 +73,7 @@ func (p *Process) checkLeaks(counts func(goroutine) bool) {
 	leaked := slices.DeleteFunc(suspects, func(g goroutine) bool { return !slices.Contains(unreachable, g.ID) })
 	if len(leaked) > 0 {
 		p.kernel.Culprit = p.culprit(leaked[0].Stack)
-		p.kernel.Culprit.Wait.At = p.kernel.Culprit.At.String()
+		p.kernel.Culprit.Wait.At = p.kernel.Culprit.Site
 		watch.Report(describeLeaks(p.state.Host, leaked))
 	}
 }

@@ -106,12 +106,11 @@ type raceLog struct {
 
 func (l *raceLog) records(line string) bool { return slices.Contains(l.recording, line) }
 
-// Race describes a data race.
+// Race describes a data race. Its Site names both lines.
 type Race struct {
 	Culprit
-	Site string // names both lines
 	What string
-	Time time.Time // of the later access
+	At   time.Time // of the later access
 }
 
 // NewRaces returns the data races since its last call, once for each pair of source lines. k may
@@ -136,10 +135,10 @@ func (k *Kernel) NewRaces() (races []Race) {
 			at.At, at.Also = at.Also, at.At
 		}
 		at.InTest = at.At.InTest || at.Also.InTest
-		site := lines[0] + " races with " + lines[1]
+		at.Site = lines[0] + " races with " + lines[1]
 		what := fmt.Sprintf("%s, in %s\n  %s\n  and then, by another goroutine, %s",
-			site, at.Host, describeAccess(race.Accesses[0]), describeAccess(race.Accesses[1]))
-		races = append(races, Race{at, site, what, time.Unix(0, race.At)})
+			at.Site, at.Host, describeAccess(race.Accesses[0]), describeAccess(race.Accesses[1]))
+		races = append(races, Race{at, what, time.Unix(0, race.At)})
 	}
 	return races
 }
