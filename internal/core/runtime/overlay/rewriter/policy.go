@@ -53,7 +53,15 @@ var sharedModules = []string{
 }
 
 // subjects are the folders of the harness's module that hold programs under test.
-var subjects = []string{harness + "/examples", harness + "/scenarios/programs", harness + "/scenarios/wild"}
+var subjects = []string{
+	harness + "/examples",
+	harness + "/scenarios/programs", // holds the released package jitter
+	harness + "/tests/harness/programs",
+	harness + "/tests/thirdparty/knownbugs",
+	harness + "/tests/thirdparty/libraries",
+	harness + "/tests/thirdparty/nats",
+	harness + "/tests/thirdparty/queues",
+}
 
 func policyFor(c *compilation) policy {
 	path := c.path
