@@ -45,7 +45,7 @@ func TestDocumentedOutputMatchesTheCommands(t *testing.T) {
 			switch {
 			case planErr == nil, servePlanErr == nil:
 			case strings.HasSuffix(page, "/tutorial.md"): // tested in examples/wallet
-			case strings.HasSuffix(page, "/races.md"): // tested in scenarios/races
+			case strings.HasSuffix(page, "/races.md"): // tested in tests/harness/races
 			case strings.Contains(b.Text, "\nduring enqueue "): // tested in examples/jobqueue
 			case strings.Contains(b.Text, "\nbefore the effect "): // tested in examples/webhook
 			case isOfFlakyExample(b): // tested in stress_documented_test.go

@@ -18,7 +18,7 @@ func TestStressFindsAndConfirmsItsTrackRecord(t *testing.T) {
 	if !*allCases {
 		t.Skip("with -all it downloads public modules")
 	}
-	record, err := os.ReadFile("../../scenarios/wild/README.md")
+	record, err := os.ReadFile("../../tests/thirdparty/README.md")
 	rows := recordedCause.FindAllStringSubmatch(string(record), -1)
 	if len(rows) == 0 {
 		t.Fatal("the track record has no row:", err)

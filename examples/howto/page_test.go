@@ -13,7 +13,7 @@ func TestMain(m *testing.M) { simtest.Main(m) }
 
 func TestEverySnippetIsTested(t *testing.T) {
 	var source string
-	for _, name := range []string{"stock_test.go", "../../scenarios/etcd/etcd_linux_test.go", "mail_test.go", "program_test.go", "cache_test.go"} {
+	for _, name := range []string{"stock_test.go", "../../tests/thirdparty/etcd/etcd_linux_test.go", "mail_test.go", "program_test.go", "cache_test.go"} {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

@@ -1,6 +1,6 @@
 package simredis_test
 
-// The tests under the deterministic runtime are in scenarios/stores.
+// The tests under the deterministic runtime are in tests/harness/stores.
 
 import (
 	"errors"

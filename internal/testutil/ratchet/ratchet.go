@@ -96,6 +96,14 @@ func Released(t testing.TB, kinds ...Kind) []string {
 	return slices.Compact(all)
 }
 
+// movedFolders gives the twins of releases today's folders, since their lists are never edited.
+var movedFolders = strings.NewReplacer(
+	"twin scenarios/everyday ", "twin tests/harness/runtime ",
+	"twin scenarios/programs ", "twin tests/harness/programs ",
+	"twin scenarios/stores ", "twin tests/harness/stores ",
+	"twin scenarios/verdicts ", "twin tests/harness/search ",
+)
+
 func read(t testing.TB, file string, kinds []Kind) (lines []string) {
 	text, err := fs.ReadFile(lists, file)
 	if err != nil {
@@ -104,7 +112,7 @@ func read(t testing.TB, file string, kinds []Kind) (lines []string) {
 	for line := range strings.Lines(string(text)) {
 		kind, _, _ := strings.Cut(line, " ")
 		if slices.Contains(kinds, Kind(kind)) {
-			lines = append(lines, strings.TrimSpace(line))
+			lines = append(lines, movedFolders.Replace(strings.TrimSpace(line)))
 		}
 	}
 	return lines

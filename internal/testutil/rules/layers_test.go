@@ -13,7 +13,7 @@ import (
 
 // layers lists the top-level folders, highest first. A package imports its own layer or lower ones.
 var layers = [][]string{
-	{"cmd", "examples", module},
+	{"cmd", "examples", "tests", module},
 	{"internal/testutil"},
 	{"simtest", "mongotest", "chaos"},
 	{"reports"},

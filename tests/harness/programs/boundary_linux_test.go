@@ -22,8 +22,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
-	"github.com/fencepost-sim/fencepost/scenarios/programs/internal/state"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/tests/harness/programs/internal/state"
 )
 
 func TestNoEndingHidesADoubleCharge(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-const probe = "github.com/fencepost-sim/fencepost/scenarios/programs/internal/cmd/probe"
+const probe = "github.com/fencepost-sim/fencepost/tests/harness/programs/internal/cmd/probe"
 
 // once runs a world without faults.
 func once(t *testing.T, o simtest.Options, build func(*simtest.World)) *simtest.Report {
@@ -107,7 +107,7 @@ func TestAProgramReachesMongoDB(t *testing.T) {
 
 func TestAProgramThatCannotRunIsRefusedWithTheCause(t *testing.T) {
 	twins.NeedRuntime(t)
-	const library = "github.com/fencepost-sim/fencepost/scenarios/programs/internal/state"
+	const library = "github.com/fencepost-sim/fencepost/tests/harness/programs/internal/state"
 	for want, program := range map[string]simtest.Program{
 		"exactly one of":                        {},
 		"Env[1] is not of the form":             {Package: probe, Env: []string{"A=b", "secret"}},

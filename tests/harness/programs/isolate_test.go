@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
-	"github.com/fencepost-sim/fencepost/scenarios/programs/internal/state"
-	"github.com/fencepost-sim/fencepost/scenarios/programs/testdata/kit"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/tests/harness/programs/internal/state"
+	"github.com/fencepost-sim/fencepost/tests/harness/programs/testdata/kit"
 )
 
 // freshState is what Go's own initialization gives.

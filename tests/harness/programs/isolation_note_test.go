@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
-	"github.com/fencepost-sim/fencepost/scenarios/programs/internal/state"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/tests/harness/programs/internal/state"
 )
 
 func TestAFailureThatVanishesInIsolationSaysSo(t *testing.T) {

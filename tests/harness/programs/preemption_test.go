@@ -7,12 +7,12 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/scenarios/programs/internal/typecache"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/tests/harness/programs/internal/typecache"
 )
 
 func init() {
-	simtest.DoNotPreempt("github.com/fencepost-sim/fencepost/scenarios/programs/internal/typecache")
+	simtest.DoNotPreempt("github.com/fencepost-sim/fencepost/tests/harness/programs/internal/typecache")
 }
 
 func TestACacheOfAnExemptLibraryDoesNotChangeTheSchedule(t *testing.T) {

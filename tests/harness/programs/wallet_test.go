@@ -13,9 +13,9 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
-	"github.com/fencepost-sim/fencepost/scenarios/programs/internal/wallet"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
+	"github.com/fencepost-sim/fencepost/tests/harness/programs/internal/wallet"
 )
 
 func TestMain(m *testing.M) { simtest.Main(m) }
@@ -42,7 +42,7 @@ func wallets(fixed, readFirst bool, hosts ...string) func(*simtest.World) {
 		store := simredis.New(w, simredis.Options{})
 		for _, host := range hosts {
 			w.Exec(host, simtest.Program{
-				Package: "github.com/fencepost-sim/fencepost/scenarios/programs/internal/cmd/wallet",
+				Package: "github.com/fencepost-sim/fencepost/tests/harness/programs/internal/cmd/wallet",
 				Args:    []string{fmt.Sprint("-fixed=", fixed)}, Env: []string{"REDIS_ADDR=" + store.Addr()},
 			})
 		}

@@ -60,7 +60,7 @@ func errorPath(fixed bool) func(*simtest.World) {
 
 func TestARaceOnAnErrorPath(t *testing.T) {
 	description := twins.Fails(t, noRace, errorPath(false))
-	documented.Blocks(t, "../../docs/races.md")[0].ExpectIn(t, description)
+	documented.Blocks(t, "../../../docs/races.md")[0].ExpectIn(t, description)
 	if !strings.Contains(description, "point=http.bank") {
 		t.Error("the plan does not fail the call:", description)
 	}

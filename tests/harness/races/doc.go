@@ -1,4 +1,4 @@
 // Package races tests the race detector of simulations. Its tests need the flag:
 //
-//	go run ./cmd/simrun test -race ./scenarios/races
+//	go run ./cmd/simrun test -race ./tests/harness/races
 package races

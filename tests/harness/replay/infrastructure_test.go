@@ -1,4 +1,4 @@
-package kept
+package replay
 
 import (
 	"os"
@@ -14,12 +14,12 @@ import (
 func TestModuleOfTheInfrastructureStaysExemptUnderCheck(t *testing.T) {
 	twins.NeedRuntime(t)
 	const module = "github.com/fencepost-sim/fencepost"
-	root, err := filepath.Abs("../..")
+	root, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
 	}
 	folder := t.TempDir()
-	for _, name := range []string{"../../go.mod", "../../go.sum", "testdata/exporter/exporter_test.go"} {
+	for _, name := range []string{"../../../go.mod", "../../../go.sum", "testdata/exporter/exporter_test.go"} {
 		data, err := os.ReadFile(name)
 		if err == nil {
 			err = os.WriteFile(filepath.Join(folder, filepath.Base(name)), data, 0o600)

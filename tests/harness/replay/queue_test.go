@@ -1,4 +1,4 @@
-package kept
+package replay
 
 // A job queue on Redis with a choice of bugs. Release 8bad2db9 kept a plan for each: do not edit
 // or rename this file.

@@ -1,4 +1,4 @@
-package kept
+package replay
 
 // Release 1858921c wrote the plans of these worlds. They list switches, which count the operations
 // of this file or name its lines: do not edit or rename it.

@@ -1,4 +1,4 @@
-package kept
+package replay
 
 // Release 8bad2db9 kept these plans, at least one for each faulty twin that queuetest and locktest
 // had then.

@@ -1,4 +1,4 @@
-package everyday
+package runtime
 
 // Bugs that need a fault while their process makes no call, or late in a connection.
 

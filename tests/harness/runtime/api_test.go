@@ -1,4 +1,4 @@
-package everyday
+package runtime
 
 // Twins for the ways in which an outside API fails.
 

@@ -1,4 +1,4 @@
-package everyday
+package runtime
 
 // Twins for the faults of clusters: cut links, splits, silent peers and losses that last.
 

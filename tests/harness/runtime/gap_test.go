@@ -1,4 +1,4 @@
-package everyday
+package runtime
 
 // Writers allocate a position and then store their event. A projection that has advanced to a
 // higher position never sees a lower one that is stored later. The fixed twin does both in a

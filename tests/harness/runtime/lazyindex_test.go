@@ -1,4 +1,4 @@
-package everyday
+package runtime
 
 // A store creates its unique index on first use, and continues without it if that fails. The fixed
 // twin refuses to write until it has the index.

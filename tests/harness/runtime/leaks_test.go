@@ -1,4 +1,4 @@
-package everyday
+package runtime
 
 import (
 	"context"
@@ -183,13 +183,13 @@ func TestWhatCanBeWokenIsNoLeak(t *testing.T) {
 }
 
 func TestExceptionsNameAFunction(t *testing.T) {
-	const folder = "github.com/fencepost-sim/fencepost/scenarios/"
+	const folder = "github.com/fencepost-sim/fencepost/tests/harness/"
 	for exception, ignored := range map[simtest.LeakException]bool{
-		simtest.IgnoreTopFunction(folder + "everyday.(*pool).work"): true,
-		simtest.IgnoreAnyFunction("everyday.(*pool).work"):          true,
-		simtest.IgnoreCreatedBy("everyday.newPool"):                 true,
-		simtest.IgnoreTopFunction("everyday.newPool"):               false,
-		simtest.IgnoreCreatedBy("everyday.(*pool).work"):            false,
+		simtest.IgnoreTopFunction(folder + "runtime.(*pool).work"): true,
+		simtest.IgnoreAnyFunction("runtime.(*pool).work"):          true,
+		simtest.IgnoreCreatedBy("runtime.newPool"):                 true,
+		simtest.IgnoreTopFunction("runtime.newPool"):               false,
+		simtest.IgnoreCreatedBy("runtime.(*pool).work"):            false,
 		{}: false,
 	} {
 		if got := leakOf(t, func(context.Context) { newPool() }, exception); (got == "") != ignored {

@@ -1,4 +1,4 @@
-package everyday
+package runtime
 
 // A mirror is down for longer than the oplog window, and retries its stale resume token forever.
 // The fixed twin discards the token and copies everything again.

@@ -1,4 +1,4 @@
-package everyday
+package runtime
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package everyday
+package runtime
 
 // Publicly reported bugs with half-open connections, reimplemented from their descriptions.
 

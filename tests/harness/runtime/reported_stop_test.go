@@ -1,4 +1,4 @@
-package everyday
+package runtime
 
 // Publicly reported shutdown bugs, reimplemented from their descriptions.
 

@@ -1,4 +1,4 @@
-package everyday
+package runtime
 
 // Publicly reported bugs in change data capture, reimplemented from their descriptions.
 

@@ -1,4 +1,4 @@
-package everyday
+package runtime
 
 // Programs that rely on what MongoDB usually does, but does not guarantee.
 

@@ -1,4 +1,4 @@
-package everyday
+package runtime
 
 // On shutdown a worker finishes its job, but deletes it with the context that has just been
 // cancelled, so each deployment repeats a job. The fixed twin deletes with a detached context. The

@@ -1,4 +1,4 @@
-package everyday
+package runtime
 
 // A leader computes its lease's expiry from its own clock, and other candidates compare it with
 // theirs. One whose clock is ahead takes over a valid lease. The fixed twin uses the server's

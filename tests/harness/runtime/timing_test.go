@@ -1,4 +1,4 @@
-package everyday
+package runtime
 
 // Bugs that need time to pass inside a program: between two operations of a goroutine, or in its
 // calls.

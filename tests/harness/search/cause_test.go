@@ -1,4 +1,4 @@
-package verdicts
+package search
 
 // What a failure tells its reader.
 
@@ -147,7 +147,7 @@ func TestAHangShowsWhereItWaits(t *testing.T) {
 		}()
 		return simtest.Workload{Ops: map[string]simtest.Op{"ask": func(context.Context, *simtest.Draw) error { awaitNothing(); return nil }}}
 	}))
-	wantAll(t, text, "ask has not returned", "[chan receive]", "verdicts.awaitNothing", "ask() …")
+	wantAll(t, text, "ask has not returned", "[chan receive]", "search.awaitNothing", "ask() …")
 }
 
 func TestATimelineHasTheReportsOfServers(t *testing.T) {

@@ -1,3 +1,3 @@
-// Package verdicts tests that a pass means what it says, that more time only finds more, and that a
+// Package search tests that a pass means what it says, that more time only finds more, and that a
 // generated workload finds and shrinks its bugs.
-package verdicts
+package search

@@ -1,4 +1,4 @@
-package verdicts
+package search
 
 // Verdicts on services that must have an effect once: which repeats are one cause, and how long a
 // run waits for the effect.

@@ -1,4 +1,4 @@
-package verdicts
+package search
 
 // A failure's first line names its cause, and its timeline the right process.
 

@@ -1,4 +1,4 @@
-package verdicts
+package search
 
 import (
 	"context"

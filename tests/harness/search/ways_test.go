@@ -1,4 +1,4 @@
-package verdicts
+package search
 
 // One failure never hides another, and an entry of Options.Accept covers exactly one.
 

@@ -1,4 +1,4 @@
-package verdicts
+package search
 
 // Verdicts that need other OS processes: fatal errors, and runs that differ in a fresh process.
 

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// scenarios/wild/asserting tests the calls of the real SDK. These are of other versions.
+// tests/thirdparty/libraries/asserting tests the calls of the real SDK. These are of other
+// versions.
 
 func TestCallsOfAnotherShapeAreUnknown(t *testing.T) {
 	var details map[string]any

@@ -28,7 +28,7 @@ func classify(function, file string) hooks.SimCode {
 func addLine(text *bytes.Buffer) { text.WriteString("line") }
 
 // The detector depends on the architecture and on the Go release. This test of it builds quickly
-// for each; scenarios/races has the others.
+// for each; tests/harness/races has the others.
 func TestARaceHasBothStacks(t *testing.T) {
 	for _, locked := range []bool{false, true} {
 		var races []hooks.SimRace

@@ -14,8 +14,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/scenarios/programs/internal/settings"
-	"github.com/fencepost-sim/fencepost/scenarios/programs/internal/state"
+	"github.com/fencepost-sim/fencepost/tests/harness/programs/internal/settings"
+	"github.com/fencepost-sim/fencepost/tests/harness/programs/internal/state"
 )
 
 //go:embed greeting.txt

@@ -9,7 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/fencepost-sim/fencepost/scenarios/programs/internal/wallet"
+	"github.com/fencepost-sim/fencepost/tests/harness/programs/internal/wallet"
 )
 
 var fixed = flag.Bool("fixed", false, "keep keys and balances in Redis")

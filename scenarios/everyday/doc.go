@@ -1,0 +1,4 @@
+// Package everyday is empty, and keeps a released import path valid.
+//
+// Deprecated: its tests are in tests/harness/runtime.
+package everyday

@@ -1,0 +1,4 @@
+// Package reported is empty, and keeps a released import path valid.
+//
+// Deprecated: its tests are in tests/harness/reported.
+package reported

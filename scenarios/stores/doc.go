@@ -1,0 +1,4 @@
+// Package stores is empty, and keeps a released import path valid.
+//
+// Deprecated: its tests are in tests/harness/stores.
+package stores
