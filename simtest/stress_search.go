@@ -132,6 +132,7 @@ func (s *testSearch) result(before stress.State, ran runner.Result, refusal erro
 	result.Status, result.Reason = s.status(result.Findings, refusal, before.Runs == 0)
 	if result.Status == stress.Refused {
 		result.Findings = nil
+		result.Unfinished = errors.Is(refusal, stress.ErrUnfinished)
 	}
 	isSlow := !s.State.Complete && s.FirstRun > slowRun
 	maySplit := s.subject.test.body == nil && before.Runs == 0 && !s.Replay && len(s.Together) == 0 && s.Subtest == ""

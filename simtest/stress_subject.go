@@ -65,6 +65,7 @@ type ordinaryTest struct {
 	parallel int
 	match    func(pattern, name string) (bool, error)
 	facts    *testFacts
+	target   *stress.Target
 }
 
 // testFacts is what the runs of a test have shown, besides their failures.
@@ -119,6 +120,7 @@ func newOrdinaryTest(t *testing.T, body func(*testing.T), request stress.Request
 		parallel: cmp.Or(request.Parallel, cores),
 		match:    matchName,
 		facts:    &testFacts{},
+		target:   request.Target,
 	}, err
 }
 
@@ -233,6 +235,7 @@ func (o *ordinaryTest) build(w *World) {
 			w.failInKernel(stress.Ends, fmt.Sprintf("the test still runs after %v of virtual time%s", testTimeout, stacks))
 		}
 	}
+	w.target = o.target
 	w.core.ServePromptly()
 	w.Go(stress.Process, func(context.Context, *Process) error {
 		if stress.InjectsErrors(plan) { // the test goes on to its cleanups, where error paths often end

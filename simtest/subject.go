@@ -263,6 +263,7 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	*refusals, w.core.Journal().Workload = w.refusals, w.listed()
 	outcome = &finding.Outcome{Seed: seed, Plan: plan, Journal: w.core.Journal(), Deviations: w.core.Deviations(), Unstruck: w.core.Unstruck()}
 	outcome.MetAccepted = len(w.accepted.met) > 0
+	outcome.Repeats = w.repeats
 	// The user's invariants first: the rest may follow from them.
 	outcome.Violations = slices.Concat(w.violations, judgeEngine(outcome), w.races)
 	if w.table.run != nil {

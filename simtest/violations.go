@@ -99,6 +99,7 @@ func (w *World) acceptsOneOf(invariant string, whole error, parts []error) bool 
 type verdict struct {
 	violations []finding.Violation // those that the options do not accept outright
 	races      []finding.Violation
+	repeats    []finding.Violation // see finding.Outcome.Repeats
 	accepted   acceptedInRun
 	// goesOn selects the violations after which the run continues, besides the accepted ones.
 	goesOn     func(finding.Violation) bool
@@ -109,7 +110,12 @@ type verdict struct {
 	processRoles runner.Roles
 	// ofTest says that the run is that of an ordinary test.
 	ofTest bool
+	// target is the failure that the search of that test is aimed at, or nil.
+	target *stress.Target
 }
+
+// maxRepeats bounds the memory of a test that fails in a loop.
+const maxRepeats = 1000
 
 // record adds a violation, and reports whether the run may go on.
 func (w *World) record(v finding.Violation) (goesOn bool) {
@@ -133,10 +139,15 @@ func (w *World) record(v finding.Violation) (goesOn bool) {
 		})
 	}
 	excusable := mayBeAccepted(v)
-	if !slices.ContainsFunc(w.violations, func(known finding.Violation) bool {
+	v.Unwanted = w.target.Match(v) == finding.NoMatch
+	isKnown := slices.ContainsFunc(w.violations, func(known finding.Violation) bool {
 		return known.SameFinding(v) && mayBeAccepted(known) == excusable
-	}) {
+	})
+	switch {
+	case !isKnown:
 		w.violations = append(w.violations, v)
+	case w.ofTest && len(w.repeats) < maxRepeats:
+		w.repeats = append(w.repeats, v)
 	}
 	return excusable || w.goesOn(v)
 }

@@ -25,6 +25,9 @@ type Outcome struct {
 	Deviations []faults.Choice // the scheduling decisions that were not the default
 	Unstruck   []faults.Fault  // the faults that were not triggered
 	Violations []Violation
+	// Repeats has further failures of an ordinary test at the lines of Violations, such as those of
+	// other rows of a table.
+	Repeats []Violation
 	// MetAccepted says that the run has gone on after a violation that its user accepts.
 	MetAccepted bool
 	// Abandoned says why a run was cut off before it had a verdict.

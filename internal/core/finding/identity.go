@@ -46,6 +46,8 @@ func (v Violation) Kind() Kind {
 type Identity struct {
 	Kind      Kind
 	Invariant string
+	// Test is the full name of the test or subtest that fails.
+	Test string
 	// Message is a part of the failure's text. Its numbers and its white space need not match.
 	Message string
 	// At has the lines at which the failure is reported, and Also those of a race's other access.
@@ -104,8 +106,32 @@ func (v Violation) Identity() Identity {
 // SameFinding reports whether two violations show one bug, whatever faults have led to them.
 // Subjects are compared without their numbers.
 func (v Violation) SameFinding(other Violation) bool {
-	return v.Identity().Match(other) == Exact && other.Identity().Match(v) == Exact
+	return v.Unwanted == other.Unwanted && v.Identity().Match(other) == Exact && other.Identity().Match(v) == Exact
 }
+
+// Gist returns the part of the message that tells the failure from others of its line, as a value
+// for Identity.Message. That is its first line, and the next one if a colon leads there. It leaves
+// out the source lines that the message names, since those move.
+func (v Violation) Gist() string {
+	if v.Bare || v.Kind() == AHang || v.Kind() == ARace {
+		return "" // the text is only an excerpt of the output or of the stacks
+	}
+	first, _, _ := strings.Cut(v.What, "\n")
+	lead := strings.TrimRight(first, ": ") + ":"
+	// testify repeats the first line, and only then has the error or the values.
+	for _, rest := range strings.Split(v.What, lead)[1:] {
+		tail, next, hasNext := strings.Cut(rest, "\n")
+		if hasNext && strings.TrimSpace(tail) == "" {
+			next, _, _ = strings.Cut(next, "\n")
+			first = lead + " " + next
+		}
+	}
+	longest := slices.MaxFunc(pathsWithLines.Split(first, -1), func(a, b string) int { return len(a) - len(b) })
+	return strings.Join(strings.Fields(longest), " ")
+}
+
+// Variant identifies a failure among those of its line, by its subtest and its message.
+func (v Violation) Variant() string { return v.Test + "\n" + comparableText(v.Gist()) }
 
 // Match is how well a violation matches an identity.
 type Match int
@@ -125,6 +151,7 @@ func (id Identity) Match(v Violation) Match {
 	switch {
 	case id.Kind != "" && id.Kind != v.Kind(),
 		id.Invariant != "" && id.Invariant != v.Property,
+		id.Test != "" && id.Test != v.Test,
 		id.Lock != "" && id.Lock != v.Lock,
 		id.Subject != "" && !samePattern(id.Subject, v.Subject),
 		id.Process != "" && !samePattern(id.Process, v.Process),
@@ -176,6 +203,7 @@ func comparableText(text string) string {
 
 var (
 	folders        = regexp.MustCompile(`\S*[/\\]\b`)
+	pathsWithLines = regexp.MustCompile(`\S+\.go:\d+`)
 	hexNumbers     = regexp.MustCompile(`0x[0-9a-fA-F]+|\b[0-9a-f]{8,15}\b`) // Pattern has the longer ones
 	namesInDates   = regexp.MustCompile(`\b(Mon|Tue|Wed|Thu|Fri|Sat|Sun|Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)\b`)
 	listsOfNumbers = regexp.MustCompile(`\*([ ,]+\*)+`)

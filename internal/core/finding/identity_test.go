@@ -50,6 +50,21 @@ func TestTheSameFindingIsMutual(t *testing.T) {
 	}
 }
 
+func TestTheGistOfAMessageTellsTheFailuresOfALineApart(t *testing.T) {
+	const testify = "Received unexpected error\n\tError Trace:\t/a/m_test.go:7\n\tError:      \tReceived unexpected error:\n\t            \ttimeout\n"
+	for what, want := range map[string]string{
+		"got 1\nwant 2":                   "got 1",
+		"the diff is:\n  -a\n  +b":        "the diff is: -a",
+		"/a/m.go:7 has lost the last job": "has lost the last job",
+		testify:                           "Received unexpected error: timeout",
+	} {
+		v := Violation{What: what}
+		if got := v.Gist(); got != want || (Identity{Message: got}).Match(v) != Exact {
+			t.Errorf("%q: got %q, want %q", what, got, want)
+		}
+	}
+}
+
 func TestASiteMayHaveAnyNameOfAFile(t *testing.T) {
 	frame := Source{Path: "/src/größe #1_test.go", Line: 7, Function: "size.TestSize"}
 	if got := LineAmong("größe #1_test.go:7", Source{Path: frame.Path, Line: 6}, frame); got != frame {

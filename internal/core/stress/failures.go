@@ -60,6 +60,7 @@ func (s *Search) record(outcome *finding.Outcome, isFirst bool) {
 			s.recordPause(f, known.Margin)
 		}
 	}
+	s.noteVariants(outcome)
 }
 
 func isPowerOfTwo(n int) bool { return n&(n-1) == 0 }

@@ -62,6 +62,8 @@ type Options struct {
 	LongestPause time.Duration
 	// Changed lists the functions that a change has touched. The search tries their lines first.
 	Changed []finding.Lines
+	// NotesVariants fills State.Variants.
+	NotesVariants bool
 }
 
 // Request describes one slice of the search of one test.
@@ -135,6 +137,9 @@ type Result struct {
 	Status Status
 	// Reason says why the test was refused or skipped.
 	Reason string
+	// Unfinished says that a refused test has not come to its end, although it is not known to need
+	// anything that the simulation lacks.
+	Unfinished bool
 	// Unchecked names a part of a searched test that is not simulated, so that it cannot pass.
 	Unchecked string
 	// Findings has the lines that fail for the first time, or under a shorter pause than before.

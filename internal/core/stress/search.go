@@ -42,6 +42,15 @@ const (
 // surveying is the name under which the surveyed runs are counted among the strategies.
 const surveying = "survey"
 
+// ErrUnfinished matches the error of a search whose runs were all abandoned.
+var ErrUnfinished = errors.New("no run has finished")
+
+// unfinishedError says why the last run was abandoned.
+type unfinishedError string
+
+func (e unfinishedError) Error() string        { return string(e) }
+func (e unfinishedError) Is(target error) bool { return target == ErrUnfinished }
+
 // Trial is a run.
 type Trial = search.Trial
 
@@ -96,6 +105,7 @@ func (s *Search) Try(trial Trial) (runner.Attempt, error) {
 			attempt.Failures = append(attempt.Failures, *f)
 		}
 	}
+	s.noteVariants(outcome)
 	return attempt, nil
 }
 
@@ -120,7 +130,7 @@ func (s *Search) Find() ([]finding.Failure, error) {
 		err = s.rounds()
 	}
 	if err == nil && !s.State.Finished {
-		err = errors.New(s.abandoned)
+		err = unfinishedError(s.abandoned)
 	}
 	var failures []finding.Failure
 	for _, f := range s.found {
@@ -140,7 +150,7 @@ func (s *Search) replay() ([]finding.Failure, error) {
 	}
 	attempt, err := s.Try(Trial{Plan: plan, Seed: s.Seed})
 	if err == nil && !s.State.Finished {
-		err = errors.New(s.abandoned)
+		err = unfinishedError(s.abandoned)
 	}
 	s.Unreached = attempt.Unreached
 	s.State.Complete = true

@@ -48,6 +48,8 @@ type State struct {
 	Failing []FailingLine
 	// Others lists the failures that Options.Target has not matched, one for each line.
 	Others []finding.Violation
+	// Variants has a run for each subtest and message with which a line has failed.
+	Variants []Variant
 }
 
 // Effort is what the search has spent on one strategy.
@@ -101,9 +103,12 @@ func (s *State) failingLine(v finding.Violation) *FailingLine {
 	return &s.Failing[i]
 }
 
-// identity keeps only the fields by which violations are compared.
+// identity keeps only the fields by which violations are compared, and those that say whose they are.
 func identity(v finding.Violation) finding.Violation {
-	return finding.Violation{Property: v.Property, Process: v.Process, Site: v.Site, At: v.At, Also: v.Also, Subject: v.Subject, Lock: v.Lock}
+	return finding.Violation{
+		Property: v.Property, Process: v.Process, Site: v.Site, At: v.At, Also: v.Also, Subject: v.Subject, Lock: v.Lock,
+		Test: v.Test, Assertion: v.Assertion, Unwanted: v.Unwanted,
+	}
 }
 
 // NewPairs counts the pairs of lines that the second half of the rounds has reached first.

@@ -37,6 +37,7 @@ func (r reader) stress(entries []value) []step {
 
 func (g *Gate) runStress(ctx context.Context, configs []*stress.Config) error {
 	var outcomes []*stress.Outcome
+	var undecided error
 	for _, config := range configs {
 		config.Report = g.Report
 		config.Keep = config.Against == ""
@@ -45,13 +46,14 @@ func (g *Gate) runStress(ctx context.Context, configs []*stress.Config) error {
 			return err
 		}
 		outcomes = append(outcomes, outcome)
-		if err != nil {
-			break // it was interrupted, which the outcome says
+		if outcome.Interrupted {
+			break // the outcome says that
 		}
+		undecided = errors.Join(undecided, err)
 	}
 	outcome := stress.Merge(outcomes...)
 	g.kept = append(g.kept, outcome.KeptPlans()...)
 	err := outcome.WriteFiles(g.Report, "")
 	g.findings.Results = append(g.findings.Results, outcome.Results()...)
-	return errors.Join(err, outcome.Broken())
+	return errors.Join(err, undecided, outcome.Broken())
 }

@@ -1,173 +1,167 @@
 package revision
 
-// Which packages and functions a change can affect.
+// Which packages and functions a change can affect. A package counts as affected unless both sides
+// have the same inputs for it.
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
-	"go/parser"
-	"go/token"
+	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 )
 
 // Change is how the working tree differs from a revision.
 type Change struct {
-	// Packages has the import path of each package whose tests the change can affect.
-	Packages []string
+	// Packages has the import path of each package whose tests the change can affect, and Untested
+	// that of each affected package without tests.
+	Packages, Untested []string
+	// LeftOut counts the other packages that have tests.
+	LeftOut int
 	// Functions has the lines of each function that was changed or added.
 	Functions []finding.Lines
+	// OtherFiles lists the changed files that are no known input, from the repository's root. A test
+	// may read one all the same.
+	OtherFiles []string
+	// Lacks names an input of which git has no earlier state, and Borrows one that the copy takes
+	// from the working tree. Both are by import path.
+	Lacks, Borrows map[string]string
 }
 
-// listedPackage is a package as go list describes it.
-type listedPackage struct {
-	ImportPath, Dir                 string
-	DepOnly                         bool
-	ForTest                         string
-	Deps                            []string
-	TestGoFiles, XTestGoFiles       []string
-	EmbedFiles                      []string
-	TestEmbedFiles, XTestEmbedFiles []string
-	Error                           *struct{ Err string }
-}
-
-// moduleFiles can affect every package.
-var moduleFiles = []string{"go.mod", "go.sum", "go.work", "go.work.sum", "modules.txt"}
-
-// sourceExtensions are those of the files that the go command compiles.
-var sourceExtensions = []string{".go", ".s", ".S", ".c", ".h", ".cc", ".cpp", ".m", ".syso"}
-
-// Change returns what the working tree changes for the packages that match the patterns.
-func (r *Revision) Change(ctx context.Context, patterns, buildFlags []string) (Change, error) {
-	modified, err := r.git(ctx, "diff", "--name-only", "--no-renames", "--ignore-submodules=dirty", "-z")
-	if err != nil {
-		return Change{}, err
-	}
-	added, err := r.git(ctx, "ls-files", "--others", "--exclude-standard", "-z")
-	if err != nil {
-		return Change{}, err
-	}
-	var change Change
-	var files []string
-	for _, name := range splitNames(modified + added) {
-		files = append(files, filepath.Join(r.tree, name))
-		change.addFunctions(filepath.Join(r.tree, name), r.hunks[name])
-	}
-	if len(files) == 0 {
-		return change, nil
-	}
-	packages, err := listPackages(ctx, patterns, buildFlags)
-	change.Packages = affected(packages, files)
-	return change, err
-}
-
-func splitNames(list string) []string {
-	return strings.FieldsFunc(filepath.FromSlash(list), func(r rune) bool { return r == 0 })
-}
-
-func listPackages(ctx context.Context, patterns, buildFlags []string) ([]listedPackage, error) {
-	const fields = "-json=ImportPath,Dir,DepOnly,ForTest,Deps,TestGoFiles,XTestGoFiles,EmbedFiles,TestEmbedFiles,XTestEmbedFiles,Error"
-	command := exec.CommandContext(ctx, "go", slices.Concat([]string{"list", "-e", "-deps", "-test", fields}, buildFlags, patterns)...)
-	var problems bytes.Buffer
-	command.Stderr = &problems
-	out, err := command.Output()
-	if err != nil {
-		return nil, fmt.Errorf("go list: %w: %s", err, strings.TrimSpace(problems.String()))
-	}
-	var packages []listedPackage
-	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
-		var p listedPackage
-		if err := decoder.Decode(&p); err != nil {
-			return nil, fmt.Errorf("go list: %w", err)
+// Change returns what the working tree changes for the packages that match the patterns. builds has
+// the flags of the go command for each way in which the tests are built. Only the first has to work.
+func (r *Revision) Change(ctx context.Context, patterns []string, builds ...[]string) (Change, error) {
+	tree, old := newSide(r.tree), newSide(r.Root)
+	for i, flags := range builds {
+		err := tree.add(ctx, patterns, flags)
+		if err != nil && i == 0 {
+			return Change{}, err
 		}
-		if real, err := filepath.EvalSymlinks(p.Dir); err == nil && p.Dir != "" {
-			p.Dir = real // git reports real paths
-		}
-		packages = append(packages, p)
+		// If the revision cannot be listed, no package is known to be the same.
+		_ = r.Inside(func() error { return old.add(ctx, patterns, flags) })
 	}
-	return packages, nil
-}
-
-// affected returns the matched packages whose tests are built from one of the files, or read one.
-// A package that go list cannot load counts, so that its error is reported.
-func affected(packages []listedPackage, files []string) []string {
-	changesAll := slices.ContainsFunc(files, func(file string) bool { return slices.Contains(moduleFiles, filepath.Base(file)) })
-	changed := map[string]bool{}
-	dependencies := map[string][]string{}
-	for _, p := range packages {
-		changed[p.ImportPath] = slices.ContainsFunc(files, p.isBuiltFrom)
-		dependencies[p.ImportPath] = p.Deps
-	}
-	var tested []string
-	for _, p := range packages {
-		hasTests := len(p.TestGoFiles)+len(p.XTestGoFiles) > 0
-		if p.DepOnly || p.ForTest != "" || (!hasTests && p.Error == nil) {
-			continue
-		}
-		usesChange := slices.ContainsFunc(dependencies[p.ImportPath+".test"], func(name string) bool { return changed[name] })
-		if changesAll || usesChange || changed[p.ImportPath] || p.Error != nil || slices.ContainsFunc(files, p.isTestedWith) {
-			tested = append(tested, p.ImportPath)
+	change := Change{Lacks: map[string]string{}, Borrows: map[string]string{}}
+	differing := map[string]bool{}
+	for _, name := range tree.order {
+		after, before := tree.packages[name], old.packages[name]
+		switch {
+		case !after.equal(before) && after.hasTests:
+			change.Packages = append(change.Packages, name)
+			r.addGaps(&change, name, after, before)
+		case !after.equal(before):
+			change.Untested = append(change.Untested, name)
+		case after.hasTests:
+			change.LeftOut++
 		}
 	}
-	return tested
+	for _, file := range tree.read {
+		if filepath.IsLocal(file.name) && !sameContent(filepath.Join(r.tree, file.name), filepath.Join(r.Root, file.name)) {
+			differing[file.name] = true
+		}
+	}
+	change.Functions = r.changedFunctions(slices.Sorted(maps.Keys(differing)))
+	change.OtherFiles = r.otherFiles(tree, old)
+	return change, ctx.Err()
 }
 
-// isBuiltFrom goes by the folder and the extension, since a removed file is in no list.
-func (p listedPackage) isBuiltFrom(file string) bool {
-	relative, err := filepath.Rel(p.Dir, file)
-	if err != nil || p.Dir == "" {
+// equal reports whether the inputs are known to be the same. other is nil for a new package.
+func (in *inputs) equal(other *inputs) bool {
+	if other == nil || in.incomplete || other.incomplete {
 		return false
 	}
-	isSource := filepath.Dir(relative) == "." && slices.Contains(sourceExtensions, filepath.Ext(file))
-	return (isSource && !strings.HasSuffix(file, "_test.go")) || slices.Contains(p.EmbedFiles, filepath.ToSlash(relative))
+	return maps.Equal(in.files, other.files) && maps.Equal(in.settings, other.settings)
 }
 
-func (p listedPackage) isTestedWith(file string) bool {
-	relative, err := filepath.Rel(p.Dir, file)
-	if err != nil {
-		return false
+// addGaps records in which way the copy is not the revision, for one package.
+func (r *Revision) addGaps(change *Change, name string, after, before *inputs) {
+	for _, file := range slices.Sorted(maps.Keys(after.files)) {
+		hasFile := func(folder string) bool {
+			_, ok := within(folder, file)
+			return ok
+		}
+		if filepath.IsLocal(file) && slices.ContainsFunc(r.unavailable, hasFile) {
+			change.Lacks[name] = filepath.ToSlash(file)
+			break
+		}
 	}
-	name := filepath.ToSlash(relative)
-	isTest := filepath.Dir(relative) == "." && strings.HasSuffix(name, "_test.go")
-	return isTest || strings.HasPrefix(name, "testdata/") || slices.Contains(p.TestEmbedFiles, name) || slices.Contains(p.XTestEmbedFiles, name)
-}
-
-// addFunctions adds the functions of a file that hunks touch. A file without hunks is new.
-func (c *Change) addFunctions(path string, hunks []hunk) {
-	if filepath.Ext(path) != ".go" {
+	if before == nil {
 		return
 	}
-	positions := token.NewFileSet()
-	file, err := parser.ParseFile(positions, path, nil, parser.SkipObjectResolution)
+	for _, file := range slices.Sorted(maps.Keys(before.files)) {
+		if relative, ok := within(r.tree, file); ok {
+			change.Borrows[name] = filepath.ToSlash(relative)
+			break
+		}
+	}
+}
+
+// moduleFiles are read by the go command, so their effect shows in what it lists.
+var moduleFiles = []string{"go.mod", "go.sum", "go.work", "go.work.sum", "modules.txt"}
+
+func (r *Revision) otherFiles(sides ...*side) []string {
+	known := map[string]bool{}
+	for _, s := range sides {
+		for _, file := range s.read {
+			known[file.name] = true
+		}
+	}
+	var others []string
+	for _, name := range r.changed {
+		if !known[name] && !slices.Contains(moduleFiles, filepath.Base(name)) {
+			others = append(others, filepath.ToSlash(name))
+		}
+	}
+	return others
+}
+
+// NewlyBroken compiles packages, and returns the error of each that does not build in the working
+// tree, by its import path. It leaves out those that do not build at the revision either.
+func (r *Revision) NewlyBroken(ctx context.Context, packages, buildFlags []string) (map[string]string, error) {
+	broken, err := buildErrors(ctx, packages, buildFlags)
 	if err != nil {
-		return // the file was removed, or its package will not build
+		return nil, err
 	}
-	for _, function := range overlay.Functions(file) {
-		lines := finding.Lines{File: filepath.ToSlash(asBuilt(path)), From: positions.Position(function.Pos).Line, To: positions.Position(function.Body.End()).Line}
-		touches := func(h hunk) bool {
-			return h.after.first <= lines.To && lines.From <= h.after.first+max(0, h.after.count-1)
+	names := slices.Sorted(maps.Keys(broken))
+	_ = r.Inside(func() error { // without an answer, each error counts as new
+		before, err := buildErrors(ctx, names, buildFlags)
+		for name, p := range before {
+			if p.Dir != "" { // otherwise the package is new
+				delete(broken, name)
+			}
 		}
-		if len(hunks) > 0 && !slices.ContainsFunc(hunks, touches) {
-			continue
-		}
-		c.Functions = append(c.Functions, lines)
+		return err
+	})
+	texts := map[string]string{}
+	for name, p := range broken {
+		texts[name] = fmt.Sprintf("%s does not build:\n%s", name, strings.TrimSpace(p.buildError()))
 	}
+	return texts, nil
+}
+
+// buildErrors returns those of the packages that do not build, by their import paths.
+func buildErrors(ctx context.Context, packages, buildFlags []string) (map[string]*listedPackage, error) {
+	if len(packages) == 0 {
+		return nil, nil
+	}
+	listed, err := listPackages(ctx, packages, append([]string{"-export"}, buildFlags...))
+	broken := map[string]*listedPackage{}
+	for _, p := range listed {
+		if p.buildError() != "" {
+			broken[p.ImportPath] = p
+		}
+	}
+	return broken, err
 }
 
 // asBuilt spells a real path, as git reports it, in the way of the go command. That starts from the
 // working directory, which may be reached through a symbolic link.
 func asBuilt(path string) string {
 	here, _ := os.Getwd() // without it, Rel fails
-	real, _ := filepath.EvalSymlinks(here)
-	relative, err := filepath.Rel(real, path)
+	relative, err := filepath.Rel(realPath(here), path)
 	if err != nil {
 		return path
 	}

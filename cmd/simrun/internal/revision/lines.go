@@ -1,131 +1,173 @@
 package revision
 
-// Where a line of one side is on the other.
+// Where a line of one side is on the other. A line is followed by its function and its statements,
+// so it may move within its file or to another one, and may be formatted anew.
 
 import (
-	"maps"
-	"os"
+	"math"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 )
 
-// span is some lines of a file. If count is zero, it is the place after the line first.
-type span struct{ first, count int }
+// code has the files that differ between the sides.
+type code struct{ revision, tree *version }
 
-// hunk replaces lines of the revision with lines of the working tree.
-type hunk struct{ before, after span }
+// version is one side of code.
+type version struct {
+	files      map[string]sourceFile
+	statements []statement
+	// counts has the number of equal statements in a function, and texts all that a function has.
+	counts map[statementKey]int
+	texts  map[function]string
+}
 
-var hunkHeader = regexp.MustCompile(`^@@ -(\d+)(?:,(\d+))? \+(\d+)(?:,(\d+))? @@`)
+type statementKey struct {
+	function function
+	text     string
+}
 
-// parseHunks reads a diff without context. The result is by the path of each file, from the root.
-func parseHunks(diff string) map[string][]hunk {
-	hunks := map[string][]hunk{}
-	file, inHeader := "", false
-	for line := range strings.Lines(diff) {
-		name, isName := strings.CutPrefix(line, "--- a/")
-		match := hunkHeader.FindStringSubmatch(line)
-		switch {
-		case strings.HasPrefix(line, "diff --git "):
-			file, inHeader = "", true
-		case isName && inHeader:
-			file = filepath.FromSlash(strings.TrimRight(name, "\t\n"))
-		case match != nil:
-			inHeader = false
-			hunks[file] = append(hunks[file], hunk{before: spanOf(match[1], match[2]), after: spanOf(match[3], match[4])})
+func (s statement) key() statementKey { return statementKey{s.function, s.text} }
+
+func parseVersion(root string, names []string) *version {
+	v := &version{files: map[string]sourceFile{}, counts: map[statementKey]int{}, texts: map[function]string{}}
+	for _, name := range names {
+		v.files[name] = parseFile(root, name)
+		v.statements = append(v.statements, v.files[name].statements...)
+	}
+	parts := map[function][]string{}
+	for _, s := range v.statements {
+		v.counts[s.key()]++
+		parts[s.function] = append(parts[s.function], s.text)
+	}
+	for f, texts := range parts {
+		v.texts[f] = strings.Join(texts, "\n")
+	}
+	return v
+}
+
+// compareCode parses the Go files that differ, among those that git sees as changed and some more.
+func (r *Revision) compareCode(more []string) code {
+	names := slices.Concat(r.changed, more)
+	slices.Sort(names)
+	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+		return filepath.Ext(name) != ".go" || sameContent(filepath.Join(r.tree, name), filepath.Join(r.Root, name))
+	})
+	return code{revision: parseVersion(r.Root, names), tree: parseVersion(r.tree, names)}
+}
+
+// codeAround is compareCode for all files of a folder.
+func (r *Revision) codeAround(folder string) code {
+	if _, ok := r.compared[folder]; !ok {
+		var names []string
+		for _, name := range goFiles(filepath.Join(r.tree, folder), filepath.Join(r.Root, folder)) {
+			names = append(names, filepath.Join(folder, name))
+		}
+		r.compared[folder] = r.compareCode(names)
+	}
+	return r.compared[folder]
+}
+
+// changedFunctions returns the functions in some files of the working tree that the revision lacks,
+// or has with other statements.
+func (r *Revision) changedFunctions(files []string) []finding.Lines {
+	c := r.compareCode(files)
+	var changed []finding.Lines
+	for _, name := range files {
+		file := c.tree.files[name]
+		for _, lines := range file.functions {
+			differs := func(s statement) bool {
+				overlaps := s.from <= lines.To && lines.From <= s.to
+				return overlaps && c.tree.texts[s.function] != c.revision.texts[s.function]
+			}
+			if slices.ContainsFunc(file.statements, differs) {
+				lines.File = filepath.ToSlash(asBuilt(filepath.Join(r.tree, name)))
+				changed = append(changed, lines)
+			}
 		}
 	}
-	return hunks
+	return changed
 }
 
-func spanOf(first, count string) span {
-	s := span{count: 1}
-	s.first, _ = strconv.Atoi(first) // both have only digits
-	if count != "" {
-		s.count, _ = strconv.Atoi(count)
-	}
-	return s
-}
-
-// Moved is where a line of one side is on the other.
+// Moved is where a line of one side may be on the other.
 type Moved struct {
-	// From and To are equal for a line that has only moved.
-	From, To int
-	// Rewritten says that the change has replaced the line. The range then has all lines that the
-	// change has written there.
+	// Places is empty for a line that the other side lacks. Each has only the name of its file.
+	Places []finding.Lines
+	// Rewritten says that the line has a statement which the other side lacks in that function.
+	// Places then has the statements that may stand for it.
 	Rewritten bool
-	// Lost says that the file has no place for the line on the other side.
-	Lost bool
 }
 
-// ToTree follows a line of the revision. path is that of the file in the export, or its bare name.
-func (r *Revision) ToTree(path string, line int) Moved {
-	return follow(r.hunks[r.relative(r.Root, path)], line)
+// ToRevision follows a line of the working tree. A rewritten statement stays in its function, which
+// may have been renamed.
+func (r *Revision) ToRevision(at finding.Source) Moved {
+	name, ok := within(r.tree, realPath(at.Path))
+	if !ok {
+		return unmoved(at)
+	}
+	c := r.codeAround(filepath.Dir(name))
+	return follow(name, at, c.tree, c.revision, func(own, other function) bool {
+		return own == other || (c.revision.lacks(own) && c.tree.lacks(other))
+	})
 }
 
-// ToRevision follows a line of the working tree. An added line is not lost, since the revision
-// cannot have it elsewhere, unless its whole file is new, as after a rename.
-func (r *Revision) ToRevision(path string, line int) Moved {
-	relative := r.relative(r.tree, path)
-	if _, err := os.Stat(filepath.Join(r.Root, relative)); err != nil && relative != "" {
-		return Moved{Lost: true}
+// ToTree follows a line of the revision. A rewritten statement may also have been extracted into a
+// new function, or inlined, since a failure is only gone if it is nowhere.
+func (r *Revision) ToTree(at finding.Source) Moved {
+	name, ok := within(r.Root, realPath(at.Path))
+	if !ok {
+		return unmoved(at)
 	}
-	var reversed []hunk
-	for _, h := range r.hunks[relative] {
-		reversed = append(reversed, hunk{before: h.after, after: h.before})
+	c := r.codeAround(filepath.Dir(name))
+	return follow(name, at, c.revision, c.tree, func(own, other function) bool {
+		return own == other || c.tree.lacks(own) || c.revision.lacks(other)
+	})
+}
+
+func unmoved(at finding.Source) Moved { return Moved{Places: []finding.Lines{finding.LinesOf(at)}} }
+
+func (v *version) lacks(f function) bool { return v.texts[f] == "" }
+
+// follow takes the name of the line's file. mayBecome reports whether a statement of one function
+// may have been rewritten as one of another.
+func follow(name string, at finding.Source, own, other *version, mayBecome func(own, other function) bool) Moved {
+	file, differs := own.files[name]
+	if !differs {
+		return unmoved(at)
 	}
-	moved := follow(reversed, line)
-	moved.Lost = false
+	onLine := slices.DeleteFunc(slices.Clone(file.statements), func(s statement) bool { return at.Line < s.from || s.to < at.Line })
+	if len(onLine) == 0 { // as after a //line directive
+		return Moved{Places: []finding.Lines{{File: at.File(), From: 1, To: math.MaxInt32}}}
+	}
+	var moved Moved
+	for _, s := range onLine {
+		moved.Rewritten = moved.Rewritten || other.counts[s.key()] == 0
+	}
+	for _, candidate := range other.statements {
+		standsFor := func(s statement) bool {
+			if s.key() == candidate.key() {
+				return true
+			}
+			areUnpaired := own.counts[s.key()] > other.counts[s.key()] && other.counts[candidate.key()] > own.counts[candidate.key()]
+			return areUnpaired && (s.text == candidate.text || mayBecome(s.function, candidate.function))
+		}
+		if slices.ContainsFunc(onLine, standsFor) {
+			moved.add(finding.Lines{File: filepath.Base(candidate.file), From: candidate.from, To: candidate.to})
+		}
+	}
 	return moved
 }
 
-// relative returns the path of a file from the root of its side, or "" for a file outside it. A
-// bare name stands for the changed file of that name, if there is only one.
-func (r *Revision) relative(root, path string) string {
-	if !filepath.IsAbs(path) {
-		names := slices.DeleteFunc(slices.Collect(maps.Keys(r.hunks)), func(name string) bool { return filepath.Base(name) != path })
-		if len(names) != 1 {
-			return ""
-		}
-		return names[0]
-	}
-	if real, err := filepath.EvalSymlinks(path); err == nil {
-		path = real
-	}
-	relative, err := filepath.Rel(root, path)
-	if err != nil || !filepath.IsLocal(relative) {
-		return ""
-	}
-	return relative
-}
-
-func follow(hunks []hunk, line int) Moved {
-	shift := 0
-	for _, h := range hunks {
-		last := h.before.first + max(0, h.before.count-1)
-		switch {
-		case h.before.count > 0 && h.before.first <= line && line <= last:
-			from, to := writtenNear(hunks, h)
-			return Moved{From: from, To: to, Rewritten: h.after.count > 0, Lost: h.after.count == 0}
-		case last < line:
-			shift += h.after.count - h.before.count
+// add joins a place to the last one, if the two are adjacent.
+func (m *Moved) add(place finding.Lines) {
+	if len(m.Places) > 0 {
+		last := &m.Places[len(m.Places)-1]
+		if last.File == place.File && last.From <= place.From && place.From <= last.To+1 {
+			last.To = max(last.To, place.To)
+			return
 		}
 	}
-	return Moved{From: line + shift, To: line + shift}
-}
-
-// writtenNear returns the lines of a hunk and of the hunks close to it. A diff often splits one
-// rewritten block at a brace or an empty line that has stayed.
-func writtenNear(hunks []hunk, changed hunk) (from, to int) {
-	const near = 20
-	from, to = changed.after.first, changed.after.first+max(0, changed.after.count-1)
-	for _, h := range hunks {
-		if h.before.first+h.before.count+near >= changed.before.first && h.before.first <= changed.before.first+changed.before.count+near {
-			from = min(from, h.after.first)
-			to = max(to, h.after.first+h.after.count-1)
-		}
-	}
-	return from, to
+	m.Places = append(m.Places, place)
 }

@@ -1,6 +1,6 @@
 // Package revision gives access to a git revision of the repository in the current folder. It uses
-// an index file of its own, so it changes neither the user's files, nor the index, nor anything
-// else in the git folder.
+// index files of its own, so it changes neither the user's files, nor the index, nor anything else
+// in the git folder.
 package revision
 
 import (
@@ -14,25 +14,33 @@ import (
 	"strings"
 )
 
-// Revision is a commit, beside the working tree.
+// Revision is a copy of a commit, beside the working tree.
 type Revision struct {
 	// Root is the folder into which the commit is exported, and tree the root of the working tree.
 	Root, tree string
 	// here is the current folder, relative to those roots.
-	here     string
-	commit   string
-	folder   string
-	exported bool
-	hunks    map[string][]hunk
+	here string
+	// folder is the temporary folder that has the copy and the index files.
+	folder string
+
+	// The paths below are relative to the roots. changed has the files that git sees as modified,
+	// added or removed.
+	changed []string
+	// unavailable has the files and folders of the working tree whose earlier state git cannot give:
+	// those that it ignores, and submodules that lack their commit.
+	unavailable []string
+
+	// compared caches the result of compareCode, by its folder.
+	compared map[string]code
 }
 
-// Open reads a revision, and how the working tree differs from it. The caller closes the result.
+// Open exports a revision. The caller closes the result.
 func Open(ctx context.Context, name string) (*Revision, error) {
 	folder, err := os.MkdirTemp("", "revision")
 	if err != nil {
 		return nil, err
 	}
-	r := &Revision{folder: folder}
+	r := &Revision{folder: folder, compared: map[string]code{}}
 	if err := r.open(ctx, name); err != nil {
 		r.Close()
 		return nil, fmt.Errorf("--against %s: %w", name, err)
@@ -41,50 +49,47 @@ func Open(ctx context.Context, name string) (*Revision, error) {
 }
 
 func (r *Revision) open(ctx context.Context, name string) error {
-	folder, err := filepath.EvalSymlinks(r.folder) // as in the paths that the go command reports
-	if err != nil {
-		return err
-	}
-	r.Root = filepath.Join(folder, "tree")
-	prefix, err := r.git(ctx, "rev-parse", "--show-prefix")
+	r.folder = realPath(r.folder) // as in the paths that the go command reports
+	here := repository{index: filepath.Join(r.folder, "index")}
+	prefix, err := here.git(ctx, "rev-parse", "--show-prefix")
 	if err != nil {
 		return err
 	}
 	r.here = filepath.FromSlash(strings.TrimSuffix(prefix, "\n"))
-	tree, err := r.git(ctx, "rev-parse", "--show-toplevel")
+	tree, err := here.git(ctx, "rev-parse", "--show-toplevel")
 	if err != nil {
 		return err
 	}
 	r.tree = filepath.FromSlash(strings.TrimSuffix(tree, "\n"))
-	commit, err := r.git(ctx, "rev-parse", "--verify", "--quiet", "--end-of-options", name+"^{commit}")
+	r.Root = r.mirrored(r.tree)
+	commit, err := here.git(ctx, "rev-parse", "--verify", "--quiet", "--end-of-options", name+"^{commit}")
 	if err != nil {
 		return errors.New("the repository has no such commit; a shallow clone may have to fetch it")
 	}
-	r.commit = strings.TrimSpace(commit)
-	if _, err := r.git(ctx, "read-tree", "--no-sparse-checkout", r.commit); err != nil {
+	if err := r.export(ctx, ".", strings.TrimSpace(commit)); err != nil {
 		return err
 	}
-	diff, err := r.git(ctx, "diff", "--no-ext-diff", "--no-textconv", "--no-renames", "--no-color", "--unified=0",
-		"--src-prefix=a/", "--dst-prefix=b/", "--", "*.go")
-	r.hunks = parseHunks(diff)
-	return err
+	r.linkSurroundings()
+	return nil
 }
 
-// Close removes the export.
+// Close removes the copy.
 func (r *Revision) Close() {
 	_ = os.RemoveAll(r.folder) // it is in the system's temporary folder
 }
 
-// git runs in the root of the working tree, once that is known. The settings turn off all that
-// would write beside the index file, or start a program.
-func (r *Revision) git(ctx context.Context, arguments ...string) (string, error) {
+// repository is a working tree, with an index file of our own.
+type repository struct{ root, index string }
+
+// git turns off all settings that would write beside the index file, or start a program.
+func (r repository) git(ctx context.Context, arguments ...string) (string, error) {
 	settings := []string{
 		"-c", "core.splitIndex=false", "-c", "core.fsmonitor=false", "-c", "core.hooksPath=" + os.DevNull,
-		"-c", "core.quotePath=false", "-c", "core.sparseCheckout=false",
+		"-c", "core.sparseCheckout=false", "-c", "submodule.recurse=false",
 	}
 	command := exec.CommandContext(ctx, "git", append(settings, arguments...)...)
-	command.Dir = r.tree
-	command.Env = append(command.Environ(), "GIT_INDEX_FILE="+filepath.Join(r.folder, "index"))
+	command.Dir = r.root
+	command.Env = append(command.Environ(), "GIT_INDEX_FILE="+r.index)
 	var problems bytes.Buffer
 	command.Stderr = &problems
 	out, err := command.Output()
@@ -94,22 +99,22 @@ func (r *Revision) git(ctx context.Context, arguments ...string) (string, error)
 	return string(out), nil
 }
 
+// list returns the entries that a git command prints with -z.
+func (r repository) list(ctx context.Context, arguments ...string) ([]string, error) {
+	out, err := r.git(ctx, append(arguments, "-z")...)
+	return strings.FieldsFunc(out, func(r rune) bool { return r == 0 }), err
+}
+
 // Inside calls use with the revision's copy of the current folder as the working directory of this
 // process. Nothing else may depend on that directory meanwhile.
-func (r *Revision) Inside(ctx context.Context, use func() error) error {
-	if !r.exported {
-		if _, err := r.git(ctx, "checkout-index", "--all", "--prefix="+r.Root+"/"); err != nil {
-			return err
-		}
-		r.exported = true
-	}
+func (r *Revision) Inside(use func() error) error {
 	back, err := os.Getwd()
 	if err != nil {
 		return err
 	}
 	if workspace := os.Getenv("GOWORK"); filepath.IsAbs(workspace) { // it would select the working tree's modules
-		exported := filepath.Join(r.Root, r.relative(r.tree, workspace))
-		if info, err := os.Stat(exported); err != nil || info.IsDir() {
+		exported := r.mirrored(realPath(workspace))
+		if !exists(exported) {
 			exported = "off"
 		}
 		defer os.Setenv("GOWORK", workspace)
@@ -123,4 +128,23 @@ func (r *Revision) Inside(ctx context.Context, use func() error) error {
 	}
 	err = use()
 	return errors.Join(err, os.Chdir(back))
+}
+
+// realPath resolves symbolic links, as git does. It keeps a path that does not exist.
+func realPath(path string) string {
+	if real, err := filepath.EvalSymlinks(path); err == nil {
+		return real
+	}
+	return path
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// within returns a path relative to a folder, if it is in that folder.
+func within(folder, path string) (relative string, ok bool) {
+	relative, err := filepath.Rel(folder, path)
+	return relative, err == nil && filepath.IsLocal(relative)
 }

@@ -25,10 +25,11 @@ const store = "package store\n\nfunc Get() {\n}\n\nfunc Put() {\n\tGet()\n}\n"
 
 // inRepository commits a module in which api imports store, and the tests of tool import api.
 func inRepository(t *testing.T) {
-	t.Chdir(t.TempDir())
+	folder := filepath.Join(t.TempDir(), "repository")
+	write(t, filepath.Join(folder, "README.md"), "")
+	t.Chdir(folder)
 	for path, text := range map[string]string{
 		"go.mod":              "module m\n\ngo 1.26\n",
-		"README.md":           "",
 		"store/store.go":      store,
 		"store/store_test.go": "package store\n",
 		"api/api.go":          "package api\n\nimport _ \"m/store\"\n",
@@ -38,11 +39,28 @@ func inRepository(t *testing.T) {
 	} {
 		write(t, path, text)
 	}
-	for _, line := range []string{"init -q", "add .", "-c user.name=test -c user.email=test@example.com commit -qm first"} {
+	git(t, "init -q", "add .", commit)
+}
+
+const commit = "-c user.name=test -c user.email=test@example.com commit -qm change"
+
+func git(t *testing.T, lines ...string) {
+	t.Helper()
+	for _, line := range lines {
 		if out, err := exec.Command("git", strings.Fields(line)...).CombinedOutput(); err != nil {
 			t.Fatal(err, string(out))
 		}
 	}
+}
+
+func changeOf(t *testing.T, builds ...[]string) Change {
+	t.Helper()
+	change, err := openHead(t).Change(t.Context(), []string{"./..."}, append([][]string{nil}, builds...)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	slices.Sort(change.Packages)
+	return change
 }
 
 func openHead(t *testing.T) *Revision {
@@ -53,50 +71,6 @@ func openHead(t *testing.T) *Revision {
 	}
 	t.Cleanup(r.Close)
 	return r
-}
-
-func TestAChangeAffectsThePackagesWhoseTestsAreBuiltFromIt(t *testing.T) {
-	for _, c := range []struct{ path, text, want string }{
-		{"README.md", "new", ""},
-		{"untested/code.go", "package untested // new\n", ""},
-		{"store/store.go", store + "// new\n", "m/api m/store m/tool"},
-		{"api/new.go", "package api\n", "m/api m/tool"},
-		{"api/api_test.go", "package api // new\n", "m/api"},
-		{"store/testdata/input", "new", "m/store"},
-		{"go.mod", "module m\n\ngo 1.26.0\n", "m/api m/store m/tool"},
-	} {
-		inRepository(t)
-		write(t, c.path, c.text)
-		change, err := openHead(t).Change(t.Context(), []string{"./..."}, nil)
-		slices.Sort(change.Packages)
-		if got := strings.Join(change.Packages, " "); err != nil || got != c.want {
-			t.Errorf("%s: got %q, want %q: %v", c.path, got, c.want, err)
-		}
-	}
-}
-
-func TestLinesAreFollowedInBothDirections(t *testing.T) {
-	inRepository(t)
-	write(t, "store/store.go", strings.Replace(store, "Get() {\n", "Get() {\n\tprintln()\n\tprintln()\n", 1))
-	r := openHead(t)
-	if err := r.Inside(t.Context(), func() error { return nil }); err != nil {
-		t.Fatal(err)
-	}
-	for i, c := range []struct{ got, want Moved }{
-		{r.ToTree(filepath.Join(r.Root, "store/store.go"), 7), Moved{From: 9, To: 9}},
-		{r.ToTree("store.go", 7), Moved{From: 9, To: 9}},
-		{r.ToTree("/a/dependency/store.go", 7), Moved{From: 7, To: 7}},
-		{r.ToRevision(filepath.Join(r.tree, "store/store.go"), 9), Moved{From: 7, To: 7}},
-		{r.ToRevision(filepath.Join(r.tree, "store/renamed.go"), 9), Moved{Lost: true}},
-	} {
-		if c.got != c.want {
-			t.Errorf("case %d: got %+v, want %+v", i, c.got, c.want)
-		}
-	}
-	change, err := r.Change(t.Context(), []string{"./..."}, nil)
-	if functions := change.Functions; err != nil || len(functions) != 1 || functions[0].From != 3 || functions[0].To != 6 {
-		t.Errorf("want only Get: %+v, %v", functions, err)
-	}
 }
 
 // snapshot returns every file under the current folder, those of git too.
@@ -122,7 +96,7 @@ func TestTheRevisionIsExportedWithoutTouchingTheRepository(t *testing.T) {
 	before := snapshot(t)
 	r := openHead(t)
 	var old []byte
-	err := r.Inside(t.Context(), func() (err error) {
+	err := r.Inside(func() (err error) {
 		old, err = os.ReadFile("store/store.go")
 		return err
 	})
@@ -141,7 +115,7 @@ func TestTheRevisionDoesNotUseTheWorkspaceOfTheWorkingTree(t *testing.T) {
 	r := openHead(t)
 	t.Setenv("GOWORK", filepath.Join(r.tree, "go.work"))
 	var folder []byte
-	err := r.Inside(t.Context(), func() (err error) {
+	err := r.Inside(func() (err error) {
 		folder, err = exec.Command("go", "list", "-f={{.Dir}}", "m/store").Output()
 		return err
 	})

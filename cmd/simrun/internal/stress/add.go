@@ -29,6 +29,7 @@ func (s *session) add(ctx context.Context, job slice, result core.Result, took t
 		t.Status = result.Status
 		t.Reason = result.Reason
 		t.Parallel = result.Parallel
+		t.unfinished = result.Unfinished
 	case result.Status == core.Refused:
 		t.addNote(core.StoppedLater(result.Reason))
 	}
@@ -84,6 +85,7 @@ func (t *Test) addExtent(job slice, result core.Result, took time.Duration) {
 	if !job.race {
 		t.Complete = result.State.Complete
 		t.NewPairs = result.State.NewPairs()
+		t.NeverPassed = result.State.Passed == 0
 	}
 }
 
@@ -151,7 +153,7 @@ func (s *session) report(ctx context.Context, t *Test, news []*Finding) {
 	for _, f := range news {
 		s.group(f)
 		if s.NoRealRuns && f == f.Group.Findings[0] && !s.Replay {
-			f.Real = notTried("--no-real-runs is set")
+			f.Real = notTried(errNoRealRuns.Error())
 		}
 	}
 	s.listener.Found(t, news)

@@ -1,14 +1,14 @@
 package stress
 
 // Comparing the working tree with a git revision. Each failure of one side is sought on the other
-// side, as seek.go describes. The stages divide one budget.
+// side, as seek.go describes. The stages divide one budget. This file checks the fix of a given
+// failure, and pullrequest.go checks a whole change.
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -64,29 +64,17 @@ func (c *Config) auxiliary(budget time.Duration) *Config {
 	other.Report = ""
 	other.Shard = Shard{}
 	other.Changed = nil
+	other.NotesVariants = false
 	other.FailFast = false
 	return &other
 }
 
 // compareTarget searches both sides for the given failure.
 func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revision.Revision) (*Outcome, error) {
-	var old *session
-	listener.Announce("searching " + c.Against)
-	err := rev.Inside(ctx, func() (err error) {
-		old, err = c.auxiliary(c.Budget/2).searchTarget(ctx, listener)
-		if err == nil && old.answer() == nil && old.Outcome.Broken() == nil && !c.NoRealRuns {
-			old.Answer.Stock = old.tryStock(ctx)
-		}
-		return err
-	})
+	old, err := c.searchRevision(ctx, listener, rev)
 	if err != nil {
 		return nil, fmt.Errorf("at %s: %w", c.Against, err)
 	}
-	old.close()
-	if err := old.Outcome.Broken(); err != nil {
-		return nil, fmt.Errorf("at %s: %w", c.Against, err)
-	}
-
 	before := old.answer()
 	tree := *c
 	tree.Budget = c.Budget / 2
@@ -95,13 +83,13 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 	}
 	tree.LongestPause = longestWait
 	if before != nil {
-		aim := aimAt(before, rev.ToTree)
+		aim := aimAtTree(before, rev)
 		for _, given := range c.Target.Symptoms {
 			if given.At.File == "" && given.Message != "" { // the text counts wherever it has moved
 				aim.target.Symptoms = append(aim.target.Symptoms, given)
 			}
 		}
-		tree.Target = &aim.target
+		tree.Target = aim.target
 		tree.hints = aim.hints
 	}
 	listener.Announce("searching the working tree")
@@ -111,6 +99,9 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 	}
 	defer s.close()
 	after := s.answer()
+	if old.hasAdoptedTests {
+		s.note("the tests of " + c.Against + " do not show the failure, so its code ran with the tests of the working tree")
+	}
 	if old.Answer.Stock.Failed() {
 		return s.compareWithStock(ctx, old.Answer.Stock)
 	}
@@ -127,6 +118,47 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 		return o, cmp.Or(err, errors.New("the test does not run to a pass in the working tree, so nothing says that it is fixed"))
 	}
 	return o, err
+}
+
+// searchRevision returns a closed session. A fix may bring its own test, so if the revision's tests
+// do not show the failure, those of the working tree run against the revision's code.
+func (c *Config) searchRevision(ctx context.Context, listener Listener, rev *revision.Revision) (*session, error) {
+	listener.Announce("searching " + c.Against)
+	old, err := c.searchCopy(ctx, listener, rev)
+	_, noTest := errors.AsType[*noTestError](err)
+	isShown := err == nil && (old.answer() != nil || old.Answer.Stock.Failed())
+	if isShown || (err != nil && !noTest) || ctx.Err() != nil {
+		return old, err
+	}
+	adopted, adoptErr := rev.AdoptTests(ctx, c.Packages, c.buildFlags(false))
+	if !adopted || adoptErr != nil {
+		return old, cmp.Or(adoptErr, err)
+	}
+	listener.Announce("searching " + c.Against + " with the tests of the working tree")
+	withNewTests, newErr := c.searchCopy(ctx, listener, rev)
+	switch {
+	case newErr == nil:
+		withNewTests.hasAdoptedTests = true
+		return withNewTests, nil
+	case noTest:
+		return nil, fmt.Errorf("with the tests of the working tree, %w", newErr)
+	}
+	return old, nil // the new tests may need the new code, and the old ones have given their answer
+}
+
+func (c *Config) searchCopy(ctx context.Context, listener Listener, rev *revision.Revision) (old *session, err error) {
+	err = rev.Inside(func() error {
+		old, err = c.auxiliary(c.Budget/2).searchTarget(ctx, listener)
+		if err != nil {
+			return err
+		}
+		defer old.close()
+		if old.answer() == nil && old.Broken() == nil && !c.NoRealRuns {
+			old.Answer.Stock = old.tryStock(ctx)
+		}
+		return old.Broken()
+	})
+	return old, err
 }
 
 // compareWithStock concludes a comparison in which only the stock go test has failed at the
@@ -180,166 +212,4 @@ func (s *session) changeSinceStock(old *StockRuns, after Side) (Change, error) {
 func (f *Finding) isOfTest(t *Test) bool {
 	return t.Package.ImportPath == f.Test.Package.ImportPath &&
 		(t.Name == f.Test.Name || strings.HasPrefix(f.testName()+"/", t.Name+"/"))
-}
-
-// compareAll searches the packages that the change can affect, and keeps only the new failures. If
-// the user has selected tests, or if much of the budget is left, it also searches the revision, to
-// say which failures are gone.
-func (c *Config) compareAll(ctx context.Context, listener Listener, rev *revision.Revision) (*Outcome, error) {
-	change, err := rev.Change(ctx, c.Packages, c.buildFlags(false))
-	if err != nil {
-		return nil, err
-	}
-	if len(change.Packages) == 0 {
-		return &Outcome{Notes: []string{"the change since " + c.Against + " touches no tested package"}}, nil
-	}
-	third := c.Budget / 3
-	tree := *c
-	tree.Packages = change.Packages
-	tree.Changed = change.Functions
-	tree.Budget = 2 * third
-	if c.Run != "" {
-		tree.Budget = third
-	}
-	tree.mayBeEmpty = true
-	tree.FailFast = false // the first failure may be an old one
-	s, err := tree.searched(ctx, silent{listener})
-	if err != nil {
-		return nil, err
-	}
-	defer s.close()
-	s.locked(s.budget.stop) // what is left of it is for confirming
-
-	if len(change.Functions) > 0 && ctx.Err() == nil {
-		s.noteReach()
-	}
-	switch {
-	case len(s.Tests()) == 0:
-		if c.Shard.Of == 0 && ctx.Err() == nil {
-			s.note("no test is selected in the packages that the change can affect")
-		}
-	case c.Run == "" && s.budget.left(1) < third:
-		s.note("failures that the change has fixed are not listed; select a test with -run to see those")
-	default:
-		err = s.findGone(ctx, rev, third)
-	}
-	if err == nil {
-		err = s.dropOldFailures(ctx, rev, third)
-	}
-	o, interrupted := s.conclude(ctx)
-	return o, cmp.Or(interrupted, err)
-}
-
-// noteReach says how many tests run the changed functions.
-func (s *session) noteReach() {
-	tests := s.where(func(t *Test) bool { return t.Members == nil && len(t.Subtests) == 0 })
-	reaching := slices.DeleteFunc(slices.Clone(tests), func(t *Test) bool { return !t.reachesChange })
-	text := fmt.Sprintf("the changed functions are run by %d of %s", len(reaching), page.Plural(len(tests), "test"))
-	if s.Shard.Of > 0 {
-		text += fmt.Sprintf(" in shard %d", s.Shard.Number)
-	}
-	if len(tests) > 0 {
-		s.note(text)
-	}
-}
-
-// isCompared reports whether a finding of the working tree is sought at the revision. A margin
-// fails no gate, and a large project has thousands, so it is sought only in selected tests.
-func (s *session) isCompared(f *Finding) bool { return s.Run != "" || f.Fails() }
-
-// dropOldFailures seeks the failures of the working tree at the revision, and removes those that
-// occur there too.
-func (s *session) dropOldFailures(ctx context.Context, rev *revision.Revision, budget time.Duration) error {
-	findings := slices.DeleteFunc(s.findings(), func(f *Finding) bool { return !s.isCompared(f) })
-	if len(findings) == 0 || ctx.Err() != nil {
-		return nil
-	}
-	s.announce("seeking the failures at %s", s.Against)
-	var old sought
-	err := rev.Inside(ctx, func() (err error) {
-		old, err = s.auxiliary(budget).seek(ctx, s.listener, findings, rev.ToRevision)
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("at %s: %w", s.Against, err)
-	}
-	if ctx.Err() != nil {
-		return nil
-	}
-	var undecided error
-	for _, p := range old.broken {
-		if p.Dir != "" { // otherwise the package is new
-			undecided = fmt.Errorf("at %s, %s", s.Against, p.BuildError)
-			findings = slices.DeleteFunc(findings, func(f *Finding) bool { return f.Test.Package.ImportPath == p.ImportPath })
-		}
-	}
-	for _, f := range findings {
-		before, tests := old.match(f)
-		comparison := compared(before, tests, f, []*Test{f.Test})
-		s.Comparisons = append(s.Comparisons, comparison)
-		if comparison.Change != New && f.Fails() {
-			f.Test.Findings = slices.DeleteFunc(f.Test.Findings, func(other *Finding) bool { return other == f })
-			f.Test.addNote(core.Note{Kind: core.Old, Subject: f.Reason()})
-		}
-	}
-	s.regroup()
-	return undecided
-}
-
-// findGone searches the revision, and seeks its failures in the working tree.
-func (s *session) findGone(ctx context.Context, rev *revision.Revision, budget time.Duration) error {
-	if ctx.Err() != nil {
-		return nil
-	}
-	s.announce("searching %s", s.Against)
-	config := s.auxiliary(budget)
-	config.Shard = s.Shard
-	var old *session
-	err := rev.Inside(ctx, func() (err error) {
-		old, err = config.searched(ctx, silent{s.listener})
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("at %s: %w", s.Against, err)
-	}
-	old.close()
-	if len(old.findings()) == 0 || ctx.Err() != nil {
-		return nil
-	}
-	config = s.auxiliary(budget / 2)
-	config.LongestPause = longestWait
-	tree, err := config.seek(ctx, s.listener, old.findings(), rev.ToTree)
-	if err != nil || ctx.Err() != nil {
-		return err
-	}
-	for _, before := range old.findings() {
-		after, tests := tree.match(before)
-		if after != nil {
-			after = s.adopt(after)
-		}
-		if after == nil || !s.isCompared(after) { // dropOldFailures compares the others
-			s.Comparisons = append(s.Comparisons, compared(before, []*Test{before.Test}, after, tests))
-		}
-	}
-	return nil
-}
-
-// adopt adds a failure that an aimed search of the working tree has found to the session's own
-// test, unless that test has a better one at the same line. It returns the better of the two.
-func (s *session) adopt(f *Finding) *Finding {
-	tests := s.where(f.isOfTest)
-	if len(tests) == 0 {
-		f.Test.Package.Tests = []*Test{f.Test}
-		s.addPackage(f.Test.Package)
-		return f
-	}
-	own := tests[0]
-	for _, known := range own.Findings {
-		if known.Violation.SameFinding(f.Violation) && (known.Fails() || !f.Fails()) {
-			return known
-		}
-	}
-	f.Test = own
-	own.addFinding(f)
-	return f
 }

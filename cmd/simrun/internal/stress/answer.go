@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/confirm"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/page"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 )
@@ -74,7 +75,7 @@ func (c *Config) searchTarget(ctx context.Context, listener Listener) (*session,
 	best := bestMatch(s.findings())
 	for _, t := range s.Tests() {
 		for _, v := range slices.Concat(t.plain.state.Others, t.withRace.state.Others) {
-			if site := cmp.Or(v.Site, v.Property); !slices.Contains(s.Answer.Others, site) {
+			if site := siteOf(v); !slices.Contains(s.Answer.Others, site) {
 				s.Answer.Others = append(s.Answer.Others, site)
 			}
 		}
@@ -89,6 +90,9 @@ func (c *Config) searchTarget(ctx context.Context, listener Listener) (*session,
 	s.regroup()
 	return s, nil
 }
+
+// siteOf names the line of a failure, or else its invariant.
+func siteOf(v finding.Violation) string { return cmp.Or(v.Site, v.Property) }
 
 // bestMatch returns the finding that answers a target best, or nil.
 func bestMatch(findings []*Finding) *Finding {

@@ -101,8 +101,10 @@ func (s *session) addTests(p *Package, names []string) {
 		switch {
 		case strings.HasPrefix(name, "Example"):
 			p.Examples++
+			p.LeftOut = append(p.LeftOut, name)
 		case strings.HasPrefix(name, "Fuzz"):
 			p.FuzzTests++
+			p.LeftOut = append(p.LeftOut, name)
 		case !slices.Contains(tests, name): // a package and its external tests may use one name
 			tests = append(tests, name)
 		}

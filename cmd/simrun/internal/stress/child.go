@@ -120,7 +120,7 @@ func (s *session) request(job slice) core.Request {
 		r.Subtest = t.Name
 	}
 	if t.aim != nil {
-		r.Target = &t.aim.target
+		r.Target = t.aim.target
 		r.Hints = t.aim.hints
 	}
 	r.State.Know(t.knownLines())
@@ -183,15 +183,16 @@ func (s *session) ask(ctx context.Context, job slice, request core.Request) (cor
 	case written, ctx.Err() != nil:
 		return result, nil
 	case limited.Err() != nil:
-		return refused("its runs took over %v of real time (--timeout)", s.Timeout), nil
+		return unfinished("its runs took over %v of real time (--timeout)", s.Timeout), nil
 	case err != nil:
 		return result, err
 	}
-	return refused("the simulation ended with exit status %d: %s", status, crashOf(out.Bytes())), nil
+	return unfinished("the simulation ended with exit status %d: %s", status, crashOf(out.Bytes())), nil
 }
 
-func refused(format string, values ...any) core.Result {
-	return core.Result{Status: core.Refused, Reason: fmt.Sprintf(format, values...)}
+// unfinished is the result of a binary that has ended without writing one.
+func unfinished(format string, values ...any) core.Result {
+	return core.Result{Status: core.Refused, Unfinished: true, Reason: fmt.Sprintf(format, values...)}
 }
 
 func (c *child) result() (result core.Result, written bool) {

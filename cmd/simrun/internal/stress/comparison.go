@@ -23,7 +23,7 @@ const (
 	Unchanged Change = "unchanged"
 	Widened   Change = "margin widened"
 	Gone      Change = "gone"
-	// Unknown says that the working tree's test is missing, skipped or not simulated.
+	// Unknown says that one side gives no evidence, as when its test is missing or not simulated.
 	Unknown Change = "not compared"
 )
 
@@ -46,7 +46,7 @@ type Side struct {
 	Always bool `json:",omitempty"`
 	// Real says that the runs are those of the stock go test.
 	Real bool `json:",omitempty"`
-	// Why says why no run has passed.
+	// Why replaces the other fields in the text, as when no run has passed.
 	Why string `json:",omitempty"`
 	// Margin is zero for a failure that needs no slow machine.
 	Margin time.Duration
@@ -125,12 +125,14 @@ func changeOf(before, after Side) Change {
 
 func (s Side) String() string {
 	switch {
+	case s.Why != "" && s.Runs == 0:
+		return s.Why
 	case s.Real && s.Fails:
 		return "fails within " + page.Plural(s.Runs, "run") + " of the stock go test"
 	case s.Real:
 		return "not in " + page.Plural(s.Runs, "run") + " of the stock go test"
 	case !s.Fails && s.Runs == 0:
-		return cmp.Or(s.Why, "there is no test of this name and package")
+		return "there is no test of this name and package"
 	case !s.Fails:
 		return "not in " + page.Plural(s.Runs, "run")
 	case s.Always:
@@ -172,10 +174,13 @@ func (o *Outcome) comparisonText() string {
 	for _, c := range sorted {
 		text.WriteString(c.text(o.Revision))
 	}
+	if o.Answer == nil {
+		text.WriteString(o.uncheckedText())
+	}
 	switch {
 	case o.Undecided != "":
 		text.WriteString("not compared with " + o.Revision + ": " + o.Undecided + "\n")
-	case len(sorted) == 0:
+	case len(sorted) == 0 && o.Broken() == nil:
 		text.WriteString("nothing to compare with " + o.Revision + ": no failure was found\n")
 	}
 	text.WriteString(o.Answer.othersText())

@@ -40,8 +40,9 @@ type Package struct {
 	// BuildError says why the package does not build, or why its test binary does not start.
 	BuildError string  `json:",omitempty"`
 	Tests      []*Test `json:",omitempty"`
-	// Examples and FuzzTests count those that were left out.
-	Examples, FuzzTests int `json:",omitempty"`
+	// Examples and FuzzTests count those that were left out, and LeftOut names them.
+	Examples, FuzzTests int      `json:",omitempty"`
+	LeftOut             []string `json:",omitempty"`
 
 	binary, raceBinary string
 	// hadFirstLook says that each test has had its first slice.
@@ -70,6 +71,8 @@ type Test struct {
 	Took time.Duration
 	// Parallel says that the test calls t.Parallel.
 	Parallel bool `json:",omitempty"`
+	// NeverPassed says that each run has had some failure.
+	NeverPassed bool `json:",omitempty"`
 	// Subtests names the subtests that are searched in place of the test.
 	Subtests []string `json:",omitempty"`
 
@@ -81,6 +84,10 @@ type Test struct {
 	unsettled   []*Finding
 	settling    bool
 	hasRacePlan bool
+	// unfinished is core.Result.Unfinished, for the first slice.
+	unfinished bool
+	// stock is the test's real run without delays, if it has had one.
+	stock *confirm.Outcome
 	// inPart says that the test is searched, although its status is that it is not simulated.
 	inPart bool
 	// doubted has the lines whose failures may come from the simulation. openDoubts counts those

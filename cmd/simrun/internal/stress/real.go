@@ -5,6 +5,7 @@ package stress
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -20,6 +21,8 @@ const (
 	// maxTestsTried is how many findings of one cause are tried.
 	maxTestsTried = 3
 )
+
+var errNoRealRuns = errors.New("--no-real-runs is set")
 
 func notTried(why string) *confirm.Result { return &confirm.Result{Why: why} }
 
@@ -60,7 +63,7 @@ func (c *Cause) nextToConfirm() *Finding {
 func (s *session) whyNotConfirm(ctx context.Context, f *Finding, isFirst bool) string {
 	switch {
 	case s.NoRealRuns:
-		return "--no-real-runs is set"
+		return errNoRealRuns.Error()
 	case ctx.Err() != nil:
 		return "it was interrupted"
 	case core.InjectsErrors(f.ParsedPlan()):

@@ -1,10 +1,13 @@
 package stress
 
-// Seeking a failure on the other side of a change: first by its own plan, and then by a search that
-// is aimed at it.
+// Searching certain tests for certain failures, as on the other side of a change: first by the plan
+// of each failure, and then by a search that is aimed at it.
 
 import (
 	"context"
+	"math"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -17,59 +20,96 @@ import (
 // leastSeeking is the least budget for that. With less, old failures would often be called new.
 const leastSeeking = 10 * time.Second
 
-// aim is one failure of the other side, as the target of a search.
+// aim is a test of another search, which is to be searched again.
 type aim struct {
-	of     *Finding
-	target core.Target
+	of *Test
+	// members is that of the new test, and race selects the race detector.
+	members []string
+	race    bool
+	// target is nil if any failure counts.
+	target *core.Target
 	hints  []core.Hint
+
+	// searched is the new test. It stays nil if this side lacks the test, or if its package does not
+	// build. buildError says the latter, unless this side lacks the whole package.
+	searched   *Test
+	buildError string
 }
 
-// follower returns where a line of a file is on the other side.
-type follower func(path string, line int) revision.Moved
-
-// aimAt describes a finding for the other side.
-func aimAt(f *Finding, follow follower) aim {
-	target := core.Target{Symptoms: symptomsOf(f, follow)}
-	return aim{of: f, target: target, hints: []core.Hint{{Seed: f.Seed, Plan: f.Plan}}}
+// aimAt returns an aim for a finding, without any symptom.
+func aimAt(f *Finding) *aim {
+	hints := []core.Hint{{Seed: f.Seed, Plan: f.Plan}}
+	return &aim{of: f.Test, members: f.Tests, race: f.Race, target: &core.Target{}, hints: hints}
 }
 
-// symptomsOf has two identities for a line that was rewritten: any failure at its new lines, and
-// the old message from a function that those call. The name of an assertion's invariant has its
-// line, so the kind and the message stand in for that.
-func symptomsOf(f *Finding, follow follower) []finding.Identity {
+// aimAtRevision accepts only the very failure: that of the same subtest, statement and message. The
+// target has no symptom if the revision lacks that statement.
+func aimAtRevision(f *Finding, rev *revision.Revision) *aim {
+	a := aimAt(f)
 	v := f.Violation
-	symptom := finding.Identity{Kind: v.Kind()}
-	if symptom.Kind == finding.AnAssertion || symptom.Kind == finding.APanic {
-		symptom.Message, _, _ = strings.Cut(v.What, "\n")
+	symptom := finding.Identity{Kind: v.Kind(), Test: v.Test, Message: v.Gist()}
+	a.target.Symptoms = atEachPlace(symptom, follow(f, rev.ToRevision))
+	return a
+}
+
+// aimAtTree accepts all that the failure may have become. If its statement was rewritten, that is
+// any failure at the new statements. If the statement is gone, only the message can tell.
+func aimAtTree(f *Finding, rev *revision.Revision) *aim {
+	a := aimAt(f)
+	symptom := finding.Identity{Kind: f.Violation.Kind(), Message: f.Violation.Gist()}
+	moved := slices.DeleteFunc(follow(f, rev.ToTree), func(m revision.Moved) bool { return len(m.Places) == 0 })
+	a.target.Symptoms = atEachPlace(symptom, moved)
+	if slices.ContainsFunc(moved, func(m revision.Moved) bool { return m.Rewritten }) {
+		symptom.Message = ""
+		a.target.Symptoms = append(a.target.Symptoms, atEachPlace(symptom, moved)...)
 	}
-	isRewritten := false
-	var ranges []finding.Lines
+	return a
+}
+
+// follow returns where each line of a finding is on the other side.
+func follow(f *Finding, to func(finding.Source) revision.Moved) []revision.Moved {
+	var moved []revision.Moved
 	for _, at := range f.Lines() {
-		moved := follow(at.Path, at.Line)
-		if moved.Lost {
-			continue // the line may be in another file now, so only its message can tell
+		if !filepath.IsAbs(at.Path) { // package testing gives only the name
+			at.Path = filepath.Join(f.Test.Package.Dir, at.Path)
 		}
-		isRewritten = isRewritten || moved.Rewritten
-		ranges = append(ranges, finding.Lines{File: at.File(), From: moved.From, To: moved.To})
+		if _, err := os.Stat(at.Path); err != nil {
+			moved = append(moved, revision.Moved{Places: []finding.Lines{{File: at.File(), From: 1, To: math.MaxInt32}}})
+			continue
+		}
+		moved = append(moved, to(at))
 	}
-	symptom.SetLines(ranges)
-	if !isRewritten {
-		return []finding.Identity{symptom}
+	return moved
+}
+
+// atEachPlace returns a symptom for each combination of the places of a failure's lines.
+func atEachPlace(symptom finding.Identity, lines []revision.Moved) []finding.Identity {
+	combinations := [][]finding.Lines{nil}
+	for _, line := range lines {
+		var longer [][]finding.Lines
+		for _, combination := range combinations {
+			for _, place := range line.Places {
+				longer = append(longer, append(slices.Clone(combination), place))
+			}
+		}
+		combinations = longer
 	}
-	anyMessage := symptom
-	anyMessage.Message = ""
-	return []finding.Identity{symptom, anyMessage}
+	var symptoms []finding.Identity
+	for _, combination := range combinations {
+		symptom.SetLines(combination)
+		symptoms = append(symptoms, symptom)
+	}
+	return symptoms
 }
 
 // aimedTests returns a test for each aim whose test the package has.
-func aimedTests(p *Package, names []string, aims []aim) []*Test {
+func aimedTests(p *Package, names []string, aims []*aim) []*Test {
 	var tests []*Test
-	for i := range aims {
-		f := aims[i].of
-		top, _, _ := strings.Cut(f.Test.Name, "/")
-		members := slices.DeleteFunc(slices.Clone(f.Tests), func(name string) bool { return !slices.Contains(names, name) })
-		if f.Test.Package.ImportPath == p.ImportPath && (len(members) > 0 || slices.Contains(names, top)) {
-			t := &Test{Package: p, Name: f.Test.Name, Shuffle: f.Test.Shuffle, aim: &aims[i]}
+	for _, a := range aims {
+		top, _, _ := strings.Cut(a.of.Name, "/")
+		members := slices.DeleteFunc(slices.Clone(a.members), func(name string) bool { return !slices.Contains(names, name) })
+		if a.of.Package.ImportPath == p.ImportPath && (len(members) > 0 || slices.Contains(names, top)) {
+			t := &Test{Package: p, Name: a.of.Name, Shuffle: a.of.Shuffle, aim: a}
 			if len(members) > 0 {
 				t.Members = members
 			}
@@ -79,58 +119,64 @@ func aimedTests(p *Package, names []string, aims []aim) []*Test {
 	return tests
 }
 
-// sought is the result of seeking some findings.
-type sought struct {
-	// tests has the test that was searched for each finding, unless this side lacks that test.
-	tests map[*Finding]*Test
-	// broken lists the packages that do not build on this side.
-	broken []*Package
-}
-
-// match returns the failure that corresponds to a finding, or nil, and the tests that were
-// searched.
-func (s sought) match(f *Finding) (*Finding, []*Test) {
-	t := s.tests[f]
-	if t == nil {
-		return nil, nil
+// match returns the failure that the search has found for the aim, or nil.
+func (a *aim) match() *Finding {
+	if a.searched == nil {
+		return nil
 	}
-	return bestMatch(t.Findings), []*Test{t}
+	return bestMatch(a.searched.Findings)
 }
 
-// seek searches the current folder for findings of the other side.
-func (c *Config) seek(ctx context.Context, listener Listener, findings []*Finding, follow follower) (sought, error) {
-	result := sought{tests: map[*Finding]*Test{}}
+// tests returns the test that was searched, if there is one.
+func (a *aim) tests() []*Test {
+	if a.searched == nil {
+		return nil
+	}
+	return []*Test{a.searched}
+}
+
+// seeking returns the configuration for seek, with at least leastSeeking as its budget.
+func (c *Config) seeking(budget time.Duration) *Config { return c.auxiliary(max(budget, leastSeeking)) }
+
+// seek searches the current folder, and gives each aim its result.
+func (c *Config) seek(ctx context.Context, listener Listener, aims []*aim) error {
 	for _, race := range []bool{false, true} {
 		config := *c
 		config.Race = race
 		config.Packages = nil
 		config.mayBeEmpty = true
-		for _, f := range findings {
-			if f.Race != race {
+		for _, a := range aims {
+			if a.race != race {
 				continue
 			}
-			config.aims = append(config.aims, aimAt(f, follow))
-			if name := f.Test.Package.ImportPath; !slices.Contains(config.Packages, name) {
+			config.aims = append(config.aims, a)
+			if name := a.of.Package.ImportPath; !slices.Contains(config.Packages, name) {
 				config.Packages = append(config.Packages, name)
 			}
 		}
 		if config.aims == nil {
 			continue
 		}
-		config.Budget = max(c.Budget, leastSeeking) * time.Duration(len(config.aims)) / time.Duration(len(findings))
+		config.Budget = c.Budget * time.Duration(len(config.aims)) / time.Duration(len(aims))
 		s, err := config.searched(ctx, silent{listener})
 		if err != nil {
-			return sought{}, err
+			return err
 		}
 		s.close()
-		for _, t := range s.Tests() {
-			result.tests[t.aim.of] = t
-		}
-		for _, p := range s.Outcome.Packages {
-			if p.BuildError != "" {
-				result.broken = append(result.broken, p)
+		s.answerAims()
+	}
+	return nil
+}
+
+func (s *session) answerAims() {
+	for _, t := range s.Tests() {
+		t.aim.searched = t
+	}
+	for _, p := range s.Outcome.Packages {
+		for _, a := range s.aims {
+			if a.of.Package.ImportPath == p.ImportPath && p.Dir != "" {
+				a.buildError = p.BuildError
 			}
 		}
 	}
-	return result, nil
 }

@@ -44,6 +44,8 @@ type session struct {
 	owedPatience time.Duration
 	// confirmedCauses counts the causes that have had real runs.
 	confirmedCauses int
+	// hasAdoptedTests says that a revision was searched with the tests of the working tree.
+	hasAdoptedTests bool
 }
 
 func newSession(c *Config, listener Listener) (*session, error) {
@@ -218,7 +220,7 @@ func (s *session) firstSlice(ctx, outer context.Context, t *Test) error {
 		job.budget = s.budget.firstSlice(packages, tests)
 		job.patience = s.Budget * time.Duration(s.budget.cores) / time.Duration(3*packages*tests)
 		if t.aim != nil { // a failure would count as new if its run were abandoned on this side
-			job.patience = max(job.patience, t.aim.of.Test.Took)
+			job.patience = max(job.patience, t.aim.of.Took)
 		}
 		if packages*tests == 1 {
 			job.cores = s.budget.cores

@@ -96,6 +96,9 @@ func (j *stockJudge) stockExcuse(ctx context.Context, t *Test) string {
 	f := t.unsettled[0]
 	j.announceRealRun(f, "")
 	outcome := j.binary.Run(ctx, j.timeout(), j.realSelection(f)...)
+	if !f.Violation.Late {
+		j.locked(func() { t.stock = &outcome })
+	}
 	mustMatch := f.Violation.Late || outcome.Ending == confirm.Blocked
 	switch {
 	case outcome.Ending == confirm.TooSlow:

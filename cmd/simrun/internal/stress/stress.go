@@ -53,7 +53,7 @@ type Config struct {
 	// mayBeEmpty says that it is no error if the packages have none of the selected tests.
 	mayBeEmpty bool
 	// aims, if set, replaces the tests that Run selects.
-	aims []aim
+	aims []*aim
 	// hints are plans that each test tries first.
 	hints []core.Hint
 }

@@ -206,14 +206,19 @@ func (o *Outcome) leftOut() string {
 
 // namesOf lists the first few tests.
 func namesOf(tests []*Test) string {
-	const shown = 5
 	var names []string
-	for _, t := range tests[:min(shown, len(tests))] {
+	for _, t := range tests {
 		names = append(names, t.Name)
 	}
-	text := strings.Join(names, ", ")
-	if len(tests) > shown {
-		text += fmt.Sprintf(" and %d more", len(tests)-shown)
+	return firstFew(names)
+}
+
+// firstFew lists some names, and counts the rest.
+func firstFew(names []string) string {
+	const shown = 5
+	text := strings.Join(names[:min(shown, len(names))], ", ")
+	if len(names) > shown {
+		text += fmt.Sprintf(" and %d more", len(names)-shown)
 	}
 	return text
 }

@@ -1,0 +1,121 @@
+package revision
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// files maps paths to their texts. An empty text removes the file.
+type files map[string]string
+
+func (f files) write(t *testing.T) {
+	for path, text := range f {
+		if text != "" {
+			write(t, path, text)
+		} else if err := os.RemoveAll(path); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestAChangeAffectsThePackagesWhoseTestsAreBuiltFromIt(t *testing.T) {
+	const all = "m/api m/store m/tool"
+	embedding := files{
+		"api/pages.go": "package api\n\nimport \"embed\"\n\n//go:embed pages\nvar Pages embed.FS\n",
+		"api/pages/a":  "a", "api/pages/b": "b",
+	}
+	outside := files{
+		"../lib/go.mod": "module lib\n", "../lib/lib.go": "package lib\n",
+		"go.mod":     "module m\n\ngo 1.26\n\nrequire lib v0.0.0\n\nreplace lib => ../lib\n",
+		"api/lib.go": "package api\n\nimport _ \"lib\"\n",
+	}
+	for name, c := range map[string]struct {
+		committed, changed files
+		want               string
+	}{
+		"a text":               {nil, files{"README.md": "new"}, ""},
+		"untested code":        {nil, files{"untested/code.go": "package untested // new\n"}, ""},
+		"a dependency":         {nil, files{"store/store.go": store + "// new\n"}, all},
+		"a new file":           {nil, files{"api/new.go": "package api\n"}, "m/api m/tool"},
+		"a test":               {nil, files{"api/api_test.go": "package api // new\n"}, "m/api"},
+		"testdata":             {nil, files{"store/testdata/input": "new"}, "m/store"},
+		"the language":         {nil, files{"go.mod": "module m\n\ngo 1.26.0\n"}, all},
+		"a GODEBUG":            {nil, files{"go.mod": "module m\n\ngo 1.26\n\ngodebug panicnil=1\n"}, all},
+		"a comment in go.mod":  {nil, files{"go.mod": "module m // new\n\ngo 1.26\n"}, ""},
+		"a removed dependency": {nil, files{"store": ""}, "m/api m/tool"},
+		"a removed embed":      {embedding, files{"api/pages/b": ""}, "m/api m/tool"},
+		"an ignored file":      {files{".gitignore": "made.go"}, files{"api/made.go": "package api\n"}, "m/api m/tool"},
+		"assembly":             {files{"api/api.s": "\n"}, files{"include.h": "new"}, "m/api m/tool"},
+		"a module outside":     {outside, files{"README.md": "new"}, ""},
+		"another build":        {nil, files{"api/new.go": "//go:build second\n\npackage api\n"}, "m/api m/tool"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inRepository(t)
+			c.committed.write(t)
+			git(t, "add .", commit+" --allow-empty")
+			c.changed.write(t)
+			if got := strings.Join(changeOf(t, []string{"-tags=second"}).Packages, " "); got != c.want {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func TestAChangeNamesTheFilesThatNoTestIsKnownToRead(t *testing.T) {
+	inRepository(t)
+	files{"fixtures/größe.txt": "new", "store/testdata/input": "new", "api/api_test.go": ""}.write(t)
+	if change := changeOf(t); !slices.Equal(change.OtherFiles, []string{"fixtures/größe.txt"}) || change.LeftOut != 1 {
+		t.Errorf("%+v", change)
+	}
+}
+
+func TestTheCopyHasEachSubmoduleAtItsOwnCommit(t *testing.T) {
+	inRepository(t)
+	write(t, "../data/input", "old")
+	git(t, "-C ../data init -q", "-C ../data add .", "-C ../data "+commit)
+	data, _ := filepath.Abs("../data")
+	git(t, "-c protocol.file.allow=always submodule -q add "+data+" store/testdata/suite", commit)
+	if change := changeOf(t); len(change.Packages) > 0 {
+		t.Errorf("nothing has changed: %+v", change)
+	}
+
+	write(t, "store/testdata/suite/input", "new")
+	git(t, "-C store/testdata/suite add .", "-C store/testdata/suite "+commit)
+	if change := changeOf(t); !slices.Equal(change.Packages, []string{"m/store"}) || len(change.Lacks) > 0 {
+		t.Errorf("the submodule has moved on: %+v", change)
+	}
+
+	files{"store/testdata/suite/.git": ""}.write(t)
+	if change := changeOf(t); change.Lacks["m/store"] != "store/testdata/suite/input" {
+		t.Errorf("the submodule has lost its commit: %+v", change)
+	}
+}
+
+func TestACopyThatIsBuiltFromTheWorkingTreeIsNoRevision(t *testing.T) {
+	inRepository(t)
+	lib, _ := filepath.Abs("lib")
+	files{
+		"lib/go.mod": "module lib\n", "lib/lib.go": "package lib\n",
+		"go.mod":    "module m\n\ngo 1.26\n\nrequire lib v0.0.0\n\nreplace lib => " + lib + "\n",
+		"tool/t.go": "package tool\n\nimport _ \"lib\"\n",
+	}.write(t)
+	git(t, "add .", commit)
+	write(t, "lib/lib.go", "package lib // new\n")
+	if change := changeOf(t); !slices.Equal(change.Packages, []string{"m/tool"}) || change.Borrows["m/tool"] != "lib/lib.go" {
+		t.Errorf("%+v", change)
+	}
+}
+
+func TestOnlyAPackageThatTheChangeBreaksIsNewlyBroken(t *testing.T) {
+	inRepository(t)
+	write(t, "old/old.go", "package old\n\nvar _ = missing\n")
+	git(t, "add .", commit)
+	files{"untested/code.go": "package untested\n\nvar _ = typo\n", "old/more.go": "package old\n"}.write(t)
+	broken, err := openHead(t).NewlyBroken(t.Context(), changeOf(t).Untested, nil)
+	if err != nil || len(broken) != 1 || !strings.Contains(broken["m/untested"], "undefined: typo") {
+		t.Error(broken, err)
+	}
+}

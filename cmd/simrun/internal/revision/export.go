@@ -1,0 +1,169 @@
+package revision
+
+// Making the copy: the commit, its submodules, and the folders around the repository.
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// mirrored returns the place in the copy of an absolute path. The copy repeats the whole path of the
+// working tree, so that a relative path may leave the repository.
+func (r *Revision) mirrored(path string) string {
+	return filepath.Join(r.folder, "copy", strings.TrimPrefix(path, filepath.VolumeName(path)))
+}
+
+// export copies a commit of the repository or the submodule in a folder of the working tree.
+func (r *Revision) export(ctx context.Context, folder, commit string) error {
+	indexFolder, err := os.MkdirTemp(r.folder, "git")
+	if err != nil {
+		return err
+	}
+	repo := repository{root: filepath.Join(r.tree, folder), index: filepath.Join(indexFolder, "index")}
+	if _, err := repo.git(ctx, "read-tree", "--no-sparse-checkout", commit); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Join(r.Root, folder), 0o777); err != nil {
+		return err
+	}
+	if _, err := repo.git(ctx, "checkout-index", "--all", "--prefix="+filepath.Join(r.Root, folder)+"/"); err != nil {
+		return err
+	}
+	if err := r.addDifferences(ctx, repo, folder); err != nil {
+		return err
+	}
+	return r.exportSubmodules(ctx, repo, folder)
+}
+
+func (r *Revision) addDifferences(ctx context.Context, repo repository, folder string) error {
+	modified, err := repo.list(ctx, "diff", "--name-only", "--no-renames", "--ignore-submodules=all")
+	if err != nil {
+		return err
+	}
+	added, err := repo.list(ctx, "ls-files", "--others", "--exclude-standard")
+	if err != nil {
+		return err
+	}
+	ignored, err := repo.list(ctx, "ls-files", "--others", "--exclude-standard", "--ignored", "--directory")
+	for _, name := range slices.Concat(modified, added) {
+		r.changed = append(r.changed, filepath.Join(folder, name))
+	}
+	for _, name := range ignored {
+		r.unavailable = append(r.unavailable, filepath.Join(folder, name))
+	}
+	return err
+}
+
+// exportSubmodules takes each commit from the submodule in the working tree, and fetches nothing.
+func (r *Revision) exportSubmodules(ctx context.Context, repo repository, folder string) error {
+	const submoduleMode = "160000"
+	entries, err := repo.list(ctx, "ls-files", "--stage")
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		header, name, _ := strings.Cut(entry, "\t")
+		fields := strings.Fields(header)
+		if fields[0] != submoduleMode {
+			continue
+		}
+		path, commit := filepath.Join(folder, name), fields[1]
+		if !r.hasCommit(ctx, path, commit) {
+			r.unavailable = append(r.unavailable, path)
+			continue
+		}
+		if err := r.export(ctx, path, commit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Revision) hasCommit(ctx context.Context, submodule, commit string) bool {
+	repo := repository{root: filepath.Join(r.tree, submodule), index: os.DevNull}
+	if !exists(filepath.Join(repo.root, ".git")) {
+		return false // git would answer for the repository around it
+	}
+	_, err := repo.git(ctx, "cat-file", "-e", commit+"^{tree}")
+	return err == nil
+}
+
+// linkSurroundings gives the copy the neighbours of the working tree, as symbolic links. A replace
+// directive or a workspace may need those. If one cannot be linked, the go command says so.
+func (r *Revision) linkSurroundings() {
+	for inner := r.tree; inner != filepath.Dir(inner); inner = filepath.Dir(inner) {
+		outer := filepath.Dir(inner)
+		entries, _ := os.ReadDir(outer)
+		for _, entry := range entries {
+			path := filepath.Join(outer, entry.Name())
+			if path != inner && entry.Name() != ".git" {
+				_ = os.Symlink(path, r.mirrored(path))
+			}
+		}
+	}
+}
+
+// AdoptTests replaces the test files and the testdata of some packages in the copy with those of the
+// working tree. It reports whether a test file has changed by that.
+func (r *Revision) AdoptTests(ctx context.Context, patterns, buildFlags []string) (changed bool, err error) {
+	packages, err := listPackages(ctx, patterns, append([]string{"-find"}, buildFlags...))
+	if err != nil {
+		return false, err
+	}
+	for _, p := range packages {
+		differs, err := r.adoptTestsOf(p.Dir)
+		if err != nil {
+			return false, err
+		}
+		changed = changed || differs
+	}
+	return changed, nil
+}
+
+func (r *Revision) adoptTestsOf(folder string) (changed bool, err error) {
+	relative, ok := within(r.tree, realPath(folder))
+	if !ok {
+		return false, nil
+	}
+	from, to := filepath.Join(r.tree, relative), filepath.Join(r.Root, relative)
+	if _, isCopy := within(r.Root, realPath(to)); !isCopy || !exists(to) {
+		return false, nil // a link may lead to the user's own files
+	}
+	clear(r.compared)
+	for _, name := range goFiles(from, to) {
+		if !strings.HasSuffix(name, "_test.go") || sameContent(filepath.Join(from, name), filepath.Join(to, name)) {
+			continue
+		}
+		changed = true
+		if err := replaceFile(filepath.Join(from, name), filepath.Join(to, name)); err != nil {
+			return false, err
+		}
+	}
+	if !changed || !exists(filepath.Join(from, "testdata")) {
+		return changed, nil
+	}
+	if err := os.RemoveAll(filepath.Join(to, "testdata")); err != nil {
+		return false, err
+	}
+	return true, os.CopyFS(filepath.Join(to, "testdata"), os.DirFS(filepath.Join(from, "testdata")))
+}
+
+// replaceFile only removes the destination if the source does not exist.
+func replaceFile(source, destination string) error {
+	if err := os.RemoveAll(destination); err != nil {
+		return err
+	}
+	content, err := os.ReadFile(source)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(destination, content, 0o666)
+}

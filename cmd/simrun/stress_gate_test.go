@@ -1,0 +1,183 @@
+package main
+
+// The verdicts of simrun stress --against on small repositories.
+
+import (
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+// tree maps paths to their texts. An empty text removes the file.
+type tree map[string]string
+
+func (files tree) write(t *testing.T) {
+	t.Helper()
+	for path, text := range files {
+		err := os.RemoveAll(path)
+		if err == nil && text != "" {
+			err = os.MkdirAll(filepath.Dir(path), 0o700)
+		}
+		if err == nil && text != "" {
+			err = os.WriteFile(path, []byte(text), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// inRepositoryOf changes into a repository whose one commit has a module m with the files.
+func inRepositoryOf(t *testing.T, files tree) {
+	if runtime.GOOS != "linux" {
+		t.Skip("files are simulated on Linux only")
+	}
+	t.Chdir(t.TempDir())
+	tree{"go.mod": "module m\n\ngo 1.26\n"}.write(t)
+	files.write(t)
+	git(t, "init -q")
+	commit(t)
+}
+
+func wantNone(t *testing.T, out string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if strings.Contains(out, part) {
+			t.Errorf("%q is in:\n%s", part, out)
+		}
+	}
+}
+
+const tableTests = `package m
+
+import "testing"
+
+func TestRows(t *testing.T) {
+	for _, name := range []string{"1", "2"} {
+		t.Run(name, func(t *testing.T) {
+			if isBad(name) {
+				t.Error("it is bad")
+			}
+		})
+	}
+}
+
+func TestMessages(t *testing.T) {
+	for _, name := range []string{"one", "two"} {
+		if isBad(name) {
+			t.Error(name, "is bad")
+		}
+	}
+}
+
+func TestStillOld(t *testing.T) { t.Error("as ever") }
+`
+
+func TestAnOldFailureExcusesNoOtherSubtestOrMessageOfItsLine(t *testing.T) {
+	inRepositoryOf(t, tree{"m_test.go": tableTests, "m.go": `package m; func isBad(name string) bool { return name == "1" || name == "one" }`})
+	tree{"m.go": "package m; func isBad(string) bool { return true }", "m_test.go": "", "moved_test.go": "\n" + tableTests}.write(t)
+	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=1ms")
+	wantParts(t, out, "new: m TestRows: TestRows/2: ", "unchanged: m TestRows: TestRows/1: ",
+		"new: m TestMessages: moved_test.go:19: two is bad", "unchanged: m TestMessages: moved_test.go:19: one is bad",
+		"unchanged: m TestStillOld", "not checked: m TestStillOld: an old failure in every run may hide a new one")
+}
+
+func TestARevisionThatFailsBeforeTheLineIsNoEvidence(t *testing.T) {
+	const test = "package m\n\nimport \"testing\"\n\nfunc TestLate(t *testing.T) {\n\tif !ready {\n\t\tt.Fatal(\"not ready\")\n\t}\n\tt.Error(\"late\")\n}\n"
+	inRepositoryOf(t, tree{"m_test.go": test, "m.go": "package m; const ready = false"})
+	tree{"m.go": "package m; const ready = true", "fencepost.yaml": "stress:\n  - {packages: [.], against: HEAD, budget: 1ms, no-race: true}\n"}.write(t)
+	out := stressOutputOf(t, exitUsage, "--against=HEAD", "--budget=1ms")
+	wantParts(t, out, "not compared: m TestLate", "a failure at m_test.go:7 may end the test before that line")
+	wantNone(t, out, "new: ")
+	if exit, out, stderr := simrun("gate"); exit != exitUsage || !strings.Contains(stderr, "whether the failure of m TestLate is new") {
+		t.Error(exit, out, stderr)
+	}
+}
+
+func TestAFailureIsNotOldIfTheCopyLacksItsInput(t *testing.T) {
+	const test = `package m; import ("os"; "testing"); func TestInput(t *testing.T) { if text, _ := os.ReadFile("testdata/made"); string(text) != "right" { t.Error("wrong") } }`
+	inRepositoryOf(t, tree{"m_test.go": test, ".gitignore": "made"})
+	tree{"testdata/made": "broken"}.write(t)
+	wantParts(t, stressOutputOf(t, exitUsage, "--against=HEAD", "--budget=1ms"), "not compared: m TestInput", "lacks testdata/made")
+}
+
+func TestATestWithoutASimulatedVerdictIsJudgedOrListed(t *testing.T) {
+	const tests = `package m
+
+import ("fmt"; "os"; "os/exec"; "testing")
+
+func TestLoop(t *testing.T) { for i := 0; i < 3; i += step { } }
+
+func TestValue(t *testing.T) { if step != 1 { t.Error("no step") } }
+
+func TestChild(t *testing.T) {
+	if exec.Command("true").Run() == nil {
+		os.WriteFile("has-run", nil, 0o600)
+	}
+	t.Error("always")
+}
+
+func Example() {
+	fmt.Println(step)
+	// Output: 1
+}
+`
+	inRepositoryOf(t, tree{"m_test.go": tests, "m.go": "package m; var step = 1"})
+	tree{"m.go": "package m; var step = 0"}.write(t)
+	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=1ms", "--timeout=3s", "--skip=TestValue", "--report=out")
+	wantParts(t, out, "new: m TestLoop: it does not end within 3s in go test", "not checked: m TestChild: not simulated", "not checked: m Example: ")
+	wantParts(t, readFile(t, "out/junit.xml"), "it does not end within 3s")
+	if _, err := os.Stat("has-run"); err == nil {
+		t.Error("TestChild has run for real")
+	}
+
+	out = stressOutputOf(t, exitUsage, "--against=HEAD", "--budget=1ms", "--no-real-runs", "--skip=TestLoop")
+	wantParts(t, out, "not compared: m TestValue", "--no-real-runs is set")
+}
+
+func TestAChangeThatDoesNotCompileFailsTheGateWithoutAnyTest(t *testing.T) {
+	inRepositoryOf(t, tree{"m.go": "package m"})
+	tree{"m.go": "package m; var _ = typo"}.write(t)
+	wantParts(t, stressOutputOf(t, exitUsage, "--against=HEAD"), "--- FAIL: m [build]", "undefined: typo")
+}
+
+func TestAFixCanBringItsOwnTest(t *testing.T) {
+	inFlakyExample(t)
+	test := readFile(t, "pool_test.go")
+	tree{"pool_test.go": ""}.write(t)
+	commit(t)
+	tree{"pool_test.go": test}.write(t)
+	flags := []string{"--failure", "jobs have finished", "--against=HEAD", "--no-real-runs", "--budget=2s"}
+	wantParts(t, stressOutputOf(t, exitViolated, flags...), "unchanged: ")
+	editFile(t, "pool.go", faultyOrder, rightOrder)
+	wantParts(t, stressOutputOf(t, exitHolds, flags...), "gone: ", "its code ran with the tests of the working tree")
+}
+
+func TestAnOldRaceExcusesNoRemovedLock(t *testing.T) {
+	if !*allCases {
+		t.Skip("with -all it builds the standard library with -race")
+	}
+	const code = `package m
+
+import "sync"
+
+var (
+	mutex      sync.Mutex
+	old, count int
+)
+
+func Add() {
+	old++
+	mutex.Lock()
+	count++
+	mutex.Unlock()
+}
+`
+	const test = `package m; import ("sync"; "testing"); func TestAdd(t *testing.T) { var g sync.WaitGroup; g.Go(Add); g.Go(Add); g.Wait() }`
+	inRepositoryOf(t, tree{"m.go": code, "m_test.go": test})
+	editFile(t, "m.go", "\tmutex.Lock()\n\tcount++\n\tmutex.Unlock()\n", "\tcount++\n")
+	out := stressOutputOf(t, exitViolated, "--no-race=false", "--against=HEAD", "--no-real-runs", "--budget=3s")
+	wantInOrder(t, out, "new: m TestAdd", "m.go:12", "unchanged: m TestAdd", "m.go:11")
+}

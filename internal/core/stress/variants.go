@@ -1,0 +1,53 @@
+package stress
+
+// A search reports one failure for each line. If that failure turns out to be an old one, the gate
+// of a pull request needs the line's other failures too, such as those of other rows of a table.
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+)
+
+// MaxVariants bounds State.Variants, since a message may differ in every run.
+const MaxVariants = 100
+
+// Variant is a failure that has not been judged or shrunk.
+type Variant struct {
+	// Violation has only the gist of its message.
+	Violation finding.Violation
+	// Key is the result of finding.Violation.Variant.
+	Key  string
+	Hint Hint
+}
+
+// Is reports whether a violation has the line, the subtest and the message of the variant.
+func (v Variant) Is(other finding.Violation) bool {
+	return v.Violation.SameFinding(other) && v.Key == other.Variant()
+}
+
+// noteVariants adds the failures of a run at lines that are known to fail.
+func (s *Search) noteVariants(outcome *finding.Outcome) {
+	if !s.NotesVariants {
+		return
+	}
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	for _, v := range slices.Concat(outcome.Violations, outcome.Repeats) {
+		isFailing := func(line FailingLine) bool {
+			return (line.Class == Fails || line.Class == AlwaysFails) && line.Violation.SameFinding(v)
+		}
+		class := classOf(outcome.Plan, v)
+		if class == Passes || class == Timing || !slices.ContainsFunc(s.State.Failing, isFailing) {
+			continue
+		}
+		key := v.Variant()
+		isKnown := func(known Variant) bool { return known.Key == key && known.Violation.SameFinding(v) }
+		if len(s.State.Variants) == MaxVariants || slices.ContainsFunc(s.State.Variants, isKnown) {
+			continue
+		}
+		variant := Variant{Violation: identity(v), Key: key, Hint: Hint{Seed: outcome.Seed, Plan: outcome.Plan.String()}}
+		variant.Violation.What = v.Gist()
+		s.State.Variants = append(s.State.Variants, variant)
+	}
+}
