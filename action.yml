@@ -14,7 +14,7 @@ inputs:
     description: With "stress", the time for the search
     default: 1m
   directory:
-    description: With "stress", the folder of the module
+    description: With "stress", the folder of the module, from the root of the workspace
     default: .
   report:
     description: The folder for the reports
@@ -35,6 +35,7 @@ runs:
       env:
         PACKAGES: ${{ inputs.stress }}
         AGAINST: ${{ inputs.against }}
+        BASE_SHA: ${{ github.event.pull_request.base.sha }}
         BUDGET: ${{ inputs.budget }}
         DIRECTORY: ${{ inputs.directory }}
         REPORT: ${{ inputs.report }}
@@ -44,15 +45,31 @@ runs:
         go -C "$GITHUB_ACTION_PATH" build -o "$RUNNER_TEMP/simrun" ./cmd/simrun
         mkdir -p "$REPORT"
         flags=(--report "$(cd "$REPORT" && pwd)" --budget "$BUDGET")
-        if [ -n "$AGAINST" ]; then
-          # A checkout has only one commit by default.
-          if ! git rev-parse --verify --quiet --end-of-options "$AGAINST^{commit}" > /dev/null; then
-            git fetch --no-tags --depth=1 --end-of-options origin "${AGAINST#origin/}"
-            AGAINST=$(git rev-parse FETCH_HEAD)
-          fi
-          flags+=(--against "$AGAINST")
-        fi
         cd "$DIRECTORY"
+        has() { git rev-parse --verify --quiet --end-of-options "$1^{commit}" > /dev/null; }
+        # A pull request is checked out as a merge into its base branch, which may have moved on since
+        # the event's base.sha. Only the first parent differs from it by the pull request alone.
+        if [[ ${GITHUB_REF:-} == refs/pull/*/merge && $(git rev-parse HEAD 2> /dev/null) == "${GITHUB_SHA:-}" ]]; then
+          case $AGAINST in
+            '') ;;
+            "${BASE_SHA:-$AGAINST}" | "${GITHUB_BASE_REF:-}" | "origin/${GITHUB_BASE_REF:-}")
+              AGAINST=$(git cat-file commit HEAD | awk '$1 == "parent" && !found++ { print $2 }') ;;
+          esac
+        fi
+        # A checkout has only one commit by default. A name such as HEAD~2 needs its ancestors too.
+        if [ -n "$AGAINST" ] && ! has "$AGAINST"; then
+          name=${AGAINST%%[~^]*}
+          steps=${AGAINST#"$name"}
+          if has "$name"; then name=$(git rev-parse --verify --end-of-options "$name^{commit}"); fi
+          for depth in 1 2 16 256; do
+            limit=()
+            if [ "$(git rev-parse --is-shallow-repository)" = true ]; then limit=(--depth="$depth"); fi
+            git fetch --no-tags --no-recurse-submodules "${limit[@]}" --end-of-options origin "${name#origin/}"
+            AGAINST=$(git rev-parse FETCH_HEAD)$steps
+            if has "$AGAINST"; then break; fi
+          done
+        fi
+        if [ -n "$AGAINST" ]; then flags+=(--against "$AGAINST"); fi
         "$RUNNER_TEMP/simrun" stress "${flags[@]}" $PACKAGES
     - name: Check
       if: inputs.stress == ''
