@@ -58,3 +58,34 @@ func TestTheActionStressesAPullRequestOfAnOldModule(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// mergedPullRequest checks out a merge commit in the folder src, as GitHub does. The base branch has
+// moved on since base.sha. In place of simrun, a script prints the subject of the revision.
+const mergedPullRequest = `
+git init -q -b main origin && cd origin
+git config user.name test && git config user.email test@example.com
+git config uploadpack.allowAnySHA1InWant true
+git commit -q --allow-empty -m release && git tag v1
+git commit -q --allow-empty -m base && export BASE_SHA=$(git rev-parse HEAD)
+git checkout -qb change && git commit -q --allow-empty -m change
+git checkout -q main && git commit -q --allow-empty -m parent
+git checkout -qb merge && git merge -q --no-ff -m merge change && export GITHUB_SHA=$(git rev-parse HEAD)
+git checkout -q main && git commit -q --allow-empty -m later
+cd .. && git clone -q --depth=1 -b merge "file://$PWD/origin" src
+AGAINST=${AGAINST/base.sha/$BASE_SHA}
+go() { printf '#!/bin/sh\necho "against $(git log -1 --format=%%s "$7")"' > "$RUNNER_TEMP/simrun" && chmod +x "$RUNNER_TEMP/simrun"; }
+`
+
+func TestTheActionFindsTheRightBaseInAShallowCheckoutOfAMerge(t *testing.T) {
+	for against, want := range map[string]string{
+		"base.sha": "parent", "origin/main": "parent", "main": "parent", "HEAD^": "parent", "HEAD~3": "release", "v1": "release",
+	} {
+		command := exec.CommandContext(t.Context(), "bash", "-e", "-o", "pipefail", "-c", mergedPullRequest+stressScript(t))
+		command.Dir = t.TempDir()
+		command.Env = append(command.Environ(), "RUNNER_TEMP="+t.TempDir(), "GITHUB_REF=refs/pull/1/merge", "GITHUB_BASE_REF=main",
+			"PACKAGES=./...", "AGAINST="+against, "BUDGET=5s", "DIRECTORY=src", "REPORT=report")
+		if out, err := command.CombinedOutput(); err != nil || !strings.Contains(string(out), "against "+want+"\n") {
+			t.Errorf("%s: want the commit %q, got %v:\n%s", against, want, err, out)
+		}
+	}
+}
