@@ -3,10 +3,7 @@ package explore
 import (
 	"iter"
 	"slices"
-	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -28,14 +25,12 @@ func (f *Failure) Shrink() *Failure { return FailureOf(f.Core().Shrink()) }
 
 // ShrinkEach shrinks the first failure of each invariant, on all cores.
 func ShrinkEach(failures []Failure) []*Failure {
-	var first []finding.Failure
-	for _, failure := range PerProperty(failures) {
-		first = append(first, *failure.Core())
-	}
-	smallest := []*Failure{}
-	for _, f := range runner.ShrinkAll(first, 0, func(f *finding.Failure, _ time.Duration) *finding.Failure { return f.Shrink() }) {
-		smallest = append(smallest, FailureOf(f))
-	}
+	first := PerProperty(failures)
+	smallest := make([]*Failure, len(first))
+	_ = Each(len(first), func(i int) error { // it returns no error
+		smallest[i] = first[i].Shrink()
+		return nil
+	})
 	return smallest
 }
 

@@ -116,7 +116,7 @@ func (t *variantTally) add(run runResult) {
 	}
 }
 
-// addFailure keeps the first failure of each invariant.
+// addFailure keeps the failures of a run that are new.
 func (t *variantTally) addFailure(run *scenarios.Run) {
 	outcome := explore.Judge(run)
 	for _, violation := range outcome.Violations {
@@ -124,5 +124,5 @@ func (t *variantTally) addFailure(run *scenarios.Run) {
 			Subject: explore.Load{Workload: run.Workload}, Outcome: outcome, Violation: violation,
 		})
 	}
-	t.failures = explore.PerProperty(t.failures)
+	t.failures = distinct(t.failures)
 }

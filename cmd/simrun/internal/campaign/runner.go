@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/explore"
@@ -23,14 +24,27 @@ func (engineSearch) Try(search.Trial) (runner.Attempt, error) {
 	return runner.Attempt{}, errors.ErrUnsupported
 }
 
-// Find returns the first failure of each invariant.
+// Find returns the failures that are distinct.
 func (find engineSearch) Find() ([]finding.Failure, error) {
 	failures, err := find()
 	var first []finding.Failure
-	for _, failure := range explore.PerProperty(failures) {
+	for _, failure := range distinct(failures) {
 		first = append(first, *failure.Core())
 	}
 	return first, err
+}
+
+// distinct returns the first of the failures that are the same. The engine's violations have no
+// line and no subject, so that is one for each invariant.
+func distinct(failures []explore.Failure) []explore.Failure {
+	var first []explore.Failure
+	for _, failure := range failures {
+		isSame := func(known explore.Failure) bool { return known.Violation.SameFinding(failure.Violation) }
+		if !slices.ContainsFunc(first, isSame) {
+			first = append(first, failure)
+		}
+	}
+	return first
 }
 
 // run returns the shrunk failures, each of which has been saved.
