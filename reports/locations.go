@@ -23,11 +23,15 @@ type Location struct {
 	External bool `json:"external,omitempty"`
 }
 
-func locationsOf(lines []finding.Source) []Location {
+// searchPath is the working directory and the folders above it. The last one is the root of the
+// repository.
+type searchPath []string
+
+func (folders searchPath) locationsOf(lines []finding.Source) []Location {
 	var all []Location
 	for _, line := range lines {
 		location := Location{Package: line.Package, Function: line.Function, File: line.File(), Line: line.Line, External: true}
-		if file, ok := fromRoot(line.Path); ok && filepath.IsAbs(line.Path) {
+		if file, ok := folders.fromRoot(line.Path); ok && filepath.IsAbs(line.Path) {
 			location.File = file
 			location.External = false
 		}
@@ -38,26 +42,25 @@ func locationsOf(lines []finding.Source) []Location {
 
 // location returns the first of a violation's locations that is in the repository, or else the
 // first of its lines, or nil.
-func (v *Violation) location() *Location {
+func (v *Violation) location(folders searchPath) *Location {
 	if i := slices.IndexFunc(v.Locations, func(l Location) bool { return !l.External }); i >= 0 {
 		return &v.Locations[i]
 	}
 	if len(v.Lines) > 0 {
-		return new(locationOf(v.Lines[0]))
+		return new(folders.locationOf(v.Lines[0]))
 	}
 	return nil
 }
 
-func locationOf(line finding.Line) Location {
-	file, _ := fromRoot(line.File)
+func (folders searchPath) locationOf(line finding.Line) Location {
+	file, _ := folders.fromRoot(line.File)
 	return Location{Function: line.Function, File: file, Line: line.Line}
 }
 
 // fromRoot returns the path of a file from the root of the repository, and reports whether it is in
 // there. A relative path starts at the working directory, or else at the nearest folder above it
 // that has such a file, as that of the module does.
-func fromRoot(file string) (string, bool) {
-	folders := foldersToRoot()
+func (folders searchPath) fromRoot(file string) (string, bool) {
 	root := folders[len(folders)-1]
 	for _, folder := range folders {
 		path := filepath.FromSlash(file)
@@ -74,7 +77,7 @@ func fromRoot(file string) (string, bool) {
 
 // foldersToRoot lists the working directory and those above it, up to the root of its repository.
 // Outside a repository, the working directory is the root.
-func foldersToRoot() []string {
+func foldersToRoot() searchPath {
 	here, _ := os.Getwd() // without it, no file is found
 	folders := []string{here}
 	for folder := here; !exists(filepath.Join(folder, ".git")); folders = append(folders, folder) {

@@ -150,7 +150,7 @@ func (o *overview) add(check Check, v Violation, name string) {
 func (g violationGroup) Cause() string { return g.Violation.causeTitle }
 
 // Location is the line of the group's example to look at first, or nil.
-func (g violationGroup) Location() *Location { return g.Violation.location() }
+func (g violationGroup) Location() *Location { return g.Violation.location(foldersToRoot()) }
 
 // mergeByRun merges the groups whose example is the same run.
 func (o *overview) mergeByRun() {

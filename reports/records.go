@@ -21,7 +21,7 @@ func ViolationOf(record runner.Record, headline, story string) Violation {
 		What: headline, Story: story, Reproduce: record.Reproduce, Page: record.PageFile,
 		Test: record.TestName, Invariant: v.Property, Message: redact.Text(v.What), Step: v.Step, Time: v.Time,
 		Seed: &record.Seed, Plan: strings.FieldsFunc(record.Plan, func(r rune) bool { return r == '\n' }),
-		Locations: locationsOf(record.Locations()),
+		Locations: foldersToRoot().locationsOf(record.Locations()),
 		found:     &record.Cause, isWorded: true,
 	}
 }
@@ -36,7 +36,7 @@ type report struct {
 // reportOf leaves the results as they are.
 func reportOf(results []Result) report {
 	var r report
-	for _, result := range deepCopy(results, strings.Clone) {
+	for _, result := range deepCopy(results, inert.Text) {
 		if result.OnlyNote {
 			r.Notes = append(r.Notes, result)
 		} else {
@@ -44,7 +44,7 @@ func reportOf(results []Result) report {
 		}
 	}
 	addCauses(r.Results)
-	return deepCopy(r, inert.Text)
+	return r
 }
 
 // addCauses groups the violations of each result that have no ranked cause. Stress has ranked its
@@ -82,14 +82,17 @@ func byCause(r *Result) [][]*Violation {
 // causeOf links violations to their cause. That has no story of its own, since each of them has.
 func causeOf(group []*Violation, rank int) Cause {
 	example := group[0]
+	// The filter has not reached found, which is unexported.
+	title := inert.Text(cmp.Or(example.found.Title, finding.NeedsNothing))
+	verdict := inert.Text(example.found.Verdict())
 	cause := Cause{
-		Rank: rank, Fails: true, Title: cmp.Or(example.found.Title, finding.NeedsNothing), Verdict: example.found.Verdict(),
+		Rank: rank, Fails: true, Title: title, Verdict: verdict,
 		Reproduce: example.Reproduce, Page: example.Page,
 	}
 	for _, v := range group {
 		v.Cause = rank
-		v.causeTitle = inert.Text(cause.Title)
-		cause.Failures = append(cause.Failures, v.Test+": "+v.What)
+		v.causeTitle = cause.Title
+		cause.Failures = append(cause.Failures, inert.Text(v.Test+": "+v.What))
 	}
 	return cause
 }

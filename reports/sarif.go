@@ -111,6 +111,7 @@ func writeSARIF(out io.Writer, all report) error {
 		Tool:    sarifTool{sarifDriver{Name: "Fencepost", InformationURI: projectURL, Rules: []sarifRule{}}},
 		Results: []sarifResult{},
 	}
+	folders := foldersToRoot()
 	titles := map[int]string{} // by rank
 	for _, cause := range causesOf(results) {
 		titles[cause.Rank] = cause.Title
@@ -120,7 +121,7 @@ func writeSARIF(out io.Writer, all report) error {
 			rule := run.rule(&check)
 			for j := range check.Violations {
 				v := &check.Violations[j]
-				result := sarifResultOf(&results[i], &check, v, rule)
+				result := sarifResultOf(&results[i], &check, v, rule, folders)
 				result.Properties = sarifProperties{Invariant: v.Invariant, Cause: titles[v.Cause], Seed: v.Seed, Plan: v.Plan}
 				run.Results = append(run.Results, result)
 			}
@@ -158,7 +159,7 @@ func (c *Check) rule() string {
 	return c.Name
 }
 
-func sarifResultOf(r *Result, check *Check, v *Violation, rule int) sarifResult {
+func sarifResultOf(r *Result, check *Check, v *Violation, rule int, folders searchPath) sarifResult {
 	text := check.Title() + ": " + v.sentence()
 	if v.Reproduce != "" {
 		text += "\nReproduce: " + v.Reproduce
@@ -171,20 +172,20 @@ func sarifResultOf(r *Result, check *Check, v *Violation, rule int) sarifResult 
 	sum := sha256.Sum256([]byte(r.Kind + "\x00" + r.Name + "\x00" + check.Title() + "\x00" + lines[0].File + "\x00" + lines[0].Function))
 	result := sarifResult{
 		RuleID: check.rule(), RuleIndex: rule, Level: "error", Message: messageOf(text),
-		Locations:    []sarifLocation{sarifLocationOf(*cmp.Or(v.location(), new(locationOf(lines[0]))))},
+		Locations:    []sarifLocation{sarifLocationOf(*cmp.Or(v.location(folders), new(folders.locationOf(lines[0]))))},
 		Fingerprints: map[string]string{"fencepost/v1": hex.EncodeToString(sum[:16])},
 	}
 	if len(lines) > 1 {
 		stack := sarifStack{Message: sarifMessage{"The caller."}}
 		for _, line := range lines {
-			stack.Frames = append(stack.Frames, sarifFrame{sarifLocationOf(locationOf(line))})
+			stack.Frames = append(stack.Frames, sarifFrame{sarifLocationOf(folders.locationOf(line))})
 		}
 		result.Stacks = []sarifStack{stack}
 	}
 	if len(v.Path) > 0 {
 		var thread sarifThread
 		for _, turn := range v.Path {
-			location := sarifLocationOf(locationOf(turn.Line))
+			location := sarifLocationOf(folders.locationOf(turn.Line))
 			location.Message = new(messageOf(turn.What))
 			thread.Locations = append(thread.Locations, sarifFrame{location})
 		}
