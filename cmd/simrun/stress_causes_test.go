@@ -41,10 +41,43 @@ func readFile(t *testing.T, path string) string {
 	return string(content)
 }
 
+// secondTestOfTheMeter names a test that has the cause of TestPaced. TestBusy needs -all: it fails
+// in its second run, but the search for further failures then takes 100 s of CPU.
+func secondTestOfTheMeter(t *testing.T) string {
+	if *allCases {
+		return "TestBusy"
+	}
+	const source = `package causes
+
+import (
+	"testing"
+	"time"
+)
+
+func TestBrisk(t *testing.T) { addPaced(t, 10, 410*time.Microsecond) }
+`
+	if err := os.WriteFile("brisk_test.go", []byte(source), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return "TestBrisk"
+}
+
+func TestStressConfirmsOneSwitchInABusyTest(t *testing.T) {
+	inModule(t, "testdata/causes")
+	_, output := stressResults(t, exitViolated, "-failfast", "-run", "TestBusy", ".")
+	wantParts(t, output["TestBusy"], "m.mutex.Lock() // to read", "m.mutex.Lock() // to clear",
+		"verdict   code or test: a goroutine was held in the middle of a call of the code, at meter.go:41",
+		"confirmed with the stock Go runtime")
+	if switches := strings.Count(reproduceLine.FindString(output["TestBusy"]), "switch at="); switches != 1 {
+		t.Errorf("the plan has %d switches, want 1:\n%s", switches, output["TestBusy"])
+	}
+}
+
 func TestStressRanksCausesAndConfirmsThemWithAPatch(t *testing.T) {
 	inModule(t, "testdata/causes")
 	folder, _ := os.Getwd()
-	exit, out, stderr := simrun("stress", "--no-race", "--budget=10h", "--timeout=10m", "--report=out", "-run", "Paced|Busy|Rows|Timing|Example", ".")
+	second := secondTestOfTheMeter(t)
+	exit, out, stderr := simrun("stress", "--no-race", "--budget=10h", "--timeout=10m", "--report=out", "-run", second+"|Paced|Rows|Timing|Example", ".")
 	if exit != exitViolated {
 		t.Fatal(exit, out, stderr)
 	}
@@ -58,7 +91,7 @@ func TestStressRanksCausesAndConfirmsThemWithAPatch(t *testing.T) {
 	if !ranked.MatchString(out) {
 		t.Error("the output does not end with its causes:\n" + out)
 	}
-	wantInOrder(t, readFile(t, "out/junit.xml"), `name="TestBusy"`, `name="TestRows"`, `name="TestTimingOfALease"`)
+	wantInOrder(t, readFile(t, "out/junit.xml"), `name="`+second+`"`, `name="TestRows"`, `name="TestTimingOfALease"`)
 	wantInOrder(t, readFile(t, "out/index.html"), "1. a switch between meter.go:38", "confirmed with the stock Go runtime", "&#43;&#43;&#43; b/meter.go",
 		"2. a switch at causes_test.go", "Tests that depend on timing", "example.com/causes TestTimingOfALease")
 	files, _ := filepath.Glob("out/*") // the pattern is valid

@@ -146,7 +146,7 @@ func TestStressNamesACostlyInitializer(t *testing.T) {
 
 import "crypto/sha256"
 
-var digest = sha256.Sum256(make([]byte, 200<<20))
+var digest = sha256.Sum256(make([]byte, 40<<20))
 `
 	if err := os.WriteFile("slow_test.go", []byte(slow), 0o600); err != nil {
 		t.Fatal(err)
