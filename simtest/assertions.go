@@ -14,6 +14,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/text/ginkgo"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
@@ -90,16 +91,45 @@ func (w *World) assertionFailed(call hooks.SimTestCall) {
 		v.Stack = fmt.Sprint(frames)
 		v.Frames = &frames
 	}
-	if failing := w.core.Hooks.Failing; failing != nil {
-		failing(site)
-	}
-	fail := func() { w.raise(v) }
-	if world.InstanceOf(process) != nil {
-		world.InstanceOf(process).Report("✗ fails the assertion at "+site, fail)
-	} else {
-		fail()
+	for _, v := range w.failedSpecs(v) {
+		if failing := w.core.Hooks.Failing; failing != nil {
+			failing(v.Site)
+		}
+		fail := func() { w.raise(v) }
+		if world.InstanceOf(process) != nil {
+			world.InstanceOf(process).Report("✗ fails the assertion at "+v.Site, fail)
+		} else {
+			fail()
+		}
 	}
 	if call.Fatal {
 		runtime.Goexit()
 	}
+}
+
+// failedSpecs returns a violation for each spec that Ginkgo has reported before it has failed its
+// suite without a message. For any other assertion it returns only that.
+func (w *World) failedSpecs(suite finding.Violation) []finding.Violation {
+	if !suite.Bare || !w.ofTest {
+		return []finding.Violation{suite}
+	}
+	var output strings.Builder
+	for _, written := range w.core.Journal().Output {
+		output.WriteString(written.Text)
+	}
+	var specs []finding.Violation
+	for _, failure := range ginkgo.Read(output.String()) {
+		v := suite
+		v.At = finding.Source{Path: failure.Path, Line: failure.Line, InTest: true}
+		v.Site = v.At.String()
+		v.Property = "the assertion at " + v.Site
+		v.What = strings.TrimSpace(failure.Message + "\n" + failure.Spec)
+		v.Formerly = suite.Headline() + "\n" + suite.What
+		v.Bare = false
+		specs = append(specs, v)
+	}
+	if len(specs) == 0 {
+		return []finding.Violation{suite}
+	}
+	return specs
 }

@@ -196,6 +196,9 @@ func (s *testSearch) notes(ran runner.Result) []stress.Note {
 	if facts := s.subject.test.facts; facts.ran.Load() && facts.skipped.Load() != nil && len(s.Together) == 0 {
 		add(stress.Incomplete, "the test skips itself in some runs")
 	}
+	if s.State.CloseCall != "" {
+		add(stress.NotCounted, s.State.CloseCall)
+	}
 	if ran.Differs != nil {
 		add(stress.Incomplete, ran.Differs.String())
 	}

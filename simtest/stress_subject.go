@@ -65,7 +65,9 @@ type ordinaryTest struct {
 	parallel int
 	match    func(pattern, name string) (bool, error)
 	facts    *testFacts
-	target   *stress.Target
+	// target and isLast are those of stress.Request.
+	target *stress.Target
+	isLast bool
 }
 
 // testFacts is what the runs of a test have shown, besides their failures.
@@ -121,6 +123,7 @@ func newOrdinaryTest(t *testing.T, body func(*testing.T), request stress.Request
 		match:    matchName,
 		facts:    &testFacts{},
 		target:   request.Target,
+		isLast:   request.IsLast,
 	}, err
 }
 
@@ -254,6 +257,7 @@ func (o *ordinaryTest) build(w *World) {
 			Pattern:  cmp.Or(shell.RunPattern(o.together...), o.pattern),
 			Match:    o.match,
 			Linger:   int64(linger),
+			IsLast:   o.isLast,
 			Shuffle:  o.order(w.stores.seed),
 			Parallel: o.parallel,
 		}

@@ -139,7 +139,7 @@ func (w *World) record(v finding.Violation) (goesOn bool) {
 		})
 	}
 	excusable := mayBeAccepted(v)
-	v.Unwanted = w.target.Match(v) == finding.NoMatch
+	v.OffTarget = int(finding.Exact - w.target.Match(v))
 	isKnown := slices.ContainsFunc(w.violations, func(known finding.Violation) bool {
 		return known.SameFinding(v) && mayBeAccepted(known) == excusable
 	})

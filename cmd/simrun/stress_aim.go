@@ -3,6 +3,7 @@ package main
 // The flags --from and --failure of simrun stress.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -13,7 +14,6 @@ import (
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/cilog"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/inert"
-	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 )
 
 // aim sets the packages, the test and the target from --from and --failure.
@@ -48,7 +48,7 @@ func (o *stressOptions) aimFromLog(ctx context.Context, listener stress.Listener
 	var located []cilog.Located
 	var firstError error
 	for _, f := range failures {
-		one, err := cilog.Locate(f, packages)
+		one, err := cilog.Locate(f, packages, o.Run != "" || !slices.Equal(o.Packages, []string{"./..."}))
 		if err == nil {
 			located = append(located, one)
 		} else if firstError == nil {
@@ -67,12 +67,10 @@ func (o *stressOptions) use(located []cilog.Located, listener stress.Listener) {
 	first := located[0]
 	o.Packages = first.Packages
 	o.Target = &first.Target
-	what := "a test"
-	if first.Test != "" {
-		what = first.Test
-		o.Run = shell.RunPattern(first.Test)
-		o.RunIsGuess = true
+	if o.Selects(first.Test) { // a test that the log does not name is only a guess
+		o.Focus = stress.Focus{Test: first.Test, Args: first.Args, Shuffle: first.Shuffle}
 	}
+	what := cmp.Or(o.Focus.Test, "a test")
 	listener.Announce(fmt.Sprintf("looking for the failure of %s in %s", what, strings.Join(first.Packages, ", ")))
 	var others []string
 	for _, other := range located[1:] {

@@ -38,6 +38,21 @@ func neededChoices(f *Failure) []simos.Choice {
 	return needed
 }
 
+// PassesWithOtherCase reports whether a failure is avoided if a select of a test file takes another
+// case that is ready.
+func PassesWithOtherCase(f *Failure) bool {
+	const maxSelects = 2 // the last ones, which are nearest to the failure
+	selects := slices.DeleteFunc(choicesOf(f), func(c simos.Choice) bool { return c.Kind != hooks.SimSelectCase || !isOfTestFile(c.Source) })
+	for salt := uint64(1); salt <= saltsPerChoice; salt++ {
+		for _, choice := range selects[max(0, len(selects)-maxSelects):] {
+			if passesWith(f, choice, salt) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // choicesOf lists the choices of a failure's run. The exact time counts only if it may have seeded
 // a generator.
 func choicesOf(f *Failure) []simos.Choice {

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/text/ansi"
 )
 
 // The invariants that the runtime checks in every run.
@@ -52,8 +54,9 @@ type Identity struct {
 	Message string
 	// At has the lines at which the failure is reported, and Also those of a race's other access.
 	At, Also Lines
-	// MayHaveMoved lets the failure match at any line of the file of At.
-	MayHaveMoved bool
+	// MayHaveMoved lets the failure match at any line of the file of At. MayBeReworded lets it match
+	// with any message at the very line.
+	MayHaveMoved, MayBeReworded bool
 	// Subject and Process are compared without their numbers.
 	Subject, Process string
 	Lock             string
@@ -106,7 +109,7 @@ func (v Violation) Identity() Identity {
 // SameFinding reports whether two violations show one bug, whatever faults have led to them.
 // Subjects are compared without their numbers.
 func (v Violation) SameFinding(other Violation) bool {
-	return v.Unwanted == other.Unwanted && v.Identity().Match(other) == Exact && other.Identity().Match(v) == Exact
+	return v.OffTarget == other.OffTarget && v.Identity().Match(other) == Exact && other.Identity().Match(v) == Exact
 }
 
 // Gist returns the part of the message that tells the failure from others of its line, as a value
@@ -139,6 +142,8 @@ type Match int
 // The degrees of Match.
 const (
 	NoMatch Match = iota
+	// Reworded is at the right line, with another message.
+	Reworded
 	// Moved is at another line of the right file.
 	Moved
 	// InStack has the line among its callers, or in its message.
@@ -155,11 +160,14 @@ func (id Identity) Match(v Violation) Match {
 		id.Lock != "" && id.Lock != v.Lock,
 		id.Subject != "" && !samePattern(id.Subject, v.Subject),
 		id.Process != "" && !samePattern(id.Process, v.Process),
-		!id.Window.MayBe(v.Window),
-		id.Message != "" && !HasMessage(v.Site+": "+v.What, id.Message):
+		!id.Window.MayBe(v.Window):
 		return NoMatch
+	case id.Message == "", HasMessage(v.Site+": "+v.What, id.Message):
+		return id.matchLines(v)
+	case id.MayBeReworded && slices.ContainsFunc(v.Lines(), id.At.Contain):
+		return Reworded
 	}
-	return id.matchLines(v)
+	return NoMatch
 }
 
 func (id Identity) matchLines(v Violation) Match {
@@ -195,7 +203,7 @@ func HasMessage(text, message string) bool {
 
 // comparableText drops what differs between two runs, or between a terminal and a log.
 func comparableText(text string) string {
-	text = hexNumbers.ReplaceAllString(text, "0")
+	text = hexNumbers.ReplaceAllString(ansi.Strip(text), "0")
 	text = namesInDates.ReplaceAllString(text, "0")
 	text = strings.Join(strings.Fields(Pattern(text)), " ")
 	return listsOfNumbers.ReplaceAllString(text, "*")

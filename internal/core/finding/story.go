@@ -37,6 +37,12 @@ type Hold struct {
 	From, To Source `json:",omitzero"`
 	// Callers are the lines that have called To.
 	Callers []Source `json:",omitempty"`
+	// FromCallers are the lines that have called From. They are set only if they lead through a
+	// file of the tested module that the hold would not name otherwise.
+	FromCallers []Source `json:",omitempty"`
+	// StartedFrom is the stack of its go statement. It is set only if no other line of the hold is
+	// one of the tested module.
+	StartedFrom []Source `json:",omitempty"`
 	// Late says that it was started or woken at From, and did not run at once.
 	Late bool `json:",omitempty"`
 	// Inside says that From and To are in one call of the code under test.
@@ -73,12 +79,13 @@ const maxStretches, maxStretchLines = 3, 8
 
 // track follows one goroutine through a replay.
 type track struct {
-	name    string
-	started Source // its go statement
-	last    Source
-	stack   []uintptr
-	step    int            // of its last visit
-	lines   map[Source]int // the step of its last visit to each
+	name       string
+	started    Source // its go statement
+	startStack []uintptr
+	last       Source
+	stack      []uintptr
+	step       int            // of its last visit
+	lines      map[Source]int // the step of its last visit to each
 	// testLines is like lines, for the lines of test files from which those visits were reached.
 	testLines map[Source]int
 	hold      *openHold
@@ -180,7 +187,10 @@ func (n *narrator) visit(v *simos.Visit) {
 // proceed is called when a goroutine goes on with the operation of a visit.
 func (n *narrator) proceed(t *track, v *simos.Visit) {
 	if v.Kind == hooks.SimGoStatement {
-		n.track(v.Self.NextChild).started, n.track(v.Self.NextChild).step = v.Source, n.step
+		child := n.track(v.Self.NextChild)
+		child.started = v.Source
+		child.startStack = t.stack
+		child.step = n.step
 	}
 	if n.failing == nil { // what follows the failure does not explain it
 		t.lines[v.Source] = n.step
@@ -227,12 +237,26 @@ func (n *narrator) reach(h *Hold, t *track, v *simos.Visit, stack []uintptr) {
 	h.Goroutine, h.To, h.Hit, h.Callers = t.name, v.Source, n.hits[v.Source], lines[min(1, len(lines)):]
 	earlier := simos.Sources(t.stack)
 	h.Received = simos.Receives(t.stack)
+	if len(earlier) > 0 && earlier[0] == h.From && slices.ContainsFunc(earlier[1:], h.lacksFileOf) {
+		h.FromCallers = earlier[1:]
+	}
+	if !slices.ContainsFunc(slices.Concat(lines, earlier), isOfModule) {
+		if starters := simos.Sources(t.startStack); slices.ContainsFunc(starters, isOfModule) {
+			h.StartedFrom = starters
+		}
+	}
 	if v.Infrastructure || h.From.Infrastructure {
 		return
 	}
 	if h.Inside = !h.From.InTest && !v.InTest && t.stack != nil && entryOf(lines) == entryOf(earlier); h.Inside {
 		h.Via = via(earlier, lines)
 	}
+}
+
+// lacksFileOf reports whether a line is in a file of the tested module that the hold does not name.
+func (h *Hold) lacksFileOf(line Source) bool {
+	isInFile := func(named Source) bool { return named.Path == line.Path }
+	return isOfModule(line) && !slices.ContainsFunc(append([]Source{h.From, h.To}, h.Callers...), isInFile)
 }
 
 // via returns the line of the later stack in the innermost call that both stacks share, unless that

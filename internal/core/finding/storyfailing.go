@@ -78,11 +78,20 @@ func (h *Hold) addTestLines(goroutine string, lines []Source) {
 	stretch.Callers = slices.DeleteFunc(lines, func(line Source) bool { return slices.Contains(stretch.Lines, line) })
 }
 
-// shownCallers returns the innermost callers of a hold, and the test's line if those lack it.
-func (h Hold) shownCallers() []Source {
-	shown := slices.Clone(h.Callers[:min(len(h.Callers), maxCallers)])
-	if i := slices.IndexFunc(h.Callers, isOfTestFile); i >= maxCallers {
-		shown = append(shown, h.Callers[i])
+// shownCallers returns the innermost callers. If those lack a line of the tested module, or one of
+// a test, it adds the innermost such line.
+func shownCallers(callers []Source) []Source {
+	inModule := slices.IndexFunc(callers, isOfModule)
+	inTest := slices.IndexFunc(callers, isOfTestFile)
+	var shown []Source
+	for i, line := range callers {
+		if i < maxCallers || i == inModule || i == inTest {
+			shown = append(shown, line)
+		}
 	}
 	return shown
+}
+
+func isOfModule(line Source) bool {
+	return strings.HasPrefix(strings.TrimSuffix(line.Package, "_test")+"/", mainModule)
 }

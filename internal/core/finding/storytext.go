@@ -74,12 +74,15 @@ func (s Story) Text(v Violation) string {
 			say("switch", "at %s, in %s", h.At(), h.At().Function)
 		}
 		say("", "%s %s", h.Goroutine, h.how())
-		if show(h.From, h.To); len(h.Callers) > 0 {
-			var callers []string
-			for _, caller := range h.shownCallers() {
-				callers = append(callers, caller.String())
-			}
-			say("", "called from %s", strings.Join(callers, ", "))
+		show(h.From, h.To)
+		if len(h.Callers) > 0 {
+			say("", "called from %s", joined(shownCallers(h.Callers)))
+		}
+		if len(h.FromCallers) > 0 {
+			say("", "%s was called from %s", h.From, joined(shownCallers(h.FromCallers)))
+		}
+		if len(h.StartedFrom) > 0 {
+			say("", "it was started from %s", joined(shownCallers(h.StartedFrom)))
 		}
 		if others := group.last - group.first; others == 1 {
 			say("", "another goroutine is held at the same line")
@@ -112,6 +115,14 @@ func (s Story) Text(v Violation) string {
 		show(s.Failed)
 	}
 	return text.String()
+}
+
+func joined(lines []Source) string {
+	var names []string
+	for _, line := range lines {
+		names = append(names, line.String())
+	}
+	return strings.Join(names, ", ")
 }
 
 const (

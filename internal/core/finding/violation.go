@@ -68,9 +68,10 @@ type Violation struct {
 	// Expired is the last timer that a pause had outlasted by then. It is zero without a pause.
 	Expired simos.Timer `json:",omitzero"`
 
-	// Unwanted says that the search is aimed at another failure. That is a part of the identity, so
-	// that shrinking cannot turn the wanted failure into another one of its line.
-	Unwanted bool `json:",omitempty"`
+	// OffTarget is by how many degrees of Match the violation misses the failure that the search is
+	// aimed at. It is a part of the identity, so that shrinking cannot turn the wanted failure into
+	// another one of its line.
+	OffTarget int `json:",omitempty"`
 
 	// Missing says that a listed job was not done by the end of the run.
 	Missing bool `json:"-"`

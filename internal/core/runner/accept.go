@@ -40,7 +40,7 @@ func (k Known) Describes(v finding.Violation) bool {
 }
 
 func (k Known) isPartOf(v finding.Violation) bool {
-	return finding.Mentions(v.Headline()+"\n"+v.What, k.Message)
+	return finding.Mentions(v.Headline()+"\n"+v.What, k.Message) || (v.Formerly != "" && finding.Mentions(v.Formerly, k.Message))
 }
 
 // atHelper returns an assertion as it is reported if nothing calls t.Helper.

@@ -27,11 +27,15 @@ func (s *Search) wanted(outcome *finding.Outcome) []*finding.Failure {
 	defer s.mutex.Unlock()
 	var failures []*finding.Failure
 	for _, v := range outcome.Violations {
-		switch {
-		case s.Target.Match(v) != finding.NoMatch:
+		if s.Target.Match(v) != finding.NoMatch {
 			failures = append(failures, &finding.Failure{Name: Process, Subject: s.Subject, Outcome: outcome, Violation: v})
-		case !slices.ContainsFunc(s.State.Others, v.SameFinding):
+			continue
+		}
+		if !slices.ContainsFunc(s.State.Others, v.SameFinding) {
 			s.State.Others = append(s.State.Others, identity(v))
+		}
+		if classOf(outcome.Plan, v) == Fails {
+			s.State.addVariant(outcome, v)
 		}
 	}
 	return failures
@@ -98,7 +102,12 @@ func (s *Search) recordPause(f *finding.Failure, margin time.Duration) {
 	}
 	f = shortestPause(f, s.deadline.Add(s.ShrinkBudget))
 	f.Shrunk = true
-	s.add(f, judge(f))
+	class := judge(f)
+	if s.Target != nil && class == Timing && isCloseCall(f) {
+		s.locked(func() { s.State.CloseCall = closeCallText(f) })
+		return
+	}
+	s.add(f, class)
 }
 
 // shrink returns nil if the time for shrinking in this slice is spent.

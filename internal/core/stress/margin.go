@@ -9,7 +9,9 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // withSpan returns the same failure with pauses of another length, or nil.
@@ -67,4 +69,32 @@ func unfinished(f *finding.Failure) *finding.Failure {
 // rounded keeps two digits of a number of nanoseconds.
 func rounded(span float64) time.Duration {
 	return time.Duration(span).Round(time.Duration(math.Pow10(int(math.Log10(span)) - 1)))
+}
+
+// isCloseCall reports whether a test has run into its timeout although what it waits for is there:
+// only the goroutine that fails was paused, and its select had both cases ready. No fix can prevent
+// that. A short timeout still counts, since real machines stall for so long.
+func isCloseCall(f *finding.Failure) bool {
+	const shortTimeout = 100 * time.Millisecond
+	if !f.Violation.Assertion || !f.Violation.Expired.OfTest || longestPause(f.Outcome.Plan) < shortTimeout {
+		return false
+	}
+	var paused, failing []uint64
+	again(f, f.Outcome.Plan, world.Hooks{
+		Visiting: func(v *simos.Visit) {
+			switch {
+			case v.Before != nil && v.Before.Span > 0:
+				paused = append(paused, v.Self.Lineage)
+			case v.After != nil && v.After.Span > 0:
+				paused = append(paused, 0) // the goroutine that it starts or wakes
+			}
+		},
+		Failing: func(string) { failing = append(failing, hooks.Runtime.Switches.Self().Lineage) },
+	})
+	isOther := func(goroutine uint64) bool { return goroutine != failing[0] }
+	return len(failing) > 0 && !slices.ContainsFunc(paused, isOther) && finding.PassesWithOtherCase(f)
+}
+
+func closeCallText(f *finding.Failure) string {
+	return f.Violation.Site + " fails if the test itself stalls for its whole timeout, although its event is there"
 }

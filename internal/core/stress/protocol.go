@@ -78,6 +78,8 @@ type Request struct {
 	// Shuffle is the value of -test.shuffle for those tests, or AnyOrder, or zero.
 	Shuffle int64
 	State   State
+	// IsLast says that no later test is selected, so that go test would exit after this one.
+	IsLast bool
 	// Hints are tried before the first round.
 	Hints []Hint
 
@@ -197,6 +199,8 @@ const (
 	AcceptedNotMet NoteKind = "accepted, not met"
 	// Old names a failure that the revision of --against has too.
 	Old NoteKind = "not new"
+	// NotCounted names a failure that matches the target, and for which nothing is late.
+	NotCounted NoteKind = "not counted"
 	// Costly names a line that takes most of the time of the runs.
 	Costly NoteKind = "costly"
 )

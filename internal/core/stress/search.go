@@ -238,7 +238,7 @@ func (s *Search) hasOneRun() bool {
 func (s *Search) hasAnswer() bool {
 	best := s.State.bestMatch()
 	switch {
-	case best == nil:
+	case best == nil, best.IsReworded():
 		return false
 	case best.Exact && best.Class != Timing:
 		return true

@@ -48,7 +48,10 @@ type State struct {
 	Failing []FailingLine
 	// Others lists the failures that Options.Target has not matched, one for each line.
 	Others []finding.Violation
-	// Variants has a run for each subtest and message with which a line has failed.
+	// CloseCall describes a match that does not count: see isCloseCall.
+	CloseCall string
+	// Variants has a run for each subtest and message with which a line has failed. In an aimed
+	// search it has one for each of Others that needs no pause.
 	Variants []Variant
 }
 
@@ -107,7 +110,7 @@ func (s *State) failingLine(v finding.Violation) *FailingLine {
 func identity(v finding.Violation) finding.Violation {
 	return finding.Violation{
 		Property: v.Property, Process: v.Process, Site: v.Site, At: v.At, Also: v.Also, Subject: v.Subject, Lock: v.Lock,
-		Test: v.Test, Assertion: v.Assertion, Unwanted: v.Unwanted,
+		Test: v.Test, Assertion: v.Assertion, OffTarget: v.OffTarget,
 	}
 }
 
@@ -146,16 +149,25 @@ func (s *State) bestMatch() *FailingLine {
 	return best
 }
 
-// Compare orders two failures that match a target. The very line comes first, then a failure
-// without a pause, and then the shorter pause.
+// Compare orders two failures that match a target. The very line comes first, then the very
+// message, then a failure without a pause, and then the shorter pause.
 func (l FailingLine) Compare(other FailingLine) int {
 	switch {
 	case l.Exact && !other.Exact:
 		return -1
 	case other.Exact && !l.Exact:
 		return 1
+	case other.IsReworded() && !l.IsReworded():
+		return -1
+	case l.IsReworded() && !other.IsReworded():
+		return 1
 	}
 	return cmp.Compare(l.Margin, other.Margin)
+}
+
+// IsReworded reports whether only the line of the failure matches the target.
+func (l FailingLine) IsReworded() bool {
+	return finding.Exact-finding.Match(l.Violation.OffTarget) == finding.Reworded
 }
 
 // Know adds the results of other searches of the same test, which this one has to beat.

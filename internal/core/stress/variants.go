@@ -2,6 +2,7 @@ package stress
 
 // A search reports one failure for each line. If that failure turns out to be an old one, the gate
 // of a pull request needs the line's other failures too, such as those of other rows of a table.
+// Likewise, an aimed search that misses needs the failures that it has met instead.
 
 import (
 	"slices"
@@ -38,16 +39,29 @@ func (s *Search) noteVariants(outcome *finding.Outcome) {
 			return (line.Class == Fails || line.Class == AlwaysFails) && line.Violation.SameFinding(v)
 		}
 		class := classOf(outcome.Plan, v)
-		if class == Passes || class == Timing || !slices.ContainsFunc(s.State.Failing, isFailing) {
-			continue
+		if class != Passes && class != Timing && slices.ContainsFunc(s.State.Failing, isFailing) {
+			s.State.addVariant(outcome, v)
 		}
-		key := v.Variant()
-		isKnown := func(known Variant) bool { return known.Key == key && known.Violation.SameFinding(v) }
-		if len(s.State.Variants) == MaxVariants || slices.ContainsFunc(s.State.Variants, isKnown) {
-			continue
-		}
-		variant := Variant{Violation: identity(v), Key: key, Hint: Hint{Seed: outcome.Seed, Plan: outcome.Plan.String()}}
-		variant.Violation.What = v.Gist()
-		s.State.Variants = append(s.State.Variants, variant)
 	}
+}
+
+func (s *State) addVariant(outcome *finding.Outcome, v finding.Violation) {
+	if len(s.Variants) == MaxVariants {
+		return
+	}
+	key := v.Variant()
+	if slices.ContainsFunc(s.Variants, func(known Variant) bool { return known.Key == key && known.Violation.SameFinding(v) }) {
+		return
+	}
+	variant := Variant{Violation: identity(v), Key: key, Hint: Hint{Seed: outcome.Seed, Plan: outcome.Plan.String()}}
+	variant.Violation.What = v.Gist()
+	s.Variants = append(s.Variants, variant)
+}
+
+// Target returns a target that only the variant matches.
+func (v Variant) Target() *Target {
+	symptom := v.Violation.Identity()
+	symptom.Test = v.Violation.Test
+	symptom.Message = v.Violation.What
+	return &Target{Symptoms: []finding.Identity{symptom}}
 }

@@ -2,18 +2,16 @@
 // without -v and -json, and JUnit's XML.
 //
 // People save logs with the prefixes and colours of their CI, and cut off at either end. So the
-// reader looks for the markers of package testing anywhere in a line, and needs none of them. It
-// keeps only the last messages of the running tests, so a log of any size takes little memory.
+// reader looks for the markers of package testing anywhere in a line, except in a test's own
+// message, and needs none of them. It keeps only the last messages of the running tests, so a log of
+// any size takes little memory.
 package cilog
 
 import (
 	"bufio"
 	"bytes"
-	"encoding/json"
 	"errors"
 	"io"
-	"regexp"
-	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
@@ -29,6 +27,18 @@ type Failure struct {
 	Symptoms []Symptom
 	// Unfinished says that the log ends before the test's verdict, so the test may have passed.
 	Unfinished bool
+	// IsSuite says that the symptoms are specs of Ginkgo. Spec is the end of the first one's name, if
+	// the log has it.
+	IsSuite bool
+	Spec    string
+	// Shuffle is the value of -test.shuffle, or zero.
+	Shuffle int64
+
+	// hasVerdict says that the log calls the test or its package failed.
+	hasVerdict bool
+	// isDoubtful says that another test is likelier to be at fault, or that the symptom may be text
+	// which the test has printed.
+	isDoubtful bool
 }
 
 // Symptom is a message of a test, a panic, a timeout or a data race.
@@ -47,22 +57,22 @@ const (
 	maxMessage = 200
 )
 
-// Read returns the failures of a log, in order. It leaves out a test that fails only because one of
-// its subtests does.
+// Read returns the failures of a log, the likeliest first. It leaves out a test that fails only
+// because one of its subtests does.
 func Read(in io.Reader) ([]Failure, error) {
 	buffered := bufio.NewReaderSize(textfile.ToUTF8(in), maxLine)
 	head, _ := buffered.Peek(maxLine) // an error recurs in the next read
-	p := newReader()
+	l := newLog()
 	var err error
 	switch {
 	case bytes.HasPrefix(head, []byte("\x1f\x8b")), bytes.HasPrefix(head, []byte("PK\x03\x04")):
 		return nil, errors.New("the log is compressed; unpack it first")
 	case isJUnit(head):
-		err = readJUnit(buffered, p)
+		err = readJUnit(buffered, l.text)
 	default:
-		err = eachLine(buffered, p.logLine)
+		err = eachLine(buffered, l.line)
 	}
-	return p.failures(), err
+	return l.failures(), err
 }
 
 // eachLine takes a lone carriage return for the end of a line too.
@@ -71,8 +81,8 @@ func eachLine(in *bufio.Reader, use func(line string)) error {
 	for {
 		chunk, err := in.ReadSlice('\n')
 		isCut := errors.Is(err, bufio.ErrBufferFull)
-		for part := range bytes.SplitSeq(bytes.TrimSuffix(chunk, []byte("\n")), []byte("\r")) {
-			if atStart && len(part) > 0 {
+		for part := range bytes.SplitSeq(bytes.TrimRight(chunk, "\r\n"), []byte("\r")) {
+			if atStart {
 				use(string(part))
 			}
 			atStart = true
@@ -84,39 +94,5 @@ func eachLine(in *bufio.Reader, use func(line string)) error {
 		case err != nil && !isCut:
 			return err
 		}
-	}
-}
-
-// escapes matches colours, and the other sequences that a CI leaves in its logs.
-var escapes = regexp.MustCompile("(?:\x1b|\ufffd|\\^\\[)\\[[0-9;]*[A-Za-z]")
-
-func withoutEscapes(line string) string {
-	if !strings.ContainsAny(line, "\x1b\ufffd^") {
-		return line
-	}
-	return escapes.ReplaceAllString(line, "")
-}
-
-// event is a line of go test -json.
-type event struct{ Action, Package, Test, Output string }
-
-// logLine takes a line of text, or an event.
-func (p *reader) logLine(line string) {
-	line = withoutEscapes(strings.TrimPrefix(line, "\ufeff"))
-	line = strings.ReplaceAll(line, "\u00a0", " ") // as in a log that was copied from a web page
-	start := strings.Index(line, `{"`)
-	var e event
-	if start < 0 || !strings.Contains(line, `"Action"`) || json.NewDecoder(strings.NewReader(line[start:])).Decode(&e) != nil {
-		p.line(line)
-		return
-	}
-	p.enter(e.Package, e.Test)
-	switch e.Action {
-	case "output":
-		p.line(withoutEscapes(strings.TrimRight(e.Output, "\r\n")))
-	case "fail":
-		p.fail(e.Test)
-	case "pass", "skip":
-		p.forget(e.Test)
 	}
 }

@@ -54,6 +54,7 @@ var savings = map[string]func(string) string{
 	"Jenkins":           withPrefix("[2026-03-01T10:00:00.123Z] "),
 	"a web page":        func(log string) string { return strings.ReplaceAll(log, "go:13: ", "go:13:\u00a0") },
 	"Docker":            withPrefix("#12 3.456 "),
+	"Buildkite":         withPrefix("\x1b_bk;t=1700000000000\a"),
 	"colours":           func(log string) string { return withPrefix("\x1b[31m")(strings.ReplaceAll(log, "\n", "\x1b[0m\n")) },
 	"among other steps": func(log string) string { return "go: downloading a v1\n" + log + "make: *** [test] Error 1" },
 }
@@ -200,7 +201,7 @@ func TestALogOnlySelectsAmongTheModulesTests(t *testing.T) {
 		if err != nil || len(failures) != 1 {
 			t.Fatal(failures, err)
 		}
-		return Locate(failures[0], packages)
+		return Locate(failures[0], packages, false)
 	}
 	const (
 		begins, fails = "=== RUN   TestAssertion\n", "--- FAIL: TestAssertion (0.00s)\n"
@@ -258,7 +259,7 @@ func FuzzRead(f *testing.F) {
 			if len(failure.Symptoms) > maxSymptoms {
 				t.Errorf("%d symptoms", len(failure.Symptoms))
 			}
-			if located, err := Locate(failure, nil); err == nil {
+			if located, err := Locate(failure, nil, true); err == nil {
 				t.Errorf("a module without packages has %+v", located)
 			}
 		}

@@ -10,13 +10,21 @@ import (
 	"io"
 	"regexp"
 	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/text/ansi"
 )
 
-var junitElement = regexp.MustCompile(`<test(?:suites?|case)[\s>]`)
+var junitElement = regexp.MustCompile(`<test(?:suites?|case)(?:\s+[\w:-]+=|>\s*<)`)
 
-// isJUnit reports whether the start of a log has one of JUnit's elements.
+// isJUnit reports whether one of JUnit's elements comes before any output of go test.
 func isJUnit(head []byte) bool {
-	return junitElement.Match(head) && !bytes.Contains(head, []byte(`"Action"`))
+	element := junitElement.FindIndex(head)
+	if element == nil {
+		return false
+	}
+	before := head[:element[0]]
+	return !testSpeaks.Match(before) && !testEnds.Match(before) && !bytes.Contains(before, []byte(`"Action"`)) &&
+		(bytes.Contains(head, []byte("<testcase")) || !testEnds.Match(head))
 }
 
 // xmlText replaces the control characters that XML forbids, which a test may have printed.
@@ -62,25 +70,25 @@ func readJUnit(in *bufio.Reader, p *reader) error {
 		case xml.CharData:
 			if inFailure {
 				for line := range strings.Lines(string(t)) {
-					p.line(withoutEscapes(strings.TrimRight(line, "\r\n")))
+					p.line(ansi.Strip(strings.TrimRight(line, "\r\n")))
 				}
 			}
 		case xml.EndElement:
 			inFailure = false
-			p.endReport()
-			p.adoptRaces()
+			p.endOutput()
 		}
 	}
 }
 
+var isTestName = regexp.MustCompile(`^` + testName)
+
 // beginCase begins the text of a failure. The writers invent a case for a failure outside any test.
 func (p *reader) beginCase(id testID) {
-	if id.test == "TestMain" || !strings.HasPrefix(id.test, "Test") {
+	if id.test == "TestMain" || !isTestName.MatchString(id.test) {
 		p.enter(id.pkg, "")
 		return
 	}
-	p.enter(id.pkg, id.test)
-	p.fail(id.test)
+	p.beginGroup(id, true)
 }
 
 func attribute(element xml.StartElement, name string) string {

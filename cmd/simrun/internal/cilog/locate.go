@@ -4,6 +4,7 @@ package cilog
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -59,15 +60,19 @@ type Located struct {
 	// Packages has the import path of each package that the failure may be in. Usually that is one.
 	Packages []string
 	// Test is empty if any test of those packages may have the failure.
-	Test   string
-	Target stress.Target
+	Test string
+	// Args select a spec of that test, and Shuffle is that of the Failure.
+	Args    []string
+	Shuffle int64
+	Target  stress.Target
 }
 
 // ErrNoFailure says that a log shows no test that has failed.
 var ErrNoFailure = errors.New("the log has no failure of a Go test; if it was cut, name the test with --run and its message with --failure")
 
-// Locate finds a failure among the packages. An error says that they lack its test.
-func Locate(f Failure, packages []Package) (Located, error) {
+// Locate finds a failure among the packages. An error says that they lack its test. areChosen says
+// that the user has named the packages or the test, so that the log need not.
+func Locate(f Failure, packages []Package, areChosen bool) (Located, error) {
 	top, _, _ := strings.Cut(f.Test, "/")
 	candidates := packages
 	if top != "" {
@@ -79,21 +84,28 @@ func Locate(f Failure, packages []Package) (Located, error) {
 	switch {
 	case len(candidates) == 0 && top != "":
 		return Located{}, fmt.Errorf("the log's test %.100q is not in this module, or not in the given packages", top)
-	case top == "" && !slices.ContainsFunc(candidates, func(p Package) bool {
+	case len(candidates) == 0, top == "" && !areChosen && !slices.ContainsFunc(candidates, func(p Package) bool {
 		return p.ImportPath == f.Package || slices.ContainsFunc(f.Symptoms, p.hasFileOf)
 	}):
-		return Located{}, errors.New("the log names no test, and no package or file of this module")
+		return Located{}, errors.New("the log names no test, and no package or file of this module; name the test with --run")
 	}
 	if f.Unfinished && !slices.ContainsFunc(f.Symptoms, candidates[0].mayBeAFailure) {
 		return Located{}, ErrNoFailure
 	}
-	located := Located{Test: f.Test, Target: candidates[0].targetOf(f.Symptoms)}
+	located := Located{Test: f.Test, Shuffle: f.Shuffle, Target: candidates[0].targetOf(f.Symptoms)}
 	for _, p := range candidates {
 		located.Packages = append(located.Packages, p.ImportPath)
 	}
 	if top == "" && len(candidates) == 1 {
 		located.Test = candidates[0].testAround(located.Target.Symptoms)
 	}
+	if f.IsSuite && len(candidates) == 1 && candidates[0].usesGinkgo() {
+		located.Test = cmp.Or(located.Test, candidates[0].suiteTest())
+		if f.Spec != "" && located.Test != "" {
+			located.Args = []string{"-ginkgo.focus=" + regexp.QuoteMeta(f.Spec)}
+		}
+	}
+	located.Target.Test, _, _ = strings.Cut(f.Test, "/")
 	return located, nil
 }
 
@@ -109,11 +121,27 @@ func preferring(packages []Package, holds func(Package) bool) []Package {
 	return packages
 }
 
-func (p Package) declares(test string) bool {
+func (p Package) declares(test string) bool { return p.testsContain("func " + test + "(") }
+
+func (p Package) usesGinkgo() bool { return p.testsContain(`"github.com/onsi/ginkgo`) }
+
+func (p Package) testsContain(text string) bool {
 	return slices.ContainsFunc(p.testFiles(), func(name string) bool {
 		content, _ := os.ReadFile(filepath.Join(p.Dir, name)) // the build reports a file that cannot be read
-		return bytes.Contains(content, []byte("func "+test+"("))
+		return bytes.Contains(content, []byte(text))
 	})
+}
+
+// suiteTest returns the test that runs Ginkgo's specs, or "".
+func (p Package) suiteTest() string {
+	for _, name := range p.testFiles() {
+		content, _ := os.ReadFile(filepath.Join(p.Dir, name)) // as in testsContain
+		if before, _, ok := bytes.Cut(content, []byte("RunSpecs")); ok {
+			at := finding.Lines{File: name, From: bytes.Count(before, []byte("\n")) + 1}
+			return p.testAround([]finding.Identity{{At: at}})
+		}
+	}
+	return ""
 }
 
 func (p Package) hasFileOf(s Symptom) bool {
@@ -125,7 +153,7 @@ func (p Package) sourceLine(s Symptom) string {
 	if !p.hasFileOf(s) {
 		return ""
 	}
-	content, _ := os.ReadFile(filepath.Join(p.Dir, s.At.File)) // as in declares
+	content, _ := os.ReadFile(filepath.Join(p.Dir, s.At.File)) // as in testsContain
 	lines := strings.Split(string(content), "\n")
 	if s.At.From < 1 || s.At.From > len(lines) {
 		return ""
@@ -135,28 +163,40 @@ func (p Package) sourceLine(s Symptom) string {
 
 var (
 	logCall       = regexp.MustCompile(`\.Logf?\(`)
-	assertionCall = regexp.MustCompile(`\b(assert|require|Require\(\)|Assert\(\)|s|suite)\.[A-Z]`)
+	assertionCall = regexp.MustCompile(`\b(assert|require|Require\(\)|Assert\(\)|s|suite|g|qt)\.[A-Z]|\b(Expect|Eventually|Consistently)\(`)
 )
 
 // targetOf turns symptoms into a target. A failure without any may be any failure of its test.
 func (p Package) targetOf(symptoms []Symptom) stress.Target {
-	isRace := func(s Symptom) bool { return s.Kind == finding.ARace }
-	hasRace := slices.ContainsFunc(symptoms, isRace)
+	hasRace := slices.ContainsFunc(symptoms, func(s Symptom) bool { return s.Kind == finding.ARace && s.At.File != "" })
 	var target stress.Target
 	for _, s := range symptoms {
 		source := p.sourceLine(s)
-		if (hasRace && !isRace(s)) || (s.Kind == finding.AnAssertion && isLogged(s, source)) {
+		if s.Kind == finding.AnAssertion && (hasRace || isLogged(s, source)) {
 			continue
 		}
-		// A generic message says little, so its line has to match while that still has an
-		// assertion.
-		s.MayHaveMoved = !s.Generic || !assertionCall.MatchString(source)
+		s.Identity = p.loosened(s, source)
 		target.Symptoms = append(target.Symptoms, s.Identity)
 	}
 	if len(target.Symptoms) == 0 {
 		target.Symptoms = []finding.Identity{{}}
 	}
 	return target
+}
+
+// loosened returns what a symptom may have become since the log was written: its message may have
+// changed, or its line, but not both. source is the line as it is now.
+func (p Package) loosened(s Symptom, source string) finding.Identity {
+	id := s.Identity
+	id.MayBeReworded = true
+	// A generic message says little, so its line has to match while that still has an assertion.
+	isVague := s.Kind == finding.AnAssertion && (s.Generic || s.Message == "")
+	id.MayHaveMoved = !isVague || !assertionCall.MatchString(source)
+	isRenamed := strings.HasSuffix(s.At.File, "_test.go") && !p.hasFileOf(s)
+	if isRenamed && s.Kind == finding.AnAssertion && !isVague {
+		id.At = finding.Lines{}
+	}
+	return id
 }
 
 // mayBeAFailure reports whether a message is from a test file, and not from a call of Log.
@@ -210,6 +250,8 @@ func TargetOf(text string) stress.Target {
 		symptom.Message = message
 	}
 	switch {
+	case isMapRace(strings.TrimPrefix(symptom.Message, "fatal error: ")):
+		return stress.Target{Symptoms: []finding.Identity{symptom, {Kind: finding.ARace, At: symptom.At}}}
 	case strings.HasPrefix(symptom.Message, "test timed out"):
 		symptom = finding.Identity{Kind: finding.AHang}
 	case strings.Contains(symptom.Message, "DATA RACE"), strings.HasPrefix(symptom.Message, "race detected"):

@@ -1,6 +1,6 @@
 package cilog
 
-// The lines of package testing, and those of testify.
+// The lines of package testing, and those of the tools that print or wrap them.
 
 import (
 	"path"
@@ -11,96 +11,161 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
+	"github.com/fencepost-sim/fencepost/internal/core/text/ginkgo"
 )
 
 // testID names a test. Only events and JUnit give the package with each line.
 type testID struct{ pkg, test string }
 
-// reader collects the failures from the lines of a log.
+// reader collects the failures from the output of one test binary after the other.
 type reader struct {
+	failed *failures
 	// current is the test to which the next message belongs. Its name may be empty.
 	current testID
+	// hasPassed says that the current test has passed or was skipped.
+	hasPassed bool
 	// open has the tests that have printed a message, and are not known to have passed.
-	open   map[testID]*Failure
-	failed []*Failure
-	// assertion is the message of testify that is being read, or nil.
+	open map[testID]*Failure
+	// shuffle is the seed of the binary's order of tests, or zero.
+	shuffle int64
+
+	// message is that of a test, if further lines of it may follow. assertion is the same for
+	// testify's labels, and report for a panic or a data race.
+	message   *message
 	assertion *assertion
-	// report is the panic or the data race that is being read, or nil.
-	report *report
-	// races wait for the test that package testing blames for them.
+	report    *report
+	// races wait for the tests that package testing blames for them.
 	races []*report
+	// crashed is the failure of the last panic, after which its binary should print no more tests.
+	crashed *Failure
+	// specs reads Ginkgo's output. suite has its first failure, until the suite's test ends.
+	specs ginkgo.Reader
+	suite *Failure
 	// hasMarker says that a test has begun or ended in the log.
 	hasMarker bool
 }
 
-func newReader() *reader { return &reader{open: map[testID]*Failure{}} }
+func newReader(failed *failures) *reader { return &reader{failed: failed, open: map[testID]*Failure{}} }
+
+const testName = `(?:Test|Example|Fuzz|Benchmark)\S*`
 
 var (
-	testBegins  = regexp.MustCompile(`=== (?:RUN|CONT|NAME) +(\S*)`)
-	testEnds    = regexp.MustCompile(`--- (FAIL|PASS|SKIP): (\S+)`)
-	packageEnds = regexp.MustCompile(`(?:^|\s)(FAIL|ok)\s+([\w.~/-]+)\s+(?:[\d.]+s|\(cached\))`)
-	// gotestsum repeats each failure under such a line, with the package relative to its module.
-	summaryBegins = regexp.MustCompile(`=== FAIL: (\S+) (Test\S*) `)
-	// message also matches a path, as under -test.fullpath.
-	message = regexp.MustCompile(`(?:^|[\s\]])(\S+\.go):(\d+):(?:\s(.*))?$`)
+	// testSpeaks matches each line after which the output is that of the named test.
+	testSpeaks = regexp.MustCompile(`=== (?:RUN|CONT|NAME|PAUSE|ATTR|ARTIFACTS)(?:\s+(` + testName + `)|\s*$)`)
+	testEnds   = regexp.MustCompile(`--- (FAIL|PASS|SKIP): (` + testName + `)`)
+	// A package's name follows a tab, which may have become spaces, or else looks like a path.
+	packageEnds = regexp.MustCompile(`(?:^|\s)(FAIL|ok)(?:\s*\t\s*([\w.~/-]+)| {2,}([\w.~/-]+)| ([\w~-]*[./][\w.~/-]+))\s+(?:[\d.]+s|\(cached\))`)
+	// gotestsum puts a failure's output under one of these, with the package relative to its module.
+	summaryBegins = regexp.MustCompile(`=== FAIL: (\S+) (` + testName + `) `)
+	groupBegins   = regexp.MustCompile(`(?:::group::|##\[group\])(FAIL|PASS|SKIP) (\S*?)\.?(` + testName + `) `)
+	groupEnds     = regexp.MustCompile(`::endgroup::|##\[endgroup\]`)
+	shuffleSeed   = regexp.MustCompile(`-test\.shuffle (\d+)\s*$`)
+	// messageBegins also matches a path, as under -test.fullpath.
+	messageBegins = regexp.MustCompile(`(?:^|[\s\]])(\S+\.go):(\d+):(?:\s(.*))?$`)
 )
 
 // line takes one line of a test's output. The tests of Contains keep a large log fast.
 func (p *reader) line(line string) {
-	if p.marker(line) {
+	if failure, ok := p.specs.Line(line); ok {
+		p.addSpec(failure)
+	}
+	if p.message.goesOnIn(line) {
+		if !p.assertionLine(line) {
+			p.message.add(line)
+		}
+		return
+	}
+	p.endMessage()
+	// What follows the line of a message is the test's own text, whatever it looks like.
+	var begun []int
+	ours := line
+	if strings.Contains(line, ".go:") {
+		begun = messageBegins.FindStringSubmatchIndex(line)
+	}
+	if begun != nil {
+		ours = line[:begun[2]]
+	}
+	switch {
+	case p.marker(ours):
 		p.hasMarker = true
-		return
-	}
-	if p.report != nil && p.reportLine(line) {
-		return
-	}
-	if p.beginReport(line) || p.assertionLine(line) || !strings.Contains(line, ".go:") {
-		return
-	}
-	if m := message.FindStringSubmatch(line); m != nil {
-		p.message(lineAt(m[1], m[2]), strings.TrimSpace(m[3]))
+	case p.report != nil && p.reportLine(line):
+	case p.beginReport(line, len(ours)), p.assertionLine(line):
+	case begun != nil:
+		p.beginMessage(line, begun)
+	case strings.Contains(line, "-test.shuffle ") && shuffleSeed.MatchString(line):
+		p.shuffle, _ = strconv.ParseInt(shuffleSeed.FindStringSubmatch(line)[1], 10, 64) // then it is not known
 	}
 }
 
 // marker reports whether the line begins or ends a test or a package.
 func (p *reader) marker(line string) bool {
-	if !strings.Contains(line, "=== ") && !strings.Contains(line, "--- ") && !strings.Contains(line, "FAIL") && !strings.Contains(line, "ok ") {
+	mayBe := func(word string) bool { return strings.Contains(line, word) }
+	if !slices.ContainsFunc([]string{"=== ", "--- ", "FAIL", "ok", "group"}, mayBe) {
 		return false
 	}
-	if m := testBegins.FindStringSubmatch(line); m != nil {
-		p.endReport()
+	if m := testSpeaks.FindStringSubmatch(line); m != nil {
+		p.goOn()
 		p.enter(p.current.pkg, m[1])
+		p.hasPassed = false // it runs again, as under -count
 		return true
 	}
 	if m := summaryBegins.FindStringSubmatch(line); m != nil {
-		p.endReport()
-		p.enter(m[1], m[2])
-		p.fail(m[2])
+		p.beginGroup(testID{m[1], m[2]}, true)
+		return true
+	}
+	if m := groupBegins.FindStringSubmatch(line); m != nil {
+		p.beginGroup(testID{m[2], m[3]}, m[1] == "FAIL")
+		return true
+	}
+	if groupEnds.MatchString(line) && p.current.pkg != "" {
+		p.beginGroup(testID{}, false)
 		return true
 	}
 	if m := testEnds.FindStringSubmatch(line); m != nil {
-		p.endReport()
+		p.goOn()
 		p.enter(p.current.pkg, m[2])
 		p.adoptFirstMessages()
-		if m[1] == "FAIL" {
-			p.fail(m[2])
-		} else {
-			p.forget(m[2])
-		}
+		p.endTest(m[2], m[1] == "FAIL")
 		return true
 	}
 	if m := packageEnds.FindStringSubmatch(line); m != nil {
-		p.endPackage(m[2], m[1] == "FAIL")
+		p.endPackage(m[2]+m[3]+m[4], m[1] == "FAIL")
 		return true
 	}
 	return false
+}
+
+// goOn is called when the binary has printed a marker. So a panic before that was only text.
+func (p *reader) goOn() {
+	p.endReport()
+	if p.crashed != nil && !p.crashed.hasVerdict {
+		p.crashed.isDoubtful = true
+	}
+	p.crashed = nil
+}
+
+// beginGroup begins the output of one test, which a tool has taken from its binary's.
+func (p *reader) beginGroup(id testID, failed bool) {
+	p.endOutput()
+	p.enter(id.pkg, id.test)
+	if failed {
+		p.endTest(id.test, true)
+	}
+}
+
+// endOutput is called where no message or report can go on.
+func (p *reader) endOutput() {
+	p.endMessage()
+	p.endReport()
+	p.adoptRaces()
+	p.crashed = nil
 }
 
 // adoptFirstMessages gives the current test the messages before the log's first marker, since a
 // verbose log may begin in the middle of that test.
 func (p *reader) adoptFirstMessages() {
 	first := p.open[testID{}]
-	if p.hasMarker || first == nil || first.Test != "" || slices.Contains(p.failed, first) {
+	if p.hasMarker || first == nil || first.Test != "" || slices.Contains(p.failed.list, first) {
 		return
 	}
 	for _, s := range first.Symptoms {
@@ -111,7 +176,9 @@ func (p *reader) adoptFirstMessages() {
 
 func (p *reader) enter(pkg, test string) {
 	if next := (testID{pkg, test}); next != p.current {
+		p.endMessage()
 		p.current = next
+		p.hasPassed = false
 		p.assertion = nil
 	}
 }
@@ -123,40 +190,48 @@ func (p *reader) record(test string) *Failure {
 		if len(p.open) >= maxOpenTests {
 			clear(p.open) // those that have failed stay in their own list
 		}
-		p.open[id] = &Failure{Package: id.pkg, Test: clip.To(test, maxLine>>6)}
+		p.open[id] = &Failure{Package: id.pkg, Test: clip.To(test, maxLine>>6), Shuffle: p.shuffle}
 	}
 	return p.open[id]
 }
 
-// fail marks a test as failed. The event of a package names no test.
-func (p *reader) fail(test string) {
-	if test == "" {
-		p.endPackage(p.current.pkg, true)
+// suspect lists a test as failed, unless the log goes on to say that it has passed.
+func (p *reader) suspect(f *Failure) { p.failed.add(f) }
+
+// endTest takes the verdict of a test.
+func (p *reader) endTest(test string, failed bool) {
+	p.hasPassed = !failed
+	if !failed {
+		id := testID{p.current.pkg, test}
+		p.failed.retract(func(f *Failure) bool { return f == p.open[id] })
+		delete(p.open, id)
 		return
 	}
-	p.addFailed(p.record(test))
-}
-
-func (p *reader) addFailed(f *Failure) {
-	if len(p.failed) < maxFailures && !slices.Contains(p.failed, f) {
-		p.failed = append(p.failed, f)
+	if p.suite != nil && p.suite.Test == "" {
+		p.suite.Test = test
+		p.open[testID{p.current.pkg, test}] = p.suite
 	}
+	p.suite = nil
+	f := p.record(test)
+	f.hasVerdict = true
+	p.failed.add(f)
 }
-
-func (p *reader) forget(test string) { delete(p.open, testID{p.current.pkg, test}) }
 
 // endPackage gives its name to the failures that have none yet. If the package has failed without
 // a known test, the log was cut, and the messages that belong to no test are that failure.
 func (p *reader) endPackage(name string, failed bool) {
-	p.endReport()
-	p.adoptRaces()
-	hasFailure := slices.ContainsFunc(p.failed, func(f *Failure) bool { return f.Package == "" || f.Package == name })
-	if orphans := p.open[testID{p.current.pkg, ""}]; failed && !hasFailure && orphans != nil {
-		p.addFailed(orphans)
+	p.endOutput()
+	isOfPackage := func(f *Failure) bool { return f.Package == "" || f.Package == name }
+	if !failed {
+		p.failed.retract(func(f *Failure) bool { return isOfPackage(f) && p.open[testID{f.Package, f.Test}] == f })
 	}
-	for _, f := range p.failed {
-		if f.Package == "" && failed {
+	if orphans := p.open[testID{p.current.pkg, ""}]; failed && orphans != nil && !slices.ContainsFunc(p.failed.list, isOfPackage) {
+		p.failed.add(orphans)
+	}
+	for _, f := range p.failed.list {
+		if failed && isOfPackage(f) {
 			f.Package = name
+			f.hasVerdict = true
 		}
 	}
 	for id := range p.open {
@@ -164,7 +239,20 @@ func (p *reader) endPackage(name string, failed bool) {
 			delete(p.open, id)
 		}
 	}
+	p.shuffle = 0
+	p.suite = nil
 	p.enter("", "")
+}
+
+// unfinished returns the test in which the log ends, if that has printed a message.
+func (p *reader) unfinished() []Failure {
+	last := p.open[p.current]
+	if last == nil {
+		return nil
+	}
+	cut := *last
+	cut.Unfinished = true
+	return []Failure{cut}
 }
 
 func lineAt(file, number string) finding.Lines {
@@ -172,149 +260,18 @@ func lineAt(file, number string) finding.Lines {
 	return finding.Lines{File: clip.To(path.Base(strings.ReplaceAll(file, `\`, "/")), maxMessage), From: line, To: line}
 }
 
-func (f *Failure) add(s Symptom) {
-	if len(s.Message) > maxMessage {
-		s.Message = strings.TrimSuffix(clip.To(s.Message, maxMessage), "…")
-		if end := strings.LastIndexByte(s.Message, ' '); end > 0 {
-			s.Message = s.Message[:end] // a part of a path or of a number would match nothing
-		}
+// addSpec takes a failure of Ginkgo. It comes before the marker of the suite's test, unless the log
+// is verbose. Each spec of a suite is a symptom, and the first one is searched first.
+func (p *reader) addSpec(spec ginkgo.Failure) {
+	if p.suite == nil {
+		p.suite = p.record(p.current.test)
+		p.suite.Symptoms = nil // those were only logged
+		p.suite.Spec = spec.Spec
+		p.suite.IsSuite = true
+		p.suspect(p.suite)
 	}
-	s.Message = strings.Clone(s.Message)
-	s.At.File = strings.Clone(s.At.File)
-	if slices.Contains(f.Symptoms, s) {
-		return
+	at := lineAt(spec.Path, strconv.Itoa(spec.Line))
+	if !slices.ContainsFunc(p.suite.Symptoms, func(s Symptom) bool { return s.At == at && spec.Message == "" }) {
+		p.suite.add(Symptom{Identity: finding.Identity{Kind: finding.AnAssertion, Message: spec.Message, At: at}})
 	}
-	if len(f.Symptoms) == maxSymptoms { // a failure is usually among the first or the last messages
-		f.Symptoms = slices.Delete(f.Symptoms, maxSymptoms/2, maxSymptoms/2+1)
-	}
-	f.Symptoms = append(f.Symptoms, s)
-}
-
-// message takes a line that a test has logged.
-func (p *reader) message(at finding.Lines, text string) {
-	p.assertion = nil
-	switch {
-	case strings.HasPrefix(text, "race detected during execution of test"):
-		for _, race := range p.races {
-			race.addTo(p.record(p.current.test))
-		}
-		p.races = nil
-	case text == "": // testify begins its message on the next line
-		p.assertion = &assertion{at: at}
-	default:
-		p.record(p.current.test).add(Symptom{Identity: finding.Identity{Kind: finding.AnAssertion, Message: text, At: at}})
-	}
-}
-
-// assertion is a message of testify, which has a label before each of its parts.
-type assertion struct {
-	at finding.Lines
-	// headline is the first line of the part "Error", and column is where that begins in its line.
-	headline string
-	column   int
-	// awaitsCause says that the next line has the error which the headline announces.
-	awaitsCause bool
-	failure     *Failure
-}
-
-var (
-	label     = regexp.MustCompile(`\s(Error Trace|Error|Test|Messages):\s+(\S.*)$`)
-	traceLine = regexp.MustCompile(`(\S+\.go):(\d+)`)
-)
-
-// assertionLine reports whether a line is a part of a message of testify.
-func (p *reader) assertionLine(line string) bool {
-	a := p.assertion
-	if a == nil && !strings.Contains(line, "Error Trace:") {
-		return false
-	}
-	m := label.FindStringSubmatchIndex(" " + line)
-	if m == nil {
-		if a != nil && a.awaitsCause && len(line) > a.column {
-			a.awaitsCause = false
-			a.refine(a.headline + " " + strings.TrimSpace(line[a.column:]))
-			return true
-		}
-		return false
-	}
-	name, value := line[m[2]-1:m[3]-1], strings.TrimSpace(line[m[4]-1:])
-	switch {
-	case name == "Error Trace":
-		if trace := traceLine.FindStringSubmatch(value); trace != nil && (a == nil || a.failure != nil) {
-			p.assertion = &assertion{at: lineAt(trace[1], trace[2])} // the log lacks the line before
-		}
-	case a == nil:
-		return false
-	case name == "Error" && a.failure == nil:
-		a.headline = value
-		a.column = m[4] - 1
-		a.awaitsCause = value == "Received unexpected error:"
-		a.failure = p.record(p.current.test)
-		a.failure.add(Symptom{Identity: finding.Identity{Kind: finding.AnAssertion, Message: strings.TrimRight(value, ": "), At: a.at}, Generic: true})
-		p.addFailed(a.failure) // the log may end before the test does
-	case name == "Test" && a.failure != nil && a.failure.Test == "":
-		a.failure.Test = clip.To(value, maxMessage)
-	}
-	return true
-}
-
-// refine replaces the message of the assertion with one that is not generic.
-func (a *assertion) refine(message string) {
-	a.failure.Symptoms = slices.DeleteFunc(a.failure.Symptoms, func(s Symptom) bool { return s.Generic && s.At == a.at })
-	a.failure.add(Symptom{Identity: finding.Identity{Kind: finding.AnAssertion, Message: message, At: a.at}})
-}
-
-// failures ends the log.
-func (p *reader) failures() []Failure {
-	p.endReport()
-	p.adoptRaces()
-	// Without any verdict, the log may be cut off after the failure's message.
-	if last := p.open[p.current]; len(p.failed) == 0 && last != nil {
-		last.Unfinished = true
-		return []Failure{*last}
-	}
-	var all []Failure
-	for _, f := range p.failed {
-		if !p.hasFailedSubtest(f) {
-			all = merged(all, p.withParents(f))
-		}
-	}
-	return all
-}
-
-func isParent(parent, child *Failure) bool {
-	return parent.Package == child.Package && parent.Test != "" && strings.HasPrefix(child.Test, parent.Test+"/")
-}
-
-func (p *reader) hasFailedSubtest(f *Failure) bool {
-	return slices.ContainsFunc(p.failed, func(other *Failure) bool { return isParent(f, other) })
-}
-
-// withParents adds the symptoms of a subtest's parents, which run with it. Without -v, a log does
-// not tell reliably whose a message is.
-func (p *reader) withParents(f *Failure) Failure {
-	whole := Failure{Package: f.Package, Test: f.Test, Symptoms: slices.Clone(f.Symptoms)}
-	for _, other := range p.failed {
-		if isParent(other, f) {
-			for _, s := range other.Symptoms {
-				whole.add(s)
-			}
-		}
-	}
-	return whole
-}
-
-// merged adds a failure. A log may repeat one, as in a summary or a second attempt.
-func merged(all []Failure, f Failure) []Failure {
-	i := slices.IndexFunc(all, func(known Failure) bool {
-		samePackage := f.Package == "" || f.Package == "." || known.Package == "" || strings.HasSuffix("/"+known.Package, "/"+f.Package)
-		return known.Test == f.Test && samePackage
-	})
-	if i < 0 {
-		return append(all, f)
-	}
-	for _, s := range f.Symptoms {
-		all[i].add(s)
-	}
-	return all
 }

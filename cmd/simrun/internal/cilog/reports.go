@@ -1,10 +1,12 @@
 package cilog
 
-// The reports of the runtime: panics, timeouts and data races.
+// The reports with stacks: panics, timeouts, data races, and goleak's leaks after all tests.
 
 import (
 	"regexp"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 )
@@ -22,9 +24,16 @@ type report struct {
 	wanted int
 	// function is the frame whose line comes next.
 	function string
-	// test is the test that the report itself names. running is the one that the log was in, and
-	// onStack the first that a stack has.
-	test, running, onStack string
+	// test is the test that the report itself names, and running the one that the log was in.
+	test, running string
+	// ranFor is how long that test had run, in a timeout.
+	ranFor time.Duration
+	// onStack has the tests that the stacks name.
+	onStack []string
+	// isDoubtful says that other words come before it in its line.
+	isDoubtful bool
+	// isBlamed says that package testing has blamed one of those tests for the race.
+	isBlamed bool
 	// waitsForTurn says that the goroutine being read is that of a parallel test which has not
 	// begun.
 	waitsForTurn bool
@@ -33,29 +42,44 @@ type report struct {
 var (
 	crashBegins = regexp.MustCompile(`(?:^|[\s\]])(?:panic|fatal error): (.*?)(?: \[recovered.*\])?\s*$`)
 	lateCall    = regexp.MustCompile(`in goroutine after (Test\S*) has completed`)
-	runningTest = regexp.MustCompile(`\s(Test\S*) \([\d.hms]+\)\s*$`)
+	runningTest = regexp.MustCompile(`\s(Test\S*) \(([\d.hms]+)\)\s*$`)
 	frameCall   = regexp.MustCompile(`(\S+)\([^()]*\)\s*$`)
 	frameLine   = regexp.MustCompile(`(\S+\.go):(\d+)(?: \+0x[0-9a-f]+.*)?\s*$`)
 	testFrame   = regexp.MustCompile(`^[^(]*\.(Test\w*)(?:\.|$)`)
+	createdBy   = regexp.MustCompile(`created by (\S+)`)
+	afterWord   = regexp.MustCompile(`\b[a-z]+ (?:panic|fatal error): $`)
 	raceAccess  = regexp.MustCompile(`(?i)(?:read|write) at 0x[0-9a-f]+ by `)
 )
 
-// beginReport reports whether the line begins a report.
-func (p *reader) beginReport(line string) bool {
-	if strings.Contains(line, "WARNING: DATA RACE") {
+// leakMessage is what goleak prints, also in TestMain.
+const leakMessage = "found unexpected goroutines"
+
+// beginReport reports whether the line begins a report. A test's message begins at the given column.
+func (p *reader) beginReport(line string, message int) bool {
+	begin := func(r *report) {
 		p.endReport()
-		p.report = &report{kind: finding.ARace, pkg: p.current.pkg, running: p.current.test}
-		return true
+		r.pkg = p.current.pkg
+		if !p.hasPassed {
+			r.running = p.current.test
+		}
+		p.report = r
 	}
-	if !strings.Contains(line, "panic: ") && !strings.Contains(line, "fatal error: ") {
+	switch ours := line[:message]; {
+	case strings.Contains(ours, "WARNING: DATA RACE"):
+		begin(&report{kind: finding.ARace})
+		return true
+	case strings.Contains(ours, "goleak: ") && strings.Contains(ours, leakMessage):
+		begin(&report{kind: finding.AnAssertion, message: leakMessage})
+		return true
+	case !strings.Contains(ours, "panic: ") && !strings.Contains(ours, "fatal error: "):
 		return false
 	}
 	m := crashBegins.FindStringSubmatchIndex(line)
-	if m == nil || strings.Contains(line[:m[2]], ".go:") { // a test has logged those words
+	if m == nil {
 		return false
 	}
-	p.endReport()
-	r := &report{kind: finding.APanic, message: line[m[2]:m[3]], pkg: p.current.pkg, running: p.current.test, wanted: 1}
+	r := &report{kind: finding.APanic, message: line[m[2]:m[3]], wanted: 1}
+	r.isDoubtful = afterWord.MatchString(line[:m[2]])
 	if strings.HasPrefix(r.message, "test timed out") || strings.HasPrefix(r.message, "all goroutines are asleep") {
 		r.kind = finding.AHang
 		r.message = ""
@@ -64,7 +88,7 @@ func (p *reader) beginReport(line string) bool {
 	if late := lateCall.FindStringSubmatch(r.message); late != nil {
 		r.test = late[1]
 	}
-	p.report = r
+	begin(r)
 	return true
 }
 
@@ -79,16 +103,17 @@ func (p *reader) reportLine(line string) bool {
 	case strings.Contains(line, "goroutine ") && strings.HasSuffix(strings.TrimSpace(line), "]:"):
 		r.waitsForTurn = false
 	case r.kind == finding.AHang && r.function == "" && runningTest.MatchString(line):
-		name := runningTest.FindStringSubmatch(line)[1]
-		if r.test == "" || strings.HasPrefix(name, r.test+"/") {
-			r.test = name
-		}
+		m := runningTest.FindStringSubmatch(line)
+		ranFor, _ := time.ParseDuration(m[2]) // then the first test stays
+		r.addRunning(m[1], ranFor)
 	case frameLine.MatchString(line):
 		m := frameLine.FindStringSubmatch(line)
 		r.addFrame(lineAt(m[1], m[2]))
 	case frameCall.MatchString(line):
 		r.function = frameCall.FindStringSubmatch(line)[1]
-	case r.kind == finding.APanic && r.function == "" && strings.Contains(line, "panic: "):
+	case createdBy.MatchString(line):
+		r.function = createdBy.FindStringSubmatch(line)[1]
+	case r.kind == finding.APanic && r.function == "" && !r.isDoubtful && strings.Contains(line, "panic: "):
 		// A panic that package testing has recovered is printed twice.
 	default:
 		return false
@@ -96,13 +121,25 @@ func (p *reader) reportLine(line string) bool {
 	return true
 }
 
+// addRunning takes a test that a timeout lists. The one that has run longest is likeliest to hang,
+// and its subtests follow it.
+func (r *report) addRunning(test string, ranFor time.Duration) {
+	switch {
+	case strings.HasPrefix(test, r.test+"/"):
+		r.test = test
+	case r.test == "", ranFor > r.ranFor:
+		r.test = test
+		r.ranFor = ranFor
+	}
+}
+
 func (r *report) addFrame(at finding.Lines) {
 	if len(r.sites) < r.wanted && (!isStandard(r.function) || strings.HasSuffix(at.File, "_test.go")) {
 		r.sites = append(r.sites, at)
 	}
 	r.waitsForTurn = r.waitsForTurn || r.function == "testing.(*T).Parallel"
-	if m := testFrame.FindStringSubmatch(r.function); m != nil && m[1] != "TestMain" && r.onStack == "" && !r.waitsForTurn {
-		r.onStack = m[1]
+	if m := testFrame.FindStringSubmatch(r.function); m != nil && m[1] != "TestMain" && !r.waitsForTurn && len(r.onStack) < maxSymptoms {
+		r.onStack = append(r.onStack, m[1])
 	}
 }
 
@@ -112,7 +149,7 @@ func isStandard(function string) bool {
 	return !hasFolder || !strings.Contains(first, ".")
 }
 
-// endReport assigns a panic or a timeout to its test. A race has to wait for the test that fails.
+// endReport assigns a report to its test. A race has to wait for the tests that fail.
 func (p *reader) endReport() {
 	r := p.report
 	p.report = nil
@@ -123,40 +160,75 @@ func (p *reader) endReport() {
 	case r.kind == finding.APanic && r.function == "" && r.running == "":
 		// Without a stack or a test, a program has only printed the word.
 	case r.kind != finding.ARace:
-		p.blame(r)
+		p.crashed = p.blame(r)
 	}
 }
 
-// adoptRaces takes the races for which package testing has blamed no test.
+// names reports whether a stack has the test, or the parent of a subtest.
+func (r *report) names(test string) bool {
+	top, _, _ := strings.Cut(test, "/")
+	return slices.Contains(r.onStack, top)
+}
+
+// blameForRaces takes a test in which package testing has detected a race. It says that of every
+// test that was running, so a race belongs to the test in its stacks, if those have one.
+func (p *reader) blameForRaces(f *Failure) {
+	isOwn := func(race *report) bool { return race.names(f.Test) || (len(race.onStack) == 0 && !race.isBlamed) }
+	races := slices.DeleteFunc(slices.Clone(p.races), func(race *report) bool { return !isOwn(race) })
+	for _, race := range races {
+		race.isBlamed = true
+	}
+	if len(races) == 0 && len(p.races) > 0 {
+		f.isDoubtful = len(f.Symptoms) == 0
+		races = p.races
+	}
+	for _, race := range races {
+		race.addTo(f)
+	}
+}
+
+// adoptRaces takes the races for which package testing has blamed no test of their stacks.
 func (p *reader) adoptRaces() {
 	for _, race := range p.races {
-		p.blame(race)
+		if !race.isBlamed {
+			p.blame(race)
+		}
 	}
 	p.races = nil
 }
 
-func (p *reader) blame(r *report) {
+func (p *reader) blame(r *report) *Failure {
 	test := r.test
 	switch {
 	case test != "":
-	case r.onStack == "", r.running == r.onStack, strings.HasPrefix(r.running, r.onStack+"/"):
+	case len(r.onStack) == 0, strings.HasPrefix(r.running+"/", r.onStack[0]+"/"):
 		test = r.running
 	default:
-		test = r.onStack
+		test = r.onStack[0]
 	}
 	current := p.current
 	p.current.pkg = r.pkg
 	f := p.record(test)
 	p.current = current
 	r.addTo(f)
-	p.addFailed(f)
+	f.isDoubtful = r.isDoubtful && !f.hasVerdict
+	p.suspect(f)
+	return f
 }
 
 func (r *report) addTo(f *Failure) {
-	if len(r.sites) == 0 {
-		f.add(Symptom{Identity: finding.Identity{Kind: r.kind, Message: r.message}})
+	sites := r.sites
+	if len(sites) == 0 {
+		sites = []finding.Lines{{}}
 	}
-	for _, site := range r.sites {
+	for _, site := range sites {
 		f.add(Symptom{Identity: finding.Identity{Kind: r.kind, Message: r.message, At: site}})
+		if isMapRace(r.message) {
+			f.add(Symptom{Identity: finding.Identity{Kind: finding.ARace, At: site}})
+		}
 	}
 }
+
+// isMapRace reports whether a fatal error is the runtime's own report of a race on a map. In a
+// simulation only the race detector shows that.
+func isMapRace(message string) bool { return strings.HasPrefix(message, "concurrent map ") }

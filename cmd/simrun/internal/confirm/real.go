@@ -17,6 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/text/ginkgo"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 )
 
@@ -183,5 +184,6 @@ func (o Outcome) Shows(v finding.Violation) bool {
 	if v.Bare { // t.Fail prints no line
 		return strings.Contains(o.Output, "--- FAIL: "+v.Test+" (")
 	}
-	return o.Ending != Passed && strings.Contains(o.Output, " "+v.Site+":")
+	isSpec := func(f ginkgo.Failure) bool { return finding.Source{Path: f.Path, Line: f.Line}.String() == v.Site }
+	return o.Ending != Passed && (strings.Contains(o.Output, " "+v.Site+":") || slices.ContainsFunc(ginkgo.Read(o.Output), isSpec))
 }

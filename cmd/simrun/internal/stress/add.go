@@ -63,7 +63,7 @@ func (s *session) add(ctx context.Context, job slice, result core.Result, took t
 		s.settle(ctx, t.Package)
 	}
 	s.report(ctx, t, news)
-	if s.Target != nil && search.closed && len(t.Findings) > 0 {
+	if search.closed && len(t.Findings) > 0 && s.hasAnswer() {
 		s.stop() // the other tests need not be asked any more
 	}
 	if s.isFinal(t) {

@@ -89,6 +89,7 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 				aim.target.Symptoms = append(aim.target.Symptoms, given)
 			}
 		}
+		aim.target.Test = c.Target.Test
 		tree.Target = aim.target
 		tree.hints = aim.hints
 	}
@@ -111,7 +112,7 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 		return o, cmp.Or(err, fmt.Errorf(text, page.Plural(old.runs(), "run")))
 	}
 	shown := cmp.Or(before, after)
-	comparison := compared(before, old.where(shown.isOfTest), after, s.where(shown.isOfTest))
+	comparison := compared(before, old.testsOf(shown), after, s.testsOf(shown))
 	s.Comparisons = []Comparison{comparison}
 	o, err := s.conclude(ctx)
 	if comparison.Change == Unknown {
@@ -164,10 +165,10 @@ func (c *Config) searchCopy(ctx context.Context, listener Listener, rev *revisio
 // compareWithStock concludes a comparison in which only the stock go test has failed at the
 // revision. The simulation has missed that failure, so only real runs can say that it is gone.
 func (s *session) compareWithStock(ctx context.Context, old *StockRuns) (*Outcome, error) {
-	comparison := Comparison{Test: "go test -run " + s.Run, Reason: "the given failure", Before: old.side()}
+	comparison := Comparison{Test: "go test -run " + s.stockPattern(s.steps()[0]), Reason: "the given failure", Before: old.side()}
 	f := s.answer()
 	if f == nil || f.Class == core.Timing {
-		s.Answer.Stock = s.tryStock(ctx, "-v")
+		s.Answer.Stock = s.tryStock(ctx)
 		comparison.After = s.Answer.Stock.side()
 	} else {
 		comparison.After = sideOf(f, nil)
@@ -206,6 +207,15 @@ func (s *session) changeSinceStock(old *StockRuns, after Side) (Change, error) {
 		return Unknown, errors.New("too few real runs of the working tree to tell; raise --budget")
 	}
 	return Gone, nil
+}
+
+// testsOf returns the tests that could show a finding of another search. The very test is preferred,
+// since a narrower one may lack what the failure needs.
+func (s *session) testsOf(f *Finding) []*Test {
+	if same := s.where(func(t *Test) bool { return f.isOfTest(t) && t.Name == f.Test.Name }); len(same) > 0 {
+		return same
+	}
+	return s.where(f.isOfTest)
 }
 
 // isOfTest reports whether a test of any search is that of the finding, or has it as a subtest.

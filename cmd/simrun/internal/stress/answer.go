@@ -5,13 +5,12 @@ package stress
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/confirm"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/page"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
@@ -23,34 +22,27 @@ type Answer struct {
 	Others []string
 	// Stock is the try with the stock go test, if there was one.
 	Stock *StockRuns
+	// closest is the failure without a pause that is most like the given one, if that was missed.
+	closest *Finding
 }
-
-// StockRuns is the result of go test -count, for a failure that the simulation has missed.
-type StockRuns struct {
-	Runs int
-	// Others counts the runs that have failed in another way, each in a process of its own.
-	Others int
-	// Skips says that a test or subtest has skipped itself. Only the flag -v shows that.
-	Skips bool
-	// Output is that of the run which has failed in the given way. It is empty if none has.
-	Output  string
-	Command string
-	// Error says why the test could not run.
-	Error string
-}
-
-// Failed reports whether a run has failed in the given way. s may be nil.
-func (s *StockRuns) Failed() bool { return s != nil && s.Output != "" }
 
 // reproduce searches for the configured target.
 func (c *Config) reproduce(ctx context.Context, listener Listener) (*Outcome, error) {
-	s, err := c.searchTarget(ctx, listener)
+	first := *c
+	first.triesStockFirst = !c.NoRealRuns
+	s, err := first.searchTarget(ctx, listener)
 	if err != nil {
 		return nil, err
 	}
 	defer s.close()
+	if s.stock != nil {
+		s.Answer.Stock = &s.stock.StockRuns
+	}
 	if s.answer() == nil && !s.NoRealRuns {
 		s.Answer.Stock = s.tryStock(ctx)
+	}
+	if s.answer() == nil && !s.Answer.Stock.Failed() {
+		s.Answer.closest = s.findClosest(ctx)
 	}
 	o, err := s.conclude(ctx)
 	listener.Tell(o.answerText())
@@ -64,8 +56,9 @@ func (c *Config) searchTarget(ctx context.Context, listener Listener) (*session,
 	aimed := *c
 	aimed.Race = c.Race || (c.Target.NeedsRaceDetector() && !c.NoRace)
 	s, err := aimed.searched(ctx, silent{listener})
-	if _, noTest := errors.AsType[*noTestError](err); noTest && c.RunIsGuess && strings.Contains(c.Run, "/") {
-		aimed.Run, _, _ = strings.Cut(c.Run, "/")
+	if err == nil && s.Broken() != nil && aimed.Race && !c.Race && c.Target.MayShowWithoutRaceDetector() {
+		s.close() // as on a machine without a C compiler
+		aimed.Race = false
 		s, err = aimed.searched(ctx, silent{listener})
 	}
 	if err != nil {
@@ -125,22 +118,69 @@ func (o *Outcome) answerText() string {
 	switch {
 	case f != nil:
 		fmt.Fprintf(&text, "reproduced in run %d: %s: %s\n", f.Run, f.Test.FullName(), f.Reason())
-		if !f.Exact {
+		switch {
+		case f.Line().IsReworded():
+			text.WriteString(indented(rewordedText))
+		case !f.Exact:
 			text.WriteString("    the message is the same, but the line is another, as after an edit\n")
 		}
 	case stock.Failed():
 		fmt.Fprintf(&text, "reproduced by the stock go test in %s, but not in %s\n",
 			page.Plural(stock.Runs, "run"), page.Plural(o.runs(), "simulated run"))
-		text.WriteString(indented(stock.Output + "\nreproduce " + stock.Command))
+		if !stock.wasTold {
+			text.WriteString(stock.failureText())
+		}
 	default:
-		fmt.Fprintf(&text, "not reproduced in %s\n", page.Plural(o.runs(), "run"))
-		text.WriteString(stock.missText())
+		text.WriteString(o.missText())
 	}
 	if f == nil {
 		text.WriteString(o.notSimulatedText())
 	}
 	text.WriteString(o.Answer.othersText())
 	return text.String()
+}
+
+const rewordedText = "the line is the same, but the message is another"
+
+func (o *Outcome) missText() string {
+	text := "not reproduced in " + page.Plural(o.runs(), "run")
+	closest, stock := o.Answer.closest, o.Answer.Stock
+	switch {
+	case closest != nil:
+		text += ", but the test has failed in another way: " + closest.Reason() + "\n" + indented(closest.Text+closest.footer())
+	case stock != nil && stock.Others > 0:
+		text += ", but the test has failed in another way in the stock go test\n"
+	default:
+		text += "\n"
+	}
+	return text + stock.missText()
+}
+
+// findClosest searches again for the failure that is most like the target, among those that the
+// search has met without a pause. It returns nil if there is none.
+func (s *session) findClosest(ctx context.Context) *Finding {
+	const budget = time.Second // its own plan shows it at once
+	var closest *aim
+	least := math.MaxInt
+	for _, t := range s.Tests() {
+		for _, variant := range t.plain.state.Variants {
+			if distance := s.Target.Distance(variant.Violation); distance < least {
+				least = distance
+				closest = aimAtVariant(t, variant, s.Race)
+			}
+		}
+	}
+	if closest == nil {
+		return nil
+	}
+	of, p := closest.of, closest.of.Package
+	t := &Test{Package: p, Name: of.Name, Members: of.Members, Shuffle: of.Shuffle, args: of.args, aim: closest}
+	s.locked(func() { p.Tests = append(p.Tests, t) })
+	_, _ = s.runSlice(ctx, ctx, slice{test: t, budget: budget, patience: of.Took, cores: 1}) // then there is no finding
+	s.settling.Wait()
+	p.Tests = p.Tests[:len(p.Tests)-1]
+	s.regroup()
+	return bestMatch(t.Findings)
 }
 
 // othersText counts the failures that the search was not aimed at. a may be nil.
@@ -152,17 +192,6 @@ func (a *Answer) othersText() string {
 	const format = "other failures were met at %s, such as %s; a search without --from or --failure reports those"
 	examples := strings.Join(a.Others[:min(len(a.Others), named)], ", ")
 	return indented(fmt.Sprintf(format, page.Plural(len(a.Others), "line"), examples))
-}
-
-// missText describes runs of the stock go test that have passed. s may be nil.
-func (s *StockRuns) missText() string {
-	switch {
-	case s == nil, s.Runs == 0 && s.Error == "":
-		return ""
-	case s.Error != "":
-		return indented("the stock go test was not tried: " + s.Error)
-	}
-	return indented(fmt.Sprintf("nor in %s of the stock go test", page.Plural(s.Runs, "run")))
 }
 
 // notSimulatedText lists what may have kept the search from a failure.
@@ -179,73 +208,4 @@ func (o *Outcome) notSimulatedText() string {
 		}
 	}
 	return text
-}
-
-// tryStock repeats the selected tests with the stock toolchain, for what is left of the budget and
-// half a budget more. The flags are those of go test.
-func (s *session) tryStock(ctx context.Context, flags ...string) *StockRuns {
-	packages := slices.DeleteFunc(slices.Clone(s.Outcome.Packages), func(p *Package) bool { return len(p.Tests) == 0 })
-	limit := s.budget.left(1) + s.Budget/2
-	result := &StockRuns{}
-	for _, p := range packages {
-		test := s.realTest(p, false)
-		test.Flags = slices.Concat([]string{"-run=" + s.Run}, flags, test.Flags)
-		s.announce("running the tests of %s for real (--no-real-runs prevents that)", p.ImportPath)
-		binary, err := confirm.Build(ctx, test)
-		if err != nil {
-			result.Error = err.Error()
-			return result
-		}
-		s.repeatStock(ctx, binary, limit/time.Duration(len(packages)), result)
-		binary.Close()
-		if result.Failed() {
-			result.Command = test.Command(fmt.Sprint("-count=", 2*result.Runs), "-failfast")
-			break
-		}
-	}
-	return result
-}
-
-// repeatStock runs batches that grow until each takes about a second. A test that cannot run twice
-// in one process gets a process for each run.
-func (s *session) repeatStock(ctx context.Context, binary *confirm.Binary, limit time.Duration, result *StockRuns) {
-	const maxRuns, leastHang = 100_000, 10 * time.Second
-	deadline := time.Now().Add(limit)
-	count, mayGrow := 1, true
-	var longest time.Duration // of a batch that has passed
-	for time.Now().Before(deadline) && result.Runs < maxRuns && ctx.Err() == nil {
-		outcome := binary.Run(ctx, time.Until(deadline), fmt.Sprint("-count=", count), "-failfast")
-		hangs := outcome.Ending == confirm.Blocked && longest > 0 && outcome.Took > max(10*longest, leastHang)
-		switch {
-		case hangs && s.Target.MayBeAHang():
-			result.Runs += count
-			result.Output = fmt.Sprintf("all goroutines are blocked after %v", outcome.Took.Round(time.Second))
-			return
-		case outcome.Ending == confirm.TooSlow, outcome.Ending == confirm.Blocked:
-			return // the limit has cut the batch short, which is no evidence of a hang
-		case outcome.Ending != confirm.Passed && s.Target.IsIn(outcome.Output):
-			result.Runs += count
-			result.Output = lastLines(outcome.Output)
-			return
-		case outcome.Ending != confirm.Passed:
-			result.Runs++
-			if count == 1 {
-				result.Others++
-			}
-			count, mayGrow = 1, false
-		default:
-			result.Runs += count
-			result.Skips = result.Skips || strings.Contains(outcome.Output, "--- SKIP: ")
-			longest = max(longest, outcome.Took)
-			if mayGrow && outcome.Took < time.Second {
-				count *= 2
-			}
-		}
-	}
-}
-
-func lastLines(output string) string {
-	const shown = 40
-	lines := strings.Split(strings.TrimSpace(output), "\n")
-	return strings.Join(lines[max(0, len(lines)-shown):], "\n")
 }

@@ -109,9 +109,12 @@ func (s *session) addTests(p *Package, names []string) {
 			tests = append(tests, name)
 		}
 	}
+	p.selected = tests
 	switch {
 	case s.aims != nil:
 		p.Tests = aimedTests(p, tests, s.aims)
+	case s.Focus.Test != "":
+		s.addStep(p, 0)
 	case s.AllTogether && len(tests) > 0:
 		p.Tests = []*Test{{Package: p, Name: togetherName, Members: tests, Shuffle: s.Shuffle}}
 	default:
@@ -140,7 +143,7 @@ func (p *Package) split(tests []*Test) []*Test {
 // addGroups adds the parallel tests of each package as one, since go test runs those together.
 // With -shuffle it also adds all tests as one, in random order.
 func (s *session) addGroups() {
-	if s.AllTogether || s.aims != nil {
+	if s.AllTogether || s.aims != nil || s.Focus.Test != "" {
 		return
 	}
 	for _, p := range s.Outcome.Packages {

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -111,10 +112,12 @@ func (s *session) request(job slice) core.Request {
 		Budget:       job.budget,
 		ShrinkBudget: s.budget.forShrinking(),
 		Patience:     job.patience,
-		Command:      s.command(t.Package, job.race),
+		IsLast:       s.isLast(t),
+		Command:      s.command(t, job.race),
 		Pattern:      s.selecting(t),
 		Pages:        s.Report != "" || s.Shard.Of > 0,
 	}
+	r.Args = slices.Concat(s.Args, t.args)
 	r.Keep = s.Keep && t.Package.Own // a dependency's folder is not the user's to change
 	if strings.Contains(t.Name, "/") {
 		r.Subtest = t.Name
@@ -125,6 +128,13 @@ func (s *session) request(job slice) core.Request {
 	}
 	r.State.Know(t.knownLines())
 	return r
+}
+
+// isLast reports whether go test would exit after a test.
+func (s *session) isLast(t *Test) bool {
+	selected := t.Package.selected
+	last := selected[len(selected)-1]
+	return s.Focus.Test != "" || slices.Contains(t.Members, last) || strings.HasPrefix(t.Name+"/", last+"/")
 }
 
 // runSlice runs a slice, and adds what it has found to the outcome.

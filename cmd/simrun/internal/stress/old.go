@@ -166,11 +166,7 @@ func (pr *pullRequest) variantsOf(t *Test, compared []*Finding) []*aim {
 		if slices.ContainsFunc(compared, wasCompared) {
 			continue
 		}
-		symptom := variant.Violation.Identity()
-		symptom.Test = variant.Violation.Test
-		symptom.Message = variant.Violation.What
-		target := &core.Target{Symptoms: []finding.Identity{symptom}}
-		aims = append(aims, &aim{of: t, members: t.Members, race: pr.Race, target: target, hints: []core.Hint{variant.Hint}})
+		aims = append(aims, aimAtVariant(t, variant, pr.Race))
 	}
 	return aims
 }

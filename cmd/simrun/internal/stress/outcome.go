@@ -45,6 +45,8 @@ type Package struct {
 	LeftOut             []string `json:",omitempty"`
 
 	binary, raceBinary string
+	// selected names the top-level tests that --run and --skip select, in their order.
+	selected []string
 	// hadFirstLook says that each test has had its first slice.
 	hadFirstLook bool
 	// realRuns keeps the real runs of the package apart, since they may share a port or a file.
@@ -78,6 +80,8 @@ type Test struct {
 
 	// plain and withRace are the searches without and with the race detector.
 	plain, withRace progress
+	// args are flags for this test alone, besides Options.Args.
+	args []string
 	// aim, if set, is the one failure that the test is searched for.
 	aim *aim
 	// unsettled has the lines that fail in every simulated run, until a real run has judged them.

@@ -107,6 +107,7 @@ func (s *session) confirm(ctx context.Context, f *Finding) *confirm.Result {
 	}
 	test := s.realTest(f.Test.Package, f.Violation.Property == core.NoRace)
 	test.Flags = append(s.realSelection(f), test.Flags...)
+	test.Args = slices.Concat(test.Args, f.Test.args)
 	s.announceRealRun(f, howConfirmed(f))
 	return confirm.Run(ctx, confirm.Finding{Test: test, Violation: f.Violation, Holds: f.Story.Holds, Isolated: isolated}, limit)
 }

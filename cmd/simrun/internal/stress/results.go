@@ -37,7 +37,7 @@ func (o *Outcome) Results() []reports.Result {
 			results = append(results, o.brokenResult(p))
 		}
 	}
-	if o.Answer != nil && o.Answer.Stock.Failed() {
+	if o.Answer != nil && o.Answer.Stock.Failed() && o.answer() == nil {
 		results = append(results, o.stockResult())
 	}
 	return append(results, o.overallResults()...)

@@ -66,6 +66,11 @@ func aimAtTree(f *Finding, rev *revision.Revision) *aim {
 	return a
 }
 
+// aimAtVariant is for a failure that the search of a test has only noted.
+func aimAtVariant(t *Test, variant core.Variant, race bool) *aim {
+	return &aim{of: t, members: t.Members, race: race, target: variant.Target(), hints: []core.Hint{variant.Hint}}
+}
+
 // follow returns where each line of a finding is on the other side.
 func follow(f *Finding, to func(finding.Source) revision.Moved) []revision.Moved {
 	var moved []revision.Moved

@@ -24,17 +24,17 @@ func (c *Config) selecting(t *Test) string {
 	return cmp.Or(strings.Join(patterns, "|"), shell.RunPattern(t.Name))
 }
 
-// command returns the command line of simrun stress for a package, with the flags that change its
-// runs or their verdict.
-func (c *Config) command(p *Package, race bool) string {
-	words := append([]string{"stress", p.ImportPath}, c.buildFlags(race)...)
+// command returns the command line of simrun stress for a test's package, with the flags that change
+// the test's runs or their verdict.
+func (c *Config) command(t *Test, race bool) string {
+	words := append([]string{"stress", t.Package.ImportPath}, c.buildFlags(race)...)
 	for _, flag := range c.testFlags() {
 		words = append(words, strings.SplitN(flag, "=", 2)...)
 	}
 	if c.Margin > 0 {
 		words = append(words, "--margin", c.Margin.String())
 	}
-	for _, arg := range c.Args {
+	for _, arg := range slices.Concat(c.Args, t.args) {
 		words = append(words, fmt.Sprint("--arg=", arg))
 	}
 	return shell.Simrun(words...)

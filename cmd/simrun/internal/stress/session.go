@@ -44,6 +44,8 @@ type session struct {
 	owedPatience time.Duration
 	// confirmedCauses counts the causes that have had real runs.
 	confirmedCauses int
+	// stock has the real runs of an aimed search. It is nil until there are some.
+	stock *stockTrial
 	// hasAdoptedTests says that a revision was searched with the tests of the working tree.
 	hasAdoptedTests bool
 }
@@ -114,14 +116,14 @@ func (s *session) runStages(ctx, outer context.Context) error {
 	if err := s.firstLook(ctx, outer); err != nil {
 		return err
 	}
+	if err := s.widen(ctx, outer); err != nil {
+		return err
+	}
 	if err := s.checkSelection(); err != nil || s.Replay {
 		return err
 	}
 	s.locked(s.addGroups)
-	plainShare := 1 - raceShare
-	if !s.looksForRaces() {
-		plainShare = 1
-	}
+	plainShare := s.plainShare()
 	s.locked(s.budget.start)
 	if err := s.share(ctx, outer, false, plainShare); err != nil {
 		return err
@@ -132,6 +134,14 @@ func (s *session) runStages(ctx, outer context.Context) error {
 		return err
 	}
 	return s.searchForRaces(ctx, outer)
+}
+
+// plainShare is the part of the budget for the search without the race detector.
+func (s *session) plainShare() float64 {
+	if s.looksForRaces() {
+		return 1 - raceShare
+	}
+	return 1
 }
 
 // looksForRaces reports whether the search has a stage with the race detector.
@@ -173,12 +183,14 @@ func (s *session) firstLook(ctx, outer context.Context) error {
 	if err != nil {
 		return err
 	}
+	endStock := s.beginStock(outer)
 	group, ctx := errgroup.WithContext(ctx)
 	cores := make(chan struct{}, s.budget.cores)
 	for i, p := range s.Outcome.Packages {
 		cores <- struct{}{} // a build takes the place of one slice
 		err := s.build(ctx, build, i)
 		<-cores
+		endStock()
 		if err != nil {
 			return cmp.Or(group.Wait(), err)
 		}
@@ -187,10 +199,10 @@ func (s *session) firstLook(ctx, outer context.Context) error {
 	return group.Wait()
 }
 
-// firstLookAt searches the tests of a package, and then the subtests into which some were split.
+// firstLookAt searches the new tests of a package, and then the subtests into which some were split.
 func (s *session) firstLookAt(ctx, outer context.Context, p *Package, cores chan struct{}) error {
 	var tests []*Test
-	s.locked(func() { tests = slices.Clone(p.Tests) })
+	s.locked(func() { tests = slices.DeleteFunc(slices.Clone(p.Tests), func(t *Test) bool { return t.Status != "" }) })
 	for len(tests) > 0 {
 		group, ctx := errgroup.WithContext(ctx)
 		for _, t := range tests {
@@ -352,7 +364,10 @@ func (s *session) hasFindings() bool {
 	return len(s.findings()) > 0
 }
 
-func (s *session) hasAnswer() bool { return s.Target != nil && len(s.findings()) > 0 }
+// hasAnswer reports whether an aimed search has a match with the right message.
+func (s *session) hasAnswer() bool {
+	return s.Target != nil && slices.ContainsFunc(s.findings(), func(f *Finding) bool { return !f.Line().IsReworded() })
+}
 
 func (s *session) note(text string) {
 	s.locked(func() { s.Notes = append(s.Notes, text) })

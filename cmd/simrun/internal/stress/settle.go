@@ -161,7 +161,7 @@ func (s *session) realSelection(f *Finding) []string {
 	switch {
 	case f.Shuffle != 0:
 		return []string{"-run=" + s.selecting(&Test{Members: f.Tests}), fmt.Sprint("-shuffle=", f.Shuffle)}
-	case f.Violation.Late:
+	case f.Violation.Late && s.Focus.Test == "":
 		return []string{"-run=" + cmp.Or(s.Run, ".")}
 	case len(f.Tests) > 0:
 		return []string{"-run=" + s.selecting(&Test{Members: f.Tests})}
@@ -171,7 +171,7 @@ func (s *session) realSelection(f *Finding) []string {
 
 func (s *session) announceRealRun(f *Finding, how string) {
 	what := f.Test.Name
-	if f.Violation.Late {
+	if f.Violation.Late && s.Focus.Test == "" {
 		what = "the tests of " + f.Test.Package.ImportPath
 	}
 	s.announce("running %s%s for real (--no-real-runs prevents that)", what, how)

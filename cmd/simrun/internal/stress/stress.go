@@ -30,11 +30,11 @@ type Config struct {
 	// These are as in go test.
 	Run, Skip, Tags, Mod, LinkerFlags string
 	Race, Short, FailFast             bool
-	// RunIsGuess says that Run is from a log. If its subtest does not exist, as when the name has a
-	// random part, the whole test is searched.
-	RunIsGuess bool
 	// Shuffle is the value of go test's -shuffle, or core.AnyOrder, or zero.
 	Shuffle int64
+
+	// Focus says where a search that is aimed at a log's failure begins.
+	Focus Focus
 
 	// NoRace leaves out the part of the search that looks for data races.
 	NoRace bool
@@ -52,6 +52,8 @@ type Config struct {
 
 	// mayBeEmpty says that it is no error if the packages have none of the selected tests.
 	mayBeEmpty bool
+	// triesStockFirst repeats the test with the stock toolchain while the simulation is built.
+	triesStockFirst bool
 	// aims, if set, replaces the tests that Run selects.
 	aims []*aim
 	// hints are plans that each test tries first.

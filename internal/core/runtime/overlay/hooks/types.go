@@ -219,6 +219,7 @@ type SimTestRun = struct {
 	Pattern string // as of -test.run; empty for that of the test binary
 	Match   func(pattern, name string) (bool, error)
 	Linger  int64 // nanoseconds for which goroutines go on if the package has a later test
+	IsLast  bool  // no later test is selected, so a real binary would exit
 	// Shuffle, unless it is 0, orders the tests as that value of -test.shuffle does.
 	Shuffle int64
 	// Parallel is the value of -test.parallel.

@@ -207,8 +207,13 @@ func simRunTests(tests []InternalTest, isAll bool) (passed bool) {
 	switch {
 	case len(ran) == 0 || ran[0].skipped:
 	case ran[len(ran)-1].name != tests[len(tests)-1].Name:
+		linger := time.Duration(run.Linger)
+		if p.Realistic && isAll && run.IsLast {
+			time.Sleep(exitTime) // the root is done, so a test that logs now panics
+			linger -= exitTime
+		}
 		root.done = !p.Realistic // while a later test runs, the root takes what an earlier one logs
-		time.Sleep(time.Duration(run.Linger))
+		time.Sleep(linger)
 		root.done = true
 	case p.Realistic && isAll:
 		time.Sleep(exitTime)

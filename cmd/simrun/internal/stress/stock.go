@@ -1,0 +1,269 @@
+package stress
+
+// Repeating a test with the stock toolchain, as go test -count does. A short try comes before an
+// aimed search, and a longer one after a miss.
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/confirm"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/page"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
+)
+
+// StockRuns is the result of go test -count.
+type StockRuns struct {
+	Runs int
+	// Others counts the runs that have failed in another way, and OtherOutput is that of the first.
+	Others      int
+	OtherOutput string
+	// Skips says that a test or subtest has skipped itself.
+	Skips bool
+	// Output is that of the run which has failed in the given way. It is empty if none has.
+	Output  string
+	Command string
+	// Reworded says that only the line of that failure is the given one.
+	Reworded bool
+	// Error says why the test could not run.
+	Error string
+
+	// wasTold says that the listener has been given the failure.
+	wasTold bool
+}
+
+// Failed reports whether a run has failed in the given way. s may be nil.
+func (s *StockRuns) Failed() bool { return s != nil && s.Output != "" }
+
+func (s *StockRuns) failureText() string {
+	text := redact.Text(s.Output) + "\nreproduce " + s.Command
+	if s.Reworded {
+		text = rewordedText + "\n" + text
+	}
+	return indented(text)
+}
+
+// missText describes runs that have not shown the given failure. s may be nil.
+func (s *StockRuns) missText() string {
+	switch {
+	case s == nil, s.Runs == 0 && s.Error == "":
+		return ""
+	case s.Error != "":
+		return indented("the stock go test was not tried: " + s.Error)
+	case s.Others > 0:
+		const format = "of %s of the stock go test, %d failed in another way. The first printed:\n%s"
+		return indented(fmt.Sprintf(format, page.Plural(s.Runs, "run"), s.Others, indented(redact.Text(s.OtherOutput))))
+	}
+	return indented(fmt.Sprintf("nor in %s of the stock go test", page.Plural(s.Runs, "run")))
+}
+
+// stockTrial is the real runs of one session.
+type stockTrial struct {
+	StockRuns
+	session *session
+	// series has an entry for each step of each package that has been built.
+	series []*series
+}
+
+// series repeats one selection of tests, in batches that grow until each takes about a second.
+type series struct {
+	step
+	binary *confirm.Binary
+	flags  []string
+	// count is the size of the next batch. It stays 1 for a test that cannot run twice in a process.
+	count    int
+	isSingle bool
+	// spent is the time of all batches, and longest that of the longest one that has passed.
+	spent, longest time.Duration
+	// passing is the output of a verbose run that has passed.
+	passing string
+}
+
+// stockPattern returns the value of -run for a step.
+func (c *Config) stockPattern(s step) string {
+	if s.test == "" {
+		return c.Run
+	}
+	return c.selecting(&Test{Name: s.test})
+}
+
+// build adds the series of a package, unless it has them. The session's folder has the binary.
+func (t *stockTrial) build(ctx context.Context, p *Package) {
+	s := t.session
+	if slices.ContainsFunc(t.series, func(known *series) bool { return known.binary.ImportPath == p.ImportPath }) {
+		return
+	}
+	s.announce("running the tests of %s for real (--no-real-runs prevents that)", p.ImportPath)
+	built, err := confirm.Build(ctx, s.realTest(p, false))
+	if err != nil {
+		t.Error = err.Error()
+		return
+	}
+	for _, step := range s.steps() {
+		binary := *built
+		binary.Args = slices.Concat(binary.Args, step.args)
+		binary.Flags = append([]string{"-run=" + s.stockPattern(step)}, binary.Flags...)
+		one := &series{step: step, binary: &binary, count: 1, flags: []string{"-failfast"}}
+		if one.isWider(s.Focus) {
+			one.flags = nil // another test may fail first
+			one.isSingle = true
+		}
+		if step.test == "" && s.Focus.Shuffle != 0 {
+			binary.Flags = append(binary.Flags, fmt.Sprint("-shuffle=", s.Focus.Shuffle))
+		}
+		t.series = append(t.series, one)
+	}
+}
+
+// isWider reports whether the series runs more than the test of a log.
+func (s *series) isWider(focus Focus) bool { return s.test == "" && focus.Test != "" }
+
+// beginStock starts the short try, if the search has one. end waits until that has had its time.
+func (s *session) beginStock(ctx context.Context) (end func()) {
+	const longestTry = 3 * time.Second
+	if !s.triesStockFirst || len(s.Outcome.Packages) != 1 {
+		return func() {} // to build several packages twice would take longer than the search
+	}
+	s.stock = &stockTrial{session: s}
+	runs, stop := context.WithCancel(ctx)
+	built := make(chan time.Time, 1)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		s.stock.build(ctx, s.Outcome.Packages[0])
+		built <- time.Now()
+		narrow := slices.DeleteFunc(slices.Clone(s.stock.series), func(one *series) bool { return one.isWider(s.Focus) })
+		s.stock.repeat(runs, narrow)
+		s.stock.tell()
+	}()
+	return sync.OnceFunc(func() {
+		timer := time.AfterFunc(time.Until((<-built).Add(min(s.Budget/4, longestTry))), stop)
+		<-done
+		timer.Stop()
+		stop()
+	})
+}
+
+// tell prints a failure at once, since the search for its story may take the whole budget.
+func (t *stockTrial) tell() {
+	if !t.Failed() {
+		return
+	}
+	t.wasTold = true
+	head := "reproduced by the stock go test in " + page.Plural(t.Runs, "run") + "; searching for its story\n"
+	t.session.locked(func() { t.session.listener.Tell(head + t.failureText()) })
+}
+
+// tryStock repeats the tests for what is left of the budget, and half a budget more.
+func (s *session) tryStock(ctx context.Context) *StockRuns {
+	if s.stock == nil {
+		s.stock = &stockTrial{session: s}
+	}
+	t := s.stock
+	for _, p := range s.Outcome.Packages {
+		if len(p.Tests) > 0 && t.Error == "" {
+			t.build(ctx, p)
+		}
+	}
+	hasOneTest := !slices.ContainsFunc(s.Outcome.Packages, func(p *Package) bool { return len(p.selected) > 1 })
+	all := slices.DeleteFunc(slices.Clone(t.series), func(one *series) bool { return hasOneTest && one.isWider(s.Focus) })
+	ctx, cancel := context.WithTimeout(ctx, s.budget.left(1)+s.Budget/2)
+	defer cancel()
+	t.repeat(ctx, all)
+	return &t.StockRuns
+}
+
+// repeat runs batches until one shows the failure or the context ends. The series that has had the
+// least time is next, but a wider one waits until the others have had half of the time.
+func (t *stockTrial) repeat(ctx context.Context, all []*series) {
+	const maxRuns = 100_000
+	var headStart time.Duration
+	if deadline, ok := ctx.Deadline(); ok {
+		headStart = time.Until(deadline) / 2
+	}
+	turn := func(one *series) time.Duration {
+		if one.isWider(t.session.Focus) {
+			return one.spent + headStart
+		}
+		return one.spent
+	}
+	for len(all) > 0 && ctx.Err() == nil && t.Runs < maxRuns && !t.Failed() {
+		t.runBatch(ctx, slices.MinFunc(all, func(a, b *series) int { return cmp.Compare(turn(a), turn(b)) }))
+	}
+}
+
+func (t *stockTrial) runBatch(ctx context.Context, one *series) {
+	const leastHang = 10 * time.Second
+	s := t.session
+	limit := s.Budget + s.timeout()
+	mayHang := s.Target.MayBeAHang() && one.longest > 0
+	if mayHang {
+		limit = max(10*one.longest, leastHang)
+	}
+	flags := append([]string{fmt.Sprint("-count=", one.count)}, one.flags...)
+	if one.passing == "" || s.Against != "" {
+		flags = append(flags, "-v") // it shows what a passing run logs, and what it skips
+	}
+	outcome := one.binary.Run(ctx, limit, flags...)
+	one.spent += outcome.Took
+	switch {
+	case outcome.Ending == confirm.Blocked && mayHang && ctx.Err() == nil:
+		t.fail(one, fmt.Sprintf("all goroutines are blocked after %v", outcome.Took.Round(time.Second)))
+	case timedOut(&outcome):
+		// The batch was cut short, which is no evidence of a hang.
+	case outcome.Ending != confirm.Passed:
+		t.judge(one, outcome.Output)
+	default:
+		t.pass(one, outcome)
+	}
+}
+
+func (t *stockTrial) pass(one *series, outcome confirm.Outcome) {
+	t.Runs += one.count
+	t.Skips = t.Skips || (strings.Contains(outcome.Output, "--- SKIP: ") && !one.isWider(t.session.Focus))
+	one.passing = cmp.Or(one.passing, outcome.Output)
+	one.longest = max(one.longest, outcome.Took)
+	if !one.isSingle && outcome.Took < time.Second {
+		one.count *= 2
+	}
+}
+
+// judge takes the output of a batch that has failed.
+func (t *stockTrial) judge(one *series, output string) {
+	s := t.session
+	match := s.Target.MatchOutput(output, one.passing)
+	isOfOtherTest := one.isWider(s.Focus) && strings.Contains(output, "--- FAIL: ") &&
+		!strings.Contains(output, "--- FAIL: "+s.Focus.topTest()+" ")
+	switch {
+	case isOfOtherTest:
+		t.Runs++
+	case match != finding.NoMatch:
+		t.Reworded = match == finding.Reworded
+		t.fail(one, lastLines(output))
+	case one.count == 2: // the first repetition, which many tests do not survive
+		one.isSingle = true
+	default:
+		t.Runs++
+		t.Others++
+		t.OtherOutput = cmp.Or(t.OtherOutput, lastLines(output))
+	}
+	one.count = 1
+}
+
+func (t *stockTrial) fail(one *series, output string) {
+	t.Runs += one.count
+	t.Output = output
+	t.Command = one.binary.Command(fmt.Sprint("-count=", 2*t.Runs), "-failfast")
+}
+
+func lastLines(output string) string {
+	const shown = 40
+	lines := strings.Split(strings.TrimSpace(output), "\n")
+	return strings.Join(lines[max(0, len(lines)-shown):], "\n")
+}

@@ -1,0 +1,95 @@
+package stress
+
+// A search for a log's failure widens by steps: the subtest, the whole test, and its package. The
+// narrowest step has the quickest runs, but a failure may need what an earlier test leaves behind.
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+)
+
+// Focus is what a log says about the test that has failed. Its zero value says nothing.
+type Focus struct {
+	// Test is the full name of a test or subtest.
+	Test string
+	// Args select a part of that test, such as a spec of Ginkgo.
+	Args []string
+	// Shuffle is the value of -test.shuffle, or zero.
+	Shuffle int64
+}
+
+func (f Focus) topTest() string {
+	top, _, _ := strings.Cut(f.Test, "/")
+	return top
+}
+
+// step is a selection of tests, for both the simulation and the stock go test.
+type step struct {
+	// test is empty for all tests that --run selects.
+	test string
+	args []string
+}
+
+// steps returns the selections, from the narrowest.
+func (c *Config) steps() []step {
+	var steps []step
+	if top := c.Focus.topTest(); top != "" {
+		if top != c.Focus.Test || len(c.Focus.Args) > 0 {
+			steps = append(steps, step{test: c.Focus.Test, args: c.Focus.Args})
+		}
+		steps = append(steps, step{test: top})
+	}
+	return append(steps, step{})
+}
+
+// addStep adds the test of a step to a package, if that has one. The caller holds the mutex.
+func (s *session) addStep(p *Package, number int) {
+	place := slices.Index(p.selected, s.Focus.topTest())
+	step := s.steps()[number]
+	if place < 0 {
+		return
+	}
+	if step.test != "" {
+		if !slices.ContainsFunc(p.Tests, func(t *Test) bool { return t.Name == step.test && t.args == nil }) {
+			p.Tests = append(p.Tests, &Test{Package: p, Name: step.test, args: step.args})
+		}
+		return
+	}
+	group := &Test{Package: p, Name: togetherName, Members: p.selected, Shuffle: cmp.Or(s.Shuffle, s.Focus.Shuffle)}
+	if group.Shuffle == 0 && !slices.ContainsFunc(p.Tests, func(t *Test) bool { return t.Parallel }) {
+		group.Members = p.selected[:place+1] // the later ones run when the test is over
+	}
+	if len(group.Members) > 1 {
+		p.Tests = append(p.Tests, group)
+	}
+}
+
+// widen adds the further steps, until one has the answer. Each is added when those before it have
+// had half of the budget that was left, or have nothing more to try.
+func (s *session) widen(ctx, outer context.Context) error {
+	cores := make(chan struct{}, s.budget.cores)
+	left := s.plainShare()
+	for number := 1; number < len(s.steps()); number++ {
+		left /= 2
+		s.locked(s.budget.start)
+		err := s.share(ctx, outer, false, s.plainShare()-left)
+		s.settling.Wait()
+		var isAnswered bool
+		s.locked(func() {
+			s.budget.stop()
+			isAnswered = s.hasAnswer()
+		})
+		if err != nil || isAnswered || ctx.Err() != nil {
+			return err
+		}
+		for _, p := range s.Outcome.Packages {
+			s.locked(func() { s.addStep(p, number) })
+			if err := s.firstLookAt(ctx, outer, p, cores); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,38 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"testing"
+)
+
+// The real libraries write the logs, and then run in the simulation.
+func TestTheLogsAndFailuresOfCommonRunnersAreUnderstood(t *testing.T) {
+	if !*allCases {
+		t.Skip("with -all it builds Ginkgo, Gomega, testify, gomock and goleak twice")
+	}
+	inModule(t, "testdata/runners")
+	for name, want := range map[string][]string{
+		"specs":    {"failure of TestSpecs", "specs_test.go:22: Expected <int>: 0 to equal <int>: 1", "-ginkgo.focus="},
+		"matchers": {"failure of TestMatchers", "matchers_test.go:14: Expected"},
+		"suites":   {"failure of TestSuite/TestJobs", "suites_test.go:17: Not equal"},
+		"mocks":    {"failure of TestMocks", "missing call(s) to *mocks.mockJob.Do()"},
+		"leaks":    {"failure of TestLeaks", "found unexpected goroutines"},
+	} {
+		for _, format := range []string{"-count=1", "-v", "-json"} {
+			t.Run(name+format, func(t *testing.T) {
+				command := exec.CommandContext(t.Context(), "go", "test", "-vet=off", format, "./"+name)
+				command.Env = append(command.Environ(), "LATE=1")
+				log, failed := command.CombinedOutput()
+				if err := os.WriteFile("ci.log", log, 0o600); err != nil || failed == nil {
+					t.Fatal(err, string(log))
+				}
+				out := stressOutputOf(t, exitViolated, "--from=ci.log", "--no-real-runs", "--budget=1m")
+				wantParts(t, out, append(want, "reproduced in run ", "at count.go:")...)
+				wantNone(t, out, "is another")
+			})
+		}
+	}
+	out := stressOutputOf(t, exitViolated, "-failfast", "./specs")
+	wantInOrder(t, out, "specs_test.go:22: Expected", "counts (all) jobs", "confirmed with the stock Go runtime")
+}

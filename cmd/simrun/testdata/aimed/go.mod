@@ -1,0 +1,7 @@
+module example.com/aimed
+
+go 1.26
+
+require example.com/limiter v0.0.0
+
+replace example.com/limiter => ./limiter
