@@ -59,8 +59,8 @@ func TestTheActionStressesAPullRequestOfAnOldModule(t *testing.T) {
 	}
 }
 
-// mergedPullRequest checks out a merge commit in the folder src, as GitHub does. The base branch has
-// moved on since base.sha. In place of simrun, a script prints the subject of the revision.
+// mergedPullRequest checks out a merge commit in the folder src, as GitHub does. The base branch
+// has moved on since base.sha. In place of simrun, a script prints the subject of the revision.
 const mergedPullRequest = `
 git init -q -b main origin && cd origin
 git config user.name test && git config user.email test@example.com

@@ -1,6 +1,6 @@
 package reports
 
-// The crash tables of packages queuetest and locktest, in the gate's summary.
+// The crash tables of the engine and of packages queuetest and locktest, in the gate's summary.
 
 import (
 	"fmt"
@@ -20,7 +20,7 @@ type TestTable struct {
 
 // markdown returns the table, and the commands of the cells that have an outcome.
 func (t TestTable) markdown() string {
-	var b, commands strings.Builder
+	var b strings.Builder
 	fmt.Fprintf(&b, "\n### Crash table of %s\n\n", escapeCell(t.Test))
 	for i, row := range t.Table.Rows() {
 		if i == 0 {
@@ -37,9 +37,6 @@ func (t TestTable) markdown() string {
 				label = "❌ **" + label + "**"
 			}
 			fmt.Fprintf(&b, " %s |", label)
-			if cell.Outcome != "" {
-				fmt.Fprintf(&commands, "%s, %s: %s\n  %s\n", cell.Window, cell.Fault, cell.What, cell.Reproduce)
-			}
 		}
 		b.WriteString("\n")
 	}
@@ -47,10 +44,10 @@ func (t TestTable) markdown() string {
 	for _, note := range t.Table.Notes() {
 		fmt.Fprintf(&b, "\n%s\n", escapeCell(note))
 	}
-	if commands.Len() > 0 {
-		fence := fenceFor(commands.String())
+	if commands := t.Table.Commands(); commands != "" {
+		fence := fenceFor(commands)
 		fmt.Fprintf(&b, "\n<details><summary>The commands that print the timelines</summary>\n\n%stext\n%s%s\n\n</details>\n",
-			fence, &commands, fence)
+			fence, commands, fence)
 	}
 	return b.String()
 }

@@ -45,7 +45,8 @@ type Result struct {
 	Causes []Cause `json:"causes,omitempty"`
 	// Margins lists the lines that fail only on a slow machine. Only stress sets it.
 	Margins []Margin `json:"margins,omitempty"`
-	// CrashTables lists the crash tables of a package's tests. Only the gate sets it.
+	// CrashTables lists the crash tables of a package's tests, or that of the engine. Only the gate
+	// sets it.
 	CrashTables []TestTable `json:"crashTables,omitempty"`
 }
 

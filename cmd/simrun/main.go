@@ -35,7 +35,7 @@ var commandGroups = []commandGroup{
 		stressCommand, initCommand, testCommand, gateCommand, chaosCommand, serveCommand, mutateCommand,
 	}},
 	{"For Fencepost's engine:", []*command{
-		listCommand, scenarioCommand, exploreCommand, mutantsCommand, museumCommand, selfcheckCommand,
+		listCommand, tableCommand, scenarioCommand, exploreCommand, mutantsCommand, museumCommand, selfcheckCommand,
 	}},
 	{"Reports:", []*command{mergeCommand, replayCommand, viewCommand, reportCommand}},
 }

@@ -10,6 +10,9 @@ import (
 
 // Legend explains the labels that the table uses.
 func (t *Table) Legend() string {
+	if t.Key != "" {
+		return t.Key
+	}
 	legend := []string{"A time is how long the work that the fault has hit waited after it."}
 	explain := func(text string, applies func(Cell) bool) {
 		if slices.ContainsFunc(t.Cells, applies) {

@@ -25,6 +25,9 @@ type Table struct {
 	Page string `json:"page,omitempty"`
 	// Claims lists what the test has claimed.
 	Claims []TableClaim `json:"claims,omitempty"`
+	// Key replaces the legend of a table whose cells have their own Text, as that of the engine
+	// does.
+	Key string `json:"key,omitempty"`
 }
 
 // TableClaim is a claim of the test.
@@ -40,6 +43,8 @@ type Cell struct {
 	// Window names the row, and Fault the column.
 	Window string `json:"window"`
 	Fault  string `json:"fault"`
+	// Text, if set, is the label of the cell.
+	Text string `json:"text,omitempty"`
 	// Plans counts the plans of the cell, and Runs those whose fault has fired and that have a
 	// verdict.
 	Plans int `json:"plans"`
@@ -89,6 +94,8 @@ func (c Cell) Label() string {
 		recovery = ""
 	}
 	switch {
+	case c.Text != "":
+		return c.Text
 	case c.Broken():
 		return strings.ToUpper(c.Outcome) + recovery
 	case c.Plans == 0 && c.Excluded:
@@ -183,6 +190,22 @@ func (t *Table) String() string {
 		lines = append(lines, meaning.Outcome+": "+meaning.Text)
 	}
 	return text + strings.Join(append(lines, t.Notes()...), "\n")
+}
+
+// Commands lists the cells that have a story, each with the command that prints its timeline.
+func (t *Table) Commands() string {
+	var text strings.Builder
+	for _, cell := range t.Cells {
+		switch {
+		case cell.Outcome != "":
+			fmt.Fprintf(&text, "%s, %s: %s\n  %s\n", cell.Window, cell.Fault, cell.What, cell.Reproduce)
+		case cell.Text != "" && cell.Reproduce != "":
+			fmt.Fprintf(&text, "  %s\n", cell.Reproduce)
+		case cell.Text != "" && cell.Broken():
+			fmt.Fprintf(&text, "    %s\n", cell.What)
+		}
+	}
+	return text.String()
 }
 
 // header puts the names of the columns on two lines, which keeps the table narrow.

@@ -54,8 +54,8 @@ type Identity struct {
 	Message string
 	// At has the lines at which the failure is reported, and Also those of a race's other access.
 	At, Also Lines
-	// MayHaveMoved lets the failure match at any line of the file of At. MayBeReworded lets it match
-	// with any message at the very line.
+	// MayHaveMoved lets the failure match at any line of the file of At. MayBeReworded lets it
+	// match with any message at the very line.
 	MayHaveMoved, MayBeReworded bool
 	// Subject and Process are compared without their numbers.
 	Subject, Process string

@@ -106,7 +106,8 @@ func (s *State) failingLine(v finding.Violation) *FailingLine {
 	return &s.Failing[i]
 }
 
-// identity keeps only the fields by which violations are compared, and those that say whose they are.
+// identity keeps only the fields by which violations are compared, and those that say whose they
+// are.
 func identity(v finding.Violation) finding.Violation {
 	return finding.Violation{
 		Property: v.Property, Process: v.Process, Site: v.Site, At: v.At, Also: v.Also, Subject: v.Subject, Lock: v.Lock,

@@ -18,10 +18,16 @@ type Findings struct {
 	seen     reports.Sweep
 	found    []reports.Found   // shrunk and saved
 	failures []explore.Failure // not shrunk yet
+	// table is the engine's crash table, or nil. tableAt is the index of its first result.
+	table   *reports.CrashTable
+	tableAt int
 }
 
 // AddScenario runs the scenario.
 func (f *Findings) AddScenario(ctx context.Context, r *Scenario) error {
+	if err := f.addRow(r); err != nil {
+		return err
+	}
 	r.seen = &f.seen
 	tally := &variantTally{Scenario: r}
 	for run := range r.inOrder(r.Runs * len(r.Variants)) {
@@ -58,7 +64,7 @@ func (f *Findings) Write(folder string) error {
 	if err != nil {
 		return err
 	}
-	return f.seen.WriteFiles(folder, f.Results, append(f.found, found...))
+	return f.seen.WriteFiles(folder, f.withTable(), append(f.found, found...))
 }
 
 func (r *Scenario) writeReport(tally *variantTally) error {

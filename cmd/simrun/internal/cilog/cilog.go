@@ -3,8 +3,8 @@
 //
 // People save logs with the prefixes and colours of their CI, and cut off at either end. So the
 // reader looks for the markers of package testing anywhere in a line, except in a test's own
-// message, and needs none of them. It keeps only the last messages of the running tests, so a log of
-// any size takes little memory.
+// message, and needs none of them. It keeps only the last messages of the running tests, so a log
+// of any size takes little memory.
 package cilog
 
 import (
@@ -27,8 +27,8 @@ type Failure struct {
 	Symptoms []Symptom
 	// Unfinished says that the log ends before the test's verdict, so the test may have passed.
 	Unfinished bool
-	// IsSuite says that the symptoms are specs of Ginkgo. Spec is the end of the first one's name, if
-	// the log has it.
+	// IsSuite says that the symptoms are specs of Ginkgo. Spec is the end of the first one's name,
+	// if the log has it.
 	IsSuite bool
 	Spec    string
 	// Shuffle is the value of -test.shuffle, or zero.

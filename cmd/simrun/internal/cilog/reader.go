@@ -55,7 +55,8 @@ var (
 	testEnds   = regexp.MustCompile(`--- (FAIL|PASS|SKIP): (` + testName + `)`)
 	// A package's name follows a tab, which may have become spaces, or else looks like a path.
 	packageEnds = regexp.MustCompile(`(?:^|\s)(FAIL|ok)(?:\s*\t\s*([\w.~/-]+)| {2,}([\w.~/-]+)| ([\w~-]*[./][\w.~/-]+))\s+(?:[\d.]+s|\(cached\))`)
-	// gotestsum puts a failure's output under one of these, with the package relative to its module.
+	// gotestsum puts a failure's output under one of these, with the package relative to its
+	// module.
 	summaryBegins = regexp.MustCompile(`=== FAIL: (\S+) (` + testName + `) `)
 	groupBegins   = regexp.MustCompile(`(?:::group::|##\[group\])(FAIL|PASS|SKIP) (\S*?)\.?(` + testName + `) `)
 	groupEnds     = regexp.MustCompile(`::endgroup::|##\[endgroup\]`)

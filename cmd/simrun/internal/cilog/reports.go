@@ -54,7 +54,8 @@ var (
 // leakMessage is what goleak prints, also in TestMain.
 const leakMessage = "found unexpected goroutines"
 
-// beginReport reports whether the line begins a report. A test's message begins at the given column.
+// beginReport reports whether the line begins a report. A test's message begins at the given
+// column.
 func (p *reader) beginReport(line string, message int) bool {
 	begin := func(r *report) {
 		p.endReport()

@@ -24,8 +24,8 @@ type Change struct {
 	LeftOut int
 	// Functions has the lines of each function that was changed or added.
 	Functions []finding.Lines
-	// OtherFiles lists the changed files that are no known input, from the repository's root. A test
-	// may read one all the same.
+	// OtherFiles lists the changed files that are no known input, from the repository's root. A
+	// test may read one all the same.
 	OtherFiles []string
 	// Lacks names an input of which git has no earlier state, and Borrows one that the copy takes
 	// from the working tree. Both are by import path.
@@ -33,7 +33,8 @@ type Change struct {
 }
 
 // Change returns what the working tree changes for the packages that match the patterns. builds has
-// the flags of the go command for each way in which the tests are built. Only the first has to work.
+// the flags of the go command for each way in which the tests are built. Only the first has to
+// work.
 func (r *Revision) Change(ctx context.Context, patterns []string, builds ...[]string) (Change, error) {
 	tree, old := newSide(r.tree), newSide(r.Root)
 	for i, flags := range builds {

@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// mirrored returns the place in the copy of an absolute path. The copy repeats the whole path of the
-// working tree, so that a relative path may leave the repository.
+// mirrored returns the place in the copy of an absolute path. The copy repeats the whole path of
+// the working tree, so that a relative path may leave the repository.
 func (r *Revision) mirrored(path string) string {
 	return filepath.Join(r.folder, "copy", strings.TrimPrefix(path, filepath.VolumeName(path)))
 }
@@ -108,8 +108,8 @@ func (r *Revision) linkSurroundings() {
 	}
 }
 
-// AdoptTests replaces the test files and the testdata of some packages in the copy with those of the
-// working tree. It reports whether a test file has changed by that.
+// AdoptTests replaces the test files and the testdata of some packages in the copy with those of
+// the working tree. It reports whether a test file has changed by that.
 func (r *Revision) AdoptTests(ctx context.Context, patterns, buildFlags []string) (changed bool, err error) {
 	packages, err := listPackages(ctx, patterns, append([]string{"-find"}, buildFlags...))
 	if err != nil {

@@ -26,8 +26,8 @@ type Revision struct {
 	// The paths below are relative to the roots. changed has the files that git sees as modified,
 	// added or removed.
 	changed []string
-	// unavailable has the files and folders of the working tree whose earlier state git cannot give:
-	// those that it ignores, and submodules that lack their commit.
+	// unavailable has the files and folders of the working tree whose earlier state git cannot
+	// give: those that it ignores, and submodules that lack their commit.
 	unavailable []string
 
 	// compared caches the result of compareCode, by its folder.

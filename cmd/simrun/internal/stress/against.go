@@ -209,8 +209,8 @@ func (s *session) changeSinceStock(old *StockRuns, after Side) (Change, error) {
 	return Gone, nil
 }
 
-// testsOf returns the tests that could show a finding of another search. The very test is preferred,
-// since a narrower one may lack what the failure needs.
+// testsOf returns the tests that could show a finding of another search. The very test is
+// preferred, since a narrower one may lack what the failure needs.
 func (s *session) testsOf(f *Finding) []*Test {
 	if same := s.where(func(t *Test) bool { return f.isOfTest(t) && t.Name == f.Test.Name }); len(same) > 0 {
 		return same

@@ -30,8 +30,8 @@ type aim struct {
 	target *core.Target
 	hints  []core.Hint
 
-	// searched is the new test. It stays nil if this side lacks the test, or if its package does not
-	// build. buildError says the latter, unless this side lacks the whole package.
+	// searched is the new test. It stays nil if this side lacks the test, or if its package does
+	// not build. buildError says the latter, unless this side lacks the whole package.
 	searched   *Test
 	buildError string
 }

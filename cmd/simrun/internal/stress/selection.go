@@ -24,8 +24,8 @@ func (c *Config) selecting(t *Test) string {
 	return cmp.Or(strings.Join(patterns, "|"), shell.RunPattern(t.Name))
 }
 
-// command returns the command line of simrun stress for a test's package, with the flags that change
-// the test's runs or their verdict.
+// command returns the command line of simrun stress for a test's package, with the flags that
+// change the test's runs or their verdict.
 func (c *Config) command(t *Test, race bool) string {
 	words := append([]string{"stress", t.Package.ImportPath}, c.buildFlags(race)...)
 	for _, flag := range c.testFlags() {

@@ -199,7 +199,8 @@ func (s *session) firstLook(ctx, outer context.Context) error {
 	return group.Wait()
 }
 
-// firstLookAt searches the new tests of a package, and then the subtests into which some were split.
+// firstLookAt searches the new tests of a package, and then the subtests into which some were
+// split.
 func (s *session) firstLookAt(ctx, outer context.Context, p *Package, cores chan struct{}) error {
 	var tests []*Test
 	s.locked(func() { tests = slices.DeleteFunc(slices.Clone(p.Tests), func(t *Test) bool { return t.Status != "" }) })

@@ -76,7 +76,8 @@ type series struct {
 	step
 	binary *confirm.Binary
 	flags  []string
-	// count is the size of the next batch. It stays 1 for a test that cannot run twice in a process.
+	// count is the size of the next batch. It stays 1 for a test that cannot run twice in a
+	// process.
 	count    int
 	isSingle bool
 	// spent is the time of all batches, and longest that of the longest one that has passed.

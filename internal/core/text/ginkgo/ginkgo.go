@@ -1,6 +1,6 @@
 // Package ginkgo reads the failures that the runner Ginkgo prints, in its versions 1 and 2. Ginkgo
-// tells package testing only that its whole suite has failed, so a spec's message and line are known
-// from this text alone.
+// tells package testing only that its whole suite has failed, so a spec's message and line are
+// known from this text alone.
 package ginkgo
 
 import (
