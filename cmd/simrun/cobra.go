@@ -15,6 +15,7 @@ func init() { cobra.EnableCommandSorting = false }
 
 const usageTemplate = `Usage: {{.UseLine}}
 {{- if .HasAvailableSubCommands}}
+"simrun help COMMAND" shows flags and examples.
 {{- range $group := .Groups}}
 
 {{$group.Title}}
@@ -26,8 +27,6 @@ const usageTemplate = `Usage: {{.UseLine}}
 {{- range .Commands}}{{if and .IsAvailableCommand (not .GroupID)}}
   {{rpad .Name 11}} {{.Short}}
 {{- end}}{{end}}
-
-"simrun help COMMAND" shows flags and examples.
 {{- else}}{{if .HasExample}}
 
 Examples:

@@ -181,3 +181,48 @@ func Add() {
 	out := stressOutputOf(t, exitViolated, "--no-race=false", "--against=HEAD", "--no-real-runs", "--budget=3s")
 	wantInOrder(t, out, "new: m TestAdd", "m.go:12", "unchanged: m TestAdd", "m.go:11")
 }
+
+func TestAFailureIsKnownByTheTestsCallAndNotByItsHelperOrItsRowsNumber(t *testing.T) {
+	const before = `package m
+
+import "testing"
+
+func check(t *testing.T, holds bool) {
+	if !holds {
+		t.Error("it does not hold")
+	}
+}
+
+func TestCalls(t *testing.T) {
+	check(t, false)
+	check(t, isIntact)
+}
+
+func TestExtracted(t *testing.T) {
+	t.Errorf("got %d", 1)
+}
+
+func TestRows(t *testing.T) {
+	for _, holds := range []bool{false, true} {
+		t.Run("", func(t *testing.T) { check(t, holds) })
+	}
+}
+
+var left int
+
+func TestLeaves(t *testing.T) {
+	if !isIntact {
+		left++
+	}
+}
+
+func TestFinds(t *testing.T) { check(t, left == 0) }
+`
+	inRepositoryOf(t, tree{"m_test.go": before, "m.go": "package m; var isIntact = true"})
+	after := strings.NewReplacer(`t.Errorf("got %d", 1)`, "report(t, 1)", "{false, true}", "{true, false}").Replace(before)
+	after += "\nfunc report(tb testing.TB, n int) {\n\ttb.Errorf(\"got %d\", n)\n}\n"
+	tree{"m_test.go": after, "m.go": "package m; var isIntact = false"}.write(t)
+	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=1ms")
+	wantParts(t, out, "new: m TestCalls", "unchanged: m TestCalls", "unchanged: m TestExtracted", "unchanged: m TestRows", "new: m [in order]: TestFinds: ")
+	wantNone(t, out, "new: m TestExtracted", "new: m TestRows")
+}

@@ -48,12 +48,18 @@ func (v Violation) Kind() Kind {
 type Identity struct {
 	Kind      Kind
 	Invariant string
-	// Test is the full name of the test or subtest that fails.
-	Test string
+	// Test is the full name of the test or subtest that fails. MayBeRenumbered lets its numbers
+	// differ.
+	Test            string
+	MayBeRenumbered bool
 	// Message is a part of the failure's text. Its numbers and its white space need not match.
 	Message string
+	// Verbatim requires the numbers of Message to match too.
+	Verbatim bool
 	// At has the lines at which the failure is reported, and Also those of a race's other access.
 	At, Also Lines
+	// Via has a line of the failure's stack, which tells the calls of a helper apart.
+	Via Lines
 	// MayHaveMoved lets the failure match at any line of the file of At. MayBeReworded lets it
 	// match with any message at the very line.
 	MayHaveMoved, MayBeReworded bool
@@ -113,28 +119,46 @@ func (v Violation) SameFinding(other Violation) bool {
 }
 
 // Gist returns the part of the message that tells the failure from others of its line, as a value
-// for Identity.Message. That is its first line, and the next one if a colon leads there. It leaves
-// out the source lines that the message names, since those move.
+// for Identity.Message. It leaves out the source lines that the message names, since those move.
 func (v Violation) Gist() string {
+	const longest = 600
 	if v.Bare || v.Kind() == AHang || v.Kind() == ARace {
 		return "" // the text is only an excerpt of the output or of the stacks
 	}
-	first, _, _ := strings.Cut(v.What, "\n")
-	lead := strings.TrimRight(first, ": ") + ":"
-	// testify repeats the first line, and only then has the error or the values.
-	for _, rest := range strings.Split(v.What, lead)[1:] {
-		tail, next, hasNext := strings.Cut(rest, "\n")
-		if hasNext && strings.TrimSpace(tail) == "" {
-			next, _, _ = strings.Cut(next, "\n")
-			first = lead + " " + next
-		}
+	first, rest, _ := strings.Cut(v.What, "\n")
+	second, _, _ := strings.Cut(rest, "\n")
+	text := first
+	switch label := testifyLabel.FindStringIndex(rest); {
+	case label != nil:
+		text = rest[label[1]:] // the values, and the user's message
+	case strings.HasSuffix(strings.TrimSpace(first), ":"):
+		text = first + " " + second
+	case v.Assertion && len(strings.Fields(first)) == 1:
+		text = v.What // as Gomega's "Expected"
 	}
-	longest := slices.MaxFunc(pathsWithLines.Split(first, -1), func(a, b string) int { return len(a) - len(b) })
-	return strings.Join(strings.Fields(longest), " ")
+	piece := slices.MaxFunc(pathsWithLines.Split(text, -1), func(a, b string) int { return len(a) - len(b) })
+	gist := strings.Join(strings.Fields(piece), " ")
+	if len(gist) > longest {
+		gist = gist[:max(0, strings.LastIndexByte(gist[:longest], ' '))]
+	}
+	return gist
 }
 
-// Variant identifies a failure among those of its line, by its subtest and its message.
-func (v Violation) Variant() string { return v.Test + "\n" + comparableText(v.Gist()) }
+// Origin returns the outermost line of a test file in the stack of an assertion. It is zero for
+// another failure.
+func (v Violation) Origin() Source {
+	for _, line := range slices.Backward(v.Callers()) {
+		if v.Assertion && isOfTestFile(line) {
+			return line
+		}
+	}
+	return Source{}
+}
+
+// Variant identifies a failure among those of its line, by its subtest, its origin and its message.
+func (v Violation) Variant() string {
+	return v.Test + "\n" + v.Origin().String() + "\n" + comparableText(v.Gist())
+}
 
 // Match is how well a violation matches an identity.
 type Match int
@@ -156,13 +180,14 @@ func (id Identity) Match(v Violation) Match {
 	switch {
 	case id.Kind != "" && id.Kind != v.Kind(),
 		id.Invariant != "" && id.Invariant != v.Property,
-		id.Test != "" && id.Test != v.Test,
+		id.Test != "" && id.Test != v.Test && !(id.MayBeRenumbered && samePattern(id.Test, v.Test)),
+		id.Via.File != "" && !slices.ContainsFunc(slices.Concat(v.Lines(), v.Callers()), id.Via.Contain),
 		id.Lock != "" && id.Lock != v.Lock,
 		id.Subject != "" && !samePattern(id.Subject, v.Subject),
 		id.Process != "" && !samePattern(id.Process, v.Process),
 		!id.Window.MayBe(v.Window):
 		return NoMatch
-	case id.Message == "", HasMessage(v.Site+": "+v.What, id.Message):
+	case id.Message == "", id.MessageIsIn(v.Site + ": " + v.What):
 		return id.matchLines(v)
 	case id.MayBeReworded && slices.ContainsFunc(v.Lines(), id.At.Contain):
 		return Reworded
@@ -195,6 +220,14 @@ func (id Identity) matchLines(v Violation) Match {
 
 func samePattern(a, b string) bool { return a == b || Pattern(a) == Pattern(b) }
 
+// MessageIsIn reports whether a text has the message of the identity.
+func (id Identity) MessageIsIn(text string) bool {
+	if id.Verbatim {
+		return strings.Contains(strings.Join(strings.Fields(ansi.Strip(text)), " "), id.Message)
+	}
+	return HasMessage(text, id.Message)
+}
+
 // HasMessage reports whether a text has a message, which may have the paths of another machine.
 func HasMessage(text, message string) bool {
 	contains := func(text, part string) bool { return strings.Contains(comparableText(text), comparableText(part)) }
@@ -211,6 +244,7 @@ func comparableText(text string) string {
 
 var (
 	folders        = regexp.MustCompile(`\S*[/\\]\b`)
+	testifyLabel   = regexp.MustCompile(`(?m)^\s+Error:\s`)
 	pathsWithLines = regexp.MustCompile(`\S+\.go:\d+`)
 	hexNumbers     = regexp.MustCompile(`0x[0-9a-fA-F]+|\b[0-9a-f]{8,15}\b`) // Pattern has the longer ones
 	namesInDates   = regexp.MustCompile(`\b(Mon|Tue|Wed|Thu|Fri|Sat|Sun|Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)\b`)

@@ -78,6 +78,10 @@ type Request struct {
 	// Shuffle is the value of -test.shuffle for those tests, or AnyOrder, or zero.
 	Shuffle int64
 	State   State
+	// Once asks for one run without any switch, and LeastRounds for some rounds whatever the budget
+	// is.
+	Once        bool
+	LeastRounds int
 	// IsLast says that no later test is selected, so that go test would exit after this one.
 	IsLast bool
 	// Hints are tried before the first round.

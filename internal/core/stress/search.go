@@ -200,7 +200,8 @@ func (s *Search) rounds() error {
 		err := search.Each(count, func(i int) error { return s.round(first + i) })
 		s.State.Rounds += count
 		s.State.Complete = s.isComplete()
-		if err != nil || s.hasNews || s.State.Complete || time.Now().After(s.deadline) {
+		isOverdue := time.Now().After(s.deadline) && s.State.Rounds >= s.LeastRounds
+		if err != nil || s.hasNews || s.State.Complete || isOverdue {
 			return err
 		}
 	}
@@ -210,7 +211,7 @@ func (s *Search) rounds() error {
 func (s *Search) isComplete() bool {
 	state := &s.State
 	switch {
-	case s.hasOneRun():
+	case s.hasOneRun(), s.Once:
 		return true
 	case s.Target != nil:
 		return s.hasAnswer()
@@ -248,7 +249,7 @@ func (s *Search) hasAnswer() bool {
 
 func (s *Search) round(number int) error {
 	kind := cycle[number%len(cycle)]
-	if s.Shuffle != 0 {
+	if s.Shuffle != 0 || s.Once {
 		kind = roundKind{} // each test has had its own search, so only the order varies
 	}
 	base := Trial{Plan: planOf(&faults.Interleaving{Variant: kind.variant}), Seed: s.Seed + uint64(number)}
@@ -268,14 +269,14 @@ func (s *Search) round(number int) error {
 	s.locked(func() {
 		s.learn(number, seen, outcome)
 		plans = s.derivePlans(kind, seen)
-		if number%s.State.roundsPerStart() != 0 {
+		if s.Once || number%s.State.roundsPerStart() != 0 {
 			return
 		}
 		if plan, ok := s.State.nextStart(kind.variant, outcome.Journal.Goroutines.ClockReadings); ok {
 			plans = slices.Insert(plans, 0, derivedPlan{turnOfCalendar, plan})
 		}
 	})
-	if s.Faults {
+	if s.Faults && !s.Once {
 		failing, err := s.errorPlans(base, random)
 		if err != nil {
 			return err

@@ -16,6 +16,8 @@ type Target struct {
 	Symptoms []finding.Identity
 	// Test, if set, is a top-level test. An assertion of another test does not match.
 	Test string
+	// Except names subtests whose failures do not match.
+	Except []string
 }
 
 // Match returns the best match of any symptom. A nil target matches every failure exactly.
@@ -23,7 +25,7 @@ func (t *Target) Match(v finding.Violation) finding.Match {
 	if t == nil {
 		return finding.Exact
 	}
-	if t.isOfOtherTest(v) {
+	if t.isOfOtherTest(v) || slices.Contains(t.Except, v.Test) {
 		return finding.NoMatch
 	}
 	best := finding.NoMatch
@@ -103,7 +105,7 @@ func matchOutput(output string, s finding.Identity) finding.Match {
 	lines := finding.LinesIn(output)
 	isAtLine := slices.ContainsFunc(lines, s.At.Contain)
 	isInFile := slices.ContainsFunc(lines, func(at finding.Source) bool { return at.File() == s.At.File })
-	hasMessage := finding.HasMessage(output, s.Message)
+	hasMessage := s.MessageIsIn(output)
 	switch {
 	case !strings.Contains(output, outputMarkers[s.Kind]):
 	case hasMessage && (isAtLine || s.At.File == ""):

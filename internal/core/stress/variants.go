@@ -17,6 +17,8 @@ const MaxVariants = 100
 type Variant struct {
 	// Violation has only the gist of its message.
 	Violation finding.Violation
+	// Origin is that of the whole violation.
+	Origin finding.Source
 	// Key is the result of finding.Violation.Variant.
 	Key  string
 	Hint Hint
@@ -54,6 +56,7 @@ func (s *State) addVariant(outcome *finding.Outcome, v finding.Violation) {
 		return
 	}
 	variant := Variant{Violation: identity(v), Key: key, Hint: Hint{Seed: outcome.Seed, Plan: outcome.Plan.String()}}
+	variant.Origin = v.Origin()
 	variant.Violation.What = v.Gist()
 	s.Variants = append(s.Variants, variant)
 }
@@ -63,5 +66,8 @@ func (v Variant) Target() *Target {
 	symptom := v.Violation.Identity()
 	symptom.Test = v.Violation.Test
 	symptom.Message = v.Violation.What
+	if v.Origin.Line > 0 {
+		symptom.Via = finding.LinesOf(v.Origin)
+	}
 	return &Target{Symptoms: []finding.Identity{symptom}}
 }

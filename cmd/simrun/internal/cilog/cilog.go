@@ -31,6 +31,8 @@ type Failure struct {
 	// if the log has it.
 	IsSuite bool
 	Spec    string
+	// OnStack has the import paths of the packages whose functions its stacks name.
+	OnStack []string
 	// Shuffle is the value of -test.shuffle, or zero.
 	Shuffle int64
 
@@ -46,6 +48,8 @@ type Symptom struct {
 	finding.Identity
 	// Generic says that the message is one of an assertion library, which many lines can print.
 	Generic bool
+	// Values is such a message with its values, in one line.
+	Values string
 }
 
 const (

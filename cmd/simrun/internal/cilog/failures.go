@@ -24,14 +24,19 @@ func (p *failures) retract(hasPassed func(*Failure) bool) {
 	p.list = slices.DeleteFunc(p.list, func(f *Failure) bool { return !f.hasVerdict && hasPassed(f) })
 }
 
-func (f *Failure) add(s Symptom) {
-	if len(s.Message) > maxMessage {
-		s.Message = strings.TrimSuffix(clip.To(s.Message, maxMessage), "…")
-		if end := strings.LastIndexByte(s.Message, ' '); end > 0 {
-			s.Message = s.Message[:end] // a part of a path or of a number would match nothing
+// clipped returns a copy of the start of a message.
+func clipped(message string) string {
+	if len(message) > maxMessage {
+		message = strings.TrimSuffix(clip.To(message, maxMessage), "…")
+		if end := strings.LastIndexByte(message, ' '); end > 0 {
+			message = message[:end] // a part of a path or of a number would match nothing
 		}
 	}
-	s.Message = strings.Clone(s.Message)
+	return strings.Clone(message)
+}
+
+func (f *Failure) add(s Symptom) {
+	s.Message = clipped(s.Message)
 	s.At.File = strings.Clone(s.At.File)
 	if slices.Contains(f.Symptoms, s) {
 		return

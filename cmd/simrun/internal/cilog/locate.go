@@ -81,6 +81,7 @@ func Locate(f Failure, packages []Package, areChosen bool) (Located, error) {
 	candidates = preferring(candidates, func(p Package) bool { return p.ImportPath == f.Package })
 	candidates = preferring(candidates, func(p Package) bool { return strings.HasSuffix(p.ImportPath, "/"+f.Package) })
 	candidates = preferring(candidates, func(p Package) bool { return slices.ContainsFunc(f.Symptoms, p.hasFileOf) })
+	candidates = preferring(candidates, func(p Package) bool { return slices.Contains(f.OnStack, p.ImportPath) })
 	switch {
 	case len(candidates) == 0 && top != "":
 		return Located{}, fmt.Errorf("the log's test %.100q is not in this module, or not in the given packages", top)
@@ -175,8 +176,11 @@ func (p Package) targetOf(symptoms []Symptom) stress.Target {
 		if s.Kind == finding.AnAssertion && (hasRace || isLogged(s, source)) {
 			continue
 		}
-		s.Identity = p.loosened(s, source)
-		target.Symptoms = append(target.Symptoms, s.Identity)
+		target.Symptoms = append(target.Symptoms, p.loosened(s, source))
+		if s.Values != "" { // with the very values it may be at another line
+			withValues := finding.Identity{Kind: s.Kind, Message: s.Values, Verbatim: true, At: s.At, MayHaveMoved: true}
+			target.Symptoms = append(target.Symptoms, withValues)
+		}
 	}
 	if len(target.Symptoms) == 0 {
 		target.Symptoms = []finding.Identity{{}}

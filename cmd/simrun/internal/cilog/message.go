@@ -65,6 +65,6 @@ func (p *reader) endMessage() {
 	isOfTestify := p.assertion != nil && p.assertion.failure != nil
 	if m != nil && m.awaitsText && !isOfTestify {
 		symptom := finding.Identity{Kind: finding.AnAssertion, Message: strings.Join(m.words, " "), At: m.at}
-		p.record(p.current.test).add(Symptom{Identity: symptom, Generic: true})
+		p.record(p.current.test).add(Symptom{Identity: symptom, Generic: true, Values: clipped(symptom.Message)})
 	}
 }

@@ -3,9 +3,13 @@ package cilog
 // A small log for each way in which one can be misread.
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 )
 
 const bystanderLog = `==================
@@ -131,6 +135,25 @@ func TestALogGivesItsSpecAndItsOrder(t *testing.T) {
 		failures, err := Read(strings.NewReader("-test.shuffle 42\n" + log))
 		if err != nil || len(failures) != 1 || failures[0].Spec != "counts its jobs" || failures[0].Shuffle != 42 {
 			t.Errorf("%+v, %v", failures, err)
+		}
+	}
+}
+
+func TestAGenericMessageHasMovedOnlyIfItsValuesAreTheSame(t *testing.T) {
+	failures, err := Read(strings.NewReader(testifyLog))
+	if err != nil {
+		t.Fatal(err)
+	}
+	folder := t.TempDir()
+	source := "func TestPool(" + strings.Repeat("\nassert.Equal(t, 3, n)", 100)
+	if err := os.WriteFile(filepath.Join(folder, "pool_test.go"), []byte(source), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	located, err := Locate(failures[0], []Package{{Dir: folder, TestGoFiles: []string{"pool_test.go"}}}, false)
+	for actual, want := range map[string]finding.Match{"2": finding.Moved, "0": finding.NoMatch} {
+		v := finding.Violation{Site: "pool_test.go:80", What: "Error: Not equal: \n\texpected: 3\n\tactual  : " + actual}
+		if got := located.Target.Match(v); err != nil || got != want {
+			t.Errorf("actual %s: got %v, want %v: %v", actual, got, want, err)
 		}
 	}
 }

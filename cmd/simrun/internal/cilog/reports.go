@@ -3,6 +3,7 @@ package cilog
 // The reports with stacks: panics, timeouts, data races, and goleak's leaks after all tests.
 
 import (
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -30,6 +31,8 @@ type report struct {
 	ranFor time.Duration
 	// onStack has the tests that the stacks name.
 	onStack []string
+	// packages has the import paths of the functions in the stacks.
+	packages []string
 	// isDoubtful says that other words come before it in its line.
 	isDoubtful bool
 	// isBlamed says that package testing has blamed one of those tests for the race.
@@ -138,10 +141,20 @@ func (r *report) addFrame(at finding.Lines) {
 	if len(r.sites) < r.wanted && (!isStandard(r.function) || strings.HasSuffix(at.File, "_test.go")) {
 		r.sites = append(r.sites, at)
 	}
+	if name := packageOf(r.function); !slices.Contains(r.packages, name) && len(r.packages) < maxSymptoms {
+		r.packages = append(r.packages, name)
+	}
 	r.waitsForTurn = r.waitsForTurn || r.function == "testing.(*T).Parallel"
 	if m := testFrame.FindStringSubmatch(r.function); m != nil && m[1] != "TestMain" && !r.waitsForTurn && len(r.onStack) < maxSymptoms {
 		r.onStack = append(r.onStack, m[1])
 	}
+}
+
+// packageOf returns the import path of a function, or of the package that it tests.
+func packageOf(function string) string {
+	folder, name := path.Split(function)
+	name, _, _ = strings.Cut(name, ".")
+	return folder + strings.TrimSuffix(name, "_test")
 }
 
 // isStandard reports whether a function is of the standard library, whose paths have no dot.
@@ -218,6 +231,7 @@ func (p *reader) blame(r *report) *Failure {
 }
 
 func (r *report) addTo(f *Failure) {
+	f.OnStack = r.packages
 	sites := r.sites
 	if len(sites) == 0 {
 		sites = []finding.Lines{{}}

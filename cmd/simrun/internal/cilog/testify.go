@@ -3,6 +3,7 @@ package cilog
 // The messages of testify.
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,7 +20,9 @@ type assertion struct {
 	column   int
 	// awaitsCause says that the next line has the error which the headline announces.
 	awaitsCause bool
-	failure     *Failure
+	// inError says that the next lines have the values of the part "Error".
+	inError bool
+	failure *Failure
 }
 
 var (
@@ -40,7 +43,13 @@ func (p *reader) assertionLine(line string) bool {
 			a.refine(a.headline + " " + strings.TrimSpace(line[a.column:]))
 			return true
 		}
+		if a != nil && a.inError && len(line) > a.column {
+			a.addValues(line[a.column:])
+		}
 		return false
+	}
+	if a != nil {
+		a.inError = false
 	}
 	name, value := line[m[2]-1:m[3]-1], strings.TrimSpace(line[m[4]-1:])
 	switch {
@@ -55,12 +64,25 @@ func (p *reader) assertionLine(line string) bool {
 		a.column = m[4] - 1
 		a.awaitsCause = value == "Received unexpected error:"
 		a.failure = p.record(p.current.test)
+		a.inError = !slices.ContainsFunc(a.failure.Symptoms, func(s Symptom) bool { return s.At == a.at }) // as in a loop
 		a.failure.add(Symptom{Identity: finding.Identity{Kind: finding.AnAssertion, Message: strings.TrimRight(value, ": "), At: a.at}, Generic: true})
 		p.suspect(a.failure) // the log may end before the test does
 	case name == "Test" && a.failure != nil && a.failure.Test == "":
 		a.failure.Test = clip.To(value, maxMessage)
 	}
 	return true
+}
+
+// addValues takes a further line of the part "Error".
+func (a *assertion) addValues(line string) {
+	i := slices.IndexFunc(a.failure.Symptoms, func(s Symptom) bool { return s.Generic && s.At == a.at })
+	if i < 0 {
+		return
+	}
+	s := &a.failure.Symptoms[i]
+	words := strings.Fields(cmp.Or(s.Values, a.headline) + " " + line)
+	s.Values = clipped(strings.Join(words, " "))
+	a.inError = len(strings.Join(words, " ")) <= maxMessage
 }
 
 // refine replaces the message of the assertion with one that is not generic.

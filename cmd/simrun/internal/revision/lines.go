@@ -98,41 +98,52 @@ type Moved struct {
 	// Rewritten says that the line has a statement which the other side lacks in that function.
 	// Places then has the statements that may stand for it.
 	Rewritten bool
+	// InChangedFile says that the line's file differs between the sides.
+	InChangedFile bool
 }
 
 // ToRevision follows a line of the working tree. A rewritten statement stays in its function, which
 // may have been renamed.
-func (r *Revision) ToRevision(at finding.Source) Moved {
+func (r *Revision) ToRevision(at finding.Source) Moved { return r.toRevision(at, isRenamed) }
+
+// ToRevisionOrHelper also lets a rewritten statement be extracted into a new function, or inlined.
+func (r *Revision) ToRevisionOrHelper(at finding.Source) Moved {
+	return r.toRevision(at, isExtractedOrInlined)
+}
+
+func (r *Revision) toRevision(at finding.Source, mayBecome rewriting) Moved {
 	name, ok := within(r.tree, realPath(at.Path))
 	if !ok {
 		return unmoved(at)
 	}
 	c := r.codeAround(filepath.Dir(name))
-	return follow(name, at, c.tree, c.revision, func(own, other function) bool {
-		return own == other || (c.revision.lacks(own) && c.tree.lacks(other))
-	})
+	return follow(name, at, c.tree, c.revision, mayBecome)
 }
 
-// ToTree follows a line of the revision. A rewritten statement may also have been extracted into a
-// new function, or inlined, since a failure is only gone if it is nowhere.
+// ToTree follows a line of the revision, as ToRevisionOrHelper does the other way.
 func (r *Revision) ToTree(at finding.Source) Moved {
 	name, ok := within(r.Root, realPath(at.Path))
 	if !ok {
 		return unmoved(at)
 	}
 	c := r.codeAround(filepath.Dir(name))
-	return follow(name, at, c.revision, c.tree, func(own, other function) bool {
-		return own == other || c.tree.lacks(own) || c.revision.lacks(other)
-	})
+	return follow(name, at, c.revision, c.tree, isExtractedOrInlined)
 }
+
+// rewriting reports whether a statement of one function may have been rewritten as one of another.
+// It is told for each of the two whether only its own side has it.
+type rewriting func(isOnlyHere, isOnlyThere bool) bool
+
+func isRenamed(isOnlyHere, isOnlyThere bool) bool { return isOnlyHere && isOnlyThere }
+
+func isExtractedOrInlined(isOnlyHere, isOnlyThere bool) bool { return isOnlyHere || isOnlyThere }
 
 func unmoved(at finding.Source) Moved { return Moved{Places: []finding.Lines{finding.LinesOf(at)}} }
 
 func (v *version) lacks(f function) bool { return v.texts[f] == "" }
 
-// follow takes the name of the line's file. mayBecome reports whether a statement of one function
-// may have been rewritten as one of another.
-func follow(name string, at finding.Source, own, other *version, mayBecome func(own, other function) bool) Moved {
+// follow takes the name of the line's file.
+func follow(name string, at finding.Source, own, other *version, mayBecome rewriting) Moved {
 	file, differs := own.files[name]
 	if !differs {
 		return unmoved(at)
@@ -141,7 +152,7 @@ func follow(name string, at finding.Source, own, other *version, mayBecome func(
 	if len(onLine) == 0 { // as after a //line directive
 		return Moved{Places: []finding.Lines{{File: at.File(), From: 1, To: math.MaxInt32}}}
 	}
-	var moved Moved
+	moved := Moved{InChangedFile: true}
 	for _, s := range onLine {
 		moved.Rewritten = moved.Rewritten || other.counts[s.key()] == 0
 	}
@@ -151,7 +162,8 @@ func follow(name string, at finding.Source, own, other *version, mayBecome func(
 				return true
 			}
 			areUnpaired := own.counts[s.key()] > other.counts[s.key()] && other.counts[candidate.key()] > own.counts[candidate.key()]
-			return areUnpaired && (s.text == candidate.text || mayBecome(s.function, candidate.function))
+			isRewritten := s.function == candidate.function || mayBecome(other.lacks(s.function), own.lacks(candidate.function))
+			return areUnpaired && (s.text == candidate.text || isRewritten)
 		}
 		if slices.ContainsFunc(onLine, standsFor) {
 			moved.add(finding.Lines{File: filepath.Base(candidate.file), From: candidate.from, To: candidate.to})

@@ -8,6 +8,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 )
 
+func describe(m Moved) string { return fmt.Sprintf("{%v %v}", m.Places, m.Rewritten) }
+
 func TestALineIsFollowedByItsFunctionAndItsStatement(t *testing.T) {
 	const before = "package store\n\nfunc A() {\n\tuse(1, 2)\n\tuse(3)\n}\n\nfunc B() {\n\tuse(4)\n}\n"
 	const b = "func B() { use(4) }\n"
@@ -35,7 +37,7 @@ func TestALineIsFollowedByItsFunctionAndItsStatement(t *testing.T) {
 			c.changed.write(t)
 			r := openHead(t)
 			moved := r.ToRevision(finding.Source{Path: filepath.Join(r.tree, "store", c.file), Line: c.line})
-			if got := fmt.Sprint(moved); got != c.want {
+			if got := describe(moved); got != c.want {
 				t.Errorf("got %s, want %s", got, c.want)
 			}
 		})
@@ -53,7 +55,7 @@ func TestOnlyAFunctionWithOtherStatementsHasChanged(t *testing.T) {
 		filepath.Join(r.Root, "store/store.go"): "{[{store.go 3 3}] false}",
 		"/a/dependency/store.go":                "{[{store.go 7 7}] false}",
 	} {
-		if got := fmt.Sprint(r.ToTree(finding.Source{Path: path, Line: 7})); got != want {
+		if got := describe(r.ToTree(finding.Source{Path: path, Line: 7})); got != want {
 			t.Errorf("%s: got %s, want %s", path, got, want)
 		}
 	}

@@ -65,6 +65,7 @@ func (c *Config) auxiliary(budget time.Duration) *Config {
 	other.Shard = Shard{}
 	other.Changed = nil
 	other.NotesVariants = false
+	other.runsInOrder = false
 	other.FailFast = false
 	return &other
 }
@@ -110,6 +111,9 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 		o, err := s.conclude(ctx)
 		const text = "the revision does not show the failure either, in %s, so nothing says that it is fixed"
 		return o, cmp.Or(err, fmt.Errorf(text, page.Plural(old.runs(), "run")))
+	}
+	if after == nil {
+		s.Answer.closest = s.findClosest(ctx)
 	}
 	shown := cmp.Or(before, after)
 	comparison := compared(before, old.testsOf(shown), after, s.testsOf(shown))

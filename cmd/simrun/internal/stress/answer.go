@@ -147,7 +147,7 @@ func (o *Outcome) missText() string {
 	closest, stock := o.Answer.closest, o.Answer.Stock
 	switch {
 	case closest != nil:
-		text += ", but the test has failed in another way: " + closest.Reason() + "\n" + indented(closest.Text+closest.footer())
+		text += ", but the test has failed in another way: " + closest.storyText()
 	case stock != nil && stock.Others > 0:
 		text += ", but the test has failed in another way in the stock go test\n"
 	default:
@@ -155,6 +155,9 @@ func (o *Outcome) missText() string {
 	}
 	return text + stock.missText()
 }
+
+// storyText describes a failure that is not among the results.
+func (f *Finding) storyText() string { return f.Reason() + "\n" + indented(f.Text+f.footer()) }
 
 // findClosest searches again for the failure that is most like the target, among those that the
 // search has met without a pause. It returns nil if there is none.

@@ -19,6 +19,7 @@ import (
 const (
 	buildName    = "[build]"
 	togetherName = "[together]"
+	inOrderName  = "[in order]"
 	shuffledName = "[shuffled]"
 )
 
@@ -147,9 +148,7 @@ func (s *session) addGroups() {
 		return
 	}
 	for _, p := range s.Outcome.Packages {
-		passing := slices.DeleteFunc(slices.Clone(p.Tests), func(t *Test) bool {
-			return t.Status != core.Searched || len(t.unsettled) > 0 || len(t.Subtests) > 0 || strings.Contains(t.Name, "/")
-		})
+		passing := slices.DeleteFunc(slices.Clone(p.Tests), func(t *Test) bool { return !t.mayJoinAGroup() })
 		parallel := slices.DeleteFunc(slices.Clone(passing), func(t *Test) bool { return !t.Parallel })
 		if len(parallel) > 1 {
 			p.Tests = append(p.Tests, groupOf(togetherName, parallel))
@@ -160,6 +159,20 @@ func (s *session) addGroups() {
 			p.Tests = append(p.Tests, shuffled)
 		}
 	}
+}
+
+// addInOrder adds the passing tests of a package as one, for a single run as go test makes it. A
+// change may leave state behind that breaks a later test.
+func (p *Package) addInOrder() {
+	passing := slices.DeleteFunc(slices.Clone(p.Tests), func(t *Test) bool { return !t.mayJoinAGroup() || t.Fails() })
+	if len(passing) > 1 {
+		p.Tests = append(p.Tests, groupOf(inOrderName, passing))
+	}
+}
+
+func (t *Test) mayJoinAGroup() bool {
+	isWhole := len(t.Subtests) == 0 && !strings.Contains(t.Name, "/") && t.Members == nil
+	return t.Status == core.Searched && len(t.unsettled) == 0 && isWhole
 }
 
 // groupOf returns some tests of one package as one.

@@ -100,6 +100,10 @@ func (s *session) list(ctx context.Context, p *Package) ([]string, error) {
 	return names, nil
 }
 
+// leastRaceRounds includes a round with random switches. If goroutines only take turns, each lock
+// orders all their work, which hides a race such as one under a read lock.
+const leastRaceRounds = 2
+
 // request describes a slice to its binary.
 func (s *session) request(job slice) core.Request {
 	t := job.test
@@ -116,6 +120,10 @@ func (s *session) request(job slice) core.Request {
 		Command:      s.command(t, job.race),
 		Pattern:      s.selecting(t),
 		Pages:        s.Report != "" || s.Shard.Of > 0,
+	}
+	r.Once = t.Name == inOrderName && t.aim == nil
+	if job.race && t.reachesChange {
+		r.LeastRounds = leastRaceRounds
 	}
 	r.Args = slices.Concat(s.Args, t.args)
 	r.Keep = s.Keep && t.Package.Own // a dependency's folder is not the user's to change

@@ -183,6 +183,9 @@ func (o *Outcome) comparisonText() string {
 	case len(sorted) == 0 && o.Broken() == nil:
 		text.WriteString("nothing to compare with " + o.Revision + ": no failure was found\n")
 	}
+	if o.Answer != nil && o.Answer.closest != nil {
+		text.WriteString("the working tree has failed in another way: " + o.Answer.closest.storyText())
+	}
 	text.WriteString(o.Answer.othersText())
 	return text.String()
 }

@@ -46,15 +46,28 @@ func (pr *pullRequest) compareWithRevision(ctx context.Context, findings []*Find
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
-	for _, a := range possible {
-		if before := a.match(); before != nil {
-			pr.onBothSides = append(pr.onBothSides, before)
-		}
+	for _, f := range findings {
+		pr.claim(f, aims[f])
 	}
 	for _, f := range findings {
 		pr.judge(f, aims[f])
 	}
 	return nil
+}
+
+// claim records the failure at the revision that stands for one of the working tree. A row with
+// another number stands for only one, so a second finding loses its match.
+func (pr *pullRequest) claim(f *Finding, a *aim) {
+	before := a.match()
+	if before == nil {
+		return
+	}
+	isSame := func(other *Finding) bool { return other.Violation.Variant() == before.Violation.Variant() }
+	if before.Violation.Test != f.Violation.Test && slices.ContainsFunc(pr.onBothSides, isSame) {
+		a.searched.Findings = nil
+		return
+	}
+	pr.onBothSides = append(pr.onBothSides, before)
 }
 
 // judge takes a failure of the working tree, and the search for it at the revision.

@@ -78,6 +78,7 @@ func (c *Config) searchChange(ctx context.Context, listener Listener, rev *revis
 	tree.Packages = change.Packages
 	tree.Changed = change.Functions
 	tree.NotesVariants = true
+	tree.runsInOrder = true
 	tree.Budget = 2 * third
 	if c.Run != "" {
 		tree.Budget = third

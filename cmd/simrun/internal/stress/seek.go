@@ -48,20 +48,50 @@ func aimAtRevision(f *Finding, rev *revision.Revision) *aim {
 	a := aimAt(f)
 	v := f.Violation
 	symptom := finding.Identity{Kind: v.Kind(), Test: v.Test, Message: v.Gist()}
-	a.target.Symptoms = atEachPlace(symptom, follow(f, rev.ToRevision))
+	origin := v.Origin()
+	if origin.Line == 0 {
+		a.target.Symptoms = atEachPlace(symptom, follow(f, rev.ToRevision))
+		return a
+	}
+	// Rows that have only a number get another one if the test's file adds or moves a row.
+	call := rev.ToRevision(origin)
+	if strings.Contains(v.Test, "/") && call.InChangedFile {
+		symptom.MayBeRenumbered = true
+		a.target.Except = f.otherFailingRows()
+	}
+	// It is the test's call that must stay in its function. A helper behind it may be new.
+	site := follow(f, rev.ToRevisionOrHelper)
+	for _, place := range call.Places {
+		symptom.Via = place
+		a.target.Symptoms = append(a.target.Symptoms, atEachPlace(symptom, site)...)
+	}
 	return a
+}
+
+// otherFailingRows names the other subtests that fail at the line of a finding.
+func (f *Finding) otherFailingRows() []string {
+	var names []string
+	for _, t := range f.Test.Package.Tests {
+		for _, variant := range t.plain.state.Variants {
+			if row := variant.Violation; row.SameFinding(f.Violation) && row.Test != f.Violation.Test {
+				names = append(names, row.Test)
+			}
+		}
+	}
+	return names
 }
 
 // aimAtTree accepts all that the failure may have become. If its statement was rewritten, that is
 // any failure at the new statements. If the statement is gone, only the message can tell.
 func aimAtTree(f *Finding, rev *revision.Revision) *aim {
 	a := aimAt(f)
-	symptom := finding.Identity{Kind: f.Violation.Kind(), Message: f.Violation.Gist()}
+	opening := f.Violation
+	opening.What, _, _ = strings.Cut(opening.What, "\n") // it is no fix if only the details change
+	symptom := finding.Identity{Kind: opening.Kind(), Message: opening.Gist()}
 	moved := slices.DeleteFunc(follow(f, rev.ToTree), func(m revision.Moved) bool { return len(m.Places) == 0 })
 	a.target.Symptoms = atEachPlace(symptom, moved)
 	if slices.ContainsFunc(moved, func(m revision.Moved) bool { return m.Rewritten }) {
-		symptom.Message = ""
-		a.target.Symptoms = append(a.target.Symptoms, atEachPlace(symptom, moved)...)
+		a.target.Symptoms = append(a.target.Symptoms, atEachPlace(finding.Identity{}, moved)...)
 	}
 	return a
 }

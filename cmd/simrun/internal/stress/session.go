@@ -122,6 +122,9 @@ func (s *session) runStages(ctx, outer context.Context) error {
 	if err := s.checkSelection(); err != nil || s.Replay {
 		return err
 	}
+	if err := s.runInOrder(ctx, outer); err != nil {
+		return err
+	}
 	s.locked(s.addGroups)
 	plainShare := s.plainShare()
 	s.locked(s.budget.start)
@@ -134,6 +137,20 @@ func (s *session) runStages(ctx, outer context.Context) error {
 		return err
 	}
 	return s.searchForRaces(ctx, outer)
+}
+
+// runInOrder gives the tests of each package a run in one process, on top of the budget.
+func (s *session) runInOrder(ctx, outer context.Context) error {
+	if !s.runsInOrder {
+		return nil
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	cores := make(chan struct{}, s.budget.cores)
+	for _, p := range s.Outcome.Packages {
+		s.locked(p.addInOrder)
+		group.Go(func() error { return s.firstLookAt(ctx, outer, p, cores) })
+	}
+	return group.Wait()
 }
 
 // plainShare is the part of the budget for the search without the race detector.
@@ -234,6 +251,9 @@ func (s *session) firstSlice(ctx, outer context.Context, t *Test) error {
 		job.patience = s.Budget * time.Duration(s.budget.cores) / time.Duration(3*packages*tests)
 		if t.aim != nil { // a failure would count as new if its run were abandoned on this side
 			job.patience = max(job.patience, t.aim.of.Took)
+		}
+		if t.Name == inOrderName {
+			job.patience = max(job.patience, s.Budget/2)
 		}
 		if packages*tests == 1 {
 			job.cores = s.budget.cores
@@ -356,7 +376,7 @@ func (s *session) searchForRaces(ctx, outer context.Context) error {
 // mayHaveARace reports whether the race detector could add to the test's result.
 func (t *Test) mayHaveARace() bool {
 	isSearched := t.Status == core.Searched || t.inPart
-	return t.hasRacePlan || (isSearched && t.Concurrent && len(t.Subtests) == 0 && t.Shuffle == 0)
+	return t.hasRacePlan || (isSearched && t.Concurrent && len(t.Subtests) == 0 && t.Shuffle == 0 && t.Name != inOrderName)
 }
 
 func (s *session) hasFindings() bool {

@@ -54,6 +54,8 @@ type Config struct {
 	mayBeEmpty bool
 	// triesStockFirst repeats the test with the stock toolchain while the simulation is built.
 	triesStockFirst bool
+	// runsInOrder also runs the tests of each package once in one process.
+	runsInOrder bool
 	// aims, if set, replaces the tests that Run selects.
 	aims []*aim
 	// hints are plans that each test tries first.

@@ -23,7 +23,8 @@ const clearlySlower = 2
 // mayBeBroken reports whether a test fails or does not end in simulation, and is not known to need
 // something that the simulation lacks.
 func (t *Test) mayBeBroken() bool {
-	return t.Class() == core.NotSimulated && !t.inPart && (t.unfinished || t.Doubtful != nil)
+	isUnfinished := t.unfinished && t.Members == nil // a group is slow by its size
+	return t.Class() == core.NotSimulated && !t.inPart && (isUnfinished || t.Doubtful != nil)
 }
 
 // judgeUnsearched gives each such test one simulated run at the revision. If that has no verdict
