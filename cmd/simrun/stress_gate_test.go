@@ -226,3 +226,37 @@ func TestFinds(t *testing.T) { check(t, left == 0) }
 	wantParts(t, out, "new: m TestCalls", "unchanged: m TestCalls", "unchanged: m TestExtracted", "unchanged: m TestRows", "new: m [in order]: TestFinds: ")
 	wantNone(t, out, "new: m TestExtracted", "new: m TestRows")
 }
+
+func TestTheGateFindsARaceUnderAReadLockWhateverItsBudgetIs(t *testing.T) {
+	if !*allCases {
+		t.Skip("with -all it builds the standard library with -race")
+	}
+	const code = `package m
+
+import "sync"
+
+var (
+	mutex        sync.RWMutex
+	reads, value int
+)
+
+func Set() { mutex.Lock(); value++; mutex.Unlock() }
+
+func Get() { mutex.Lock(); reads++; mutex.Unlock() }
+`
+	const test = `package m
+
+import ("sync"; "testing")
+
+func TestMany(t *testing.T) {
+	var g sync.WaitGroup
+	for range 20 {
+		g.Go(func() { for range 50 { Set(); Get(); Set() } })
+	}
+	g.Wait()
+}
+`
+	inRepositoryOf(t, tree{"m.go": code, "m_test.go": test})
+	editFile(t, "m.go", "mutex.Lock(); reads++; mutex.Unlock()", "mutex.RLock(); reads++; mutex.RUnlock()")
+	wantParts(t, stressOutputOf(t, exitViolated, "--no-race=false", "--against=HEAD", "--no-real-runs", "--budget=1ms"), "new: m TestMany")
+}

@@ -211,6 +211,8 @@ func (s *Search) rounds() error {
 func (s *Search) isComplete() bool {
 	state := &s.State
 	switch {
+	case state.Rounds < s.LeastRounds:
+		return false // an abandoned run has not shown what varies
 	case s.hasOneRun(), s.Once:
 		return true
 	case s.Target != nil:

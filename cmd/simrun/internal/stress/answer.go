@@ -44,8 +44,8 @@ func (c *Config) reproduce(ctx context.Context, listener Listener) (*Outcome, er
 	if s.answer() == nil && !s.Answer.Stock.Failed() {
 		s.Answer.closest = s.findClosest(ctx)
 	}
+	listener.Tell(s.answerText()) // its confirmation may take long
 	o, err := s.conclude(ctx)
-	listener.Tell(o.answerText())
 	o.tellResults(listener)
 	return o, err
 }
