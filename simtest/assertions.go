@@ -107,18 +107,23 @@ func (w *World) assertionFailed(call hooks.SimTestCall) {
 	}
 }
 
+// printed returns the output of the run so far.
+func (w *World) printed() string {
+	var output strings.Builder
+	for _, written := range w.core.Journal().Output {
+		output.WriteString(written.Text)
+	}
+	return output.String()
+}
+
 // failedSpecs returns a violation for each spec that Ginkgo has reported before it has failed its
 // suite without a message. For any other assertion it returns only that.
 func (w *World) failedSpecs(suite finding.Violation) []finding.Violation {
 	if !suite.Bare || !w.ofTest {
 		return []finding.Violation{suite}
 	}
-	var output strings.Builder
-	for _, written := range w.core.Journal().Output {
-		output.WriteString(written.Text)
-	}
 	var specs []finding.Violation
-	for _, failure := range ginkgo.Read(output.String()) {
+	for _, failure := range ginkgo.Read(w.printed()) {
 		v := suite
 		v.At = finding.Source{Path: failure.Path, Line: failure.Line, InTest: true}
 		v.Site = v.At.String()

@@ -22,6 +22,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/text/ginkgo"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
@@ -175,6 +176,10 @@ func (s subject) WithTests(names []string) finding.Subject {
 	return s.with(variant)
 }
 
+func (o *ordinaryTest) focusesOnSpecs() bool {
+	return slices.ContainsFunc(o.setting.Args, func(arg string) bool { return strings.HasPrefix(arg, ginkgo.FocusFlag) })
+}
+
 // order returns the value of -test.shuffle for a run, or zero.
 func (o *ordinaryTest) order(seed uint64) int64 {
 	if o.shuffle == stress.AnyOrder {
@@ -263,6 +268,10 @@ func (o *ordinaryTest) build(w *World) {
 		}
 		run.Skipping = func(name string) { o.facts.skippedNames.Store(name, true) }
 		run.Ended = func(end hooks.SimTestEnd) {
+			if o.focusesOnSpecs() && ginkgo.RanNoSpec(w.printed()) {
+				end.Skipped = true
+				end.Log = "it runs no spec"
+			}
 			o.facts.add(end)
 			w.testEnded = true
 		}

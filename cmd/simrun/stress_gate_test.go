@@ -52,7 +52,7 @@ func wantNone(t *testing.T, out string, parts ...string) {
 
 const tableTests = `package m
 
-import "testing"
+import ("path/filepath"; "testing")
 
 func TestRows(t *testing.T) {
 	for _, name := range []string{"1", "2"} {
@@ -72,7 +72,10 @@ func TestMessages(t *testing.T) {
 	}
 }
 
-func TestStillOld(t *testing.T) { t.Error("as ever") }
+func TestStillOld(t *testing.T) {
+	name, _ := filepath.Abs("input")
+	t.Run(name, func(t *testing.T) { t.Error("as ever") })
+}
 `
 
 func TestAnOldFailureExcusesNoOtherSubtestOrMessageOfItsLine(t *testing.T) {
@@ -208,6 +211,10 @@ func TestRows(t *testing.T) {
 	}
 }
 
+func TestWords(t *testing.T) {
+	t.Run("a jbo", func(t *testing.T) { t.Error("not finsihed") })
+}
+
 var left int
 
 func TestLeaves(t *testing.T) {
@@ -219,11 +226,13 @@ func TestLeaves(t *testing.T) {
 func TestFinds(t *testing.T) { check(t, left == 0) }
 `
 	inRepositoryOf(t, tree{"m_test.go": before, "m.go": "package m; var isIntact = true"})
-	after := strings.NewReplacer(`t.Errorf("got %d", 1)`, "report(t, 1)", "{false, true}", "{true, false}").Replace(before)
+	after := strings.NewReplacer(`t.Errorf("got %d", 1)`, "report(t, 1)", "{false, true}", "{true, false}",
+		"jbo", "job", "finsihed", "finished").Replace(before)
 	after += "\nfunc report(tb testing.TB, n int) {\n\ttb.Errorf(\"got %d\", n)\n}\n"
 	tree{"m_test.go": after, "m.go": "package m; var isIntact = false"}.write(t)
 	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=1ms")
-	wantParts(t, out, "new: m TestCalls", "unchanged: m TestCalls", "unchanged: m TestExtracted", "unchanged: m TestRows", "new: m [in order]: TestFinds: ")
+	wantParts(t, out, "new: m TestCalls", "unchanged: m TestCalls", "unchanged: m TestExtracted", "unchanged: m TestRows", "unchanged: m TestWords",
+		"new: m [in order]: TestFinds: ")
 	wantNone(t, out, "new: m TestExtracted", "new: m TestRows")
 }
 

@@ -39,6 +39,11 @@ func TestARealFailureIsPrintedBeforeTheSearchAndNoneIsHidden(t *testing.T) {
 	out := stressOutputOf(t, exitViolated, "--failure=it is broken", "-run=TestOnlyForReal")
 	wantInOrder(t, out, "reproduced by the stock go test in 1 run; searching for its story", "aimed_test.go:87", "not simulated")
 
+	t.Setenv("DATABASE", "postgres://app:hunter2secret@db.invalid/x")
+	out = stressOutputOf(t, exitViolated, "--failure=it is broken", "-run=TestOnlyForReal", "--report=out")
+	wantParts(t, readFile(t, "out/results.json"), "db.invalid")
+	wantNone(t, out+readFile(t, "out/results.json"), "hunter2secret")
+
 	out = stressOutputOf(t, exitHolds, "--failure=it is lost", "-run=TestOnlyForReal", "--budget=1s")
 	wantInOrder(t, out, "but the test has failed in another way in the stock go test", "The first printed:", "aimed_test.go:87")
 }
@@ -66,4 +71,33 @@ func TestAStoryBetweenTwoLinesOfALibraryNamesTheUsersLine(t *testing.T) {
 	} {
 		wantParts(t, stressOutputOf(t, exitViolated, "--failure=is not done", "--no-real-runs", "-run", test, "./slots"), want)
 	}
+}
+
+func TestAFailureOfALogIsNotGoneWithItsSubtestNorByALongerDelay(t *testing.T) {
+	const tests = `package m
+
+import ("testing"; "time")
+
+func TestRows(t *testing.T) {
+	for _, name := range []string{"good", "bad"} {
+		t.Run(name, func(t *testing.T) { if name == "bad" { t.Error("it is bad") } })
+	}
+}
+
+func TestNotEarly(t *testing.T) {
+	fired := make(chan int, 1)
+	time.AfterFunc(20*time.Millisecond, func() { fired <- 1 })
+	select {
+	case <-fired:
+		t.Error("too early")
+	case <-time.After(10 * time.Millisecond):
+	}
+}
+`
+	inRepositoryOf(t, tree{"m_test.go": tests, "ci.log": "--- FAIL: TestRows/bad (0.00s)\n    m_test.go:7: it is bad\n"})
+	editFile(t, "m_test.go", `"good", "bad"`, `"good"`)
+	editFile(t, "m_test.go", "20*time", "300*time")
+	wantParts(t, stressOutputOf(t, exitUsage, "--from=ci.log", "--against=HEAD", "-run=TestRows"), "not compared: ", "is missing or skipped")
+	out := stressOutputOf(t, exitViolated, "--failure=too early", "--against=HEAD", "-run=TestNotEarly", "--no-real-runs")
+	wantParts(t, out, "margin widened")
 }

@@ -4,6 +4,7 @@ package finding
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
@@ -38,11 +39,15 @@ func neededChoices(f *Failure) []simos.Choice {
 	return needed
 }
 
-// PassesWithOtherCase reports whether a failure is avoided if a select of a test file takes another
-// case that is ready.
-func PassesWithOtherCase(f *Failure) bool {
+// LosesToOwnTimeout reports whether a select of a test has taken the timer that it has set itself,
+// although a case was ready with which the test passes.
+func LosesToOwnTimeout(f *Failure) bool {
 	const maxSelects = 2 // the last ones, which are nearest to the failure
-	selects := slices.DeleteFunc(choicesOf(f), func(c simos.Choice) bool { return c.Kind != hooks.SimSelectCase || !isOfTestFile(c.Source) })
+	timer := f.Violation.Expired
+	if !isInCaseAt(timer.Source, slices.Concat(f.Violation.Lines(), f.Violation.Callers())) {
+		return false
+	}
+	selects := slices.DeleteFunc(choicesOf(f), func(c simos.Choice) bool { return c.Kind != hooks.SimSelectCase || c.Path != timer.Path })
 	for salt := uint64(1); salt <= saltsPerChoice; salt++ {
 		for _, choice := range selects[max(0, len(selects)-maxSelects):] {
 			if passesWith(f, choice, salt) {
@@ -51,6 +56,24 @@ func PassesWithOtherCase(f *Failure) bool {
 		}
 	}
 	return false
+}
+
+// isInCaseAt reports whether a line begins a case of a select, and a stack has a line of that case.
+func isInCaseAt(head Source, stack []Source) bool {
+	beginsCase := func(number int) bool {
+		text := sourceText(Source{Path: head.Path, Line: number})
+		return strings.HasPrefix(text, "case ") || strings.HasPrefix(text, "default:")
+	}
+	i := slices.IndexFunc(stack, func(line Source) bool { return line.Function == head.Function && line.Line >= head.Line })
+	if i < 0 || !beginsCase(head.Line) {
+		return false
+	}
+	for number := head.Line + 1; number <= stack[i].Line; number++ {
+		if beginsCase(number) {
+			return false
+		}
+	}
+	return true
 }
 
 // choicesOf lists the choices of a failure's run. The exact time counts only if it may have seeded

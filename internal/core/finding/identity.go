@@ -207,7 +207,7 @@ func (id Identity) matchLines(v Violation) Match {
 		return InStack
 	}
 	// A log has the same message, and may have been read at any line that this names.
-	named := LinesIn(v.What)
+	named := LinesIn(v.What + "\n" + v.Formerly)
 	inFile := func(line Source) bool { return line.File() == id.At.File }
 	switch {
 	case slices.ContainsFunc(named, id.At.Contain):

@@ -92,7 +92,7 @@ func isCloseCall(f *finding.Failure) bool {
 		Failing: func(string) { failing = append(failing, hooks.Runtime.Switches.Self().Lineage) },
 	})
 	isOther := func(goroutine uint64) bool { return goroutine != failing[0] }
-	return len(failing) > 0 && !slices.ContainsFunc(paused, isOther) && finding.PassesWithOtherCase(f)
+	return len(failing) > 0 && !slices.ContainsFunc(paused, isOther) && finding.LosesToOwnTimeout(f)
 }
 
 func closeCallText(f *finding.Failure) string {

@@ -14,7 +14,8 @@ import (
 // its other messages, so a target has a symptom for each, and a failure may match any of them.
 type Target struct {
 	Symptoms []finding.Identity
-	// Test, if set, is a top-level test. An assertion of another test does not match.
+	// Test, if set, is the full name of the test or subtest that has failed. A failure of
+	// another top-level test does not match, and one of another subtest only with the same message.
 	Test string
 	// Except names subtests whose failures do not match.
 	Except []string
@@ -25,12 +26,20 @@ func (t *Target) Match(v finding.Violation) finding.Match {
 	if t == nil {
 		return finding.Exact
 	}
-	if t.isOfOtherTest(v) || slices.Contains(t.Except, v.Test) {
+	if slices.Contains(t.Except, v.Test) {
 		return finding.NoMatch
 	}
 	best := finding.NoMatch
 	for _, symptom := range t.Symptoms {
 		best = max(best, symptom.Match(v))
+	}
+	// A goroutine that an earlier test has left can end the process during a later one.
+	endsProcess := v.Kind() == finding.APanic && best == finding.Exact
+	if t.isOfOtherTest(v) && !endsProcess {
+		return finding.NoMatch
+	}
+	if best == finding.Reworded && t.Test != "" && v.Test != "" && !strings.HasPrefix(v.Test+"/", t.Test+"/") {
+		return finding.NoMatch
 	}
 	return best
 }
@@ -58,7 +67,7 @@ func (t *Target) Distance(v finding.Violation) int {
 
 func (t *Target) isOfOtherTest(v finding.Violation) bool {
 	top, _, _ := strings.Cut(v.Test, "/")
-	return v.Assertion && t.Test != "" && top != "" && top != t.Test
+	return t.Test != "" && top != "" && !strings.HasPrefix(t.Test+"/", top+"/")
 }
 
 // NeedsRaceDetector reports whether the target names a data race.
@@ -79,41 +88,4 @@ func (t *Target) MayBeARace() bool {
 // MayBeAHang reports whether the target names a hang.
 func (t *Target) MayBeAHang() bool {
 	return slices.ContainsFunc(t.Symptoms, func(s finding.Identity) bool { return s.Kind == finding.AHang })
-}
-
-// MatchOutput returns how well the output of a real run that has failed shows the target. A log has
-// other messages too, so an assertion counts only if it is in a test file or is the last symptom,
-// and if it is not in the given output of a run that has passed.
-func (t *Target) MatchOutput(output, passing string) finding.Match {
-	best := finding.NoMatch
-	for i, s := range t.Symptoms {
-		isLikely := s.Kind != finding.AnAssertion || strings.HasSuffix(s.At.File, "_test.go") || i == len(t.Symptoms)-1
-		isLogged := s.Kind == finding.AnAssertion && matchOutput(passing, s) == finding.Exact
-		if isLikely && !isLogged {
-			best = max(best, matchOutput(output, s))
-		}
-	}
-	return best
-}
-
-// outputMarkers has what go test prints for each kind of failure but an assertion.
-var outputMarkers = map[finding.Kind]string{
-	finding.APanic: "goroutine ", finding.AHang: "panic: test timed out", finding.ARace: "WARNING: DATA RACE",
-}
-
-func matchOutput(output string, s finding.Identity) finding.Match {
-	lines := finding.LinesIn(output)
-	isAtLine := slices.ContainsFunc(lines, s.At.Contain)
-	isInFile := slices.ContainsFunc(lines, func(at finding.Source) bool { return at.File() == s.At.File })
-	hasMessage := s.MessageIsIn(output)
-	switch {
-	case !strings.Contains(output, outputMarkers[s.Kind]):
-	case hasMessage && (isAtLine || s.At.File == ""):
-		return finding.Exact
-	case hasMessage && isInFile && s.MayHaveMoved:
-		return finding.Moved
-	case isAtLine && s.MayBeReworded:
-		return finding.Reworded
-	}
-	return finding.NoMatch
 }

@@ -105,6 +105,7 @@ func merged(all []Failure, f Failure) []Failure {
 	for _, s := range f.Symptoms {
 		all[i].add(s)
 	}
+	all[i].Package = cmp.Or(all[i].Package, f.Package)
 	all[i].isDoubtful = all[i].isDoubtful && f.isDoubtful
 	return all
 }

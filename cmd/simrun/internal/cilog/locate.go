@@ -21,6 +21,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/text/ginkgo"
 )
 
 // Package is a package of the module.
@@ -103,10 +104,10 @@ func Locate(f Failure, packages []Package, areChosen bool) (Located, error) {
 	if f.IsSuite && len(candidates) == 1 && candidates[0].usesGinkgo() {
 		located.Test = cmp.Or(located.Test, candidates[0].suiteTest())
 		if f.Spec != "" && located.Test != "" {
-			located.Args = []string{"-ginkgo.focus=" + regexp.QuoteMeta(f.Spec)}
+			located.Args = []string{ginkgo.FocusFlag + regexp.QuoteMeta(f.Spec)}
 		}
 	}
-	located.Target.Test, _, _ = strings.Cut(f.Test, "/")
+	located.Target.Test = f.Test
 	return located, nil
 }
 

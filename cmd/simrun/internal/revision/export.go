@@ -18,6 +18,11 @@ func (r *Revision) mirrored(path string) string {
 	return filepath.Join(r.folder, "copy", strings.TrimPrefix(path, filepath.VolumeName(path)))
 }
 
+// InCopy replaces the root of the working tree in a text, as in the name of a subtest.
+func (r *Revision) InCopy(text string) string {
+	return strings.ReplaceAll(text, asBuilt(r.tree)+string(filepath.Separator), r.Root+string(filepath.Separator))
+}
+
 // export copies a commit of the repository or the submodule in a folder of the working tree.
 func (r *Revision) export(ctx context.Context, folder, commit string) error {
 	indexFolder, err := os.MkdirTemp(r.folder, "git")

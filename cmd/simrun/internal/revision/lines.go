@@ -22,6 +22,8 @@ type version struct {
 	// counts has the number of equal statements in a function, and texts all that a function has.
 	counts map[statementKey]int
 	texts  map[function]string
+	// shapes is texts without the contents of strings.
+	shapes map[function]string
 }
 
 type statementKey struct {
@@ -33,17 +35,20 @@ func (s statement) key() statementKey { return statementKey{s.function, s.text} 
 
 func parseVersion(root string, names []string) *version {
 	v := &version{files: map[string]sourceFile{}, counts: map[statementKey]int{}, texts: map[function]string{}}
+	v.shapes = map[function]string{}
 	for _, name := range names {
 		v.files[name] = parseFile(root, name)
 		v.statements = append(v.statements, v.files[name].statements...)
 	}
-	parts := map[function][]string{}
+	parts, shapes := map[function][]string{}, map[function][]string{}
 	for _, s := range v.statements {
 		v.counts[s.key()]++
 		parts[s.function] = append(parts[s.function], s.text)
+		shapes[s.function] = append(shapes[s.function], s.shape)
 	}
 	for f, texts := range parts {
 		v.texts[f] = strings.Join(texts, "\n")
+		v.shapes[f] = strings.Join(shapes[f], "\n")
 	}
 	return v
 }
@@ -98,6 +103,8 @@ type Moved struct {
 	// Rewritten says that the line has a statement which the other side lacks in that function.
 	// Places then has the statements that may stand for it.
 	Rewritten bool
+	// Reworded says that the line's function differs between the sides, but only in its strings.
+	Reworded bool
 	// InChangedFile says that the line's file differs between the sides.
 	InChangedFile bool
 }
@@ -142,6 +149,10 @@ func unmoved(at finding.Source) Moved { return Moved{Places: []finding.Lines{fin
 
 func (v *version) lacks(f function) bool { return v.texts[f] == "" }
 
+func (v *version) isReworded(f function, other *version) bool {
+	return v.texts[f] != other.texts[f] && v.shapes[f] == other.shapes[f]
+}
+
 // follow takes the name of the line's file.
 func follow(name string, at finding.Source, own, other *version, mayBecome rewriting) Moved {
 	file, differs := own.files[name]
@@ -154,7 +165,8 @@ func follow(name string, at finding.Source, own, other *version, mayBecome rewri
 	}
 	moved := Moved{InChangedFile: true}
 	for _, s := range onLine {
-		moved.Rewritten = moved.Rewritten || other.counts[s.key()] == 0
+		moved.Rewritten = moved.Rewritten || other.counts[s.key()] < own.counts[s.key()]
+		moved.Reworded = moved.Reworded || own.isReworded(s.function, other)
 	}
 	for _, candidate := range other.statements {
 		standsFor := func(s statement) bool {

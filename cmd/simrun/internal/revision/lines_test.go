@@ -28,6 +28,7 @@ func TestALineIsFollowedByItsFunctionAndItsStatement(t *testing.T) {
 		"an added one":   {files{"store/größe.go": "package store\nfunc A() {\nuse(0)\nuse(1, 2)\nuse(3)\n}\n" + b}, "größe.go", 3, "{[] true}"},
 		"a changed one":  {files{"store/größe.go": "package store\nfunc A() {\nuse(1, 9)\nuse(3)\n}\nfunc B() {}"}, "größe.go", 3, "{[{größe.go 4 4}] true}"},
 		"an extraction":  {files{"store/größe.go": "package store\nfunc A() { use(1, 2); c() }\nfunc c() {\nuse(3)\n}\n" + b}, "größe.go", 4, "{[{größe.go 5 5}] true}"},
+		"one of twins":   {files{"store/größe.go": "package store\nfunc A() {\nuse(3)\nuse(3)\n}\n" + b}, "größe.go", 3, "{[{größe.go 4 5}] true}"},
 		"a new function": {files{"store/größe.go": "package store\nfunc A() { use(1, 2); use(9) }\nfunc c() {\nuse(8)\n}\n" + b}, "größe.go", 4, "{[] true}"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -21,7 +21,8 @@ import (
 // compound one, or a closing brace, at which deferred calls run.
 type statement struct {
 	function function
-	text     string
+	// shape is text without the contents of strings.
+	text, shape string
 	// file is relative to the root of its side.
 	file     string
 	from, to int
@@ -109,6 +110,9 @@ func split(text []byte, firstLine int) []statement {
 			current.from = current.to
 		}
 		current.text += kind.String() + literal + " "
+		if kind != token.STRING {
+			current.shape += kind.String() + literal + " "
+		}
 		if kind == token.LBRACE {
 			end()
 		}

@@ -117,6 +117,10 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 	}
 	shown := cmp.Or(before, after)
 	comparison := compared(before, old.testsOf(shown), after, s.testsOf(shown))
+	if comparison.Change == Gone && old.runsFocus() && !s.runsFocus() {
+		comparison.Change = Unknown
+		comparison.After = Side{Why: "the subtest or spec of the log is missing or skipped"}
+	}
 	s.Comparisons = []Comparison{comparison}
 	o, err := s.conclude(ctx)
 	if comparison.Change == Unknown {

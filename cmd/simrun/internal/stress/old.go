@@ -56,7 +56,7 @@ func (pr *pullRequest) compareWithRevision(ctx context.Context, findings []*Find
 }
 
 // claim records the failure at the revision that stands for one of the working tree. A row with
-// another number stands for only one, so a second finding loses its match.
+// another name stands for only one, so a second finding loses its match.
 func (pr *pullRequest) claim(f *Finding, a *aim) {
 	before := a.match()
 	if before == nil {

@@ -47,20 +47,27 @@ func aimAt(f *Finding) *aim {
 func aimAtRevision(f *Finding, rev *revision.Revision) *aim {
 	a := aimAt(f)
 	v := f.Violation
-	symptom := finding.Identity{Kind: v.Kind(), Test: v.Test, Message: v.Gist()}
+	symptom := finding.Identity{Kind: v.Kind(), Test: rev.InCopy(v.Test), Message: v.Gist()}
 	origin := v.Origin()
 	if origin.Line == 0 {
 		a.target.Symptoms = atEachPlace(symptom, follow(f, rev.ToRevision))
 		return a
 	}
-	// Rows that have only a number get another one if the test's file adds or moves a row.
 	call := rev.ToRevision(origin)
+	// It is the test's call that must stay in its function. A helper behind it may be new.
+	site := follow(f, rev.ToRevisionOrHelper)
+	// A row gets another number if the test's file adds or moves one. It may also have been
+	// renamed.
 	if strings.Contains(v.Test, "/") && call.InChangedFile {
 		symptom.MayBeRenumbered = true
 		a.target.Except = f.otherFailingRows()
 	}
-	// It is the test's call that must stay in its function. A helper behind it may be new.
-	site := follow(f, rev.ToRevisionOrHelper)
+	if call.Reworded {
+		symptom.Test = ""
+	}
+	if slices.ContainsFunc(site, func(m revision.Moved) bool { return m.Rewritten && m.Reworded }) {
+		symptom.Message = ""
+	}
 	for _, place := range call.Places {
 		symptom.Via = place
 		a.target.Symptoms = append(a.target.Symptoms, atEachPlace(symptom, site)...)
@@ -91,7 +98,11 @@ func aimAtTree(f *Finding, rev *revision.Revision) *aim {
 	moved := slices.DeleteFunc(follow(f, rev.ToTree), func(m revision.Moved) bool { return len(m.Places) == 0 })
 	a.target.Symptoms = atEachPlace(symptom, moved)
 	if slices.ContainsFunc(moved, func(m revision.Moved) bool { return m.Rewritten }) {
-		a.target.Symptoms = append(a.target.Symptoms, atEachPlace(finding.Identity{}, moved)...)
+		var anyFailure finding.Identity
+		if f.Class == core.Timing {
+			anyFailure.Kind = symptom.Kind // a timeout in place of a watchdog's panic is a fix
+		}
+		a.target.Symptoms = append(a.target.Symptoms, atEachPlace(anyFailure, moved)...)
 	}
 	return a
 }

@@ -24,6 +24,9 @@ type StockRuns struct {
 	// Others counts the runs that have failed in another way, and OtherOutput is that of the first.
 	Others      int
 	OtherOutput string
+	// Unended is for how long a run had been blocked, far beyond its usual time, when it was cut
+	// off.
+	Unended time.Duration
 	// Skips says that a test or subtest has skipped itself.
 	Skips bool
 	// Output is that of the run which has failed in the given way. It is empty if none has.
@@ -42,7 +45,7 @@ type StockRuns struct {
 func (s *StockRuns) Failed() bool { return s != nil && s.Output != "" }
 
 func (s *StockRuns) failureText() string {
-	text := redact.Text(s.Output) + "\nreproduce " + s.Command
+	text := s.Output + "\nreproduce " + s.Command
 	if s.Reworded {
 		text = rewordedText + "\n" + text
 	}
@@ -58,9 +61,13 @@ func (s *StockRuns) missText() string {
 		return indented("the stock go test was not tried: " + s.Error)
 	case s.Others > 0:
 		const format = "of %s of the stock go test, %d failed in another way. The first printed:\n%s"
-		return indented(fmt.Sprintf(format, page.Plural(s.Runs, "run"), s.Others, indented(redact.Text(s.OtherOutput))))
+		return indented(fmt.Sprintf(format, page.Plural(s.Runs, "run"), s.Others, indented(s.OtherOutput)))
 	}
-	return indented(fmt.Sprintf("nor in %s of the stock go test", page.Plural(s.Runs, "run")))
+	text := fmt.Sprintf("nor in %s of the stock go test", page.Plural(s.Runs, "run"))
+	if s.Unended > 0 {
+		text += fmt.Sprintf(", but one more was still blocked after %v, and may hang", s.Unended.Round(time.Millisecond))
+	}
+	return indented(text)
 }
 
 // stockTrial is the real runs of one session.
@@ -200,12 +207,13 @@ func (t *stockTrial) repeat(ctx context.Context, all []*series) {
 }
 
 func (t *stockTrial) runBatch(ctx context.Context, one *series) {
-	const leastHang = 10 * time.Second
+	// No batch that ends takes usualSpread times as long as those before it.
+	const leastHang, usualSpread = 10 * time.Second, 10
 	s := t.session
 	limit := s.Budget + s.timeout()
 	mayHang := s.Target.MayBeAHang() && one.longest > 0
 	if mayHang {
-		limit = max(10*one.longest, leastHang)
+		limit = max(usualSpread*one.longest, leastHang)
 	}
 	flags := append([]string{fmt.Sprint("-count=", one.count)}, one.flags...)
 	if one.passing == "" || s.Against != "" {
@@ -214,10 +222,13 @@ func (t *stockTrial) runBatch(ctx context.Context, one *series) {
 	outcome := one.binary.Run(ctx, limit, flags...)
 	one.spent += outcome.Took
 	switch {
-	case outcome.Ending == confirm.Blocked && mayHang && ctx.Err() == nil:
+	case outcome.Ending == confirm.Blocked && mayHang && ctx.Err() == nil && strings.Contains(outcome.Output, s.Focus.topTest()):
 		t.fail(one, fmt.Sprintf("all goroutines are blocked after %v", outcome.Took.Round(time.Second)))
 	case timedOut(&outcome):
-		// The batch was cut short, which is no evidence of a hang.
+		// The batch was cut short, which is no evidence of a hang, but worth a word.
+		if outcome.Ending == confirm.Blocked && one.longest > 0 && outcome.Took > usualSpread*one.longest {
+			t.Unended = max(t.Unended, outcome.Took)
+		}
 	case outcome.Ending != confirm.Passed:
 		t.judge(one, outcome.Output)
 	default:
@@ -239,12 +250,13 @@ func (t *stockTrial) pass(one *series, outcome confirm.Outcome) {
 func (t *stockTrial) judge(one *series, output string) {
 	s := t.session
 	match := s.Target.MatchOutput(output, one.passing)
-	isOfOtherTest := one.isWider(s.Focus) && strings.Contains(output, "--- FAIL: ") &&
-		!strings.Contains(output, "--- FAIL: "+s.Focus.topTest()+" ")
+	// A panic of any goroutine ends the process without the name of a test.
+	mayBeAnyTests := match != finding.NoMatch && !strings.Contains(output, "--- FAIL: ")
+	isOfOtherTest := one.isWider(s.Focus) && !mayBeAnyTests && !strings.Contains(output, "--- FAIL: "+s.Focus.topTest()+" ")
 	switch {
 	case isOfOtherTest:
 		t.Runs++
-	case match != finding.NoMatch:
+	case match > finding.Reworded, match == finding.Reworded && one.count == 1: // a repetition may have its own error
 		t.Reworded = match == finding.Reworded
 		t.fail(one, lastLines(output))
 	case one.count == 2: // the first repetition, which many tests do not survive
@@ -260,11 +272,16 @@ func (t *stockTrial) judge(one *series, output string) {
 func (t *stockTrial) fail(one *series, output string) {
 	t.Runs += one.count
 	t.Output = output
-	t.Command = one.binary.Command(fmt.Sprint("-count=", 2*t.Runs), "-failfast")
+	count := 2 * t.Runs
+	if one.isSingle {
+		count = 1
+	}
+	t.Command = one.binary.Command(append([]string{fmt.Sprint("-count=", count)}, one.flags...)...)
 }
 
+// lastLines returns the end of a real run's output, without its secrets.
 func lastLines(output string) string {
 	const shown = 40
 	lines := strings.Split(strings.TrimSpace(output), "\n")
-	return strings.Join(lines[max(0, len(lines)-shown):], "\n")
+	return redact.Text(strings.Join(lines[max(0, len(lines)-shown):], "\n"))
 }

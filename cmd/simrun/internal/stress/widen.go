@@ -93,3 +93,12 @@ func (s *session) widen(ctx, outer context.Context) error {
 	}
 	return nil
 }
+
+// runsFocus reports whether the narrowest step has run. The wider ones pass without its test too.
+func (s *session) runsFocus() bool {
+	first := s.steps()[0]
+	return slices.ContainsFunc(s.Tests(), func(t *Test) bool {
+		isFirst := strings.HasPrefix(t.Name+"/", first.test+"/") && slices.Equal(t.args, first.args)
+		return isFirst && t.wasSearched()
+	})
+}

@@ -1,7 +1,7 @@
-// Package aimed has flaky tests that a search for one failure can get wrong.
 package aimed
 
 import (
+	"os"
 	"os/exec"
 	"sync"
 	"sync/atomic"
@@ -84,5 +84,5 @@ func TestAwaitsItsEvent(t *testing.T) {
 
 func TestOnlyForReal(t *testing.T) {
 	_ = exec.Command("true").Run()
-	t.Error("it is \x1b[1mbroken\x1b[0m")
+	t.Error("it is \x1b[1mbroken\x1b[0m", os.Getenv("DATABASE"))
 }

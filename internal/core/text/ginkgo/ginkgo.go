@@ -37,6 +37,12 @@ func Read(output string) []Failure {
 	return failures
 }
 
+// RanNoSpec reports whether the output is that of a suite whose selected specs were all skipped.
+func RanNoSpec(output string) bool { return strings.Contains(output, "Ran 0 of ") }
+
+// FocusFlag begins the flag that selects specs by their names.
+const FocusFlag = "-ginkgo.focus="
+
 // part is the part of a report in which a Reader is.
 type part int
 
