@@ -70,6 +70,7 @@ func (o *stressOptions) use(located []cilog.Located, listener stress.Listener) {
 	if o.Selects(first.Test) { // a test that the log does not name is only a guess
 		o.Focus = stress.Focus{Test: first.Test, Args: first.Args, Shuffle: first.Shuffle}
 	}
+	o.Focus.Dir = first.Dir
 	what := cmp.Or(o.Focus.Test, "a test")
 	listener.Announce(fmt.Sprintf("looking for the failure of %s in %s", what, strings.Join(first.Packages, ", ")))
 	var others []string

@@ -187,7 +187,7 @@ func (id Identity) Match(v Violation) Match {
 		id.Process != "" && !samePattern(id.Process, v.Process),
 		!id.Window.MayBe(v.Window):
 		return NoMatch
-	case id.Message == "", id.MessageIsIn(v.Site + ": " + v.What):
+	case id.Message == "", id.MessageIsIn(v.Site + ": " + v.What), v.Formerly != "" && id.MessageIsIn(v.Formerly):
 		return id.matchLines(v)
 	case id.MayBeReworded && slices.ContainsFunc(v.Lines(), id.At.Contain):
 		return Reworded

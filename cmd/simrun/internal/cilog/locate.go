@@ -60,6 +60,8 @@ func (p Package) testFiles() []string { return slices.Concat(p.TestGoFiles, p.XT
 type Located struct {
 	// Packages has the import path of each package that the failure may be in. Usually that is one.
 	Packages []string
+	// Dir is the folder of the package, if there is only one.
+	Dir string
 	// Test is empty if any test of those packages may have the failure.
 	Test string
 	// Args select a spec of that test, and Shuffle is that of the Failure.
@@ -97,6 +99,9 @@ func Locate(f Failure, packages []Package, areChosen bool) (Located, error) {
 	located := Located{Test: f.Test, Shuffle: f.Shuffle, Target: candidates[0].targetOf(f.Symptoms)}
 	for _, p := range candidates {
 		located.Packages = append(located.Packages, p.ImportPath)
+	}
+	if len(candidates) == 1 {
+		located.Dir = candidates[0].Dir
 	}
 	if top == "" && len(candidates) == 1 {
 		located.Test = candidates[0].testAround(located.Target.Symptoms)

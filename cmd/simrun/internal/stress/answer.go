@@ -167,7 +167,8 @@ func (s *session) findClosest(ctx context.Context) *Finding {
 	least := math.MaxInt
 	for _, t := range s.Tests() {
 		for _, variant := range t.plain.state.Variants {
-			if distance := s.Target.Distance(variant.Violation); distance < least {
+			isAnyTests := s.Focus.Test != "" && t.Members != nil && variant.Violation.Test == ""
+			if distance := s.Target.Distance(variant.Violation); distance < least && !isAnyTests {
 				least = distance
 				closest = aimAtVariant(t, variant, s.Race)
 			}

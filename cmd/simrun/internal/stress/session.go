@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fencepost-sim/fencepost/internal/core/page"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 )
 
@@ -196,11 +197,19 @@ func (s *session) currentProgress() Progress {
 
 // firstLook builds the packages, and gives each test its first slice as soon as it is built.
 func (s *session) firstLook(ctx, outer context.Context) error {
+	var endStock func()
+	if s.Focus.Dir != "" { // the stock go test need not wait until the overlay is prepared
+		known := overlay.TestedPackage{ImportPath: s.Config.Packages[0], Dir: s.Focus.Dir}
+		endStock = s.beginStock(outer, &Package{TestedPackage: known})
+		defer endStock()
+	}
 	build, err := s.prepare()
 	if err != nil {
 		return err
 	}
-	endStock := s.beginStock(outer)
+	if endStock == nil {
+		endStock = s.beginStock(outer, s.Outcome.Packages...)
+	}
 	group, ctx := errgroup.WithContext(ctx)
 	cores := make(chan struct{}, s.budget.cores)
 	for i, p := range s.Outcome.Packages {

@@ -133,9 +133,9 @@ func (t *stockTrial) build(ctx context.Context, p *Package) {
 func (s *series) isWider(focus Focus) bool { return s.test == "" && focus.Test != "" }
 
 // beginStock starts the short try, if the search has one. end waits until that has had its time.
-func (s *session) beginStock(ctx context.Context) (end func()) {
+func (s *session) beginStock(ctx context.Context, packages ...*Package) (end func()) {
 	const longestTry = 3 * time.Second
-	if !s.triesStockFirst || len(s.Outcome.Packages) != 1 {
+	if !s.triesStockFirst || len(packages) != 1 {
 		return func() {} // to build several packages twice would take longer than the search
 	}
 	s.stock = &stockTrial{session: s}
@@ -144,7 +144,7 @@ func (s *session) beginStock(ctx context.Context) (end func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		s.stock.build(ctx, s.Outcome.Packages[0])
+		s.stock.build(ctx, packages[0])
 		built <- time.Now()
 		narrow := slices.DeleteFunc(slices.Clone(s.stock.series), func(one *series) bool { return one.isWider(s.Focus) })
 		s.stock.repeat(runs, narrow)

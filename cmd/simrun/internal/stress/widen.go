@@ -16,6 +16,8 @@ type Focus struct {
 	Test string
 	// Args select a part of that test, such as a spec of Ginkgo.
 	Args []string
+	// Dir is the folder of its package, if Config.Packages has only that import path.
+	Dir string
 	// Shuffle is the value of -test.shuffle, or zero.
 	Shuffle int64
 }
