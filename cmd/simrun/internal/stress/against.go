@@ -104,6 +104,9 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 	if old.hasAdoptedTests {
 		s.note("the tests of " + c.Against + " do not show the failure, so its code ran with the tests of the working tree")
 	}
+	if (before != nil && before.Line().IsReworded()) || (old.Answer.Stock.Failed() && old.Answer.Stock.Reworded) {
+		s.note("the failure at " + c.Against + " may not be that of the log: " + rewordedText)
+	}
 	if old.Answer.Stock.Failed() {
 		return s.compareWithStock(ctx, old.Answer.Stock)
 	}
