@@ -35,10 +35,10 @@ type Status struct {
 // Progress implements Listener.
 func (s *Status) Progress(p Progress) {
 	const interval = 10 * time.Second
-	if p.Tests == 0 {
-		return
-	}
 	line := fmt.Sprintf("%d of %d tests searched, %s, %v left", p.Searched, p.Tests, page.Plural(p.Causes, "cause"), p.Left.Round(time.Second))
+	if p.Tests == 0 {
+		line = "still building"
+	}
 	switch {
 	case s.Live:
 		s.clear()

@@ -49,6 +49,7 @@ type build struct {
 	env      []string
 	files    map[string]string // of the overlay: contents by path
 	fallback string
+	isCold   bool     // the standard library has to be compiled, and the user was told so
 	inputs   []string // folders and files of linked programs
 	replaced []string // edits of go.mod, for the downloaded modules that the overlay changes
 }
@@ -124,7 +125,8 @@ func prepare(arguments []string, tested string, progress io.Writer) (*build, err
 		b.flags = append(b.flags, "-gcflags=all=-dwarf=false") // a tenth of the compiler's time
 	}
 	b.flags = append(b.flags, "-overlay="+file)
-	if err == nil && b.fallback == "" && b.compilesStd() {
+	b.isCold = err == nil && b.fallback == "" && b.compilesStd()
+	if b.isCold {
 		notice := fmt.Sprintf("fencepost: compiling the standard library of %s with the deterministic runtime, "+
 			"and then your tests. The first build can take a few minutes; Go caches it.\n", b.GOVERSION)
 		if testing.Testing() && progress == os.Stderr {
