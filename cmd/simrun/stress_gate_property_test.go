@@ -152,11 +152,12 @@ func stockFailures(t *testing.T) []string {
 var newFailure = regexp.MustCompile(`(?m)^new: (\S+) (\w+): (?:(TestSum/\d+): )?`)
 
 func TestTheGateAgreesWithTheStockGoTest(t *testing.T) {
-	seeds := uint64(1)
+	// With this seed a change mends one row, breaks its neighbour, and reformats their file.
+	first, last := uint64(22), uint64(22)
 	if *allCases {
-		seeds = 30
+		first, last = 0, 29
 	}
-	for seed := range seeds {
+	for seed := first; seed <= last; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkRandomChange(t, rand.New(rand.NewPCG(seed, 1))) })
 	}
 }

@@ -105,7 +105,7 @@ type Moved struct {
 	Rewritten bool
 	// Reworded says that the line's function differs between the sides, but only in its strings.
 	Reworded bool
-	// InChangedFile says that the line's file differs between the sides.
+	// InChangedFile says that a function of the line's file has other statements on the other side.
 	InChangedFile bool
 }
 
@@ -163,7 +163,8 @@ func follow(name string, at finding.Source, own, other *version, mayBecome rewri
 	if len(onLine) == 0 { // as after a //line directive
 		return Moved{Places: []finding.Lines{{File: at.File(), From: 1, To: math.MaxInt32}}}
 	}
-	moved := Moved{InChangedFile: true}
+	isChanged := func(s statement) bool { return own.texts[s.function] != other.texts[s.function] }
+	moved := Moved{InChangedFile: slices.ContainsFunc(file.statements, isChanged)}
 	for _, s := range onLine {
 		moved.Rewritten = moved.Rewritten || other.counts[s.key()] < own.counts[s.key()]
 		moved.Reworded = moved.Reworded || own.isReworded(s.function, other)

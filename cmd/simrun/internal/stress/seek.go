@@ -56,23 +56,31 @@ func aimAtRevision(f *Finding, rev *revision.Revision) *aim {
 	call := rev.ToRevision(origin)
 	// It is the test's call that must stay in its function. A helper behind it may be new.
 	site := follow(f, rev.ToRevisionOrHelper)
-	// A row gets another number if the test's file adds or moves one. It may also have been
-	// renamed.
-	if strings.Contains(v.Test, "/") && call.InChangedFile {
-		symptom.MayBeRenumbered = true
-		a.target.Except = f.otherFailingRows()
-	}
-	if call.Reworded {
-		symptom.Test = ""
-	}
 	if slices.ContainsFunc(site, func(m revision.Moved) bool { return m.Rewritten && m.Reworded }) {
 		symptom.Message = ""
 	}
-	for _, place := range call.Places {
-		symptom.Via = place
-		a.target.Symptoms = append(a.target.Symptoms, atEachPlace(symptom, site)...)
+	symptoms := []finding.Identity{symptom}
+	if strings.Contains(v.Test, "/") && call.InChangedFile {
+		symptoms = append(symptoms, inOtherRow(symptom, f, call))
+		a.target.Except = f.otherFailingRows()
+	}
+	for _, symptom := range symptoms {
+		for _, place := range call.Places {
+			symptom.Via = place
+			a.target.Symptoms = append(a.target.Symptoms, atEachPlace(symptom, site)...)
+		}
 	}
 	return a
+}
+
+// inOtherRow returns the symptom for a row that the change has renumbered or renamed.
+func inOtherRow(symptom finding.Identity, f *Finding, call revision.Moved) finding.Identity {
+	symptom.MayBeRenumbered = true
+	symptom.Verbatim = f.FailsForReal // a row that always fails has the same values too
+	if call.Reworded {
+		symptom.Test = ""
+	}
+	return symptom
 }
 
 // otherFailingRows names the other subtests that fail at the line of a finding.
