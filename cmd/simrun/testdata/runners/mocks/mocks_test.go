@@ -14,8 +14,10 @@ type mockJob struct{ controller *gomock.Controller }
 
 func (m *mockJob) Do() { m.controller.Call(m, "Do") }
 
+func (m *mockJob) expectDo() { m.controller.RecordCallWithMethodType(m, "Do", reflect.TypeOf(m.Do)) }
+
 func TestMocks(t *testing.T) {
 	job := &mockJob{gomock.NewController(t)}
-	job.controller.RecordCallWithMethodType(job, "Do", reflect.TypeOf(job.Do))
+	job.expectDo()
 	count.Run(job.Do)
 }
