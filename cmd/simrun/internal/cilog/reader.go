@@ -196,9 +196,6 @@ func (p *reader) record(test string) *Failure {
 	return p.open[id]
 }
 
-// suspect lists a test as failed, unless the log goes on to say that it has passed.
-func (p *reader) suspect(f *Failure) { p.failed.add(f) }
-
 // endTest takes the verdict of a test.
 func (p *reader) endTest(test string, failed bool) {
 	p.hasPassed = !failed
@@ -269,7 +266,7 @@ func (p *reader) addSpec(spec ginkgo.Failure) {
 		p.suite.Symptoms = nil // those were only logged
 		p.suite.Spec = spec.Spec
 		p.suite.IsSuite = true
-		p.suspect(p.suite)
+		p.failed.add(p.suite)
 	}
 	at := lineAt(spec.Path, strconv.Itoa(spec.Line))
 	if !slices.ContainsFunc(p.suite.Symptoms, func(s Symptom) bool { return s.At == at && spec.Message == "" }) {

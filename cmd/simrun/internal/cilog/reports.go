@@ -226,7 +226,7 @@ func (p *reader) blame(r *report) *Failure {
 	p.current = current
 	r.addTo(f)
 	f.isDoubtful = r.isDoubtful && !f.hasVerdict
-	p.suspect(f)
+	p.failed.add(f)
 	return f
 }
 

@@ -66,7 +66,7 @@ func (p *reader) assertionLine(line string) bool {
 		a.failure = p.record(p.current.test)
 		a.inError = !slices.ContainsFunc(a.failure.Symptoms, func(s Symptom) bool { return s.At == a.at }) // as in a loop
 		a.failure.add(Symptom{Identity: finding.Identity{Kind: finding.AnAssertion, Message: strings.TrimRight(value, ": "), At: a.at}, Generic: true})
-		p.suspect(a.failure) // the log may end before the test does
+		p.failed.add(a.failure) // the log may end before the test does
 	case name == "Test" && a.failure != nil && a.failure.Test == "":
 		a.failure.Test = clip.To(value, maxMessage)
 	}

@@ -46,7 +46,6 @@ func (r *Revision) Change(ctx context.Context, patterns []string, builds ...[]st
 		_ = r.Inside(func() error { return old.add(ctx, patterns, flags) })
 	}
 	change := Change{Lacks: map[string]string{}, Borrows: map[string]string{}}
-	differing := map[string]bool{}
 	for _, name := range tree.order {
 		after, before := tree.packages[name], old.packages[name]
 		switch {
@@ -59,14 +58,24 @@ func (r *Revision) Change(ctx context.Context, patterns []string, builds ...[]st
 			change.LeftOut++
 		}
 	}
-	for _, file := range tree.read {
-		if filepath.IsLocal(file.name) && !sameContent(filepath.Join(r.tree, file.name), filepath.Join(r.Root, file.name)) {
+	change.Functions = r.changedFunctions(tree.differingFrom(old))
+	change.OtherFiles = r.otherFiles(tree, old)
+	return change, ctx.Err()
+}
+
+// differingFrom names the side's own inputs that the other side lacks, or has with other contents.
+func (s *side) differingFrom(other *side) []string {
+	known := map[string]digest{}
+	for _, file := range other.read {
+		known[file.name] = file.digest
+	}
+	differing := map[string]bool{}
+	for _, file := range s.read {
+		if filepath.IsLocal(file.name) && file.sum != known[file.name].sum {
 			differing[file.name] = true
 		}
 	}
-	change.Functions = r.changedFunctions(slices.Sorted(maps.Keys(differing)))
-	change.OtherFiles = r.otherFiles(tree, old)
-	return change, ctx.Err()
+	return slices.Sorted(maps.Keys(differing))
 }
 
 // equal reports whether the inputs are known to be the same. other is nil for a new package.
