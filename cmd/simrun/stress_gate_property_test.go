@@ -21,11 +21,14 @@ type randomPackage struct {
 	// imports is an earlier package, whose constant Base is a further input. It may be empty.
 	imports                             string
 	base, generated, embedded, testdata int
-	// rows has the sum that each subtest of TestSum expects.
+	// rows has the sum that each subtest of TestSum expects. TestNames checks the same rows without
+	// subtests.
 	rows []int
+	// panics says for each unnamed subtest of TestPanics whether it panics.
+	panics []bool
 	// These change where the code stands, and how it looks.
 	codeFile, testFile, header string
-	formatted                  bool
+	formatted, reworded        bool
 
 	ignoresGenerated, lacksEmbedded, lacksFunction bool
 }
@@ -44,7 +47,13 @@ import ("fmt"; "os"; "testing")
 func TestSum(t *testing.T) {
 	for i, want := range %#v { t.Run(fmt.Sprint(i), func(t *testing.T) { input, _ := os.ReadFile("testdata/input"); if got := Sum(len(input)); got != want { t.Errorf("got %%d, want %%d", got, want) } }) }
 }
+func TestNames(t *testing.T) {
+	for i, want := range %#[2]v { input, _ := os.ReadFile("testdata/input"); if Sum(len(input)) != want { t.Errorf("row %%c is wrong", 'X'+i) } }
+}
 func TestFlaky(t *testing.T) { if Count() != 1 { t.Error("not counted") } }
+func TestPanics(t *testing.T) {
+	for _, panics := range %#[3]v { t.Run("", func(t *testing.T) { if panics { panic("it is wrong") } }) }
+}
 `
 
 func (p *randomPackage) files() tree {
@@ -62,9 +71,13 @@ func (p *randomPackage) files() tree {
 		}
 		return p.header + text
 	}
+	tests := fmt.Sprintf(randomTests, p.name, p.rows, p.panics)
+	if p.reworded {
+		tests = strings.NewReplacer("is wrong", "has failed", "got %d, want", "have %d instead of", "not counted", "lost").Replace(tests)
+	}
 	files := tree{
 		p.codeFile:       source(fmt.Sprintf(randomCode, p.name, imports, p.base, function, more)),
-		p.testFile:       source(fmt.Sprintf(randomTests, p.name, p.rows)),
+		p.testFile:       source(tests),
 		"generated.go":   fmt.Sprintf("package %s\n\nconst generated = %d\n", p.name, p.generated),
 		"pages/a":        strings.Repeat("x", p.embedded),
 		"pages/b":        "b",
@@ -94,6 +107,8 @@ var (
 		"move the test": func(p *randomPackage) { p.testFile = "other_test.go" },
 		"comment":       func(p *randomPackage) { p.header = "// A comment.\n\n" },
 		"reformat":      func(p *randomPackage) { p.formatted = !p.formatted },
+		"reword":        func(p *randomPackage) { p.reworded = true },
+		"swap the rows": func(p *randomPackage) { slices.Reverse(p.panics) },
 	}
 	edits = map[string]func(*randomPackage){
 		"edit the code":     func(p *randomPackage) { p.base++ },
@@ -120,6 +135,7 @@ func randomPackages(random *rand.Rand) []*randomPackage {
 		for range 2 {
 			p.rows = append(p.rows, []int{rightSum, rightSum, rightSum + 1, 0}[random.IntN(4)])
 		}
+		p.panics = []bool{random.IntN(2) == 0, false}
 		packages = append(packages, p)
 	}
 	return packages
@@ -132,28 +148,39 @@ func (p *randomPackage) apply(t *testing.T, random *rand.Rand, changes map[strin
 	changes[name](p)
 }
 
-// stockFailures returns each package that does not build, and each failing subtest after its
-// package. TestFlaky is left out, since a real run of it proves nothing.
+// stockFailures returns each package that does not build, and each failing row after its package
+// and test. TestFlaky is left out, since a real run of it proves nothing, and TestPanics, since no
+// change breaks it.
 func stockFailures(t *testing.T) []string {
-	out, _ := exec.CommandContext(t.Context(), "go", "test", "-json", "-vet=off", "-run=TestSum", "./...").Output()
+	out, _ := exec.CommandContext(t.Context(), "go", "test", "-json", "-vet=off", "-run=TestSum|TestNames", "./...").Output()
 	var failures []string
 	for line := range strings.Lines(string(out)) {
-		var event struct{ Action, Package, Test, FailedBuild string }
+		var event struct{ Action, Package, Test, FailedBuild, Output string }
 		if err := json.Unmarshal([]byte(line), &event); err != nil {
 			t.Fatal(err, line)
 		}
-		if event.Action == "fail" && (event.FailedBuild != "" || strings.Contains(event.Test, "/")) {
-			failures = append(failures, strings.TrimSpace(event.Package+" "+event.Test))
+		top, _, isSubtest := strings.Cut(event.Test, "/")
+		switch {
+		case event.Action == "fail" && event.FailedBuild != "":
+			failures = append(failures, event.Package+" [build]")
+		case event.Action == "fail" && isSubtest:
+			failures = append(failures, event.Package+" "+top+": "+event.Test)
+		case event.Test == "TestNames" && rowName.MatchString(event.Output):
+			failures = append(failures, event.Package+" "+top+": "+rowName.FindString(event.Output))
 		}
 	}
 	return failures
 }
 
-var newFailure = regexp.MustCompile(`(?m)^new: (\S+) (\w+): (?:(TestSum/\d+): )?`)
+var (
+	rowName    = regexp.MustCompile(`TestSum/\d+|row [X-Z]`)
+	newFailure = regexp.MustCompile(`(?m)^new: (\S+ \w+: ).*`)
+)
 
 func TestTheGateAgreesWithTheStockGoTest(t *testing.T) {
-	// With this seed a change mends one row, breaks its neighbour, and reformats their file.
-	first, last := uint64(22), uint64(22)
+	// With this seed the change moves a row that panics, fixes a row and breaks its neighbour, and
+	// rewords the message of a table in which it breaks a second row.
+	first, last := uint64(270), uint64(270)
 	if *allCases {
 		first, last = 0, 29
 	}
@@ -172,6 +199,7 @@ func checkRandomChange(t *testing.T, random *rand.Rand) {
 	before := stockFailures(t)
 	for _, p := range packages {
 		p.apply(t, random, moves)
+		p.apply(t, random, moves)
 		if random.IntN(2) == 0 {
 			p.apply(t, random, edits)
 		}
@@ -183,17 +211,13 @@ func checkRandomChange(t *testing.T, random *rand.Rand) {
 	exit, out, stderr := simrun("stress", "--no-race", "--against=HEAD", "--budget=1s", "./...")
 	t.Logf("go test newly fails in %q; the gate exits with %d:\n%s%s", broken, exit, out, stderr)
 	for _, failure := range broken {
-		name, _, isTest := strings.Cut(failure, " ")
-		want := "--- FAIL: " + name + " [build]"
-		if isTest {
-			want = "--- FAIL: " + name + " TestSum"
-		}
-		if exit == exitHolds || !strings.Contains(out, want) {
+		test, _, _ := strings.Cut(failure, ":")
+		if exit == exitHolds || !strings.Contains(out, "--- FAIL: "+test) {
 			t.Errorf("the gate has missed %s", failure)
 		}
 	}
 	for _, match := range newFailure.FindAllStringSubmatch(out, -1) {
-		if !slices.Contains(broken, match[1]+" "+match[3]) {
+		if !slices.Contains(broken, match[1]+rowName.FindString(match[0])) {
 			t.Errorf("the gate blames the change for an old failure: %s", match[0])
 		}
 	}

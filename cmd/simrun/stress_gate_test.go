@@ -269,3 +269,147 @@ func TestMany(t *testing.T) {
 	editFile(t, "m.go", "mutex.Lock(); reads++; mutex.Unlock()", "mutex.RLock(); reads++; mutex.RUnlock()")
 	wantParts(t, stressOutputOf(t, exitViolated, "--no-race=false", "--against=HEAD", "--no-real-runs", "--budget=1ms"), "new: m TestMany")
 }
+
+// flakyCode has a function that sometimes returns 0, if its argument says so.
+const flakyCode = `package m
+
+import ("sync"; "sync/atomic")
+
+func Count(isFlaky bool) int32 {
+	var g sync.WaitGroup
+	var n atomic.Int32
+	g.Add(1)
+	go func() {
+		if !isFlaky {
+			n.Add(1)
+		}
+		g.Done()
+		n.Store(1)
+	}()
+	g.Wait()
+	return n.Load()
+}
+
+func Must(isFlaky bool) {
+	if Count(isFlaky) != 1 {
+		panic("not cuonted")
+	}
+}
+
+func Wait(isFlaky bool) {
+	if Count(isFlaky) != 1 {
+		<-make(chan int)
+	}
+}
+`
+
+func TestAnOldFailureOfAnyKindMovesWithItsRow(t *testing.T) {
+	const tests = `package m
+
+import "testing"
+
+func TestPanics(t *testing.T) {
+	for _, isFlaky := range []bool{true, false} {
+		t.Run("", func(t *testing.T) { Must(isFlaky) })
+	}
+}
+
+func TestHangs(t *testing.T) {
+	for _, isFlaky := range []bool{true, false} {
+		t.Run("", func(t *testing.T) { Wait(isFlaky) })
+	}
+}
+
+func TestRenamed(t *testing.T) {
+	t.Run("a jbo", func(t *testing.T) { Must(true) })
+}
+
+func TestSaysMore(t *testing.T) {
+	if n := Count(true); n != 1 {
+		t.Error("too few")
+	}
+}
+`
+	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": tests})
+	edit := strings.NewReplacer("{true, false}", "{false, true}", "jbo", "job", "cuonted", "counted", `"too few"`, `"too few jobs:", n`)
+	tree{"m.go": edit.Replace(flakyCode), "m_test.go": edit.Replace(tests)}.write(t)
+	out := stressOutputOf(t, exitHolds, "--against=HEAD", "--budget=2s", "--no-real-runs")
+	wantParts(t, out, "unchanged: m TestPanics: TestPanics/#01", "unchanged: m TestHangs: TestHangs/#01",
+		"unchanged: m TestRenamed: TestRenamed/a_job", "unchanged: m TestSaysMore")
+}
+
+func TestARewordedFailureExcusesOnlyItself(t *testing.T) {
+	const tests = `package m
+
+import "testing"
+
+func TestBothOld(t *testing.T) {
+	for _, name := range []string{"one", "two", "three"} {
+		t.Errorf("%s is worng", name)
+	}
+}
+
+func TestSecondIsNew(t *testing.T) {
+	for _, name := range []string{"old", "broken"} {
+		if isBad(name) {
+			t.Errorf("%s is worng", name)
+		}
+	}
+}
+
+func TestFirstIsNew(t *testing.T) {
+	for _, name := range []string{"broken", "old"} {
+		if isBad(name) {
+			t.Errorf("%s is worng", name)
+		}
+	}
+}
+
+func TestOneForAnother(t *testing.T) {
+	for _, name := range []string{"fixed", "broken"} {
+		if isBad(name) {
+			t.Errorf("%s is worng", name)
+		}
+	}
+}
+
+func TestNumbered(t *testing.T) {
+	for _, name := range []string{"broken", "old"} {
+		t.Run("", func(t *testing.T) {
+			if isBad(name) {
+				t.Error("it is worng")
+			}
+		})
+	}
+}
+`
+	inRepositoryOf(t, tree{"m_test.go": tests, "m.go": `package m; func isBad(name string) bool { return name != "broken" }`})
+	reworded := strings.NewReplacer("BothOld(t *testing.T) {", "BothOld(t *testing.T) { t.Log()", "%s is worng", "wrong: %q", "worng", "wrong").Replace(tests)
+	tree{"m_test.go": reworded, "m.go": `package m; func isBad(name string) bool { return name != "fixed" }`}.write(t)
+	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=1ms")
+	wantParts(t, out, `unchanged: m TestBothOld: m_test.go:7: wrong: "three"`,
+		`unchanged: m TestSecondIsNew: m_test.go:14: wrong: "old"`, `new: m TestSecondIsNew: m_test.go:14: wrong: "broken"`,
+		`unchanged: m TestFirstIsNew: m_test.go:22: wrong: "old"`, `new: m TestFirstIsNew: m_test.go:22: wrong: "broken"`,
+		"unchanged: m TestNumbered: TestNumbered/#01", "new: m TestNumbered: TestNumbered/#00", "not compared: m TestOneForAnother")
+	wantNone(t, out, "new: m TestBothOld", "not compared: m TestBothOld")
+}
+
+func TestAFailureIsNotGoneIfARealRunOfTheFixDoesNotEnd(t *testing.T) {
+	const test = `package m
+
+import ("os/exec"; "testing"; "time")
+
+var runs int
+
+func TestChild(t *testing.T) {
+	if runs++; runs == 4 {
+		time.Sleep(time.Hour)
+	}
+	t.Error("the child says", exec.Command("false").Run())
+}
+`
+	inRepositoryOf(t, tree{"m_test.go": test})
+	editFile(t, "m_test.go", "t.Error", "t.Log")
+	out := stressOutputOf(t, exitUsage, "--failure", "the child says exit status", "-run", "TestChild", "--against=HEAD", "--budget=4s")
+	wantParts(t, out, "not compared: ", "a real run of the working tree does not end")
+}

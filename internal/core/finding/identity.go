@@ -4,6 +4,7 @@ package finding
 // revisions all ask Identity.Match. They differ only in how much their identity knows.
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -155,9 +156,16 @@ func (v Violation) Origin() Source {
 	return Source{}
 }
 
-// Variant identifies a failure among those of its line, by its subtest, its origin and its message.
+// Variant identifies a failure among those of its package, by its line, its subtest, its origin and
+// its message.
 func (v Violation) Variant() string {
-	return v.Test + "\n" + v.Origin().String() + "\n" + comparableText(v.Gist())
+	var lines []string
+	for _, line := range v.Lines() {
+		lines = append(lines, line.String())
+	}
+	slices.Sort(lines) // either access of a race may come first
+	site := cmp.Or(v.Lock, strings.Join(lines, " "))
+	return strings.Join([]string{string(v.Kind()), site, v.Test, v.Origin().String(), comparableText(v.Gist())}, "\n")
 }
 
 // Match is how well a violation matches an identity.
@@ -234,6 +242,15 @@ func HasMessage(text, message string) bool {
 	return contains(text, message) || contains(folders.ReplaceAllString(text, ""), folders.ReplaceAllString(message, ""))
 }
 
+// Words splits a text into its runs of letters. It adds those of digits, or else leaves out all that
+// differs between two runs.
+func Words(text string, withNumbers bool) []string {
+	if !withNumbers {
+		text = comparableText(text)
+	}
+	return lettersOrDigits.FindAllString(ansi.Strip(text), -1)
+}
+
 // comparableText drops what differs between two runs, or between a terminal and a log.
 func comparableText(text string) string {
 	text = hexNumbers.ReplaceAllString(ansi.Strip(text), "0")
@@ -243,10 +260,11 @@ func comparableText(text string) string {
 }
 
 var (
-	folders        = regexp.MustCompile(`\S*[/\\]\b`)
-	testifyLabel   = regexp.MustCompile(`(?m)^\s+Error:\s`)
-	pathsWithLines = regexp.MustCompile(`\S+\.go:\d+`)
-	hexNumbers     = regexp.MustCompile(`0x[0-9a-fA-F]+|\b[0-9a-f]{8,15}\b`) // Pattern has the longer ones
-	namesInDates   = regexp.MustCompile(`\b(Mon|Tue|Wed|Thu|Fri|Sat|Sun|Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)\b`)
-	listsOfNumbers = regexp.MustCompile(`\*([ ,]+\*)+`)
+	folders         = regexp.MustCompile(`\S*[/\\]\b`)
+	testifyLabel    = regexp.MustCompile(`(?m)^\s+Error:\s`)
+	pathsWithLines  = regexp.MustCompile(`\S+\.go:\d+`)
+	hexNumbers      = regexp.MustCompile(`0x[0-9a-fA-F]+|\b[0-9a-f]{8,15}\b`) // Pattern has the longer ones
+	namesInDates    = regexp.MustCompile(`\b(Mon|Tue|Wed|Thu|Fri|Sat|Sun|Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)\b`)
+	lettersOrDigits = regexp.MustCompile(`\pL+|\d+`)
+	listsOfNumbers  = regexp.MustCompile(`\*([ ,]+\*)+`)
 )

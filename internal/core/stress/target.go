@@ -17,7 +17,7 @@ type Target struct {
 	// Test, if set, is the full name of the test or subtest that has failed. A failure of
 	// another top-level test does not match, and one of another subtest only with the same message.
 	Test string
-	// Except names subtests whose failures do not match.
+	// Except has results of finding.Violation.Variant. Those failures do not match.
 	Except []string
 }
 
@@ -26,7 +26,7 @@ func (t *Target) Match(v finding.Violation) finding.Match {
 	if t == nil {
 		return finding.Exact
 	}
-	if slices.Contains(t.Except, v.Test) {
+	if len(t.Except) > 0 && slices.Contains(t.Except, v.Variant()) {
 		return finding.NoMatch
 	}
 	best := finding.NoMatch

@@ -4,6 +4,7 @@ package revision
 // so it may move within its file or to another one, and may be formatted anew.
 
 import (
+	"maps"
 	"math"
 	"path/filepath"
 	"slices"
@@ -24,6 +25,8 @@ type version struct {
 	texts  map[function]string
 	// shapes is texts without the contents of strings.
 	shapes map[function]string
+	// literals counts the strings of a function, by their values.
+	literals map[function]map[string]int
 }
 
 type statementKey struct {
@@ -36,6 +39,7 @@ func (s statement) key() statementKey { return statementKey{s.function, s.text} 
 func parseVersion(root string, names []string) *version {
 	v := &version{files: map[string]sourceFile{}, counts: map[statementKey]int{}, texts: map[function]string{}}
 	v.shapes = map[function]string{}
+	v.literals = map[function]map[string]int{}
 	for _, name := range names {
 		v.files[name] = parseFile(root, name)
 		v.statements = append(v.statements, v.files[name].statements...)
@@ -45,6 +49,12 @@ func parseVersion(root string, names []string) *version {
 		v.counts[s.key()]++
 		parts[s.function] = append(parts[s.function], s.text)
 		shapes[s.function] = append(shapes[s.function], s.shape)
+		if v.literals[s.function] == nil {
+			v.literals[s.function] = map[string]int{}
+		}
+		for _, literal := range s.literals {
+			v.literals[s.function][literal]++
+		}
 	}
 	for f, texts := range parts {
 		v.texts[f] = strings.Join(texts, "\n")
@@ -103,8 +113,9 @@ type Moved struct {
 	// Rewritten says that the line has a statement which the other side lacks in that function.
 	// Places then has the statements that may stand for it.
 	Rewritten bool
-	// Reworded says that the line's function differs between the sides, but only in its strings.
-	Reworded bool
+	// Rewording is set if the line's function or statement differs between the sides, but only in
+	// its strings. It has those strings, as each side words them.
+	Rewording string
 	// InChangedFile says that a function of the line's file has other statements on the other side.
 	InChangedFile bool
 }
@@ -127,6 +138,21 @@ func (r *Revision) toRevision(at finding.Source, mayBecome rewriting) Moved {
 	return follow(name, at, c.tree, c.revision, mayBecome)
 }
 
+// FunctionToRevision follows the first line of a function in a folder of the working tree. The
+// result is zero if no changed file declares that function.
+func (r *Revision) FunctionToRevision(folder, name string) Moved {
+	folder, ok := within(r.tree, realPath(folder))
+	if !ok {
+		return Moved{}
+	}
+	for _, s := range r.codeAround(folder).tree.statements {
+		if s.function == (function{folder: folder, name: name}) {
+			return r.ToRevision(finding.Source{Path: filepath.Join(r.tree, s.file), Line: s.from})
+		}
+	}
+	return Moved{}
+}
+
 // ToTree follows a line of the revision, as ToRevisionOrHelper does the other way.
 func (r *Revision) ToTree(at finding.Source) Moved {
 	name, ok := within(r.Root, realPath(at.Path))
@@ -147,10 +173,27 @@ func isExtractedOrInlined(isOnlyHere, isOnlyThere bool) bool { return isOnlyHere
 
 func unmoved(at finding.Source) Moved { return Moved{Places: []finding.Lines{finding.LinesOf(at)}} }
 
+// AnywhereInFile is for a line that cannot be followed.
+func AnywhereInFile(at finding.Source) Moved {
+	return Moved{Places: []finding.Lines{{File: at.File(), From: 1, To: math.MaxInt32}}}
+}
+
 func (v *version) lacks(f function) bool { return v.texts[f] == "" }
 
-func (v *version) isReworded(f function, other *version) bool {
-	return v.texts[f] != other.texts[f] && v.shapes[f] == other.shapes[f]
+// rewording returns the strings that differ, if nothing else of a function does.
+func (v *version) rewording(f function, other *version) string {
+	if v.shapes[f] != other.shapes[f] {
+		return ""
+	}
+	var text strings.Builder
+	for _, side := range []*version{v, other} {
+		for _, literal := range slices.Sorted(maps.Keys(side.literals[f])) {
+			if v.literals[f][literal] != other.literals[f][literal] {
+				text.WriteString(literal + "\n")
+			}
+		}
+	}
+	return text.String()
 }
 
 // follow takes the name of the line's file.
@@ -161,25 +204,31 @@ func follow(name string, at finding.Source, own, other *version, mayBecome rewri
 	}
 	onLine := slices.DeleteFunc(slices.Clone(file.statements), func(s statement) bool { return at.Line < s.from || s.to < at.Line })
 	if len(onLine) == 0 { // as after a //line directive
-		return Moved{Places: []finding.Lines{{File: at.File(), From: 1, To: math.MaxInt32}}}
+		return AnywhereInFile(at)
 	}
 	isChanged := func(s statement) bool { return own.texts[s.function] != other.texts[s.function] }
 	moved := Moved{InChangedFile: slices.ContainsFunc(file.statements, isChanged)}
 	for _, s := range onLine {
 		moved.Rewritten = moved.Rewritten || other.counts[s.key()] < own.counts[s.key()]
-		moved.Reworded = moved.Reworded || own.isReworded(s.function, other)
+		moved.Rewording += own.rewording(s.function, other)
+	}
+	standsFor := func(candidate, s statement) bool {
+		if s.key() == candidate.key() {
+			return true
+		}
+		areUnpaired := own.counts[s.key()] > other.counts[s.key()] && other.counts[candidate.key()] > own.counts[candidate.key()]
+		isRewritten := s.function == candidate.function || mayBecome(other.lacks(s.function), own.lacks(candidate.function))
+		return areUnpaired && (s.text == candidate.text || isRewritten)
 	}
 	for _, candidate := range other.statements {
-		standsFor := func(s statement) bool {
-			if s.key() == candidate.key() {
-				return true
+		for _, s := range onLine {
+			if !standsFor(candidate, s) {
+				continue
 			}
-			areUnpaired := own.counts[s.key()] > other.counts[s.key()] && other.counts[candidate.key()] > own.counts[candidate.key()]
-			isRewritten := s.function == candidate.function || mayBecome(other.lacks(s.function), own.lacks(candidate.function))
-			return areUnpaired && (s.text == candidate.text || isRewritten)
-		}
-		if slices.ContainsFunc(onLine, standsFor) {
 			moved.add(finding.Lines{File: filepath.Base(candidate.file), From: candidate.from, To: candidate.to})
+			if s.rewords(candidate) {
+				moved.Rewording += strings.Join(slices.Concat(s.literals, candidate.literals), "\n") + "\n"
+			}
 		}
 	}
 	return moved

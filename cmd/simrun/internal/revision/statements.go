@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
@@ -21,11 +22,19 @@ import (
 // compound one, or a closing brace, at which deferred calls run.
 type statement struct {
 	function function
-	// shape is text without the contents of strings.
-	text, shape string
+	// shape is text without the contents of strings. previous is the shape of the statement before
+	// this one, which for a t.Error is mostly its condition.
+	text, shape, previous string
+	// literals has the values of those strings.
+	literals []string
 	// file is relative to the root of its side.
 	file     string
 	from, to int
+}
+
+// rewords reports whether two statements differ, but only in their strings.
+func (s statement) rewords(other statement) bool {
+	return s.text != other.text && s.shape == other.shape && s.previous == other.previous
 }
 
 // function identifies a function, or a variable with a function in its value, whichever file of its
@@ -95,8 +104,8 @@ func split(text []byte, firstLine int) []statement {
 	end := func() {
 		if current.text != "" {
 			statements = append(statements, current)
+			current = statement{previous: current.shape}
 		}
-		current = statement{}
 	}
 	for position, kind, literal := tokens.Scan(); kind != token.EOF; position, kind, literal = tokens.Scan() {
 		if kind == token.SEMICOLON || kind == token.RBRACE {
@@ -110,7 +119,10 @@ func split(text []byte, firstLine int) []statement {
 			current.from = current.to
 		}
 		current.text += kind.String() + literal + " "
-		if kind != token.STRING {
+		if kind == token.STRING {
+			value, _ := strconv.Unquote(literal) // the file has been parsed
+			current.literals = append(current.literals, value)
+		} else {
 			current.shape += kind.String() + literal + " "
 		}
 		if kind == token.LBRACE {

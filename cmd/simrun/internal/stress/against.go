@@ -210,6 +210,8 @@ func (s *session) changeSinceStock(old *StockRuns, after Side) (Change, error) {
 		return Widened, nil
 	case s.Answer.Stock.Others > 0:
 		return Unknown, errors.New("real runs of the working tree fail in another way")
+	case s.Answer.Stock.Unended > 0:
+		return Unknown, errors.New("a real run of the working tree does not end, and may hang")
 	case len(skipped) > 0:
 		return Unknown, errors.New("the working tree skips " + skipped[0].Name)
 	case s.Answer.Stock.Skips:

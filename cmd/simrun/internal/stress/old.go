@@ -16,73 +16,104 @@ import (
 )
 
 // dropOldFailures removes the failures that occur at the revision too. An old failure excuses no
-// other subtest or message of its line, so those are compared next.
+// other subtest or message of its line, so those are compared as well.
 func (pr *pullRequest) dropOldFailures(ctx context.Context) error {
 	findings := slices.DeleteFunc(pr.findings(), func(f *Finding) bool { return !pr.isCompared(f) })
-	if err := pr.compareWithRevision(ctx, findings); err != nil || ctx.Err() != nil {
-		return err
-	}
-	variants, err := pr.findVariants(ctx, findings)
+	pairings, err := pr.seekAtRevision(ctx, findings)
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
-	return pr.compareWithRevision(ctx, variants)
-}
-
-func (pr *pullRequest) compareWithRevision(ctx context.Context, findings []*Finding) error {
-	if len(findings) == 0 {
-		return nil
+	variants, err := pr.findVariants(ctx, pairings)
+	if err != nil || ctx.Err() != nil {
+		return err
 	}
-	pr.announce("seeking the failures at %s", pr.Against)
-	aims := map[*Finding]*aim{}
-	var possible []*aim
-	for _, f := range findings {
-		aims[f] = aimAtRevision(f, pr.rev)
-		if len(aims[f].target.Symptoms) > 0 {
-			possible = append(possible, aims[f])
+	more, err := pr.seekAtRevision(ctx, variants)
+	if err != nil || ctx.Err() != nil {
+		return err
+	}
+	pairings = append(pairings, more...)
+	if err := pr.pairAll(ctx, pairings); err != nil || ctx.Err() != nil {
+		return err
+	}
+	for _, p := range pairings {
+		if p.before != nil {
+			pr.onBothSides = append(pr.onBothSides, p.before)
 		}
 	}
-	err := pr.atRevision(func() error { return pr.seeking(pr.stage).seek(ctx, pr.listener, possible) })
-	if err != nil || ctx.Err() != nil {
-		return err
-	}
-	for _, f := range findings {
-		pr.claim(f, aims[f])
-	}
-	for _, f := range findings {
-		pr.judge(f, aims[f])
+	for _, p := range pairings {
+		pr.judge(p)
 	}
 	return nil
 }
 
-// claim records the failure at the revision that stands for one of the working tree. A row with
-// another name stands for only one, so a second finding loses its match.
-func (pr *pullRequest) claim(f *Finding, a *aim) {
-	before := a.match()
-	if before == nil {
-		return
+// seekAtRevision returns each finding with its first candidates.
+func (pr *pullRequest) seekAtRevision(ctx context.Context, findings []*Finding) ([]*pairing, error) {
+	var pairings []*pairing
+	var aims []*aim
+	for _, f := range findings {
+		p := &pairing{trace: traceOf(f, pr.rev)}
+		p.first = p.aim()
+		pairings = append(pairings, p)
+		aims = append(aims, p.first)
 	}
-	isSame := func(other *Finding) bool { return other.Violation.Variant() == before.Violation.Variant() }
-	if before.Violation.Test != f.Violation.Test && slices.ContainsFunc(pr.onBothSides, isSame) {
-		a.searched.Findings = nil
-		return
-	}
-	pr.onBothSides = append(pr.onBothSides, before)
+	return pairings, pr.seekCandidates(ctx, pairings, aims)
 }
 
-// judge takes a failure of the working tree, and the search for it at the revision.
-func (pr *pullRequest) judge(f *Finding, a *aim) {
+// seekCandidates takes an aim for each pairing.
+func (pr *pullRequest) seekCandidates(ctx context.Context, pairings []*pairing, aims []*aim) error {
+	possible := slices.DeleteFunc(slices.Clone(aims), func(a *aim) bool { return len(a.target.Symptoms) == 0 })
+	if len(possible) == 0 {
+		return nil
+	}
+	pr.announce("seeking the failures at %s", pr.Against)
+	config := pr.seeking(pr.stage)
+	config.NotesVariants = true
+	err := pr.atRevision(func() error { return config.seek(ctx, pr.listener, possible) })
+	for i, p := range pairings {
+		p.addCandidates(aims[i])
+	}
+	return err
+}
+
+// pairAll searches the revision until each failure has a candidate of its own, or no new one shows.
+func (pr *pullRequest) pairAll(ctx context.Context, pairings []*pairing) error {
+	const maxSearches = 5 // a message may differ in every run
+	pair(pairings)
+	for range maxSearches {
+		var open []*pairing
+		var aims []*aim
+		for _, p := range pairings {
+			if p.before == nil && p.mayHaveMore {
+				open = append(open, p)
+				aims = append(aims, p.nextAim())
+			}
+		}
+		if err := pr.seekCandidates(ctx, open, aims); err != nil || ctx.Err() != nil {
+			return err
+		}
+		pair(pairings)
+	}
+	return nil
+}
+
+// judge gives a failure of the working tree its verdict.
+func (pr *pullRequest) judge(p *pairing) {
+	f, a := p.after, p.first
 	if a.buildError != "" {
 		pr.undecided = errors.New("at " + pr.Against + ", " + a.buildError)
 	}
-	comparison := compared(a.match(), a.tests(), f, []*Test{f.Test})
+	comparison := compared(p.before, a.tests(), f, []*Test{f.Test})
 	switch {
 	case len(a.target.Symptoms) == 0:
 		comparison.Before.Why = "the statement that fails is not there"
+	case p.before == nil && p.hasUnexplained():
+		comparison.Before = Side{Why: "the statement that it replaces fails with another message"}
+	case p.before == nil && len(p.candidates) > 0:
+		comparison.Before = Side{Why: "the statement fails, but only for other subtests or messages of the working tree"}
 	case a.searched != nil && a.searched.failsOtherwise():
 		comparison.Before.Why = "not in " + page.Plural(a.searched.Runs, "run") + "; " + comparison.Before.Why
 	}
-	if why := pr.whyNoEvidence(f, a); why != "" && f.Fails() {
+	if why := pr.whyNoEvidence(p); why != "" && f.Fails() {
 		comparison.Change = Unknown
 		comparison.Before = Side{Why: why}
 	}
@@ -94,8 +125,9 @@ func (pr *pullRequest) judge(f *Finding, a *aim) {
 }
 
 // whyNoEvidence returns "" if the search at the revision shows whether a failure is there.
-func (pr *pullRequest) whyNoEvidence(f *Finding, a *aim) string {
-	before, old := a.match(), a.searched
+func (pr *pullRequest) whyNoEvidence(p *pairing) string {
+	f, a := p.after, p.first
+	before, old := p.before, a.searched
 	borrowed := pr.change.Borrows[f.Test.Package.ImportPath]
 	lacking := pr.change.Lacks[f.Test.Package.ImportPath]
 	switch {
@@ -107,6 +139,10 @@ func (pr *pullRequest) whyNoEvidence(f *Finding, a *aim) string {
 		return "it fails in every run, but lacks " + lacking + ", of which git has no earlier state"
 	case before != nil, old == nil:
 		return ""
+	case p.mayHaveMore:
+		return "the statement fails in too many ways to compare"
+	case p.hasUnexplained() && p.rewording() != "":
+		return "the statement fails too, but the reworded strings do not explain the difference"
 	case old.Class() == core.NotSimulated && !(f.FailsForReal && old.passesForReal()):
 		return "the test is not simulated: " + old.Reason
 	case old.plain.state.Passed > 0:
@@ -139,10 +175,10 @@ func (pr *pullRequest) mayComeBefore(other finding.Violation, f *Finding, a *aim
 }
 
 // findVariants searches the working tree for the other subtests and messages of the lines that were
-// compared, and adds them to their tests. A test that fails the gate already needs none.
-func (pr *pullRequest) findVariants(ctx context.Context, compared []*Finding) ([]*Finding, error) {
+// compared, and adds them to their tests. A line that fails the gate already needs none.
+func (pr *pullRequest) findVariants(ctx context.Context, compared []*pairing) ([]*Finding, error) {
 	var aims []*aim
-	for _, t := range pr.where(func(t *Test) bool { return t.wasSearched() && !t.Fails() }) {
+	for _, t := range pr.where((*Test).wasSearched) {
 		aims = append(aims, pr.variantsOf(t, compared)...)
 	}
 	if len(aims) == 0 {
@@ -168,18 +204,20 @@ func (pr *pullRequest) findVariants(ctx context.Context, compared []*Finding) ([
 	return variants, nil
 }
 
-func (pr *pullRequest) variantsOf(t *Test, compared []*Finding) []*aim {
+func (pr *pullRequest) variantsOf(t *Test, compared []*pairing) []*aim {
 	var aims []*aim
 	variants := t.plain.state.Variants
-	if len(variants) == core.MaxVariants {
-		t.unchecked(fmt.Sprintf("only the first %d of its failures were compared", core.MaxVariants))
-	}
 	for _, variant := range variants {
-		wasCompared := func(f *Finding) bool { return f.Test.Package == t.Package && variant.Is(f.Violation) }
-		if slices.ContainsFunc(compared, wasCompared) {
-			continue
+		makesNeedless := func(p *pairing) bool {
+			isNewLine := len(p.candidates) == 0 && p.after.Test == t && p.after.Violation.SameFinding(variant.Violation)
+			return isNewLine || (p.after.Test.Package == t.Package && variant.Is(p.after.Violation))
 		}
-		aims = append(aims, aimAtVariant(t, variant, pr.Race))
+		if !slices.ContainsFunc(compared, makesNeedless) {
+			aims = append(aims, aimAtVariant(t, variant, pr.Race))
+		}
+	}
+	if len(variants) == core.MaxVariants && len(aims) > 0 {
+		t.unchecked(fmt.Sprintf("only the first %d of its failures were compared", core.MaxVariants))
 	}
 	return aims
 }

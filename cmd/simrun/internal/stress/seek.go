@@ -5,7 +5,6 @@ package stress
 
 import (
 	"context"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,6 +22,8 @@ const leastSeeking = 10 * time.Second
 // aim is a test of another search, which is to be searched again.
 type aim struct {
 	of *Test
+	// isWhole selects the top-level test, if of is a subtest that was searched alone.
+	isWhole bool
 	// members is that of the new test, and race selects the race detector.
 	members []string
 	race    bool
@@ -40,60 +41,6 @@ type aim struct {
 func aimAt(f *Finding) *aim {
 	hints := []core.Hint{{Seed: f.Seed, Plan: f.Plan}}
 	return &aim{of: f.Test, members: f.Tests, race: f.Race, target: &core.Target{}, hints: hints}
-}
-
-// aimAtRevision accepts only the very failure: that of the same subtest, statement and message. The
-// target has no symptom if the revision lacks that statement.
-func aimAtRevision(f *Finding, rev *revision.Revision) *aim {
-	a := aimAt(f)
-	v := f.Violation
-	symptom := finding.Identity{Kind: v.Kind(), Test: rev.InCopy(v.Test), Message: v.Gist()}
-	origin := v.Origin()
-	if origin.Line == 0 {
-		a.target.Symptoms = atEachPlace(symptom, follow(f, rev.ToRevision))
-		return a
-	}
-	call := rev.ToRevision(origin)
-	// It is the test's call that must stay in its function. A helper behind it may be new.
-	site := follow(f, rev.ToRevisionOrHelper)
-	if slices.ContainsFunc(site, func(m revision.Moved) bool { return m.Rewritten && m.Reworded }) {
-		symptom.Message = ""
-	}
-	symptoms := []finding.Identity{symptom}
-	if strings.Contains(v.Test, "/") && call.InChangedFile {
-		symptoms = append(symptoms, inOtherRow(symptom, f, call))
-		a.target.Except = f.otherFailingRows()
-	}
-	for _, symptom := range symptoms {
-		for _, place := range call.Places {
-			symptom.Via = place
-			a.target.Symptoms = append(a.target.Symptoms, atEachPlace(symptom, site)...)
-		}
-	}
-	return a
-}
-
-// inOtherRow returns the symptom for a row that the change has renumbered or renamed.
-func inOtherRow(symptom finding.Identity, f *Finding, call revision.Moved) finding.Identity {
-	symptom.MayBeRenumbered = true
-	symptom.Verbatim = f.FailsForReal // a row that always fails has the same values too
-	if call.Reworded {
-		symptom.Test = ""
-	}
-	return symptom
-}
-
-// otherFailingRows names the other subtests that fail at the line of a finding.
-func (f *Finding) otherFailingRows() []string {
-	var names []string
-	for _, t := range f.Test.Package.Tests {
-		for _, variant := range t.plain.state.Variants {
-			if row := variant.Violation; row.SameFinding(f.Violation) && row.Test != f.Violation.Test {
-				names = append(names, row.Test)
-			}
-		}
-	}
-	return names
 }
 
 // aimAtTree accepts all that the failure may have become. If its statement was rewritten, that is
@@ -128,7 +75,7 @@ func follow(f *Finding, to func(finding.Source) revision.Moved) []revision.Moved
 			at.Path = filepath.Join(f.Test.Package.Dir, at.Path)
 		}
 		if _, err := os.Stat(at.Path); err != nil {
-			moved = append(moved, revision.Moved{Places: []finding.Lines{{File: at.File(), From: 1, To: math.MaxInt32}}})
+			moved = append(moved, revision.AnywhereInFile(at))
 			continue
 		}
 		moved = append(moved, to(at))
@@ -164,6 +111,9 @@ func aimedTests(p *Package, names []string, aims []*aim) []*Test {
 		members := slices.DeleteFunc(slices.Clone(a.members), func(name string) bool { return !slices.Contains(names, name) })
 		if a.of.Package.ImportPath == p.ImportPath && (len(members) > 0 || slices.Contains(names, top)) {
 			t := &Test{Package: p, Name: a.of.Name, Shuffle: a.of.Shuffle, aim: a}
+			if a.isWhole {
+				t.Name = top
+			}
 			if len(members) > 0 {
 				t.Members = members
 			}

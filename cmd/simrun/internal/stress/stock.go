@@ -24,8 +24,7 @@ type StockRuns struct {
 	// Others counts the runs that have failed in another way, and OtherOutput is that of the first.
 	Others      int
 	OtherOutput string
-	// Unended is for how long a run had been blocked, far beyond its usual time, when it was cut
-	// off.
+	// Unended is how long a run had taken, far beyond its usual time, when it was cut off.
 	Unended time.Duration
 	// Skips says that a test or subtest has skipped itself.
 	Skips bool
@@ -65,7 +64,7 @@ func (s *StockRuns) missText() string {
 	}
 	text := fmt.Sprintf("nor in %s of the stock go test", page.Plural(s.Runs, "run"))
 	if s.Unended > 0 {
-		text += fmt.Sprintf(", but one more was still blocked after %v, and may hang", s.Unended.Round(time.Millisecond))
+		text += fmt.Sprintf(", but one more had not ended after %v, and may hang", s.Unended.Round(time.Millisecond))
 	}
 	return indented(text)
 }
@@ -226,7 +225,7 @@ func (t *stockTrial) runBatch(ctx context.Context, one *series) {
 		t.fail(one, fmt.Sprintf("all goroutines are blocked after %v", outcome.Took.Round(time.Second)))
 	case timedOut(&outcome):
 		// The batch was cut short, which is no evidence of a hang, but worth a word.
-		if outcome.Ending == confirm.Blocked && one.longest > 0 && outcome.Took > usualSpread*one.longest {
+		if one.longest > 0 && outcome.Took > usualSpread*one.longest {
 			t.Unended = max(t.Unended, outcome.Took)
 		}
 	case outcome.Ending != confirm.Passed:
