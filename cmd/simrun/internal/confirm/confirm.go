@@ -222,19 +222,12 @@ func (t *trial) runWith(ctx context.Context, delays []delay) error {
 	if t.usual >= t.left || ctx.Err() != nil {
 		return errTooSlow
 	}
-	change, err := edit(delays)
-	if err != nil {
-		return err
+	change, module, err := t.buildWith(ctx, delays, true)
+	if err != nil && ctx.Err() == nil {
+		// Without types, an edit cannot know whether a call fits into one variable.
+		change, module, err = t.buildWith(ctx, delays, false)
 	}
-	module, err := t.project.moduleOf(change.compact)
 	if err != nil {
-		return err
-	}
-	overlaid, err := t.project.outsideCache(change.compact, module, t.binary.folder)
-	if err != nil {
-		return err
-	}
-	if err := t.binary.rebuild(ctx, overlaid); err != nil {
 		return err
 	}
 	isSame := func(o Outcome) bool { return o.Shows(t.Violation) && !sleepsInDelay(o, delays) }
@@ -249,6 +242,23 @@ func (t *trial) runWith(ctx context.Context, delays []delay) error {
 		t.result.Patched = module
 	}
 	return nil
+}
+
+// buildWith returns the change that it has built the binary with, and the module of that change.
+func (t *trial) buildWith(ctx context.Context, delays []delay, mayHoist bool) (c change, module Module, err error) {
+	c, err = edit(delays, mayHoist)
+	if err != nil {
+		return c, module, err
+	}
+	module, err = t.project.moduleOf(c.compact)
+	if err != nil {
+		return c, module, err
+	}
+	overlaid, err := t.project.outsideCache(c.compact, module, t.binary.folder)
+	if err != nil {
+		return c, module, err
+	}
+	return c, module, t.binary.rebuild(ctx, overlaid)
 }
 
 // sleepsInDelay reports whether a run only looks blocked, because it waits for one of our sleeps.

@@ -36,6 +36,9 @@ type editedFile struct {
 	syntax  *ast.File
 	lines   *token.File
 	edits   []insertion
+	// hoisted has the expressions that the edits move into variables. mayHoist allows that.
+	hoisted  []ast.Expr
+	mayHoist bool
 	// time is the name under which the delays reach package time. needsImport says that they do,
 	// and that the file does not import it under that name.
 	time        string
@@ -43,7 +46,8 @@ type editedFile struct {
 }
 
 // edit returns the files with their delays, and a new file for each package that counts visits.
-func edit(delays []delay) (change, error) {
+// mayHoist lets a delay go between the parts of an expression.
+func edit(delays []delay, mayHoist bool) (change, error) {
 	c := change{compact: sources{}, formatted: sources{}}
 	files := map[string]*editedFile{}
 	for number, d := range delays {
@@ -53,6 +57,7 @@ func edit(delays []delay) (change, error) {
 			if err != nil {
 				return c, err
 			}
+			file.mayHoist = mayHoist
 			files[path] = file
 		}
 		if err := files[path].add(number, d); err != nil {
@@ -116,7 +121,7 @@ func (f *editedFile) add(number int, d delay) error {
 		call = fmt.Sprintf("%s.Sleep(%d * %[1]s.Millisecond)", f.time, d.span.Milliseconds())
 		f.needsImport = !f.importsTime()
 	}
-	edits := f.place(d.Hold, fmt.Sprintf("%s /*fencepost %d*/", call, number), fmt.Sprint("delayed", number))
+	edits := f.place(d.Hold, fmt.Sprintf("%s /*fencepost %d*/", call, number))
 	if edits == nil {
 		return fmt.Errorf("no delay fits at %s", d.At())
 	}
@@ -128,9 +133,10 @@ func (f *editedFile) add(number int, d delay) error {
 var marker = regexp.MustCompile(` ?/\*fencepost (\d+)\*/`)
 
 // apply returns the content with the edits. It applies the last first, which keeps the offsets of
-// the others valid.
+// the others valid. Those at one offset stand in the order in which they were made.
 func (f *editedFile) apply(edits []insertion) string {
 	edits = slices.Clone(edits)
+	slices.Reverse(edits)
 	slices.SortStableFunc(edits, func(a, b insertion) int { return b.offset - a.offset })
 	content := f.content
 	for _, e := range edits {

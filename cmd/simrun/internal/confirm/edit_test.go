@@ -64,7 +64,7 @@ func TestADelayGoesBeforeItsOperationAndAddsNoLine(t *testing.T) {
 		line := func(n int) finding.Source {
 			return map[bool]finding.Source{true: {Path: path, Line: n}}[n > 0]
 		}
-		change, err := edit([]delay{{finding.Hold{From: line(c.from), To: line(c.to)}, 1, 1, 0}})
+		change, err := edit([]delay{{finding.Hold{From: line(c.from), To: line(c.to)}, 1, 1, 0}}, true)
 		files := change.compact
 		got := strings.ReplaceAll(files[path], "fencepostDelay(0, 1, 1, 0)", "D")
 		if err != nil || !strings.Contains(got, c.want) || strings.Count(got, "\n") != strings.Count(sample, "\n") {
@@ -84,6 +84,19 @@ func TestADelayGoesBeforeItsOperationAndAddsNoLine(t *testing.T) {
 	}
 }
 
+func TestDelaysWithinOneExpressionShareItsVariable(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "p.go")
+	if err := os.WriteFile(path, []byte(sample), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	at := finding.Source{Path: path, Line: 6}
+	d := delay{Hold: finding.Hold{From: at, To: at}, first: 1, last: 1}
+	const want = "\tdelayed0 := n.Load(); fencepostDelay(0, 1, 1, 0); fencepostDelay(1, 1, 1, 0); n.Store(delayed0 + 1)\n"
+	if change, err := edit([]delay{d, d}, true); err != nil || !strings.Contains(change.compact[path], want) {
+		t.Errorf("%v:\n%s", err, change.compact[path])
+	}
+}
+
 func TestAPatchIsFormattedAndExplainsItself(t *testing.T) {
 	const source = "package p\n\nimport (\n\t\"sync/atomic\"\n)\n\nfunc f(n *atomic.Int32) {\n\tn.Store(n.Load() + 1)\n}\n"
 	path := filepath.Join(t.TempDir(), "p.go")
@@ -91,7 +104,7 @@ func TestAPatchIsFormattedAndExplainsItself(t *testing.T) {
 		t.Fatal(err)
 	}
 	at := finding.Source{Path: path, Line: 8}
-	change, err := edit(attempts([]finding.Hold{{From: at, To: at, Visits: 4}})[0])
+	change, err := edit(attempts([]finding.Hold{{From: at, To: at, Visits: 4}})[0], true)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package confirm
 // Where in a file the delay of a hold goes.
 
 import (
+	"fmt"
 	"go/ast"
 	"go/token"
 	"slices"
@@ -20,9 +21,8 @@ func (f *editedFile) at(position token.Pos, text string) insertion {
 	return insertion{offset: f.lines.Offset(position), text: text}
 }
 
-// place returns the insertions that put a call into the window of a hold, or nil. If the window is
-// within an expression, they need a variable of the given name.
-func (f *editedFile) place(h finding.Hold, call, variable string) []insertion {
+// place returns the insertions that put a call into the window of a hold, or nil.
+func (f *editedFile) place(h finding.Hold, call string) []insertion {
 	candidates := statementsAt(f.lines, f.syntax, h.At().Line)
 	if len(candidates) == 0 {
 		return nil
@@ -43,8 +43,8 @@ func (f *editedFile) place(h finding.Hold, call, variable string) []insertion {
 	statement := candidates[0]
 	if oneLine && h.From.Function == h.To.Function && len(candidates) > 1 {
 		statement = candidates[1]
-	} else if inner := innerOperation(statement); oneLine && inner != nil {
-		return f.hoist(statement, inner, call, variable)
+	} else if inner := innerOperation(statement); oneLine && inner != nil && f.mayHoist {
+		return append(f.hoist(statement, inner), f.at(statement.Pos(), call+"; "))
 	}
 	switch s := statement.(type) {
 	case *ast.DeferStmt:
@@ -55,11 +55,17 @@ func (f *editedFile) place(h finding.Hold, call, variable string) []insertion {
 	return []insertion{f.at(statement.Pos(), call+"; ")}
 }
 
-// hoist evaluates a part of a statement first, and puts the call between that part and the rest.
-func (f *editedFile) hoist(statement ast.Stmt, part ast.Expr, call, variable string) []insertion {
+// hoist evaluates a part of a statement first, so that delays fit between that part and the rest.
+// It returns nil if an earlier delay has done so.
+func (f *editedFile) hoist(statement ast.Stmt, part ast.Expr) []insertion {
+	if slices.Contains(f.hoisted, part) {
+		return nil
+	}
+	variable := fmt.Sprint("delayed", len(f.hoisted))
+	f.hoisted = append(f.hoisted, part)
 	from, to := f.lines.Offset(part.Pos()), f.lines.Offset(part.End())
 	return []insertion{
-		f.at(statement.Pos(), variable+" := "+f.content[from:to]+"; "+call+"; "),
+		f.at(statement.Pos(), variable+" := "+f.content[from:to]+"; "),
 		{offset: from, replaces: to - from, text: variable},
 	}
 }

@@ -2,6 +2,7 @@ package confirm
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -45,6 +46,47 @@ func TestOnlyTheSameFailureConfirmsAFinding(t *testing.T) {
 		result := Run(t.Context(), Finding{Test: test, Violation: c.violation}, c.limit)
 		if !strings.HasPrefix(result.String(), c.want) {
 			t.Errorf("%s: got %q, want %q", c.violation.Test, result, c.want)
+		}
+	}
+}
+
+const oneLineTests = `package real
+
+import ("sync/atomic"; "testing"; "time")
+
+var n int32
+
+func add() { atomic.StoreInt32(&n, atomic.LoadInt32(&n)+1) } // 7
+
+func load() (*int32, int32) { return &n, 1 }
+
+func set() { atomic.StoreInt32(load()) } // 11
+
+func isSlow(f func()) bool { began := time.Now(); f(); return time.Since(began) >= 2*time.Millisecond }
+
+func TestAdd(t *testing.T) { if isSlow(add) { t.Error("slow") } } // 15
+
+func TestSet(t *testing.T) { if isSlow(set) { t.Error("slow") } } // 17
+`
+
+func TestSeveralDelaysWithinOneStatementCompile(t *testing.T) {
+	folder := t.TempDir()
+	t.Chdir(folder)
+	for name, text := range map[string]string{"go.mod": "module example.com/real\n\ngo 1.17\n", "real_test.go": oneLineTests} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for line, v := range map[int]finding.Violation{
+		7:  {Test: "TestAdd", Site: "real_test.go:15"},
+		11: {Test: "TestSet", Site: "real_test.go:17"}, // its inner call has two results
+	} {
+		at := finding.Source{Path: filepath.Join(folder, "real_test.go"), Line: line}
+		hold := finding.Hold{From: at, To: at, Visits: 1}
+		test := Test{ImportPath: "example.com/real", Dir: folder, Flags: []string{"-run=" + v.Test}, TempDir: t.TempDir()}
+		result := Run(t.Context(), Finding{Test: test, Violation: v, Holds: []finding.Hold{hold, hold}}, time.Minute)
+		if !result.Confirmed() {
+			t.Errorf("%s: %s", v.Test, result)
 		}
 	}
 }
