@@ -10,6 +10,7 @@ package simtest
 // pass as well if its processes are restarted where it would have ended.
 
 import (
+	"errors"
 	"reflect"
 	"slices"
 	"strings"
@@ -36,7 +37,8 @@ func (s subject) simulate(plan faults.Plan, seed uint64, hooks world.Hooks) (*fi
 		firstHooks = world.Hooks{}
 	}
 	outcome, err := first.simulateOnce(plan, seed, firstHooks)
-	if err != nil || !(endedEarly || probes) {
+	// A run that has ended early may have blamed its missing job on a refused call.
+	if !endedEarly && (err != nil || !probes) {
 		return outcome, err
 	}
 	if endedEarly {
@@ -56,12 +58,25 @@ func (s subject) simulate(plan faults.Plan, seed uint64, hooks world.Hooks) (*fi
 	return s.simulateRedeploy(plan, seed, hooks)
 }
 
+// shutdownDropsJobs reports false if its run has no verdict, and the result then says so.
 func (s subject) shutdownDropsJobs(plan faults.Plan, seed uint64) bool {
 	probe := s
 	probe.seen = &observations{} // what a restart leads to, such as a refused dial, is no warning
+	for refusal, isHarmless := range s.seen.harmless.Range {
+		probe.seen.harmless.Store(refusal, isHarmless)
+	}
 	outcome, err := probe.simulateRedeploy(plan, seed, world.Hooks{})
-	return err == nil && s.hasMissingJob(outcome)
+	if err == nil && outcome.Abandoned != "" {
+		err = errors.New("the run was abandoned: " + outcome.Abandoned)
+	}
+	if err != nil {
+		s.seen.limits.add([]limit{{key: uncheckedRestart, text: uncheckedRestart + headlineOf(err.Error())}})
+		return false
+	}
+	return s.hasMissingJob(outcome)
 }
+
+const uncheckedRestart = "a restart after the clients' end, which may lose a job, could not be judged: "
 
 const droppedHint = ". It is done if the run waits, but a shutdown and a restart after the clients' end lose it. " +
 	"If they may, wait for it with World.Until"

@@ -6,9 +6,11 @@ package search
 import (
 	"context"
 	"errors"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -266,6 +268,37 @@ func TestTheRestartSparesAProcessThatTheOptionsExclude(t *testing.T) {
 	options := simtest.Options{Plan: "# no fault", Exclude: []simtest.Exclusion{{Process: "buffer"}}}
 	if report := explore(t, options, buffer(false)); len(report.Failures) > 0 {
 		t.Error(report.Failures)
+	}
+}
+
+func TestTheRestartIsJudgedOrTheResultSaysThatItIsNot(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("system calls are refused on Linux only")
+	}
+	options := simtest.Options{Plan: "# no fault"}
+	socket := filepath.Join(t.TempDir(), "socket")
+	// From its nth start on, a process opens a kind of socket that the simulation refuses.
+	listensFrom := func(nth int) func(*simtest.World) {
+		return func(w *simtest.World) {
+			buffer(false)(w)
+			starts := 0
+			w.Go("launcher", func(ctx context.Context, p *simtest.Process) error {
+				starts++
+				if starts >= nth {
+					_, _ = net.Listen("unixpacket", socket)
+				}
+				p.Wait(ctx)
+				return nil
+			})
+		}
+	}
+	if got := violated(explore(t, options, listensFrom(1))); !slices.Equal(got, []string{posted}) {
+		t.Errorf("with a refusal that is known to be harmless: %q", got)
+	}
+	report := explore(t, options, listensFrom(2))
+	wantAll(t, strings.Join(report.NotSimulated, "\n"), "a restart after the clients' end", "a Unix socket")
+	if report.Status != simtest.PassedInPart {
+		t.Error(report.Status)
 	}
 }
 
