@@ -37,8 +37,10 @@ func parseArguments(words []string) (all []argument) {
 }
 
 // flag returns the last value that the user gave a flag of the go command.
-func (b *build) flag(name string) (value string, given bool) {
-	for _, a := range parseArguments(b.given) {
+func (b *build) flag(name string) (value string, given bool) { return lastValue(b.given, name) }
+
+func lastValue(words []string, name string) (value string, given bool) {
+	for _, a := range parseArguments(words) {
 		if a.name == name {
 			value, given = a.value, true
 		}

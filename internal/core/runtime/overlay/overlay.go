@@ -31,7 +31,13 @@ const (
 
 // Fallback returns why the running test was built without the runtime overlay. It is empty if
 // nobody asked for the overlay.
-func Fallback() string { return os.Getenv(fallbackVariable) }
+func Fallback() string {
+	reason := os.Getenv(fallbackVariable)
+	if hasOtherPatch() {
+		return strings.TrimPrefix(reason+"; "+otherSimrun, "; ")
+	}
+	return reason
+}
 
 // toolchain is what go env reports.
 type toolchain struct {
@@ -58,8 +64,14 @@ type build struct {
 // folder. If the overlay cannot be used, tests are built without it, and say so. Notices, such as
 // that of a first build, go to progress.
 func Test(ctx context.Context, arguments []string, progress io.Writer) (*exec.Cmd, error) {
-	b, err := prepare(arguments, allPackages, progress)
+	b, err := newBuild(arguments)
 	if err != nil {
+		return nil, err
+	}
+	if root := b.otherRelease(); root != "" {
+		return b.testOfRelease(ctx, root, arguments, progress)
+	}
+	if err := b.addOverlay(allPackages, progress); err != nil {
 		return nil, err
 	}
 	if packages := packagesOf(arguments); b.needsOnlyCore(ctx, packages) && b.compilesWithCore(ctx, packages) {
@@ -91,6 +103,14 @@ const allPackages = "work"
 
 // prepare sets up a build of tests of the packages that match a pattern.
 func prepare(arguments []string, tested string, progress io.Writer) (*build, error) {
+	b, err := newBuild(arguments)
+	if err != nil {
+		return nil, err
+	}
+	return b, b.addOverlay(tested, progress)
+}
+
+func newBuild(arguments []string) (*build, error) {
 	b := &build{program: "go", files: map[string]string{}}
 	settings, err := goOutput("env", "-json")
 	if err != nil {
@@ -103,18 +123,19 @@ func prepare(arguments []string, tested string, progress io.Writer) (*build, err
 	if b.cache, err = openCache(); err != nil {
 		return nil, err
 	}
-	if err := b.readOwnOverlay(); err != nil {
-		return nil, err
-	}
+	return b, b.readOwnOverlay()
+}
+
+func (b *build) addOverlay(tested string, progress io.Writer) error {
 	if err := b.patchRuntime(); err != nil {
 		b.fallback = err.Error()
 		fmt.Fprintf(progress, "fencepost: building without the runtime overlay: %s\n", b.fallback)
 	}
 	if err := b.addOwnFiles(); err != nil {
-		return nil, err
+		return err
 	}
 	if err := b.patchModules(tested, progress); err != nil {
-		return nil, err
+		return err
 	}
 	file, err := b.cache.overlay(b.files)
 	if _, own := b.flag("toolexec"); err == nil && !own && b.fallback == "" {
@@ -135,7 +156,7 @@ func prepare(arguments []string, tested string, progress io.Writer) (*build, err
 			fmt.Fprint(progress, notice)
 		}
 	}
-	return b, err
+	return err
 }
 
 // compilesStd asks Go's build cache, which may lack what an earlier build with this overlay made.

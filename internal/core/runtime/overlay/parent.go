@@ -62,7 +62,7 @@ func parentFolder() string {
 func unrecordedFlags(arguments []string, folder func() string, trimmed bool) (flags []string) {
 	for _, a := range parseArguments(arguments) {
 		switch {
-		case a.name == "mod", a.name == "ldflags" && trimmed:
+		case a.name == "mod", a.name == "covermode", a.name == "ldflags" && trimmed:
 		case a.name == "modfile":
 			a.value = absolute(a.value, folder())
 		case a.name == "overlay":

@@ -27,12 +27,17 @@ var Rebuilds bool
 // exits with its status. It returns if the caller is to run the tests itself: it has the overlay
 // already, or cannot get it.
 func Rebuild() {
-	if Rebuilds = true; hooks.Runtime != nil || Fallback() != "" {
+	if Rebuilds = true; hooks.Runtime != nil || os.Getenv(fallbackVariable) != "" {
 		return
 	}
 	if flag.Parse(); flag.Lookup("test.list").Value.String() != "" {
 		return
 	}
+	rebuildAndExit()
+}
+
+// rebuildAndExit returns only if the test cannot be built again.
+func rebuildAndExit() {
 	status, err := rebuildAndRun()
 	if err == nil {
 		os.Exit(status)
@@ -88,6 +93,12 @@ func rebuildAndRun() (status int, err error) {
 		return 0, errors.New("the test has no build information")
 	}
 	flags := buildFlags(info.Settings, testing.CoverMode())
+	if hasOtherPatch() {
+		tellUser("fencepost: simrun is of another release than the one in go.mod, so the test is built again.\n")
+		if flags, err = withoutOtherPatch(flags); err != nil {
+			return 0, err
+		}
+	}
 	b, err := prepare(flags, ".", os.Stderr)
 	if err != nil {
 		return 0, err
@@ -126,7 +137,8 @@ func rebuildAndRun() (status int, err error) {
 	test.Env = append(os.Environ(), fallbackVariable+"="+cmp.Or(b.fallback, "the go command ignored it"))
 	test.Stdin, test.Stdout, test.Stderr = os.Stdin, os.Stdout, os.Stderr
 	if status, err = run(test); err == nil && status == 0 {
-		if err := logInputs(flag.Lookup("test.testlogfile").Value.String(), b.inputs); err != nil {
+		log, _ := lastValue(os.Args[1:], "test.testlogfile") // the flags may not be parsed yet
+		if err := logInputs(log, b.inputs); err != nil {
 			fmt.Fprintln(os.Stderr, "fencepost:", err)
 			return 1, nil
 		}

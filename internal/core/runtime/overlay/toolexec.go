@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"context"
 	"embed"
 	"fmt"
 	"io/fs"
@@ -36,13 +37,9 @@ func (b *build) useRewriter() error {
 	}
 	program := "rewriter" + b.hostExe()
 	folder, err := b.cache.entry(source+b.GOROOT+b.GOVERSION, func(folder string) error {
-		command := exec.Command(filepath.Join(b.GOROOT, "bin", "go"+b.hostExe()), "build",
-			"-ldflags=-w -X main.version="+filepath.Base(source), "-o", filepath.Join(folder, program))
-		command.Dir = source
-		// An empty value would leave the user's "go env -w" in force.
-		command.Env = append(os.Environ(), "GOFLAGS=-buildvcs=false", "GOWORK=off", "GOTOOLCHAIN=local",
-			"GOOS="+b.GOHOSTOS, "GOARCH="+b.GOHOSTARCH)
-		if out, err := collectLess(command).CombinedOutput(); err != nil {
+		version := "-ldflags=-w -X main.version=" + filepath.Base(source)
+		command := b.buildTool(context.Background(), source, version, "-o", filepath.Join(folder, program))
+		if out, err := command.CombinedOutput(); err != nil {
 			return fmt.Errorf("building the source rewriter: %w: %s", err, out)
 		}
 		return nil
@@ -53,6 +50,16 @@ func (b *build) useRewriter() error {
 	}
 	b.flags = append(b.flags, "-toolexec="+quote+tool+quote)
 	return err
+}
+
+// buildTool returns the go build of a program of ours, for this machine.
+func (b *build) buildTool(ctx context.Context, folder string, flags ...string) *exec.Cmd {
+	command := exec.CommandContext(ctx, filepath.Join(b.GOROOT, "bin", "go"+b.hostExe()), append([]string{"build"}, flags...)...)
+	command.Dir = folder
+	// An empty value would leave the user's "go env -w" in force.
+	command.Env = append(os.Environ(), "GOFLAGS=-buildvcs=false", "GOWORK=off", "GOTOOLCHAIN=local",
+		"GOOS="+b.GOHOSTOS, "GOARCH="+b.GOHOSTARCH)
+	return collectLess(command)
 }
 
 func (b *build) hostExe() string {
