@@ -36,8 +36,9 @@ type Event struct {
 	key              string // of its publication, if a workload gave it one
 	prefix           string // of its collections' names
 	author           Claimer
-	step             int // at which it was stored
-	markedLate       int // step of its first update, which marks it as having become visible late
+	publishing       time.Duration // when its publisher last wrote it, or Publish returned
+	step             int           // at which it was stored
+	markedLate       int           // step of its first update, which marks it as having become visible late
 	Acknowledged     bool
 	Gone             bool // deleted by the TTL monitor
 }
@@ -226,6 +227,9 @@ func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 	} else if stored.markedLate == 0 && write.Point != string(protocol.EventKeep) {
 		stored.markedLate = event.Step
 	}
+	if s.Author(event) == stored.author && write.Point != string(protocol.EventKeep) {
+		stored.publishing = event.Time
+	}
 	stored.keptUntil, _ = document.Get(write.Document, "expiresAt").(bson.DateTime)
 	stored.Position.EventID = write.Key // it may have been restamped
 	if stored.Position.Sequence, _ = document.Get(write.Document, "sequence").(bson.Timestamp); stored.Position.Legacy() {
@@ -367,15 +371,30 @@ func (s *State) deleted(key string) {
 	}
 }
 
-// forgottenByReset reports whether the group has lost all record of a delivery: retention removed
-// it, and the subscription was deleted and recreated after the given time.
-func (s *State) forgottenByReset(delivery string, at time.Duration) bool {
+// forgotten reports whether the group can take a delivery's event for a new one. Retention has
+// removed the delivery, and the cursor no longer stands in for it: the publication has outlasted
+// the delivery, or the subscription was deleted and recreated after the given time.
+func (s *State) forgotten(delivery string, at time.Duration) bool {
 	known := s.deliveries[delivery]
 	if known == nil || !known.Gone {
 		return false
 	}
+	if s.outlasted(delivery) {
+		return true
+	}
 	subscription := s.SubscriptionOf(known.Group, known.Topic)
 	return subscription != nil && subscription.recreated.step != 0 && at < subscription.recreated.at
+}
+
+// outlasted reports whether a delivery has expired while its event was still being published. The
+// engine's options rule that out: HistoryRetention must exceed the longest publication.
+func (s *State) outlasted(delivery string) bool {
+	known := s.deliveries[delivery]
+	if known == nil || !known.Gone || known.Expires == 0 {
+		return false
+	}
+	event := s.events[known.EventID]
+	return event != nil && event.publishing >= s.virtual(known.Expires)
 }
 
 // EventOf returns the event with the ID, or nil.

@@ -84,6 +84,7 @@ type operation struct {
 // history holds the client requests and replies of all deliveries.
 type history struct {
 	operations []*operation
+	reapWrites []reapWrite
 	inFlight   map[int][]*operation // by task: the operations of its last command
 	tokens     map[string]Attempt   // by token: the attempt claimed with it
 	// By task: when it last requested the renewal of an ordering lease.
@@ -248,7 +249,7 @@ func (h *history) wrote(c *Change[Attempt], event *journal.Event, point string) 
 	}
 	switch {
 	case point == string(protocol.Reap):
-		h.reaped(now, event)
+		h.reapWrites = append(h.reapWrites, reapWrite{*now, event.Process, event.Task, h.events})
 	case event.Process == 0 && c.Before != nil && c.Before.Token != "" && now.Token == "":
 		call := h.events
 		if h.writesMayLag {
@@ -258,13 +259,33 @@ func (h *history) wrote(c *Change[Attempt], event *journal.Event, point string) 
 	}
 }
 
-// reaped assigns the attempt to the task's first unanswered reap.
-func (h *history) reaped(now *Attempt, event *journal.Event) {
+// reapWrite is the database's record of a reap.
+type reapWrite struct {
+	attempt       Attempt
+	process, task int
+	events        int // the history's count at that moment
+}
+
+// assignReap gives a reaped attempt to the first unanswered reap of its task, unless a reply names
+// the attempt. Only the end of the run shows that: a task's next reap can overtake a late one.
+func (h *history) assignReap(write reapWrite) {
+	var unanswered *operation
 	for _, o := range h.operations {
-		if o.verb == reaps && o.process == event.Process && o.task == event.Task && o.ret == never && o.delivery == "" {
-			o.delivery, o.number, o.token, o.ended = now.DeliveryID, now.Number, now.Token, now.EndedAt
+		if o.verb != reaps || o.process != write.process || o.task != write.task || o.call > write.events {
+			continue
+		}
+		if o.delivery == write.attempt.DeliveryID && o.number == write.attempt.Number {
 			return
 		}
+		if unanswered == nil && o.ret == never && o.delivery == "" {
+			unanswered = o
+		}
+	}
+	if unanswered != nil {
+		unanswered.delivery = write.attempt.DeliveryID
+		unanswered.number = write.attempt.Number
+		unanswered.token = write.attempt.Token
+		unanswered.ended = write.attempt.EndedAt
 	}
 }
 
@@ -291,6 +312,9 @@ func (h *history) addExternal(verb verb, call int, delivery string, number int64
 // partitions groups the operations by delivery, in order of first request. Operations that matched
 // no delivery are dropped.
 func (h *history) partitions(s *State) (all [][]*operation) {
+	for _, write := range h.reapWrites {
+		h.assignReap(write)
+	}
 	indexes := map[string]int{}
 	for _, o := range h.operations {
 		h.assignDelivery(s, o)

@@ -2,11 +2,11 @@ package properties
 
 import "github.com/fencepost-sim/fencepost/sim/journal"
 
-// A group starts afresh if its subscription is deleted and retention has removed the delivery.
+// The delivery is the record of a start. See State.forgotten for when a group has none.
 var atMostOnce = Property{
 	ID: "I5", Name: "at-most-once",
 	Statement: "With at-most-once delivery, a group's handler starts at most once for each " +
-		"event, unless both its subscription and its history are deleted.",
+		"event. After its history has expired, this holds unless the subscription is deleted or Publish is still retrying.",
 	SkipsCommands: true,
 	New:           func() Checker { return atMostOnceChecker{} },
 }
@@ -25,7 +25,7 @@ func (atMostOnceChecker) Observe(s *State, event *journal.Event) {
 	s.checked()
 	starts := 0
 	for _, h := range s.Handlers {
-		if h.Group == started.Group && h.EventID == started.Event && !s.forgottenByReset(h.DeliveryID, h.Started) {
+		if h.Group == started.Group && h.EventID == started.Event && !s.forgotten(h.DeliveryID, h.Started) {
 			starts++
 		}
 	}

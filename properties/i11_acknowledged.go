@@ -35,15 +35,12 @@ func (d *acknowledgedChecker) Observe(s *State, event *journal.Event) {
 	if c := s.Attempt; c != nil {
 		d.wrote(s, c)
 	}
-	if event.Kind == journal.Published {
-		d.published(s, event.Data.(*journal.Publication).Event)
-	}
 	if event.Kind != journal.HandlerStarted {
 		return
 	}
 	started := event.Data.(*journal.Attempt)
 	previous, known := d.succeeded[started.Group+"\x00"+started.Event]
-	if known && previous.at <= s.earliestAction(event.Process) && !s.forgottenByReset(previous.delivery, previous.at) {
+	if known && previous.at <= s.earliestAction(event.Process) && !s.forgotten(previous.delivery, previous.at) {
 		s.Violate("expected no redelivery after a recorded success; "+
 			"saw group %s handle event %s again",
 			started.Group, started.Event)
@@ -75,20 +72,10 @@ func (d *acknowledgedChecker) wrote(s *State, c *Change[Attempt]) {
 // that has no delivery of them.
 func (d *acknowledgedChecker) checkSuccessor(s *State, old, successor, id string) {
 	event := s.EventOf(id)
-	if d.succeeded[old+"\x00"+id].awaited && event != nil && (!s.late(event) || s.inTransaction[id]) {
+	previous := d.succeeded[old+"\x00"+id]
+	if previous.awaited && event != nil && (!s.late(event) || s.inTransaction[id]) && !s.outlasted(previous.delivery) {
 		s.Violate("expected event %s, which succeeded in group %s, to stay there; saw its successor %s handle it too",
 			id, old, successor)
-	}
-}
-
-// published forgets a success whose delivery was removed before Publish returned: the publisher
-// retried for longer than history is kept.
-func (d *acknowledgedChecker) published(s *State, event string) {
-	for _, subscription := range s.Subscriptions {
-		key := subscription.Group + "\x00" + event
-		if delivery := s.deliveries[d.succeeded[key].delivery]; delivery != nil && delivery.Gone {
-			delete(d.succeeded, key)
-		}
 	}
 }
 

@@ -241,6 +241,9 @@ func (s *State) afterObserve(event *journal.Event) {
 // belongs to a transaction that may still be open.
 func (s *State) published(task int, publication *journal.Publication) {
 	stored := s.events[publication.Event]
+	if stored != nil {
+		stored.publishing = s.Now
+	}
 	switch {
 	case publication.Error != "":
 	case publication.InTransaction:
