@@ -21,6 +21,7 @@ import (
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/explore/trials"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
+	"github.com/fencepost-sim/fencepost/internal/mutation"
 )
 
 // defaultPackages are those that simulated runs go through.
@@ -142,7 +143,7 @@ func (m *session) choose(source *operators.Source) error {
 	return nil
 }
 
-func (m *session) listed(root string) ([]operators.Equivalent, error) {
+func (m *session) listed(root string) ([]mutation.Equivalent, error) {
 	path := m.Equivalent
 	if path == "" {
 		path = filepath.Join(root, filepath.FromSlash(equivalents))
@@ -154,7 +155,7 @@ func (m *session) listed(root string) ([]operators.Equivalent, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--equivalent: %w", err)
 	}
-	list, err := operators.ParseEquivalents(text)
+	list, err := mutation.ParseEquivalents(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

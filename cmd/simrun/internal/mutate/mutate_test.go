@@ -15,6 +15,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/mutate/operators"
 	"github.com/fencepost-sim/fencepost/explore/trials"
+	"github.com/fencepost-sim/fencepost/internal/mutation"
 	"github.com/fencepost-sim/fencepost/internal/mutation/rewrite"
 )
 
@@ -172,7 +173,7 @@ func TestEquivalentListHasNoStaleEntries(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	list, err := operators.ParseEquivalents(string(text))
+	list, err := mutation.ParseEquivalents(string(text))
 	if err != nil {
 		t.Fatal(err)
 	}

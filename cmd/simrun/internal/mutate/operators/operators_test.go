@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/fencepost-sim/fencepost/internal/mutation"
 	"github.com/fencepost-sim/fencepost/internal/mutation/rewrite"
 	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
 )
@@ -85,7 +86,7 @@ func TestNamesAreUnique(t *testing.T) {
 }
 
 func TestEquivalentMutantsAreExcluded(t *testing.T) {
-	list, err := ParseEquivalents("# nobody\n# listens\nsample q.a: skip **()\nsample q.b: skip x\n\n# old\nsample q.c: gone\n")
+	list, err := mutation.ParseEquivalents("# nobody\n# listens\nsample q.a: skip **()\nsample q.b: skip x\n\n# old\nsample q.c: gone\n")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +102,7 @@ func TestEquivalentMutantsAreExcluded(t *testing.T) {
 	if left != 2 || !slices.Equal(names, []string{"sample q.a: skip f(1)", "sample q.b: skip xy"}) {
 		t.Errorf("%d were left out, and there are still %q", left, names)
 	}
-	if len(stale) != 1 || stale[0] != (Equivalent{"sample q.c: gone", "old"}) || list[0].Reason != "nobody listens" {
+	if len(stale) != 1 || stale[0] != (mutation.Equivalent{Name: "sample q.c: gone", Reason: "old"}) || list[0].Reason != "nobody listens" {
 		t.Errorf("stale: %q; list %q", stale, list)
 	}
 }
@@ -110,7 +111,7 @@ func TestAnEquivalentMutantNeedsAReason(t *testing.T) {
 	for text, want := range map[string]string{
 		"name\n": "line 1: \"name\" has no reason", "# why\nname\n# why\n": "line 3: a reason stands before",
 	} {
-		if _, err := ParseEquivalents(text); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := mutation.ParseEquivalents(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v; want %s", text, err, want)
 		}
 	}
