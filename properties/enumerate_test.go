@@ -37,6 +37,7 @@ var everyOccurrence = flag.Bool("every-occurrence", false,
 // TestACrashAtEveryPointAndPositionConverges kills a process at each injection point that one event
 // and two workers reach, and compares the number visited with the source.
 func TestACrashAtEveryPointAndPositionConverges(t *testing.T) {
+	t.Parallel()
 	occurrences := 3
 	if *everyOccurrence {
 		occurrences = 0

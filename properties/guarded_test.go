@@ -114,6 +114,7 @@ var duplicateWindows = map[scenarios.Guard][]string{
 }
 
 func TestACrashRepeatsAnEffectOnlyInDocumentedWindows(t *testing.T) {
+	t.Parallel()
 	visited := map[explore.Cell]bool{}
 	for _, guard := range []scenarios.Guard{scenarios.Unguarded, scenarios.Redis, scenarios.Postgres} {
 		for _, c := range []tally{
@@ -163,6 +164,7 @@ func nearGuard(w explore.Window) bool {
 }
 
 func TestCrashPairsRepeatAnEffectOnlyInDocumentedWindows(t *testing.T) {
+	t.Parallel()
 	wanted := nearGuard
 	if *pairs {
 		wanted = nil
@@ -203,6 +205,7 @@ func TestTheSameRunShowsTwoEffectsWithoutAGuardAndOneInATransaction(t *testing.T
 }
 
 func TestTheMongoDBGuardHasOneEffectInEveryCrashWindow(t *testing.T) {
+	t.Parallel()
 	base := guarded(scenarios.MongoDB, scenarios.Work{})
 	for _, c := range []tally{
 		crashEverywhere(t, base, 1, nil),
@@ -234,6 +237,7 @@ type pcgSource struct{ *rand.Rand }
 func (s pcgSource) Below(n int, _ string) int { return s.IntN(n) }
 
 func TestTheMongoDBGuardKeepsEveryInvariantUnderRandomFaults(t *testing.T) {
+	t.Parallel()
 	workload := guarded(scenarios.MongoDB, scenarios.Work{Time: time.Second}).Workload
 	workload.Topics[0].Events = 2
 	base, err := workload.Run(faults.Plan{}, 1, scenarios.Bug{})

@@ -20,6 +20,7 @@ func historiesOf(j *journal.Journal) (all [][]*operation) {
 
 // Every history of the named scenarios is decided. Where both methods apply, they agree.
 func TestHistoriesOfScenariosAreDecided(t *testing.T) {
+	t.Parallel()
 	inOneOrder, searched, open, total := 0, 0, 0, 0
 	for _, scenario := range scenarios.All {
 		for _, variant := range scenarios.Variants() {

@@ -34,8 +34,10 @@ func TestTheStepLimitIsABusyLoopOnlyIfPollsDoNotExplainIt(t *testing.T) {
 }
 
 // The takeover leaves an at-most-once event behind, so the workload waits for it until the step
-// limit. Meanwhile leases of a second, pending deliveries and sweepers all cause periodic work.
+// limit. Meanwhile leases of a second, pending deliveries and sweepers all cause periodic work. That
+// is steady, so a part of the run shows its rate.
 func TestMaintenanceAndSweepsAreNoBusyLoop(t *testing.T) {
+	t.Parallel()
 	file, err := os.Open("testdata/released-after-a-takeover.txt")
 	if err != nil {
 		t.Fatal(err)
@@ -45,17 +47,19 @@ func TestMaintenanceAndSweepsAreNoBusyLoop(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	kept.Workload.CloseAt = 20 * time.Minute
 	run, err := kept.Again(scenarios.Bug{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if ended := run.Journal.Ended(); ended != sim.EndedStepLimit {
-		t.Fatalf("the run has ended by %q, and no longer shows this", ended)
+	end := &run.Journal.Events[len(run.Journal.Events)-1]
+	if end.Time < kept.Workload.CloseAt {
+		t.Fatalf("the run has ended at %v, and no longer shows this", end.Time)
 	}
+	end.Data.(*journal.End).Reason = sim.EndedStepLimit
 	for _, violation := range properties.Violations(run.Journal) {
 		t.Error(violation)
 	}
-	end := &run.Journal.Events[len(run.Journal.Events)-1]
 	end.Step *= 10
 	if found := properties.Violations(run.Journal); len(found) != 1 || !strings.Contains(found[0].What, "busy loop") {
 		t.Errorf("ten times as many steps must be a busy loop: %v", found)

@@ -11,6 +11,7 @@ import (
 
 // TestEveryCommandToleratesALostRequestOrReply injects both faults at every call site.
 func TestEveryCommandToleratesALostRequestOrReply(t *testing.T) {
+	t.Parallel()
 	requests, err := explore.LostRequests()
 	replies, failure := explore.LostReplies()
 	all := append(requests, replies...)

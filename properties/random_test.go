@@ -31,6 +31,7 @@ type failure struct {
 // TestRandomPlansKeepEveryInvariant takes half of its runs from a fixed seed, so that they are
 // repeatable, and half from a new one. With -rapid.seed, all use that seed.
 func TestRandomPlansKeepEveryInvariant(t *testing.T) {
+	t.Parallel()
 	seed, checks := flag.Lookup("rapid.seed"), flag.Lookup("rapid.checks")
 	if seed.Value.String() != "0" {
 		randomPlans(t)
@@ -51,6 +52,7 @@ func TestRandomPlansKeepEveryInvariant(t *testing.T) {
 // The search is that of "simrun explore". Few of its cases have this many features, so the test
 // above seldom meets one.
 func TestCrowdedWorkloadsKeepEveryInvariant(t *testing.T) {
+	t.Parallel()
 	for number, left := 0, 60; left > 0; number++ {
 		c := explore.Random{Seed: 1}.Case(number)
 		w, topic := c.Workload, c.Workload.Topics[0]

@@ -10,6 +10,7 @@ import (
 
 // TestRunsThatOnceFoundABugHold runs every regression plan. scenarios/README.md has examples.
 func TestRunsThatOnceFoundABugHold(t *testing.T) {
+	t.Parallel()
 	names := trials.Regressions()
 	if len(names) == 0 {
 		t.Fatal("none was kept")

@@ -164,6 +164,8 @@ type Options struct {
 // The zero value changes nothing.
 type Bug struct {
 	Decorate func(process string, inner store.Store) store.Store
+	// Arriving watches the commands that reach the database; see sim.Config.
+	Arriving func(command *store.Command, read func(store.Command) (store.Reply, error))
 	// Script and Postgres change what the guards' stores do; see sim.Config.
 	Script   func(server *redissim.Server, now time.Time, call *redisport.Call) (redisport.Reply, error)
 	Postgres func(process string, inner pgport.DB) pgport.DB
@@ -257,7 +259,7 @@ func (w Workload) World(plan faults.Plan, seed uint64, bug Bug, watch func(step 
 	world, err := sim.New(sim.Config{
 		Seed: seed, Plan: plan, Decorate: bug.Decorate, Limit: limit, Watch: watch, Script: bug.Script, DecoratePostgres: bug.Postgres,
 		Done: func(w *sim.World) bool { return done(w) }, Through: connect,
-		Version: w.MongoDB, ClientTimeout: w.ClientTimeout,
+		Version: w.MongoDB, ClientTimeout: w.ClientTimeout, Arriving: bug.Arriving,
 	})
 	if err != nil {
 		return nil, err

@@ -32,6 +32,8 @@ type Work struct {
 	SnoozeUntil time.Duration
 	// SnoozeTimeoutsUntil is the virtual time before which it snoozes when its Timeout ends it.
 	SnoozeTimeoutsUntil time.Duration
+	// Only is the number of the only order that fails or snoozes. Default: all do.
+	Only int
 	// Fenced effects carry the fencing token of the guard's claim, and their receiver refuses stale
 	// owners.
 	Fenced bool
@@ -57,7 +59,7 @@ var ErrDeclined = errors.New("declined")
 
 func (k Work) task(world *sim.World, eng *engine.Engine) task {
 	return func(ctx context.Context, event engine.Event[Order], perform effect) error {
-		if left := k.SnoozeUntil - world.Now(); left > 0 {
+		if left := k.SnoozeUntil - world.Now(); left > 0 && k.affects(event.Data) {
 			return engine.Snooze(max(left, time.Second))
 		}
 		if k.Fenced {
@@ -70,6 +72,8 @@ func (k Work) task(world *sim.World, eng *engine.Engine) task {
 		return err
 	}
 }
+
+func (k Work) affects(order Order) bool { return k.Only == 0 || k.Only == order.Number }
 
 func (k Work) failure() error {
 	switch k.FailBy {
@@ -105,7 +109,7 @@ func (k Work) handle(ctx context.Context, eng *engine.Engine, event engine.Event
 	if err := k.work(ctx); err != nil {
 		return err
 	}
-	if event.Attempt <= k.FailFirst {
+	if event.Attempt <= k.FailFirst && k.affects(event.Data) {
 		return k.failure()
 	}
 	if err := perform(ctx, event.ID); err != nil {

@@ -42,6 +42,11 @@ func (s *serverCommand) execute(between func()) (documents int64, err error) {
 	ctx, c := s.context, s.connection
 	server := c.server()
 	role := server.StateChanges()
+	if w := c.process.world; w.config.Arriving != nil {
+		w.config.Arriving(&s.Command, func(query store.Command) (store.Reply, error) {
+			return server.Run(w.ServerNow(), Database, query)
+		})
+	}
 	if s.Kind == store.Update { // commands are large, so avoid the copy otherwise
 		s.Command = interleaved(s.Command)
 	}

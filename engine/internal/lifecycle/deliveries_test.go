@@ -67,6 +67,20 @@ func TestMissedDeadlineLooksAtEveryStatement(t *testing.T) {
 	}
 }
 
+func TestOnlyACopyThatIsUnchangedSinceItWasReadIsDiscarded(t *testing.T) {
+	stale := open.with(doc{"inheritedAt": now - 1})
+	discard := commands.DiscardCopies([]Delivery{{ID: "d", InheritedAt: now - 1}})
+	db := newDatabase(t).insert(commands.Deliveries, stale)
+	db.run(discard)
+	db.holds(commands.Deliveries)
+
+	for _, change := range []doc{{"_id": "other"}, {"status": "success"}, {"inheritedAt": now}} {
+		db := newDatabase(t).insert(commands.Deliveries, stale.with(change))
+		db.run(discard)
+		db.holds(commands.Deliveries, stale.with(change))
+	}
+}
+
 func TestEndsOfDeliveries(t *testing.T) {
 	last := Attempt{DeliveryID: "d", Number: 2, EndedAt: now - 1, Error: bson.D{is("code", "code")}}
 	alike := last

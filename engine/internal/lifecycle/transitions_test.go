@@ -47,6 +47,7 @@ func sample(t reflect.Type, name string) reflect.Value {
 type write struct {
 	transition, collection string
 	ordered                bool // it is part of a batch that stops at an error
+	command                store.Command
 	store.Statement
 }
 
@@ -64,11 +65,12 @@ func writes() (all []write) {
 				continue
 			}
 			ordered := c.Statements != nil && !c.Unordered
-			if c.Statements == nil {
-				c.Statements = []store.Statement{{Filter: c.Filter, Update: c.Update, Pipeline: c.Pipeline, Upsert: c.Upsert}}
+			statements := c.Statements
+			if statements == nil {
+				statements = []store.Statement{{Filter: c.Filter, Update: c.Update, Pipeline: c.Pipeline, Upsert: c.Upsert}}
 			}
-			for _, statement := range c.Statements {
-				all = append(all, write{name, c.Collection, ordered, statement})
+			for _, statement := range statements {
+				all = append(all, write{name, c.Collection, ordered, c, statement})
 			}
 		}
 	}

@@ -17,7 +17,7 @@ var layers = [][]string{
 	{"internal/testutil"},
 	{"simtest", "mongotest", "chaos"},
 	{"reports"},
-	{"explore"},
+	{"explore", "internal/sweep"},
 	{"properties"},
 	{"scenarios"},
 	{"sim", "internal/mutation"},

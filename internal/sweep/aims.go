@@ -1,0 +1,104 @@
+package sweep
+
+import (
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// An aim is what a run is for: one kind of fault at one step.
+type aim struct {
+	step step
+	kind faults.Kind
+	// landing is the write after which a delay ends. It is empty for the longest delay, and for
+	// faults that are no delay.
+	landing string
+}
+
+// longestDelay is how late a command can arrive.
+const longestDelay = time.Minute
+
+// successors lists the candidates that a node's run suggests: its own fault with each other end of
+// its delay, and a further fault at each site that its parent did not visit.
+func (n *node) successors(j *journal.Journal) (all []*node) {
+	writes := writesIn(j)
+	if n.aim.landing == "" && isDelay(n.aim.kind) {
+		for _, l := range n.visit.landings(writes) {
+			landed := *n
+			landed.fault.Span = l.span
+			landed.aim.landing = l.point
+			landed.expected = nil
+			all = append(all, &landed)
+		}
+	}
+	parent := &finished{node: n, visited: map[site]bool{}, steps: j.Steps()}
+	for _, v := range onePerSite(visitsIn(j, writes), n.load.aimsAtLastVisit) {
+		parent.visited[v.site] = true
+		if n.parent == nil || !n.parent.visited[v.site] {
+			all = append(all, parent.children(v, writes)...)
+		}
+	}
+	return all
+}
+
+// children returns a candidate for each fault at a visit of the run.
+func (f *finished) children(v visit, writes []write) (all []*node) {
+	landings := v.landings(writes)
+	for _, fault := range f.load.faultsAt(&v) {
+		child := &node{load: f.load, parent: f, fault: fault, visit: &v, aim: aim{step: v.site.step, kind: fault.Kind}}
+		if fault.Kind == faults.LateCommand && v.site.matched {
+			child.expected = landings
+		}
+		all = append(all, child)
+	}
+	return all
+}
+
+// faultsAt lists the faults to try at a visit.
+func (l *load) faultsAt(v *visit) (list []faults.Fault) {
+	add := func(kind faults.Kind, position faults.Position, span time.Duration) {
+		fault := v.Fault(kind, position)
+		fault.Span = span
+		list = append(list, fault)
+	}
+	if v.Point == protocol.Effect {
+		add(faults.Crash, faults.After, lease/2)
+		add(faults.Freeze, faults.Before, longestDelay)
+		add(faults.Partition, faults.Before, longestDelay)
+		if !l.atMostOnce() { // which an unlock breaks by itself
+			add(faults.Unlock, faults.Before, 0)
+		}
+		return list
+	}
+	if !v.Call || !v.Of(faultspec.Engine) || strings.HasPrefix(v.Point, "startup.") {
+		return nil
+	}
+	add(faults.LoseCall, faults.Before, 0)
+	writes := v.Has(operation.Writes)
+	if writes {
+		add(faults.LateCommand, faults.Before, longestDelay)
+	}
+	if writes && v.site.matched {
+		add(faults.LoseReply, faults.Unanswered, 0)
+		add(faults.Crash, faults.After, lease/2)
+		add(faults.Refuse, faults.Before, lease*3/2)
+		add(faults.Freeze, faults.Before, longestDelay)
+	}
+	if !writes && v.site.matched {
+		add(faults.Stall, faults.Unanswered, longestDelay) // the task then acts on stale documents
+	}
+	if v.site.batch {
+		add(faults.PartialBatch, faults.Before, 0)
+	}
+	return list
+}
+
+// isDelay reports whether something happens when the fault ends, so that it matters when that is.
+func isDelay(kind faults.Kind) bool {
+	return kind == faults.LateCommand || kind == faults.Freeze || kind == faults.Stall || kind == faults.Partition
+}

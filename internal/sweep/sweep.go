@@ -1,0 +1,88 @@
+// Package sweep generates the engine's runs for "go test ./properties". A random fault seldom hits
+// a rare path at the moment that matters, so a sweep aims each fault at what earlier runs have done.
+//
+// It works in rounds. The first runs small workloads, each with its own subset of the engine's
+// features (loads.go). Each later round adds a fault to runs of the round before, at a step that is
+// new in them, or ends their delay just after another write (aims.go). Of the many runs that could
+// try one fault at one step, it takes the few that differ most (choice.go).
+package sweep
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// Usual is the seed of "go test ./properties".
+const Usual = 1
+
+// Sweep is the state of a sweep between two rounds. The same seed gives the same cases.
+type Sweep struct {
+	next  []*node
+	tried map[aim]*coverage
+}
+
+// A node is one run of a sweep: a load, or another node with one more fault.
+type node struct {
+	load   *load
+	parent *finished // nil for a load
+
+	fault faults.Fault
+	visit *visit // in the parent's run
+	aim   aim
+	// expected has the landings in the parent's run, which a late command's will resemble.
+	expected []landing
+}
+
+// finished is a node with what its run has shown.
+type finished struct {
+	*node
+	visited map[site]bool
+	steps   int
+}
+
+func (n *node) asCase() explore.Case {
+	if n.parent == nil {
+		return n.load.Case
+	}
+	c := n.parent.asCase()
+	c.Plan.Faults = append(slices.Clip(c.Plan.Faults), n.fault)
+	return c
+}
+
+// New returns a sweep before its first round.
+func New(seed uint64) *Sweep {
+	s := &Sweep{tried: map[aim]*coverage{}}
+	for _, l := range loadsOf(seed) {
+		s.next = append(s.next, &node{load: l})
+	}
+	return s
+}
+
+// Cases returns those of the next round, and none after the last.
+func (s *Sweep) Cases() []explore.Case {
+	cases := make([]explore.Case, len(s.next))
+	for i, n := range s.next {
+		cases[i] = n.asCase()
+	}
+	return cases
+}
+
+// Round calls run on all cores, with the index of each of the Cases. It chooses the next round from
+// their journals, and recycles those.
+func (s *Sweep) Round(run func(i int) (*journal.Journal, error)) error {
+	candidates := make([][]*node, len(s.next))
+	err := explore.Each(len(s.next), func(i int) error {
+		j, err := run(i)
+		if err != nil {
+			return err
+		}
+		candidates[i] = s.next[i].successors(j)
+		j.Recycle()
+		return nil
+	})
+	s.next = s.choose(slices.Concat(candidates...))
+	return err
+}

@@ -1,0 +1,258 @@
+package properties_test
+
+// Which of the mutants of the engine's commands the sweep kills.
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/explore/trials"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/mutation"
+	"github.com/fencepost-sim/fencepost/internal/mutation/commands"
+	"github.com/fencepost-sim/fencepost/properties"
+	"github.com/fencepost-sim/fencepost/properties/mutants"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+// huntListed is opt-in: go test ./properties -run TheSweep -hunt-listed
+var huntListed = flag.Bool("hunt-listed", false, "also try to kill the mutants that are listed, to find stale entries")
+
+// The mutants that no invariant kills. Both lists give reasons.
+const (
+	survivorsList     = "testdata/survivors.txt"
+	neverDecisiveList = "testdata/never-decisive.txt" // only of writes
+)
+
+// ledger has what is known of each mutant. It changes only between rounds, so no verdict depends on
+// the order in which concurrent runs end.
+type ledger struct {
+	survivors, neverDecisive []mutation.Equivalent
+	entries                  map[commands.Mutant]*entry
+	closed                   bool // no mutant is hunted
+}
+
+type entry struct {
+	maySurvive, mayNotDecide bool // by the lists
+	decisive                 int  // in how many runs
+	killedBy                 string
+}
+
+func newLedger(t *testing.T) *ledger {
+	return &ledger{
+		survivors:     readList(t, survivorsList),
+		neverDecisive: readList(t, neverDecisiveList),
+		entries:       map[commands.Mutant]*entry{},
+	}
+}
+
+func readList(t *testing.T, file string) []mutation.Equivalent {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	list, err := mutation.ParseEquivalents(string(text))
+	if err != nil {
+		t.Fatalf("%s: %v", file, err)
+	}
+	return list
+}
+
+func isListed(list []mutation.Equivalent, m commands.Mutant) bool {
+	return slices.ContainsFunc(list, func(e mutation.Equivalent) bool { return e.Matches(m.String()) })
+}
+
+// isOpen reports whether further runs should look out for the mutant.
+func (l *ledger) isOpen(m commands.Mutant) bool {
+	e := l.entries[m]
+	switch {
+	case l.closed:
+		return false
+	case e == nil:
+		return true
+	case e.killedBy != "":
+		return false
+	case *huntListed:
+		return true
+	case e.mayNotDecide:
+		return false
+	case e.maySurvive:
+		return m.OfWrite && e.decisive == 0
+	}
+	return true
+}
+
+// probedRun is a run of the unchanged engine.
+type probedRun struct {
+	explore.Case
+	steps int
+	took  time.Duration // in virtual time
+	seen  map[commands.Mutant]bool
+}
+
+// limited returns the case with an end, since a mutant that loses an event would run for hours.
+func (r probedRun) limited() explore.Case {
+	if limit := r.took + 5*time.Minute; r.Workload.CloseAt == 0 || limit < r.Workload.CloseAt {
+		r.Workload.CloseAt = limit
+	}
+	return r.Case
+}
+
+// hunt records what the probes of a round have seen, and runs each open mutant on cases that it
+// would change.
+func (l *ledger) hunt(t *testing.T, runs []probedRun) {
+	changes := map[commands.Mutant][]explore.Case{}
+	for _, run := range runs {
+		for m, decisive := range run.seen {
+			if l.entries[m] == nil {
+				l.entries[m] = &entry{maySurvive: isListed(l.survivors, m), mayNotDecide: isListed(l.neverDecisive, m)}
+			}
+			if decisive {
+				l.entries[m].decisive++
+			}
+			if decisive && run.steps < longestHunt {
+				changes[m] = append(changes[m], run.limited())
+			}
+		}
+	}
+	open := slices.DeleteFunc(slices.Collect(maps.Keys(changes)), func(m commands.Mutant) bool { return !l.isOpen(m) })
+	err := explore.Each(len(open), func(i int) (err error) {
+		m := open[i]
+		l.entries[m].killedBy, err = killer(m, mostPromising(m, changes[m]))
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// These bound what a surviving mutant costs. Some change thousands of runs.
+const (
+	triesPerRound = 40
+	longestHunt   = 20_000 // steps of a run
+)
+
+// mostPromising returns first some cases with a fault at the mutant's step, and then some others.
+func mostPromising(m commands.Mutant, cases []explore.Case) []explore.Case {
+	var aimed, others []explore.Case
+	for _, c := range cases {
+		if slices.ContainsFunc(c.Plan.Faults, func(f faults.Fault) bool { return f.Point == string(m.Point) }) {
+			aimed = append(aimed, c)
+		} else {
+			others = append(others, c)
+		}
+	}
+	return append(spread(aimed, triesPerRound), spread(others, triesPerRound)...)
+}
+
+// spread takes up to n cases at even distances, since neighbours are alike.
+func spread(cases []explore.Case, n int) (taken []explore.Case) {
+	n = min(n, len(cases))
+	for i := range n {
+		taken = append(taken, cases[i*len(cases)/n])
+	}
+	return taken
+}
+
+// killer returns an invariant that the mutant violates in one of the cases, or "".
+func killer(m commands.Mutant, cases []explore.Case) (string, error) {
+	for _, c := range cases {
+		run, err := c.Run(scenarios.Bug{Decorate: m.Plant})
+		if err != nil {
+			return "", err
+		}
+		violations := properties.Violations(run.Journal)
+		run.Journal.Recycle()
+		for _, v := range violations {
+			if checksReplies := strings.HasPrefix(v.Property, "I15 "); !checksReplies || !m.FakesReply() {
+				return v.Property, nil
+			}
+		}
+	}
+	return "", nil
+}
+
+// judge requires that each mutant is killed, or listed as what it is.
+func (l *ledger) judge(t *testing.T) {
+	byName := func(a, b commands.Mutant) int { return strings.Compare(a.String(), b.String()) }
+	all := slices.SortedFunc(maps.Keys(l.entries), byName)
+	killed := 0
+	for _, m := range all {
+		if problem := l.entries[m].problem(m); problem != "" {
+			t.Errorf("%s\n\t%s", m, problem)
+		}
+		if by := l.entries[m].killedBy; by != "" {
+			killed++
+			t.Logf("%s kills %s", by, m)
+		}
+	}
+	t.Logf("invariants kill %d of %d mutants", killed, len(all))
+
+	for _, listed := range slices.Concat(l.survivors, l.neverDecisive) {
+		if !slices.ContainsFunc(all, func(m commands.Mutant) bool { return listed.Matches(m.String()) }) {
+			t.Errorf("%s\n\tis listed, but no run has such a mutant", listed.Name)
+		}
+	}
+	for _, name := range mutantsOfWrites(t) {
+		if !slices.ContainsFunc(all, func(m commands.Mutant) bool { return m.String() == name }) {
+			t.Errorf("%s\n\tbelongs to a write that no run sends", name)
+		}
+	}
+}
+
+func (e *entry) problem(m commands.Mutant) string {
+	switch {
+	case e.killedBy != "" && (e.maySurvive || e.mayNotDecide):
+		return "is listed, but " + e.killedBy + " kills it"
+	case e.decisive > 0 && e.mayNotDecide:
+		return "is listed in " + neverDecisiveList + ", but is decisive"
+	case e.killedBy != "" || e.mayNotDecide:
+		return ""
+	case m.OfWrite && e.decisive == 0:
+		return "is never decisive: add a run to decisiveRuns, or give the reason in " + neverDecisiveList
+	case !e.maySurvive:
+		return fmt.Sprintf("survives, and changes %d runs: add one that kills it to decisiveRuns, "+
+			"or say in %s why the guarantees hold", e.decisive, survivorsList)
+	}
+	return ""
+}
+
+// mutantsOfWrites names those of every write that package lifecycle can build. A test of that
+// package generates the file, so a write cannot escape by never being sent.
+func mutantsOfWrites(t *testing.T) []string {
+	text, err := os.ReadFile("../engine/internal/lifecycle/testdata/mutants.golden")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.Split(strings.TrimSpace(string(text)), "\n")
+}
+
+// knownCases are the runs that have exposed a bug, planted or real.
+func knownCases(t *testing.T) (cases []explore.Case) {
+	for _, run := range decisiveRuns {
+		cases = append(cases, run.cases(t)...)
+	}
+	for i := range mutants.All {
+		m := &mutants.All[i]
+		c := explore.Case{Workload: m.Workload, Plan: faults.Plan{Faults: m.Faults}, Seed: 1}
+		if m.Known != 0 {
+			c.Plan.Schedule, c.Seed = faults.Seeded, m.Known
+		}
+		cases = append(cases, c)
+	}
+	for _, name := range trials.Regressions() {
+		kept, err := trials.ReadRegression(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cases = append(cases, explore.Case{Workload: kept.Workload, Plan: kept.Plan, Seed: kept.Seed})
+	}
+	return cases
+}

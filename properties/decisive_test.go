@@ -1,0 +1,171 @@
+package properties_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+// A decisiveRun makes a condition decisive that needs a rarer coincidence than the sweep produces.
+type decisiveRun struct {
+	why      string
+	workload scenarios.Workload
+	faults   []string
+	// schedules is how many seeded ones are run, if the coincidence is a race. Default: none.
+	schedules int
+}
+
+type (
+	topics  = []scenarios.TopicLoad
+	options = engine.SubscribeOptions
+)
+
+// staggered is a backlog whose odd events become due one after the other, from 8 s on.
+var staggered = topics{{Events: 6, Pause: time.Second, Delay: 8 * time.Second}}
+
+var decisiveRuns = []decisiveRun{
+	{
+		why:      "the first prefetched event is not due",
+		workload: scenarios.Workload{JoinAt: 9500 * time.Millisecond, Topics: staggered},
+	},
+	{
+		why:      "a hand-off meets an event that is not due",
+		workload: scenarios.Workload{JoinAt: 11500 * time.Millisecond, Topics: staggered},
+	},
+	{
+		why:      "an operator skips the next event before a hand-off arrives",
+		workload: scenarios.Workload{JoinAt: time.Second, OperateAt: 2 * time.Second, Topics: topics{{Events: 4, Together: 4}}},
+		faults:   []string{"stall process=any point=order.handoff position=before span=3s"},
+	},
+	{
+		why: "an operator skips the first prefetched event before it is claimed",
+		workload: scenarios.Workload{OperateAt: 2500 * time.Millisecond, Topics: topics{{
+			Events: 4, Pause: time.Second, Do: scenarios.Work{SnoozeUntil: 8 * time.Second, Only: 1},
+		}}},
+		faults: []string{
+			"stall process=operator point=operator.skip.attempt position=before span=7s",
+			"stall process=any point=event.read position=unanswered occurrence=4 span=3s",
+		},
+	},
+	{
+		why: "an operator skips a candidate before the claim of its batch arrives",
+		workload: scenarios.Workload{
+			Workers: 3, JoinAt: time.Second, OperateAt: 2 * time.Second,
+			Topics: topics{{Events: 3, Together: 3, Options: options{Unordered: true}}},
+		},
+		faults: []string{"stall process=any point=attempt.claim position=before span=3s"},
+	},
+	{
+		why: "a claim meets a skipped attempt, while the index that has only pending ones is missing",
+		workload: scenarios.Workload{
+			OperateAt: 2 * time.Second, Topics: topics{{Delay: 8 * time.Second, Options: options{Unordered: true}}},
+		},
+		faults: []string{
+			"drop-indexes process=operator point=operator.resume position=before",
+			"stall process=worker-1 point=startup.indexes.create position=before occurrence=5 span=1m",
+		},
+	},
+	{
+		why: "the release of a batch arrives after its attempts were reaped",
+		workload: scenarios.Workload{
+			Workers: 3, JoinAt: time.Second, Topics: topics{{Events: 3, Together: 3, Options: options{Unordered: true}}},
+		},
+		faults: []string{
+			"lose-reply process=any point=attempt.claim position=unanswered",
+			"stall process=any point=attempt.release position=before span=50s",
+		},
+	},
+	{
+		why: "a process closes just after a batch is claimed, so one attempt runs and another is released",
+		workload: scenarios.Workload{
+			Replicas: 2, Workers: 3, JoinAt: time.Second, RollAt: 2 * time.Second,
+			Topics: topics{{Events: 6, Together: 6, Options: options{Unordered: true}, Do: scenarios.Work{Time: 10 * time.Second}}},
+		},
+		faults:    []string{"stall process=worker-1 point=event.read position=unanswered span=1s"},
+		schedules: 40,
+	},
+	{
+		why:      "a worker prefetches while another group has older deliveries",
+		workload: scenarios.Workload{Groups: 2, JoinAt: time.Second, Topics: topics{{Events: 12, Together: 12}}},
+		faults:   []string{"freeze process=shipping-worker-1 point=order.claim position=before span=5s"},
+	},
+	{
+		why: "a worker prefetches while a topic that it does not serve has an older delivery",
+		workload: scenarios.Workload{Replicas: 2, Partial: true, JoinAt: time.Second, Topics: topics{
+			{Name: "older"}, {Name: "backlog", Events: 12, Together: 12},
+		}},
+		faults: []string{"freeze process=worker-2 point=order.claim position=before span=5s"},
+	},
+	{
+		why:      "a process repairs its own failed write while another group has a delivery to repair",
+		workload: scenarios.Workload{Groups: 2, Topics: topics{{Do: scenarios.Work{FailFirst: 1}}}},
+		faults: []string{
+			"freeze process=shipping-worker-1 point=delivery.fail position=before span=10s",
+			"lose-request process=worker-1 point=attempt.retry position=before",
+		},
+	},
+	{
+		why: "a further page of the scan for repairs meets another group's delivery",
+		workload: scenarios.Workload{Groups: 2, ReconcileBatch: 1, Topics: topics{{
+			Events: 2, Delay: 20 * time.Second, Options: options{Unordered: true}, Do: scenarios.Work{FailFirst: 1},
+		}}},
+		faults: []string{"freeze process=shipping-worker-1 point=delivery.fail position=before span=10s"},
+	},
+	{
+		why: "an operator unlocks a batch whose handlers then succeed together",
+		workload: scenarios.Workload{Workers: 3, JoinAt: time.Second, Topics: topics{{
+			Events: 3, Together: 3, Options: options{Unordered: true}, Do: scenarios.Work{Time: time.Second},
+		}}},
+		faults: []string{"unlock process=any point=effect.perform position=before"},
+	},
+	{
+		why: "one of two events must be kept longer",
+		workload: scenarios.Workload{EventRetention: 75 * time.Second, Topics: topics{{
+			Events: 2, Options: options{Unordered: true}, Do: scenarios.Work{FailFirst: 1, Only: 2, RetryAfter: 100 * time.Second},
+		}}},
+	},
+	{
+		why: "a leftover attempt is swept beside one that waits, or while a worker claims it",
+		workload: scenarios.Workload{Replicas: 2, HistoryRetention: 2 * time.Second, Topics: topics{{
+			Events: 2, Delay: 5 * time.Minute, Options: options{Unordered: true}, Do: scenarios.Work{Time: 6 * time.Second},
+		}}},
+		faults:    []string{"stall process=any point=reconcile.attempts position=before span=4m"},
+		schedules: 30,
+	},
+	{
+		why: "a delivery fails under an old policy, after a newer one has given it another attempt",
+		workload: scenarios.Workload{Replicas: 2, Upgrade: true, UpgradeAt: 21 * time.Second, Topics: topics{{
+			Options: options{MaxRetries: 1, RetryDelay: 20 * time.Second}, Do: scenarios.Work{FailFirst: 9},
+		}}},
+		faults: []string{"freeze process=worker-1 point=delivery.fail position=before span=5s"},
+	},
+	{
+		why: "of two copies that an interrupted takeover has left, one is still needed",
+		workload: scenarios.Workload{ReplaceAt: 20 * time.Second, RollBackFor: 20 * time.Second, Topics: topics{{
+			Events: 2, Delay: 30 * time.Second, DelayAll: true, Options: options{Unordered: true},
+			Do: scenarios.Work{SnoozeUntil: 2 * time.Minute, Only: 1},
+		}}},
+	},
+}
+
+func (d decisiveRun) cases(t *testing.T) []explore.Case {
+	var plan faults.Plan
+	for _, line := range d.faults {
+		fault, err := faults.ParseFault(strings.Fields(line))
+		if err != nil {
+			t.Fatalf("%s: %v", d.why, err)
+		}
+		plan.Faults = append(plan.Faults, fault)
+	}
+	cases := []explore.Case{{Workload: d.workload, Plan: plan, Seed: 1}}
+	plan.Schedule = faults.Seeded
+	for seed := range uint64(d.schedules) {
+		cases = append(cases, explore.Case{Workload: d.workload, Plan: plan, Seed: seed + 1})
+	}
+	return cases
+}

@@ -1,0 +1,100 @@
+package properties_test
+
+import (
+	"flag"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/mutation/commands"
+	"github.com/fencepost-sim/fencepost/internal/sweep"
+	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/scenarios"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// sweepSeed is opt-in: go test ./properties -run TheSweep -sweep-seed 2
+var sweepSeed = flag.Uint64("sweep-seed", sweep.Usual, "the seed of the sweep; mutants are judged only at the default")
+
+// TestTheSweepKeepsEveryInvariant checks the engine, and with the same runs checks itself: they
+// must kill the mutants of the engine's commands.
+func TestTheSweepKeepsEveryInvariant(t *testing.T) {
+	t.Parallel()
+	mutants := newLedger(t)
+	mutants.closed = *sweepSeed != sweep.Usual
+
+	// Small rounds settle most mutants early, which spares the probes of all later runs.
+	for cases := range slices.Chunk(knownCases(t), 8) {
+		r := newRound(cases, mutants)
+		r.finish(t, explore.Each(len(cases), func(i int) error {
+			_, err := r.run(i)
+			return err
+		}))
+	}
+
+	runs := 0
+	for s := sweep.New(*sweepSeed); len(s.Cases()) > 0; {
+		r := newRound(s.Cases(), mutants)
+		r.finish(t, s.Round(r.run))
+		runs += len(r.probed)
+	}
+	t.Logf("the sweep has %d runs", runs)
+	if !mutants.closed {
+		mutants.judge(t)
+	}
+}
+
+// A round is a list of cases that run concurrently, each with a probe.
+type round struct {
+	mutants  *ledger
+	probed   []probedRun
+	failures [][]explore.Failure
+}
+
+func newRound(cases []explore.Case, mutants *ledger) *round {
+	r := &round{mutants: mutants, failures: make([][]explore.Failure, len(cases))}
+	for _, c := range cases {
+		r.probed = append(r.probed, probedRun{Case: c})
+	}
+	return r
+}
+
+func (r *round) run(i int) (*journal.Journal, error) {
+	c := &r.probed[i]
+	probe := commands.NewProbe(r.mutants.isOpen)
+	run, err := c.Run(scenarios.Bug{Decorate: probe.Wrap, Arriving: probe.Arriving})
+	if err != nil {
+		return nil, err
+	}
+	c.seen = probe.Seen
+	j := run.Journal
+	c.steps = j.Steps()
+	c.took = j.Events[len(j.Events)-1].Time
+
+	outcome := explore.Judge(run)
+	run.Journal = nil // the sweep recycles it, and shrinking runs the case again
+	for _, violation := range outcome.Violations {
+		failure := explore.Failure{Subject: explore.Load{Workload: c.Workload}, Outcome: outcome, Violation: violation}
+		r.failures[i] = append(r.failures[i], failure)
+	}
+	return j, nil
+}
+
+// finish ends the test if a case has violated an invariant, and otherwise hunts the mutants.
+func (r *round) finish(t *testing.T, err error) {
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, smallest := range explore.ShrinkEach(slices.Concat(r.failures...)) {
+		var saved strings.Builder
+		if err := reports.NewRegression(smallest.Outcome.Run).Write(&saved); err != nil {
+			t.Fatal(err)
+		}
+		t.Errorf("%s\nsave this shrunk run in a file, and give that to simrun replay:\n%s", smallest.Violation, &saved)
+	}
+	if t.Failed() {
+		t.FailNow()
+	}
+	r.mutants.hunt(t, r.probed)
+}
