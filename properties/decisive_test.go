@@ -112,7 +112,8 @@ var decisiveRuns = []decisiveRun{
 	{
 		why: "a further page of the scan for repairs meets another group's delivery",
 		workload: scenarios.Workload{Groups: 2, ReconcileBatch: 1, Topics: topics{{
-			Events: 2, Delay: 20 * time.Second, Options: options{Unordered: true}, Do: scenarios.Work{FailFirst: 1},
+			Events: 2, Pause: time.Second, Delay: 20 * time.Second,
+			Options: options{Unordered: true}, Do: scenarios.Work{FailFirst: 1},
 		}}},
 		faults: []string{"freeze process=shipping-worker-1 point=delivery.fail position=before span=10s"},
 	},

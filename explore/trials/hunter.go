@@ -34,7 +34,7 @@ type baseline struct {
 
 type child = mutation.Child[Question, Answer]
 
-// trialTimeout is ten times what the longest trial takes without a mutant.
+// trialTimeout is how long a trial may take, besides what Hunt allows for its steps.
 const trialTimeout = 10 * time.Second
 
 func (h *Hunter) start(mutant string) (*child, error) {
@@ -154,6 +154,8 @@ func (h *Hunter) Hunt(ctx context.Context, mutation string, statement int, budge
 			break
 		}
 		steps += b.Steps
+		// A timeout counts as a kill, so a long trial must not reach it on a busy machine.
+		mutant.Timeout = trialTimeout + wallClockFactor*time.Duration(b.Steps)*time.Second/stepsPerSecond
 		answer, err := mutant.Call(Question{b.Trial, result.Changed == ""})
 		if ctx.Err() != nil {
 			return result, context.Cause(ctx)

@@ -8,6 +8,7 @@ package trials
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -20,7 +21,7 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios/regressions"
 )
 
-// Trial names a run. Exactly one of the first five fields is set.
+// Trial names a run. Exactly one of the first six fields is set.
 type Trial struct {
 	Scenario string `json:"scenario,omitempty"`
 	// Fault is a line of a plan, injected into Base.
@@ -31,6 +32,8 @@ type Trial struct {
 	Regression string `json:"regression,omitempty"`
 	// Drawn is the number of a random run, from 1.
 	Drawn int `json:"random,omitempty"`
+	// Saved is the text of a saved run; see Swept.
+	Saved string `json:"saved,omitempty"`
 
 	Variant string `json:"variant,omitempty"` // of the scenario
 	// Silent drops all notifications of the scenario. Much of the engine is a fallback, whose
@@ -52,6 +55,8 @@ func (t Trial) String() string {
 		return "the run that shows " + t.Mutant
 	case t.Regression != "":
 		return "scenarios/regressions/" + t.Regression
+	case t.Saved != "":
+		return "the saved run " + strconv.Quote(t.Saved)
 	}
 	return fmt.Sprintf("random run %d", t.Drawn)
 }
@@ -161,6 +166,8 @@ func (b *Bench) Run(t Trial) (*Verdict, error) {
 		return b.mutant(t)
 	case t.Regression != "":
 		return b.regression(t)
+	case t.Saved != "":
+		return b.saved(t)
 	}
 	random := explore.Random{Seed: 1}.Case(t.Drawn - 1)
 	return runTrial(t, random.Workload, random.Plan, random.Seed)

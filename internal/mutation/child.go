@@ -64,18 +64,19 @@ func (e *ExitError) Error() string {
 // Child is the parent's side.
 type Child[Request, Reply any] struct {
 	First Reply // the message that it sent unasked
+	// Timeout applies to each message; 0 means none.
+	Timeout time.Duration
 
 	command *exec.Cmd
-	timeout time.Duration
 	stdin   io.Writer
 	stderr  bytes.Buffer
 	replies chan Reply // closed when its output ends
 }
 
 // Start starts a child on one core, since callers run one child per core, and waits for its first
-// message. The timeout applies to each message; 0 means none. Close the child afterwards.
+// message. Close the child afterwards.
 func Start[Request, Reply any](command *exec.Cmd, timeout time.Duration) (_ *Child[Request, Reply], err error) {
-	c := &Child[Request, Reply]{command: command, timeout: timeout, replies: make(chan Reply)}
+	c := &Child[Request, Reply]{command: command, Timeout: timeout, replies: make(chan Reply)}
 	command.Env, command.Stderr = append(command.Environ(), "GOMAXPROCS=1"), &c.stderr
 	if c.stdin, err = command.StdinPipe(); err != nil {
 		return nil, err
@@ -114,8 +115,8 @@ func (c *Child[Request, Reply]) Call(request Request) (reply Reply, err error) {
 
 func (c *Child[Request, Reply]) receive() (none Reply, err error) {
 	var expired <-chan time.Time
-	if c.timeout > 0 {
-		expired = time.After(c.timeout)
+	if c.Timeout > 0 {
+		expired = time.After(c.Timeout)
 	}
 	select {
 	case reply, ok := <-c.replies:

@@ -35,7 +35,7 @@ func splitByEvaluator(source *operators.Source) (simulated, others *operators.So
 }
 
 // allTrials is a variable so that tests can run fewer.
-var allTrials = trials.All
+var allTrials = func(random int) []trials.Trial { return append(trials.All(random), trials.Swept()...) }
 
 // simulation kills mutants by simulated runs.
 type simulation struct {

@@ -1,0 +1,43 @@
+package trials
+
+import (
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/sweep"
+	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/scenarios"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// Swept lists the runs that "go test ./properties" aims at the engine's steps. Each round of them
+// follows from the one before, so it has to run them all. The trials carry their workloads and
+// plans, which spares a child process that work.
+func Swept() (all []Trial) {
+	for s := sweep.New(sweep.Usual); len(s.Cases()) > 0; {
+		cases := s.Cases()
+		round := make([]Trial, len(cases))
+		err := s.Round(func(i int) (*journal.Journal, error) {
+			run, err := cases[i].Run(scenarios.Bug{})
+			if err != nil {
+				return nil, err
+			}
+			var saved strings.Builder
+			err = reports.NewRegression(run).Write(&saved)
+			round[i].Saved = saved.String()
+			return run.Journal, err
+		})
+		if err != nil {
+			panic(err) // the sweep is part of the program
+		}
+		all = append(all, round...)
+	}
+	return all
+}
+
+func (b *Bench) saved(t Trial) (*Verdict, error) {
+	kept, err := reports.ReadReplay(strings.NewReader(t.Saved))
+	if err != nil {
+		return nil, err
+	}
+	return runTrial(t, kept.Workload, kept.Plan, kept.Seed)
+}
