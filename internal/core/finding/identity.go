@@ -242,8 +242,8 @@ func HasMessage(text, message string) bool {
 	return contains(text, message) || contains(folders.ReplaceAllString(text, ""), folders.ReplaceAllString(message, ""))
 }
 
-// Words splits a text into its runs of letters. It adds those of digits, or else leaves out all that
-// differs between two runs.
+// Words splits a text into its runs of letters. withNumbers adds its runs of digits. Without that,
+// IDs and dates are left out too.
 func Words(text string, withNumbers bool) []string {
 	if !withNumbers {
 		text = comparableText(text)

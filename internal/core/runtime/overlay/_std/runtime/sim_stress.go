@@ -103,16 +103,14 @@ func simNoteTimer(gp *g, t *timer, when int64) {
 	}
 }
 
-// simNoteFiring notices a timer outside a bubble that the bubble's time has brought forward. A
+// simFiresEarly reports whether a timer is outside a bubble whose time has brought it forward. A
 // bubble that has no timer left waits in real time, so it brings nothing forward.
-func simNoteFiring(t *timer) {
+func simFiresEarly(t *timer) bool {
 	p := t.sim.setter
 	if p == nil || !t.sim.outsideSynctest() || (p.Synctests > 0 && t.sim.due > p.SynctestUntil) {
-		return
+		return false
 	}
-	if simSynctestTime(p, getg().bubble.now)-t.sim.synctestTime >= simGranularity {
-		p.SawSynctestTime = true
-	}
+	return simSynctestTime(p, getg().bubble.now)-t.sim.synctestTime >= simGranularity
 }
 
 // SimCheckSynctest panics as synctest.Test does, if the goroutines of the caller's SimSynctest are
