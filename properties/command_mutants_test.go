@@ -17,6 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/mutation"
 	"github.com/fencepost-sim/fencepost/internal/mutation/commands"
+	"github.com/fencepost-sim/fencepost/internal/sweep"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -30,6 +31,8 @@ const (
 	survivorsList     = "testdata/survivors.txt"
 	neverDecisiveList = "testdata/never-decisive.txt" // only of writes
 )
+
+const decisiveFile = "internal/sweep/decisive.go"
 
 // ledger has what is known of each mutant. It changes only between rounds, so no verdict depends on
 // the order in which concurrent runs end.
@@ -216,10 +219,10 @@ func (e *entry) problem(m commands.Mutant) string {
 	case e.killedBy != "" || e.mayNotDecide:
 		return ""
 	case m.OfWrite && e.decisive == 0:
-		return "is never decisive: add a run to decisiveRuns, or give the reason in " + neverDecisiveList
+		return "is never decisive: add a run to " + decisiveFile + ", or give the reason in " + neverDecisiveList
 	case !e.maySurvive:
-		return fmt.Sprintf("survives, and changes %d runs: add one that kills it to decisiveRuns, "+
-			"or say in %s why the guarantees hold", e.decisive, survivorsList)
+		return fmt.Sprintf("survives, and changes %d runs: add one that kills it to %s, or say in %s why the guarantees hold",
+			e.decisive, decisiveFile, survivorsList)
 	}
 	return ""
 }
@@ -236,9 +239,7 @@ func mutantsOfWrites(t *testing.T) []string {
 
 // knownCases are the runs that have exposed a bug, planted or real.
 func knownCases(t *testing.T) (cases []explore.Case) {
-	for _, run := range decisiveRuns {
-		cases = append(cases, run.cases(t)...)
-	}
+	cases = sweep.Decisive()
 	for i := range mutants.All {
 		m := &mutants.All[i]
 		c := explore.Case{Workload: m.Workload, Plan: faults.Plan{Faults: m.Faults}, Seed: 1}

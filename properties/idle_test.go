@@ -34,8 +34,8 @@ func TestTheStepLimitIsABusyLoopOnlyIfPollsDoNotExplainIt(t *testing.T) {
 }
 
 // The takeover leaves an at-most-once event behind, so the workload waits for it until the step
-// limit. Meanwhile leases of a second, pending deliveries and sweepers all cause periodic work. That
-// is steady, so a part of the run shows its rate.
+// limit. Meanwhile leases of a second, pending deliveries and sweepers all cause periodic work.
+// That is steady, so a part of the run shows its rate.
 func TestMaintenanceAndSweepsAreNoBusyLoop(t *testing.T) {
 	t.Parallel()
 	file, err := os.Open("testdata/released-after-a-takeover.txt")

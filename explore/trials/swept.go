@@ -3,6 +3,7 @@ package trials
 import (
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/internal/sweep"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -12,24 +13,31 @@ import (
 // Swept lists the runs that "go test ./properties" aims at the engine's steps. Each round of them
 // follows from the one before, so it has to run them all. The trials carry their workloads and
 // plans, which spares a child process that work.
-func Swept() (all []Trial) {
+func Swept() []Trial {
+	all := savedTrials(sweep.Decisive())
 	for s := sweep.New(sweep.Usual); len(s.Cases()) > 0; {
 		cases := s.Cases()
-		round := make([]Trial, len(cases))
+		all = append(all, savedTrials(cases)...)
 		err := s.Round(func(i int) (*journal.Journal, error) {
 			run, err := cases[i].Run(scenarios.Bug{})
 			if err != nil {
 				return nil, err
 			}
-			var saved strings.Builder
-			err = reports.NewRegression(run).Write(&saved)
-			round[i].Saved = saved.String()
-			return run.Journal, err
+			return run.Journal, nil
 		})
 		if err != nil {
 			panic(err) // the sweep is part of the program
 		}
-		all = append(all, round...)
+	}
+	return all
+}
+
+func savedTrials(cases []explore.Case) (all []Trial) {
+	for _, c := range cases {
+		var text strings.Builder
+		saved := reports.Replay{Workload: c.Workload, Plan: c.Plan, Seed: c.Seed}
+		_ = saved.Write(&text) // a Builder does not fail
+		all = append(all, Trial{Saved: text.String()})
 	}
 	return all
 }

@@ -1,5 +1,5 @@
 // Package sweep generates the engine's runs for "go test ./properties". A random fault seldom hits
-// a rare path at the moment that matters, so a sweep aims each fault at what earlier runs have done.
+// a rare path at the moment that matters, so a sweep aims its faults by what earlier runs did.
 //
 // It works in rounds. The first runs small workloads, each with its own subset of the engine's
 // features (loads.go). Each later round adds a fault to runs of the round before, at a step that is

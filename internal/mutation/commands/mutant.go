@@ -35,6 +35,8 @@ type Mutant struct {
 	Condition string
 	// OfWrite says that the mutant skips a write, or drops one of its conditions.
 	OfWrite bool
+
+	setsField bool // the condition is an upsert's equality, which a new document gets as a field
 }
 
 // String is the mutant's name.
@@ -52,7 +54,11 @@ func Of(c store.Command) (all []Mutant) {
 	}
 	changeFilters(c, func(f filter) bson.D {
 		for _, condition := range f.conditions {
-			add(Mutant{Kind: DropsCondition, Point: c.Point, Target: f.name, Condition: conditionName(condition)})
+			_, hasOperator := condition.Value.(bson.D)
+			add(Mutant{
+				Kind: DropsCondition, Point: c.Point, Target: f.name, Condition: conditionName(condition),
+				setsField: isUpsert(&c) && !hasOperator,
+			})
 		}
 		return f.conditions
 	})

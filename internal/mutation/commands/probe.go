@@ -2,6 +2,7 @@ package commands
 
 import (
 	"context"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -35,12 +36,16 @@ func (p *Probe) Wrap(_ string, inner store.Store) store.Store { return probed{in
 // Query runs a query on the database, in the state in which a command finds it.
 type Query = func(store.Command) (store.Reply, error)
 
-// ofProtocol leaves out the steps whose commands package lifecycle does not build.
+// ofProtocol reports whether a step belongs to the delivery of events. That leaves out the start of
+// an engine, its reports, and what only an operator sends.
 func ofProtocol(point store.Point) bool {
-	if protocol.IsOperatorStep(point) {
-		return point == protocol.RetryKeep || point == protocol.RetryAttempt
+	switch point {
+	case protocol.BacklogCount, protocol.HealthCheck, protocol.HistoryFind:
+		return false
+	case protocol.RetryKeep, protocol.RetryAttempt:
+		return true
 	}
-	return !strings.HasPrefix(string(point), "startup.")
+	return !protocol.IsOperatorStep(point) && !strings.HasPrefix(string(point), "startup.")
 }
 
 // Arriving judges the mutants of a command that the database is about to run.
@@ -67,12 +72,18 @@ func (m Mutant) isDecisive(c *store.Command, selected [][]bson.D, query Query) b
 	if m.Kind == SkipsWrite {
 		return c.Kind == store.Insert || isUpsert(c) || len(slices.Concat(selected...)) > 0
 	}
+	if m.setsField && slices.ContainsFunc(selected, func(part []bson.D) bool { return len(part) == 0 }) {
+		return true
+	}
 	return !reflect.DeepEqual(selected, selectionOf(m.withoutCondition(*c), query))
 }
 
 func isUpsert(c *store.Command) bool {
 	return c.Upsert || len(c.Statements) > 0 && c.Statements[0].Upsert
 }
+
+// codeMissingIndex answers a hint for an index that a fault has dropped.
+const codeMissingIndex = 2
 
 // selectionOf returns the documents that each part of a command would read or change.
 func selectionOf(c store.Command, query Query) (selected [][]bson.D) {
@@ -88,8 +99,11 @@ func selectionOf(c store.Command, query Query) (selected [][]bson.D) {
 				read.Limit = 1
 			}
 		}
-		// A query that the server refuses selects nothing.
-		reply, _ := query(read)
+		reply, err := query(read)
+		if err != nil && !store.HasCode(err, codeMissingIndex) {
+			// A mutant that the server refuses would be killed, and prove nothing.
+			panic(fmt.Errorf("a mutant of %s is not a valid command: %w", c.Point, err))
+		}
 		selected = append(selected, reply.Documents)
 	}
 	return selected

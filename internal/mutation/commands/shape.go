@@ -9,8 +9,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
-// A shape is a hash of a command's filters without their values. Commands of one shape have the same
-// mutants, and listing those for each command would take a tenth of a run.
+// A shape is a hash of a command's filters without their values. Commands of one shape have the
+// same mutants, and listing those for each command would take a tenth of a run.
 type shape uint64
 
 var shapeSeed = maphash.MakeSeed()

@@ -1,8 +1,8 @@
-package properties_test
+package sweep
 
 import (
+	"fmt"
 	"strings"
-	"testing"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
@@ -11,7 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// A decisiveRun makes a condition decisive that needs a rarer coincidence than the sweep produces.
+// A decisiveRun makes a condition decisive that needs a rarer coincidence than a sweep produces.
 type decisiveRun struct {
 	why      string
 	workload scenarios.Workload
@@ -27,6 +27,13 @@ type (
 
 // staggered is a backlog whose odd events become due one after the other, from 8 s on.
 var staggered = topics{{Events: 6, Pause: time.Second, Delay: 8 * time.Second}}
+
+// reminders are more waiting deliveries than one pass of recovery scans, at one to a page.
+var reminders = scenarios.TopicLoad{
+	Name: "reminders", Events: 10, Together: 10, Delay: 20 * time.Second, DelayAll: true, Options: options{Unordered: true},
+}
+
+var failsOnce = scenarios.TopicLoad{Name: "fails", Options: options{Unordered: true}, Do: scenarios.Work{FailFirst: 1}}
 
 var decisiveRuns = []decisiveRun{
 	{
@@ -118,6 +125,24 @@ var decisiveRuns = []decisiveRun{
 		faults: []string{"freeze process=shipping-worker-1 point=delivery.fail position=before span=10s"},
 	},
 	{
+		why:      "a scan of a long backlog looks at recent changes, while another group has a failure to follow up",
+		workload: scenarios.Workload{Groups: 2, ReconcileBatch: 1, Topics: topics{failsOnce, reminders}},
+		faults:   []string{"freeze process=shipping-worker-1 point=delivery.fail position=before span=10s"},
+	},
+	{
+		why:      "another group has a success to follow up",
+		workload: scenarios.Workload{Groups: 2, ReconcileBatch: 1, Topics: topics{{Name: "succeeds"}, reminders}},
+		faults:   []string{"freeze process=shipping-worker-1 point=delivery.succeed position=before span=15s"},
+	},
+	{
+		why:      "a topic that the scanning replica does not serve has a failure and then a success to follow up",
+		workload: scenarios.Workload{Replicas: 2, Partial: true, ReconcileBatch: 1, Topics: topics{failsOnce, reminders}},
+		faults: []string{
+			"freeze process=worker-2 point=attempt.retry position=before span=5s",
+			"freeze process=worker-2 point=delivery.succeed position=before span=10s",
+		},
+	},
+	{
 		why: "an operator unlocks a batch whose handlers then succeed together",
 		workload: scenarios.Workload{Workers: 3, JoinAt: time.Second, Topics: topics{{
 			Events: 3, Together: 3, Options: options{Unordered: true}, Do: scenarios.Work{Time: time.Second},
@@ -154,19 +179,26 @@ var decisiveRuns = []decisiveRun{
 	},
 }
 
-func (d decisiveRun) cases(t *testing.T) []explore.Case {
-	var plan faults.Plan
+// Decisive returns the runs that were written for single conditions. They belong to no round.
+func Decisive() (cases []explore.Case) {
+	for _, d := range decisiveRuns {
+		plan := d.plan()
+		cases = append(cases, explore.Case{Workload: d.workload, Plan: plan, Seed: 1})
+		plan.Schedule = faults.Seeded
+		for seed := range uint64(d.schedules) {
+			cases = append(cases, explore.Case{Workload: d.workload, Plan: plan, Seed: seed + 1})
+		}
+	}
+	return cases
+}
+
+func (d decisiveRun) plan() (plan faults.Plan) {
 	for _, line := range d.faults {
 		fault, err := faults.ParseFault(strings.Fields(line))
 		if err != nil {
-			t.Fatalf("%s: %v", d.why, err)
+			panic(fmt.Errorf("the run in which %s: %w", d.why, err)) // it is part of the program
 		}
 		plan.Faults = append(plan.Faults, fault)
 	}
-	cases := []explore.Case{{Workload: d.workload, Plan: plan, Seed: 1}}
-	plan.Schedule = faults.Seeded
-	for seed := range uint64(d.schedules) {
-		cases = append(cases, explore.Case{Workload: d.workload, Plan: plan, Seed: seed + 1})
-	}
-	return cases
+	return plan
 }

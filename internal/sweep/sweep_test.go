@@ -1,0 +1,121 @@
+package sweep
+
+import (
+	"math/bits"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+	"github.com/fencepost-sim/fencepost/scenarios"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+func TestEveryOptionIsATraitOfSomeLoad(t *testing.T) {
+	options := 0
+	for _, s := range slices.Concat(enumerated, drawn) {
+		for _, o := range s {
+			if o.apply != nil {
+				options++
+			}
+		}
+	}
+	var all traits
+	for _, l := range loadsOf(Usual) {
+		all |= l.traits
+	}
+	if got := bits.OnesCount64(uint64(all)); got != options {
+		t.Errorf("the loads have %d traits, want one for each of %d options", got, options)
+	}
+}
+
+// sweepOf runs the first rounds of a sweep of one workload, and returns their runs' plans.
+func sweepOf(t *testing.T, w scenarios.Workload, rounds int) (plans []string, last []explore.Case) {
+	s := &Sweep{tried: map[aim]*coverage{}, next: []*node{{load: &load{Case: explore.Case{Workload: w, Seed: 1}}}}}
+	for range rounds {
+		cases := s.Cases()
+		err := s.Round(func(i int) (*journal.Journal, error) {
+			run, err := cases[i].Run(scenarios.Bug{})
+			if err != nil {
+				return nil, err
+			}
+			if len(run.Unstruck) > 0 {
+				t.Errorf("not triggered: %v", run.Unstruck)
+			}
+			return run.Journal, nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, c := range cases {
+			plans = append(plans, c.Plan.String())
+		}
+	}
+	return plans, s.Cases()
+}
+
+var retriedByAnOperator = scenarios.Workload{
+	LockTimeout: lease, OperateAt: 5 * time.Second,
+	Topics: topics{{Do: scenarios.Work{FailFirst: 1, Permanent: true}}},
+}
+
+func TestTheSameSeedGivesTheSameCases(t *testing.T) {
+	first, _ := sweepOf(t, retriedByAnOperator, 2)
+	second, _ := sweepOf(t, retriedByAnOperator, 2)
+	if len(first) < 50 || !slices.Equal(first, second) {
+		t.Errorf("two sweeps have %d and %d runs, or differ", len(first), len(second))
+	}
+}
+
+func TestALateCommandArrivesBetweenAnOperatorsRetryAndItsClaim(t *testing.T) {
+	_, cases := sweepOf(t, retriedByAnOperator, 2)
+	late := func(f faults.Fault) bool {
+		return f.Kind == faults.LateCommand && f.Point == string(protocol.DeliveryFail)
+	}
+	for _, c := range cases {
+		if len(c.Plan.Faults) != 1 || !late(c.Plan.Faults[0]) {
+			continue
+		}
+		run, err := c.Run(scenarios.Bug{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if arrivesAfter(run.Journal, string(protocol.DeliveryFail), string(protocol.RetryAttempt)) {
+			return
+		}
+	}
+	t.Error("no case of the third round has it")
+}
+
+// arrivesAfter reports whether a command arrives while the last write of an attempt is at a point.
+func arrivesAfter(j *journal.Journal, command, point string) bool {
+	latest := ""
+	for _, event := range j.Events {
+		switch data := event.Data.(type) {
+		case *journal.Write:
+			if document.Has(data.Document, "deliveryId") {
+				latest = data.Point
+			}
+		case *journal.Reply:
+			if event.Kind == journal.Applied && data.Point == command && latest == point {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func TestTheFaultsOfDecisiveRunsFire(t *testing.T) {
+	for _, d := range decisiveRuns {
+		run, err := d.workload.Run(d.plan(), 1, scenarios.Bug{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(run.Unstruck) > 0 {
+			t.Errorf("the run in which %s: not triggered: %v", d.why, run.Unstruck)
+		}
+	}
+}
