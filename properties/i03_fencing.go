@@ -44,8 +44,12 @@ func (f fencingChecker) Observe(s *State, event *journal.Event) {
 	if c := s.Subscription; c != nil && c.Before != nil && event.Process != 0 {
 		checkTopic(s, c, event)
 	}
-	if s.Attempt == nil || s.Attempt.Before == nil || s.Attempt.Before.Status != "pending" || event.Process == 0 {
+	if s.Attempt == nil || s.Attempt.Before == nil || event.Process == 0 {
 		return // process 0 is the fault injector, not the engine
+	}
+	if s.Attempt.Before.Status != "pending" {
+		checkEnded(s, s.Attempt, event)
+		return
 	}
 	s.checked()
 	before, now := s.Attempt.Before, s.Attempt.After
@@ -87,6 +91,16 @@ func (f fencingChecker) Observe(s *State, event *journal.Event) {
 		s.Violate("expected only the claimer to complete an attempt; "+
 			"saw %s complete attempt %d of delivery %s without its current token",
 			writer, now.Number, now.DeliveryID)
+	}
+}
+
+// checkEnded checks a write to an attempt that has ended, and with it its lease.
+func checkEnded(s *State, c *Change[Attempt], event *journal.Event) {
+	replaced := c.After.Status != c.Before.Status || c.After.Code != c.Before.Code
+	if replaced && isCompletion(pointOf(event)) {
+		s.Violate("expected a stale write to be fenced off; "+
+			"saw %s complete attempt %d of delivery %s (%s), whose lease has ended",
+			s.Journal.ProcessName(event.Process), c.After.Number, c.After.DeliveryID, pointOf(event))
 	}
 }
 
