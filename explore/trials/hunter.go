@@ -37,8 +37,11 @@ type child = mutation.Child[Question, Answer]
 // trialTimeout is how long a trial may take, besides what Hunt allows for its steps.
 const trialTimeout = 10 * time.Second
 
-func (h *Hunter) start(mutant string) (*child, error) {
-	return mutation.Start[Question, Answer](h.Command(mutant), trialTimeout)
+// baselineTimeout is how long a trial may take without a mutant, when its steps are not known yet.
+const baselineTimeout = 5 * time.Minute
+
+func (h *Hunter) start(mutant string, timeout time.Duration) (*child, error) {
+	return mutation.Start[Question, Answer](h.Command(mutant), timeout)
 }
 
 // Survey runs all trials without a mutant, to learn which statements each one covers. It returns
@@ -49,12 +52,12 @@ func (h *Hunter) Survey(ctx context.Context, all []Trial) (failing []Answer, err
 	var mutex sync.Mutex
 	var next atomic.Int64
 	err = search.Each(runtime.GOMAXPROCS(0), func(int) error {
-		plain, err := h.start("")
+		plain, err := h.start("", baselineTimeout)
 		if err != nil {
 			return err
 		}
 		defer plain.Close()
-		instrumented, err := h.start(h.Watch)
+		instrumented, err := h.start(h.Watch, baselineTimeout)
 		if err != nil {
 			return err
 		}
@@ -141,7 +144,7 @@ func (h *Hunter) Hunt(ctx context.Context, mutation string, statement int, budge
 	if result.Reached = len(covering); result.Reached == 0 {
 		return result, nil
 	}
-	mutant, err := h.start(mutation)
+	mutant, err := h.start(mutation, trialTimeout)
 	if err != nil {
 		result.Found, result.By = err.Error(), "the start of the program"
 		return result, nil
