@@ -231,7 +231,7 @@ func TestFinds(t *testing.T) { check(t, left == 0) }
 	after += "\nfunc report(tb testing.TB, n int) {\n\ttb.Errorf(\"got %d\", n)\n}\n"
 	tree{"m_test.go": after, "m.go": "package m; var isIntact = false"}.write(t)
 	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=1ms")
-	wantParts(t, out, "new: m TestCalls", "unchanged: m TestCalls", "unchanged: m TestExtracted", "unchanged: m TestRows", "unchanged: m TestWords",
+	wantParts(t, out, "new: m TestCalls", "unchanged: m TestCalls", "unchanged: m TestExtracted", "similar: m TestRows", "similar: m TestWords",
 		"new: m [in order]: TestFinds: ")
 	wantNone(t, out, "new: m TestExtracted", "new: m TestRows")
 }
@@ -334,8 +334,8 @@ func TestSaysMore(t *testing.T) {
 	edit := strings.NewReplacer("{true, false}", "{false, true}", "jbo", "job", "cuonted", "counted", `"too few"`, `"too few jobs:", n`)
 	tree{"m.go": edit.Replace(flakyCode), "m_test.go": edit.Replace(tests)}.write(t)
 	out := stressOutputOf(t, exitHolds, "--against=HEAD", "--budget=2s", "--no-real-runs")
-	wantParts(t, out, "unchanged: m TestPanics: TestPanics/#01", "unchanged: m TestHangs: TestHangs/#01",
-		"unchanged: m TestRenamed: TestRenamed/a_job", "unchanged: m TestSaysMore")
+	wantParts(t, out, "similar: m TestPanics: TestPanics/#01", "similar: m TestHangs: TestHangs/#01",
+		"similar: m TestRenamed: TestRenamed/a_job", "similar: m TestSaysMore")
 }
 
 func TestARewordedFailureExcusesOnlyItself(t *testing.T) {
@@ -387,11 +387,90 @@ func TestNumbered(t *testing.T) {
 	reworded := strings.NewReplacer("BothOld(t *testing.T) {", "BothOld(t *testing.T) { t.Log()", "%s is worng", "wrong: %q", "worng", "wrong").Replace(tests)
 	tree{"m_test.go": reworded, "m.go": `package m; func isBad(name string) bool { return name != "fixed" }`}.write(t)
 	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=1ms")
-	wantParts(t, out, `unchanged: m TestBothOld: m_test.go:7: wrong: "three"`,
-		`unchanged: m TestSecondIsNew: m_test.go:14: wrong: "old"`, `new: m TestSecondIsNew: m_test.go:14: wrong: "broken"`,
-		`unchanged: m TestFirstIsNew: m_test.go:22: wrong: "old"`, `new: m TestFirstIsNew: m_test.go:22: wrong: "broken"`,
-		"unchanged: m TestNumbered: TestNumbered/#01", "new: m TestNumbered: TestNumbered/#00", "not compared: m TestOneForAnother")
+	wantParts(t, out, `similar: m TestBothOld: m_test.go:7: wrong: "three"`,
+		`similar: m TestSecondIsNew: m_test.go:14: wrong: "old"`, `new: m TestSecondIsNew: m_test.go:14: wrong: "broken"`,
+		`similar: m TestFirstIsNew: m_test.go:22: wrong: "old"`, `new: m TestFirstIsNew: m_test.go:22: wrong: "broken"`,
+		"similar: m TestNumbered: TestNumbered/#01", "new: m TestNumbered: TestNumbered/#00", "new: m TestOneForAnother")
 	wantNone(t, out, "new: m TestBothOld", "not compared: m TestBothOld")
+}
+
+func TestAnEditedTestsFailureIsSimilarUnlessTheCodeHasCausedIt(t *testing.T) {
+	const tests = `package m
+
+import ("os"; "testing")
+
+func TestBoth(t *testing.T) { if n := 0; n != 1 { t.Errorf("got %d jobs", n) } }
+
+func TestConstant(t *testing.T) { t.Error(text) }
+
+func TestRenamed(t *testing.T) { t.Run(rows()[0], func(t *testing.T) { t.Error("lost") }) }
+
+func TestFiles(t *testing.T) {
+	files, _ := os.ReadDir("testdata")
+	for _, file := range files {
+		t.Run(file.Name(), func(t *testing.T) { t.Error("lost") })
+	}
+}
+
+func TestSplit(t *testing.T) {
+	t.Error("both are lost")
+}
+
+func TestAdded(t *testing.T) {
+	t.Error("as ever", 1)
+}
+
+func TestReplaced(t *testing.T) {
+	for row := range 2 {
+		t.Run("", func(t *testing.T) { if row == bad { t.Error("lost") } })
+	}
+}
+`
+	const shared = `package m; const text = "a job is lost"; var names = []string{"first"}; func rows() []string { return names }`
+	inRepositoryOf(t, tree{"m_test.go": tests, "shared_test.go": shared, "testdata/old": "x", "m.go": "package m; var bad = 0"})
+	edit := strings.NewReplacer("n != 1", "n < 1", `"got %d jobs", n`, `"missing: %v", n == 0`, "a job is lost", "work has vanished",
+		"first", "basic", `t.Error("both are lost")`, "t.Error(`no head`)\nt.Error(`no tail`)",
+		`"as ever", 1)`, "`as ever`, 1)\nt.Error(`added`)", "range 2", "range 3")
+	tree{"m_test.go": edit.Replace(tests), "shared_test.go": edit.Replace(shared), "m.go": "package m; var bad = 1"}.write(t)
+	tree{"testdata/old": "", "testdata/renamed": "x"}.write(t)
+	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=1ms", "-run=Test", "--report=out")
+	wantParts(t, out, "similar: m TestBoth", "similar: m TestConstant", "similar: m TestRenamed", "similar: m TestFiles",
+		"similar: m TestSplit: m_test.go:19: no head", "similar: m TestSplit: m_test.go:20: no tail",
+		"unchanged: m TestAdded: m_test.go:24: as ever", "new: m TestAdded: m_test.go:25: added", "new: m TestReplaced")
+	wantNone(t, out, "gone: m TestConstant")
+	wantInOrder(t, readFile(t, "out/results.json"), "similar: m TestConstant", "work has vanished", "a job is lost", "cannot tell")
+}
+
+func TestATestThatNeedsTheNewCodeIsSimilarOnlyInWhatWasEdited(t *testing.T) {
+	const tests = `package m
+
+import "testing"
+
+func TestReworded(t *testing.T) { t.Error("before", value) }
+
+func TestMoved(t *testing.T) {
+	for _, row := range []int{0, 1} {
+		t.Run("", func(t *testing.T) { if row == 0 { t.Error("lost") } })
+	}
+}
+
+func TestOtherMessage(t *testing.T) {
+	_ = value
+	t.Error(problem)
+}
+
+func TestUntouched(t *testing.T) {
+	for row := range 2 {
+		t.Run("", func(t *testing.T) { if row == bad { t.Error("lost") } })
+	}
+}
+`
+	const code = `package m; var value, bad, problem = 0, 0, "too slow"`
+	inRepositoryOf(t, tree{"m_test.go": tests, "m.go": code})
+	edit := strings.NewReplacer("value", "renamed", "before", "after", "{0, 1}", "{1, 0}", "0, 0", "0, 1", "too slow", "corrupt")
+	tree{"m_test.go": edit.Replace(tests), "m.go": edit.Replace(code)}.write(t)
+	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=1ms")
+	wantParts(t, out, "similar: m TestReworded", "similar: m TestMoved", "new: m TestOtherMessage", "new: m TestUntouched")
 }
 
 func TestAFailureIsNotGoneIfARealRunOfTheFixDoesNotEnd(t *testing.T) {

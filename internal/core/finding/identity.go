@@ -49,10 +49,8 @@ func (v Violation) Kind() Kind {
 type Identity struct {
 	Kind      Kind
 	Invariant string
-	// Test is the full name of the test or subtest that fails. MayBeRenumbered lets its numbers
-	// differ.
-	Test            string
-	MayBeRenumbered bool
+	// Test is the full name of the test or subtest that fails.
+	Test string
 	// Message is a part of the failure's text. Its numbers and its white space need not match.
 	Message string
 	// Verbatim requires the numbers of Message to match too.
@@ -188,7 +186,7 @@ func (id Identity) Match(v Violation) Match {
 	switch {
 	case id.Kind != "" && id.Kind != v.Kind(),
 		id.Invariant != "" && id.Invariant != v.Property,
-		id.Test != "" && id.Test != v.Test && !(id.MayBeRenumbered && samePattern(id.Test, v.Test)),
+		id.Test != "" && id.Test != v.Test,
 		id.Via.File != "" && !slices.ContainsFunc(slices.Concat(v.Lines(), v.Callers()), id.Via.Contain),
 		id.Lock != "" && id.Lock != v.Lock,
 		id.Subject != "" && !samePattern(id.Subject, v.Subject),
@@ -242,15 +240,6 @@ func HasMessage(text, message string) bool {
 	return contains(text, message) || contains(folders.ReplaceAllString(text, ""), folders.ReplaceAllString(message, ""))
 }
 
-// Words splits a text into its runs of letters. withNumbers adds its runs of digits. Without that,
-// IDs and dates are left out too.
-func Words(text string, withNumbers bool) []string {
-	if !withNumbers {
-		text = comparableText(text)
-	}
-	return lettersOrDigits.FindAllString(ansi.Strip(text), -1)
-}
-
 // comparableText drops what differs between two runs, or between a terminal and a log.
 func comparableText(text string) string {
 	text = hexNumbers.ReplaceAllString(ansi.Strip(text), "0")
@@ -260,11 +249,10 @@ func comparableText(text string) string {
 }
 
 var (
-	folders         = regexp.MustCompile(`\S*[/\\]\b`)
-	testifyLabel    = regexp.MustCompile(`(?m)^\s+Error:\s`)
-	pathsWithLines  = regexp.MustCompile(`\S+\.go:\d+`)
-	hexNumbers      = regexp.MustCompile(`0x[0-9a-fA-F]+|\b[0-9a-f]{8,15}\b`) // Pattern has the longer ones
-	namesInDates    = regexp.MustCompile(`\b(Mon|Tue|Wed|Thu|Fri|Sat|Sun|Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)\b`)
-	lettersOrDigits = regexp.MustCompile(`\pL+|\d+`)
-	listsOfNumbers  = regexp.MustCompile(`\*([ ,]+\*)+`)
+	folders        = regexp.MustCompile(`\S*[/\\]\b`)
+	testifyLabel   = regexp.MustCompile(`(?m)^\s+Error:\s`)
+	pathsWithLines = regexp.MustCompile(`\S+\.go:\d+`)
+	hexNumbers     = regexp.MustCompile(`0x[0-9a-fA-F]+|\b[0-9a-f]{8,15}\b`) // Pattern has the longer ones
+	namesInDates   = regexp.MustCompile(`\b(Mon|Tue|Wed|Thu|Fri|Sat|Sun|Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)\b`)
+	listsOfNumbers = regexp.MustCompile(`\*([ ,]+\*)+`)
 )

@@ -131,17 +131,36 @@ func (r *Revision) AdoptTests(ctx context.Context, patterns, buildFlags []string
 }
 
 func (r *Revision) adoptTestsOf(folder string) (changed bool, err error) {
-	relative, ok := within(r.tree, realPath(folder))
+	from, to, ok := r.bothSides(folder)
 	if !ok {
 		return false, nil
 	}
-	from, to := filepath.Join(r.tree, relative), filepath.Join(r.Root, relative)
-	if _, isCopy := within(r.Root, realPath(to)); !isCopy || !exists(to) {
-		return false, nil // a link may lead to the user's own files
+	changed, err = r.replaceTestFiles(from, to)
+	if err != nil || !changed || !exists(filepath.Join(from, "testdata")) {
+		return changed, err
 	}
+	if err := os.RemoveAll(filepath.Join(to, "testdata")); err != nil {
+		return false, err
+	}
+	return true, os.CopyFS(filepath.Join(to, "testdata"), os.DirFS(filepath.Join(from, "testdata")))
+}
+
+// bothSides takes a folder of the working tree. It fails unless the copy has that folder as its
+// own, since a link may lead to the user's files.
+func (r *Revision) bothSides(folder string) (inTree, inCopy string, ok bool) {
+	relative, ok := within(r.tree, realPath(folder))
+	if !ok {
+		return "", "", false
+	}
+	inCopy = filepath.Join(r.Root, relative)
+	_, isCopy := within(r.Root, realPath(inCopy))
+	return filepath.Join(r.tree, relative), inCopy, isCopy && exists(inCopy)
+}
+
+func (r *Revision) replaceTestFiles(from, to string) (changed bool, err error) {
 	clear(r.compared)
-	for _, name := range goFiles(from, to) {
-		if !strings.HasSuffix(name, "_test.go") || sameContent(filepath.Join(from, name), filepath.Join(to, name)) {
+	for _, name := range testFiles(from, to) {
+		if sameContent(filepath.Join(from, name), filepath.Join(to, name)) {
 			continue
 		}
 		changed = true
@@ -149,13 +168,7 @@ func (r *Revision) adoptTestsOf(folder string) (changed bool, err error) {
 			return false, err
 		}
 	}
-	if !changed || !exists(filepath.Join(from, "testdata")) {
-		return changed, nil
-	}
-	if err := os.RemoveAll(filepath.Join(to, "testdata")); err != nil {
-		return false, err
-	}
-	return true, os.CopyFS(filepath.Join(to, "testdata"), os.DirFS(filepath.Join(from, "testdata")))
+	return changed, nil
 }
 
 // replaceFile only removes the destination if the source does not exist.

@@ -4,7 +4,6 @@ package revision
 // so it may move within its file or to another one, and may be formatted anew.
 
 import (
-	"maps"
 	"math"
 	"path/filepath"
 	"slices"
@@ -23,10 +22,6 @@ type version struct {
 	// counts has the number of equal statements in a function, and texts all that a function has.
 	counts map[statementKey]int
 	texts  map[function]string
-	// shapes is texts without the contents of strings.
-	shapes map[function]string
-	// literals counts the strings of a function, by their values.
-	literals map[function]map[string]int
 }
 
 type statementKey struct {
@@ -38,27 +33,17 @@ func (s statement) key() statementKey { return statementKey{s.function, s.text} 
 
 func parseVersion(root string, names []string) *version {
 	v := &version{files: map[string]sourceFile{}, counts: map[statementKey]int{}, texts: map[function]string{}}
-	v.shapes = map[function]string{}
-	v.literals = map[function]map[string]int{}
 	for _, name := range names {
 		v.files[name] = parseFile(root, name)
 		v.statements = append(v.statements, v.files[name].statements...)
 	}
-	parts, shapes := map[function][]string{}, map[function][]string{}
+	parts := map[function][]string{}
 	for _, s := range v.statements {
 		v.counts[s.key()]++
 		parts[s.function] = append(parts[s.function], s.text)
-		shapes[s.function] = append(shapes[s.function], s.shape)
-		if v.literals[s.function] == nil {
-			v.literals[s.function] = map[string]int{}
-		}
-		for _, literal := range s.literals {
-			v.literals[s.function][literal]++
-		}
 	}
 	for f, texts := range parts {
 		v.texts[f] = strings.Join(texts, "\n")
-		v.shapes[f] = strings.Join(shapes[f], "\n")
 	}
 	return v
 }
@@ -113,11 +98,6 @@ type Moved struct {
 	// Rewritten says that the line has a statement which the other side lacks in that function.
 	// Places then has the statements that may stand for it.
 	Rewritten bool
-	// Rewording is set if the line's function or statement differs between the sides, but only in
-	// its strings. It has those strings, as each side words them.
-	Rewording string
-	// InChangedFile says that a function of the line's file has other statements on the other side.
-	InChangedFile bool
 }
 
 // ToRevision follows a line of the working tree. A rewritten statement stays in its function, which
@@ -136,21 +116,6 @@ func (r *Revision) toRevision(at finding.Source, mayBecome rewriting) Moved {
 	}
 	c := r.codeAround(filepath.Dir(name))
 	return follow(name, at, c.tree, c.revision, mayBecome)
-}
-
-// FunctionToRevision follows the first line of a function in a folder of the working tree. The
-// result is zero if no changed file declares that function.
-func (r *Revision) FunctionToRevision(folder, name string) Moved {
-	folder, ok := within(r.tree, realPath(folder))
-	if !ok {
-		return Moved{}
-	}
-	for _, s := range r.codeAround(folder).tree.statements {
-		if s.function == (function{folder: folder, name: name}) {
-			return r.ToRevision(finding.Source{Path: filepath.Join(r.tree, s.file), Line: s.from})
-		}
-	}
-	return Moved{}
 }
 
 // ToTree follows a line of the revision, as ToRevisionOrHelper does the other way.
@@ -180,22 +145,6 @@ func AnywhereInFile(at finding.Source) Moved {
 
 func (v *version) lacks(f function) bool { return v.texts[f] == "" }
 
-// rewording returns the strings that differ, if nothing else of a function does.
-func (v *version) rewording(f function, other *version) string {
-	if v.shapes[f] != other.shapes[f] {
-		return ""
-	}
-	var text strings.Builder
-	for _, side := range []*version{v, other} {
-		for _, literal := range slices.Sorted(maps.Keys(side.literals[f])) {
-			if v.literals[f][literal] != other.literals[f][literal] {
-				text.WriteString(literal + "\n")
-			}
-		}
-	}
-	return text.String()
-}
-
 // follow takes the name of the line's file.
 func follow(name string, at finding.Source, own, other *version, mayBecome rewriting) Moved {
 	file, differs := own.files[name]
@@ -206,11 +155,9 @@ func follow(name string, at finding.Source, own, other *version, mayBecome rewri
 	if len(onLine) == 0 { // as after a //line directive
 		return AnywhereInFile(at)
 	}
-	isChanged := func(s statement) bool { return own.texts[s.function] != other.texts[s.function] }
-	moved := Moved{InChangedFile: slices.ContainsFunc(file.statements, isChanged)}
+	var moved Moved
 	for _, s := range onLine {
 		moved.Rewritten = moved.Rewritten || other.counts[s.key()] < own.counts[s.key()]
-		moved.Rewording += own.rewording(s.function, other)
 	}
 	standsFor := func(candidate, s statement) bool {
 		if s.key() == candidate.key() {
@@ -222,12 +169,8 @@ func follow(name string, at finding.Source, own, other *version, mayBecome rewri
 	}
 	for _, candidate := range other.statements {
 		for _, s := range onLine {
-			if !standsFor(candidate, s) {
-				continue
-			}
-			moved.add(finding.Lines{File: filepath.Base(candidate.file), From: candidate.from, To: candidate.to})
-			if s.rewords(candidate) {
-				moved.Rewording += strings.Join(slices.Concat(s.literals, candidate.literals), "\n") + "\n"
+			if standsFor(candidate, s) {
+				moved.add(finding.Lines{File: filepath.Base(candidate.file), From: candidate.from, To: candidate.to})
 			}
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
@@ -22,19 +21,12 @@ import (
 // compound one, or a closing brace, at which deferred calls run.
 type statement struct {
 	function function
-	// shape is text without the contents of strings. previous is the shape of the statement before
-	// this one, which for a t.Error is mostly its condition.
-	text, shape, previous string
-	// literals has the values of those strings.
-	literals []string
+	text     string
+	// names has the identifiers in text.
+	names []string
 	// file is relative to the root of its side.
 	file     string
 	from, to int
-}
-
-// rewords reports whether two statements differ, but only in their strings.
-func (s statement) rewords(other statement) bool {
-	return s.text != other.text && s.shape == other.shape && s.previous == other.previous
 }
 
 // function identifies a function, or a variable with a function in its value, whichever file of its
@@ -104,7 +96,7 @@ func split(text []byte, firstLine int) []statement {
 	end := func() {
 		if current.text != "" {
 			statements = append(statements, current)
-			current = statement{previous: current.shape}
+			current = statement{}
 		}
 	}
 	for position, kind, literal := tokens.Scan(); kind != token.EOF; position, kind, literal = tokens.Scan() {
@@ -119,11 +111,8 @@ func split(text []byte, firstLine int) []statement {
 			current.from = current.to
 		}
 		current.text += kind.String() + literal + " "
-		if kind == token.STRING {
-			value, _ := strconv.Unquote(literal) // the file has been parsed
-			current.literals = append(current.literals, value)
-		} else {
-			current.shape += kind.String() + literal + " "
+		if kind == token.IDENT {
+			current.names = append(current.names, literal)
 		}
 		if kind == token.LBRACE {
 			end()

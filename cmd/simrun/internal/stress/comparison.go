@@ -34,6 +34,9 @@ type Comparison struct {
 	Test, Reason  string
 	Change        Change
 	Before, After Side
+	// Similar is the reason of the failure at the revision, if that is not provably the same one.
+	// The verdict is then "similar". Change is Unchanged, which older readers know as a pass.
+	Similar string `json:",omitempty"`
 }
 
 // Side is what one side has shown of a failure.
@@ -157,12 +160,20 @@ func (c Comparison) verdict() string {
 	if c.Change == Widened || c.Change == Narrowed {
 		return fmt.Sprintf("%s from %s to %s", c.Change, c.Before.marginText(), c.After.marginText())
 	}
+	if c.Similar != "" {
+		return "similar"
+	}
 	return string(c.Change)
 }
 
 func (c Comparison) text(revision string) string {
 	const format = "%s: %s: %s\n    at %s: %s\n    in the working tree: %s\n"
-	return fmt.Sprintf(format, c.verdict(), c.Test, c.Reason, revision, c.Before, c.After)
+	text := fmt.Sprintf(format, c.verdict(), c.Test, c.Reason, revision, c.Before, c.After)
+	if c.Similar != "" {
+		text += "    the failure at " + revision + " is: " + c.Similar + "\n"
+		text += "    the gate cannot tell whether the change has only edited that failure, or replaced it with a new one\n"
+	}
+	return text
 }
 
 func (o *Outcome) comparisonText() string {

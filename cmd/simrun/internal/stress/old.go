@@ -32,31 +32,60 @@ func (pr *pullRequest) dropOldFailures(ctx context.Context) error {
 		return err
 	}
 	pairings = append(pairings, more...)
-	if err := pr.pairAll(ctx, pairings); err != nil || ctx.Err() != nil {
+	if err := pr.pairAndControl(ctx, pairings); err != nil || ctx.Err() != nil {
 		return err
 	}
 	for _, p := range pairings {
 		if p.before != nil {
 			pr.onBothSides = append(pr.onBothSides, p.before)
 		}
+		pr.gone = slices.DeleteFunc(pr.gone, func(g goneFailure) bool {
+			return g.importPath == p.variant().importPath && slices.Contains(p.taken, g.key)
+		})
 	}
 	for _, p := range pairings {
 		pr.judge(p)
 	}
+	for _, g := range pr.gone {
+		pr.Comparisons = append(pr.Comparisons, g.comparison)
+	}
 	return nil
 }
 
-// seekAtRevision returns each finding with its first candidates.
+// seekAtRevision returns each finding with its first candidates. Similar failures are sought only
+// after a twin, since a search ends at its first match.
 func (pr *pullRequest) seekAtRevision(ctx context.Context, findings []*Finding) ([]*pairing, error) {
+	if len(findings) == 0 {
+		return nil, nil
+	}
 	var pairings []*pairing
-	var aims []*aim
 	for _, f := range findings {
-		p := &pairing{trace: traceOf(f, pr.rev)}
+		pairings = append(pairings, &pairing{trace: traceOf(f, pr.rev)})
+	}
+	pr.announce("seeking the failures at %s", pr.Against)
+	if err := pr.seekFirst(ctx, pairings); err != nil || ctx.Err() != nil {
+		return nil, err
+	}
+	var open []*pairing
+	var aims []*aim
+	for _, p := range pairings {
+		p.anyRow = pr.rev.EditsTest(p.after.Test.Package.Dir, topLevel(p.after.testName()))
+		p.anyMessage = p.anyRow || p.isRewritten()
+		if len(p.candidates) == 0 && p.anyMessage && p.first.buildError == "" {
+			open = append(open, p)
+			aims = append(aims, p.nextAim())
+		}
+	}
+	return pairings, pr.seekCandidates(ctx, open, aims)
+}
+
+func (pr *pullRequest) seekFirst(ctx context.Context, pairings []*pairing) error {
+	var aims []*aim
+	for _, p := range pairings {
 		p.first = p.aim()
-		pairings = append(pairings, p)
 		aims = append(aims, p.first)
 	}
-	return pairings, pr.seekCandidates(ctx, pairings, aims)
+	return pr.seekCandidates(ctx, pairings, aims)
 }
 
 // seekCandidates takes an aim for each pairing.
@@ -65,7 +94,6 @@ func (pr *pullRequest) seekCandidates(ctx context.Context, pairings []*pairing, 
 	if len(possible) == 0 {
 		return nil
 	}
-	pr.announce("seeking the failures at %s", pr.Against)
 	config := pr.seeking(pr.stage)
 	config.NotesVariants = true
 	err := pr.atRevision(func() error { return config.seek(ctx, pr.listener, possible) })
@@ -106,15 +134,19 @@ func (pr *pullRequest) judge(p *pairing) {
 	switch {
 	case len(a.target.Symptoms) == 0:
 		comparison.Before.Why = "the statement that fails is not there"
-	case p.before == nil && p.hasUnexplained():
-		comparison.Before = Side{Why: "the statement that it replaces fails with another message"}
+	case p.before == nil && p.control == oldCodePasses:
+		comparison.Before = Side{Why: "the statement fails in another way, but not in this one, even with the tests of the working tree"}
 	case p.before == nil && len(p.candidates) > 0:
 		comparison.Before = Side{Why: "the statement fails, but only for other subtests or messages of the working tree"}
 	case a.searched != nil && a.searched.failsOtherwise():
 		comparison.Before.Why = "not in " + page.Plural(a.searched.Runs, "run") + "; " + comparison.Before.Why
 	}
+	if p.similar != nil && comparison.Change == Unchanged {
+		comparison.Similar = p.similar.reason()
+	}
 	if why := pr.whyNoEvidence(p); why != "" && f.Fails() {
 		comparison.Change = Unknown
+		comparison.Similar = ""
 		comparison.Before = Side{Why: why}
 	}
 	pr.add(comparison)
@@ -141,8 +173,6 @@ func (pr *pullRequest) whyNoEvidence(p *pairing) string {
 		return ""
 	case p.mayHaveMore:
 		return "the statement fails in too many ways to compare"
-	case p.hasUnexplained() && p.rewording() != "":
-		return "the statement fails too, but the reworded strings do not explain the difference"
 	case old.Class() == core.NotSimulated && !(f.FailsForReal && old.passesForReal()):
 		return "the test is not simulated: " + old.Reason
 	case old.plain.state.Passed > 0:

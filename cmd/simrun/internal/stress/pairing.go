@@ -1,13 +1,16 @@
 package stress
 
-// Which failure at the revision stands for which one of the working tree. If a change renumbers the
-// rows of a table or rewords a message, several failures of the working tree can match the same old
-// one. It excuses only the one that is most like it, and the others are sought again.
+// Which failure at the revision stands for which one of the working tree. If a change edits a test,
+// several failures of the working tree can resemble the same old one. It excuses only the one that
+// is most like it, and the others are sought again.
 
 import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
 // pairing is a failure of the working tree, with what the revision has shown of it.
@@ -21,6 +24,9 @@ type pairing struct {
 	mayHaveMore bool
 	// before is the failure at the revision that stands for this one, or nil.
 	before *Finding
+	// similar is set if that failure is no twin, or stands for another one too.
+	similar *candidate
+	control control
 	// taken has the keys of all failures of the package at the revision that stand for one.
 	taken []string
 }
@@ -33,10 +39,19 @@ type candidate struct {
 	key, test, message string
 }
 
+// reason is like Finding.Reason, but always names the subtest.
+func (c candidate) reason() string {
+	if c.key == c.line.Violation.Variant() {
+		return c.line.Finding.Reason("")
+	}
+	parts := slices.DeleteFunc([]string{c.test, siteOf(c.line.Violation), c.message}, func(part string) bool { return part == "" })
+	return redact.Text(strings.Join(parts, ": "))
+}
+
 // nextAim returns an aim that accepts neither a known candidate nor a failure that is taken.
 func (p *pairing) nextAim() *aim {
 	a := p.aim()
-	a.isWhole = p.mayBeInOtherRow()
+	a.isWhole = p.anyRow
 	a.target.Except = slices.Clone(p.taken)
 	for _, c := range p.candidates {
 		a.target.Except = append(a.target.Except, c.key)
@@ -44,15 +59,9 @@ func (p *pairing) nextAim() *aim {
 	return a
 }
 
-// hasUnexplained reports whether a candidate is left over, since it does not resemble the failure.
-func (p *pairing) hasUnexplained() bool {
-	return slices.ContainsFunc(p.candidates, func(c candidate) bool { return !slices.Contains(p.taken, c.key) })
-}
-
 // addCandidates takes the result of a search at the revision.
 func (p *pairing) addCandidates(a *aim) {
-	hasLeftOutRows := a.searched != nil && strings.Contains(a.searched.Name, "/")
-	p.mayHaveMore = hasLeftOutRows && p.mayBeInOtherRow()
+	p.mayHaveMore = false
 	add := func(c candidate) {
 		if !slices.ContainsFunc(p.candidates, func(known candidate) bool { return known.key == c.key }) {
 			p.candidates = append(p.candidates, c)
@@ -63,66 +72,103 @@ func (p *pairing) addCandidates(a *aim) {
 	if line == nil {
 		return
 	}
-	add(candidate{line: line, key: line.Violation.Variant(), test: line.Violation.Test, message: line.Violation.Gist()})
+	v := line.Violation
+	found := candidate{line: line, key: v.Variant(), test: v.Test, message: v.Gist()}
+	if !p.anyMessage && !p.hasMessageOf(found) {
+		found.message = p.after.Violation.Gist() // the search has seen it outside the gist
+	}
+	add(found)
 	for _, variant := range a.searched.plain.state.Variants {
-		if variant.Violation.SameFinding(line.Violation) {
+		if variant.Violation.SameFinding(v) && variant.Origin == v.Origin() {
 			add(candidate{line: line, key: variant.Key, test: variant.Violation.Test, message: variant.Violation.What})
 		}
 	}
 }
 
-// variantID identifies a failure of the working tree.
+// variantID identifies a failure among those of its side.
 type variantID struct{ importPath, key string }
 
-func (p *pairing) variant() variantID {
-	return variantID{importPath: p.after.Test.Package.ImportPath, key: p.after.Violation.Variant()}
+func variantOf(f *Finding) variantID {
+	return variantID{importPath: f.Test.Package.ImportPath, key: f.Violation.Variant()}
 }
 
-// pair sets the fields before and taken of each pairing.
+func (p *pairing) variant() variantID { return variantOf(p.after) }
+
+// pair sets the fields before, similar and taken of each pairing.
 func pair(pairings []*pairing) {
 	// Several searches can show one failure of the working tree, such as those of a test alone and
 	// of all tests together. So a candidate goes to a variant, and not to a finding.
-	chosen := map[variantID]string{}
+	chosen := map[variantID]option{}
+	holders := map[variantID][]option{}
 	taken := map[string][]string{}
-	for _, o := range optionsOf(pairings) {
-		name := o.variant.importPath
-		if chosen[o.variant] == "" && !slices.Contains(taken[name], o.key) {
-			chosen[o.variant] = o.key
-			taken[name] = append(taken[name], o.key)
+	options := optionsOf(pairings)
+	for _, mayShare := range []bool{false, true} {
+		for _, o := range options {
+			id := o.of.variant()
+			old := variantID{importPath: id.importPath, key: o.key}
+			_, isPaired := chosen[id]
+			o.isShared = len(holders[old]) > 0
+			if isPaired || (o.isShared && !(mayShare && o.isSplitFrom(holders[old]))) {
+				continue
+			}
+			chosen[id] = o
+			holders[old] = append(holders[old], o)
+			taken[id.importPath] = append(taken[id.importPath], o.key)
 		}
 	}
 	for _, p := range pairings {
 		p.before = nil
+		p.similar = nil
 		p.taken = taken[p.variant().importPath]
-		key := chosen[p.variant()]
-		if key != "" && len(p.candidates) > 0 {
-			i := slices.IndexFunc(p.candidates, func(c candidate) bool { return c.key == key })
-			p.before = p.candidates[max(i, 0)].line
+		o, ok := chosen[p.variant()]
+		if !ok || len(p.candidates) == 0 {
+			continue
+		}
+		i := slices.IndexFunc(p.candidates, func(c candidate) bool { return c.key == o.key })
+		p.before = p.candidates[max(i, 0)].line
+		if !o.isTwin || o.isShared {
+			p.similar = &o.candidate
 		}
 	}
 }
 
-// option is a variant of the working tree, and the key of a candidate that resembles it.
+// option is a failure of the working tree, and a candidate that resembles it.
 type option struct {
-	variant    variantID
-	key        string
-	isSameTest bool
-	wordsApart int
+	of *pairing
+	candidate
+	isTwin, isSameRow bool
+	wordsApart        int
+	// isShared says that the candidate stands for another failure already.
+	isShared bool
 }
 
-// optionsOf returns the most alike first.
+// isSplitFrom reports whether the change may have split one assertion into that of the option and
+// those of the others. A part with a message of its own, beside one that has kept the old message,
+// is an added assertion.
+func (o option) isSplitFrom(others []option) bool {
+	v := o.of.after.Violation
+	isNoPart := func(other option) bool {
+		w := other.of.after.Violation
+		isSameStatement := v.Site == w.Site && v.Origin() == w.Origin()
+		return isSameStatement || v.Test != w.Test || o.isTwin != other.isTwin
+	}
+	mayBeOld := o.of.control == notControlled || o.of.control == oldCodeFails
+	return v.Kind() == finding.AnAssertion && o.of.isRewritten() && mayBeOld && !slices.ContainsFunc(others, isNoPart)
+}
+
+// optionsOf returns the twins first, and then the most alike.
 func optionsOf(pairings []*pairing) []option {
 	var options []option
 	for _, p := range pairings {
 		for _, c := range p.candidates {
 			if p.resembles(c) {
 				distance := wordsApart(c.message, p.after.Violation.Gist())
-				options = append(options, option{variant: p.variant(), key: c.key, isSameTest: c.test == p.test, wordsApart: distance})
+				options = append(options, option{of: p, candidate: c, isTwin: p.isTwin(c), isSameRow: p.hasRowOf(c), wordsApart: distance})
 			}
 		}
 	}
 	slices.SortStableFunc(options, func(a, b option) int {
-		return cmp.Or(trueFirst(a.isSameTest, b.isSameTest), cmp.Compare(a.wordsApart, b.wordsApart))
+		return cmp.Or(trueFirst(a.isTwin, b.isTwin), trueFirst(a.isSameRow, b.isSameRow), cmp.Compare(a.wordsApart, b.wordsApart))
 	})
 	return options
 }

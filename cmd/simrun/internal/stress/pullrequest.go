@@ -26,8 +26,16 @@ type pullRequest struct {
 	stage time.Duration
 	// onBothSides has the failures at the revision that the working tree has too.
 	onBothSides []*Finding
+	// gone has the failures at the revision that findGone has missed in the working tree. One of
+	// those may yet be paired with a similar failure.
+	gone []goneFailure
 	// undecided says why the first failure that was not compared has no verdict.
 	undecided error
+}
+
+type goneFailure struct {
+	variantID
+	comparison Comparison
 }
 
 // compareAll searches the packages that the change can affect, and keeps only the new failures. If
@@ -190,7 +198,8 @@ func (pr *pullRequest) findGone(ctx context.Context) error {
 			after = pr.adopt(after)
 		}
 		if after == nil || !pr.isCompared(after) { // dropOldFailures compares the others
-			pr.Comparisons = append(pr.Comparisons, compared(before, []*Test{before.Test}, after, aims[i].tests()))
+			comparison := compared(before, []*Test{before.Test}, after, aims[i].tests())
+			pr.gone = append(pr.gone, goneFailure{variantID: variantOf(before), comparison: comparison})
 		}
 	}
 	return nil

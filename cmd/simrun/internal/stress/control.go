@@ -1,0 +1,100 @@
+package stress
+
+// A similar failure is either the old one in an edited test, or a new one in place of a fixed one.
+// The control search tests that: it runs the working tree's tests against the revision's code. If
+// the failure does not occur there, the change of the code has caused it.
+
+import (
+	"context"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/revision"
+)
+
+// control is the result of the control search for one failure.
+type control int
+
+const (
+	notControlled control = iota
+	// oldCodeFails says that the revision's code fails the edited test in the same way.
+	oldCodeFails
+	oldCodePasses
+	// inconclusive is for tests that need the new code, for example to compile.
+	inconclusive
+)
+
+// pairAndControl repeats pairAll until each similar failure has had its control search.
+func (pr *pullRequest) pairAndControl(ctx context.Context, pairings []*pairing) error {
+	for ctx.Err() == nil {
+		if err := pr.pairAll(ctx, pairings); err != nil {
+			return err
+		}
+		// Those without a partner are included, since they may inherit that of another.
+		open := slices.DeleteFunc(slices.Clone(pairings), func(p *pairing) bool { return !p.needsControl() })
+		if !slices.ContainsFunc(open, func(p *pairing) bool { return p.similar != nil }) {
+			return nil
+		}
+		if err := pr.searchControl(ctx, open); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *pairing) needsControl() bool {
+	hasTwin := p.before != nil && p.similar == nil
+	return p.control == notControlled && !hasTwin && len(p.candidates) > 0
+}
+
+// searchControl sets the field control of each pairing.
+func (pr *pullRequest) searchControl(ctx context.Context, pairings []*pairing) error {
+	rev, err := revision.Open(ctx, pr.Against)
+	if err != nil {
+		return err
+	}
+	defer rev.Close()
+	for _, p := range pairings {
+		if err := rev.AdoptTestEdits(p.after.Test.Package.Dir); err != nil {
+			return err
+		}
+	}
+	// Its tests have the lines of the working tree, whose failures thus end none of them early.
+	mixed := &pullRequest{session: pr.session, rev: rev, stage: pr.stage, onBothSides: pr.findings()}
+	var controls []*pairing
+	for _, p := range pairings {
+		t := traceOf(p.after, rev)
+		// A flaky statement that was rewritten may print a value that the code has reworded too.
+		t.anyMessage = t.isRewritten() || (p.isRewritten() && !p.after.FailsForReal)
+		controls = append(controls, &pairing{trace: t})
+	}
+	pr.announce("seeking the failures at %s, with the tests of the working tree", pr.Against)
+	if err := mixed.seekFirst(ctx, controls); err != nil {
+		return err
+	}
+	for i, p := range pairings {
+		p.setControl(mixed.resultOf(controls[i]))
+	}
+	return nil
+}
+
+func (pr *pullRequest) resultOf(p *pairing) control {
+	switch {
+	case p.first.match() != nil:
+		return oldCodeFails
+	case p.first.searched == nil, pr.whyNoEvidence(p) != "":
+		return inconclusive
+	}
+	return oldCodePasses
+}
+
+// setControl also withdraws the allowances of the trace that the result does not support.
+func (p *pairing) setControl(result control) {
+	p.control = result
+	switch result {
+	case oldCodePasses:
+		p.anyRow = false
+		p.anyMessage = false
+	case inconclusive:
+		p.anyMessage = p.isRewritten()
+	}
+}
