@@ -236,7 +236,6 @@ func (o *ordinaryTest) build(w *World) {
 		w.fail(stress.Succeeds, withLastOutput(w, fmt.Sprintf("it exits with status %d", status)))
 	}
 	setting.Measuring = func(function string) { o.facts.measured.Store(&function) }
-	setting.Control = w.core.Hooks.Control
 	setting.Stuck = func(stacks string, deadlock bool) {
 		if deadlock {
 			w.failInKernel(stress.NoDeadlock, "the test is deadlocked"+stacks)

@@ -108,8 +108,6 @@ func TestReleasedVerdictsOnHelpersAndTimersStay(t *testing.T) {
 	wantClass(t, results, "TestFaultyInAPackageThatIsNamedAsAHelper", stress.Fails, "the token has expired")
 	wantBugInFirstRun(t, results, "TestFaultyForARareInput", "it is wrong for one input")
 	delete(results, "TestFaultyForARareInput")
-	wantClass(t, results, "TestFaultyBesideAnUnusedTimer", stress.Fails, "the job is not counted")
-	wantClass(t, results, "TestSoundAllocationInOneOrder", stress.NotSimulated, "runtime.ReadMemStats")
 	wantClass(t, results, "TestSoundExport", stress.Passes, "")
 	wantClass(t, results, "TestSoundCountOfAllocations", stress.NotSimulated, "testing.AllocsPerRun")
 	if len(results) != 4 {

@@ -35,7 +35,10 @@ func withDoubt(f *finding.Failure, class Class, kept bool) Class {
 	if class != Fails || !sawUnsimulated(v) {
 		return class
 	}
-	if (kept || failsInControlRun(f)) && passesInAnotherOrder(f, f.Outcome.Seed) {
+	// Fixed figures cannot explain that one schedule fails and another passes. Time can: a deadline
+	// that has passed too early shows only if the test has to wait.
+	sawFixedFigures := !v.SeesSynctestTime && simos.HasFixedFigures(v.Measured)
+	if (sawFixedFigures || kept) && passesInAnotherOrder(f, f.Outcome.Seed) {
 		return Fails
 	}
 	// The bug of a kept plan may need a random input, and no schedule.
@@ -43,16 +46,6 @@ func withDoubt(f *finding.Failure, class Class, kept bool) Class {
 		return Fails
 	}
 	return Doubtful
-}
-
-// failsInControlRun reports whether a failure recurs with other memory figures, and without the
-// timers that have fired too early. No run can hide a reading of the clock, or runtime/metrics.
-func failsInControlRun(f *finding.Failure) bool {
-	outcome, err := f.Subject.Run(f.Outcome.Plan, f.Outcome.Seed, world.Hooks{Control: true})
-	isSame := func(v finding.Violation) bool {
-		return v.SameFinding(f.Violation) && !v.SeesSynctestTime && simos.HasFixedFigures(v.Measured)
-	}
-	return err == nil && slices.ContainsFunc(outcome.Violations, isSame)
 }
 
 // passesInAnotherOrder reports whether some schedule avoids a failure, with the given seed.

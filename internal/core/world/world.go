@@ -53,10 +53,6 @@ type Hooks struct {
 	Choosing func(simos.Choice) (salt uint64)
 	// Turns gets the scheduling decisions behind the journal's checksum, when the run is over.
 	Turns func([]simos.Turn)
-	// Control changes what an ordinary test sees of two things that are not simulated, to show
-	// whether a failure depends on them. runtime.ReadMemStats returns the real figures, and a timer
-	// that time inside synctest.Test has brought forward does not fire.
-	Control bool
 }
 
 // Checks judge a run. Each may be nil.

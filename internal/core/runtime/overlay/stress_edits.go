@@ -73,7 +73,7 @@ func switchEdits() map[string][]edit {
 			replace("gp.sleepWhen = when", "§; simSetSleep(t)"),
 			replace("t.modify(when, period, f, arg, 0)", "simMakeTimer(&t.timer); simSetTimer(&t.timer, when); §"),
 			prologue("resetTimer", "simSetTimer(&t.timer, when)"),
-			replace("bubble.changegstatus(gp, _Gdead, _Grunning)", "if !simFireTimer(gp, t) { f = simDropFiring }; §"),
+			replace("bubble.changegstatus(gp, _Gdead, _Grunning)", "simFireTimer(gp, t); §"),
 		},
 		"runtime/panic.go": {
 			prologue("throw", "simCrashing = true"), prologue("fatal", "simCrashing = true"),

@@ -75,9 +75,6 @@ func (p *Process) measuring(function string) (fixed bool) {
 	if p.onMeasuring != nil {
 		p.onMeasuring(function)
 	}
-	if p.hasRealFigures && function == "runtime.ReadMemStats" {
-		return false
-	}
 	return HasFixedFigures(function)
 }
 

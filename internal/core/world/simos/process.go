@@ -43,14 +43,12 @@ type Process struct {
 	measured     string
 	measurements int
 	onMeasuring  func(function string)
-	// hasRealFigures lets runtime.ReadMemStats describe the real test binary.
-	hasRealFigures bool
-	files          *simdisk.Process // nil for the services
-	reusesPorts    bool             // it has set SO_REUSEPORT
-	pollers        []*poller
-	udpSockets     []*udpSocket
-	written        []string // shared variables that were reported
-	onKill         []*func()
+	files        *simdisk.Process // nil for the services
+	reusesPorts  bool             // it has set SO_REUSEPORT
+	pollers      []*poller
+	udpSockets   []*udpSocket
+	written      []string // shared variables that were reported
+	onKill       []*func()
 }
 
 // system is a process as the patched standard library calls it. Released API reaches Process, so

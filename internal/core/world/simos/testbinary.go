@@ -44,8 +44,6 @@ type TestSetting struct {
 	Failed func(status int)
 	// Measuring is called when the test reads memory statistics with the named function.
 	Measuring func(function string)
-	// Control is world.Hooks.Control.
-	Control bool
 }
 
 // wholeBinary has every package.
@@ -69,8 +67,6 @@ func (p *Process) ExecTest(s TestSetting) error {
 		p.useRealisticMachine()
 		p.realWork = s.Work
 		p.onMeasuring = s.Measuring
-		p.hasRealFigures = s.Control
-		p.state.DropsEarlyTimers = s.Control
 	}
 	p.state.Died = func(death hooks.SimDeath) {
 		switch text := fmt.Sprint(death.Panic); {

@@ -68,8 +68,6 @@ type SimProcess = struct {
 	// SawSynctestTime says that a test has noticed that time outside synctest.Test, by a timer or
 	// by the clock.
 	SawSynctestTime bool
-	// DropsEarlyTimers keeps a timer outside synctest.Test from firing because of that time.
-	DropsEarlyTimers bool
 	// TestUsedClock says that a test has read the clock or set a timer outside synctest.Test, and
 	// TimesSynctest that it had done so before a call of that.
 	TestUsedClock, TimesSynctest bool

@@ -103,14 +103,16 @@ func simNoteTimer(gp *g, t *timer, when int64) {
 	}
 }
 
-// simFiresEarly reports whether a timer is outside a bubble whose time has brought it forward. A
+// simNoteFiring notices a timer outside a bubble that the bubble's time has brought forward. A
 // bubble that has no timer left waits in real time, so it brings nothing forward.
-func simFiresEarly(t *timer) bool {
+func simNoteFiring(t *timer) {
 	p := t.sim.setter
 	if p == nil || !t.sim.outsideSynctest() || (p.Synctests > 0 && t.sim.due > p.SynctestUntil) {
-		return false
+		return
 	}
-	return simSynctestTime(p, getg().bubble.now)-t.sim.synctestTime >= simGranularity
+	if simSynctestTime(p, getg().bubble.now)-t.sim.synctestTime >= simGranularity {
+		p.SawSynctestTime = true
+	}
 }
 
 // SimCheckSynctest panics as synctest.Test does, if the goroutines of the caller's SimSynctest are

@@ -207,21 +207,15 @@ func simSetTimer(t *timer, when int64) {
 	}
 }
 
-// simFireTimer runs on the scheduler's stack, before the timer's function. It reports whether that
-// function is to run.
-func simFireTimer(gp *g, t *timer) bool {
+// simFireTimer runs on the scheduler's stack, before the timer's function.
+func simFireTimer(gp *g, t *timer) {
 	t.sim.fired++
 	gp.sim.lineage, gp.sim.children, gp.sim.simOrigin = t.sim.lineage, t.sim.fired, t.sim.simOrigin
 	gp.sim.watchdog = t.sim.site != 0 && t.sim.owner != SimTimerOfCode
+	simNoteFiring(t)
 	p := t.sim.setter
-	if simFiresEarly(t) {
-		if p.DropsEarlyTimers {
-			return false
-		}
-		p.SawSynctestTime = true
-	}
 	if t.sim.site == 0 || p.PausesBegun <= t.sim.pausesEnded {
-		return true
+		return
 	}
 	if p.PausesBegun > p.PausesEnded {
 		p.ExpiredInPause = true
@@ -231,10 +225,7 @@ func simFireTimer(gp *g, t *timer) bool {
 	} else {
 		p.Expired[SimTimerOfCode] = t.sim.site
 	}
-	return true
 }
-
-func simDropFiring(any, uintptr, int64) {}
 
 // simNextTimer returns how long it is until a timer of the caller's process fires, or 0.
 func simNextTimer() (wait int64) {
