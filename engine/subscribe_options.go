@@ -15,7 +15,8 @@ type Guarantee string
 const (
 	// AtLeastOnce retries after errors and lost workers. The default.
 	AtLeastOnce Guarantee = "at-least-once"
-	// AtMostOnce never starts a handler twice for one event, and never retries.
+	// AtMostOnce never starts a handler twice for one event, and never retries. That needs an
+	// Options.HistoryRetention which exceeds the longest publication, as the default does.
 	AtMostOnce Guarantee = "at-most-once"
 )
 

@@ -186,26 +186,27 @@ func killer(m commands.Mutant, cases []explore.Case) (string, error) {
 func (l *ledger) judge(t *testing.T) {
 	byName := func(a, b commands.Mutant) int { return strings.Compare(a.String(), b.String()) }
 	all := slices.SortedFunc(maps.Keys(l.entries), byName)
-	killed := 0
+	var kills []string
 	for _, m := range all {
 		if problem := l.entries[m].problem(m); problem != "" {
 			t.Errorf("%s\n\t%s", m, problem)
 		}
 		if by := l.entries[m].killedBy; by != "" {
-			killed++
-			t.Logf("%s kills %s", by, m)
+			kills = append(kills, fmt.Sprintf("%s kills %s", by, m))
 		}
 	}
-	t.Logf("invariants kill %d of %d mutants", killed, len(all))
+	if testing.Verbose() { // otherwise they would bury a failure
+		t.Logf("invariants kill %d of %d mutants:\n%s", len(kills), len(all), strings.Join(kills, "\n"))
+	}
 
 	for _, listed := range slices.Concat(l.survivors, l.neverDecisive) {
 		if !slices.ContainsFunc(all, func(m commands.Mutant) bool { return listed.Matches(m.String()) }) {
-			t.Errorf("%s\n\tis listed, but no run has such a mutant", listed.Name)
+			t.Errorf("%s\n\tis listed, but no run has such a mutant: rename it if its filter has changed, or remove it", listed.Name)
 		}
 	}
 	for _, name := range mutantsOfWrites(t) {
 		if !slices.ContainsFunc(all, func(m commands.Mutant) bool { return m.String() == name }) {
-			t.Errorf("%s\n\tbelongs to a write that no run sends", name)
+			t.Errorf("%s\n\tbelongs to a write that no run sends: add its feature to internal/sweep/loads.go", name)
 		}
 	}
 }

@@ -12,7 +12,8 @@ import (
 // Attempts are numbered from 1 without gaps. Each starts one handler, and another only after that
 // has snoozed or Close has interrupted it. None follows a completed delivery, or is claimed before
 // it is due. A repeatedly lost worker adds up to a lock timeout to the backoff. An operator's retry
-// grants exactly one attempt, due at once, and the delivery cannot complete without it.
+// grants exactly one attempt, due at once, and the delivery cannot complete without it. If a
+// retry that the policy allows gets there first, that is the attempt.
 var numbering = Property{
 	ID: "I6", Name: "numbering",
 	Statement: "Exactly one next attempt follows a failed one, after the policy's backoff, " +
@@ -87,7 +88,7 @@ func (n *numberingChecker) Observe(s *State, event *journal.Event) {
 			"saw delivery %s get attempt %d while attempt %d is %s",
 			now.DeliveryID, now.Number, now.Number-1, earlier[len(earlier)-1].Status)
 	}
-	if delivery != nil && now.Number > 1 && now.Number == delivery.retry.after+1 {
+	if delivery != nil && delivery.retry.grants(now) {
 		if now.Due != delivery.retry.at {
 			s.Violate("expected the retry of delivery %s to be due at %v; saw %v",
 				now.DeliveryID, delivery.retry.at, now.Due)

@@ -79,7 +79,7 @@ func checkEventOutlasts(s *State, attempt *Attempt) {
 
 func checkKept(s *State, d *Delivery) {
 	expires := func(a *Attempt) bool { return a.Expires != 0 && !a.Gone }
-	if d != nil && d.retry.after > 0 && s.underWay(d) && slices.ContainsFunc(s.AttemptsOf(d.ID), expires) {
+	if d != nil && d.retry.after > 0 && !d.retry.overtaken && s.underWay(d) && slices.ContainsFunc(s.AttemptsOf(d.ID), expires) {
 		s.Violate("expected retried delivery %s to keep its attempts; saw one with an expiry", d.ID)
 	}
 }

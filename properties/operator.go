@@ -7,6 +7,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -34,7 +35,13 @@ func latestAction(stored bson.D) action {
 type retry struct {
 	after int64 // the last attempt before it; zero if there was no retry
 	at    time.Duration
+	// overtaken says that its attempt is the policy's own retry. While a policy changes, one
+	// process can have decided on that, and another have failed the delivery.
+	overtaken bool
 }
+
+// grants reports whether the attempt is the one that the reopening has asked for.
+func (r retry) grants(a *Attempt) bool { return r.after > 0 && a.Number == r.after+1 && !r.overtaken }
 
 // operatorStep reports whether the write is part of an operator's action.
 func operatorStep(event *journal.Event) bool { return strings.HasPrefix(pointOf(event), "operator.") }
@@ -70,8 +77,12 @@ func (s *State) applyOperatorAction(event *journal.Event, write *journal.Write) 
 		}
 	case reopened(s.Delivery, event):
 		now := s.Delivery.After
-		now.retry = retry{int64(len(s.AttemptsOf(now.ID))), s.virtual(document.Get(write.Document, "updatedAt"))}
+		now.retry = retry{after: int64(len(s.AttemptsOf(now.ID))), at: s.virtual(document.Get(write.Document, "updatedAt"))}
 		s.lastAction = s.Now
+	case s.Attempt != nil && s.Attempt.Before == nil && write.Point == string(protocol.AttemptRetry):
+		if d := s.DeliveryOf(s.Attempt.After.DeliveryID); d != nil && d.retry.grants(s.Attempt.After) {
+			d.retry.overtaken = true
+		}
 	case skipped(s.Attempt, event), ranNow(s.Attempt, event):
 		s.lastAction = s.Now
 	}

@@ -91,7 +91,7 @@ func (r *round) finish(t *testing.T, err error) {
 		if err := reports.NewRegression(smallest.Outcome.Run).Write(&saved); err != nil {
 			t.Fatal(err)
 		}
-		t.Errorf("%s\nsave this shrunk run in a file, and give that to simrun replay:\n%s", smallest.Violation, &saved)
+		t.Errorf("%s\nsave this shrunk run in a file, and run \"go run ./cmd/simrun replay FILE\":\n%s", smallest.Violation, &saved)
 	}
 	if t.Failed() {
 		t.FailNow()

@@ -2,6 +2,7 @@ package sweep
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,6 +17,8 @@ type decisiveRun struct {
 	why      string
 	workload scenarios.Workload
 	faults   []string
+	// withMutant has further faults, at steps that only the run of the mutant reaches.
+	withMutant []string
 	// schedules is how many seeded ones are run, if the coincidence is a race. Default: none.
 	schedules int
 }
@@ -143,6 +146,29 @@ var decisiveRuns = []decisiveRun{
 		},
 	},
 	{
+		why: "a queued repair meets a delivery that has ended, and whose attempts have expired before it",
+		workload: scenarios.Workload{
+			LockTimeout: lease, HistoryRetention: 2 * time.Second, StayFor: 130 * time.Second,
+			Topics: topics{{Options: options{Unordered: true, MaxRetries: 1}}},
+		},
+		faults: []string{
+			"lose-reply process=any point=delivery.succeed position=unanswered",
+			"refuse-commands process=any point=retention.delivery position=before span=90s",
+		},
+		withMutant: []string{
+			"lose-reply process=any point=attempt.create position=unanswered",
+			"refuse-commands process=any point=reconcile.attempts position=before span=58s",
+		},
+	},
+	{
+		why: "a further page of the scan for repairs meets such a delivery",
+		workload: scenarios.Workload{
+			LockTimeout: lease, HistoryRetention: 2 * time.Second, ReconcileBatch: 1,
+			Topics: topics{{Events: 2, Pause: time.Second, Delay: 3 * time.Minute, Options: options{Unordered: true}}},
+		},
+		faults: []string{"refuse-commands process=any point=retention.delivery position=before span=150s"},
+	},
+	{
 		why: "an operator unlocks a batch whose handlers then succeed together",
 		workload: scenarios.Workload{Workers: 3, JoinAt: time.Second, Topics: topics{{
 			Events: 3, Together: 3, Options: options{Unordered: true}, Do: scenarios.Work{Time: time.Second},
@@ -193,7 +219,7 @@ func Decisive() (cases []explore.Case) {
 }
 
 func (d decisiveRun) plan() (plan faults.Plan) {
-	for _, line := range d.faults {
+	for _, line := range slices.Concat(d.faults, d.withMutant) {
 		fault, err := faults.ParseFault(strings.Fields(line))
 		if err != nil {
 			panic(fmt.Errorf("the run in which %s: %w", d.why, err)) // it is part of the program

@@ -110,6 +110,7 @@ func arrivesAfter(j *journal.Journal, command, point string) bool {
 
 func TestTheFaultsOfDecisiveRunsFire(t *testing.T) {
 	for _, d := range decisiveRuns {
+		d.withMutant = nil
 		run, err := d.workload.Run(d.plan(), 1, scenarios.Bug{})
 		if err != nil {
 			t.Fatal(err)

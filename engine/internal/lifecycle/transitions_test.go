@@ -60,19 +60,30 @@ func writes() (all []write) {
 			for j := range method.Type().NumIn() {
 				arguments = append(arguments, sample(method.Type().In(j), "Token"))
 			}
-			c, ok := method.Call(arguments)[0].Interface().(store.Command)
-			if !ok || !c.Kind.Writes() {
-				continue
-			}
-			ordered := c.Statements != nil && !c.Unordered
-			statements := c.Statements
-			if statements == nil {
-				statements = []store.Statement{{Filter: c.Filter, Update: c.Update, Pipeline: c.Pipeline, Upsert: c.Upsert}}
-			}
-			for _, statement := range statements {
-				all = append(all, write{name, c.Collection, ordered, c, statement})
+			switch built := method.Call(arguments)[0].Interface().(type) {
+			case store.Command:
+				all = append(all, writesOf(name, built)...)
+			case []store.Command:
+				for _, c := range built {
+					all = append(all, writesOf(name, c)...)
+				}
 			}
 		}
+	}
+	return all
+}
+
+func writesOf(transition string, c store.Command) (all []write) {
+	if !c.Kind.Writes() {
+		return nil
+	}
+	ordered := c.Statements != nil && !c.Unordered
+	statements := c.Statements
+	if statements == nil {
+		statements = []store.Statement{{Filter: c.Filter, Update: c.Update, Pipeline: c.Pipeline, Upsert: c.Upsert}}
+	}
+	for _, statement := range statements {
+		all = append(all, write{transition, c.Collection, ordered, c, statement})
 	}
 	return all
 }
