@@ -11,8 +11,8 @@ import (
 )
 
 // EditsTest reports whether the change may have given a top-level test other rows or messages. It
-// has then edited the test or a declaration in a test file that the test uses, or removed or renamed
-// a file in testdata. folder is that of the package in the working tree.
+// has then edited the test or a declaration in a test file that the test uses, or removed or
+// renamed a file in testdata. folder is that of the package in the working tree.
 func (r *Revision) EditsTest(folder, test string) bool {
 	inTree, inCopy, ok := r.bothSides(folder)
 	if !ok {
