@@ -1,6 +1,9 @@
 package properties
 
 import (
+	"slices"
+	"time"
+
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -13,11 +16,24 @@ var fencing = Property{
 	ID: "I3", Name: "fencing",
 	Statement:     "Fencing: only the current holder of a lease can act under it.",
 	SkipsCommands: true,
-	New:           func() Checker { return fencingChecker{completing: map[leaseID]bool{}} },
+	New: func() Checker {
+		return fencingChecker{completing: map[leaseID]bool{}, unlocked: map[string][]Attempt{}}
+	},
 }
 
 type fencingChecker struct {
 	completing map[leaseID]bool // the leases under which an outcome was sent
+	// unlocked has the attempts whose lease was removed by hand, as they were, by their delivery.
+	unlocked map[string][]Attempt
+}
+
+// wasGranted reports whether a handler's process has a lease, as far as it can know. It learns of
+// an unlock only by its next write.
+func (f fencingChecker) wasGranted(s *State, h *Handler, at time.Duration) bool {
+	return s.heldLease(h, at) || slices.ContainsFunc(f.unlocked[h.DeliveryID], func(a Attempt) bool {
+		by := s.Claimer(a.Token)
+		return a.Number == h.Number && a.LockedUntil > at && by.Process == h.Process && by.Life == h.Life
+	})
 }
 
 type leaseID struct{ attempt, token string }
@@ -34,7 +50,7 @@ func (f fencingChecker) Observe(s *State, event *journal.Event) {
 	if event.Kind == journal.HandlerStarted {
 		// A real process can be frozen between its lease check and the start.
 		stopped := !s.exact() && s.Frozen(event.Process)
-		if h := s.Running(event); h != nil && s.checkedUnless(byFreeze, stopped) && !s.heldLease(h, s.earliest(s.Now)) {
+		if h := s.Running(event); h != nil && s.checkedUnless(byFreeze, stopped) && !f.wasGranted(s, h, s.earliest(s.Now)) {
 			s.Violate("expected handlers to start only under a lease; "+
 				"saw %s start attempt %d of delivery %s without holding its lease",
 				s.Journal.ProcessName(event.Process), h.Number, h.DeliveryID)
@@ -44,8 +60,14 @@ func (f fencingChecker) Observe(s *State, event *journal.Event) {
 	if c := s.Subscription; c != nil && c.Before != nil && event.Process != 0 {
 		checkTopic(s, c, event)
 	}
-	if s.Attempt == nil || s.Attempt.Before == nil || event.Process == 0 {
-		return // process 0 is the fault injector, not the engine
+	if s.Attempt == nil || s.Attempt.Before == nil {
+		return
+	}
+	if event.Process == 0 { // the fault injector, not the engine
+		if c := s.Attempt; c.Before.Token != "" && c.After.Token == "" {
+			f.unlocked[c.Before.DeliveryID] = append(f.unlocked[c.Before.DeliveryID], *c.Before)
+		}
+		return
 	}
 	if s.Attempt.Before.Status != "pending" {
 		checkEnded(s, s.Attempt, event)
