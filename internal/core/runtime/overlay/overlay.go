@@ -83,8 +83,14 @@ func Test(ctx context.Context, arguments []string, progress io.Writer) (*exec.Cm
 // Compile returns the command "go test -c" for a caller with an overlay of its own. Go takes only
 // one, so Compile adds the runtime's files to replace, which the caller passes with -overlay.
 func Compile(ctx context.Context, replace map[string]string) (*exec.Cmd, error) {
-	b, err := prepare(nil, allPackages, io.Discard)
+	b, err := newBuild(nil)
 	if err != nil {
+		return nil, err
+	}
+	if root := b.otherRelease(); root != "" {
+		return b.compileOfRelease(ctx, root, replace)
+	}
+	if err := b.addOverlay(allPackages, io.Discard); err != nil {
 		return nil, err
 	}
 	b.flags = slices.DeleteFunc(b.flags, func(f string) bool { return strings.HasPrefix(f, "-overlay=") })

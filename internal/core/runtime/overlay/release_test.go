@@ -3,10 +3,13 @@ package overlay
 import (
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 )
+
+const ownPackage = harness + "/internal/core/runtime/overlay"
 
 const mixedTest = `package mixed
 
@@ -56,4 +59,18 @@ func TestASimrunAndAHarnessOfDifferentReleasesKeepTheRuntime(t *testing.T) {
 	if text := progress.String() + string(out); err != nil || !strings.Contains(text, "runtime: true overlaid") || strings.Contains(text, "another release") {
 		t.Errorf("%v:\n%s", err, text)
 	}
+
+	// As simrun mutate builds.
+	var index overlayIndex
+	index.Replace = map[string]string{}
+	command, err = Compile(t.Context(), index.Replace)
+	must(t, err)
+	file, err := b.cache.index(index)
+	must(t, err)
+	program := filepath.Join(t.TempDir(), "mixed.exe")
+	command.Args = append(command.Args, "-overlay="+file, "-o", program, "./mixed")
+	expect(t, command)
+	run := exec.Command(program, "-test.v")
+	run.Env = append(os.Environ(), NoRebuild)
+	expect(t, run, "runtime: true on disk")
 }
