@@ -118,6 +118,9 @@ func (s *testSearch) result(before stress.State, ran runner.Result, refusal erro
 	for name := range s.subject.test.facts.skippedNames.Range {
 		result.Skipped = append(result.Skipped, name.(string))
 	}
+	for name := range s.subject.test.facts.rows.Range {
+		result.Rows = append(result.Rows, name.(string))
+	}
 	if function := s.subject.test.facts.measured.Load(); function != nil {
 		result.Unchecked = stress.Measures(*function)
 	}

@@ -69,6 +69,8 @@ type ordinaryTest struct {
 	// target and isLast are those of stress.Request.
 	target *stress.Target
 	isLast bool
+	// notesRows is stress.Options.NotesVariants.
+	notesRows bool
 }
 
 // testFacts is what the runs of a test have shown, besides their failures.
@@ -82,6 +84,8 @@ type testFacts struct {
 	skipped atomic.Pointer[string]
 	// skippedNames has the name of each test and subtest that has done so, as a key.
 	skippedNames sync.Map
+	// rows has the name of each subtest as a key, if ordinaryTest.notesRows is set.
+	rows sync.Map
 	// measured names a function with which the test has read memory statistics.
 	measured atomic.Pointer[string]
 }
@@ -125,6 +129,8 @@ func newOrdinaryTest(t *testing.T, body func(*testing.T), request stress.Request
 		facts:    &testFacts{},
 		target:   request.Target,
 		isLast:   request.IsLast,
+
+		notesRows: request.NotesVariants,
 	}, err
 }
 
@@ -236,6 +242,7 @@ func (o *ordinaryTest) build(w *World) {
 		w.fail(stress.Succeeds, withLastOutput(w, fmt.Sprintf("it exits with status %d", status)))
 	}
 	setting.Measuring = func(function string) { o.facts.measured.Store(&function) }
+	setting.Control = w.core.Hooks.Control
 	setting.Stuck = func(stacks string, deadlock bool) {
 		if deadlock {
 			w.failInKernel(stress.NoDeadlock, "the test is deadlocked"+stacks)
@@ -267,6 +274,9 @@ func (o *ordinaryTest) build(w *World) {
 			Parallel: o.parallel,
 		}
 		run.Skipping = func(name string) { o.facts.skippedNames.Store(name, true) }
+		if o.notesRows {
+			run.Naming = func(name string) { o.facts.rows.Store(name, true) }
+		}
 		run.Ended = func(end hooks.SimTestEnd) {
 			if o.focusesOnSpecs() && ginkgo.RanNoSpec(w.printed()) {
 				end.Skipped = true

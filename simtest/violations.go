@@ -122,7 +122,7 @@ func (w *World) record(v finding.Violation) (goesOn bool) {
 	v.Step, v.Time, v.Late = w.core.Journal().Steps(), w.Now(), w.testEnded && v.Property != stress.Succeeds
 	v.Expired = w.stores.kernel.Expired()
 	if v.Property != stress.NoRace {
-		v.SeesSynctestTime, v.Measured = w.stores.kernel.Unsimulated()
+		v.SeesSynctestTime, v.Measured, v.Measurements = w.stores.kernel.Unsimulated()
 	}
 	if w.ofTest && w.followsFromAssertion(v) {
 		return v.Assertion && w.goesOn(v)

@@ -25,6 +25,7 @@ var unexcusedBugs = map[string]string{
 	"TestFaultyPanicInTheCodesTimer":          "the token expires in use",
 	"TestFaultyPanicBesideAWatchdog":          "the token has expired",
 	"TestFaultyAfterABubble":                  seatTaken,
+	"TestDoubtfulAfterATimedBubble":           seatTaken,
 	"TestFaultyDeadlockInABubble":             "all goroutines in bubble are blocked",
 	"TestFaultyBeforeMeasuring":               seatTaken,
 	"TestFaultyWhileMeasuring":                seatTaken,
@@ -73,7 +74,6 @@ func TestReleasedFindingsAreStillFound(t *testing.T) {
 		wantClass(t, results, test, stress.Fails, bug)
 	}
 	for test, reason := range map[string]string{
-		"TestDoubtfulAfterATimedBubble":  "time inside synctest.Test",
 		"TestDoubtfulAfterMetrics":       "runtime/metrics",
 		"TestSoundDeadlineInABubble":     "time inside synctest.Test",
 		"TestSoundWatchdogAroundABubble": "time inside synctest.Test",
@@ -94,16 +94,16 @@ func TestReleasedFindingsAreStillFound(t *testing.T) {
 
 func TestTheStockRuntimeDecidesADoubtfulFailure(t *testing.T) {
 	inExcusesModuleWithoutPlans(t)
-	results, output := stressResults(t, exitViolated, "-run", "DoubtfulAfterATimedBubble|SoundDeadline")
-	wantClass(t, results, "TestDoubtfulAfterATimedBubble", stress.Fails, seatTaken)
-	wantParts(t, output["TestDoubtfulAfterATimedBubble"], "confirmed with the stock Go runtime")
+	results, output := stressResults(t, exitViolated, "-run", "DoubtfulAfterMetrics|SoundDeadline")
+	wantClass(t, results, "TestDoubtfulAfterMetrics", stress.Fails, seatTaken)
+	wantParts(t, output["TestDoubtfulAfterMetrics"], "confirmed with the stock Go runtime")
 	wantClass(t, results, "TestSoundDeadlineInABubble", stress.NotSimulated, "not confirmed")
 }
 
 // What counts as a test's helper or timer must not change the verdicts of release 8bad2db9.
 func TestReleasedVerdictsOnHelpersAndTimersStay(t *testing.T) {
 	inModule(t, "testdata/released/8bad2db9/excuses")
-	results, _ := stressResults(t, exitViolated, "--no-real-runs")
+	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-skip", controlled)
 	wantClass(t, results, "TestFaultyInAFileThatImportsTesting", stress.Fails, "the token has expired")
 	wantClass(t, results, "TestFaultyInAPackageThatIsNamedAsAHelper", stress.Fails, "the token has expired")
 	wantBugInFirstRun(t, results, "TestFaultyForARareInput", "it is wrong for one input")
@@ -115,5 +115,27 @@ func TestReleasedVerdictsOnHelpersAndTimersStay(t *testing.T) {
 	}
 	for test := range results {
 		wantClass(t, results, test, stress.Timing, "")
+	}
+}
+
+// controlled selects tests that fail in only some schedules, so that their verdicts need the control
+// runs.
+const controlled = "^Test(Race|Clock|Memory)"
+
+func TestControlRunsTellABugFromAGapOfTheSimulation(t *testing.T) {
+	inModule(t, "testdata/released/8bad2db9/excuses")
+	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-run", controlled)
+	if len(results) != 12 {
+		t.Errorf("%d tests, want 12", len(results))
+	}
+	for test := range results {
+		switch {
+		case strings.HasPrefix(test, "TestRace"):
+			wantClass(t, results, test, stress.Fails, "the job is not counted")
+		case strings.HasPrefix(test, "TestClock"):
+			wantClass(t, results, test, stress.NotSimulated, "passes outside it here, which may explain")
+		default:
+			wantClass(t, results, test, stress.NotSimulated, "measures the real machine, which may explain")
+		}
 	}
 }

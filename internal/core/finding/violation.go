@@ -61,8 +61,10 @@ type Violation struct {
 	// SeesSynctestTime says that time inside synctest.Test had reached a timer or a reading of the
 	// clock outside it. The simulation has one clock for both, so the failure may be its own.
 	SeesSynctestTime bool `json:",omitempty"`
-	// Measured names a function with which the test had read memory statistics by then.
-	Measured string `json:",omitempty"`
+	// Measured names a function with which the test had read memory statistics by then, and
+	// Measurements counts those readings.
+	Measured     string `json:",omitempty"`
+	Measurements int    `json:"-"`
 	// Overdue says that the run had reached a limit, so a longer one might not have the violation.
 	Overdue bool `json:",omitempty"`
 	// Expired is the last timer that a pause had outlasted by then. It is zero without a pause.

@@ -1,7 +1,7 @@
 package stress
 
 // Failures that may come from something which is not simulated. A run marks a violation if the test
-// has seen such a thing by then.
+// has seen such a thing by then, and control runs show whether the violation depends on it.
 
 import (
 	"slices"
@@ -21,8 +21,6 @@ func InDoubt(v finding.Violation) string {
 	return cause + ", which may explain that it fails: "
 }
 
-func sawUnsimulated(v finding.Violation) bool { return v.SeesSynctestTime || v.Measured != "" }
-
 // Measures is the reason for a test that reads memory statistics with the named function.
 func Measures(function string) string {
 	return "it uses " + function + ", which measures the real machine"
@@ -31,37 +29,108 @@ func Measures(function string) string {
 // withDoubt returns Doubtful in place of Fails, unless the failure is known not to depend on the
 // simulation. kept says that its plan has been a FAIL before.
 func withDoubt(f *finding.Failure, class Class, kept bool) Class {
-	v := f.Violation
-	if class != Fails || !sawUnsimulated(v) {
+	if class != Fails || !isDoubtful(f) {
 		return class
 	}
-	// Fixed figures cannot explain that one schedule fails and another passes. Time can: a deadline
-	// that has passed too early shows only if the test has to wait.
-	sawFixedFigures := !v.SeesSynctestTime && simos.HasFixedFigures(v.Measured)
-	if (sawFixedFigures || kept) && passesInAnotherOrder(f, f.Outcome.Seed) {
-		return Fails
-	}
 	// The bug of a kept plan may need a random input, and no schedule.
-	if kept && passesInAnotherOrder(f, f.Outcome.Seed+1) {
+	if kept && (passesInAnotherOrder(f, f.Outcome.Seed, 0) || passesInAnotherOrder(f, f.Outcome.Seed+1, 0)) {
 		return Fails
 	}
 	return Doubtful
 }
 
-// passesInAnotherOrder reports whether some schedule avoids a failure, with the given seed.
-func passesInAnotherOrder(f *finding.Failure, seed uint64) bool {
+func isDoubtful(f *finding.Failure) bool { return mayNeedSharedClock(f) || mayNeedFigures(f) }
+
+// mayNeedSharedClock repeats the run with a clock of its own for synctest.Test.
+func mayNeedSharedClock(f *finding.Failure) bool {
+	if !f.Violation.SeesSynctestTime {
+		return false
+	}
+	same := again(f, f.Outcome.Plan, world.Hooks{Control: simos.Control{SeparatesClocks: true}})
+	return same == nil || same.Violation.SeesSynctestTime
+}
+
+// mayNeedFigures reports false only if other memory figures do not change a failure, and another
+// schedule does. The second alone shows nothing, since that schedule may skip the check.
+func mayNeedFigures(f *finding.Failure) bool {
+	// lastReadings bounds the work for a test that measures in a loop.
+	const lastReadings = 8
+	v := f.Violation
+	if v.Measured == "" {
+		return false
+	}
+	if !simos.HasFixedFigures(v.Measured) {
+		return true
+	}
+	for reading := max(1, v.Measurements-lastReadings+1); reading <= v.Measurements; reading++ {
+		if changesWith(f, growthAt(reading)) || changesWith(f, releaseAt(reading)) {
+			return true
+		}
+	}
+	return !passesInAnotherOrder(f, f.Outcome.Seed, v.Measurements)
+}
+
+// muchMemory is more than a test allocates or expects.
+const muchMemory = 1<<40 + 1<<20
+
+// growthAt lets all figures jump up at one reading.
+func growthAt(jump int) simos.Figures {
+	return func(reading int) (inUse, total uint64) {
+		if reading < jump {
+			return 0, 0
+		}
+		return muchMemory, muchMemory
+	}
+}
+
+// releaseAt lets the memory in use drop at one reading.
+func releaseAt(drop int) simos.Figures {
+	return func(reading int) (inUse, total uint64) {
+		if reading < drop {
+			return muchMemory, 0
+		}
+		return 0, 0
+	}
+}
+
+// changesWith reports whether other figures avoid a failure, or show in its message. A run that
+// they end early, as at a bound on allocations, is no evidence.
+func changesWith(f *finding.Failure, figures simos.Figures) bool {
+	outcome, err := f.Subject.Run(f.Outcome.Plan, f.Outcome.Seed, world.Hooks{Control: simos.Control{Figures: figures}})
+	if err != nil {
+		return true
+	}
+	i := slices.IndexFunc(outcome.Violations, f.Violation.SameFinding)
+	if i < 0 {
+		return avoids(outcome, f.Violation)
+	}
+	return outcome.Violations[i].Gist() != f.Violation.Gist()
+}
+
+// passesInAnotherOrder reports whether some schedule avoids a failure, with the given seed, and
+// reads the memory figures at least so often.
+func passesInAnotherOrder(f *finding.Failure, seed uint64, leastReadings int) bool {
 	for _, kind := range cycle {
 		plan := f.Outcome.Plan
 		plan.Goroutines = &faults.Interleaving{Variant: kind.variant}
-		outcome, err := f.Subject.Run(plan, seed, world.Hooks{})
+		readings := 0
+		count := func(reading int) (inUse, total uint64) {
+			readings = reading
+			return 0, 0
+		}
+		outcome, err := f.Subject.Run(plan, seed, world.Hooks{Control: simos.Control{Figures: count}})
 		if err != nil || outcome.Abandoned != "" {
 			return false
 		}
-		// An earlier failure may have ended the run before it could reach this one.
-		hidesIt := func(v finding.Violation) bool { return v.SameFinding(f.Violation) || v.Fatal || !v.Assertion }
-		if !slices.ContainsFunc(outcome.Violations, hidesIt) {
+		if avoids(outcome, f.Violation) && readings >= leastReadings {
 			return true
 		}
 	}
 	return false
+}
+
+// avoids reports whether a run lacks a violation, and any other that may have ended it too early.
+func avoids(outcome *finding.Outcome, v finding.Violation) bool {
+	hidesIt := func(other finding.Violation) bool { return other.SameFinding(v) || other.Fatal || !other.Assertion }
+	return outcome.Abandoned == "" && !slices.ContainsFunc(outcome.Violations, hidesIt)
 }

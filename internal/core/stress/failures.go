@@ -52,7 +52,7 @@ func (s *Search) record(outcome *finding.Outcome, isFirst bool) {
 		known := s.count(f.Violation)
 		switch {
 		case known.Class == Fails, known.Class == AlwaysFails:
-		case class == Fails && isFirst && !sawUnsimulated(f.Violation) && s.failsAlways(f):
+		case class == Fails && isFirst && !isDoubtful(f) && s.failsAlways(f):
 			s.add(f, AlwaysFails)
 		case class == Fails:
 			s.add(f, Fails)

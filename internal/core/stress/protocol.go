@@ -160,6 +160,9 @@ type Result struct {
 	Parallel bool
 	// Skipped names the tests and subtests that have skipped themselves in some run of the slice.
 	Skipped []string
+	// Rows names the subtests that some run of the slice has had, whether or not they were selected.
+	// It is empty without Options.NotesVariants.
+	Rows []string
 	// ReachesChange says that a run of the slice has called a function of Options.Changed.
 	ReachesChange bool
 	// Subtests lists the subtests, if they are better searched one by one.

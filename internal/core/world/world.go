@@ -53,6 +53,8 @@ type Hooks struct {
 	Choosing func(simos.Choice) (salt uint64)
 	// Turns gets the scheduling decisions behind the journal's checksum, when the run is over.
 	Turns func([]simos.Turn)
+	// Control applies to an ordinary test on the realistic machine.
+	Control simos.Control
 }
 
 // Checks judge a run. Each may be nil.

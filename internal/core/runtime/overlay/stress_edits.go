@@ -1,7 +1,7 @@
 package overlay
 
 // stressEdits let an ordinary test run as a process. The code that they call is in
-// _std/runtime/sim_stress.go and _std/testing/sim_stress.go.
+// _std/runtime/sim_stress.go and sim_clocks.go, and in _std/testing/sim_stress.go.
 func stressEdits() map[string][]edit {
 	const work = "simstress.SimWork(simsys.GetCallerPC())"
 	return map[string][]edit{
@@ -18,6 +18,7 @@ func stressEdits() map[string][]edit {
 			replace("if isSystemGoroutine(gp1, false) {\n\t\t\treturn false", "if gp1.sim.process != gp.sim.process { return false }; §"),
 		},
 		"runtime/panic.go": {prologue("gopanic", "simPanicking(e)")},
+		"runtime/time.go":  {prologue("(t *timer) unlockAndRun", "if t.simPostpone(bubble) { return }")},
 		"net/dial.go": {
 			prologue("(d *Dialer) DialContext",
 				"if trace := simTraceOf(ctx); trace != nil { return d.simTracedDial(ctx, trace, network, address) }"),
@@ -30,6 +31,7 @@ func stressEdits() map[string][]edit {
 			replace("registerCover(deps.InitRuntimeCoverage())", "if simInTest() { return simStart(tests) }; "+
 				"if SimWrap != nil { simWrapAll(deps, tests, fuzzTargets, examples) }; §"),
 			prologue("tRunner", "runtime.SimTestBegins(t.name)"),
+			replace("match.fullName(&t.common, name)", "§; simNaming(testName)"),
 			prologue("(c *common) SkipNow", "c.simSkipping()"),
 			prologue("(t *T) report", "if t.level == 1 { defer runtime.SimTestEnds(t.name, t.Failed()) }"),
 			// Its call of Fail would end the run as a failed assertion, and hide the panic.

@@ -47,6 +47,19 @@ func scopeOf(pc uintptr) hooks.SimScope {
 	return hooks.SimNoOperation
 }
 
+// Control changes what a test sees of two things that are not simulated, to show whether a failure
+// depends on them. Its zero value changes nothing.
+type Control struct {
+	// SeparatesClocks hides the time inside synctest.Test from the clock and the timers outside it.
+	// That is no default, because a bubble that waits for something outside lets real time pass.
+	SeparatesClocks bool
+	Figures         Figures
+}
+
+// Figures is called for each reading of the fixed memory figures, counted from 1. It returns what
+// to add to those of the memory in use, and to those that only grow.
+type Figures func(reading int) (inUse, total uint64)
+
 // HasFixedFigures reports whether a function that measures memory gives a test the same figures in
 // each run.
 func HasFixedFigures(function string) bool { return function != "runtime/metrics" }
@@ -75,21 +88,25 @@ func (p *Process) measuring(function string) (fixed bool) {
 	if p.onMeasuring != nil {
 		p.onMeasuring(function)
 	}
+	if p.control.Figures != nil {
+		p.state.ExtraInUse, p.state.ExtraTotal = p.control.Figures(p.measurements)
+	}
 	return HasFixedFigures(function)
 }
 
 // Unsimulated says what a test on the realistic machine has seen so far that a real machine would
-// not show. measured names a function with which it has measured memory. k may be nil.
-func (k *Kernel) Unsimulated() (synctestTime bool, measured string) {
+// not show. measured names a function with which it has measured memory, and times says how often.
+// k may be nil.
+func (k *Kernel) Unsimulated() (synctestTime bool, measured string, times int) {
 	if k == nil {
-		return false, ""
+		return false, "", 0
 	}
 	for _, p := range k.processes {
 		if p.state.Realistic {
-			return p.state.SawSynctestTime, p.measured
+			return p.state.SawSynctestTime, p.measured, p.measurements
 		}
 	}
-	return false, ""
+	return false, "", 0
 }
 
 // Initializer is a package's init function, or the initial value of one of its variables.

@@ -43,6 +43,7 @@ type Process struct {
 	measured     string
 	measurements int
 	onMeasuring  func(function string)
+	control      Control
 	files        *simdisk.Process // nil for the services
 	reusesPorts  bool             // it has set SO_REUSEPORT
 	pollers      []*poller

@@ -44,6 +44,7 @@ type TestSetting struct {
 	Failed func(status int)
 	// Measuring is called when the test reads memory statistics with the named function.
 	Measuring func(function string)
+	Control   Control
 }
 
 // wholeBinary has every package.
@@ -67,6 +68,8 @@ func (p *Process) ExecTest(s TestSetting) error {
 		p.useRealisticMachine()
 		p.realWork = s.Work
 		p.onMeasuring = s.Measuring
+		p.control = s.Control
+		p.state.SeparatesClocks = s.Control.SeparatesClocks
 	}
 	p.state.Died = func(death hooks.SimDeath) {
 		switch text := fmt.Sprint(death.Panic); {

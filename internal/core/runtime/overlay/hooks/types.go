@@ -68,6 +68,8 @@ type SimProcess = struct {
 	// SawSynctestTime says that a test has noticed that time outside synctest.Test, by a timer or
 	// by the clock.
 	SawSynctestTime bool
+	// SeparatesClocks hides that time from the clock and the timers outside synctest.Test.
+	SeparatesClocks bool
 	// TestUsedClock says that a test has read the clock or set a timer outside synctest.Test, and
 	// TimesSynctest that it had done so before a call of that.
 	TestUsedClock, TimesSynctest bool
@@ -99,6 +101,9 @@ type SimProcess = struct {
 	// Measuring, if set, is called before the named function reads the real runtime's statistics.
 	// It reports whether runtime.ReadMemStats is to return fixed figures.
 	Measuring func(function string) (fixed bool)
+	// ExtraInUse and ExtraTotal are added to the fixed figures: the first to those of the memory in
+	// use, and the second to those that only grow.
+	ExtraInUse, ExtraTotal uint64
 	// GlobalRand is the generator behind the functions of math/rand, on the realistic machine.
 	GlobalRand unsafe.Pointer
 	// RunningTests says that M.Run has not returned. Timeout is that of go test, in nanoseconds.
@@ -228,6 +233,8 @@ type SimTestRun = struct {
 	Ended func(SimTestEnd)
 	// Skipping is called when a test or subtest skips itself.
 	Skipping func(name string)
+	// Naming, if set, gets the full name of each subtest, also of one that the pattern leaves out.
+	Naming func(name string)
 }
 
 // SimTestEnd describes a top-level test that has ended.

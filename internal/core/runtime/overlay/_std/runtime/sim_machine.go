@@ -147,9 +147,14 @@ func SimMeasuring(function string) (fixed bool) {
 // simFixedMemStats describes a small heap. Few figures are zero, since tests divide by them.
 func simFixedMemStats(m *MemStats) {
 	const size, objects = 1 << 20, 1 << 10
+	p := SimCurrent()
+	inUse, total := p.ExtraInUse, p.ExtraTotal
 	*m = MemStats{
-		Alloc: size, TotalAlloc: 2 * size, Sys: 8 * size, Mallocs: 2 * objects, Frees: objects,
-		HeapAlloc: size, HeapSys: 4 * size, HeapIdle: 3 * size, HeapInuse: size, HeapObjects: objects,
-		StackInuse: size, StackSys: size, NextGC: 4 * size, NumGC: 1, EnableGC: true,
+		Alloc: size + inUse, HeapAlloc: size + inUse, HeapInuse: size + inUse, HeapObjects: objects + inUse,
+		Sys: 8*size + inUse, HeapSys: 4*size + inUse, HeapIdle: 3*size + inUse,
+		StackInuse: size + inUse, StackSys: size + inUse, NextGC: 4*size + inUse,
+		TotalAlloc: 2*size + total, Mallocs: 2*objects + total, Frees: objects + total, HeapReleased: total,
+		NumGC: 1 + uint32(total), NumForcedGC: uint32(total), LastGC: total, PauseTotalNs: total,
+		EnableGC: true,
 	}
 }

@@ -52,6 +52,9 @@ func SimPID(p *SimProcess) int {
 
 // simNow includes a monotonic reading, so that a skewed wall clock leaves time.Since alone.
 func simNow(b *synctestBubble) (sec int64, nsec int32, mono int64) {
+	if now, ok := simSeparateClock(b); ok {
+		return now / 1e9, int32(now % 1e9), now - b.sim.start + 1e9
+	}
 	wall := b.now
 	if p := SimCurrent(); p != nil {
 		if p.ClockFloor != nil {

@@ -19,11 +19,14 @@ func SimMain() {
 func SimWork(pc uintptr) {
 	gp := getg()
 	p := gp.sim.process
-	if p == nil || !p.Test || !simMayCallHarness() || simOf(gp).scopeOf(p, pc) != SimAllOperations {
+	if p == nil || !p.Test || !simMayCallHarness() {
 		return
 	}
-	SimNoteReading()
-	if p.Synctests > 0 {
+	isUsers := simOf(gp).scopeOf(p, pc) == SimAllOperations
+	if isUsers || !simKeepsOwnTime(pc) {
+		SimNoteReading()
+	}
+	if !isUsers || p.Synctests > 0 {
 		return
 	}
 	nanoseconds := SimReadingTime + int64(simChoose(SimClockReading, pc)%1000)
@@ -57,61 +60,6 @@ func SimSynctest(run func()) {
 		if other != gp && other.sim.process == p && other.sim.synctest == gp.sim.synctest {
 			panic(synctestDeadlockError{reason: SimSynctestLeaks})
 		}
-	}
-}
-
-// A real bubble has a clock of its own, and its time takes none outside. The next functions notice
-// when a test can tell the difference.
-
-// simSynctestTime returns how much time has passed inside SimSynctest.
-func simSynctestTime(p *SimProcess, now int64) int64 {
-	if p.Synctests > 0 {
-		return p.SynctestTime + now - p.SynctestBegan
-	}
-	return p.SynctestTime
-}
-
-// outsideSynctest reports whether a goroutine or a timer is a test's, and belongs to no bubble.
-func (o simOrigin) outsideSynctest() bool { return o.test != "" && o.synctest == nil }
-
-// SimNoteReading is called when a goroutine reads the clock.
-func SimNoteReading() {
-	gp := getg()
-	p := gp.sim.process
-	if p == nil || gp.bubble == nil || !gp.sim.outsideSynctest() {
-		return
-	}
-	p.TestUsedClock = true
-	if p.TimesSynctest && simSynctestTime(p, gp.bubble.now) >= simGranularity {
-		p.SawSynctestTime = true
-	}
-}
-
-// simNoteTimer is called when a goroutine sets a timer.
-func simNoteTimer(gp *g, t *timer, when int64) {
-	p := gp.sim.process
-	if p == nil || gp.bubble == nil {
-		return
-	}
-	t.sim.due = when
-	t.sim.synctestTime = simSynctestTime(p, gp.bubble.now)
-	if gp.sim.outsideSynctest() {
-		p.TestUsedClock = true
-	}
-	if gp.sim.synctest != nil {
-		p.SynctestUntil = max(p.SynctestUntil, when)
-	}
-}
-
-// simNoteFiring notices a timer outside a bubble that the bubble's time has brought forward. A
-// bubble that has no timer left waits in real time, so it brings nothing forward.
-func simNoteFiring(t *timer) {
-	p := t.sim.setter
-	if p == nil || !t.sim.outsideSynctest() || (p.Synctests > 0 && t.sim.due > p.SynctestUntil) {
-		return
-	}
-	if simSynctestTime(p, getg().bubble.now)-t.sim.synctestTime >= simGranularity {
-		p.SawSynctestTime = true
 	}
 }
 

@@ -191,6 +191,7 @@ func simSetSleep(t *timer) {
 		simSetTimer(t, gp.sleepWhen)
 	} else {
 		t.sim.setter, t.sim.site = nil, 0
+		simExtendSynctest(gp, gp.sleepWhen)
 	}
 }
 
@@ -212,7 +213,7 @@ func simFireTimer(gp *g, t *timer) {
 	t.sim.fired++
 	gp.sim.lineage, gp.sim.children, gp.sim.simOrigin = t.sim.lineage, t.sim.fired, t.sim.simOrigin
 	gp.sim.watchdog = t.sim.site != 0 && t.sim.owner != SimTimerOfCode
-	simNoteFiring(t)
+	simNoteFiring(gp, t)
 	p := t.sim.setter
 	if t.sim.site == 0 || p.PausesBegun <= t.sim.pausesEnded {
 		return

@@ -43,7 +43,7 @@ func simAllocsPerRun(runs int, f func()) float64 {
 	if !runtime.SimMeasuring("testing.AllocsPerRun") { // as under a plan that an old release has kept
 		simRefuse("testing.AllocsPerRun")
 	}
-	return 0
+	return float64(runtime.SimCurrent().ExtraTotal)
 }
 
 // simFail records a failure that the simulation takes, since the test may go on after it.
@@ -72,6 +72,15 @@ func (c *common) simSkipping() {
 	}
 	if run, ok := runtime.SimCurrent().Locals["testing"].(*runtime.SimTestRun); ok {
 		run.Skipping(c.name)
+	}
+}
+
+func simNaming(subtest string) {
+	if !simInTest() {
+		return
+	}
+	if run, ok := runtime.SimCurrent().Locals["testing"].(*runtime.SimTestRun); ok && run.Naming != nil {
+		run.Naming(subtest)
 	}
 }
 

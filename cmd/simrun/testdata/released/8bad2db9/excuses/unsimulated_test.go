@@ -1,0 +1,170 @@
+package excuses
+
+import (
+	"context"
+	"log/slog"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// isCounted depends on the schedule. The sound tests accept both results.
+func isCounted() bool {
+	var group sync.WaitGroup
+	var counted atomic.Bool
+	group.Add(1)
+	go func() {
+		group.Done()
+		counted.Store(true)
+	}()
+	group.Wait()
+	return counted.Load()
+}
+
+func wantCounted(t *testing.T) {
+	t.Helper()
+	if !isCounted() {
+		t.Error("the job is not counted")
+	}
+}
+
+func sleepInBubble(t *testing.T, span time.Duration) {
+	synctest.Test(t, func(*testing.T) { time.Sleep(span) })
+}
+
+func TestRaceBesideAnUnusedTimer(t *testing.T) {
+	_, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Minute)
+		wantCounted(t)
+	})
+}
+
+func TestRaceAfterAWorkerThatSleeps(t *testing.T) {
+	done := make(chan struct{})
+	go func() {
+		time.Sleep(2 * time.Millisecond)
+		close(done)
+	}()
+	sleepInBubble(t, 365*24*time.Hour)
+	<-done
+	wantCounted(t)
+}
+
+func TestRaceInTheSecondTimedBubble(t *testing.T) {
+	began := time.Now()
+	sleepInBubble(t, time.Hour)
+	t.Log(time.Since(began))
+	synctest.Test(t, wantCounted)
+}
+
+func TestClockOfALease(t *testing.T) {
+	var expired atomic.Bool
+	time.AfterFunc(time.Hour, func() { expired.Store(true) })
+	sleepInBubble(t, 2*time.Hour)
+	if !isCounted() && expired.Load() {
+		t.Error("the lease expires early")
+	}
+}
+
+func TestClockOfATimerThatIsPolled(t *testing.T) {
+	deadline := time.After(time.Hour)
+	sleepInBubble(t, 2*time.Hour)
+	if isCounted() {
+		return
+	}
+	select {
+	case <-deadline:
+		t.Error("an hour has passed")
+	default:
+	}
+}
+
+func TestClockOfADeadlineAroundATicker(t *testing.T) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
+	defer cancel()
+	synctest.Test(t, func(t *testing.T) {
+		ticks := time.Tick(50 * time.Minute)
+		<-ticks
+		<-ticks
+		if !isCounted() && ctx.Err() != nil {
+			t.Error("an hour has passed")
+		}
+	})
+}
+
+type stamps struct {
+	slog.Handler
+	times *[]time.Time
+}
+
+func (stamps) Enabled(context.Context, slog.Level) bool { return true }
+
+func (s stamps) Handle(_ context.Context, record slog.Record) error {
+	*s.times = append(*s.times, record.Time)
+	return nil
+}
+
+func TestClockOfTheStandardLibrary(t *testing.T) {
+	var times []time.Time
+	logger := slog.New(stamps{times: &times})
+	logger.Info("before")
+	sleepInBubble(t, 2*time.Hour)
+	logger.Info("after")
+	if !isCounted() && times[1].Sub(times[0]) > time.Hour {
+		t.Error("an hour has passed")
+	}
+}
+
+var buffer []byte
+
+func memory() (stats runtime.MemStats) {
+	runtime.ReadMemStats(&stats)
+	return stats
+}
+
+func TestRaceAfterABoundOnAllocations(t *testing.T) {
+	before := memory()
+	if count := memory().Mallocs - before.Mallocs; count > 1000 {
+		t.Fatalf("%d allocations", count)
+	}
+	wantCounted(t)
+}
+
+func TestMemoryIsAllocated(t *testing.T) {
+	before := memory()
+	buffer = make([]byte, 1<<20)
+	after := memory()
+	if !isCounted() && after.TotalAlloc == before.TotalAlloc {
+		t.Error("nothing is allocated")
+	}
+}
+
+func TestMemoryIsFreed(t *testing.T) {
+	buffer = make([]byte, 8<<20)
+	before := memory()
+	buffer = nil
+	runtime.GC()
+	after := memory()
+	if !isCounted() && after.HeapAlloc+4<<20 > before.HeapAlloc {
+		t.Error("the buffer is not freed")
+	}
+}
+
+func allocations() float64 { return testing.AllocsPerRun(10, func() { buffer = make([]byte, 64) }) }
+
+func TestMemoryCountIsInTheMessage(t *testing.T) {
+	if count := allocations(); !isCounted() && count != 1 {
+		t.Error(count, "allocations")
+	}
+}
+
+func TestMemoryIsCountedInOneOrder(t *testing.T) {
+	if !isCounted() && allocations() != 1 {
+		t.Error("it does not allocate once")
+	}
+}
