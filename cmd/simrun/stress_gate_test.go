@@ -473,6 +473,62 @@ func TestUntouched(t *testing.T) {
 	wantParts(t, out, "similar: m TestReworded", "similar: m TestMoved", "new: m TestOtherMessage", "new: m TestUntouched")
 }
 
+func TestAFlakyAssertionMayBeSplit(t *testing.T) {
+	const tests = `package m
+
+import "testing"
+
+func TestSplit(t *testing.T) {
+	head, tail := Count(true), Count(true)
+	if head != 1 || tail != 1 { t.Error("too few", head, tail) }
+}
+`
+	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": tests})
+	const split = `if head != 1 { t.Error("too few", head) }` + "\n" + `if tail != 1 { t.Error("no tail") }`
+	// After the renaming, the control does not compile.
+	edit := strings.NewReplacer("Count", "Tally", `if head != 1 || tail != 1 { t.Error("too few", head, tail) }`, split)
+	tree{"m.go": edit.Replace(flakyCode), "m_test.go": edit.Replace(tests)}.write(t)
+	out := stressOutputOf(t, exitHolds, "--against=HEAD", "--budget=2s", "--no-real-runs")
+	wantParts(t, out, "m TestSplit: m_test.go:7: too few", "similar: m TestSplit: m_test.go:8: no tail")
+}
+
+func TestTheCodeMayRenameOrRenumberAFailingRow(t *testing.T) {
+	const tests = `package m
+
+import "testing"
+
+func run(t *testing.T, rows []row) {
+	for _, r := range rows {
+		t.Run(r.name, func(t *testing.T) { if r.isBad { t.Error("lost") } })
+	}
+}
+
+func TestRenamed(t *testing.T)    { run(t, renamed) }
+func TestRenumbered(t *testing.T) { run(t, renumbered) }
+func TestAdded(t *testing.T)      { run(t, added) }
+func TestRemoved(t *testing.T)    { run(t, removed) }
+func TestBoth(t *testing.T)       { run(t, both) }
+`
+	const start = "package m; type row struct { name string; isBad bool }\n"
+	inRepositoryOf(t, tree{"m_test.go": tests, "m.go": start + `var (
+	renamed    = []row{{"gz", true}, {"zip", false}}
+	renumbered = []row{{"", true}, {"", false}}
+	added      = []row{{"gz", true}}
+	removed    = []row{{"gz", true}, {"zip", false}}
+	both       = []row{{"gz", true}, {"zip", false}}
+)`})
+	tree{"m.go": start + `var (
+	renamed    = []row{{"gzip", true}, {"zip", false}}
+	renumbered = []row{{"", false}, {"", true}, {"", false}}
+	added      = []row{{"gz", false}, {"zip", true}}
+	removed    = []row{{"zip", true}}
+	both       = []row{{"gzip", true}, {"zip", true}}
+)`}.write(t)
+	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=1ms")
+	wantParts(t, out, "similar: m TestRenamed", "similar: m TestRenumbered", "new: m TestAdded", "new: m TestRemoved",
+		"similar: m TestBoth: TestBoth/gzip", "new: m TestBoth: TestBoth/zip")
+}
+
 func TestAFailureIsNotGoneIfARealRunOfTheFixDoesNotEnd(t *testing.T) {
 	const test = `package m
 

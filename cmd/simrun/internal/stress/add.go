@@ -80,6 +80,7 @@ func (t *Test) addExtent(job slice, result core.Result, took time.Duration) {
 	t.Rounds = max(t.Rounds, t.plain.state.Rounds+t.withRace.state.Rounds)
 	t.Concurrent = t.Concurrent || result.State.Concurrent
 	t.skipped = append(t.skipped, result.Skipped...)
+	t.rows = union(t.rows, result.Rows)
 	t.reachesChange = t.reachesChange || result.ReachesChange
 	t.hasRacePlan = t.hasRacePlan || result.HasRacePlan
 	if !job.race {

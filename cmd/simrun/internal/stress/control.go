@@ -43,7 +43,8 @@ func (pr *pullRequest) pairAndControl(ctx context.Context, pairings []*pairing) 
 
 func (p *pairing) needsControl() bool {
 	hasTwin := p.before != nil && p.similar == nil
-	return p.control == notControlled && !hasTwin && len(p.candidates) > 0
+	isEdited := p.anyMessage // otherwise the control would only repeat the search at the revision
+	return p.control == notControlled && isEdited && !hasTwin && len(p.candidates) > 0
 }
 
 // searchControl sets the field control of each pairing.
@@ -81,7 +82,7 @@ func (pr *pullRequest) resultOf(p *pairing) control {
 	switch {
 	case p.first.match() != nil:
 		return oldCodeFails
-	case p.first.searched == nil, pr.whyNoEvidence(p) != "":
+	case p.first.searched == nil, pr.whyNoEvidence(p) != "", p.rows.mayHaveHadOtherName(p.test):
 		return inconclusive
 	}
 	return oldCodePasses
@@ -94,6 +95,7 @@ func (p *pairing) setControl(result control) {
 	case oldCodePasses:
 		p.anyRow = false
 		p.anyMessage = false
+		p.rows = rows{}
 	case inconclusive:
 		p.anyMessage = p.isRewritten()
 	}

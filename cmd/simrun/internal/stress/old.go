@@ -71,7 +71,8 @@ func (pr *pullRequest) seekAtRevision(ctx context.Context, findings []*Finding) 
 	for _, p := range pairings {
 		p.anyRow = pr.rev.EditsTest(p.after.Test.Package.Dir, topLevel(p.after.testName()))
 		p.anyMessage = p.anyRow || p.isRewritten()
-		if len(p.candidates) == 0 && p.anyMessage && p.first.buildError == "" {
+		mayBeSimilar := p.anyMessage || p.mayBeOtherRow()
+		if len(p.candidates) == 0 && mayBeSimilar && p.first.buildError == "" {
 			open = append(open, p)
 			aims = append(aims, p.nextAim())
 		}

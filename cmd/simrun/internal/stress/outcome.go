@@ -100,6 +100,8 @@ type Test struct {
 	openDoubts int
 	// skipped has the test's name and those of its subtests, if they have skipped in some run.
 	skipped []string
+	// rows is the sorted union of core.Result.Rows.
+	rows []string
 	// reachesChange says that the test runs a changed function, which may be its own.
 	reachesChange bool
 	finished      bool

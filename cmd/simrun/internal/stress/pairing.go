@@ -51,7 +51,7 @@ func (c candidate) reason() string {
 // nextAim returns an aim that accepts neither a known candidate nor a failure that is taken.
 func (p *pairing) nextAim() *aim {
 	a := p.aim()
-	a.isWhole = p.anyRow
+	a.isWhole = p.mayBeOtherRow()
 	a.target.Except = slices.Clone(p.taken)
 	for _, c := range p.candidates {
 		a.target.Except = append(a.target.Except, c.key)
@@ -62,6 +62,9 @@ func (p *pairing) nextAim() *aim {
 // addCandidates takes the result of a search at the revision.
 func (p *pairing) addCandidates(a *aim) {
 	p.mayHaveMore = false
+	if a.searched != nil && p.control == notControlled {
+		p.rows.revision = union(p.rows.revision, rowsOf(p.test, a.searched.rows))
+	}
 	add := func(c candidate) {
 		if !slices.ContainsFunc(p.candidates, func(known candidate) bool { return known.key == c.key }) {
 			p.candidates = append(p.candidates, c)
@@ -143,16 +146,17 @@ type option struct {
 }
 
 // isSplitFrom reports whether the change may have split one assertion into that of the option and
-// those of the others. A part with a message of its own, beside one that has kept the old message,
-// is an added assertion.
+// those of the others. A part that always fails with a message of its own, beside one that has kept
+// the old message, is an added assertion.
 func (o option) isSplitFrom(others []option) bool {
 	v := o.of.after.Violation
 	isNoPart := func(other option) bool {
 		w := other.of.after.Violation
 		isSameStatement := v.Site == w.Site && v.Origin() == w.Origin()
-		return isSameStatement || v.Test != w.Test || o.isTwin != other.isTwin
+		isAdded := o.isTwin != other.isTwin && o.of.after.FailsForReal
+		return isSameStatement || v.Test != w.Test || isAdded
 	}
-	mayBeOld := o.of.control == notControlled || o.of.control == oldCodeFails
+	mayBeOld := o.of.control != oldCodePasses
 	return v.Kind() == finding.AnAssertion && o.of.isRewritten() && mayBeOld && !slices.ContainsFunc(others, isNoPart)
 }
 

@@ -1,8 +1,8 @@
 package stress
 
 // What a failure of the working tree may have been at the revision. Its twin there has the same
-// subtest, statement and message. If the change has edited the test, any failure of that statement
-// may be the same one too, and is called similar.
+// subtest, statement and message. If the change has edited the test or renamed its subtests, another
+// failure of that statement may be the same one too, and is called similar.
 
 import (
 	"slices"
@@ -22,6 +22,7 @@ type trace struct {
 	call revision.Moved
 	// anyRow and anyMessage say that the change may have altered the subtest and the message.
 	anyRow, anyMessage bool
+	rows               rows
 }
 
 // traceOf returns a trace that accepts only twins.
@@ -31,6 +32,7 @@ func traceOf(f *Finding, rev *revision.Revision) trace {
 		test:  rev.InCopy(f.Violation.Test),
 		site:  follow(f, rev.ToRevision),
 		call:  revision.Moved{Places: []finding.Lines{{}}}, // any call will do
+		rows:  rows{tree: rowsInTree(f, rev)},
 	}
 	if origin := f.Violation.Origin(); origin.Line > 0 {
 		// It is the test's call that must stay in its function. A helper behind it may be new.
@@ -49,10 +51,12 @@ func (t trace) isRewritten() bool {
 	return t.call.Rewritten || slices.ContainsFunc(t.site, func(m revision.Moved) bool { return m.Rewritten })
 }
 
+func (t trace) mayBeOtherRow() bool { return t.anyRow || t.rows.mayHaveHadOtherName(t.test) }
+
 // aim has no symptom if the revision lacks the statement.
 func (t trace) aim() *aim {
 	symptom := finding.Identity{Kind: t.after.Violation.Kind()}
-	if !t.anyRow {
+	if !t.mayBeOtherRow() {
 		symptom.Test = t.test
 	}
 	if !t.anyMessage {
@@ -76,6 +80,7 @@ func (t trace) isTwin(c candidate) bool { return t.hasRowOf(c) && t.hasMessageOf
 
 // resembles reports whether the change may account for all in which a candidate differs.
 func (t trace) resembles(c candidate) bool {
-	mayBeRow := t.hasRowOf(c) || (t.anyRow && topLevel(t.test) == topLevel(c.test))
+	isEdited := t.anyRow && topLevel(t.test) == topLevel(c.test)
+	mayBeRow := t.hasRowOf(c) || isEdited || t.rows.mayBeRenamed(c.test, t.test)
 	return mayBeRow && (t.anyMessage || t.hasMessageOf(c))
 }
