@@ -45,6 +45,8 @@ type Port interface {
 	SwapCursor(from, to Position) (Position, error)
 	// CursorWanted reports whether something else in the process waits for the cursor.
 	CursorWanted() bool
+	// HistoryRetention returns for how long the topic's ended deliveries are kept, if they expire.
+	HistoryRetention() (kept time.Duration, expires bool)
 }
 
 // Lease is the subscription's state when the lease was granted.

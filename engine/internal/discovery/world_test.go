@@ -168,6 +168,8 @@ func (r *replica) Clock() *Clock      { return &r.observed }
 func (r *replica) FreeWorkers() int   { return 2 }
 func (r *replica) CursorWanted() bool { return true }
 
+func (r *replica) HistoryRetention() (time.Duration, bool) { return 0, false }
+
 func (r *replica) Positions(after, upTo Position, _ bson.Timestamp, limit int) (page []Position, err error) {
 	found, err := r.query(limit, func(e *Event) bool { return !after.Passed(e.Position()) && upTo.Passed(e.Position()) })
 	for _, e := range found {

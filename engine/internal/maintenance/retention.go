@@ -2,7 +2,9 @@ package maintenance
 
 import (
 	"context"
+	"math"
 	"slices"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -38,6 +40,13 @@ func (r *Retention) CursorMoved() { r.scanNeeded = r.scanNeeded || r.scanWithCur
 
 // WaitsForCursor reports whether deliveries are queued.
 func (r *Retention) WaitsForCursor() bool { return len(r.queue) > 0 }
+
+// Of returns for how long a topic's history is kept, or false if it never expires.
+func (r *Retention) Of(topic *subscription.Topic) (kept time.Duration, expires bool) {
+	const longest = math.MaxInt64 / int64(time.Millisecond)
+	milliseconds, expires := r.of(topic)
+	return time.Duration(min(milliseconds, longest)) * time.Millisecond, expires
+}
 
 // of returns how many milliseconds a topic's history is kept, or false if it never expires.
 func (r *Retention) of(topic *subscription.Topic) (milliseconds int64, expires bool) {

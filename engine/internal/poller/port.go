@@ -44,6 +44,8 @@ func (p *port) Now() time.Duration      { return p.Poller.Now() }
 func (p *port) Clock() *discovery.Clock { return &p.clock }
 func (p *port) CursorWanted() bool      { return p.maintenance.Retention.WaitsForCursor() }
 
+func (p *port) HistoryRetention() (time.Duration, bool) { return p.maintenance.Retention.Of(p.topic) }
+
 func (p *port) Positions(after, upTo lifecycle.Position, asOf bson.Timestamp, limit int) ([]lifecycle.Position, error) {
 	found, err := p.readEvents(p.Commands.EventPositions(p.feed.Legacy, p.topic.Name, after, upTo, limit), asOf)
 	return lifecycle.Map(found, func(event bson.D) lifecycle.Position { return lifecycle.DecodeEvent(event).Position() }), err
