@@ -212,6 +212,10 @@ func (s *State) wrote(event *journal.Event, write *journal.Write) {
 
 func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 	stored := s.events[write.Key]
+	if stored != nil && stored.Gone { // its key is free again, and this is a new publication
+		s.Events = slices.DeleteFunc(s.Events, func(other *Event) bool { return other == stored })
+		stored = nil
+	}
 	if stored == nil {
 		stored = &Event{
 			ID: write.Key, Topic: document.Text(write.Document, "topic"), Stored: event.Time,

@@ -241,7 +241,7 @@ func (s *State) afterObserve(event *journal.Event) {
 // belongs to a transaction that may still be open.
 func (s *State) published(task int, publication *journal.Publication) {
 	stored := s.events[publication.Event]
-	if stored != nil {
+	if stored != nil && !stored.Acknowledged { // a later call with its key stores nothing
 		stored.publishing = s.Now
 	}
 	switch {
