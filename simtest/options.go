@@ -47,10 +47,10 @@ type Options struct {
 	// many faults, or with a [Workload], gets time to recover on top. It does not cut a scene of a
 	// crash table short.
 	//
-	// If you set it, a long fault could leave correct code no time to recover. So the search
-	// shortens a fault that would outlast the limit, or leave no time for the work, to half of the
-	// time that is left. The log says so, since that fault may no longer outlast a lease. A given
-	// or kept plan runs as written.
+	// If you set it, a long fault could leave correct code no time to recover. Under such a fault
+	// the search counts only what breaks before the limit. It checks the recovery with the fault
+	// shortened to half of the time that is left. The log says so, since the fault may then no
+	// longer outlast a lease. A given or kept plan runs as written.
 	Limit time.Duration
 	// Lease is how long a crashed process can keep holding a resource, such as a lock. The search
 	// includes faults that last longer. By default it is inferred from the timestamps and TTLs in

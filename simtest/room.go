@@ -1,7 +1,8 @@
 package simtest
 
 // Faults end before a given Options.Limit. A run that is shut down while its fault is still on
-// would accuse a correct program of leaving work undone.
+// would accuse a correct program of leaving work undone. What such a fault breaks before the limit
+// still counts.
 
 import (
 	"cmp"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
@@ -38,6 +40,39 @@ func newRoom(baseline *journal.Journal, limit time.Duration) *room {
 		r.work = baseline.Events[end].Time
 	}
 	return r
+}
+
+// run runs a trial of the search. If its faults do not fit, it runs shorter ones, unless the trial
+// as it is breaks an invariant before the limit.
+func (r *room) run(s subject, trial search.Trial, hooks search.Hooks) (*finding.Outcome, error) {
+	fitted := r.fit(trial.Plan)
+	fits := slices.EqualFunc(fitted.Faults, trial.Plan.Faults, func(a, b faults.Fault) bool { return a.Span == b.Span })
+	if fits || !r.failsInTime(s, trial) {
+		return s.Run(fitted, trial.Seed, hooks)
+	}
+	return r.runToLimit(s, trial, hooks)
+}
+
+// runToLimit leaves out the violations that may only say that the fault has left no time.
+func (r *room) runToLimit(s subject, trial search.Trial, hooks search.Hooks) (*finding.Outcome, error) {
+	outcome, err := s.Run(trial.Plan, trial.Seed, hooks)
+	if err != nil {
+		return nil, err
+	}
+	isAtLimit := func(v finding.Violation) bool { return v.Overdue || v.Time >= r.limit }
+	outcome.Violations = slices.DeleteFunc(outcome.Violations, isAtLimit)
+	return outcome, nil
+}
+
+// failsInTime runs without hooks, since those must see only one run of a trial.
+func (r *room) failsInTime(s subject, trial search.Trial) bool {
+	s.uncounted = true
+	outcome, err := r.runToLimit(s, trial, search.Hooks{})
+	if err != nil {
+		return false
+	}
+	failures, err := s.unaccepted(s.failures("", outcome))
+	return err == nil && len(failures) > 0
 }
 
 // fit returns the plan with shorter faults in place of those that leave no time for the work. Such
@@ -78,5 +113,5 @@ func (r *room) note() string {
 	if r == nil || !r.shortened.Load() {
 		return ""
 	}
-	return fmt.Sprintf("some faults were shortened to end before Options.Limit (%v), so they may not outlast a lease", r.limit)
+	return fmt.Sprintf("some faults were shortened to end before Options.Limit (%v), so the recovery from a longer one is not checked", r.limit)
 }

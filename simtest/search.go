@@ -105,7 +105,7 @@ func (h *searcher) allows(kind faults.Kind) bool {
 }
 
 func (h *searcher) run(trial search.Trial, hooks search.Hooks) (j *journal.Journal, record func() bool, err error) {
-	outcome, err := h.subject.Run(h.room.fit(trial.Plan), trial.Seed, hooks)
+	outcome, err := h.room.run(h.subject, trial, hooks)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -352,6 +352,32 @@ func TestAnOldPlanOfAMissingJobDoesNotWait(t *testing.T) {
 	wantAll(t, checked(t, options, outbox(true)), "fails again", "With the wait it passes")
 }
 
+func TestAFaultThatDoesNotFitTheLimitStillBreaksAnInvariant(t *testing.T) {
+	twins.NeedRuntime(t)
+	const lease = 30 * time.Second
+	build := func(w *simtest.World) {
+		count(w, "post", w.AtLeastOnce(posted, "/letter"))
+		isInTime := true
+		w.Always("the letter is posted under the lease", func() error {
+			if !isInTime {
+				return errors.New("it has expired")
+			}
+			return nil
+		})
+		w.Go("relay", func(context.Context, *simtest.Process) error {
+			began := time.Now()
+			for post("post/letter") != http.StatusOK {
+				time.Sleep(time.Second)
+			}
+			isInTime = time.Since(began) < lease
+			time.Sleep(lease)
+			return nil
+		})
+	}
+	options := simtest.Options{Lease: lease, Limit: 2 * lease, Runs: simtest.NoRuns}
+	wantAll(t, checked(t, options, build), "violated: the letter is posted under the lease")
+}
+
 func TestNoFaultOfTheSearchOutlastsAGivenLimit(t *testing.T) {
 	twins.NeedRuntime(t)
 	build := func(w *simtest.World) {
