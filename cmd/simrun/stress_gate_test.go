@@ -492,6 +492,101 @@ func TestSplit(t *testing.T) {
 	wantParts(t, out, "m TestSplit: m_test.go:7: too few", "similar: m TestSplit: m_test.go:8: no tail")
 }
 
+func TestAnEditMayTellTheCasesOfAFlakyTestApart(t *testing.T) {
+	const tests = `package m
+
+import "testing"
+
+func TestNamed(t *testing.T) {
+	for _, name := range []string{"one", "the other"} {
+		if Count(name != "") != 1 { t.Error("too few") }
+	}
+}
+
+func TestWrapped(t *testing.T) {
+	for _, name := range []string{"one", "two"} {
+		func(t *testing.T) { if Count(name != "") != 1 { t.Error("not enough") } }(t)
+	}
+}
+
+func TestOption(t *testing.T) {
+	t.Run("fast", func(t *testing.T) { if Count(isFast("fast")) != 1 { t.Error(t.Name(), "loses a job") } })
+}
+
+func TestReordered(t *testing.T) {
+	for _, isFlaky := range modes {
+		t.Run("", func(t *testing.T) { if Count(isFlaky) != 1 { t.Error("lost") } })
+	}
+}
+
+func TestNamedAndBroken(t *testing.T) {
+	for _, name := range []string{"old", "broken"} {
+		if Count(isBad(name)) != 1 { t.Error("too few") }
+	}
+}
+`
+	const code = `package m; var modes = []bool{true, false}
+func isFast(option string) bool { return option == "fast" }
+func isBad(name string) bool { return name == "old" }`
+	inRepositoryOf(t, tree{"m.go": flakyCode, "code.go": code, "m_test.go": tests})
+	edit := strings.NewReplacer(`"too few"`, `name, "too few"`, "\t\tfunc(t", "\t\tt.Run(name, func(t", "}(t)", "})", `"fast"`, `"quick"`,
+		"true, false", "false, true", `name == "old"`, `name != ""`)
+	// This test keeps the control from compiling, unless it is pruned.
+	const added = "package m\n\nimport (\"os\"; \"testing\"; \"m/extra\")\n\nvar n = extra.N\n\nfunc TestNew(t *testing.T) { t.Log(n, os.Args) }\n"
+	tree{"code.go": edit.Replace(code), "m_test.go": edit.Replace(tests), "new_test.go": added, "extra/n.go": "package extra; const N = 1"}.write(t)
+	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=3s", "--no-real-runs")
+	wantParts(t, out, "similar: m TestNamed: m_test.go:7: one too few", "similar: m TestNamed: m_test.go:7: the other too few",
+		"similar: m TestWrapped: TestWrapped/one", "similar: m TestWrapped: TestWrapped/two", "similar: m TestOption", "similar: m TestReordered",
+		"similar: m TestNamedAndBroken: m_test.go:29: old too few", "new: m TestNamedAndBroken: m_test.go:29: broken too few")
+}
+
+func TestAnOldFailureHidesNoShorterMessageAndNoOtherNumberedCase(t *testing.T) {
+	const tests = `package m
+
+import "testing"
+
+func TestShorter(t *testing.T) {
+	for i, problem := range []string{"closed by peer", "closed"} {
+		if Count(i <= bad) != 1 { t.Error("the connection is", problem) }
+	}
+}
+
+func TestNumbered(t *testing.T) {
+	for i := range 2 {
+		if n := Count(i <= bad); n != 1 { t.Errorf("case %d: got %d", i, n) }
+	}
+}
+`
+	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": tests, "bad.go": "package m; const bad = 0"})
+	tree{"bad.go": "package m; const bad = 1"}.write(t)
+	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=2s", "--no-real-runs")
+	wantParts(t, out, "new: m TestShorter: m_test.go:7: the connection is closed\n", "unchanged: m TestShorter",
+		"not checked: m TestNumbered: numbers are not compared, so one of these may be a new failure: case 0, case 1")
+}
+
+func TestOnlyTheRowThatNowAlwaysFailsIsNew(t *testing.T) {
+	const tests = `package m
+
+import ("math/rand/v2"; "testing")
+
+func run(t *testing.T, isBroken bool) {
+	isHead := rand.N(2) == 0
+	for _, name := range []string{"head", "tail"} {
+		t.Run(name, func(t *testing.T) { if isHead == (name == "head") || (isBroken && name == "tail") { t.Error("lost") } })
+	}
+}
+
+func TestEither(t *testing.T) { run(t, false) }
+
+func TestBroken(t *testing.T) { run(t, isBroken) }
+`
+	inRepositoryOf(t, tree{"m_test.go": tests, "m.go": "package m; const isBroken = false"})
+	tree{"m.go": "package m; const isBroken = true"}.write(t)
+	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=2s")
+	wantParts(t, out, "unchanged: m TestEither: TestEither/head", "unchanged: m TestEither: TestEither/tail",
+		"unchanged: m TestBroken: TestBroken/head", "new: m TestBroken: TestBroken/tail")
+}
+
 func TestTheCodeMayRenameOrRenumberAFailingRow(t *testing.T) {
 	const tests = `package m
 

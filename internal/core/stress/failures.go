@@ -130,7 +130,7 @@ func (s *Search) failsAlways(f *finding.Failure) bool {
 	}
 	deadline := time.Now().Add(s.ShrinkBudget)
 	for i := 1; i <= otherSchedules; i++ {
-		if i > leastSchedules && time.Now().After(deadline) {
+		if i > leastSchedules && !s.TriesAllSchedules && time.Now().After(deadline) {
 			break
 		}
 		plan := planOf(&faults.Interleaving{Variant: cycle[i%len(cycle)].variant})

@@ -64,6 +64,8 @@ type Options struct {
 	Changed []finding.Lines
 	// NotesVariants fills State.Variants.
 	NotesVariants bool
+	// TriesAllSchedules lets the check whether a line always fails ignore the budget.
+	TriesAllSchedules bool
 }
 
 // Request describes one slice of the search of one test.

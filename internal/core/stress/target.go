@@ -19,6 +19,8 @@ type Target struct {
 	Test string
 	// Except has results of finding.Violation.Variant. Those failures do not match.
 	Except []string
+	// Only, if set, is the one such result that does.
+	Only string `json:",omitempty"`
 }
 
 // Match returns the best match of any symptom. A nil target matches every failure exactly.
@@ -27,6 +29,9 @@ func (t *Target) Match(v finding.Violation) finding.Match {
 		return finding.Exact
 	}
 	if len(t.Except) > 0 && slices.Contains(t.Except, v.Variant()) {
+		return finding.NoMatch
+	}
+	if t.Only != "" && t.Only != v.Variant() {
 		return finding.NoMatch
 	}
 	best := finding.NoMatch

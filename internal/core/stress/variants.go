@@ -22,6 +22,8 @@ type Variant struct {
 	// Key is the result of finding.Violation.Variant.
 	Key  string
 	Hint Hint
+	// Labels has the first few results of finding.LabelOf for its messages.
+	Labels []string `json:",omitempty"`
 }
 
 // Is reports whether a violation has the line, the subtest and the message of the variant.
@@ -52,13 +54,22 @@ func (s *State) addVariant(outcome *finding.Outcome, v finding.Violation) {
 		return
 	}
 	key := v.Variant()
-	if slices.ContainsFunc(s.Variants, func(known Variant) bool { return known.Key == key && known.Violation.SameFinding(v) }) {
+	if i := slices.IndexFunc(s.Variants, func(known Variant) bool { return known.Key == key && known.Violation.SameFinding(v) }); i >= 0 {
+		s.Variants[i].addLabel(finding.LabelOf(v.Gist()))
 		return
 	}
 	variant := Variant{Violation: identity(v), Key: key, Hint: Hint{Seed: outcome.Seed, Plan: outcome.Plan.String()}}
 	variant.Origin = v.Origin()
 	variant.Violation.What = v.Gist()
+	variant.addLabel(finding.LabelOf(v.Gist()))
 	s.Variants = append(s.Variants, variant)
+}
+
+func (v *Variant) addLabel(label string) {
+	const maxLabels = 8
+	if label != "" && len(v.Labels) < maxLabels && !slices.Contains(v.Labels, label) {
+		v.Labels = append(v.Labels, label)
+	}
 }
 
 // Target returns a target that only the variant matches.
@@ -69,5 +80,5 @@ func (v Variant) Target() *Target {
 	if v.Origin.Line > 0 {
 		symptom.Via = finding.LinesOf(v.Origin)
 	}
-	return &Target{Symptoms: []finding.Identity{symptom}}
+	return &Target{Symptoms: []finding.Identity{symptom}, Only: v.Key}
 }

@@ -58,7 +58,7 @@ type Side struct {
 // sideOf describes a failure, which is nil if the search of the tests has not shown it.
 func sideOf(f *Finding, tests []*Test) Side {
 	if f != nil {
-		return Side{Runs: f.Run, Fails: true, Always: f.FailsForReal, Margin: f.Margin}
+		return Side{Runs: max(1, f.Run), Fails: true, Always: f.FailsForReal, Margin: f.Margin}
 	}
 	var side Side
 	for _, t := range tests {

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/revision"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 )
 
 // control is the result of the control search for one failure.
@@ -18,6 +19,8 @@ const (
 	notControlled control = iota
 	// oldCodeFails says that the revision's code fails the edited test in the same way.
 	oldCodeFails
+	// oldCodeFailsOtherwise says that it fails at that statement, but with another message.
+	oldCodeFailsOtherwise
 	oldCodePasses
 	// inconclusive is for tests that need the new code, for example to compile.
 	inconclusive
@@ -31,7 +34,7 @@ func (pr *pullRequest) pairAndControl(ctx context.Context, pairings []*pairing) 
 		}
 		// Those without a partner are included, since they may inherit that of another.
 		open := slices.DeleteFunc(slices.Clone(pairings), func(p *pairing) bool { return !p.needsControl() })
-		if !slices.ContainsFunc(open, func(p *pairing) bool { return p.similar != nil }) {
+		if !slices.ContainsFunc(open, func(p *pairing) bool { return p.isSimilar }) {
 			return nil
 		}
 		if err := pr.searchControl(ctx, open); err != nil {
@@ -42,7 +45,7 @@ func (pr *pullRequest) pairAndControl(ctx context.Context, pairings []*pairing) 
 }
 
 func (p *pairing) needsControl() bool {
-	hasTwin := p.before != nil && p.similar == nil
+	hasTwin := p.before != nil && !p.isSimilar
 	isEdited := p.anyMessage // otherwise the control would only repeat the search at the revision
 	return p.control == notControlled && isEdited && !hasTwin && len(p.candidates) > 0
 }
@@ -54,8 +57,15 @@ func (pr *pullRequest) searchControl(ctx context.Context, pairings []*pairing) e
 		return err
 	}
 	defer rev.Close()
+	var folders []string
 	for _, p := range pairings {
-		if err := rev.AdoptTestEdits(p.after.Test.Package.Dir); err != nil {
+		folders = append(folders, p.after.Test.Package.Dir)
+	}
+	for _, folder := range union(folders, nil) {
+		if err := rev.AdoptTestEdits(folder); err != nil {
+			return err
+		}
+		if err := rev.PruneTests(ctx, folder, pr.buildFlags(false)); err != nil {
 			return err
 		}
 	}
@@ -64,8 +74,7 @@ func (pr *pullRequest) searchControl(ctx context.Context, pairings []*pairing) e
 	var controls []*pairing
 	for _, p := range pairings {
 		t := traceOf(p.after, rev)
-		// A flaky statement that was rewritten may print a value that the code has reworded too.
-		t.anyMessage = t.isRewritten() || (p.isRewritten() && !p.after.FailsForReal)
+		t.anyMessage = t.isRewritten()
 		controls = append(controls, &pairing{trace: t})
 	}
 	pr.announce("seeking the failures at %s, with the tests of the working tree", pr.Against)
@@ -79,24 +88,43 @@ func (pr *pullRequest) searchControl(ctx context.Context, pairings []*pairing) e
 }
 
 func (pr *pullRequest) resultOf(p *pairing) control {
+	isPruned := p.call.Rewritten || (p.isRewritten() && !p.after.Violation.InCode)
 	switch {
+	case isPruned:
+		return inconclusive
 	case p.first.match() != nil:
 		return oldCodeFails
 	case p.first.searched == nil, pr.whyNoEvidence(p) != "", p.rows.mayHaveHadOtherName(p.test):
 		return inconclusive
+	case slices.ContainsFunc(p.first.searched.plain.state.Others, p.isAtStatement):
+		return oldCodeFailsOtherwise
 	}
 	return oldCodePasses
 }
 
-// setControl also withdraws the allowances of the trace that the result does not support.
+// setControl also withdraws the allowances of the trace that the result does not support. A flaky
+// failure keeps more of them: the code may have reworded a value that a rewritten statement prints,
+// or renamed an option that names a row.
 func (p *pairing) setControl(result control) {
+	isFlaky := !p.after.FailsForReal
+	if result == oldCodeFailsOtherwise && !(isFlaky && p.isRewritten()) {
+		result = oldCodePasses
+	}
 	p.control = result
 	switch result {
 	case oldCodePasses:
 		p.anyRow = false
 		p.anyMessage = false
-		p.rows = rows{}
+		if !isFlaky {
+			p.rows = rows{}
+		}
 	case inconclusive:
 		p.anyMessage = p.isRewritten()
 	}
+}
+
+// isAtStatement takes a failure of the control search.
+func (p *pairing) isAtStatement(other finding.Violation) bool {
+	isThere := func(s finding.Identity) bool { return s.At.Contain(other.At) }
+	return other.Test == p.test && slices.ContainsFunc(p.first.target.Symptoms, isThere)
 }

@@ -3,6 +3,7 @@ package stress
 // Which failures of the working tree the revision has too.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,6 +34,9 @@ func (pr *pullRequest) dropOldFailures(ctx context.Context) error {
 	}
 	pairings = append(pairings, more...)
 	if err := pr.pairAndControl(ctx, pairings); err != nil || ctx.Err() != nil {
+		return err
+	}
+	if err := pr.recheckAlways(ctx, pairings); err != nil || ctx.Err() != nil {
 		return err
 	}
 	for _, p := range pairings {
@@ -142,8 +146,8 @@ func (pr *pullRequest) judge(p *pairing) {
 	case a.searched != nil && a.searched.failsOtherwise():
 		comparison.Before.Why = "not in " + page.Plural(a.searched.Runs, "run") + "; " + comparison.Before.Why
 	}
-	if p.similar != nil && comparison.Change == Unchanged {
-		comparison.Similar = p.similar.reason()
+	if p.isSimilar && comparison.Change == Unchanged {
+		comparison.Similar = p.partner.reason()
 	}
 	if why := pr.whyNoEvidence(p); why != "" && f.Fails() {
 		comparison.Change = Unknown
@@ -154,6 +158,22 @@ func (pr *pullRequest) judge(p *pairing) {
 	if comparison.Change != New && comparison.Change != Unknown && f.Fails() {
 		f.Test.Findings = slices.DeleteFunc(f.Test.Findings, func(other *Finding) bool { return other == f })
 		f.Test.addNote(core.Note{Kind: core.Old, Subject: f.Reason()})
+		p.noteOtherLabels()
+	}
+}
+
+// noteOtherLabels is for a table without subtests, whose messages number the cases. Such a number
+// may also count the rounds of a loop, and so cannot make a failure new.
+func (p *pairing) noteOtherLabels() {
+	labels := []string{finding.LabelOf(p.partner.message), finding.LabelOf(p.after.Violation.Gist())}
+	for _, variant := range p.after.Test.progress(p.after.Race).state.Variants {
+		if variant.Is(p.after.Violation) {
+			labels = append(labels, variant.Labels...)
+		}
+	}
+	labels = slices.DeleteFunc(union(labels, nil), func(label string) bool { return label == "" })
+	if len(labels) > 1 {
+		p.after.Test.unchecked("numbers are not compared, so one of these may be a new failure: " + redact.Text(firstFew(labels)))
 	}
 }
 
@@ -254,4 +274,7 @@ func (pr *pullRequest) variantsOf(t *Test, compared []*pairing) []*aim {
 }
 
 // unchecked notes a part of a test of which the gate knows nothing.
-func (t *Test) unchecked(what string) { t.addNote(core.Note{Kind: core.Incomplete, Subject: what}) }
+func (t *Test) unchecked(what string) {
+	t.addNote(core.Note{Kind: core.Incomplete, Subject: what})
+	t.Gap = cmp.Or(t.Gap, what)
+}

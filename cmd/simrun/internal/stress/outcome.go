@@ -75,6 +75,8 @@ type Test struct {
 	Parallel bool `json:",omitempty"`
 	// NeverPassed says that each run has had some failure.
 	NeverPassed bool `json:",omitempty"`
+	// Gap is the first thing about the test that a comparison with a revision has left open.
+	Gap string `json:",omitempty"`
 	// Subtests names the subtests that are searched in place of the test.
 	Subtests []string `json:",omitempty"`
 

@@ -1,13 +1,14 @@
 package stress
 
 // Which failure at the revision stands for which one of the working tree. If a change edits a test,
-// several failures of the working tree can resemble the same old one. It excuses only the one that
-// is most like it, and the others are sought again.
+// several failures of the working tree can resemble the same old one. It excuses only those that
+// are most like it, and the others are sought again.
 
 import (
 	"cmp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
@@ -24,9 +25,11 @@ type pairing struct {
 	mayHaveMore bool
 	// before is the failure at the revision that stands for this one, or nil.
 	before *Finding
-	// similar is set if that failure is no twin, or stands for another one too.
-	similar *candidate
-	control control
+	// partner has its subtest and message. isSimilar says that it is no twin, or stands for another
+	// failure too.
+	partner   candidate
+	isSimilar bool
+	control   control
 	// taken has the keys of all failures of the package at the revision that stand for one.
 	taken []string
 }
@@ -77,7 +80,7 @@ func (p *pairing) addCandidates(a *aim) {
 	}
 	v := line.Violation
 	found := candidate{line: line, key: v.Variant(), test: v.Test, message: v.Gist()}
-	if !p.anyMessage && !p.hasMessageOf(found) {
+	if a.target.Symptoms[0].Message != "" && !p.hasMessageOf(found) {
 		found.message = p.after.Violation.Gist() // the search has seen it outside the gist
 	}
 	add(found)
@@ -97,7 +100,7 @@ func variantOf(f *Finding) variantID {
 
 func (p *pairing) variant() variantID { return variantOf(p.after) }
 
-// pair sets the fields before, similar and taken of each pairing.
+// pair sets the fields before, partner, isSimilar and taken of each pairing.
 func pair(pairings []*pairing) {
 	// Several searches can show one failure of the working tree, such as those of a test alone and
 	// of all tests together. So a candidate goes to a variant, and not to a finding.
@@ -111,7 +114,7 @@ func pair(pairings []*pairing) {
 			old := variantID{importPath: id.importPath, key: o.key}
 			_, isPaired := chosen[id]
 			o.isShared = len(holders[old]) > 0
-			if isPaired || (o.isShared && !(mayShare && o.isSplitFrom(holders[old]))) {
+			if isPaired || (o.isShared && !(mayShare && o.isPartWith(holders[old]))) {
 				continue
 			}
 			chosen[id] = o
@@ -121,7 +124,7 @@ func pair(pairings []*pairing) {
 	}
 	for _, p := range pairings {
 		p.before = nil
-		p.similar = nil
+		p.isSimilar = false
 		p.taken = taken[p.variant().importPath]
 		o, ok := chosen[p.variant()]
 		if !ok || len(p.candidates) == 0 {
@@ -129,9 +132,8 @@ func pair(pairings []*pairing) {
 		}
 		i := slices.IndexFunc(p.candidates, func(c candidate) bool { return c.key == o.key })
 		p.before = p.candidates[max(i, 0)].line
-		if !o.isTwin || o.isShared {
-			p.similar = &o.candidate
-		}
+		p.partner = o.candidate
+		p.isSimilar = !o.isTwin || o.isShared
 	}
 }
 
@@ -139,49 +141,73 @@ func pair(pairings []*pairing) {
 type option struct {
 	of *pairing
 	candidate
-	isTwin, isSameRow bool
-	wordsApart        int
+	likeness
+	// wordsAdded counts the words of the failure that the candidate lacks.
+	wordsAdded int
 	// isShared says that the candidate stands for another failure already.
 	isShared bool
 }
 
-// isSplitFrom reports whether the change may have split one assertion into that of the option and
-// those of the others. A part that always fails with a message of its own, beside one that has kept
-// the old message, is an added assertion.
-func (o option) isSplitFrom(others []option) bool {
-	v := o.of.after.Violation
-	isNoPart := func(other option) bool {
-		w := other.of.after.Violation
-		isSameStatement := v.Site == w.Site && v.Origin() == w.Origin()
-		isAdded := o.isTwin != other.isTwin && o.of.after.FailsForReal
-		return isSameStatement || v.Test != w.Test || isAdded
-	}
-	mayBeOld := o.of.control != oldCodePasses
-	return v.Kind() == finding.AnAssertion && o.of.isRewritten() && mayBeOld && !slices.ContainsFunc(others, isNoPart)
+// likeness is the evidence that a failure is the candidate, from the strongest to the weakest.
+type likeness struct {
+	isTwin, isInControl, isSameRow bool
+	wordsLost                      int
 }
 
-// optionsOf returns the twins first, and then the most alike.
+// isPartWith reports whether an edit of the test may have divided the candidate into the option and
+// the others.
+func (o option) isPartWith(others []option) bool {
+	isEdited := o.of.anyRow || o.of.anyMessage
+	isRival := func(other option) bool { return !o.isRefinedLike(other) && !o.isSplitLike(other) }
+	return isEdited && !slices.ContainsFunc(others, isRival)
+}
+
+// isRefinedLike reports whether two failures differ only in what the test did not tell before, as
+// when a loop gets subtests, or its message gets the name of the case.
+func (o option) isRefinedLike(other option) bool {
+	isBelow := func(p *pairing) bool { return strings.HasPrefix(p.test, o.test+"/") }
+	isOneRow := o.of.test == other.of.test || (isBelow(o.of) && isBelow(other.of))
+	return isOneRow && !o.isTwin && o.likeness == other.likeness
+}
+
+// isSplitLike reports whether two failures are at the parts of a rewritten assertion. A part that
+// always fails, beside one that has kept the old message, is an added assertion.
+func (o option) isSplitLike(other option) bool {
+	v, w := o.of.after.Violation, other.of.after.Violation
+	isSameStatement := v.Site == w.Site && v.Origin() == w.Origin()
+	isAdded := o.isTwin != other.isTwin && o.of.after.FailsForReal
+	return v.Kind() == finding.AnAssertion && o.of.isRewritten() && v.Test == w.Test && !isSameStatement && !isAdded
+}
+
+// optionsOf returns the most alike first.
 func optionsOf(pairings []*pairing) []option {
 	var options []option
 	for _, p := range pairings {
+		message := p.after.Violation.Gist()
 		for _, c := range p.candidates {
-			if p.resembles(c) {
-				distance := wordsApart(c.message, p.after.Violation.Gist())
-				options = append(options, option{of: p, candidate: c, isTwin: p.isTwin(c), isSameRow: p.hasRowOf(c), wordsApart: distance})
+			if !p.resembles(c) {
+				continue
 			}
+			like := likeness{
+				isTwin: p.isTwin(c), isInControl: p.control == oldCodeFails, isSameRow: p.hasRowOf(c),
+				wordsLost: wordsOnlyIn(c.message, message),
+			}
+			options = append(options, option{of: p, candidate: c, likeness: like, wordsAdded: wordsOnlyIn(message, c.message)})
 		}
 	}
 	slices.SortStableFunc(options, func(a, b option) int {
-		return cmp.Or(trueFirst(a.isTwin, b.isTwin), trueFirst(a.isSameRow, b.isSameRow), cmp.Compare(a.wordsApart, b.wordsApart))
+		return cmp.Or(
+			trueFirst(a.isTwin, b.isTwin), trueFirst(a.isInControl, b.isInControl), trueFirst(a.isSameRow, b.isSameRow),
+			cmp.Compare(a.wordsLost, b.wordsLost), cmp.Compare(a.wordsAdded, b.wordsAdded))
 	})
 	return options
 }
 
-// wordsApart counts the words that only one of two messages has.
-func wordsApart(a, b string) int {
-	lacking := func(words, others []string) int {
-		return len(slices.DeleteFunc(slices.Clone(words), func(word string) bool { return slices.Contains(others, word) }))
+// wordsOnlyIn counts the words of a message that another lacks. Numbers are no words.
+func wordsOnlyIn(message, other string) int {
+	wordsOf := func(text string) []string {
+		return strings.FieldsFunc(finding.Pattern(text), func(r rune) bool { return !unicode.IsLetter(r) })
 	}
-	first, second := strings.Fields(a), strings.Fields(b)
-	return lacking(first, second) + lacking(second, first)
+	known := wordsOf(other)
+	return len(slices.DeleteFunc(wordsOf(message), func(word string) bool { return slices.Contains(known, word) }))
 }

@@ -4,6 +4,7 @@ package stress
 // can rename or renumber a failing one without any edit of the test.
 
 import (
+	"regexp"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/revision"
@@ -11,7 +12,11 @@ import (
 )
 
 // rows has the sorted names of a top-level test's subtests, as they are in the revision's copy.
-type rows struct{ tree, revision []string }
+type rows struct {
+	tree, revision []string
+	// isFlaky describes the failure that is being compared.
+	isFlaky bool
+}
 
 // rowsOf returns those of the top-level test of a subtest.
 func rowsOf(subtest string, names []string) []string {
@@ -33,20 +38,37 @@ func union(a, b []string) []string {
 	return slices.Compact(all)
 }
 
-// mayHaveHadOtherName reports whether mayBeRenamed can hold for a row of the working tree.
+// mayHaveHadOtherName reports whether a row of the working tree may be another one of the revision.
 func (r rows) mayHaveHadOtherName(now string) bool {
-	isPossible := func(old string) bool { return old != now && r.mayBeRenamed(old, now) }
-	return slices.ContainsFunc(r.revision, isPossible)
+	return r.mayHaveBeenRenamed(now) || slices.ContainsFunc(r.revision, func(old string) bool { return r.mayBeRenumbered(old, now) })
 }
 
-// mayBeRenamed reports whether a row of the revision may be one of the working tree. If each side
-// has both, they are two rows, unless they are numbered and the table has changed its length.
-func (r rows) mayBeRenamed(old, now string) bool {
-	if !slices.Contains(r.tree, now) || !slices.Contains(r.revision, old) {
-		return false // one of them is the top-level test
-	}
-	if finding.Pattern(old) == finding.Pattern(now) {
-		return !slices.Equal(r.tree, r.revision)
-	}
-	return !slices.Contains(r.tree, old) && !slices.Contains(r.revision, now)
+func (r rows) mayHaveBeenRenamed(now string) bool {
+	return !slices.Contains(r.revision, now) && slices.ContainsFunc(r.revision, func(old string) bool { return r.mayBeRenamed(old, now) })
 }
+
+// areTwo is false for a top-level test.
+func (r rows) areTwo(old, now string) bool {
+	return old != now && slices.Contains(r.revision, old) && slices.Contains(r.tree, now)
+}
+
+// mayBeRenamed reports whether each side lacks the name that the other has.
+func (r rows) mayBeRenamed(old, now string) bool {
+	return r.areTwo(old, now) && !slices.Contains(r.tree, old) && !slices.Contains(r.revision, now)
+}
+
+// mayBeRenumbered reports whether two names differ only in numbers that the change may have shifted.
+// A mere position shifts without any trace, and a flaky failure gets the benefit of that doubt.
+func (r rows) mayBeRenumbered(old, now string) bool {
+	if !r.areTwo(old, now) {
+		return false
+	}
+	old, now = position.ReplaceAllString(old, "$1"), position.ReplaceAllString(now, "$1")
+	if slices.Equal(r.tree, r.revision) {
+		return r.isFlaky && old == now
+	}
+	return finding.Pattern(old) == finding.Pattern(now)
+}
+
+// position matches what package testing appends to an empty or a repeated name, and an index.
+var position = regexp.MustCompile(`#\d+|(/)\d+\b`)

@@ -32,7 +32,7 @@ func traceOf(f *Finding, rev *revision.Revision) trace {
 		test:  rev.InCopy(f.Violation.Test),
 		site:  follow(f, rev.ToRevision),
 		call:  revision.Moved{Places: []finding.Lines{{}}}, // any call will do
-		rows:  rows{tree: rowsInTree(f, rev)},
+		rows:  rows{tree: rowsInTree(f, rev), isFlaky: !f.FailsForReal},
 	}
 	if origin := f.Violation.Origin(); origin.Line > 0 {
 		// It is the test's call that must stay in its function. A helper behind it may be new.
@@ -59,7 +59,7 @@ func (t trace) aim() *aim {
 	if !t.mayBeOtherRow() {
 		symptom.Test = t.test
 	}
-	if !t.anyMessage {
+	if !t.anyMessage && !t.rows.mayHaveBeenRenamed(t.test) {
 		symptom.Message = t.after.Violation.Gist()
 	}
 	a := aimAt(t.after)
@@ -76,11 +76,16 @@ func (t trace) hasMessageOf(c candidate) bool {
 	return finding.HasMessage(c.message, t.after.Violation.Gist())
 }
 
-func (t trace) isTwin(c candidate) bool { return t.hasRowOf(c) && t.hasMessageOf(c) }
+func (t trace) isTwin(c candidate) bool {
+	return t.hasRowOf(c) && t.hasMessageOf(c) && finding.HasMessage(t.after.Violation.Gist(), c.message)
+}
 
 // resembles reports whether the change may account for all in which a candidate differs.
 func (t trace) resembles(c candidate) bool {
+	if t.rows.mayBeRenamed(c.test, t.test) {
+		return true // a message often repeats the name of its row
+	}
 	isEdited := t.anyRow && topLevel(t.test) == topLevel(c.test)
-	mayBeRow := t.hasRowOf(c) || isEdited || t.rows.mayBeRenamed(c.test, t.test)
+	mayBeRow := t.hasRowOf(c) || isEdited || t.rows.mayBeRenumbered(c.test, t.test)
 	return mayBeRow && (t.anyMessage || t.hasMessageOf(c))
 }

@@ -183,6 +183,8 @@ func (t *Test) whyUnchecked() string {
 	switch class := t.Class(); {
 	case t.Fails(), t.isReplaced():
 		return ""
+	case t.Gap != "":
+		return t.Gap
 	case t.NeverPassed && hasNote(core.Old):
 		return "an old failure in every run may hide a new one"
 	case class != core.Passes && class != core.Timing:
