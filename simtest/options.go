@@ -48,9 +48,9 @@ type Options struct {
 	// crash table short.
 	//
 	// If you set it, a long fault could leave correct code no time to recover. Under such a fault
-	// the search counts only what breaks before the limit. It checks the recovery with the fault
-	// shortened to half of the time that is left. The log says so, since the fault may then no
-	// longer outlast a lease. A given or kept plan runs as written.
+	// the search counts a violation at the limit only if a longer run has it too. It also runs the
+	// fault shortened to half of the time that is left, and the log says so. A given or kept plan
+	// runs as written.
 	Limit time.Duration
 	// Lease is how long a crashed process can keep holding a resource, such as a lock. The search
 	// includes faults that last longer. By default it is inferred from the timestamps and TTLs in

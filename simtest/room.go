@@ -1,13 +1,14 @@
 package simtest
 
 // Faults end before a given Options.Limit. A run that is shut down while its fault is still on
-// would accuse a correct program of leaving work undone. What such a fault breaks before the limit
-// still counts.
+// would accuse a correct program of leaving work undone. What such a fault breaks whatever the limit
+// is still counts.
 
 import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -43,29 +44,51 @@ func newRoom(baseline *journal.Journal, limit time.Duration) *room {
 }
 
 // run runs a trial of the search. If its faults do not fit, it runs shorter ones, unless the trial
-// as it is breaks an invariant before the limit.
+// as it is breaks an invariant for another reason than the limit.
 func (r *room) run(s subject, trial search.Trial, hooks search.Hooks) (*finding.Outcome, error) {
 	fitted := r.fit(trial.Plan)
 	fits := slices.EqualFunc(fitted.Faults, trial.Plan.Faults, func(a, b faults.Fault) bool { return a.Span == b.Span })
-	if fits || !r.failsInTime(s, trial) {
+	if fits || !r.failsAsItIs(s, trial) {
 		return s.Run(fitted, trial.Seed, hooks)
 	}
 	return r.runToLimit(s, trial, hooks)
 }
 
-// runToLimit leaves out the violations that may only say that the fault has left no time.
+// runToLimit leaves out the violations that only say that the fault has left no time. Those are at
+// the limit, and a run with enough time does not have them.
 func (r *room) runToLimit(s subject, trial search.Trial, hooks search.Hooks) (*finding.Outcome, error) {
 	outcome, err := s.Run(trial.Plan, trial.Seed, hooks)
 	if err != nil {
 		return nil, err
 	}
-	isAtLimit := func(v finding.Violation) bool { return v.Overdue || v.Time >= r.limit }
-	outcome.Violations = slices.DeleteFunc(outcome.Violations, isAtLimit)
+	withTime := sync.OnceValue(func() []finding.Violation { return r.violationsWithTime(s, trial) })
+	outcome.Violations = slices.DeleteFunc(outcome.Violations, func(v finding.Violation) bool {
+		isSame := func(other finding.Violation) bool { return other.SameFinding(v) && other.Subject == v.Subject }
+		return (v.Overdue || v.Time >= r.limit) && !slices.ContainsFunc(withTime(), isSame)
+	})
 	return outcome, nil
 }
 
-// failsInTime runs without hooks, since those must see only one run of a trial.
-func (r *room) failsInTime(s subject, trial search.Trial) bool {
+// violationsWithTime returns those of a run that has the whole limit left after its faults, and the
+// backoff that follows them.
+func (r *room) violationsWithTime(s subject, trial search.Trial) []finding.Violation {
+	s = s.longer()
+	s.options.KeepGoing = true // or another violation would end the run before its final checks
+	s.options.Limit = 2 * r.limit
+	for _, fault := range trial.Plan.Faults {
+		if isDuration(fault) {
+			s.options.Limit += 2 * fault.Span
+		}
+	}
+	outcome, err := s.Run(trial.Plan, trial.Seed, search.Hooks{})
+	if err != nil {
+		return nil
+	}
+	return outcome.Violations
+}
+
+// failsAsItIs runs without hooks, since those must see only one run of a trial.
+func (r *room) failsAsItIs(s subject, trial search.Trial) bool {
 	s.uncounted = true
 	outcome, err := r.runToLimit(s, trial, search.Hooks{})
 	if err != nil {
@@ -113,5 +136,5 @@ func (r *room) note() string {
 	if r == nil || !r.shortened.Load() {
 		return ""
 	}
-	return fmt.Sprintf("some faults were shortened to end before Options.Limit (%v), so the recovery from a longer one is not checked", r.limit)
+	return fmt.Sprintf("some faults were shortened to end before Options.Limit (%v), so the recovery from a longer one may take longer", r.limit)
 }

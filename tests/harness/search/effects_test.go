@@ -355,10 +355,11 @@ func TestAnOldPlanOfAMissingJobDoesNotWait(t *testing.T) {
 func TestAFaultThatDoesNotFitTheLimitStillBreaksAnInvariant(t *testing.T) {
 	twins.NeedRuntime(t)
 	const lease = 30 * time.Second
+	var check func(*simtest.World, string, func() error)
 	build := func(w *simtest.World) {
 		count(w, "post", w.AtLeastOnce(posted, "/letter"))
 		isInTime := true
-		w.Always("the letter is posted under the lease", func() error {
+		check(w, "the letter is posted under the lease", func() error {
 			if !isInTime {
 				return errors.New("it has expired")
 			}
@@ -375,7 +376,11 @@ func TestAFaultThatDoesNotFitTheLimitStillBreaksAnInvariant(t *testing.T) {
 		})
 	}
 	options := simtest.Options{Lease: lease, Limit: 2 * lease, Runs: simtest.NoRuns}
-	wantAll(t, checked(t, options, build), "violated: the letter is posted under the lease")
+	for _, check = range []func(*simtest.World, string, func() error){(*simtest.World).Always, (*simtest.World).Finally} {
+		t.Run("", func(t *testing.T) {
+			wantAll(t, checked(t, options, build), "violated: the letter is posted under the lease")
+		})
+	}
 }
 
 func TestNoFaultOfTheSearchOutlastsAGivenLimit(t *testing.T) {
