@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/bubble"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
@@ -109,6 +110,7 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 		return nil, errReplaying
 	}
 	if overlay.MissingByAccident() {
+		bubble.Run(func() {}) // simrun stress of another release knows a simulation test by this
 		return nil, fmt.Errorf("%w: the deterministic runtime is missing: %s\nTo test without it, set %s=off. %s then",
 			ErrInvalid, overlay.Fallback(), overlay.Variable, needRuntime)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/confirm"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 )
 
@@ -103,6 +104,8 @@ func (j *stockJudge) stockExcuse(ctx context.Context, t *Test) string {
 	switch {
 	case outcome.Ending == confirm.TooSlow:
 		return notCompared + ", which takes longer than --timeout: "
+	case strings.Contains(outcome.Output, overlay.NotRebuilt): // its simtest is of another release
+		return "it needs the deterministic runtime, so run it with simrun test: "
 	case outcome.Ending == confirm.Passed, mustMatch && !outcome.Shows(f.Violation):
 		return core.OnlyWhenSimulated
 	}

@@ -99,7 +99,10 @@ func Compile(ctx context.Context, replace map[string]string) (*exec.Cmd, error) 
 
 // NoRebuild is an environment entry that keeps a test from Compile from rebuilding itself, which
 // would lose the caller's overlay.
-const NoRebuild = fallbackVariable + "=it was not available when the test was built"
+const NoRebuild = fallbackVariable + "=" + NotRebuilt
+
+// NotRebuilt is the reason that simtest of any release gives for a missing runtime under NoRebuild.
+const NotRebuilt = "it was not available when the test was built"
 
 // noDebugInfo leaves out what takes much of the time to link, as go test itself does.
 const noDebugInfo = "-ldflags=-w"
