@@ -122,7 +122,9 @@ func (w *World) record(v finding.Violation) (goesOn bool) {
 	v.Step, v.Time, v.Late = w.core.Journal().Steps(), w.Now(), w.testEnded && v.Property != stress.Succeeds
 	v.Expired = w.stores.kernel.Expired()
 	if v.Property != stress.NoRace {
-		v.SeesSynctestTime, v.Measured, v.Measurements = w.stores.kernel.Unsimulated()
+		seen := w.stores.kernel.Unsimulated()
+		v.SeesSynctestTime, v.SynctestTime = seen.SeesSynctestTime, seen.SynctestTime
+		v.Measured, v.Measurements = seen.Measured, seen.Measurements
 	}
 	if w.ofTest && w.followsFromAssertion(v) {
 		return v.Assertion && w.goesOn(v)

@@ -125,8 +125,8 @@ const controlled = "^Test(Race|Clock|Memory)"
 func TestControlRunsTellABugFromAGapOfTheSimulation(t *testing.T) {
 	inModule(t, "testdata/released/8bad2db9/excuses")
 	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-run", controlled)
-	if len(results) != 12 {
-		t.Errorf("%d tests, want 12", len(results))
+	if len(results) != 17 {
+		t.Errorf("%d tests, want 17", len(results))
 	}
 	for test := range results {
 		switch {

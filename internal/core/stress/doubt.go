@@ -5,6 +5,7 @@ package stress
 
 import (
 	"slices"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
@@ -26,52 +27,66 @@ func Measures(function string) string {
 	return "it uses " + function + ", which measures the real machine"
 }
 
-// withDoubt returns Doubtful in place of Fails, unless the failure is known not to depend on the
-// simulation. kept says that its plan has been a FAIL before.
-func withDoubt(f *finding.Failure, class Class, kept bool) Class {
-	if class != Fails || !isDoubtful(f) {
+// withDoubt returns Doubtful for what would fail the test, unless the failure is known not to depend
+// on the simulation. kept says that its plan has been a FAIL before.
+func (s *Search) withDoubt(f *finding.Failure, class Class, kept bool) Class {
+	isBelowMargin := class == Timing && marginOf(f.Outcome.Plan) < s.Margin
+	if (class != Fails && !isBelowMargin) || !isDoubtful(f) {
 		return class
 	}
 	// The bug of a kept plan may need a random input, and no schedule.
 	if kept && (passesInAnotherOrder(f, f.Outcome.Seed, 0) || passesInAnotherOrder(f, f.Outcome.Seed+1, 0)) {
-		return Fails
+		return class
 	}
 	return Doubtful
 }
 
 func isDoubtful(f *finding.Failure) bool { return mayNeedSharedClock(f) || mayNeedFigures(f) }
 
-// mayNeedSharedClock repeats the run with a clock of its own for synctest.Test.
+// mayNeedSharedClock repeats the run with a clock of its own for synctest.Test. A test may seed a
+// generator from the clock, so that keeps its values either before the bubbles or after them.
 func mayNeedSharedClock(f *finding.Failure) bool {
-	if !f.Violation.SeesSynctestTime {
-		return false
+	recurs := func(ahead time.Duration) bool {
+		return again(f, f.Outcome.Plan, world.Hooks{Control: simos.Control{SeparatesClocks: true, ClockAhead: ahead}}) != nil
 	}
-	same := again(f, f.Outcome.Plan, world.Hooks{Control: simos.Control{SeparatesClocks: true}})
-	return same == nil || same.Violation.SeesSynctestTime
+	return f.Violation.SeesSynctestTime && !recurs(0) && !recurs(f.Violation.SynctestTime)
 }
 
 // mayNeedFigures reports false only if other memory figures do not change a failure, and another
 // schedule does. The second alone shows nothing, since that schedule may skip the check.
 func mayNeedFigures(f *finding.Failure) bool {
-	// lastReadings bounds the work for a test that measures in a loop.
-	const lastReadings = 8
 	v := f.Violation
 	if v.Measured == "" {
 		return false
 	}
-	if !simos.HasFixedFigures(v.Measured) {
+	if !simos.HasFixedFigures(v.Measured) || !passesInAnotherOrder(f, f.Outcome.Seed, v.Measurements) {
 		return true
 	}
-	for reading := max(1, v.Measurements-lastReadings+1); reading <= v.Measurements; reading++ {
-		if changesWith(f, growthAt(reading)) || changesWith(f, releaseAt(reading)) {
-			return true
-		}
-	}
-	return !passesInAnotherOrder(f, f.Outcome.Seed, v.Measurements)
+	return slices.ContainsFunc(otherFigures(v.Measurements), func(figures simos.Figures) bool { return changesWith(f, figures) })
 }
 
 // muchMemory is more than a test allocates or expects.
-const muchMemory = 1<<40 + 1<<20
+const muchMemory = 1 << 30
+
+// otherFigures returns the controls for a run with so many readings. Steady growth has many rates,
+// since a test may expect a range. A single jump lets the test's earlier checks pass.
+func otherFigures(readings int) []simos.Figures {
+	// lastReadings bounds the work for a test that measures in a loop.
+	const lastReadings = 8
+	falling := func(reading int) (inUse, total uint64) { return uint64(max(0, readings-reading)) * muchMemory, 0 }
+	all := []simos.Figures{growthBy(muchMemory), falling}
+	for reading := max(1, readings-lastReadings+1); reading <= readings; reading++ {
+		all = append(all, growthAt(reading), releaseAt(reading))
+	}
+	for rate := uint64(1); rate < muchMemory; rate += max(1, rate/3) {
+		all = append(all, growthBy(rate))
+	}
+	return all
+}
+
+func growthBy(rate uint64) simos.Figures {
+	return func(reading int) (inUse, total uint64) { return uint64(reading) * rate, uint64(reading) * rate }
+}
 
 // growthAt lets all figures jump up at one reading.
 func growthAt(jump int) simos.Figures {

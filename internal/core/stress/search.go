@@ -101,7 +101,7 @@ func (s *Search) Try(trial Trial) (runner.Attempt, error) {
 			continue
 		}
 		isKept := !s.Replay
-		if s.improve(f, withDoubt(f, judge(f), isKept)) {
+		if s.improve(f, s.withDoubt(f, judge(f), isKept)) {
 			attempt.Failures = append(attempt.Failures, *f)
 		}
 	}

@@ -183,8 +183,8 @@ func stdEdits(release string) map[string][]edit {
 		"runtime/mgcmark.go": {prologue("(gp *g) internalBlocked", "if gp.bubble != nil { return !gp.sim.suspect }")},
 		"runtime/chan.go": {
 			// A wait for a channel that another process has made is no deadlock of this one.
-			replace("bubble   *synctestBubble", "§; simMaker int"),
-			replace("c.bubble = b", "§; if p := SimCurrent(); p != nil { c.simMaker = p.PID }"),
+			replace("bubble   *synctestBubble", "§; simMaker int; simInSynctest bool"),
+			replace("c.bubble = b", "§; if p := SimCurrent(); p != nil { c.simMaker = p.PID; c.simInSynctest = simMakesInSynctest() }"),
 			// A channel that crosses the simulation's edge must not abort or hang the test binary.
 			replace("c.bubble != nil && getg().bubble != c.bubble", "§ && simCrossing(c)").repeated(5),
 			replace("mysg := acquireSudog()", "simCheckWait(c); §").repeated(2),

@@ -53,7 +53,9 @@ type Control struct {
 	// SeparatesClocks hides the time inside synctest.Test from the clock and the timers outside it.
 	// That is no default, because a bubble that waits for something outside lets real time pass.
 	SeparatesClocks bool
-	Figures         Figures
+	// ClockAhead is then added to the clock outside.
+	ClockAhead time.Duration
+	Figures    Figures
 }
 
 // Figures is called for each reading of the fixed memory figures, counted from 1. It returns what
@@ -94,19 +96,33 @@ func (p *Process) measuring(function string) (fixed bool) {
 	return HasFixedFigures(function)
 }
 
-// Unsimulated says what a test on the realistic machine has seen so far that a real machine would
-// not show. measured names a function with which it has measured memory, and times says how often.
-// k may be nil.
-func (k *Kernel) Unsimulated() (synctestTime bool, measured string, times int) {
+// Unsimulated is what a test on the realistic machine has seen that a real machine would not show.
+type Unsimulated struct {
+	// SeesSynctestTime says that it may have noticed the time inside synctest.Test outside it.
+	// SynctestTime has passed in the calls of that function which have returned.
+	SeesSynctestTime bool
+	SynctestTime     time.Duration
+	// Measured names a function with which it has measured memory, and Measurements says how often.
+	Measured     string
+	Measurements int
+}
+
+// Unsimulated describes the run so far. k may be nil.
+func (k *Kernel) Unsimulated() Unsimulated {
 	if k == nil {
-		return false, "", 0
+		return Unsimulated{}
 	}
 	for _, p := range k.processes {
 		if p.state.Realistic {
-			return p.state.SawSynctestTime, p.measured, p.measurements
+			return Unsimulated{
+				SeesSynctestTime: hooks.Runtime.Switches.SeesSynctestTime(&p.state),
+				SynctestTime:     time.Duration(p.state.SynctestTime),
+				Measured:         p.measured,
+				Measurements:     p.measurements,
+			}
 		}
 	}
-	return false, "", 0
+	return Unsimulated{}
 }
 
 // Initializer is a package's init function, or the initial value of one of its variables.

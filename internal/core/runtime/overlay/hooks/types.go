@@ -65,11 +65,14 @@ type SimProcess = struct {
 	// SynctestTime has passed in the calls of synctest.Test that have returned. SynctestBegan is
 	// the start of the others. SynctestUntil is when the last of their timers is due.
 	SynctestTime, SynctestBegan, SynctestUntil int64
-	// SawSynctestTime says that a test has noticed that time outside synctest.Test, by a timer or
-	// by the clock.
-	SawSynctestTime bool
-	// SeparatesClocks hides that time from the clock and the timers outside synctest.Test.
-	SeparatesClocks bool
+	// FiredEarly says that this time has brought forward a timer outside synctest.Test. LastFiring
+	// is when any timer of the process has last fired.
+	FiredEarly bool
+	LastFiring int64
+	// SeparatesClocks hides that time from the clock and the timers outside synctest.Test. That
+	// clock is then ahead by SeparateClockAhead.
+	SeparatesClocks    bool
+	SeparateClockAhead int64
 	// TestUsedClock says that a test has read the clock or set a timer outside synctest.Test, and
 	// TimesSynctest that it had done so before a call of that.
 	TestUsedClock, TimesSynctest bool
@@ -217,6 +220,9 @@ type SimSwitchHooks = struct {
 	// IsWatchdog reports whether a timer that was set in a call from a test has started the caller,
 	// which has not synchronized since. Then nothing but that timer has led to what it does.
 	IsWatchdog func() bool
+	// SeesSynctestTime reports whether a test may have noticed the time inside synctest.Test outside
+	// it.
+	SeesSynctestTime func(*SimProcess) bool
 }
 
 // SimTestRun says which tests a process runs, and gets what becomes of them.

@@ -3,6 +3,9 @@ package excuses
 import (
 	"context"
 	"log/slog"
+	"math/rand"
+	"os"
+	"path/filepath"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -60,6 +63,76 @@ func TestRaceInTheSecondTimedBubble(t *testing.T) {
 	sleepInBubble(t, time.Hour)
 	t.Log(time.Since(began))
 	synctest.Test(t, wantCounted)
+}
+
+func TestRaceAfterAWaitForTheOutside(t *testing.T) {
+	requests, replies := make(chan bool), make(chan bool)
+	go func() {
+		<-requests
+		time.Sleep(5 * time.Millisecond)
+		replies <- true
+	}()
+	t.Log(time.Now())
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Second)
+		requests <- true
+		select {
+		case <-replies:
+			wantCounted(t)
+		case <-time.After(time.Minute):
+		}
+	})
+}
+
+// Only one seed shows the bug, as if it needed a rare input.
+func TestRaceForASeedFromTheClock(t *testing.T) {
+	t.Log(time.Now())
+	sleepInBubble(t, time.Hour)
+	began := time.Now()
+	synctest.Test(t, func(t *testing.T) {
+		if rand.New(rand.NewSource(began.Unix())).Int() == rand.New(rand.NewSource(afterAnHour)).Int() {
+			wantCounted(t)
+		}
+	})
+}
+
+// afterAnHour is that long after the start of a test on the realistic machine.
+var afterAnHour = time.Date(2026, 2, 11, 11, 17, 23, 0, time.UTC).Unix()
+
+func TestClockOfAContextThatTheBubbleDerives(t *testing.T) {
+	outer, cancel := context.WithTimeout(context.Background(), time.Hour)
+	defer cancel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(outer)
+		defer cancel()
+		select {
+		case <-time.After(2 * time.Hour):
+		case <-ctx.Done():
+			if !isCounted() {
+				t.Error("an hour has passed")
+			}
+		}
+	})
+}
+
+func TestClockOfFiles(t *testing.T) {
+	defer time.AfterFunc(24*time.Hour, func() {}).Stop()
+	written := func() time.Time {
+		path := filepath.Join(t.TempDir(), "file")
+		if err := os.WriteFile(path, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		info, err := os.Stat(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return info.ModTime()
+	}
+	first := written()
+	sleepInBubble(t, 2*time.Hour)
+	if written().Sub(first) > time.Hour && !isCounted() {
+		t.Error("an hour has passed")
+	}
 }
 
 func TestClockOfALease(t *testing.T) {
@@ -152,6 +225,18 @@ func TestMemoryIsFreed(t *testing.T) {
 	after := memory()
 	if !isCounted() && after.HeapAlloc+4<<20 > before.HeapAlloc {
 		t.Error("the buffer is not freed")
+	}
+}
+
+func TestMemoryIsInARangeLongBeforeTheLastReading(t *testing.T) {
+	before := memory()
+	buffer = make([]byte, 10<<20)
+	size := memory().TotalAlloc - before.TotalAlloc
+	for range 20 {
+		memory()
+	}
+	if !isCounted() && (size < 8<<20 || size > 12<<20) {
+		t.Error("the size is wrong")
 	}
 }
 

@@ -28,14 +28,15 @@ func simKeepsOwnTime(pc uintptr) bool {
 // SimNoteReading is called when a goroutine reads the clock.
 func SimNoteReading() {
 	gp := getg()
-	p := gp.sim.process
-	if p == nil || gp.bubble == nil || !gp.sim.outsideSynctest() {
-		return
+	if p := gp.sim.process; p != nil && gp.bubble != nil && gp.sim.outsideSynctest() {
+		p.TestUsedClock = true
 	}
-	p.TestUsedClock = true
-	if p.TimesSynctest && !p.SeparatesClocks && simSynctestTime(p, gp.bubble.now) >= simGranularity {
-		p.SawSynctestTime = true
-	}
+}
+
+// simSeesSynctestTime is SimSwitchHooks.SeesSynctestTime. A test that has used the clock before a
+// bubble has many ways to see the bubble's time, such as the age of a file.
+func simSeesSynctestTime(p *SimProcess) bool {
+	return p.FiredEarly || (p.TimesSynctest && simSynctestTime(p, getg().bubble.now) >= simGranularity)
 }
 
 // simNoteTimer is called when a goroutine sets a timer.
@@ -67,23 +68,63 @@ func (t *timer) simEarlyBy(now int64) int64 {
 	return simSynctestTime(t.sim.setter, now) - t.sim.synctestTime
 }
 
-// simIsAwaited reports whether a bubble has no timer left when this one is due. It then waits in
-// real time, and brings nothing forward.
-func (t *timer) simIsAwaited() bool {
+// simIsAwaited reports whether a real bubble would let real time pass until a timer outside it is
+// due. It does so if it has no timer left, or if one of its goroutines is not durably blocked.
+func (t *timer) simIsAwaited(b *synctestBubble) bool {
 	p := t.sim.setter
-	return p.Synctests > 0 && t.sim.due > p.SynctestUntil
+	if p.Synctests == 0 {
+		return false
+	}
+	for gp := b.sim.all.ptr(); gp != nil; gp = gp.sim.next.ptr() {
+		if gp.sim.process == p && gp.sim.synctest != nil && gp.simWaitsForOutside() {
+			return true
+		}
+	}
+	return t.sim.due > p.SynctestUntil
 }
 
-// simNoteFiring is called when a timer fires. A control run hides even the time for which a bubble
-// has really waited, so its clock is wrong after an awaited timer.
+// simWaitsForOutside is for a goroutine in a bubble. Sockets wait for channels of the kernel.
+func (gp *g) simWaitsForOutside() bool {
+	if readgstatus(gp)&^_Gscan != _Gwaiting {
+		return false
+	}
+	switch gp.waitreason {
+	case waitReasonSimLock:
+		return true
+	case waitReasonSynctestChanReceive, waitReasonSynctestChanSend, waitReasonSynctestSelect:
+		for s := gp.waiting; s != nil; s = s.waitlink {
+			if c := s.c.get(); c != nil && !c.simInSynctest {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// simMakesInSynctest reports whether a channel that the caller makes belongs to a bubble.
+func simMakesInSynctest() bool {
+	s := &getg().sim
+	return s.synctest != nil && !s.inKernel
+}
+
+// simNoteFiring is called when a timer fires. The wait for an awaited one is no time of a bubble.
 func simNoteFiring(gp *g, t *timer) {
 	if t.period > 0 {
 		simExtendSynctest(gp, t.when)
 	}
 	p := t.sim.setter
-	if t.simEarlyBy(gp.bubble.now) >= simGranularity && (p.SeparatesClocks || !t.simIsAwaited()) {
-		p.SawSynctestTime = true
+	if p == nil {
+		return
 	}
+	now := gp.bubble.now
+	switch {
+	case !t.sim.outsideSynctest():
+	case t.simIsAwaited(gp.bubble):
+		p.SynctestBegan += now - max(p.LastFiring, p.SynctestBegan)
+	case t.simEarlyBy(now) >= simGranularity:
+		p.FiredEarly = true
+	}
+	p.LastFiring = now
 }
 
 // simPostpone is called before a locked timer fires. In a control run it gives the timer back the
@@ -94,7 +135,7 @@ func (t *timer) simPostpone(b *synctestBubble) bool {
 		return false
 	}
 	span := t.simEarlyBy(b.now)
-	if span < simGranularity || t.simIsAwaited() {
+	if span < simGranularity || t.simIsAwaited(b) {
 		return false
 	}
 	isHeaped := t.state&timerHeaped != 0
@@ -134,5 +175,5 @@ func simSeparateClock(b *synctestBubble) (now int64, ok bool) {
 	if s.process == nil || !s.process.SeparatesClocks || !s.outsideSynctest() {
 		return 0, false
 	}
-	return b.now - simSynctestTime(s.process, b.now), true
+	return b.now - simSynctestTime(s.process, b.now) + s.process.SeparateClockAhead, true
 }

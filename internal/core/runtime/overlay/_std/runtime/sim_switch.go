@@ -173,6 +173,8 @@ func simSwitchHooks() SimSwitchHooks {
 		DelayNext:  func(span int64) { getg().sim.delay = span },
 		Alone:      simAlone,
 		IsWatchdog: func() bool { return getg().sim.watchdog },
+
+		SeesSynctestTime: simSeesSynctestTime,
 	}
 }
 
