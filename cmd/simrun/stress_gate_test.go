@@ -524,20 +524,34 @@ func TestNamedAndBroken(t *testing.T) {
 		if Count(isBad(name)) != 1 { t.Error("too few") }
 	}
 }
+
+func TestSaysMore(t *testing.T) {
+	if Count(true) != 1 { t.Error("no job") }
+}
+
+func TestMatrix(t *testing.T) {
+	t.Run("get", func(t *testing.T) { for _, store := range []string{"disk", "memory"} {
+		if Count(store != "") != 1 { t.Error("no value") }
+	}})
+}
 `
 	const code = `package m; var modes = []bool{true, false}
 func isFast(option string) bool { return option == "fast" }
 func isBad(name string) bool { return name == "old" }`
 	inRepositoryOf(t, tree{"m.go": flakyCode, "code.go": code, "m_test.go": tests})
 	edit := strings.NewReplacer(`"too few"`, `name, "too few"`, "\t\tfunc(t", "\t\tt.Run(name, func(t", "}(t)", "})", `"fast"`, `"quick"`,
-		"true, false", "false, true", `name == "old"`, `name != ""`)
+		"true, false", "false, true", `name == "old"`, `name != ""`, `"no job"`, `"no job", state()`,
+		`t.Run("get", func(t *testing.T) { for _, store := range []string{"disk", "memory"} {`,
+		`for _, store := range []string{"disk", "memory"} { t.Run(store+"/get", func(t *testing.T) {`, "\t}})", "\t})}")
 	// This test keeps the control from compiling, unless it is pruned.
-	const added = "package m\n\nimport (\"os\"; \"testing\"; \"m/extra\")\n\nvar n = extra.N\n\nfunc TestNew(t *testing.T) { t.Log(n, os.Args) }\n"
+	const added = "package m\n\nimport (\"os\"; \"testing\"; \"m/extra\")\n\nvar n = extra.N\n\nfunc TestNew(t *testing.T) { t.Log(n, os.Args) }\n" +
+		"\nfunc state() int { return n }\n"
 	tree{"code.go": edit.Replace(code), "m_test.go": edit.Replace(tests), "new_test.go": added, "extra/n.go": "package extra; const N = 1"}.write(t)
 	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=3s", "--no-real-runs")
 	wantParts(t, out, "similar: m TestNamed: m_test.go:7: one too few", "similar: m TestNamed: m_test.go:7: the other too few",
 		"similar: m TestWrapped: TestWrapped/one", "similar: m TestWrapped: TestWrapped/two", "similar: m TestOption", "similar: m TestReordered",
-		"similar: m TestNamedAndBroken: m_test.go:29: old too few", "new: m TestNamedAndBroken: m_test.go:29: broken too few")
+		"similar: m TestNamedAndBroken: m_test.go:29: old too few", "new: m TestNamedAndBroken: m_test.go:29: broken too few",
+		"similar: m TestSaysMore", "similar: m TestMatrix: TestMatrix/disk/get", "similar: m TestMatrix: TestMatrix/memory/get")
 }
 
 func TestAnOldFailureHidesNoShorterMessageAndNoOtherNumberedCase(t *testing.T) {
@@ -553,15 +567,26 @@ func TestShorter(t *testing.T) {
 
 func TestNumbered(t *testing.T) {
 	for i := range 2 {
-		if n := Count(i <= bad); n != 1 { t.Errorf("case %d: got %d", i, n) }
+		if Count(i <= bad) != 1 { t.Errorf("case %d has failed", i) }
 	}
+}
+
+func TestSecondLine(t *testing.T) {
+	for i, name := range []string{"first", "second"} {
+		if Count(i <= bad) != 1 { t.Errorf("too few\ninput: %s", name) }
+	}
+}
+
+func TestFrequent(t *testing.T) {
+	if Count(true) != int32(1-bad) { t.Error("the count is wrong") }
 }
 `
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": tests, "bad.go": "package m; const bad = 0"})
 	tree{"bad.go": "package m; const bad = 1"}.write(t)
 	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=2s", "--no-real-runs")
 	wantParts(t, out, "new: m TestShorter: m_test.go:7: the connection is closed\n", "unchanged: m TestShorter",
-		"not checked: m TestNumbered: numbers are not compared, so one of these may be a new failure: case 0, case 1")
+		"not checked: m TestNumbered: numbers and later lines are not compared", "case 1 has failed",
+		"not checked: m TestSecondLine: numbers and later lines", "input: second", "not checked: m TestFrequent: an old failure now needs no switch")
 }
 
 func TestOnlyTheRowThatNowAlwaysFailsIsNew(t *testing.T) {

@@ -143,14 +143,6 @@ func (v Violation) Gist() string {
 	return gist
 }
 
-// LabelOf returns the start of a message, if that has a number which may name a case of a table:
-// "case 2" for "case 2: got 1", and "Abs(-1)" for "Abs(-1) = -1". Otherwise it returns "".
-func LabelOf(gist string) string {
-	return strings.TrimRight(labelWithNumber.FindString(gist), ":= ")
-}
-
-var labelWithNumber = regexp.MustCompile(`^(\S+ ){0,2}(\S*\d\S*:|\S*(#\d+|\[\d+\]))|^[\w.]+\([^()]*\d[^()]*\)`)
-
 // Origin returns the outermost line of a test file in the stack of an assertion. It is zero for
 // another failure.
 func (v Violation) Origin() Source {

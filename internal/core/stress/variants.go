@@ -6,6 +6,7 @@ package stress
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 )
@@ -22,8 +23,8 @@ type Variant struct {
 	// Key is the result of finding.Violation.Variant.
 	Key  string
 	Hint Hint
-	// Labels has the first few results of finding.LabelOf for its messages.
-	Labels []string `json:",omitempty"`
+	// Texts has the first two different messages of an assertion or a panic, each on one line.
+	Texts []string `json:",omitempty"`
 }
 
 // Is reports whether a violation has the line, the subtest and the message of the variant.
@@ -55,20 +56,28 @@ func (s *State) addVariant(outcome *finding.Outcome, v finding.Violation) {
 	}
 	key := v.Variant()
 	if i := slices.IndexFunc(s.Variants, func(known Variant) bool { return known.Key == key && known.Violation.SameFinding(v) }); i >= 0 {
-		s.Variants[i].addLabel(finding.LabelOf(v.Gist()))
+		s.Variants[i].addText(v)
 		return
 	}
 	variant := Variant{Violation: identity(v), Key: key, Hint: Hint{Seed: outcome.Seed, Plan: outcome.Plan.String()}}
 	variant.Origin = v.Origin()
 	variant.Violation.What = v.Gist()
-	variant.addLabel(finding.LabelOf(v.Gist()))
+	variant.addText(v)
 	s.Variants = append(s.Variants, variant)
 }
 
-func (v *Variant) addLabel(label string) {
-	const maxLabels = 8
-	if label != "" && len(v.Labels) < maxLabels && !slices.Contains(v.Labels, label) {
-		v.Labels = append(v.Labels, label)
+func (v *Variant) addText(of finding.Violation) {
+	const maxTexts, longest = 2, 1000
+	if len(v.Texts) == maxTexts || of.Gist() == "" {
+		return
+	}
+	text := of.Gist()
+	if of.Assertion {
+		text = strings.Join(strings.Fields(of.What), " ")
+	}
+	text = strings.ToValidUTF8(text[:min(len(text), longest)], "")
+	if !slices.Contains(v.Texts, text) {
+		v.Texts = append(v.Texts, text)
 	}
 }
 

@@ -119,7 +119,10 @@ func prune(text []byte, errors []compileError) []byte {
 	return text
 }
 
-const stubMessage = `"this function needs the code of the working tree"`
+// Pruned is the message of the panic in a function that PruneTests has emptied.
+const Pruned = "this function needs the code of the working tree"
+
+const stubMessage = `"` + Pruned + `"`
 
 // isStub reports whether an earlier round has replaced the body. The error is then in the signature.
 func isStub(body *ast.BlockStmt) bool {

@@ -7,9 +7,11 @@ package stress
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/revision"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 )
 
 // control is the result of the control search for one failure.
@@ -94,12 +96,20 @@ func (pr *pullRequest) resultOf(p *pairing) control {
 		return inconclusive
 	case p.first.match() != nil:
 		return oldCodeFails
-	case p.first.searched == nil, pr.whyNoEvidence(p) != "", p.rows.mayHaveHadOtherName(p.test):
+	case p.first.searched == nil, p.first.searched.reachesPrunedCode():
+		return inconclusive
+	case pr.whyNoEvidence(p) != "", p.rows.mayHaveHadOtherName(p.test):
 		return inconclusive
 	case slices.ContainsFunc(p.first.searched.plain.state.Others, p.isAtStatement):
 		return oldCodeFailsOtherwise
 	}
 	return oldCodePasses
+}
+
+// reachesPrunedCode reports whether a run has, as one does that fails and then calls a new helper.
+func (t *Test) reachesPrunedCode() bool {
+	isStub := func(v core.Variant) bool { return strings.Contains(v.Violation.What, revision.Pruned) }
+	return slices.ContainsFunc(t.plain.state.Variants, isStub) || slices.ContainsFunc(t.withRace.state.Variants, isStub)
 }
 
 // setControl also withdraws the allowances of the trace that the result does not support. A flaky

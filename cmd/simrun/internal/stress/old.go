@@ -158,22 +158,7 @@ func (pr *pullRequest) judge(p *pairing) {
 	if comparison.Change != New && comparison.Change != Unknown && f.Fails() {
 		f.Test.Findings = slices.DeleteFunc(f.Test.Findings, func(other *Finding) bool { return other == f })
 		f.Test.addNote(core.Note{Kind: core.Old, Subject: f.Reason()})
-		p.noteOtherLabels()
-	}
-}
-
-// noteOtherLabels is for a table without subtests, whose messages number the cases. Such a number
-// may also count the rounds of a loop, and so cannot make a failure new.
-func (p *pairing) noteOtherLabels() {
-	labels := []string{finding.LabelOf(p.partner.message), finding.LabelOf(p.after.Violation.Gist())}
-	for _, variant := range p.after.Test.progress(p.after.Race).state.Variants {
-		if variant.Is(p.after.Violation) {
-			labels = append(labels, variant.Labels...)
-		}
-	}
-	labels = slices.DeleteFunc(union(labels, nil), func(label string) bool { return label == "" })
-	if len(labels) > 1 {
-		p.after.Test.unchecked("numbers are not compared, so one of these may be a new failure: " + redact.Text(firstFew(labels)))
+		p.noteGaps()
 	}
 }
 

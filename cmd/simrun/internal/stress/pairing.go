@@ -141,17 +141,11 @@ func pair(pairings []*pairing) {
 type option struct {
 	of *pairing
 	candidate
-	likeness
-	// wordsAdded counts the words of the failure that the candidate lacks.
-	wordsAdded int
+	isTwin, isSameRow bool
+	// wordsLost counts the words that only the candidate has, and wordsAdded those that it lacks.
+	wordsLost, wordsAdded int
 	// isShared says that the candidate stands for another failure already.
 	isShared bool
-}
-
-// likeness is the evidence that a failure is the candidate, from the strongest to the weakest.
-type likeness struct {
-	isTwin, isInControl, isSameRow bool
-	wordsLost                      int
 }
 
 // isPartWith reports whether an edit of the test may have divided the candidate into the option and
@@ -165,10 +159,12 @@ func (o option) isPartWith(others []option) bool {
 // isRefinedLike reports whether two failures differ only in what the test did not tell before, as
 // when a loop gets subtests, or its message gets the name of the case.
 func (o option) isRefinedLike(other option) bool {
-	isBelow := func(p *pairing) bool { return strings.HasPrefix(p.test, o.test+"/") }
-	isOneRow := o.of.test == other.of.test || (isBelow(o.of) && isBelow(other.of))
-	return isOneRow && !o.isTwin && o.likeness == other.likeness
+	isNewRow := func(p *pairing) bool { return !has(p.rows.revision, p.test) }
+	isOneRow := o.of.test == other.of.test || (isNewRow(o.of) && isNewRow(other.of))
+	return isOneRow && !o.isTwin && !other.isTwin && o.isInControl() == other.isInControl()
 }
+
+func (o option) isInControl() bool { return o.of.control == oldCodeFails }
 
 // isSplitLike reports whether two failures are at the parts of a rewritten assertion. A part that
 // always fails, beside one that has kept the old message, is an added assertion.
@@ -188,16 +184,15 @@ func optionsOf(pairings []*pairing) []option {
 			if !p.resembles(c) {
 				continue
 			}
-			like := likeness{
-				isTwin: p.isTwin(c), isInControl: p.control == oldCodeFails, isSameRow: p.hasRowOf(c),
-				wordsLost: wordsOnlyIn(c.message, message),
-			}
-			options = append(options, option{of: p, candidate: c, likeness: like, wordsAdded: wordsOnlyIn(message, c.message)})
+			options = append(options, option{
+				of: p, candidate: c, isTwin: p.isTwin(c), isSameRow: p.hasRowOf(c),
+				wordsLost: wordsOnlyIn(c.message, message), wordsAdded: wordsOnlyIn(message, c.message),
+			})
 		}
 	}
 	slices.SortStableFunc(options, func(a, b option) int {
 		return cmp.Or(
-			trueFirst(a.isTwin, b.isTwin), trueFirst(a.isInControl, b.isInControl), trueFirst(a.isSameRow, b.isSameRow),
+			trueFirst(a.isTwin, b.isTwin), trueFirst(a.isInControl(), b.isInControl()), trueFirst(a.isSameRow, b.isSameRow),
 			cmp.Compare(a.wordsLost, b.wordsLost), cmp.Compare(a.wordsAdded, b.wordsAdded))
 	})
 	return options

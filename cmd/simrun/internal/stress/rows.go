@@ -38,23 +38,28 @@ func union(a, b []string) []string {
 	return slices.Compact(all)
 }
 
+func has(sorted []string, name string) bool {
+	_, found := slices.BinarySearch(sorted, name)
+	return found
+}
+
 // mayHaveHadOtherName reports whether a row of the working tree may be another one of the revision.
 func (r rows) mayHaveHadOtherName(now string) bool {
 	return r.mayHaveBeenRenamed(now) || slices.ContainsFunc(r.revision, func(old string) bool { return r.mayBeRenumbered(old, now) })
 }
 
 func (r rows) mayHaveBeenRenamed(now string) bool {
-	return !slices.Contains(r.revision, now) && slices.ContainsFunc(r.revision, func(old string) bool { return r.mayBeRenamed(old, now) })
+	return !has(r.revision, now) && slices.ContainsFunc(r.revision, func(old string) bool { return r.mayBeRenamed(old, now) })
 }
 
 // areTwo is false for a top-level test.
 func (r rows) areTwo(old, now string) bool {
-	return old != now && slices.Contains(r.revision, old) && slices.Contains(r.tree, now)
+	return old != now && has(r.revision, old) && has(r.tree, now)
 }
 
 // mayBeRenamed reports whether each side lacks the name that the other has.
 func (r rows) mayBeRenamed(old, now string) bool {
-	return r.areTwo(old, now) && !slices.Contains(r.tree, old) && !slices.Contains(r.revision, now)
+	return r.areTwo(old, now) && !has(r.tree, old) && !has(r.revision, now)
 }
 
 // mayBeRenumbered reports whether two names differ only in numbers that the change may have shifted.
@@ -64,10 +69,10 @@ func (r rows) mayBeRenumbered(old, now string) bool {
 		return false
 	}
 	old, now = position.ReplaceAllString(old, "$1"), position.ReplaceAllString(now, "$1")
-	if slices.Equal(r.tree, r.revision) {
-		return r.isFlaky && old == now
+	if r.isFlaky && old == now {
+		return true
 	}
-	return finding.Pattern(old) == finding.Pattern(now)
+	return finding.Pattern(old) == finding.Pattern(now) && !slices.Equal(r.tree, r.revision)
 }
 
 // position matches what package testing appends to an empty or a repeated name, and an index.
