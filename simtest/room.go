@@ -1,8 +1,8 @@
 package simtest
 
 // Faults end before a given Options.Limit. A run that is shut down while its fault is still on
-// would accuse a correct program of leaving work undone. What such a fault breaks whatever the limit
-// is still counts.
+// would accuse a correct program of leaving work undone. What such a fault breaks whatever the
+// limit is still counts.
 
 import (
 	"cmp"

@@ -179,7 +179,7 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 		if s.test == nil {
 			return nil, fmt.Errorf("%w: the plan's line \"machine\" is only for stress", ErrInvalid)
 		}
-		start = cmp.Or(plan.Machine.Start, start.Add(startJitter(seed)))
+		start = cmp.Or(plan.Machine.Start, start.Add(startJitter(seed))).Add(hooks.Control.StartsLater)
 	}
 	time.Sleep(time.Until(start))
 	w := &World{runState: runState{explicitLimit: s.options.Limit, lease: s.options.Lease, autoLimit: ordinaryLimit, faults: plan.Faults}}

@@ -118,15 +118,15 @@ func TestReleasedVerdictsOnHelpersAndTimersStay(t *testing.T) {
 	}
 }
 
-// controlled selects tests that fail in only some schedules, so that their verdicts need the control
-// runs.
+// controlled selects tests that fail in only some schedules, so that their verdicts need the
+// control runs.
 const controlled = "^Test(Race|Clock|Memory)"
 
 func TestControlRunsTellABugFromAGapOfTheSimulation(t *testing.T) {
 	inModule(t, "testdata/released/8bad2db9/excuses")
 	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-run", controlled)
-	if len(results) != 17 {
-		t.Errorf("%d tests, want 17", len(results))
+	if len(results) != 18 {
+		t.Errorf("%d tests, want 18", len(results))
 	}
 	for test := range results {
 		switch {

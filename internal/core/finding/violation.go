@@ -58,9 +58,9 @@ type Violation struct {
 	// Assertion marks a call of t.Error, t.Fatal or their kin. Fatal says that the call ends its
 	// test, and Bare that the call has no message, as t.Fail has none.
 	Assertion, Fatal, Bare bool `json:",omitempty"`
-	// SeesSynctestTime says that time inside synctest.Test may have shown outside it. The simulation
-	// has one clock for both, so the failure may be its own. SynctestTime had passed in the calls of
-	// that function which had returned.
+	// SeesSynctestTime says that time inside synctest.Test may have shown outside it. The
+	// simulation has one clock for both, so the failure may be its own. SynctestTime had passed in
+	// the calls of that function which had returned.
 	SeesSynctestTime bool          `json:",omitempty"`
 	SynctestTime     time.Duration `json:"-"`
 	// Measured names a function with which the test had read memory statistics by then, and

@@ -27,8 +27,8 @@ func Measures(function string) string {
 	return "it uses " + function + ", which measures the real machine"
 }
 
-// withDoubt returns Doubtful for what would fail the test, unless the failure is known not to depend
-// on the simulation. kept says that its plan has been a FAIL before.
+// withDoubt returns Doubtful for what would fail the test, unless the failure is known not to
+// depend on the simulation. kept says that its plan has been a FAIL before.
 func (s *Search) withDoubt(f *finding.Failure, class Class, kept bool) Class {
 	isBelowMargin := class == Timing && marginOf(f.Outcome.Plan) < s.Margin
 	if (class != Fails && !isBelowMargin) || !isDoubtful(f) {
@@ -44,10 +44,11 @@ func (s *Search) withDoubt(f *finding.Failure, class Class, kept bool) Class {
 func isDoubtful(f *finding.Failure) bool { return mayNeedSharedClock(f) || mayNeedFigures(f) }
 
 // mayNeedSharedClock repeats the run with a clock of its own for synctest.Test. A test may seed a
-// generator from the clock, so that keeps its values either before the bubbles or after them.
+// generator from the clock, so a second run starts so much later that the values after the bubbles
+// stay the same.
 func mayNeedSharedClock(f *finding.Failure) bool {
-	recurs := func(ahead time.Duration) bool {
-		return again(f, f.Outcome.Plan, world.Hooks{Control: simos.Control{SeparatesClocks: true, ClockAhead: ahead}}) != nil
+	recurs := func(later time.Duration) bool {
+		return again(f, f.Outcome.Plan, world.Hooks{Control: simos.Control{SeparatesClocks: true, StartsLater: later}}) != nil
 	}
 	return f.Violation.SeesSynctestTime && !recurs(0) && !recurs(f.Violation.SynctestTime)
 }

@@ -53,9 +53,9 @@ type Control struct {
 	// SeparatesClocks hides the time inside synctest.Test from the clock and the timers outside it.
 	// That is no default, because a bubble that waits for something outside lets real time pass.
 	SeparatesClocks bool
-	// ClockAhead is then added to the clock outside.
-	ClockAhead time.Duration
-	Figures    Figures
+	// StartsLater delays the start of the run.
+	StartsLater time.Duration
+	Figures     Figures
 }
 
 // Figures is called for each reading of the fixed memory figures, counted from 1. It returns what

@@ -70,7 +70,6 @@ func (p *Process) ExecTest(s TestSetting) error {
 		p.onMeasuring = s.Measuring
 		p.control = s.Control
 		p.state.SeparatesClocks = s.Control.SeparatesClocks
-		p.state.SeparateClockAhead = int64(s.Control.ClockAhead)
 	}
 	p.state.Died = func(death hooks.SimDeath) {
 		switch text := fmt.Sprint(death.Panic); {

@@ -69,10 +69,8 @@ type SimProcess = struct {
 	// is when any timer of the process has last fired.
 	FiredEarly bool
 	LastFiring int64
-	// SeparatesClocks hides that time from the clock and the timers outside synctest.Test. That
-	// clock is then ahead by SeparateClockAhead.
-	SeparatesClocks    bool
-	SeparateClockAhead int64
+	// SeparatesClocks hides that time from the clock and the timers outside synctest.Test.
+	SeparatesClocks bool
 	// TestUsedClock says that a test has read the clock or set a timer outside synctest.Test, and
 	// TimesSynctest that it had done so before a call of that.
 	TestUsedClock, TimesSynctest bool
@@ -220,8 +218,8 @@ type SimSwitchHooks = struct {
 	// IsWatchdog reports whether a timer that was set in a call from a test has started the caller,
 	// which has not synchronized since. Then nothing but that timer has led to what it does.
 	IsWatchdog func() bool
-	// SeesSynctestTime reports whether a test may have noticed the time inside synctest.Test outside
-	// it.
+	// SeesSynctestTime reports whether a test may have noticed the time inside synctest.Test
+	// outside it.
 	SeesSynctestTime func(*SimProcess) bool
 }
 

@@ -135,6 +135,15 @@ func TestClockOfFiles(t *testing.T) {
 	}
 }
 
+var expiry = time.Now().Add(time.Hour)
+
+func TestClockOfAnInitializer(t *testing.T) {
+	sleepInBubble(t, 2*time.Hour)
+	if time.Now().After(expiry) && !isCounted() {
+		t.Error("an hour has passed")
+	}
+}
+
 func TestClockOfALease(t *testing.T) {
 	var expired atomic.Bool
 	time.AfterFunc(time.Hour, func() { expired.Store(true) })

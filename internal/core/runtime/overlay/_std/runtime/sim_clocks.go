@@ -25,10 +25,11 @@ func simKeepsOwnTime(pc uintptr) bool {
 	return isHarness || stringslite.HasPrefix(function, "testing.") || stringslite.HasPrefix(function, "time.")
 }
 
-// SimNoteReading is called when a goroutine reads the clock.
+// SimNoteReading is called when a goroutine reads the clock. That includes the initializers, which
+// may compute a deadline for a test.
 func SimNoteReading() {
 	gp := getg()
-	if p := gp.sim.process; p != nil && gp.bubble != nil && gp.sim.outsideSynctest() {
+	if p := gp.sim.process; p != nil && gp.bubble != nil && gp.sim.synctest == nil {
 		p.TestUsedClock = true
 	}
 }
@@ -175,5 +176,5 @@ func simSeparateClock(b *synctestBubble) (now int64, ok bool) {
 	if s.process == nil || !s.process.SeparatesClocks || !s.outsideSynctest() {
 		return 0, false
 	}
-	return b.now - simSynctestTime(s.process, b.now) + s.process.SeparateClockAhead, true
+	return b.now - simSynctestTime(s.process, b.now), true
 }
