@@ -68,6 +68,13 @@ func searchTest(t *testing.T, check checkID, body func(*testing.T), request stre
 // name is that of the test or subtest that is searched.
 func (s *testSearch) name() string { return cmp.Or(s.Subtest, s.t.Name()) }
 
+func (s *testSearch) plans() runner.Folder {
+	if s.SharesPlans {
+		return runner.FolderOf(s.t.Name())
+	}
+	return runner.FolderOf(s.name())
+}
+
 func (s *testSearch) runner() *runner.Runner {
 	isFirstSlice := s.State.Runs == 0
 	fresh := s.check.fresh(s.t)
@@ -82,7 +89,7 @@ func (s *testSearch) runner() *runner.Runner {
 	r := &runner.Runner{
 		Search:       &s.Search,
 		Given:        s.Replay,
-		Plans:        runner.FolderOf(s.name()),
+		Plans:        s.plans(),
 		SkipKept:     !isFirstSlice || len(s.Together) > 0 || s.Fatal != nil,
 		ShrinkBudget: func() time.Duration { return s.ShrinkBudget },
 		Shrink:       s.Shrink,

@@ -13,7 +13,7 @@ import (
 
 // MatchOutput returns how well the output of a run that has failed shows the target. A log does not
 // tell a test's failures from its other messages, but the output of a passing run does. If that is
-// empty, the run must show each line of a test file that the target has.
+// empty, the run must show each line of a test file that the target has, or no other line.
 func (t *Target) MatchOutput(output, passing string) finding.Match {
 	best := finding.NoMatch
 	byLine := map[finding.Lines]finding.Match{}
@@ -31,13 +31,27 @@ func (t *Target) MatchOutput(output, passing string) finding.Match {
 		}
 	}
 	matches := slices.Collect(maps.Values(byLine))
-	if len(matches) > 0 && (passing != "" || !slices.Contains(matches, finding.NoMatch)) {
+	if len(matches) > 0 && (passing != "" || !slices.Contains(matches, finding.NoMatch) || t.explains(output)) {
 		best = max(best, slices.Max(matches))
 	}
 	if best == finding.Reworded && t.Test != "" && !strings.Contains(output, "--- FAIL: "+t.Test+" ") {
 		return finding.NoMatch
 	}
 	return best
+}
+
+// explains reports whether a run that has failed has printed only lines of the target, so that one
+// of those must be its failure.
+func (t *Target) explains(output string) bool {
+	isOther := func(line finding.Source) bool {
+		return !slices.ContainsFunc(t.Symptoms, func(s finding.Identity) bool { return s.At.Contain(line) })
+	}
+	hasStacks := strings.Contains(output, outputMarkers[finding.APanic])
+	return !hasStacks && !slices.ContainsFunc(reportedLines(output), isOther)
+}
+
+func reportedLines(output string) []finding.Source {
+	return finding.LinesIn(strings.Join(messageHead.FindAllString(output, -1), "\n"))
 }
 
 // outputMarkers has what go test prints for each kind of failure but an assertion.
@@ -53,7 +67,7 @@ func matchOutput(output string, s finding.Identity) finding.Match {
 	isInFile := slices.ContainsFunc(lines, func(at finding.Source) bool { return at.File() == s.At.File })
 	reported := lines
 	if s.Kind == finding.AnAssertion {
-		reported = finding.LinesIn(strings.Join(messageHead.FindAllString(output, -1), "\n"))
+		reported = reportedLines(output)
 	}
 	hasMessage := s.MessageIsIn(output)
 	switch {

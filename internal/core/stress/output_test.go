@@ -18,6 +18,7 @@ func TestARealRunShowsALogsFailureAndNoOther(t *testing.T) {
 		want            finding.Match
 	}{
 		"the same":                {fails + logged + "    a_test.go:9: it is lost\n", "", finding.Exact},
+		"one of its lines":        {fails + "    a_test.go:9: it is lost\n", "", finding.Exact},
 		"only what it logs":       {fails + logged + "    a_test.go:7: no config\n", "", finding.NoMatch},
 		"what a pass logs too":    {fails + logged + "    a_test.go:7: no config\n", logged, finding.NoMatch},
 		"another line":            {fails + "    a_test.go:12: it is lost\n", logged, finding.Moved},

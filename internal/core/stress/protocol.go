@@ -75,6 +75,9 @@ type Request struct {
 	List bool
 	// Subtest is the full name of a subtest that is searched alone.
 	Subtest string
+	// SharesPlans says that its plans are those of its top-level test, since a later search would
+	// not take the subtest alone.
+	SharesPlans bool
 	// Together names the tests that run in one process, in place of the selected one.
 	Together []string
 	// Shuffle is the value of -test.shuffle for those tests, or AnyOrder, or zero.
@@ -162,8 +165,8 @@ type Result struct {
 	Parallel bool
 	// Skipped names the tests and subtests that have skipped themselves in some run of the slice.
 	Skipped []string
-	// Rows names the subtests that some run of the slice has had, whether or not they were selected.
-	// It is empty without Options.NotesVariants.
+	// Rows names the subtests that some run of the slice has had, whether or not they were
+	// selected. It is empty without Options.NotesVariants.
 	Rows []string
 	// ReachesChange says that a run of the slice has called a function of Options.Changed.
 	ReachesChange bool

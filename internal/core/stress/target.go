@@ -15,8 +15,10 @@ import (
 type Target struct {
 	Symptoms []finding.Identity
 	// Test, if set, is the full name of the test or subtest that has failed. A failure of
-	// another top-level test does not match, and one of another subtest only with the same message.
-	Test string
+	// another test does not match. AnySubtest says that this subtest is missing, as if it had a
+	// random name. Another one then matches, but only with the same message.
+	Test       string
+	AnySubtest bool `json:",omitempty"`
 	// Except has results of finding.Violation.Variant. Those failures do not match.
 	Except []string
 	// Only, if set, is the one such result that does.
@@ -40,7 +42,7 @@ func (t *Target) Match(v finding.Violation) finding.Match {
 	}
 	// A goroutine that an earlier test has left can end the process during a later one.
 	endsProcess := v.Kind() == finding.APanic && best == finding.Exact
-	if t.isOfOtherTest(v) && !endsProcess {
+	if (t.isOfOtherTest(v) || t.isOfSibling(v)) && !endsProcess {
 		return finding.NoMatch
 	}
 	if best == finding.Reworded && t.Test != "" && v.Test != "" && !strings.HasPrefix(v.Test+"/", t.Test+"/") {
@@ -73,6 +75,16 @@ func (t *Target) Distance(v finding.Violation) int {
 func (t *Target) isOfOtherTest(v finding.Violation) bool {
 	top, _, _ := strings.Cut(v.Test, "/")
 	return t.Test != "" && top != "" && !strings.HasPrefix(t.Test+"/", top+"/")
+}
+
+// isOfSibling is false for a data race, whose goroutines may be those of any subtest.
+func (t *Target) isOfSibling(v finding.Violation) bool {
+	return t.Test != "" && v.Test != "" && !t.AnySubtest && v.Kind() != finding.ARace && !AreNested(t.Test, v.Test)
+}
+
+// AreNested reports whether two tests are the same, or one is below the other.
+func AreNested(a, b string) bool {
+	return strings.HasPrefix(a+"/", b+"/") || strings.HasPrefix(b+"/", a+"/")
 }
 
 // NeedsRaceDetector reports whether the target names a data race.

@@ -124,7 +124,8 @@ const Pruned = "this function needs the code of the working tree"
 
 const stubMessage = `"` + Pruned + `"`
 
-// isStub reports whether an earlier round has replaced the body. The error is then in the signature.
+// isStub reports whether an earlier round has replaced the body. The error is then in the
+// signature.
 func isStub(body *ast.BlockStmt) bool {
 	found := false
 	ast.Inspect(body, func(node ast.Node) bool {

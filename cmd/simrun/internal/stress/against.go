@@ -83,6 +83,8 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 		tree.Budget += old.budget.left(1)
 	}
 	tree.LongestPause = longestWait
+	tree.NotesVariants = true
+	tree.Focus.isEnough = before != nil && before.Test.Name == c.Focus.Test && c.Focus.Test != c.Focus.topTest()
 	if before != nil {
 		aim := aimAtTree(before, rev)
 		for _, given := range c.Target.Symptoms {
@@ -119,8 +121,14 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 		s.Answer.closest = s.findClosest(ctx)
 	}
 	shown := cmp.Or(before, after)
-	comparison := compared(before, old.testsOf(shown), after, s.testsOf(shown))
-	if comparison.Change == Gone && old.runsFocus() && !s.runsFocus() {
+	inTree := s.testsOf(shown)
+	isRenamed := s.mayHaveRenamedFocus(old)
+	if isRenamed {
+		inTree = s.where(func(t *Test) bool { return shown.isOfTest(t) && t.Name != s.Focus.Test })
+		s.note("the working tree has other subtests in place of " + s.Focus.Test + ", so the whole test was searched")
+	}
+	comparison := compared(before, old.testsOf(shown), after, inTree)
+	if comparison.Change == Gone && old.runsFocus() && !s.runsFocus() && !isRenamed {
 		comparison.Change = Unknown
 		comparison.After = Side{Why: "the subtest or spec of the log is missing or skipped"}
 	}
@@ -160,7 +168,9 @@ func (c *Config) searchRevision(ctx context.Context, listener Listener, rev *rev
 
 func (c *Config) searchCopy(ctx context.Context, listener Listener, rev *revision.Revision) (old *session, err error) {
 	err = rev.Inside(func() error {
-		old, err = c.auxiliary(c.Budget/2).searchTarget(ctx, listener)
+		config := c.auxiliary(c.Budget / 2)
+		config.NotesVariants = true // for the names of the subtests
+		old, err = config.searchTarget(ctx, listener)
 		if err != nil {
 			return err
 		}
@@ -186,6 +196,9 @@ func (s *session) compareWithStock(ctx context.Context, old *StockRuns) (*Outcom
 	}
 	var undecided error
 	comparison.Change, undecided = s.changeSinceStock(old, comparison.After)
+	if comparison.Change == Gone && s.Answer.Stock.Others > 0 {
+		s.note("when it is repeated in one process, the test fails in another way:\n" + s.Answer.Stock.OtherOutput)
+	}
 	if f != nil && !s.Answer.Stock.Failed() {
 		comparison.After = sideOf(f, nil)
 	}
@@ -208,7 +221,7 @@ func (s *session) changeSinceStock(old *StockRuns, after Side) (Change, error) {
 		return Unchanged, nil
 	case f != nil:
 		return Widened, nil
-	case s.Answer.Stock.Others > 0:
+	case s.Answer.Stock.failsAlone:
 		return Unknown, errors.New("real runs of the working tree fail in another way")
 	case s.Answer.Stock.Unended > 0:
 		return Unknown, errors.New("a real run of the working tree does not end, and may hang")

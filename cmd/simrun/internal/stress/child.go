@@ -129,6 +129,12 @@ func (s *session) request(job slice) core.Request {
 	r.Keep = s.Keep && t.Package.Own // a dependency's folder is not the user's to change
 	if strings.Contains(t.Name, "/") {
 		r.Subtest = t.Name
+		r.SharesPlans = t.Name == s.Focus.Test
+	}
+	if r.Target != nil && !s.hasFocus(t.Package) {
+		target := *r.Target
+		target.AnySubtest = true
+		r.Target = &target
 	}
 	if t.aim != nil {
 		r.Target = t.aim.target

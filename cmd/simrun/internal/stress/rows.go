@@ -62,8 +62,9 @@ func (r rows) mayBeRenamed(old, now string) bool {
 	return r.areTwo(old, now) && !has(r.tree, old) && !has(r.revision, now)
 }
 
-// mayBeRenumbered reports whether two names differ only in numbers that the change may have shifted.
-// A mere position shifts without any trace, and a flaky failure gets the benefit of that doubt.
+// mayBeRenumbered reports whether two names differ only in numbers that the change may have
+// shifted. A mere position shifts without any trace, and a flaky failure gets the benefit of that
+// doubt.
 func (r rows) mayBeRenumbered(old, now string) bool {
 	if !r.areTwo(old, now) {
 		return false

@@ -7,6 +7,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/confirm"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/page"
+	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
@@ -38,6 +41,8 @@ type StockRuns struct {
 
 	// wasTold says that the listener has been given the failure.
 	wasTold bool
+	// failsAlone says that one of Others had a process of its own, so it is no effect of repeating.
+	failsAlone bool
 }
 
 // Failed reports whether a run has failed in the given way. s may be nil.
@@ -75,6 +80,8 @@ type stockTrial struct {
 	session *session
 	// series has an entry for each step of each package that has been built.
 	series []*series
+	// hasFocus says that a run has had the test or subtest of the log.
+	hasFocus bool
 }
 
 // series repeats one selection of tests, in batches that grow until each takes about a second.
@@ -82,10 +89,9 @@ type series struct {
 	step
 	binary *confirm.Binary
 	flags  []string
-	// count is the size of the next batch. It stays 1 for a test that cannot run twice in a
-	// process.
-	count    int
-	isSingle bool
+	// count is the size of the next batch, and most its limit. That is 1 for a test that cannot run
+	// twice in a process.
+	count, most int
 	// spent is the time of all batches, and longest that of the longest one that has passed.
 	spent, longest time.Duration
 	// passing is the output of a verbose run that has passed.
@@ -116,10 +122,10 @@ func (t *stockTrial) build(ctx context.Context, p *Package) {
 		binary := *built
 		binary.Args = slices.Concat(binary.Args, step.args)
 		binary.Flags = append([]string{"-run=" + s.stockPattern(step)}, binary.Flags...)
-		one := &series{step: step, binary: &binary, count: 1, flags: []string{"-failfast"}}
+		one := &series{step: step, binary: &binary, count: 1, most: math.MaxInt, flags: []string{"-failfast"}}
 		if one.isWider(s.Focus) {
 			one.flags = nil // another test may fail first
-			one.isSingle = true
+			one.most = 1
 		}
 		if step.test == "" && s.Focus.Shuffle != 0 {
 			binary.Flags = append(binary.Flags, fmt.Sprint("-shuffle=", s.Focus.Shuffle))
@@ -220,6 +226,7 @@ func (t *stockTrial) runBatch(ctx context.Context, one *series) {
 	}
 	outcome := one.binary.Run(ctx, limit, flags...)
 	one.spent += outcome.Took
+	t.hasFocus = t.hasFocus || strings.Contains(outcome.Output, "=== RUN   "+s.Focus.Test+"\n")
 	switch {
 	case outcome.Ending == confirm.Blocked && mayHang && ctx.Err() == nil && strings.Contains(outcome.Output, s.Focus.topTest()):
 		t.fail(one, fmt.Sprintf("all goroutines are blocked after %v", outcome.Took.Round(time.Second)))
@@ -235,12 +242,25 @@ func (t *stockTrial) runBatch(ctx context.Context, one *series) {
 	}
 }
 
+var skipLine = regexp.MustCompile(`--- SKIP: (\S+)`)
+
+// judged returns the test whose results count, or "" for all. That is the log's subtest, unless the
+// package lacks it.
+func (t *stockTrial) judged() string {
+	if t.hasFocus {
+		return t.session.Focus.Test
+	}
+	return t.session.Focus.topTest()
+}
+
 func (t *stockTrial) pass(one *series, outcome confirm.Outcome) {
 	t.Runs += one.count
-	t.Skips = t.Skips || (strings.Contains(outcome.Output, "--- SKIP: ") && !one.isWider(t.session.Focus))
+	for _, skip := range skipLine.FindAllStringSubmatch(outcome.Output, -1) {
+		t.Skips = t.Skips || t.judged() == "" || core.AreNested(skip[1], t.judged())
+	}
 	one.passing = cmp.Or(one.passing, outcome.Output)
 	one.longest = max(one.longest, outcome.Took)
-	if !one.isSingle && outcome.Took < time.Second {
+	if 2*one.count <= one.most && outcome.Took < time.Second {
 		one.count *= 2
 	}
 }
@@ -251,16 +271,20 @@ func (t *stockTrial) judge(one *series, output string) {
 	match := s.Target.MatchOutput(output, one.passing)
 	// A panic of any goroutine ends the process without the name of a test.
 	mayBeAnyTests := match != finding.NoMatch && !strings.Contains(output, "--- FAIL: ")
-	isOfOtherTest := one.isWider(s.Focus) && !mayBeAnyTests && !strings.Contains(output, "--- FAIL: "+s.Focus.topTest()+" ")
+	runsOthers := len(one.test) < len(t.judged())
+	isOfOtherTest := runsOthers && !mayBeAnyTests && !strings.Contains(output, "--- FAIL: "+t.judged()+" ")
 	switch {
-	case isOfOtherTest:
+	case isOfOtherTest && one.isWider(s.Focus):
 		t.Runs++
+	case isOfOtherTest: // with -failfast, a sibling may have kept the subtest from running
 	case match > finding.Reworded, match == finding.Reworded && one.count == 1: // a repetition may have its own error
 		t.Reworded = match == finding.Reworded
 		t.fail(one, lastLines(output))
 	case one.count == 2: // the first repetition, which many tests do not survive
-		one.isSingle = true
+		one.most = 1
 	default:
+		t.failsAlone = t.failsAlone || one.count == 1
+		one.most = max(1, one.count/2)
 		t.Runs++
 		t.Others++
 		t.OtherOutput = cmp.Or(t.OtherOutput, lastLines(output))
@@ -272,7 +296,7 @@ func (t *stockTrial) fail(one *series, output string) {
 	t.Runs += one.count
 	t.Output = output
 	count := 2 * t.Runs
-	if one.isSingle {
+	if one.most == 1 {
 		count = 1
 	}
 	t.Command = one.binary.Command(append([]string{fmt.Sprint("-count=", count)}, one.flags...)...)

@@ -1,8 +1,8 @@
 package stress
 
 // What a failure of the working tree may have been at the revision. Its twin there has the same
-// subtest, statement and message. If the change has edited the test or renamed its subtests, another
-// failure of that statement may be the same one too, and is called similar.
+// subtest, statement and message. If the change has edited the test or renamed its subtests,
+// another failure of that statement may be the same one too, and is called similar.
 
 import (
 	"slices"

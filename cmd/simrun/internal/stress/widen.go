@@ -8,6 +8,8 @@ import (
 	"context"
 	"slices"
 	"strings"
+
+	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 )
 
 // Focus is what a log says about the test that has failed. Its zero value says nothing.
@@ -20,6 +22,9 @@ type Focus struct {
 	Dir string
 	// Shuffle is the value of -test.shuffle, or zero.
 	Shuffle int64
+
+	// isEnough says that the subtest has failed alone at the revision.
+	isEnough bool
 }
 
 func (f Focus) topTest() string {
@@ -81,7 +86,7 @@ func (s *session) widen(ctx, outer context.Context) error {
 		var isAnswered bool
 		s.locked(func() {
 			s.budget.stop()
-			isAnswered = s.hasAnswer()
+			isAnswered = s.hasAnswer() || (s.Focus.isEnough && s.runsFocus())
 		})
 		if err != nil || isAnswered || ctx.Err() != nil {
 			return err
@@ -103,4 +108,22 @@ func (s *session) runsFocus() bool {
 		isFirst := strings.HasPrefix(t.Name+"/", first.test+"/") && slices.Equal(t.args, first.args)
 		return isFirst && t.wasSearched()
 	})
+}
+
+// hasFocus reports whether a package has the test or subtest of the log, as far as is known.
+func (s *session) hasFocus(p *Package) bool {
+	return slices.ContainsFunc(p.Tests, func(t *Test) bool { return t.Name == s.Focus.Test && t.Status != core.NoMatch })
+}
+
+// mayHaveRenamedFocus reports whether the working tree has a new subtest in place of the log's.
+func (s *session) mayHaveRenamedFocus(old *session) bool {
+	r := rows{tree: s.rowsOfFocus(), revision: old.rowsOfFocus()}
+	return slices.ContainsFunc(r.tree, func(now string) bool { return r.mayBeRenamed(s.Focus.Test, now) })
+}
+
+func (s *session) rowsOfFocus() (names []string) {
+	for _, t := range s.Tests() {
+		names = union(names, rowsOf(s.Focus.Test, t.rows))
+	}
+	return names
 }
