@@ -473,23 +473,27 @@ func TestUntouched(t *testing.T) {
 	wantParts(t, out, "similar: m TestReworded", "similar: m TestMoved", "new: m TestOtherMessage", "new: m TestUntouched")
 }
 
-func TestAFlakyAssertionMayBeSplit(t *testing.T) {
+func TestAFlakyAssertionMayBeSplitButExcusesNoAddedOne(t *testing.T) {
 	const tests = `package m
 
 import "testing"
 
 func TestSplit(t *testing.T) {
 	head, tail := Count(true), Count(true)
-	if head != 1 || tail != 1 { t.Error("too few", head, tail) }
+	if head != 1 || tail != 1 { t.Error("too few") }
+}
+
+func TestAdded(t *testing.T) {
+	if n := Count(true); n != 1 { t.Error("no job") }
 }
 `
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": tests})
-	const split = `if head != 1 { t.Error("too few", head) }` + "\n" + `if tail != 1 { t.Error("no tail") }`
-	// After the renaming, the control does not compile.
-	edit := strings.NewReplacer("Count", "Tally", `if head != 1 || tail != 1 { t.Error("too few", head, tail) }`, split)
-	tree{"m.go": edit.Replace(flakyCode), "m_test.go": edit.Replace(tests)}.write(t)
-	out := stressOutputOf(t, exitHolds, "--against=HEAD", "--budget=2s", "--no-real-runs")
-	wantParts(t, out, "m TestSplit: m_test.go:7: too few", "similar: m TestSplit: m_test.go:8: no tail")
+	edit := strings.NewReplacer(` || tail != 1 { t.Error("too few") }`, ` { t.Error("too few") }`+"\n"+`if tail != 1 { t.Error("no tail") }`,
+		`n := Count(true); n != 1 { t.Error("no job") }`, `Count(true) != 1 { t.Error("no job") }`+"\n"+`if Balance() != 1 { t.Error("no money") }`)
+	tree{"m_test.go": edit.Replace(tests), "added.go": "package m; func Balance() int32 { return Count(true) }"}.write(t)
+	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=2s", "--no-real-runs")
+	wantParts(t, out, "unchanged: m TestSplit: m_test.go:7: too few", "similar: m TestSplit: m_test.go:8: no tail",
+		"unchanged: m TestAdded: m_test.go:12: no job", "new: m TestAdded: m_test.go:13: no money")
 }
 
 func TestAnEditMayTellTheCasesOfAFlakyTestApart(t *testing.T) {

@@ -166,12 +166,14 @@ func (o option) isRefinedLike(other option) bool {
 
 func (o option) isInControl() bool { return o.of.control == oldCodeFails }
 
-// isSplitLike reports whether two failures are at the parts of a rewritten assertion. A part that
-// always fails, beside one that has kept the old message, is an added assertion.
+// isSplitLike reports whether two failures are at the parts of a rewritten assertion. A part beside
+// one that has kept the old message is an added assertion, unless it is flaky with the old code
+// too.
 func (o option) isSplitLike(other option) bool {
 	v, w := o.of.after.Violation, other.of.after.Violation
 	isSameStatement := v.Site == w.Site && v.Origin() == w.Origin()
-	isAdded := o.isTwin != other.isTwin && o.of.after.FailsForReal
+	mayBeOld := !o.of.after.FailsForReal && (o.of.control == notControlled || o.isInControl())
+	isAdded := o.isTwin != other.isTwin && !mayBeOld
 	return v.Kind() == finding.AnAssertion && o.of.isRewritten() && v.Test == w.Test && !isSameStatement && !isAdded
 }
 
