@@ -125,8 +125,8 @@ const controlled = "^Test(Race|Clock|Memory)"
 func TestControlRunsTellABugFromAGapOfTheSimulation(t *testing.T) {
 	inModule(t, "testdata/released/8bad2db9/excuses")
 	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-run", controlled)
-	if len(results) != 18 {
-		t.Errorf("%d tests, want 18", len(results))
+	if len(results) != 19 {
+		t.Errorf("%d tests, want 19", len(results))
 	}
 	for test := range results {
 		switch {

@@ -43,14 +43,39 @@ func (s *Search) withDoubt(f *finding.Failure, class Class, kept bool) Class {
 
 func isDoubtful(f *finding.Failure) bool { return mayNeedSharedClock(f) || mayNeedFigures(f) }
 
-// mayNeedSharedClock repeats the run with a clock of its own for synctest.Test. A test may seed a
-// generator from the clock, so a second run starts so much later that the values after the bubbles
-// stay the same.
+// mayNeedSharedClock repeats the run with a clock of its own for synctest.Test. A test may take
+// random values from the clock. So its generators keep their seeds, and a second run starts so much
+// later that the readings after the bubbles stay the same.
 func mayNeedSharedClock(f *finding.Failure) bool {
-	recurs := func(later time.Duration) bool {
-		return again(f, f.Outcome.Plan, world.Hooks{Control: simos.Control{SeparatesClocks: true, StartsLater: later}}) != nil
+	if !f.Violation.SeesSynctestTime {
+		return false
 	}
-	return f.Violation.SeesSynctestTime && !recurs(0) && !recurs(f.Violation.SynctestTime)
+	seeds := seedsOf(f)
+	recurs := func(later time.Duration) bool {
+		control := simos.Control{SeparatesClocks: true, StartsLater: later, Reseed: replaying(seeds)}
+		return again(f, f.Outcome.Plan, world.Hooks{Control: control}) != nil
+	}
+	return !recurs(0) && !recurs(f.Violation.SynctestTime)
+}
+
+// seedsOf returns the seeds that the generators of a run get, in order.
+func seedsOf(f *finding.Failure) (seeds []uint64) {
+	record := func(seed uint64) uint64 {
+		seeds = append(seeds, seed)
+		return seed
+	}
+	again(f, f.Outcome.Plan, world.Hooks{Control: simos.Control{Reseed: record}})
+	return seeds
+}
+
+func replaying(seeds []uint64) func(uint64) uint64 {
+	return func(seed uint64) uint64 {
+		if len(seeds) > 0 {
+			seed = seeds[0]
+			seeds = seeds[1:]
+		}
+		return seed
+	}
 }
 
 // mayNeedFigures reports false only if other memory figures do not change a failure, and another

@@ -59,8 +59,11 @@ func machineEdits() map[string][]edit {
 		"sync/waitgroup.go":   {replace("Go(f func()) { simrt.SimPreempt", "§Go")},
 		"sync/map.go":         {prologue("(m *Map) Range", "simrt.SimRanging()")},
 		"math/rand/rand.go":   {{`globalRandGenerator\.`, "simGenerator().", anyTimes}},
-		"math/rand/rng.go":    {prologue("(rng *rngSource) Seed", "simrt.SimSeeding(uint64(seed))")},
-		"math/rand/v2/pcg.go": {importRuntime, prologue("NewPCG", "simrt.SimSeeding(seed1 | seed2)")},
+		"math/rand/rng.go":    {prologue("(rng *rngSource) Seed", "simrt.SimSeeding(uint64(seed)); seed = int64(simrt.SimReseed(uint64(seed)))")},
+		"math/rand/v2/pcg.go": {
+			importRuntime,
+			prologue("NewPCG", "simrt.SimSeeding(seed1 | seed2); seed1, seed2 = simrt.SimReseed(seed1), simrt.SimReseed(seed2)"),
+		},
 	}
 }
 

@@ -55,7 +55,9 @@ type Control struct {
 	SeparatesClocks bool
 	// StartsLater delays the start of the run.
 	StartsLater time.Duration
-	Figures     Figures
+	// Reseed, if set, replaces each seed that a generator of math/rand gets.
+	Reseed  func(seed uint64) uint64
+	Figures Figures
 }
 
 // Figures is called for each reading of the fixed memory figures, counted from 1. It returns what

@@ -70,6 +70,7 @@ func (p *Process) ExecTest(s TestSetting) error {
 		p.onMeasuring = s.Measuring
 		p.control = s.Control
 		p.state.SeparatesClocks = s.Control.SeparatesClocks
+		p.state.Reseeding = s.Control.Reseed
 	}
 	p.state.Died = func(death hooks.SimDeath) {
 		switch text := fmt.Sprint(death.Panic); {

@@ -99,6 +99,8 @@ type SimProcess = struct {
 	// Choosing, if set, is called before each choice that the seed makes, on its goroutine. A salt
 	// other than 0 changes the choice. pc is 0, except for a reading of the clock.
 	Choosing func(kind SimChoice, pc uintptr) (salt uint64)
+	// Reseeding, if set, replaces each seed that a generator of math/rand gets.
+	Reseeding func(seed uint64) uint64
 	// Measuring, if set, is called before the named function reads the real runtime's statistics.
 	// It reports whether runtime.ReadMemStats is to return fixed figures.
 	Measuring func(function string) (fixed bool)

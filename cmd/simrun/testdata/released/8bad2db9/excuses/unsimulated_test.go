@@ -84,20 +84,26 @@ func TestRaceAfterAWaitForTheOutside(t *testing.T) {
 	})
 }
 
-// Only one seed shows the bug, as if it needed a rare input.
-func TestRaceForASeedFromTheClock(t *testing.T) {
-	t.Log(time.Now())
+// start is that of a test on the realistic machine.
+var start = time.Date(2026, 2, 11, 10, 17, 23, 0, time.UTC)
+
+func draw(seed time.Time) int { return rand.New(rand.NewSource(seed.Unix())).Int() }
+
+// Only one pair of seeds shows the bug, as if it needed a rare input.
+func TestRaceForTwoSeedsFromTheClock(t *testing.T) {
+	first := draw(time.Now())
 	sleepInBubble(t, time.Hour)
-	began := time.Now()
-	synctest.Test(t, func(t *testing.T) {
-		if rand.New(rand.NewSource(began.Unix())).Int() == rand.New(rand.NewSource(afterAnHour)).Int() {
-			wantCounted(t)
-		}
-	})
+	if first == draw(start) && draw(time.Now()) == draw(start.Add(time.Hour)) {
+		wantCounted(t)
+	}
 }
 
-// afterAnHour is that long after the start of a test on the realistic machine.
-var afterAnHour = time.Date(2026, 2, 11, 11, 17, 23, 0, time.UTC).Unix()
+func TestRaceForAValueOfTheClock(t *testing.T) {
+	sleepInBubble(t, time.Hour)
+	if time.Now().Unix() == start.Add(time.Hour).Unix() {
+		wantCounted(t)
+	}
+}
 
 func TestClockOfAContextThatTheBubbleDerives(t *testing.T) {
 	outer, cancel := context.WithTimeout(context.Background(), time.Hour)

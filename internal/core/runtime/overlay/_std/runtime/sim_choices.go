@@ -30,6 +30,14 @@ func SimSeeding(seed uint64) {
 	}
 }
 
+// SimReseed returns the seed that a generator is to use in place of the given one.
+func SimReseed(seed uint64) uint64 {
+	if p := SimCurrent(); p != nil && p.Reseeding != nil && simMayCallHarness() {
+		return p.Reseeding(seed)
+	}
+	return seed
+}
+
 // SimRanging is called before a range over a sync.Map, whose order is fixed by then.
 func SimRanging() { simChoose(SimMapOrder, 0) }
 
