@@ -10,7 +10,7 @@ import (
 
 const siblingTests = `package m
 
-import ("os/exec"; "testing")
+import ("math/rand/v2"; "os/exec"; "testing")
 
 func TestRows(t *testing.T) {
 	for _, name := range []string{"logged", "sibling"} {
@@ -36,6 +36,25 @@ func TestQuota(t *testing.T) {
 	if runs++; runs > 3 { t.Error("no quota") }
 	if fixed == "" { t.Error("lost") }
 }
+
+func TestHalfFixed(t *testing.T) {
+	_ = exec.Command("true").Run()
+	if fixed == "" { t.Error("lost") }
+	if rand.N(40) == 0 { t.Error("it has given up") }
+}
+
+func TestRemoved(t *testing.T) {
+	_ = exec.Command("true").Run()
+	t.Run("stays", func(t *testing.T) {})
+	if fixed == "" { t.Run("goes", func(t *testing.T) { t.Error("lost") }) }
+}
+
+var isShared bool
+
+func TestShared(t *testing.T) {
+	t.Run("first", func(t *testing.T) { isShared = true })
+	t.Run("second", func(t *testing.T) { if Count(fixed == "" || isShared) != 1 { t.Error("lost") } })
+}
 `
 
 func inSiblingsRepository(t *testing.T) {
@@ -58,6 +77,14 @@ func TestAFixOfOneSubtestIsNotBlamedForItsSiblings(t *testing.T) {
 	wantParts(t, fromLost(t, exitHolds, "TestRenamed/without_a_wait", 12, "--against=HEAD", "--no-real-runs"), "gone: ", "has other subtests")
 	wantParts(t, fromLost(t, exitHolds, "TestReal/logged", 19, "--against=HEAD"), "gone: ")
 	wantParts(t, fromLost(t, exitHolds, "TestQuota", 27, "--against=HEAD"), "gone: ", "no quota")
+}
+
+func TestAFailureOfALogIsNotGoneAfterHalfAFix(t *testing.T) {
+	inSiblingsRepository(t)
+	tree{"fixed.go": `package m; var fixed = "logged"`}.write(t)
+	wantParts(t, fromLost(t, exitUsage, "TestHalfFixed", 32, "--against=HEAD", "--budget=6s"), "fail in another way")
+	wantParts(t, fromLost(t, exitUsage, "TestRemoved/goes", 39, "--against=HEAD"), "lacks TestRemoved/goes")
+	wantParts(t, fromLost(t, exitViolated, "TestShared/second", 46, "--against=HEAD", "--no-real-runs"), "unchanged: ")
 }
 
 func TestThePlanOfALogsSubtestIsKeptWhereASearchFindsIt(t *testing.T) {

@@ -19,6 +19,8 @@ type Target struct {
 	// random name. Another one then matches, but only with the same message.
 	Test       string
 	AnySubtest bool `json:",omitempty"`
+	// FailsAlone says that the subtest is known to need no other, so their panics are their own.
+	FailsAlone bool `json:",omitempty"`
 	// Except has results of finding.Violation.Variant. Those failures do not match.
 	Except []string
 	// Only, if set, is the one such result that does.
@@ -41,7 +43,7 @@ func (t *Target) Match(v finding.Violation) finding.Match {
 		best = max(best, symptom.Match(v))
 	}
 	// A goroutine that an earlier test has left can end the process during a later one.
-	endsProcess := v.Kind() == finding.APanic && best == finding.Exact
+	endsProcess := v.Kind() == finding.APanic && best == finding.Exact && !(t.FailsAlone && !t.AnySubtest)
 	if (t.isOfOtherTest(v) || t.isOfSibling(v)) && !endsProcess {
 		return finding.NoMatch
 	}

@@ -5,6 +5,8 @@ package stress
 // Likewise, an aimed search that misses needs the failures that it has met instead.
 
 import (
+	"fmt"
+	"hash/crc32"
 	"slices"
 	"strings"
 
@@ -75,7 +77,9 @@ func (v *Variant) addText(of finding.Violation) {
 	if of.Assertion {
 		text = strings.Join(strings.Fields(of.What), " ")
 	}
-	text = strings.ToValidUTF8(text[:min(len(text), longest)], "")
+	if len(text) > longest {
+		text = fmt.Sprintf("%s… (%08x)", strings.ToValidUTF8(text[:longest], ""), crc32.ChecksumIEEE([]byte(text)))
+	}
 	if !slices.Contains(v.Texts, text) {
 		v.Texts = append(v.Texts, text)
 	}

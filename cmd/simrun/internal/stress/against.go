@@ -84,7 +84,6 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 	}
 	tree.LongestPause = longestWait
 	tree.NotesVariants = true
-	tree.Focus.isEnough = before != nil && before.Test.Name == c.Focus.Test && c.Focus.Test != c.Focus.topTest()
 	if before != nil {
 		aim := aimAtTree(before, rev)
 		for _, given := range c.Target.Symptoms {
@@ -93,6 +92,7 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 			}
 		}
 		aim.target.Test = c.Target.Test
+		aim.target.FailsAlone = before.Test.Name == c.Focus.Test && c.Focus.Test != c.Focus.topTest()
 		tree.Target = aim.target
 		tree.hints = aim.hints
 	}
@@ -122,7 +122,9 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 	}
 	shown := cmp.Or(before, after)
 	inTree := s.testsOf(shown)
-	isRenamed := s.mayHaveRenamedFocus(old)
+	subtests := rows{tree: s.rowsOfFocus(), revision: old.rowsOfFocus()}
+	s.noteRenumberedFocus(subtests)
+	isRenamed := s.mayHaveRenamedFocus(subtests, s.skippedNames())
 	if isRenamed {
 		inTree = s.where(func(t *Test) bool { return shown.isOfTest(t) && t.Name != s.Focus.Test })
 		s.note("the working tree has other subtests in place of " + s.Focus.Test + ", so the whole test was searched")
@@ -177,6 +179,7 @@ func (c *Config) searchCopy(ctx context.Context, listener Listener, rev *revisio
 		defer old.close()
 		if old.answer() == nil && old.Broken() == nil && !c.NoRealRuns {
 			old.Answer.Stock = old.tryStock(ctx)
+			old.stock.listSubtests(ctx)
 		}
 		return old.Broken()
 	})
@@ -197,7 +200,7 @@ func (s *session) compareWithStock(ctx context.Context, old *StockRuns) (*Outcom
 	var undecided error
 	comparison.Change, undecided = s.changeSinceStock(old, comparison.After)
 	if comparison.Change == Gone && s.Answer.Stock.Others > 0 {
-		s.note("when it is repeated in one process, the test fails in another way:\n" + s.Answer.Stock.OtherOutput)
+		s.note("the test has failed once in another way, maybe only because it was repeated in one process:\n" + s.Answer.Stock.OtherOutput)
 	}
 	if f != nil && !s.Answer.Stock.Failed() {
 		comparison.After = sideOf(f, nil)
@@ -221,7 +224,7 @@ func (s *session) changeSinceStock(old *StockRuns, after Side) (Change, error) {
 		return Unchanged, nil
 	case f != nil:
 		return Widened, nil
-	case s.Answer.Stock.failsAlone:
+	case s.Answer.Stock.failsOtherwise:
 		return Unknown, errors.New("real runs of the working tree fail in another way")
 	case s.Answer.Stock.Unended > 0:
 		return Unknown, errors.New("a real run of the working tree does not end, and may hang")
@@ -229,10 +232,19 @@ func (s *session) changeSinceStock(old *StockRuns, after Side) (Change, error) {
 		return Unknown, errors.New("the working tree skips " + skipped[0].Name)
 	case s.Answer.Stock.Skips:
 		return Unknown, errors.New("real runs of the working tree skip a test")
+	case s.lacksFocus(old):
+		return Unknown, errors.New("the working tree lacks " + s.Focus.Test)
 	case after.Runs < enough*old.Runs:
 		return Unknown, errors.New("too few real runs of the working tree to tell; raise --budget")
 	}
 	return Gone, nil
+}
+
+// lacksFocus reports whether the real runs show that the log's subtest was removed, and not
+// renamed.
+func (s *session) lacksFocus(old *StockRuns) bool {
+	subtests := rows{tree: rowsOf(s.Focus.Test, s.Answer.Stock.ran), revision: rowsOf(s.Focus.Test, old.ran)}
+	return has(old.ran, s.Focus.Test) && !has(subtests.tree, s.Focus.Test) && !s.mayHaveRenamedFocus(subtests, nil)
 }
 
 // testsOf returns the tests that could show a finding of another search. The very test is

@@ -41,8 +41,10 @@ type StockRuns struct {
 
 	// wasTold says that the listener has been given the failure.
 	wasTold bool
-	// failsAlone says that one of Others had a process of its own, so it is no effect of repeating.
-	failsAlone bool
+	// failsOtherwise says that one of Others is no effect of repeating the test in one process.
+	failsOtherwise bool
+	// ran has the sorted names of the tests and subtests of the first batch of each series.
+	ran []string
 }
 
 // Failed reports whether a run has failed in the given way. s may be nil.
@@ -80,8 +82,6 @@ type stockTrial struct {
 	session *session
 	// series has an entry for each step of each package that has been built.
 	series []*series
-	// hasFocus says that a run has had the test or subtest of the log.
-	hasFocus bool
 }
 
 // series repeats one selection of tests, in batches that grow until each takes about a second.
@@ -92,6 +92,8 @@ type series struct {
 	// count is the size of the next batch, and most its limit. That is 1 for a test that cannot run
 	// twice in a process.
 	count, most int
+	// passed is the size of the largest batch that has passed.
+	passed int
 	// spent is the time of all batches, and longest that of the longest one that has passed.
 	spent, longest time.Duration
 	// passing is the output of a verbose run that has passed.
@@ -192,6 +194,17 @@ func (s *session) tryStock(ctx context.Context) *StockRuns {
 	return &t.StockRuns
 }
 
+// listSubtests runs the whole test once, since the log's subtest may have failed before that ran.
+func (t *stockTrial) listSubtests(ctx context.Context) {
+	s := t.session
+	for _, one := range t.series {
+		if one.test == s.Focus.topTest() && one.test != s.Focus.Test {
+			outcome := one.binary.Run(ctx, s.timeout(), "-count=1", "-v")
+			t.ran = union(t.ran, namesAfter(runLine, outcome.Output))
+		}
+	}
+}
+
 // repeat runs batches until one shows the failure or the context ends. The series that has had the
 // least time is next, but a wider one waits until the others have had half of the time.
 func (t *stockTrial) repeat(ctx context.Context, all []*series) {
@@ -226,7 +239,9 @@ func (t *stockTrial) runBatch(ctx context.Context, one *series) {
 	}
 	outcome := one.binary.Run(ctx, limit, flags...)
 	one.spent += outcome.Took
-	t.hasFocus = t.hasFocus || strings.Contains(outcome.Output, "=== RUN   "+s.Focus.Test+"\n")
+	if one.spent == outcome.Took {
+		t.ran = union(t.ran, namesAfter(runLine, outcome.Output))
+	}
 	switch {
 	case outcome.Ending == confirm.Blocked && mayHang && ctx.Err() == nil && strings.Contains(outcome.Output, s.Focus.topTest()):
 		t.fail(one, fmt.Sprintf("all goroutines are blocked after %v", outcome.Took.Round(time.Second)))
@@ -242,12 +257,22 @@ func (t *stockTrial) runBatch(ctx context.Context, one *series) {
 	}
 }
 
-var skipLine = regexp.MustCompile(`--- SKIP: (\S+)`)
+var (
+	runLine  = regexp.MustCompile(`=== RUN +(\S+)`)
+	skipLine = regexp.MustCompile(`--- SKIP: (\S+)`)
+)
+
+func namesAfter(line *regexp.Regexp, output string) (names []string) {
+	for _, match := range line.FindAllStringSubmatch(output, -1) {
+		names = append(names, match[1])
+	}
+	return names
+}
 
 // judged returns the test whose results count, or "" for all. That is the log's subtest, unless the
 // package lacks it.
 func (t *stockTrial) judged() string {
-	if t.hasFocus {
+	if has(t.ran, t.session.Focus.Test) {
 		return t.session.Focus.Test
 	}
 	return t.session.Focus.topTest()
@@ -255,9 +280,11 @@ func (t *stockTrial) judged() string {
 
 func (t *stockTrial) pass(one *series, outcome confirm.Outcome) {
 	t.Runs += one.count
-	for _, skip := range skipLine.FindAllStringSubmatch(outcome.Output, -1) {
-		t.Skips = t.Skips || t.judged() == "" || core.AreNested(skip[1], t.judged())
+	isJudged := func(name string) bool { return t.judged() == "" || core.AreNested(name, t.judged()) }
+	if !one.isWider(t.session.Focus) && slices.ContainsFunc(namesAfter(skipLine, outcome.Output), isJudged) {
+		t.Skips = true
 	}
+	one.passed = max(one.passed, one.count)
 	one.passing = cmp.Or(one.passing, outcome.Output)
 	one.longest = max(one.longest, outcome.Took)
 	if 2*one.count <= one.most && outcome.Took < time.Second {
@@ -273,17 +300,19 @@ func (t *stockTrial) judge(one *series, output string) {
 	mayBeAnyTests := match != finding.NoMatch && !strings.Contains(output, "--- FAIL: ")
 	runsOthers := len(one.test) < len(t.judged())
 	isOfOtherTest := runsOthers && !mayBeAnyTests && !strings.Contains(output, "--- FAIL: "+t.judged()+" ")
+	// A repetition may have its own error, but not in a batch of a size that has passed before.
+	isOwn := one.count <= max(1, one.passed)
 	switch {
 	case isOfOtherTest && one.isWider(s.Focus):
 		t.Runs++
 	case isOfOtherTest: // with -failfast, a sibling may have kept the subtest from running
-	case match > finding.Reworded, match == finding.Reworded && one.count == 1: // a repetition may have its own error
+	case match > finding.Reworded, match == finding.Reworded && isOwn:
 		t.Reworded = match == finding.Reworded
 		t.fail(one, lastLines(output))
-	case one.count == 2: // the first repetition, which many tests do not survive
+	case one.count == 2 && !isOwn: // the first repetition, which many tests do not survive
 		one.most = 1
 	default:
-		t.failsAlone = t.failsAlone || one.count == 1
+		t.failsOtherwise = t.failsOtherwise || isOwn
 		one.most = max(1, one.count/2)
 		t.Runs++
 		t.Others++

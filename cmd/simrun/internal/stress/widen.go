@@ -22,9 +22,6 @@ type Focus struct {
 	Dir string
 	// Shuffle is the value of -test.shuffle, or zero.
 	Shuffle int64
-
-	// isEnough says that the subtest has failed alone at the revision.
-	isEnough bool
 }
 
 func (f Focus) topTest() string {
@@ -86,7 +83,7 @@ func (s *session) widen(ctx, outer context.Context) error {
 		var isAnswered bool
 		s.locked(func() {
 			s.budget.stop()
-			isAnswered = s.hasAnswer() || (s.Focus.isEnough && s.runsFocus())
+			isAnswered = s.hasAnswer()
 		})
 		if err != nil || isAnswered || ctx.Err() != nil {
 			return err
@@ -115,15 +112,28 @@ func (s *session) hasFocus(p *Package) bool {
 	return slices.ContainsFunc(p.Tests, func(t *Test) bool { return t.Name == s.Focus.Test && t.Status != core.NoMatch })
 }
 
-// mayHaveRenamedFocus reports whether the working tree has a new subtest in place of the log's.
-func (s *session) mayHaveRenamedFocus(old *session) bool {
-	r := rows{tree: s.rowsOfFocus(), revision: old.rowsOfFocus()}
-	return slices.ContainsFunc(r.tree, func(now string) bool { return r.mayBeRenamed(s.Focus.Test, now) })
+// mayHaveRenamedFocus reports whether the working tree runs a new subtest in place of the log's.
+func (s *session) mayHaveRenamedFocus(r rows, skipped []string) bool {
+	return slices.ContainsFunc(r.tree, func(now string) bool { return r.mayBeRenamed(s.Focus.Test, now) && !slices.Contains(skipped, now) })
+}
+
+// noteRenumberedFocus is for a fix that has changed a table of numbered subtests.
+func (s *session) noteRenumberedFocus(r rows) {
+	if slices.ContainsFunc(r.tree, func(now string) bool { return r.mayBeRenumbered(s.Focus.Test, now) }) {
+		s.note("not checked: the list of subtests has changed, so " + s.Focus.Test + " may have another number now")
+	}
 }
 
 func (s *session) rowsOfFocus() (names []string) {
 	for _, t := range s.Tests() {
 		names = union(names, rowsOf(s.Focus.Test, t.rows))
+	}
+	return names
+}
+
+func (s *session) skippedNames() (names []string) {
+	for _, t := range s.Tests() {
+		names = union(names, t.skipped)
 	}
 	return names
 }
