@@ -161,7 +161,9 @@ func (o option) isPartWith(others []option) bool {
 func (o option) isRefinedLike(other option) bool {
 	isNewRow := func(p *pairing) bool { return !has(p.rows.revision, p.test) }
 	isOneRow := o.of.test == other.of.test || (isNewRow(o.of) && isNewRow(other.of))
-	return isOneRow && !o.isTwin && !other.isTwin && o.isInControl() == other.isInControl()
+	// Lost words may name another case, or be chance. Only a flaky failure gets the benefit.
+	isAsAlike := o.wordsLost == other.wordsLost || !o.of.after.FailsForReal
+	return isOneRow && isAsAlike && !o.isTwin && !other.isTwin && o.isInControl() == other.isInControl()
 }
 
 func (o option) isInControl() bool { return o.of.control == oldCodeFails }
