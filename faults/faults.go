@@ -354,6 +354,9 @@ type Fault struct {
 	// Peers names the other ends of the links that the fault cuts, with commas between them. For
 	// SplitNetwork it names the groups, as in "a,b/c,d".
 	Peers string `json:",omitempty"`
+	// Scene lets the text of one fault name its Plan.Scene, as that of a crash table's cell does.
+	// [Parse] moves it to the plan.
+	Scene string `json:",omitempty"`
 }
 
 // SlowSpans is how many times its span a SlowDatabase fault lasts.

@@ -39,9 +39,7 @@ func (p *Plan) parseLine(line string) error {
 		err := parseIntFields("schedule", words[2:], map[string]*int{"depth": &p.Depth, "steps": &p.Steps})
 		return cmp.Or(err, Plan{Schedule: p.Schedule, Depth: p.Depth, Steps: p.Steps}.Validate())
 	case words[0] == "fault" || isKind:
-		fault, err := ParseFault(words)
-		p.Faults = append(p.Faults, fault)
-		return err
+		return p.parseFault(words)
 	case words[0] == "workload", words[0] == "setting", words[0] == "op":
 		p.Workload = cmp.Or(p.Workload, &Workload{})
 		return p.Workload.parseLine(words)
@@ -62,21 +60,35 @@ func (p *Plan) parseLine(line string) error {
 	return fmt.Errorf("%w: %.80q must begin with schedule, fault, choose, workload, setting or op, or with goroutines, switch, machine or scene", ErrInvalid, line)
 }
 
+func (p *Plan) parseFault(words []string) error {
+	fault, err := ParseFault(words)
+	if err == nil && fault.Scene != "" {
+		err = p.setScene(fault.Scene)
+		fault.Scene = ""
+	}
+	p.Faults = append(p.Faults, fault)
+	return err
+}
+
 func (p *Plan) parseScene(words []string) error {
 	if len(words) != 2 || words[1] == "" {
 		return fmt.Errorf("%w: scene takes one name, such as backlog", ErrInvalid)
 	}
-	if p.Scene != "" {
+	return p.setScene(words[1])
+}
+
+func (p *Plan) setScene(name string) error {
+	if p.Scene != "" && p.Scene != name {
 		return fmt.Errorf("%w: a plan has one scene, and this one has %q already", ErrInvalid, p.Scene)
 	}
-	p.Scene = words[1]
+	p.Scene = name
 	return nil
 }
 
 // ParseFault reads the words of a fault: its kind, and unquoted fields like process=worker-1.
 // The defaults are any process, the first occurrence, and the kind's first position.
 func ParseFault(words []string) (Fault, error) {
-	spec, err := faultspec.Parse(words, "process", "point", "position", "occurrence", "span", "count", "peers")
+	spec, err := faultspec.Parse(words, "process", "point", "position", "occurrence", "span", "count", "peers", "scene")
 	if err != nil {
 		return Fault{}, fmt.Errorf("%w: fault %w", ErrInvalid, err)
 	}
@@ -86,6 +98,7 @@ func ParseFault(words []string) (Fault, error) {
 	fault := Fault{
 		Kind: Kind(spec.Kind).Canonical(), Process: spec.Process, Point: spec.Point,
 		Position: Position(spec.Position), Occurrence: spec.Occurrence, Span: spec.Span, Count: spec.Count, Peers: spec.Peers,
+		Scene: spec.Scene,
 	}
 	entry, _ := Lookup(fault.Kind)
 	if !spec.Has("process") {

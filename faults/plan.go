@@ -128,6 +128,9 @@ func (f Fault) String() string {
 	if f.Span != 0 {
 		field("span", faultspec.FormatSpan(f.Span))
 	}
+	if f.Scene != "" {
+		field("scene", f.Scene)
+	}
 	return b.String()
 }
 

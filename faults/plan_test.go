@@ -135,9 +135,10 @@ func TestSceneAndEndlessStallSurviveTheirText(t *testing.T) {
 		t.Errorf("got %q, %v", plan, err)
 	}
 	for text, want := range map[string]string{
-		"scene":                             "takes one name",
-		"scene a\nscene b":                  `has "a" already`,
-		"freeze point=time.1s span=forever": "only a stall",
+		"scene":                                "takes one name",
+		"crash point=time.1s scene=a\nscene b": `has "a" already`,
+		"scene a\nscene b":                     `has "a" already`,
+		"freeze point=time.1s span=forever":    "only a stall",
 	} {
 		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: want %q, got %v", text, want, err)

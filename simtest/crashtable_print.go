@@ -46,7 +46,7 @@ func (s *worldSearch) linkTable() {
 }
 
 func planOf(cell *CrashCell) faults.Plan {
-	plan, _ := faults.Parse(cell.Plan) // it is the text of a fault that has run
+	plan, _ := faults.Parse(cell.FullPlan) // it is the text of a plan that has run
 	return plan
 }
 

@@ -156,7 +156,7 @@ var corrupting = []faults.Kind{faults.SetClock, faults.Drift, faults.RouterClock
 func (j *judge) mayBeCutOff(t *turn) bool {
 	return slices.ContainsFunc(j.run.Hits(), func(h crashtable.Hit) bool {
 		reaches := h.Process == t.Process || h.Global
-		harmless := slices.Contains(corrupting, h.Kind) || j.run.Tolerates(h) || t.isUnaffectedBy(h)
+		harmless := slices.Contains(corrupting, h.Kind) || j.run.Tolerates(h) || j.hasOvertaken(t, h)
 		return reaches && h.ActiveSince(t.asked.Time) && !harmless
 	})
 }
@@ -175,13 +175,13 @@ func (j *judge) isBrieflyDelayed() bool {
 	})
 }
 
-// isUnaffectedBy reports whether a fault has hit a call that can have been neither the acquisition
-// nor a renewal. The call was made while another turn still had the lock. And this turn has not
-// waited for it: it has failed at once, or has arrived just after the turn has entered.
-func (t *turn) isUnaffectedBy(h crashtable.Hit) bool {
-	failed := h.Span == 0 && !h.Hangs
-	straggled := t.entered.Time < h.End && h.End < t.entered.Time+crashtable.JustOver
-	return h.IsOfOneCall() && h.At < t.grantedAfter && (failed || straggled)
+// hasOvertaken reports whether a turn has got the lock without waiting for a request that a scene
+// has held back. That request was sent while another turn still had the lock, and has arrived just
+// after this one has entered. It may be the renewal of a session, but then its loss leaves a stale
+// holder too, and the table plays no such run; see crashtable.Table.FollowUp.
+func (j *judge) hasOvertaken(t *turn, h crashtable.Hit) bool {
+	arrivesNext := t.entered.Time < h.End && h.End < t.entered.Time+crashtable.JustOver
+	return j.inScene() && j.run.IsStraggler(h) && !h.Global && h.At < t.grantedAfter && arrivesNext
 }
 
 // checkHolders looks for two processes that have held the lock together for some time. If a fault

@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/locktest"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
@@ -49,6 +50,7 @@ func TestEachInvariantFindsItsBugInItsWindow(t *testing.T) {
 	}{
 		{releasesAnyLock, locktest.OneHolder, "during release", "freeze", "overlap"},
 		{waitsForRenewal, locktest.Cancels, "while holding", "partition", "stale"},
+		{onlyFastPath, locktest.Cancels, "while holding", "partition", "stale"},
 		{countsAtRelease, locktest.RisingTokens, "while holding", "crash", "token"},
 		{expiresLater, locktest.BecomesFree, "during acquire", "crash", "halted"},
 	} {
@@ -67,6 +69,30 @@ func TestEachInvariantFindsItsBugInItsWindow(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestPlanOfACellIsOneFaultThatReplaysIt(t *testing.T) {
+	replayed := 0
+	for _, cell := range explore(t, tableOnly, toyClaims, releasesAnyLock).CrashTable.Cells {
+		if cell.Plan == "" {
+			continue
+		}
+		fault, err := faults.ParseFault(strings.Fields(cell.Plan))
+		if err != nil {
+			t.Fatalf("%s: %v", cell.Anchor(), err)
+		}
+		if !cell.Broken() {
+			continue
+		}
+		replayed++
+		options := simtest.Options{Plan: faults.Plan{Faults: []faults.Fault{fault}}.String()}
+		if replay := explore(t, options, toyClaims, releasesAnyLock); replay.Status != simtest.Failed {
+			t.Errorf("%s: the plan has %s", cell.Anchor(), replay.Status)
+		}
+	}
+	if replayed == 0 {
+		t.Error("no cell is broken")
 	}
 }
 

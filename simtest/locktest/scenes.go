@@ -68,7 +68,10 @@ func newScene(name string, spans func(*judge) []crashtable.Span, windows ...stri
 func (c Claims) scenes() []scene {
 	long := newScene("long-hold", (*judge).holdSpans, holding)
 	long.holds = []time.Duration{c.longestHold()}
-	scenes := []scene{newScene("turns", (*judge).turnSpans, acquiring, holding, releasing), long}
+	// A holder that had to wait may have got the lock by other code than one that found it free.
+	waited := newScene("hold-after-wait", (*judge).holdSpans, holding)
+	waited.holds = []time.Duration{0, c.longestHold()}
+	scenes := []scene{newScene("turns", (*judge).turnSpans, acquiring, holding, releasing), long, waited}
 	if c.SharedClient {
 		scenes = append(scenes, newScene("start-up", (*judge).startSpans, atStartUp), c.giveUp(), c.siblings())
 	}
@@ -141,8 +144,12 @@ func (j *judge) turnSpans() []crashtable.Span {
 	return spans
 }
 
+// holdSpans follows the long turn, which is the last one whose length the scene sets.
 func (j *judge) holdSpans() []crashtable.Span {
-	t := j.turns[0]
+	if len(j.turns) < len(j.scene.holds) {
+		return nil
+	}
+	t := j.turns[len(j.scene.holds)-1]
 	return []crashtable.Span{span(holding, crashtable.During, t, t.entered, t.left), span(releasing, crashtable.Trailing, t, t.left, t.returned)}
 }
 

@@ -193,7 +193,7 @@ func TestEachSceneFindsItsBug(t *testing.T) {
 			if !strings.HasPrefix(cell.Label(), c.label) {
 				t.Fatalf("want %s, got %+v in the %s", c.label, cell, table)
 			}
-			replay := exploreGated(t, simtest.Options{Plan: cell.Plan}, c.claims, c.bug)
+			replay := exploreGated(t, simtest.Options{Plan: cell.FullPlan}, c.claims, c.bug)
 			if len(replay.Failures) != 1 || replay.Failures[0].Violation.Property != c.invariant {
 				t.Errorf("only %q may find it, but the cell's plan gives %v", c.invariant, replay.Failures)
 			}

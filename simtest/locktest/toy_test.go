@@ -22,6 +22,7 @@ const (
 	countsAtRelease bug = "stores its token only when it releases"
 	expiresLater    bug = "sets the expiry in a second command"
 	checksFirst     bug = "looks whether the lock is free, and then takes it"
+	onlyFastPath    bug = "cancels only a holder that has not had to wait"
 	noLock          bug = "does not lock"
 )
 
@@ -60,6 +61,7 @@ func (l toy) hold(ctx context.Context, _ *simtest.Process, work locktest.Work) e
 		work(ctx, db.Incr(ctx, "tokens").Val())
 		return nil
 	}
+	began := time.Now()
 	token, asked, err := l.acquire(ctx, db)
 	if err != nil {
 		return err
@@ -84,7 +86,11 @@ func (l toy) hold(ctx context.Context, _ *simtest.Process, work locktest.Work) e
 			}
 		}
 	}()
-	work(held, token)
+	if l.bug == onlyFastPath && asked.After(began.Add(time.Second/2)) {
+		work(ctx, token)
+	} else {
+		work(held, token)
+	}
 	cancel()
 	if l.bug == releasesAnyLock {
 		return db.Del(context.Background(), "lock").Err()

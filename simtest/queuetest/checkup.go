@@ -52,9 +52,9 @@ func (j *judge) nextRound(now crashtable.Moment) (done bool) {
 	if j.run.Checkup.Event == 0 {
 		j.run.Checkup = now
 	}
-	switch missing, ok := j.missingFromSequence(); {
-	case ok:
-		j.release(missing, now)
+	switch sequence := j.sequence(); {
+	case j.run.HasOwnChecks() && len(j.jobs) < len(sequence): // those checks may expect all of it
+		j.release(sequence[len(j.jobs)], now)
 	case c.rounds == 0:
 		count := j.slots() * max(1, len(live))
 		if j.Slots > 0 {
@@ -71,17 +71,6 @@ func (j *judge) nextRound(now crashtable.Moment) (done bool) {
 		return !j.chooseWorker(live, now)
 	}
 	return false
-}
-
-// missingFromSequence returns a job that the user's own checks may expect, since every run without
-// a scene has it.
-func (j *judge) missingFromSequence() (script, bool) {
-	for i, s := range j.sequence() {
-		if j.run.HasOwnChecks() && !j.hasJob(i+1) {
-			return s, true
-		}
-	}
-	return script{}, false
 }
 
 // chooseWorker prepares a round for one worker, and reports false if none needs any.
@@ -193,7 +182,7 @@ func (j *judge) harmOfCheckup(job *job) (crashtable.Harm, bool) {
 		if c.stopped != "" {
 			what += fmt.Sprintf(", even with %s stopped", c.stopped)
 		}
-		return crashtable.Harm{Outcome: crashtable.Halted, Invariant: LaterJobsRun, Subject: c.worker, What: what}, true
+		return crashtable.Harm{Outcome: crashtable.Halted, Invariant: LaterJobsRun, What: what}, true
 	case c.stopped != "":
 		what := fmt.Sprintf("%s has never started: the queue may have sent it to %s, which was stopped", job.id, c.stopped)
 		return crashtable.Harm{Outcome: crashtable.Dropped, What: what}, true

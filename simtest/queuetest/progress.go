@@ -28,6 +28,10 @@ type judge struct {
 	run   *crashtable.Run
 	scene *scene // nil for the sequence
 	jobs  []*job
+	// began is when the scene releases its own first job. It is 0 during the lead-in.
+	began time.Duration
+	// number is that of the last job.
+	number int
 	// active is when a job last made progress.
 	active time.Duration
 	// idle is when the last job of the scene or the sequence had been over for a gap.
@@ -44,35 +48,17 @@ func newJudge(claims Claims) *judge {
 	return &judge{Claims: claims, workBegan: map[string]crashtable.Moment{}, checkup: checkup{peak: map[string]int{}}}
 }
 
+// release numbers the jobs in their order. Only the jobs of a scene may have the numbers of the
+// sequence, since the user's own checks may name those.
 func (j *judge) release(s script, now crashtable.Moment) *job {
-	released := &job{id: jobID(j.numberFor(s)), script: s, released: now.Time}
+	if s.checks {
+		j.number = max(j.number, len(j.sequence()))
+	}
+	j.number++
+	released := &job{id: fmt.Sprint("job-", j.number), script: s, released: now.Time}
 	j.jobs = append(j.jobs, released)
 	j.active = now.Time
 	return released
-}
-
-func jobID(number int) string { return fmt.Sprint("job-", number) }
-
-func (j *judge) hasJob(number int) bool {
-	return slices.ContainsFunc(j.jobs, func(job *job) bool { return job.id == jobID(number) })
-}
-
-// numberFor gives a job of the sequence the same number in every scene, since Options.Accept and
-// the user's own checks may name it.
-func (j *judge) numberFor(s script) int {
-	sequence := j.sequence()
-	number := slices.Index(sequence, s) + 1
-	switch {
-	case number > 0 && !j.hasJob(number):
-	case s.checks || j.run.HasOwnChecks():
-		number = len(sequence) + 1
-	default:
-		number = 1
-	}
-	for j.hasJob(number) {
-		number++
-	}
-	return number
 }
 
 // toEnqueue returns the first job that the queue has yet to accept, or nil.
@@ -174,9 +160,24 @@ func (j *judge) noteDeaths(now crashtable.Moment) {
 
 // releaseDue releases the jobs of a scene at their times, whatever has become of the others.
 func (j *judge) releaseDue(now crashtable.Moment) {
-	for j.scene != nil && len(j.jobs) < len(j.scene.jobs) && now.Time >= startUp+j.scene.age+j.scene.jobs[len(j.jobs)].after {
-		j.release(j.scene.jobs[len(j.jobs)], now)
+	if j.began == 0 {
+		return
 	}
+	for _, s := range j.scene.jobs[len(j.staged()):] {
+		if now.Time >= j.began+s.after {
+			j.release(s, now)
+		}
+	}
+}
+
+// leadOn releases the next job of the lead-in, or begins the scene after the last.
+func (j *judge) leadOn(now crashtable.Moment) {
+	if leadIn := j.leadIn(); len(j.jobs) < len(leadIn) {
+		j.release(leadIn[len(j.jobs)], now)
+		return
+	}
+	j.began = max(now.Time, startUp+j.scene.age)
+	j.releaseDue(now)
 }
 
 // goOn is called while no job runs or waits, and reports whether the run is over. After the last
@@ -189,7 +190,10 @@ func (j *judge) goOn(now crashtable.Moment) (done bool) {
 		return j.nextRound(now)
 	case j.scene == nil:
 		return j.releaseNext(now)
-	case len(j.jobs) < len(j.scene.jobs):
+	case j.began == 0 && len(j.scene.jobs) > 0:
+		j.leadOn(now)
+		return false
+	case len(j.staged()) < len(j.scene.jobs):
 		return false
 	case j.idle.Event == 0:
 		j.idle = now

@@ -84,7 +84,7 @@ func TestEachInvariantFindsItsBugInItsWindow(t *testing.T) {
 		{acknowledgesFirst, faults.Crash, queuetest.JobsEnd, "claimed", "crash", "LOST"},
 		{dropsAtShutdown, faults.Terminate, queuetest.JobsEnd, "in the handler", "SIGTERM", "LOST"},
 		{retriesInTwoSteps, faults.Crash, queuetest.JobsEnd, "after an error", "no restart", "LOST"},
-		{slowAfterError, faults.LoseCall, queuetest.JobsEnd, "after an error", "lost request", "LATE 600s"},
+		{slowAfterError, faults.LoseCall, queuetest.JobsEnd, "after an error", "lost request", "LATE 599s"},
 		{needsItsWakeUp, faults.DropMessages, queuetest.JobsEnd, "during enqueue", "dropped notify", "LATE"},
 		{keepsItsGate, faults.Crash, queuetest.LaterJobsRun, "after the effect", "crash", "HALTED"},
 		{ignoresLostLease, faults.Partition, queuetest.NoOverlap, "in the handler", "partition", "OVERLAP"},

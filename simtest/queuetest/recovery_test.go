@@ -122,7 +122,7 @@ func TestRowOfRecoveryFindsTheBugsOfAReaper(t *testing.T) {
 		t.Run(string(c.bug), func(t *testing.T) {
 			report := explore(t, only(faults.Crash, c.kind), reapedClaims, openReaped(c.bug))
 			wantLabel(t, report, "during recovery", c.column, c.label)
-			plan := report.CrashTable.Cell("during recovery", c.column).Plan
+			plan := report.CrashTable.Cell("during recovery", c.column).FullPlan
 			replay := explore(t, simtest.Options{Plan: plan}, reapedClaims, openReaped(c.bug))
 			if len(replay.Failures) != 1 || replay.Failures[0].Violation.Property != c.invariant {
 				t.Errorf("only %q may find it, but the cell's plan gives %v", c.invariant, replay.Failures)

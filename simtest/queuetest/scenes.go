@@ -1,7 +1,8 @@
 package queuetest
 
 // The workloads. A cell's run plays one short scene, and then the checkup. A plan without a scene
-// runs the sequence of the general search, which kept plans depend on.
+// runs the sequence of the general search, which kept plans depend on. A scene for one job of that
+// sequence plays it up to this job, since some bugs need a worker that has run other jobs before.
 
 import (
 	"cmp"
@@ -69,7 +70,7 @@ type scene struct {
 	jobs []script
 	// secondStart is when the second worker starts.
 	secondStart time.Duration
-	// age is how much longer than in other scenes the workers have run before the first job.
+	// age is the least time for which the workers have run before the first of jobs, after startUp.
 	age   time.Duration
 	spans func(*judge) []crashtable.Span
 }
@@ -128,6 +129,30 @@ func startUpScene() scene {
 	s := newScene("start-up", (*judge).startSpans, nil, atStartUp)
 	s.secondStart = 2 * time.Second
 	return s
+}
+
+// leadIn returns the jobs of the sequence that run before those of the scene, one after the other.
+// The user's own checks may expect the whole sequence, in its order and before any other job.
+func (j *judge) leadIn() []script {
+	sequence := j.sequence()
+	switch {
+	case len(j.scene.jobs) == 0:
+		return nil
+	case slices.Contains(sequence, j.scene.jobs[0]):
+		return sequence[:slices.Index(sequence, j.scene.jobs[0])]
+	case j.run.HasOwnChecks():
+		return sequence
+	}
+	return nil
+}
+
+// staged returns the jobs of the scene itself that have been released.
+func (j *judge) staged() []*job {
+	if j.began == 0 {
+		return nil
+	}
+	jobs := j.jobs[len(j.leadIn()):]
+	return jobs[:min(len(jobs), len(j.scene.jobs))]
 }
 
 // subject describes the table of the scenes.

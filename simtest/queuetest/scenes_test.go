@@ -103,7 +103,7 @@ func TestEachSceneFindsItsBug(t *testing.T) {
 			}
 			report := explore(t, options, c.claims, open)
 			wantLabel(t, report, c.window, c.column, c.label)
-			replay := explore(t, simtest.Options{Plan: report.CrashTable.Cell(c.window, c.column).Plan}, c.claims, open)
+			replay := explore(t, simtest.Options{Plan: report.CrashTable.Cell(c.window, c.column).FullPlan}, c.claims, open)
 			if len(replay.Failures) != 1 || replay.Failures[0].Violation.Property != c.invariant {
 				t.Errorf("only %q may find it, but the cell's plan gives %v", c.invariant, replay.Failures)
 			}

@@ -328,7 +328,7 @@ func TestEachRowOfAServiceFindsItsBug(t *testing.T) {
 			}
 			report := exploreService(t, options, c.claims, c.open(c.bug))
 			wantLabel(t, report, c.window, c.column, c.label)
-			replay := exploreService(t, simtest.Options{Plan: report.CrashTable.Cell(c.window, c.column).Plan}, c.claims, c.open(c.bug))
+			replay := exploreService(t, simtest.Options{Plan: report.CrashTable.Cell(c.window, c.column).FullPlan}, c.claims, c.open(c.bug))
 			if len(replay.Failures) != 1 || replay.Failures[0].Violation.Property != c.invariant {
 				t.Errorf("only %q may find it, but the cell's plan gives %v", c.invariant, replay.Failures)
 			}

@@ -19,7 +19,7 @@ func (j *judge) spans() []crashtable.Span {
 // jobSpans follows the one job of a scene. Of several attempts, the first and the last differ most:
 // one leads to a retry, and the other ends the job.
 func (j *judge) jobSpans() []crashtable.Span {
-	job := j.jobs[0]
+	job := j.staged()[0]
 	spans := []crashtable.Span{span(duringEnqueue, crashtable.Leading, producer, job.enqueued, job.accepted)}
 	for k, a := range job.attempts {
 		last := k == len(job.attempts)-1
@@ -79,7 +79,7 @@ func (j *judge) backlogSpans() []crashtable.Span {
 // fullest returns the attempt of the scene after whose start a worker holds the most jobs, or nil.
 func (j *judge) fullest(worker string) *attempt {
 	var own []*attempt
-	for _, job := range j.jobs[:len(j.scene.jobs)] {
+	for _, job := range j.staged() {
 		for _, a := range job.attempts {
 			if a.Process == worker {
 				own = append(own, a)
@@ -116,7 +116,7 @@ func (j *judge) startSpans() []crashtable.Span {
 }
 
 func (j *judge) delaySpans() []crashtable.Span {
-	job := j.jobs[0]
+	job := j.staged()[0]
 	if len(job.attempts) == 0 { // its loss is accepted
 		return nil
 	}
@@ -134,17 +134,19 @@ func (j *judge) delaySpans() []crashtable.Span {
 }
 
 func (j *judge) panicSpans() []crashtable.Span {
-	if len(j.jobs[0].attempts) == 0 {
+	job := j.staged()[0]
+	if len(job.attempts) == 0 {
 		return nil
 	}
-	return []crashtable.Span{j.after(afterPanic, j.jobs[0], 0)}
+	return []crashtable.Span{j.after(afterPanic, job, 0)}
 }
 
 func (j *judge) renewalSpans() []crashtable.Span {
-	if len(j.jobs[0].attempts) == 0 {
+	job := j.staged()[0]
+	if len(job.attempts) == 0 {
 		return nil
 	}
-	a := j.jobs[0].attempts[0]
+	a := job.attempts[0]
 	running := span(inLongJob, crashtable.During, a.Process, a.start, a.end)
 	running.Effort = crashtable.OnlyLatency
 	return []crashtable.Span{running}

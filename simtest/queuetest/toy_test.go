@@ -33,6 +33,7 @@ const (
 	neverRetries        bug = "takes an error for a success, but redelivers after a lost lease"
 	needsItsWakeUp      bug = "polls only every five minutes"
 	renewerDies         bug = "renews no lease after an acknowledgement has failed"
+	cancelsFirstJob     bug = "cancels its first job instead of the one whose lease is lost"
 	changesTheID        bug = "changes the id"
 	neverStartsAWorker  bug = "never works"
 	panicsAtLostRequest bug = "panics if its acknowledgement fails"
@@ -64,13 +65,14 @@ type toy struct {
 	addr     string
 	bug      bug
 	attempts int
-	// broken belongs to one worker.
+	// broken and cancel belong to one worker.
 	broken *bool
+	cancel *context.CancelFunc
 }
 
 func openToy(b bug, attempts int) func(*simtest.World) queuetest.Queue {
 	return func(w *simtest.World) queuetest.Queue {
-		q := toy{simredis.New(w, simredis.Options{}).Addr(), b, attempts, nil}
+		q := toy{simredis.New(w, simredis.Options{}).Addr(), b, attempts, nil, nil}
 		return queuetest.Queue{Enqueue: q.enqueue, Work: q.work}
 	}
 }
@@ -103,6 +105,7 @@ func (q toy) enqueue(ctx context.Context, _ *simtest.Process, id string) error {
 func (q toy) work(stop context.Context, _ *simtest.Process, handle queuetest.Handler) error {
 	db, ctx := q.client(), context.Background()
 	q.broken = new(bool)
+	q.cancel = new(context.CancelFunc)
 	if q.bug == neverStartsAWorker {
 		<-stop.Done()
 	}
@@ -138,10 +141,14 @@ func (q toy) run(stop context.Context, db *redis.Client, token, entry string, ha
 	}
 	job, cancel := context.WithCancel(stop)
 	defer cancel()
+	if *q.cancel == nil || q.bug != cancelsFirstJob {
+		*q.cancel = cancel
+	}
+	lost := *q.cancel
 	go func() {
 		for time.Sleep(2 * time.Second); job.Err() == nil && !*q.broken; time.Sleep(2 * time.Second) {
 			if db.Eval(job, renew, nil, token, entry).Err() != nil && q.bug != ignoresLostLease {
-				cancel()
+				lost()
 			}
 		}
 	}()

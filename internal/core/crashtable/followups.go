@@ -55,9 +55,11 @@ func (r *Run) endAt(hit Hit, now time.Duration) {
 }
 
 // FollowUp adds the plan that ends the fault of a run at the moment which its judge has named. It
-// reports false if there is no such moment.
+// reports false if there is no such moment. A request whose loss has cost a lease gets no follow-up
+// either, since a second holder would then say nothing about its late arrival.
 func (t *Table) FollowUp(plan Plan, run Verdict) (Plan, bool) {
-	if run.shorterSpan == 0 {
+	isStale := func(h Harm) bool { return h.Outcome == Stale }
+	if run.shorterSpan == 0 || (plan.After.Kind == "" && slices.ContainsFunc(run.harms, isStale)) {
 		return Plan{}, false
 	}
 	if plan.Fault.Span == faults.Forever {

@@ -75,6 +75,15 @@ func (t Trial) Plan() faults.Plan {
 	return plan
 }
 
+// line returns the trial as the text of one fault, or "" if it has none or two.
+func (t Trial) line() string {
+	if t.Fault.Kind == "" || t.After.Kind != "" {
+		return ""
+	}
+	t.Fault.Scene = t.Scene
+	return t.Fault.String()
+}
+
 // TrialOf is the inverse of Trial.Plan, for a plan that has a fault.
 func TrialOf(plan faults.Plan) Trial {
 	if len(plan.Faults) == 2 {

@@ -86,6 +86,12 @@ func (s Span) maxCalls() int {
 	return maxCalls
 }
 
+// isUnique reports whether a span needs faults even at the calls that its window has had. A rival's
+// same call has another result, and the renewals of another holder may have other code behind them.
+func (s Span) isUnique() bool {
+	return s.Shape == Serving || (s.Shape == During && s.Effort == Thorough)
+}
+
 // call is a site with the moment of its reply.
 type call struct {
 	search.Site
@@ -187,7 +193,7 @@ func (c *chooser) choose(span Span, calls []call) []call {
 			if span.Shape == Leading && one.Process == span.Process && span.adjoins(one) && !one.Of(faultspec.Network) {
 				repeated = append(repeated, one)
 			}
-		case span.Shape == Serving, !slices.Contains(c.windows[one.key], span.Window): // a rival's same call has another result
+		case span.isUnique(), !slices.Contains(c.windows[one.key], span.Window):
 			chosen = append(chosen, one)
 		}
 	}

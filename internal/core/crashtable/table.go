@@ -66,9 +66,11 @@ type Cell struct {
 	What string `json:"what,omitempty"`
 	// Recovery is the longest that the work which the fault has hit waited once that was over.
 	Recovery time.Duration `json:"recovery"`
-	// Plan has the fault and the scene of the worst run, for Options.Plan. Reproduce is the command
-	// that prints its timeline.
+	// Plan is the fault of the worst run, with its scene. It is empty if that run has no fault, or
+	// two. FullPlan is the plan of that run in any case. Either is fit for Options.Plan. Reproduce
+	// is the command that prints its timeline.
 	Plan      string `json:"plan,omitempty"`
+	FullPlan  string `json:"full_plan,omitempty"`
 	Reproduce string `json:"reproduce,omitempty"`
 	// Page is the file of that run's HTML page, if one was written.
 	Page string `json:"page,omitempty"`

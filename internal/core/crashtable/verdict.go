@@ -4,7 +4,6 @@ package crashtable
 
 import (
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -107,7 +106,8 @@ func Fill(cell *Cell, verdicts []Verdict) {
 	cell.Invariant = worst.Harm.Invariant
 	cell.Accepted = worst.Accepted
 	cell.What = worst.Harm.What
-	cell.Plan = strings.TrimSpace(strings.TrimPrefix(worst.Plan().String(), "fault "))
+	cell.Plan = worst.line()
+	cell.FullPlan = worst.Plan().String()
 }
 
 func outcomesOf(verdicts []Verdict) string {

@@ -104,7 +104,7 @@ func TestClaimGuardsRepeatAnEffectOnlyAsDocumented(t *testing.T) {
 			}
 			for _, cell := range table.Cells {
 				if columns, listed := want[cell.Window]; listed && slices.Contains(columns, cell.Fault) != (cell.Outcome == "twice") {
-					t.Errorf("%s is %q: %s", cell.Anchor(), cell.Label(), cell.Plan)
+					t.Errorf("%s is %q: %s", cell.Anchor(), cell.Label(), cell.FullPlan)
 				}
 			}
 		})

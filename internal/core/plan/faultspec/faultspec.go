@@ -24,7 +24,7 @@ const All = -1
 // Spec is a parsed fault.
 type Spec struct {
 	Kind, Process, Point, Position, Collection string
-	Peers                                      string
+	Peers, Scene                               string
 	Occurrence, Count                          int
 	Span, After                                time.Duration
 	Code                                       int32
@@ -87,6 +87,8 @@ func (s *Spec) set(key, value string) (err error) {
 		s.Position = value
 	case "peers", "peer":
 		s.Peers = value
+	case "scene":
+		s.Scene = value
 	case "collection":
 		s.Collection = value
 	case "occurrence":
