@@ -241,6 +241,8 @@ func (s *testSearch) findingOf(record runner.Explained) (found stress.Finding, e
 		Exact:    line.Exact,
 		Isolated: isIsolated(record.Failure.Outcome),
 	}
+	isNew := record.From == nil && !s.Replay
+	found.FollowsFigures = isNew && line.Class == stress.Fails && record.Violation.Assertion && record.Violation.Measured != ""
 	if record.From != nil && s.Keep {
 		found.Kept = record.From.Path
 	}

@@ -103,7 +103,7 @@ func TestTheStockRuntimeDecidesADoubtfulFailure(t *testing.T) {
 // What counts as a test's helper or timer must not change the verdicts of release 8bad2db9.
 func TestReleasedVerdictsOnHelpersAndTimersStay(t *testing.T) {
 	inModule(t, "testdata/released/8bad2db9/excuses")
-	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-skip", controlled)
+	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-skip", controlled+"|NarrowRange")
 	wantClass(t, results, "TestFaultyInAFileThatImportsTesting", stress.Fails, "the token has expired")
 	wantClass(t, results, "TestFaultyInAPackageThatIsNamedAsAHelper", stress.Fails, "the token has expired")
 	wantBugInFirstRun(t, results, "TestFaultyForARareInput", "it is wrong for one input")
@@ -125,8 +125,8 @@ const controlled = "^Test(Race|Clock|Memory)"
 func TestControlRunsTellABugFromAGapOfTheSimulation(t *testing.T) {
 	inModule(t, "testdata/released/8bad2db9/excuses")
 	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-run", controlled)
-	if len(results) != 19 {
-		t.Errorf("%d tests, want 19", len(results))
+	if len(results) != 20 {
+		t.Errorf("%d tests, want 20", len(results))
 	}
 	for test := range results {
 		switch {
@@ -136,6 +136,18 @@ func TestControlRunsTellABugFromAGapOfTheSimulation(t *testing.T) {
 			wantClass(t, results, test, stress.NotSimulated, "passes outside it here, which may explain")
 		default:
 			wantClass(t, results, test, stress.NotSimulated, "measures the real machine, which may explain")
+		}
+	}
+}
+
+func TestTheStockRuntimeRefutesWhatTheControlsMiss(t *testing.T) {
+	inModule(t, "testdata/released/8bad2db9/excuses")
+	results, _ := stressResults(t, exitViolated, "--keep", "-run", "NarrowRangeOfMemory|RaceAfterABoundOnAllocations")
+	wantClass(t, results, "TestRaceAfterABoundOnAllocations", stress.Fails, "the job is not counted")
+	wantClass(t, results, "TestNarrowRangeOfMemory", stress.NotSimulated, "measures the real machine, which may explain")
+	for test, want := range map[string]int{"TestRaceAfterABoundOnAllocations": 1, "TestNarrowRangeOfMemory": 0} {
+		if plans, _ := filepath.Glob("testdata/simtest/" + test + "/*"); len(plans) != want {
+			t.Errorf("%s has the kept plans %q, want %d", test, plans, want)
 		}
 	}
 }

@@ -99,12 +99,17 @@ const muchMemory = 1 << 30
 func otherFigures(readings int) []simos.Figures {
 	// lastReadings bounds the work for a test that measures in a loop.
 	const lastReadings = 8
+	// exactCounts bounds the numbers of allocations that a test is likely to expect exactly.
+	const exactCounts = 32
 	falling := func(reading int) (inUse, total uint64) { return uint64(max(0, readings-reading)) * muchMemory, 0 }
 	all := []simos.Figures{growthBy(muchMemory), falling}
 	for reading := max(1, readings-lastReadings+1); reading <= readings; reading++ {
 		all = append(all, growthAt(reading), releaseAt(reading))
 	}
-	for rate := uint64(1); rate < muchMemory; rate += max(1, rate/3) {
+	for rate := uint64(1); rate < exactCounts; rate++ {
+		all = append(all, growthBy(rate))
+	}
+	for rate := uint64(exactCounts); rate < muchMemory; rate += rate / 3 {
 		all = append(all, growthBy(rate))
 	}
 	return all

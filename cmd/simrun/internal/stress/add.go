@@ -50,7 +50,7 @@ func (s *session) add(ctx context.Context, job slice, result core.Result, took t
 		if f.Kept != "" {
 			f.Kept = filepath.Join(t.Package.Dir, f.Kept)
 		}
-		if f.Class == core.Doubtful {
+		if f.Class == core.Doubtful || (f.FollowsFigures && !f.Replay.Lost && !s.NoRealRuns) {
 			s.resolveDoubt(ctx, f)
 		} else if t.addFinding(f) && f.Class == core.Fails {
 			news = append(news, f)

@@ -5,6 +5,7 @@ package stress
 
 import (
 	"context"
+	"os"
 
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 )
@@ -43,12 +44,16 @@ func (s *session) resolveDoubt(ctx context.Context, f *Finding) {
 
 func (s *session) settleDoubt(ctx context.Context, f *Finding) {
 	t := f.Test
-	if f.Real.Confirmed() {
+	if f.Real.Confirmed() || (f.FollowsFigures && !f.Real.Refuted()) {
 		f.Class = core.Fails
 		if t.addFinding(f) {
 			s.report(ctx, t, []*Finding{f})
 		}
 		return
+	}
+	f.Class = core.Doubtful
+	if f.Kept != "" && os.Remove(f.Kept) == nil { // the plan would fail the test from now on
+		f.Kept = ""
 	}
 	t.simulateInPart(core.InDoubt(f.Violation) + f.Reason() + " (" + f.Real.String() + ")")
 	if t.Doubtful == nil {

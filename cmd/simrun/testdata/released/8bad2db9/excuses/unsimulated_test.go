@@ -268,3 +268,24 @@ func TestMemoryIsCountedInOneOrder(t *testing.T) {
 		t.Error("it does not allocate once")
 	}
 }
+
+func TestMemoryIsCountedExactly(t *testing.T) {
+	count := testing.AllocsPerRun(10, func() {
+		for range 7 {
+			buffer = make([]byte, 64)
+		}
+	})
+	if !isCounted() && count != 7 {
+		t.Error("the count is wrong")
+	}
+}
+
+// No control has a figure in this range.
+func TestNarrowRangeOfMemory(t *testing.T) {
+	before := memory()
+	buffer = make([]byte, 10<<20)
+	size := memory().TotalAlloc - before.TotalAlloc
+	if !isCounted() && (size < 10<<20 || size > 10<<20+1<<16) {
+		t.Error("the size is wrong")
+	}
+}
