@@ -41,9 +41,15 @@ type (
 // writeJUnit writes JUnit's XML: a suite for each result, and a test case for each of its checks.
 // An invariant that judged no case is skipped.
 func writeJUnit(out io.Writer, of report) error {
+	results := of.Results
+	if len(results) == 0 { // CI servers reject a file without a test case
+		for _, note := range of.Notes {
+			results = append(results, Result{Kind: note.Kind, Name: note.Name, Skipped: note.Note})
+		}
+	}
 	all := junitSuites{}
-	for i := range of.Results {
-		suite := junitSuiteOf(&of.Results[i])
+	for i := range results {
+		suite := junitSuiteOf(&results[i])
 		all.Tests += suite.Tests
 		all.Failures += suite.Failures
 		all.Suites = append(all.Suites, suite)

@@ -57,6 +57,13 @@ func TestANoteIsShownButIsNoResult(t *testing.T) {
 	}
 }
 
+func TestJUnitOfNothingButANoteHasASkippedCase(t *testing.T) {
+	junit := everyFormat(t, Result{Kind: "stress", Name: "notes", Note: "no package has changed", OnlyNote: true})["junit.xml"]
+	if strings.Count(junit, "<testcase") != 1 || !strings.Contains(junit, `<skipped message="no package has changed"`) {
+		t.Errorf("got %s", junit)
+	}
+}
+
 func TestCausesFollowThoseOfStressAndGroupTheirViolations(t *testing.T) {
 	violation := func(plan, key string) Violation {
 		return ViolationOf(runner.Record{Plan: plan, Cause: finding.Cause{Title: "crash at " + key, Keys: []string{key}}}, "lost", "its story")

@@ -46,11 +46,9 @@ func (o *Outcome) Results() []reports.Result {
 // overallResults has what concerns the whole search, and no single test.
 func (o *Outcome) overallResults() []reports.Result {
 	var results []reports.Result
+	strip := func(text string) string { return o.Folders.strip(strings.Join(strings.Fields(text), " ")) }
 	add := func(name, note, skipped string) {
-		strip := func(text string) string { return o.Folders.strip(strings.Join(strings.Fields(text), " ")) }
-		results = append(results, reports.Result{
-			Kind: resultKind, Name: name, Note: strip(note), Skipped: strip(skipped), OnlyNote: skipped == "",
-		})
+		results = append(results, reports.Result{Kind: resultKind, Name: name, Note: strip(note), Skipped: strip(skipped)})
 	}
 	for _, c := range o.Comparisons {
 		if c.Change != New { // a new failure has the result of its test
@@ -61,7 +59,7 @@ func (o *Outcome) overallResults() []reports.Result {
 		add("the given failure", o.answerText(), "")
 	}
 	if len(o.Notes) > 0 {
-		add("notes", strings.Join(o.Notes, "; "), "")
+		results = append(results, reports.Result{Kind: resultKind, Name: "notes", Note: strip(strings.Join(o.Notes, "; ")), OnlyNote: true})
 	}
 	switch {
 	case o.Interrupted:
