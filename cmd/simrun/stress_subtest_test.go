@@ -55,6 +55,12 @@ func TestShared(t *testing.T) {
 	t.Run("first", func(t *testing.T) { isShared = true })
 	t.Run("second", func(t *testing.T) { if Count(fixed == "" || isShared) != 1 { t.Error("lost") } })
 }
+
+func TestSteps(t *testing.T) {
+	count := 0
+	t.Run("adds", func(t *testing.T) { count = int(Count(fixed == "")) })
+	t.Run("reads", func(t *testing.T) { if count != 1 { t.Error("lost") } })
+}
 `
 
 func inSiblingsRepository(t *testing.T) {
@@ -95,4 +101,13 @@ func TestThePlanOfALogsSubtestIsKeptWhereASearchFindsIt(t *testing.T) {
 	}
 	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-run=TestRenamed")
 	wantBugInFirstRun(t, results, "TestRenamed", "lost")
+}
+
+func TestASubtestThatNeedsAnEarlierOneCanBeFixed(t *testing.T) {
+	inSiblingsRepository(t)
+	tree{"fixed.go": `package m; var fixed = "yes"`}.write(t)
+	wantParts(t, fromLost(t, exitHolds, "TestSteps/reads", 52), "not reproduced")
+	folder := t.TempDir()
+	wantParts(t, fromLost(t, exitHolds, "TestSteps/reads", 52, "--against=HEAD", "--report", folder), "gone: ")
+	wantParts(t, readFile(t, filepath.Join(folder, "results.csv")), "stress,against HEAD,")
 }

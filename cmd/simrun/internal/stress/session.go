@@ -220,7 +220,10 @@ func (s *session) firstLook(ctx, outer context.Context) error {
 		if err != nil {
 			return cmp.Or(group.Wait(), err)
 		}
-		group.Go(func() error { return s.firstLookAt(ctx, outer, p, cores) })
+		group.Go(func() error {
+			s.dropDependentFocus(ctx, p)
+			return s.firstLookAt(ctx, outer, p, cores)
+		})
 	}
 	return group.Wait()
 }

@@ -118,32 +118,39 @@ func (j *stockJudge) passesAfterEarlierTests(ctx context.Context, t *Test) bool 
 	if t.Members != nil || j.Shuffle != 0 || j.Replay || strings.Contains(t.Name, "/") {
 		return false
 	}
-	var job slice
-	var request core.Request
-	var limit time.Duration
+	var earlier []*Test
 	j.locked(func() {
-		limit = max(j.budget.forConfirming(), leastShrinking)
 		all := t.Package.Tests
-		earlier := slices.DeleteFunc(slices.Clone(all[:slices.Index(all, t)]), func(other *Test) bool {
+		earlier = slices.DeleteFunc(slices.Clone(all[:slices.Index(all, t)]), func(other *Test) bool {
 			passes := other.Class() == core.Passes || other.Class() == core.Timing
 			return !passes || other.Parallel || other.Members != nil // parallel tests run last
 		})
-		if len(earlier) > 0 {
-			job = slice{test: groupOf(togetherName, append(earlier, t)), patience: j.timeout() / 2, cores: 1}
-			request = j.request(job)
-		}
 	})
-	if job.test == nil {
+	if len(earlier) == 0 {
 		return false
 	}
+	findings, ok := j.simulateOnce(ctx, groupOf(togetherName, append(earlier, t)), nil)
+	return ok && len(findings) == 0
+}
+
+// simulateOnce returns the failures of a test's first run that match the target, or all if that is
+// nil. They are no results. It reports false if the run has not been simulated to its end.
+func (s *session) simulateOnce(ctx context.Context, t *Test, target *core.Target) (findings []core.Finding, ok bool) {
+	job := slice{test: t, patience: s.timeout() / 2, cores: 1}
+	var request core.Request
+	var limit time.Duration
+	s.locked(func() {
+		limit = max(s.budget.forConfirming(), leastShrinking)
+		request = s.request(job)
+	})
 	request.Replay = true
 	request.Plan = core.PlainPlan
 	request.Pages = false
-	request.Target = nil
+	request.Target = target
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	result, err := j.ask(ctx, job, request)
-	return err == nil && result.Status == core.Searched && len(result.Findings) == 0
+	result, err := s.ask(ctx, job, request)
+	return result.Findings, err == nil && result.Status == core.Searched
 }
 
 // realTest describes the tests of a package for the stock toolchain.

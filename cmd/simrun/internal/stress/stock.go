@@ -98,6 +98,8 @@ type series struct {
 	spent, longest time.Duration
 	// passing is the output of a verbose run that has passed.
 	passing string
+	// isDropped says that the series gets no further batch.
+	isDropped bool
 }
 
 // stockPattern returns the value of -run for a step.
@@ -154,7 +156,7 @@ func (s *session) beginStock(ctx context.Context, packages ...*Package) (end fun
 		s.stock.build(ctx, packages[0])
 		built <- time.Now()
 		narrow := slices.DeleteFunc(slices.Clone(s.stock.series), func(one *series) bool { return one.isWider(s.Focus) })
-		s.stock.repeat(runs, narrow)
+		s.stock.repeat(runs, ctx, narrow)
 		s.stock.tell()
 	}()
 	return sync.OnceFunc(func() {
@@ -188,9 +190,9 @@ func (s *session) tryStock(ctx context.Context) *StockRuns {
 	}
 	hasOneTest := !slices.ContainsFunc(s.Outcome.Packages, func(p *Package) bool { return len(p.selected) > 1 })
 	all := slices.DeleteFunc(slices.Clone(t.series), func(one *series) bool { return hasOneTest && one.isWider(s.Focus) })
-	ctx, cancel := context.WithTimeout(ctx, s.budget.left(1)+s.Budget/2)
+	runs, cancel := context.WithTimeout(ctx, s.budget.left(1)+s.Budget/2)
 	defer cancel()
-	t.repeat(ctx, all)
+	t.repeat(runs, ctx, all)
 	return &t.StockRuns
 }
 
@@ -206,8 +208,9 @@ func (t *stockTrial) listSubtests(ctx context.Context) {
 }
 
 // repeat runs batches until one shows the failure or the context ends. The series that has had the
-// least time is next, but a wider one waits until the others have had half of the time.
-func (t *stockTrial) repeat(ctx context.Context, all []*series) {
+// least time is next, but a wider one waits until the others have had half of the time. outer is for
+// the runs that judge a failure, which may outlast ctx.
+func (t *stockTrial) repeat(ctx, outer context.Context, all []*series) {
 	const maxRuns = 100_000
 	var headStart time.Duration
 	if deadline, ok := ctx.Deadline(); ok {
@@ -219,12 +222,16 @@ func (t *stockTrial) repeat(ctx context.Context, all []*series) {
 		}
 		return one.spent
 	}
-	for len(all) > 0 && ctx.Err() == nil && t.Runs < maxRuns && !t.Failed() {
-		t.runBatch(ctx, slices.MinFunc(all, func(a, b *series) int { return cmp.Compare(turn(a), turn(b)) }))
+	for ctx.Err() == nil && t.Runs < maxRuns && !t.Failed() {
+		all = slices.DeleteFunc(all, func(one *series) bool { return one.isDropped })
+		if len(all) == 0 {
+			return
+		}
+		t.runBatch(ctx, outer, slices.MinFunc(all, func(a, b *series) int { return cmp.Compare(turn(a), turn(b)) }))
 	}
 }
 
-func (t *stockTrial) runBatch(ctx context.Context, one *series) {
+func (t *stockTrial) runBatch(ctx, outer context.Context, one *series) {
 	// No batch that ends takes usualSpread times as long as those before it.
 	const leastHang, usualSpread = 10 * time.Second, 10
 	s := t.session
@@ -250,11 +257,26 @@ func (t *stockTrial) runBatch(ctx context.Context, one *series) {
 		if one.longest > 0 && outcome.Took > usualSpread*one.longest {
 			t.Unended = max(t.Unended, outcome.Took)
 		}
-	case outcome.Ending != confirm.Passed:
-		t.judge(one, outcome.Output)
-	default:
+	case outcome.Ending == confirm.Passed:
 		t.pass(one, outcome)
+	case t.failsOnlyAlone(outer, one):
+		one.isDropped = true
+	default:
+		t.judge(one, outcome.Output)
 	}
+}
+
+// failsOnlyAlone is for a series that has just failed. It reports whether that is a subtest or a
+// spec which has never passed and fails again, whereas the whole test passes.
+func (t *stockTrial) failsOnlyAlone(ctx context.Context, one *series) bool {
+	s := t.session
+	// The series of a package are in the order of its steps.
+	i := slices.Index(t.series, one)
+	if !s.Focus.isPart() || i%len(s.steps()) != 0 || one.passed > 0 {
+		return false
+	}
+	passes := func(of *series) bool { return of.binary.Run(ctx, s.timeout(), "-count=1").Ending == confirm.Passed }
+	return !passes(one) && passes(t.series[i+1])
 }
 
 var (

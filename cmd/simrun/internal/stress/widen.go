@@ -29,6 +29,9 @@ func (f Focus) topTest() string {
 	return top
 }
 
+// isPart reports whether the focus is narrower than a top-level test.
+func (f Focus) isPart() bool { return f.topTest() != f.Test || len(f.Args) > 0 }
+
 // step is a selection of tests, for both the simulation and the stock go test.
 type step struct {
 	// test is empty for all tests that --run selects.
@@ -40,7 +43,7 @@ type step struct {
 func (c *Config) steps() []step {
 	var steps []step
 	if top := c.Focus.topTest(); top != "" {
-		if top != c.Focus.Test || len(c.Focus.Args) > 0 {
+		if c.Focus.isPart() {
 			steps = append(steps, step{test: c.Focus.Test, args: c.Focus.Args})
 		}
 		steps = append(steps, step{test: top})
@@ -68,6 +71,24 @@ func (s *session) addStep(p *Package, number int) {
 	if len(group.Members) > 1 {
 		p.Tests = append(p.Tests, group)
 	}
+}
+
+// dropDependentFocus leaves out the narrowest step if its first run shows the failure, and that of
+// the whole test does not. The subtest may then need an earlier one, so no fix could make it pass.
+func (s *session) dropDependentFocus(ctx context.Context, p *Package) {
+	if !s.Focus.isPart() || s.aims != nil || len(p.Tests) == 0 {
+		return
+	}
+	if alone, ok := s.simulateOnce(ctx, p.Tests[0], s.Target); !ok || len(alone) == 0 {
+		return
+	}
+	if whole, ok := s.simulateOnce(ctx, &Test{Package: p, Name: s.Focus.topTest()}, s.Target); !ok || len(whole) > 0 {
+		return
+	}
+	s.locked(func() {
+		p.Tests = nil
+		p.hasDependentFocus = true
+	})
 }
 
 // widen adds the further steps, until one has the answer. Each is added when those before it have
@@ -100,6 +121,9 @@ func (s *session) widen(ctx, outer context.Context) error {
 
 // runsFocus reports whether the narrowest step has run. The wider ones pass without its test too.
 func (s *session) runsFocus() bool {
+	if slices.ContainsFunc(s.Outcome.Packages, func(p *Package) bool { return p.hasDependentFocus }) {
+		return true
+	}
 	first := s.steps()[0]
 	return slices.ContainsFunc(s.Tests(), func(t *Test) bool {
 		isFirst := strings.HasPrefix(t.Name+"/", first.test+"/") && slices.Equal(t.args, first.args)
@@ -109,7 +133,8 @@ func (s *session) runsFocus() bool {
 
 // hasFocus reports whether a package has the test or subtest of the log, as far as is known.
 func (s *session) hasFocus(p *Package) bool {
-	return slices.ContainsFunc(p.Tests, func(t *Test) bool { return t.Name == s.Focus.Test && t.Status != core.NoMatch })
+	isFocus := func(t *Test) bool { return t.Name == s.Focus.Test && t.Status != core.NoMatch }
+	return p.hasDependentFocus || slices.ContainsFunc(p.Tests, isFocus)
 }
 
 // mayHaveRenamedFocus reports whether the working tree runs a new subtest in place of the log's.
