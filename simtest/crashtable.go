@@ -38,6 +38,7 @@ type tableRun struct {
 	scene   string          // of the plan
 	options Options
 	patient bool
+	passive []string
 }
 
 // CrashTable is where packages queuetest and locktest attach. Tests cannot call it, since its
@@ -54,7 +55,7 @@ func (w *World) CrashTable(subject crashtable.Subject) *crashtable.Run {
 		patience = tablePatience(subject.Recovery)
 	}
 	hasOwnChecks := func() bool { return len(w.always)+len(w.finalChecks)+w.otherInvariants > 1 } // the table is one
-	test := crashtable.Test{Scene: w.table.scene, MayStop: w.table.options.mayStop, HasOwnChecks: hasOwnChecks}
+	test := crashtable.Test{Scene: w.table.scene, MayStop: w.table.options.mayStop, HasOwnChecks: hasOwnChecks, Passive: w.table.passive}
 	w.table.run = crashtable.NewRun(subject, test, w.core, w.start, patience)
 	w.otherInvariants++
 	w.lease = cmp.Or(w.lease, subject.Recovery)
@@ -116,6 +117,31 @@ func (w *World) endTable(outcome *finding.Outcome) {
 // mayNeedProgress reports whether correct code can violate an invariant while one of its calls
 // hangs. Any check of the user may count on a deadline, so only a panic or a race is a sure bug.
 func mayNeedProgress(v finding.Violation) bool { return v.Property != noPanic && v.Property != noRace }
+
+// sceneRun names the fault-free run of a scene.
+type sceneRun struct {
+	scene string
+	seed  uint64
+}
+
+// passiveIn returns the workers whose silence is not the doing of a plan's faults. A table has
+// played the scene without them already, and a single plan plays it here.
+func (s subject) passiveIn(plan faults.Plan, seed uint64) []string {
+	if plan.Scene == "" || len(plan.Faults) == 0 {
+		return nil
+	}
+	key := sceneRun{plan.Scene, seed}
+	if known, ok := s.seen.passive.Load(key); ok {
+		return known.([]string)
+	}
+	var passive []string
+	s.rerun = true
+	s.uncounted = true
+	s.judged = func(r *crashtable.Run) { passive = r.FoundPassive }
+	_, _ = s.Run(faults.Plan{Scene: plan.Scene}, seed, world.Hooks{}) // the plan's own run reports an error
+	s.seen.passive.Store(key, passive)
+	return passive
+}
 
 // runPatiently repeats a run of a crash table with longer deadlines. It returns nil if that run
 // shows neither an overdue job nor a recovery, because something else has ended it.

@@ -26,6 +26,13 @@ func (j *judge) hasPassed(process string) bool {
 	return j.run.Checkup.Time > 0 && slices.ContainsFunc(j.turns, func(t *turn) bool { return t.Process == process && t.entered.Time > j.run.Checkup.Time })
 }
 
+// mayBePassive reports whether processes that do not get the lock may be meant not to, as the
+// witnesses of an election are. With SharedClient the user has claimed more.
+func (j *judge) mayBePassive(processes []string) bool {
+	isTheirs := func(t *turn) bool { return slices.Contains(processes, t.Process) }
+	return !j.SharedClient && len(j.run.Hits()) == 0 && !slices.ContainsFunc(j.turns, isTheirs)
+}
+
 // abstains reports whether a process stops asking. A long hold needs its rivals.
 func (j *judge) abstains(process string) bool {
 	if j.scene.alone && len(j.turns) < j.scene.turns && len(j.run.Hits()) == 0 {

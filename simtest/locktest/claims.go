@@ -50,7 +50,7 @@ const (
 	// RisingTokens is the claim of that name.
 	RisingTokens = "fencing tokens rise"
 	// BecomesFree says that the lock gets a new holder in the claimed time, even after a holder's
-	// death, and that each process which lives can be that holder.
+	// death, and that each process which gets it without a fault can still be that holder.
 	BecomesFree = "the lock becomes free"
 	// KeepsLock is the claim of that name.
 	KeepsLock = "a healthy holder keeps the lock"

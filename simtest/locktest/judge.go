@@ -132,19 +132,31 @@ func (j *judge) step(now crashtable.Moment) bool {
 	j.checkHolders(now)
 	if j.inScene() {
 		j.beginCheckup(now)
-		j.finished = j.run.Checkup.Time > 0 && len(j.owed()) == 0 && len(j.holders()) == 0
+		j.finished = slices.ContainsFunc(contenders, j.hasPassed) && len(j.owed()) == 0 && len(j.holders()) == 0
 	} else {
 		j.finished = len(j.turns) >= j.scene.turns && j.turnsSince(j.run.Calm()) >= 2
 	}
 	if !j.finished && len(j.holders()) == 0 && j.run.IsOverdue(j.free, now.Time) {
-		what := fmt.Sprintf("no process has got the lock within %v (Claims.Recovery)", j.Recovery)
-		if slices.ContainsFunc(contenders, j.hasPassed) {
-			what = fmt.Sprintf("%s is alive, but has not got the free lock within %v (Claims.Recovery), even without a rival", j.owed()[0], j.Recovery)
-		}
-		j.add(crashtable.Halted, BecomesFree, what, j.turns[max(0, len(j.turns)-1):]...)
+		j.addHalt()
 		j.finished = true
 	}
 	return j.finished
+}
+
+// addHalt is for a lock that has stayed without a holder for too long.
+func (j *judge) addHalt() {
+	invariant := BecomesFree
+	what := fmt.Sprintf("no process has got the lock within %v (Claims.Recovery)", j.Recovery)
+	switch owed := j.owed(); {
+	case !slices.ContainsFunc(contenders, j.hasPassed):
+	case j.mayBePassive(owed):
+		j.run.FoundPassive = owed
+		invariant = ""
+		what = owed[0] + " never gets the lock, even without a rival. It is taken for no candidate, so no run checks that it can get the lock"
+	default:
+		what = fmt.Sprintf("%s is alive, but has not got the free lock within %v (Claims.Recovery), even without a rival", owed[0], j.Recovery)
+	}
+	j.add(crashtable.Halted, invariant, what, j.turns[max(0, len(j.turns)-1):]...)
 }
 
 // corrupting are the faults that change a clock or undo a write. They keep nobody from renewing a

@@ -54,8 +54,12 @@ func openToy(b bug) func(*simtest.World) locktest.Lock {
 	}
 }
 
+func (l toy) client() *redis.Client {
+	return redis.NewClient(&redis.Options{Addr: l.addr, MaxRetries: -1, ReadTimeout: time.Second, DisableIndentity: true})
+}
+
 func (l toy) hold(ctx context.Context, _ *simtest.Process, work locktest.Work) error {
-	db := redis.NewClient(&redis.Options{Addr: l.addr, MaxRetries: -1, ReadTimeout: time.Second, DisableIndentity: true})
+	db := l.client()
 	defer db.Close()
 	if l.bug == noLock {
 		work(ctx, db.Incr(ctx, "tokens").Val())

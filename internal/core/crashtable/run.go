@@ -32,6 +32,8 @@ type Test struct {
 	MayStop func(worker string) bool
 	// HasOwnChecks reports whether the adapter has added invariants.
 	HasOwnChecks func() bool
+	// Passive lists the workers that do no work in this scene even without a fault.
+	Passive []string
 }
 
 // Run is one run of a subject. The judge's state belongs to no process, so the judge touches it
@@ -48,6 +50,8 @@ type Run struct {
 	Finished bool
 	// Checkup is when the judge has begun its final check, which assumes that no fault follows.
 	Checkup Moment
+	// FoundPassive is what a run without a fault leaves for the Test.Passive of its scene.
+	FoundPassive []string
 
 	world    *world.World
 	start    time.Time
@@ -219,11 +223,11 @@ func (r *Run) IsAlive(a Actor) bool { return r.world.Process(a.Process).IsAlive(
 func (r *Run) IsAwake(a Actor) bool { return r.world.Process(a.Process).IsAwake(a.Life, thawGrace) }
 
 // LiveWorkers lists the workers that run or will restart. A process that has made no call is no
-// worker: an adapter may leave one idle, if its queue allows only one consumer.
+// worker: an adapter may leave one idle, if its queue allows only one consumer. Nor is a passive one.
 func (r *Run) LiveWorkers() []string {
 	r.follow()
 	return slices.DeleteFunc(slices.Clone(r.Workers), func(worker string) bool {
-		return r.IsGone(worker) || !r.calling[worker]
+		return r.IsGone(worker) || !r.calling[worker] || slices.Contains(r.Passive, worker)
 	})
 }
 
