@@ -151,3 +151,16 @@ func TestTheStockRuntimeRefutesWhatTheControlsMiss(t *testing.T) {
 		}
 	}
 }
+
+func TestADoubtfulFailureLeavesAKeptPlanAlone(t *testing.T) {
+	inFlakyExample(t)
+	stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s")
+	const check = `defer func() {
+		if testing.AllocsPerRun(1, func() { sink = make([]byte, 64) }) != 1 { t.Error("it does not allocate once") }
+	}()`
+	editFile(t, "pool_test.go", "func TestWaitCountsEveryJob(t *testing.T) {", "var sink []byte\n\nfunc TestWaitCountsEveryJob(t *testing.T) {\n"+check)
+	wantParts(t, stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s"), "FAIL", "(run 1")
+	if plans, _ := filepath.Glob("testdata/simtest/TestWaitCountsEveryJob/*.txt"); len(plans) != 1 {
+		t.Errorf("the kept plans are %q", plans)
+	}
+}

@@ -5,7 +5,10 @@ package stress
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"os"
+	"slices"
 
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 )
@@ -52,11 +55,25 @@ func (s *session) settleDoubt(ctx context.Context, f *Finding) {
 		return
 	}
 	f.Class = core.Doubtful
-	if f.Kept != "" && os.Remove(f.Kept) == nil { // the plan would fail the test from now on
+	if f.FollowsFigures && f.Kept != "" {
+		s.refutedPlans = append(s.refutedPlans, f.Kept)
 		f.Kept = ""
 	}
 	t.simulateInPart(core.InDoubt(f.Violation) + f.Reason() + " (" + f.Real.String() + ")")
 	if t.Doubtful == nil {
 		t.Doubtful = f
+	}
+}
+
+// removeRefutedPlans removes the plans that this search has kept for failures which the stock
+// runtime has then refuted, since they would fail their tests. A real failure may share such a file.
+func (s *session) removeRefutedPlans() {
+	for _, path := range s.refutedPlans {
+		if slices.ContainsFunc(s.findings(), func(f *Finding) bool { return f.Kept == path }) {
+			continue
+		}
+		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			s.note("a plan was kept for a failure that is not confirmed, so delete it: " + err.Error())
+		}
 	}
 }
