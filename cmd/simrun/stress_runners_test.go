@@ -39,3 +39,17 @@ func TestTheLogsAndFailuresOfCommonRunnersAreUnderstood(t *testing.T) {
 	out = stressOutputOf(t, exitViolated, "--failure=core_dsl.go:323", "--no-real-runs", "./specs")
 	wantInOrder(t, out, "reproduced in run ", "specs_test.go:22: Expected")
 }
+
+func TestASpecThatNeedsAnEarlierOneCanBeFixed(t *testing.T) {
+	if !*allCases {
+		t.Skip("with -all it builds Ginkgo and Gomega twice")
+	}
+	inModule(t, "testdata/runners")
+	command := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "./ordered")
+	command.Env = append(command.Environ(), "LATE=1")
+	log, _ := command.CombinedOutput() // stress rejects a log without a failure
+	tree{"ci.log": string(log)}.write(t)
+	wantParts(t, stressOutputOf(t, exitViolated, "--from=ci.log", "--no-real-runs", "--budget=1m"), "at count.go:")
+	tree{"count/count.go": "package count; func Jobs() int { return 1 }"}.write(t)
+	wantParts(t, stressOutputOf(t, exitHolds, "--from=ci.log", "--budget=2s"), "not reproduced", "only the whole suite")
+}

@@ -103,11 +103,12 @@ func TestThePlanOfALogsSubtestIsKeptWhereASearchFindsIt(t *testing.T) {
 	wantBugInFirstRun(t, results, "TestRenamed", "lost")
 }
 
-func TestASubtestThatNeedsAnEarlierOneCanBeFixed(t *testing.T) {
+func TestASubtestThatFailsOnlyAloneIsReportedWithAWayOut(t *testing.T) {
 	inSiblingsRepository(t)
 	tree{"fixed.go": `package m; var fixed = "yes"`}.write(t)
-	wantParts(t, fromLost(t, exitHolds, "TestSteps/reads", 52), "not reproduced")
+	wantParts(t, fromLost(t, exitViolated, "TestSteps/reads", 52), "fails at once alone", "--failure with -run TestSteps")
 	folder := t.TempDir()
-	wantParts(t, fromLost(t, exitHolds, "TestSteps/reads", 52, "--against=HEAD", "--report", folder), "gone: ")
+	out := stressOutputOf(t, exitHolds, "--failure=lost", "-run=TestSteps", "--budget=2s", "--against=HEAD", "--report", folder)
+	wantParts(t, out, "gone: ")
 	wantParts(t, readFile(t, filepath.Join(folder, "results.csv")), "stress,against HEAD,")
 }

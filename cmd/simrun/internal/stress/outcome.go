@@ -49,8 +49,8 @@ type Package struct {
 	selected []string
 	// hadFirstLook says that each test has had its first slice.
 	hadFirstLook bool
-	// hasDependentFocus says that the subtest or spec of a log is not searched alone.
-	hasDependentFocus bool
+	// hasDependentSpec says that the spec of a log is not searched alone.
+	hasDependentSpec bool
 	// realRuns keeps the real runs of the package apart, since they may share a port or a file.
 	realRuns sync.Mutex
 }

@@ -223,7 +223,7 @@ func (s *session) firstLook(ctx, outer context.Context) error {
 			return cmp.Or(group.Wait(), err)
 		}
 		group.Go(func() error {
-			s.dropDependentFocus(ctx, p)
+			s.checkFocus(ctx, p)
 			return s.firstLookAt(ctx, outer, p, cores)
 		})
 	}

@@ -266,13 +266,13 @@ func (t *stockTrial) runBatch(ctx, outer context.Context, one *series) {
 	}
 }
 
-// failsOnlyAlone is for a series that has just failed. It reports whether that is a subtest or a
-// spec which has never passed and fails again, whereas the whole test passes.
+// failsOnlyAlone is for a series that has just failed. It reports whether that is a spec which has
+// never passed and fails again, whereas its suite passes. See session.checkFocus.
 func (t *stockTrial) failsOnlyAlone(ctx context.Context, one *series) bool {
 	s := t.session
 	// The series of a package are in the order of its steps.
 	i := slices.Index(t.series, one)
-	if !s.Focus.isPart() || i%len(s.steps()) != 0 || one.passed > 0 {
+	if !s.Focus.isSpec() || i%len(s.steps()) != 0 || one.passed > 0 {
 		return false
 	}
 	passes := func(of *series) bool { return of.binary.Run(ctx, s.timeout(), "-count=1").Ending == confirm.Passed }

@@ -6,6 +6,7 @@ package stress
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -30,7 +31,9 @@ func (f Focus) topTest() string {
 }
 
 // isPart reports whether the focus is narrower than a top-level test.
-func (f Focus) isPart() bool { return f.topTest() != f.Test || len(f.Args) > 0 }
+func (f Focus) isPart() bool { return f.topTest() != f.Test || f.isSpec() }
+
+func (f Focus) isSpec() bool { return len(f.Args) > 0 }
 
 // step is a selection of tests, for both the simulation and the stock go test.
 type step struct {
@@ -73,21 +76,29 @@ func (s *session) addStep(p *Package, number int) {
 	}
 }
 
-// dropDependentFocus leaves out the narrowest step if its first run shows the failure, and that of
-// the whole test does not. The subtest may then need an earlier one, so no fix could make it pass.
-func (s *session) dropDependentFocus(ctx context.Context, p *Package) {
+// checkFocus says so if the first run of the narrowest step shows the failure, and that of the whole
+// test does not. It may then need an earlier subtest, or have a bug which that one hides. A spec is
+// left out, since specs often build on each other, and no fix could then make it pass.
+func (s *session) checkFocus(ctx context.Context, p *Package) {
 	if !s.Focus.isPart() || s.aims != nil || len(p.Tests) == 0 {
 		return
 	}
+	top := s.Focus.topTest()
 	if alone, ok := s.simulateOnce(ctx, p.Tests[0], s.Target); !ok || len(alone) == 0 {
 		return
 	}
-	if whole, ok := s.simulateOnce(ctx, &Test{Package: p, Name: s.Focus.topTest()}, s.Target); !ok || len(whole) > 0 {
+	if whole, ok := s.simulateOnce(ctx, &Test{Package: p, Name: top}, s.Target); !ok || len(whole) > 0 {
 		return
 	}
+	if !s.Focus.isSpec() {
+		const text = "%s fails at once alone, but not in the whole test; if it needs an earlier subtest, use --failure with -run %s"
+		s.note(fmt.Sprintf(text, s.Focus.Test, top))
+		return
+	}
+	s.note("the log's spec fails at once alone, as if it needed an earlier one, so only the whole suite was searched")
 	s.locked(func() {
 		p.Tests = nil
-		p.hasDependentFocus = true
+		p.hasDependentSpec = true
 	})
 }
 
@@ -121,7 +132,7 @@ func (s *session) widen(ctx, outer context.Context) error {
 
 // runsFocus reports whether the narrowest step has run. The wider ones pass without its test too.
 func (s *session) runsFocus() bool {
-	if slices.ContainsFunc(s.Outcome.Packages, func(p *Package) bool { return p.hasDependentFocus }) {
+	if slices.ContainsFunc(s.Outcome.Packages, func(p *Package) bool { return p.hasDependentSpec }) {
 		return true
 	}
 	first := s.steps()[0]
@@ -134,7 +145,7 @@ func (s *session) runsFocus() bool {
 // hasFocus reports whether a package has the test or subtest of the log, as far as is known.
 func (s *session) hasFocus(p *Package) bool {
 	isFocus := func(t *Test) bool { return t.Name == s.Focus.Test && t.Status != core.NoMatch }
-	return p.hasDependentFocus || slices.ContainsFunc(p.Tests, isFocus)
+	return p.hasDependentSpec || slices.ContainsFunc(p.Tests, isFocus)
 }
 
 // mayHaveRenamedFocus reports whether the working tree runs a new subtest in place of the log's.
