@@ -53,7 +53,7 @@ func openSession(ttl, period time.Duration) func(*simtest.World) locktest.Lock {
 }
 
 func TestRenewalOfAWaiterExcusesASecondHolder(t *testing.T) {
-	// A waiter gets the lock after 2.5 s. The first session ends just before a late renewal arrives.
+	// A waiter gets the lock after 2.5 s. The first TTL ends just before a late renewal arrives.
 	for _, ttl := range []time.Duration{2505 * time.Millisecond, 3 * time.Second} {
 		t.Run(fmt.Sprint(ttl), func(t *testing.T) {
 			report, err := locktest.Explore(tableOnly, locktest.Claims{Recovery: 6 * time.Second}, openSession(ttl, 2*time.Second))

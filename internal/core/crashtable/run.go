@@ -223,7 +223,8 @@ func (r *Run) IsAlive(a Actor) bool { return r.world.Process(a.Process).IsAlive(
 func (r *Run) IsAwake(a Actor) bool { return r.world.Process(a.Process).IsAwake(a.Life, thawGrace) }
 
 // LiveWorkers lists the workers that run or will restart. A process that has made no call is no
-// worker: an adapter may leave one idle, if its queue allows only one consumer. Nor is a passive one.
+// worker: an adapter may leave one idle, if its queue allows only one consumer. Nor is one that is
+// Passive.
 func (r *Run) LiveWorkers() []string {
 	r.follow()
 	return slices.DeleteFunc(slices.Clone(r.Workers), func(worker string) bool {

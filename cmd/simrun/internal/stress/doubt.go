@@ -66,7 +66,7 @@ func (s *session) settleDoubt(ctx context.Context, f *Finding) {
 }
 
 // removeRefutedPlans removes the plans that this search has kept for failures which the stock
-// runtime has then refuted, since they would fail their tests. A real failure may share such a file.
+// runtime has then refuted, since they would fail their tests. A real failure may share a file.
 func (s *session) removeRefutedPlans() {
 	for _, path := range s.refutedPlans {
 		if slices.ContainsFunc(s.findings(), func(f *Finding) bool { return f.Kept == path }) {

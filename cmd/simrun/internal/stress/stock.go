@@ -208,8 +208,8 @@ func (t *stockTrial) listSubtests(ctx context.Context) {
 }
 
 // repeat runs batches until one shows the failure or the context ends. The series that has had the
-// least time is next, but a wider one waits until the others have had half of the time. outer is for
-// the runs that judge a failure, which may outlast ctx.
+// least time is next, but a wider one waits until the others have had half of the time. outer is
+// for the runs that judge a failure, which may outlast ctx.
 func (t *stockTrial) repeat(ctx, outer context.Context, all []*series) {
 	const maxRuns = 100_000
 	var headStart time.Duration

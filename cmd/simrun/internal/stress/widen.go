@@ -76,9 +76,9 @@ func (s *session) addStep(p *Package, number int) {
 	}
 }
 
-// checkFocus says so if the first run of the narrowest step shows the failure, and that of the whole
-// test does not. It may then need an earlier subtest, or have a bug which that one hides. A spec is
-// left out, since specs often build on each other, and no fix could then make it pass.
+// checkFocus says so if the first run of the narrowest step shows the failure, and that of the
+// whole test does not. It may then need an earlier subtest, or have a bug which that one hides. A
+// spec is left out, since specs often build on each other, and no fix could then make it pass.
 func (s *session) checkFocus(ctx context.Context, p *Package) {
 	if !s.Focus.isPart() || s.aims != nil || len(p.Tests) == 0 {
 		return
