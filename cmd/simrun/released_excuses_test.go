@@ -150,6 +150,9 @@ func TestTheStockRuntimeRefutesWhatTheControlsMiss(t *testing.T) {
 			t.Errorf("%s has the kept plans %q, want %d", test, plans, want)
 		}
 	}
+	// The search of the whole test reads the plans that its subtest has kept.
+	tree{"ci.log": "--- FAIL: TestNarrowRangeInASubtest/row (0.00s)\n    unsimulated_test.go:1: the size is wrong\n"}.write(t)
+	wantParts(t, stressOutputOf(t, exitHolds, "--from=ci.log", "--keep", "--budget=4s"), "which may explain")
 }
 
 func TestADoubtfulFailureLeavesAKeptPlanAlone(t *testing.T) {

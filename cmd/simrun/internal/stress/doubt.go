@@ -41,6 +41,9 @@ func (s *session) resolveDoubt(ctx context.Context, f *Finding) {
 			t.openDoubts--
 			f.Real = result
 			s.settleDoubt(ctx, f)
+			if t.openDoubts == 0 {
+				s.removeRefutedPlans(t)
+			}
 		})
 	})
 }
@@ -56,7 +59,7 @@ func (s *session) settleDoubt(ctx context.Context, f *Finding) {
 	}
 	f.Class = core.Doubtful
 	if f.FollowsFigures && f.Kept != "" {
-		s.refutedPlans = append(s.refutedPlans, f.Kept)
+		t.refutedPlans = append(t.refutedPlans, f.Kept)
 		f.Kept = ""
 	}
 	t.simulateInPart(core.InDoubt(f.Violation) + f.Reason() + " (" + f.Real.String() + ")")
@@ -67,13 +70,14 @@ func (s *session) settleDoubt(ctx context.Context, f *Finding) {
 
 // removeRefutedPlans removes the plans that this search has kept for failures which the stock
 // runtime has then refuted, since they would fail their tests. A real failure may share a file.
-func (s *session) removeRefutedPlans() {
-	for _, path := range s.refutedPlans {
+func (s *session) removeRefutedPlans(t *Test) {
+	for _, path := range t.refutedPlans {
 		if slices.ContainsFunc(s.findings(), func(f *Finding) bool { return f.Kept == path }) {
 			continue
 		}
 		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			s.note("a plan was kept for a failure that is not confirmed, so delete it: " + err.Error())
+			s.Notes = append(s.Notes, "a plan was kept for a failure that is not confirmed, so delete it: "+err.Error())
 		}
 	}
+	t.refutedPlans = nil
 }

@@ -49,8 +49,6 @@ type session struct {
 	stock *stockTrial
 	// hasAdoptedTests says that a revision was searched with the tests of the working tree.
 	hasAdoptedTests bool
-	// refutedPlans has the files of new plans whose failures the stock runtime has refuted.
-	refutedPlans []string
 }
 
 func newSession(c *Config, listener Listener) (*session, error) {
@@ -429,7 +427,6 @@ func (s *session) conclude(ctx context.Context) (*Outcome, error) {
 	})
 	s.confirming.Wait()
 	stop()
-	s.removeRefutedPlans()
 	s.rank()
 	s.Interrupted = ctx.Err() != nil
 	if s.Replay && len(s.where(func(t *Test) bool { return t.Class() == core.Passes })) > 0 {

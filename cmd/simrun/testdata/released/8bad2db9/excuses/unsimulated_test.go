@@ -289,3 +289,5 @@ func TestNarrowRangeOfMemory(t *testing.T) {
 		t.Error("the size is wrong")
 	}
 }
+
+func TestNarrowRangeInASubtest(t *testing.T) { t.Run("row", TestNarrowRangeOfMemory) }
