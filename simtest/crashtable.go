@@ -38,7 +38,7 @@ type tableRun struct {
 	scene   string          // of the plan
 	options Options
 	patient bool
-	passive []string
+	unfair  bool
 }
 
 // CrashTable is where packages queuetest and locktest attach. Tests cannot call it, since its
@@ -55,7 +55,7 @@ func (w *World) CrashTable(subject crashtable.Subject) *crashtable.Run {
 		patience = tablePatience(subject.Recovery)
 	}
 	hasOwnChecks := func() bool { return len(w.always)+len(w.finalChecks)+w.otherInvariants > 1 } // the table is one
-	test := crashtable.Test{Scene: w.table.scene, MayStop: w.table.options.mayStop, HasOwnChecks: hasOwnChecks, Passive: w.table.passive}
+	test := crashtable.Test{Scene: w.table.scene, MayStop: w.table.options.mayStop, HasOwnChecks: hasOwnChecks, Unfair: w.table.unfair}
 	w.table.run = crashtable.NewRun(subject, test, w.core, w.start, patience)
 	w.otherInvariants++
 	w.lease = cmp.Or(w.lease, subject.Recovery)
@@ -124,23 +124,22 @@ type sceneRun struct {
 	seed  uint64
 }
 
-// passiveIn returns the workers whose silence is not the doing of a plan's faults. A table has
+// isUnfair reports whether a worker lacks its turn even without the faults of a plan. A table has
 // played the scene without them already, and a single plan plays it here.
-func (s subject) passiveIn(plan faults.Plan, seed uint64) []string {
+func (s subject) isUnfair(plan faults.Plan, seed uint64) (unfair bool) {
 	if plan.Scene == "" || len(plan.Faults) == 0 {
-		return nil
+		return false
 	}
 	key := sceneRun{plan.Scene, seed}
-	if known, ok := s.seen.passive.Load(key); ok {
-		return known.([]string)
+	if known, ok := s.seen.unfair.Load(key); ok {
+		return known.(bool)
 	}
-	var passive []string
 	s.rerun = true
 	s.uncounted = true
-	s.judged = func(r *crashtable.Run) { passive = r.FoundPassive }
+	s.judged = func(r *crashtable.Run) { unfair = r.FoundUnfair }
 	_, _ = s.Run(faults.Plan{Scene: plan.Scene}, seed, world.Hooks{}) // the plan's own run reports an error
-	s.seen.passive.Store(key, passive)
-	return passive
+	s.seen.unfair.Store(key, unfair)
+	return unfair
 }
 
 // runPatiently repeats a run of a crash table with longer deadlines. It returns nil if that run

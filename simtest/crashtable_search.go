@@ -84,7 +84,7 @@ func (t *tableSearch) runBaselines() ([]crashtable.Baseline, error) {
 		t.report.Runs++
 		t.Failed = t.recorder(outcome.failures)() || t.Failed
 		t.usual[scenes[i].Name] = outcome.run.Harms
-		t.subject.seen.passive.Store(sceneRun{scenes[i].Name, t.Seed}, outcome.run.FoundPassive)
+		t.subject.seen.unfair.Store(sceneRun{scenes[i].Name, t.Seed}, outcome.run.FoundUnfair)
 		baseline := crashtable.Baseline{Scene: scenes[i], Journal: outcome.journal}
 		baseline.Failed = len(outcome.failures) > 0 || !outcome.run.Finished
 		if !baseline.Failed {

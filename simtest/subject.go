@@ -46,8 +46,8 @@ type subject struct {
 	redeploys bool
 	// judged, if set, gets the run of a crash table when it is over.
 	judged func(*crashtable.Run)
-	// passive is crashtable.Test.Passive.
-	passive []string
+	// unfair is crashtable.Test.Unfair.
+	unfair bool
 }
 
 func newSubject(options Options, build func(*World)) subject {
@@ -86,7 +86,7 @@ type observations struct {
 	roles           atomic.Pointer[runner.Roles]
 	waits           limits                 // each mutex that a violation has waited for, with that symptom
 	guarantees      sync.Map               // the invariants that the code under test claims for itself
-	passive         sync.Map               // by sceneRun: the passive workers of its fault-free run
+	unfair          sync.Map               // by sceneRun: its crashtable.Run.FoundUnfair
 	tooSlow         atomic.Pointer[string] // why the fault-free run was abandoned
 }
 
@@ -145,7 +145,7 @@ var startTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // Run implements finding.Subject.
 func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding.Outcome, error) {
-	s.passive = s.passiveIn(plan, seed)
+	s.unfair = s.isUnfair(plan, seed)
 	defer worker.Announce(worker.Run{Search: s.search, Seed: seed, Plan: plan.String()})()
 	outcome, err := s.simulate(plan, seed, hooks)
 	if err != nil {
@@ -196,7 +196,7 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	w.table.patient = s.patient
 	w.table.scene = plan.Scene
 	w.table.options = s.options
-	w.table.passive = s.passive
+	w.table.unfair = s.unfair
 	if plan.Scene != "" && w.explicitLimit < defaultLimit {
 		w.explicitLimit = 0 // it was chosen for another workload, and the observer ends a scene
 	}

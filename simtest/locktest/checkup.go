@@ -1,7 +1,8 @@
 package locktest
 
 // The end of every scene: once the faults are over, each process that lives has to get the lock.
-// One that has had its turn stops asking, so that it can hide no other.
+// One that has had its turn stops asking, so that it can hide no other. An election need not be
+// fair, though: if the run without a fault shows that it is not, any holder will do.
 
 import (
 	"slices"
@@ -14,9 +15,21 @@ import (
 // must not depend on the length of its fault; see crashtable.Run.Succeeded.
 func (j *judge) beginCheckup(now crashtable.Moment) {
 	recent := func(h crashtable.Hit) bool { return now.Time <= max(h.End, h.At+j.Recovery) }
-	if j.run.Checkup.Time == 0 && len(j.turns) >= j.scene.turns && !slices.ContainsFunc(j.run.Hits(), recent) {
+	switch {
+	case slices.ContainsFunc(j.run.Hits(), recent):
+		j.run.Checkup = crashtable.Moment{} // the fault may have hit the scene's last turn
+	case j.run.Checkup.Time == 0 && len(j.turns) >= j.scene.turns:
 		j.run.Checkup = now
 	}
+}
+
+// isCheckedUp reports whether the checkup is over. If any holder will do, it takes two turns,
+// so that a release is among them.
+func (j *judge) isCheckedUp() bool {
+	if j.run.Unfair {
+		return j.run.Checkup.Time > 0 && j.turnsSince(j.run.Checkup.Time) >= 2
+	}
+	return slices.ContainsFunc(contenders, j.hasPassed) && len(j.owed()) == 0 && len(j.holders()) == 0
 }
 
 // owed lists the processes that have yet to get the lock in the checkup.
@@ -26,19 +39,12 @@ func (j *judge) hasPassed(process string) bool {
 	return j.run.Checkup.Time > 0 && slices.ContainsFunc(j.turns, func(t *turn) bool { return t.Process == process && t.entered.Time > j.run.Checkup.Time })
 }
 
-// mayBePassive reports whether processes that do not get the lock may be meant not to, as the
-// witnesses of an election are. With SharedClient the user has claimed more.
-func (j *judge) mayBePassive(processes []string) bool {
-	isTheirs := func(t *turn) bool { return slices.Contains(processes, t.Process) }
-	return !j.SharedClient && len(j.run.Hits()) == 0 && !slices.ContainsFunc(j.turns, isTheirs)
-}
-
 // abstains reports whether a process stops asking. A long hold needs its rivals.
 func (j *judge) abstains(process string) bool {
 	if j.scene.alone && len(j.turns) < j.scene.turns && len(j.run.Hits()) == 0 {
 		return process != contenders[0]
 	}
-	return j.hasPassed(process) && !slices.ContainsFunc(j.holders(), func(t *turn) bool { return t.takes > shortHold })
+	return !j.run.Unfair && j.hasPassed(process) && !slices.ContainsFunc(j.holders(), func(t *turn) bool { return t.takes > shortHold })
 }
 
 // holdInScene returns how long a new holder stays. In the checkup, a process that a fault has hit

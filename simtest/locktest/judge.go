@@ -132,7 +132,7 @@ func (j *judge) step(now crashtable.Moment) bool {
 	j.checkHolders(now)
 	if j.inScene() {
 		j.beginCheckup(now)
-		j.finished = slices.ContainsFunc(contenders, j.hasPassed) && len(j.owed()) == 0 && len(j.holders()) == 0
+		j.finished = j.isCheckedUp()
 	} else {
 		j.finished = len(j.turns) >= j.scene.turns && j.turnsSince(j.run.Calm()) >= 2
 	}
@@ -148,11 +148,11 @@ func (j *judge) addHalt() {
 	invariant := BecomesFree
 	what := fmt.Sprintf("no process has got the lock within %v (Claims.Recovery)", j.Recovery)
 	switch owed := j.owed(); {
-	case !slices.ContainsFunc(contenders, j.hasPassed):
-	case j.mayBePassive(owed):
-		j.run.FoundPassive = owed
+	case j.run.Unfair, !slices.ContainsFunc(contenders, j.hasPassed):
+	case len(j.run.Hits()) == 0 && !j.SharedClient: // it may be a witness, or have a low priority
+		j.run.FoundUnfair = true
 		invariant = ""
-		what = owed[0] + " never gets the lock, even without a rival. It is taken for no candidate, so no run checks that it can get the lock"
+		what = owed[0] + " does not get the free lock while the others rest, so no run checks that each process can get it"
 	default:
 		what = fmt.Sprintf("%s is alive, but has not got the free lock within %v (Claims.Recovery), even without a rival", owed[0], j.Recovery)
 	}

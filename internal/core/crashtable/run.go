@@ -32,8 +32,8 @@ type Test struct {
 	MayStop func(worker string) bool
 	// HasOwnChecks reports whether the adapter has added invariants.
 	HasOwnChecks func() bool
-	// Passive lists the workers that do no work in this scene even without a fault.
-	Passive []string
+	// Unfair says that some worker never gets its turn in this scene, even without a fault.
+	Unfair bool
 }
 
 // Run is one run of a subject. The judge's state belongs to no process, so the judge touches it
@@ -50,8 +50,8 @@ type Run struct {
 	Finished bool
 	// Checkup is when the judge has begun its final check, which assumes that no fault follows.
 	Checkup Moment
-	// FoundPassive is what a run without a fault leaves for the Test.Passive of its scene.
-	FoundPassive []string
+	// FoundUnfair is what a run without a fault leaves for the Test.Unfair of its scene.
+	FoundUnfair bool
 
 	world    *world.World
 	start    time.Time
@@ -223,12 +223,11 @@ func (r *Run) IsAlive(a Actor) bool { return r.world.Process(a.Process).IsAlive(
 func (r *Run) IsAwake(a Actor) bool { return r.world.Process(a.Process).IsAwake(a.Life, thawGrace) }
 
 // LiveWorkers lists the workers that run or will restart. A process that has made no call is no
-// worker: an adapter may leave one idle, if its queue allows only one consumer. Nor is one that is
-// Passive.
+// worker: an adapter may leave one idle, if its queue allows only one consumer.
 func (r *Run) LiveWorkers() []string {
 	r.follow()
 	return slices.DeleteFunc(slices.Clone(r.Workers), func(worker string) bool {
-		return r.IsGone(worker) || !r.calling[worker] || slices.Contains(r.Passive, worker)
+		return r.IsGone(worker) || !r.calling[worker]
 	})
 }
 
