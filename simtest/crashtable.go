@@ -52,7 +52,7 @@ func (w *World) CrashTable(subject crashtable.Subject) *crashtable.Run {
 	}
 	var patience time.Duration
 	if w.table.patient {
-		patience = tablePatience(subject.Recovery)
+		patience = subject.Patience()
 	}
 	hasOwnChecks := func() bool { return len(w.always)+len(w.finalChecks)+w.otherInvariants > 1 } // the table is one
 	test := crashtable.Test{Scene: w.table.scene, MayStop: w.table.options.mayStop, HasOwnChecks: hasOwnChecks, Unfair: w.table.unfair}
@@ -85,9 +85,6 @@ func (o Options) mayHit(process string, kind faults.Kind) bool {
 	}
 	return o.allows(kind) && !slices.ContainsFunc(o.Exclude, excludes)
 }
-
-// tablePatience is how much longer a second run waits. Reapers often run every ten minutes.
-func tablePatience(recovery time.Duration) time.Duration { return max(15*time.Minute, 2*recovery) }
 
 // checkTable raises what the table's judge has found.
 func (w *World) checkTable() {

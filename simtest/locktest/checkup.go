@@ -23,13 +23,30 @@ func (j *judge) beginCheckup(now crashtable.Moment) {
 	}
 }
 
-// isCheckedUp reports whether the checkup is over. If any holder will do, it takes two turns,
-// so that a release is among them.
+// hasRecovered reports whether the lock has had two holders after the faults. The first may have
+// got it before them.
+func (j *judge) hasRecovered() bool { return j.turnsSince(j.run.Calm()) >= 2 }
+
+// awaitsTheRest reports whether the lock works, and only some processes have yet to get it.
+func (j *judge) awaitsTheRest() bool {
+	return !j.run.Unfair && j.hasRecovered() && slices.ContainsFunc(contenders, j.hasPassed)
+}
+
 func (j *judge) isCheckedUp() bool {
 	if j.run.Unfair {
 		return j.run.Checkup.Time > 0 && j.turnsSince(j.run.Checkup.Time) >= 2
 	}
-	return slices.ContainsFunc(contenders, j.hasPassed) && len(j.owed()) == 0 && len(j.holders()) == 0
+	return j.awaitsTheRest() && len(j.owed()) == 0 && len(j.holders()) == 0
+}
+
+// isHalted is for a lock that has no holder. Recovery covers any holder. That a certain process is
+// slow breaks only the claim SharedClient, so otherwise it gets as long as a patient run would.
+func (j *judge) isHalted(now time.Duration) bool {
+	mayBeSlow := j.awaitsTheRest() && !j.SharedClient && len(j.run.Hits()) > 0 && !j.run.HangsWithoutTimeout()
+	if mayBeSlow {
+		now -= j.run.Patience()
+	}
+	return j.run.IsOverdue(j.free, now)
 }
 
 // owed lists the processes that have yet to get the lock in the checkup.
@@ -44,7 +61,7 @@ func (j *judge) abstains(process string) bool {
 	if j.scene.alone && len(j.turns) < j.scene.turns && len(j.run.Hits()) == 0 {
 		return process != contenders[0]
 	}
-	return !j.run.Unfair && j.hasPassed(process) && !slices.ContainsFunc(j.holders(), func(t *turn) bool { return t.takes > shortHold })
+	return j.awaitsTheRest() && j.hasPassed(process) && !slices.ContainsFunc(j.holders(), func(t *turn) bool { return t.takes > shortHold })
 }
 
 // holdInScene returns how long a new holder stays. In the checkup, a process that a fault has hit

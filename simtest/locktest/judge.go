@@ -51,6 +51,9 @@ func (j *judge) entered(t *turn, token int64, now crashtable.Moment) time.Durati
 	if calm := j.run.Calm(); len(j.run.Hits()) > 0 && len(j.holders()) == 0 && j.turnsSince(calm) == 0 {
 		j.run.Recovered = max(j.run.Recovered, j.run.Waited(j.free, now.Time))
 	}
+	if j.awaitsTheRest() && len(j.holders()) == 0 && j.run.IsQuiet(j.free, now.Time-j.run.Tick()) {
+		j.add(crashtable.Late, "", t.Process+" has got the free lock only after Claims.Recovery")
+	}
 	t.entered = now
 	t.token = token
 	t.holds = true
@@ -125,8 +128,7 @@ func (j *judge) noteDeaths(now crashtable.Moment) {
 	}
 }
 
-// step is called at each tick, and reports whether the run is over. Without a scene that takes two
-// turns after the faults, since the first may have got the lock before them.
+// step is called at each tick, and reports whether the run is over.
 func (j *judge) step(now crashtable.Moment) bool {
 	j.noteDeaths(now)
 	j.checkHolders(now)
@@ -134,9 +136,9 @@ func (j *judge) step(now crashtable.Moment) bool {
 		j.beginCheckup(now)
 		j.finished = j.isCheckedUp()
 	} else {
-		j.finished = len(j.turns) >= j.scene.turns && j.turnsSince(j.run.Calm()) >= 2
+		j.finished = len(j.turns) >= j.scene.turns && j.hasRecovered()
 	}
-	if !j.finished && len(j.holders()) == 0 && j.run.IsOverdue(j.free, now.Time) {
+	if !j.finished && len(j.holders()) == 0 && j.isHalted(now.Time) {
 		j.addHalt()
 		j.finished = true
 	}
@@ -148,7 +150,7 @@ func (j *judge) addHalt() {
 	invariant := BecomesFree
 	what := fmt.Sprintf("no process has got the lock within %v (Claims.Recovery)", j.Recovery)
 	switch owed := j.owed(); {
-	case j.run.Unfair, !slices.ContainsFunc(contenders, j.hasPassed):
+	case !j.awaitsTheRest():
 	case len(j.run.Hits()) == 0 && !j.SharedClient: // it may be a witness, or have a low priority
 		j.run.FoundUnfair = true
 		invariant = ""

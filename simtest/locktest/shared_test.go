@@ -183,6 +183,7 @@ func TestEachSceneFindsItsBug(t *testing.T) {
 		{gateStaysShut, shares, locktest.BecomesFree, "while giving up", "no fault", "HALTED"},
 		{missesRelease, shares, locktest.BecomesFree, "within a process", "no fault", "HALTED"},
 		{givesUpForGood, shares, locktest.BecomesFree, "during acquire", "lost request", "HALTED"},
+		{givesUpForGood, onlyRecovery, locktest.BecomesFree, "during acquire", "lost request", "HALTED"},
 		{opensOnce, shares, locktest.BecomesFree, "at start-up", "lost request", "HALTED"},
 		{renewalDrifts, keeps, locktest.KeepsLock, "in a long hold", "latency", "EVICTED"},
 		{waitsForEver, timesOut, locktest.BecomesFree, "during acquire", "hung call", "HALTED"},

@@ -60,3 +60,23 @@ func TestUnfairElectionIsShownAndMustStillGetALeader(t *testing.T) {
 		}
 	}
 }
+
+func TestProcessThatSitsOutAfterARestartIsOnlyLate(t *testing.T) {
+	options := tableOnly
+	options.Without = []faults.Kind{faults.Terminate, faults.Freeze, faults.Partition, faults.Stall, faults.SetClock}
+	report, err := locktest.Explore(options, toyClaims, func(w *simtest.World) locktest.Lock {
+		l := toy{addr: simredis.New(w, simredis.Options{}).Addr()}
+		return locktest.Lock{Hold: func(ctx context.Context, p *simtest.Process, work locktest.Work) error {
+			if p.Life() > 1 && !pause(ctx, 2*time.Minute) {
+				return nil
+			}
+			return l.hold(ctx, p, work)
+		}}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if label := report.CrashTable.Cell("while holding", "crash").Label(); len(report.Failures) > 0 || !strings.HasPrefix(label, "late") {
+		t.Errorf("%s, with the %s", report.Status, report.CrashTable)
+	}
+}

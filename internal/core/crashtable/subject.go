@@ -74,3 +74,7 @@ func (s *Subject) isServer(process string) bool {
 
 // outage is the span of a fault that outlasts the subject's leases, and the reaping that follows.
 func (s *Subject) outage() time.Duration { return (s.Recovery * 5 / 4).Round(time.Millisecond) }
+
+// Patience is the further wait that tells what is late from what never happens. Reapers often run
+// every ten minutes.
+func (s *Subject) Patience() time.Duration { return max(15*time.Minute, 2*s.Recovery) }
