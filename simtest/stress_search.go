@@ -94,7 +94,9 @@ func (s *testSearch) runner() *runner.Runner {
 		ShrinkBudget: func() time.Duration { return s.ShrinkBudget },
 		Shrink:       s.Shrink,
 		Fresh:        fresh,
-		Counts:       func(f *finding.Failure) bool { return s.Line(f.Violation).Class == stress.Fails },
+		Counts: func(f *finding.Failure) bool {
+			return s.Line(f.Violation).Class == stress.Fails && !s.isAcceptedBySubtest(f.Violation)
+		},
 	}
 	if s.Keep && !s.Replay && len(s.Together) == 0 {
 		r.Keep = r.Plans
@@ -133,6 +135,9 @@ func (s *testSearch) result(before stress.State, ran runner.Result, refusal erro
 	}
 	result.HasRacePlan = slices.ContainsFunc(ran.Plans, func(p runner.KeptResult) bool { return p.NeedsRace })
 	for _, record := range ran.Records {
+		if s.isAcceptedBySubtest(record.Violation) {
+			continue
+		}
 		found, err := s.findingOf(record)
 		if err != nil {
 			return result, err
@@ -145,11 +150,26 @@ func (s *testSearch) result(before stress.State, ran runner.Result, refusal erro
 		result.Unfinished = errors.Is(refusal, stress.ErrUnfinished)
 	}
 	isSlow := !s.State.Complete && s.FirstRun > slowRun
-	maySplit := s.subject.test.body == nil && before.Runs == 0 && !s.Replay && len(s.Together) == 0 && s.Subtest == ""
-	if maySplit && (result.Status == stress.Refused || isSlow) {
+	if s.maySplit() && before.Runs == 0 && (result.Status == stress.Refused || result.Unchecked != "" || isSlow) {
 		result.Subtests = s.subject.subtests(s.t.Name())
 	}
 	return result, nil
+}
+
+// maySplit reports whether the subtests can be searched one by one, in place of the test.
+func (s *testSearch) maySplit() bool {
+	return s.subject.test.body == nil && !s.Replay && len(s.Together) == 0 && s.Subtest == ""
+}
+
+// isAcceptedBySubtest is for a test that reads memory statistics. That is always split, so its
+// subtests may have accepted findings of their own.
+func (s *testSearch) isAcceptedBySubtest(v finding.Violation) bool {
+	names := strings.Split(v.Test, "/")
+	if !s.maySplit() || s.subject.test.facts.measured.Load() == nil || len(names) < 2 {
+		return false
+	}
+	accepted, _ := acceptedBy(names[0] + "/" + names[1]) // the search of that subtest reports an error
+	return slices.ContainsFunc(accepted, func(f Finding) bool { return f.known().Describes(v) })
 }
 
 // slowRun is the length of a run from which a test's subtests are better searched one by one.
@@ -241,9 +261,9 @@ func (s *testSearch) findingOf(record runner.Explained) (found stress.Finding, e
 		Exact:    line.Exact,
 		Isolated: isIsolated(record.Failure.Outcome),
 	}
-	isNew := record.From == nil && !s.Replay
+	isNew := !s.Replay && !record.From.IsFor(record.Violation)
 	found.FollowsFigures = isNew && line.Class == stress.Fails && record.Violation.Assertion && record.Violation.Measured != ""
-	if record.From != nil && s.Keep {
+	if record.From != nil && s.Keep && !found.FollowsFigures { // or else a refutation would remove it
 		found.Kept = record.From.Path
 	}
 	if !stress.Pauses(record.Failure.Outcome.Plan) {
@@ -309,6 +329,10 @@ func (s *testSearch) readAccepted() ([]Finding, error) {
 	if len(tests) == 0 {
 		tests = slices.Compact([]string{s.t.Name(), s.name()})
 	}
+	return acceptedBy(tests...)
+}
+
+func acceptedBy(tests ...string) ([]Finding, error) {
 	var accepted []Finding
 	for _, test := range tests {
 		path, text, err := runner.FolderOf(test).ReadBeside(acceptedFile)

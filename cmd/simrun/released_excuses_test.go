@@ -150,6 +150,12 @@ func TestTheStockRuntimeRefutesWhatTheControlsMiss(t *testing.T) {
 			t.Errorf("%s has the kept plans %q, want %d", test, plans, want)
 		}
 	}
+	// A plan that was kept for another failure gives this one no weight, and stays.
+	const old = "testdata/simtest/TestNarrowRangeOfMemory/old.txt"
+	plans, _ := filepath.Glob("testdata/simtest/TestRaceAfterABoundOnAllocations/*")
+	tree{old: strings.ReplaceAll(readFile(t, plans[0]), "TestRaceAfterABoundOnAllocations", "TestNarrowRangeOfMemory")}.write(t)
+	wantParts(t, stressOutputOf(t, exitHolds, "--keep", "--budget=2s", "-run=NarrowRangeOfMemory"), "which may explain")
+	wantParts(t, readFile(t, old), "switch")
 	// The search of the whole test reads the plans that its subtest has kept.
 	tree{"ci.log": "--- FAIL: TestNarrowRangeInASubtest/row (0.00s)\n    unsimulated_test.go:1: the size is wrong\n"}.write(t)
 	wantParts(t, stressOutputOf(t, exitHolds, "--from=ci.log", "--keep", "--budget=4s"), "which may explain")
@@ -166,4 +172,18 @@ func TestADoubtfulFailureLeavesAKeptPlanAlone(t *testing.T) {
 	if plans, _ := filepath.Glob("testdata/simtest/TestWaitCountsEveryJob/*.txt"); len(plans) != 1 {
 		t.Errorf("the kept plans are %q", plans)
 	}
+}
+
+func TestASubtestThatMeasuresLeavesItsSiblingsTheirOwnFiles(t *testing.T) {
+	const tests = `package m
+import ("runtime"; "testing")
+func TestBoth(t *testing.T) {
+	t.Run("memory", func(t *testing.T) { runtime.ReadMemStats(new(runtime.MemStats)) })
+	t.Run("count", func(t *testing.T) { if Count(true) != 1 { t.Error("lost") } })
+}`
+	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": tests})
+	stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "-run=TestBoth/count")
+	wantParts(t, stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=2s", "-v"), "TestBoth/count")
+	tree{"testdata/simtest/TestBoth-count/accepted": "lost known\n"}.write(t)
+	stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s")
 }

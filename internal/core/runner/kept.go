@@ -4,6 +4,7 @@ package runner
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
@@ -23,6 +24,16 @@ type KeptResult struct {
 	Moved string
 	// NeedsRace marks the plan of a data race, in a binary without the race detector.
 	NeedsRace bool
+
+	// violation is the line of the file that says what the plan was kept for.
+	violation string
+}
+
+// IsFor reports whether the plan was kept for a violation, as far as its line or its message tells.
+// k may be nil.
+func (k *KeptResult) IsFor(v finding.Violation) bool {
+	message, _, _ := strings.Cut(v.What, "\n")
+	return k != nil && (strings.Contains(k.violation, v.Site+",") || strings.Contains(k.violation, message))
 }
 
 // Waiting is a Search whose runs wait for missing jobs.
@@ -44,6 +55,7 @@ func (r *Runner) runKept(result *Result) error {
 			return fmt.Errorf("%s: %w", plan.Path, err)
 		}
 		kept := &KeptResult{Path: plan.Path, NeedsRace: plan.IsOf(finding.NoRace) && !simos.WatchesRaces()}
+		kept.violation, _, _ = strings.Cut(plan.text, "\n")
 		if len(attempt.Failures) == 0 {
 			attempt, kept.Moved = follower{search, plan}.follow(attempt)
 		}

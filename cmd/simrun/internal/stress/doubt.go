@@ -28,7 +28,9 @@ func (t *Test) simulateInPart(reason string) {
 // resolveDoubt starts the real runs of a doubtful failure. The caller holds the mutex.
 func (s *session) resolveDoubt(ctx context.Context, f *Finding) {
 	t := f.Test
-	t.doubted = append(t.doubted, f.Line())
+	line := f.Line()
+	line.Class = core.Doubtful // the search of a subtest may yet find it without the doubt
+	t.doubted = append(t.doubted, line)
 	if why := s.whyNotConfirm(ctx, f, false); why != "" {
 		f.Real = notTried(why)
 		s.settleDoubt(ctx, f)
