@@ -50,7 +50,7 @@ const (
 	// RisingTokens is the claim of that name.
 	RisingTokens = "fencing tokens rise"
 	// BecomesFree says that the lock gets a new holder in the claimed time, even after a holder's
-	// death. If each process can be that holder without a fault, it must still be able to after one.
+	// death. If each process can be that holder without a fault, it still can after one.
 	BecomesFree = "the lock becomes free"
 	// KeepsLock is the claim of that name.
 	KeepsLock = "a healthy holder keeps the lock"
