@@ -53,6 +53,7 @@ func (j *judge) entered(t *turn, token int64, now crashtable.Moment) time.Durati
 	}
 	if j.awaitsTheRest() && len(j.holders()) == 0 && j.run.IsQuiet(j.free, now.Time-j.run.Tick()) {
 		j.add(crashtable.Late, "", t.Process+" has got the free lock only after Claims.Recovery")
+		j.run.Recovered = max(j.run.Recovered, j.run.Waited(j.free, now.Time))
 	}
 	t.entered = now
 	t.token = token
@@ -139,14 +140,14 @@ func (j *judge) step(now crashtable.Moment) bool {
 		j.finished = len(j.turns) >= j.scene.turns && j.hasRecovered()
 	}
 	if !j.finished && len(j.holders()) == 0 && j.isHalted(now.Time) {
-		j.addHalt()
+		j.addHalt(now.Time)
 		j.finished = true
 	}
 	return j.finished
 }
 
 // addHalt is for a lock that has stayed without a holder for too long.
-func (j *judge) addHalt() {
+func (j *judge) addHalt(now time.Duration) {
 	invariant := BecomesFree
 	what := fmt.Sprintf("no process has got the lock within %v (Claims.Recovery)", j.Recovery)
 	switch owed := j.owed(); {
@@ -156,7 +157,7 @@ func (j *judge) addHalt() {
 		invariant = ""
 		what = owed[0] + " does not get the free lock while the others rest, so no run checks that each process can get it"
 	default:
-		what = fmt.Sprintf("%s is alive, but has not got the free lock within %v (Claims.Recovery), even without a rival", owed[0], j.Recovery)
+		what = fmt.Sprintf("%s is alive, but has not got the free lock for %v, even without a rival", owed[0], j.run.Waited(j.free, now).Round(time.Second))
 	}
 	j.add(crashtable.Halted, invariant, what, j.turns[max(0, len(j.turns)-1):]...)
 }
