@@ -161,7 +161,7 @@ func (s *testSearch) maySplit() bool {
 	return s.subject.test.body == nil && !s.Replay && len(s.Together) == 0 && s.Subtest == ""
 }
 
-// isAcceptedBySubtest is for a test that reads memory statistics. That is always split, so its
+// isAcceptedBySubtest is for a test that reads memory statistics. That is usually split, so its
 // subtests may have accepted findings of their own.
 func (s *testSearch) isAcceptedBySubtest(v finding.Violation) bool {
 	names := strings.Split(v.Test, "/")

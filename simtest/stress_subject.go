@@ -204,7 +204,9 @@ func (s subject) subtests(test string) (names []string) {
 		if !strings.HasPrefix(pattern, "^no") {
 			return matchName(pattern, name)
 		}
-		if name != "non-empty" { // package testing tries each pattern on that
+		// Subtests may build on each other, and a parent's own reading is no reason to part them.
+		followsReading := listing.facts.measured.Load() != nil
+		if name != "non-empty" && !followsReading { // package testing tries each pattern on that
 			names = append(names, test+"/"+name)
 		}
 		return false, nil

@@ -187,3 +187,20 @@ func TestBoth(t *testing.T) {
 	tree{"testdata/simtest/TestBoth-count/accepted": "lost known\n"}.write(t)
 	stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s")
 }
+
+func TestAReadingOfTheParentOrOfAHelperKeepsTheSubtestsTogether(t *testing.T) {
+	const tests = `package m
+import ("runtime"; "testing"; "m/testutil")
+func steps(t *testing.T) {
+	stored := false
+	t.Run("put", func(t *testing.T) { stored = true })
+	t.Run("get", func(t *testing.T) { if !stored { t.Error("missing") } })
+}
+func TestParent(t *testing.T) { runtime.ReadMemStats(new(runtime.MemStats)); steps(t) }
+func TestHelper(t *testing.T) { steps(t); testutil.Measure(t) }`
+	const helper = `package testutil
+import ("runtime"; "testing")
+func Measure(*testing.T) { runtime.ReadMemStats(new(runtime.MemStats)) }`
+	inRepositoryOf(t, tree{"m_test.go": tests, "testutil/memory.go": helper})
+	wantParts(t, stressOutputOf(t, exitHolds, "--budget=2s", "."), "2 tests in", "1 not simulated", "1 pass")
+}

@@ -77,7 +77,9 @@ func (p *Process) measuring(function string) (fixed bool) {
 	if p.booting {
 		return false
 	}
-	if function != "testing.AllocsPerRun" && !stopsInTestCode(callers()) {
+	lines := Sources(callers())
+	isInTestFile := len(lines) > 0 && lines[0].InTest
+	if function != "testing.AllocsPerRun" && !isInTestFile {
 		p.kernel.NotSimulated(function, function+" describes the real test binary, with all its runs")
 		return false
 	}
