@@ -95,7 +95,7 @@ func (s *testSearch) runner() *runner.Runner {
 		Shrink:       s.Shrink,
 		Fresh:        fresh,
 		Counts: func(f *finding.Failure) bool {
-			return s.Line(f.Violation).Class == stress.Fails && !s.isAcceptedBySubtest(f.Violation)
+			return s.Line(f.Violation).Class == stress.Fails && !s.isAcceptedBySubtest(f.Violation) && !s.isLeftToParent()
 		},
 	}
 	if s.Keep && !s.Replay && len(s.Together) == 0 {
@@ -135,7 +135,7 @@ func (s *testSearch) result(before stress.State, ran runner.Result, refusal erro
 	}
 	result.HasRacePlan = slices.ContainsFunc(ran.Plans, func(p runner.KeptResult) bool { return p.NeedsRace })
 	for _, record := range ran.Records {
-		if s.isAcceptedBySubtest(record.Violation) {
+		if s.isAcceptedBySubtest(record.Violation) || (record.From == nil && s.isLeftToParent()) {
 			continue
 		}
 		found, err := s.findingOf(record)
@@ -145,6 +145,9 @@ func (s *testSearch) result(before stress.State, ran runner.Result, refusal erro
 		result.Findings = append(result.Findings, found)
 	}
 	result.Status, result.Reason = s.status(result.Findings, refusal, before.Runs == 0)
+	if refusal == nil && len(result.Findings) == 0 && s.isLeftToParent() {
+		result.Status, result.Reason = stress.Refused, result.Unchecked
+	}
 	if result.Status == stress.Refused {
 		result.Findings = nil
 		result.Unfinished = errors.Is(refusal, stress.ErrUnfinished)
@@ -159,6 +162,13 @@ func (s *testSearch) result(before stress.State, ran runner.Result, refusal erro
 // maySplit reports whether the subtests can be searched one by one, in place of the test.
 func (s *testSearch) maySplit() bool {
 	return s.subject.test.body == nil && !s.Replay && len(s.Together) == 0 && s.Subtest == ""
+}
+
+// isLeftToParent reports whether this is a subtest that was split off, and reads memory statistics.
+// It may need its siblings, so only its kept plans count. The search of the whole test goes on.
+func (s *testSearch) isLeftToParent() bool {
+	wasSplitOff := s.Subtest != "" && s.Target == nil && !s.Replay
+	return wasSplitOff && s.subject.test.facts.measured.Load() != nil
 }
 
 // isAcceptedBySubtest is for a test that reads memory statistics. That is usually split, so its

@@ -197,10 +197,25 @@ func steps(t *testing.T) {
 	t.Run("get", func(t *testing.T) { if !stored { t.Error("missing") } })
 }
 func TestParent(t *testing.T) { runtime.ReadMemStats(new(runtime.MemStats)); steps(t) }
+func TestAfter(t *testing.T) { steps(t); runtime.ReadMemStats(new(runtime.MemStats)) }
 func TestHelper(t *testing.T) { steps(t); testutil.Measure(t) }`
 	const helper = `package testutil
 import ("runtime"; "testing")
 func Measure(*testing.T) { runtime.ReadMemStats(new(runtime.MemStats)) }`
 	inRepositoryOf(t, tree{"m_test.go": tests, "testutil/memory.go": helper})
-	wantParts(t, stressOutputOf(t, exitHolds, "--budget=2s", "."), "2 tests in", "1 not simulated", "1 pass")
+	wantParts(t, stressOutputOf(t, exitHolds, "--budget=2s", "."), "0 fail", "3 not simulated", "1 pass")
+}
+
+func TestABugInASubtestThatMeasuresIsFoundInTheWholeTest(t *testing.T) {
+	const tests = `package m
+import ("runtime"; "testing")
+func TestBoth(t *testing.T) {
+	t.Run("other", func(t *testing.T) {})
+	t.Run("count", func(t *testing.T) {
+		if Count(true) != 1 { t.Error("lost") }
+		runtime.ReadMemStats(new(runtime.MemStats))
+	})
+}`
+	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": tests})
+	wantParts(t, stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=2s"), "--- FAIL: m TestBoth (", "lost")
 }
