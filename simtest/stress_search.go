@@ -174,11 +174,14 @@ func (s *testSearch) isLeftToParent() bool {
 // isAcceptedBySubtest is for a test that reads memory statistics. That is usually split, so its
 // subtests may have accepted findings of their own.
 func (s *testSearch) isAcceptedBySubtest(v finding.Violation) bool {
-	names := strings.Split(v.Test, "/")
-	if !s.maySplit() || s.subject.test.facts.measured.Load() == nil || len(names) < 2 {
+	if !s.maySplit() || s.subject.test.facts.measured.Load() == nil {
 		return false
 	}
-	accepted, _ := acceptedBy(names[0] + "/" + names[1]) // the search of that subtest reports an error
+	// Any subtest may have reported a violation of the parent, as through a helper that has its t.
+	subtests := slices.DeleteFunc(s.subject.subtests(s.t.Name()), func(name string) bool {
+		return v.Test != "" && !stress.AreNested(name, v.Test)
+	})
+	accepted, _ := acceptedBy(subtests...) // the search of each subtest reports an error
 	return slices.ContainsFunc(accepted, func(f Finding) bool { return f.known().Describes(v) })
 }
 

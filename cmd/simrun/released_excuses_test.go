@@ -186,6 +186,8 @@ func TestBoth(t *testing.T) {
 	wantParts(t, stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=2s", "-v"), "TestBoth/count")
 	tree{"testdata/simtest/TestBoth-count/accepted": "lost known\n"}.write(t)
 	stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s")
+	editFile(t, "m_test.go", `"count", func(t *testing.T)`, `"count", func(*testing.T)`) // it now has the parent's t
+	stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s")
 }
 
 func TestAReadingOfTheParentOrOfAHelperKeepsTheSubtestsTogether(t *testing.T) {

@@ -179,6 +179,7 @@ func (s *Search) improve(f *finding.Failure, class Class) bool {
 		class = Fails
 	}
 	line.Class = class
+	line.FirstRun = cmp.Or(line.FirstRun, s.State.Runs) // another search may have told of the line
 	line.Margin = margin
 	line.Exact = s.Target != nil && s.Target.Match(f.Violation) >= finding.InStack
 	return true
