@@ -274,9 +274,7 @@ func (s *testSearch) findingOf(record runner.Explained) (found stress.Finding, e
 		Exact:    line.Exact,
 		Isolated: isIsolated(record.Failure.Outcome),
 	}
-	isNew := !s.Replay && !record.From.IsFor(record.Violation)
-	found.FollowsFigures = isNew && line.Class == stress.Fails && record.Violation.Assertion && record.Violation.Measured != ""
-	if record.From != nil && s.Keep && !found.FollowsFigures { // or else a refutation would remove it
+	if record.From != nil && s.Keep {
 		found.Kept = record.From.Path
 	}
 	if !stress.Pauses(record.Failure.Outcome.Plan) {

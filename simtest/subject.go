@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -157,7 +158,8 @@ func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding
 			s.seen.waits.add([]limit{{wait, wait}})
 		}
 	}
-	if len(outcome.Violations) == 0 && outcome.Journal.Ended() != interrupted && (!s.rerun || s.test != nil) {
+	isControl := !reflect.ValueOf(hooks.Control).IsZero() // its plan alone gives another run
+	if len(outcome.Violations) == 0 && outcome.Journal.Ended() != interrupted && (!s.rerun || s.test != nil) && !isControl {
 		s.seen.samples.Add(outcome)
 	}
 	return outcome, nil
@@ -165,10 +167,12 @@ func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding
 
 func (s subject) simulateOnce(plan faults.Plan, seed uint64, hooks world.Hooks) (outcome *finding.Outcome, err error) {
 	var refusals []limit
-	withWatchdog(func(clock *runClock) {
-		s.clock = clock
-		bubble.Run(func() {
-			withPlanLabels(plan, seed, func() { outcome, err = s.run(plan, seed, hooks, &refusals) })
+	s.usingHeap(hooks, func() {
+		withWatchdog(func(clock *runClock) {
+			s.clock = clock
+			bubble.Run(func() {
+				withPlanLabels(plan, seed, func() { outcome, err = s.run(plan, seed, hooks, &refusals) })
+			})
 		})
 	})
 	if err == nil && len(refusals) > 0 {

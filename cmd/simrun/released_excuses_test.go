@@ -103,7 +103,7 @@ func TestTheStockRuntimeDecidesADoubtfulFailure(t *testing.T) {
 // What counts as a test's helper or timer must not change the verdicts of release 8bad2db9.
 func TestReleasedVerdictsOnHelpersAndTimersStay(t *testing.T) {
 	inModule(t, "testdata/released/8bad2db9/excuses")
-	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-skip", controlled+"|NarrowRange")
+	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-skip", controlled)
 	wantClass(t, results, "TestFaultyInAFileThatImportsTesting", stress.Fails, "the token has expired")
 	wantClass(t, results, "TestFaultyInAPackageThatIsNamedAsAHelper", stress.Fails, "the token has expired")
 	wantBugInFirstRun(t, results, "TestFaultyForARareInput", "it is wrong for one input")
@@ -120,13 +120,13 @@ func TestReleasedVerdictsOnHelpersAndTimersStay(t *testing.T) {
 
 // controlled selects tests that fail in only some schedules, so that their verdicts need the
 // control runs.
-const controlled = "^Test(Race|Clock|Memory)"
+const controlled = "^Test(Race|Clock|Memory|Narrow)"
 
 func TestControlRunsTellABugFromAGapOfTheSimulation(t *testing.T) {
 	inModule(t, "testdata/released/8bad2db9/excuses")
 	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-run", controlled)
-	if len(results) != 20 {
-		t.Errorf("%d tests, want 20", len(results))
+	if len(results) != 28 {
+		t.Errorf("%d tests, want 28", len(results))
 	}
 	for test := range results {
 		switch {
@@ -140,7 +140,7 @@ func TestControlRunsTellABugFromAGapOfTheSimulation(t *testing.T) {
 	}
 }
 
-func TestTheStockRuntimeRefutesWhatTheControlsMiss(t *testing.T) {
+func TestNoPlanIsKeptForAFailureOfFixedFigures(t *testing.T) {
 	inModule(t, "testdata/released/8bad2db9/excuses")
 	results, _ := stressResults(t, exitViolated, "--keep", "-run", "NarrowRangeOfMemory|RaceAfterABoundOnAllocations")
 	wantClass(t, results, "TestRaceAfterABoundOnAllocations", stress.Fails, "the job is not counted")
@@ -150,15 +150,48 @@ func TestTheStockRuntimeRefutesWhatTheControlsMiss(t *testing.T) {
 			t.Errorf("%s has the kept plans %q, want %d", test, plans, want)
 		}
 	}
-	// A plan that was kept for another failure gives this one no weight, and stays.
-	const old = "testdata/simtest/TestNarrowRangeOfMemory/old.txt"
-	plans, _ := filepath.Glob("testdata/simtest/TestRaceAfterABoundOnAllocations/*")
-	tree{old: strings.ReplaceAll(readFile(t, plans[0]), "TestRaceAfterABoundOnAllocations", "TestNarrowRangeOfMemory")}.write(t)
-	wantParts(t, stressOutputOf(t, exitHolds, "--keep", "--budget=2s", "-run=NarrowRangeOfMemory"), "which may explain")
-	wantParts(t, readFile(t, old), "switch")
 	// The search of the whole test reads the plans that its subtest has kept.
 	tree{"ci.log": "--- FAIL: TestNarrowRangeInASubtest/row (0.00s)\n    unsimulated_test.go:1: the size is wrong\n"}.write(t)
 	wantParts(t, stressOutputOf(t, exitHolds, "--from=ci.log", "--keep", "--budget=4s"), "which may explain")
+}
+
+func TestAPlanOfAFixedBugGivesAFailureOfFixedFiguresNoWeight(t *testing.T) {
+	inModule(t, "testdata/released/8bad2db9/excuses")
+	const donor = "TestRaceAfterABoundOnAllocations"
+	stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s", "-run", donor)
+	plans, _ := filepath.Glob("testdata/simtest/" + donor + "/*")
+	for test, message := range map[string]string{
+		"TestNarrowRangeOfMemory":    "the size is wrong", // as if all its assertions had one message
+		"TestMemoryInUseAroundAFile": "the job is not counted",
+	} {
+		path := "testdata/simtest/" + test + "/old.txt"
+		tree{path: strings.NewReplacer(donor, test, "the job is not counted", message).Replace(readFile(t, plans[0]))}.write(t)
+		output := stressOutputOf(t, exitHolds, "--keep", "--no-real-runs", "--budget=2s", "-run", test)
+		wantParts(t, output, "which may explain")
+		wantParts(t, readFile(t, path), "switch")
+	}
+}
+
+func TestAKeptPlanNeedsNoAccurateFigures(t *testing.T) {
+	const tests = `package m
+import ("os"; "runtime"; "testing")
+func measure() {}
+func TestCount(t *testing.T) {
+	measure()
+	os.WriteFile(t.TempDir()+"/file", make([]byte, 1<<20), 0o600)
+	measure()
+	if Count(true) != 1 { t.Error("lost") }
+	runtime.KeepAlive(t)
+}`
+	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": tests})
+	stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s")
+	editFile(t, "m_test.go", "measure() {}", "measure() { runtime.GC(); runtime.ReadMemStats(new(runtime.MemStats)) }")
+	wantParts(t, stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=2s"), "lost", "(run 1")
+	if err := os.RemoveAll("testdata"); err != nil {
+		t.Fatal(err)
+	}
+	wantParts(t, stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s"), "which may explain")
+	wantParts(t, stressOutputOf(t, exitViolated, "--budget=2s"), "confirmed with the stock Go runtime")
 }
 
 func TestADoubtfulFailureLeavesAKeptPlanAlone(t *testing.T) {

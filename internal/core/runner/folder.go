@@ -97,11 +97,16 @@ func (p *Plan) IsOf(invariant string) bool { return strings.HasPrefix(p.text, "#
 // awaitsJobs marks the plan of a missing job, whose run has waited for that job.
 const awaitsJobs = "# the run waits for missing jobs\n"
 
+// keptFor returns the line that describes the plan's violation.
+func (p *Plan) keptFor() string {
+	line, _, _ := strings.Cut(p.text, "\n")
+	return line
+}
+
 // endsEarly reports whether the plan was kept for a missing job by a release whose runs did not
 // wait for it. Its bug may be that the shutdown drops the job, which a longer run would not show.
 func (p *Plan) endsEarly() bool {
-	violation, _, _ := strings.Cut(p.text, "\n")
-	return strings.Contains(violation, ": 0 times") && !strings.Contains(p.text, strings.TrimSpace(awaitsJobs))
+	return strings.Contains(p.keptFor(), ": 0 times") && !strings.Contains(p.text, strings.TrimSpace(awaitsJobs))
 }
 
 // Read returns the plans of the test, including those in the folder that version 0.1 used.

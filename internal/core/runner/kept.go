@@ -4,7 +4,6 @@ package runner
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
@@ -24,20 +23,16 @@ type KeptResult struct {
 	Moved string
 	// NeedsRace marks the plan of a data race, in a binary without the race detector.
 	NeedsRace bool
-
-	// violation is the line of the file that says what the plan was kept for.
-	violation string
-}
-
-// IsFor reports whether the plan was kept for a violation, as far as its line or its message tells.
-// k may be nil.
-func (k *KeptResult) IsFor(v finding.Violation) bool {
-	message, _, _ := strings.Cut(v.What, "\n")
-	return k != nil && (strings.Contains(k.violation, v.Site+",") || strings.Contains(k.violation, message))
 }
 
 // Waiting is a Search whose runs wait for missing jobs.
 type Waiting interface{ WithoutWaiting() Search }
+
+// Doubting is a Search that doubts a new failure more than one for which a plan was kept.
+type Doubting interface {
+	// ForKeptPlan gets the line of the plan's file that describes its violation.
+	ForKeptPlan(keptFor string) Search
+}
 
 func (r *Runner) runKept(result *Result) error {
 	plans, err := r.Plans.Read()
@@ -50,12 +45,14 @@ func (r *Runner) runKept(result *Result) error {
 		if waits && plan.endsEarly() {
 			search = waiting.WithoutWaiting()
 		}
+		if doubting, doubts := search.(Doubting); doubts {
+			search = doubting.ForKeptPlan(plan.keptFor())
+		}
 		attempt, err := search.Try(plan.Trial)
 		if err != nil {
 			return fmt.Errorf("%s: %w", plan.Path, err)
 		}
 		kept := &KeptResult{Path: plan.Path, NeedsRace: plan.IsOf(finding.NoRace) && !simos.WatchesRaces()}
-		kept.violation, _, _ = strings.Cut(plan.text, "\n")
 		if len(attempt.Failures) == 0 {
 			attempt, kept.Moved = follower{search, plan}.follow(attempt)
 		}

@@ -5,10 +5,12 @@ package stress
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -28,20 +30,46 @@ func Measures(function string) string {
 }
 
 // withDoubt returns Doubtful for what would fail the test, unless the failure is known not to
-// depend on the simulation. kept says that its plan has been a FAIL before.
-func (s *Search) withDoubt(f *finding.Failure, class Class, kept bool) Class {
+// depend on the simulation.
+func (s *Search) withDoubt(f *finding.Failure, class Class, doubts func(*finding.Failure) bool) Class {
 	isBelowMargin := class == Timing && marginOf(f.Outcome.Plan) < s.Margin
-	if (class != Fails && !isBelowMargin) || !isDoubtful(f) {
-		return class
+	if (class == Fails || isBelowMargin) && doubts(f) {
+		return Doubtful
 	}
-	// The bug of a kept plan may need a random input, and no schedule.
-	if kept && (passesInAnotherOrder(f, f.Outcome.Seed, 0) || passesInAnotherOrder(f, f.Outcome.Seed+1, 0)) {
-		return class
-	}
-	return Doubtful
+	return class
 }
 
 func isDoubtful(f *finding.Failure) bool { return mayNeedSharedClock(f) || mayNeedFigures(f) }
+
+// ForKeptPlan implements runner.Doubting.
+func (s *Search) ForKeptPlan(keptFor string) runner.Search { return keptSearch{s, keptFor} }
+
+// keptSearch asks for less evidence than a new failure needs, since its plan was a FAIL before.
+type keptSearch struct {
+	*Search
+	keptFor string
+}
+
+// Try implements runner.Search.
+func (k keptSearch) Try(trial Trial) (runner.Attempt, error) { return k.attempt(trial, k.doubts) }
+
+func (k keptSearch) doubts(f *finding.Failure) bool {
+	if !isDoubtful(f) {
+		return false
+	}
+	// The bug may need a random input, and no schedule.
+	if !passesInAnotherOrder(f, f.Outcome.Seed, 0) && !passesInAnotherOrder(f, f.Outcome.Seed+1, 0) {
+		return true
+	}
+	result := withMeasuredFigures(f)
+	return result == avoided || (result == inconclusive && !k.isFor(f.Violation))
+}
+
+// isFor reports whether the plan was kept for a violation, as far as its line or its message tells.
+func (k keptSearch) isFor(v finding.Violation) bool {
+	message, _, _ := strings.Cut(v.What, "\n")
+	return strings.Contains(k.keptFor, v.Site+",") || strings.Contains(k.keptFor, message)
+}
 
 // mayNeedSharedClock repeats the run with a clock of its own for synctest.Test. A test may take
 // random values from the clock. So its generators keep their seeds, and a second run starts so much
@@ -51,11 +79,11 @@ func mayNeedSharedClock(f *finding.Failure) bool {
 		return false
 	}
 	seeds := seedsOf(f)
-	recurs := func(later time.Duration) bool {
+	recursAfter := func(later time.Duration) bool {
 		control := simos.Control{SeparatesClocks: true, StartsLater: later, Reseed: replaying(seeds)}
 		return again(f, f.Outcome.Plan, world.Hooks{Control: control}) != nil
 	}
-	return !recurs(0) && !recurs(f.Violation.SynctestTime)
+	return !recursAfter(0) && !recursAfter(f.Violation.SynctestTime)
 }
 
 // seedsOf returns the seeds that the generators of a run get, in order.
@@ -76,81 +104,6 @@ func replaying(seeds []uint64) func(uint64) uint64 {
 		}
 		return seed
 	}
-}
-
-// mayNeedFigures reports false only if other memory figures do not change a failure, and another
-// schedule does. The second alone shows nothing, since that schedule may skip the check.
-func mayNeedFigures(f *finding.Failure) bool {
-	v := f.Violation
-	if v.Measured == "" {
-		return false
-	}
-	if !simos.HasFixedFigures(v.Measured) || !passesInAnotherOrder(f, f.Outcome.Seed, v.Measurements) {
-		return true
-	}
-	return slices.ContainsFunc(otherFigures(v.Measurements), func(figures simos.Figures) bool { return changesWith(f, figures) })
-}
-
-// muchMemory is more than a test allocates or expects.
-const muchMemory = 1 << 30
-
-// otherFigures returns the controls for a run with so many readings. Steady growth has many rates,
-// since a test may expect a range. A single jump lets the test's earlier checks pass.
-func otherFigures(readings int) []simos.Figures {
-	// lastReadings bounds the work for a test that measures in a loop.
-	const lastReadings = 8
-	// exactCounts bounds the numbers of allocations that a test is likely to expect exactly.
-	const exactCounts = 32
-	falling := func(reading int) (inUse, total uint64) { return uint64(max(0, readings-reading)) * muchMemory, 0 }
-	all := []simos.Figures{growthBy(muchMemory), falling}
-	for reading := max(1, readings-lastReadings+1); reading <= readings; reading++ {
-		all = append(all, growthAt(reading), releaseAt(reading))
-	}
-	for rate := uint64(1); rate < exactCounts; rate++ {
-		all = append(all, growthBy(rate))
-	}
-	for rate := uint64(exactCounts); rate < muchMemory; rate += rate / 3 {
-		all = append(all, growthBy(rate))
-	}
-	return all
-}
-
-func growthBy(rate uint64) simos.Figures {
-	return func(reading int) (inUse, total uint64) { return uint64(reading) * rate, uint64(reading) * rate }
-}
-
-// growthAt lets all figures jump up at one reading.
-func growthAt(jump int) simos.Figures {
-	return func(reading int) (inUse, total uint64) {
-		if reading < jump {
-			return 0, 0
-		}
-		return muchMemory, muchMemory
-	}
-}
-
-// releaseAt lets the memory in use drop at one reading.
-func releaseAt(drop int) simos.Figures {
-	return func(reading int) (inUse, total uint64) {
-		if reading < drop {
-			return muchMemory, 0
-		}
-		return 0, 0
-	}
-}
-
-// changesWith reports whether other figures avoid a failure, or show in its message. A run that
-// they end early, as at a bound on allocations, is no evidence.
-func changesWith(f *finding.Failure, figures simos.Figures) bool {
-	outcome, err := f.Subject.Run(f.Outcome.Plan, f.Outcome.Seed, world.Hooks{Control: simos.Control{Figures: figures}})
-	if err != nil {
-		return true
-	}
-	i := slices.IndexFunc(outcome.Violations, f.Violation.SameFinding)
-	if i < 0 {
-		return avoids(outcome, f.Violation)
-	}
-	return outcome.Violations[i].Gist() != f.Violation.Gist()
 }
 
 // passesInAnotherOrder reports whether some schedule avoids a failure, with the given seed, and

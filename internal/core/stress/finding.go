@@ -40,9 +40,6 @@ type Finding struct {
 	// the failure has the class Fails only because Options.Margin is longer.
 	Margin      time.Duration `json:",omitempty"`
 	BelowMargin time.Duration `json:",omitempty"`
-	// FollowsFigures marks a new failure of an assertion that may compare fixed memory figures. The
-	// controls cannot try every figure, so the stock runtime may still refute it.
-	FollowsFigures bool `json:",omitempty"`
 
 	// Run is the number of the first run that has shown the failure, among those of its test.
 	Run int

@@ -89,7 +89,9 @@ type derivedPlan struct {
 }
 
 // Try implements runner.Search. It judges the plan as it is.
-func (s *Search) Try(trial Trial) (runner.Attempt, error) {
+func (s *Search) Try(trial Trial) (runner.Attempt, error) { return s.attempt(trial, isDoubtful) }
+
+func (s *Search) attempt(trial Trial, doubts func(*finding.Failure) bool) (runner.Attempt, error) {
 	s.State.prepare()
 	outcome, err := s.run(surveying, trial, world.Hooks{})
 	if outcome == nil {
@@ -100,8 +102,7 @@ func (s *Search) Try(trial Trial) (runner.Attempt, error) {
 		if classOf(f.Outcome.Plan, f.Violation) == Passes {
 			continue
 		}
-		isKept := !s.Replay
-		if s.improve(f, s.withDoubt(f, judge(f), isKept)) {
+		if s.improve(f, s.withDoubt(f, judge(f), doubts)) {
 			attempt.Failures = append(attempt.Failures, *f)
 		}
 	}

@@ -53,9 +53,6 @@ type Result struct {
 // Confirmed reports whether any run has failed as in the simulation. r may be nil.
 func (r *Result) Confirmed() bool { return r != nil && r.Failed > 0 }
 
-// Refuted reports whether the test has run with all its delays, and has never failed in that way.
-func (r *Result) Refuted() bool { return r.Why == errNoDelayFails.Error() }
-
 func (r *Result) String() string {
 	if !r.Confirmed() {
 		return "not confirmed: " + r.Why
@@ -83,10 +80,7 @@ func (r *Result) Steps(patch string) []string {
 	}
 }
 
-var (
-	errTooSlow      = errors.New("the test is too slow for the time that --timeout and --budget leave")
-	errNoDelayFails = errors.New("no delay at its lines has made the test fail in that way")
-)
+var errTooSlow = errors.New("the test is too slow for the time that --timeout and --budget leave")
 
 // trial is the confirmation of one finding.
 type trial struct {
@@ -142,7 +136,7 @@ func (t *trial) confirm(ctx context.Context) (err error) {
 			break
 		}
 	}
-	return errNoDelayFails
+	return errors.New("no delay at its lines has made the test fail in that way")
 }
 
 func (t *trial) command(count int) string {

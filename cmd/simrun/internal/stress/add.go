@@ -52,7 +52,7 @@ func (s *session) add(ctx context.Context, job slice, result core.Result, took t
 		if f.Kept != "" {
 			f.Kept = filepath.Join(t.Package.Dir, f.Kept)
 		}
-		if f.Class == core.Doubtful || (f.FollowsFigures && !f.Replay.Lost && !s.NoRealRuns) {
+		if f.Class == core.Doubtful {
 			s.resolveDoubt(ctx, f)
 		} else if t.addFinding(f) && f.Class == core.Fails {
 			news = append(news, f)

@@ -5,10 +5,6 @@ package stress
 
 import (
 	"context"
-	"errors"
-	"io/fs"
-	"os"
-	"slices"
 
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 )
@@ -43,43 +39,21 @@ func (s *session) resolveDoubt(ctx context.Context, f *Finding) {
 			t.openDoubts--
 			f.Real = result
 			s.settleDoubt(ctx, f)
-			if t.openDoubts == 0 {
-				s.removeRefutedPlans(t)
-			}
 		})
 	})
 }
 
 func (s *session) settleDoubt(ctx context.Context, f *Finding) {
 	t := f.Test
-	if f.Real.Confirmed() || (f.FollowsFigures && !f.Real.Refuted()) {
+	if f.Real.Confirmed() {
 		f.Class = core.Fails
 		if t.addFinding(f) {
 			s.report(ctx, t, []*Finding{f})
 		}
 		return
 	}
-	f.Class = core.Doubtful
-	if f.FollowsFigures && f.Kept != "" {
-		t.refutedPlans = append(t.refutedPlans, f.Kept)
-		f.Kept = ""
-	}
 	t.simulateInPart(core.InDoubt(f.Violation) + f.Reason() + " (" + f.Real.String() + ")")
 	if t.Doubtful == nil {
 		t.Doubtful = f
 	}
-}
-
-// removeRefutedPlans removes the plans that this search has kept for failures which the stock
-// runtime has then refuted, since they would fail their tests. A real failure may share a file.
-func (s *session) removeRefutedPlans(t *Test) {
-	for _, path := range t.refutedPlans {
-		if slices.ContainsFunc(s.findings(), func(f *Finding) bool { return f.Kept == path }) {
-			continue
-		}
-		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			s.Notes = append(s.Notes, "a plan was kept for a failure that is not confirmed, so delete it: "+err.Error())
-		}
-	}
-	t.refutedPlans = nil
 }

@@ -102,8 +102,6 @@ type Test struct {
 	// whose real runs are under way.
 	doubted    []core.FailingLine
 	openDoubts int
-	// refutedPlans has the files of new plans whose failures the stock runtime has refuted.
-	refutedPlans []string
 	// skipped has the test's name and those of its subtests, if they have skipped in some run.
 	skipped []string
 	// rows is the sorted union of core.Result.Rows.

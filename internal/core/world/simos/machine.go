@@ -56,48 +56,10 @@ type Control struct {
 	// StartsLater delays the start of the run.
 	StartsLater time.Duration
 	// Reseed, if set, replaces each seed that a generator of math/rand gets.
-	Reseed  func(seed uint64) uint64
+	Reseed func(seed uint64) uint64
+	// Figures changes the fixed memory figures, and Meter replaces them with measured ones.
 	Figures Figures
-}
-
-// Figures is called for each reading of the fixed memory figures, counted from 1. It returns what
-// to add to those of the memory in use, and to those that only grow.
-type Figures func(reading int) (inUse, total uint64)
-
-// HasFixedFigures reports whether a function that measures memory gives a test the same figures in
-// each run.
-func HasFixedFigures(function string) bool { return function != "runtime/metrics" }
-
-// measuring is hooks.SimProcess.Measuring. The real figures include the work of parallel runs. A
-// test that reads them itself may assert something about them, whereas other code usually just
-// exports them.
-func (p *Process) measuring(function string) (fixed bool) {
-	// maxMeasurements ends a test that waits for the figures to change.
-	const maxMeasurements = 1000
-	if p.booting {
-		return false
-	}
-	lines := Sources(callers())
-	isInTestFile := len(lines) > 0 && lines[0].InTest
-	if function != "testing.AllocsPerRun" && !isInTestFile {
-		p.kernel.NotSimulated(function, function+" describes the real test binary, with all its runs")
-		return false
-	}
-	p.measurements++
-	if p.measurements > maxMeasurements {
-		hooks.Runtime.Current().Died(hooks.SimDeath{Misuse: function + ", which measures the real machine"})
-		p.halt()
-	}
-	if HasFixedFigures(p.measured) {
-		p.measured = function
-	}
-	if p.onMeasuring != nil {
-		p.onMeasuring(function)
-	}
-	if p.control.Figures != nil {
-		p.state.ExtraInUse, p.state.ExtraTotal = p.control.Figures(p.measurements)
-	}
-	return HasFixedFigures(function)
+	Meter   *Meter
 }
 
 // Unsimulated is what a test on the realistic machine has seen that a real machine would not show.

@@ -280,7 +280,7 @@ func TestMemoryIsCountedExactly(t *testing.T) {
 	}
 }
 
-// No control has a figure in this range.
+// No invented figure is in this range.
 func TestNarrowRangeOfMemory(t *testing.T) {
 	before := memory()
 	buffer = make([]byte, 10<<20)

@@ -134,8 +134,8 @@ func SimExit(code int) {
 }
 
 // SimMeasuring is called before a function reads the statistics of the real runtime. It reports
-// whether the caller is to get fixed figures.
-func SimMeasuring(function string) (fixed bool) {
+// whether the caller is to get the figures of the harness instead.
+func SimMeasuring(function string) (replaces bool) {
 	p := SimCurrent()
 	if p == nil {
 		return false
@@ -144,17 +144,27 @@ func SimMeasuring(function string) (fixed bool) {
 	return p.Measuring != nil && simMayCallHarness() && p.Measuring(function)
 }
 
-// simFixedMemStats describes a small heap. Few figures are zero, since tests divide by them.
-func simFixedMemStats(m *MemStats) {
-	const size, objects = 1 << 20, 1 << 10
-	p := SimCurrent()
-	inUse, total := p.ExtraInUse, p.ExtraTotal
-	*m = MemStats{
-		Alloc: size + inUse, HeapAlloc: size + inUse, HeapInuse: size + inUse, HeapObjects: objects + inUse,
-		Sys: 8*size + inUse, HeapSys: 4*size + inUse, HeapIdle: 3*size + inUse,
-		StackInuse: size + inUse, StackSys: size + inUse, NextGC: 4*size + inUse,
-		TotalAlloc: 2*size + total, Mallocs: 2*objects + total, Frees: objects + total, HeapReleased: total,
-		NumGC: 1 + uint32(total), NumForcedGC: uint32(total), LastGC: total, PauseTotalNs: total,
-		EnableGC: true,
+func simReplaceMemStats(m *MemStats) { *m = *(*MemStats)(SimCurrent().MemStats) }
+
+// simCountAllocation is called before each allocation.
+func simCountAllocation(size uintptr, typ *_type) {
+	if p := getg().sim.process; p != nil && p.Counting != nil {
+		simReportAllocation(p, size, typ)
 	}
+}
+
+func simReportAllocation(p *SimProcess, size uintptr, typ *_type) {
+	if size == 0 || !simMayCallHarness() {
+		return
+	}
+	hasPointers := typ != nil && typ.Pointers()
+	if hasPointers && !heapBitsInSpan(size) && size <= maxSmallSize-mallocHeaderSize {
+		size += mallocHeaderSize
+	}
+	if !hasPointers && size < maxTinySize {
+		neighbours := maxTinySize / size
+		p.Counting(maxTinySize / neighbours)
+		return
+	}
+	p.Counting(roundupsize(size, true))
 }

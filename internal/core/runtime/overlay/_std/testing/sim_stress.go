@@ -35,15 +35,19 @@ func simRefuse(what string) {
 	}
 }
 
-// simAllocsPerRun makes the calls of AllocsPerRun, and counts nothing.
+// simAllocsPerRun makes the calls of AllocsPerRun. Only a control run counts their allocations.
 func simAllocsPerRun(runs int, f func()) float64 {
-	for range 1 + runs {
+	p := runtime.SimCurrent()
+	f()
+	before := p.Mallocs
+	for range runs {
 		f()
 	}
+	counted := (p.Mallocs - before) / uint64(max(1, runs))
 	if !runtime.SimMeasuring("testing.AllocsPerRun") { // as under a plan that an old release has kept
 		simRefuse("testing.AllocsPerRun")
 	}
-	return float64(runtime.SimCurrent().ExtraTotal)
+	return float64(p.AllocsPerRun + counted)
 }
 
 // simFail records a failure that the simulation takes, since the test may go on after it.

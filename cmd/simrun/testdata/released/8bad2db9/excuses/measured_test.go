@@ -1,0 +1,95 @@
+package excuses
+
+// No invented figure is in the ranges of these tests, so they need the measured ones.
+
+import (
+	"os"
+	"path/filepath"
+	"runtime"
+	"sync"
+	"testing"
+)
+
+var mutex sync.Mutex
+
+func TestMemoryIsExactAroundALock(t *testing.T) {
+	before := memory()
+	mutex.Lock()
+	buffer = make([]byte, 1<<20)
+	mutex.Unlock()
+	size := memory().TotalAlloc - before.TotalAlloc
+	if !isCounted() && (size < 1<<20 || size > 1<<20+64) {
+		t.Error("the size is wrong")
+	}
+}
+
+func TestMemoryIsCountedExactlyInGoroutines(t *testing.T) {
+	done := make(chan bool)
+	work := func() {
+		for range 50 {
+			buffer = make([]byte, 64)
+		}
+		done <- true
+	}
+	count := testing.AllocsPerRun(10, func() {
+		go work()
+		<-done
+	})
+	if !isCounted() && count != 50 {
+		t.Error("the count is wrong")
+	}
+}
+
+func inUse() int {
+	runtime.GC()
+	return int(memory().HeapAlloc)
+}
+
+func TestMemoryInUseIsInANarrowRange(t *testing.T) {
+	buffer = nil
+	before := inUse()
+	buffer = make([]byte, 1<<20)
+	size := inUse() - before
+	if !isCounted() && (size < 1<<20-1<<15 || size > 1<<20+1<<15) {
+		t.Error("the size is wrong")
+	}
+}
+
+func save(t *testing.T, data []byte) {
+	if err := os.WriteFile(filepath.Join(t.TempDir(), "file"), data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The simulation keeps the file in memory.
+func TestMemoryInUseAroundAFile(t *testing.T) {
+	buffer = nil
+	before := inUse()
+	buffer = make([]byte, 1<<20)
+	save(t, buffer)
+	size := inUse() - before
+	if !isCounted() && (size < 1<<20-1<<15 || size > 1<<20+1<<15) {
+		t.Error("the size is wrong")
+	}
+}
+
+func TestRaceBetweenTwoReadings(t *testing.T) {
+	before := memory()
+	counted := isCounted()
+	save(t, make([]byte, 1<<20))
+	t.Log(memory().TotalAlloc - before.TotalAlloc)
+	if !counted {
+		t.Error("the job is not counted")
+	}
+}
+
+func TestRaceBetweenTwoCollections(t *testing.T) {
+	before := inUse()
+	counted := isCounted()
+	if growth := inUse() - before; growth > 1<<20 {
+		t.Fatalf("%d bytes have leaked", growth)
+	}
+	if !counted {
+		t.Error("the job is not counted")
+	}
+}
