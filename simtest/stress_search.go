@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -17,7 +18,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
-	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
 
 // testSearch is one slice of the search of an ordinary test.
@@ -28,6 +28,8 @@ type testSearch struct {
 	subject subject
 	// alone says that a fresh process can judge a failure before it is reported.
 	alone bool
+	// subtests lists those that can be searched one by one. Its first call takes a run.
+	subtests func() []string
 }
 
 // searchTest returns an error only for bad input. Without a body it searches the test binary. found
@@ -46,6 +48,7 @@ func searchTest(t *testing.T, check checkID, body func(*testing.T), request stre
 	}
 	s.subject = test.subject(Options{Seed: request.Seed, Budget: request.Patience, Accept: accepted})
 	s.Subject = s.subject
+	s.subtests = sync.OnceValue(func() []string { return s.subject.subtests(t.Name()) })
 	if worker.Replaying() {
 		s.check.answerReplays(t, func() (runner.Replayable, error) { return s.subject, nil })
 		if body == nil {
@@ -154,39 +157,10 @@ func (s *testSearch) result(before stress.State, ran runner.Result, refusal erro
 	}
 	isSlow := !s.State.Complete && s.FirstRun > slowRun
 	if s.maySplit() && before.Runs == 0 && (result.Status == stress.Refused || result.Unchecked != "" || isSlow) {
-		result.Subtests = s.subject.subtests(s.t.Name())
+		result.Subtests = s.subtests()
 	}
 	return result, nil
 }
-
-// maySplit reports whether the subtests can be searched one by one, in place of the test.
-func (s *testSearch) maySplit() bool {
-	return s.subject.test.body == nil && !s.Replay && len(s.Together) == 0 && s.Subtest == ""
-}
-
-// isLeftToParent reports whether this is a subtest that was split off, and reads memory statistics.
-// It may need its siblings, so only its kept plans count. The search of the whole test goes on.
-func (s *testSearch) isLeftToParent() bool {
-	wasSplitOff := s.Subtest != "" && s.Target == nil && !s.Replay
-	return wasSplitOff && s.subject.test.facts.measured.Load() != nil
-}
-
-// isAcceptedBySubtest is for a test that reads memory statistics. That is usually split, so its
-// subtests may have accepted findings of their own.
-func (s *testSearch) isAcceptedBySubtest(v finding.Violation) bool {
-	if !s.maySplit() || s.subject.test.facts.measured.Load() == nil {
-		return false
-	}
-	// Any subtest may have reported a violation of the parent, as through a helper that has its t.
-	subtests := slices.DeleteFunc(s.subject.subtests(s.t.Name()), func(name string) bool {
-		return v.Test != "" && !stress.AreNested(name, v.Test)
-	})
-	accepted, _ := acceptedBy(subtests...) // the search of each subtest reports an error
-	return slices.ContainsFunc(accepted, func(f Finding) bool { return f.known().Describes(v) })
-}
-
-// slowRun is the length of a run from which a test's subtests are better searched one by one.
-const slowRun = 500 * time.Millisecond
 
 func (s *testSearch) status(findings []stress.Finding, refusal error, isFirstSlice bool) (_ stress.Status, reason string) {
 	facts := s.subject.test.facts
@@ -328,35 +302,4 @@ func testTimeline(failure *finding.Failure) (string, error) {
 	var text strings.Builder
 	err := writeFailureTimeline(&text, failure)
 	return text.String(), err
-}
-
-// acceptedFile lists a test's known findings, beside its kept plans. Each line has a part of the
-// failure's message, such as a source line, and then the reason.
-const acceptedFile = "accepted"
-
-// readAccepted returns findings without an Invariant, which stands for any.
-func (s *testSearch) readAccepted() ([]Finding, error) {
-	tests := s.Together
-	if len(tests) == 0 {
-		tests = slices.Compact([]string{s.t.Name(), s.name()})
-	}
-	return acceptedBy(tests...)
-}
-
-func acceptedBy(tests ...string) ([]Finding, error) {
-	var accepted []Finding
-	for _, test := range tests {
-		path, text, err := runner.FolderOf(test).ReadBeside(acceptedFile)
-		if err != nil {
-			return nil, err
-		}
-		for number, line := range textfile.Lines(text) {
-			words, err := textfile.Words(line)
-			if err != nil || len(words) < 2 || words[0] == "" {
-				return nil, fmt.Errorf(`%s: line %d must have a part of the message, and then a reason: "pool.go:88" fixed upstream`, path, number)
-			}
-			accepted = append(accepted, Finding{Message: words[0], Reason: strings.Join(words[1:], " ")})
-		}
-	}
-	return accepted, nil
 }

@@ -24,7 +24,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/ginkgo"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
-	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
@@ -192,28 +191,6 @@ func (o *ordinaryTest) order(seed uint64) int64 {
 		return max(1, int64(seed&math.MaxInt64))
 	}
 	return o.shuffle
-}
-
-// subtests lists those of a top-level test, by a run in which none matches.
-func (s subject) subtests(test string) (names []string) {
-	const none = "^no subtest$"
-	listing := *s.test
-	listing.facts = &testFacts{}
-	listing.pattern = shell.RunPattern(test) + "/" + none
-	listing.match = func(pattern, name string) (bool, error) {
-		if !strings.HasPrefix(pattern, "^no") {
-			return matchName(pattern, name)
-		}
-		// Subtests may build on each other, and a parent's own reading is no reason to part them.
-		followsReading := listing.facts.measured.Load() != nil
-		if name != "non-empty" && !followsReading { // package testing tries each pattern on that
-			names = append(names, test+"/"+name)
-		}
-		return false, nil
-	}
-	plan, _ := faults.Parse(stress.PlainPlan)          // it is valid
-	_, _ = s.with(listing).Run(plan, 1, world.Hooks{}) // then it has listed fewer
-	return slices.Compact(names)
 }
 
 // testGoesOn reports whether the run of a test continues after a failure, as it does in go test.

@@ -254,6 +254,7 @@ func TestAFailureIsNotGoneIfItIsOnlyRewordedHiddenMovedOrSkipped(t *testing.T) {
 		"func TestOther(*testing.T) {}\nfunc TestWaitCountsEveryJob(t *testing.T) { t.Skip()")
 	wantParts(t, stressOutputOf(t, exitUsage, append(flags, "--report=out")...), "not compared: ")
 	wantParts(t, readFile(t, "out/summary.md"), "nothing says that it is fixed")
+	wantParts(t, readFile(t, "out/junit.xml"), `<skipped message="not compared: `)
 }
 
 func TestAFailureOfASubtestIsNotGoneIfItHasBecomeASkip(t *testing.T) {

@@ -51,8 +51,13 @@ func (o *Outcome) overallResults() []reports.Result {
 		results = append(results, reports.Result{Kind: resultKind, Name: name, Note: strip(note), Skipped: strip(skipped)})
 	}
 	for _, c := range o.Comparisons {
-		if c.Change != New { // a new failure has the result of its test
-			add("against "+o.Revision, strings.ReplaceAll(strings.TrimSpace(c.text(o.Revision)), "\n", ";"), "")
+		text := strings.ReplaceAll(strings.TrimSpace(c.text(o.Revision)), "\n", ";")
+		switch c.Change {
+		case New: // it has the result of its test
+		case Unknown:
+			add("against "+o.Revision, "", text)
+		default:
+			add("against "+o.Revision, text, "")
 		}
 	}
 	if o.Answer != nil && o.Revision == "" && !o.Fails() {
