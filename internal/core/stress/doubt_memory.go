@@ -38,24 +38,31 @@ const (
 func withMeasuredFigures(f *finding.Failure) controlResult {
 	// The first attempt fills caches, and work outside the simulation may disturb any.
 	const attempts = 3
-	v := f.Violation
-	hasNoDifference := v.Measured == simos.ReadMemStats && v.Measurements == 1
-	if v.Measured == "" || hasNoDifference { // the size of the whole heap is that of another binary
+	if f.Violation.Measured == "" {
 		return recurs
 	}
+	if withMeter(f, &simos.Meter{}) == avoided {
+		return avoided
+	}
 	for range attempts {
-		var meter simos.Meter
-		outcome, err := f.Subject.Run(f.Outcome.Plan, f.Outcome.Seed, world.Hooks{Control: simos.Control{Meter: &meter}})
-		if err != nil || outcome.Abandoned != "" {
-			break
+		if result := withMeter(f, &simos.Meter{Corrects: true}); result != inconclusive {
+			return result
 		}
-		if avoids(outcome, v) {
-			return avoided
-		}
-		i := slices.IndexFunc(outcome.Violations, v.SameFinding)
-		if i >= 0 && meter.IsAccurate(outcome.Violations[i].Measurements) {
-			return recurs
-		}
+	}
+	return inconclusive
+}
+
+func withMeter(f *finding.Failure, meter *simos.Meter) controlResult {
+	outcome, err := f.Subject.Run(f.Outcome.Plan, f.Outcome.Seed, world.Hooks{Control: simos.Control{Meter: meter}})
+	if err != nil {
+		return inconclusive
+	}
+	i := slices.IndexFunc(outcome.Violations, f.Violation.SameFinding)
+	switch {
+	case avoids(outcome, f.Violation):
+		return avoided
+	case i >= 0 && meter.IsAccurate(outcome.Violations[i].Measurements):
+		return recurs
 	}
 	return inconclusive
 }

@@ -11,7 +11,7 @@ import (
 
 // The functions with which a test may measure memory.
 const (
-	ReadMemStats = "runtime.ReadMemStats"
+	readMemStats = "runtime.ReadMemStats"
 	allocsPerRun = "testing.AllocsPerRun"
 	readMetrics  = "runtime/metrics"
 )
@@ -61,7 +61,7 @@ func (p *Process) setFigures(function string) {
 	}
 	p.state.AllocsPerRun = total
 	switch {
-	case function != ReadMemStats:
+	case function != readMemStats:
 	case p.control.Meter != nil:
 		p.state.MemStats = unsafe.Pointer(p.control.Meter.read())
 	default:

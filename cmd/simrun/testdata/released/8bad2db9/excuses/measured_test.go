@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"time"
 )
 
 var mutex sync.Mutex
@@ -71,6 +72,31 @@ func TestMemoryInUseAroundAFile(t *testing.T) {
 	if !isCounted() && (size < 1<<20-1<<15 || size > 1<<20+1<<15) {
 		t.Error("the size is wrong")
 	}
+}
+
+func TestMemoryOfTheWholeHeap(t *testing.T) {
+	buffer = make([]byte, 20<<20)
+	if size := inUse(); !isCounted() && (size < 20<<20 || size > 21<<20) {
+		t.Error("the size is wrong")
+	}
+}
+
+func TestMemoryDetailsAgree(t *testing.T) {
+	runtime.GC()
+	stats := memory()
+	agrees := stats.GCSys > 0 && stats.HeapIdle+stats.HeapInuse == stats.HeapSys
+	isRecent := time.Since(time.Unix(0, int64(stats.LastGC))).Abs() < time.Minute
+	if !isCounted() && !(agrees && isRecent) {
+		t.Error("the figures are wrong")
+	}
+}
+
+func TestRaceAfterABoundOnTheWholeHeap(t *testing.T) {
+	buffer = nil
+	if size := inUse(); size > 2<<20 {
+		t.Fatalf("%d bytes are in use", size)
+	}
+	wantCounted(t)
 }
 
 func TestRaceBetweenTwoReadings(t *testing.T) {
