@@ -167,12 +167,10 @@ func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding
 
 func (s subject) simulateOnce(plan faults.Plan, seed uint64, hooks world.Hooks) (outcome *finding.Outcome, err error) {
 	var refusals []limit
-	s.usingHeap(hooks, func() {
-		withWatchdog(func(clock *runClock) {
-			s.clock = clock
-			bubble.Run(func() {
-				withPlanLabels(plan, seed, func() { outcome, err = s.run(plan, seed, hooks, &refusals) })
-			})
+	withWatchdog(func(clock *runClock) {
+		s.clock = clock
+		bubble.Run(func() {
+			withPlanLabels(plan, seed, func() { outcome, err = s.run(plan, seed, hooks, &refusals) })
 		})
 	})
 	if err == nil && len(refusals) > 0 {

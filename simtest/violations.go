@@ -124,7 +124,10 @@ func (w *World) record(v finding.Violation) (goesOn bool) {
 	if v.Property != stress.NoRace {
 		seen := w.stores.kernel.Unsimulated()
 		v.SeesSynctestTime, v.SynctestTime = seen.SeesSynctestTime, seen.SynctestTime
-		v.Measured, v.Measurements = seen.Measured, seen.Measurements
+		if seen.Measured != "" {
+			v.Measured = seen.Measured
+			v.Readings = &seen.Readings
+		}
 	}
 	if w.ofTest && w.followsFromAssertion(v) {
 		return v.Assertion && w.goesOn(v)

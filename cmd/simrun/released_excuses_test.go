@@ -118,8 +118,8 @@ func TestReleasedVerdictsOnHelpersAndTimersStay(t *testing.T) {
 	}
 }
 
-// controlled selects tests that fail in only some schedules, so that their verdicts need the
-// control runs.
+// controlled selects tests that fail in only some schedules, so that only the control runs or
+// their source can decide.
 const controlled = "^Test(Race|Clock|Memory|Narrow)"
 
 func TestControlRunsTellABugFromAGapOfTheSimulation(t *testing.T) {
@@ -172,20 +172,18 @@ func TestAPlanOfAFixedBugGivesAFailureOfFixedFiguresNoWeight(t *testing.T) {
 	}
 }
 
-func TestAKeptPlanNeedsNoAccurateFigures(t *testing.T) {
+func TestAKeptPlanFailsWhereverTheFiguresGo(t *testing.T) {
 	const tests = `package m
-import ("os"; "runtime"; "testing")
+import ("runtime"; "testing")
+var stats runtime.MemStats
 func measure() {}
 func TestCount(t *testing.T) {
 	measure()
-	os.WriteFile(t.TempDir()+"/file", make([]byte, 1<<20), 0o600)
-	measure()
 	if Count(true) != 1 { t.Error("lost") }
-	runtime.KeepAlive(t)
 }`
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": tests})
 	stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s")
-	editFile(t, "m_test.go", "measure() {}", "measure() { runtime.GC(); runtime.ReadMemStats(new(runtime.MemStats)) }")
+	editFile(t, "m_test.go", "measure() {}", "measure() { runtime.ReadMemStats(&stats) }")
 	wantParts(t, stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=2s"), "lost", "(run 1")
 	if err := os.RemoveAll("testdata"); err != nil {
 		t.Fatal(err)
@@ -216,7 +214,7 @@ func TestBoth(t *testing.T) {
 }`
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": tests})
 	stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "-run=TestBoth/count")
-	wantParts(t, stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=2s", "-v"), "TestBoth/count")
+	wantParts(t, stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=2s", "-v"), "--- FAIL: m TestBoth/count")
 	tree{"testdata/simtest/TestBoth-count/accepted": "lost known\n"}.write(t)
 	stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s")
 	editFile(t, "m_test.go", `"count", func(t *testing.T)`, `"count", func(*testing.T)`) // it now has the parent's t

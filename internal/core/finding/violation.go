@@ -64,9 +64,9 @@ type Violation struct {
 	SeesSynctestTime bool          `json:",omitempty"`
 	SynctestTime     time.Duration `json:"-"`
 	// Measured names a function with which the test had read memory statistics by then, and
-	// Measurements counts those readings.
-	Measured     string `json:",omitempty"`
-	Measurements int    `json:"-"`
+	// Readings has those calls.
+	Measured string           `json:",omitempty"`
+	Readings *[]simos.Reading `json:"-"`
 	// Overdue says that the run had reached a limit, so a longer one might not have the violation.
 	Overdue bool `json:",omitempty"`
 	// Expired is the last timer that a pause had outlasted by then. It is zero without a pause.

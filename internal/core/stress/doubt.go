@@ -57,18 +57,17 @@ func (k keptSearch) doubts(f *finding.Failure) bool {
 	if !isDoubtful(f) {
 		return false
 	}
-	// The bug may need a random input, and no schedule.
-	if !passesInAnotherOrder(f, f.Outcome.Seed, 0) && !passesInAnotherOrder(f, f.Outcome.Seed+1, 0) {
+	if mayNeedFigures(f) && !k.isFor(f.Violation) {
 		return true
 	}
-	result := withMeasuredFigures(f)
-	return result == avoided || (result == inconclusive && !k.isFor(f.Violation))
+	// The bug may need a random input, and no schedule.
+	return !passesInAnotherOrder(f, f.Outcome.Seed) && !passesInAnotherOrder(f, f.Outcome.Seed+1)
 }
 
-// isFor reports whether the plan was kept for a violation, as far as its line or its message tells.
+// isFor reports whether the plan was kept for a violation. Many assertions may share a message.
 func (k keptSearch) isFor(v finding.Violation) bool {
 	message, _, _ := strings.Cut(v.What, "\n")
-	return strings.Contains(k.keptFor, v.Site+",") || strings.Contains(k.keptFor, message)
+	return strings.Contains(k.keptFor, v.Site+",") && strings.Contains(k.keptFor, message)
 }
 
 // mayNeedSharedClock repeats the run with a clock of its own for synctest.Test. A test may take
@@ -106,22 +105,18 @@ func replaying(seeds []uint64) func(uint64) uint64 {
 	}
 }
 
-// passesInAnotherOrder reports whether some schedule avoids a failure, with the given seed, and
-// reads the memory figures at least so often.
-func passesInAnotherOrder(f *finding.Failure, seed uint64, leastReadings int) bool {
+// passesInAnotherOrder reports whether some schedule avoids a failure with the given seed, although
+// it has the other violations.
+func passesInAnotherOrder(f *finding.Failure, seed uint64, others ...finding.Violation) bool {
 	for _, kind := range cycle {
 		plan := f.Outcome.Plan
 		plan.Goroutines = &faults.Interleaving{Variant: kind.variant}
-		readings := 0
-		count := func(reading int) (inUse, total uint64) {
-			readings = reading
-			return 0, 0
-		}
-		outcome, err := f.Subject.Run(plan, seed, world.Hooks{Control: simos.Control{Figures: count}})
+		outcome, err := f.Subject.Run(plan, seed, world.Hooks{})
 		if err != nil || outcome.Abandoned != "" {
 			return false
 		}
-		if avoids(outcome, f.Violation) && readings >= leastReadings {
+		isMissing := func(other finding.Violation) bool { return !slices.ContainsFunc(outcome.Violations, other.SameFinding) }
+		if avoids(outcome, f.Violation) && !slices.ContainsFunc(others, isMissing) {
 			return true
 		}
 	}

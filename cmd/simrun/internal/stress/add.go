@@ -136,7 +136,8 @@ func (t *Test) knownLines() []core.FailingLine {
 	var lines []core.FailingLine
 	for _, other := range t.Package.Tests {
 		parent, _, _ := strings.Cut(t.Name, "/")
-		isRelated := other == t || slices.Contains(t.Members, other.Name) || other.Name == parent
+		// A parent that is searched beside its subtests must not let them pass with its failures.
+		isRelated := other == t || slices.Contains(t.Members, other.Name) || (other.Name == parent && !other.inPart)
 		if !isRelated || (t.aim != nil && other != t) {
 			continue
 		}

@@ -160,14 +160,13 @@ func stdEdits(release string) map[string][]edit {
 			prologue("NumGoroutine", "if simMortal() { return simGoroutines() }"),
 		},
 		// Memory statistics are real, so they can explain why two runs differ.
-		"runtime/mstats.go":  {prologue("ReadMemStats", `if SimMeasuring("runtime.ReadMemStats") { simReplaceMemStats(m); return }`)},
+		"runtime/mstats.go":  {prologue("ReadMemStats", `if SimMeasuring("runtime.ReadMemStats") { simFixedMemStats(m); return }`)},
 		"runtime/metrics.go": {prologue("readMetrics", `SimMeasuring("runtime/metrics")`)},
 		"runtime/malloc.go": {
 			// A huge allocation must end its process, not the test binary.
 			prologue("mallocgcLarge", "simAllocating(size)"),
 			// A neighbour in a shared block would keep a leaked mutex reachable.
 			prologue("mallocgc", "if simOwnBlock(size, typ) { size = maxTinySize }"),
-			prologue("mallocgc", "simCountAllocation(size, typ)"), // see SimProcess.Counting
 		},
 		// Runs touch a large heap at random, so with small pages they miss the TLB all the time.
 		"runtime/mem_linux.go": {{`(?s)(\nfunc sysMapOS\(.*?)(if debug.disablethp != 0)`, "${1}sysHugePageOS(v, n); ${2}", 1}},

@@ -47,8 +47,8 @@ func scopeOf(pc uintptr) hooks.SimScope {
 	return hooks.SimNoOperation
 }
 
-// Control changes what a test sees of two things that are not simulated, to show whether a failure
-// depends on them. Its zero value changes nothing.
+// Control changes what a test sees of the time inside synctest.Test, to show whether a failure
+// depends on that. Its zero value changes nothing.
 type Control struct {
 	// SeparatesClocks hides the time inside synctest.Test from the clock and the timers outside it.
 	// That is no default, because a bubble that waits for something outside lets real time pass.
@@ -57,9 +57,6 @@ type Control struct {
 	StartsLater time.Duration
 	// Reseed, if set, replaces each seed that a generator of math/rand gets.
 	Reseed func(seed uint64) uint64
-	// Figures changes the fixed memory figures, and Meter replaces them with measured ones.
-	Figures Figures
-	Meter   *Meter
 }
 
 // Unsimulated is what a test on the realistic machine has seen that a real machine would not show.
@@ -68,9 +65,9 @@ type Unsimulated struct {
 	// SynctestTime has passed in the calls of that function which have returned.
 	SeesSynctestTime bool
 	SynctestTime     time.Duration
-	// Measured names a function with which it has measured memory, and Measurements says how often.
-	Measured     string
-	Measurements int
+	// Measured names a function with which it has measured memory, and Readings has the calls.
+	Measured string
+	Readings []Reading
 }
 
 // Unsimulated describes the run so far. k may be nil.
@@ -84,7 +81,7 @@ func (k *Kernel) Unsimulated() Unsimulated {
 				SeesSynctestTime: hooks.Runtime.Switches.SeesSynctestTime(&p.state),
 				SynctestTime:     time.Duration(p.state.SynctestTime),
 				Measured:         p.measured,
-				Measurements:     p.measurements,
+				Readings:         p.readings,
 			}
 		}
 	}

@@ -42,6 +42,7 @@ type Process struct {
 	// calls. onMeasuring is TestSetting.Measuring.
 	measured     string
 	measurements int
+	readings     []Reading
 	onMeasuring  func(function string)
 	control      Control
 	files        *simdisk.Process // nil for the services

@@ -71,7 +71,6 @@ func (p *Process) ExecTest(s TestSetting) error {
 		p.control = s.Control
 		p.state.SeparatesClocks = s.Control.SeparatesClocks
 		p.state.Reseeding = s.Control.Reseed
-		s.Control.Meter.attach(p)
 	}
 	p.state.Died = func(death hooks.SimDeath) {
 		switch text := fmt.Sprint(death.Panic); {

@@ -102,14 +102,8 @@ type SimProcess = struct {
 	// Reseeding, if set, replaces each seed that a generator of math/rand gets.
 	Reseeding func(seed uint64) uint64
 	// Measuring, if set, is called before the named function reads the real runtime's statistics.
-	// It reports whether it has set MemStats, a *runtime.MemStats, and AllocsPerRun in their place.
-	Measuring    func(function string) (replaces bool)
-	MemStats     unsafe.Pointer
-	AllocsPerRun uint64
-	// Counting, if set, is called before each allocation, with its share of the heap. It adds those
-	// that count to Mallocs, and testing.AllocsPerRun adds their average to its result.
-	Counting func(bytes uintptr)
-	Mallocs  uint64
+	// It reports whether runtime.ReadMemStats is to return fixed figures.
+	Measuring func(function string) (fixed bool)
 	// GlobalRand is the generator behind the functions of math/rand, on the realistic machine.
 	GlobalRand unsafe.Pointer
 	// RunningTests says that M.Run has not returned. Timeout is that of go test, in nanoseconds.

@@ -1,6 +1,6 @@
 package excuses
 
-// No invented figure is in the ranges of these tests, so they need the measured ones.
+// The sound tests accept few figures, and the simulation has none of those.
 
 import (
 	"os"

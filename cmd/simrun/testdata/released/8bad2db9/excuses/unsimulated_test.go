@@ -280,7 +280,6 @@ func TestMemoryIsCountedExactly(t *testing.T) {
 	}
 }
 
-// No invented figure is in this range.
 func TestNarrowRangeOfMemory(t *testing.T) {
 	before := memory()
 	buffer = make([]byte, 10<<20)

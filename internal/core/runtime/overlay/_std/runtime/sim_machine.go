@@ -134,8 +134,8 @@ func SimExit(code int) {
 }
 
 // SimMeasuring is called before a function reads the statistics of the real runtime. It reports
-// whether the caller is to get the figures of the harness instead.
-func SimMeasuring(function string) (replaces bool) {
+// whether the caller is to get fixed figures.
+func SimMeasuring(function string) (fixed bool) {
 	p := SimCurrent()
 	if p == nil {
 		return false
@@ -144,27 +144,14 @@ func SimMeasuring(function string) (replaces bool) {
 	return p.Measuring != nil && simMayCallHarness() && p.Measuring(function)
 }
 
-func simReplaceMemStats(m *MemStats) { *m = *(*MemStats)(SimCurrent().MemStats) }
-
-// simCountAllocation is called before each allocation.
-func simCountAllocation(size uintptr, typ *_type) {
-	if p := getg().sim.process; p != nil && p.Counting != nil {
-		simReportAllocation(p, size, typ)
+// simFixedMemStats describes a small heap. Few figures are zero, since tests divide by them.
+func simFixedMemStats(m *MemStats) {
+	const size, objects = 1 << 20, 1 << 10
+	*m = MemStats{
+		Alloc: size, HeapAlloc: size, HeapInuse: size, HeapObjects: objects,
+		Sys: 8 * size, HeapSys: 4 * size, HeapIdle: 3 * size,
+		StackInuse: size, StackSys: size, NextGC: 4 * size,
+		TotalAlloc: 2 * size, Mallocs: 2 * objects, Frees: objects,
+		NumGC: 1, EnableGC: true,
 	}
-}
-
-func simReportAllocation(p *SimProcess, size uintptr, typ *_type) {
-	if size == 0 || !simMayCallHarness() {
-		return
-	}
-	hasPointers := typ != nil && typ.Pointers()
-	if hasPointers && !heapBitsInSpan(size) && size <= maxSmallSize-mallocHeaderSize {
-		size += mallocHeaderSize
-	}
-	if !hasPointers && size < maxTinySize {
-		neighbours := maxTinySize / size
-		p.Counting(maxTinySize / neighbours)
-		return
-	}
-	p.Counting(roundupsize(size, true))
 }

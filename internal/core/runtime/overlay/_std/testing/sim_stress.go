@@ -35,19 +35,15 @@ func simRefuse(what string) {
 	}
 }
 
-// simAllocsPerRun makes the calls of AllocsPerRun. Only a control run counts their allocations.
+// simAllocsPerRun makes the calls of AllocsPerRun, and counts nothing.
 func simAllocsPerRun(runs int, f func()) float64 {
-	p := runtime.SimCurrent()
-	f()
-	before := p.Mallocs
-	for range runs {
+	for range 1 + runs {
 		f()
 	}
-	counted := (p.Mallocs - before) / uint64(max(1, runs))
 	if !runtime.SimMeasuring("testing.AllocsPerRun") { // as under a plan that an old release has kept
 		simRefuse("testing.AllocsPerRun")
 	}
-	return float64(p.AllocsPerRun + counted)
+	return 0
 }
 
 // simFail records a failure that the simulation takes, since the test may go on after it.

@@ -1,0 +1,109 @@
+package figures
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// reachOf follows the reading whose stack is at the lines with the comments //0, //1 and so on. It
+// returns the lines that it affects, and those with the word "affected".
+func reachOf(t *testing.T, body string) (reach Reach, got, want []int) {
+	path := filepath.Join(t.TempDir(), "m_test.go")
+	source := "package m\nfunc Test(t *testing.T) {\n" + body + "\n}"
+	if err := os.WriteFile(path, []byte(source), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	lines := strings.Split(source, "\n")
+	var stack []Line
+	for depth := range 3 {
+		if i := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, fmt.Sprint("//", depth)) }); i >= 0 {
+			stack = append(stack, Line{path, i + 1})
+		}
+	}
+	reach.Add(stack)
+	for i, line := range lines {
+		if reach.Includes(Line{path, i + 1}) {
+			got = append(got, i+1)
+		}
+		if strings.Contains(line, "affected") {
+			want = append(want, i+1)
+		}
+	}
+	return reach, got, want
+}
+
+func TestHarmlessUsesAffectOnlyTheirOwnLines(t *testing.T) {
+	for name, body := range map[string]string{
+		"logged": `var m runtime.MemStats // affected
+			runtime.ReadMemStats(&m) //0
+			t.Log(m.HeapAlloc >> 20, m.PauseNs[0]) // affected
+			if !counted() { t.Error("lost") }`,
+		"discarded": `runtime.ReadMemStats(new(runtime.MemStats)) //0`,
+		"compared": `n := testing.AllocsPerRun(1, f) //0 affected
+			twice := 2 * int(n) // affected
+			if sometimes() && twice != 60 { // affected
+				t.Fatalf("%d", twice) // affected
+			} else if n > 1 { t.Log("many") } // affected
+			require.Less(t, n, 100.0) // affected
+			check(t)`,
+		"returned": `before := allocated() //1 affected
+			check(t)
+			t.Log(before) // affected
+			}
+			func allocated() uint64 {
+			var m runtime.MemStats // affected
+			runtime.ReadMemStats(&m) //0
+			return m.TotalAlloc // affected`,
+		"named result": `m := memory() //1 affected
+			if m.NumGC == 0 { t.Fail() } // affected
+			}
+			func memory() (stats runtime.MemStats) {
+			runtime.ReadMemStats(&stats) //0
+			return`,
+	} {
+		if _, got, want := reachOf(t, body); !slices.Equal(got, want) {
+			t.Errorf("%s: the lines %v are affected, want %v", name, got, want)
+		}
+	}
+}
+
+func TestAnyOtherUseAffectsEverything(t *testing.T) {
+	const count = "n := testing.AllocsPerRun(1, f) //0\n"
+	for _, body := range []string{
+		count + "global = n",
+		count + "{ global := 1 }\nglobal = n",
+		count + "s.field = n",
+		count + "s := result{n}",
+		count + "check(t, n)",
+		count + "results <- n",
+		count + "p := &n",
+		count + "list[int(n)] = true",
+		count + "for range int(n) {}",
+		count + "switch n { case 1: }",
+		count + "if n == 60 { return }",
+		count + "if n == 60 { t.Skip() }",
+		count + "if n != 60 { wrong = true }",
+		count + "if n != 60 { t.Log(breakIt()) }",
+		count + "if n == 60 { t.Log() } else if breakIt() { t.Log() }",
+		count + "if n != 60 && breakIt() { t.Log() }",
+		count + "logger := newLogger()\nlogger.Error(n)",
+		count + "if !assert.Equal(t, 60, n) { return }",
+		count + "isRight := func() bool { return n == 60 }",
+		count + "defer t.Log(n)",
+		count + "return n", // to a caller that is not known
+		"runtime.ReadMemStats(pointer) //0",
+		"runtime.ReadMemStats(&global) //0",
+		"read(&m) //0",
+		"var n float64\nget := func() float64 {\nn = testing.AllocsPerRun(1, f) //0\nreturn n }\nt.Log(get()) //1",
+		"check(t, count()) //1\n}\nfunc count() float64 {\nreturn testing.AllocsPerRun(1, f) //0",
+		"this does not parse //0",
+	} {
+		if reach, _, _ := reachOf(t, body); !reach.Everything {
+			t.Errorf("taken for harmless:\n%s", body)
+		}
+	}
+}

@@ -1,0 +1,216 @@
+package figures
+
+import (
+	"go/ast"
+	"go/token"
+	"slices"
+	"strings"
+)
+
+// flow follows figures through one top-level declaration. It goes by names and ignores the order of
+// statements, which can only make it find too much.
+type flow struct {
+	sourceFile
+	reach *Reach
+	path  string
+
+	nodes   []ast.Node // of the declaration, in source order
+	parents map[ast.Node]ast.Node
+	// function is the innermost one around the call that gives the figures.
+	function ast.Node
+	// variables hold figures. isCaptured says that one is declared outside function.
+	variables  []string
+	isCaptured bool
+	// returns says that function returns a figure.
+	returns bool
+}
+
+// newFlow returns nil if it cannot read the line.
+func newFlow(line Line, reach *Reach) *flow {
+	f := &flow{sourceFile: parse(line.Path), reach: reach, path: line.Path, parents: map[ast.Node]ast.Node{}}
+	if f.syntax == nil {
+		return nil
+	}
+	for _, declaration := range f.syntax.Decls {
+		if line.Number < f.lineOf(declaration.Pos()) || f.lineOf(declaration.End()) < line.Number {
+			continue
+		}
+		ast.PreorderStack(declaration, nil, func(node ast.Node, stack []ast.Node) bool {
+			f.nodes = append(f.nodes, node)
+			if len(stack) > 0 {
+				f.parents[node] = stack[len(stack)-1]
+			}
+			return true
+		})
+	}
+	return f
+}
+
+// begin reports whether the line has a call that gives figures. In a caller's line, any call may be
+// the one.
+func (f *flow) begin(line Line, isReading bool) (found bool) {
+	for _, node := range f.nodes {
+		call, ok := node.(*ast.CallExpr)
+		if !ok || f.lineOf(call.Lparen) != line.Number || isPure(call) {
+			continue
+		}
+		fills := strings.HasSuffix(nameOf(call), "ReadMemStats")
+		if isReading && !fills && !strings.HasSuffix(nameOf(call), "AllocsPerRun") {
+			continue
+		}
+		if found && f.function != f.functionAround(call) {
+			return false
+		}
+		found = true
+		f.function = f.functionAround(call)
+		if isReading && fills {
+			f.fill(call)
+		} else {
+			f.use(call)
+		}
+	}
+	return found
+}
+
+// fill follows the argument of ReadMemStats.
+func (f *flow) fill(call *ast.CallExpr) {
+	switch argument := call.Args[0].(type) {
+	case *ast.UnaryExpr:
+		f.assign(argument.X)
+	case *ast.CallExpr:
+		f.require(nameOf(argument) == "new")
+	default:
+		f.require(false)
+	}
+}
+
+func (f *flow) follow() {
+	for i := 0; i < len(f.variables); i++ { // a use may add variables
+		for _, node := range f.nodes {
+			if name, ok := node.(*ast.Ident); ok && name.Name == f.variables[i] {
+				f.use(name)
+			}
+		}
+	}
+	f.require(!f.returns || !f.isCaptured) // or a later call may return it without a reading
+}
+
+func (f *flow) require(isHarmless bool) { f.reach.Everything = f.reach.Everything || !isHarmless }
+
+// use follows an expression whose value depends on figures.
+func (f *flow) use(node ast.Node) {
+	switch parent := f.parents[node].(type) {
+	case *ast.Field: // a declaration
+	case *ast.ParenExpr:
+		f.use(parent)
+	case *ast.SelectorExpr:
+		if node == parent.X {
+			f.use(parent)
+		}
+	case *ast.IndexExpr:
+		f.require(node == parent.X)
+		f.use(parent)
+	case *ast.UnaryExpr:
+		f.useInUnary(parent)
+	case *ast.BinaryExpr:
+		mayOmitRight := node == parent.X && (parent.Op == token.LAND || parent.Op == token.LOR)
+		f.require(!mayOmitRight || !hasEffects(parent.Y))
+		f.use(parent)
+	case *ast.CallExpr:
+		f.require(node != parent.Fun && (isPure(parent) || f.isReport(parent)))
+		f.use(parent)
+	case *ast.AssignStmt:
+		f.mark(parent)
+		if slices.ContainsFunc(parent.Rhs, func(value ast.Expr) bool { return value == node }) {
+			f.assign(parent.Lhs...)
+		}
+	case *ast.ValueSpec:
+		f.mark(parent)
+		for _, name := range parent.Names {
+			f.assign(name)
+		}
+	case *ast.IfStmt:
+		f.mark(parent)
+		f.require(f.onlyReports(parent.Body) && f.onlyReports(parent.Else))
+	case *ast.ExprStmt:
+		f.mark(parent)
+	case *ast.ReturnStmt:
+		f.mark(parent)
+		f.returnFrom(f.functionAround(parent))
+	default:
+		f.require(false)
+	}
+}
+
+func (f *flow) useInUnary(unary *ast.UnaryExpr) {
+	call, isArgument := f.parents[unary].(*ast.CallExpr)
+	if isArgument && strings.HasSuffix(nameOf(call), "ReadMemStats") {
+		return
+	}
+	f.require(unary.Op != token.AND && unary.Op != token.ARROW)
+	f.use(unary)
+}
+
+func (f *flow) returnFrom(function ast.Node) {
+	f.require(function == f.function)
+	f.returns = true
+}
+
+func (f *flow) mark(statement ast.Node) {
+	for number := f.lineOf(statement.Pos()); number <= f.lineOf(statement.End()); number++ {
+		f.reach.lines = append(f.reach.lines, Line{f.path, number})
+	}
+}
+
+// assign accepts only local variables.
+func (f *flow) assign(targets ...ast.Expr) {
+	for _, target := range targets {
+		name, ok := target.(*ast.Ident)
+		if f.require(ok); !ok || name.Name == "_" {
+			continue
+		}
+		declared := f.declarationOf(name)
+		if f.require(declared != nil); declared == nil {
+			continue
+		}
+		function := f.functionAround(declared)
+		f.isCaptured = f.isCaptured || function != f.function
+		if f.isResult(declared) {
+			f.returnFrom(function)
+		}
+		if !slices.Contains(f.variables, name.Name) {
+			f.variables = append(f.variables, name.Name)
+		}
+	}
+}
+
+// onlyReports reports whether a branch can do no more than print, and fail the test. It may be nil.
+func (f *flow) onlyReports(branch ast.Stmt) bool {
+	switch branch := branch.(type) {
+	case nil:
+		return true
+	case *ast.BlockStmt:
+		return !slices.ContainsFunc(branch.List, func(s ast.Stmt) bool { return !f.onlyReports(s) })
+	case *ast.IfStmt:
+		return branch.Init == nil && !hasEffects(branch.Cond) && f.onlyReports(branch.Body) && f.onlyReports(branch.Else)
+	case *ast.ExprStmt:
+		call, ok := branch.X.(*ast.CallExpr)
+		return ok && f.isReport(call) && !slices.ContainsFunc(call.Args, func(e ast.Expr) bool { return hasEffects(e) })
+	}
+	return false
+}
+
+var reportingMethods = strings.Fields("Log Logf Error Errorf Fatal Fatalf Fail FailNow")
+
+// isReport recognizes the methods of a test, printing, and testify's assertions.
+func (f *flow) isReport(call *ast.CallExpr) bool {
+	left, method, isSelector := strings.Cut(nameOf(call), ".")
+	if !isSelector {
+		return false
+	}
+	declared := f.declarationOf(call.Fun.(*ast.SelectorExpr).X.(*ast.Ident))
+	if declared != nil {
+		return f.isTest(declared) && slices.Contains(reportingMethods, method)
+	}
+	return left == "assert" || left == "require" || (left == "fmt" || left == "log") && strings.HasPrefix(method, "Print")
+}

@@ -1,0 +1,96 @@
+package figures
+
+import (
+	"go/ast"
+	"go/token"
+	"slices"
+)
+
+// around returns the innermost node above the given one that matches, or nil.
+func (f *flow) around(node ast.Node, matches func(ast.Node) bool) ast.Node {
+	above := f.parents[node]
+	for above != nil && !matches(above) {
+		above = f.parents[above]
+	}
+	return above
+}
+
+func (f *flow) functionAround(node ast.Node) ast.Node { return f.around(node, isFunction) }
+
+func isFunction(node ast.Node) bool {
+	switch node.(type) {
+	case *ast.FuncDecl, *ast.FuncLit:
+		return true
+	}
+	return false
+}
+
+func isScope(node ast.Node) bool {
+	switch node.(type) {
+	case *ast.BlockStmt, *ast.IfStmt, *ast.ForStmt, *ast.SwitchStmt, *ast.TypeSwitchStmt, *ast.CaseClause, *ast.CommClause:
+		return true
+	}
+	return isFunction(node)
+}
+
+// declarationOf returns the name in the declaration of a local variable, or else nil.
+func (f *flow) declarationOf(use *ast.Ident) (declared *ast.Ident) {
+	for _, node := range f.nodes {
+		name, ok := node.(*ast.Ident)
+		if !ok || name.Name != use.Name || name.Pos() > use.Pos() || !f.isDeclared(name) {
+			continue
+		}
+		if scope := f.around(name, isScope); scope != nil && use.End() <= scope.End() {
+			declared = name
+		}
+	}
+	return declared
+}
+
+func (f *flow) isDeclared(name *ast.Ident) bool {
+	switch parent := f.parents[name].(type) {
+	case *ast.Field:
+		signature := f.parents[f.parents[parent]]
+		return slices.Contains(parent.Names, name) && isFunction(f.parents[signature])
+	case *ast.ValueSpec:
+		return slices.Contains(parent.Names, name)
+	case *ast.AssignStmt:
+		return parent.Tok == token.DEFINE && slices.Contains(parent.Lhs, ast.Expr(name))
+	}
+	return false
+}
+
+// isResult reports whether a declared name may be a result of its function. A := in the function's
+// own block does not declare that anew.
+func (f *flow) isResult(declared *ast.Ident) bool {
+	var signature *ast.FuncType
+	switch function := f.functionAround(declared).(type) {
+	case *ast.FuncDecl:
+		signature = function.Type
+	case *ast.FuncLit:
+		signature = function.Type
+	}
+	if signature == nil || signature.Results == nil {
+		return false
+	}
+	hasName := func(name *ast.Ident) bool { return name.Name == declared.Name }
+	return slices.ContainsFunc(signature.Results.List, func(result *ast.Field) bool { return slices.ContainsFunc(result.Names, hasName) })
+}
+
+// isTest reports whether a declared name is a parameter with a type of package testing.
+func (f *flow) isTest(declared *ast.Ident) bool {
+	parameter, ok := f.parents[declared].(*ast.Field)
+	if !ok {
+		return false
+	}
+	kind := parameter.Type
+	if pointer, ok := kind.(*ast.StarExpr); ok {
+		kind = pointer.X
+	}
+	selector, ok := kind.(*ast.SelectorExpr)
+	if !ok {
+		return false
+	}
+	left, ok := selector.X.(*ast.Ident)
+	return ok && left.Name == "testing"
+}
