@@ -67,13 +67,15 @@ func parse(path string) sourceFile {
 func (s sourceFile) lineOf(pos token.Pos) int { return s.positions.PositionFor(pos, false).Line }
 
 // nameOf returns the name of a function as it is called, such as "min" or "fmt.Sprint".
-func nameOf(call *ast.CallExpr) string {
-	switch fun := call.Fun.(type) {
+func nameOf(call *ast.CallExpr) string { return qualifiedName(call.Fun) }
+
+func qualifiedName(expression ast.Expr) string {
+	switch name := expression.(type) {
 	case *ast.Ident:
-		return fun.Name
+		return name.Name
 	case *ast.SelectorExpr:
-		if left, ok := fun.X.(*ast.Ident); ok {
-			return left.Name + "." + fun.Sel.Name
+		if left, ok := name.X.(*ast.Ident); ok {
+			return left.Name + "." + name.Sel.Name
 		}
 	}
 	return ""

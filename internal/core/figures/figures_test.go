@@ -94,6 +94,9 @@ func TestAnyOtherUseAffectsEverything(t *testing.T) {
 		count + "if !assert.Equal(t, 60, n) { return }",
 		count + "isRight := func() bool { return n == 60 }",
 		count + "defer t.Log(n)",
+		count + "log.Print(n)",
+		count + "assert.Zero(fake, n)",
+		count + "t.Log(100 / int(n))",
 		count + "return n", // to a caller that is not known
 		"runtime.ReadMemStats(pointer) //0",
 		"runtime.ReadMemStats(&global) //0",

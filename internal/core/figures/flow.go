@@ -113,9 +113,7 @@ func (f *flow) use(node ast.Node) {
 	case *ast.UnaryExpr:
 		f.useInUnary(parent)
 	case *ast.BinaryExpr:
-		mayOmitRight := node == parent.X && (parent.Op == token.LAND || parent.Op == token.LOR)
-		f.require(!mayOmitRight || !hasEffects(parent.Y))
-		f.use(parent)
+		f.useInBinary(node, parent)
 	case *ast.CallExpr:
 		f.require(node != parent.Fun && (isPure(parent) || f.isReport(parent)))
 		f.use(parent)
@@ -149,6 +147,17 @@ func (f *flow) useInUnary(unary *ast.UnaryExpr) {
 	}
 	f.require(unary.Op != token.AND && unary.Op != token.ARROW)
 	f.use(unary)
+}
+
+func (f *flow) useInBinary(operand ast.Node, binary *ast.BinaryExpr) {
+	switch binary.Op {
+	case token.LAND, token.LOR:
+		f.require(operand == binary.Y || !hasEffects(binary.Y))
+	case token.QUO, token.REM, token.SHL, token.SHR: // the right operand may cause a panic
+		conversion, isCall := binary.Y.(*ast.CallExpr)
+		f.require(operand == binary.X || (isCall && nameOf(conversion) == "float64"))
+	}
+	f.use(binary)
 }
 
 func (f *flow) returnFrom(function ast.Node) {
@@ -202,15 +211,15 @@ func (f *flow) onlyReports(branch ast.Stmt) bool {
 
 var reportingMethods = strings.Fields("Log Logf Error Errorf Fatal Fatalf Fail FailNow")
 
-// isReport recognizes the methods of a test, printing, and testify's assertions.
+// isReport recognizes the methods of a test, and testify's assertions on it. What goes to any other
+// log may be read back.
 func (f *flow) isReport(call *ast.CallExpr) bool {
 	left, method, isSelector := strings.Cut(nameOf(call), ".")
 	if !isSelector {
 		return false
 	}
-	declared := f.declarationOf(call.Fun.(*ast.SelectorExpr).X.(*ast.Ident))
-	if declared != nil {
-		return f.isTest(declared) && slices.Contains(reportingMethods, method)
+	if left == "assert" || left == "require" {
+		return len(call.Args) > 0 && f.isTest(call.Args[0])
 	}
-	return left == "assert" || left == "require" || (left == "fmt" || left == "log") && strings.HasPrefix(method, "Print")
+	return f.isTest(call.Fun.(*ast.SelectorExpr).X) && slices.Contains(reportingMethods, method)
 }

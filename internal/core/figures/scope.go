@@ -77,20 +77,17 @@ func (f *flow) isResult(declared *ast.Ident) bool {
 	return slices.ContainsFunc(signature.Results.List, func(result *ast.Field) bool { return slices.ContainsFunc(result.Names, hasName) })
 }
 
-// isTest reports whether a declared name is a parameter with a type of package testing.
-func (f *flow) isTest(declared *ast.Ident) bool {
-	parameter, ok := f.parents[declared].(*ast.Field)
+// isTest reports whether an expression is a parameter of the type *testing.T. A testing.TB may be a
+// fake that records its calls.
+func (f *flow) isTest(expression ast.Expr) bool {
+	name, ok := expression.(*ast.Ident)
 	if !ok {
 		return false
 	}
-	kind := parameter.Type
-	if pointer, ok := kind.(*ast.StarExpr); ok {
-		kind = pointer.X
-	}
-	selector, ok := kind.(*ast.SelectorExpr)
+	parameter, ok := f.parents[f.declarationOf(name)].(*ast.Field)
 	if !ok {
 		return false
 	}
-	left, ok := selector.X.(*ast.Ident)
-	return ok && left.Name == "testing"
+	pointer, ok := parameter.Type.(*ast.StarExpr)
+	return ok && qualifiedName(pointer.X) == "testing.T"
 }

@@ -105,9 +105,8 @@ func replaying(seeds []uint64) func(uint64) uint64 {
 	}
 }
 
-// passesInAnotherOrder reports whether some schedule avoids a failure with the given seed, although
-// it has the other violations.
-func passesInAnotherOrder(f *finding.Failure, seed uint64, others ...finding.Violation) bool {
+// passesInAnotherOrder reports whether some schedule avoids a failure with the given seed.
+func passesInAnotherOrder(f *finding.Failure, seed uint64) bool {
 	for _, kind := range cycle {
 		plan := f.Outcome.Plan
 		plan.Goroutines = &faults.Interleaving{Variant: kind.variant}
@@ -115,8 +114,7 @@ func passesInAnotherOrder(f *finding.Failure, seed uint64, others ...finding.Vio
 		if err != nil || outcome.Abandoned != "" {
 			return false
 		}
-		isMissing := func(other finding.Violation) bool { return !slices.ContainsFunc(outcome.Violations, other.SameFinding) }
-		if avoids(outcome, f.Violation) && !slices.ContainsFunc(others, isMissing) {
+		if avoids(outcome, f.Violation) {
 			return true
 		}
 	}

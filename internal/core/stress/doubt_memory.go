@@ -7,27 +7,13 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/figures"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // mayNeedFigures reports false only if the test's source shows that no figure reaches the failure.
 func mayNeedFigures(f *finding.Failure) bool {
-	if mayCompareFigures(f.Violation) {
-		return true
-	}
-	// A false failure may cause others, as by skipping the rest of its subtest. So another schedule
-	// has to show the false ones alone.
-	i := slices.IndexFunc(f.Outcome.Violations, f.Violation.SameFinding)
-	var earlier []finding.Violation
-	for _, v := range f.Outcome.Violations[:max(0, i)] {
-		if mayCompareFigures(v) {
-			earlier = append(earlier, v)
-		}
-	}
-	return len(earlier) > 0 && !passesInAnotherOrder(f, f.Outcome.Seed, earlier...)
-}
-
-func mayCompareFigures(v finding.Violation) bool {
+	v := f.Violation
 	if v.Readings == nil {
 		return false
 	}
@@ -38,8 +24,12 @@ func mayCompareFigures(v finding.Violation) bool {
 	for _, reading := range *v.Readings {
 		reach.Add(linesOf(reading.Lines()))
 	}
-	failing := append(linesOf(v.Callers()), figures.Line{Path: v.At.Path, Number: v.At.Line})
-	return slices.ContainsFunc(failing, reach.Includes)
+	isReached := func(stack []finding.Source) bool { return slices.ContainsFunc(linesOf(stack), reach.Includes) }
+	if isReached(v.Callers()) || isReached([]finding.Source{v.At}) {
+		return true
+	}
+	// A false failure may cause others, through t.Fatal, t.Failed or the result of t.Run.
+	return again(f, f.Outcome.Plan, world.Hooks{Control: simos.Control{Ignores: isReached}}) == nil
 }
 
 func linesOf(sources []finding.Source) (lines []figures.Line) {

@@ -47,8 +47,8 @@ func scopeOf(pc uintptr) hooks.SimScope {
 	return hooks.SimNoOperation
 }
 
-// Control changes what a test sees of the time inside synctest.Test, to show whether a failure
-// depends on that. Its zero value changes nothing.
+// Control changes what a test sees of two things that are not simulated, to show whether a failure
+// depends on them. Its zero value changes nothing.
 type Control struct {
 	// SeparatesClocks hides the time inside synctest.Test from the clock and the timers outside it.
 	// That is no default, because a bubble that waits for something outside lets real time pass.
@@ -57,6 +57,8 @@ type Control struct {
 	StartsLater time.Duration
 	// Reseed, if set, replaces each seed that a generator of math/rand gets.
 	Reseed func(seed uint64) uint64
+	// Ignores, if set, lets an assertion pass. It gets the user's lines in its stack.
+	Ignores func(stack []Source) bool
 }
 
 // Unsimulated is what a test on the realistic machine has seen that a real machine would not show.

@@ -44,7 +44,6 @@ type Process struct {
 	measurements int
 	readings     []Reading
 	onMeasuring  func(function string)
-	control      Control
 	files        *simdisk.Process // nil for the services
 	reusesPorts  bool             // it has set SO_REUSEPORT
 	pollers      []*poller

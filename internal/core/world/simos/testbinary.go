@@ -68,7 +68,9 @@ func (p *Process) ExecTest(s TestSetting) error {
 		p.useRealisticMachine()
 		p.realWork = s.Work
 		p.onMeasuring = s.Measuring
-		p.control = s.Control
+		if ignores := s.Control.Ignores; ignores != nil {
+			p.state.IgnoresFailure = func() bool { return ignores(Sources(callers())) }
+		}
 		p.state.SeparatesClocks = s.Control.SeparatesClocks
 		p.state.Reseeding = s.Control.Reseed
 	}

@@ -104,6 +104,8 @@ type SimProcess = struct {
 	// Measuring, if set, is called before the named function reads the real runtime's statistics.
 	// It reports whether runtime.ReadMemStats is to return fixed figures.
 	Measuring func(function string) (fixed bool)
+	// IgnoresFailure, if set, reports whether a call that fails a test is to do nothing.
+	IgnoresFailure func() bool
 	// GlobalRand is the generator behind the functions of math/rand, on the realistic machine.
 	GlobalRand unsafe.Pointer
 	// RunningTests says that M.Run has not returned. Timeout is that of go test, in nanoseconds.

@@ -91,6 +91,17 @@ func TestMemoryDetailsAgree(t *testing.T) {
 	}
 }
 
+func TestMemoryFailsASubtestThatIsAskedAbout(t *testing.T) {
+	passed := t.Run("count", func(t *testing.T) {
+		if allocations() < 1 {
+			t.Error("it does not allocate")
+		}
+	})
+	if !isCounted() && !passed {
+		t.Error("the subtest has failed")
+	}
+}
+
 func TestRaceAfterABoundOnTheWholeHeap(t *testing.T) {
 	buffer = nil
 	if size := inUse(); size > 2<<20 {

@@ -15,6 +15,9 @@ func (c *common) simReport(message string, failed, fatal bool) bool {
 		return false
 	}
 	if failed && simInTest() {
+		if ignores := runtime.SimCurrent().IgnoresFailure; ignores != nil && ignores() {
+			return true
+		}
 		c.simFail(fatal)
 	}
 	owner := c
