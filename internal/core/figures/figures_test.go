@@ -42,7 +42,11 @@ func TestHarmlessUsesAffectOnlyTheirOwnLines(t *testing.T) {
 			runtime.ReadMemStats(&m) //0
 			t.Log(m.HeapAlloc >> 20, m.PauseNs[0]) // affected
 			if !counted() { t.Error("lost") }`,
-		"discarded": `runtime.ReadMemStats(new(runtime.MemStats)) //0`,
+		"discarded":        `runtime.ReadMemStats(new(runtime.MemStats)) //0`,
+		"beside a wrapper": `m, n := mustReadMemStats(), testing.AllocsPerRun(1, f) //0 affected`,
+		"in a subtest": `t.Run("count", func(t *testing.T) {
+			t.Log(testing.AllocsPerRun(1, f)) //0 affected
+			})`,
 		"compared": `n := testing.AllocsPerRun(1, f) //0 affected
 			twice := 2 * int(n) // affected
 			if sometimes() && twice != 60 { // affected
@@ -103,6 +107,10 @@ func TestAnyOtherUseAffectsEverything(t *testing.T) {
 		"read(&m) //0",
 		"var n float64\nget := func() float64 {\nn = testing.AllocsPerRun(1, f) //0\nreturn n }\nt.Log(get()) //1",
 		"check(t, count()) //1\n}\nfunc count() float64 {\nreturn testing.AllocsPerRun(1, f) //0",
+		count + "average /= int(n)",
+		"check(fake) //1\n}\nfunc check(t *testing.T) {\nt.Log(testing.AllocsPerRun(1, f)) //0",
+		"t.Log(count())\n}\nfunc once(yield func() bool) {\nyield() //1\n}\n" +
+			"func count() float64 {\nfor range once {\nreturn testing.AllocsPerRun(1, f) //0\n}",
 		"this does not parse //0",
 	} {
 		if reach, _, _ := reachOf(t, body); !reach.Everything {

@@ -18,6 +18,8 @@ type flow struct {
 	parents map[ast.Node]ast.Node
 	// function is the innermost one around the call that gives the figures.
 	function ast.Node
+	// isInRange says that the call is in a loop whose body an iterator may call.
+	isInRange bool
 	// variables hold figures. isCaptured says that one is declared outside function.
 	variables  []string
 	isCaptured bool
@@ -54,8 +56,8 @@ func (f *flow) begin(line Line, isReading bool) (found bool) {
 		if !ok || f.lineOf(call.Lparen) != line.Number || isPure(call) {
 			continue
 		}
-		fills := strings.HasSuffix(nameOf(call), "ReadMemStats")
-		if isReading && !fills && !strings.HasSuffix(nameOf(call), "AllocsPerRun") {
+		fills := isReadMemStats(call)
+		if isReading && !fills && nameOf(call) != "testing.AllocsPerRun" {
 			continue
 		}
 		if found && f.function != f.functionAround(call) {
@@ -63,6 +65,7 @@ func (f *flow) begin(line Line, isReading bool) (found bool) {
 		}
 		found = true
 		f.function = f.functionAround(call)
+		f.isInRange = f.isInRange || f.around(call, isRange) != nil
 		if isReading && fills {
 			f.fill(call)
 		} else {
@@ -70,6 +73,10 @@ func (f *flow) begin(line Line, isReading bool) (found bool) {
 		}
 	}
 	return found
+}
+
+func isReadMemStats(call *ast.CallExpr) bool {
+	return nameOf(call) == "runtime.ReadMemStats" && len(call.Args) == 1
 }
 
 // fill follows the argument of ReadMemStats.
@@ -93,9 +100,12 @@ func (f *flow) follow() {
 		}
 	}
 	f.require(!f.returns || !f.isCaptured) // or a later call may return it without a reading
+	f.require(!f.returns || !f.isInRange)  // or the next line of the stack may not get the result
 }
 
 func (f *flow) require(isHarmless bool) { f.reach.Everything = f.reach.Everything || !isHarmless }
+
+var assignmentsWithoutPanic = []token.Token{token.DEFINE, token.ASSIGN, token.ADD_ASSIGN, token.SUB_ASSIGN}
 
 // use follows an expression whose value depends on figures.
 func (f *flow) use(node ast.Node) {
@@ -120,6 +130,7 @@ func (f *flow) use(node ast.Node) {
 	case *ast.AssignStmt:
 		f.mark(parent)
 		if slices.ContainsFunc(parent.Rhs, func(value ast.Expr) bool { return value == node }) {
+			f.require(slices.Contains(assignmentsWithoutPanic, parent.Tok))
 			f.assign(parent.Lhs...)
 		}
 	case *ast.ValueSpec:
@@ -142,7 +153,7 @@ func (f *flow) use(node ast.Node) {
 
 func (f *flow) useInUnary(unary *ast.UnaryExpr) {
 	call, isArgument := f.parents[unary].(*ast.CallExpr)
-	if isArgument && strings.HasSuffix(nameOf(call), "ReadMemStats") {
+	if isArgument && isReadMemStats(call) {
 		return
 	}
 	f.require(unary.Op != token.AND && unary.Op != token.ARROW)

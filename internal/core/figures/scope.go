@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/token"
 	"slices"
+	"strings"
 )
 
 // around returns the innermost node above the given one that matches, or nil.
@@ -23,6 +24,11 @@ func isFunction(node ast.Node) bool {
 		return true
 	}
 	return false
+}
+
+func isRange(node ast.Node) bool {
+	_, ok := node.(*ast.RangeStmt)
+	return ok
 }
 
 func isScope(node ast.Node) bool {
@@ -77,8 +83,8 @@ func (f *flow) isResult(declared *ast.Ident) bool {
 	return slices.ContainsFunc(signature.Results.List, func(result *ast.Field) bool { return slices.ContainsFunc(result.Names, hasName) })
 }
 
-// isTest reports whether an expression is a parameter of the type *testing.T. A testing.TB may be a
-// fake that records its calls.
+// isTest reports whether an expression is the *testing.T of a test or subtest. A helper may get a
+// fake, which its caller then asks.
 func (f *flow) isTest(expression ast.Expr) bool {
 	name, ok := expression.(*ast.Ident)
 	if !ok {
@@ -89,5 +95,17 @@ func (f *flow) isTest(expression ast.Expr) bool {
 		return false
 	}
 	pointer, ok := parameter.Type.(*ast.StarExpr)
-	return ok && qualifiedName(pointer.X) == "testing.T"
+	return ok && qualifiedName(pointer.X) == "testing.T" && f.isTestFunction(f.functionAround(parameter))
+}
+
+func (f *flow) isTestFunction(function ast.Node) bool {
+	if declared, ok := function.(*ast.FuncDecl); ok {
+		return declared.Recv == nil && strings.HasPrefix(declared.Name.Name, "Test")
+	}
+	call, ok := f.parents[function].(*ast.CallExpr)
+	if !ok {
+		return false
+	}
+	method, ok := call.Fun.(*ast.SelectorExpr)
+	return ok && method.Sel.Name == "Run" && f.isTest(method.X)
 }
