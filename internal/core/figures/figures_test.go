@@ -111,6 +111,10 @@ func TestAnyOtherUseAffectsEverything(t *testing.T) {
 		"check(fake) //1\n}\nfunc check(t *testing.T) {\nt.Log(testing.AllocsPerRun(1, f)) //0",
 		"t.Log(count())\n}\nfunc once(yield func() bool) {\nyield() //1\n}\n" +
 			"func count() float64 {\nfor range once {\nreturn testing.AllocsPerRun(1, f) //0\n}",
+		count + "for _, t := range fakes { t.Log(n) }",
+		count + "t = fake\nt.Log(n)",
+		"TestCount(fake) //1\n}\nfunc TestCount(t *testing.T) {\nt.Log(testing.AllocsPerRun(1, f)) //0",
+		"t.Log(count()) //1\n}\nfunc count() (n float64) {\ndefer func() { last = n }()\nreturn testing.AllocsPerRun(1, f) //0",
 		"this does not parse //0",
 	} {
 		if reach, _, _ := reachOf(t, body); !reach.Everything {

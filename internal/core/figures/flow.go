@@ -18,6 +18,8 @@ type flow struct {
 	parents map[ast.Node]ast.Node
 	// function is the innermost one around the call that gives the figures.
 	function ast.Node
+	// hasCaller says that the user's code has called function, so that is no test.
+	hasCaller bool
 	// isInRange says that the call is in a loop whose body an iterator may call.
 	isInRange bool
 	// variables hold figures. isCaptured says that one is declared outside function.
@@ -174,6 +176,15 @@ func (f *flow) useInBinary(operand ast.Node, binary *ast.BinaryExpr) {
 func (f *flow) returnFrom(function ast.Node) {
 	f.require(function == f.function)
 	f.returns = true
+	for _, result := range resultsOf(function) { // a deferred function may read them
+		f.addVariable(result)
+	}
+}
+
+func (f *flow) addVariable(name string) {
+	if name != "_" && !slices.Contains(f.variables, name) {
+		f.variables = append(f.variables, name)
+	}
 }
 
 func (f *flow) mark(statement ast.Node) {
@@ -195,12 +206,10 @@ func (f *flow) assign(targets ...ast.Expr) {
 		}
 		function := f.functionAround(declared)
 		f.isCaptured = f.isCaptured || function != f.function
-		if f.isResult(declared) {
+		if slices.Contains(resultsOf(function), name.Name) {
 			f.returnFrom(function)
 		}
-		if !slices.Contains(f.variables, name.Name) {
-			f.variables = append(f.variables, name.Name)
-		}
+		f.addVariable(name.Name)
 	}
 }
 

@@ -66,28 +66,46 @@ func (f *flow) isDeclared(name *ast.Ident) bool {
 	return false
 }
 
-// isResult reports whether a declared name may be a result of its function. A := in the function's
-// own block does not declare that anew.
-func (f *flow) isResult(declared *ast.Ident) bool {
-	var signature *ast.FuncType
-	switch function := f.functionAround(declared).(type) {
+// resultsOf returns the names of a function's results.
+func resultsOf(function ast.Node) (names []string) {
+	var results *ast.FieldList
+	switch function := function.(type) {
 	case *ast.FuncDecl:
-		signature = function.Type
+		results = function.Type.Results
 	case *ast.FuncLit:
-		signature = function.Type
+		results = function.Type.Results
 	}
-	if signature == nil || signature.Results == nil {
-		return false
+	if results == nil {
+		return nil
 	}
-	hasName := func(name *ast.Ident) bool { return name.Name == declared.Name }
-	return slices.ContainsFunc(signature.Results.List, func(result *ast.Field) bool { return slices.ContainsFunc(result.Names, hasName) })
+	for _, result := range results.List {
+		for _, name := range result.Names {
+			names = append(names, name.Name)
+		}
+	}
+	return names
+}
+
+// isOnlyRead reports whether a name always has the value of a parameter.
+func (f *flow) isOnlyRead(name string) bool {
+	mayChangeIt := func(node ast.Node) bool {
+		if use, ok := node.(*ast.Ident); !ok || use.Name != name {
+			return false
+		}
+		switch f.parents[node].(type) {
+		case *ast.Field, *ast.SelectorExpr, *ast.CallExpr:
+			return false
+		}
+		return true
+	}
+	return !slices.ContainsFunc(f.nodes, mayChangeIt)
 }
 
 // isTest reports whether an expression is the *testing.T of a test or subtest. A helper may get a
 // fake, which its caller then asks.
 func (f *flow) isTest(expression ast.Expr) bool {
 	name, ok := expression.(*ast.Ident)
-	if !ok {
+	if !ok || f.hasCaller || !f.isOnlyRead(name.Name) {
 		return false
 	}
 	parameter, ok := f.parents[f.declarationOf(name)].(*ast.Field)
@@ -100,7 +118,7 @@ func (f *flow) isTest(expression ast.Expr) bool {
 
 func (f *flow) isTestFunction(function ast.Node) bool {
 	if declared, ok := function.(*ast.FuncDecl); ok {
-		return declared.Recv == nil && strings.HasPrefix(declared.Name.Name, "Test")
+		return declared.Recv == nil && declared.Type.Params.NumFields() == 1 && strings.HasPrefix(declared.Name.Name, "Test")
 	}
 	call, ok := f.parents[function].(*ast.CallExpr)
 	if !ok {
