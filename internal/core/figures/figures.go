@@ -31,15 +31,11 @@ type Reach struct {
 func (r *Reach) Includes(line Line) bool { return r.Everything || slices.Contains(r.lines, line) }
 
 // Add follows the figures of a call of runtime.ReadMemStats or testing.AllocsPerRun. stack has the
-// line of that call, and then those of its callers.
-func (r *Reach) Add(stack []Line) {
+// line of that call, and then those of its callers. test is the top-level test that makes it.
+func (r *Reach) Add(test string, stack []Line) {
 	for i, line := range stack {
-		f := newFlow(line, r)
-		if f == nil {
-			break
-		}
-		f.hasCaller = i < len(stack)-1
-		if !f.begin(line, i == 0) {
+		f := newFlow(test, line, r)
+		if f == nil || !f.begin(line, i == 0) {
 			break
 		}
 		if f.follow(); !f.returns {

@@ -24,7 +24,7 @@ func reachOf(t *testing.T, body string) (reach Reach, got, want []int) {
 			stack = append(stack, Line{path, i + 1})
 		}
 	}
-	reach.Add(stack)
+	reach.Add("Test", stack)
 	for i, line := range lines {
 		if reach.Includes(Line{path, i + 1}) {
 			got = append(got, i+1)
@@ -47,6 +47,8 @@ func TestHarmlessUsesAffectOnlyTheirOwnLines(t *testing.T) {
 		"in a subtest": `t.Run("count", func(t *testing.T) {
 			t.Log(testing.AllocsPerRun(1, f)) //0 affected
 			})`,
+		"beside a fixture": `e := env{t: t}
+			t.Log(testing.AllocsPerRun(1, f)) //0 affected`,
 		"compared": `n := testing.AllocsPerRun(1, f) //0 affected
 			twice := 2 * int(n) // affected
 			if sometimes() && twice != 60 { // affected
@@ -115,6 +117,7 @@ func TestAnyOtherUseAffectsEverything(t *testing.T) {
 		count + "t = fake\nt.Log(n)",
 		"TestCount(fake) //1\n}\nfunc TestCount(t *testing.T) {\nt.Log(testing.AllocsPerRun(1, f)) //0",
 		"t.Log(count()) //1\n}\nfunc count() (n float64) {\ndefer func() { last = n }()\nreturn testing.AllocsPerRun(1, f) //0",
+		"TestCount(fake)\n}\nfunc TestCount(t *testing.T) {\ngo func() {\nt.Log(testing.AllocsPerRun(1, f)) //0\n}()",
 		"this does not parse //0",
 	} {
 		if reach, _, _ := reachOf(t, body); !reach.Everything {

@@ -13,13 +13,13 @@ type flow struct {
 	sourceFile
 	reach *Reach
 	path  string
+	// test names the test that runs. Any other function may have got a fake *testing.T.
+	test string
 
 	nodes   []ast.Node // of the declaration, in source order
 	parents map[ast.Node]ast.Node
 	// function is the innermost one around the call that gives the figures.
 	function ast.Node
-	// hasCaller says that the user's code has called function, so that is no test.
-	hasCaller bool
 	// isInRange says that the call is in a loop whose body an iterator may call.
 	isInRange bool
 	// variables hold figures. isCaptured says that one is declared outside function.
@@ -30,8 +30,8 @@ type flow struct {
 }
 
 // newFlow returns nil if it cannot read the line.
-func newFlow(line Line, reach *Reach) *flow {
-	f := &flow{sourceFile: parse(line.Path), reach: reach, path: line.Path, parents: map[ast.Node]ast.Node{}}
+func newFlow(test string, line Line, reach *Reach) *flow {
+	f := &flow{sourceFile: parse(line.Path), reach: reach, path: line.Path, test: test, parents: map[ast.Node]ast.Node{}}
 	if f.syntax == nil {
 		return nil
 	}

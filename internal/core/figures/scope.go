@@ -4,7 +4,6 @@ import (
 	"go/ast"
 	"go/token"
 	"slices"
-	"strings"
 )
 
 // around returns the innermost node above the given one that matches, or nil.
@@ -93,7 +92,7 @@ func (f *flow) isOnlyRead(name string) bool {
 			return false
 		}
 		switch f.parents[node].(type) {
-		case *ast.Field, *ast.SelectorExpr, *ast.CallExpr:
+		case *ast.Field, *ast.SelectorExpr, *ast.CallExpr, *ast.KeyValueExpr, *ast.CompositeLit:
 			return false
 		}
 		return true
@@ -101,11 +100,10 @@ func (f *flow) isOnlyRead(name string) bool {
 	return !slices.ContainsFunc(f.nodes, mayChangeIt)
 }
 
-// isTest reports whether an expression is the *testing.T of a test or subtest. A helper may get a
-// fake, which its caller then asks.
+// isTest reports whether an expression is the *testing.T of the test or of a subtest.
 func (f *flow) isTest(expression ast.Expr) bool {
 	name, ok := expression.(*ast.Ident)
-	if !ok || f.hasCaller || !f.isOnlyRead(name.Name) {
+	if !ok || !f.isOnlyRead(name.Name) {
 		return false
 	}
 	parameter, ok := f.parents[f.declarationOf(name)].(*ast.Field)
@@ -118,7 +116,7 @@ func (f *flow) isTest(expression ast.Expr) bool {
 
 func (f *flow) isTestFunction(function ast.Node) bool {
 	if declared, ok := function.(*ast.FuncDecl); ok {
-		return declared.Recv == nil && declared.Type.Params.NumFields() == 1 && strings.HasPrefix(declared.Name.Name, "Test")
+		return declared.Recv == nil && declared.Name.Name == f.test
 	}
 	call, ok := f.parents[function].(*ast.CallExpr)
 	if !ok {

@@ -4,16 +4,25 @@ package simos
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 )
 
-// Reading is the stack of a call that measures memory.
-type Reading []uintptr
+// Reading is a call that measures memory.
+type Reading struct {
+	// Test is the top-level test for which its goroutine works.
+	Test  string
+	stack []uintptr
+}
+
+func (r Reading) equals(other Reading) bool {
+	return r.Test == other.Test && slices.Equal(r.stack, other.stack)
+}
 
 // Lines returns the user's line that makes the call, and its callers up to one that is not theirs.
 func (r Reading) Lines() (lines []Source) {
-	for _, frame := range framesOf(r) {
+	for _, frame := range framesOf(r.stack) {
 		if ofUser(frame) {
 			lines = append(lines, SourceOf(frame))
 		} else if len(lines) > 0 {
@@ -54,8 +63,9 @@ func (p *Process) measuring(function string) (fixed bool) {
 	if p.onMeasuring != nil {
 		p.onMeasuring(function)
 	}
-	if !slices.ContainsFunc(p.readings, func(known Reading) bool { return slices.Equal(known, stack) }) {
-		p.readings = append(p.readings, stack)
+	test, _, _ := strings.Cut(hooks.Runtime.Switches.Self().Test, "/")
+	if reading := (Reading{test, stack}); !slices.ContainsFunc(p.readings, reading.equals) {
+		p.readings = append(p.readings, reading)
 	}
 	return HasFixedFigures(function)
 }

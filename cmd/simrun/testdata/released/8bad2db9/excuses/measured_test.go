@@ -110,6 +110,13 @@ func TestRaceAfterABoundOnTheWholeHeap(t *testing.T) {
 	wantCounted(t)
 }
 
+func TestRaceThatPanicsAfterAReading(t *testing.T) {
+	t.Log(allocations())
+	if !isCounted() {
+		panic("the job is not counted")
+	}
+}
+
 func TestRaceBetweenTwoReadings(t *testing.T) {
 	before := memory()
 	counted := isCounted()
