@@ -35,7 +35,11 @@ func (r *Reach) Includes(line Line) bool { return r.Everything || slices.Contain
 func (r *Reach) Add(test string, stack []Line) {
 	for i, line := range stack {
 		f := newFlow(test, line, r)
-		if f == nil || !f.begin(line, i == 0) {
+		if f == nil {
+			break
+		}
+		f.hasCaller = i < len(stack)-1
+		if !f.begin(line, i == 0) {
 			break
 		}
 		if f.follow(); !f.returns {

@@ -118,6 +118,7 @@ func TestAnyOtherUseAffectsEverything(t *testing.T) {
 		"TestCount(fake) //1\n}\nfunc TestCount(t *testing.T) {\nt.Log(testing.AllocsPerRun(1, f)) //0",
 		"t.Log(count()) //1\n}\nfunc count() (n float64) {\ndefer func() { last = n }()\nreturn testing.AllocsPerRun(1, f) //0",
 		"TestCount(fake)\n}\nfunc TestCount(t *testing.T) {\ngo func() {\nt.Log(testing.AllocsPerRun(1, f)) //0\n}()",
+		"Test(fake) //1\nt.Log(testing.AllocsPerRun(1, f)) //0",
 		"this does not parse //0",
 	} {
 		if reach, _, _ := reachOf(t, body); !reach.Everything {

@@ -20,6 +20,8 @@ type flow struct {
 	parents map[ast.Node]ast.Node
 	// function is the innermost one around the call that gives the figures.
 	function ast.Node
+	// hasCaller says that the user's code has called function, so that is no test.
+	hasCaller bool
 	// isInRange says that the call is in a loop whose body an iterator may call.
 	isInRange bool
 	// variables hold figures. isCaptured says that one is declared outside function.

@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/token"
 	"slices"
+	"strings"
 )
 
 // around returns the innermost node above the given one that matches, or nil.
@@ -103,7 +104,7 @@ func (f *flow) isOnlyRead(name string) bool {
 // isTest reports whether an expression is the *testing.T of the test or of a subtest.
 func (f *flow) isTest(expression ast.Expr) bool {
 	name, ok := expression.(*ast.Ident)
-	if !ok || !f.isOnlyRead(name.Name) {
+	if !ok || f.hasCaller || !f.isOnlyRead(name.Name) {
 		return false
 	}
 	parameter, ok := f.parents[f.declarationOf(name)].(*ast.Field)
@@ -116,7 +117,7 @@ func (f *flow) isTest(expression ast.Expr) bool {
 
 func (f *flow) isTestFunction(function ast.Node) bool {
 	if declared, ok := function.(*ast.FuncDecl); ok {
-		return declared.Recv == nil && declared.Name.Name == f.test
+		return declared.Recv == nil && declared.Name.Name == f.test && strings.HasSuffix(f.path, "_test.go")
 	}
 	call, ok := f.parents[function].(*ast.CallExpr)
 	if !ok {
