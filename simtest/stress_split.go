@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
@@ -31,6 +32,7 @@ func (s *testSearch) isLeftToParent() bool {
 // subtests lists those of a top-level test, by a run in which none matches.
 func (s subject) subtests(test string) (names []string) {
 	const none = "^no subtest$"
+	beforeReading := 0
 	listing := *s.test
 	listing.facts = &testFacts{}
 	listing.pattern = shell.RunPattern(test) + "/" + none
@@ -38,14 +40,22 @@ func (s subject) subtests(test string) (names []string) {
 		if !strings.HasPrefix(pattern, "^no") {
 			return matchName(pattern, name)
 		}
-		// Subtests may build on each other, and a parent's own reading is no reason to part them.
-		followsReading := listing.facts.measured.Load() != nil
-		if name != "non-empty" && !followsReading { // package testing tries each pattern on that
-			names = append(names, test+"/"+name)
+		if name == "non-empty" { // package testing tries each pattern on that
+			return false, nil
+		}
+		names = append(names, test+"/"+name)
+		if listing.facts.measured.Load() == nil {
+			beforeReading = len(names)
 		}
 		return false, nil
 	}
 	plan, _ := faults.Parse(stress.PlainPlan)          // it is valid
 	_, _ = s.with(listing).Run(plan, 1, world.Hooks{}) // then it has listed fewer
+	// Subtests may build on each other, so a parent's own reading is no reason to part them. But
+	// their kept plans and accepted findings must still count.
+	hasFiles := func(name string) bool { return runner.FolderOf(name).Exists() }
+	if !slices.ContainsFunc(names[beforeReading:], hasFiles) {
+		names = names[:beforeReading]
+	}
 	return slices.Compact(names)
 }

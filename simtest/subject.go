@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -158,7 +157,7 @@ func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding
 			s.seen.waits.add([]limit{{wait, wait}})
 		}
 	}
-	isControl := !reflect.ValueOf(hooks.Control).IsZero() // its plan alone gives another run
+	isControl := !hooks.Control.IsZero() // its plan alone gives another run
 	if len(outcome.Violations) == 0 && outcome.Journal.Ended() != interrupted && (!s.rerun || s.test != nil) && !isControl {
 		s.seen.samples.Add(outcome)
 	}

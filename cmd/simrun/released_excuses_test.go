@@ -125,8 +125,8 @@ const controlled = "^Test(Race|Clock|Memory|Narrow)"
 func TestControlRunsTellABugFromAGapOfTheSimulation(t *testing.T) {
 	inModule(t, "testdata/released/8bad2db9/excuses")
 	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-run", controlled)
-	if len(results) != 33 {
-		t.Errorf("%d tests, want 33", len(results))
+	if len(results) != 37 {
+		t.Errorf("%d tests, want 37", len(results))
 	}
 	for test := range results {
 		switch {
@@ -218,6 +218,21 @@ func TestBoth(t *testing.T) {
 	tree{"testdata/simtest/TestBoth-count/accepted": "lost known\n"}.write(t)
 	stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s")
 	editFile(t, "m_test.go", `"count", func(t *testing.T)`, `"count", func(*testing.T)`) // it now has the parent's t
+	stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s")
+}
+
+func TestAReadingOfTheParentLeavesASubtestItsOwnFiles(t *testing.T) {
+	const tests = `package m
+import ("runtime"; "testing")
+func TestBoth(t *testing.T) {
+	t.Run("other", func(t *testing.T) { runtime.ReadMemStats(new(runtime.MemStats)) })
+	t.Run("count", func(t *testing.T) { if Count(true) != 1 { t.Error("lost") } })
+}`
+	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": tests})
+	stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s")
+	editFile(t, "m_test.go", `t.Run("other"`, `runtime.ReadMemStats(new(runtime.MemStats)); t.Run("other"`)
+	wantParts(t, stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=2s"), "--- FAIL: m TestBoth/count")
+	tree{"testdata/simtest/TestBoth-count/accepted": "lost known\n"}.write(t)
 	stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s")
 }
 

@@ -31,18 +31,25 @@ type Reach struct {
 func (r *Reach) Includes(line Line) bool { return r.Everything || slices.Contains(r.lines, line) }
 
 // Add follows the figures of a call of runtime.ReadMemStats or testing.AllocsPerRun. stack has the
-// line of that call, and then those of its callers. test is the top-level test that makes it.
-func (r *Reach) Add(test string, stack []Line) {
+// line of that call, and then those of its callers. endsInTest says that go test has called the
+// last of them, whose *testing.T is therefore no fake.
+func (r *Reach) Add(stack []Line, endsInTest bool) {
+	defer func() {
+		if recover() != nil { // on source that we have not foreseen, which must not end a search
+			r.Everything = true
+		}
+	}()
 	for i, line := range stack {
-		f := newFlow(test, line, r)
+		f := newFlow(line, r)
 		if f == nil {
 			break
 		}
-		f.hasCaller = i < len(stack)-1
+		f.isTestFunction = endsInTest && i == len(stack)-1
 		if !f.begin(line, i == 0) {
 			break
 		}
-		if f.follow(); !f.returns {
+		f.follow()
+		if !f.returns {
 			return
 		}
 	}

@@ -2,6 +2,7 @@ package figures
 
 import (
 	"fmt"
+	"go/ast"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,10 +11,11 @@ import (
 )
 
 // reachOf follows the reading whose stack is at the lines with the comments //0, //1 and so on. It
-// returns the lines that it affects, and those with the word "affected".
+// returns the lines that it affects, and those with the word "affected". go test has called the
+// last function of the stack, unless there is a go statement.
 func reachOf(t *testing.T, body string) (reach Reach, got, want []int) {
 	path := filepath.Join(t.TempDir(), "m_test.go")
-	source := "package m\nfunc Test(t *testing.T) {\n" + body + "\n}"
+	source := "package m; import \"github.com/stretchr/testify/require\"\nfunc Test(t *testing.T) {\n" + body + "\n}"
 	if err := os.WriteFile(path, []byte(source), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +26,7 @@ func reachOf(t *testing.T, body string) (reach Reach, got, want []int) {
 			stack = append(stack, Line{path, i + 1})
 		}
 	}
-	reach.Add("Test", stack)
+	reach.Add(stack, !strings.Contains(body, "go "))
 	for i, line := range lines {
 		if reach.Includes(Line{path, i + 1}) {
 			got = append(got, i+1)
@@ -40,15 +42,17 @@ func TestHarmlessUsesAffectOnlyTheirOwnLines(t *testing.T) {
 	for name, body := range map[string]string{
 		"logged": `var m runtime.MemStats // affected
 			runtime.ReadMemStats(&m) //0
-			t.Log(m.HeapAlloc >> 20, m.PauseNs[0]) // affected
-			if !counted() { t.Error("lost") }`,
+			t.Log(m.HeapAlloc >> 20, m.PauseNs[0])
+			if !counted() { t.Error("lost with", m.HeapAlloc) }`,
+		"deferred": `n := testing.AllocsPerRun(1, f) //0 affected
+			defer t.Log(n)`,
 		"discarded":        `runtime.ReadMemStats(new(runtime.MemStats)) //0`,
 		"beside a wrapper": `m, n := mustReadMemStats(), testing.AllocsPerRun(1, f) //0 affected`,
 		"in a subtest": `t.Run("count", func(t *testing.T) {
-			t.Log(testing.AllocsPerRun(1, f)) //0 affected
+			t.Log(testing.AllocsPerRun(1, f)) //0
 			})`,
 		"beside a fixture": `e := env{t: t}
-			t.Log(testing.AllocsPerRun(1, f)) //0 affected`,
+			t.Log(testing.AllocsPerRun(1, f)) //0`,
 		"compared": `n := testing.AllocsPerRun(1, f) //0 affected
 			twice := 2 * int(n) // affected
 			if sometimes() && twice != 60 { // affected
@@ -58,7 +62,7 @@ func TestHarmlessUsesAffectOnlyTheirOwnLines(t *testing.T) {
 			check(t)`,
 		"returned": `before := allocated() //1 affected
 			check(t)
-			t.Log(before) // affected
+			t.Log(before)
 			}
 			func allocated() uint64 {
 			var m runtime.MemStats // affected
@@ -97,11 +101,13 @@ func TestAnyOtherUseAffectsEverything(t *testing.T) {
 		count + "if n == 60 { t.Log() } else if breakIt() { t.Log() }",
 		count + "if n != 60 && breakIt() { t.Log() }",
 		count + "logger := newLogger()\nlogger.Error(n)",
-		count + "if !assert.Equal(t, 60, n) { return }",
+		count + "if !require.Equal(t, 60, n) { return }",
+		count + "assert.Equal(t, 60, n)", // of another package
+		count + "require := recorder()\nrequire.Equal(t, 60, n)",
+		count + "if n != 60 { require.Panics(t, breakIt) }",
 		count + "isRight := func() bool { return n == 60 }",
-		count + "defer t.Log(n)",
 		count + "log.Print(n)",
-		count + "assert.Zero(fake, n)",
+		count + "require.Zero(fake, n)",
 		count + "t.Log(100 / int(n))",
 		count + "return n", // to a caller that is not known
 		"runtime.ReadMemStats(pointer) //0",
@@ -119,10 +125,23 @@ func TestAnyOtherUseAffectsEverything(t *testing.T) {
 		"t.Log(count()) //1\n}\nfunc count() (n float64) {\ndefer func() { last = n }()\nreturn testing.AllocsPerRun(1, f) //0",
 		"TestCount(fake)\n}\nfunc TestCount(t *testing.T) {\ngo func() {\nt.Log(testing.AllocsPerRun(1, f)) //0\n}()",
 		"Test(fake) //1\nt.Log(testing.AllocsPerRun(1, f)) //0",
+		"go Test(fake)\nif testing.AllocsPerRun(1, f) > 0 { t.Fail() } //0",
+		count + "check := func(t *testing.T) { t.Log(n) }",
+		"t.Run(name, func(*testing.T) {\nt.Log(testing.AllocsPerRun(1, f)) //0\n})",
 		"this does not parse //0",
 	} {
 		if reach, _, _ := reachOf(t, body); !reach.Everything {
 			t.Errorf("taken for harmless:\n%s", body)
 		}
+	}
+}
+
+func TestACrashAffectsEverything(t *testing.T) {
+	const path = "has_no_positions.go"
+	files.Store(path, sourceFile{syntax: &ast.File{Decls: []ast.Decl{&ast.BadDecl{From: 1, To: 2}}}})
+	var reach Reach
+	reach.Add([]Line{{path, 1}}, true)
+	if !reach.Everything {
+		t.Error("taken for harmless")
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"go/ast"
 	"go/token"
 	"slices"
-	"strings"
 )
 
 // flow follows figures through one top-level declaration. It goes by names and ignores the order of
@@ -13,15 +12,13 @@ type flow struct {
 	sourceFile
 	reach *Reach
 	path  string
-	// test names the test that runs. Any other function may have got a fake *testing.T.
-	test string
 
 	nodes   []ast.Node // of the declaration, in source order
 	parents map[ast.Node]ast.Node
 	// function is the innermost one around the call that gives the figures.
 	function ast.Node
-	// hasCaller says that the user's code has called function, so that is no test.
-	hasCaller bool
+	// isTestFunction says that go test has called function.
+	isTestFunction bool
 	// isInRange says that the call is in a loop whose body an iterator may call.
 	isInRange bool
 	// variables hold figures. isCaptured says that one is declared outside function.
@@ -32,8 +29,8 @@ type flow struct {
 }
 
 // newFlow returns nil if it cannot read the line.
-func newFlow(test string, line Line, reach *Reach) *flow {
-	f := &flow{sourceFile: parse(line.Path), reach: reach, path: line.Path, test: test, parents: map[ast.Node]ast.Node{}}
+func newFlow(line Line, reach *Reach) *flow {
+	f := &flow{sourceFile: parse(line.Path), reach: reach, path: line.Path, parents: map[ast.Node]ast.Node{}}
 	if f.syntax == nil {
 		return nil
 	}
@@ -129,8 +126,7 @@ func (f *flow) use(node ast.Node) {
 	case *ast.BinaryExpr:
 		f.useInBinary(node, parent)
 	case *ast.CallExpr:
-		f.require(node != parent.Fun && (isPure(parent) || f.isReport(parent)))
-		f.use(parent)
+		f.useInCall(node, parent)
 	case *ast.AssignStmt:
 		f.mark(parent)
 		if slices.ContainsFunc(parent.Rhs, func(value ast.Expr) bool { return value == node }) {
@@ -153,6 +149,15 @@ func (f *flow) use(node ast.Node) {
 	default:
 		f.require(false)
 	}
+}
+
+func (f *flow) useInCall(operand ast.Node, call *ast.CallExpr) {
+	f.require(operand != call.Fun)
+	if f.isReport(call) {
+		return // the figure only changes a message
+	}
+	f.require(isPure(call) || f.isAssertion(call))
+	f.use(call)
 }
 
 func (f *flow) useInUnary(unary *ast.UnaryExpr) {
@@ -199,11 +204,13 @@ func (f *flow) mark(statement ast.Node) {
 func (f *flow) assign(targets ...ast.Expr) {
 	for _, target := range targets {
 		name, ok := target.(*ast.Ident)
-		if f.require(ok); !ok || name.Name == "_" {
+		f.require(ok)
+		if !ok || name.Name == "_" {
 			continue
 		}
 		declared := f.declarationOf(name)
-		if f.require(declared != nil); declared == nil {
+		f.require(declared != nil)
+		if declared == nil {
 			continue
 		}
 		function := f.functionAround(declared)
@@ -213,35 +220,4 @@ func (f *flow) assign(targets ...ast.Expr) {
 		}
 		f.addVariable(name.Name)
 	}
-}
-
-// onlyReports reports whether a branch can do no more than print, and fail the test. It may be nil.
-func (f *flow) onlyReports(branch ast.Stmt) bool {
-	switch branch := branch.(type) {
-	case nil:
-		return true
-	case *ast.BlockStmt:
-		return !slices.ContainsFunc(branch.List, func(s ast.Stmt) bool { return !f.onlyReports(s) })
-	case *ast.IfStmt:
-		return branch.Init == nil && !hasEffects(branch.Cond) && f.onlyReports(branch.Body) && f.onlyReports(branch.Else)
-	case *ast.ExprStmt:
-		call, ok := branch.X.(*ast.CallExpr)
-		return ok && f.isReport(call) && !slices.ContainsFunc(call.Args, func(e ast.Expr) bool { return hasEffects(e) })
-	}
-	return false
-}
-
-var reportingMethods = strings.Fields("Log Logf Error Errorf Fatal Fatalf Fail FailNow")
-
-// isReport recognizes the methods of a test, and testify's assertions on it. What goes to any other
-// log may be read back.
-func (f *flow) isReport(call *ast.CallExpr) bool {
-	left, method, isSelector := strings.Cut(nameOf(call), ".")
-	if !isSelector {
-		return false
-	}
-	if left == "assert" || left == "require" {
-		return len(call.Args) > 0 && f.isTest(call.Args[0])
-	}
-	return f.isTest(call.Fun.(*ast.SelectorExpr).X) && slices.Contains(reportingMethods, method)
 }

@@ -4,7 +4,6 @@ import (
 	"go/ast"
 	"go/token"
 	"slices"
-	"strings"
 )
 
 // around returns the innermost node above the given one that matches, or nil.
@@ -84,45 +83,4 @@ func resultsOf(function ast.Node) (names []string) {
 		}
 	}
 	return names
-}
-
-// isOnlyRead reports whether a name always has the value of a parameter.
-func (f *flow) isOnlyRead(name string) bool {
-	mayChangeIt := func(node ast.Node) bool {
-		if use, ok := node.(*ast.Ident); !ok || use.Name != name {
-			return false
-		}
-		switch f.parents[node].(type) {
-		case *ast.Field, *ast.SelectorExpr, *ast.CallExpr, *ast.KeyValueExpr, *ast.CompositeLit:
-			return false
-		}
-		return true
-	}
-	return !slices.ContainsFunc(f.nodes, mayChangeIt)
-}
-
-// isTest reports whether an expression is the *testing.T of the test or of a subtest.
-func (f *flow) isTest(expression ast.Expr) bool {
-	name, ok := expression.(*ast.Ident)
-	if !ok || f.hasCaller || !f.isOnlyRead(name.Name) {
-		return false
-	}
-	parameter, ok := f.parents[f.declarationOf(name)].(*ast.Field)
-	if !ok {
-		return false
-	}
-	pointer, ok := parameter.Type.(*ast.StarExpr)
-	return ok && qualifiedName(pointer.X) == "testing.T" && f.isTestFunction(f.functionAround(parameter))
-}
-
-func (f *flow) isTestFunction(function ast.Node) bool {
-	if declared, ok := function.(*ast.FuncDecl); ok {
-		return declared.Recv == nil && declared.Name.Name == f.test && strings.HasSuffix(f.path, "_test.go")
-	}
-	call, ok := f.parents[function].(*ast.CallExpr)
-	if !ok {
-		return false
-	}
-	method, ok := call.Fun.(*ast.SelectorExpr)
-	return ok && method.Sel.Name == "Run" && f.isTest(method.X)
 }

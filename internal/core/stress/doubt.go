@@ -54,11 +54,12 @@ type keptSearch struct {
 func (k keptSearch) Try(trial Trial) (runner.Attempt, error) { return k.attempt(trial, k.doubts) }
 
 func (k keptSearch) doubts(f *finding.Failure) bool {
-	if !isDoubtful(f) {
-		return false
-	}
-	if mayNeedFigures(f) && !k.isFor(f.Violation) {
+	needsFigures := mayNeedFigures(f)
+	if needsFigures && !k.isFor(f.Violation) {
 		return true
+	}
+	if !needsFigures && !mayNeedSharedClock(f) {
+		return false
 	}
 	// The bug may need a random input, and no schedule.
 	return !passesInAnotherOrder(f, f.Outcome.Seed) && !passesInAnotherOrder(f, f.Outcome.Seed+1)

@@ -22,7 +22,8 @@ func mayNeedFigures(f *finding.Failure) bool {
 	}
 	var reach figures.Reach
 	for _, reading := range *v.Readings {
-		reach.Add(reading.Test, linesOf(reading.Lines()))
+		lines, endsInTest := reading.Lines()
+		reach.Add(linesOf(lines), endsInTest)
 	}
 	isReached := func(stack []finding.Source) bool { return slices.ContainsFunc(linesOf(stack), reach.Includes) }
 	if isReached(v.Callers()) || isReached([]finding.Source{v.At}) {

@@ -30,7 +30,7 @@ func stressEdits() map[string][]edit {
 		"testing/testing.go": {
 			replace("registerCover(deps.InitRuntimeCoverage())", "if simInTest() { return simStart(tests) }; "+
 				"if SimWrap != nil { simWrapAll(deps, tests, fuzzTargets, examples) }; §"),
-			prologue("tRunner", "runtime.SimTestBegins(t.name)"),
+			prologue("tRunner", "t.simBegins()"),
 			replace("match.fullName(&t.common, name)", "§; simNaming(testName)"),
 			prologue("(c *common) SkipNow", "c.simSkipping()"),
 			prologue("(t *T) report", "if t.level == 1 { defer runtime.SimTestEnds(t.name, t.Failed()) }"),

@@ -61,6 +61,11 @@ type Control struct {
 	Ignores func(stack []Source) bool
 }
 
+// IsZero reports whether the run is an ordinary one.
+func (c Control) IsZero() bool {
+	return !c.SeparatesClocks && c.StartsLater == 0 && c.Reseed == nil && c.Ignores == nil
+}
+
 // Unsimulated is what a test on the realistic machine has seen that a real machine would not show.
 type Unsimulated struct {
 	// SeesSynctestTime says that it may have noticed the time inside synctest.Test outside it.

@@ -4,33 +4,37 @@ package simos
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 )
 
 // Reading is a call that measures memory.
 type Reading struct {
-	// Test is the top-level test for which its goroutine works.
-	Test  string
 	stack []uintptr
+	// inOwnTests says that a test had started a tree of tests of its own by then.
+	inOwnTests bool
 }
 
 func (r Reading) equals(other Reading) bool {
-	return r.Test == other.Test && slices.Equal(r.stack, other.stack)
+	return r.inOwnTests == other.inOwnTests && slices.Equal(r.stack, other.stack)
 }
 
 // Lines returns the user's line that makes the call, and its callers up to one that is not theirs.
-func (r Reading) Lines() (lines []Source) {
-	for _, frame := range framesOf(r.stack) {
-		if ofUser(frame) {
-			lines = append(lines, SourceOf(frame))
-		} else if len(lines) > 0 {
-			break
-		}
+// endsInTest says that go test itself has called the last of those.
+func (r Reading) Lines() (lines []Source, endsInTest bool) {
+	frames := framesOf(r.stack)
+	for len(frames) > 0 && !ofUser(frames[0]) {
+		frames = frames[1:]
 	}
-	return lines
+	for len(frames) > 0 && ofUser(frames[0]) {
+		lines = append(lines, SourceOf(frames[0]))
+		frames = frames[1:]
+	}
+	return lines, len(frames) > 0 && hasPrefix(frames[0].Function, callsTests) && !r.inOwnTests
 }
+
+// callsTests are the functions that call a test or a subtest, with its *testing.T.
+var callsTests = []string{"testing.tRunner", "testing.simRunTests."}
 
 // HasFixedFigures reports whether a function that measures memory gives a test the same figures in
 // each run.
@@ -63,8 +67,8 @@ func (p *Process) measuring(function string) (fixed bool) {
 	if p.onMeasuring != nil {
 		p.onMeasuring(function)
 	}
-	test, _, _ := strings.Cut(hooks.Runtime.Switches.Self().Test, "/")
-	if reading := (Reading{test, stack}); !slices.ContainsFunc(p.readings, reading.equals) {
+	reading := Reading{stack: stack, inOwnTests: p.state.TestRoots > 1}
+	if !slices.ContainsFunc(p.readings, reading.equals) {
 		p.readings = append(p.readings, reading)
 	}
 	return HasFixedFigures(function)

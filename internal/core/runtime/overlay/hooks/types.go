@@ -104,6 +104,9 @@ type SimProcess = struct {
 	// Measuring, if set, is called before the named function reads the real runtime's statistics.
 	// It reports whether runtime.ReadMemStats is to return fixed figures.
 	Measuring func(function string) (fixed bool)
+	// TestRoots counts the trees of tests that it has started. A second one is that of a test which
+	// calls testing.RunTests, and may expect it to fail.
+	TestRoots int
 	// IgnoresFailure, if set, reports whether a call that fails a test is to do nothing.
 	IgnoresFailure func() bool
 	// GlobalRand is the generator behind the functions of math/rand, on the realistic machine.

@@ -66,6 +66,13 @@ func (c *common) simFail(fatal bool) {
 	}
 }
 
+func (t *T) simBegins() {
+	runtime.SimTestBegins(t.name)
+	if t.parent == nil && simInTest() {
+		runtime.SimCurrent().TestRoots++
+	}
+}
+
 func (c *common) simSkipping() {
 	if !simInTest() {
 		return
