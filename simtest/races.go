@@ -21,7 +21,7 @@ func (w *World) collectRaces() {
 		v.Time = race.At.Sub(w.start) // a goroutine may wake long before the next step
 		v.Step = w.core.Journal().Events[eventBefore(w.core.Journal(), v)].Step
 		if !w.accepted.accepts(v) {
-			w.races = append(w.races, v)
+			w.races = append(w.races, w.withReadings(v))
 		}
 	}
 }

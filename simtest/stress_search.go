@@ -61,6 +61,7 @@ func searchTest(t *testing.T, check checkID, body func(*testing.T), request stre
 	}
 	s.subject.seen.deadline.Store(new(time.Now().Add(request.Budget)))
 	s.Fatal = s.subject.fatalFailure()
+	s.Plans = s.plans()
 	ran, err := s.runner().Run()
 	if broken, ok := errors.AsType[*runner.PlanError](err); ok {
 		return stress.Result{}, broken

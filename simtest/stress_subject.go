@@ -220,7 +220,10 @@ func (o *ordinaryTest) build(w *World) {
 	setting.Failed = func(status int) {
 		w.fail(stress.Succeeds, withLastOutput(w, fmt.Sprintf("it exits with status %d", status)))
 	}
-	setting.Measuring = func(function string) { o.facts.measured.Store(&function) }
+	setting.Measuring = func(function string) {
+		o.facts.measured.Store(&function)
+		simos.Outside(func() { worker.NoteMeasuring(function) })
+	}
 	setting.Control = w.core.Hooks.Control
 	setting.Stuck = func(stacks string, deadlock bool) {
 		if deadlock {

@@ -121,7 +121,8 @@ func (s subject) supervise(w *World, kernel *simos.Kernel, plan faults.Plan, see
 		switch outcome := *result; {
 		case outcome == nil:
 		case v.stuck != "": // the checks have seen half a run
-			outcome.Violations = []finding.Violation{{Property: noSpinning, Step: w.core.Journal().Steps(), Time: w.Now(), What: v.stuck}}
+			spin := finding.Violation{Property: noSpinning, Step: w.core.Journal().Steps(), Time: w.Now(), What: v.stuck}
+			outcome.Violations = []finding.Violation{w.withReadings(spin)}
 		case v.abandoned != "" && s.seen.deadline.Load() == nil:
 			s.seen.tooSlow.Store(new(fmt.Sprintf("the run without faults is too slow for a budget of %v. It reached %v of virtual time: %s. "+
 				"Look for a very short ticker or sleep, shorten the workload, or raise Options.Budget",

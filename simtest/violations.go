@@ -117,6 +117,15 @@ type verdict struct {
 // maxRepeats bounds the memory of a test that fails in a loop.
 const maxRepeats = 1000
 
+// withReadings adds the calls with which an ordinary test has measured memory so far.
+func (w *World) withReadings(v finding.Violation) finding.Violation {
+	if seen := w.stores.kernel.Unsimulated(); seen.Measured != "" {
+		v.Measured = seen.Measured
+		v.Readings = &seen.Readings
+	}
+	return v
+}
+
 // record adds a violation, and reports whether the run may go on.
 func (w *World) record(v finding.Violation) (goesOn bool) {
 	v.Step, v.Time, v.Late = w.core.Journal().Steps(), w.Now(), w.testEnded && v.Property != stress.Succeeds
@@ -124,11 +133,8 @@ func (w *World) record(v finding.Violation) (goesOn bool) {
 	if v.Property != stress.NoRace {
 		seen := w.stores.kernel.Unsimulated()
 		v.SeesSynctestTime, v.SynctestTime = seen.SeesSynctestTime, seen.SynctestTime
-		if seen.Measured != "" {
-			v.Measured = seen.Measured
-			v.Readings = &seen.Readings
-		}
 	}
+	v = w.withReadings(v)
 	if w.ofTest && w.followsFromAssertion(v) {
 		return v.Assertion && w.goesOn(v)
 	}

@@ -125,8 +125,8 @@ const controlled = "^Test(Race|Clock|Memory|Narrow)"
 func TestControlRunsTellABugFromAGapOfTheSimulation(t *testing.T) {
 	inModule(t, "testdata/released/8bad2db9/excuses")
 	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-run", controlled)
-	if len(results) != 37 {
-		t.Errorf("%d tests, want 37", len(results))
+	if len(results) != 38 {
+		t.Errorf("%d tests, want 38", len(results))
 	}
 	for test := range results {
 		switch {

@@ -41,6 +41,7 @@ func (s Suspect) FatalFailure() *finding.Failure {
 		return nil
 	}
 	run := fatalRun{announced: death.Runs[0], violation: fatalViolation(death.Report), start: s.Start}
+	run.violation.Measured = run.announced.Measured
 	plan, _ := faults.Parse(run.announced.Plan)                    // this binary has printed it
 	outcome, _ := run.Run(plan, run.announced.Seed, world.Hooks{}) // it fails only for another plan
 	return &finding.Failure{Name: fmt.Sprint("seed ", outcome.Seed), Subject: run, Outcome: outcome, Violation: run.violation, Shrunk: true}

@@ -111,6 +111,12 @@ func (p *Plan) keptFor() string {
 	return line
 }
 
+// IsFor reports whether the plan was kept for a violation. Many assertions may share a message.
+func (p *Plan) IsFor(v finding.Violation) bool {
+	message := strings.Join(strings.Fields(firstLine(v.What)), " ") // as Save writes it
+	return finding.Mentions(p.keptFor(), v.Site) && strings.Contains(p.keptFor(), message)
+}
+
 // endsEarly reports whether the plan was kept for a missing job by a release whose runs did not
 // wait for it. Its bug may be that the shutdown drops the job, which a longer run would not show.
 func (p *Plan) endsEarly() bool {

@@ -30,8 +30,7 @@ type Waiting interface{ WithoutWaiting() Search }
 
 // Doubting is a Search that doubts a new failure more than one for which a plan was kept.
 type Doubting interface {
-	// ForKeptPlan gets the line of the plan's file that describes its violation.
-	ForKeptPlan(keptFor string) Search
+	ForKeptPlan(plan Plan) Search
 }
 
 func (r *Runner) runKept(result *Result) error {
@@ -46,7 +45,7 @@ func (r *Runner) runKept(result *Result) error {
 			search = waiting.WithoutWaiting()
 		}
 		if doubting, doubts := search.(Doubting); doubts {
-			search = doubting.ForKeptPlan(plan.keptFor())
+			search = doubting.ForKeptPlan(plan)
 		}
 		attempt, err := search.Try(plan.Trial)
 		if err != nil {

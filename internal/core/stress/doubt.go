@@ -5,7 +5,6 @@ package stress
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
@@ -41,13 +40,19 @@ func (s *Search) withDoubt(f *finding.Failure, class Class, doubts func(*finding
 
 func isDoubtful(f *finding.Failure) bool { return mayNeedSharedClock(f) || mayNeedFigures(f) }
 
+// doubtsFatal is for a failure that cannot run again. Its kept plan is evidence enough.
+func (s *Search) doubtsFatal(f *finding.Failure) bool {
+	plans, _ := s.Plans.Read() // then it stays doubtful
+	return isDoubtful(f) && !slices.ContainsFunc(plans, func(p runner.Plan) bool { return p.IsFor(f.Violation) })
+}
+
 // ForKeptPlan implements runner.Doubting.
-func (s *Search) ForKeptPlan(keptFor string) runner.Search { return keptSearch{s, keptFor} }
+func (s *Search) ForKeptPlan(plan runner.Plan) runner.Search { return keptSearch{s, plan} }
 
 // keptSearch asks for less evidence than a new failure needs, since its plan was a FAIL before.
 type keptSearch struct {
 	*Search
-	keptFor string
+	plan runner.Plan
 }
 
 // Try implements runner.Search.
@@ -55,20 +60,17 @@ func (k keptSearch) Try(trial Trial) (runner.Attempt, error) { return k.attempt(
 
 func (k keptSearch) doubts(f *finding.Failure) bool {
 	needsFigures := mayNeedFigures(f)
-	if needsFigures && !k.isFor(f.Violation) {
+	if needsFigures && !k.plan.IsFor(f.Violation) {
 		return true
 	}
 	if !needsFigures && !mayNeedSharedClock(f) {
 		return false
 	}
+	if f.Violation.Property == NoRace {
+		return false // the detector often finds a real one in every order
+	}
 	// The bug may need a random input, and no schedule.
 	return !passesInAnotherOrder(f, f.Outcome.Seed) && !passesInAnotherOrder(f, f.Outcome.Seed+1)
-}
-
-// isFor reports whether the plan was kept for a violation. Many assertions may share a message.
-func (k keptSearch) isFor(v finding.Violation) bool {
-	message, _, _ := strings.Cut(v.What, "\n")
-	return strings.Contains(k.keptFor, v.Site+",") && strings.Contains(k.keptFor, message)
 }
 
 // mayNeedSharedClock repeats the run with a clock of its own for synctest.Test. A test may take

@@ -13,24 +13,33 @@ import (
 
 // mayNeedFigures reports false only if the test's source shows that no figure reaches the failure.
 func mayNeedFigures(f *finding.Failure) bool {
-	v := f.Violation
-	if v.Readings == nil {
+	if f.Violation.Measured == "" {
 		return false
 	}
-	if !simos.HasFixedFigures(v.Measured) {
+	if isReached(f.Violation) {
 		return true
 	}
+	// A false failure may cause others, through t.Fatal, t.Failed or the result of t.Run. Without
+	// it, the test may go on to further readings.
+	control := again(f, f.Outcome.Plan, world.Hooks{Control: simos.Control{Ignores: reachesAny}})
+	return control == nil || isReached(control.Violation)
+}
+
+// isReached reports whether a figure may reach a violation that follows a reading.
+func isReached(v finding.Violation) bool {
+	if v.Readings == nil || !simos.HasFixedFigures(v.Measured) {
+		return true
+	}
+	return reachesAny(append([]finding.Source{v.At}, v.Callers()...), *v.Readings)
+}
+
+func reachesAny(stack []finding.Source, readings []simos.Reading) bool {
 	var reach figures.Reach
-	for _, reading := range *v.Readings {
+	for _, reading := range readings {
 		lines, endsInTest := reading.Lines()
 		reach.Add(linesOf(lines), endsInTest)
 	}
-	isReached := func(stack []finding.Source) bool { return slices.ContainsFunc(linesOf(stack), reach.Includes) }
-	if isReached(v.Callers()) || isReached([]finding.Source{v.At}) {
-		return true
-	}
-	// A false failure may cause others, through t.Fatal, t.Failed or the result of t.Run.
-	return again(f, f.Outcome.Plan, world.Hooks{Control: simos.Control{Ignores: isReached}}) == nil
+	return slices.ContainsFunc(linesOf(stack), reach.Includes)
 }
 
 func linesOf(sources []finding.Source) (lines []figures.Line) {

@@ -144,6 +144,9 @@ func (f *Finding) Schedule() string {
 	if f.isRandom() {
 		text += "schedule  random switches, which the seed selects\n"
 	}
+	if f.hasUntoldSwitches() {
+		text += "schedule  the switches of its plan, whose effect is lost with the process\n"
+	}
 	text = cmp.Or(text, "schedule  no goroutine is interrupted: each runs until it blocks, in the order in which they became ready\n")
 	for _, choice := range f.Story.Choices {
 		text += "choice    it depends on " + choice.String() + "\n"
@@ -174,6 +177,11 @@ func (f *Finding) isRandom() bool {
 	return f.Story.Random && (plan.Goroutines != nil || Preempts(plan))
 }
 
+// hasUntoldSwitches is for a fatal error, whose run cannot be repeated to tell its story.
+func (f *Finding) hasUntoldSwitches() bool {
+	return f.Violation.Property == NoFatal && len(switchesOf(f.ParsedPlan())) > 0
+}
+
 // The verdicts on whose fault a failure is.
 const (
 	InTheCode  = finding.InTheCode
@@ -189,7 +197,7 @@ func (f *Finding) Verdict() (verdict, evidence string) {
 	switch {
 	case decisive >= 0:
 		return CodeOrTest, f.Story.Holds[decisive].Where()
-	case f.isRandom() || f.Unfinished:
+	case f.isRandom() || f.hasUntoldSwitches() || f.Unfinished:
 		return CodeOrTest, "the switches that it needs are not known"
 	case InjectsErrors(f.ParsedPlan()):
 		return CodeOrTest, "it needs an injected error"

@@ -165,7 +165,10 @@ func (t *Test) Fails() bool { return slices.ContainsFunc(t.Findings, (*Finding).
 func (t *Test) wasSearched() bool { return t.Status == core.Searched || len(t.Findings) > 0 }
 
 // isReplaced reports whether the test has no result of its own, since its subtests have theirs.
-func (t *Test) isReplaced() bool { return len(t.Subtests) > 0 && !t.wasSearched() }
+func (t *Test) isReplaced() bool {
+	hasOwnDoubt := t.inPart && t.Doubtful != nil
+	return len(t.Subtests) > 0 && !t.wasSearched() && !hasOwnDoubt
+}
 
 // FullName has the package and the test.
 func (t *Test) FullName() string { return t.Package.ImportPath + " " + t.Name }

@@ -154,7 +154,7 @@ func stdEdits(release string) map[string][]edit {
 			{`(?s)(\nfunc doInit1\(.*?\t\t\t)f\(\)`, "${1}simInitStep(f, i == 0)", 1},
 		},
 		"runtime/debug.go": { // pools that are sized by the cores must replay on any machine
-			prologue("GOMAXPROCS", "if SimCurrent() != nil { return 4 }"),
+			prologue("GOMAXPROCS", "if SimCurrent() != nil { return simProcs(n) }"),
 			prologue("NumCPU", "if SimCurrent() != nil { return 4 }"),
 			// The real count includes other processes and parallel runs.
 			prologue("NumGoroutine", "if simMortal() { return simGoroutines() }"),

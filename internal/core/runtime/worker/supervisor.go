@@ -42,7 +42,9 @@ type Run struct {
 	Search string // see NextSearch
 	Seed   uint64
 	Plan   string
-	alone  bool
+	// Measured is what NoteMeasuring has got during the run, if that was alone.
+	Measured string
+	alone    bool
 }
 
 // Death is the end of a worker.

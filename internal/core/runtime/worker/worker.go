@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 )
@@ -35,6 +36,7 @@ var (
 	searches  = map[string]int{} // by test
 	// exclusive keeps other runs from being under way while a suspect is.
 	exclusive sync.RWMutex
+	suspect   atomic.Pointer[announcement]
 )
 
 // Join makes this process a worker if a supervisor has started it, and reports whether it is one.
@@ -139,10 +141,14 @@ func Announce(run Run) (done func()) {
 	}
 	lock.Lock()
 	file := announcementFile()
-	// If a write fails, a death has no plan, as without a supervisor.
-	_, _ = file.WriteAt(fmt.Appendf(nil, "%t\n%s\n%d\n%s\x00", run.alone, run.Search, run.Seed, run.Plan), 0)
+	announced := &announcement{run, file}
+	announced.write()
+	if run.alone {
+		suspect.Store(announced)
+	}
 	return func() {
 		if run.alone {
+			suspect.Store(nil)
 			runtime.GC() // only the collector notices a wild pointer
 		}
 		_, _ = file.WriteAt([]byte{0}, 0)
@@ -151,6 +157,27 @@ func Announce(run Run) (done func()) {
 		idle = append(idle, file)
 		lock.Unlock()
 	}
+}
+
+// NoteMeasuring tells the supervisor that a suspected run reads memory statistics with the named
+// function. Those are not simulated, and may be the cause of its death.
+func NoteMeasuring(function string) {
+	if announced := suspect.Load(); announced != nil {
+		announced.run.Measured = function
+		announced.write()
+	}
+}
+
+// announcement is a run, with the file that tells the supervisor of it.
+type announcement struct {
+	run  Run
+	file *os.File
+}
+
+// write ignores an error. Then a death has no plan, as without a supervisor.
+func (a *announcement) write() {
+	run := a.run
+	_, _ = a.file.WriteAt(fmt.Appendf(nil, "%t\n%s\n%d\n%s\n%s\x00", run.alone, run.Search, run.Seed, run.Measured, run.Plan), 0)
 }
 
 func announcementFile() (file *os.File) {
@@ -167,10 +194,10 @@ func announcementFile() (file *os.File) {
 
 func parseAnnouncement(text string) (run Run, is bool) {
 	text, _, _ = strings.Cut(text, "\x00")
-	parts := strings.SplitN(text, "\n", 4)
-	if len(parts) < 4 {
+	parts := strings.SplitN(text, "\n", 5)
+	if len(parts) < 5 {
 		return run, false
 	}
 	seed, err := strconv.ParseUint(parts[2], 10, 64)
-	return Run{parts[1], seed, parts[3], parts[0] == "true"}, err == nil
+	return Run{Search: parts[1], Seed: seed, Measured: parts[3], Plan: parts[4], alone: parts[0] == "true"}, err == nil
 }

@@ -57,8 +57,9 @@ type Control struct {
 	StartsLater time.Duration
 	// Reseed, if set, replaces each seed that a generator of math/rand gets.
 	Reseed func(seed uint64) uint64
-	// Ignores, if set, lets an assertion pass. It gets the user's lines in its stack.
-	Ignores func(stack []Source) bool
+	// Ignores, if set, lets an assertion pass. It gets the user's lines in its stack, and the
+	// readings of the run so far.
+	Ignores func(stack []Source, readings []Reading) bool
 }
 
 // IsZero reports whether the run is an ordinary one.

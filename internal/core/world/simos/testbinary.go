@@ -69,7 +69,7 @@ func (p *Process) ExecTest(s TestSetting) error {
 		p.realWork = s.Work
 		p.onMeasuring = s.Measuring
 		if ignores := s.Control.Ignores; ignores != nil {
-			p.state.IgnoresFailure = func() bool { return ignores(Sources(callers())) }
+			p.state.IgnoresFailure = func() bool { return ignores(Sources(callers()), p.readings) }
 		}
 		p.state.SeparatesClocks = s.Control.SeparatesClocks
 		p.state.Reseeding = s.Control.Reseed

@@ -137,3 +137,17 @@ func TestRaceBetweenTwoCollections(t *testing.T) {
 		t.Error("the job is not counted")
 	}
 }
+
+func TestMemoryFailsASubtestTwice(t *testing.T) {
+	passed := t.Run("count", func(t *testing.T) {
+		if allocations() != 1 {
+			t.Fatal("the first count is wrong")
+		}
+		if allocations() != 1 {
+			t.Fatal("the second count is wrong")
+		}
+	})
+	if !isCounted() && !passed {
+		t.Error("the subtest has failed")
+	}
+}

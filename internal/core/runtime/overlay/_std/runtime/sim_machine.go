@@ -141,7 +141,26 @@ func SimMeasuring(function string) (fixed bool) {
 		return false
 	}
 	p.AskedMemory = true
-	return p.Measuring != nil && simMayCallHarness() && p.Measuring(function)
+	fixed = p.Measuring != nil && simMayCallHarness() && p.Measuring(function)
+	p.Measures = p.Measures || fixed
+	return fixed
+}
+
+// SimBeginMeasuring is for testing.AllocsPerRun, which reads only at its end.
+func SimBeginMeasuring() { SimCurrent().Measures = true }
+
+// simProcs is GOMAXPROCS. Only a test that measures memory reads back what it has set, as it does
+// to exclude other goroutines. Other kept plans depend on the constant.
+func simProcs(n int) (previous int) {
+	p := SimCurrent()
+	previous = 4
+	if p.Measures && p.Procs > 0 {
+		previous = p.Procs
+	}
+	if n > 0 {
+		p.Procs = n
+	}
+	return previous
 }
 
 // simFixedMemStats describes a small heap. Few figures are zero, since tests divide by them.

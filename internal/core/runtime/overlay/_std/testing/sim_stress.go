@@ -37,6 +37,8 @@ func simRefuse(what string) {
 
 // simAllocsPerRun makes the calls of AllocsPerRun, and counts nothing.
 func simAllocsPerRun(runs int, f func()) float64 {
+	runtime.SimBeginMeasuring()
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	for range 1 + runs {
 		f()
 	}

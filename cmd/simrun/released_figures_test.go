@@ -1,0 +1,103 @@
+package main
+
+// Release 8bad2db9 did not search a test beyond its first reading of memory statistics. So nothing
+// that follows only from the fixed figures may make such a test fail.
+
+import (
+	"os"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/core/stress"
+)
+
+const measuringTests = `package m
+import ("runtime"; "sync"; "testing")
+var sink []byte
+var _ sync.Mutex
+func one() { sink = make([]byte, 64) }
+func deep(n int) int { if n == 0 { return 0 }; return deep(n-1) + 1 }
+func logHeap(t *testing.T) { var m runtime.MemStats; runtime.ReadMemStats(&m); t.Log(m.HeapAlloc) }
+`
+
+func TestATestThatMeasuresReadsBackItsNumberOfProcessors(t *testing.T) {
+	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
+func TestCounted(t *testing.T) {
+	procs := 0
+	testing.AllocsPerRun(1, func() { procs = runtime.GOMAXPROCS(0) })
+	if Count(true) != 1 && (procs != 1 || runtime.GOMAXPROCS(0) != 4) { t.Error("wrong") }
+}
+func TestByHand(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	runtime.ReadMemStats(new(runtime.MemStats))
+	if Count(true) != 1 && runtime.GOMAXPROCS(0) != 1 { t.Error("wrong") }
+}`})
+	wantParts(t, stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s"), "0 fail", "2 not simulated")
+}
+
+func TestALoopThatAFigureKeepsSpinningIsDoubtful(t *testing.T) {
+	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
+func TestSpin(t *testing.T) {
+	n := testing.AllocsPerRun(1, one)
+	if Count(true) != 1 { for x := 0.0; x < 10; x += n {} }
+}`})
+	wantParts(t, stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s"), "which may explain", "spins")
+}
+
+func TestAFatalErrorAfterAReadingIsDoubtfulUnlessItsPlanIsKept(t *testing.T) {
+	inRepositoryOf(t, tree{"m.go": flakyCode, "small_test.go": smallStacks, "m_test.go": measuringTests + `
+func count() int { return 0 }
+func TestDeep(t *testing.T) {
+	n := count()
+	if Count(true) != 1 { deep(n - 1) }
+}`})
+	wantParts(t, stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s"), "stack overflow", "the switches that it needs are not known")
+	editFile(t, "m_test.go", "int { return 0 }\nfunc TestDeep", "int { return int(testing.AllocsPerRun(1, one)) }\nfunc TestDeep")
+	wantParts(t, stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=2s"), "stack overflow")
+	if err := os.RemoveAll("testdata"); err != nil {
+		t.Fatal(err)
+	}
+	wantParts(t, stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s"), "which may explain", "stack overflow")
+}
+
+func TestTheKeptPlanOfACrashFailsWhereverTheFiguresGo(t *testing.T) {
+	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
+func measure(t *testing.T) {}
+func TestPanic(t *testing.T) { measure(t); if Count(true) != 1 { panic("lost") } }
+func TestDeadlock(t *testing.T) { measure(t); if Count(true) != 1 { select {} } }`})
+	stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s")
+	editFile(t, "m_test.go", "*testing.T) {}", "*testing.T) { logHeap(t) }")
+	results, _ := stressResults(t, exitViolated, "--no-real-runs", "--budget=2s")
+	wantBugInFirstRun(t, results, "TestPanic", "lost")
+	wantBugInFirstRun(t, results, "TestDeadlock", "deadlocked")
+}
+
+// smallStacks saves the time that a stack needs to grow to a gigabyte.
+const smallStacks = `package m
+import "runtime/debug"
+func init() { debug.SetMaxStack(16 << 20) }`
+
+func TestASplitTestShowsItsOwnDoubtfulFailure(t *testing.T) {
+	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
+func TestBoth(t *testing.T) {
+	t.Run("memory", func(t *testing.T) { logHeap(t) })
+	t.Run("count", func(t *testing.T) { logHeap(t); if Count(true) != 1 { t.Error("lost") } })
+}`})
+	results, _ := stressResults(t, exitHolds, "--no-real-runs", "--budget=2s")
+	wantClass(t, results, "TestBoth", stress.NotSimulated, "lost")
+	wantParts(t, stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s"), "which may explain")
+}
+
+func TestADataRaceThatAFigureMayCauseIsDoubtful(t *testing.T) {
+	if !*allCases {
+		t.Skip("with -all it builds the standard library with -race")
+	}
+	inRepositoryOf(t, tree{"m_test.go": measuringTests + `
+func race() { n := 0; var g sync.WaitGroup; g.Go(func() { n++ }); g.Go(func() { n++ }); g.Wait() }
+func TestSound(t *testing.T) { if testing.AllocsPerRun(1, one) == 0 { race() } }
+func TestLogged(t *testing.T) { t.Log(testing.AllocsPerRun(1, one)); race() }
+func TestInAHelper(t *testing.T) { logHeap(t); race() }`})
+	results, _ := stressResults(t, exitViolated, "-race", "--budget=10s")
+	wantClass(t, results, "TestSound", stress.NotSimulated, "which may explain")
+	wantClass(t, results, "TestLogged", stress.Fails, "races with")
+	wantClass(t, results, "TestInAHelper", stress.Fails, "races with")
+}
