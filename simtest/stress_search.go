@@ -48,7 +48,7 @@ func searchTest(t *testing.T, check checkID, body func(*testing.T), request stre
 	}
 	s.subject = test.subject(Options{Seed: request.Seed, Budget: request.Patience, Accept: accepted})
 	s.Subject = s.subject
-	s.subtests = sync.OnceValue(func() []string { return s.subject.subtests(t.Name()) })
+	s.subtests = sync.OnceValue(func() []string { return s.subject.subtests(t.Name(), s.Fatal != nil) })
 	if worker.Replaying() {
 		s.check.answerReplays(t, func() (runner.Replayable, error) { return s.subject, nil })
 		if body == nil {
@@ -61,12 +61,26 @@ func searchTest(t *testing.T, check checkID, body func(*testing.T), request stre
 	}
 	s.subject.seen.deadline.Store(new(time.Now().Add(request.Budget)))
 	s.Fatal = s.subject.fatalFailure()
-	s.Plans = s.plans()
+	s.noteReadingOfFatal()
 	ran, err := s.runner().Run()
 	if broken, ok := errors.AsType[*runner.PlanError](err); ok {
 		return stress.Result{}, broken
 	}
 	return s.result(request.State, ran, err)
+}
+
+// noteReadingOfFatal is for a run that has measured memory in an earlier process, and then ended
+// it. That makes its failure doubtful, unless a plan was kept for it.
+func (s *testSearch) noteReadingOfFatal() {
+	if s.Fatal == nil || s.Fatal.Violation.Measured == "" {
+		return
+	}
+	plans, _ := s.plans().Read() // then it stays doubtful
+	if slices.ContainsFunc(plans, func(p runner.Plan) bool { return p.IsFor(s.Fatal.Violation) }) {
+		s.Fatal.Violation.Measured = ""
+		return
+	}
+	s.subject.test.facts.measured.Store(new(s.Fatal.Violation.Measured))
 }
 
 // name is that of the test or subtest that is searched.

@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // slowRun is the length of a run from which a test's subtests are better searched one by one.
@@ -29,8 +30,9 @@ func (s *testSearch) isLeftToParent() bool {
 	return wasSplitOff && s.subject.test.facts.measured.Load() != nil
 }
 
-// subtests lists those of a top-level test, by a run in which none matches.
-func (s subject) subtests(test string) (names []string) {
+// subtests lists those of a top-level test, by a run in which none matches. If the test may end the
+// process after a reading of memory statistics, the list ends there.
+func (s subject) subtests(test string, mayBeFatal bool) (names []string) {
 	const none = "^no subtest$"
 	beforeReading := 0
 	listing := *s.test
@@ -49,8 +51,9 @@ func (s subject) subtests(test string) (names []string) {
 		}
 		return false, nil
 	}
-	plan, _ := faults.Parse(stress.PlainPlan)          // it is valid
-	_, _ = s.with(listing).Run(plan, 1, world.Hooks{}) // then it has listed fewer
+	plan, _ := faults.Parse(stress.PlainPlan) // it is valid
+	hooks := world.Hooks{Control: simos.Control{EndsAtReading: mayBeFatal}}
+	_, _ = s.with(listing).Run(plan, 1, hooks) // then it has listed fewer
 	// Subtests may build on each other, so a parent's own reading is no reason to part them. But
 	// their kept plans and accepted findings must still count.
 	hasFiles := func(name string) bool { return runner.FolderOf(name).Exists() }

@@ -119,8 +119,9 @@ const maxRepeats = 1000
 
 // withReadings adds the calls with which an ordinary test has measured memory so far.
 func (w *World) withReadings(v finding.Violation) finding.Violation {
-	if seen := w.stores.kernel.Unsimulated(); seen.Measured != "" {
-		v.Measured = seen.Measured
+	seen := w.stores.kernel.Unsimulated()
+	v.Measured = seen.Measured
+	if seen.Measured != "" && !seen.MisreadsProcs {
 		v.Readings = &seen.Readings
 	}
 	return v

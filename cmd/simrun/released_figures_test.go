@@ -19,19 +19,31 @@ func deep(n int) int { if n == 0 { return 0 }; return deep(n-1) + 1 }
 func logHeap(t *testing.T) { var m runtime.MemStats; runtime.ReadMemStats(&m); t.Log(m.HeapAlloc) }
 `
 
-func TestATestThatMeasuresReadsBackItsNumberOfProcessors(t *testing.T) {
+func TestAChangedNumberOfProcessorsCastsDoubtOnATestThatMeasures(t *testing.T) {
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
 func TestCounted(t *testing.T) {
 	procs := 0
 	testing.AllocsPerRun(1, func() { procs = runtime.GOMAXPROCS(0) })
-	if Count(true) != 1 && (procs != 1 || runtime.GOMAXPROCS(0) != 4) { t.Error("wrong") }
+	if Count(true) != 1 && procs != 1 { t.Error("wrong") }
+}
+func TestInside(t *testing.T) {
+	testing.AllocsPerRun(1, func() { if Count(true) != 1 && runtime.GOMAXPROCS(0) != 1 { t.Error("wrong") } })
+}
+func TestFaulty(t *testing.T) {
+	pool := sync.Pool{New: func() any { return 1 }}
+	t.Log(testing.AllocsPerRun(1, func() { pool.Put(pool.Get()) }), runtime.NumCPU())
+	if runtime.GOMAXPROCS(0) > 0 && Count(true) != 1 { t.Error("lost") }
 }
 func TestByHand(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	runtime.ReadMemStats(new(runtime.MemStats))
 	if Count(true) != 1 && runtime.GOMAXPROCS(0) != 1 { t.Error("wrong") }
 }`})
-	wantParts(t, stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s"), "0 fail", "2 not simulated")
+	results, _ := stressResults(t, exitViolated, "--no-real-runs")
+	wantClass(t, results, "TestFaulty", stress.Fails, "lost")
+	for _, test := range []string{"TestCounted", "TestInside", "TestByHand"} {
+		wantClass(t, results, test, stress.NotSimulated, "which may explain")
+	}
 }
 
 func TestALoopThatAFigureKeepsSpinningIsDoubtful(t *testing.T) {
@@ -57,6 +69,23 @@ func TestDeep(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantParts(t, stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s"), "which may explain", "stack overflow")
+}
+
+func TestAFatalErrorBesideASubtestThatMeasuresIsAFailure(t *testing.T) {
+	inRepositoryOf(t, tree{"m.go": flakyCode, "small_test.go": smallStacks, "m_test.go": measuringTests + `
+func TestFaulty(t *testing.T) {
+	t.Run("memory", func(t *testing.T) { logHeap(t) })
+	t.Run("deep", func(t *testing.T) { if Count(true) != 1 { deep(-1) } })
+}
+func TestSound(t *testing.T) {
+	t.Run("one", func(t *testing.T) {})
+	t.Run("two", func(t *testing.T) {})
+	deep(int(testing.AllocsPerRun(1, one)) - 1)
+}`})
+	results, _ := stressResults(t, exitViolated, "--no-real-runs")
+	wantClass(t, results, "TestFaulty/deep", stress.Fails, "stack overflow")
+	wantClass(t, results, "TestSound", stress.NotSimulated, "which may explain")
+	stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s", "-run=Sound")
 }
 
 func TestTheKeptPlanOfACrashFailsWhereverTheFiguresGo(t *testing.T) {

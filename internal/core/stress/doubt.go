@@ -40,12 +40,6 @@ func (s *Search) withDoubt(f *finding.Failure, class Class, doubts func(*finding
 
 func isDoubtful(f *finding.Failure) bool { return mayNeedSharedClock(f) || mayNeedFigures(f) }
 
-// doubtsFatal is for a failure that cannot run again. Its kept plan is evidence enough.
-func (s *Search) doubtsFatal(f *finding.Failure) bool {
-	plans, _ := s.Plans.Read() // then it stays doubtful
-	return isDoubtful(f) && !slices.ContainsFunc(plans, func(p runner.Plan) bool { return p.IsFor(f.Violation) })
-}
-
 // ForKeptPlan implements runner.Doubting.
 func (s *Search) ForKeptPlan(plan runner.Plan) runner.Search { return keptSearch{s, plan} }
 

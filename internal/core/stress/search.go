@@ -62,8 +62,6 @@ type Search struct {
 	Found func(*finding.Failure)
 	// Fatal, if set, is the failure with which this slice has ended an earlier process.
 	Fatal *finding.Failure
-	// Plans has the kept plans of the test.
-	Plans runner.Folder
 	// Unreached is a line of Options.Plan that its run has not reached.
 	Unreached string
 	// FirstRun is the real time that the test's very first run has taken, if it was in this slice.
@@ -123,7 +121,7 @@ func (s *Search) Find() ([]finding.Failure, error) {
 	case s.Fatal != nil:
 		s.State.Runs++
 		s.State.Complete = true
-		s.improve(s.Fatal, s.withDoubt(s.Fatal, Fails, s.doubtsFatal))
+		s.improve(s.Fatal, s.withDoubt(s.Fatal, Fails, isDoubtful))
 		return []finding.Failure{*s.Fatal}, nil
 	case s.Replay:
 		return s.replay()

@@ -60,11 +60,13 @@ type Control struct {
 	// Ignores, if set, lets an assertion pass. It gets the user's lines in its stack, and the
 	// readings of the run so far.
 	Ignores func(stack []Source, readings []Reading) bool
+	// EndsAtReading ends the test when it first measures memory.
+	EndsAtReading bool
 }
 
 // IsZero reports whether the run is an ordinary one.
 func (c Control) IsZero() bool {
-	return !c.SeparatesClocks && c.StartsLater == 0 && c.Reseed == nil && c.Ignores == nil
+	return !c.SeparatesClocks && c.StartsLater == 0 && c.Reseed == nil && c.Ignores == nil && !c.EndsAtReading
 }
 
 // Unsimulated is what a test on the realistic machine has seen that a real machine would not show.
@@ -76,6 +78,8 @@ type Unsimulated struct {
 	// Measured names a function with which it has measured memory, and Readings has the calls.
 	Measured string
 	Readings []Reading
+	// MisreadsProcs says that it has read GOMAXPROCS after changing it, as one does to measure.
+	MisreadsProcs bool
 }
 
 // Unsimulated describes the run so far. k may be nil.
@@ -90,6 +94,7 @@ func (k *Kernel) Unsimulated() Unsimulated {
 				SynctestTime:     time.Duration(p.state.SynctestTime),
 				Measured:         p.measured,
 				Readings:         p.readings,
+				MisreadsProcs:    p.state.MisreadsProcs,
 			}
 		}
 	}

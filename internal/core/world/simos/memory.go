@@ -57,7 +57,7 @@ func (p *Process) measuring(function string) (fixed bool) {
 		return false
 	}
 	p.measurements++
-	if p.measurements > maxMeasurements {
+	if p.measurements > maxMeasurements || p.endsAtReading {
 		hooks.Runtime.Current().Died(hooks.SimDeath{Misuse: function + ", which measures the real machine"})
 		p.halt()
 	}

@@ -40,16 +40,17 @@ type Process struct {
 	testPanic        testPanic
 	// measured names a function with which a test has measured memory, and measurements counts the
 	// calls. onMeasuring is TestSetting.Measuring.
-	measured     string
-	measurements int
-	readings     []Reading
-	onMeasuring  func(function string)
-	files        *simdisk.Process // nil for the services
-	reusesPorts  bool             // it has set SO_REUSEPORT
-	pollers      []*poller
-	udpSockets   []*udpSocket
-	written      []string // shared variables that were reported
-	onKill       []*func()
+	measured      string
+	measurements  int
+	readings      []Reading
+	endsAtReading bool
+	onMeasuring   func(function string)
+	files         *simdisk.Process // nil for the services
+	reusesPorts   bool             // it has set SO_REUSEPORT
+	pollers       []*poller
+	udpSockets    []*udpSocket
+	written       []string // shared variables that were reported
+	onKill        []*func()
 }
 
 // system is a process as the patched standard library calls it. Released API reaches Process, so

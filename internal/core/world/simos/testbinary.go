@@ -68,6 +68,7 @@ func (p *Process) ExecTest(s TestSetting) error {
 		p.useRealisticMachine()
 		p.realWork = s.Work
 		p.onMeasuring = s.Measuring
+		p.endsAtReading = s.Control.EndsAtReading
 		if ignores := s.Control.Ignores; ignores != nil {
 			p.state.IgnoresFailure = func() bool { return ignores(Sources(callers()), p.readings) }
 		}

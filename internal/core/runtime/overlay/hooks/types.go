@@ -104,10 +104,10 @@ type SimProcess = struct {
 	// Measuring, if set, is called before the named function reads the real runtime's statistics.
 	// It reports whether runtime.ReadMemStats is to return fixed figures.
 	Measuring func(function string) (fixed bool)
-	// Measures says that its test has begun to measure memory. Procs is what it has last passed to
-	// runtime.GOMAXPROCS, or 0.
-	Measures bool
-	Procs    int
+	// ProcsOverrides counts the changes of runtime.GOMAXPROCS, which have no effect here.
+	// MisreadsProcs says that it has asked for the value after one.
+	ProcsOverrides int
+	MisreadsProcs  bool
 	// TestRoots counts the trees of tests that it has started. A second one is that of a test which
 	// calls testing.RunTests, and may expect it to fail.
 	TestRoots int

@@ -141,26 +141,20 @@ func SimMeasuring(function string) (fixed bool) {
 		return false
 	}
 	p.AskedMemory = true
-	fixed = p.Measuring != nil && simMayCallHarness() && p.Measuring(function)
-	p.Measures = p.Measures || fixed
-	return fixed
+	return p.Measuring != nil && simMayCallHarness() && p.Measuring(function)
 }
 
-// SimBeginMeasuring is for testing.AllocsPerRun, which reads only at its end.
-func SimBeginMeasuring() { SimCurrent().Measures = true }
+// SimOverrideProcs counts a change of GOMAXPROCS, or its end.
+func SimOverrideProcs(change int) { SimCurrent().ProcsOverrides += change }
 
-// simProcs is GOMAXPROCS. Only a test that measures memory reads back what it has set, as it does
-// to exclude other goroutines. Other kept plans depend on the constant.
-func simProcs(n int) (previous int) {
+// simProcs is GOMAXPROCS.
+func simProcs(n int) int {
 	p := SimCurrent()
-	previous = 4
-	if p.Measures && p.Procs > 0 {
-		previous = p.Procs
-	}
+	p.MisreadsProcs = p.MisreadsProcs || p.ProcsOverrides > 0
 	if n > 0 {
-		p.Procs = n
+		p.ProcsOverrides++
 	}
-	return previous
+	return 4
 }
 
 // simFixedMemStats describes a small heap. Few figures are zero, since tests divide by them.

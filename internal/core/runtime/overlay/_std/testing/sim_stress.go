@@ -37,13 +37,13 @@ func simRefuse(what string) {
 
 // simAllocsPerRun makes the calls of AllocsPerRun, and counts nothing.
 func simAllocsPerRun(runs int, f func()) float64 {
-	runtime.SimBeginMeasuring()
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	for range 1 + runs {
-		f()
-	}
 	if !runtime.SimMeasuring("testing.AllocsPerRun") { // as under a plan that an old release has kept
 		simRefuse("testing.AllocsPerRun")
+	}
+	runtime.SimOverrideProcs(1)
+	defer runtime.SimOverrideProcs(-1)
+	for range 1 + runs {
+		f()
 	}
 	return 0
 }
