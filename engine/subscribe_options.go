@@ -16,7 +16,8 @@ const (
 	// AtLeastOnce retries after errors and lost workers. The default.
 	AtLeastOnce Guarantee = "at-least-once"
 	// AtMostOnce never starts a handler twice for one event, and never retries. That needs an
-	// Options.HistoryRetention which exceeds the longest publication, as the default does.
+	// Options.HistoryRetention which exceeds the longest publication, and the longest time for
+	// which all replicas are down just after a slow one.
 	AtMostOnce Guarantee = "at-most-once"
 )
 

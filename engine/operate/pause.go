@@ -5,7 +5,6 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -27,7 +26,10 @@ func (c *Client) setPaused(ctx context.Context, scope Scope, request Request, pa
 		return r, err
 	}
 	if !request.DryRun {
-		ctx = attempt.BypassTransaction(ctx)
+		ctx, err = c.forPause(ctx, scope)
+		if err != nil {
+			return r, err
+		}
 	}
 	s, err := c.subscription(ctx, scope)
 	if err == nil && paused {

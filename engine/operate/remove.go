@@ -8,7 +8,6 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -33,7 +32,6 @@ func (c *Client) Remove(ctx context.Context, scope Scope, request Request) (r Re
 	if err := request.Validate(); err != nil {
 		return r, err
 	}
-	ctx = attempt.FollowBypass(ctx) // after a pause outside, the transaction would conflict
 	s, err := c.subscription(ctx, scope)
 	if errors.Is(err, ErrNotFound) {
 		return c.removeCopies(ctx, scope, request, err)
@@ -42,7 +40,7 @@ func (c *Client) Remove(ctx context.Context, scope Scope, request Request) (r Re
 		err = c.checkRemove(ctx, s, &r)
 	}
 	if err == nil && !request.DryRun {
-		err = c.remove(ctx, s, request)
+		err = c.removeInTransaction(ctx, s, request)
 	}
 	if err == nil {
 		r.Changed = 1

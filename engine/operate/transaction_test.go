@@ -4,7 +4,10 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
+	"log/slog"
 	"testing"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -70,17 +73,21 @@ func TestActionsRunBesideTheTransactionOfAnotherClient(t *testing.T) {
 var errAborted = errors.New("aborted")
 
 // guarded runs a handler in the transaction of a guard. It fails the test at a rerun.
-func (s shop) guarded(handle func(context.Context) error) error {
+func (s shop) guarded(handle func(context.Context) error) error { return s.guardedWithin(1, handle) }
+
+func (s shop) guardedWithin(maxRuns int, handle func(context.Context) error) error {
 	guard := must(enginemongo.Init(s.Context(), s.database, enginemongo.Options{}))
 	runs := 0
 	handler := enginemongo.Handler(guard, func(ctx context.Context, _ engine.Event[int]) error {
 		runs++
-		if runs > 1 {
+		if runs > maxRuns {
 			return errors.New("the transaction has conflicted")
 		}
 		return handle(ctx)
 	})
-	return handler(s.Context(), engine.Event[int]{ID: rand.Text(), Topic: "quotas", ConsumerGroup: "billing"})
+	ctx, cancel := context.WithTimeout(s.Context(), 30*time.Second) // it may wait for itself
+	defer cancel()
+	return handler(ctx, engine.Event[int]{ID: rand.Text(), Topic: "quotas", ConsumerGroup: "billing"})
 }
 
 func (s shop) isPaused(ctx context.Context, scope operate.Scope) bool {
@@ -138,17 +145,92 @@ func TestPauseJoinsATransactionThatAGuardedHandlerStarts(t *testing.T) {
 	})
 }
 
-func TestAGuardedHandlerPausesAndRemovesAGroup(t *testing.T) {
+func (s shop) exists(ctx context.Context, scope operate.Scope) bool {
+	_, err := s.Client.Overview(ctx, scope)
+	if err != nil && !errors.Is(err, operate.ErrNotFound) {
+		s.Fatal(err)
+	}
+	return err == nil
+}
+
+type scopedAction func(context.Context, operate.Scope, operate.Request) (operate.Result, error)
+
+// unwrapped runs an action, and does not wrap its error, so the guard cannot see a conflict.
+func unwrapped(ctx context.Context, action scopedAction, scope operate.Scope) error {
+	if _, err := action(ctx, scope, request); err != nil {
+		return fmt.Errorf("%s: %v", scope.Group, err)
+	}
+	return nil
+}
+
+func TestARemovalAfterAPauseCommitsWithItsGuardedHandler(t *testing.T) {
 	inShop(t, func(ctx context.Context, s shop) {
-		scope := must(s.Client.Show(ctx, billing(s.Entries[0]))).Scope
+		head := billing(s.Entries[0])
 		s.Shop.Close()
+		for _, end := range []error{errAborted, nil} {
+			err := s.guardedWithin(2, func(inside context.Context) error {
+				if _, err := s.Client.Skip(inside, head, request); err != nil { // the removal deletes that
+					return err
+				}
+				for _, action := range []scopedAction{s.Client.Pause, s.Client.Remove} {
+					if err := unwrapped(inside, action, outage.Billing); err != nil {
+						return err
+					}
+				}
+				return end
+			})
+			if exists := s.exists(ctx, outage.Billing); !errors.Is(err, end) || exists != (end != nil) {
+				s.Fatalf("a handler that ends with %v: got %v, and the group exists: %t", end, err, exists)
+			}
+		}
+	})
+}
+
+// subscribe leaves a subscription to the topic of outage.Billing, without a replica.
+func (s shop) subscribe(group string, options engine.SubscribeOptions) operate.Scope {
+	replica := must(engine.Open(s.Context(), engine.Options{Store: mongostore.New(s.database), ConsumerGroup: group, Logger: slog.New(slog.DiscardHandler)}))
+	defer replica.Close(s.Context())
+	topic := engine.NewTopic[any](outage.Billing.Topic)
+	must(topic.Subscribe(s.Context(), replica, options, func(context.Context, engine.Event[any]) error { return nil }))
+	return operate.Scope{Group: group, Topic: outage.Billing.Topic}
+}
+
+func TestAPauseOfAnotherGroupBypassesTheTransactionOfARemoval(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		other := s.subscribe("other", engine.SubscribeOptions{})
+		s.Shop.Close()
+		s.changes(1, 0)(s.Client.Pause(ctx, outage.Billing, request))
 		err := s.guarded(func(inside context.Context) error {
-			s.changes(1, 0)(s.Client.Pause(inside, scope, request))
-			_, err := s.Client.Remove(inside, scope, request)
-			return err
+			s.changes(1, 0)(s.Client.Pause(inside, other, request))
+			s.changes(1, 0)(s.Client.Remove(inside, outage.Billing, request))
+			s.changes(1, 0)(s.Client.Resume(inside, other, request))
+			s.changes(1, 0)(s.Client.Pause(inside, other, request))
+			if s.exists(inside, outage.Billing) || !s.isPaused(inside, other) {
+				s.Error("the handler does not see its own actions")
+			}
+			return errAborted
 		})
-		if _, gone := s.Client.Overview(ctx, scope); err != nil || !errors.Is(gone, operate.ErrNotFound) {
-			s.Errorf("got %v, and then %v", err, gone)
+		if !errors.Is(err, errAborted) || !s.exists(ctx, outage.Billing) || !s.isPaused(ctx, other) {
+			s.Errorf("only the pause should outlast the handler, which ended with %v", err)
+		}
+	})
+}
+
+func TestAGuardedHandlerPausesASuccessorAroundARemoval(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		s.Shop.Close()
+		successor := s.subscribe("successor", engine.SubscribeOptions{Replaces: outage.Billing.Group})
+		err := s.guardedWithin(2, func(inside context.Context) error {
+			if err := unwrapped(inside, s.Client.Pause, successor); err != nil {
+				return err
+			}
+			if err := unwrapped(inside, s.Client.Remove, outage.Billing); err != nil {
+				return err
+			}
+			return unwrapped(inside, s.Client.Resume, successor)
+		})
+		if err != nil || s.exists(ctx, outage.Billing) || s.isPaused(ctx, successor) {
+			s.Errorf("the handler's actions have not all taken effect: %v", err)
 		}
 	})
 }

@@ -4,6 +4,7 @@ package enginemongo
 // its budget for all retries, and a few seconds do not outlast a dead worker's transaction.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,10 +51,14 @@ func (g *Guard) consume(ctx context.Context, event string, markers []bson.D, han
 		return fmt.Errorf("enginemongo: starting a session: %w", err)
 	}
 	defer session.EndSession(context.WithoutCancel(ctx)) // aborts after a panic
+	transaction := attempt.NewTransaction(ctx, func(ctx context.Context) context.Context { return leave(ctx, session) })
 	start := g.monotonic()
 	lastConflict, nextReport := start, firstReport
 	for try := 0; ; try++ {
-		err := g.transact(ctx, session, event, markers, handle)
+		err := g.transact(transaction.Begin(ctx), session, event, markers, handle)
+		if err != nil {
+			err = cmp.Or(transaction.Conflict(), err)
+		}
 		if !hasLabel(err, labelTransient) {
 			return err
 		}
@@ -77,6 +82,14 @@ func (g *Guard) consume(ctx context.Context, event string, markers []bson.D, han
 	}
 }
 
+// leave removes a session from a context, and keeps any other.
+func leave(ctx context.Context, session *mongo.Session) context.Context {
+	if mongo.SessionFromContext(ctx) != session {
+		return ctx
+	}
+	return mongo.NewSessionContext(ctx, nil)
+}
+
 // transact runs one transaction.
 func (g *Guard) transact(ctx context.Context, session *mongo.Session, event string, markers []bson.D,
 	handle func(context.Context) error) error {
@@ -85,12 +98,7 @@ func (g *Guard) transact(ctx context.Context, session *mongo.Session, event stri
 	if err != nil {
 		return fmt.Errorf("enginemongo: starting a transaction: %w", err)
 	}
-	inside := attempt.WithTransaction(mongo.NewSessionContext(ctx, session), func(ctx context.Context) context.Context {
-		if mongo.SessionFromContext(ctx) != session {
-			return ctx
-		}
-		return mongo.NewSessionContext(ctx, nil)
-	})
+	inside := mongo.NewSessionContext(ctx, session)
 	first := true
 	for _, marker := range markers {
 		if err == nil && first {
