@@ -42,13 +42,16 @@ func searchTest(t *testing.T, check checkID, body func(*testing.T), request stre
 	if err != nil {
 		return stress.Result{}, err
 	}
+	if request.State.Measured != "" {
+		test.facts.measured.Store(new(request.State.Measured))
+	}
 	accepted, err := s.readAccepted()
 	if err != nil {
 		return stress.Result{}, err
 	}
 	s.subject = test.subject(Options{Seed: request.Seed, Budget: request.Patience, Accept: accepted})
 	s.Subject = s.subject
-	s.subtests = sync.OnceValue(func() []string { return s.subject.subtests(t.Name(), s.Fatal != nil) })
+	s.subtests = sync.OnceValue(func() []string { return s.subject.subtests(t.Name()) })
 	if worker.Replaying() {
 		s.check.answerReplays(t, func() (runner.Replayable, error) { return s.subject, nil })
 		if body == nil {
@@ -150,6 +153,7 @@ func (s *testSearch) result(before stress.State, ran runner.Result, refusal erro
 	}
 	if function := s.subject.test.facts.measured.Load(); function != nil {
 		result.Unchecked = stress.Measures(*function)
+		result.State.Measured = *function
 	}
 	result.HasRacePlan = slices.ContainsFunc(ran.Plans, func(p runner.KeptResult) bool { return p.NeedsRace })
 	for _, record := range ran.Records {

@@ -30,11 +30,27 @@ func (s *testSearch) isLeftToParent() bool {
 	return wasSplitOff && s.subject.test.facts.measured.Load() != nil
 }
 
-// subtests lists those of a top-level test, by a run in which none matches. If the test may end the
-// process after a reading of memory statistics, the list ends there.
-func (s subject) subtests(test string, mayBeFatal bool) (names []string) {
+// subtests lists those of a top-level test that can be searched one by one. They may build on each
+// other, so the parent's own reading of memory statistics is no reason to part those that follow
+// it. But their kept plans and accepted findings must still count.
+func (s subject) subtests(test string) []string {
+	names := s.subtestsBeforeReading(test)
+	var later []string
+	for name := range s.test.facts.afterReading.Range {
+		if !slices.Contains(names, name.(string)) {
+			later = append(later, name.(string))
+		}
+	}
+	if !slices.ContainsFunc(later, func(name string) bool { return runner.FolderOf(name).Exists() }) {
+		return names
+	}
+	slices.Sort(later)
+	return append(names, later...)
+}
+
+// subtestsBeforeReading takes a run in which no subtest matches.
+func (s subject) subtestsBeforeReading(test string) (names []string) {
 	const none = "^no subtest$"
-	beforeReading := 0
 	listing := *s.test
 	listing.facts = &testFacts{}
 	listing.pattern = shell.RunPattern(test) + "/" + none
@@ -42,23 +58,26 @@ func (s subject) subtests(test string, mayBeFatal bool) (names []string) {
 		if !strings.HasPrefix(pattern, "^no") {
 			return matchName(pattern, name)
 		}
-		if name == "non-empty" { // package testing tries each pattern on that
-			return false, nil
-		}
-		names = append(names, test+"/"+name)
-		if listing.facts.measured.Load() == nil {
-			beforeReading = len(names)
+		if name != "non-empty" { // package testing tries each pattern on that
+			names = append(names, test+"/"+name)
 		}
 		return false, nil
 	}
 	plan, _ := faults.Parse(stress.PlainPlan) // it is valid
-	hooks := world.Hooks{Control: simos.Control{EndsAtReading: mayBeFatal}}
+	hooks := world.Hooks{Control: simos.Control{EndsAtReading: true}}
 	_, _ = s.with(listing).Run(plan, 1, hooks) // then it has listed fewer
-	// Subtests may build on each other, so a parent's own reading is no reason to part them. But
-	// their kept plans and accepted findings must still count.
-	hasFiles := func(name string) bool { return runner.FolderOf(name).Exists() }
-	if !slices.ContainsFunc(names[beforeReading:], hasFiles) {
-		names = names[:beforeReading]
-	}
 	return slices.Compact(names)
+}
+
+// noteSubtest is called with the full name of each subtest that a run comes to.
+func (o *ordinaryTest) noteSubtest(name string) {
+	if o.notesRows {
+		o.facts.rows.Store(name, true)
+	}
+	if o.facts.measured.Load() == nil {
+		return
+	}
+	if parts := strings.SplitN(name, "/", 3); len(parts) > 1 {
+		o.facts.afterReading.Store(parts[0]+"/"+parts[1], true)
+	}
 }

@@ -87,6 +87,8 @@ type testFacts struct {
 	rows sync.Map
 	// measured names a function with which the test has read memory statistics.
 	measured atomic.Pointer[string]
+	// afterReading has the direct subtests that runs have come to since then, by their full names.
+	afterReading sync.Map
 }
 
 func (f *testFacts) add(end hooks.SimTestEnd) {
@@ -233,6 +235,7 @@ func (o *ordinaryTest) build(w *World) {
 		}
 	}
 	w.target = o.target
+	w.testFacts = o.facts
 	w.core.ServePromptly()
 	w.Go(stress.Process, func(context.Context, *Process) error {
 		if stress.InjectsErrors(plan) { // the test goes on to its cleanups, where error paths often end
@@ -256,9 +259,7 @@ func (o *ordinaryTest) build(w *World) {
 			Parallel: o.parallel,
 		}
 		run.Skipping = func(name string) { o.facts.skippedNames.Store(name, true) }
-		if o.notesRows {
-			run.Naming = func(name string) { o.facts.rows.Store(name, true) }
-		}
+		run.Naming = o.noteSubtest
 		run.Ended = func(end hooks.SimTestEnd) {
 			if o.focusesOnSpecs() && ginkgo.RanNoSpec(w.printed()) {
 				end.Skipped = true

@@ -110,6 +110,8 @@ type verdict struct {
 	processRoles runner.Roles
 	// ofTest says that the run is that of an ordinary test.
 	ofTest bool
+	// testFacts is what the runs of that test have shown so far.
+	testFacts *testFacts
 	// target is the failure that the search of that test is aimed at, or nil.
 	target *stress.Target
 }
@@ -121,7 +123,12 @@ const maxRepeats = 1000
 func (w *World) withReadings(v finding.Violation) finding.Violation {
 	seen := w.stores.kernel.Unsimulated()
 	v.Measured = seen.Measured
-	if seen.Measured != "" && !seen.MisreadsProcs {
+	switch {
+	case seen.MisreadsProcs && w.testFacts != nil: // it may only prepare a reading that comes later
+		if function := w.testFacts.measured.Load(); function != nil {
+			v.Measured = *function
+		}
+	case seen.Measured != "":
 		v.Readings = &seen.Readings
 	}
 	return v

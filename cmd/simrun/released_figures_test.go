@@ -4,7 +4,6 @@ package main
 // that follows only from the fixed figures may make such a test fail.
 
 import (
-	"os"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
@@ -26,6 +25,11 @@ func TestCounted(t *testing.T) {
 	testing.AllocsPerRun(1, func() { procs = runtime.GOMAXPROCS(0) })
 	if Count(true) != 1 && procs != 1 { t.Error("wrong") }
 }
+func TestBefore(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	if Count(true) != 1 && runtime.GOMAXPROCS(0) != 1 { t.Fatal("wrong") }
+	logHeap(t)
+}
 func TestInside(t *testing.T) {
 	testing.AllocsPerRun(1, func() { if Count(true) != 1 && runtime.GOMAXPROCS(0) != 1 { t.Error("wrong") } })
 }
@@ -41,7 +45,7 @@ func TestByHand(t *testing.T) {
 }`})
 	results, _ := stressResults(t, exitViolated, "--no-real-runs")
 	wantClass(t, results, "TestFaulty", stress.Fails, "lost")
-	for _, test := range []string{"TestCounted", "TestInside", "TestByHand"} {
+	for _, test := range []string{"TestCounted", "TestBefore", "TestInside", "TestByHand"} {
 		wantClass(t, results, test, stress.NotSimulated, "which may explain")
 	}
 }
@@ -65,9 +69,7 @@ func TestDeep(t *testing.T) {
 	wantParts(t, stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s"), "stack overflow", "the switches that it needs are not known")
 	editFile(t, "m_test.go", "int { return 0 }\nfunc TestDeep", "int { return int(testing.AllocsPerRun(1, one)) }\nfunc TestDeep")
 	wantParts(t, stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=2s"), "stack overflow")
-	if err := os.RemoveAll("testdata"); err != nil {
-		t.Fatal(err)
-	}
+	editFile(t, "m_test.go", "	n := count()", "	n := count()\n") // now it may be another overflow
 	wantParts(t, stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s"), "which may explain", "stack overflow")
 }
 
@@ -86,6 +88,22 @@ func TestSound(t *testing.T) {
 	wantClass(t, results, "TestFaulty/deep", stress.Fails, "stack overflow")
 	wantClass(t, results, "TestSound", stress.NotSimulated, "which may explain")
 	stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s", "-run=Sound")
+}
+
+func TestTheListingOfSubtestsEndsAtAReading(t *testing.T) {
+	inRepositoryOf(t, tree{"m.go": flakyCode, "small_test.go": smallStacks, "m_test.go": measuringTests + `
+func TestBoth(t *testing.T) {
+	done := 0
+	t.Run("memory", func(t *testing.T) { done++; logHeap(t) })
+	t.Run("count", func(t *testing.T) { done++; if Count(true) != 1 { t.Error("lost") } })
+	logHeap(t)
+	deep(done - 1)
+}`})
+	results, _ := stressResults(t, exitHolds, "--no-real-runs")
+	wantClass(t, results, "TestBoth", stress.NotSimulated, "lost")
+	if _, listed := results["TestBoth/count"]; !listed {
+		t.Errorf("the subtests are lost: %v", results)
+	}
 }
 
 func TestTheKeptPlanOfACrashFailsWhereverTheFiguresGo(t *testing.T) {

@@ -65,7 +65,8 @@ type Violation struct {
 	SynctestTime     time.Duration `json:"-"`
 	// Measured names a function with which the test had read memory statistics by then, and
 	// Readings has those calls. It is nil if they cannot show what depends on measuring: after a
-	// fatal error, or if the test has read a GOMAXPROCS that it has changed.
+	// fatal error, or if the test has read a GOMAXPROCS that it has changed. In that case a reading
+	// in another run counts too.
 	Measured string           `json:",omitempty"`
 	Readings *[]simos.Reading `json:"-"`
 	// Overdue says that the run had reached a limit, so a longer one might not have the violation.

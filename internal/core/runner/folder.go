@@ -113,7 +113,11 @@ func (p *Plan) keptFor() string {
 
 // IsFor reports whether the plan was kept for a violation. Many assertions may share a message.
 func (p *Plan) IsFor(v finding.Violation) bool {
-	message := strings.Join(strings.Fields(firstLine(v.What)), " ") // as Save writes it
+	message := firstLine(v.What)
+	if v.Property == finding.NoFatal {
+		message = v.What // only its stack tells it from another
+	}
+	message = strings.Join(strings.Fields(message), " ") // as Save writes it
 	return finding.Mentions(p.keptFor(), v.Site) && strings.Contains(p.keptFor(), message)
 }
 

@@ -29,6 +29,8 @@ type State struct {
 	Starts, StartsTried int
 	// InitCosts has the package initializers that have taken most of a run, by their line.
 	InitCosts map[string]InitCost
+	// Measured names a function with which some run has read memory statistics.
+	Measured string `json:",omitempty"`
 	// FirstRunPassed says that the run of the first round had no failure.
 	FirstRunPassed bool
 	// Finished says that some run has had a verdict, and was not abandoned.
