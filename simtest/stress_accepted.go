@@ -51,7 +51,8 @@ func (s *testSearch) isAcceptedBySubtest(v finding.Violation) bool {
 		return false
 	}
 	// Any subtest may have reported a violation of the parent, as through a helper that has its t.
-	subtests := slices.DeleteFunc(slices.Clone(s.subtests()), func(name string) bool {
+	subtests := slices.Concat(s.subtests(), s.subject.test.facts.laterWithFiles())
+	subtests = slices.DeleteFunc(subtests, func(name string) bool {
 		return v.Test != "" && !stress.AreNested(name, v.Test)
 	})
 	accepted, _ := acceptedBy(subtests...) // the search of each subtest reports an error

@@ -157,7 +157,7 @@ func (s *testSearch) result(before stress.State, ran runner.Result, refusal erro
 	}
 	result.HasRacePlan = slices.ContainsFunc(ran.Plans, func(p runner.KeptResult) bool { return p.NeedsRace })
 	for _, record := range ran.Records {
-		if s.isAcceptedBySubtest(record.Violation) || (record.From == nil && s.isLeftToParent()) {
+		if s.isAcceptedBySubtest(record.Violation) || !s.isOwn(record) {
 			continue
 		}
 		found, err := s.findingOf(record)
@@ -177,6 +177,7 @@ func (s *testSearch) result(before stress.State, ran runner.Result, refusal erro
 	isSlow := !s.State.Complete && s.FirstRun > slowRun
 	if s.maySplit() && before.Runs == 0 && (result.Status == stress.Refused || result.Unchecked != "" || isSlow) {
 		result.Subtests = s.subtests()
+		result.MustSplit = result.Unchecked != "" && slices.ContainsFunc(result.Subtests, hasFiles)
 	}
 	return result, nil
 }

@@ -30,26 +30,32 @@ func (s *testSearch) isLeftToParent() bool {
 	return wasSplitOff && s.subject.test.facts.measured.Load() != nil
 }
 
-// subtests lists those of a top-level test that can be searched one by one. They may build on each
-// other, so the parent's own reading of memory statistics is no reason to part those that follow
-// it. But their kept plans and accepted findings must still count.
-func (s subject) subtests(test string) []string {
-	names := s.subtestsBeforeReading(test)
-	var later []string
-	for name := range s.test.facts.afterReading.Range {
-		if !slices.Contains(names, name.(string)) {
-			later = append(later, name.(string))
-		}
+// isOwn reports whether a failure counts for this search. In a subtest that is left to its parent,
+// even a kept plan may fail for want of a sibling.
+func (s *testSearch) isOwn(record runner.Explained) bool {
+	if !s.isLeftToParent() {
+		return true
 	}
-	if !slices.ContainsFunc(later, func(name string) bool { return runner.FolderOf(name).Exists() }) {
-		return names
-	}
-	slices.Sort(later)
-	return append(names, later...)
+	return record.From != nil && (record.Violation.Measured == "" || record.From.IsFor(record.Violation))
 }
 
-// subtestsBeforeReading takes a run in which no subtest matches.
-func (s subject) subtestsBeforeReading(test string) (names []string) {
+// hasFiles reports whether a test may have kept plans or accepted findings.
+func hasFiles(test string) bool { return runner.FolderOf(test).Exists() }
+
+// laterWithFiles returns the subtests that have followed a reading of memory statistics, and have
+// files of their own.
+func (f *testFacts) laterWithFiles() (names []string) {
+	for name := range f.afterReading.Range {
+		names = append(names, name.(string))
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(names, func(name string) bool { return !hasFiles(name) })
+}
+
+// subtests lists those of a top-level test, by a run in which none matches. That ends at a reading
+// of memory statistics: subtests may build on each other, and the parent's own reading is no reason
+// to part them. But the kept plans of the later ones must still run.
+func (s subject) subtests(test string) (names []string) {
 	const none = "^no subtest$"
 	listing := *s.test
 	listing.facts = &testFacts{}
@@ -66,6 +72,10 @@ func (s subject) subtestsBeforeReading(test string) (names []string) {
 	plan, _ := faults.Parse(stress.PlainPlan) // it is valid
 	hooks := world.Hooks{Control: simos.Control{EndsAtReading: true}}
 	_, _ = s.with(listing).Run(plan, 1, hooks) // then it has listed fewer
+	if listing.facts.measured.Load() != nil {
+		isListed := func(name string) bool { return slices.Contains(names, name) }
+		names = append(names, slices.DeleteFunc(s.test.facts.laterWithFiles(), isListed)...)
+	}
 	return slices.Compact(names)
 }
 

@@ -236,6 +236,27 @@ func TestBoth(t *testing.T) {
 	stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s")
 }
 
+func TestTheOldPlanOfASubtestThatNowNeedsItsSiblingAccusesNothing(t *testing.T) {
+	const tests = `package m
+import ("runtime"; "testing")
+func read() { runtime.ReadMemStats(new(runtime.MemStats)) }
+func TestBoth(t *testing.T) {
+	open := false
+	t.Run("open", func(t *testing.T) { open = true; read() })
+	t.Run("count", func(t *testing.T) { if Count(true) != 1 { t.Error("lost", open) } })
+}`
+	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": tests})
+	stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s")
+	const flaky = `t.Run("count", func(t *testing.T) { if Count(true) != 1 { t.Error("lost", open) } })`
+	for _, fixed := range []string{
+		`if !open { t.Fatal("closed") }; t.Run("count", func(t *testing.T) {})`,
+		`read(); t.Run("count", func(t *testing.T) { if !open { t.Error("closed") } })`,
+	} {
+		tree{"m_test.go": strings.Replace(tests, flaky, fixed, 1)}.write(t)
+		stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s")
+	}
+}
+
 func TestAReadingOfTheParentOrOfAHelperKeepsTheSubtestsTogether(t *testing.T) {
 	const tests = `package m
 import ("runtime"; "testing"; "m/testutil")

@@ -23,7 +23,12 @@ type KeptResult struct {
 	Moved string
 	// NeedsRace marks the plan of a data race, in a binary without the race detector.
 	NeedsRace bool
+
+	plan *Plan
 }
+
+// IsFor is Plan.IsFor.
+func (k *KeptResult) IsFor(v finding.Violation) bool { return k.plan.IsFor(v) }
 
 // Waiting is a Search whose runs wait for missing jobs.
 type Waiting interface{ WithoutWaiting() Search }
@@ -51,7 +56,7 @@ func (r *Runner) runKept(result *Result) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", plan.Path, err)
 		}
-		kept := &KeptResult{Path: plan.Path, NeedsRace: plan.IsOf(finding.NoRace) && !simos.WatchesRaces()}
+		kept := &KeptResult{Path: plan.Path, NeedsRace: plan.IsOf(finding.NoRace) && !simos.WatchesRaces(), plan: &plan}
 		if len(attempt.Failures) == 0 {
 			attempt, kept.Moved = follower{search, plan}.follow(attempt)
 		}
