@@ -5,6 +5,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -25,11 +26,9 @@ func (c *Client) setPaused(ctx context.Context, scope Scope, request Request, pa
 	if err := request.Validate(); err != nil {
 		return r, err
 	}
+	var bypassed *attempt.Transaction
 	if !request.DryRun {
-		ctx, err = c.forPause(ctx, scope)
-		if err != nil {
-			return r, err
-		}
+		ctx, bypassed = attempt.Bypass(ctx)
 	}
 	s, err := c.subscription(ctx, scope)
 	if err == nil && paused {
@@ -47,7 +46,7 @@ func (c *Client) setPaused(ctx context.Context, scope Scope, request Request, pa
 		}
 	}
 	if !request.DryRun {
-		reply, err := c.write(ctx, c.pauseCommand(s, request, paused))
+		reply, err := c.writePause(ctx, bypassed, s, c.pauseCommand(s, request, paused))
 		if err != nil {
 			return r, err
 		}

@@ -8,6 +8,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -40,7 +41,7 @@ func (c *Client) Remove(ctx context.Context, scope Scope, request Request) (r Re
 		err = c.checkRemove(ctx, s, &r)
 	}
 	if err == nil && !request.DryRun {
-		err = c.removeInTransaction(ctx, s, request)
+		err = c.remove(ctx, s, request)
 	}
 	if err == nil {
 		r.Changed = 1
@@ -85,6 +86,9 @@ func (c *Client) checkRemove(ctx context.Context, s subscription, r *Result) err
 // remove first marks the subscription, so that nobody resumes or replaces a group that has lost
 // part of its history. It deletes the subscription last, so that it can be repeated.
 func (c *Client) remove(ctx context.Context, s subscription, request Request) error {
+	if err := attempt.BeginRemoval(ctx); err != nil {
+		return err
+	}
 	if !s.Removing {
 		reply, err := c.write(ctx, store.Command{
 			Point: protocol.RemoveBegin, Kind: store.Update, Collection: c.subscriptions,

@@ -1,15 +1,18 @@
 package operate_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"testing"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
@@ -155,7 +158,7 @@ func (s shop) exists(ctx context.Context, scope operate.Scope) bool {
 
 type scopedAction func(context.Context, operate.Scope, operate.Request) (operate.Result, error)
 
-// unwrapped runs an action, and does not wrap its error, so the guard cannot see a conflict.
+// unwrapped runs an action, and does not wrap its error, which the guard must not need.
 func unwrapped(ctx context.Context, action scopedAction, scope operate.Scope) error {
 	if _, err := action(ctx, scope, request); err != nil {
 		return fmt.Errorf("%s: %v", scope.Group, err)
@@ -195,27 +198,6 @@ func (s shop) subscribe(group string, options engine.SubscribeOptions) operate.S
 	return operate.Scope{Group: group, Topic: outage.Billing.Topic}
 }
 
-func TestAPauseOfAnotherGroupBypassesTheTransactionOfARemoval(t *testing.T) {
-	inShop(t, func(ctx context.Context, s shop) {
-		other := s.subscribe("other", engine.SubscribeOptions{})
-		s.Shop.Close()
-		s.changes(1, 0)(s.Client.Pause(ctx, outage.Billing, request))
-		err := s.guarded(func(inside context.Context) error {
-			s.changes(1, 0)(s.Client.Pause(inside, other, request))
-			s.changes(1, 0)(s.Client.Remove(inside, outage.Billing, request))
-			s.changes(1, 0)(s.Client.Resume(inside, other, request))
-			s.changes(1, 0)(s.Client.Pause(inside, other, request))
-			if s.exists(inside, outage.Billing) || !s.isPaused(inside, other) {
-				s.Error("the handler does not see its own actions")
-			}
-			return errAborted
-		})
-		if !errors.Is(err, errAborted) || !s.exists(ctx, outage.Billing) || !s.isPaused(ctx, other) {
-			s.Errorf("only the pause should outlast the handler, which ended with %v", err)
-		}
-	})
-}
-
 func TestAGuardedHandlerPausesASuccessorAroundARemoval(t *testing.T) {
 	inShop(t, func(ctx context.Context, s shop) {
 		s.Shop.Close()
@@ -231,6 +213,52 @@ func TestAGuardedHandlerPausesASuccessorAroundARemoval(t *testing.T) {
 		})
 		if err != nil || s.exists(ctx, outage.Billing) || s.isPaused(ctx, successor) {
 			s.Errorf("the handler's actions have not all taken effect: %v", err)
+		}
+	})
+}
+
+func TestAHandlerThatRemovesStartsOverOnlyOnceAndAsIfNothingHadHappened(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		s.Shop.Close()
+		successor := s.subscribe("successor", engine.SubscribeOptions{Replaces: outage.Billing.Group})
+		other := s.subscribe("other", engine.SubscribeOptions{})
+		stored := func() string {
+			hidden := options.Find().SetProjection(bson.M{"pauseRevision": 0}).SetSort(bson.M{"_id": 1})
+			var all []map[string]any // the order of the fields may change
+			must(0, must(s.collection("subscriptions").Find(ctx, bson.M{}, hidden)).All(ctx, &all))
+			return fmt.Sprint(all)
+		}
+		before := stored()
+		err := s.guardedWithin(2, func(inside context.Context) error {
+			s.changes(1, 0)(s.Client.Resume(inside, outage.Billing, request))
+			for _, scope := range []operate.Scope{successor, other} {
+				s.changes(1, 0)(s.Client.Pause(inside, scope, request))
+				s.changes(0, 1)(s.Client.Pause(inside, scope, request))
+				must(s.Client.Remove(inside, scope, request))
+				if s.exists(inside, scope) {
+					s.Error("the handler does not see its removal")
+				}
+			}
+			return errAborted
+		})
+		if after := stored(); !errors.Is(err, errAborted) || after != before {
+			s.Errorf("the handler has ended with %v, and changed\n%s\nto\n%s", err, before, after)
+		}
+	})
+}
+
+func TestAHandlerThatStartsOverLeavesThePauseOfAnotherOperator(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		s.Shop.Close()
+		once := sync.OnceFunc(func() { s.changes(0, 1)(s.Client.Pause(ctx, outage.Billing, request)) })
+		err := s.guardedWithin(2, func(inside context.Context) error {
+			must(s.Client.Pause(inside, outage.Billing, request))
+			once()
+			_, err := s.Client.Remove(inside, outage.Billing, request)
+			return cmp.Or(err, errAborted)
+		})
+		if !errors.Is(err, errAborted) || !s.isPaused(ctx, outage.Billing) {
+			s.Errorf("the handler has ended with %v, and the pause is gone", err)
 		}
 	})
 }

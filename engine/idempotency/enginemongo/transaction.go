@@ -4,7 +4,6 @@ package enginemongo
 // its budget for all retries, and a few seconds do not outlast a dead worker's transaction.
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,13 +50,14 @@ func (g *Guard) consume(ctx context.Context, event string, markers []bson.D, han
 		return fmt.Errorf("enginemongo: starting a session: %w", err)
 	}
 	defer session.EndSession(context.WithoutCancel(ctx)) // aborts after a panic
-	transaction := attempt.NewTransaction(ctx, func(ctx context.Context) context.Context { return leave(ctx, session) })
+	transaction := attempt.NewTransaction(ctx, guardSession{session})
+	run := func(inside context.Context) error { return transaction.Run(inside, handle) }
 	start := g.monotonic()
 	lastConflict, nextReport := start, firstReport
 	for try := 0; ; try++ {
-		err := g.transact(transaction.Begin(ctx), session, event, markers, handle)
-		if err != nil {
-			err = cmp.Or(transaction.Conflict(), err)
+		err := g.transact(ctx, session, event, markers, run)
+		if transaction.EndRun() {
+			continue
 		}
 		if !hasLabel(err, labelTransient) {
 			return err
@@ -82,11 +82,14 @@ func (g *Guard) consume(ctx context.Context, event string, markers []bson.D, han
 	}
 }
 
-// leave removes a session from a context, and keeps any other.
-func leave(ctx context.Context, session *mongo.Session) context.Context {
-	if mongo.SessionFromContext(ctx) != session {
-		return ctx
-	}
+// guardSession implements attempt.Session.
+type guardSession struct{ session *mongo.Session }
+
+func (s guardSession) IsIn(ctx context.Context) bool {
+	return mongo.SessionFromContext(ctx) == s.session
+}
+
+func (guardSession) Leave(ctx context.Context) context.Context {
 	return mongo.NewSessionContext(ctx, nil)
 }
 
