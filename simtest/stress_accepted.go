@@ -50,8 +50,11 @@ func (s *testSearch) isAcceptedBySubtest(v finding.Violation) bool {
 	if !s.maySplit() || s.subject.test.facts.measured.Load() == nil {
 		return false
 	}
+	subtests := slices.Clone(s.subtests())
+	for name := range s.subject.test.facts.afterReading.Range {
+		subtests = append(subtests, name.(string))
+	}
 	// Any subtest may have reported a violation of the parent, as through a helper that has its t.
-	subtests := slices.Concat(s.subtests(), s.subject.test.facts.laterWithFiles())
 	subtests = slices.DeleteFunc(subtests, func(name string) bool {
 		return v.Test != "" && !stress.AreNested(name, v.Test)
 	})

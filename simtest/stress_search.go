@@ -177,7 +177,6 @@ func (s *testSearch) result(before stress.State, ran runner.Result, refusal erro
 	isSlow := !s.State.Complete && s.FirstRun > slowRun
 	if s.maySplit() && before.Runs == 0 && (result.Status == stress.Refused || result.Unchecked != "" || isSlow) {
 		result.Subtests = s.subtests()
-		result.MustSplit = result.Unchecked != "" && slices.ContainsFunc(result.Subtests, hasFiles)
 	}
 	return result, nil
 }

@@ -33,28 +33,12 @@ func (s *testSearch) isLeftToParent() bool {
 // isOwn reports whether a failure counts for this search. In a subtest that is left to its parent,
 // even a kept plan may fail for want of a sibling.
 func (s *testSearch) isOwn(record runner.Explained) bool {
-	if !s.isLeftToParent() {
-		return true
-	}
-	return record.From != nil && (record.Violation.Measured == "" || record.From.IsFor(record.Violation))
-}
-
-// hasFiles reports whether a test may have kept plans or accepted findings.
-func hasFiles(test string) bool { return runner.FolderOf(test).Exists() }
-
-// laterWithFiles returns the subtests that have followed a reading of memory statistics, and have
-// files of their own.
-func (f *testFacts) laterWithFiles() (names []string) {
-	for name := range f.afterReading.Range {
-		names = append(names, name.(string))
-	}
-	slices.Sort(names)
-	return slices.DeleteFunc(names, func(name string) bool { return !hasFiles(name) })
+	return !s.isLeftToParent() || (record.From != nil && record.From.IsFor(record.Violation))
 }
 
 // subtests lists those of a top-level test, by a run in which none matches. That ends at a reading
 // of memory statistics: subtests may build on each other, and the parent's own reading is no reason
-// to part them. But the kept plans of the later ones must still run.
+// to part them.
 func (s subject) subtests(test string) (names []string) {
 	const none = "^no subtest$"
 	listing := *s.test
@@ -72,10 +56,6 @@ func (s subject) subtests(test string) (names []string) {
 	plan, _ := faults.Parse(stress.PlainPlan) // it is valid
 	hooks := world.Hooks{Control: simos.Control{EndsAtReading: true}}
 	_, _ = s.with(listing).Run(plan, 1, hooks) // then it has listed fewer
-	if listing.facts.measured.Load() != nil {
-		isListed := func(name string) bool { return slices.Contains(names, name) }
-		names = append(names, slices.DeleteFunc(s.test.facts.laterWithFiles(), isListed)...)
-	}
 	return slices.Compact(names)
 }
 

@@ -221,17 +221,16 @@ func TestBoth(t *testing.T) {
 	stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s")
 }
 
-func TestAReadingOfTheParentLeavesASubtestItsOwnFiles(t *testing.T) {
+func TestAReadingOfTheParentLeavesASubtestItsAcceptedFindings(t *testing.T) {
 	const tests = `package m
 import ("runtime"; "testing")
 func TestBoth(t *testing.T) {
-	t.Run("other", func(t *testing.T) { runtime.ReadMemStats(new(runtime.MemStats)) })
+	runtime.ReadMemStats(new(runtime.MemStats))
+	t.Run("other", func(t *testing.T) {})
 	t.Run("count", func(t *testing.T) { if Count(true) != 1 { t.Error("lost") } })
 }`
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": tests})
-	stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s")
-	editFile(t, "m_test.go", `t.Run("other"`, `runtime.ReadMemStats(new(runtime.MemStats)); t.Run("other"`)
-	wantParts(t, stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=2s"), "--- FAIL: m TestBoth/count")
+	wantParts(t, stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=2s"), "lost")
 	tree{"testdata/simtest/TestBoth-count/accepted": "lost known\n"}.write(t)
 	stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s")
 }
@@ -250,6 +249,7 @@ func TestBoth(t *testing.T) {
 	const flaky = `t.Run("count", func(t *testing.T) { if Count(true) != 1 { t.Error("lost", open) } })`
 	for _, fixed := range []string{
 		`if !open { t.Fatal("closed") }; t.Run("count", func(t *testing.T) {})`,
+		`t.Run("count", func(t *testing.T) { if !open { t.Error("closed") }; read() })`,
 		`read(); t.Run("count", func(t *testing.T) { if !open { t.Error("closed") } })`,
 	} {
 		tree{"m_test.go": strings.Replace(tests, flaky, fixed, 1)}.write(t)

@@ -69,14 +69,6 @@ func FileName(name string) string {
 
 func folderOfTest(test string) string { return filepath.Join(keptFolder, FileName(test)) }
 
-// Exists reports whether the test has a folder.
-func (f Folder) Exists() bool {
-	return slices.ContainsFunc(f.roots, func(root string) bool {
-		_, err := os.Stat(filepath.Join(root, folderOfTest(f.Test)))
-		return err == nil
-	})
-}
-
 // ReadBeside reads another file of the test's folder. Without that file, it returns no text and no
 // error.
 func (f Folder) ReadBeside(name string) (path, text string, err error) {

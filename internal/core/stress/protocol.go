@@ -172,8 +172,6 @@ type Result struct {
 	ReachesChange bool
 	// Subtests lists the subtests, if they are better searched one by one.
 	Subtests []string
-	// MustSplit says that even a single one has to be searched alone, for its kept plans.
-	MustSplit bool `json:",omitempty"`
 	// HasRacePlan says that a kept plan of the test needs the race detector.
 	HasRacePlan bool
 	// Error says why there was no search, such as a broken kept plan.

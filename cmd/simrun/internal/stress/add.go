@@ -37,8 +37,7 @@ func (s *session) add(ctx context.Context, job slice, result core.Result, took t
 		t.simulateInPart(result.Unchecked)
 	}
 	search.closed = result.Status != core.Searched || result.State.Complete || s.Replay
-	splits := len(result.Subtests) > 1 || result.MustSplit
-	if isFirst && splits && len(s.subtestPattern(t.Name)) == 0 && t.aim == nil {
+	if isFirst && len(result.Subtests) > 1 && len(s.subtestPattern(t.Name)) == 0 && t.aim == nil {
 		t.Subtests = result.Subtests
 		if !t.inPart { // or else only the whole test can search the subtests that measure memory
 			t.Complete = true // its subtests are searched instead

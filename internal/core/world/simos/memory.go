@@ -57,15 +57,15 @@ func (p *Process) measuring(function string) (fixed bool) {
 		return false
 	}
 	p.measurements++
-	if p.onMeasuring != nil {
-		p.onMeasuring(function)
-	}
 	if p.measurements > maxMeasurements || p.endsAtReading {
 		hooks.Runtime.Current().Died(hooks.SimDeath{Misuse: function + ", which measures the real machine"})
 		p.halt()
 	}
 	if HasFixedFigures(p.measured) {
 		p.measured = function
+	}
+	if p.onMeasuring != nil {
+		p.onMeasuring(function)
 	}
 	reading := Reading{stack: stack, inOwnTests: p.state.TestRoots > 1}
 	if !slices.ContainsFunc(p.readings, reading.equals) {
