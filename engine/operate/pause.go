@@ -22,49 +22,59 @@ func (c *Client) Resume(ctx context.Context, scope Scope, request Request) (Resu
 	return c.setPaused(ctx, scope, request, false)
 }
 
-func (c *Client) setPaused(ctx context.Context, scope Scope, request Request, paused bool) (r Result, err error) {
+func (c *Client) setPaused(ctx context.Context, scope Scope, request Request, paused bool) (Result, error) {
 	if err := request.Validate(); err != nil {
-		return r, err
+		return Result{}, err
 	}
-	var bypassed *attempt.Transaction
-	if !request.DryRun {
-		ctx, bypassed = attempt.Bypass(ctx)
+	if guard := attempt.TransactionOf(ctx); guard != nil && !request.DryRun {
+		return c.setPausedUnderGuard(ctx, guard, scope, request, paused)
 	}
-	s, err := c.subscription(ctx, scope)
-	if err == nil && paused {
-		err = c.warnOfOldReplicas(ctx, s, &r, "ignores a pause")
+	s, r, err := c.preparePause(ctx, scope, paused)
+	if err == nil && !request.DryRun {
+		s, err = c.writePaused(ctx, s, request, paused)
 	}
 	if err != nil {
 		return r, err
 	}
-	if s.Removing && !paused {
-		return r, refused("%s is partly removed; remove it again", s.describe())
+	return r.counting(s.Paused != paused), nil
+}
+
+// preparePause reads the subscription, and returns the warnings of a pause or its end.
+func (c *Client) preparePause(ctx context.Context, scope Scope, paused bool) (s subscription, r Result, err error) {
+	s, err = c.subscription(ctx, scope)
+	switch {
+	case err != nil:
+	case paused:
+		err = c.warnOfOldReplicas(ctx, s, &r, "ignores a pause")
+	case s.Removing:
+		err = refused("%s is partly removed; remove it again", s.describe())
+	case s.Successor.Group != "":
+		err = c.warnOfRollback(ctx, s, &r)
 	}
-	if s.Successor.Group != "" && !paused {
-		if err := c.warnOfRollback(ctx, s, &r); err != nil {
-			return r, err
-		}
+	return s, r, err
+}
+
+// writePaused returns the subscription as the write has found it.
+func (c *Client) writePaused(ctx context.Context, s subscription, request Request, paused bool) (subscription, error) {
+	reply, err := c.write(ctx, c.pauseCommand(s, request, paused))
+	if err != nil || reply.Matched > 0 {
+		return s, err
 	}
-	if !request.DryRun {
-		reply, err := c.writePause(ctx, bypassed, s, c.pauseCommand(s, request, paused))
-		if err != nil {
-			return r, err
-		}
-		if reply.Matched == 0 {
-			if s, err = c.subscription(ctx, scope); err != nil {
-				return r, err
-			}
-			if s.Paused != paused {
-				return r, refused("another operator has just paused or resumed %s", s.describe())
-			}
-		}
+	s, err = c.subscription(ctx, s.Scope)
+	if err == nil && s.Paused != paused {
+		err = refused("another operator has just paused or resumed %s", s.describe())
 	}
-	if s.Paused == paused {
-		r.Unchanged = 1
-	} else {
+	return s, err
+}
+
+// counting returns the result with its one topic.
+func (r Result) counting(changed bool) Result {
+	if changed {
 		r.Changed = 1
+	} else {
+		r.Unchanged = 1
 	}
-	return r, nil
+	return r
 }
 
 // pauseCommand raises the revision even if nothing else changes. That fences off an earlier command

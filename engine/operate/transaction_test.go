@@ -1,18 +1,15 @@
 package operate_test
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"testing"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
-	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
@@ -217,48 +214,41 @@ func TestAGuardedHandlerPausesASuccessorAroundARemoval(t *testing.T) {
 	})
 }
 
-func TestAHandlerThatRemovesStartsOverOnlyOnceAndAsIfNothingHadHappened(t *testing.T) {
+func TestAHandlerThatRemovesStartsOverOnlyOnce(t *testing.T) {
 	inShop(t, func(ctx context.Context, s shop) {
 		s.Shop.Close()
-		successor := s.subscribe("successor", engine.SubscribeOptions{Replaces: outage.Billing.Group})
-		other := s.subscribe("other", engine.SubscribeOptions{})
-		stored := func() string {
-			hidden := options.Find().SetProjection(bson.M{"pauseRevision": 0}).SetSort(bson.M{"_id": 1})
-			var all []map[string]any // the order of the fields may change
-			must(0, must(s.collection("subscriptions").Find(ctx, bson.M{}, hidden)).All(ctx, &all))
-			return fmt.Sprint(all)
-		}
-		before := stored()
+		groups := []operate.Scope{outage.Billing, s.subscribe("other", engine.SubscribeOptions{})}
 		err := s.guardedWithin(2, func(inside context.Context) error {
-			s.changes(1, 0)(s.Client.Resume(inside, outage.Billing, request))
-			for _, scope := range []operate.Scope{successor, other} {
-				s.changes(1, 0)(s.Client.Pause(inside, scope, request))
+			for _, scope := range groups {
+				s.changes(1, 0)(s.Client.Pause(inside, scope, request)) // also in the rerun
 				s.changes(0, 1)(s.Client.Pause(inside, scope, request))
 				must(s.Client.Remove(inside, scope, request))
 				if s.exists(inside, scope) {
 					s.Error("the handler does not see its removal")
 				}
 			}
-			return errAborted
+			return nil
 		})
-		if after := stored(); !errors.Is(err, errAborted) || after != before {
-			s.Errorf("the handler has ended with %v, and changed\n%s\nto\n%s", err, before, after)
+		if err != nil || s.exists(ctx, groups[0]) || s.exists(ctx, groups[1]) {
+			s.Errorf("the groups are not both removed: %v", err)
 		}
 	})
 }
 
-func TestAHandlerThatStartsOverLeavesThePauseOfAnotherOperator(t *testing.T) {
+func TestAGuardedPauseThatChangesNothingCausesNoRerunAndStillFences(t *testing.T) {
 	inShop(t, func(ctx context.Context, s shop) {
 		s.Shop.Close()
-		once := sync.OnceFunc(func() { s.changes(0, 1)(s.Client.Pause(ctx, outage.Billing, request)) })
-		err := s.guardedWithin(2, func(inside context.Context) error {
-			must(s.Client.Pause(inside, outage.Billing, request))
-			once()
-			_, err := s.Client.Remove(inside, outage.Billing, request)
-			return cmp.Or(err, errAborted)
+		s.changes(1, 0)(s.Client.Pause(ctx, outage.Billing, request))
+		pause := func(inside context.Context) error { return unwrapped(inside, s.Client.Pause, outage.Billing) }
+		must(0, s.guarded(pause))
+		if must(s.collection("subscriptions").CountDocuments(ctx, bson.M{"pauseRevision": 2})) != 1 {
+			s.Error("the revision has not risen")
+		}
+		err := s.guarded(func(inside context.Context) error {
+			return errors.Join(pause(inside), unwrapped(inside, s.Client.Remove, outage.Billing))
 		})
-		if !errors.Is(err, errAborted) || !s.isPaused(ctx, outage.Billing) {
-			s.Errorf("the handler has ended with %v, and the pause is gone", err)
+		if err != nil || s.exists(ctx, outage.Billing) {
+			s.Errorf("the group is not removed: %v", err)
 		}
 	})
 }

@@ -56,9 +56,6 @@ func (g *Guard) consume(ctx context.Context, event string, markers []bson.D, han
 	lastConflict, nextReport := start, firstReport
 	for try := 0; ; try++ {
 		err := g.transact(ctx, session, event, markers, run)
-		if transaction.EndRun() {
-			continue
-		}
 		if !hasLabel(err, labelTransient) {
 			return err
 		}
@@ -91,6 +88,14 @@ func (s guardSession) IsIn(ctx context.Context) bool {
 
 func (guardSession) Leave(ctx context.Context) context.Context {
 	return mongo.NewSessionContext(ctx, nil)
+}
+
+// Conflict is the error that the server would give for the removal's write.
+func (guardSession) Conflict() error {
+	return mongo.CommandError{
+		Code: codeWriteConflict, Name: "WriteConflict", Labels: []string{labelTransient},
+		Message: "the handler has paused or resumed a topic since its transaction began, and runs again",
+	}
 }
 
 // transact runs one transaction.

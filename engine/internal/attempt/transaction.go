@@ -5,20 +5,17 @@ package attempt
 // each rerun would conflict again. So it bypasses the transaction.
 //
 // A removal must commit with the handler, or a rerun would find its group gone. It writes
-// subscriptions too, so it would conflict with an earlier bypass, and a later one would wait for
-// it. Hence nothing bypasses the transaction of a handler that removes. If something already has,
-// that is undone, and the handler starts over.
+// subscriptions too, so it conflicts with an earlier bypass, and a later one would wait for it.
+// Hence nothing bypasses the transaction once the handler has come to a removal. If something
+// already has, the handler starts over, as after any conflict.
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
 )
-
-// errRestart ends the run of a handler that has to start over.
-var errRestart = errors.New("the guard runs this handler again, with its pauses in the transaction")
 
 // Session is the database's side of a Transaction.
 type Session interface {
@@ -27,6 +24,8 @@ type Session interface {
 	IsIn(context.Context) bool
 	// Leave removes the transaction from a context.
 	Leave(context.Context) context.Context
+	// Conflict returns an error after which the guard reruns the handler.
+	Conflict() error
 }
 
 // Transaction is that of a guarded handler, with its reruns.
@@ -34,22 +33,27 @@ type Transaction struct {
 	session Session
 	owner   *attempt // its lock protects the rest
 
-	// bypassed says that this run has written outside, which its snapshot does not show.
-	bypassed bool
-	// restarts says that this run must not commit.
-	restarts bool
 	// removes says that some run has come to a removal.
 	removes bool
-	changes []Change
+	// switched has the subscriptions that runs have paused or resumed outside, as they were before.
+	switched []pauseState
+	run      transactionRun
 }
 
-// Change is what a handler has written to one subscription, outside its transaction.
-type Change struct {
-	Subscription string
-	// From and To are the subscription's revisions.
-	From, To int64
-	// Undo restores the state of From, unless the revision is no longer the given one.
-	Undo func(ctx context.Context, revision int64) error
+type pauseState struct {
+	subscription string
+	paused       bool
+}
+
+// transactionRun is the state of one call of the handler.
+type transactionRun struct {
+	// bypassed says that it has written outside, which its snapshot does not show.
+	bypassed bool
+	// restarts says that it must not commit.
+	restarts bool
+	// unseen is what earlier runs have switched, and this one has not asked about yet.
+	unseen    []pauseState
+	postponed []func(context.Context) error
 }
 
 type transactionKey struct{}
@@ -59,105 +63,98 @@ func NewTransaction(ctx context.Context, session Session) *Transaction {
 	return &Transaction{session: session, owner: from(ctx)}
 }
 
-// Run calls the handler. It returns errRestart whatever the handler has made of that error, since
-// a new attempt would cause it again.
+// Run calls the handler. If that has to start over, Run returns a conflict whatever the handler has
+// made of the one that it got.
 func (t *Transaction) Run(ctx context.Context, handle func(context.Context) error) (err error) {
+	t.owner.locked(func() { t.run = transactionRun{unseen: slices.Clone(t.switched)} })
 	defer func() {
-		var restarts bool
-		t.owner.locked(func() { restarts = t.restarts })
-		if restarts {
+		if t.state().restarts {
 			host.Rethrow(recover())
-			err = errRestart
+			err = t.session.Conflict()
 		}
 	}()
-	return handle(context.WithValue(ctx, transactionKey{}, t))
+	err = handle(context.WithValue(ctx, transactionKey{}, t))
+	for _, write := range t.state().postponed {
+		err = cmp.Or(err, write(t.session.Leave(ctx)))
+	}
+	return err
 }
 
-// EndRun is called after each try of the transaction. It reports whether the handler has to start
-// over, which happens only once.
-func (t *Transaction) EndRun() (restarts bool) {
-	t.owner.locked(func() {
-		restarts = t.restarts
-		t.restarts = false
-		t.bypassed = false
-	})
-	return restarts
+func (t *Transaction) state() (run transactionRun) {
+	t.owner.locked(func() { run = t.run })
+	return run
 }
 
-// transactionOf returns nil unless the context carries the transaction of a guard.
-func transactionOf(ctx context.Context) *Transaction {
+// TransactionOf returns nil unless the context carries the transaction of a guard.
+func TransactionOf(ctx context.Context) *Transaction {
 	if t, ok := ctx.Value(transactionKey{}).(*Transaction); ok && t.session.IsIn(ctx) {
 		return t
 	}
 	return nil
 }
 
-// Bypass returns the context for a pause. If that has left a guard's transaction, it returns that
-// transaction too, which has to be told of the write.
-func Bypass(ctx context.Context) (context.Context, *Transaction) {
-	t := transactionOf(ctx)
-	if t == nil {
-		return ctx, nil
-	}
-	var joins bool
-	t.owner.locked(func() {
-		joins = t.removes
-		t.bypassed = t.bypassed || !joins
-	})
-	if joins {
-		return ctx, nil
-	}
-	return t.session.Leave(ctx), t
+// Outside returns the context for a pause, or false if that has to join the transaction.
+func (t *Transaction) Outside(ctx context.Context) (outside context.Context, mayBypass bool) {
+	t.owner.locked(func() { mayBypass = !t.removes })
+	return t.session.Leave(ctx), mayBypass
 }
 
-// Note records a write outside. Several in a row are undone as one.
-func (t *Transaction) Note(change Change) {
+// NoteBypass is called before a write outside.
+func (t *Transaction) NoteBypass() { t.owner.locked(func() { t.run.bypassed = true }) }
+
+// Postpone makes a write outside when the handler returns, unless that comes to a removal.
+func (t *Transaction) Postpone(write func(context.Context) error) {
+	t.owner.locked(func() { t.run.postponed = append(t.run.postponed, write) })
+}
+
+// NoteSwitch is called when a write outside has paused or resumed a subscription.
+func (t *Transaction) NoteSwitch(subscription string, wasPaused bool) {
 	t.owner.locked(func() {
-		precedes := func(c Change) bool { return c.Subscription == change.Subscription && c.To == change.From }
-		if i := slices.IndexFunc(t.changes, precedes); i >= 0 {
-			t.changes[i].To = change.To
-			return
+		if indexOf(t.switched, subscription) < 0 {
+			t.switched = append(t.switched, pauseState{subscription, wasPaused})
 		}
-		t.changes = append(t.changes, change)
 	})
 }
 
-// FollowBypass returns a context that sees what [Bypass] has let the handler write. Without such a
-// write it returns ctx.
+// WasPaused corrects the stored state of a subscription for the result of a pause. A rerun must not
+// take the pause of an earlier run for that of another operator.
+func (t *Transaction) WasPaused(subscription string, stored bool) (paused bool) {
+	paused = stored
+	t.owner.locked(func() {
+		if i := indexOf(t.run.unseen, subscription); i >= 0 {
+			paused = t.run.unseen[i].paused
+			t.run.unseen = slices.Delete(t.run.unseen, i, i+1)
+		}
+	})
+	return paused
+}
+
+func indexOf(states []pauseState, subscription string) int {
+	return slices.IndexFunc(states, func(s pauseState) bool { return s.subscription == subscription })
+}
+
+// FollowBypass returns a context that sees what the handler has written outside its transaction.
+// Without such a write it returns ctx.
 func FollowBypass(ctx context.Context) context.Context {
-	t := transactionOf(ctx)
-	if t == nil {
-		return ctx
+	if t := TransactionOf(ctx); t != nil && t.state().bypassed {
+		return t.session.Leave(ctx)
 	}
-	var bypassed bool
-	t.owner.locked(func() { bypassed = t.bypassed })
-	if !bypassed {
-		return ctx
-	}
-	return t.session.Leave(ctx)
+	return ctx
 }
 
 // BeginRemoval is called before a removal writes. It must not go on after an error.
 func BeginRemoval(ctx context.Context) error {
-	t := transactionOf(ctx)
+	t := TransactionOf(ctx)
 	if t == nil {
 		return nil
 	}
-	var restarts bool
-	var changes []Change
 	t.owner.locked(func() {
 		t.removes = true
-		t.restarts = t.bypassed || len(t.changes) > 0 || t.restarts
-		restarts = t.restarts
-		changes = t.changes
-		t.changes = nil
+		t.run.restarts = t.run.bypassed
+		t.run.postponed = nil
 	})
-	if !restarts {
-		return nil
+	if t.state().restarts {
+		return t.session.Conflict()
 	}
-	err := errRestart
-	for _, change := range changes { // what cannot be undone stays, as after any failure
-		err = errors.Join(err, change.Undo(t.session.Leave(ctx), change.To))
-	}
-	return err
+	return nil
 }
