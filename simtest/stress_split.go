@@ -33,7 +33,10 @@ func (s *testSearch) isLeftToParent() bool {
 // isOwn reports whether a failure counts for this search. In a subtest that is left to its parent,
 // even a kept plan may fail for want of a sibling.
 func (s *testSearch) isOwn(record runner.Explained) bool {
-	return !s.isLeftToParent() || (record.From != nil && record.From.IsFor(record.Violation))
+	if !s.isLeftToParent() {
+		return true
+	}
+	return record.From != nil && record.From.IsFor(record.Violation) && !stress.FailsInEveryOrder(record.Failure)
 }
 
 // subtests lists those of a top-level test, by a run in which none matches. That ends at a reading

@@ -250,6 +250,7 @@ func TestBoth(t *testing.T) {
 	for _, fixed := range []string{
 		`if !open { t.Fatal("closed") }; t.Run("count", func(t *testing.T) {})`,
 		`t.Run("count", func(t *testing.T) { if !open { t.Error("closed") }; read() })`,
+		`t.Run("count", func(t *testing.T) { read(); if !open { t.Error("lost", open) } })`,
 		`read(); t.Run("count", func(t *testing.T) { if !open { t.Error("closed") } })`,
 	} {
 		tree{"m_test.go": strings.Replace(tests, flaky, fixed, 1)}.write(t)

@@ -60,8 +60,14 @@ func (k keptSearch) doubts(f *finding.Failure) bool {
 	if !needsFigures && !mayNeedSharedClock(f) {
 		return false
 	}
-	if f.Violation.Property == NoRace {
-		return false // the detector often finds a real one in every order
+	return FailsInEveryOrder(f)
+}
+
+// FailsInEveryOrder reports whether no schedule avoids a failure, so that a plan cannot be its
+// cause. It cannot tell for a fatal error, and the detector often finds a real race in every order.
+func FailsInEveryOrder(f *finding.Failure) bool {
+	if f.Violation.Property == NoRace || f.Violation.Property == NoFatal {
+		return false
 	}
 	// The bug may need a random input, and no schedule.
 	return !passesInAnotherOrder(f, f.Outcome.Seed) && !passesInAnotherOrder(f, f.Outcome.Seed+1)
