@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
@@ -31,12 +32,31 @@ func (s *testSearch) isLeftToParent() bool {
 }
 
 // isOwn reports whether a failure counts for this search. In a subtest that is left to its parent,
-// even a kept plan may fail for want of a sibling.
+// even a kept plan may fail for want of a sibling. So if its run measures, the whole test must have
+// the failure too.
 func (s *testSearch) isOwn(record runner.Explained) bool {
-	if !s.isLeftToParent() {
+	switch {
+	case !s.isLeftToParent():
+		return true
+	case record.From == nil:
+		return false
+	}
+	if _, measures := s.subject.repeat(record.Failure, s.subject.test.pattern); !measures {
 		return true
 	}
-	return record.From != nil && record.From.IsFor(record.Violation) && !stress.FailsInEveryOrder(record.Failure)
+	inWhole, _ := s.subject.repeat(record.Failure, shell.RunPattern(s.t.Name()))
+	return inWhole != nil && !stress.FailsInEveryOrder(inWhole)
+}
+
+// repeat runs the plan of a failure on the tests that match. same is nil if it does not recur.
+func (s subject) repeat(f *finding.Failure, pattern string) (same *finding.Failure, measures bool) {
+	variant := *s.test
+	variant.facts = &testFacts{}
+	variant.pattern = pattern
+	of := *f
+	of.Subject = s.with(variant)
+	same = stress.Again(&of)
+	return same, variant.facts.measured.Load() != nil
 }
 
 // subtests lists those of a top-level test, by a run in which none matches. That ends at a reading

@@ -251,10 +251,30 @@ func TestBoth(t *testing.T) {
 		`if !open { t.Fatal("closed") }; t.Run("count", func(t *testing.T) {})`,
 		`t.Run("count", func(t *testing.T) { if !open { t.Error("closed") }; read() })`,
 		`t.Run("count", func(t *testing.T) { read(); if !open { t.Error("lost", open) } })`,
+		`t.Run("count", func(t *testing.T) { read(); if Count(true) != 1 && !open { t.Error("lost", open) } })`,
 		`read(); t.Run("count", func(t *testing.T) { if !open { t.Error("closed") } })`,
 	} {
 		tree{"m_test.go": strings.Replace(tests, flaky, fixed, 1)}.write(t)
 		stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s")
+	}
+}
+
+func TestThePlanOfASubtestStillFailsWhenThatBeginsToMeasure(t *testing.T) {
+	const tests = `package m
+import ("runtime"; "testing")
+func read() { runtime.ReadMemStats(new(runtime.MemStats)) }
+func before() {}
+func after() {}
+func TestBoth(t *testing.T) {
+	t.Run("memory", func(t *testing.T) { read() })
+	t.Run("count", func(t *testing.T) { before(); if Count(true) != 1 { t.Fatal("lost") }; after() })
+}`
+	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": tests})
+	stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s")
+	for _, function := range []string{"before", "after"} {
+		tree{"m_test.go": strings.Replace(tests, function+"() {}", function+"() { read() }", 1)}.write(t)
+		results, _ := stressResults(t, exitViolated, "--no-real-runs")
+		wantBugInFirstRun(t, results, "TestBoth/count", "lost")
 	}
 }
 

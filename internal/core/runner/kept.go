@@ -23,12 +23,7 @@ type KeptResult struct {
 	Moved string
 	// NeedsRace marks the plan of a data race, in a binary without the race detector.
 	NeedsRace bool
-
-	plan *Plan
 }
-
-// IsFor is Plan.IsFor.
-func (k *KeptResult) IsFor(v finding.Violation) bool { return k.plan.IsFor(v) }
 
 // Waiting is a Search whose runs wait for missing jobs.
 type Waiting interface{ WithoutWaiting() Search }
@@ -56,7 +51,7 @@ func (r *Runner) runKept(result *Result) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", plan.Path, err)
 		}
-		kept := &KeptResult{Path: plan.Path, NeedsRace: plan.IsOf(finding.NoRace) && !simos.WatchesRaces(), plan: &plan}
+		kept := &KeptResult{Path: plan.Path, NeedsRace: plan.IsOf(finding.NoRace) && !simos.WatchesRaces()}
 		if len(attempt.Failures) == 0 {
 			attempt, kept.Moved = follower{search, plan}.follow(attempt)
 		}
