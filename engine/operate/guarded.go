@@ -1,6 +1,6 @@
 package operate
 
-// Pausing and resuming in the transaction of a guard. Package attempt has the reasons.
+// Actions in the transaction of a guard. Package attempt has the reasons.
 
 import (
 	"context"
@@ -8,50 +8,56 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 )
 
-// setPausedUnderGuard bypasses the transaction of ctx, unless the handler removes a group.
+// setPausedUnderGuard bypasses the transaction of ctx if it can.
 func (c *Client) setPausedUnderGuard(ctx context.Context, guard *attempt.Transaction, scope Scope, request Request, paused bool) (Result, error) {
-	target, mayBypass := guard.Outside(ctx)
-	if !mayBypass {
-		target = ctx
+	key := c.keyOf(scope)
+	bypasses := guard.BeginPause(key)
+	if bypasses {
+		ctx = guard.Leave(ctx)
 	}
-	s, r, err := c.preparePause(target, scope, paused)
+	s, r, err := c.preparePause(ctx, scope, paused)
 	if err != nil {
 		return r, err
 	}
-	if mayBypass {
-		s, err = c.writeOutside(ctx, guard, s, request, paused)
-	} else {
-		s, err = c.writePaused(ctx, s, request, paused)
+	if bypasses {
+		guard.NoteBypass(key, s.replacedGroups())
 	}
+	s, err = c.writePaused(ctx, s, request, paused)
 	if err != nil {
 		return r, err
 	}
-	wasPaused := guard.WasPaused(c.keyOf(s), s.Paused)
-	if mayBypass && s.Paused != paused {
-		guard.NoteSwitch(c.keyOf(s), s.Paused)
+	wasPaused := guard.WasPaused(key, s.Paused)
+	if bypasses && s.Paused != paused {
+		guard.NoteSwitch(key, paused)
 	}
 	return r.counting(wasPaused != paused), nil
 }
 
-// writeOutside postpones a write that only raises the revision, if the snapshot is up to date. So
-// the next attempt of a handler that pauses and removes has no conflict.
-func (c *Client) writeOutside(ctx context.Context, guard *attempt.Transaction, s subscription, request Request, paused bool) (subscription, error) {
-	if s.Paused == paused && c.isInSnapshot(ctx, s) {
-		guard.Postpone(func(outside context.Context) error {
-			_, err := c.write(outside, c.pauseCommand(s, request, paused))
-			return err
-		})
-		return s, nil
+func (c *Client) keyOf(scope Scope) attempt.Subscription {
+	return attempt.Subscription{Collection: c.subscriptions, Group: scope.Group, Topic: scope.Topic}
+}
+
+func (s subscription) replacedGroups() (groups []string) {
+	for _, predecessor := range s.Predecessors {
+		groups = append(groups, predecessor.Group)
 	}
-	guard.NoteBypass()
-	outside, _ := guard.Outside(ctx)
-	return c.writePaused(outside, s, request, paused)
+	return groups
 }
 
-func (c *Client) isInSnapshot(ctx context.Context, s subscription) bool {
-	seen, err := c.subscription(ctx, s.Scope)
-	return err == nil && seen.Revision == s.Revision
+// addOwnPauses lets a guarded handler see what it has paused or resumed outside its snapshot.
+func (c *Client) addOwnPauses(ctx context.Context, found []subscription) error {
+	guard := attempt.TransactionOf(ctx)
+	for i, s := range found {
+		if guard == nil || !guard.IsBypassed(c.keyOf(s.Scope)) {
+			continue
+		}
+		current, err := c.readSubscriptions(guard.Leave(ctx), s.Scope)
+		if err != nil {
+			return err
+		}
+		if len(current) > 0 {
+			found[i] = current[0]
+		}
+	}
+	return nil
 }
-
-// keyOf tells apart the subscriptions of clients with different prefixes.
-func (c *Client) keyOf(s subscription) string { return c.subscriptions + " " + s.ID }

@@ -6,7 +6,6 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
@@ -61,9 +60,6 @@ func (c *Client) query(ctx context.Context, query store.Command) ([]bson.D, erro
 	query.Point, query.Kind = protocol.OperatorRead, store.Find
 	if query.Pipeline != nil {
 		query.Kind = store.Aggregate
-	}
-	if query.Collection == c.subscriptions {
-		ctx = attempt.FollowBypass(ctx) // a handler sees its own pause
 	}
 	reply, err := c.store.Run(ctx, query)
 	if query.Hint != "" && store.HasCode(err, codeBadValue) { // Pulse lacks some indexes

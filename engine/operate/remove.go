@@ -86,8 +86,10 @@ func (c *Client) checkRemove(ctx context.Context, s subscription, r *Result) err
 // remove first marks the subscription, so that nobody resumes or replaces a group that has lost
 // part of its history. It deletes the subscription last, so that it can be repeated.
 func (c *Client) remove(ctx context.Context, s subscription, request Request) error {
-	if err := attempt.BeginRemoval(ctx); err != nil {
-		return err
+	if guard := attempt.TransactionOf(ctx); guard != nil {
+		if err := guard.BeginRemoval(c.keyOf(s.Scope)); err != nil {
+			return err
+		}
 	}
 	if !s.Removing {
 		reply, err := c.write(ctx, store.Command{

@@ -57,6 +57,8 @@ type subscription struct {
 	Actions   []Action       `bson:"actions"`
 	Cursor    bson.Timestamp `bson:"cursorSequence"`
 	Now       time.Time      `bson:"now"`
+	// Predecessors are the groups that it has replaced, without a topic.
+	Predecessors []Scope `bson:"predecessors"`
 	// Excluded events predate a group that subscribed at Latest, or its predecessor has finished
 	// them.
 	Excluded []struct {
@@ -69,12 +71,10 @@ func (s subscription) atMostOnce() bool { return s.Guarantee == "at-most-once" }
 // subscriptionsIn returns at least one, sorted by group and topic. None is an error, because a
 // misspelt name or database must not look like a healthy queue.
 func (c *Client) subscriptionsIn(ctx context.Context, scope Scope) ([]subscription, error) {
-	found, err := read[subscription](ctx, c, store.Command{
-		Collection: c.subscriptions,
-		Pipeline: []bson.D{
-			doc("$match", scope.match()), doc("$sort", ascending("consumerGroup", "topic")), withNow,
-		},
-	})
+	found, err := c.readSubscriptions(ctx, scope)
+	if err == nil {
+		err = c.addOwnPauses(ctx, found)
+	}
 	switch {
 	case err != nil || len(found) > 0:
 		return found, err
@@ -83,6 +83,15 @@ func (c *Client) subscriptionsIn(ctx context.Context, scope Scope) ([]subscripti
 			"check the database name and the collection prefix", ErrNotFound, c.subscriptions)
 	}
 	return nil, fmt.Errorf("%w: no subscription for %s", ErrNotFound, scope.describe())
+}
+
+func (c *Client) readSubscriptions(ctx context.Context, scope Scope) ([]subscription, error) {
+	return read[subscription](ctx, c, store.Command{
+		Collection: c.subscriptions,
+		Pipeline: []bson.D{
+			doc("$match", scope.match()), doc("$sort", ascending("consumerGroup", "topic")), withNow,
+		},
+	})
 }
 
 func (c *Client) subscription(ctx context.Context, scope Scope) (subscription, error) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
@@ -235,20 +236,40 @@ func TestAHandlerThatRemovesStartsOverOnlyOnce(t *testing.T) {
 	})
 }
 
-func TestAGuardedPauseThatChangesNothingCausesNoRerunAndStillFences(t *testing.T) {
+func TestAPauseAroundTheRemovalOfAnotherGroupBypassesTheTransaction(t *testing.T) {
 	inShop(t, func(ctx context.Context, s shop) {
+		other := s.subscribe("other", engine.SubscribeOptions{})
 		s.Shop.Close()
 		s.changes(1, 0)(s.Client.Pause(ctx, outage.Billing, request))
-		pause := func(inside context.Context) error { return unwrapped(inside, s.Client.Pause, outage.Billing) }
-		must(0, s.guarded(pause))
-		if must(s.collection("subscriptions").CountDocuments(ctx, bson.M{"pauseRevision": 2})) != 1 {
-			s.Error("the revision has not risen")
-		}
 		err := s.guarded(func(inside context.Context) error {
-			return errors.Join(pause(inside), unwrapped(inside, s.Client.Remove, outage.Billing))
+			s.changes(1, 0)(s.Client.Pause(inside, other, request))
+			s.changes(1, 0)(s.Client.Remove(inside, outage.Billing, request))
+			if s.exists(inside, outage.Billing) || !s.isPaused(inside, other) {
+				s.Error("the handler does not see its own actions")
+			}
+			s.changes(1, 0)(s.Client.Resume(inside, other, request))
+			return errAborted
 		})
-		if err != nil || s.exists(ctx, outage.Billing) {
-			s.Errorf("the group is not removed: %v", err)
+		if !errors.Is(err, errAborted) || !s.exists(ctx, outage.Billing) || s.isPaused(ctx, other) {
+			s.Errorf("the handler has ended with %v, and should have left nothing behind", err)
 		}
+	})
+}
+
+func TestAGuardedRerunDoesNotClaimThePauseOfAnotherOperator(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		s.Shop.Close()
+		isFirst := true
+		must(0, s.guardedWithin(2, func(inside context.Context) error {
+			if !isFirst {
+				s.changes(0, 1)(s.Client.Pause(inside, outage.Billing, request))
+				return nil
+			}
+			isFirst = false
+			s.changes(1, 0)(s.Client.Pause(inside, outage.Billing, request))
+			s.changes(1, 0)(s.Client.Resume(inside, outage.Billing, request))
+			s.changes(1, 0)(s.Client.Pause(ctx, outage.Billing, request))
+			return mongo.CommandError{Labels: []string{"TransientTransactionError"}}
+		}))
 	})
 }

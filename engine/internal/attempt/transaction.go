@@ -4,13 +4,16 @@ package attempt
 // pause cannot finish there: discovery moves the subscription's cursor with every new event, so
 // each rerun would conflict again. So it bypasses the transaction.
 //
-// A removal must commit with the handler, or a rerun would find its group gone. It writes
-// subscriptions too, so it conflicts with an earlier bypass, and a later one would wait for it.
-// Hence nothing bypasses the transaction once the handler has come to a removal. If something
-// already has, the handler starts over, as after any conflict.
+// A removal must commit with the handler, or a rerun would find its group gone. It writes its
+// subscription and those of its successors, which has two consequences:
+//
+//   - If the run has paused one of them outside, the snapshot is too old for that write. The
+//     handler starts over, and the pauses of those groups then join.
+//   - A write outside waits for any transaction that has written its document. So a run that has
+//     written a subscription inside goes on bypassing only for those that it has bypassed before.
+//     Whoever holds one of those has begun later, so no handlers wait in a cycle.
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -28,39 +31,65 @@ type Session interface {
 	Conflict() error
 }
 
+// Subscription names a group's subscription to a topic.
+type Subscription struct{ Collection, Group, Topic string }
+
 // Transaction is that of a guarded handler, with its reruns.
 type Transaction struct {
-	session Session
-	owner   *attempt // its lock protects the rest
+	Session
+	owner *attempt // its lock protects the rest
 
-	// removes says that some run has come to a removal.
-	removes bool
-	// switched has the subscriptions that runs have paused or resumed outside, as they were before.
+	// joining has the groups whose pauses have made a run start over.
+	joining []string
+	// switched has the subscriptions that runs have left paused or resumed, as they were before.
 	switched []pauseState
 	run      transactionRun
 }
 
 type pauseState struct {
-	subscription string
-	paused       bool
+	Subscription
+	paused bool
 }
 
 // transactionRun is the state of one call of the handler.
 type transactionRun struct {
-	// bypassed says that it has written outside, which its snapshot does not show.
-	bypassed bool
+	// bypassed is what it has written outside, which its snapshot does not show.
+	bypassed []bypass
+	// writesInside says that it may have written a subscription in the transaction.
+	writesInside bool
 	// restarts says that it must not commit.
 	restarts bool
 	// unseen is what earlier runs have switched, and this one has not asked about yet.
-	unseen    []pauseState
-	postponed []func(context.Context) error
+	unseen []pauseState
+}
+
+type bypass struct {
+	Subscription
+	predecessors []string
+}
+
+func (b bypass) isWrittenToRemove(s Subscription) bool {
+	isOfTopic := b.Collection == s.Collection && b.Topic == s.Topic
+	return isOfTopic && (b.Group == s.Group || slices.Contains(b.predecessors, s.Group))
+}
+
+func (r *transactionRun) hasBypassed(s Subscription) bool {
+	return slices.ContainsFunc(r.bypassed, func(b bypass) bool { return b.Subscription == s })
 }
 
 type transactionKey struct{}
 
 // NewTransaction is called before the first run.
 func NewTransaction(ctx context.Context, session Session) *Transaction {
-	return &Transaction{session: session, owner: from(ctx)}
+	return &Transaction{Session: session, owner: from(ctx)}
+}
+
+// TransactionOf returns nil unless the context carries the transaction of a guard.
+func TransactionOf(ctx context.Context) *Transaction {
+	if t, ok := ctx.Value(transactionKey{}).(*Transaction); ok && t.IsIn(ctx) {
+		return t
+	}
+	return nil
 }
 
 // Run calls the handler. If that has to start over, Run returns a conflict whatever the handler has
@@ -68,60 +97,75 @@ func NewTransaction(ctx context.Context, session Session) *Transaction {
 func (t *Transaction) Run(ctx context.Context, handle func(context.Context) error) (err error) {
 	t.owner.locked(func() { t.run = transactionRun{unseen: slices.Clone(t.switched)} })
 	defer func() {
-		if t.state().restarts {
+		if t.restarts() {
 			host.Rethrow(recover())
-			err = t.session.Conflict()
+			err = t.Conflict()
 		}
 	}()
-	err = handle(context.WithValue(ctx, transactionKey{}, t))
-	for _, write := range t.state().postponed {
-		err = cmp.Or(err, write(t.session.Leave(ctx)))
-	}
-	return err
+	return handle(context.WithValue(ctx, transactionKey{}, t))
 }
 
-func (t *Transaction) state() (run transactionRun) {
-	t.owner.locked(func() { run = t.run })
-	return run
+func (t *Transaction) restarts() (restarts bool) {
+	t.owner.locked(func() { restarts = t.run.restarts })
+	return restarts
 }
 
-// TransactionOf returns nil unless the context carries the transaction of a guard.
-func TransactionOf(ctx context.Context) *Transaction {
-	if t, ok := ctx.Value(transactionKey{}).(*Transaction); ok && t.session.IsIn(ctx) {
-		return t
+// BeginPause decides where a subscription is paused or resumed.
+func (t *Transaction) BeginPause(s Subscription) (bypasses bool) {
+	t.owner.locked(func() {
+		mustJoin := t.run.writesInside || slices.Contains(t.joining, s.Group)
+		bypasses = t.run.hasBypassed(s) || !mustJoin
+		t.run.writesInside = t.run.writesInside || !bypasses
+	})
+	return bypasses
+}
+
+// NoteBypass is called before a write outside. predecessors are the groups that s has replaced.
+func (t *Transaction) NoteBypass(s Subscription, predecessors []string) {
+	t.owner.locked(func() { t.run.bypassed = append(t.run.bypassed, bypass{s, predecessors}) })
+}
+
+// IsBypassed reports whether this run has written a subscription outside.
+func (t *Transaction) IsBypassed(s Subscription) (is bool) {
+	t.owner.locked(func() { is = t.run.hasBypassed(s) })
+	return is
+}
+
+// BeginRemoval is called before a removal writes. It must not go on after an error.
+func (t *Transaction) BeginRemoval(s Subscription) error {
+	t.owner.locked(func() {
+		t.run.writesInside = true
+		for _, b := range t.run.bypassed {
+			if b.isWrittenToRemove(s) {
+				t.joining = append(t.joining, b.Group)
+				t.run.restarts = true
+			}
+		}
+	})
+	if t.restarts() {
+		return t.Conflict()
 	}
 	return nil
 }
 
-// Outside returns the context for a pause, or false if that has to join the transaction.
-func (t *Transaction) Outside(ctx context.Context) (outside context.Context, mayBypass bool) {
-	t.owner.locked(func() { mayBypass = !t.removes })
-	return t.session.Leave(ctx), mayBypass
-}
-
-// NoteBypass is called before a write outside.
-func (t *Transaction) NoteBypass() { t.owner.locked(func() { t.run.bypassed = true }) }
-
-// Postpone makes a write outside when the handler returns, unless that comes to a removal.
-func (t *Transaction) Postpone(write func(context.Context) error) {
-	t.owner.locked(func() { t.run.postponed = append(t.run.postponed, write) })
-}
-
-// NoteSwitch is called when a write outside has paused or resumed a subscription.
-func (t *Transaction) NoteSwitch(subscription string, wasPaused bool) {
+// NoteSwitch is called when a write outside has changed whether a subscription is paused.
+func (t *Transaction) NoteSwitch(s Subscription, paused bool) {
 	t.owner.locked(func() {
-		if indexOf(t.switched, subscription) < 0 {
-			t.switched = append(t.switched, pauseState{subscription, wasPaused})
+		switch i := indexOf(t.switched, s); {
+		case i < 0:
+			t.switched = append(t.switched, pauseState{s, !paused})
+		case t.switched[i].paused == paused: // the handler has put it back
+			t.switched = slices.Delete(t.switched, i, i+1)
 		}
 	})
 }
 
 // WasPaused corrects the stored state of a subscription for the result of a pause. A rerun must not
 // take the pause of an earlier run for that of another operator.
-func (t *Transaction) WasPaused(subscription string, stored bool) (paused bool) {
+func (t *Transaction) WasPaused(s Subscription, stored bool) (paused bool) {
 	paused = stored
 	t.owner.locked(func() {
-		if i := indexOf(t.run.unseen, subscription); i >= 0 {
+		if i := indexOf(t.run.unseen, s); i >= 0 {
 			paused = t.run.unseen[i].paused
 			t.run.unseen = slices.Delete(t.run.unseen, i, i+1)
 		}
@@ -129,32 +173,6 @@ func (t *Transaction) WasPaused(subscription string, stored bool) (paused bool) 
 	return paused
 }
 
-func indexOf(states []pauseState, subscription string) int {
-	return slices.IndexFunc(states, func(s pauseState) bool { return s.subscription == subscription })
-}
-
-// FollowBypass returns a context that sees what the handler has written outside its transaction.
-// Without such a write it returns ctx.
-func FollowBypass(ctx context.Context) context.Context {
-	if t := TransactionOf(ctx); t != nil && t.state().bypassed {
-		return t.session.Leave(ctx)
-	}
-	return ctx
-}
-
-// BeginRemoval is called before a removal writes. It must not go on after an error.
-func BeginRemoval(ctx context.Context) error {
-	t := TransactionOf(ctx)
-	if t == nil {
-		return nil
-	}
-	t.owner.locked(func() {
-		t.removes = true
-		t.run.restarts = t.run.bypassed
-		t.run.postponed = nil
-	})
-	if t.state().restarts {
-		return t.session.Conflict()
-	}
-	return nil
+func indexOf(states []pauseState, s Subscription) int {
+	return slices.IndexFunc(states, func(state pauseState) bool { return state.Subscription == s })
 }
