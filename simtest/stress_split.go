@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
@@ -32,31 +31,32 @@ func (s *testSearch) isLeftToParent() bool {
 }
 
 // isOwn reports whether a failure counts for this search. In a subtest that is left to its parent,
-// even a kept plan may fail for want of a sibling. So if its run measures, the whole test must have
-// the failure too.
+// even a kept plan may fail for want of a sibling. So if the runs of its plans measure, the whole
+// test must have the failure too.
 func (s *testSearch) isOwn(record runner.Explained) bool {
 	switch {
 	case !s.isLeftToParent():
 		return true
 	case record.From == nil:
 		return false
-	}
-	if _, measures := s.subject.repeat(record.Failure, s.subject.test.pattern); !measures {
+	case !s.keptPlansMeasure():
 		return true
 	}
-	inWhole, _ := s.subject.repeat(record.Failure, shell.RunPattern(s.t.Name()))
-	return inWhole != nil && !stress.FailsInEveryOrder(inWhole)
+	whole := *s.subject.test
+	whole.facts = &testFacts{}
+	whole.pattern = shell.RunPattern(s.t.Name())
+	return stress.RecursWithoutDoubt(*record.Failure, s.subject.with(whole))
 }
 
-// repeat runs the plan of a failure on the tests that match. same is nil if it does not recur.
-func (s subject) repeat(f *finding.Failure, pattern string) (same *finding.Failure, measures bool) {
-	variant := *s.test
-	variant.facts = &testFacts{}
-	variant.pattern = pattern
-	of := *f
-	of.Subject = s.with(variant)
-	same = stress.Again(&of)
-	return same, variant.facts.measured.Load() != nil
+// keptPlansMeasure repeats their runs, since judging a failure takes others too.
+func (s *testSearch) keptPlansMeasure() bool {
+	alone := *s.subject.test
+	alone.facts = &testFacts{}
+	plans, _ := s.plans().Read() // the runner has read them
+	for _, kept := range plans {
+		_, _ = s.subject.with(alone).Run(kept.Plan, kept.Seed, world.Hooks{}) // only its facts matter
+	}
+	return alone.facts.measured.Load() != nil
 }
 
 // subtests lists those of a top-level test, by a run in which none matches. That ends at a reading

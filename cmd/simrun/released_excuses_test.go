@@ -257,6 +257,12 @@ func TestBoth(t *testing.T) {
 		tree{"m_test.go": strings.Replace(tests, flaky, fixed, 1)}.write(t)
 		stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s")
 	}
+	// With fixed figures, the sibling does not help in the whole test either.
+	tree{"m_test.go": strings.NewReplacer(
+		"open = true; read()", "open = testing.AllocsPerRun(1, func() { sink = make([]byte, 64) }) > 0",
+		"if Count(true) != 1 {", "read(); if Count(true) != 1 && !open {",
+	).Replace(tests) + "\nvar sink []byte"}.write(t)
+	stressOutputOf(t, exitHolds, "--no-real-runs", "--budget=2s")
 }
 
 func TestThePlanOfASubtestStillFailsWhenThatBeginsToMeasure(t *testing.T) {

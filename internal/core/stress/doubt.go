@@ -40,6 +40,14 @@ func (s *Search) withDoubt(f *finding.Failure, class Class, doubts func(*finding
 
 func isDoubtful(f *finding.Failure) bool { return mayNeedSharedClock(f) || mayNeedFigures(f) }
 
+// RecursWithoutDoubt reports whether the plan of a failure causes it in another subject too, and is
+// not doubtful there.
+func RecursWithoutDoubt(f finding.Failure, subject finding.Subject) bool {
+	f.Subject = subject
+	same := again(&f, f.Outcome.Plan, world.Hooks{})
+	return same != nil && !isDoubtful(same)
+}
+
 // ForKeptPlan implements runner.Doubting.
 func (s *Search) ForKeptPlan(plan runner.Plan) runner.Search { return keptSearch{s, plan} }
 
@@ -60,14 +68,8 @@ func (k keptSearch) doubts(f *finding.Failure) bool {
 	if !needsFigures && !mayNeedSharedClock(f) {
 		return false
 	}
-	return FailsInEveryOrder(f)
-}
-
-// FailsInEveryOrder reports whether no schedule avoids a failure, so that a plan cannot be its
-// cause. It cannot tell for a fatal error, and the detector often finds a real race in every order.
-func FailsInEveryOrder(f *finding.Failure) bool {
-	if f.Violation.Property == NoRace || f.Violation.Property == NoFatal {
-		return false
+	if f.Violation.Property == NoRace {
+		return false // the detector often finds a real one in every order
 	}
 	// The bug may need a random input, and no schedule.
 	return !passesInAnotherOrder(f, f.Outcome.Seed) && !passesInAnotherOrder(f, f.Outcome.Seed+1)

@@ -231,9 +231,6 @@ func only(f *finding.Failure, switches ...faults.Switch) faults.Plan {
 	return plan
 }
 
-// Again returns the same failure from a new run of its subject, or nil.
-func Again(f *finding.Failure) *finding.Failure { return again(f, f.Outcome.Plan, world.Hooks{}) }
-
 // again returns the same failure under another plan, or nil.
 func again(f *finding.Failure, plan faults.Plan, hooks world.Hooks) *finding.Failure {
 	outcome, err := f.Subject.Run(plan, f.Outcome.Seed, hooks)
