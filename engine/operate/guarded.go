@@ -26,9 +26,10 @@ func (c *Client) setPausedUnderGuard(ctx context.Context, guard *attempt.Transac
 	if err != nil {
 		return r, err
 	}
-	wasPaused := guard.WasPaused(key, s.Paused)
-	if bypasses && s.Paused != paused {
-		guard.NoteSwitch(key, paused)
+	before := attempt.Stored{Paused: s.Paused, Revision: s.Revision}
+	wasPaused := guard.WasPaused(key, before)
+	if bypasses {
+		guard.NoteWrite(key, before, paused)
 	}
 	return r.counting(wasPaused != paused), nil
 }
@@ -55,8 +56,10 @@ func (c *Client) addOwnPauses(ctx context.Context, found []subscription) error {
 		if err != nil {
 			return err
 		}
-		if len(current) > 0 {
-			found[i] = current[0]
+		if len(current) > 0 { // the cursor must go on matching the deliveries of the snapshot
+			found[i].Paused = current[0].Paused
+			found[i].Successor = current[0].Successor
+			found[i].Actions = current[0].Actions
 		}
 	}
 	return nil

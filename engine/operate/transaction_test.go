@@ -267,9 +267,30 @@ func TestAGuardedRerunDoesNotClaimThePauseOfAnotherOperator(t *testing.T) {
 			}
 			isFirst = false
 			s.changes(1, 0)(s.Client.Pause(inside, outage.Billing, request))
-			s.changes(1, 0)(s.Client.Resume(inside, outage.Billing, request))
-			s.changes(1, 0)(s.Client.Pause(ctx, outage.Billing, request))
-			return mongo.CommandError{Labels: []string{"TransientTransactionError"}}
+			s.changes(0, 1)(s.Client.Pause(ctx, outage.Billing, request))
+			return errTransient
 		}))
+	})
+}
+
+var errTransient = mongo.CommandError{Labels: []string{"TransientTransactionError"}}
+
+func TestAGuardedRerunEndsThePauseOfAnEarlierRunOutsideTheTransaction(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		other := s.subscribe("other", engine.SubscribeOptions{})
+		s.Shop.Close()
+		s.changes(1, 0)(s.Client.Pause(ctx, outage.Billing, request))
+		err := s.guardedWithin(2, func(inside context.Context) error {
+			if !s.isPaused(inside, other) {
+				s.changes(1, 0)(s.Client.Pause(inside, other, request))
+				return errTransient
+			}
+			s.changes(1, 0)(s.Client.Remove(inside, outage.Billing, request))
+			must(s.Client.Resume(inside, other, request))
+			return errAborted
+		})
+		if !errors.Is(err, errAborted) || s.isPaused(ctx, other) {
+			s.Errorf("the handler has ended with %v, and has left its pause", err)
+		}
 	})
 }

@@ -10,8 +10,8 @@ package attempt
 //   - If the run has paused one of them outside, the snapshot is too old for that write. The
 //     handler starts over, and the pauses of those groups then join.
 //   - A write outside waits for any transaction that has written its document. So a run that has
-//     written a subscription inside goes on bypassing only for those that it has bypassed before.
-//     Whoever holds one of those has begun later, so no handlers wait in a cycle.
+//     written a subscription inside goes on bypassing only for those that it has bypassed before,
+//     or that an earlier run has left paused or resumed. It cannot hold one of those itself.
 
 import (
 	"context"
@@ -49,11 +49,14 @@ type Transaction struct {
 type pauseState struct {
 	Subscription
 	paused bool
+	// revision is the one that the handler has left. A later one is of another operator.
+	revision int64
 }
 
 // transactionRun is the state of one call of the handler.
 type transactionRun struct {
-	// bypassed is what it has written outside, which its snapshot does not show.
+	// bypassed is what it has written outside, which its snapshot does not show. It begins with
+	// what earlier runs have left switched, since putting that back must outlast a failure too.
 	bypassed []bypass
 	// writesInside says that it may have written a subscription in the transaction.
 	writesInside bool
@@ -95,7 +98,12 @@ func TransactionOf(ctx context.Context) *Transaction {
 // Run calls the handler. If that has to start over, Run returns a conflict whatever the handler has
 // made of the one that it got.
 func (t *Transaction) Run(ctx context.Context, handle func(context.Context) error) (err error) {
-	t.owner.locked(func() { t.run = transactionRun{unseen: slices.Clone(t.switched)} })
+	t.owner.locked(func() {
+		isSettled := func(b bypass) bool {
+			return indexOf(t.switched, b.Subscription) < 0 || slices.Contains(t.joining, b.Group)
+		}
+		t.run = transactionRun{bypassed: slices.DeleteFunc(t.run.bypassed, isSettled), unseen: slices.Clone(t.switched)}
+	})
 	defer func() {
 		if t.restarts() {
 			host.Rethrow(recover())
@@ -148,29 +156,42 @@ func (t *Transaction) BeginRemoval(s Subscription) error {
 	return nil
 }
 
-// NoteSwitch is called when a write outside has changed whether a subscription is paused.
-func (t *Transaction) NoteSwitch(s Subscription, paused bool) {
+// Stored is a subscription's state before a pause or its end.
+type Stored struct {
+	Paused   bool
+	Revision int64
+}
+
+// NoteWrite is called when a write outside has made a subscription paused, or not.
+func (t *Transaction) NoteWrite(s Subscription, before Stored, paused bool) {
 	t.owner.locked(func() {
-		switch i := indexOf(t.switched, s); {
-		case i < 0:
-			t.switched = append(t.switched, pauseState{s, !paused})
-		case t.switched[i].paused == paused: // the handler has put it back
-			t.switched = slices.Delete(t.switched, i, i+1)
+		var original bool
+		original, t.switched = takeOriginal(t.switched, s, before)
+		if original != paused {
+			t.switched = append(t.switched, pauseState{s, original, before.Revision + 1})
 		}
 	})
 }
 
-// WasPaused corrects the stored state of a subscription for the result of a pause. A rerun must not
-// take the pause of an earlier run for that of another operator.
-func (t *Transaction) WasPaused(s Subscription, stored bool) (paused bool) {
-	paused = stored
-	t.owner.locked(func() {
-		if i := indexOf(t.run.unseen, s); i >= 0 {
-			paused = t.run.unseen[i].paused
-			t.run.unseen = slices.Delete(t.run.unseen, i, i+1)
-		}
-	})
+// WasPaused corrects the stored state for the result of a pause. A rerun must not take the pause of
+// an earlier run for that of another operator.
+func (t *Transaction) WasPaused(s Subscription, stored Stored) (paused bool) {
+	t.owner.locked(func() { paused, t.run.unseen = takeOriginal(t.run.unseen, s, stored) })
 	return paused
+}
+
+// takeOriginal removes the entry of a subscription, and returns its state before the handler's own
+// writes. If someone else has written since, that is the stored one.
+func takeOriginal(states []pauseState, s Subscription, stored Stored) (paused bool, rest []pauseState) {
+	i := indexOf(states, s)
+	if i < 0 {
+		return stored.Paused, states
+	}
+	paused = stored.Paused
+	if states[i].revision == stored.Revision {
+		paused = states[i].paused
+	}
+	return paused, slices.Delete(states, i, i+1)
 }
 
 func indexOf(states []pauseState, s Subscription) int {
