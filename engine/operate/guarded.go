@@ -30,6 +30,11 @@ func (c *Client) setPausedUnderGuard(ctx context.Context, guard *attempt.Transac
 	wasPaused := guard.WasPaused(key, before)
 	if bypasses {
 		guard.NoteWrite(key, before, paused)
+	} else {
+		guard.NoteJoined(key, func(outside context.Context) error {
+			_, err := c.setPaused(outside, scope, request, paused)
+			return err
+		})
 	}
 	return r.counting(wasPaused != paused), nil
 }

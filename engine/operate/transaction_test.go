@@ -275,7 +275,7 @@ func TestAGuardedRerunDoesNotClaimThePauseOfAnotherOperator(t *testing.T) {
 
 var errTransient = mongo.CommandError{Labels: []string{"TransientTransactionError"}}
 
-func TestAGuardedRerunEndsThePauseOfAnEarlierRunOutsideTheTransaction(t *testing.T) {
+func TestAGuardedRerunThatFailsStillEndsThePauseOfAnEarlierRun(t *testing.T) {
 	inShop(t, func(ctx context.Context, s shop) {
 		other := s.subscribe("other", engine.SubscribeOptions{})
 		s.Shop.Close()
@@ -291,6 +291,23 @@ func TestAGuardedRerunEndsThePauseOfAnEarlierRunOutsideTheTransaction(t *testing
 		})
 		if !errors.Is(err, errAborted) || s.isPaused(ctx, other) {
 			s.Errorf("the handler has ended with %v, and has left its pause", err)
+		}
+	})
+}
+
+func TestAResumeThatHasJoinedOutlastsTheFailureOfItsGuardedHandler(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		other := s.subscribe("other", engine.SubscribeOptions{})
+		s.Shop.Close()
+		s.changes(1, 0)(s.Client.Pause(ctx, outage.Billing, request))
+		s.changes(1, 0)(s.Client.Pause(ctx, other, request)) // as an earlier attempt may have
+		err := s.guarded(func(inside context.Context) error {
+			s.changes(1, 0)(s.Client.Remove(inside, outage.Billing, request))
+			s.changes(1, 0)(s.Client.Resume(inside, other, request))
+			return errAborted
+		})
+		if !errors.Is(err, errAborted) || !s.exists(ctx, outage.Billing) || s.isPaused(ctx, other) {
+			s.Errorf("only the end of the pause should outlast the handler, which ended with %v", err)
 		}
 	})
 }

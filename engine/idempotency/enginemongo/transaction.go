@@ -49,14 +49,21 @@ func (g *Guard) consume(ctx context.Context, event string, markers []bson.D, han
 	if err != nil {
 		return fmt.Errorf("enginemongo: starting a session: %w", err)
 	}
-	defer session.EndSession(context.WithoutCancel(ctx)) // aborts after a panic
 	transaction := attempt.NewTransaction(ctx, guardSession{session})
+	committed := false
+	defer func() {
+		session.EndSession(context.WithoutCancel(ctx)) // aborts after a panic
+		if !committed {
+			g.repeatPauses(ctx, event, transaction)
+		}
+	}()
 	run := func(inside context.Context) error { return transaction.Run(inside, handle) }
 	start := g.monotonic()
 	lastConflict, nextReport := start, firstReport
 	for try := 0; ; try++ {
 		err := g.transact(ctx, session, event, markers, run)
 		if !hasLabel(err, labelTransient) {
+			committed = err == nil
 			return err
 		}
 		now := g.monotonic()
@@ -76,6 +83,13 @@ func (g *Guard) consume(ctx context.Context, event string, markers []bson.D, han
 		if err := g.sleep(ctx, backoff(event, try)); err != nil {
 			return err
 		}
+	}
+}
+
+// repeatPauses also runs if the attempt was cancelled, since a topic might stay paused otherwise.
+func (g *Guard) repeatPauses(ctx context.Context, event string, transaction *attempt.Transaction) {
+	if err := transaction.RepeatJoined(context.WithoutCancel(ctx)); err != nil {
+		g.options.OnError(fmt.Errorf("enginemongo: event %s has failed, and so has a pause or its end: %w", event, err))
 	}
 }
 

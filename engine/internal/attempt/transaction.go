@@ -10,11 +10,15 @@ package attempt
 //   - If the run has paused one of them outside, the snapshot is too old for that write. The
 //     handler starts over, and the pauses of those groups then join.
 //   - A write outside waits for any transaction that has written its document. So a run that has
-//     written a subscription inside goes on bypassing only for those that it has bypassed before,
-//     or that an earlier run has left paused or resumed. It cannot hold one of those itself.
+//     written a subscription inside goes on bypassing only for those that it has bypassed before.
+//     Whoever holds one of those has begun later, so no handlers wait in a cycle.
+//
+// A pause that has joined is made again outside if the handler fails. Or else an earlier one might
+// stay, while its end is rolled back.
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
@@ -43,7 +47,14 @@ type Transaction struct {
 	joining []string
 	// switched has the subscriptions that runs have left paused or resumed, as they were before.
 	switched []pauseState
-	run      transactionRun
+	// joined has the last pause or end of a pause of each subscription, if that has joined.
+	joined []joinedPause
+	run    transactionRun
+}
+
+type joinedPause struct {
+	Subscription
+	repeat func(outside context.Context) error
 }
 
 type pauseState struct {
@@ -55,8 +66,7 @@ type pauseState struct {
 
 // transactionRun is the state of one call of the handler.
 type transactionRun struct {
-	// bypassed is what it has written outside, which its snapshot does not show. It begins with
-	// what earlier runs have left switched, since putting that back must outlast a failure too.
+	// bypassed is what it has written outside, which its snapshot does not show.
 	bypassed []bypass
 	// writesInside says that it may have written a subscription in the transaction.
 	writesInside bool
@@ -98,12 +108,7 @@ func TransactionOf(ctx context.Context) *Transaction {
 // Run calls the handler. If that has to start over, Run returns a conflict whatever the handler has
 // made of the one that it got.
 func (t *Transaction) Run(ctx context.Context, handle func(context.Context) error) (err error) {
-	t.owner.locked(func() {
-		isSettled := func(b bypass) bool {
-			return indexOf(t.switched, b.Subscription) < 0 || slices.Contains(t.joining, b.Group)
-		}
-		t.run = transactionRun{bypassed: slices.DeleteFunc(t.run.bypassed, isSettled), unseen: slices.Clone(t.switched)}
-	})
+	t.owner.locked(func() { t.run = transactionRun{unseen: slices.Clone(t.switched)} })
 	defer func() {
 		if t.restarts() {
 			host.Rethrow(recover())
@@ -130,7 +135,32 @@ func (t *Transaction) BeginPause(s Subscription) (bypasses bool) {
 
 // NoteBypass is called before a write outside. predecessors are the groups that s has replaced.
 func (t *Transaction) NoteBypass(s Subscription, predecessors []string) {
-	t.owner.locked(func() { t.run.bypassed = append(t.run.bypassed, bypass{s, predecessors}) })
+	t.owner.locked(func() {
+		t.run.bypassed = append(t.run.bypassed, bypass{s, predecessors})
+		t.forgetJoined(s)
+	})
+}
+
+// NoteJoined is called after a pause, or its end, in the transaction.
+func (t *Transaction) NoteJoined(s Subscription, repeat func(outside context.Context) error) {
+	t.owner.locked(func() {
+		t.forgetJoined(s)
+		t.joined = append(t.joined, joinedPause{s, repeat})
+	})
+}
+
+func (t *Transaction) forgetJoined(s Subscription) {
+	t.joined = slices.DeleteFunc(t.joined, func(p joinedPause) bool { return p.Subscription == s })
+}
+
+// RepeatJoined is called when the transaction has been aborted, and no run follows.
+func (t *Transaction) RepeatJoined(ctx context.Context) (err error) {
+	var joined []joinedPause
+	t.owner.locked(func() { joined = slices.Clone(t.joined) })
+	for _, pause := range joined {
+		err = errors.Join(err, pause.repeat(t.Leave(ctx)))
+	}
+	return err
 }
 
 // IsBypassed reports whether this run has written a subscription outside.
