@@ -117,6 +117,7 @@ func (s subject) supervise(w *World, kernel *simos.Kernel, plan faults.Plan, see
 		v.abandoned = cmp.Or(v.tooLarge, v.abandoned)
 		if *result != nil {
 			(*result).Took = v.took
+			(*result).Measures = kernel.Unsimulated().Measured != ""
 		}
 		switch outcome := *result; {
 		case outcome == nil:

@@ -106,6 +106,19 @@ func TestBoth(t *testing.T) {
 	}
 }
 
+func TestAKeptPlanGivesNoWeightToAFailureOfEverySimulatedRun(t *testing.T) {
+	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
+func TestCount(t *testing.T) { if Count(true) != 1 { t.Error("lost") } }`})
+	stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s")
+	editFile(t, "m_test.go", `"testing")`, `"testing"; "time")`)
+	editFile(t, "m_test.go", `if Count(true) != 1 { t.Error("lost") }`, `Count(true)
+	began := time.Now()
+	for range 1000000 { one() }
+	if time.Since(began) < 100*time.Microsecond { t.Error("it takes no time") }
+	logHeap(t)`)
+	wantParts(t, stressOutputOf(t, exitHolds, "--budget=2s"), "NOT SIMULATED", "it takes no time")
+}
+
 func TestTheKeptPlanOfACrashFailsWhereverTheFiguresGo(t *testing.T) {
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
 func measure(t *testing.T) {}

@@ -34,6 +34,8 @@ type Outcome struct {
 	Abandoned string
 	// Took is the real time of the run, if its subject measures that.
 	Took time.Duration
+	// Measures says that an ordinary test has read memory statistics, at whatever point.
+	Measures bool
 	// Source is the subject's own record of the run, if it keeps one.
 	Source interface{ Listed() faults.Plan }
 }

@@ -58,7 +58,17 @@ type keptSearch struct {
 }
 
 // Try implements runner.Search.
-func (k keptSearch) Try(trial Trial) (runner.Attempt, error) { return k.attempt(trial, k.doubts) }
+func (k keptSearch) Try(trial Trial) (runner.Attempt, error) { return k.attempt(trial, k.classify) }
+
+// classify leaves it to the stock runtime if a test that measures has a failure which needs no
+// plan. Such a test may well check its own speed too.
+func (k keptSearch) classify(f *finding.Failure) Class {
+	class := k.withDoubt(f, judge(f), k.doubts)
+	if class == Fails && f.Outcome.Measures && failsInEveryOrder(f) {
+		return AlwaysFails
+	}
+	return class
+}
 
 func (k keptSearch) doubts(f *finding.Failure) bool {
 	needsFigures := mayNeedFigures(f)
@@ -68,6 +78,10 @@ func (k keptSearch) doubts(f *finding.Failure) bool {
 	if !needsFigures && !mayNeedSharedClock(f) {
 		return false
 	}
+	return failsInEveryOrder(f)
+}
+
+func failsInEveryOrder(f *finding.Failure) bool {
 	if f.Violation.Property == NoRace {
 		return false // the detector often finds a real one in every order
 	}

@@ -89,9 +89,11 @@ type derivedPlan struct {
 }
 
 // Try implements runner.Search. It judges the plan as it is.
-func (s *Search) Try(trial Trial) (runner.Attempt, error) { return s.attempt(trial, isDoubtful) }
+func (s *Search) Try(trial Trial) (runner.Attempt, error) {
+	return s.attempt(trial, func(f *finding.Failure) Class { return s.withDoubt(f, judge(f), isDoubtful) })
+}
 
-func (s *Search) attempt(trial Trial, doubts func(*finding.Failure) bool) (runner.Attempt, error) {
+func (s *Search) attempt(trial Trial, classify func(*finding.Failure) Class) (runner.Attempt, error) {
 	s.State.prepare()
 	outcome, err := s.run(surveying, trial, world.Hooks{})
 	if outcome == nil {
@@ -102,7 +104,7 @@ func (s *Search) attempt(trial Trial, doubts func(*finding.Failure) bool) (runne
 		if classOf(f.Outcome.Plan, f.Violation) == Passes {
 			continue
 		}
-		if s.improve(f, s.withDoubt(f, judge(f), doubts)) {
+		if s.improve(f, classify(f)) {
 			attempt.Failures = append(attempt.Failures, *f)
 		}
 	}
