@@ -119,6 +119,15 @@ func TestCount(t *testing.T) { if Count(true) != 1 { t.Error("lost") } }`})
 	wantParts(t, stressOutputOf(t, exitHolds, "--budget=2s"), "NOT SIMULATED", "it takes no time")
 }
 
+func TestTheKeptPlanOfAFrequentRandomFailureStaysOneInATestThatMeasures(t *testing.T) {
+	inRepositoryOf(t, tree{"m_test.go": measuringTests, "random_test.go": `package m
+import ("math/rand/v2"; "testing")
+func TestPick(t *testing.T) { if rand.IntN(8) >= 3 { t.Error("bad pick") }; logHeap(t) }`})
+	stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s")
+	results, _ := stressResults(t, exitViolated, "--no-real-runs")
+	wantBugInFirstRun(t, results, "TestPick", "bad pick")
+}
+
 func TestTheKeptPlanOfACrashFailsWhereverTheFiguresGo(t *testing.T) {
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
 func measure(t *testing.T) {}

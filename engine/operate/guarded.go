@@ -4,6 +4,7 @@ package operate
 
 import (
 	"context"
+	"errors"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 )
@@ -11,32 +12,65 @@ import (
 // setPausedUnderGuard bypasses the transaction of ctx if it can.
 func (c *Client) setPausedUnderGuard(ctx context.Context, guard *attempt.Transaction, scope Scope, request Request, paused bool) (Result, error) {
 	key := c.keyOf(scope)
-	bypasses := guard.BeginPause(key)
-	if bypasses {
-		ctx = guard.Leave(ctx)
+	if !guard.BeginPause(key) {
+		return c.setPausedInside(ctx, guard, scope, request, paused)
 	}
+	ctx = guard.Leave(ctx)
 	s, r, err := c.preparePause(ctx, scope, paused)
 	if err != nil {
 		return r, err
 	}
-	if bypasses {
-		guard.NoteBypass(key, s.replacedGroups())
-	}
+	guard.NoteBypass(key, s.replacedGroups())
 	s, err = c.writePaused(ctx, s, request, paused)
 	if err != nil {
 		return r, err
 	}
-	before := attempt.Stored{Paused: s.Paused, Revision: s.Revision}
-	wasPaused := guard.WasPaused(key, before)
-	if bypasses {
-		guard.NoteWrite(key, before, paused)
-	} else {
+	wasPaused := guard.WasPaused(key, s.stored())
+	guard.NoteWrite(key, s.stored(), paused)
+	return r.counting(wasPaused != paused), nil
+}
+
+// setPausedInside joins the transaction, and tells the guard what to repeat if the handler fails.
+func (c *Client) setPausedInside(ctx context.Context, guard *attempt.Transaction, scope Scope, request Request, paused bool) (Result, error) {
+	key := c.keyOf(scope)
+	s, r, err := c.preparePause(ctx, scope, paused)
+	if err == nil {
+		s, err = c.writePaused(ctx, s, request, paused)
+	}
+	if errors.Is(err, ErrRefused) || errors.Is(err, ErrNotFound) || errors.Is(err, ErrInvalid) {
+		return r, err
+	}
+	found := s.Revision
+	if err != nil {
+		found = attempt.UnknownRevision
+	}
+	revision := guard.FirstRevision(key, found)
+	// A cleanup counts even if an earlier error has ended the transaction.
+	mayBeCleanup := !paused || revision != attempt.UnknownRevision
+	if err == nil || mayBeCleanup {
 		guard.NoteJoined(key, func(outside context.Context) error {
-			_, err := c.setPaused(outside, scope, request, paused)
-			return err
+			return c.repeatPause(outside, scope, request, paused, revision)
 		})
 	}
-	return r.counting(wasPaused != paused), nil
+	if err != nil {
+		return r, err
+	}
+	return r.counting(guard.WasPaused(key, s.stored()) != paused), nil
+}
+
+// repeatPause gives way to an operator who has acted since the subscription had a revision.
+func (c *Client) repeatPause(ctx context.Context, scope Scope, request Request, paused bool, revision int64) error {
+	s, _, err := c.preparePause(ctx, scope, paused)
+	isOvertaken := revision != attempt.UnknownRevision && s.Revision != revision
+	if err != nil || isOvertaken || s.Paused == paused {
+		return err
+	}
+	_, err = c.writePaused(ctx, s, request, paused)
+	return err
+}
+
+func (s subscription) stored() attempt.Stored {
+	return attempt.Stored{Paused: s.Paused, Revision: s.Revision}
 }
 
 func (c *Client) keyOf(scope Scope) attempt.Subscription {

@@ -311,3 +311,38 @@ func TestAResumeThatHasJoinedOutlastsTheFailureOfItsGuardedHandler(t *testing.T)
 		}
 	})
 }
+
+func TestAGuardRepeatsACleanupAfterADatabaseErrorAndGivesWayToAnOperator(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		other := s.subscribe("other", engine.SubscribeOptions{})
+		s.Shop.Close()
+		s.changes(1, 0)(s.Client.Pause(ctx, outage.Billing, request))
+		orders := s.database.Collection("orders")
+		must(orders.InsertOne(ctx, bson.M{"_id": 1}))
+		err := s.guarded(func(inside context.Context) error {
+			s.changes(1, 0)(s.Client.Remove(inside, outage.Billing, request))
+			s.changes(1, 0)(s.Client.Pause(inside, other, request))
+			defer s.Client.Resume(inside, other, request)
+			_, err := orders.InsertOne(inside, bson.M{"_id": 1})
+			return err
+		})
+		if !mongo.IsDuplicateKeyError(err) || s.isPaused(ctx, other) {
+			s.Fatalf("the handler has ended with %v, and has left its pause", err)
+		}
+
+		isFirst := true
+		err = s.guardedWithin(2, func(inside context.Context) error {
+			if !isFirst {
+				s.changes(1, 0)(s.Client.Pause(ctx, other, request))
+				return errAborted
+			}
+			isFirst = false
+			s.changes(1, 0)(s.Client.Remove(inside, outage.Billing, request))
+			s.changes(0, 1)(s.Client.Resume(inside, other, request))
+			return errTransient
+		})
+		if !errors.Is(err, errAborted) || !s.isPaused(ctx, other) {
+			s.Errorf("the handler has ended with %v, and the operator's pause is gone", err)
+		}
+	})
+}

@@ -57,6 +57,9 @@ type joinedPause struct {
 	repeat func(outside context.Context) error
 }
 
+// UnknownRevision stands for that of a subscription which could not be read.
+const UnknownRevision = -1
+
 type pauseState struct {
 	Subscription
 	paused bool
@@ -70,6 +73,8 @@ type transactionRun struct {
 	bypassed []bypass
 	// writesInside says that it may have written a subscription in the transaction.
 	writesInside bool
+	// found has the subscriptions of its pauses that have joined, as the first of those found them.
+	found []pauseState
 	// restarts says that it must not commit.
 	restarts bool
 	// unseen is what earlier runs have switched, and this one has not asked about yet.
@@ -139,6 +144,20 @@ func (t *Transaction) NoteBypass(s Subscription, predecessors []string) {
 		t.run.bypassed = append(t.run.bypassed, bypass{s, predecessors})
 		t.forgetJoined(s)
 	})
+}
+
+// FirstRevision returns the revision that the first pause of this run which has joined has found.
+// found is the one of the present pause.
+func (t *Transaction) FirstRevision(s Subscription, found int64) (revision int64) {
+	revision = found
+	t.owner.locked(func() {
+		if i := indexOf(t.run.found, s); i >= 0 {
+			revision = t.run.found[i].revision
+		} else if found != UnknownRevision {
+			t.run.found = append(t.run.found, pauseState{Subscription: s, revision: found})
+		}
+	})
+	return revision
 }
 
 // NoteJoined is called after a pause, or its end, in the transaction.

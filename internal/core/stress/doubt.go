@@ -64,7 +64,8 @@ func (k keptSearch) Try(trial Trial) (runner.Attempt, error) { return k.attempt(
 // plan. Such a test may well check its own speed too.
 func (k keptSearch) classify(f *finding.Failure) Class {
 	class := k.withDoubt(f, judge(f), k.doubts)
-	if class == Fails && f.Outcome.Measures && failsInEveryOrder(f) {
+	counts := class == Fails || class == Timing
+	if counts && f.Outcome.Measures && failsInEveryOrder(f) && failsWithEverySeed(f) {
 		return AlwaysFails
 	}
 	return class
@@ -87,6 +88,19 @@ func failsInEveryOrder(f *finding.Failure) bool {
 	}
 	// The bug may need a random input, and no schedule.
 	return !passesInAnotherOrder(f, f.Outcome.Seed) && !passesInAnotherOrder(f, f.Outcome.Seed+1)
+}
+
+// failsWithEverySeed tries as many as a first failure gets, since a random input may fail often.
+func failsWithEverySeed(f *finding.Failure) bool {
+	plan := f.Outcome.Plan
+	plan.Goroutines = &faults.Interleaving{}
+	for i := range uint64(otherSchedules) {
+		outcome, err := f.Subject.Run(plan, f.Outcome.Seed+2+i, world.Hooks{})
+		if err == nil && avoids(outcome, f.Violation) {
+			return false
+		}
+	}
+	return true
 }
 
 // mayNeedSharedClock repeats the run with a clock of its own for synctest.Test. A test may take
