@@ -25,9 +25,9 @@ func (c *Client) setPausedUnderGuard(ctx context.Context, guard *attempt.Transac
 	if err != nil {
 		return r, err
 	}
-	wasPaused := guard.WasPaused(key, s.stored())
+	r = r.counting(c.isChange(guard, s, paused))
 	guard.NoteWrite(key, s.stored(), paused)
-	return r.counting(wasPaused != paused), nil
+	return r, nil
 }
 
 // setPausedInside joins the transaction, and tells the guard what to repeat if the handler fails.
@@ -35,38 +35,42 @@ func (c *Client) setPausedInside(ctx context.Context, guard *attempt.Transaction
 	key := c.keyOf(scope)
 	s, r, err := c.preparePause(ctx, scope, paused)
 	if err == nil {
+		guard.NoteFound(key, s.Paused)
 		s, err = c.writePaused(ctx, s, request, paused)
 	}
 	if errors.Is(err, ErrRefused) || errors.Is(err, ErrNotFound) || errors.Is(err, ErrInvalid) {
 		return r, err
 	}
-	found := s.Revision
-	if err != nil {
-		found = attempt.UnknownRevision
-	}
-	revision := guard.FirstRevision(key, found)
+	found, isKnown := guard.Found(key)
 	// A cleanup counts even if an earlier error has ended the transaction.
-	mayBeCleanup := !paused || revision != attempt.UnknownRevision
+	mayBeCleanup := !paused || found
 	if err == nil || mayBeCleanup {
 		guard.NoteJoined(key, func(outside context.Context) error {
-			return c.repeatPause(outside, scope, request, paused, revision)
+			if isKnown && found == paused {
+				return nil // the abort has seen to it, and any other state is another operator's
+			}
+			return c.repeatPause(outside, scope, request, paused)
 		})
 	}
 	if err != nil {
 		return r, err
 	}
-	return r.counting(guard.WasPaused(key, s.stored()) != paused), nil
+	return r.counting(c.isChange(guard, s, paused)), nil
 }
 
-// repeatPause gives way to an operator who has acted since the subscription had a revision.
-func (c *Client) repeatPause(ctx context.Context, scope Scope, request Request, paused bool, revision int64) error {
+func (c *Client) repeatPause(ctx context.Context, scope Scope, request Request, paused bool) error {
 	s, _, err := c.preparePause(ctx, scope, paused)
-	isOvertaken := revision != attempt.UnknownRevision && s.Revision != revision
-	if err != nil || isOvertaken || s.Paused == paused {
+	if err != nil || s.Paused == paused {
 		return err
 	}
 	_, err = c.writePaused(ctx, s, request, paused)
 	return err
+}
+
+// isChange also holds if an earlier run of the handler has made the change.
+func (c *Client) isChange(guard *attempt.Transaction, s subscription, paused bool) bool {
+	wasPaused := guard.WasPaused(c.keyOf(s.Scope), s.stored())
+	return s.Paused != paused || wasPaused != paused
 }
 
 func (s subscription) stored() attempt.Stored {

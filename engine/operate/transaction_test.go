@@ -346,3 +346,37 @@ func TestAGuardRepeatsACleanupAfterADatabaseErrorAndGivesWayToAnOperator(t *test
 		}
 	})
 }
+
+func TestAGuardedRerunCountsEveryRealChange(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		s.Shop.Close()
+		end := error(errTransient)
+		must(0, s.guardedWithin(2, func(inside context.Context) error {
+			defer func() { end = nil }()
+			s.changes(1, 0)(s.Client.Pause(inside, outage.Billing, request))
+			s.changes(0, 1)(s.Client.Pause(ctx, outage.Billing, request))
+			s.changes(1, 0)(s.Client.Resume(inside, outage.Billing, request))
+			return end
+		}))
+	})
+}
+
+func TestAGuardDoesNotRepeatAPauseThatHasFailed(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		other := s.subscribe("other", engine.SubscribeOptions{})
+		s.Shop.Close()
+		s.changes(1, 0)(s.Client.Pause(ctx, outage.Billing, request))
+		err := s.guarded(func(inside context.Context) error {
+			s.changes(1, 0)(s.Client.Remove(inside, outage.Billing, request))
+			s.changes(1, 0)(s.Client.Pause(inside, other, request))
+			s.changes(1, 0)(s.Client.Resume(inside, other, request))
+			late, cancel := context.WithCancel(inside)
+			cancel()
+			_, err := s.Client.Pause(late, other, request)
+			return err
+		})
+		if !errors.Is(err, context.Canceled) || s.isPaused(ctx, other) {
+			s.Errorf("the handler has ended with %v, and has left a pause", err)
+		}
+	})
+}

@@ -57,9 +57,6 @@ type joinedPause struct {
 	repeat func(outside context.Context) error
 }
 
-// UnknownRevision stands for that of a subscription which could not be read.
-const UnknownRevision = -1
-
 type pauseState struct {
 	Subscription
 	paused bool
@@ -146,18 +143,24 @@ func (t *Transaction) NoteBypass(s Subscription, predecessors []string) {
 	})
 }
 
-// FirstRevision returns the revision that the first pause of this run which has joined has found.
-// found is the one of the present pause.
-func (t *Transaction) FirstRevision(s Subscription, found int64) (revision int64) {
-	revision = found
+// NoteFound is called when a pause that joins has read its subscription.
+func (t *Transaction) NoteFound(s Subscription, paused bool) {
 	t.owner.locked(func() {
-		if i := indexOf(t.run.found, s); i >= 0 {
-			revision = t.run.found[i].revision
-		} else if found != UnknownRevision {
-			t.run.found = append(t.run.found, pauseState{Subscription: s, revision: found})
+		if indexOf(t.run.found, s) < 0 {
+			t.run.found = append(t.run.found, pauseState{Subscription: s, paused: paused})
 		}
 	})
-	return revision
+}
+
+// Found returns what NoteFound has first got in this run. An abort brings that state back.
+func (t *Transaction) Found(s Subscription) (paused, isKnown bool) {
+	t.owner.locked(func() {
+		if i := indexOf(t.run.found, s); i >= 0 {
+			paused = t.run.found[i].paused
+			isKnown = true
+		}
+	})
+	return paused, isKnown
 }
 
 // NoteJoined is called after a pause, or its end, in the transaction.
