@@ -60,6 +60,9 @@ func (c *Client) setPausedInside(ctx context.Context, guard *attempt.Transaction
 
 func (c *Client) repeatPause(ctx context.Context, scope Scope, request Request, paused bool) error {
 	s, _, err := c.preparePause(ctx, scope, paused)
+	if errors.Is(err, ErrNotFound) {
+		return nil // a commit whose outcome was unknown has removed it
+	}
 	if err != nil || s.Paused == paused {
 		return err
 	}

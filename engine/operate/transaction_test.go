@@ -236,6 +236,33 @@ func TestAHandlerThatRemovesStartsOverOnlyOnce(t *testing.T) {
 	})
 }
 
+func TestAHandlerWithTimeForOneRunRemovesItsGroupInTheNextAttempt(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		s.Shop.Close()
+		guard := must(enginemongo.Init(ctx, s.database, enginemongo.Options{}))
+		attempt := func(id string) error {
+			ctx, expire := context.WithCancel(ctx)
+			defer expire()
+			return enginemongo.Handler(guard, func(inside context.Context, _ engine.Event[int]) error {
+				must(s.Client.Pause(inside, outage.Billing, request))
+				_, err := s.Client.Remove(inside, outage.Billing, request)
+				if err != nil {
+					expire()
+				}
+				return err
+			})(ctx, engine.Event[int]{ID: id, Topic: "quotas", ConsumerGroup: "billing"})
+		}
+		for _, id := range []string{"first", "another"} { // one event says nothing about another
+			if err := attempt(id); !errors.Is(err, context.Canceled) || !s.exists(ctx, outage.Billing) {
+				s.Fatalf("event %s should have had to start over: %v", id, err)
+			}
+		}
+		if err := attempt("first"); err != nil || s.exists(ctx, outage.Billing) {
+			s.Errorf("the second attempt has not removed the group: %v", err)
+		}
+	})
+}
+
 func TestAPauseAroundTheRemovalOfAnotherGroupBypassesTheTransaction(t *testing.T) {
 	inShop(t, func(ctx context.Context, s shop) {
 		other := s.subscribe("other", engine.SubscribeOptions{})

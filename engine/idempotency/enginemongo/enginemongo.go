@@ -49,8 +49,9 @@ type Options struct {
 
 // Guard runs handlers in transactions. It is safe for concurrent use and needs no shutdown.
 type Guard struct {
-	markers *mongo.Collection
-	options Options
+	markers      *mongo.Collection
+	options      Options
+	transactions *attempt.Transactions
 }
 
 // Init creates the marker collection and its TTL index, unless they exist. Transactions need a
@@ -88,7 +89,7 @@ func Init(ctx context.Context, database *mongo.Database, o Options) (*Guard, err
 			Allowed: "a collection without a collation; copy the markers into one, and rename it or name it here",
 		}
 	}
-	return &Guard{markers, o}, nil
+	return &Guard{markers, o, &attempt.Transactions{}}, nil
 }
 
 // retryDelay is the wait before a blocked attempt tries again.
@@ -140,7 +141,7 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 		return step.Run(ctx, key, func(ctx context.Context) (skipped bool, err error) {
 			resetEvent := attempt.Reruns[T](ctx)
 			skipped = true
-			err = g.consumeWaiting(ctx, event.ID, markers, func(ctx context.Context) error {
+			err = g.consumeWaiting(ctx, key, markers, func(ctx context.Context) error {
 				skipped = false
 				resetEvent()
 				return handler(ctx, event)
@@ -157,11 +158,11 @@ type namespace struct {
 }
 
 // consumeWaiting repeats consume while it is blocked.
-func (g *Guard) consumeWaiting(ctx context.Context, event string, markers []bson.D, handle func(context.Context) error) error {
+func (g *Guard) consumeWaiting(ctx context.Context, key attempt.Key, markers []bson.D, handle func(context.Context) error) error {
 	waiting := handlertime.Begin(ctx)
 	defer waiting.End()
 	for try := 1; ; try++ {
-		err := g.consume(ctx, event, markers, func(ctx context.Context) error {
+		err := g.consume(ctx, key, markers, func(ctx context.Context) error {
 			return waiting.Run(func() error { return handle(ctx) })
 		})
 		if !errors.Is(err, errBlocked) {
@@ -171,7 +172,7 @@ func (g *Guard) consumeWaiting(ctx context.Context, event string, markers []bson
 			return err
 		}
 		if try&(try-1) == 0 { // powers of two keep a long outage out of the log
-			g.options.OnError(fmt.Errorf("enginemongo: event %s is waiting: %w", event, err))
+			g.options.OnError(fmt.Errorf("enginemongo: event %s is waiting: %w", key.Event, err))
 		}
 	}
 }

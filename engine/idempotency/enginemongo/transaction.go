@@ -44,17 +44,18 @@ const (
 var errBlocked = errors.New("another transaction holds the event, or MongoDB is unavailable")
 
 // consume runs transactions until one commits, fails permanently, or a budget is spent.
-func (g *Guard) consume(ctx context.Context, event string, markers []bson.D, handle func(context.Context) error) error {
+func (g *Guard) consume(ctx context.Context, key attempt.Key, markers []bson.D, handle func(context.Context) error) error {
+	event := key.Event
 	session, err := g.markers.Database().Client().StartSession()
 	if err != nil {
 		return fmt.Errorf("enginemongo: starting a session: %w", err)
 	}
-	transaction := attempt.NewTransaction(ctx, guardSession{session})
+	transaction := g.transactions.Begin(ctx, key, guardSession{session})
 	committed := false
 	defer func() {
 		session.EndSession(context.WithoutCancel(ctx)) // aborts after a panic
 		if !committed {
-			g.repeatPauses(ctx, event, transaction)
+			g.fail(ctx, key, transaction)
 		}
 	}()
 	run := func(inside context.Context) error { return transaction.Run(inside, handle) }
@@ -86,10 +87,10 @@ func (g *Guard) consume(ctx context.Context, event string, markers []bson.D, han
 	}
 }
 
-// repeatPauses also runs if the attempt was cancelled, since a topic might stay paused otherwise.
-func (g *Guard) repeatPauses(ctx context.Context, event string, transaction *attempt.Transaction) {
-	if err := transaction.RepeatJoined(context.WithoutCancel(ctx)); err != nil {
-		g.options.OnError(fmt.Errorf("enginemongo: event %s has failed, and so has a pause or its end: %w", event, err))
+// fail also repeats pauses if the attempt was cancelled, since a topic might stay paused otherwise.
+func (g *Guard) fail(ctx context.Context, key attempt.Key, transaction *attempt.Transaction) {
+	if err := g.transactions.Fail(context.WithoutCancel(ctx), key, transaction); err != nil {
+		g.options.OnError(fmt.Errorf("enginemongo: event %s has failed, and so has a pause or its end: %w", key.Event, err))
 	}
 }
 

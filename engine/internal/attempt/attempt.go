@@ -13,7 +13,7 @@ type attempt struct {
 	dataType    reflect.Type    // of the topic
 	allocations []reflect.Value // the pointers, slices and maps that the engine created for the event
 
-	mutex      sync.Mutex
+	lock
 	guarded    []guardedCall
 	running    int  // guards
 	concurrent bool // two guards have run side by side
@@ -34,11 +34,13 @@ func from(ctx context.Context) *attempt {
 	return &attempt{}
 }
 
-// locked is needed since a handler may call guards concurrently. The host's turn would do too, but
+// lock is needed since a handler may call guards concurrently. The host's turn would do too, but
 // taking it is a step of a simulation, which would change the course of saved schedules.
-func (a *attempt) locked(run func()) {
-	a.mutex.Lock()
-	defer a.mutex.Unlock()
+type lock struct{ mutex sync.Mutex }
+
+func (l *lock) locked(run func()) {
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
 	run()
 }
 

@@ -12,13 +12,10 @@ package attempt
 //   - A write outside waits for any transaction that has written its document. So a run that has
 //     written a subscription inside goes on bypassing only for those that it has bypassed before.
 //     Whoever holds one of those has begun later, so no handlers wait in a cycle.
-//
-// A pause that has joined is made again outside if the handler fails. Or else an earlier one might
-// stay, while its end is rolled back.
 
 import (
 	"context"
-	"errors"
+	"maps"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
@@ -43,25 +40,15 @@ type Transaction struct {
 	Session
 	owner *attempt // its lock protects the rest
 
-	// joining has the groups whose pauses have made a run start over.
+	// joining has the groups whose pauses join from the start of a run.
 	joining []string
-	// switched has the subscriptions that runs have left paused or resumed, as they were before.
-	switched []pauseState
+	// hasRestarted says that a run has had to start over.
+	hasRestarted bool
+	// switched has the subscriptions that runs have left paused or resumed.
+	switched switches
 	// joined has the last pause or end of a pause of each subscription, if that has joined.
 	joined []joinedPause
 	run    transactionRun
-}
-
-type joinedPause struct {
-	Subscription
-	repeat func(outside context.Context) error
-}
-
-type pauseState struct {
-	Subscription
-	paused bool
-	// revision is the one that the handler has left. A later one is of another operator.
-	revision int64
 }
 
 // transactionRun is the state of one call of the handler.
@@ -70,12 +57,12 @@ type transactionRun struct {
 	bypassed []bypass
 	// writesInside says that it may have written a subscription in the transaction.
 	writesInside bool
-	// found has the subscriptions of its pauses that have joined, as the first of those found them.
-	found []pauseState
 	// restarts says that it must not commit.
 	restarts bool
+	// foundPaused has the state of each subscription before its first pause that has joined.
+	foundPaused map[Subscription]bool
 	// unseen is what earlier runs have switched, and this one has not asked about yet.
-	unseen []pauseState
+	unseen switches
 }
 
 type bypass struct {
@@ -94,11 +81,6 @@ func (r *transactionRun) hasBypassed(s Subscription) bool {
 
 type transactionKey struct{}
 
-// NewTransaction is called before the first run.
-func NewTransaction(ctx context.Context, session Session) *Transaction {
-	return &Transaction{Session: session, owner: from(ctx)}
-}
-
 // TransactionOf returns nil unless the context carries the transaction of a guard.
 func TransactionOf(ctx context.Context) *Transaction {
 	if t, ok := ctx.Value(transactionKey{}).(*Transaction); ok && t.IsIn(ctx) {
@@ -110,7 +92,9 @@ func TransactionOf(ctx context.Context) *Transaction {
 // Run calls the handler. If that has to start over, Run returns a conflict whatever the handler has
 // made of the one that it got.
 func (t *Transaction) Run(ctx context.Context, handle func(context.Context) error) (err error) {
-	t.owner.locked(func() { t.run = transactionRun{unseen: slices.Clone(t.switched)} })
+	t.owner.locked(func() {
+		t.run = transactionRun{foundPaused: map[Subscription]bool{}, unseen: maps.Clone(t.switched)}
+	})
 	defer func() {
 		if t.restarts() {
 			host.Rethrow(recover())
@@ -143,48 +127,6 @@ func (t *Transaction) NoteBypass(s Subscription, predecessors []string) {
 	})
 }
 
-// NoteFound is called when a pause that joins has read its subscription.
-func (t *Transaction) NoteFound(s Subscription, paused bool) {
-	t.owner.locked(func() {
-		if indexOf(t.run.found, s) < 0 {
-			t.run.found = append(t.run.found, pauseState{Subscription: s, paused: paused})
-		}
-	})
-}
-
-// Found returns what NoteFound has first got in this run. An abort brings that state back.
-func (t *Transaction) Found(s Subscription) (paused, isKnown bool) {
-	t.owner.locked(func() {
-		if i := indexOf(t.run.found, s); i >= 0 {
-			paused = t.run.found[i].paused
-			isKnown = true
-		}
-	})
-	return paused, isKnown
-}
-
-// NoteJoined is called after a pause, or its end, in the transaction.
-func (t *Transaction) NoteJoined(s Subscription, repeat func(outside context.Context) error) {
-	t.owner.locked(func() {
-		t.forgetJoined(s)
-		t.joined = append(t.joined, joinedPause{s, repeat})
-	})
-}
-
-func (t *Transaction) forgetJoined(s Subscription) {
-	t.joined = slices.DeleteFunc(t.joined, func(p joinedPause) bool { return p.Subscription == s })
-}
-
-// RepeatJoined is called when the transaction has been aborted, and no run follows.
-func (t *Transaction) RepeatJoined(ctx context.Context) (err error) {
-	var joined []joinedPause
-	t.owner.locked(func() { joined = slices.Clone(t.joined) })
-	for _, pause := range joined {
-		err = errors.Join(err, pause.repeat(t.Leave(ctx)))
-	}
-	return err
-}
-
 // IsBypassed reports whether this run has written a subscription outside.
 func (t *Transaction) IsBypassed(s Subscription) (is bool) {
 	t.owner.locked(func() { is = t.run.hasBypassed(s) })
@@ -199,6 +141,7 @@ func (t *Transaction) BeginRemoval(s Subscription) error {
 			if b.isWrittenToRemove(s) {
 				t.joining = append(t.joining, b.Group)
 				t.run.restarts = true
+				t.hasRestarted = true
 			}
 		}
 	})
@@ -206,46 +149,4 @@ func (t *Transaction) BeginRemoval(s Subscription) error {
 		return t.Conflict()
 	}
 	return nil
-}
-
-// Stored is a subscription's state before a pause or its end.
-type Stored struct {
-	Paused   bool
-	Revision int64
-}
-
-// NoteWrite is called when a write outside has made a subscription paused, or not.
-func (t *Transaction) NoteWrite(s Subscription, before Stored, paused bool) {
-	t.owner.locked(func() {
-		var original bool
-		original, t.switched = takeOriginal(t.switched, s, before)
-		if original != paused {
-			t.switched = append(t.switched, pauseState{s, original, before.Revision + 1})
-		}
-	})
-}
-
-// WasPaused corrects the stored state for the result of a pause. A rerun must not take the pause of
-// an earlier run for that of another operator.
-func (t *Transaction) WasPaused(s Subscription, stored Stored) (paused bool) {
-	t.owner.locked(func() { paused, t.run.unseen = takeOriginal(t.run.unseen, s, stored) })
-	return paused
-}
-
-// takeOriginal removes the entry of a subscription, and returns its state before the handler's own
-// writes. If someone else has written since, that is the stored one.
-func takeOriginal(states []pauseState, s Subscription, stored Stored) (paused bool, rest []pauseState) {
-	i := indexOf(states, s)
-	if i < 0 {
-		return stored.Paused, states
-	}
-	paused = stored.Paused
-	if states[i].revision == stored.Revision {
-		paused = states[i].paused
-	}
-	return paused, slices.Delete(states, i, i+1)
-}
-
-func indexOf(states []pauseState, s Subscription) int {
-	return slices.IndexFunc(states, func(state pauseState) bool { return state.Subscription == s })
 }
