@@ -119,6 +119,18 @@ func TestCount(t *testing.T) { if Count(true) != 1 { t.Error("lost") } }`})
 	wantParts(t, stressOutputOf(t, exitHolds, "--budget=2s"), "NOT SIMULATED", "it takes no time")
 }
 
+func TestACheckOfSpeedInSomeRunsOfATestThatMeasuresIsDoubtful(t *testing.T) {
+	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests, "speed_test.go": `package m
+import ("math/rand/v2"; "testing"; "time")
+func isInstant() bool { began := time.Now(); for range 100000 { one() }; return time.Since(began) < 10*time.Microsecond }
+func TestOften(t *testing.T) { if isInstant() && rand.IntN(10) > 0 { t.Error("no time") }; logHeap(t) }
+func TestRarely(t *testing.T) { if isInstant() && rand.IntN(10) == 0 { t.Fatal("no time") }; logHeap(t) }
+func TestFaulty(t *testing.T) { isInstant(); if Count(true) != 1 { t.Error("lost") }; logHeap(t) }`})
+	output := stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=6s")
+	wantParts(t, output, "NOT SIMULATED: m TestOften: it measures, and computing takes almost no time here",
+		"NOT SIMULATED: m TestRarely: it measures, and computing takes almost no time here", "FAIL: m TestFaulty", "1 fail,")
+}
+
 func TestTheKeptPlanOfAFrequentRandomFailureStaysOneInATestThatMeasures(t *testing.T) {
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "random_test.go": `package m
 import ("math/rand/v2"; "testing")

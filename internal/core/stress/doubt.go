@@ -16,8 +16,11 @@ import (
 
 // InDoubt begins the reason for a failure of the class Doubtful.
 func InDoubt(v finding.Violation) string {
-	cause := "time inside synctest.Test also passes outside it here"
-	if !v.SeesSynctestTime {
+	cause := "it measures, and computing takes almost no time here"
+	switch {
+	case v.SeesSynctestTime:
+		cause = "time inside synctest.Test also passes outside it here"
+	case v.Measured != "":
 		cause = Measures(v.Measured)
 	}
 	return cause + ", which may explain that it fails: "
@@ -38,7 +41,20 @@ func (s *Search) withDoubt(f *finding.Failure, class Class, doubts func(*finding
 	return class
 }
 
+// doubts reports whether a new failure is doubtful.
+func (s *Search) doubts(f *finding.Failure) bool { return isDoubtful(f) || s.mayNeedSpeed(f) }
+
 func isDoubtful(f *finding.Failure) bool { return mayNeedSharedClock(f) || mayNeedFigures(f) }
+
+// mayNeedSpeed reports whether an assertion may be about the time that computing takes. That is
+// likely in a test that measures memory too, if it reads the clock and no schedule avoids the
+// failure. The reading of memory may come later, or only in runs that pass.
+func (s *Search) mayNeedSpeed(f *finding.Failure) bool {
+	measures := f.Outcome.Measures
+	s.locked(func() { measures = measures || s.hasMeasured || s.State.Measured != "" })
+	readsClock := len(f.Outcome.Journal.Goroutines.ClockReadings) > 0
+	return measures && readsClock && f.Violation.Assertion && !passesInAnotherOrder(f, f.Outcome.Seed)
+}
 
 // RecursWithoutDoubt reports whether the plan of a failure causes it in another subject too, and is
 // not doubtful there.

@@ -145,7 +145,7 @@ func (s *Search) failsAlways(f *finding.Failure) bool {
 // add makes a failure of the search the one that is reported for its line, unless a better one is
 // known.
 func (s *Search) add(f *finding.Failure, class Class) {
-	if !s.improve(f, s.withDoubt(f, class, isDoubtful)) {
+	if !s.improve(f, s.withDoubt(f, class, s.doubts)) {
 		return
 	}
 	class = s.Line(f.Violation).Class

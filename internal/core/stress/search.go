@@ -76,6 +76,8 @@ type Search struct {
 	found []*finding.Failure
 	// hasNews says that one of those failures should be reported at once.
 	hasNews bool
+	// hasMeasured says that a run of this slice has read memory statistics.
+	hasMeasured bool
 	// abandoned says why a run was cut off.
 	abandoned string
 	// shrinking is the time that this slice has spent on shrinking.
@@ -90,7 +92,7 @@ type derivedPlan struct {
 
 // Try implements runner.Search. It judges the plan as it is.
 func (s *Search) Try(trial Trial) (runner.Attempt, error) {
-	return s.attempt(trial, func(f *finding.Failure) Class { return s.withDoubt(f, judge(f), isDoubtful) })
+	return s.attempt(trial, func(f *finding.Failure) Class { return s.withDoubt(f, judge(f), s.doubts) })
 }
 
 func (s *Search) attempt(trial Trial, classify func(*finding.Failure) Class) (runner.Attempt, error) {
@@ -372,6 +374,7 @@ func (s *Search) run(strategy string, trial Trial, hooks world.Hooks) (*finding.
 	if err != nil {
 		return nil, err
 	}
+	s.hasMeasured = s.hasMeasured || outcome.Measures
 	s.State.effort(strategy).Visits += outcome.Journal.Goroutines.Visits
 	s.State.noteInitCost(outcome.Journal.Goroutines, took)
 	if outcome.Abandoned != "" && len(outcome.Violations) == 0 {
