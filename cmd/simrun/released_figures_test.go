@@ -106,15 +106,21 @@ func TestBoth(t *testing.T) {
 	}
 }
 
-func TestAKeptPlanGivesNoWeightToAFailureOfEverySimulatedRun(t *testing.T) {
+func TestAKeptPlanGivesNoWeightToACheckOfSpeed(t *testing.T) {
+	for name, condition := range map[string]string{"in every run": "true", "in most runs": "rand.IntN(10) > 0"} {
+		t.Run(name, func(t *testing.T) { checkSpeedUnderAKeptPlan(t, condition) })
+	}
+}
+
+func checkSpeedUnderAKeptPlan(t *testing.T, condition string) {
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
 func TestCount(t *testing.T) { if Count(true) != 1 { t.Error("lost") } }`})
 	stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s")
-	editFile(t, "m_test.go", `"testing")`, `"testing"; "time")`)
+	editFile(t, "m_test.go", `"testing")`, `"math/rand/v2"; "testing"; "time"); var _ = rand.Int`)
 	editFile(t, "m_test.go", `if Count(true) != 1 { t.Error("lost") }`, `Count(true)
 	began := time.Now()
 	for range 1000000 { one() }
-	if time.Since(began) < 100*time.Microsecond { t.Error("it takes no time") }
+	if `+condition+` && time.Since(began) < 100*time.Microsecond { t.Error("it takes no time") }
 	logHeap(t)`)
 	wantParts(t, stressOutputOf(t, exitHolds, "--budget=2s"), "NOT SIMULATED", "it takes no time")
 }
@@ -125,10 +131,13 @@ import ("math/rand/v2"; "testing"; "time")
 func isInstant() bool { began := time.Now(); for range 100000 { one() }; return time.Since(began) < 10*time.Microsecond }
 func TestOften(t *testing.T) { if isInstant() && rand.IntN(10) > 0 { t.Error("no time") }; logHeap(t) }
 func TestRarely(t *testing.T) { if isInstant() && rand.IntN(10) == 0 { t.Fatal("no time") }; logHeap(t) }
-func TestFaulty(t *testing.T) { isInstant(); if Count(true) != 1 { t.Error("lost") }; logHeap(t) }`})
+func TestRate(t *testing.T) { began := time.Now(); one(); if rand.IntN(4) == 0 { t.Log(1 / time.Since(began).Milliseconds()) }; logHeap(t) }
+func TestFaulty(t *testing.T) { isInstant(); if Count(true) != 1 { t.Error("lost") }; logHeap(t) }
+func TestPick(t *testing.T) { isInstant(); if rand.IntN(4) == 0 { t.Error("bad pick") }; logHeap(t) }`})
 	output := stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=6s")
 	wantParts(t, output, "NOT SIMULATED: m TestOften: it measures, and computing takes almost no time here",
-		"NOT SIMULATED: m TestRarely: it measures, and computing takes almost no time here", "FAIL: m TestFaulty", "1 fail,")
+		"NOT SIMULATED: m TestRarely: it measures, and computing takes almost no time here", "NOT SIMULATED: m TestRate: it measures",
+		"FAIL: m TestFaulty", "FAIL: m TestPick", "2 fail,")
 }
 
 func TestTheKeptPlanOfAFrequentRandomFailureStaysOneInATestThatMeasures(t *testing.T) {

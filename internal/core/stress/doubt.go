@@ -46,16 +46,6 @@ func (s *Search) doubts(f *finding.Failure) bool { return isDoubtful(f) || s.may
 
 func isDoubtful(f *finding.Failure) bool { return mayNeedSharedClock(f) || mayNeedFigures(f) }
 
-// mayNeedSpeed reports whether an assertion may be about the time that computing takes. That is
-// likely in a test that measures memory too, if it reads the clock and no schedule avoids the
-// failure. The reading of memory may come later, or only in runs that pass.
-func (s *Search) mayNeedSpeed(f *finding.Failure) bool {
-	measures := f.Outcome.Measures
-	s.locked(func() { measures = measures || s.hasMeasured || s.State.Measured != "" })
-	readsClock := len(f.Outcome.Journal.Goroutines.ClockReadings) > 0
-	return measures && readsClock && f.Violation.Assertion && !passesInAnotherOrder(f, f.Outcome.Seed)
-}
-
 // RecursWithoutDoubt reports whether the plan of a failure causes it in another subject too, and is
 // not doubtful there.
 func RecursWithoutDoubt(f finding.Failure, subject finding.Subject) bool {
@@ -89,7 +79,7 @@ func (k keptSearch) classify(f *finding.Failure) Class {
 
 func (k keptSearch) doubts(f *finding.Failure) bool {
 	needsFigures := mayNeedFigures(f)
-	if needsFigures && !k.plan.IsFor(f.Violation) {
+	if !k.plan.IsFor(f.Violation) && (needsFigures || k.mayNeedSpeed(f)) {
 		return true
 	}
 	if !needsFigures && !mayNeedSharedClock(f) {

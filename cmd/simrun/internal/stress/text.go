@@ -181,7 +181,7 @@ func (o *Outcome) omissions() []string {
 			lines = append(lines, "WARNING: "+p.ImportPath+" does not build")
 		case o.Interrupted && len(p.Tests) == 0:
 			lines = append(lines, "not built: "+p.ImportPath)
-		case len(p.Tests) > 0 && !slices.ContainsFunc(p.Tests, (*Test).wasSearched):
+		case len(p.Tests) > 0 && !slices.ContainsFunc(p.Tests, func(t *Test) bool { return t.wasSearched() || t.inPart }):
 			lines = append(lines, "WARNING: nothing was searched in "+p.ImportPath)
 		}
 	}

@@ -47,7 +47,7 @@ func scopeOf(pc uintptr) hooks.SimScope {
 	return hooks.SimNoOperation
 }
 
-// Control changes what a test sees of two things that are not simulated, to show whether a failure
+// Control changes what a test sees of things that are not simulated, to show whether a failure
 // depends on them. Its zero value changes nothing.
 type Control struct {
 	// SeparatesClocks hides the time inside synctest.Test from the clock and the timers outside it.
@@ -55,6 +55,9 @@ type Control struct {
 	SeparatesClocks bool
 	// StartsLater delays the start of the run.
 	StartsLater time.Duration
+	// ReadingGap seems to pass before each reading of the clock, as if the test had computed for so
+	// long. It makes no timer fire, and so leaves the schedule alone.
+	ReadingGap time.Duration
 	// Reseed, if set, replaces each seed that a generator of math/rand gets.
 	Reseed func(seed uint64) uint64
 	// Ignores, if set, lets an assertion pass. It gets the user's lines in its stack, and the
@@ -66,7 +69,8 @@ type Control struct {
 
 // IsZero reports whether the run is an ordinary one.
 func (c Control) IsZero() bool {
-	return !c.SeparatesClocks && c.StartsLater == 0 && c.Reseed == nil && c.Ignores == nil && !c.EndsAtReading
+	changesClock := c.SeparatesClocks || c.StartsLater != 0 || c.ReadingGap != 0
+	return !changesClock && c.Reseed == nil && c.Ignores == nil && !c.EndsAtReading
 }
 
 // Unsimulated is what a test on the realistic machine has seen that a real machine would not show.

@@ -73,6 +73,7 @@ func (p *Process) ExecTest(s TestSetting) error {
 			p.state.IgnoresFailure = func() bool { return ignores(Sources(callers()), p.readings) }
 		}
 		p.state.SeparatesClocks = s.Control.SeparatesClocks
+		p.state.ReadingGap = int64(s.Control.ReadingGap)
 		p.state.Reseeding = s.Control.Reseed
 	}
 	p.state.Died = func(death hooks.SimDeath) {

@@ -71,6 +71,9 @@ type SimProcess = struct {
 	LastFiring int64
 	// SeparatesClocks hides that time from the clock and the timers outside synctest.Test.
 	SeparatesClocks bool
+	// ReadingGap is added to the clock before each reading by the user's code, and Gaps is their
+	// sum. Timers ignore them.
+	ReadingGap, Gaps int64
 	// TestUsedClock says that a test has read the clock or set a timer outside synctest.Test, and
 	// TimesSynctest that it had done so before a call of that.
 	TestUsedClock, TimesSynctest bool

@@ -56,13 +56,18 @@ func simNow(b *synctestBubble) (sec int64, nsec int32, mono int64) {
 		return now / 1e9, int32(now % 1e9), now - b.sim.start + 1e9
 	}
 	wall := b.now
+	mono = b.now - b.sim.start + 1e9
 	if p := SimCurrent(); p != nil {
 		if p.ClockFloor != nil {
 			wall = max(wall, *p.ClockFloor)
 		}
 		wall += p.ClockOffset
+		if p.Synctests == 0 {
+			wall += p.Gaps
+			mono += p.Gaps
+		}
 	}
-	return wall / 1e9, int32(wall % 1e9), b.now - b.sim.start + 1e9
+	return wall / 1e9, int32(wall % 1e9), mono
 }
 
 // simMortal reports whether the caller is a goroutine that can end with its process.

@@ -29,6 +29,7 @@ func SimWork(pc uintptr) {
 	if !isUsers || p.Synctests > 0 {
 		return
 	}
+	p.Gaps += p.ReadingGap
 	nanoseconds := SimReadingTime + int64(simChoose(SimClockReading, pc)%1000)
 	if simCount(); p.Operations <= simPatience && gp.sim.polled != gp.bubble.now {
 		gp.bubble.now += nanoseconds

@@ -1,0 +1,37 @@
+package stress
+
+// Whether a failure may follow from computing that takes almost no time. That is asked only of a
+// test that measures memory, which often times its code too.
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+)
+
+// readingGaps are two, since a test may also have an upper limit for the time.
+var readingGaps = []time.Duration{time.Millisecond, 100 * time.Millisecond}
+
+// mayNeedSpeed reports whether a run avoids the failure if its readings of the clock are further
+// apart.
+func (s *Search) mayNeedSpeed(f *finding.Failure) bool {
+	readsClock := len(f.Outcome.Journal.Goroutines.ClockReadings) > 0
+	if !readsClock || f.Violation.Property == NoRace || !s.measures(f) {
+		return false
+	}
+	seeds := seedsOf(f)
+	return slices.ContainsFunc(readingGaps, func(gap time.Duration) bool {
+		control := simos.Control{ReadingGap: gap, Reseed: replaying(seeds)}
+		outcome, err := f.Subject.Run(f.Outcome.Plan, f.Outcome.Seed, world.Hooks{Control: control})
+		return err == nil && avoids(outcome, f.Violation)
+	})
+}
+
+// measures also asks earlier runs, since a failure may end its own before the reading of memory.
+func (s *Search) measures(f *finding.Failure) (measures bool) {
+	s.locked(func() { measures = f.Outcome.Measures || s.hasMeasured || s.State.Measured != "" })
+	return measures
+}
