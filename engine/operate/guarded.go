@@ -32,24 +32,17 @@ func (c *Client) setPausedUnderGuard(ctx context.Context, guard *attempt.Transac
 
 // setPausedInside joins the transaction, and tells the guard what to repeat if the handler fails.
 func (c *Client) setPausedInside(ctx context.Context, guard *attempt.Transaction, scope Scope, request Request, paused bool) (Result, error) {
-	key := c.keyOf(scope)
+	committed, _, errOutside := c.preparePause(guard.Leave(ctx), scope, paused)
 	s, r, err := c.preparePause(ctx, scope, paused)
 	if err == nil {
-		guard.NoteFound(key, s.Paused)
 		s, err = c.writePaused(ctx, s, request, paused)
 	}
-	if errors.Is(err, ErrRefused) || errors.Is(err, ErrNotFound) || errors.Is(err, ErrInvalid) {
-		return r, err
-	}
-	found, isKnown := guard.Found(key)
-	// A cleanup counts even if an earlier error has ended the transaction.
-	mayBeCleanup := !paused || found
-	if err == nil || mayBeCleanup {
-		guard.NoteJoined(key, func(outside context.Context) error {
-			if isKnown && found == paused {
-				return nil // the abort has seen to it, and any other state is another operator's
-			}
-			return c.repeatPause(outside, scope, request, paused)
+	// A cleanup counts even if an earlier error has ended the transaction, or a removal that will
+	// be rolled back hides the subscription.
+	mayBeCleanup := !paused || committed.Paused
+	if errOutside == nil && (err == nil || mayBeCleanup) {
+		guard.NoteJoined(c.keyOf(scope), func(outside context.Context) error {
+			return c.repeatPause(outside, guard, committed, request, paused)
 		})
 	}
 	if err != nil {
@@ -58,15 +51,24 @@ func (c *Client) setPausedInside(ctx context.Context, guard *attempt.Transaction
 	return r.counting(c.isChange(guard, s, paused)), nil
 }
 
-func (c *Client) repeatPause(ctx context.Context, scope Scope, request Request, paused bool) error {
-	s, _, err := c.preparePause(ctx, scope, paused)
+// repeatPause gives way to whoever has written since the call, which has found the subscription
+// before. But it always ends the handler's own pause, since other callers leave that to its owner.
+func (c *Client) repeatPause(ctx context.Context, guard *attempt.Transaction, before subscription, request Request, paused bool) error {
+	key := c.keyOf(before.Scope)
+	s, _, err := c.preparePause(ctx, before.Scope, paused)
 	if errors.Is(err, ErrNotFound) {
 		return nil // a commit whose outcome was unknown has removed it
 	}
 	if err != nil || s.Paused == paused {
 		return err
 	}
-	_, err = c.writePaused(ctx, s, request, paused)
+	if s.Revision != before.Revision && !guard.Reverts(key, paused) {
+		return nil
+	}
+	s, err = c.writePaused(ctx, s, request, paused)
+	if err == nil {
+		guard.NoteWrite(key, s.stored(), paused)
+	}
 	return err
 }
 

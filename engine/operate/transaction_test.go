@@ -240,7 +240,7 @@ func TestAHandlerWithTimeForOneRunRemovesItsGroupInTheNextAttempt(t *testing.T) 
 	inShop(t, func(ctx context.Context, s shop) {
 		s.Shop.Close()
 		guard := must(enginemongo.Init(ctx, s.database, enginemongo.Options{}))
-		attempt := func(id string) error {
+		attempt := func(id string, end error) error {
 			ctx, expire := context.WithCancel(ctx)
 			defer expire()
 			return enginemongo.Handler(guard, func(inside context.Context, _ engine.Event[int]) error {
@@ -248,17 +248,21 @@ func TestAHandlerWithTimeForOneRunRemovesItsGroupInTheNextAttempt(t *testing.T) 
 				_, err := s.Client.Remove(inside, outage.Billing, request)
 				if err != nil {
 					expire()
+					return err
 				}
-				return err
+				return end
 			})(ctx, engine.Event[int]{ID: id, Topic: "quotas", ConsumerGroup: "billing"})
 		}
 		for _, id := range []string{"first", "another"} { // one event says nothing about another
-			if err := attempt(id); !errors.Is(err, context.Canceled) || !s.exists(ctx, outage.Billing) {
+			if err := attempt(id, nil); !errors.Is(err, context.Canceled) || !s.exists(ctx, outage.Billing) {
 				s.Fatalf("event %s should have had to start over: %v", id, err)
 			}
 		}
-		if err := attempt("first"); err != nil || s.exists(ctx, outage.Billing) {
-			s.Errorf("the second attempt has not removed the group: %v", err)
+		for _, end := range []error{errAborted, nil} {
+			err := attempt("first", end)
+			if exists := s.exists(ctx, outage.Billing); !errors.Is(err, end) || exists != (end != nil) {
+				s.Fatalf("a retry that ends with %v: got %v, and the group exists: %t", end, err, exists)
+			}
 		}
 	})
 }
@@ -370,6 +374,57 @@ func TestAGuardRepeatsACleanupAfterADatabaseErrorAndGivesWayToAnOperator(t *test
 		})
 		if !errors.Is(err, errAborted) || !s.isPaused(ctx, other) {
 			s.Errorf("the handler has ended with %v, and the operator's pause is gone", err)
+		}
+	})
+}
+
+func TestAGuardDoesNotRepeatAResumeThatWasCancelledOrOverruled(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		other := s.subscribe("other", engine.SubscribeOptions{})
+		s.Shop.Close()
+		s.changes(1, 0)(s.Client.Pause(ctx, outage.Billing, request))
+		s.changes(1, 0)(s.Client.Pause(ctx, other, request))
+		err := s.guarded(func(inside context.Context) error {
+			s.changes(1, 0)(s.Client.Remove(inside, outage.Billing, request))
+			late, cancel := context.WithCancel(inside)
+			cancel()
+			_, err := s.Client.Resume(late, other, request)
+			return err
+		})
+		if !errors.Is(err, context.Canceled) || !s.isPaused(ctx, other) {
+			s.Fatalf("the handler has ended with %v, and its cancelled Resume has taken effect", err)
+		}
+
+		isFirst := true
+		err = s.guardedWithin(2, func(inside context.Context) error {
+			if !isFirst {
+				s.changes(0, 1)(s.Client.Pause(ctx, other, request))
+				return errAborted
+			}
+			isFirst = false
+			s.changes(1, 0)(s.Client.Remove(inside, outage.Billing, request))
+			s.changes(1, 0)(s.Client.Resume(inside, other, request))
+			return errTransient
+		})
+		if !errors.Is(err, errAborted) || !s.isPaused(ctx, other) {
+			s.Errorf("the handler has ended with %v, and the operator's later pause is gone", err)
+		}
+	})
+}
+
+func TestAGuardRepeatsTheCleanupOfAGroupWhoseRemovalIsRolledBack(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		s.Shop.Close()
+		err := s.guardedWithin(2, func(inside context.Context) error {
+			s.changes(1, 0)(s.Client.Pause(inside, outage.Billing, request))
+			defer s.Client.Resume(inside, outage.Billing, request)
+			if _, err := s.Client.Remove(inside, outage.Billing, request); err != nil {
+				return err
+			}
+			return errAborted
+		})
+		if !errors.Is(err, errAborted) || s.isPaused(ctx, outage.Billing) {
+			s.Errorf("the handler has ended with %v, and has left its pause", err)
 		}
 	})
 }

@@ -40,15 +40,20 @@ type Transaction struct {
 	Session
 	owner *attempt // its lock protects the rest
 
-	// joining has the groups whose pauses join from the start of a run.
-	joining []string
-	// hasRestarted says that a run has had to start over.
-	hasRestarted bool
-	// switched has the subscriptions that runs have left paused or resumed.
-	switched switches
+	lessons
+	// hasRemoved says that a run has come to a removal.
+	hasRemoved bool
 	// joined has the last pause or end of a pause of each subscription, if that has joined.
 	joined []joinedPause
 	run    transactionRun
+}
+
+// lessons is what a rerun needs to know of the runs before it.
+type lessons struct {
+	// joining has the groups whose pauses have made a run start over.
+	joining []string
+	// switched has the subscriptions that runs have left paused or resumed.
+	switched switches
 }
 
 // transactionRun is the state of one call of the handler.
@@ -59,8 +64,6 @@ type transactionRun struct {
 	writesInside bool
 	// restarts says that it must not commit.
 	restarts bool
-	// foundPaused has the state of each subscription before its first pause that has joined.
-	foundPaused map[Subscription]bool
 	// unseen is what earlier runs have switched, and this one has not asked about yet.
 	unseen switches
 }
@@ -92,9 +95,7 @@ func TransactionOf(ctx context.Context) *Transaction {
 // Run calls the handler. If that has to start over, Run returns a conflict whatever the handler has
 // made of the one that it got.
 func (t *Transaction) Run(ctx context.Context, handle func(context.Context) error) (err error) {
-	t.owner.locked(func() {
-		t.run = transactionRun{foundPaused: map[Subscription]bool{}, unseen: maps.Clone(t.switched)}
-	})
+	t.owner.locked(func() { t.run = transactionRun{unseen: maps.Clone(t.switched)} })
 	defer func() {
 		if t.restarts() {
 			host.Rethrow(recover())
@@ -136,12 +137,12 @@ func (t *Transaction) IsBypassed(s Subscription) (is bool) {
 // BeginRemoval is called before a removal writes. It must not go on after an error.
 func (t *Transaction) BeginRemoval(s Subscription) error {
 	t.owner.locked(func() {
+		t.hasRemoved = true
 		t.run.writesInside = true
 		for _, b := range t.run.bypassed {
 			if b.isWrittenToRemove(s) {
 				t.joining = append(t.joining, b.Group)
 				t.run.restarts = true
-				t.hasRestarted = true
 			}
 		}
 	})

@@ -14,21 +14,6 @@ type joinedPause struct {
 	repeat func(outside context.Context) error
 }
 
-// NoteFound is called when a pause that joins has read its subscription.
-func (t *Transaction) NoteFound(s Subscription, paused bool) {
-	t.owner.locked(func() {
-		if _, isKnown := t.run.foundPaused[s]; !isKnown {
-			t.run.foundPaused[s] = paused
-		}
-	})
-}
-
-// Found returns what NoteFound has first got in this run. An abort brings that state back.
-func (t *Transaction) Found(s Subscription) (paused, isKnown bool) {
-	t.owner.locked(func() { paused, isKnown = t.run.foundPaused[s] })
-	return paused, isKnown
-}
-
 // NoteJoined is called after a pause, or its end, in the transaction.
 func (t *Transaction) NoteJoined(s Subscription, repeat func(outside context.Context) error) {
 	t.owner.locked(func() {

@@ -1,24 +1,30 @@
 package attempt
 
-import "context"
+import (
+	"context"
+	"maps"
+	"slices"
+)
 
 // Transactions begins those of one guard. Its zero value is ready for use.
 //
 // An attempt whose deadline has room for one run only fails if it has to start over. So the next
-// attempt of its event begins as the rerun did, or else all of them would fail.
+// attempt of its event begins as a rerun does, or else all of them would fail.
 type Transactions struct {
 	lock
-	// joining has Transaction.joining of such attempts. An entry stays if the event does not come
-	// back to this process, which takes a failed handler that removes a group.
-	joining map[Key][]string
+	// failed has the lessons of failed attempts that came to a removal. An entry stays if its event
+	// does not come back to this guard, but removals are rare.
+	failed map[Key]lessons
 }
 
 // Begin is called before the first run.
 func (all *Transactions) Begin(ctx context.Context, key Key, session Session) *Transaction {
-	t := &Transaction{Session: session, owner: from(ctx), switched: switches{}}
+	t := &Transaction{Session: session, owner: from(ctx), lessons: lessons{switched: switches{}}}
 	all.locked(func() {
-		t.joining = all.joining[key]
-		delete(all.joining, key) // if this one removes nothing, a later one must bypass
+		if earlier, exists := all.failed[key]; exists {
+			t.lessons = earlier
+			delete(all.failed, key) // if this attempt removes nothing, the next one must bypass
+		}
 	})
 	return t
 }
@@ -26,23 +32,27 @@ func (all *Transactions) Begin(ctx context.Context, key Key, session Session) *T
 // Fail is called when no run has committed, and none follows. It repeats the pauses that have
 // joined.
 func (all *Transactions) Fail(ctx context.Context, key Key, t *Transaction) error {
-	var joining []string
-	t.owner.locked(func() {
-		if t.hasRestarted {
-			joining = t.joining
-		}
-	})
-	if joining != nil {
-		all.remember(key, joining)
+	err := t.repeatJoined(ctx)
+	if learned, isNeeded := t.lessonsOfRemoval(); isNeeded {
+		all.remember(key, learned)
 	}
-	return t.repeatJoined(ctx)
+	return err
 }
 
-func (all *Transactions) remember(key Key, joining []string) {
+// lessonsOfRemoval returns a copy, since a goroutine of the handler may outlive it.
+func (t *Transaction) lessonsOfRemoval() (learned lessons, isNeeded bool) {
+	t.owner.locked(func() {
+		learned = lessons{slices.Clone(t.joining), maps.Clone(t.switched)}
+		isNeeded = t.hasRemoved && len(t.joining) > 0
+	})
+	return learned, isNeeded
+}
+
+func (all *Transactions) remember(key Key, learned lessons) {
 	all.locked(func() {
-		if all.joining == nil {
-			all.joining = map[Key][]string{}
+		if all.failed == nil {
+			all.failed = map[Key]lessons{}
 		}
-		all.joining[key] = joining
+		all.failed[key] = learned
 	})
 }
