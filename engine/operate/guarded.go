@@ -42,7 +42,7 @@ func (c *Client) setPausedInside(ctx context.Context, guard *attempt.Transaction
 	mayBeCleanup := !paused || committed.Paused
 	if errOutside == nil && (err == nil || mayBeCleanup) {
 		guard.NoteJoined(c.keyOf(scope), func(outside context.Context) error {
-			return c.repeatPause(outside, guard, committed, request, paused)
+			return untilNotRefused(func() error { return c.repeatPause(outside, guard, committed, request, paused) })
 		})
 	}
 	if err != nil {
@@ -68,6 +68,18 @@ func (c *Client) repeatPause(ctx context.Context, guard *attempt.Transaction, be
 	s, err = c.writePaused(ctx, s, request, paused)
 	if err == nil {
 		guard.NoteWrite(key, s.stored(), paused)
+	}
+	return err
+}
+
+// untilNotRefused is for a write right after an abort, when those of other callers arrive that have
+// waited for the transaction. Each of them can get between its read and its write.
+func untilNotRefused(write func() error) (err error) {
+	const tries = 5
+	for range tries {
+		if err = write(); !errors.Is(err, ErrRefused) {
+			break
+		}
 	}
 	return err
 }
