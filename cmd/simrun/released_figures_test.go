@@ -140,6 +140,17 @@ func TestPick(t *testing.T) { isInstant(); if rand.IntN(4) == 0 { t.Error("bad p
 		"FAIL: m TestFaulty", "FAIL: m TestPick", "2 fail,")
 }
 
+func TestAFirstFailureThatNeedsSpeedCountsUnlessEveryPassingRunMeasures(t *testing.T) {
+	inRepositoryOf(t, tree{"m_test.go": measuringTests, "speed_test.go": `package m
+import ("math/rand/v2"; "testing"; "time")
+func id() int64 { return time.Now().UnixMilli()<<4 | rand.Int64N(16) }
+func check(t *testing.T) { for range 71 { rand.Int() }; if id() == id() { t.Fatal("duplicate") } } // in the first run
+func TestSome(t *testing.T) { check(t); if rand.IntN(2) == 0 { logHeap(t) } }
+func TestEvery(t *testing.T) { check(t); logHeap(t) }`})
+	wantParts(t, stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=2s"),
+		"FAIL: m TestSome (run 1,", "NOT SIMULATED: m TestEvery: it measures")
+}
+
 func TestTheKeptPlanOfAFrequentRandomFailureStaysOneInATestThatMeasures(t *testing.T) {
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "random_test.go": `package m
 import ("math/rand/v2"; "testing")

@@ -129,17 +129,23 @@ func (s *Search) failsAlways(f *finding.Failure) bool {
 		return false // a race is the program's own, whatever the simulation does
 	}
 	deadline := time.Now().Add(s.ShrinkBudget)
+	always := true
 	for i := 1; i <= otherSchedules; i++ {
 		if i > leastSchedules && !s.TriesAllSchedules && time.Now().After(deadline) {
 			break
 		}
 		plan := planOf(&faults.Interleaving{Variant: cycle[i%len(cycle)].variant})
 		outcome, _ := s.run(surveying, Trial{Plan: plan, Seed: s.Seed + uint64(i)}, world.Hooks{})
-		if outcome != nil && !slices.ContainsFunc(outcome.Violations, f.Violation.SameFinding) {
-			return false
+		if outcome == nil || slices.ContainsFunc(outcome.Violations, f.Violation.SameFinding) {
+			continue
+		}
+		always = false
+		if !outcome.Measures { // or else it is still open whether all runs that pass do
+			s.locked(func() { s.passesWithoutMeasuring = true })
+			break
 		}
 	}
-	return true
+	return always
 }
 
 // add makes a failure of the search the one that is reported for its line, unless a better one is

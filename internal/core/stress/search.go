@@ -78,6 +78,8 @@ type Search struct {
 	hasNews bool
 	// hasMeasured says that a run of this slice has read memory statistics.
 	hasMeasured bool
+	// passesWithoutMeasuring says that a run has avoided the first one's failure, and read none.
+	passesWithoutMeasuring bool
 	// abandoned says why a run was cut off.
 	abandoned string
 	// shrinking is the time that this slice has spent on shrinking.
