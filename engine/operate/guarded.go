@@ -7,87 +7,100 @@ import (
 	"errors"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
+	"github.com/fencepost-sim/fencepost/engine/store"
 )
+
+// guardedPause is one call of Pause or Resume under a guard.
+type guardedPause struct {
+	*Client
+	guard   *attempt.Transaction
+	request Request
+	paused  bool
+	// committed is the subscription as the call has found it outside the transaction.
+	committed subscription
+}
 
 // setPausedUnderGuard bypasses the transaction of ctx if it can.
 func (c *Client) setPausedUnderGuard(ctx context.Context, guard *attempt.Transaction, scope Scope, request Request, paused bool) (Result, error) {
-	key := c.keyOf(scope)
-	if !guard.BeginPause(key) {
-		return c.setPausedInside(ctx, guard, scope, request, paused)
-	}
-	ctx = guard.Leave(ctx)
-	s, r, err := c.preparePause(ctx, scope, paused)
+	committed, r, err := c.preparePause(guard.Leave(ctx), scope, paused)
 	if err != nil {
 		return r, err
 	}
-	guard.NoteBypass(key, s.replacedGroups())
-	s, err = c.writePaused(ctx, s, request, paused)
+	p := guardedPause{c, guard, request, paused, committed}
+	var before subscription
+	switch guard.BeginPause(p.target()) {
+	case attempt.Bypass:
+		before, err = p.bypass(ctx)
+	case attempt.TryBypass:
+		before, err = p.tryBypass(ctx)
+	case attempt.Join:
+		before, r, err = p.join(ctx)
+	}
 	if err != nil {
 		return r, err
 	}
-	r = r.counting(c.isChange(guard, s, paused))
-	guard.NoteWrite(key, s.stored(), paused)
-	return r, nil
+	// An earlier run of the handler may have made the change.
+	wasPaused := guard.WasPaused(p.key(), before.stored())
+	return r.counting(before.Paused != paused || wasPaused != paused), nil
 }
 
-// setPausedInside joins the transaction, and tells the guard what to repeat if the handler fails.
-func (c *Client) setPausedInside(ctx context.Context, guard *attempt.Transaction, scope Scope, request Request, paused bool) (Result, error) {
-	committed, _, errOutside := c.preparePause(guard.Leave(ctx), scope, paused)
-	s, r, err := c.preparePause(ctx, scope, paused)
+func (p guardedPause) key() attempt.Subscription { return p.keyOf(p.committed.Scope) }
+
+func (p guardedPause) target() attempt.Target {
+	return attempt.Target{Subscription: p.key(), Predecessors: p.committed.replacedGroups()}
+}
+
+// bypass returns the subscription as its write has found it. So do tryBypass and join.
+func (p guardedPause) bypass(ctx context.Context) (subscription, error) {
+	p.guard.NoteBypass(p.target())
+	before, err := p.writePaused(p.guard.Leave(ctx), p.committed, p.request, p.paused)
 	if err == nil {
-		s, err = c.writePaused(ctx, s, request, paused)
+		p.guard.NoteWrite(p.key(), before.stored(), p.paused)
 	}
-	// A cleanup counts even if an earlier error has ended the transaction, or a removal that will
-	// be rolled back hides the subscription.
-	mayBeCleanup := !paused || committed.Paused
-	if errOutside == nil && (err == nil || mayBeCleanup) {
-		guard.NoteJoined(c.keyOf(scope), func(outside context.Context) error {
-			return untilNotRefused(func() error { return c.repeatPause(outside, guard, committed, request, paused) })
-		})
-	}
-	if err != nil {
-		return r, err
-	}
-	return r.counting(c.isChange(guard, s, paused)), nil
+	return before, err
 }
 
-// repeatPause gives way to whoever has written since the call, which has found the subscription
-// before. But it always ends the handler's own pause, since other callers leave that to its owner.
-func (c *Client) repeatPause(ctx context.Context, guard *attempt.Transaction, before subscription, request Request, paused bool) error {
-	key := c.keyOf(before.Scope)
-	s, _, err := c.preparePause(ctx, before.Scope, paused)
-	if errors.Is(err, ErrNotFound) {
-		return nil // a commit whose outcome was unknown has removed it
+func (p guardedPause) tryBypass(ctx context.Context) (subscription, error) {
+	limited, cancel := p.guard.Limit(ctx)
+	defer cancel()
+	before, err := p.bypass(limited)
+	if errors.Is(err, store.ErrUnknownOutcome) && ctx.Err() == nil {
+		err = p.guard.GiveUp(p.key())
 	}
-	if err != nil || s.Paused == paused {
-		return err
+	return before, err
+}
+
+// join tells the guard what to repeat if the handler fails.
+func (p guardedPause) join(ctx context.Context) (subscription, Result, error) {
+	before, r, err := p.preparePause(ctx, p.committed.Scope, p.paused)
+	if err == nil {
+		before, err = p.writePaused(ctx, before, p.request, p.paused)
 	}
-	if s.Revision != before.Revision && !guard.Reverts(key, paused) {
+	if err == nil || p.mayBeCleanup(err) {
+		p.guard.NoteJoined(p.key(), p.repeat)
+	}
+	return before, r, err
+}
+
+// mayBeCleanup reports whether a call counts although it has failed. An earlier error may have
+// ended the transaction, or the handler has removed what it has paused, which an abort brings back.
+func (p guardedPause) mayBeCleanup(err error) bool {
+	if errors.Is(err, ErrNotFound) && !p.guard.HasJoined(p.key()) {
+		return false
+	}
+	return !p.paused || p.committed.Paused
+}
+
+// repeat gives way to whoever has called Pause or Resume since, even if that has changed nothing.
+func (p guardedPause) repeat(outside context.Context) error {
+	if p.committed.Paused == p.paused {
 		return nil
 	}
-	s, err = c.writePaused(ctx, s, request, paused)
-	if err == nil {
-		guard.NoteWrite(key, s.stored(), paused)
+	reply, err := p.write(outside, p.pauseCommand(p.committed, p.request, p.paused))
+	if err == nil && reply.Matched > 0 {
+		p.guard.NoteWrite(p.key(), p.committed.stored(), p.paused)
 	}
 	return err
-}
-
-// untilNotRefused is for a write right after an abort, when those of other callers arrive that have
-// waited for the transaction. Each of them can get between its read and its write.
-func untilNotRefused(write func() error) (err error) {
-	const tries = 5
-	for range tries {
-		if err = write(); !errors.Is(err, ErrRefused) {
-			break
-		}
-	}
-	return err
-}
-
-// isChange also holds if an earlier run of the handler has made the change.
-func (c *Client) isChange(guard *attempt.Transaction, s subscription, paused bool) bool {
-	wasPaused := guard.WasPaused(c.keyOf(s.Scope), s.stored())
-	return s.Paused != paused || wasPaused != paused
 }
 
 func (s subscription) stored() attempt.Stored {

@@ -30,6 +30,8 @@ const (
 	abortBudget = time.Minute
 	// firstReport is when reruns are first reported to OnError. The interval then doubles.
 	firstReport = 10 * time.Second
+	// lockWait is how long a handler that has removed a group waits to pause or resume another.
+	lockWait = 2 * time.Second
 
 	minBackoff = 5 * time.Millisecond
 	maxBackoff = 500 * time.Millisecond
@@ -103,6 +105,10 @@ func (s guardSession) IsIn(ctx context.Context) bool {
 
 func (guardSession) Leave(ctx context.Context) context.Context {
 	return mongo.NewSessionContext(ctx, nil)
+}
+
+func (guardSession) Limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, lockWait)
 }
 
 // Conflict is the error that the server would give for the removal's write.

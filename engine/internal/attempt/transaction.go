@@ -5,18 +5,11 @@ package attempt
 // each rerun would conflict again. So it bypasses the transaction.
 //
 // A removal must commit with the handler, or a rerun would find its group gone. It writes its
-// subscription and those of its successors, which has two consequences:
-//
-//   - If the run has paused one of them outside, the snapshot is too old for that write. The
-//     handler starts over, and the pauses of those groups then join.
-//   - A write outside waits for any transaction that has written its document. So a run that has
-//     written a subscription inside goes on bypassing only for those that it has bypassed before.
-//     Whoever holds one of those has begun later, so no handlers wait in a cycle.
+// subscription and those of its successors, so their pauses have to join: see BeginPause.
 
 import (
 	"context"
 	"maps"
-	"slices"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
 )
@@ -28,6 +21,8 @@ type Session interface {
 	IsIn(context.Context) bool
 	// Leave removes the transaction from a context.
 	Leave(context.Context) context.Context
+	// Limit bounds a write outside that may be waiting for another handler.
+	Limit(context.Context) (context.Context, context.CancelFunc)
 	// Conflict returns an error after which the guard reruns the handler.
 	Conflict() error
 }
@@ -50,8 +45,8 @@ type Transaction struct {
 
 // lessons is what a rerun needs to know of the runs before it.
 type lessons struct {
-	// joining has the groups whose pauses have made a run start over.
-	joining []string
+	// joining has the subscriptions whose pauses have made a run start over.
+	joining []Subscription
 	// switched has the subscriptions that runs have left paused or resumed.
 	switched switches
 }
@@ -59,27 +54,15 @@ type lessons struct {
 // transactionRun is the state of one call of the handler.
 type transactionRun struct {
 	// bypassed is what it has written outside, which its snapshot does not show.
-	bypassed []bypass
+	bypassed []Target
+	// removed is what it has begun to remove.
+	removed []Subscription
 	// writesInside says that it may have written a subscription in the transaction.
 	writesInside bool
 	// restarts says that it must not commit.
 	restarts bool
 	// unseen is what earlier runs have switched, and this one has not asked about yet.
 	unseen switches
-}
-
-type bypass struct {
-	Subscription
-	predecessors []string
-}
-
-func (b bypass) isWrittenToRemove(s Subscription) bool {
-	isOfTopic := b.Collection == s.Collection && b.Topic == s.Topic
-	return isOfTopic && (b.Group == s.Group || slices.Contains(b.predecessors, s.Group))
-}
-
-func (r *transactionRun) hasBypassed(s Subscription) bool {
-	return slices.ContainsFunc(r.bypassed, func(b bypass) bool { return b.Subscription == s })
 }
 
 type transactionKey struct{}
@@ -108,46 +91,4 @@ func (t *Transaction) Run(ctx context.Context, handle func(context.Context) erro
 func (t *Transaction) restarts() (restarts bool) {
 	t.owner.locked(func() { restarts = t.run.restarts })
 	return restarts
-}
-
-// BeginPause decides where a subscription is paused or resumed.
-func (t *Transaction) BeginPause(s Subscription) (bypasses bool) {
-	t.owner.locked(func() {
-		mustJoin := t.run.writesInside || slices.Contains(t.joining, s.Group)
-		bypasses = t.run.hasBypassed(s) || !mustJoin
-		t.run.writesInside = t.run.writesInside || !bypasses
-	})
-	return bypasses
-}
-
-// NoteBypass is called before a write outside. predecessors are the groups that s has replaced.
-func (t *Transaction) NoteBypass(s Subscription, predecessors []string) {
-	t.owner.locked(func() {
-		t.run.bypassed = append(t.run.bypassed, bypass{s, predecessors})
-		t.forgetJoined(s)
-	})
-}
-
-// IsBypassed reports whether this run has written a subscription outside.
-func (t *Transaction) IsBypassed(s Subscription) (is bool) {
-	t.owner.locked(func() { is = t.run.hasBypassed(s) })
-	return is
-}
-
-// BeginRemoval is called before a removal writes. It must not go on after an error.
-func (t *Transaction) BeginRemoval(s Subscription) error {
-	t.owner.locked(func() {
-		t.hasRemoved = true
-		t.run.writesInside = true
-		for _, b := range t.run.bypassed {
-			if b.isWrittenToRemove(s) {
-				t.joining = append(t.joining, b.Group)
-				t.run.restarts = true
-			}
-		}
-	})
-	if t.restarts() {
-		return t.Conflict()
-	}
-	return nil
 }

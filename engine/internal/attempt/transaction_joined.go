@@ -22,6 +22,14 @@ func (t *Transaction) NoteJoined(s Subscription, repeat func(outside context.Con
 	})
 }
 
+// HasJoined reports whether there is something to repeat for a subscription.
+func (t *Transaction) HasJoined(s Subscription) (has bool) {
+	t.owner.locked(func() {
+		has = slices.ContainsFunc(t.joined, func(p joinedPause) bool { return p.Subscription == s })
+	})
+	return has
+}
+
 func (t *Transaction) forgetJoined(s Subscription) {
 	t.joined = slices.DeleteFunc(t.joined, func(p joinedPause) bool { return p.Subscription == s })
 }

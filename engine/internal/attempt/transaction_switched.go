@@ -42,12 +42,3 @@ func (t *Transaction) WasPaused(s Subscription, stored Stored) (paused bool) {
 	t.owner.locked(func() { paused = t.run.unseen.take(s, stored) })
 	return paused
 }
-
-// Reverts reports whether a pause, or its end, undoes what the handler has written outside.
-func (t *Transaction) Reverts(s Subscription, paused bool) (reverts bool) {
-	t.owner.locked(func() {
-		own, exists := t.switched[s]
-		reverts = exists && own.wasPaused == paused
-	})
-	return reverts
-}

@@ -1,0 +1,122 @@
+package attempt
+
+// Which pauses join the transaction of a handler that removes a group.
+
+import "slices"
+
+// Target is a subscription that is paused or resumed.
+type Target struct {
+	Subscription
+	// Predecessors are the groups that it has replaced.
+	Predecessors []string
+}
+
+func (t Target) isWrittenToRemove(s Subscription) bool {
+	isOfTopic := t.Collection == s.Collection && t.Topic == s.Topic
+	return isOfTopic && (t.Group == s.Group || slices.Contains(t.Predecessors, s.Group))
+}
+
+// Route is the way of a pause, or of its end.
+type Route int
+
+const (
+	// Bypass writes outside the transaction.
+	Bypass Route = iota
+	// TryBypass does so within Session.Limit, and calls GiveUp after that. A write outside waits
+	// for any transaction that has written its document, and that one may be waiting for this one.
+	TryBypass
+	// Join writes inside.
+	Join
+)
+
+// BeginPause chooses a route.
+func (t *Transaction) BeginPause(target Target) (route Route) {
+	t.owner.locked(func() {
+		route = t.routeOf(target)
+		if route == Join {
+			t.run.writesInside = true
+		}
+	})
+	return route
+}
+
+func (t *Transaction) routeOf(target Target) Route {
+	switch {
+	case t.run.hasBypassed(target.Subscription):
+		return Bypass // whoever holds it has begun later, so no handlers wait in a cycle
+	case slices.ContainsFunc(t.run.removed, target.isWrittenToRemove):
+		return Join // outside, it would wait for its own caller
+	case t.mustJoin(target.Subscription):
+		return Join
+	case !t.run.writesInside:
+		return Bypass
+	case len(t.joining) > 0:
+		return Join // or else a loop that pauses and removes would start over for each topic
+	}
+	return TryBypass
+}
+
+// mustJoin holds for a whole group once two of its topics have made a run start over, since the
+// others would follow one by one.
+func (l lessons) mustJoin(s Subscription) bool {
+	ofGroup := 0
+	for _, joining := range l.joining {
+		if joining.Group == s.Group {
+			ofGroup++
+		}
+	}
+	return ofGroup >= 2 || slices.Contains(l.joining, s)
+}
+
+func (r *transactionRun) hasBypassed(s Subscription) bool {
+	return slices.ContainsFunc(r.bypassed, func(t Target) bool { return t.Subscription == s })
+}
+
+// NoteBypass is called before a write outside.
+func (t *Transaction) NoteBypass(target Target) {
+	t.owner.locked(func() {
+		t.run.bypassed = append(t.run.bypassed, target)
+		t.forgetJoined(target.Subscription)
+	})
+}
+
+// IsBypassed reports whether this run has written a subscription outside.
+func (t *Transaction) IsBypassed(s Subscription) (is bool) {
+	t.owner.locked(func() { is = t.run.hasBypassed(s) })
+	return is
+}
+
+// GiveUp ends a TryBypass that has got no reply. It returns the error for the handler.
+func (t *Transaction) GiveUp(s Subscription) error {
+	t.owner.locked(func() {
+		t.run.bypassed = slices.DeleteFunc(t.run.bypassed, func(t Target) bool { return t.Subscription == s })
+		t.startOver(s)
+	})
+	return t.Conflict()
+}
+
+// BeginRemoval is called before a removal writes. It must not go on after an error: the snapshot is
+// too old to write what the run has paused outside.
+func (t *Transaction) BeginRemoval(s Subscription) error {
+	t.owner.locked(func() {
+		t.hasRemoved = true
+		t.run.removed = append(t.run.removed, s)
+		t.run.writesInside = true
+		for _, bypassed := range t.run.bypassed {
+			if bypassed.isWrittenToRemove(s) {
+				t.startOver(bypassed.Subscription)
+			}
+		}
+	})
+	if t.restarts() {
+		return t.Conflict()
+	}
+	return nil
+}
+
+func (t *Transaction) startOver(cause Subscription) {
+	t.run.restarts = true
+	if !slices.Contains(t.joining, cause) {
+		t.joining = append(t.joining, cause)
+	}
+}
