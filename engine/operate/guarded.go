@@ -7,7 +7,6 @@ import (
 	"errors"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
-	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
 // guardedPause is one call of Pause or Resume under a guard.
@@ -47,7 +46,7 @@ func (c *Client) setPausedUnderGuard(ctx context.Context, guard *attempt.Transac
 func (p guardedPause) key() attempt.Subscription { return p.keyOf(p.committed.Scope) }
 
 func (p guardedPause) target() attempt.Target {
-	return attempt.Target{Subscription: p.key(), Predecessors: p.committed.replacedGroups()}
+	return attempt.Target{Subscription: p.key(), Predecessors: p.committed.replacedGroups(), Paused: p.paused}
 }
 
 // bypass returns the subscription as its write has found it. So do tryBypass and join.
@@ -60,11 +59,8 @@ func (p guardedPause) bypass(ctx context.Context) (subscription, error) {
 	return before, err
 }
 
-func (p guardedPause) tryBypass(ctx context.Context) (subscription, error) {
-	limited, cancel := p.guard.Limit(ctx)
-	defer cancel()
-	before, err := p.bypass(limited)
-	if errors.Is(err, store.ErrUnknownOutcome) && ctx.Err() == nil {
+func (p guardedPause) tryBypass(ctx context.Context) (before subscription, err error) {
+	if p.guard.Await(func() { before, err = p.bypass(ctx) }) {
 		err = p.guard.GiveUp(p.key())
 	}
 	return before, err
@@ -85,7 +81,7 @@ func (p guardedPause) join(ctx context.Context) (subscription, Result, error) {
 // mayBeCleanup reports whether a call counts although it has failed. An earlier error may have
 // ended the transaction, or the handler has removed what it has paused, which an abort brings back.
 func (p guardedPause) mayBeCleanup(err error) bool {
-	if errors.Is(err, ErrNotFound) && !p.guard.HasJoined(p.key()) {
+	if errors.Is(err, ErrNotFound) && !p.guard.Undoes(p.target()) {
 		return false
 	}
 	return !p.paused || p.committed.Paused

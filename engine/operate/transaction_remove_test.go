@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"testing"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -187,20 +188,62 @@ func TestAHandlerThatRemovesDoesNotWaitForEverForAnotherTransaction(t *testing.T
 		other := s.subscribe("other", engine.SubscribeOptions{})
 		s.Shop.Close()
 		s.changes(1, 0)(s.Client.Pause(ctx, outage.Billing, request))
-		holder := must(s.database.Client().StartSession())
-		defer holder.EndSession(ctx)
-		must(0, holder.StartTransaction())
-		must(s.Client.Pause(mongo.NewSessionContext(ctx, holder), other, request))
+		session := must(s.database.Client().StartSession())
+		defer session.EndSession(ctx)
+		must(0, session.StartTransaction())
+		must(s.Client.Resume(mongo.NewSessionContext(ctx, session), other, request))
+		var holder sync.WaitGroup
+		defer holder.Wait()
+		orders := s.database.Collection("orders")
+		must(orders.InsertOne(ctx, bson.M{"_id": 0}))
 		runs := 0
 		err := s.guardedWithin(2, func(inside context.Context) error {
-			if runs++; runs == 2 { // the holder stands for a handler that waits for this one
-				must(0, holder.AbortTransaction(ctx))
-			}
+			runs++
 			s.changes(1, 0)(s.Client.Remove(inside, outage.Billing, request))
-			return unwrapped(inside, s.Client.Pause, other)
+			if runs == 1 {
+				holder.Go(func() { // it waits for the removal before it lets go
+					must(s.collection("subscriptions").UpdateOne(ctx, outage.Billing, bson.M{"$inc": bson.M{"traffic": 1}}))
+					must(0, session.AbortTransaction(ctx))
+				})
+			}
+			r, err := s.Client.Pause(inside, other, request)
+			if err == nil && r.Changed != 1 {
+				s.Error("the handler does not know its own pause")
+			}
+			must(orders.InsertOne(inside, bson.M{"_id": runs})) // even after the error
+			return err
 		})
 		if err != nil || runs != 2 || s.exists(ctx, outage.Billing) || !s.isPaused(ctx, other) {
 			s.Errorf("after %d runs, the handler's actions have not all taken effect: %v", runs, err)
+		}
+		if n := must(orders.CountDocuments(ctx, bson.M{"_id": 1})); n != 0 {
+			s.Error("a write of the aborted run has stayed")
+		}
+	})
+}
+
+func TestARerunEndsThePauseOfAnUnrelatedGroupAtOnce(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		other := s.subscribe("other", engine.SubscribeOptions{})
+		s.Shop.Close()
+		err := s.guardedWithin(2, func(inside context.Context) error {
+			for _, scope := range []operate.Scope{other, outage.Billing} {
+				if !s.isPaused(inside, scope) {
+					s.changes(1, 0)(s.Client.Pause(inside, scope, request))
+				}
+			}
+			if _, err := s.Client.Remove(inside, outage.Billing, request); err != nil {
+				return err
+			}
+			s.changes(1, 0)(s.Client.Resume(inside, other, request))
+			if s.isPaused(ctx, other) {
+				s.Error("the end of the pause waits for the handler's")
+			}
+			s.fails(operate.ErrNotFound, "no subscription")(s.Client.Resume(inside, outage.Billing, request))
+			return errAborted
+		})
+		if !errors.Is(err, errAborted) || s.isPaused(ctx, outage.Billing) {
+			s.Errorf("the handler has ended with %v, and its cleanup has not taken effect", err)
 		}
 	})
 }

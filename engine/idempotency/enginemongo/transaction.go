@@ -30,8 +30,6 @@ const (
 	abortBudget = time.Minute
 	// firstReport is when reruns are first reported to OnError. The interval then doubles.
 	firstReport = 10 * time.Second
-	// lockWait is how long a handler that has removed a group waits to pause or resume another.
-	lockWait = 2 * time.Second
 
 	minBackoff = 5 * time.Millisecond
 	maxBackoff = 500 * time.Millisecond
@@ -96,34 +94,10 @@ func (g *Guard) fail(ctx context.Context, key attempt.Key, transaction *attempt.
 	}
 }
 
-// guardSession implements attempt.Session.
-type guardSession struct{ session *mongo.Session }
-
-func (s guardSession) IsIn(ctx context.Context) bool {
-	return mongo.SessionFromContext(ctx) == s.session
-}
-
-func (guardSession) Leave(ctx context.Context) context.Context {
-	return mongo.NewSessionContext(ctx, nil)
-}
-
-func (guardSession) Limit(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, lockWait)
-}
-
-// Conflict is the error that the server would give for the removal's write.
-func (guardSession) Conflict() error {
-	return mongo.CommandError{
-		Code: codeWriteConflict, Name: "WriteConflict", Labels: []string{labelTransient},
-		Message: "the handler has paused or resumed a topic since its transaction began, and runs again",
-	}
-}
-
 // transact runs one transaction.
 func (g *Guard) transact(ctx context.Context, session *mongo.Session, event string, markers []bson.D,
 	handle func(context.Context) error) error {
-	err := session.StartTransaction(options.Transaction().SetReadPreference(readpref.Primary()).
-		SetReadConcern(readconcern.Snapshot()).SetWriteConcern(writeconcern.Majority()))
+	err := startTransaction(session)
 	if err != nil {
 		return fmt.Errorf("enginemongo: starting a transaction: %w", err)
 	}
@@ -147,6 +121,11 @@ func (g *Guard) transact(ctx context.Context, session *mongo.Session, event stri
 	}
 	_ = session.AbortTransaction(context.WithoutCancel(ctx)) // if it fails, the server aborts later
 	return err
+}
+
+func startTransaction(session *mongo.Session) error {
+	return session.StartTransaction(options.Transaction().SetReadPreference(readpref.Primary()).
+		SetReadConcern(readconcern.Snapshot()).SetWriteConcern(writeconcern.Majority()))
 }
 
 // commit repeats a commit whose outcome is unknown. To start over at once would leave the

@@ -21,8 +21,9 @@ type Session interface {
 	IsIn(context.Context) bool
 	// Leave removes the transaction from a context.
 	Leave(context.Context) context.Context
-	// Limit bounds a write outside that may be waiting for another handler.
-	Limit(context.Context) (context.Context, context.CancelFunc)
+	// Await calls write, and aborts the transaction if that takes long. It never cancels the write,
+	// whose outcome would then be unknown.
+	Await(write func()) (hasAborted bool)
 	// Conflict returns an error after which the guard reruns the handler.
 	Conflict() error
 }
@@ -57,8 +58,8 @@ type transactionRun struct {
 	bypassed []Target
 	// removed is what it has begun to remove.
 	removed []Subscription
-	// writesInside says that it may have written a subscription in the transaction.
-	writesInside bool
+	// inside is what it has begun to pause or resume in the transaction.
+	inside []Subscription
 	// restarts says that it must not commit.
 	restarts bool
 	// unseen is what earlier runs have switched, and this one has not asked about yet.

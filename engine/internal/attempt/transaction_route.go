@@ -9,6 +9,8 @@ type Target struct {
 	Subscription
 	// Predecessors are the groups that it has replaced.
 	Predecessors []string
+	// Paused is the state that it is to get.
+	Paused bool
 }
 
 func (t Target) isWrittenToRemove(s Subscription) bool {
@@ -22,8 +24,8 @@ type Route int
 const (
 	// Bypass writes outside the transaction.
 	Bypass Route = iota
-	// TryBypass does so within Session.Limit, and calls GiveUp after that. A write outside waits
-	// for any transaction that has written its document, and that one may be waiting for this one.
+	// TryBypass does so in Session.Await. A write outside waits for any transaction that has
+	// written its document, and that one may be waiting for this one.
 	TryBypass
 	// Join writes inside.
 	Join
@@ -34,7 +36,7 @@ func (t *Transaction) BeginPause(target Target) (route Route) {
 	t.owner.locked(func() {
 		route = t.routeOf(target)
 		if route == Join {
-			t.run.writesInside = true
+			t.run.inside = append(t.run.inside, target.Subscription)
 		}
 	})
 	return route
@@ -44,29 +46,40 @@ func (t *Transaction) routeOf(target Target) Route {
 	switch {
 	case t.run.hasBypassed(target.Subscription):
 		return Bypass // whoever holds it has begun later, so no handlers wait in a cycle
-	case slices.ContainsFunc(t.run.removed, target.isWrittenToRemove):
+	case t.run.holds(target):
 		return Join // outside, it would wait for its own caller
-	case t.mustJoin(target.Subscription):
+	case t.expectsRemoval(target):
 		return Join
-	case !t.run.writesInside:
-		return Bypass
-	case len(t.joining) > 0:
-		return Join // or else a loop that pauses and removes would start over for each topic
+	case t.run.holdsAny():
+		return TryBypass
 	}
-	return TryBypass
+	return Bypass
 }
 
-// mustJoin holds for a whole group once two of its topics have made a run start over, since the
-// others would follow one by one.
-func (l lessons) mustJoin(s Subscription) bool {
+// expectsRemoval reports whether a later removal of this run is likely to write the target. Without
+// a guess, a handler that pauses and removes many topics would start over for each.
+func (t *Transaction) expectsRemoval(target Target) bool {
+	if slices.Contains(t.joining, target.Subscription) {
+		return true
+	}
+	if len(t.joining) == 0 || t.switched.areRevertedBy(target) {
+		return false
+	}
 	ofGroup := 0
-	for _, joining := range l.joining {
-		if joining.Group == s.Group {
+	for _, joining := range t.joining {
+		if joining.Group == target.Group {
 			ofGroup++
 		}
 	}
-	return ofGroup >= 2 || slices.Contains(l.joining, s)
+	return ofGroup >= 2 || (target.Paused && t.run.holdsAny())
 }
+
+// holds reports whether the run may have written the target in the transaction.
+func (r *transactionRun) holds(target Target) bool {
+	return slices.Contains(r.inside, target.Subscription) || slices.ContainsFunc(r.removed, target.isWrittenToRemove)
+}
+
+func (r *transactionRun) holdsAny() bool { return len(r.inside) > 0 || len(r.removed) > 0 }
 
 func (r *transactionRun) hasBypassed(s Subscription) bool {
 	return slices.ContainsFunc(r.bypassed, func(t Target) bool { return t.Subscription == s })
@@ -86,12 +99,10 @@ func (t *Transaction) IsBypassed(s Subscription) (is bool) {
 	return is
 }
 
-// GiveUp ends a TryBypass that has got no reply. It returns the error for the handler.
+// GiveUp is called when Session.Await has aborted the transaction. It returns the error for the
+// handler.
 func (t *Transaction) GiveUp(s Subscription) error {
-	t.owner.locked(func() {
-		t.run.bypassed = slices.DeleteFunc(t.run.bypassed, func(t Target) bool { return t.Subscription == s })
-		t.startOver(s)
-	})
+	t.owner.locked(func() { t.startOver(s) })
 	return t.Conflict()
 }
 
@@ -101,7 +112,6 @@ func (t *Transaction) BeginRemoval(s Subscription) error {
 	t.owner.locked(func() {
 		t.hasRemoved = true
 		t.run.removed = append(t.run.removed, s)
-		t.run.writesInside = true
 		for _, bypassed := range t.run.bypassed {
 			if bypassed.isWrittenToRemove(s) {
 				t.startOver(bypassed.Subscription)

@@ -28,6 +28,11 @@ func (all switches) take(s Subscription, stored Stored) (paused bool) {
 	return stored.Paused
 }
 
+func (all switches) areRevertedBy(target Target) bool {
+	own, exists := all[target.Subscription]
+	return exists && own.wasPaused == target.Paused
+}
+
 // NoteWrite is called when a write outside has made a subscription paused, or not.
 func (t *Transaction) NoteWrite(s Subscription, before Stored, paused bool) {
 	t.owner.locked(func() {

@@ -1,0 +1,49 @@
+package enginemongo
+
+import (
+	"context"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/mongo"
+)
+
+// lockWait is how long a handler keeps what it has removed locked, while it waits to pause or
+// resume another subscription.
+const lockWait = 2 * time.Second
+
+// guardSession implements attempt.Session.
+type guardSession struct{ session *mongo.Session }
+
+func (s guardSession) IsIn(ctx context.Context) bool {
+	return mongo.SessionFromContext(ctx) == s.session
+}
+
+func (guardSession) Leave(ctx context.Context) context.Context {
+	return mongo.NewSessionContext(ctx, nil)
+}
+
+func (s guardSession) Await(write func()) (hasAborted bool) {
+	aborted := make(chan struct{})
+	timer := time.AfterFunc(lockWait, func() {
+		defer close(aborted)
+		_ = s.session.AbortTransaction(context.Background()) // if it fails, the server aborts later
+		// What the handler still writes must be rolled back too. Only an open transaction keeps
+		// one from starting.
+		_ = startTransaction(s.session)
+	})
+	defer func() {
+		if hasAborted = !timer.Stop(); hasAborted {
+			<-aborted
+		}
+	}()
+	write()
+	return false
+}
+
+// Conflict is the error that the server would give for the removal's write.
+func (guardSession) Conflict() error {
+	return mongo.CommandError{
+		Code: codeWriteConflict, Name: "WriteConflict", Labels: []string{labelTransient},
+		Message: "the handler has paused or resumed a topic since its transaction began, and runs again",
+	}
+}
