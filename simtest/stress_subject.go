@@ -168,6 +168,12 @@ func (s subject) with(variant ordinaryTest) subject {
 	return s
 }
 
+// EndingAtReading implements stress.Measuring.
+func (s subject) EndingAtReading() finding.Subject {
+	s.endsAtReading = true
+	return s
+}
+
 // Tests implements runner.SeveralTests.
 func (s subject) Tests() []string {
 	if s.test == nil {

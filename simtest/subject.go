@@ -48,6 +48,8 @@ type subject struct {
 	judged func(*crashtable.Run)
 	// unfair is crashtable.Test.Unfair.
 	unfair bool
+	// endsAtReading sets simos.Control.EndsAtReading for all runs.
+	endsAtReading bool
 }
 
 func newSubject(options Options, build func(*World)) subject {
@@ -147,6 +149,8 @@ var startTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding.Outcome, error) {
 	s.unfair = s.isUnfair(plan, seed)
 	defer worker.Announce(worker.Run{Search: s.search, Seed: seed, Plan: plan.String()})()
+	isControl := !hooks.Control.IsZero() // its plan alone gives another run
+	hooks.Control.EndsAtReading = hooks.Control.EndsAtReading || s.endsAtReading
 	outcome, err := s.simulate(plan, seed, hooks)
 	if err != nil {
 		return nil, err
@@ -157,7 +161,6 @@ func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding
 			s.seen.waits.add([]limit{{wait, wait}})
 		}
 	}
-	isControl := !hooks.Control.IsZero() // its plan alone gives another run
 	if len(outcome.Violations) == 0 && outcome.Journal.Ended() != interrupted && (!s.rerun || s.test != nil) && !isControl {
 		s.seen.samples.Add(outcome)
 	}

@@ -151,6 +151,21 @@ func TestEvery(t *testing.T) { check(t); logHeap(t) }`})
 		"FAIL: m TestSome (run 1,", "NOT SIMULATED: m TestEvery: it measures")
 }
 
+func TestAFatalErrorFromFiguresInAnotherRunHidesNoEarlierFailure(t *testing.T) {
+	inRepositoryOf(t, tree{"m_test.go": measuringTests, "grow_test.go": `package m
+import ("math/rand/v2"; "runtime"; "runtime/debug"; "testing")
+func allocated() uint64 { var m runtime.MemStats; runtime.ReadMemStats(&m); return m.TotalAlloc }
+func TestPick(t *testing.T) {
+	debug.SetMaxStack(1 << 20)
+	for range 71 { rand.Int() }
+	if rand.Int64N(16) == rand.Int64N(16) { t.Fatal("duplicate") } // in the first run
+	if rand.IntN(2) == 0 { before := allocated(); one(); if allocated() == before { deep(-1) } }
+}`})
+	wantParts(t, stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s"), "FAIL: m TestPick", "duplicate")
+	results, _ := stressResults(t, exitViolated, "--no-real-runs")
+	wantBugInFirstRun(t, results, "TestPick", "duplicate")
+}
+
 func TestTheKeptPlanOfAFrequentRandomFailureStaysOneInATestThatMeasures(t *testing.T) {
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "random_test.go": `package m
 import ("math/rand/v2"; "testing")

@@ -26,13 +26,15 @@ func (s *Search) mayNeedSpeed(f *finding.Failure) bool {
 	return slices.ContainsFunc(readingGaps, func(gap time.Duration) bool {
 		control := simos.Control{ReadingGap: gap, Reseed: replaying(seeds)}
 		outcome, err := f.Subject.Run(f.Outcome.Plan, f.Outcome.Seed, world.Hooks{Control: control})
-		return err == nil && avoids(outcome, f.Violation)
+		if err != nil {
+			return simos.EndedAtReading(err)
+		}
+		return avoids(outcome, f.Violation)
 	})
 }
 
-// measures also asks the runs that pass, since a failure may end its own before the reading.
-func (s *Search) measures(f *finding.Failure) bool {
-	var othersDo bool
-	s.locked(func() { othersDo = (s.hasMeasured || s.State.Measured != "") && !s.passesWithoutMeasuring })
-	return f.Outcome.Measures || othersDo
+// measures also asks earlier runs, since a failure may end its own before the reading.
+func (s *Search) measures(f *finding.Failure) (measures bool) {
+	s.locked(func() { measures = f.Outcome.Measures || s.State.isKnownToMeasure() })
+	return measures
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 const (
@@ -28,7 +29,7 @@ func (s *Search) wanted(outcome *finding.Outcome) []*finding.Failure {
 	var failures []*finding.Failure
 	for _, v := range outcome.Violations {
 		if s.Target.Match(v) != finding.NoMatch {
-			failures = append(failures, &finding.Failure{Name: Process, Subject: s.Subject, Outcome: outcome, Violation: v})
+			failures = append(failures, &finding.Failure{Name: Process, Subject: s.subjectOf(outcome), Outcome: outcome, Violation: v})
 			continue
 		}
 		if !slices.ContainsFunc(s.State.Others, v.SameFinding) {
@@ -129,23 +130,21 @@ func (s *Search) failsAlways(f *finding.Failure) bool {
 		return false // a race is the program's own, whatever the simulation does
 	}
 	deadline := time.Now().Add(s.ShrinkBudget)
-	always := true
+	hooks := world.Hooks{Control: simos.Control{EndsAtReading: !f.Outcome.Measures}} // see subjectOf
+	reachesReading := false
 	for i := 1; i <= otherSchedules; i++ {
 		if i > leastSchedules && !s.TriesAllSchedules && time.Now().After(deadline) {
 			break
 		}
 		plan := planOf(&faults.Interleaving{Variant: cycle[i%len(cycle)].variant})
-		outcome, _ := s.run(surveying, Trial{Plan: plan, Seed: s.Seed + uint64(i)}, world.Hooks{})
-		if outcome == nil || slices.ContainsFunc(outcome.Violations, f.Violation.SameFinding) {
-			continue
+		outcome, err := s.run(surveying, Trial{Plan: plan, Seed: s.Seed + uint64(i)}, hooks)
+		if outcome != nil && !slices.ContainsFunc(outcome.Violations, f.Violation.SameFinding) {
+			return false
 		}
-		always = false
-		if !outcome.Measures { // or else it is still open whether all runs that pass do
-			s.locked(func() { s.passesWithoutMeasuring = true })
-			break
-		}
+		reachesReading = reachesReading || (hooks.Control.EndsAtReading && simos.EndedAtReading(err))
 	}
-	return always
+	s.locked(func() { s.State.Measures = s.State.Measures || reachesReading })
+	return !reachesReading
 }
 
 // add makes a failure of the search the one that is reported for its line, unless a better one is

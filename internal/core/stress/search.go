@@ -78,8 +78,6 @@ type Search struct {
 	hasNews bool
 	// hasMeasured says that a run of this slice has read memory statistics.
 	hasMeasured bool
-	// passesWithoutMeasuring says that a run has avoided the first one's failure, and read none.
-	passesWithoutMeasuring bool
 	// abandoned says why a run was cut off.
 	abandoned string
 	// shrinking is the time that this slice has spent on shrinking.
@@ -202,6 +200,7 @@ func (s *Search) tryHints() error {
 
 func (s *Search) rounds() error {
 	for {
+		s.State.Measures = s.State.Measures || s.hasMeasured
 		first := s.State.Rounds
 		count := min(runtime.GOMAXPROCS(0), 1+first) // the first round may show that one is enough
 		err := search.Each(count, func(i int) error { return s.round(first + i) })

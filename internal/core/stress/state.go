@@ -31,6 +31,9 @@ type State struct {
 	InitCosts map[string]InitCost
 	// Measured names a function with which some run has read memory statistics.
 	Measured string `json:",omitempty"`
+	// Measures says that the test is known to read them, even if its failures come first.
+	// Concurrent rounds do not count, or else chance would decide a verdict.
+	Measures bool `json:",omitempty"`
 	// FirstRunPassed says that the run of the first round had no failure.
 	FirstRunPassed bool
 	// Finished says that some run has had a verdict, and was not abandoned.

@@ -4,6 +4,7 @@ package simos
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 )
@@ -58,7 +59,7 @@ func (p *Process) measuring(function string) (fixed bool) {
 	}
 	p.measurements++
 	if p.measurements > maxMeasurements || p.endsAtReading {
-		hooks.Runtime.Current().Died(hooks.SimDeath{Misuse: function + ", which measures the real machine"})
+		hooks.Runtime.Current().Died(hooks.SimDeath{Misuse: function + measuresMachine})
 		p.halt()
 	}
 	if HasFixedFigures(p.measured) {
@@ -72,4 +73,11 @@ func (p *Process) measuring(function string) (fixed bool) {
 		p.readings = append(p.readings, reading)
 	}
 	return HasFixedFigures(function)
+}
+
+const measuresMachine = ", which measures the real machine"
+
+// EndedAtReading reports whether an error is that of a run which Control.EndsAtReading has ended.
+func EndedAtReading(err error) bool {
+	return err != nil && strings.Contains(err.Error(), measuresMachine)
 }
