@@ -59,9 +59,11 @@ func (p guardedPause) bypass(ctx context.Context) (subscription, error) {
 	return before, err
 }
 
+// tryBypass succeeds even if it costs the transaction: the handler must know that it has a pause to
+// end.
 func (p guardedPause) tryBypass(ctx context.Context) (before subscription, err error) {
 	if p.guard.Await(func() { before, err = p.bypass(ctx) }) {
-		err = p.guard.GiveUp(p.key())
+		p.guard.NoteAbort(p.key())
 	}
 	return before, err
 }

@@ -206,12 +206,12 @@ func TestAHandlerThatRemovesDoesNotWaitForEverForAnotherTransaction(t *testing.T
 					must(0, session.AbortTransaction(ctx))
 				})
 			}
-			r, err := s.Client.Pause(inside, other, request)
-			if err == nil && r.Changed != 1 {
-				s.Error("the handler does not know its own pause")
+			s.changes(1, 0)(s.Client.Pause(inside, other, request))
+			_, err := orders.InsertOne(inside, bson.M{"_id": runs})
+			if isAborted := runs == 1; (err != nil) != isAborted {
+				s.Errorf("the write of run %d has got %v", runs, err)
 			}
-			must(orders.InsertOne(inside, bson.M{"_id": runs})) // even after the error
-			return err
+			return nil
 		})
 		if err != nil || runs != 2 || s.exists(ctx, outage.Billing) || !s.isPaused(ctx, other) {
 			s.Errorf("after %d runs, the handler's actions have not all taken effect: %v", runs, err)

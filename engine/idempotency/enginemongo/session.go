@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 )
 
@@ -26,10 +27,7 @@ func (s guardSession) Await(write func()) (hasAborted bool) {
 	aborted := make(chan struct{})
 	timer := time.AfterFunc(lockWait, func() {
 		defer close(aborted)
-		_ = s.session.AbortTransaction(context.Background()) // if it fails, the server aborts later
-		// What the handler still writes must be rolled back too. Only an open transaction keeps
-		// one from starting.
-		_ = startTransaction(s.session)
+		s.abortOnServer()
 	})
 	defer func() {
 		if hasAborted = !timer.Stop(); hasAborted {
@@ -38,6 +36,14 @@ func (s guardSession) Await(write func()) (hasAborted bool) {
 	}()
 	write()
 	return false
+}
+
+// abortOnServer leaves the driver unaware, so the handler's next command fails as after any other
+// abort. After AbortTransaction it would succeed, outside any transaction.
+func (s guardSession) abortOnServer() {
+	ctx := mongo.NewSessionContext(context.Background(), s.session)
+	abort := bson.D{{Key: "abortTransaction", Value: 1}}
+	_ = s.session.Client().Database("admin").RunCommand(ctx, abort) // if it fails, the server aborts later
 }
 
 // Conflict is the error that the server would give for the removal's write.

@@ -97,7 +97,8 @@ func (g *Guard) fail(ctx context.Context, key attempt.Key, transaction *attempt.
 // transact runs one transaction.
 func (g *Guard) transact(ctx context.Context, session *mongo.Session, event string, markers []bson.D,
 	handle func(context.Context) error) error {
-	err := startTransaction(session)
+	err := session.StartTransaction(options.Transaction().SetReadPreference(readpref.Primary()).
+		SetReadConcern(readconcern.Snapshot()).SetWriteConcern(writeconcern.Majority()))
 	if err != nil {
 		return fmt.Errorf("enginemongo: starting a transaction: %w", err)
 	}
@@ -121,11 +122,6 @@ func (g *Guard) transact(ctx context.Context, session *mongo.Session, event stri
 	}
 	_ = session.AbortTransaction(context.WithoutCancel(ctx)) // if it fails, the server aborts later
 	return err
-}
-
-func startTransaction(session *mongo.Session) error {
-	return session.StartTransaction(options.Transaction().SetReadPreference(readpref.Primary()).
-		SetReadConcern(readconcern.Snapshot()).SetWriteConcern(writeconcern.Majority()))
 }
 
 // commit repeats a commit whose outcome is unknown. To start over at once would leave the

@@ -99,11 +99,9 @@ func (t *Transaction) IsBypassed(s Subscription) (is bool) {
 	return is
 }
 
-// GiveUp is called when Session.Await has aborted the transaction. It returns the error for the
-// handler.
-func (t *Transaction) GiveUp(s Subscription) error {
+// NoteAbort is called when Session.Await has aborted the transaction.
+func (t *Transaction) NoteAbort(s Subscription) {
 	t.owner.locked(func() { t.startOver(s) })
-	return t.Conflict()
 }
 
 // BeginRemoval is called before a removal writes. It must not go on after an error: the snapshot is
