@@ -151,6 +151,17 @@ func TestEvery(t *testing.T) { check(t); logHeap(t) }`})
 		"FAIL: m TestSome (run 1,", "NOT SIMULATED: m TestEvery: it measures")
 }
 
+func TestARunThatReadsBeforeItFailsHasNotAvoidedTheFailure(t *testing.T) {
+	inRepositoryOf(t, tree{"m_test.go": measuringTests, "procs_test.go": `package m
+import ("math/rand/v2"; "runtime"; "testing")
+func TestProcs(t *testing.T) {
+	if rand.IntN(8) == 0 { logHeap(t) }
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	if runtime.GOMAXPROCS(0) != 2 { t.Fatal("not changed") }
+}`})
+	wantParts(t, stressOutputOf(t, exitHolds, "--budget=2s"), "it fails in every simulated run, but not in go test")
+}
+
 func TestAFatalErrorFromFiguresInAnotherRunHidesNoEarlierFailure(t *testing.T) {
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "grow_test.go": `package m
 import ("math/rand/v2"; "runtime"; "runtime/debug"; "testing")

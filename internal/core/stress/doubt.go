@@ -151,7 +151,7 @@ func passesInAnotherOrder(f *finding.Failure, seed uint64) bool {
 		plan.Goroutines = &faults.Interleaving{Variant: kind.variant}
 		outcome, err := f.Subject.Run(plan, seed, world.Hooks{})
 		if err != nil || outcome.Abandoned != "" {
-			return simos.EndedAtReading(err)
+			return false
 		}
 		if avoids(outcome, f.Violation) {
 			return true

@@ -125,26 +125,34 @@ func (s *Search) shrink(f *finding.Failure) *finding.Failure {
 
 // failsAlways reports whether the line of a failure fails under other schedules and seeds too.
 func (s *Search) failsAlways(f *finding.Failure) bool {
-	const leastSchedules = 3
 	if f.Violation.Property == NoRace {
 		return false // a race is the program's own, whatever the simulation does
 	}
+	// Runs that read no memory statistics are asked first: see subjectOf.
+	passes, someEnded := s.passesOtherwise(f, simos.Control{EndsAtReading: !f.Outcome.Measures})
+	if !passes && someEnded {
+		s.locked(func() { s.State.Measures = true })
+		passes, _ = s.passesOtherwise(f, simos.Control{})
+	}
+	return !passes
+}
+
+// passesOtherwise looks for a run that lacks a failure. One that ends at a reading shows nothing.
+func (s *Search) passesOtherwise(f *finding.Failure, control simos.Control) (passes, someEnded bool) {
+	const leastSchedules = 3
 	deadline := time.Now().Add(s.ShrinkBudget)
-	hooks := world.Hooks{Control: simos.Control{EndsAtReading: !f.Outcome.Measures}} // see subjectOf
-	reachesReading := false
 	for i := 1; i <= otherSchedules; i++ {
 		if i > leastSchedules && !s.TriesAllSchedules && time.Now().After(deadline) {
 			break
 		}
 		plan := planOf(&faults.Interleaving{Variant: cycle[i%len(cycle)].variant})
-		outcome, err := s.run(surveying, Trial{Plan: plan, Seed: s.Seed + uint64(i)}, hooks)
+		outcome, err := s.run(surveying, Trial{Plan: plan, Seed: s.Seed + uint64(i)}, world.Hooks{Control: control})
 		if outcome != nil && !slices.ContainsFunc(outcome.Violations, f.Violation.SameFinding) {
-			return false
+			return true, someEnded
 		}
-		reachesReading = reachesReading || (hooks.Control.EndsAtReading && simos.EndedAtReading(err))
+		someEnded = someEnded || (control.EndsAtReading && simos.EndedAtReading(err))
 	}
-	s.locked(func() { s.State.Measures = s.State.Measures || reachesReading })
-	return !reachesReading
+	return false, someEnded
 }
 
 // add makes a failure of the search the one that is reported for its line, unless a better one is

@@ -376,6 +376,9 @@ func (s *Search) run(strategy string, trial Trial, hooks world.Hooks) (*finding.
 		return nil, err
 	}
 	s.hasMeasured = s.hasMeasured || outcome.Measures
+	if s.State.Rounds == 0 { // no other round runs beside the first
+		s.State.Measures = s.State.Measures || outcome.Measures
+	}
 	s.State.effort(strategy).Visits += outcome.Journal.Goroutines.Visits
 	s.State.noteInitCost(outcome.Journal.Goroutines, took)
 	if outcome.Abandoned != "" && len(outcome.Violations) == 0 {
