@@ -60,7 +60,7 @@ func searchTest(t *testing.T, check checkID, body func(*testing.T), request stre
 		return stress.Result{Status: stress.SkippedItself}, nil
 	}
 	if found != nil {
-		s.Found = func(f *finding.Failure) { found(s.provisional(f)) }
+		s.Found = func(f *finding.Failure, class stress.Class) { found(s.provisional(f, class)) }
 	}
 	s.subject.seen.deadline.Store(new(time.Now().Add(request.Budget)))
 	s.Fatal = s.subject.fatalFailure()
@@ -126,9 +126,9 @@ func (s *testSearch) runner() *runner.Runner {
 }
 
 // provisional describes a failure that is neither shrunk nor explained.
-func (s *testSearch) provisional(f *finding.Failure) stress.Result {
+func (s *testSearch) provisional(f *finding.Failure, class stress.Class) stress.Result {
 	record := runner.Record{Violation: f.Violation, Seed: f.Outcome.Seed, Plan: f.Outcome.Plan.String(), Unfinished: true}
-	found := stress.Finding{Record: record, Class: stress.Fails}
+	found := stress.Finding{Record: record, Class: class}
 	found.Story.Random = true
 	found.Cause.Place = finding.InTest
 	s.addTests(&found, f)

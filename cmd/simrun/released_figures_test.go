@@ -177,6 +177,18 @@ func TestPick(t *testing.T) {
 	wantBugInFirstRun(t, results, "TestPick", "duplicate")
 }
 
+func TestAFatalErrorFromFiguresHidesNoFailureThatGoTestHasToo(t *testing.T) {
+	inRepositoryOf(t, tree{"m_test.go": measuringTests, "grow_test.go": `package m
+import ("math/rand/v2"; "runtime"; "testing")
+func allocated() uint64 { var m runtime.MemStats; runtime.ReadMemStats(&m); return m.TotalAlloc }
+func TestPick(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	if rand.IntN(10) > 0 || runtime.GOMAXPROCS(0) == 2 { t.Fatal("bad pick") } // always in go test
+	if before := allocated(); allocated() == before { deep(-1) }
+}`})
+	wantParts(t, stressOutputOf(t, exitViolated, "--budget=2s"), "FAIL: m TestPick", "bad pick")
+}
+
 func TestTheKeptPlanOfAFrequentRandomFailureStaysOneInATestThatMeasures(t *testing.T) {
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "random_test.go": `package m
 import ("math/rand/v2"; "testing")

@@ -131,7 +131,12 @@ func (s *Search) failsAlways(f *finding.Failure) bool {
 	// Runs that read no memory statistics are asked first: see subjectOf.
 	passes, someEnded := s.passesOtherwise(f, simos.Control{EndsAtReading: !f.Outcome.Measures})
 	if !passes && someEnded {
-		s.locked(func() { s.State.Measures = true })
+		s.locked(func() {
+			s.State.Measures = true
+			if s.Found != nil {
+				s.Found(f, AlwaysFails) // in case a whole run ends the process
+			}
+		})
 		passes, _ = s.passesOtherwise(f, simos.Control{})
 	}
 	return !passes
@@ -167,7 +172,7 @@ func (s *Search) add(f *finding.Failure, class Class) {
 		s.found = append(s.found, f)
 		s.hasNews = s.hasNews || class != Timing
 		if class == Fails && s.Found != nil {
-			s.Found(f)
+			s.Found(f, class)
 		}
 	})
 }

@@ -58,8 +58,9 @@ type Trial = search.Trial
 type Search struct {
 	Request
 	Subject finding.Subject
-	// Found, if set, is called with each failure of the class Fails, before that is shrunk.
-	Found func(*finding.Failure)
+	// Found, if set, is called with a failure that may fail the test, before it is judged further
+	// or shrunk.
+	Found func(*finding.Failure, Class)
 	// Fatal, if set, is the failure with which this slice has ended an earlier process.
 	Fatal *finding.Failure
 	// Unreached is a line of Options.Plan that its run has not reached.
