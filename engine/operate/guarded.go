@@ -63,7 +63,7 @@ func (p guardedPause) bypass(ctx context.Context) (subscription, error) {
 // end.
 func (p guardedPause) tryBypass(ctx context.Context) (before subscription, err error) {
 	if p.guard.Await(func() { before, err = p.bypass(ctx) }) {
-		p.guard.NoteAbort(p.key())
+		p.guard.NoteAbort()
 	}
 	return before, err
 }

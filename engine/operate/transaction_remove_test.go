@@ -207,13 +207,17 @@ func TestAHandlerThatRemovesDoesNotWaitForEverForAnotherTransaction(t *testing.T
 				})
 			}
 			s.changes(1, 0)(s.Client.Pause(inside, other, request))
+			s.changes(1, 0)(s.Client.Resume(inside, other, request))
+			if s.isPaused(ctx, other) {
+				s.Errorf("the Resume of run %d waits for the commit", runs)
+			}
 			_, err := orders.InsertOne(inside, bson.M{"_id": runs})
 			if isAborted := runs == 1; (err != nil) != isAborted {
 				s.Errorf("the write of run %d has got %v", runs, err)
 			}
 			return nil
 		})
-		if err != nil || runs != 2 || s.exists(ctx, outage.Billing) || !s.isPaused(ctx, other) {
+		if err != nil || runs != 2 || s.exists(ctx, outage.Billing) {
 			s.Errorf("after %d runs, the handler's actions have not all taken effect: %v", runs, err)
 		}
 		if n := must(orders.CountDocuments(ctx, bson.M{"_id": 1})); n != 0 {

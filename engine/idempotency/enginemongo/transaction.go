@@ -50,7 +50,7 @@ func (g *Guard) consume(ctx context.Context, key attempt.Key, markers []bson.D, 
 	if err != nil {
 		return fmt.Errorf("enginemongo: starting a session: %w", err)
 	}
-	transaction := g.transactions.Begin(ctx, key, guardSession{session})
+	transaction := g.transactions.Begin(ctx, key, &guardSession{session: session, event: event})
 	committed := false
 	defer func() {
 		session.EndSession(context.WithoutCancel(ctx)) // aborts after a panic
@@ -164,10 +164,14 @@ func hasLabel(err error, label string) bool {
 	return ok && labeled.HasErrorLabel(label)
 }
 
-// backoff is exponential. Its jitter is a hash, which staggers competing attempts and keeps
-// simulated runs deterministic.
+// backoff is exponential.
 func backoff(event string, try int) time.Duration {
-	limit := min(minBackoff<<min(try, 10), maxBackoff)
+	return jittered(min(minBackoff<<min(try, 10), maxBackoff), event, try)
+}
+
+// jittered returns at least half of limit. Its jitter is a hash, which staggers competing attempts
+// and keeps simulated runs deterministic.
+func jittered(limit time.Duration, event string, try int) time.Duration {
 	return limit/2 + time.Duration(crc32.ChecksumIEEE(fmt.Append(nil, event, try)))%(limit/2)
 }
 

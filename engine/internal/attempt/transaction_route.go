@@ -100,8 +100,8 @@ func (t *Transaction) IsBypassed(s Subscription) (is bool) {
 }
 
 // NoteAbort is called when Session.Await has aborted the transaction.
-func (t *Transaction) NoteAbort(s Subscription) {
-	t.owner.locked(func() { t.startOver(s) })
+func (t *Transaction) NoteAbort() {
+	t.owner.locked(func() { t.run.restarts = true })
 }
 
 // BeginRemoval is called before a removal writes. It must not go on after an error: the snapshot is
