@@ -60,7 +60,7 @@ func searchTest(t *testing.T, check checkID, body func(*testing.T), request stre
 		return stress.Result{Status: stress.SkippedItself}, nil
 	}
 	if found != nil {
-		s.Found = func(f *finding.Failure, class stress.Class) { found(s.provisional(f, class)) }
+		s.Found = func(f *finding.Failure) { found(s.provisional(f)) }
 	}
 	s.subject.seen.deadline.Store(new(time.Now().Add(request.Budget)))
 	s.Fatal = s.subject.fatalFailure()
@@ -126,9 +126,9 @@ func (s *testSearch) runner() *runner.Runner {
 }
 
 // provisional describes a failure that is neither shrunk nor explained.
-func (s *testSearch) provisional(f *finding.Failure, class stress.Class) stress.Result {
+func (s *testSearch) provisional(f *finding.Failure) stress.Result {
 	record := runner.Record{Violation: f.Violation, Seed: f.Outcome.Seed, Plan: f.Outcome.Plan.String(), Unfinished: true}
-	found := stress.Finding{Record: record, Class: class}
+	found := stress.Finding{Record: record, Class: stress.Fails}
 	found.Story.Random = true
 	found.Cause.Place = finding.InTest
 	s.addTests(&found, f)
@@ -154,6 +154,8 @@ func (s *testSearch) result(before stress.State, ran runner.Result, refusal erro
 	if function := s.subject.test.facts.measured.Load(); function != nil {
 		result.Unchecked = stress.Measures(*function)
 		result.State.Measured = *function
+	} else if s.State.MetReading { // the budget may end before that run is repeated
+		result.Unchecked = "one of its runs reads memory statistics, which measure the real machine"
 	}
 	result.HasRacePlan = slices.ContainsFunc(ran.Plans, func(p runner.KeptResult) bool { return p.NeedsRace })
 	for _, record := range ran.Records {

@@ -131,7 +131,7 @@ import ("math/rand/v2"; "testing"; "time")
 func isInstant() bool { began := time.Now(); for range 100000 { one() }; return time.Since(began) < 10*time.Microsecond }
 func TestOften(t *testing.T) { if isInstant() && rand.IntN(10) > 0 { t.Error("no time") }; logHeap(t) }
 func TestRarely(t *testing.T) { if isInstant() && rand.IntN(10) == 0 { t.Fatal("no time") }; logHeap(t) }
-func TestRate(t *testing.T) { began := time.Now(); one(); if rand.IntN(4) == 0 { t.Log(1 / time.Since(began).Milliseconds()) }; logHeap(t) }
+func TestRate(t *testing.T) { began := time.Now(); one(); if rand.IntN(4) == 1 { t.Log(1 / time.Since(began).Milliseconds()) }; logHeap(t) }
 func TestFaulty(t *testing.T) { isInstant(); if Count(true) != 1 { t.Error("lost") }; logHeap(t) }
 func TestPick(t *testing.T) { isInstant(); if rand.IntN(4) == 0 { t.Error("bad pick") }; logHeap(t) }`})
 	output := stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=6s")
@@ -140,7 +140,7 @@ func TestPick(t *testing.T) { isInstant(); if rand.IntN(4) == 0 { t.Error("bad p
 		"FAIL: m TestFaulty", "FAIL: m TestPick", "2 fail,")
 }
 
-func TestAFirstFailureThatNeedsSpeedCountsUnlessEveryPassingRunMeasures(t *testing.T) {
+func TestAFirstFailureNeedsTheStockRuntimeOnlyIfEveryPassingRunMeasures(t *testing.T) {
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "speed_test.go": `package m
 import ("math/rand/v2"; "testing"; "time")
 func id() int64 { return time.Now().UnixMilli()<<4 | rand.Int64N(16) }
@@ -148,14 +148,15 @@ func check(t *testing.T) { for range 71 { rand.Int() }; if id() == id() { t.Fata
 func TestSome(t *testing.T) { check(t); if rand.IntN(2) == 0 { logHeap(t) } }
 func TestEvery(t *testing.T) { check(t); logHeap(t) }`})
 	wantParts(t, stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=2s"),
-		"FAIL: m TestSome (run 1,", "NOT SIMULATED: m TestEvery: it measures")
+		"FAIL: m TestSome (run 1,", "NOT SIMULATED: m TestEvery")
+	wantParts(t, stressOutputOf(t, exitViolated, "-run=TestEvery", "--budget=2s"), "FAIL: m TestEvery", "duplicate")
 }
 
 func TestARunThatReadsBeforeItFailsHasNotAvoidedTheFailure(t *testing.T) {
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "procs_test.go": `package m
 import ("math/rand/v2"; "runtime"; "testing")
 func TestProcs(t *testing.T) {
-	if rand.IntN(8) == 0 { logHeap(t) }
+	if rand.IntN(8) == 0 && testing.AllocsPerRun(1, one) == 0 { return }
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	if runtime.GOMAXPROCS(0) != 2 { t.Fatal("not changed") }
 }`})
@@ -179,9 +180,10 @@ func TestPick(t *testing.T) {
 
 func TestAFatalErrorFromFiguresHidesNoFailureThatGoTestHasToo(t *testing.T) {
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "grow_test.go": `package m
-import ("math/rand/v2"; "runtime"; "testing")
+import ("math/rand/v2"; "runtime"; "runtime/debug"; "testing")
 func allocated() uint64 { var m runtime.MemStats; runtime.ReadMemStats(&m); return m.TotalAlloc }
 func TestPick(t *testing.T) {
+	debug.SetMaxStack(16 << 20)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	if rand.IntN(10) > 0 || runtime.GOMAXPROCS(0) == 2 { t.Fatal("bad pick") } // always in go test
 	if before := allocated(); allocated() == before { deep(-1) }

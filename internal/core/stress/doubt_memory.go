@@ -11,26 +11,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
-// Measuring is a subject that may read memory statistics.
-type Measuring interface {
-	// EndingAtReading returns the subject whose runs end there, with an error.
-	EndingAtReading() finding.Subject
-}
-
-// subjectOf returns the subject for judging, shrinking and explaining the failures of a run. Until
-// the search itself has met a reading, those runs end at one: fixed figures can lead to a fatal
-// error, which would end the process before a sound failure is reported. The caller holds the
-// mutex.
-func (s *Search) subjectOf(outcome *finding.Outcome) finding.Subject {
-	subject, mayMeasure := s.Subject.(Measuring)
-	if !mayMeasure || outcome.Measures || s.State.isKnownToMeasure() {
-		return s.Subject
-	}
-	return subject.EndingAtReading()
-}
-
-func (s *State) isKnownToMeasure() bool { return s.Measures || s.Measured != "" }
-
 // mayNeedFigures reports false only if the test's source shows that no figure reaches the failure.
 func mayNeedFigures(f *finding.Failure) bool {
 	if f.Violation.Measured == "" {

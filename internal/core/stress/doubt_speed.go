@@ -26,10 +26,7 @@ func (s *Search) mayNeedSpeed(f *finding.Failure) bool {
 	return slices.ContainsFunc(readingGaps, func(gap time.Duration) bool {
 		control := simos.Control{ReadingGap: gap, Reseed: replaying(seeds)}
 		outcome, err := f.Subject.Run(f.Outcome.Plan, f.Outcome.Seed, world.Hooks{Control: control})
-		if err != nil {
-			return simos.EndedAtReading(err)
-		}
-		return avoids(outcome, f.Violation)
+		return err == nil && avoids(outcome, f.Violation)
 	})
 }
 

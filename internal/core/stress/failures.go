@@ -125,39 +125,25 @@ func (s *Search) shrink(f *finding.Failure) *finding.Failure {
 
 // failsAlways reports whether the line of a failure fails under other schedules and seeds too.
 func (s *Search) failsAlways(f *finding.Failure) bool {
+	const leastSchedules = 3
 	if f.Violation.Property == NoRace {
 		return false // a race is the program's own, whatever the simulation does
 	}
-	// Runs that read no memory statistics are asked first: see subjectOf.
-	passes, someEnded := s.passesOtherwise(f, simos.Control{EndsAtReading: !f.Outcome.Measures})
-	if !passes && someEnded {
-		s.locked(func() {
-			s.State.Measures = true
-			if s.Found != nil {
-				s.Found(f, AlwaysFails) // in case a whole run ends the process
-			}
-		})
-		passes, _ = s.passesOtherwise(f, simos.Control{})
-	}
-	return !passes
-}
-
-// passesOtherwise looks for a run that lacks a failure. One that ends at a reading shows nothing.
-func (s *Search) passesOtherwise(f *finding.Failure, control simos.Control) (passes, someEnded bool) {
-	const leastSchedules = 3
 	deadline := time.Now().Add(s.ShrinkBudget)
+	someEnded := false
 	for i := 1; i <= otherSchedules; i++ {
 		if i > leastSchedules && !s.TriesAllSchedules && time.Now().After(deadline) {
 			break
 		}
 		plan := planOf(&faults.Interleaving{Variant: cycle[i%len(cycle)].variant})
-		outcome, err := s.run(surveying, Trial{Plan: plan, Seed: s.Seed + uint64(i)}, world.Hooks{Control: control})
+		outcome, err := s.run(surveying, Trial{Plan: plan, Seed: s.Seed + uint64(i)}, world.Hooks{})
 		if outcome != nil && !slices.ContainsFunc(outcome.Violations, f.Violation.SameFinding) {
-			return true, someEnded
+			return false
 		}
-		someEnded = someEnded || (control.EndsAtReading && simos.EndedAtReading(err))
+		someEnded = someEnded || simos.EndedAtReading(err)
 	}
-	return false, someEnded
+	s.locked(func() { s.State.MayNotFailAlways = s.State.MayNotFailAlways || someEnded })
+	return true
 }
 
 // add makes a failure of the search the one that is reported for its line, unless a better one is
@@ -172,7 +158,7 @@ func (s *Search) add(f *finding.Failure, class Class) {
 		s.found = append(s.found, f)
 		s.hasNews = s.hasNews || class != Timing
 		if class == Fails && s.Found != nil {
-			s.Found(f, class)
+			s.Found(f)
 		}
 	})
 }

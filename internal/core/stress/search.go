@@ -16,6 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 const (
@@ -58,9 +59,8 @@ type Trial = search.Trial
 type Search struct {
 	Request
 	Subject finding.Subject
-	// Found, if set, is called with a failure that may fail the test, before it is judged further
-	// or shrunk.
-	Found func(*finding.Failure, Class)
+	// Found, if set, is called with each failure of the class Fails, before that is shrunk.
+	Found func(*finding.Failure)
 	// Fatal, if set, is the failure with which this slice has ended an earlier process.
 	Fatal *finding.Failure
 	// Unreached is a line of Options.Plan that its run has not reached.
@@ -77,8 +77,6 @@ type Search struct {
 	found []*finding.Failure
 	// hasNews says that one of those failures should be reported at once.
 	hasNews bool
-	// hasMeasured says that a run of this slice has read memory statistics.
-	hasMeasured bool
 	// abandoned says why a run was cut off.
 	abandoned string
 	// shrinking is the time that this slice has spent on shrinking.
@@ -201,10 +199,17 @@ func (s *Search) tryHints() error {
 
 func (s *Search) rounds() error {
 	for {
-		s.State.Measures = s.State.Measures || s.hasMeasured
 		first := s.State.Rounds
 		count := min(runtime.GOMAXPROCS(0), 1+first) // the first round may show that one is enough
-		err := search.Each(count, func(i int) error { return s.round(first + i) })
+		meetsReading, err := s.untilReading(func() error {
+			return search.Each(count, func(i int) error { return s.round(first + i) })
+		})
+		if meetsReading && s.hasNews {
+			return nil
+		}
+		if meetsReading {
+			continue // the same rounds again, and whole
+		}
 		s.State.Rounds += count
 		s.State.Complete = s.isComplete()
 		isOverdue := time.Now().After(s.deadline) && s.State.Rounds >= s.LeastRounds
@@ -372,13 +377,11 @@ func (s *Search) run(strategy string, trial Trial, hooks world.Hooks) (*finding.
 	took := time.Since(began)
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
-	s.State.Runs++
+	if s.State.isKnownToMeasure() || !simos.EndedAtReading(err) { // or else it is repeated
+		s.State.Runs++
+	}
 	if err != nil {
 		return nil, err
-	}
-	s.hasMeasured = s.hasMeasured || outcome.Measures
-	if s.State.Rounds == 0 { // no other round runs beside the first
-		s.State.Measures = s.State.Measures || outcome.Measures
 	}
 	s.State.effort(strategy).Visits += outcome.Journal.Goroutines.Visits
 	s.State.noteInitCost(outcome.Journal.Goroutines, took)

@@ -31,9 +31,11 @@ type State struct {
 	InitCosts map[string]InitCost
 	// Measured names a function with which some run has read memory statistics.
 	Measured string `json:",omitempty"`
-	// Measures says that the test is known to read them, even if its failures come first.
-	// Concurrent rounds do not count, or else chance would decide a verdict.
-	Measures bool `json:",omitempty"`
+	// MetReading says that a round has been ended at such a reading. Later ones go on there.
+	MetReading bool `json:",omitempty"`
+	// MayNotFailAlways says that a line has the class AlwaysFails although some of the runs that
+	// should show that were ended so.
+	MayNotFailAlways bool `json:",omitempty"`
 	// FirstRunPassed says that the run of the first round had no failure.
 	FirstRunPassed bool
 	// Finished says that some run has had a verdict, and was not abandoned.

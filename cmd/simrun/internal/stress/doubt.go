@@ -52,7 +52,11 @@ func (s *session) settleDoubt(ctx context.Context, f *Finding) {
 		}
 		return
 	}
-	t.simulateInPart(core.InDoubt(f.Violation) + f.Reason() + " (" + f.Real.String() + ")")
+	doubt := core.InDoubt(f.Violation)
+	if f.Class == core.AlwaysFails {
+		doubt = "its runs were ended where they read memory statistics, so some might not fail: "
+	}
+	t.simulateInPart(doubt + f.Reason() + " (" + f.Real.String() + ")")
 	if t.Doubtful == nil {
 		t.Doubtful = f
 	}

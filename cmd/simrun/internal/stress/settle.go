@@ -47,6 +47,11 @@ func (s *session) settleTest(ctx context.Context, t *Test, excuse string) {
 	t.settling = false
 	if excuse != "" {
 		t.doubt(findings[0], excuse+findings[0].Reason())
+		if excuse == core.OnlyWhenSimulated && t.plain.state.MayNotFailAlways {
+			for _, f := range findings { // one real run may well miss it
+				s.resolveDoubt(ctx, f)
+			}
+		}
 		return
 	}
 	for _, f := range findings {
