@@ -62,9 +62,7 @@ func (p guardedPause) bypass(ctx context.Context) (subscription, error) {
 // tryBypass succeeds even if it costs the transaction: the handler must know that it has a pause to
 // end.
 func (p guardedPause) tryBypass(ctx context.Context) (before subscription, err error) {
-	if p.guard.Await(func() { before, err = p.bypass(ctx) }) {
-		p.guard.NoteAbort()
-	}
+	p.guard.Try(func() { before, err = p.bypass(ctx) })
 	return before, err
 }
 

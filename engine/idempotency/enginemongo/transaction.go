@@ -50,7 +50,7 @@ func (g *Guard) consume(ctx context.Context, key attempt.Key, markers []bson.D, 
 	if err != nil {
 		return fmt.Errorf("enginemongo: starting a session: %w", err)
 	}
-	transaction := g.transactions.Begin(ctx, key, &guardSession{session: session, event: event})
+	transaction := g.transactions.Begin(ctx, key, guardSession{session, key})
 	committed := false
 	defer func() {
 		session.EndSession(context.WithoutCancel(ctx)) // aborts after a panic
@@ -171,8 +171,8 @@ func backoff(event string, try int) time.Duration {
 
 // jittered returns at least half of limit. Its jitter is a hash, which staggers competing attempts
 // and keeps simulated runs deterministic.
-func jittered(limit time.Duration, event string, try int) time.Duration {
-	return limit/2 + time.Duration(crc32.ChecksumIEEE(fmt.Append(nil, event, try)))%(limit/2)
+func jittered(limit time.Duration, name string, try int) time.Duration {
+	return limit/2 + time.Duration(crc32.ChecksumIEEE(fmt.Append(nil, name, try)))%(limit/2)
 }
 
 func (g *Guard) sleep(ctx context.Context, duration time.Duration) error {

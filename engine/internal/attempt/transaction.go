@@ -10,6 +10,7 @@ package attempt
 import (
 	"context"
 	"maps"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
 )
@@ -21,9 +22,10 @@ type Session interface {
 	IsIn(context.Context) bool
 	// Leave removes the transaction from a context.
 	Leave(context.Context) context.Context
-	// Await calls write, and aborts the transaction if that takes long. It never cancels the write,
-	// whose outcome would then be unknown.
-	Await(write func()) (hasAborted bool)
+	// Await calls write, and aborts the transaction if that takes much longer than slowest. It then
+	// returns how long the write has taken, and otherwise 0. It never cancels the write, whose
+	// outcome would be unknown.
+	Await(slowest time.Duration, write func()) (took time.Duration)
 	// Conflict returns an error after which the guard reruns the handler.
 	Conflict() error
 }
@@ -50,6 +52,8 @@ type lessons struct {
 	joining []Subscription
 	// switched has the subscriptions that runs have left paused or resumed.
 	switched switches
+	// slowest is how long the last write outside has taken that cost a run its transaction.
+	slowest time.Duration
 }
 
 // transactionRun is the state of one call of the handler.

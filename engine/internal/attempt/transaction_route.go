@@ -2,7 +2,10 @@ package attempt
 
 // Which pauses join the transaction of a handler that removes a group.
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // Target is a subscription that is paused or resumed.
 type Target struct {
@@ -24,7 +27,7 @@ type Route int
 const (
 	// Bypass writes outside the transaction.
 	Bypass Route = iota
-	// TryBypass does so in Session.Await. A write outside waits for any transaction that has
+	// TryBypass does so in Transaction.Try. A write outside waits for any transaction that has
 	// written its document, and that one may be waiting for this one.
 	TryBypass
 	// Join writes inside.
@@ -99,9 +102,17 @@ func (t *Transaction) IsBypassed(s Subscription) (is bool) {
 	return is
 }
 
-// NoteAbort is called when Session.Await has aborted the transaction.
-func (t *Transaction) NoteAbort() {
-	t.owner.locked(func() { t.run.restarts = true })
+// Try makes the write of a TryBypass. If that costs the transaction, the handler starts over once
+// it has returned.
+func (t *Transaction) Try(write func()) {
+	var slowest time.Duration
+	t.owner.locked(func() { slowest = t.slowest })
+	if took := t.Await(slowest, write); took > 0 {
+		t.owner.locked(func() {
+			t.slowest = took
+			t.run.restarts = true
+		})
+	}
 }
 
 // BeginRemoval is called before a removal writes. It must not go on after an error: the snapshot is

@@ -42,8 +42,8 @@ func (all *Transactions) Fail(ctx context.Context, key Key, t *Transaction) erro
 // lessonsOfRemoval returns a copy, since a goroutine of the handler may outlive it.
 func (t *Transaction) lessonsOfRemoval() (learned lessons, isNeeded bool) {
 	t.owner.locked(func() {
-		learned = lessons{slices.Clone(t.joining), maps.Clone(t.switched)}
-		isNeeded = t.hasRemoved && len(t.joining) > 0
+		learned = lessons{slices.Clone(t.joining), maps.Clone(t.switched), t.slowest}
+		isNeeded = t.hasRemoved && (len(t.joining) > 0 || t.slowest > 0)
 	})
 	return learned, isNeeded
 }
