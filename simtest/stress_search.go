@@ -36,6 +36,7 @@ type testSearch struct {
 // gets a first result for each failure, in case the process is ended while that is shrunk.
 func searchTest(t *testing.T, check checkID, body func(*testing.T), request stress.Request, found func(stress.Result)) (stress.Result, error) {
 	defer gcpolicy.Borrow()()
+	request.SharesVariables = request.SharesVariables || body != nil
 	s := &testSearch{Search: stress.Search{Request: request}, t: t, check: check}
 	s.alone = body == nil || worker.RunsOnly(t.Name()) // simrun stress simulates TestMain
 	test, err := newOrdinaryTest(t, body, request)

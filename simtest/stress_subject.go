@@ -169,8 +169,9 @@ func (s subject) with(variant ordinaryTest) subject {
 }
 
 // EndingAtReading implements stress.Measuring.
-func (s subject) EndingAtReading() finding.Subject {
-	s.endsAtReading = true
+func (s subject) EndingAtReading(halts bool) finding.Subject {
+	s.refusesReading = true
+	s.haltsAtReading = halts
 	return s
 }
 

@@ -191,6 +191,16 @@ func TestPick(t *testing.T) {
 	wantParts(t, stressOutputOf(t, exitViolated, "--budget=2s"), "FAIL: m TestPick", "bad pick")
 }
 
+func TestRunsThatReadNothingAreSearchedAfterAFatalErrorFromFigures(t *testing.T) {
+	inRepositoryOf(t, tree{"small_test.go": smallStacks, "m_test.go": measuringTests, "grow_test.go": `package m
+import ("math/rand/v2"; "testing")
+func TestPick(t *testing.T) {
+	if rand.IntN(20) == 5 { t.Fatal("bad pick") }
+	if rand.IntN(2) == 0 && testing.AllocsPerRun(1, one) == 0 { deep(-1) }
+}`})
+	wantParts(t, stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=20s"), "FAIL: m TestPick", "bad pick", "stack overflow")
+}
+
 func TestTheKeptPlanOfAFrequentRandomFailureStaysOneInATestThatMeasures(t *testing.T) {
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "random_test.go": `package m
 import ("math/rand/v2"; "testing")

@@ -30,8 +30,9 @@ func (s *Search) mayNeedSpeed(f *finding.Failure) bool {
 	})
 }
 
-// measures also asks earlier runs, since a failure may end its own before the reading.
-func (s *Search) measures(f *finding.Failure) (measures bool) {
-	s.locked(func() { measures = f.Outcome.Measures || s.State.isKnownToMeasure() })
-	return measures
+// measures also asks the runs that pass, since a failure may end its own before the reading.
+func (s *Search) measures(f *finding.Failure) bool {
+	var othersDo bool
+	s.locked(func() { othersDo = s.State.isKnownToMeasure() && !s.State.PassesWithoutReading })
+	return f.Outcome.Measures || othersDo
 }

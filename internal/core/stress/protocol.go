@@ -107,6 +107,9 @@ type Request struct {
 	TempDir string
 	// Output is the file for the Result.
 	Output string
+	// SharesVariables says that runs see each other's variables. None is then halted at a reading
+	// of memory statistics, which would skip its cleanups.
+	SharesVariables bool `json:",omitempty"`
 }
 
 // Hint is a run that has failed in another version of the test.

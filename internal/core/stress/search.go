@@ -123,7 +123,8 @@ func (s *Search) Find() ([]finding.Failure, error) {
 		return nil, errors.New("another failure ends its process: " + s.Fatal.Violation.Headline())
 	case s.Fatal != nil:
 		s.State.Runs++
-		s.State.Complete = true
+		s.State.Complete = !s.goesOnAfterFatal()
+		s.State.ReadingIsFatal = !s.State.Complete
 		s.improve(s.Fatal, s.withDoubt(s.Fatal, Fails, isDoubtful))
 		return []finding.Failure{*s.Fatal}, nil
 	case s.Replay:
@@ -392,6 +393,7 @@ func (s *Search) run(strategy string, trial Trial, hooks world.Hooks) (*finding.
 	s.State.Finished = true
 	if len(outcome.Violations) == 0 {
 		s.State.Passed++
+		s.State.PassesWithoutReading = s.State.PassesWithoutReading || !outcome.Measures
 	}
 	return outcome, nil
 }

@@ -33,8 +33,12 @@ type State struct {
 	Measured string `json:",omitempty"`
 	// MetReading says that a round has been ended at such a reading. Later ones go on there.
 	MetReading bool `json:",omitempty"`
+	// ReadingIsFatal says that one has led to a fatal error, so that later rounds end there again.
+	ReadingIsFatal bool `json:",omitempty"`
+	// PassesWithoutReading says that some run has had neither a failure nor such a reading.
+	PassesWithoutReading bool `json:",omitempty"`
 	// MayNotFailAlways says that a line has the class AlwaysFails although some of the runs that
-	// should show that were ended so.
+	// should show that were ended at a reading.
 	MayNotFailAlways bool `json:",omitempty"`
 	// FirstRunPassed says that the run of the first round had no failure.
 	FirstRunPassed bool

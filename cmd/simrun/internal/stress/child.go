@@ -175,6 +175,7 @@ func (s *session) ask(ctx context.Context, job slice, request core.Request) (cor
 	if job.race {
 		binary = t.Package.raceBinary
 	}
+	request.SharesVariables = t.Package.Standard
 	c, err := s.newChild(t.Package, binary, request)
 	if err != nil {
 		return core.Result{}, err

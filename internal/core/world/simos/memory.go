@@ -3,6 +3,7 @@ package simos
 // The memory statistics that a test on the realistic machine reads.
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -77,7 +78,11 @@ func (p *Process) measuring(function string) (fixed bool) {
 
 const measuresMachine = ", which measures the real machine"
 
-// EndedAtReading reports whether an error is that of a run which Control.EndsAtReading has ended.
+// ErrReading is for a run that is discarded for its reading, although it has not ended there.
+var ErrReading = errors.New("it takes a reading" + measuresMachine)
+
+// EndedAtReading reports whether an error is ErrReading, or that of a run which
+// Control.EndsAtReading has ended.
 func EndedAtReading(err error) bool {
 	return err != nil && strings.Contains(err.Error(), measuresMachine)
 }
