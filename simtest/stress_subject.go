@@ -168,13 +168,6 @@ func (s subject) with(variant ordinaryTest) subject {
 	return s
 }
 
-// EndingAtReading implements stress.Measuring.
-func (s subject) EndingAtReading(halts bool) finding.Subject {
-	s.refusesReading = true
-	s.haltsAtReading = halts
-	return s
-}
-
 // Tests implements runner.SeveralTests.
 func (s subject) Tests() []string {
 	if s.test == nil {

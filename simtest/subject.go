@@ -51,6 +51,8 @@ type subject struct {
 	// refusesReading makes a run that reads memory statistics an error. haltsAtReading also sets
 	// simos.Control.EndsAtReading.
 	refusesReading, haltsAtReading bool
+	// isUnmisled is set by Unmisled.
+	isUnmisled bool
 }
 
 func newSubject(options Options, build func(*World)) subject {
@@ -151,13 +153,9 @@ func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding
 	s.unfair = s.isUnfair(plan, seed)
 	defer worker.Announce(worker.Run{Search: s.search, Seed: seed, Plan: plan.String()})()
 	isControl := !hooks.Control.IsZero() // its plan alone gives another run
-	hooks.Control.EndsAtReading = hooks.Control.EndsAtReading || s.haltsAtReading
-	outcome, err := s.simulate(plan, seed, hooks)
+	outcome, err := s.simulateMeasuring(plan, seed, hooks)
 	if err != nil {
 		return nil, err
-	}
-	if s.refusesReading && outcome.Measures {
-		return nil, simos.ErrReading
 	}
 	s.classifyRepeats(outcome)
 	for _, v := range outcome.Violations {

@@ -24,7 +24,9 @@ type Line struct {
 type Reach struct {
 	// Everything says that a figure goes where it cannot be followed.
 	Everything bool
-	lines      []Line
+	// TrustsHelpers takes no helper's *testing.T for a fake. Set it before Add.
+	TrustsHelpers bool
+	lines         []Line
 }
 
 // Includes reports whether a line may behave differently with other figures.
@@ -44,7 +46,7 @@ func (r *Reach) Add(stack []Line, endsInTest bool) {
 		if f == nil {
 			break
 		}
-		f.isTestFunction = endsInTest && i == len(stack)-1
+		f.isTestFunction = r.TrustsHelpers || (endsInTest && i == len(stack)-1)
 		if !f.begin(line, i == 0) {
 			break
 		}

@@ -34,12 +34,29 @@ func isReached(v finding.Violation) bool {
 }
 
 func reachesAny(stack []finding.Source, readings []simos.Reading) bool {
-	var reach figures.Reach
+	return slices.ContainsFunc(linesOf(stack), reachOf(figures.Reach{}, readings...).Includes)
+}
+
+func reachOf(reach figures.Reach, readings ...simos.Reading) *figures.Reach {
 	for _, reading := range readings {
 		lines, endsInTest := reading.Lines()
 		reach.Add(linesOf(lines), endsInTest)
 	}
-	return slices.ContainsFunc(linesOf(stack), reach.Includes)
+	return &reach
+}
+
+// Steers reports whether the figures of a reading may do more than be logged or checked.
+func Steers(reading simos.Reading) bool {
+	return reachOf(figures.Reach{TrustsHelpers: true}, reading).Everything
+}
+
+// ChecksFigures reports whether a violation is at a check of fixed figures.
+func ChecksFigures(v finding.Violation) bool {
+	if v.Readings == nil || !simos.HasFixedFigures(v.Measured) {
+		return false
+	}
+	stack := linesOf(append([]finding.Source{v.At}, v.Callers()...))
+	return slices.ContainsFunc(stack, reachOf(figures.Reach{TrustsHelpers: true}, *v.Readings...).Includes)
 }
 
 func linesOf(sources []finding.Source) (lines []figures.Line) {

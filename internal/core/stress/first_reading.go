@@ -5,15 +5,23 @@ package stress
 // reported what it has found by then.
 
 import (
+	"errors"
+
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
+
+// ErrMisled ends the search of a test whose runs share variables: see Measuring.Unmisled.
+var ErrMisled = errors.New("its course depends on memory statistics, which are fixed here, and its runs share their variables")
 
 // Measuring is a subject that may read memory statistics.
 type Measuring interface {
 	// EndingAtReading returns the subject whose runs that do so are errors. Unless it halts them
 	// there, they go on to their end first.
 	EndingAtReading(halts bool) finding.Subject
+	// Unmisled returns the subject that refuses a run once fixed figures may have changed its
+	// course. That is for runs that share variables, and a process that nothing restarts.
+	Unmisled() finding.Subject
 }
 
 func (s *State) isKnownToMeasure() bool { return s.MetReading || s.Measured != "" }
@@ -29,11 +37,14 @@ func (s *Search) cautiousSubject() (_ finding.Subject, isCautious bool) {
 
 // untilReading runs concurrent rounds. meetsReading says that they have to be repeated.
 func (s *Search) untilReading(rounds func() error) (meetsReading bool, err error) {
-	subject, isCautious := s.cautiousSubject()
 	whole := s.Subject
-	s.Subject = subject
+	defer func() { s.Subject = whole }()
+	if subject, mayMeasure := s.Subject.(Measuring); mayMeasure && s.SharesVariables {
+		s.Subject = subject.Unmisled()
+	}
+	var isCautious bool
+	s.Subject, isCautious = s.cautiousSubject()
 	err = rounds()
-	s.Subject = whole
 	switch {
 	case !isCautious || !simos.EndedAtReading(err):
 		return false, err

@@ -22,3 +22,40 @@ func TestARunThatReadsMemoryStatisticsStillCleansUp(t *testing.T) {
 		t.Errorf("skipped as not simulated: %t; runs that have not cleaned up: %d", isSkipped, open.Load())
 	}
 }
+
+var sink []byte
+
+func allocate() { sink = make([]byte, 64) }
+
+func logAllocations(t *testing.T) { t.Log(testing.AllocsPerRun(1, allocate)) }
+
+func depth(n int) int {
+	if n == 1 {
+		return 0
+	}
+	return 1 + depth(n/2)
+}
+
+func TestFalseFiguresEndTheSearchOnlyIfTheyChangeTheCourseOfARun(t *testing.T) {
+	var runs atomic.Int64
+	for _, c := range []struct {
+		name       string
+		test       func(*testing.T)
+		isSearched bool
+	}{
+		{"recursion", func(t *testing.T) { runs.Add(1); t.Log(depth(int(testing.AllocsPerRun(1, allocate)))) }, false},
+		{"check", func(t *testing.T) {
+			runs.Add(1)
+			if testing.AllocsPerRun(1, allocate) != 1 {
+				t.Fatal("it does not allocate")
+			}
+		}, false},
+		{"log", func(t *testing.T) { runs.Add(1); logAllocations(t) }, true},
+	} {
+		runs.Store(0)
+		t.Run(c.name, func(t *testing.T) { simtest.Stress(t, c.test) })
+		if n := runs.Load(); n == 0 || (n > 1) != c.isSearched {
+			t.Errorf("%s has had %d runs", c.name, n)
+		}
+	}
+}

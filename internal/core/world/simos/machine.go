@@ -65,12 +65,14 @@ type Control struct {
 	Ignores func(stack []Source, readings []Reading) bool
 	// EndsAtReading ends the test when it first measures memory.
 	EndsAtReading bool
+	// EndsAt, if set, does so at a reading of fixed figures for which it returns true.
+	EndsAt func(Reading) bool
 }
 
 // IsZero reports whether the run is an ordinary one.
 func (c Control) IsZero() bool {
 	changesClock := c.SeparatesClocks || c.StartsLater != 0 || c.ReadingGap != 0
-	return !changesClock && c.Reseed == nil && c.Ignores == nil && !c.EndsAtReading
+	return !changesClock && c.Reseed == nil && c.Ignores == nil && !c.EndsAtReading && c.EndsAt == nil
 }
 
 // Unsimulated is what a test on the realistic machine has seen that a real machine would not show.

@@ -59,7 +59,10 @@ func (p *Process) measuring(function string) (fixed bool) {
 		return false
 	}
 	p.measurements++
-	if p.measurements > maxMeasurements || p.endsAtReading {
+	reading := Reading{stack: stack, inOwnTests: p.state.TestRoots > 1}
+	isNew := !slices.ContainsFunc(p.readings, reading.equals)
+	isRefused := isNew && p.endsAt != nil && HasFixedFigures(function) && p.endsAt(reading)
+	if p.measurements > maxMeasurements || p.endsAtReading || isRefused {
 		hooks.Runtime.Current().Died(hooks.SimDeath{Misuse: function + measuresMachine})
 		p.halt()
 	}
@@ -69,8 +72,7 @@ func (p *Process) measuring(function string) (fixed bool) {
 	if p.onMeasuring != nil {
 		p.onMeasuring(function)
 	}
-	reading := Reading{stack: stack, inOwnTests: p.state.TestRoots > 1}
-	if !slices.ContainsFunc(p.readings, reading.equals) {
+	if isNew {
 		p.readings = append(p.readings, reading)
 	}
 	return HasFixedFigures(function)

@@ -44,6 +44,7 @@ type Process struct {
 	measurements  int
 	readings      []Reading
 	endsAtReading bool
+	endsAt        func(Reading) bool
 	onMeasuring   func(function string)
 	files         *simdisk.Process // nil for the services
 	reusesPorts   bool             // it has set SO_REUSEPORT

@@ -69,6 +69,7 @@ func (p *Process) ExecTest(s TestSetting) error {
 		p.realWork = s.Work
 		p.onMeasuring = s.Measuring
 		p.endsAtReading = s.Control.EndsAtReading
+		p.endsAt = s.Control.EndsAt
 		if ignores := s.Control.Ignores; ignores != nil {
 			p.state.IgnoresFailure = func() bool { return ignores(Sources(callers()), p.readings) }
 		}
