@@ -40,7 +40,7 @@ func (s subject) simulateMeasuring(plan faults.Plan, seed uint64, hooks world.Ho
 	case s.isUnmisled && slices.ContainsFunc(outcome.Violations, stress.ChecksFigures):
 		return nil, stress.ErrMisled // it may have skipped a cleanup, so the next run would fail for that
 	case s.refusesReading && outcome.Measures:
-		return nil, simos.ErrReading
+		return nil, stress.Discarded{Outcome: outcome}
 	}
 	return outcome, nil
 }

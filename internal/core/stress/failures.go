@@ -50,6 +50,10 @@ func (s *Search) record(outcome *finding.Outcome, isFirst bool) {
 		if class == Passes {
 			continue
 		}
+		if s.Line(f.Violation).Class == "" && s.mayBeLeftover(f) {
+			s.locked(func() { s.isMisled = true })
+			continue
+		}
 		known := s.count(f.Violation)
 		switch {
 		case known.Class == Fails, known.Class == AlwaysFails:

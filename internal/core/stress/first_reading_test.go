@@ -1,6 +1,7 @@
 package stress_test
 
 import (
+	"runtime"
 	"sync/atomic"
 	"testing"
 
@@ -57,5 +58,22 @@ func TestFalseFiguresEndTheSearchOnlyIfTheyChangeTheCourseOfARun(t *testing.T) {
 		if n := runs.Load(); n == 0 || (n > 1) != c.isSearched {
 			t.Errorf("%s has had %d runs", c.name, n)
 		}
+	}
+}
+
+func TestStateThatAMisledRunLeavesBehindAccusesNoLaterRun(t *testing.T) {
+	var isOpen atomic.Bool
+	passes := t.Run("correct", func(t *testing.T) {
+		simtest.Stress(t, func(t *testing.T) {
+			if isOpen.Swap(true) {
+				t.Fatal("it is open already")
+			}
+			procs := 0
+			testing.AllocsPerRun(1, func() { procs = runtime.GOMAXPROCS(0) })
+			isOpen.Store(procs != 1) // real Go has one processor in there
+		})
+	})
+	if !passes || !isOpen.Load() {
+		t.Errorf("it passes: %t; a run has left state behind: %t", passes, isOpen.Load())
 	}
 }

@@ -77,6 +77,8 @@ type Search struct {
 	found []*finding.Failure
 	// hasNews says that one of those failures should be reported at once.
 	hasNews bool
+	// isMisled says that a failure may have been due to leftovers, which ends the search.
+	isMisled bool
 	// abandoned says why a run was cut off.
 	abandoned string
 	// shrinking is the time that this slice has spent on shrinking.
@@ -205,6 +207,9 @@ func (s *Search) rounds() error {
 		meetsReading, err := s.untilReading(func() error {
 			return search.Each(count, func(i int) error { return s.round(first + i) })
 		})
+		if s.isMisled {
+			return ErrMisled
+		}
 		if meetsReading && s.hasNews {
 			return nil
 		}
@@ -359,7 +364,7 @@ func (s *Search) locked(change func()) {
 func (s *Search) shouldStop() bool {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
-	return s.hasNews || time.Now().After(s.deadline)
+	return s.hasNews || s.isMisled || time.Now().After(s.deadline)
 }
 
 // try runs a plan, and records its failures.
@@ -378,6 +383,7 @@ func (s *Search) run(strategy string, trial Trial, hooks world.Hooks) (*finding.
 	took := time.Since(began)
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
+	s.noteCleanStart(outcome, err)
 	if s.State.isKnownToMeasure() || !simos.EndedAtReading(err) { // or else it is repeated
 		s.State.Runs++
 	}

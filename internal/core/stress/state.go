@@ -37,6 +37,10 @@ type State struct {
 	ReadingIsFatal bool `json:",omitempty"`
 	// PassesWithoutReading says that some run has had neither a failure nor such a reading.
 	PassesWithoutReading bool `json:",omitempty"`
+	// MayHaveLeftovers says that a run has read them and shares variables with the later ones.
+	// FromCleanStart has the failures up to and including that run.
+	MayHaveLeftovers bool                `json:",omitempty"`
+	FromCleanStart   []finding.Violation `json:",omitempty"`
 	// MayNotFailAlways says that a line has the class AlwaysFails although some of the runs that
 	// should show that were ended at a reading.
 	MayNotFailAlways bool `json:",omitempty"`

@@ -83,7 +83,7 @@ const measuresMachine = ", which measures the real machine"
 // ErrReading is for a run that is discarded for its reading, although it has not ended there.
 var ErrReading = errors.New("it takes a reading" + measuresMachine)
 
-// EndedAtReading reports whether an error is ErrReading, or that of a run which
+// EndedAtReading reports whether an error wraps ErrReading, or is that of a run which
 // Control.EndsAtReading has ended.
 func EndedAtReading(err error) bool {
 	return err != nil && strings.Contains(err.Error(), measuresMachine)
