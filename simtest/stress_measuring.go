@@ -3,8 +3,6 @@ package simtest
 // Runs of an ordinary test that reads memory statistics.
 
 import (
-	"slices"
-
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
@@ -31,14 +29,15 @@ func (s subject) simulateMeasuring(plan faults.Plan, seed uint64, hooks world.Ho
 	if s.isUnmisled {
 		hooks.Control.EndsAt = stress.Steers
 	}
+	if s.test != nil && s.test.sharesVariables && hooks.Control.Ignores == nil {
+		hooks.Control.Ignores = stress.ChecksFigures // a false t.Fatal might skip a cleanup
+	}
 	outcome, err := s.simulate(plan, seed, hooks)
 	switch {
 	case s.isUnmisled && simos.EndedAtReading(err):
 		return nil, stress.ErrMisled
 	case err != nil:
 		return nil, err
-	case s.isUnmisled && slices.ContainsFunc(outcome.Violations, stress.ChecksFigures):
-		return nil, stress.ErrMisled // it may have skipped a cleanup, so the next run would fail for that
 	case s.refusesReading && outcome.Measures:
 		return nil, stress.Discarded{Outcome: outcome}
 	}

@@ -70,6 +70,8 @@ type ordinaryTest struct {
 	isLast bool
 	// notesRows is stress.Options.NotesVariants.
 	notesRows bool
+	// sharesVariables is that of stress.Request.
+	sharesVariables bool
 }
 
 // testFacts is what the runs of a test have shown, besides their failures.
@@ -131,7 +133,8 @@ func newOrdinaryTest(t *testing.T, body func(*testing.T), request stress.Request
 		target:   request.Target,
 		isLast:   request.IsLast,
 
-		notesRows: request.NotesVariants,
+		notesRows:       request.NotesVariants,
+		sharesVariables: request.SharesVariables,
 	}, err
 }
 

@@ -64,15 +64,7 @@ type keptSearch struct {
 }
 
 // Try implements runner.Search. The plan's run goes on at any reading, since its bug may follow.
-func (k keptSearch) Try(trial Trial) (runner.Attempt, error) {
-	attempt, err := k.attempt(trial, k.classify)
-	isMisled := slices.ContainsFunc(attempt.Failures, func(f finding.Failure) bool { return ChecksFigures(f.Violation) })
-	findsItsBug := slices.ContainsFunc(attempt.Failures, func(f finding.Failure) bool { return k.plan.IsFor(f.Violation) })
-	if k.SharesVariables && isMisled && !findsItsBug {
-		return runner.Attempt{}, ErrMisled
-	}
-	return attempt, err
-}
+func (k keptSearch) Try(trial Trial) (runner.Attempt, error) { return k.attempt(trial, k.classify) }
 
 // classify leaves it to the stock runtime if a test that measures has a failure which needs no
 // plan. Such a test may well check its own speed too.

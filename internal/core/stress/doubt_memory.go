@@ -50,13 +50,10 @@ func Steers(reading simos.Reading) bool {
 	return reachOf(figures.Reach{TrustsHelpers: true}, reading).Everything
 }
 
-// ChecksFigures reports whether a violation is at a check of fixed figures.
-func ChecksFigures(v finding.Violation) bool {
-	if v.Readings == nil || !simos.HasFixedFigures(v.Measured) {
-		return false
-	}
-	stack := linesOf(append([]finding.Source{v.At}, v.Callers()...))
-	return slices.ContainsFunc(stack, reachOf(figures.Reach{TrustsHelpers: true}, *v.Readings...).Includes)
+// ChecksFigures is a simos.Control.Ignores for the assertions that compare fixed figures.
+func ChecksFigures(stack []finding.Source, readings []simos.Reading) bool {
+	reach := reachOf(figures.Reach{TrustsHelpers: true}, readings...)
+	return !reach.Everything && slices.ContainsFunc(linesOf(stack), reach.Includes)
 }
 
 func linesOf(sources []finding.Source) (lines []figures.Line) {

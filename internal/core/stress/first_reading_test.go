@@ -46,11 +46,11 @@ func TestFalseFiguresEndTheSearchOnlyIfTheyChangeTheCourseOfARun(t *testing.T) {
 	}{
 		{"recursion", func(t *testing.T) { runs.Add(1); t.Log(depth(int(testing.AllocsPerRun(1, allocate)))) }, false},
 		{"check", func(t *testing.T) {
-			runs.Add(1)
 			if testing.AllocsPerRun(1, allocate) != 1 {
 				t.Fatal("it does not allocate")
 			}
-		}, false},
+			runs.Add(1)
+		}, true},
 		{"log", func(t *testing.T) { runs.Add(1); logAllocations(t) }, true},
 	} {
 		runs.Store(0)

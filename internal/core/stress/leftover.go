@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
@@ -18,17 +19,23 @@ type Discarded struct{ Outcome *finding.Outcome }
 func (Discarded) Error() string { return simos.ErrReading.Error() }
 func (Discarded) Unwrap() error { return simos.ErrReading }
 
-// noteCleanStart records the failures of a run that no reading has come before. The caller holds
-// the mutex.
-func (s *Search) noteCleanStart(outcome *finding.Outcome, err error) {
+// wholeRun returns the outcome of a run even if that is discarded.
+func wholeRun(outcome *finding.Outcome, err error) *finding.Outcome {
 	if discarded, is := errors.AsType[Discarded](err); is {
-		outcome = discarded.Outcome
+		return discarded.Outcome
 	}
+	return outcome
+}
+
+// noteCleanStart records the failures of a run that no reading has come before, unless its own
+// figures may explain them. The caller holds the mutex.
+func (s *Search) noteCleanStart(outcome *finding.Outcome) {
 	if !s.SharesVariables || s.State.MayHaveLeftovers || outcome == nil {
 		return
 	}
 	for _, v := range outcome.Violations {
-		if !slices.ContainsFunc(s.State.FromCleanStart, v.SameFinding) {
+		mayBeMisled := v.Measured != "" && isReached(v)
+		if !mayBeMisled && !slices.ContainsFunc(s.State.FromCleanStart, v.SameFinding) {
 			s.State.FromCleanStart = append(s.State.FromCleanStart, identity(v))
 		}
 	}
@@ -45,5 +52,16 @@ func (s *Search) mayBeLeftover(f *finding.Failure) bool {
 	if !isLate || f.Violation.Property == NoRace {
 		return false
 	}
-	return again(f, f.Outcome.Plan, world.Hooks{}) == nil || s.failsAlways(f)
+	return again(f, f.Outcome.Plan, world.Hooks{}) == nil || !passesWithAnotherSeed(f)
+}
+
+func passesWithAnotherSeed(f *finding.Failure) bool {
+	for i := range otherSchedules {
+		plan := planOf(&faults.Interleaving{Variant: cycle[i%len(cycle)].variant})
+		outcome := wholeRun(f.Subject.Run(plan, f.Outcome.Seed+uint64(i), world.Hooks{}))
+		if outcome != nil && !slices.ContainsFunc(outcome.Violations, f.Violation.SameFinding) {
+			return true
+		}
+	}
+	return false
 }

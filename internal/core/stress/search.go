@@ -383,7 +383,7 @@ func (s *Search) run(strategy string, trial Trial, hooks world.Hooks) (*finding.
 	took := time.Since(began)
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
-	s.noteCleanStart(outcome, err)
+	s.noteCleanStart(wholeRun(outcome, err))
 	if s.State.isKnownToMeasure() || !simos.EndedAtReading(err) { // or else it is repeated
 		s.State.Runs++
 	}
