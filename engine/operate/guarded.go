@@ -4,9 +4,13 @@ package operate
 
 import (
 	"context"
-	"errors"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
 // guardedPause is one call of Pause or Resume under a guard.
@@ -27,13 +31,18 @@ func (c *Client) setPausedUnderGuard(ctx context.Context, guard *attempt.Transac
 	}
 	p := guardedPause{c, guard, request, paused, committed}
 	var before subscription
-	switch guard.BeginPause(p.target()) {
-	case attempt.Bypass:
-		before, err = p.bypass(ctx)
-	case attempt.TryBypass:
-		before, err = p.tryBypass(ctx)
-	case attempt.Join:
+	switch {
+	case !paused && guard.ProtectsAction(p.key(), committed.stored()):
 		before, r, err = p.join(ctx)
+	case guard.Joins(p.key()):
+		before, r, err = p.join(ctx)
+		// A Resume may be the cleanup after an error that has ended the transaction, or after a
+		// removal that an abort takes back. So it counts even if it fails.
+		if err == nil || !paused || committed.Paused {
+			guard.NoteJoined(p.key(), p.repeat)
+		}
+	default:
+		before, err = p.bypass(ctx)
 	}
 	if err != nil {
 		return r, err
@@ -43,48 +52,28 @@ func (c *Client) setPausedUnderGuard(ctx context.Context, guard *attempt.Transac
 	return r.counting(before.Paused != paused || wasPaused != paused), nil
 }
 
-func (p guardedPause) key() attempt.Subscription { return p.keyOf(p.committed.Scope) }
+func (p guardedPause) key() attempt.Subscription { return p.keyOf(p.committed) }
 
-func (p guardedPause) target() attempt.Target {
-	return attempt.Target{Subscription: p.key(), Predecessors: p.committed.replacedGroups(), Paused: p.paused}
-}
-
-// bypass returns the subscription as its write has found it. So do tryBypass and join.
+// bypass returns the subscription as its write has found it. So does join.
 func (p guardedPause) bypass(ctx context.Context) (subscription, error) {
-	p.guard.NoteBypass(p.target())
 	before, err := p.writePaused(p.guard.Leave(ctx), p.committed, p.request, p.paused)
 	if err == nil {
+		p.guard.NoteBypass(p.key())
 		p.guard.NoteWrite(p.key(), before.stored(), p.paused)
 	}
 	return before, err
 }
 
-// tryBypass succeeds even if it costs the transaction: the handler must know that it has a pause to
-// end.
-func (p guardedPause) tryBypass(ctx context.Context) (before subscription, err error) {
-	p.guard.Try(func() { before, err = p.bypass(ctx) })
-	return before, err
-}
-
-// join tells the guard what to repeat if the handler fails.
 func (p guardedPause) join(ctx context.Context) (subscription, Result, error) {
 	before, r, err := p.preparePause(ctx, p.committed.Scope, p.paused)
-	if err == nil {
+	if err != nil {
+		return before, r, err
+	}
+	err = p.guard.Write(p.key(), p.lockOf(before.match()), func() (err error) {
 		before, err = p.writePaused(ctx, before, p.request, p.paused)
-	}
-	if err == nil || p.mayBeCleanup(err) {
-		p.guard.NoteJoined(p.key(), p.repeat)
-	}
+		return err
+	})
 	return before, r, err
-}
-
-// mayBeCleanup reports whether a call counts although it has failed. An earlier error may have
-// ended the transaction, or the handler has removed what it has paused, which an abort brings back.
-func (p guardedPause) mayBeCleanup(err error) bool {
-	if errors.Is(err, ErrNotFound) && !p.guard.Undoes(p.target()) {
-		return false
-	}
-	return !p.paused || p.committed.Paused
 }
 
 // repeat gives way to whoever has called Pause or Resume since, even if that has changed nothing.
@@ -103,22 +92,58 @@ func (s subscription) stored() attempt.Stored {
 	return attempt.Stored{Paused: s.Paused, Revision: s.Revision}
 }
 
-func (c *Client) keyOf(scope Scope) attempt.Subscription {
-	return attempt.Subscription{Collection: c.subscriptions, Group: scope.Group, Topic: scope.Topic}
+func (c *Client) keyOf(s subscription) attempt.Subscription {
+	key := attempt.Subscription{Collection: c.subscriptions, ID: s.ID}
+	if named, ok := c.store.(interface{ DatabaseName() string }); ok {
+		key.Database = named.DatabaseName()
+	}
+	return key
 }
 
-func (s subscription) replacedGroups() (groups []string) {
-	for _, predecessor := range s.Predecessors {
-		groups = append(groups, predecessor.Group)
+// noteAction keeps a later Resume of a guarded handler from taking effect before the action does.
+func (c *Client) noteAction(ctx context.Context, s subscription) {
+	if guard := attempt.TransactionOf(ctx); guard != nil {
+		guard.NoteAction(c.keyOf(s))
 	}
-	return groups
+}
+
+// removeUnderGuard is remove, which also writes the subscriptions of the group's successors.
+func (c *Client) removeUnderGuard(ctx context.Context, guard *attempt.Transaction, s subscription, request Request) error {
+	successors := lifecycle.RecordRemoval(c.subscriptions, s.Group, s.Topic).Filter
+	lock := c.lockOf(doc("$or", bson.A{s.match(), successors}))
+	guard.NoteAction(c.keyOf(s))
+	return guard.Write(c.keyOf(s), lock, func() error { return c.remove(ctx, s, request) })
+}
+
+// lockOf sets a field and removes it again, since an update that changes nothing takes no lock.
+func (c *Client) lockOf(filter bson.D) attempt.Lock {
+	field := doc("transactionLock", true)
+	command := store.Command{
+		Point: protocol.TopicPause, Kind: store.Update, Collection: c.subscriptions,
+		Statements: []store.Statement{
+			{Filter: filter, Update: doc("$set", field), Multi: true},
+			{Filter: filter, Update: doc("$unset", field), Multi: true},
+		},
+	}
+	return func(inside context.Context) error {
+		_, err := c.write(inside, command)
+		return err
+	}
+}
+
+// seemsPaused is the state to show to the caller, who may be the rerun of a guarded handler.
+func (c *Client) seemsPaused(ctx context.Context, s subscription) bool {
+	if guard := attempt.TransactionOf(ctx); guard != nil {
+		return guard.SeemsPaused(c.keyOf(s), s.stored())
+	}
+	return s.Paused
 }
 
 // addOwnPauses lets a guarded handler see what it has paused or resumed outside its snapshot.
 func (c *Client) addOwnPauses(ctx context.Context, found []subscription) error {
 	guard := attempt.TransactionOf(ctx)
 	for i, s := range found {
-		if guard == nil || !guard.IsBypassed(c.keyOf(s.Scope)) {
+		if guard == nil || !guard.IsBypassed(c.keyOf(s)) {
 			continue
 		}
 		current, err := c.readSubscriptions(guard.Leave(ctx), s.Scope)

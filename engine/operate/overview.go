@@ -86,7 +86,7 @@ func matching(filter bson.D) bson.A { return bson.A{doc("$match", filter)} }
 
 func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error) {
 	t := TopicStatus{
-		Scope: s.Scope, Ordered: s.Ordered, AtMostOnce: s.atMostOnce(), Paused: s.Paused,
+		Scope: s.Scope, Ordered: s.Ordered, AtMostOnce: s.atMostOnce(), Paused: c.seemsPaused(ctx, s),
 		Actions: s.Actions,
 	}
 	counters, err := c.undiscovered(ctx, s, &t.Undiscovered)

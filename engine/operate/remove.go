@@ -41,7 +41,11 @@ func (c *Client) Remove(ctx context.Context, scope Scope, request Request) (r Re
 		err = c.checkRemove(ctx, s, &r)
 	}
 	if err == nil && !request.DryRun {
-		err = c.remove(ctx, s, request)
+		if guard := attempt.TransactionOf(ctx); guard != nil {
+			err = c.removeUnderGuard(ctx, guard, s, request)
+		} else {
+			err = c.remove(ctx, s, request)
+		}
 	}
 	if err == nil {
 		r.Changed = 1
@@ -86,11 +90,6 @@ func (c *Client) checkRemove(ctx context.Context, s subscription, r *Result) err
 // remove first marks the subscription, so that nobody resumes or replaces a group that has lost
 // part of its history. It deletes the subscription last, so that it can be repeated.
 func (c *Client) remove(ctx context.Context, s subscription, request Request) error {
-	if guard := attempt.TransactionOf(ctx); guard != nil {
-		if err := guard.BeginRemoval(c.keyOf(s.Scope)); err != nil {
-			return err
-		}
-	}
 	if !s.Removing {
 		reply, err := c.write(ctx, store.Command{
 			Point: protocol.RemoveBegin, Kind: store.Update, Collection: c.subscriptions,

@@ -62,6 +62,7 @@ func (c *Client) runNow(ctx context.Context, s subscription, d storedDelivery, r
 	r.warnOfSuccessor(s)
 	reply := store.Reply{Matched: 1}
 	if attempt := d.last(); !request.DryRun {
+		c.noteAction(ctx, s)
 		reply, err = c.write(ctx, store.Command{
 			Point: protocol.RetryNow, Kind: store.Update, Collection: c.history,
 			Filter:   append(attempt.unclaimed(), is("nextAttemptAt", attempt.DueAt)),
@@ -169,6 +170,7 @@ func (c *Client) retry(
 		r.Changed += len(chosen)
 		return nil
 	}
+	c.noteAction(ctx, s)
 	reply, err := c.write(ctx, reopen)
 	if err != nil {
 		return err

@@ -46,6 +46,7 @@ func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (r Result, 
 		r.Changed = 1
 		return r, nil
 	}
+	c.noteAction(ctx, s)
 	reply, err := c.write(ctx, c.skipAttempt(d.last(), request))
 	if err != nil {
 		return r, err

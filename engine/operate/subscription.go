@@ -57,8 +57,6 @@ type subscription struct {
 	Actions   []Action       `bson:"actions"`
 	Cursor    bson.Timestamp `bson:"cursorSequence"`
 	Now       time.Time      `bson:"now"`
-	// Predecessors are the groups that it has replaced, without a topic.
-	Predecessors []Scope `bson:"predecessors"`
 	// Excluded events predate a group that subscribed at Latest, or its predecessor has finished
 	// them.
 	Excluded []struct {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"testing"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -18,6 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
 	"github.com/fencepost-sim/fencepost/internal/testutil/outage"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
 )
 
 func (s shop) exists(ctx context.Context, scope operate.Scope) bool {
@@ -166,67 +166,80 @@ func TestAPauseAroundTheRemovalOfAnotherGroupBypassesTheTransaction(t *testing.T
 	})
 }
 
-func TestAPauseAfterTheRemovalOfAnotherGroupTakesEffectAtOnceUnderTraffic(t *testing.T) {
+func TestAGuardedHandlerRemovesAndPausesUnderTraffic(t *testing.T) {
 	inShop(t, func(ctx context.Context, s shop) {
-		other := s.subscribe("other", engine.SubscribeOptions{})
-		s.Shop.Close()
-		s.changes(1, 0)(s.Client.Pause(ctx, outage.Billing, request))
-		must(0, s.guarded(func(inside context.Context) error {
+		successor := s.replaceBilling()
+		err := s.guardedWithin(5, func(inside context.Context) error {
+			s.touch(successor)
+			s.touch(outage.Mail)
+			if err := unwrapped(inside, s.Client.Remove, outage.Billing); err != nil {
+				return err
+			}
+			return unwrapped(inside, s.Client.Pause, outage.Mail)
+		})
+		if err != nil || s.exists(ctx, outage.Billing) || !s.isPaused(ctx, outage.Mail) {
+			s.Errorf("the handler's actions have not all taken effect: %v", err)
+		}
+	})
+}
+
+func TestAHandlerThatRemovesDoesNotWaitForAnotherTransaction(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		s.replaceBilling()
+		session := must(s.database.Client().StartSession())
+		defer session.EndSession(ctx)
+		must(0, session.StartTransaction())
+		must(s.Client.Resume(mongo.NewSessionContext(ctx, session), outage.Mail, request))
+		err := s.guardedWithin(2, func(inside context.Context) error {
 			s.changes(1, 0)(s.Client.Remove(inside, outage.Billing, request))
-			must(s.collection("subscriptions").UpdateOne(ctx, bson.M{"consumerGroup": other.Group}, bson.M{"$inc": bson.M{"traffic": 1}}))
-			s.changes(1, 0)(s.Client.Pause(inside, other, request))
-			if !s.isPaused(ctx, other) {
-				s.Error("the pause waits for the commit")
+			_, err := s.Client.Pause(inside, outage.Mail, request)
+			if err != nil {
+				must(0, session.AbortTransaction(ctx))
+			}
+			return err
+		})
+		if err != nil || s.exists(ctx, outage.Billing) || !s.isPaused(ctx, outage.Mail) {
+			s.Errorf("the handler's actions have not all taken effect: %v", err)
+		}
+	})
+}
+
+func TestTheRerunForARemovalSeesTheStateBeforeItsOwnPause(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		successor := s.replaceBilling()
+		must(0, s.guardedWithin(2, func(inside context.Context) error {
+			if s.isPaused(inside, successor) {
+				s.Error("the handler takes its pause for that of another operator")
+			}
+			s.changes(1, 0)(s.Client.Pause(inside, successor, operate.Request{DryRun: true}))
+			s.changes(1, 0)(s.Client.Pause(inside, successor, request))
+			if !s.isPaused(inside, successor) {
+				s.Error("the handler does not see its pause")
+			}
+			return unwrapped(inside, s.Client.Remove, outage.Billing)
+		}))
+	})
+}
+
+func TestARemovalThroughAnotherClientNeedsNoRerun(t *testing.T) {
+	testmongo.Both(t, func(t *testing.T, uri string) {
+		started := must(outage.Start(t.Context(), mongostore.New(testmongo.Database(t, uri))))
+		started.Close()
+		s := shop{started, t, testmongo.Database(t, uri)} // the guard's client
+		must(0, s.guarded(func(inside context.Context) error {
+			for _, scope := range []operate.Scope{outage.Billing, outage.Mail} {
+				s.changes(1, 0)(s.Client.Pause(inside, scope, request))
+				s.changes(1, 0)(s.Client.Remove(inside, scope, request))
+				if s.exists(t.Context(), scope) {
+					s.Error("the removal waits for the commit")
+				}
 			}
 			return nil
 		}))
 	})
 }
 
-func TestAHandlerThatRemovesDoesNotWaitForEverForAnotherTransaction(t *testing.T) {
-	inShop(t, func(ctx context.Context, s shop) {
-		other := s.subscribe("other", engine.SubscribeOptions{})
-		s.Shop.Close()
-		s.changes(1, 0)(s.Client.Pause(ctx, outage.Billing, request))
-		session := must(s.database.Client().StartSession())
-		defer session.EndSession(ctx)
-		must(0, session.StartTransaction())
-		must(s.Client.Resume(mongo.NewSessionContext(ctx, session), other, request))
-		var holder sync.WaitGroup
-		defer holder.Wait()
-		orders := s.database.Collection("orders")
-		must(orders.InsertOne(ctx, bson.M{"_id": 0}))
-		runs := 0
-		err := s.guardedWithin(2, func(inside context.Context) error {
-			runs++
-			s.changes(1, 0)(s.Client.Remove(inside, outage.Billing, request))
-			if runs == 1 {
-				holder.Go(func() { // it waits for the removal before it lets go
-					must(s.collection("subscriptions").UpdateOne(ctx, outage.Billing, bson.M{"$inc": bson.M{"traffic": 1}}))
-					must(0, session.AbortTransaction(ctx))
-				})
-			}
-			s.changes(1, 0)(s.Client.Pause(inside, other, request))
-			s.changes(1, 0)(s.Client.Resume(inside, other, request))
-			if s.isPaused(ctx, other) {
-				s.Errorf("the Resume of run %d waits for the commit", runs)
-			}
-			_, err := orders.InsertOne(inside, bson.M{"_id": runs})
-			if isAborted := runs == 1; (err != nil) != isAborted {
-				s.Errorf("the write of run %d has got %v", runs, err)
-			}
-			return nil
-		})
-		if err != nil || runs != 2 || s.exists(ctx, outage.Billing) {
-			s.Errorf("after %d runs, the handler's actions have not all taken effect: %v", runs, err)
-		}
-		if n := must(orders.CountDocuments(ctx, bson.M{"_id": 1})); n != 0 {
-			s.Error("a write of the aborted run has stayed")
-		}
-	})
-}
-
-func TestARerunEndsThePauseOfAnUnrelatedGroupAtOnce(t *testing.T) {
+func TestAFailedRerunEndsThePausesOfItsFirstRun(t *testing.T) {
 	inShop(t, func(ctx context.Context, s shop) {
 		other := s.subscribe("other", engine.SubscribeOptions{})
 		s.Shop.Close()
@@ -240,13 +253,10 @@ func TestARerunEndsThePauseOfAnUnrelatedGroupAtOnce(t *testing.T) {
 				return err
 			}
 			s.changes(1, 0)(s.Client.Resume(inside, other, request))
-			if s.isPaused(ctx, other) {
-				s.Error("the end of the pause waits for the handler's")
-			}
 			s.fails(operate.ErrNotFound, "no subscription")(s.Client.Resume(inside, outage.Billing, request))
 			return errAborted
 		})
-		if !errors.Is(err, errAborted) || s.isPaused(ctx, outage.Billing) {
+		if !errors.Is(err, errAborted) || s.isPaused(ctx, outage.Billing) || s.isPaused(ctx, other) {
 			s.Errorf("the handler has ended with %v, and its cleanup has not taken effect", err)
 		}
 	})

@@ -177,3 +177,21 @@ func TestAGuardedRerunCountsEveryRealChange(t *testing.T) {
 		}))
 	})
 }
+
+func TestAGuardedRerunTellsADatabaseFromItsCopy(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		s.Shop.Close()
+		copied := s.database.Client().Database(s.database.Name() + "2")
+		defer copied.Drop(ctx)
+		subscriptions := s.collection("subscriptions")
+		must(copied.Collection(subscriptions.Name()).InsertOne(ctx, must(subscriptions.FindOne(ctx, outage.Billing).Raw())))
+		ofCopy := must(operate.New(operate.Options{Store: mongostore.New(copied)}))
+		end := error(errTransient)
+		must(0, s.guardedWithin(2, func(inside context.Context) error {
+			defer func() { end = nil }()
+			s.changes(1, 0)(s.Client.Pause(inside, outage.Billing, request))
+			s.changes(1, 0)(ofCopy.Pause(inside, outage.Billing, request))
+			return end
+		}))
+	})
+}

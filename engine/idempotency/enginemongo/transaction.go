@@ -50,7 +50,7 @@ func (g *Guard) consume(ctx context.Context, key attempt.Key, markers []bson.D, 
 	if err != nil {
 		return fmt.Errorf("enginemongo: starting a session: %w", err)
 	}
-	transaction := g.transactions.Begin(ctx, key, guardSession{session, key})
+	transaction := g.transactions.Begin(ctx, key, guardSession{session})
 	committed := false
 	defer func() {
 		session.EndSession(context.WithoutCancel(ctx)) // aborts after a panic
@@ -68,7 +68,7 @@ func (g *Guard) consume(ctx context.Context, key attempt.Key, markers []bson.D, 
 			return err
 		}
 		now := g.monotonic()
-		if server, ok := errors.AsType[mongo.ServerError](err); ok && server.HasErrorCode(codeWriteConflict) {
+		if transaction.IsConflict(err) {
 			lastConflict = now
 		}
 		switch {
@@ -164,15 +164,11 @@ func hasLabel(err error, label string) bool {
 	return ok && labeled.HasErrorLabel(label)
 }
 
-// backoff is exponential.
+// backoff is exponential. Its jitter is a hash, which staggers competing attempts and keeps
+// simulated runs deterministic.
 func backoff(event string, try int) time.Duration {
-	return jittered(min(minBackoff<<min(try, 10), maxBackoff), event, try)
-}
-
-// jittered returns at least half of limit. Its jitter is a hash, which staggers competing attempts
-// and keeps simulated runs deterministic.
-func jittered(limit time.Duration, name string, try int) time.Duration {
-	return limit/2 + time.Duration(crc32.ChecksumIEEE(fmt.Append(nil, name, try)))%(limit/2)
+	limit := min(minBackoff<<min(try, 10), maxBackoff)
+	return limit/2 + time.Duration(crc32.ChecksumIEEE(fmt.Append(nil, event, try)))%(limit/2)
 }
 
 func (g *Guard) sleep(ctx context.Context, duration time.Duration) error {

@@ -4,13 +4,12 @@ package attempt
 // pause cannot finish there: discovery moves the subscription's cursor with every new event, so
 // each rerun would conflict again. So it bypasses the transaction.
 //
-// A removal must commit with the handler, or a rerun would find its group gone. It writes its
-// subscription and those of its successors, so their pauses have to join: see BeginPause.
+// The other actions commit with the handler. A pause that is tied to one of those has to join after
+// all, and the reruns then see to it that it can finish: see Joins and Write.
 
 import (
 	"context"
 	"maps"
-	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
 )
@@ -22,51 +21,43 @@ type Session interface {
 	IsIn(context.Context) bool
 	// Leave removes the transaction from a context.
 	Leave(context.Context) context.Context
-	// Await calls write, and aborts the transaction if that takes much longer than slowest. It then
-	// returns how long the write has taken, and otherwise 0. It never cancels the write, whose
-	// outcome would be unknown.
-	Await(slowest time.Duration, write func()) (took time.Duration)
-	// Conflict returns an error after which the guard reruns the handler.
-	Conflict() error
+	// IsConflict reports whether an error is a write conflict, after which the guard reruns.
+	IsConflict(error) bool
 }
 
-// Subscription names a group's subscription to a topic.
-type Subscription struct{ Collection, Group, Topic string }
+// Subscription identifies a stored subscription. The copy of a database has the same IDs.
+type Subscription struct{ Database, Collection, ID string }
 
 // Transaction is that of a guarded handler, with its reruns.
 type Transaction struct {
 	Session
 	owner *attempt // its lock protects the rest
 
-	lessons
-	// hasRemoved says that a run has come to a removal.
-	hasRemoved bool
+	// joinsAll says that the write of a subscription has conflicted. The handler's own pause may
+	// have caused that, so later runs make none outside.
+	joinsAll bool
+	// contended has those writes.
+	contended []*contendedWrite
+	// hasActed says that some run has come to an action other than a pause or its end.
+	hasActed bool
+	// switched has the subscriptions that runs have left paused or resumed.
+	switched switches
 	// joined has the last pause or end of a pause of each subscription, if that has joined.
 	joined []joinedPause
 	run    transactionRun
 }
 
-// lessons is what a rerun needs to know of the runs before it.
-type lessons struct {
-	// joining has the subscriptions whose pauses have made a run start over.
-	joining []Subscription
-	// switched has the subscriptions that runs have left paused or resumed.
-	switched switches
-	// slowest is how long the last write outside has taken that cost a run its transaction.
-	slowest time.Duration
-}
-
 // transactionRun is the state of one call of the handler.
 type transactionRun struct {
 	// bypassed is what it has written outside, which its snapshot does not show.
-	bypassed []Target
-	// removed is what it has begun to remove.
-	removed []Subscription
-	// inside is what it has begun to pause or resume in the transaction.
-	inside []Subscription
-	// restarts says that it must not commit.
-	restarts bool
-	// unseen is what earlier runs have switched, and this one has not asked about yet.
+	bypassed []Subscription
+	// actedOn has the subscriptions of its skips, retries and removals.
+	actedOn []Subscription
+	// holdsLock says that it has begun to write a subscription in the transaction.
+	holdsLock bool
+	// conflict is the error with which such a write has aborted the transaction.
+	conflict error
+	// unseen is what earlier runs have switched, and this one has not paused or resumed yet.
 	unseen switches
 }
 
@@ -80,20 +71,18 @@ func TransactionOf(ctx context.Context) *Transaction {
 	return nil
 }
 
-// Run calls the handler. If that has to start over, Run returns a conflict whatever the handler has
-// made of the one that it got.
+// Run calls the handler. It returns the conflict of a Write whatever the handler has made of that,
+// since a handler has no reason to expect one with its own pause.
 func (t *Transaction) Run(ctx context.Context, handle func(context.Context) error) (err error) {
 	t.owner.locked(func() { t.run = transactionRun{unseen: maps.Clone(t.switched)} })
+	if err := t.lockContended(ctx); err != nil {
+		return err
+	}
 	defer func() {
-		if t.restarts() {
+		if conflict := t.conflict(); conflict != nil {
 			host.Rethrow(recover())
-			err = t.Conflict()
+			err = conflict
 		}
 	}()
 	return handle(context.WithValue(ctx, transactionKey{}, t))
-}
-
-func (t *Transaction) restarts() (restarts bool) {
-	t.owner.locked(func() { restarts = t.run.restarts })
-	return restarts
 }

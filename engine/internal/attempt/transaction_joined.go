@@ -22,13 +22,6 @@ func (t *Transaction) NoteJoined(s Subscription, repeat func(outside context.Con
 	})
 }
 
-// Undoes reports whether a call may undo an earlier one of the handler, inside or outside.
-func (t *Transaction) Undoes(target Target) (undoes bool) {
-	isSame := func(p joinedPause) bool { return p.Subscription == target.Subscription }
-	t.owner.locked(func() { undoes = slices.ContainsFunc(t.joined, isSame) || t.switched.areRevertedBy(target) })
-	return undoes
-}
-
 func (t *Transaction) forgetJoined(s Subscription) {
 	t.joined = slices.DeleteFunc(t.joined, func(p joinedPause) bool { return p.Subscription == s })
 }

@@ -17,20 +17,19 @@ type switched struct {
 	revision int64
 }
 
-// take removes the entry of a subscription, and returns its state before the handler's own writes.
-// If someone else has written since, that is the stored one.
-func (all switches) take(s Subscription, stored Stored) (paused bool) {
-	own, exists := all[s]
-	delete(all, s)
-	if exists && own.revision == stored.Revision {
+// wasPaused returns the state of a subscription before the handler's own writes. If someone else
+// has written since, that is the stored one.
+func (all switches) wasPaused(s Subscription, stored Stored) bool {
+	if own, exists := all[s]; exists && own.revision == stored.Revision {
 		return own.wasPaused
 	}
 	return stored.Paused
 }
 
-func (all switches) areRevertedBy(target Target) bool {
-	own, exists := all[target.Subscription]
-	return exists && own.wasPaused == target.Paused
+// take is wasPaused, and removes the entry.
+func (all switches) take(s Subscription, stored Stored) (paused bool) {
+	defer delete(all, s)
+	return all.wasPaused(s, stored)
 }
 
 // NoteWrite is called when a write outside has made a subscription paused, or not.
@@ -40,6 +39,18 @@ func (t *Transaction) NoteWrite(s Subscription, before Stored, paused bool) {
 			t.switched[s] = switched{wasPaused, before.Revision + 1}
 		}
 	})
+}
+
+// SeemsPaused hides what earlier runs have switched, if that may be the only reason for this run.
+// It then decides as they did.
+func (t *Transaction) SeemsPaused(s Subscription, stored Stored) bool {
+	paused := stored.Paused
+	t.owner.locked(func() {
+		if t.joinsAll {
+			paused = t.run.unseen.wasPaused(s, stored)
+		}
+	})
+	return paused
 }
 
 // WasPaused corrects the stored state for the result of a pause.

@@ -1,0 +1,68 @@
+package attempt
+
+// Under traffic, a transaction can write a subscription only right after its start. So a rerun
+// begins by locking those whose writes keep conflicting.
+
+import "context"
+
+// conflictsBeforeLock allows for one by chance or with the handler's own pause. A lock holds up the
+// topic for a whole run.
+const conflictsBeforeLock = 2
+
+// Lock locks in a transaction all subscriptions that a write needs, and changes none.
+type Lock func(inside context.Context) error
+
+type contendedWrite struct {
+	Subscription
+	conflicts int
+	lock      Lock
+}
+
+// Write makes the writes of a removal, or of a pause that joins.
+func (t *Transaction) Write(s Subscription, lock Lock, write func() error) error {
+	t.owner.locked(func() { t.run.holdsLock = true })
+	err := write()
+	if t.IsConflict(err) {
+		t.owner.locked(func() {
+			t.run.conflict = err
+			t.joinsAll = true
+			contended := t.contendedWriteOf(s)
+			contended.conflicts++
+			contended.lock = lock
+		})
+	}
+	return err
+}
+
+func (t *Transaction) contendedWriteOf(s Subscription) *contendedWrite {
+	for _, write := range t.contended {
+		if write.Subscription == s {
+			return write
+		}
+	}
+	write := &contendedWrite{Subscription: s}
+	t.contended = append(t.contended, write)
+	return write
+}
+
+func (t *Transaction) conflict() (err error) {
+	t.owner.locked(func() { err = t.run.conflict })
+	return err
+}
+
+func (t *Transaction) lockContended(inside context.Context) error {
+	var locks []Lock
+	t.owner.locked(func() {
+		for _, write := range t.contended {
+			if write.conflicts >= conflictsBeforeLock {
+				locks = append(locks, write.lock)
+			}
+		}
+	})
+	for _, lock := range locks {
+		if err := lock(inside); err != nil {
+			return err
+		}
+	}
+	return nil
+}
