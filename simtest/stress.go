@@ -49,6 +49,9 @@ func Stress(t *testing.T, test func(t *testing.T)) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if worker.RunsOnly(t.Name()) { // as in stressRebuilt
+		worker.StartInOnlyTest()
+	}
 	printStress(t, test, searchWholly(t, test, options))
 }
 
@@ -103,7 +106,7 @@ func printStress(t *testing.T, test func(*testing.T), result stress.Result) {
 	if failsAlways >= 0 && passesUnsimulated() {
 		t.Skipf("%s: %s%s", stress.NotSimulated, stress.OnlyWhenSimulated, inert.Text(result.Findings[failsAlways].Reason(t.Name())))
 	}
-	doubt := result.Unchecked
+	var doubt string
 	for i, f := range result.Findings {
 		reason := inert.Text(f.Reason(t.Name()))
 		switch {
@@ -124,6 +127,8 @@ func printStress(t *testing.T, test func(*testing.T), result stress.Result) {
 		t.Skipf("%s: %s", stress.NotSimulated, doubt)
 	case result.Status != stress.Searched:
 		t.Skipf("%s: %s", result.Status, inert.Text(result.Reason))
+	case result.Unchecked != "":
+		t.Skipf("%s: %s", stress.NotSimulated, result.Unchecked)
 	case len(result.Findings) == 0:
 		t.Logf("no failure in %d runs", result.Runs)
 	}

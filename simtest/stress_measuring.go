@@ -5,6 +5,7 @@ package simtest
 import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
@@ -19,7 +20,7 @@ func (s subject) EndingAtReading(halts bool) finding.Subject {
 
 // Unmisled implements stress.Measuring.
 func (s subject) Unmisled() finding.Subject {
-	s.isUnmisled = true
+	s.isUnmisled = !worker.IsSupervised()
 	return s
 }
 
@@ -28,9 +29,6 @@ func (s subject) simulateMeasuring(plan faults.Plan, seed uint64, hooks world.Ho
 	hooks.Control.EndsAtReading = hooks.Control.EndsAtReading || s.haltsAtReading
 	if s.isUnmisled {
 		hooks.Control.EndsAt = stress.Steers
-	}
-	if s.test != nil && s.test.sharesVariables && hooks.Control.Ignores == nil {
-		hooks.Control.Ignores = stress.ChecksFigures // a false t.Fatal might skip a cleanup
 	}
 	outcome, err := s.simulate(plan, seed, hooks)
 	switch {

@@ -70,8 +70,6 @@ type ordinaryTest struct {
 	isLast bool
 	// notesRows is stress.Options.NotesVariants.
 	notesRows bool
-	// sharesVariables is that of stress.Request.
-	sharesVariables bool
 }
 
 // testFacts is what the runs of a test have shown, besides their failures.
@@ -133,8 +131,7 @@ func newOrdinaryTest(t *testing.T, body func(*testing.T), request stress.Request
 		target:   request.Target,
 		isLast:   request.IsLast,
 
-		notesRows:       request.NotesVariants,
-		sharesVariables: request.SharesVariables,
+		notesRows: request.NotesVariants,
 	}, err
 }
 

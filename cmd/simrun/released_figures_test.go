@@ -133,11 +133,15 @@ func TestOften(t *testing.T) { if isInstant() && rand.IntN(10) > 0 { t.Error("no
 func TestRarely(t *testing.T) { if isInstant() && rand.IntN(10) == 0 { t.Fatal("no time") }; logHeap(t) }
 func TestRate(t *testing.T) { began := time.Now(); one(); if rand.IntN(4) == 1 { t.Log(1 / time.Since(began).Milliseconds()) }; logHeap(t) }
 func TestFaulty(t *testing.T) { isInstant(); if Count(true) != 1 { t.Error("lost") }; logHeap(t) }
+func TestLoop(t *testing.T) {
+	for began := time.Now(); time.Since(began) < 50*time.Millisecond; time.Sleep(20*time.Millisecond) { if Count(true) != 1 { t.Error("lost") } }
+	logHeap(t)
+}
 func TestPick(t *testing.T) { isInstant(); if rand.IntN(4) == 0 { t.Error("bad pick") }; logHeap(t) }`})
 	output := stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=6s")
 	wantParts(t, output, "NOT SIMULATED: m TestOften: it measures, and computing takes almost no time here",
 		"NOT SIMULATED: m TestRarely: it measures, and computing takes almost no time here", "NOT SIMULATED: m TestRate: it measures",
-		"FAIL: m TestFaulty", "FAIL: m TestPick", "2 fail,")
+		"FAIL: m TestFaulty", "FAIL: m TestLoop", "FAIL: m TestPick", "3 fail,")
 }
 
 func TestAFirstFailureNeedsTheStockRuntimeOnlyIfEveryPassingRunMeasures(t *testing.T) {

@@ -50,12 +50,6 @@ func Steers(reading simos.Reading) bool {
 	return reachOf(figures.Reach{TrustsHelpers: true}, reading).Everything
 }
 
-// ChecksFigures is a simos.Control.Ignores for the assertions that compare fixed figures.
-func ChecksFigures(stack []finding.Source, readings []simos.Reading) bool {
-	reach := reachOf(figures.Reach{TrustsHelpers: true}, readings...)
-	return !reach.Everything && slices.ContainsFunc(linesOf(stack), reach.Includes)
-}
-
 func linesOf(sources []finding.Source) (lines []figures.Line) {
 	for _, source := range sources {
 		lines = append(lines, figures.Line{Path: source.Path, Number: source.Line})

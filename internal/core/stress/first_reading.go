@@ -11,16 +11,16 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
-// ErrMisled ends the search of a test whose runs share variables: see Measuring.Unmisled.
-var ErrMisled = errors.New("its course depends on memory statistics, which are fixed here, and its runs share their variables")
+// ErrMisled ends a search in a process that nothing would restart: see Measuring.Unmisled.
+var ErrMisled = errors.New("its course may depend on memory statistics, which are fixed here, and no supervisor would outlive a fatal error")
 
 // Measuring is a subject that may read memory statistics.
 type Measuring interface {
 	// EndingAtReading returns the subject whose runs that do so are errors. Unless it halts them
 	// there, they go on to their end first.
 	EndingAtReading(halts bool) finding.Subject
-	// Unmisled returns the subject that refuses a run once fixed figures may have changed its
-	// course. That is for runs that share variables, and a process that nothing restarts.
+	// Unmisled returns the subject that refuses a run once fixed figures may change its course,
+	// unless a supervisor would outlive a fatal error.
 	Unmisled() finding.Subject
 }
 

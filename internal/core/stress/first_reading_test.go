@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/simtest"
 )
@@ -24,40 +25,26 @@ func TestARunThatReadsMemoryStatisticsStillCleansUp(t *testing.T) {
 	}
 }
 
-var sink []byte
-
-func allocate() { sink = make([]byte, 64) }
-
-func logAllocations(t *testing.T) { t.Log(testing.AllocsPerRun(1, allocate)) }
-
-func depth(n int) int {
-	if n == 1 {
-		return 0
-	}
-	return 1 + depth(n/2)
-}
-
-func TestFalseFiguresEndTheSearchOnlyIfTheyChangeTheCourseOfARun(t *testing.T) {
-	var runs atomic.Int64
-	for _, c := range []struct {
-		name       string
-		test       func(*testing.T)
-		isSearched bool
-	}{
-		{"recursion", func(t *testing.T) { runs.Add(1); t.Log(depth(int(testing.AllocsPerRun(1, allocate)))) }, false},
-		{"check", func(t *testing.T) {
-			if testing.AllocsPerRun(1, allocate) != 1 {
-				t.Fatal("it does not allocate")
-			}
-			runs.Add(1)
-		}, true},
-		{"log", func(t *testing.T) { runs.Add(1); logAllocations(t) }, true},
-	} {
-		runs.Store(0)
-		t.Run(c.name, func(t *testing.T) { simtest.Stress(t, c.test) })
-		if n := runs.Load(); n == 0 || (n > 1) != c.isSearched {
-			t.Errorf("%s has had %d runs", c.name, n)
-		}
+func TestAFatalAssertionEndsARunThatMeasures(t *testing.T) {
+	var wentOn, gaveUp atomic.Int64
+	passes := t.Run("measures", func(t *testing.T) {
+		simtest.Stress(t, func(t *testing.T) {
+			allocations := testing.AllocsPerRun(1, func() {
+				reply := make(chan int, 1)
+				go func() { reply <- 1 }()
+				select {
+				case <-reply:
+				case <-time.After(5 * time.Second):
+					gaveUp.Add(1)
+					t.Fatal("no reply")
+					wentOn.Add(1)
+				}
+			})
+			t.Log(allocations)
+		})
+	})
+	if !passes || gaveUp.Load() == 0 || wentOn.Load() > 0 {
+		t.Errorf("it passes: %t; %d of %d runs have gone on after t.Fatal", passes, wentOn.Load(), gaveUp.Load())
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
+var errLeftover = errors.New("it reads memory statistics, and one of its runs may have failed on the variables that it shares with the others")
+
 // Discarded is the error for a whole run that does not count, because of its reading.
 type Discarded struct{ Outcome *finding.Outcome }
 

@@ -208,7 +208,7 @@ func (s *Search) rounds() error {
 			return search.Each(count, func(i int) error { return s.round(first + i) })
 		})
 		if s.isMisled {
-			return ErrMisled
+			return errLeftover
 		}
 		if meetsReading && s.hasNews {
 			return nil

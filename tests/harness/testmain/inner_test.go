@@ -38,7 +38,9 @@ func TestMain(m *testing.M) {
 	if os.Getenv("INNER_NOT_EXECUTABLE") != "" {
 		must(os.Chmod(os.Args[0], 0o600))
 	}
-	simtest.Setup()
+	if os.Getenv("INNER_NO_SETUP") == "" {
+		simtest.Setup()
+	}
 	must(os.WriteFile(fixture(), nil, 0o600))
 	before := temporaryFiles()
 	m.Run()
@@ -107,17 +109,17 @@ func TestInnerFails(t *testing.T) {
 	inner(func() { simtest.Check(t, few, starts(2, errors.New("a bug"))) })
 }
 
+func failsInOneOrder(t *testing.T) {
+	order := make(chan int, 2)
+	go func() { order <- 1 }()
+	go func() { order <- 2 }()
+	if <-order == 2 {
+		t.Error("a bug")
+	}
+}
+
 func TestInnerFailsUnderStress(t *testing.T) {
-	inner(func() {
-		simtest.Stress(t, func(t *testing.T) {
-			order := make(chan int, 2)
-			go func() { order <- 1 }()
-			go func() { order <- 2 }()
-			if <-order == 2 {
-				t.Error("a bug")
-			}
-		})
-	})
+	inner(func() { simtest.Stress(t, failsInOneOrder) })
 }
 
 func TestInnerHasAFatalError(t *testing.T) {
