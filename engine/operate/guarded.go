@@ -4,6 +4,7 @@ package operate
 
 import (
 	"context"
+	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -89,7 +90,11 @@ func (p guardedPause) repeat(outside context.Context) error {
 }
 
 func (s subscription) stored() attempt.Stored {
-	return attempt.Stored{Paused: s.Paused, Revision: s.Revision}
+	stored := attempt.Stored{Paused: s.Paused, Revision: s.Revision, Successor: s.Successor.Group}
+	if len(s.Actions) > 0 {
+		stored.LastAction = s.Actions[len(s.Actions)-1].At
+	}
+	return stored
 }
 
 func (c *Client) keyOf(s subscription) attempt.Subscription {
@@ -131,12 +136,18 @@ func (c *Client) lockOf(filter bson.D) attempt.Lock {
 	}
 }
 
-// seemsPaused is the state to show to the caller, who may be the rerun of a guarded handler.
-func (c *Client) seemsPaused(ctx context.Context, s subscription) bool {
-	if guard := attempt.TransactionOf(ctx); guard != nil {
-		return guard.SeemsPaused(c.keyOf(s), s.stored())
+// shown returns a subscription as the caller is to see it, who may be the rerun of a handler.
+func (c *Client) shown(ctx context.Context, s subscription) subscription {
+	guard := attempt.TransactionOf(ctx)
+	if guard == nil {
+		return s
 	}
-	return s.Paused
+	if earlier := guard.Shown(c.keyOf(s), s.stored()); earlier.Paused != s.Paused {
+		s.Paused = earlier.Paused
+		s.Successor.Group = earlier.Successor
+		s.Actions = slices.DeleteFunc(slices.Clone(s.Actions), func(a Action) bool { return a.At.After(earlier.LastAction) })
+	}
+	return s
 }
 
 // addOwnPauses lets a guarded handler see what it has paused or resumed outside its snapshot.

@@ -59,7 +59,7 @@ func (c *Client) Overview(ctx context.Context, scope Scope) ([]TopicStatus, erro
 	}
 	overview := make([]TopicStatus, len(all))
 	for i, s := range all {
-		if overview[i], err = c.status(ctx, s); err != nil {
+		if overview[i], err = c.status(ctx, c.shown(ctx, s)); err != nil {
 			return nil, err
 		}
 		claims, err := c.query(ctx, c.commandsOf(s.Group).RecentClaims(s.Topic))
@@ -86,7 +86,7 @@ func matching(filter bson.D) bson.A { return bson.A{doc("$match", filter)} }
 
 func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error) {
 	t := TopicStatus{
-		Scope: s.Scope, Ordered: s.Ordered, AtMostOnce: s.atMostOnce(), Paused: c.seemsPaused(ctx, s),
+		Scope: s.Scope, Ordered: s.Ordered, AtMostOnce: s.atMostOnce(), Paused: s.Paused,
 		Actions: s.Actions,
 	}
 	counters, err := c.undiscovered(ctx, s, &t.Undiscovered)

@@ -36,7 +36,7 @@ func (c *Client) setPaused(ctx context.Context, scope Scope, request Request, pa
 	if err != nil {
 		return r, err
 	}
-	return r.counting(c.seemsPaused(ctx, s) != paused), nil
+	return r.counting(c.shown(ctx, s).Paused != paused), nil
 }
 
 // preparePause reads the subscription, and returns the warnings of a pause or its end.

@@ -52,7 +52,8 @@ func (c *Client) Show(ctx context.Context, ref Ref) (Detail, error) {
 	if err != nil {
 		return Detail{}, err
 	}
-	detail := Detail{Delivery: d.summary(), Paused: c.seemsPaused(ctx, s), ReplacedBy: s.Successor.Group, Attempts: []Attempt{}}
+	s = c.shown(ctx, s)
+	detail := Detail{Delivery: d.summary(), Paused: s.Paused, ReplacedBy: s.Successor.Group, Attempts: []Attempt{}}
 	for _, attempt := range slices.Backward(d.Attempts) {
 		attempt.State = attempt.state(d.Now)
 		detail.Attempts = append(detail.Attempts, attempt.Attempt)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"testing"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -218,6 +219,38 @@ func TestTheRerunForARemovalSeesTheStateBeforeItsOwnPause(t *testing.T) {
 			}
 			return unwrapped(inside, s.Client.Remove, outage.Billing)
 		}))
+	})
+}
+
+func TestTheRerunForARemovalStillOwnsAPauseThatAnotherHasRepeated(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		successor := s.replaceBilling()
+		overlap := sync.OnceFunc(func() { s.changes(0, 1)(s.Client.Pause(ctx, successor, request)) })
+		must(0, s.guardedWithin(2, func(inside context.Context) error {
+			s.changes(1, 0)(s.Client.Pause(inside, successor, request))
+			overlap()
+			return unwrapped(inside, s.Client.Remove, outage.Billing)
+		}))
+	})
+}
+
+func TestTheRerunOfARollbackStillSeesTheSuccessor(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		successor := s.replaceBilling()
+		actions := len(must(s.Client.Overview(ctx, outage.Billing))[0].Actions)
+		must(0, s.guardedWithin(2, func(inside context.Context) error {
+			replacedBy := must(s.Client.Show(inside, billing(s.Orders[0]))).ReplacedBy
+			seen := must(s.Client.Overview(inside, outage.Billing))[0].Actions
+			if replacedBy != successor.Group || len(seen) != actions {
+				s.Errorf("the handler sees the successor %q, and the actions %+v", replacedBy, seen)
+			}
+			s.changes(1, 0)(s.Client.Pause(inside, successor, request))
+			s.changes(1, 0)(s.Client.Resume(inside, outage.Billing, request))
+			return unwrapped(inside, s.Client.Remove, successor)
+		}))
+		if s.exists(ctx, successor) || s.isPaused(ctx, outage.Billing) {
+			s.Error("the rollback is incomplete")
+		}
 	})
 }
 

@@ -79,6 +79,7 @@ func TestAGuardedHandlerEndsItsOwnPauseAtOnceAfterASkip(t *testing.T) {
 	inShop(t, func(ctx context.Context, s shop) {
 		must(0, s.guarded(func(inside context.Context) error {
 			s.changes(1, 0)(s.Client.Pause(inside, outage.Ledger, request))
+			s.changes(0, 1)(s.Client.Pause(ctx, outage.Ledger, request)) // a second repair overlaps
 			s.changes(1, 0)(s.Client.Skip(inside, billing(s.Entries[0]), request))
 			s.changes(1, 0)(s.Client.Resume(inside, outage.Ledger, request))
 			if s.isPaused(ctx, outage.Ledger) {

@@ -9,7 +9,7 @@ package attempt
 
 import (
 	"context"
-	"maps"
+	"slices"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
 )
@@ -33,18 +33,20 @@ type Transaction struct {
 	Session
 	owner *attempt // its lock protects the rest
 
-	// joinsAll says that the write of a subscription has conflicted. The handler's own pause may
-	// have caused that, so later runs make none outside.
-	joinsAll bool
-	// contended has those writes.
-	contended []*contendedWrite
+	lessons
 	// hasActed says that some run has come to an action other than a pause or its end.
 	hasActed bool
-	// switched has the subscriptions that runs have left paused or resumed.
-	switched switches
 	// joined has the last pause or end of a pause of each subscription, if that has joined.
 	joined []joinedPause
 	run    transactionRun
+}
+
+// lessons is what a rerun needs to know of the runs before it.
+type lessons struct {
+	// contended has the writes of subscriptions that have conflicted.
+	contended []contendedWrite
+	// switched has the subscriptions that runs have left paused or resumed.
+	switched switches
 }
 
 // transactionRun is the state of one call of the handler.
@@ -74,7 +76,12 @@ func TransactionOf(ctx context.Context) *Transaction {
 // Run calls the handler. It returns the conflict of a Write whatever the handler has made of that,
 // since a handler has no reason to expect one with its own pause.
 func (t *Transaction) Run(ctx context.Context, handle func(context.Context) error) (err error) {
-	t.owner.locked(func() { t.run = transactionRun{unseen: maps.Clone(t.switched)} })
+	t.owner.locked(func() {
+		if !t.joinsAll() {
+			t.switched.abandon()
+		}
+		t.run = transactionRun{unseen: slices.Clone(t.switched)}
+	})
 	if err := t.lockContended(ctx); err != nil {
 		return err
 	}

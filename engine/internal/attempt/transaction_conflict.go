@@ -3,10 +3,13 @@ package attempt
 // Under traffic, a transaction can write a subscription only right after its start. So a rerun
 // begins by locking those whose writes keep conflicting.
 
-import "context"
+import (
+	"context"
+	"slices"
+)
 
 // conflictsBeforeLock allows for one by chance or with the handler's own pause. A lock holds up the
-// topic for a whole run.
+// group for a whole run.
 const conflictsBeforeLock = 2
 
 // Lock locks in a transaction all subscriptions that a write needs, and changes none.
@@ -25,7 +28,6 @@ func (t *Transaction) Write(s Subscription, lock Lock, write func() error) error
 	if t.IsConflict(err) {
 		t.owner.locked(func() {
 			t.run.conflict = err
-			t.joinsAll = true
 			contended := t.contendedWriteOf(s)
 			contended.conflicts++
 			contended.lock = lock
@@ -35,14 +37,12 @@ func (t *Transaction) Write(s Subscription, lock Lock, write func() error) error
 }
 
 func (t *Transaction) contendedWriteOf(s Subscription) *contendedWrite {
-	for _, write := range t.contended {
-		if write.Subscription == s {
-			return write
-		}
+	i := slices.IndexFunc(t.contended, func(write contendedWrite) bool { return write.Subscription == s })
+	if i < 0 {
+		i = len(t.contended)
+		t.contended = append(t.contended, contendedWrite{Subscription: s})
 	}
-	write := &contendedWrite{Subscription: s}
-	t.contended = append(t.contended, write)
-	return write
+	return &t.contended[i]
 }
 
 func (t *Transaction) conflict() (err error) {

@@ -18,7 +18,7 @@ func (t *Transaction) NoteAction(s Subscription) {
 // handle what this run has skipped. The handler's own pause need not, as the topic ran before it.
 func (t *Transaction) ProtectsAction(s Subscription, stored Stored) (protects bool) {
 	t.owner.locked(func() {
-		protects = slices.Contains(t.run.actedOn, s) && stored.Paused && t.switched.wasPaused(s, stored)
+		protects = slices.Contains(t.run.actedOn, s) && stored.Paused && t.switched.before(s, stored).Paused
 	})
 	return protects
 }
@@ -31,10 +31,14 @@ func (t *Transaction) ProtectsAction(s Subscription, stored Stored) (protects bo
 // has locked that has begun later, so no handlers wait in a cycle.
 func (t *Transaction) Joins(s Subscription) (joins bool) {
 	t.owner.locked(func() {
-		joins = (t.joinsAll || t.run.holdsLock) && !slices.Contains(t.run.bypassed, s)
+		joins = (t.joinsAll() || t.run.holdsLock) && !slices.Contains(t.run.bypassed, s)
 	})
 	return joins
 }
+
+// joinsAll reports whether the write of a subscription has conflicted. The handler's own pause may
+// have caused that, so later runs make none outside.
+func (t *Transaction) joinsAll() bool { return len(t.contended) > 0 }
 
 // NoteBypass is called after a write outside.
 func (t *Transaction) NoteBypass(s Subscription) {

@@ -2,59 +2,79 @@ package attempt
 
 // A pause outside survives a rerun, which must not take it for that of another operator.
 
-// Stored is a subscription's state before a pause or its end.
+import (
+	"slices"
+	"time"
+)
+
+// Stored is the part of a subscription that a pause or its end changes.
 type Stored struct {
-	Paused   bool
-	Revision int64
+	Paused     bool
+	Revision   int64
+	Successor  string
+	LastAction time.Time
 }
 
 // switches has the subscriptions that a handler has changed outside its transaction.
-type switches map[Subscription]switched
+type switches []switched
 
 type switched struct {
-	wasPaused bool
+	Subscription
+	before Stored
 	// revision is the one that the handler has left. A later one is of another operator.
 	revision int64
+	// isAbandoned says that its run has failed for a reason of its own. The next operator who asks
+	// for the same state then takes it over.
+	isAbandoned bool
 }
 
-// wasPaused returns the state of a subscription before the handler's own writes. If someone else
-// has written since, that is the stored one.
-func (all switches) wasPaused(s Subscription, stored Stored) bool {
-	if own, exists := all[s]; exists && own.revision == stored.Revision {
-		return own.wasPaused
+// before returns the state of a subscription without the handler's own switch.
+func (all switches) before(s Subscription, stored Stored) Stored {
+	for _, own := range all {
+		isUndone := own.before.Paused == stored.Paused
+		isTakenOver := own.isAbandoned && own.revision != stored.Revision
+		if own.Subscription == s && !isUndone && !isTakenOver {
+			return own.before
+		}
 	}
-	return stored.Paused
+	return stored
 }
 
-// take is wasPaused, and removes the entry.
-func (all switches) take(s Subscription, stored Stored) (paused bool) {
-	defer delete(all, s)
-	return all.wasPaused(s, stored)
+// take is before, and removes the entry.
+func (all *switches) take(s Subscription, stored Stored) Stored {
+	before := all.before(s, stored)
+	*all = slices.DeleteFunc(*all, func(own switched) bool { return own.Subscription == s })
+	return before
+}
+
+func (all switches) abandon() {
+	for i := range all {
+		all[i].isAbandoned = true
+	}
 }
 
 // NoteWrite is called when a write outside has made a subscription paused, or not.
-func (t *Transaction) NoteWrite(s Subscription, before Stored, paused bool) {
+func (t *Transaction) NoteWrite(s Subscription, found Stored, paused bool) {
 	t.owner.locked(func() {
-		if wasPaused := t.switched.take(s, before); wasPaused != paused {
-			t.switched[s] = switched{wasPaused, before.Revision + 1}
+		if before := t.switched.take(s, found); before.Paused != paused {
+			t.switched = append(t.switched, switched{Subscription: s, before: before, revision: found.Revision + 1})
 		}
 	})
 }
 
-// SeemsPaused hides what earlier runs have switched, if that may be the only reason for this run.
-// It then decides as they did.
-func (t *Transaction) SeemsPaused(s Subscription, stored Stored) bool {
-	paused := stored.Paused
+// Shown hides what earlier runs have switched, if that may be the only reason for this run. It then
+// decides as they did.
+func (t *Transaction) Shown(s Subscription, stored Stored) Stored {
 	t.owner.locked(func() {
-		if t.joinsAll {
-			paused = t.run.unseen.wasPaused(s, stored)
+		if t.joinsAll() {
+			stored = t.run.unseen.before(s, stored)
 		}
 	})
-	return paused
+	return stored
 }
 
 // WasPaused corrects the stored state for the result of a pause.
 func (t *Transaction) WasPaused(s Subscription, stored Stored) (paused bool) {
-	t.owner.locked(func() { paused = t.run.unseen.take(s, stored) })
+	t.owner.locked(func() { paused = t.run.unseen.take(s, stored).Paused })
 	return paused
 }

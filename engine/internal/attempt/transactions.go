@@ -2,7 +2,7 @@ package attempt
 
 import (
 	"context"
-	"maps"
+	"slices"
 )
 
 // Transactions begins those of one guard. Its zero value is ready for use.
@@ -11,18 +11,17 @@ import (
 // the next attempt of its event begins as a rerun does, or else all of them would fail.
 type Transactions struct {
 	lock
-	// failed has what such attempts have switched. An entry stays if its event does not come back
+	// failed has the lessons of such attempts. An entry stays if its event does not come back
 	// to this guard, but those conflicts are rare.
-	failed map[Key]switches
+	failed map[Key]lessons
 }
 
 // Begin is called before the first run.
 func (all *Transactions) Begin(ctx context.Context, key Key, session Session) *Transaction {
-	t := &Transaction{Session: session, owner: from(ctx), switched: switches{}}
+	t := &Transaction{Session: session, owner: from(ctx)}
 	all.locked(func() {
 		if earlier, exists := all.failed[key]; exists {
-			t.joinsAll = true
-			t.switched = earlier
+			t.lessons = earlier
 			delete(all.failed, key) // if this attempt only pauses, the next one must bypass
 		}
 	})
@@ -34,18 +33,20 @@ func (all *Transactions) Begin(ctx context.Context, key Key, session Session) *T
 func (all *Transactions) Fail(ctx context.Context, key Key, t *Transaction) error {
 	err := t.repeatJoined(ctx)
 	t.owner.locked(func() {
-		if t.joinsAll && t.hasActed {
-			all.remember(key, maps.Clone(t.switched)) // a goroutine of the handler may outlive it
+		if t.joinsAll() && t.hasActed {
+			t.switched.abandon()
+			// These are copies, since a goroutine of the handler may outlive it.
+			all.remember(key, lessons{slices.Clone(t.contended), slices.Clone(t.switched)})
 		}
 	})
 	return err
 }
 
-func (all *Transactions) remember(key Key, switched switches) {
+func (all *Transactions) remember(key Key, learned lessons) {
 	all.locked(func() {
 		if all.failed == nil {
-			all.failed = map[Key]switches{}
+			all.failed = map[Key]lessons{}
 		}
-		all.failed[key] = switched
+		all.failed[key] = learned
 	})
 }
