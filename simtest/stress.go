@@ -49,9 +49,6 @@ func Stress(t *testing.T, test func(t *testing.T)) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if worker.RunsOnly(t.Name()) { // as in stressRebuilt
-		worker.StartInOnlyTest()
-	}
 	printStress(t, test, searchWholly(t, test, options))
 }
 
@@ -112,7 +109,8 @@ func printStress(t *testing.T, test func(*testing.T), result stress.Result) {
 		switch {
 		case f.Replay.Lost:
 			doubt = stress.DoesNotReplay + reason + "; " + strings.Join(strings.Fields(f.Replay.Difference), " ")
-		case f.Class == stress.Doubtful && passesUnsimulated():
+		// Even a real run's figures would include what the search has allocated.
+		case f.Class == stress.Doubtful && (f.Violation.Measured != "" || passesUnsimulated()):
 			doubt = stress.InDoubt(f.Violation) + reason
 		case f.Class == stress.Timing:
 			t.Logf("%s (%s): %s", f.Class, f.Condition(), reason)

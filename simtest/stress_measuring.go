@@ -3,9 +3,12 @@ package simtest
 // Runs of an ordinary test that reads memory statistics.
 
 import (
+	"errors"
+	"runtime"
+	"sync/atomic"
+
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
@@ -18,22 +21,37 @@ func (s subject) EndingAtReading(halts bool) finding.Subject {
 	return s
 }
 
-// Unmisled implements stress.Measuring.
-func (s subject) Unmisled() finding.Subject {
-	s.isUnmisled = !worker.IsSupervised()
-	return s
+var errSteered = errors.New("its course may depend on memory statistics, which are fixed here, " +
+	"and its runs share their process and variables")
+
+// steeringGuard stops a run before fixed figures can change its course. They could end the process,
+// or skip a cleanup on which later runs and tests rely.
+type steeringGuard struct{ hasRead, hasStopped atomic.Bool }
+
+// endsAt implements simos.Control.EndsAt. After the first reading, deferred calls still run.
+func (g *steeringGuard) endsAt(reading simos.Reading) bool {
+	isLater := g.hasRead.Swap(true)
+	if !stress.Steers(reading) {
+		return false
+	}
+	g.hasStopped.Store(true)
+	if isLater {
+		runtime.Goexit()
+	}
+	return true
 }
 
 // simulateMeasuring is simulate, with an error for a reading that the subject refuses.
 func (s subject) simulateMeasuring(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding.Outcome, error) {
 	hooks.Control.EndsAtReading = hooks.Control.EndsAtReading || s.haltsAtReading
-	if s.isUnmisled {
-		hooks.Control.EndsAt = stress.Steers
+	var guard steeringGuard
+	if s.test != nil && s.test.sharesVariables && !hooks.Control.EndsAtReading {
+		hooks.Control.EndsAt = guard.endsAt
 	}
 	outcome, err := s.simulate(plan, seed, hooks)
 	switch {
-	case s.isUnmisled && simos.EndedAtReading(err):
-		return nil, stress.ErrMisled
+	case guard.hasStopped.Load():
+		return nil, errSteered
 	case err != nil:
 		return nil, err
 	case s.refusesReading && outcome.Measures:

@@ -70,6 +70,8 @@ type ordinaryTest struct {
 	isLast bool
 	// notesRows is stress.Options.NotesVariants.
 	notesRows bool
+	// sharesVariables is that of stress.Request.
+	sharesVariables bool
 }
 
 // testFacts is what the runs of a test have shown, besides their failures.
@@ -131,7 +133,8 @@ func newOrdinaryTest(t *testing.T, body func(*testing.T), request stress.Request
 		target:   request.Target,
 		isLast:   request.IsLast,
 
-		notesRows: request.NotesVariants,
+		notesRows:       request.NotesVariants,
+		sharesVariables: request.SharesVariables,
 	}, err
 }
 
@@ -208,7 +211,17 @@ func (w *World) followsFromAssertion(v finding.Violation) bool {
 	if v.Property == stress.Succeeds || endsBubble {
 		return len(w.violations)+len(w.accepted.met) > 0
 	}
-	return !v.Assertion && len(w.violations) > 0
+	return !v.Assertion && slices.ContainsFunc(w.violations, w.mayFailForReal)
+}
+
+// mayFailForReal reports false for a check of fixed memory figures, which explains no later
+// failure. After a pause, such a statement may have failed for a timeout in it.
+func (w *World) mayFailForReal(v finding.Violation) bool {
+	checksFigures := false
+	if v.Measured != "" && w.paused == 0 {
+		simos.Outside(func() { checksFigures = stress.ChecksFigures(v) })
+	}
+	return !checksFigures
 }
 
 func (o *ordinaryTest) build(w *World) {

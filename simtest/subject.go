@@ -51,8 +51,6 @@ type subject struct {
 	// refusesReading makes a run that reads memory statistics an error. haltsAtReading also sets
 	// simos.Control.EndsAtReading.
 	refusesReading, haltsAtReading bool
-	// isUnmisled is set by Unmisled.
-	isUnmisled bool
 }
 
 func newSubject(options Options, build func(*World)) subject {

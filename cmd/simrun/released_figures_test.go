@@ -256,3 +256,23 @@ func TestInAHelper(t *testing.T) { logHeap(t); race() }`})
 	wantClass(t, results, "TestLogged", stress.Fails, "races with")
 	wantClass(t, results, "TestInAHelper", stress.Fails, "races with")
 }
+
+func TestAFalseCheckOfAFigureHidesNoLaterDeadlockOrPanic(t *testing.T) {
+	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
+func TestHangs(t *testing.T) {
+	if testing.AllocsPerRun(1, one) != 1 { t.Error("none") }
+	if Count(true) != 1 { select {} }
+}
+func TestPanics(t *testing.T) {
+	if testing.AllocsPerRun(1, one) != 1 { t.Error("none") }
+	if Count(true) != 1 { panic("lost") }
+}
+func TestFollows(t *testing.T) {
+	done := make(chan bool)
+	defer func() { <-done }()
+	if testing.AllocsPerRun(1, one) != 1 { t.Fatal("none") }
+	close(done)
+}`})
+	wantParts(t, stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=4s"),
+		"FAIL: m TestHangs", "FAIL: m TestPanics", "NOT SIMULATED: m TestFollows", "2 fail,")
+}

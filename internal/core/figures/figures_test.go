@@ -145,3 +145,19 @@ func TestACrashAffectsEverything(t *testing.T) {
 		t.Error("taken for harmless")
 	}
 }
+
+func TestOnlyAFatalCheckOfAFigureEndsTheTest(t *testing.T) {
+	for use, ends := range map[string]bool{
+		`if n > 1 { t.Error() }`:                       false,
+		`if broken() { t.Fatal(n) }`:                   false,
+		`if n > 1 { t.Fatalf("%v", n) }`:               true,
+		`if n > 1 { t.Log(n) } else { t.FailNow() }`:   true,
+		`require.Zero(t, n)`:                           true,
+		`if n > 1 { require.Fail(t, "it allocates") }`: true,
+	} {
+		reach, _, _ := reachOf(t, "n := testing.AllocsPerRun(1, f) //0\n"+use)
+		if reach.Everything || reach.EndsTest != ends {
+			t.Errorf("%s: got %+v", use, reach)
+		}
+	}
+}

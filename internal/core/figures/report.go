@@ -28,6 +28,24 @@ func (f *flow) onlyReports(branch ast.Stmt) bool {
 	return false
 }
 
+// noteFatal sets Reach.EndsTest if one of the reports that a figure decides on does that.
+func (f *flow) noteFatal(reports ...ast.Node) {
+	for _, report := range reports {
+		if report != nil && slices.ContainsFunc(slices.Collect(ast.Preorder(report)), isFatal) {
+			f.reach.EndsTest = true
+		}
+	}
+}
+
+func isFatal(node ast.Node) bool {
+	function, ok := node.(*ast.SelectorExpr)
+	if !ok {
+		return false
+	}
+	name := strings.TrimSuffix(function.Sel.Name, "f")
+	return name == "Fatal" || name == "FailNow" || isNamed(function.X, "require")
+}
+
 var reportingMethods = strings.Fields("Log Logf Error Errorf Fatal Fatalf Fail FailNow")
 
 // isReport recognizes the methods of the test. What goes to any other log may be read back.

@@ -45,9 +45,16 @@ func reachOf(reach figures.Reach, readings ...simos.Reading) *figures.Reach {
 	return &reach
 }
 
-// Steers reports whether the figures of a reading may do more than be logged or checked.
+// Steers reports whether the figures of a reading may change the course of its test.
 func Steers(reading simos.Reading) bool {
-	return reachOf(figures.Reach{TrustsHelpers: true}, reading).Everything
+	reach := reachOf(figures.Reach{TrustsHelpers: true}, reading)
+	return reach.Everything || reach.EndsTest
+}
+
+// ChecksFigures reports whether a violation is an assertion that figures reach, while they leave
+// the other statements alone.
+func ChecksFigures(v finding.Violation) bool {
+	return v.Assertion && v.Readings != nil && !reachOf(figures.Reach{}, *v.Readings...).Everything && isReached(v)
 }
 
 func linesOf(sources []finding.Source) (lines []figures.Line) {

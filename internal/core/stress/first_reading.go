@@ -5,23 +5,15 @@ package stress
 // reported what it has found by then.
 
 import (
-	"errors"
-
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
-
-// ErrMisled ends a search in a process that nothing would restart: see Measuring.Unmisled.
-var ErrMisled = errors.New("its course may depend on memory statistics, which are fixed here, and no supervisor would outlive a fatal error")
 
 // Measuring is a subject that may read memory statistics.
 type Measuring interface {
 	// EndingAtReading returns the subject whose runs that do so are errors. Unless it halts them
 	// there, they go on to their end first.
 	EndingAtReading(halts bool) finding.Subject
-	// Unmisled returns the subject that refuses a run once fixed figures may change its course,
-	// unless a supervisor would outlive a fatal error.
-	Unmisled() finding.Subject
 }
 
 func (s *State) isKnownToMeasure() bool { return s.MetReading || s.Measured != "" }
@@ -39,9 +31,6 @@ func (s *Search) cautiousSubject() (_ finding.Subject, isCautious bool) {
 func (s *Search) untilReading(rounds func() error) (meetsReading bool, err error) {
 	whole := s.Subject
 	defer func() { s.Subject = whole }()
-	if subject, mayMeasure := s.Subject.(Measuring); mayMeasure && s.SharesVariables {
-		s.Subject = subject.Unmisled()
-	}
 	var isCautious bool
 	s.Subject, isCautious = s.cautiousSubject()
 	err = rounds()

@@ -29,15 +29,14 @@ func wholeRun(outcome *finding.Outcome, err error) *finding.Outcome {
 	return outcome
 }
 
-// noteCleanStart records the failures of a run that no reading has come before, unless its own
-// figures may explain them. The caller holds the mutex.
+// noteCleanStart records the failures of a run that no reading has come before. The caller holds
+// the mutex.
 func (s *Search) noteCleanStart(outcome *finding.Outcome) {
 	if !s.SharesVariables || s.State.MayHaveLeftovers || outcome == nil {
 		return
 	}
 	for _, v := range outcome.Violations {
-		mayBeMisled := v.Measured != "" && isReached(v)
-		if !mayBeMisled && !slices.ContainsFunc(s.State.FromCleanStart, v.SameFinding) {
+		if !slices.ContainsFunc(s.State.FromCleanStart, v.SameFinding) {
 			s.State.FromCleanStart = append(s.State.FromCleanStart, identity(v))
 		}
 	}

@@ -107,8 +107,8 @@ type Request struct {
 	TempDir string
 	// Output is the file for the Result.
 	Output string
-	// SharesVariables says that runs see each other's variables. None is then halted at a reading
-	// of memory statistics, which would skip its cleanups.
+	// SharesVariables says that runs see each other's variables. The search then ends at a reading
+	// of memory statistics that may change the course of a run, and no other reading halts one.
 	SharesVariables bool `json:",omitempty"`
 }
 

@@ -2,11 +2,12 @@
 
 package testmain
 
-// Stress on tests that read memory statistics, whose fixed figures may end the test binary.
+// Stress on tests that read memory statistics, whose fixed figures must not harm the test binary.
 
 import (
-	"fmt"
 	"runtime/debug"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/simtest"
@@ -33,23 +34,51 @@ func TestInnerRecursesOnAFigure(t *testing.T) {
 	})
 }
 
-func TestInnerPrintsAFigureAfterABug(t *testing.T) {
+func TestAFigureCausesNoFatalError(t *testing.T) {
+	runInner(t, "RecursesOnAFigure").want(t, 0, once, "--- SKIP: TestInnerRecursesOnAFigure", "its course may depend")
+}
+
+func TestInnerChecksAFigureAfterABug(t *testing.T) {
 	inner(func() {
 		simtest.Stress(t, func(t *testing.T) {
 			failsInOneOrder(t)
-			fmt.Println(allocations())
+			if allocations() != 1 {
+				t.Error("it does not allocate")
+			}
 		})
 	})
 }
 
-func TestAFatalErrorFromAFigureFailsNoTest(t *testing.T) {
-	const skipped = "--- SKIP: TestInnerRecursesOnAFigure"
-	runInner(t, "RecursesOnAFigure").want(t, 0, "setup setup "+once, skipped, "stack overflow")
-	runInner(t, "RecursesOnAFigure", "INNER_NO_SETUP=1").want(t, 0, "setup setup "+once, skipped, "stack overflow")
-	runInner(t, "RecursesOnAFigure", "FENCEPOST_SUPERVISOR=off").want(t, 0, once, skipped, "no supervisor")
+func TestAFalseCheckOfAFigureExcusesNoOtherFailure(t *testing.T) {
+	r := runInner(t, "ChecksAFigureAfterABug", "FENCEPOST_FRESH_REPLAY=off")
+	r.want(t, 1, once, "a bug")
+	if n := strings.Count(r.output, "violated: "); n != 1 {
+		t.Errorf("%d failures:\n%s", n, r.output)
+	}
 }
 
-func TestAPrintedFigureExcusesNoEarlierFailure(t *testing.T) {
-	runInner(t, "PrintsAFigureAfterABug", "FENCEPOST_FRESH_REPLAY=off").want(t, 1, once, "a bug")
-	runInner(t, "PrintsAFigureAfterABug", "FENCEPOST_FRESH_REPLAY=off", "INNER_NO_SETUP=1").want(t, 1, once, "a bug")
+func TestAFigureSkipsNoCleanup(t *testing.T) {
+	var open atomic.Int64
+	for _, test := range []func(*testing.T){
+		func(t *testing.T) {
+			n := allocations()
+			open.Add(1)
+			if n != 1 {
+				t.Fatal("it does not allocate")
+			}
+			open.Add(-1)
+		},
+		func(t *testing.T) {
+			n := allocations()
+			t.Log(n)
+			open.Add(1)
+			defer open.Add(-1)
+			log2(allocations())
+		},
+	} {
+		t.Run("", func(t *testing.T) { simtest.Stress(t, test) })
+		if n := open.Swap(0); n != 0 {
+			t.Errorf("%d runs have not cleaned up", n)
+		}
+	}
 }

@@ -38,9 +38,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv("INNER_NOT_EXECUTABLE") != "" {
 		must(os.Chmod(os.Args[0], 0o600))
 	}
-	if os.Getenv("INNER_NO_SETUP") == "" {
-		simtest.Setup()
-	}
+	simtest.Setup()
 	must(os.WriteFile(fixture(), nil, 0o600))
 	before := temporaryFiles()
 	m.Run()

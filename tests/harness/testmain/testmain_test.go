@@ -20,10 +20,7 @@ type result struct {
 
 // innerCommand selects inner tests by the rest of their names. Its environment has only settings.
 func innerCommand(t *testing.T, folder, tests string, settings ...string) *exec.Cmd {
-	if strings.Contains(tests, "|") { // Stress knows the plain pattern of a single test
-		tests = "(" + tests + ")"
-	}
-	command := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^TestInner"+tests+"$")
+	command := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^TestInner("+tests+")$")
 	command.Env = append(settings, "INNER_FOLDER="+folder, "TMPDIR="+folder, "PATH="+os.Getenv("PATH"))
 	return command
 }

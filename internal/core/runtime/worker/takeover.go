@@ -57,11 +57,8 @@ func takeOver(files map[string]string) (status int, err error) {
 // beforeSearch is called before each search. See Start.
 var beforeSearch = func() {}
 
-var started bool
-
 // Start makes fatal errors of runs findings. It returns only in a process that is to run the tests.
 func Start() {
-	started = true
 	joined, err := Join()
 	switch {
 	case joined || !wanted():
@@ -77,13 +74,6 @@ func Start() {
 		}
 	}
 	warnUnsupervised(err)
-}
-
-// StartInOnlyTest is Start for a process that may lack that call, and has no other test to run.
-func StartInOnlyTest() {
-	if canExec && !started {
-		Start()
-	}
 }
 
 // wanted reports whether the tests are to go on after a fatal error. A fuzzer has its own workers.

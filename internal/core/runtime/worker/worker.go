@@ -60,10 +60,6 @@ func Join() (bool, error) {
 	return true, writeTo(inFolder, nil)
 }
 
-// IsSupervised reports whether the tests would go on after a fatal error of a run. Call it after
-// NextSearch.
-func IsSupervised() bool { return create != nil }
-
 // writeTo makes this process record its runs, its ended tests and its fatal error in the files
 // that open returns. The runtime calls afterCrash, unless it is nil, after writing its report.
 func writeTo(open func(name string) (*os.File, error), afterCrash func()) (err error) {

@@ -65,7 +65,7 @@ type Control struct {
 	Ignores func(stack []Source, readings []Reading) bool
 	// EndsAtReading ends the test when it first measures memory.
 	EndsAtReading bool
-	// EndsAt, if set, does so at a reading of fixed figures for which it returns true.
+	// EndsAt, if set, does so at a reading for which it returns true.
 	EndsAt func(Reading) bool
 }
 

@@ -61,7 +61,7 @@ func (p *Process) measuring(function string) (fixed bool) {
 	p.measurements++
 	reading := Reading{stack: stack, inOwnTests: p.state.TestRoots > 1}
 	isNew := !slices.ContainsFunc(p.readings, reading.equals)
-	isRefused := isNew && p.endsAt != nil && HasFixedFigures(function) && p.endsAt(reading)
+	isRefused := isNew && p.endsAt != nil && p.endsAt(reading)
 	if p.measurements > maxMeasurements || p.endsAtReading || isRefused {
 		hooks.Runtime.Current().Died(hooks.SimDeath{Misuse: function + measuresMachine})
 		p.halt()
