@@ -4,11 +4,13 @@ package operate
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
+	"github.com/fencepost-sim/fencepost/engine/internal/handlertime"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -24,8 +26,21 @@ type guardedPause struct {
 	committed subscription
 }
 
-// setPausedUnderGuard bypasses the transaction of ctx if it can.
-func (c *Client) setPausedUnderGuard(ctx context.Context, guard *attempt.Transaction, scope Scope, request Request, paused bool) (Result, error) {
+// setPausedUnderGuard tries again if another operator gets in between, as the guard does for the
+// writes in its transaction.
+func (c *Client) setPausedUnderGuard(ctx context.Context, guard *attempt.Transaction, scope Scope, request Request, paused bool) (r Result, err error) {
+	const maxTries = 100
+	for range maxTries {
+		r, err = c.tryUnderGuard(ctx, guard, scope, request, paused)
+		if !errors.Is(err, errOvertaken) {
+			break
+		}
+	}
+	return r, err
+}
+
+// tryUnderGuard bypasses the transaction of ctx if it can.
+func (c *Client) tryUnderGuard(ctx context.Context, guard *attempt.Transaction, scope Scope, request Request, paused bool) (Result, error) {
 	committed, r, err := c.preparePause(guard.Leave(ctx), scope, paused)
 	if err != nil {
 		return r, err
@@ -33,6 +48,8 @@ func (c *Client) setPausedUnderGuard(ctx context.Context, guard *attempt.Transac
 	p := guardedPause{c, guard, request, paused, committed}
 	var before subscription
 	switch {
+	case !paused && guard.IsResumeOverruled(p.key(), committed.stored()):
+		before = committed
 	case !paused && guard.ProtectsAction(p.key(), committed.stored()):
 		before, r, err = p.join(ctx)
 	case guard.Joins(p.key()):
@@ -57,6 +74,8 @@ func (p guardedPause) key() attempt.Subscription { return p.keyOf(p.committed) }
 
 // bypass returns the subscription as its write has found it. So does join.
 func (p guardedPause) bypass(ctx context.Context) (subscription, error) {
+	// The write may wait for another handler's transaction, and would take effect after a timeout.
+	defer handlertime.Begin(ctx).End()
 	before, err := p.writePaused(p.guard.Leave(ctx), p.committed, p.request, p.paused)
 	if err == nil {
 		p.guard.NoteBypass(p.key())

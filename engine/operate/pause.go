@@ -2,6 +2,7 @@ package operate
 
 import (
 	"context"
+	"fmt"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -42,17 +43,19 @@ func (c *Client) setPaused(ctx context.Context, scope Scope, request Request, pa
 // preparePause reads the subscription, and returns the warnings of a pause or its end.
 func (c *Client) preparePause(ctx context.Context, scope Scope, paused bool) (s subscription, r Result, err error) {
 	s, err = c.subscription(ctx, scope)
-	switch {
+	switch shown := c.shown(ctx, s); {
 	case err != nil:
 	case paused:
 		err = c.warnOfOldReplicas(ctx, s, &r, "ignores a pause")
 	case s.Removing:
 		err = refused("%s is partly removed; remove it again", s.describe())
-	case s.Successor.Group != "":
-		err = c.warnOfRollback(ctx, s, &r)
+	case shown.Successor.Group != "":
+		err = c.warnOfRollback(ctx, shown, &r)
 	}
 	return s, r, err
 }
+
+var errOvertaken = refused("another operator has just paused or resumed")
 
 // writePaused returns the subscription as the write has found it.
 func (c *Client) writePaused(ctx context.Context, s subscription, request Request, paused bool) (subscription, error) {
@@ -62,7 +65,7 @@ func (c *Client) writePaused(ctx context.Context, s subscription, request Reques
 	}
 	s, err = c.subscription(ctx, s.Scope)
 	if err == nil && s.Paused != paused {
-		err = refused("another operator has just paused or resumed %s", s.describe())
+		err = fmt.Errorf("%w %s", errOvertaken, s.describe())
 	}
 	return s, err
 }

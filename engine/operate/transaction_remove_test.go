@@ -245,11 +245,29 @@ func TestTheRerunOfARollbackStillSeesTheSuccessor(t *testing.T) {
 				s.Errorf("the handler sees the successor %q, and the actions %+v", replacedBy, seen)
 			}
 			s.changes(1, 0)(s.Client.Pause(inside, successor, request))
-			s.changes(1, 0)(s.Client.Resume(inside, outage.Billing, request))
+			if r := s.changes(1, 0)(s.Client.Resume(inside, outage.Billing, request)); len(r.Warnings) != 1 {
+				s.Errorf("the rollback has the warnings %q", r.Warnings)
+			}
 			return unwrapped(inside, s.Client.Remove, successor)
 		}))
 		if s.exists(ctx, successor) || s.isPaused(ctx, outage.Billing) {
 			s.Error("the rollback is incomplete")
+		}
+	})
+}
+
+func TestTheRerunForARemovalDoesNotEndALaterPause(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		successor := s.replaceBilling()
+		s.changes(1, 0)(s.Client.Pause(ctx, successor, request))
+		overrule := sync.OnceFunc(func() { s.changes(1, 0)(s.Client.Pause(ctx, successor, request)) })
+		must(0, s.guardedWithin(2, func(inside context.Context) error {
+			s.changes(1, 0)(s.Client.Resume(inside, successor, request))
+			overrule()
+			return unwrapped(inside, s.Client.Remove, outage.Billing)
+		}))
+		if !s.isPaused(ctx, successor) {
+			s.Error("the operator's pause is gone")
 		}
 	})
 }

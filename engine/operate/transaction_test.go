@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"sync"
 	"testing"
 	"time"
 
@@ -11,9 +12,13 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
+	"github.com/fencepost-sim/fencepost/engine/internal/handlertime"
 	"github.com/fencepost-sim/fencepost/engine/operate"
+	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/testutil/outage"
 	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
 )
@@ -193,5 +198,42 @@ func TestAGuardedRerunTellsADatabaseFromItsCopy(t *testing.T) {
 			s.changes(1, 0)(ofCopy.Pause(inside, outage.Billing, request))
 			return end
 		}))
+	})
+}
+
+// beforeResume calls a function before each write of a Resume.
+type beforeResume struct {
+	store.Store
+	call func()
+}
+
+func (b beforeResume) Run(ctx context.Context, command store.Command) (store.Reply, error) {
+	if command.Point == protocol.TopicResume {
+		b.call()
+	}
+	return b.Store.Run(ctx, command)
+}
+
+func TestAnotherOperatorNeitherFailsAGuardedResumeNorUsesUpItsTimeout(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		s.changes(1, 0)(s.Client.Pause(ctx, outage.Billing, request))
+		must(0, s.guarded(func(inside context.Context) error {
+			inside, clock := handlertime.Start(inside, host.New(host.Options{}))
+			overtake := sync.OnceFunc(func() {
+				s.changes(0, 1)(s.Client.Pause(ctx, outage.Billing, request))
+				if _, waiting := clock.Read(); !waiting {
+					s.Error("the wait counts against the timeout")
+				}
+			})
+			client := must(operate.New(operate.Options{Store: beforeResume{mongostore.New(s.database), overtake}}))
+			s.changes(1, 0)(client.Resume(inside, outage.Billing, request))
+			if _, waiting := clock.Read(); waiting {
+				s.Error("the handler has no timeout any more")
+			}
+			return nil
+		}))
+		if s.isPaused(ctx, outage.Billing) {
+			s.Error("the topic is still paused")
+		}
 	})
 }

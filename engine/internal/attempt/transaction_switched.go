@@ -73,6 +73,14 @@ func (t *Transaction) Shown(s Subscription, stored Stored) Stored {
 	return stored
 }
 
+// IsResumeOverruled reports whether a Resume only repeats that of an earlier run, after which
+// another operator has paused the topic. Without the rerun, that pause would stay.
+func (t *Transaction) IsResumeOverruled(s Subscription, stored Stored) (is bool) {
+	isResumed := func(own switched) bool { return own.Subscription == s && own.before.Paused && !own.isAbandoned }
+	t.owner.locked(func() { is = stored.Paused && slices.ContainsFunc(t.run.unseen, isResumed) })
+	return is
+}
+
 // WasPaused corrects the stored state for the result of a pause.
 func (t *Transaction) WasPaused(s Subscription, stored Stored) (paused bool) {
 	t.owner.locked(func() { paused = t.run.unseen.take(s, stored).Paused })
