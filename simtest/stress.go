@@ -100,6 +100,11 @@ func printStress(t *testing.T, test func(*testing.T), result stress.Result) {
 	}
 	passesUnsimulated := sync.OnceValue(func() bool { return t.Run("unsimulated", test) })
 	failsAlways := slices.IndexFunc(result.Findings, func(f stress.Finding) bool { return f.Class == stress.AlwaysFails })
+	// The memory figures of a real run would include what the search has allocated.
+	if failsAlways >= 0 && result.Findings[failsAlways].ChecksFigures {
+		reason := inert.Text(result.Findings[failsAlways].Reason(t.Name()))
+		t.Skipf("%s: %s, and fails in every simulated run: %s", stress.NotSimulated, result.Unchecked, reason)
+	}
 	if failsAlways >= 0 && passesUnsimulated() {
 		t.Skipf("%s: %s%s", stress.NotSimulated, stress.OnlyWhenSimulated, inert.Text(result.Findings[failsAlways].Reason(t.Name())))
 	}
@@ -109,8 +114,7 @@ func printStress(t *testing.T, test func(*testing.T), result stress.Result) {
 		switch {
 		case f.Replay.Lost:
 			doubt = stress.DoesNotReplay + reason + "; " + strings.Join(strings.Fields(f.Replay.Difference), " ")
-		// Even a real run's figures would include what the search has allocated.
-		case f.Class == stress.Doubtful && (f.Violation.Measured != "" || passesUnsimulated()):
+		case f.Class == stress.Doubtful && (result.Unchecked != "" || passesUnsimulated()):
 			doubt = stress.InDoubt(f.Violation) + reason
 		case f.Class == stress.Timing:
 			t.Logf("%s (%s): %s", f.Class, f.Condition(), reason)

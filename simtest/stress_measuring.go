@@ -26,19 +26,24 @@ var errSteered = errors.New("its course may depend on memory statistics, which a
 
 // steeringGuard stops a run before fixed figures can change its course. They could end the process,
 // or skip a cleanup on which later runs and tests rely.
-type steeringGuard struct{ hasRead, hasStopped atomic.Bool }
+type steeringGuard struct{ hasRead, isChecked, isSteered atomic.Bool }
 
-// endsAt implements simos.Control.EndsAt. After the first reading, deferred calls still run.
+// endsAt implements simos.Control.EndsAt. Once a run was let past a reading, it cleans up as far as
+// that is safe.
 func (g *steeringGuard) endsAt(reading simos.Reading) bool {
-	isLater := g.hasRead.Swap(true)
-	if !stress.Steers(reading) {
+	isFirst := !g.hasRead.Swap(true)
+	uses := stress.UsesOf(reading)
+	if uses.IsChecked {
+		g.isChecked.Store(true)
+	}
+	if !uses.Everything && !uses.EndsTest {
 		return false
 	}
-	g.hasStopped.Store(true)
-	if isLater {
+	g.isSteered.Store(true)
+	if uses.Everything && !isFirst {
 		runtime.Goexit()
 	}
-	return true
+	return isFirst
 }
 
 // simulateMeasuring is simulate, with an error for a reading that the subject refuses.
@@ -50,12 +55,13 @@ func (s subject) simulateMeasuring(plan faults.Plan, seed uint64, hooks world.Ho
 	}
 	outcome, err := s.simulate(plan, seed, hooks)
 	switch {
-	case guard.hasStopped.Load():
+	case guard.isSteered.Load():
 		return nil, errSteered
 	case err != nil:
 		return nil, err
 	case s.refusesReading && outcome.Measures:
 		return nil, stress.Discarded{Outcome: outcome}
 	}
+	outcome.ChecksFigures = guard.isChecked.Load()
 	return outcome, nil
 }

@@ -270,6 +270,7 @@ func (s *testSearch) findingOf(record runner.Explained) (found stress.Finding, e
 		Exact:    line.Exact,
 		Isolated: isIsolated(record.Failure.Outcome),
 	}
+	found.ChecksFigures = record.Failure.Outcome.ChecksFigures
 	if record.From != nil && s.Keep {
 		found.Kept = record.From.Path
 	}

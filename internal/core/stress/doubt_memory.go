@@ -30,7 +30,7 @@ func isReached(v finding.Violation) bool {
 	if v.Readings == nil || !simos.HasFixedFigures(v.Measured) {
 		return true
 	}
-	return reachesAny(append([]finding.Source{v.At}, v.Callers()...), *v.Readings)
+	return reachesAny(stackOf(v), *v.Readings)
 }
 
 func reachesAny(stack []finding.Source, readings []simos.Reading) bool {
@@ -45,16 +45,23 @@ func reachOf(reach figures.Reach, readings ...simos.Reading) *figures.Reach {
 	return &reach
 }
 
-// Steers reports whether the figures of a reading may change the course of its test.
-func Steers(reading simos.Reading) bool {
-	reach := reachOf(figures.Reach{TrustsHelpers: true}, reading)
-	return reach.Everything || reach.EndsTest
+// UsesOf tells what a test and its helpers do with the figures of some readings.
+func UsesOf(readings ...simos.Reading) *figures.Reach {
+	return reachOf(figures.Reach{TrustsHelpers: true}, readings...)
 }
 
 // ChecksFigures reports whether a violation is an assertion that figures reach, while they leave
 // the other statements alone.
 func ChecksFigures(v finding.Violation) bool {
-	return v.Assertion && v.Readings != nil && !reachOf(figures.Reach{}, *v.Readings...).Everything && isReached(v)
+	if !v.Assertion || v.Readings == nil {
+		return false
+	}
+	uses := UsesOf(*v.Readings...)
+	return !uses.Everything && slices.ContainsFunc(linesOf(stackOf(v)), uses.Includes)
+}
+
+func stackOf(v finding.Violation) []finding.Source {
+	return append([]finding.Source{v.At}, v.Callers()...)
 }
 
 func linesOf(sources []finding.Source) (lines []figures.Line) {

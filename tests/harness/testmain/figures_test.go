@@ -75,10 +75,47 @@ func TestAFigureSkipsNoCleanup(t *testing.T) {
 			defer open.Add(-1)
 			log2(allocations())
 		},
+		func(t *testing.T) {
+			n := allocations()
+			t.Log(n)
+			open.Add(1)
+			t.Cleanup(func() { open.Add(-1) })
+			t.Run("fatal", func(t *testing.T) {
+				if allocations() != 1 {
+					t.Fatal("it does not allocate")
+				}
+			})
+		},
 	} {
 		t.Run("", func(t *testing.T) { simtest.Stress(t, test) })
 		if n := open.Swap(0); n != 0 {
 			t.Errorf("%d runs have not cleaned up", n)
 		}
 	}
+}
+
+func TestInnerAlwaysFailsAndLogs(t *testing.T) {
+	inner(func() {
+		simtest.Stress(t, func(t *testing.T) {
+			t.Error("a bug")
+			n := allocations()
+			t.Log(n)
+		})
+	})
+}
+
+func TestInnerAlwaysFailsAndChecks(t *testing.T) {
+	inner(func() {
+		simtest.Stress(t, func(t *testing.T) {
+			t.Error("a bug")
+			if allocations() > 1 {
+				t.Error("it allocates")
+			}
+		})
+	})
+}
+
+func TestARealRunAfterTheSearchChecksNoFigure(t *testing.T) {
+	runInner(t, "AlwaysFailsAndLogs", "FENCEPOST_FRESH_REPLAY=off").want(t, 1, once, "unsimulated", "a bug")
+	runInner(t, "AlwaysFailsAndChecks", "FENCEPOST_FRESH_REPLAY=off").want(t, 0, once, "fails in every simulated run", "a bug")
 }
