@@ -10,7 +10,6 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
-	"github.com/fencepost-sim/fencepost/engine/internal/handlertime"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -32,7 +31,7 @@ func (c *Client) setPausedUnderGuard(ctx context.Context, guard *attempt.Transac
 	const maxTries = 100
 	for range maxTries {
 		r, err = c.tryUnderGuard(ctx, guard, scope, request, paused)
-		if !errors.Is(err, errOvertaken) {
+		if _, ok := errors.AsType[overtakenError](err); !ok {
 			break
 		}
 	}
@@ -48,8 +47,8 @@ func (c *Client) tryUnderGuard(ctx context.Context, guard *attempt.Transaction, 
 	p := guardedPause{c, guard, request, paused, committed}
 	var before subscription
 	switch {
-	case !paused && guard.IsResumeOverruled(p.key(), committed.stored()):
-		before = committed
+	case !paused && guard.RepeatsResume(p.key()) && committed.isPausedByOtherThan(request.By):
+		before = committed // without the rerun, that pause would stay
 	case !paused && guard.ProtectsAction(p.key(), committed.stored()):
 		before, r, err = p.join(ctx)
 	case guard.Joins(p.key()):
@@ -73,12 +72,12 @@ func (c *Client) tryUnderGuard(ctx context.Context, guard *attempt.Transaction, 
 func (p guardedPause) key() attempt.Subscription { return p.keyOf(p.committed) }
 
 // bypass returns the subscription as its write has found it. So does join.
-func (p guardedPause) bypass(ctx context.Context) (subscription, error) {
-	// The write may wait for another handler's transaction, and would take effect after a timeout.
-	defer handlertime.Begin(ctx).End()
-	before, err := p.writePaused(p.guard.Leave(ctx), p.committed, p.request, p.paused)
+func (p guardedPause) bypass(ctx context.Context) (before subscription, err error) {
+	err = p.guard.Bypass(ctx, p.key(), func(aside context.Context) (err error) {
+		before, err = p.writePaused(aside, p.committed, p.request, p.paused)
+		return err
+	})
 	if err == nil {
-		p.guard.NoteBypass(p.key())
 		p.guard.NoteWrite(p.key(), before.stored(), p.paused)
 	}
 	return before, err
@@ -108,12 +107,19 @@ func (p guardedPause) repeat(outside context.Context) error {
 	return err
 }
 
-func (s subscription) stored() attempt.Stored {
-	stored := attempt.Stored{Paused: s.Paused, Revision: s.Revision, Successor: s.Successor.Group}
-	if len(s.Actions) > 0 {
-		stored.LastAction = s.Actions[len(s.Actions)-1].At
+func (s subscription) isPausedByOtherThan(operator string) bool {
+	return s.Paused && s.lastAction().By != operator
+}
+
+func (s subscription) lastAction() Action {
+	if len(s.Actions) == 0 {
+		return Action{}
 	}
-	return stored
+	return s.Actions[len(s.Actions)-1]
+}
+
+func (s subscription) stored() attempt.Stored {
+	return attempt.Stored{Paused: s.Paused, Revision: s.Revision, Successor: s.Successor.Group, LastAction: s.lastAction().At}
 }
 
 func (c *Client) keyOf(s subscription) attempt.Subscription {

@@ -2,7 +2,6 @@ package operate
 
 import (
 	"context"
-	"fmt"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -55,7 +54,10 @@ func (c *Client) preparePause(ctx context.Context, scope Scope, paused bool) (s 
 	return s, r, err
 }
 
-var errOvertaken = refused("another operator has just paused or resumed")
+// overtakenError is a refusal that another try may not get.
+type overtakenError struct{ error }
+
+func (overtakenError) Unwrap() error { return ErrRefused }
 
 // writePaused returns the subscription as the write has found it.
 func (c *Client) writePaused(ctx context.Context, s subscription, request Request, paused bool) (subscription, error) {
@@ -65,7 +67,7 @@ func (c *Client) writePaused(ctx context.Context, s subscription, request Reques
 	}
 	s, err = c.subscription(ctx, s.Scope)
 	if err == nil && s.Paused != paused {
-		err = fmt.Errorf("%w %s", errOvertaken, s.describe())
+		err = overtakenError{refused("another operator has just paused or resumed %s", s.describe())}
 	}
 	return s, err
 }

@@ -260,8 +260,10 @@ func TestTheRerunForARemovalDoesNotEndALaterPause(t *testing.T) {
 	inShop(t, func(ctx context.Context, s shop) {
 		successor := s.replaceBilling()
 		s.changes(1, 0)(s.Client.Pause(ctx, successor, request))
-		overrule := sync.OnceFunc(func() { s.changes(1, 0)(s.Client.Pause(ctx, successor, request)) })
+		emergency := operate.Request{By: "monitor", Reason: "it fails"}
+		overrule := sync.OnceFunc(func() { s.changes(1, 0)(s.Client.Pause(ctx, successor, emergency)) })
 		must(0, s.guardedWithin(2, func(inside context.Context) error {
+			s.changes(0, 1)(s.Client.Pause(inside, successor, request))
 			s.changes(1, 0)(s.Client.Resume(inside, successor, request))
 			overrule()
 			return unwrapped(inside, s.Client.Remove, outage.Billing)

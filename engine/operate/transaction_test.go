@@ -12,9 +12,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 
 	"github.com/fencepost-sim/fencepost/engine"
-	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
-	"github.com/fencepost-sim/fencepost/engine/internal/handlertime"
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
@@ -214,26 +212,39 @@ func (b beforeResume) Run(ctx context.Context, command store.Command) (store.Rep
 	return b.Store.Run(ctx, command)
 }
 
-func TestAnotherOperatorNeitherFailsAGuardedResumeNorUsesUpItsTimeout(t *testing.T) {
+func TestAGuardedResumeTriesAgainIfAnotherOperatorGetsInBetween(t *testing.T) {
 	inShop(t, func(ctx context.Context, s shop) {
 		s.changes(1, 0)(s.Client.Pause(ctx, outage.Billing, request))
+		overtake := sync.OnceFunc(func() { s.changes(0, 1)(s.Client.Pause(ctx, outage.Billing, request)) })
+		client := must(operate.New(operate.Options{Store: beforeResume{mongostore.New(s.database), overtake}}))
 		must(0, s.guarded(func(inside context.Context) error {
-			inside, clock := handlertime.Start(inside, host.New(host.Options{}))
-			overtake := sync.OnceFunc(func() {
-				s.changes(0, 1)(s.Client.Pause(ctx, outage.Billing, request))
-				if _, waiting := clock.Read(); !waiting {
-					s.Error("the wait counts against the timeout")
-				}
-			})
-			client := must(operate.New(operate.Options{Store: beforeResume{mongostore.New(s.database), overtake}}))
 			s.changes(1, 0)(client.Resume(inside, outage.Billing, request))
-			if _, waiting := clock.Read(); waiting {
-				s.Error("the handler has no timeout any more")
-			}
 			return nil
 		}))
 		if s.isPaused(ctx, outage.Billing) {
 			s.Error("the topic is still paused")
 		}
+	})
+}
+
+func TestAGuardRerunsAHandlerWhosePauseMeetsTheLockOfAnother(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		s.Shop.Close()
+		session := must(s.database.Client().StartSession())
+		defer session.EndSession(ctx)
+		must(0, session.StartTransaction())
+		must(s.Client.Resume(mongo.NewSessionContext(ctx, session), outage.Billing, request))
+		runs := 0
+		must(0, s.guardedWithin(2, func(inside context.Context) error {
+			runs++
+			if runs == 2 {
+				must(0, session.AbortTransaction(ctx))
+			}
+			err := unwrapped(inside, s.Client.Pause, outage.Billing)
+			if paused := s.isPaused(ctx, outage.Billing); paused != (runs == 2) {
+				s.Errorf("run %d has got %v, and the topic is paused: %t", runs, err, paused)
+			}
+			return err
+		}))
 	})
 }

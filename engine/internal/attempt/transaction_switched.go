@@ -66,18 +66,18 @@ func (t *Transaction) NoteWrite(s Subscription, found Stored, paused bool) {
 // decides as they did.
 func (t *Transaction) Shown(s Subscription, stored Stored) Stored {
 	t.owner.locked(func() {
-		if t.joinsAll() {
+		if t.run.isForced {
 			stored = t.run.unseen.before(s, stored)
 		}
 	})
 	return stored
 }
 
-// IsResumeOverruled reports whether a Resume only repeats that of an earlier run, after which
-// another operator has paused the topic. Without the rerun, that pause would stay.
-func (t *Transaction) IsResumeOverruled(s Subscription, stored Stored) (is bool) {
+// RepeatsResume reports whether a Resume has already taken effect in the run that has forced
+// this one.
+func (t *Transaction) RepeatsResume(s Subscription) (is bool) {
 	isResumed := func(own switched) bool { return own.Subscription == s && own.before.Paused && !own.isAbandoned }
-	t.owner.locked(func() { is = stored.Paused && slices.ContainsFunc(t.run.unseen, isResumed) })
+	t.owner.locked(func() { is = t.joinsAll() && slices.ContainsFunc(t.switched, isResumed) })
 	return is
 }
 
