@@ -100,15 +100,15 @@ func printStress(t *testing.T, test func(*testing.T), result stress.Result) {
 	}
 	passesUnsimulated := sync.OnceValue(func() bool { return t.Run("unsimulated", test) })
 	failsAlways := slices.IndexFunc(result.Findings, func(f stress.Finding) bool { return f.Class == stress.AlwaysFails })
-	// The memory figures of a real run would include what the search has allocated.
-	if failsAlways >= 0 && result.Findings[failsAlways].ChecksFigures {
-		reason := inert.Text(result.Findings[failsAlways].Reason(t.Name()))
-		t.Skipf("%s: %s, and fails in every simulated run: %s", stress.NotSimulated, result.Unchecked, reason)
-	}
-	if failsAlways >= 0 && passesUnsimulated() {
+	var doubt string
+	switch {
+	case failsAlways < 0:
+	case result.Findings[failsAlways].Measures: // a real run's figures would include the search
+		doubt = result.Unchecked + ", and fails in every simulated run: " + inert.Text(result.Findings[failsAlways].Reason(t.Name()))
+		result.Findings = slices.DeleteFunc(result.Findings, func(f stress.Finding) bool { return f.Measures })
+	case passesUnsimulated():
 		t.Skipf("%s: %s%s", stress.NotSimulated, stress.OnlyWhenSimulated, inert.Text(result.Findings[failsAlways].Reason(t.Name())))
 	}
-	var doubt string
 	for i, f := range result.Findings {
 		reason := inert.Text(f.Reason(t.Name()))
 		switch {

@@ -26,16 +26,13 @@ var errSteered = errors.New("its course may depend on memory statistics, which a
 
 // steeringGuard stops a run before fixed figures can change its course. They could end the process,
 // or skip a cleanup on which later runs and tests rely.
-type steeringGuard struct{ hasRead, isChecked, isSteered atomic.Bool }
+type steeringGuard struct{ hasRead, isSteered atomic.Bool }
 
 // endsAt implements simos.Control.EndsAt. Once a run was let past a reading, it cleans up as far as
 // that is safe.
 func (g *steeringGuard) endsAt(reading simos.Reading) bool {
 	isFirst := !g.hasRead.Swap(true)
 	uses := stress.UsesOf(reading)
-	if uses.IsChecked {
-		g.isChecked.Store(true)
-	}
 	if !uses.Everything && !uses.EndsTest {
 		return false
 	}
@@ -62,6 +59,5 @@ func (s subject) simulateMeasuring(plan faults.Plan, seed uint64, hooks world.Ho
 	case s.refusesReading && outcome.Measures:
 		return nil, stress.Discarded{Outcome: outcome}
 	}
-	outcome.ChecksFigures = guard.isChecked.Load()
 	return outcome, nil
 }

@@ -268,9 +268,9 @@ func (s *testSearch) findingOf(record runner.Explained) (found stress.Finding, e
 		Margin:   line.Margin,
 		Run:      line.FirstRun,
 		Exact:    line.Exact,
+		Measures: record.Failure.Outcome.Measures,
 		Isolated: isIsolated(record.Failure.Outcome),
 	}
-	found.ChecksFigures = record.Failure.Outcome.ChecksFigures
 	if record.From != nil && s.Keep {
 		found.Kept = record.From.Path
 	}

@@ -24,8 +24,8 @@ type Line struct {
 type Reach struct {
 	// Everything says that a figure goes where it cannot be followed.
 	Everything bool
-	// IsChecked says that a figure decides on a report, and EndsTest on one like t.Fatal.
-	IsChecked, EndsTest bool
+	// EndsTest says that a figure decides on a call like t.Fatal.
+	EndsTest bool
 	// TrustsHelpers takes no helper's *testing.T for a fake. Set it before Add.
 	TrustsHelpers bool
 	lines         []Line

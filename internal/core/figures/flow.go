@@ -141,7 +141,7 @@ func (f *flow) use(node ast.Node) {
 	case *ast.IfStmt:
 		f.mark(parent)
 		f.require(f.onlyReports(parent.Body) && f.onlyReports(parent.Else))
-		f.noteCheck(parent.Body, parent.Else)
+		f.noteFatal(parent.Body, parent.Else)
 	case *ast.ExprStmt:
 		f.mark(parent)
 	case *ast.ReturnStmt:
@@ -157,10 +157,8 @@ func (f *flow) useInCall(operand ast.Node, call *ast.CallExpr) {
 	if f.isReport(call) {
 		return // the figure only changes a message
 	}
-	if !isPure(call) {
-		f.require(f.isAssertion(call))
-		f.noteCheck(call.Fun)
-	}
+	f.require(isPure(call) || f.isAssertion(call))
+	f.noteFatal(call.Fun)
 	f.use(call)
 }
 

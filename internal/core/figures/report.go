@@ -28,9 +28,8 @@ func (f *flow) onlyReports(branch ast.Stmt) bool {
 	return false
 }
 
-// noteCheck gets the reports that a figure decides on.
-func (f *flow) noteCheck(reports ...ast.Node) {
-	f.reach.IsChecked = true
+// noteFatal sets Reach.EndsTest if one of the reports that a figure decides on does that.
+func (f *flow) noteFatal(reports ...ast.Node) {
 	for _, report := range reports {
 		if report != nil && slices.ContainsFunc(slices.Collect(ast.Preorder(report)), isFatal) {
 			f.reach.EndsTest = true

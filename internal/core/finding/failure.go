@@ -36,8 +36,6 @@ type Outcome struct {
 	Took time.Duration
 	// Measures says that an ordinary test has read memory statistics, at whatever point.
 	Measures bool
-	// ChecksFigures says that it also checks them. It is known only where runs share variables.
-	ChecksFigures bool
 	// Source is the subject's own record of the run, if it keeps one.
 	Source interface{ Listed() faults.Plan }
 }

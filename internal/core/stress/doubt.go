@@ -63,7 +63,7 @@ type keptSearch struct {
 	plan runner.Plan
 }
 
-// Try implements runner.Search. The plan's run goes on at any reading, since its bug may follow.
+// Try implements runner.Search. The plan's run is no cautious one: its bug may follow a reading.
 func (k keptSearch) Try(trial Trial) (runner.Attempt, error) { return k.attempt(trial, k.classify) }
 
 // classify leaves it to the stock runtime if a test that measures has a failure which needs no

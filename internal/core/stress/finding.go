@@ -55,8 +55,8 @@ type Finding struct {
 	// Isolated says that the run neither listens on a fixed address nor changes a file, so several
 	// real runs of the test cannot disturb each other.
 	Isolated bool `json:",omitempty"`
-	// ChecksFigures is that of the failing run.
-	ChecksFigures bool `json:"-"`
+	// Measures says that the run reads memory statistics.
+	Measures bool `json:"-"`
 	// Page is the HTML page of the run, if one was asked for.
 	Page string `json:",omitempty"`
 }

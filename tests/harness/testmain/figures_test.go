@@ -5,6 +5,8 @@ package testmain
 // Stress on tests that read memory statistics, whose fixed figures must not harm the test binary.
 
 import (
+	"math/rand/v2"
+	"os"
 	"runtime/debug"
 	"strings"
 	"sync/atomic"
@@ -94,20 +96,10 @@ func TestAFigureSkipsNoCleanup(t *testing.T) {
 	}
 }
 
-func TestInnerAlwaysFailsAndLogs(t *testing.T) {
+func TestInnerAlwaysFailsAndMeasures(t *testing.T) {
 	inner(func() {
 		simtest.Stress(t, func(t *testing.T) {
-			t.Error("a bug")
-			n := allocations()
-			t.Log(n)
-		})
-	})
-}
-
-func TestInnerAlwaysFailsAndChecks(t *testing.T) {
-	inner(func() {
-		simtest.Stress(t, func(t *testing.T) {
-			t.Error("a bug")
+			t.Error("too fast")
 			if allocations() > 1 {
 				t.Error("it allocates")
 			}
@@ -115,7 +107,33 @@ func TestInnerAlwaysFailsAndChecks(t *testing.T) {
 	})
 }
 
-func TestARealRunAfterTheSearchChecksNoFigure(t *testing.T) {
-	runInner(t, "AlwaysFailsAndLogs", "FENCEPOST_FRESH_REPLAY=off").want(t, 1, once, "unsimulated", "a bug")
-	runInner(t, "AlwaysFailsAndChecks", "FENCEPOST_FRESH_REPLAY=off").want(t, 0, once, "fails in every simulated run", "a bug")
+func TestNoRealRunChecksAFigureAfterTheSearch(t *testing.T) {
+	runInner(t, "AlwaysFailsAndMeasures", "FENCEPOST_FRESH_REPLAY=off").want(t, 0, once, "fails in every simulated run", "too fast")
+}
+
+func TestInnerMeasuresAfterABug(t *testing.T) {
+	inner(func() {
+		measures := os.Getenv("FENCEPOST_KEEP") == ""
+		simtest.Stress(t, func(t *testing.T) {
+			if rand.IntN(100) == 9 { // at no seed that tells whether the next check always fails
+				t.Fatal("a bug")
+			}
+			if measures {
+				n := allocations()
+				t.Fatal("too fast, with", n)
+			}
+		})
+	})
+}
+
+func TestAFailureOfEveryRunThatMeasuresHidesNoKeptPlan(t *testing.T) {
+	plans := t.TempDir()
+	for _, keep := range []string{"FENCEPOST_KEEP=1", "FENCEPOST_KEEP="} {
+		command := innerCommand(t, t.TempDir(), "MeasuresAfterABug", keep, "FENCEPOST_FRESH_REPLAY=off")
+		command.Dir = plans
+		output, err := command.CombinedOutput()
+		if text := string(output); err == nil || !strings.Contains(text, "a bug") || strings.Contains(text, "too fast") {
+			t.Fatalf("with %s: %v\n%s", keep, err, text)
+		}
+	}
 }
