@@ -47,7 +47,7 @@ func (c *Client) tryUnderGuard(ctx context.Context, guard *attempt.Transaction, 
 	p := guardedPause{c, guard, request, paused, committed}
 	var before subscription
 	switch {
-	case !paused && guard.RepeatsResume(p.key()) && committed.isPausedByOtherThan(request.By):
+	case !paused && guard.RepeatsResume(p.key()) && committed.isPausedByOtherThan(request):
 		before = committed // without the rerun, that pause would stay
 	case !paused && guard.ProtectsAction(p.key(), committed.stored()):
 		before, r, err = p.join(ctx)
@@ -72,12 +72,13 @@ func (c *Client) tryUnderGuard(ctx context.Context, guard *attempt.Transaction, 
 func (p guardedPause) key() attempt.Subscription { return p.keyOf(p.committed) }
 
 // bypass returns the subscription as its write has found it. So does join.
-func (p guardedPause) bypass(ctx context.Context) (before subscription, err error) {
-	err = p.guard.Bypass(ctx, p.key(), func(aside context.Context) (err error) {
-		before, err = p.writePaused(aside, p.committed, p.request, p.paused)
-		return err
-	})
+//
+// The write is a plain one. In a transaction of its own it would not wait for locks, but then a
+// cleanup could be lost, and its commit would shift the faults of kept plans.
+func (p guardedPause) bypass(ctx context.Context) (subscription, error) {
+	before, err := p.writePaused(p.guard.Leave(ctx), p.committed, p.request, p.paused)
 	if err == nil {
+		p.guard.NoteBypass(p.key())
 		p.guard.NoteWrite(p.key(), before.stored(), p.paused)
 	}
 	return before, err
@@ -107,8 +108,9 @@ func (p guardedPause) repeat(outside context.Context) error {
 	return err
 }
 
-func (s subscription) isPausedByOtherThan(operator string) bool {
-	return s.Paused && s.lastAction().By != operator
+func (s subscription) isPausedByOtherThan(request Request) bool {
+	last := s.lastAction()
+	return s.Paused && (last.By != request.By || last.Reason != request.Reason)
 }
 
 func (s subscription) lastAction() Action {

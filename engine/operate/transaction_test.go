@@ -226,25 +226,3 @@ func TestAGuardedResumeTriesAgainIfAnotherOperatorGetsInBetween(t *testing.T) {
 		}
 	})
 }
-
-func TestAGuardRerunsAHandlerWhosePauseMeetsTheLockOfAnother(t *testing.T) {
-	inShop(t, func(ctx context.Context, s shop) {
-		s.Shop.Close()
-		session := must(s.database.Client().StartSession())
-		defer session.EndSession(ctx)
-		must(0, session.StartTransaction())
-		must(s.Client.Resume(mongo.NewSessionContext(ctx, session), outage.Billing, request))
-		runs := 0
-		must(0, s.guardedWithin(2, func(inside context.Context) error {
-			runs++
-			if runs == 2 {
-				must(0, session.AbortTransaction(ctx))
-			}
-			err := unwrapped(inside, s.Client.Pause, outage.Billing)
-			if paused := s.isPaused(ctx, outage.Billing); paused != (runs == 2) {
-				s.Errorf("run %d has got %v, and the topic is paused: %t", runs, err, paused)
-			}
-			return err
-		}))
-	})
-}

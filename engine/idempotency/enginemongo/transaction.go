@@ -50,7 +50,7 @@ func (g *Guard) consume(ctx context.Context, key attempt.Key, markers []bson.D, 
 	if err != nil {
 		return fmt.Errorf("enginemongo: starting a session: %w", err)
 	}
-	transaction := g.transactions.Begin(ctx, key, guardSession{g, session, event})
+	transaction := g.transactions.Begin(ctx, key, guardSession{session})
 	committed := false
 	defer func() {
 		session.EndSession(context.WithoutCancel(ctx)) // aborts after a panic
@@ -97,9 +97,10 @@ func (g *Guard) fail(ctx context.Context, key attempt.Key, transaction *attempt.
 // transact runs one transaction.
 func (g *Guard) transact(ctx context.Context, session *mongo.Session, event string, markers []bson.D,
 	handle func(context.Context) error) error {
-	err := begin(session, readconcern.Snapshot())
+	err := session.StartTransaction(options.Transaction().SetReadPreference(readpref.Primary()).
+		SetReadConcern(readconcern.Snapshot()).SetWriteConcern(writeconcern.Majority()))
 	if err != nil {
-		return err
+		return fmt.Errorf("enginemongo: starting a transaction: %w", err)
 	}
 	inside := mongo.NewSessionContext(ctx, session)
 	first := true
@@ -121,15 +122,6 @@ func (g *Guard) transact(ctx context.Context, session *mongo.Session, event stri
 	}
 	_ = session.AbortTransaction(context.WithoutCancel(ctx)) // if it fails, the server aborts later
 	return err
-}
-
-func begin(session *mongo.Session, reads *readconcern.ReadConcern) error {
-	err := session.StartTransaction(options.Transaction().SetReadPreference(readpref.Primary()).
-		SetReadConcern(reads).SetWriteConcern(writeconcern.Majority()))
-	if err != nil {
-		return fmt.Errorf("enginemongo: starting a transaction: %w", err)
-	}
-	return nil
 }
 
 // commit repeats a commit whose outcome is unknown. To start over at once would leave the

@@ -21,9 +21,6 @@ type Session interface {
 	IsIn(context.Context) bool
 	// Leave removes the transaction from a context.
 	Leave(context.Context) context.Context
-	// Aside commits a write in a short transaction of its own. A plain write would wait for any
-	// transaction that has locked its document, and could take effect after a timeout.
-	Aside(ctx context.Context, write func(context.Context) error) error
 	// IsConflict reports whether an error is a write conflict, after which the guard reruns.
 	IsConflict(error) bool
 }
@@ -54,15 +51,13 @@ type lessons struct {
 
 // transactionRun is the state of one call of the handler.
 type transactionRun struct {
-	// isForced says that it follows a conflict over a subscription.
-	isForced bool
 	// bypassed is what it has written outside, which its snapshot does not show.
 	bypassed []Subscription
 	// actedOn has the subscriptions of its skips, retries and removals.
 	actedOn []Subscription
 	// holdsLock says that it has begun to write a subscription in the transaction.
 	holdsLock bool
-	// conflict is the error of a write of a subscription that needs a rerun.
+	// conflict is the error with which such a write has aborted the transaction.
 	conflict error
 	// unseen is what earlier runs have switched, and this one has not paused or resumed yet.
 	unseen switches
@@ -78,15 +73,14 @@ func TransactionOf(ctx context.Context) *Transaction {
 	return nil
 }
 
-// Run calls the handler. It returns the conflict of a Write or a Bypass whatever the handler has
-// made of that, since a handler has no reason to expect one with its own pause.
+// Run calls the handler. It returns the conflict of a Write whatever the handler has made of that,
+// since a handler has no reason to expect one with its own pause.
 func (t *Transaction) Run(ctx context.Context, handle func(context.Context) error) (err error) {
 	t.owner.locked(func() {
-		isForced := t.joinsAll() || t.run.conflict != nil
-		if !isForced {
+		if !t.joinsAll() {
 			t.switched.abandon()
 		}
-		t.run = transactionRun{isForced: isForced, unseen: slices.Clone(t.switched)}
+		t.run = transactionRun{unseen: slices.Clone(t.switched)}
 	})
 	if err := t.lockContended(ctx); err != nil {
 		return err

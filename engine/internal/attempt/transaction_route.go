@@ -2,10 +2,7 @@ package attempt
 
 // Which pauses join the transaction of a guard.
 
-import (
-	"context"
-	"slices"
-)
+import "slices"
 
 // NoteAction is called before a skip, a retry or a removal writes.
 func (t *Transaction) NoteAction(s Subscription) {
@@ -26,9 +23,12 @@ func (t *Transaction) ProtectsAction(s Subscription, stored Stored) (protects bo
 	return protects
 }
 
-// Joins reports whether a pause or its end joins because of the other writes of subscriptions.
-// Outside, it might conflict with the run's own locks in every rerun. What the run has already
-// written outside is newer than its snapshot, and stays outside.
+// Joins reports whether a pause or its end joins because of the other writes of subscriptions. A
+// write outside waits for any transaction that has locked its document. So a handler that holds
+// such a lock could wait for itself, or for one that waits for it.
+//
+// What the run has already written outside is newer than its snapshot, and stays outside. Whoever
+// has locked that has begun later, so no handlers wait in a cycle.
 func (t *Transaction) Joins(s Subscription) (joins bool) {
 	t.owner.locked(func() {
 		joins = (t.joinsAll() || t.run.holdsLock) && !slices.Contains(t.run.bypassed, s)
@@ -40,19 +40,12 @@ func (t *Transaction) Joins(s Subscription) (joins bool) {
 // have caused that, so later runs make none outside.
 func (t *Transaction) joinsAll() bool { return len(t.contended) > 0 }
 
-// Bypass makes a write outside. The handler is rerun if another transaction has locked it out.
-func (t *Transaction) Bypass(ctx context.Context, s Subscription, write func(context.Context) error) error {
-	err := t.Aside(ctx, write)
+// NoteBypass is called after a write outside.
+func (t *Transaction) NoteBypass(s Subscription) {
 	t.owner.locked(func() {
-		switch {
-		case err == nil:
-			t.run.bypassed = append(t.run.bypassed, s)
-			t.forgetJoined(s)
-		case t.IsConflict(err):
-			t.run.conflict = err
-		}
+		t.run.bypassed = append(t.run.bypassed, s)
+		t.forgetJoined(s)
 	})
-	return err
 }
 
 // IsBypassed reports whether this run has written a subscription outside.

@@ -66,15 +66,15 @@ func (t *Transaction) NoteWrite(s Subscription, found Stored, paused bool) {
 // decides as they did.
 func (t *Transaction) Shown(s Subscription, stored Stored) Stored {
 	t.owner.locked(func() {
-		if t.run.isForced {
+		if t.joinsAll() {
 			stored = t.run.unseen.before(s, stored)
 		}
 	})
 	return stored
 }
 
-// RepeatsResume reports whether a Resume has already taken effect in the run that has forced
-// this one.
+// RepeatsResume reports whether a Resume has already taken effect in the run that has forced this
+// one.
 func (t *Transaction) RepeatsResume(s Subscription) (is bool) {
 	isResumed := func(own switched) bool { return own.Subscription == s && own.before.Paused && !own.isAbandoned }
 	t.owner.locked(func() { is = t.joinsAll() && slices.ContainsFunc(t.switched, isResumed) })
