@@ -105,7 +105,9 @@ func printStress(t *testing.T, test func(*testing.T), result stress.Result) {
 	case failsAlways < 0:
 	case result.Findings[failsAlways].Measures: // a real run's figures would include the search
 		doubt = result.Unchecked + ", and fails in every simulated run: " + inert.Text(result.Findings[failsAlways].Reason(t.Name()))
-		result.Findings = slices.DeleteFunc(result.Findings, func(f stress.Finding) bool { return f.Measures })
+		result.Findings = slices.DeleteFunc(result.Findings, func(f stress.Finding) bool {
+			return f.Measures && f.Violation.Property != stress.NoRace
+		})
 	case passesUnsimulated():
 		t.Skipf("%s: %s%s", stress.NotSimulated, stress.OnlyWhenSimulated, inert.Text(result.Findings[failsAlways].Reason(t.Name())))
 	}

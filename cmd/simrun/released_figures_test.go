@@ -276,3 +276,27 @@ func TestFollows(t *testing.T) {
 	wantParts(t, stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=4s"),
 		"FAIL: m TestHangs", "FAIL: m TestPanics", "NOT SIMULATED: m TestFollows", "2 fail,")
 }
+
+func TestKeptPlansOfATestThatMeasuresAreNotTakenForFailuresOfEveryRun(t *testing.T) {
+	inRepositoryOf(t, tree{"m_test.go": measuringTests, "kept_test.go": `package m
+import ("math/rand/v2"; "testing")
+func TestEither(t *testing.T) {
+	defer t.Log("either")
+	if rand.IntN(2) == 0 { t.Fatal("heads") }
+	t.Fatal("tails")
+}
+func TestMidnight(t *testing.T) {
+	t.Log("midnight")
+	Book()
+}`, "m.go": `package m
+import "time"
+func Book() {
+	days := map[int]*int{time.Now().Day(): new(int)}
+	*days[time.Now().Day()]++
+}`})
+	stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s")
+	editFile(t, "kept_test.go", `t.Log("either")`, "logHeap(t)")
+	editFile(t, "kept_test.go", `t.Log("midnight")`, "testing.AllocsPerRun(1, one)")
+	output := stressOutputOf(t, exitViolated, "--no-real-runs", "--budget=2s")
+	wantParts(t, output, "FAIL: m TestEither (run 1,", "FAIL: m TestMidnight (run 1,")
+}

@@ -98,11 +98,10 @@ func failsInEveryOrder(f *finding.Failure) bool {
 
 // failsWithEverySeed tries as many as a first failure gets, since a random input may fail often.
 func failsWithEverySeed(f *finding.Failure) bool {
-	plan := f.Outcome.Plan
-	plan.Goroutines = &faults.Interleaving{}
+	plan := planOf(&faults.Interleaving{})
 	for i := range uint64(otherSchedules) {
 		outcome, err := f.Subject.Run(plan, f.Outcome.Seed+2+i, world.Hooks{})
-		if err == nil && avoids(outcome, f.Violation) {
+		if err == nil && outcome.Abandoned == "" && !slices.ContainsFunc(outcome.Violations, f.Violation.SameFinding) {
 			return false
 		}
 	}
