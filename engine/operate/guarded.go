@@ -85,7 +85,7 @@ func (p guardedPause) bypass(ctx context.Context) (subscription, error) {
 }
 
 func (p guardedPause) join(ctx context.Context) (subscription, Result, error) {
-	before, r, err := p.preparePause(ctx, p.committed.Scope, p.paused)
+	before, r, err := p.rereading().preparePause(ctx, p.committed.Scope, p.paused)
 	if err != nil {
 		return before, r, err
 	}
@@ -130,6 +130,13 @@ func (c *Client) keyOf(s subscription) attempt.Subscription {
 		key.Database = named.DatabaseName()
 	}
 	return key
+}
+
+// rereading returns the client for a second read, on the other side of the transaction.
+func (c *Client) rereading() *Client {
+	second := *c
+	second.readPoint = protocol.OperatorReread
+	return &second
 }
 
 // noteAction keeps a later Resume of a guarded handler from taking effect before the action does.
@@ -184,7 +191,7 @@ func (c *Client) addOwnPauses(ctx context.Context, found []subscription) error {
 		if guard == nil || !guard.IsBypassed(c.keyOf(s)) {
 			continue
 		}
-		current, err := c.readSubscriptions(guard.Leave(ctx), s.Scope)
+		current, err := c.rereading().readSubscriptions(guard.Leave(ctx), s.Scope)
 		if err != nil {
 			return err
 		}

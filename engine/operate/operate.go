@@ -21,6 +21,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
 var (
@@ -46,6 +47,8 @@ type Options struct {
 type Client struct {
 	store store.Store
 	host  host.Host
+	// readPoint is the injection point of its queries.
+	readPoint store.Point
 
 	prefix                                     string
 	events, subscriptions, deliveries, history string
@@ -61,7 +64,7 @@ func New(o Options) (*Client, error) {
 	}
 	prefix := cmp.Or(o.CollectionPrefix, "orionjs.pulse")
 	return &Client{
-		store: o.Store, host: o.Host, prefix: prefix,
+		store: o.Store, host: o.Host, readPoint: protocol.OperatorRead, prefix: prefix,
 		events: prefix + ".events", subscriptions: prefix + ".subscriptions",
 		deliveries: prefix + ".deliveries", history: prefix + ".history",
 	}, nil

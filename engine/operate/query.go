@@ -7,7 +7,6 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
@@ -57,7 +56,8 @@ var withNow = doc("$addFields", doc("now", "$$NOW"))
 
 // query runs a query, or an aggregation if it has a pipeline.
 func (c *Client) query(ctx context.Context, query store.Command) ([]bson.D, error) {
-	query.Point, query.Kind = protocol.OperatorRead, store.Find
+	query.Point = c.readPoint
+	query.Kind = store.Find
 	if query.Pipeline != nil {
 		query.Kind = store.Aggregate
 	}

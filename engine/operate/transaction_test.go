@@ -226,3 +226,36 @@ func TestAGuardedResumeTriesAgainIfAnotherOperatorGetsInBetween(t *testing.T) {
 		}
 	})
 }
+
+// countingReads counts the occurrences of the point that kept plans name.
+type countingReads struct {
+	store.Store
+	reads int
+}
+
+func (c *countingReads) Run(ctx context.Context, command store.Command) (store.Reply, error) {
+	if command.Point == protocol.OperatorRead {
+		c.reads++
+	}
+	return c.Store.Run(ctx, command)
+}
+
+func TestAGuardShiftsNoOccurrenceOfAnOperatorsRead(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		s.Shop.Close()
+		counter := &countingReads{Store: mongostore.New(s.database)}
+		client := must(operate.New(operate.Options{Store: counter}))
+		act := func(ctx context.Context) error {
+			must(client.Pause(ctx, outage.Ledger, request))
+			must(client.Overview(ctx, outage.Ledger))
+			must(client.Resume(ctx, outage.Ledger, request))
+			return nil
+		}
+		must(0, act(ctx))
+		plain := counter.reads
+		must(0, s.guarded(act))
+		if guarded := counter.reads - plain; guarded != plain || plain == 0 {
+			s.Errorf("%d reads under a guard, and %d without", guarded, plain)
+		}
+	})
+}

@@ -1,7 +1,7 @@
 package protocol
 
 import (
-	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
@@ -22,6 +22,10 @@ const (
 	RemoveEnd     store.Point = "operator.remove.end"
 )
 
+// OperatorReread repeats a read on the other side of a guard's transaction. As a point of its own,
+// it does not shift the occurrences of OperatorRead that kept plans name.
+const OperatorReread store.Point = "operator.reread"
+
 // OperatorSteps lists the steps of operator actions. An action's first write commits it, and any
 // replica can do the rest. A removed group has no replicas, so the operator repeats that action.
 func OperatorSteps() []Step {
@@ -41,7 +45,5 @@ func OperatorSteps() []Step {
 	}
 }
 
-// IsOperatorStep reports whether the point is among [OperatorSteps].
-func IsOperatorStep(point store.Point) bool {
-	return slices.ContainsFunc(OperatorSteps(), func(step Step) bool { return step.Point == point })
-}
+// IsOperatorStep reports whether the point is that of an operator's command.
+func IsOperatorStep(point store.Point) bool { return strings.HasPrefix(string(point), "operator.") }
