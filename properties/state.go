@@ -165,7 +165,7 @@ func (s *State) apply(event *journal.Event) {
 		}
 	case journal.Answered:
 		switch reply := event.Data.(*journal.Reply); {
-		case reply.Point != "driver.commitTransaction":
+		case reply.Point != commitPoint:
 		case reply.Error == "":
 			s.committed(event.Task)
 		case serverCode(reply.Error) == codeNoSuchTransaction: // the client restarts the transaction

@@ -91,7 +91,7 @@ func (w *World) delivered() bool {
 	prefixes := w.Prefixes()
 	for _, prefix := range prefixes {
 		for _, subscription := range w.Documents(prefix + ".subscriptions") {
-			if !w.settled(prefix, subscription) {
+			if !w.settled(prefix, subscription) || w.awaitsRetry(prefix, subscription) {
 				return false
 			}
 		}
@@ -109,6 +109,16 @@ func (w *World) settled(prefix string, subscription bson.D) bool {
 		owed := document.Text(event, "topic") == topic && (!latest || w.ended.Newer(w.World, group, topic, id))
 		return owed && !w.ended.Has(w.World, group, id)
 	})
+}
+
+// awaitsRetry reports whether an operator has reopened a delivery that the group can go on with.
+func (w *World) awaitsRetry(prefix string, subscription bson.D) bool {
+	isReopened := func(delivery bson.D) bool {
+		shares := func(field string) bool { return document.Text(delivery, field) == document.Text(subscription, field) }
+		isPending := document.Text(delivery, "status") == "pending"
+		return isPending && document.Has(delivery, "retriedAfter") && shares("consumerGroup") && shares("topic")
+	}
+	return document.Get(subscription, "paused") != true && slices.ContainsFunc(w.Documents(prefix+".deliveries"), isReopened)
 }
 
 // checkEngineBaseline rejects a fault-free run in which no handler succeeds: the search would pass

@@ -1,0 +1,87 @@
+package stores
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
+	"github.com/fencepost-sim/fencepost/engine/operate"
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+type repair func(*operate.Client, context.Context, operate.Ref, operate.Request) (operate.Result, error)
+
+// repairedTopic has a guarded handler that repairs the event of a paused topic, and resumes that.
+func repairedTopic(delay time.Duration, repairs ...repair) func(*simtest.World) {
+	scope := operate.Scope{Group: "shop", Topic: "orders"}
+	request := operate.Request{By: "admin", Reason: "a poison event"}
+	orders := engine.NewTopic[int](scope.Topic)
+	commands := engine.NewTopic[string]("repairs")
+	fromStart := engine.SubscribeOptions{OffsetReset: engine.Earliest}
+	return func(w *simtest.World) {
+		isRepaired := false
+		w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
+			eng := must(p.Engine(ctx, engine.Options{Store: p.Store(), ConsumerGroup: scope.Group}))
+			must(orders.Subscribe(ctx, eng, fromStart, func(context.Context, engine.Event[int]) error {
+				return engine.Permanent(errors.New("poison"))
+			}))
+			id := must(orders.Publish(ctx, eng, 1, engine.PublishOptions{Delay: delay}))
+			time.Sleep(3 * time.Second)
+			must(must(operate.New(operate.Options{Store: p.Store()})).Pause(ctx, scope, request))
+			must(commands.Publish(ctx, eng, id))
+			p.Wait(ctx)
+			return nil
+		})
+		w.Go("admin", func(ctx context.Context, p *simtest.Process) error {
+			eng, err := p.Engine(ctx, engine.Options{Store: p.Store(), ConsumerGroup: "admin"})
+			if err != nil {
+				return err
+			}
+			guard, err := enginemongo.Init(ctx, p.Database(), enginemongo.Options{OnError: func(error) {}})
+			if err != nil {
+				return err
+			}
+			client := must(operate.New(operate.Options{Store: p.Store()}))
+			handle := func(ctx context.Context, command engine.Event[string]) error {
+				for _, repair := range repairs {
+					if _, err := repair(client, ctx, operate.Ref{Group: scope.Group, EventID: command.Data}, request); err != nil {
+						return err
+					}
+				}
+				_, err := client.Resume(ctx, scope, request)
+				isRepaired = err == nil
+				return err
+			}
+			if _, err := commands.Subscribe(ctx, eng, fromStart, enginemongo.Handler(guard, handle)); err != nil {
+				return err
+			}
+			p.Wait(ctx)
+			return nil
+		})
+		w.Finally("the topic is repaired", func() error {
+			if !isRepaired {
+				return errors.New("it is not")
+			}
+			return nil
+		})
+	}
+}
+
+func TestInvariantsAllowActionsInATransaction(t *testing.T) {
+	skip := (*operate.Client).Skip
+	retry := (*operate.Client).Retry
+	for name, world := range map[string]func(*simtest.World){
+		"skip":           repairedTopic(5*time.Minute, skip),
+		"end a delay":    repairedTopic(5*time.Minute, retry),
+		"retry":          repairedTopic(0, retry),
+		"skip and retry": repairedTopic(5*time.Minute, skip, retry),
+	} {
+		for _, position := range []string{"before", "after"} {
+			plan := "fault crash process=admin point=driver.commitTransaction position=" + position + " occurrence=1 span=5s"
+			t.Run(name+"/"+position, func(t *testing.T) { simtest.Check(t, simtest.Options{Plan: plan}, world) })
+		}
+	}
+}
