@@ -153,7 +153,7 @@ func (h *history) operatorWrote(s *State, event *journal.Event) {
 		h.addExternal(skips, call, a.After.DeliveryID, a.After.Number, event)
 	case a != nil && a.Before == nil:
 		h.addExternal(retries, call, a.After.DeliveryID, a.After.Number, event)
-	case d != nil:
+	case d != nil && (d.Before == nil || d.Before.Status != d.After.Status):
 		number := integer(event.Data.(*journal.Write).Document, "finalAttempt")
 		h.addExternal(ends, call, d.After.ID, number, event)
 		h.operations[len(h.operations)-1].status = d.After.Status

@@ -55,6 +55,7 @@ func (w *World) addProcess(name string, main func(context.Context, *Process) err
 }
 
 func (*World) close()                            {}
+func (*World) hasPendingRetry() bool             { return false }
 func (*World) delivered() bool                   { return false }
 func (*World) hasOpenEngine() bool               { return false }
 func (*World) hasUnusedURI() bool                { return false }

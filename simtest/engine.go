@@ -37,6 +37,8 @@ type World struct {
 	runState
 	clients *mongodriver.Clients
 	ended   sim.Ended
+	// lastPrefixes are those of the engines that were open before the final shutdown.
+	lastPrefixes []string
 }
 
 type (
@@ -89,9 +91,10 @@ func (p *Process) Store() Store { return mongodriver.Store(p.sim, p.Mongo()) }
 // delivered reports whether every delivery that a subscription is owed has ended.
 func (w *World) delivered() bool {
 	prefixes := w.Prefixes()
+	w.lastPrefixes = prefixes
 	for _, prefix := range prefixes {
 		for _, subscription := range w.Documents(prefix + ".subscriptions") {
-			if !w.settled(prefix, subscription) || w.awaitsRetry(prefix, subscription) {
+			if !w.settled(prefix, subscription) {
 				return false
 			}
 		}
@@ -111,7 +114,18 @@ func (w *World) settled(prefix string, subscription bson.D) bool {
 	})
 }
 
-// awaitsRetry reports whether an operator has reopened a delivery that the group can go on with.
+// hasPendingRetry reports whether an operator has reopened a delivery that a group can go on with.
+func (w *World) hasPendingRetry() bool {
+	for _, prefix := range w.lastPrefixes {
+		for _, subscription := range w.Documents(prefix + ".subscriptions") {
+			if w.awaitsRetry(prefix, subscription) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 func (w *World) awaitsRetry(prefix string, subscription bson.D) bool {
 	isReopened := func(delivery bson.D) bool {
 		shares := func(field string) bool { return document.Text(delivery, field) == document.Text(subscription, field) }

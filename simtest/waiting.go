@@ -100,10 +100,13 @@ func (s subject) simulateRedeploy(plan faults.Plan, seed uint64, hooks world.Hoo
 }
 
 // lacksJobs reports whether a run that is over should have waited. It need not for a job whose loss
-// is accepted.
+// is accepted. The attempt that an operator's retry has granted counts as a job.
 func (s subject) lacksJobs(w *World, plan faults.Plan) bool {
-	if w.hasUntil || len(w.violations) == 0 {
+	if w.hasUntil {
 		return false
+	}
+	if len(w.violations) == 0 {
+		return w.until == nil && w.finished && w.hasPendingRetry()
 	}
 	events := w.core.Journal().Events
 	shutdown := slices.IndexFunc(events, func(e journal.Event) bool { return e.Kind == journal.ProcessClosing })
