@@ -34,19 +34,23 @@ type Change struct {
 
 // Change returns what the working tree changes for the packages that match the patterns. builds has
 // the flags of the go command for each way in which the tests are built. Only the first has to
-// work.
+// work, and it decides which packages match.
 func (r *Revision) Change(ctx context.Context, patterns []string, builds ...[]string) (Change, error) {
 	tree, old := newSide(r.tree), newSide(r.Root)
+	var names []string
 	for i, flags := range builds {
 		err := tree.add(ctx, patterns, flags)
 		if err != nil && i == 0 {
 			return Change{}, err
 		}
+		if i == 0 {
+			names = tree.order
+		}
 		// If the revision cannot be listed, no package is known to be the same.
 		_ = r.Inside(func() error { return old.add(ctx, patterns, flags) })
 	}
 	change := Change{Lacks: map[string]string{}, Borrows: map[string]string{}}
-	for _, name := range tree.order {
+	for _, name := range names {
 		after, before := tree.packages[name], old.packages[name]
 		switch {
 		case !after.equal(before) && after.hasTests:
@@ -109,9 +113,6 @@ func (r *Revision) addGaps(change *Change, name string, after, before *inputs) {
 	}
 }
 
-// moduleFiles are read by the go command, so their effect shows in what it lists.
-var moduleFiles = []string{"go.mod", "go.sum", "go.work", "go.work.sum", "modules.txt"}
-
 func (r *Revision) otherFiles(sides ...*side) []string {
 	known := map[string]bool{}
 	for _, s := range sides {
@@ -121,7 +122,7 @@ func (r *Revision) otherFiles(sides ...*side) []string {
 	}
 	var others []string
 	for _, name := range r.changed {
-		if !known[name] && !slices.Contains(moduleFiles, filepath.Base(name)) {
+		if !known[name] {
 			others = append(others, filepath.ToSlash(name))
 		}
 	}

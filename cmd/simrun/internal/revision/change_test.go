@@ -36,21 +36,23 @@ func TestAChangeAffectsThePackagesWhoseTestsAreBuiltFromIt(t *testing.T) {
 		committed, changed files
 		want               string
 	}{
-		"a text":               {nil, files{"README.md": "new"}, ""},
-		"untested code":        {nil, files{"untested/code.go": "package untested // new\n"}, ""},
-		"a dependency":         {nil, files{"store/store.go": store + "// new\n"}, all},
-		"a new file":           {nil, files{"api/new.go": "package api\n"}, "m/api m/tool"},
-		"a test":               {nil, files{"api/api_test.go": "package api // new\n"}, "m/api"},
-		"testdata":             {nil, files{"store/testdata/input": "new"}, "m/store"},
-		"the language":         {nil, files{"go.mod": "module m\n\ngo 1.26.0\n"}, all},
-		"a GODEBUG":            {nil, files{"go.mod": "module m\n\ngo 1.26\n\ngodebug panicnil=1\n"}, all},
-		"a comment in go.mod":  {nil, files{"go.mod": "module m // new\n\ngo 1.26\n"}, ""},
-		"a removed dependency": {nil, files{"store": ""}, "m/api m/tool"},
-		"a removed embed":      {embedding, files{"api/pages/b": ""}, "m/api m/tool"},
-		"an ignored file":      {files{".gitignore": "made.go"}, files{"api/made.go": "package api\n"}, "m/api m/tool"},
-		"assembly":             {files{"api/api.s": "\n"}, files{"include.h": "new"}, "m/api m/tool"},
-		"a module outside":     {outside, files{"README.md": "new"}, ""},
-		"another build":        {nil, files{"api/new.go": "//go:build second\n\npackage api\n"}, "m/api m/tool"},
+		"a text":                  {nil, files{"README.md": "new"}, ""},
+		"untested code":           {nil, files{"untested/code.go": "package untested // new\n"}, ""},
+		"a dependency":            {nil, files{"store/store.go": store + "// new\n"}, all},
+		"a new file":              {nil, files{"api/new.go": "package api\n"}, "m/api m/tool"},
+		"a test":                  {nil, files{"api/api_test.go": "package api // new\n"}, "m/api"},
+		"testdata":                {nil, files{"store/testdata/input": "new"}, "m/store"},
+		"the language":            {nil, files{"go.mod": "module m\n\ngo 1.26.0\n"}, all},
+		"a GODEBUG":               {nil, files{"go.mod": "module m\n\ngo 1.26\n\ngodebug panicnil=1\n"}, all},
+		"a comment in go.mod":     {nil, files{"go.mod": "module m // new\n\ngo 1.26\n"}, ""},
+		"an unused replace":       {nil, files{"go.mod": "module m\n\ngo 1.26\n\nreplace lib => ../lib\n"}, all},
+		"another build's package": {nil, files{"only/a_test.go": "//go:build second\n\npackage only\n"}, ""},
+		"a removed dependency":    {nil, files{"store": ""}, "m/api m/tool"},
+		"a removed embed":         {embedding, files{"api/pages/b": ""}, "m/api m/tool"},
+		"an ignored file":         {files{".gitignore": "made.go"}, files{"api/made.go": "package api\n"}, "m/api m/tool"},
+		"assembly":                {files{"api/api.s": "\n"}, files{"include.h": "new"}, "m/api m/tool"},
+		"a module outside":        {outside, files{"README.md": "new"}, ""},
+		"another build":           {nil, files{"api/new.go": "//go:build second\n\npackage api\n"}, "m/api m/tool"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inRepository(t)

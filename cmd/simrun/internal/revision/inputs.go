@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -45,8 +46,8 @@ func (p *listedPackage) buildError() string {
 }
 
 type listedModule struct {
-	Version, Dir, GoVersion string
-	Replace                 *listedModule
+	Version, Dir, GoVersion, GoMod string
+	Replace                        *listedModule
 }
 
 // isImmutable reports whether the package is of the toolchain or of the module cache, so that its
@@ -98,7 +99,7 @@ type inputs struct {
 	// files has a digest of each file. A file of the side is named from its root, and any other by
 	// its absolute path.
 	files map[string]digest
-	// settings has the folders of immutable packages, and the language versions.
+	// settings has the folders of immutable packages, the language versions and go.mod.
 	settings map[string]bool
 	// incomplete says that there may be further inputs.
 	incomplete bool
@@ -155,6 +156,9 @@ func (s *side) add(ctx context.Context, patterns, buildFlags []string) error {
 
 func (s *side) addTests(in *inputs, p *listedPackage, byName map[string]*listedPackage) {
 	s.addPackage(in, p)
+	if p.Module != nil { // a test may check its module's requirements
+		in.settings[directivesOf(p.Module.GoMod)] = true
+	}
 	dependencies := p.Deps
 	if binary := byName[p.ImportPath+".test"]; binary != nil {
 		dependencies = binary.Deps
@@ -170,6 +174,14 @@ func (s *side) addTests(in *inputs, p *listedPackage, byName map[string]*listedP
 	if testdata := filepath.Join(p.Dir, "testdata"); p.Dir != "" && in.hasTests {
 		s.addFiles(in, testdata, filesUnder(testdata, ".", nil))
 	}
+}
+
+var lineComment = regexp.MustCompile(`//.*`)
+
+// directivesOf returns the text of a go.mod without its comments.
+func directivesOf(path string) string {
+	text, _ := os.ReadFile(path) // the go command has just read it, unless the module is vendored
+	return strings.Join(strings.Fields(lineComment.ReplaceAllString(string(text), "")), " ")
 }
 
 // addPackage adds what a package is compiled from. p is nil if the go command has not listed it.
