@@ -81,6 +81,16 @@ const uncheckedRestart = "a restart after the clients' end, which may lose a job
 const droppedHint = ". It is done if the run waits, but a shutdown and a restart after the clients' end lose it. " +
 	"If they may, wait for it with World.Until"
 
+// noteExcludedRestarts names the processes whose shutdown may drop a job unnoticed.
+func (w *World) noteExcludedRestarts() {
+	for _, process := range w.core.Journal().Processes {
+		if w.isSpared(process) && !slices.Contains(w.drivers, process) {
+			text := uncheckedRestart + "the options exclude SIGTERM for " + process
+			w.limits = append(w.limits, limit{key: text, text: text})
+		}
+	}
+}
+
 // simulateRedeploy judges only the missing jobs, since no fault of the plan has caused the restart.
 func (s subject) simulateRedeploy(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding.Outcome, error) {
 	s.redeploys = true

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
@@ -233,6 +234,12 @@ func TestTheWaitHidesNoShutdownThatDropsAJob(t *testing.T) {
 	if report := explore(t, options, buffer(true)); len(report.Failures) > 0 {
 		t.Errorf("the buffer that flushes: %v", report.Failures)
 	}
+}
+
+func TestAnExcludedRestartShowsInTheResult(t *testing.T) {
+	twins.NeedRuntime(t)
+	options := simtest.Options{Plan: "# no fault", Without: []faults.Kind{faults.Terminate}}
+	wantAll(t, checked(t, options, buffer(false)), "could not be judged: the options exclude SIGTERM for buffer")
 }
 
 func TestTheRestartAlsoShowsADroppedJobBesideOtherEvents(t *testing.T) {
