@@ -91,7 +91,6 @@ func (p *Process) Store() Store { return mongodriver.Store(p.sim, p.Mongo()) }
 // delivered reports whether every delivery that a subscription is owed has ended.
 func (w *World) delivered() bool {
 	prefixes := w.Prefixes()
-	w.lastPrefixes = prefixes
 	for _, prefix := range prefixes {
 		for _, subscription := range w.Documents(prefix + ".subscriptions") {
 			if !w.settled(prefix, subscription) {
@@ -116,6 +115,9 @@ func (w *World) settled(prefix string, subscription bson.D) bool {
 
 // hasPendingRetry reports whether an operator has reopened a delivery that a group can go on with.
 func (w *World) hasPendingRetry() bool {
+	if prefixes := w.Prefixes(); len(prefixes) > 0 {
+		w.lastPrefixes = prefixes
+	}
 	for _, prefix := range w.lastPrefixes {
 		for _, subscription := range w.Documents(prefix + ".subscriptions") {
 			if w.awaitsRetry(prefix, subscription) {

@@ -116,7 +116,7 @@ func (s subject) lacksJobs(w *World, plan faults.Plan) bool {
 		return false
 	}
 	if len(w.violations) == 0 {
-		return w.until == nil && w.finished && w.hasPendingRetry()
+		return w.finished && w.hasPendingRetry()
 	}
 	events := w.core.Journal().Events
 	shutdown := slices.IndexFunc(events, func(e journal.Event) bool { return e.Kind == journal.ProcessClosing })

@@ -3,12 +3,14 @@ package stores
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
 	"github.com/fencepost-sim/fencepost/engine/operate"
+	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
@@ -83,5 +85,53 @@ func TestInvariantsAllowActionsInATransaction(t *testing.T) {
 			plan := "fault crash process=admin point=driver.commitTransaction position=" + position + " occurrence=1 span=5s"
 			t.Run(name+"/"+position, func(t *testing.T) { simtest.Check(t, simtest.Options{Plan: plan}, world) })
 		}
+	}
+}
+
+// retryBesideBuffer ends while a slow retry is pending, and while a job waits in memory.
+func retryBesideBuffer(flushes bool) func(*simtest.World) {
+	orders := engine.NewTopic[int]("orders")
+	handle := func(_ context.Context, order engine.Event[int]) error {
+		if order.Attempt == 1 {
+			return engine.Permanent(errors.New("poison"))
+		}
+		time.Sleep(8 * time.Second)
+		return nil
+	}
+	return func(w *simtest.World) {
+		letters := w.AtLeastOnce("the letter is posted", "letter")
+		w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
+			eng := must(p.Engine(ctx, engine.Options{Store: p.Store(), ConsumerGroup: "shop"}))
+			must(orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest}, handle))
+			if p.Life() > 1 {
+				p.Wait(ctx)
+				return nil
+			}
+			order := operate.Ref{EventID: must(orders.Publish(ctx, eng, 1))}
+			time.Sleep(4 * time.Second)
+			client := must(operate.New(operate.Options{Store: p.Store()}))
+			must(client.Retry(ctx, order, operate.Request{By: "admin", Reason: "fixed"}))
+			timer := time.AfterFunc(5*time.Second, func() { letters.Did(p, "letter") })
+			p.Wait(ctx)
+			if timer.Stop() && flushes {
+				letters.Did(p, "letter")
+			}
+			return nil
+		})
+		w.Client("customer", func(context.Context, *simtest.Process) error {
+			time.Sleep(4100 * time.Millisecond)
+			return nil
+		})
+	}
+}
+
+func TestTheWaitForARetryHidesNoShutdownThatDropsAJob(t *testing.T) {
+	twins.NeedRuntime(t)
+	options := simtest.Options{Plan: "# no fault"}
+	simtest.Check(t, options, retryBesideBuffer(true))
+	faulty := &twins.Recorder{TB: t}
+	simtest.Check(faulty, options, retryBesideBuffer(false))
+	if got := faulty.Errors.String(); !strings.Contains(got, "letter: 0 times") {
+		t.Errorf("the dropped job is not reported: %s", got)
 	}
 }

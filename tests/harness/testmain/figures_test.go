@@ -75,7 +75,7 @@ func TestAFigureSkipsNoCleanup(t *testing.T) {
 			t.Log(n)
 			open.Add(1)
 			defer open.Add(-1)
-			log2(allocations())
+			t.Log(log2(allocations()))
 		},
 		func(t *testing.T) {
 			n := allocations()
