@@ -41,7 +41,9 @@ type subject struct {
 	// awaitsJobs makes the run go on while a listed job is missing. Without it, endedEarly is told
 	// if that could have made a difference. See simulate.
 	awaitsJobs bool
-	endedEarly *bool
+	endedEarly *lacking
+	// awaitsRetries makes it go on while a delivery is pending that an operator has retried.
+	awaitsRetries bool
 	// redeploys restarts the processes when that wait begins.
 	redeploys bool
 	// judged, if set, gets the run of a crash table when it is over.
@@ -195,6 +197,7 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	w.isolateAll = s.options.IsolateAll
 	w.machine = plan.Machine
 	w.awaitsJobs = s.awaitsJobs
+	w.awaitsRetries = s.awaitsRetries
 	w.redeploys = s.redeploys
 	w.paused = stress.TotalPause(plan)
 	w.table.patient = s.patient
@@ -256,9 +259,9 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	}
 	w.core.Run()
 	w.collectRaces()
-	if s.endedEarly != nil && s.lacksJobs(w, plan) {
-		*s.endedEarly = true
-		s.uncounted = true
+	if s.endedEarly != nil {
+		*s.endedEarly = s.lacks(w, plan)
+		s.uncounted = s.uncounted || s.endedEarly.any()
 	}
 	if (!s.rerun || s.test != nil) && !s.uncounted {
 		s.seen.sdk.add(&w.sdk)

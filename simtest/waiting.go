@@ -29,20 +29,22 @@ func (s subject) simulate(plan faults.Plan, seed uint64, hooks world.Hooks) (*fi
 	// a probe.
 	likely := s.seen.baselineWaits.Load() || (s.rerun && s.seen.someRunWaits.Load())
 	probes := likely && !reflect.ValueOf(hooks).IsZero()
-	endedEarly := false
+	var lacks lacking
 	first, firstHooks := s, hooks
-	first.endedEarly = &endedEarly
+	first.endedEarly = &lacks
 	if probes {
 		first.uncounted = true
 		firstHooks = world.Hooks{}
 	}
 	outcome, err := first.simulateOnce(plan, seed, firstHooks)
+	endedEarly := lacks.any()
 	// A run that has ended early may have blamed its missing job on a refused call.
 	if !endedEarly && (err != nil || !probes) {
 		return outcome, err
 	}
 	if endedEarly {
-		s.awaitsJobs = true
+		s.awaitsJobs = lacks.jobs
+		s.awaitsRetries = lacks.retry
 		s.seen.someRunWaits.Store(true)
 	}
 	if endedEarly && isFaultFree(plan) && seed == s.options.Seed {
@@ -52,7 +54,7 @@ func (s subject) simulate(plan faults.Plan, seed uint64, hooks world.Hooks) (*fi
 		hooks = world.Hooks{} // the search makes do with what the first run has shown
 	}
 	outcome, err = s.simulateOnce(plan, seed, hooks)
-	if err != nil || !endedEarly || len(outcome.Violations) > 0 || !s.shutdownDropsJobs(plan, seed) {
+	if err != nil || !lacks.jobs || len(outcome.Violations) > 0 || !s.shutdownDropsJobs(plan, seed) {
 		return outcome, err
 	}
 	return s.simulateRedeploy(plan, seed, hooks)
@@ -109,14 +111,33 @@ func (s subject) simulateRedeploy(plan faults.Plan, seed uint64, hooks world.Hoo
 	return outcome, nil
 }
 
-// lacksJobs reports whether a run that is over should have waited. It need not for a job whose loss
-// is accepted. The attempt that an operator's retry has granted counts as a job.
-func (s subject) lacksJobs(w *World, plan faults.Plan) bool {
-	if w.hasUntil {
+// lacking is what a run that is over should have waited for.
+type lacking struct{ jobs, retry bool }
+
+func (l lacking) any() bool { return l.jobs || l.retry }
+
+func (s subject) lacks(w *World, plan faults.Plan) lacking {
+	jobs := s.lacksJobs(w, plan)
+	mayPass := jobs || len(w.violations) == 0
+	return lacking{jobs: jobs, retry: mayPass && s.lacksRetry(w, plan)}
+}
+
+// lacksRetry is lacksJobs for the attempt that an operator's retry has granted.
+func (s subject) lacksRetry(w *World, plan faults.Plan) bool {
+	if w.hasUntil || !w.finished || !w.hasPendingRetry() {
 		return false
 	}
-	if len(w.violations) == 0 {
-		return w.finished && w.hasPendingRetry()
+	outcome := &finding.Outcome{Plan: plan, Unstruck: w.core.Unstruck(), Journal: w.core.Journal()}
+	return !slices.ContainsFunc(judgeEngine(outcome), func(v finding.Violation) bool {
+		return s.filter().Entry(finding.Failure{Outcome: outcome, Violation: v}) >= 0
+	})
+}
+
+// lacksJobs reports whether a run that is over should have waited. It need not for a job whose loss
+// is accepted.
+func (s subject) lacksJobs(w *World, plan faults.Plan) bool {
+	if w.hasUntil || len(w.violations) == 0 {
+		return false
 	}
 	events := w.core.Journal().Events
 	shutdown := slices.IndexFunc(events, func(e journal.Event) bool { return e.Kind == journal.ProcessClosing })

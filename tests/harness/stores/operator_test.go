@@ -92,6 +92,9 @@ func TestInvariantsAllowActionsInATransaction(t *testing.T) {
 func retryBesideBuffer(flushes bool) func(*simtest.World) {
 	orders := engine.NewTopic[int]("orders")
 	handle := func(_ context.Context, order engine.Event[int]) error {
+		if order.Data == 0 {
+			return nil
+		}
 		if order.Attempt == 1 {
 			return engine.Permanent(errors.New("poison"))
 		}
@@ -107,6 +110,7 @@ func retryBesideBuffer(flushes bool) func(*simtest.World) {
 				p.Wait(ctx)
 				return nil
 			}
+			must(orders.Publish(ctx, eng, 0))
 			order := operate.Ref{EventID: must(orders.Publish(ctx, eng, 1))}
 			time.Sleep(4 * time.Second)
 			client := must(operate.New(operate.Options{Store: p.Store()}))
@@ -133,5 +137,24 @@ func TestTheWaitForARetryHidesNoShutdownThatDropsAJob(t *testing.T) {
 	simtest.Check(faulty, options, retryBesideBuffer(false))
 	if got := faulty.Errors.String(); !strings.Contains(got, "letter: 0 times") {
 		t.Errorf("the dropped job is not reported: %s", got)
+	}
+}
+
+func TestARunDoesNotWaitForARetryWhoseLossIsAccepted(t *testing.T) {
+	twins.NeedRuntime(t)
+	accepted := simtest.Finding{Invariant: "I1 no-loss", Message: "group shop", Reason: "the customer leaves first"}
+	// It takes a search, since a given plan shows what is accepted. Its first run has no fault.
+	options := simtest.Options{Runs: simtest.NoRuns, Accept: []simtest.Finding{accepted}}
+	report := must(simtest.Explore(options, func(w *simtest.World) {
+		retryBesideBuffer(true)(w)
+		w.Finally("the run ends with its client", func() error {
+			if w.Now() > 5*time.Second {
+				return errors.New("it has waited")
+			}
+			return nil
+		})
+	}))
+	if report.Runs == 1 { // a later one may fail, since this shop survives no fault
+		t.Errorf("the search has ended at its first run: %v", report.Failures)
 	}
 }
