@@ -154,7 +154,9 @@ func TestARunDoesNotWaitForARetryWhoseLossIsAccepted(t *testing.T) {
 			return nil
 		})
 	}))
-	if report.Runs == 1 { // a later one may fail, since this shop survives no fault
-		t.Errorf("the search has ended at its first run: %v", report.Failures)
+	for _, failure := range report.Failures { // this shop survives no fault
+		if len(failure.Outcome.Plan.Faults) == 0 {
+			t.Error(failure.Violation)
+		}
 	}
 }
