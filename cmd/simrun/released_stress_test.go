@@ -72,6 +72,7 @@ func TestReleasedPlansWithSwitchesFindTheirBugs(t *testing.T) {
 	}
 }
 
+// Release 70830611 keeps the same plans, byte for byte.
 func TestReleasedPlansOfTheRealisticMachineFindTheirBugs(t *testing.T) {
 	inReleasedModule(t, "8bad2db9")
 	results, _ := stressResults(t, exitViolated, "--no-real-runs", "--margin=1s", "-skip", "Alternation|DataRace|NextMonth|Sound")
@@ -94,8 +95,15 @@ func TestReleasedPlansOfTheRealisticMachineFindTheirBugs(t *testing.T) {
 	}
 }
 
-// Release 8bad2db9 wrote the shards in its module. Only the name of the home folder was changed.
+// The releases wrote the shards in the module of 8bad2db9. Only the paths of the home folder and of
+// simrun were changed.
 func TestReleasedShardsOfStressAreMerged(t *testing.T) {
+	for _, release := range []string{"8bad2db9", "70830611"} {
+		t.Run(release, func(t *testing.T) { mergeReleasedShards(t, release) })
+	}
+}
+
+func mergeReleasedShards(t *testing.T, release string) {
 	for search, want := range map[string][]string{
 		"stress": {
 			"--- FAIL: example.com/kept TestFaultyLostUpdate", "kept_test.go:20        mu.Lock()",
@@ -105,7 +113,7 @@ func TestReleasedShardsOfStressAreMerged(t *testing.T) {
 		},
 		"against": {"new: example.com/kept TestFaultyExpiry", "unchanged: example.com/kept TestFaultyRelease"},
 	} {
-		shard := "testdata/released/8bad2db9/" + search + "-shard-"
+		shard := "testdata/released/" + release + "/" + search + "-shard-"
 		folder := t.TempDir()
 		exit, out, problems := simrun("merge", shard+"0.json", shard+"1.json", "--report", folder, "--patches", folder)
 		if exit != exitViolated {
@@ -144,7 +152,7 @@ func wantBugInFirstRun(t *testing.T, results map[string]searched.Result, test, b
 
 func TestReleasedJSONFieldsOfStress(t *testing.T) {
 	var fields string
-	for _, release := range []string{"1858921c", "8bad2db9"} {
+	for _, release := range []string{"1858921c", "8bad2db9", "70830611"} {
 		text, err := textfile.Read("testdata/released/"+release+"/stress-json.txt", textfile.Plan)
 		if err != nil {
 			t.Fatal(err)

@@ -20,9 +20,12 @@ import (
 // testdata/released records what 8c02526 accepted and wrote, and a subfolder each later release.
 // Never regenerate them.
 
-func releasedLines(t *testing.T, name string) (lines []string) {
+// releasedLines reads a file of each release. Those after 8bad2db9 record only what they have
+// added, so the caller names the ones that have the file.
+func releasedLines(t *testing.T, name string, extendedBy ...string) (lines []string) {
 	t.Helper()
-	for _, release := range []string{".", "0182653d", "8f79ceb7", "9163689b", "e135b990", "1858921c", "8bad2db9"} {
+	releases := []string{".", "0182653d", "8f79ceb7", "9163689b", "e135b990", "1858921c", "8bad2db9"}
+	for _, release := range append(releases, extendedBy...) {
 		text, err := textfile.Read(filepath.Join("testdata/released", release, name), textfile.Plan)
 		if err != nil {
 			t.Fatal(err)
@@ -35,7 +38,7 @@ func releasedLines(t *testing.T, name string) (lines []string) {
 }
 
 func TestReleasedExitCodesAndJSONFields(t *testing.T) {
-	lines, dir := releasedLines(t, "commands.txt"), t.TempDir()
+	lines, dir := releasedLines(t, "commands.txt", "70830611"), t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS("testdata/released")); err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +87,7 @@ func TestReleasedFaultAndPointNames(t *testing.T) {
 }
 
 func TestReleasedFlags(t *testing.T) {
-	for _, line := range releasedLines(t, "flags.txt") {
+	for _, line := range releasedLines(t, "flags.txt", "70830611") {
 		name, flags, _ := strings.Cut(line, ":")
 		defined := findCommand(strings.Fields(name)[1:]).newCall().flags
 		for _, flag := range strings.Fields(flags) {
