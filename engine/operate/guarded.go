@@ -30,7 +30,14 @@ type guardedPause struct {
 func (c *Client) setPausedUnderGuard(ctx context.Context, guard *attempt.Transaction, scope Scope, request Request, paused bool) (r Result, err error) {
 	const maxTries = 100
 	for range maxTries {
-		r, err = c.tryUnderGuard(ctx, guard, scope, request, paused)
+		switch protocol.TimingOf(ctx) {
+		case protocol.Immediately:
+			r, err = c.tryImmediately(ctx, guard, scope, request, paused)
+		case protocol.OnCommit:
+			r, err = c.tryOnCommit(ctx, guard, scope, request, paused)
+		default:
+			r, err = c.tryUnderGuard(ctx, guard, scope, request, paused)
+		}
 		if _, ok := errors.AsType[overtakenError](err); !ok {
 			break
 		}
@@ -141,7 +148,7 @@ func (c *Client) rereading() *Client {
 
 // noteAction keeps a later Resume of a guarded handler from taking effect before the action does.
 func (c *Client) noteAction(ctx context.Context, s subscription) {
-	if guard := attempt.TransactionOf(ctx); guard != nil {
+	if guard := guardOf(ctx); guard != nil {
 		guard.NoteAction(c.keyOf(s))
 	}
 }
@@ -172,7 +179,7 @@ func (c *Client) lockOf(filter bson.D) attempt.Lock {
 
 // shown returns a subscription as the caller is to see it, who may be the rerun of a handler.
 func (c *Client) shown(ctx context.Context, s subscription) subscription {
-	guard := attempt.TransactionOf(ctx)
+	guard := guardOf(ctx)
 	if guard == nil {
 		return s
 	}
@@ -186,12 +193,12 @@ func (c *Client) shown(ctx context.Context, s subscription) subscription {
 
 // addOwnPauses lets a guarded handler see what it has paused or resumed outside its snapshot.
 func (c *Client) addOwnPauses(ctx context.Context, found []subscription) error {
-	guard := attempt.TransactionOf(ctx)
+	guard := guardOf(ctx)
 	for i, s := range found {
 		if guard == nil || !guard.IsBypassed(c.keyOf(s)) {
 			continue
 		}
-		current, err := c.rereading().readSubscriptions(guard.Leave(ctx), s.Scope)
+		current, err := c.rereading().readSubscriptions(Immediately(guard.Leave(ctx)), s.Scope)
 		if err != nil {
 			return err
 		}

@@ -13,11 +13,12 @@ import (
 
 // Pause stops a group from starting handlers of a topic. Each replica obeys from its next poll on.
 // Running handlers finish. Publishing, discovery and the expiry of events go on.
+// In a transaction, wrap the context in [Immediately] or [OnCommit].
 func (c *Client) Pause(ctx context.Context, scope Scope, request Request) (Result, error) {
 	return c.setPaused(ctx, scope, request, true)
 }
 
-// Resume ends a pause.
+// Resume ends a pause. In a transaction, wrap the context in [Immediately] or [OnCommit].
 func (c *Client) Resume(ctx context.Context, scope Scope, request Request) (Result, error) {
 	return c.setPaused(ctx, scope, request, false)
 }

@@ -61,10 +61,10 @@ func (c *Client) query(ctx context.Context, query store.Command) ([]bson.D, erro
 	if query.Pipeline != nil {
 		query.Kind = store.Aggregate
 	}
-	reply, err := c.store.Run(ctx, query)
+	reply, err := c.run(ctx, query)
 	if query.Hint != "" && store.HasCode(err, codeBadValue) { // Pulse lacks some indexes
 		query.Hint = ""
-		reply, err = c.store.Run(ctx, query)
+		reply, err = c.run(ctx, query)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", query.Collection, err)
@@ -93,7 +93,7 @@ func read[T any](ctx context.Context, c *Client, query store.Command) ([]T, erro
 }
 
 func (c *Client) write(ctx context.Context, command store.Command) (store.Reply, error) {
-	reply, err := c.store.Run(ctx, command)
+	reply, err := c.run(ctx, command)
 	if err != nil {
 		err = fmt.Errorf("%s: %w", command.Point, err)
 	}

@@ -8,7 +8,6 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -37,11 +36,14 @@ func (c *Client) Remove(ctx context.Context, scope Scope, request Request) (r Re
 	if errors.Is(err, ErrNotFound) {
 		return c.removeCopies(ctx, scope, request, err)
 	}
+	if err == nil {
+		err = c.checkUnlocked(ctx, s)
+	}
 	if err == nil && !s.Removing {
 		err = c.checkRemove(ctx, s, &r)
 	}
 	if err == nil && !request.DryRun {
-		if guard := attempt.TransactionOf(ctx); guard != nil {
+		if guard := guardOf(ctx); guard != nil {
 			err = c.removeUnderGuard(ctx, guard, s, request)
 		} else {
 			err = c.remove(ctx, s, request)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
+	"github.com/fencepost-sim/fencepost/internal/calltimeout"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/sim"
 	"github.com/fencepost-sim/fencepost/sim/internal/port"
@@ -123,6 +124,7 @@ func (s *driverStream) Next(ctx context.Context) (store.Change, error) {
 	if s.connection.Pause(); ctx.Err() != nil {
 		return store.Change{}, context.Cause(ctx)
 	}
+	ctx = calltimeout.Exempt(ctx) // an idle stream gets no empty batches here; see exchange.wait
 	change, err := s.inner.Next(context.WithValue(ctx, stepKey{}, s.step))
 	switch {
 	case err == nil:

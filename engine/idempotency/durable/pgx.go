@@ -31,6 +31,10 @@ type Executor struct{ *Consumer }
 // Behind PgBouncer in transaction mode, add default_query_exec_mode=exec to the pool's connection
 // string, unless PgBouncer's max_prepared_statements is above 0. Otherwise a statement can fail
 // with SQLSTATE 42P05 or 26000: pgx prepares it on one connection, and runs it on another.
+//
+// If the context has no deadline, the executor gives up a statement of its own after two minutes,
+// unless pg_stat_activity shows that the server still runs it. Behind a pooler, it can tell that
+// only of COMMIT. The function's own statements are bounded by its context alone.
 func NewPgxExecutor(pool *pgxpool.Pool, options Options) (*Executor, error) {
 	if pool == nil {
 		return nil, &idempotency.ConfigurationError{Field: "pool", Value: nil, Allowed: "a pgx pool"}
@@ -105,7 +109,7 @@ func (d pgxDB) Address() string {
 }
 
 func (d pgxDB) Begin(ctx context.Context, isolation pgport.Isolation) (pgport.Tx, error) {
-	tx, err := d.pool.BeginTx(ctx, pgx.TxOptions{IsoLevel: pgx.TxIsoLevel(isolation)})
+	tx, err := d.begin(ctx, pgx.TxOptions{IsoLevel: pgx.TxIsoLevel(isolation)})
 	if err != nil {
 		return nil, serverError(err)
 	}
@@ -124,12 +128,18 @@ type pgxTx struct {
 	pgx.Tx
 }
 
-func (t *pgxTx) Exec(ctx context.Context, statement *pgport.Statement, args ...any) (int64, error) {
-	return t.pgxExecutor.Exec(ctx, statement, args...)
+func (t *pgxTx) Exec(ctx context.Context, statement *pgport.Statement, args ...any) (rows int64, err error) {
+	err = t.runStatement(ctx, statement, func(ctx context.Context) (err error) {
+		rows, err = t.pgxExecutor.Exec(ctx, statement, args...)
+		return err
+	})
+	return rows, err
 }
 
 func (t *pgxTx) Text(ctx context.Context, statement *pgport.Statement, args ...any) (text string, err error) {
-	err = t.Tx.QueryRow(ctx, statement.SQL, args...).Scan(&text)
+	err = t.runStatement(ctx, statement, func(ctx context.Context) error {
+		return t.Tx.QueryRow(ctx, statement.SQL, args...).Scan(&text)
+	})
 	return text, serverError(err)
 }
 
@@ -141,7 +151,7 @@ func (t *pgxTx) Commit(ctx context.Context) error {
 	if t.Tx.Conn().PgConn().TxStatus() == idle {
 		return fmt.Errorf("%w: the function has ended the transaction itself", pgport.ErrUnknownOutcome)
 	}
-	err := t.Tx.Commit(ctx)
+	err := t.runBounded(ctx, t.Tx.Commit)
 	if err == nil {
 		return nil
 	}

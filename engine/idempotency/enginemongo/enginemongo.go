@@ -31,6 +31,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 	"github.com/fencepost-sim/fencepost/engine/internal/handlertime"
 	"github.com/fencepost-sim/fencepost/engine/internal/lineage"
+	"github.com/fencepost-sim/fencepost/internal/calltimeout"
 )
 
 // Options configures a Guard. Every field has a default.
@@ -52,6 +53,7 @@ type Guard struct {
 	markers      *mongo.Collection
 	options      Options
 	transactions *attempt.Transactions
+	callLimit    time.Duration // tests in real time shorten it
 }
 
 // Init creates the marker collection and its TTL index, unless they exist. Transactions need a
@@ -89,7 +91,7 @@ func Init(ctx context.Context, database *mongo.Database, o Options) (*Guard, err
 			Allowed: "a collection without a collation; copy the markers into one, and rename it or name it here",
 		}
 	}
-	return &Guard{markers, o, &attempt.Transactions{}}, nil
+	return &Guard{markers, o, &attempt.Transactions{}, calltimeout.Default}, nil
 }
 
 // retryDelay is the wait before a blocked attempt tries again.
@@ -111,8 +113,12 @@ const retryDelay = time.Second
 //
 // While another transaction holds the event, or MongoDB is unreachable, the attempt waits and uses
 // up no retry. It reruns after write conflicts for five minutes, which outlasts the transaction of
-// a dead worker, and after other transient errors for one minute. The client's timeout bounds each
-// command, and SubscribeOptions.Timeout each run of the handler; neither bounds these waits.
+// a dead worker, and after other transient errors for one minute. SubscribeOptions.Timeout bounds
+// each run of the handler, and not these waits.
+//
+// The guard gives up a command of its own after two minutes. Neither the client's timeout nor the
+// context ends a commit or an abort earlier. The attempt then waits as above, and the marker tells
+// whether the commit was applied. Each such try doubles the limit, so a slow commit gets through.
 //
 // An event has one marker. A second handler under the same guard is therefore skipped, which is
 // reported to Options.OnError; see [engine.Event.ConsumerGroups] for a marker of its own.
@@ -161,12 +167,16 @@ type namespace struct {
 func (g *Guard) consumeWaiting(ctx context.Context, key attempt.Key, markers []bson.D, handle func(context.Context) error) error {
 	waiting := handlertime.Begin(ctx)
 	defer waiting.End()
+	limit := g.callLimit
 	for try := 1; ; try++ {
-		err := g.consume(ctx, key, markers, func(ctx context.Context) error {
+		err := g.consume(ctx, key, markers, limit, func(ctx context.Context) error {
 			return waiting.Run(func() error { return handle(ctx) })
 		})
 		if !errors.Is(err, errBlocked) {
 			return err
+		}
+		if errors.Is(err, errGivenUp) {
+			limit *= 2
 		}
 		if err := g.sleep(ctx, retryDelay); err != nil {
 			return err

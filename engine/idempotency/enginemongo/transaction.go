@@ -18,6 +18,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/writeconcern"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
+	"github.com/fencepost-sim/fencepost/internal/calltimeout"
 	"github.com/fencepost-sim/fencepost/internal/mongosession"
 )
 
@@ -43,8 +44,13 @@ const (
 // Handler retries it without a time limit.
 var errBlocked = errors.New("another transaction holds the event, or MongoDB is unavailable")
 
-// consume runs transactions until one commits, fails permanently, or a budget is spent.
-func (g *Guard) consume(ctx context.Context, key attempt.Key, markers []bson.D, handle func(context.Context) error) error {
+// errGivenUp is the errBlocked of a command that has outlasted its limit.
+var errGivenUp = fmt.Errorf("%w: a command got no answer in time", errBlocked)
+
+// consume runs transactions until one commits, fails permanently, or a budget is spent. The limit
+// is that of each commit, and of each write of a marker.
+func (g *Guard) consume(ctx context.Context, key attempt.Key, markers []bson.D, limit time.Duration,
+	handle func(context.Context) error) error {
 	event := key.Event
 	session, err := g.markers.Database().Client().StartSession()
 	if err != nil {
@@ -53,7 +59,8 @@ func (g *Guard) consume(ctx context.Context, key attempt.Key, markers []bson.D, 
 	transaction := g.transactions.Begin(ctx, key, guardSession{session})
 	committed := false
 	defer func() {
-		session.EndSession(context.WithoutCancel(ctx)) // aborts after a panic
+		g.abort(ctx, session) // after a panic
+		session.EndSession(ctx)
 		if !committed {
 			g.fail(ctx, key, transaction)
 		}
@@ -62,7 +69,7 @@ func (g *Guard) consume(ctx context.Context, key attempt.Key, markers []bson.D, 
 	start := g.monotonic()
 	lastConflict, nextReport := start, firstReport
 	for try := 0; ; try++ {
-		err := g.transact(ctx, session, event, markers, run)
+		err := g.transact(ctx, session, event, markers, limit, run)
 		if !hasLabel(err, labelTransient) {
 			committed = err == nil
 			return err
@@ -89,14 +96,17 @@ func (g *Guard) consume(ctx context.Context, key attempt.Key, markers []bson.D, 
 
 // fail also repeats pauses if the attempt was cancelled, since a topic might stay paused otherwise.
 func (g *Guard) fail(ctx context.Context, key attempt.Key, transaction *attempt.Transaction) {
-	if err := g.transactions.Fail(context.WithoutCancel(ctx), key, transaction); err != nil {
+	err := calltimeout.Run(context.WithoutCancel(ctx), g.callLimit, func(ctx context.Context) error {
+		return g.transactions.Fail(ctx, key, transaction)
+	})
+	if err != nil {
 		g.options.OnError(fmt.Errorf("enginemongo: event %s has failed, and so has a pause or its end: %w", key.Event, err))
 	}
 }
 
 // transact runs one transaction.
 func (g *Guard) transact(ctx context.Context, session *mongo.Session, event string, markers []bson.D,
-	handle func(context.Context) error) error {
+	limit time.Duration, handle func(context.Context) error) error {
 	err := session.StartTransaction(options.Transaction().SetReadPreference(readpref.Primary()).
 		SetReadConcern(readconcern.Snapshot()).SetWriteConcern(writeconcern.Majority()))
 	if err != nil {
@@ -106,7 +116,7 @@ func (g *Guard) transact(ctx context.Context, session *mongo.Session, event stri
 	first := true
 	for _, marker := range markers {
 		if err == nil && first {
-			first, err = g.mark(inside, marker)
+			first, err = g.mark(inside, marker, limit)
 		}
 	}
 	if err == nil && first {
@@ -116,20 +126,33 @@ func (g *Guard) transact(ctx context.Context, session *mongo.Session, event stri
 	case err == nil && !mongosession.InTransaction(session):
 		return errors.New("enginemongo: the handler must not commit or abort the transaction")
 	case err == nil && ctx.Err() == nil:
-		return g.commit(ctx, session, event)
+		return g.commit(ctx, session, event, limit)
 	case err == nil:
 		err = context.Cause(ctx)
 	}
-	_ = session.AbortTransaction(context.WithoutCancel(ctx)) // if it fails, the server aborts later
+	g.abort(ctx, session)
 	return err
+}
+
+// abort ends the transaction if it is open. If that fails, the server aborts it later.
+func (g *Guard) abort(ctx context.Context, session *mongo.Session) {
+	if mongosession.InTransaction(session) {
+		_ = calltimeout.Run(context.WithoutCancel(ctx), g.callLimit, session.AbortTransaction)
+	}
 }
 
 // commit repeats a commit whose outcome is unknown. To start over at once would leave the
 // transaction open, and its documents locked, if the request was lost.
-func (g *Guard) commit(ctx context.Context, session *mongo.Session, event string) error {
+//
+// The driver applies the client's timeout to neither a commit nor an abort. A commit that is given
+// up may still arrive, but then its marker makes the next transaction conflict or skip the event.
+func (g *Guard) commit(ctx context.Context, session *mongo.Session, event string, limit time.Duration) error {
 	deadline := g.monotonic() + abortBudget
 	for try := 0; ; try++ {
-		err := session.CommitTransaction(context.WithoutCancel(ctx))
+		err := calltimeout.Run(context.WithoutCancel(ctx), limit, session.CommitTransaction)
+		if errors.Is(err, calltimeout.ErrNoAnswer) {
+			return errGivenUp
+		}
 		if !hasLabel(err, labelUnknown) && !mongo.IsTimeout(err) {
 			return err
 		}
@@ -144,14 +167,21 @@ func (g *Guard) commit(ctx context.Context, session *mongo.Session, event string
 
 // mark writes the marker and reports whether it is new. A duplicate writes and commits too: the
 // marker that it finds may not have reached a majority, and a failover could still roll it back.
-func (g *Guard) mark(ctx context.Context, id bson.D) (first bool, err error) {
+func (g *Guard) mark(ctx context.Context, id bson.D, limit time.Duration) (first bool, err error) {
 	update := bson.A{bson.M{"$set": bson.D{
 		{Key: "deliveries", Value: bson.M{"$add": bson.A{bson.M{"$ifNull": bson.A{"$deliveries", 0}}, 1}}},
 		{Key: "expiresAt", Value: bson.M{"$add": bson.A{"$$NOW", g.options.Retention.Milliseconds()}}},
 	}}}
-	result, err := g.markers.UpdateByID(ctx, id, update, options.UpdateOne().SetUpsert(true))
+	var result *mongo.UpdateResult
+	err = calltimeout.Run(ctx, limit, func(ctx context.Context) (err error) {
+		result, err = g.markers.UpdateByID(ctx, id, update, options.UpdateOne().SetUpsert(true))
+		return err
+	})
 	if err == nil {
 		return result.UpsertedCount == 1, nil
+	}
+	if errors.Is(err, calltimeout.ErrNoAnswer) {
+		return false, errGivenUp
 	}
 	if hasLabel(err, labelTransient) || mongo.IsTimeout(err) {
 		return false, fmt.Errorf("%w: %v", errBlocked, err)

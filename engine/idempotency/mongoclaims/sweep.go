@@ -54,10 +54,18 @@ func (s *Store) scan(ctx context.Context, after claims.Cursor, limit int) (docs 
 	}
 	rows, err := s.collection.Find(ctx, bson.D{{Key: "_id", Value: ids}, {Key: "version", Value: version}},
 		options.Find().SetSort(bson.M{"_id": 1}).SetLimit(int64(limit)).SetProjection(bson.M{"value.state": 1}))
-	if err == nil {
-		err = rows.All(ctx, &docs)
+	if err != nil {
+		return nil, err
 	}
-	return docs, err
+	defer rows.Close(ctx) // Cursor.All would close it without a timeout
+	for rows.Next(ctx) {
+		var doc scanned
+		if err := rows.Decode(&doc); err != nil {
+			return nil, err
+		}
+		docs = append(docs, doc)
+	}
+	return docs, rows.Err()
 }
 
 // storedLease fixes the stored field names of a record.Lease.

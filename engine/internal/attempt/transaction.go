@@ -34,7 +34,7 @@ type Transaction struct {
 	owner *attempt // its lock protects the rest
 
 	lessons
-	// hasActed says that some run has come to an action other than a pause or its end.
+	// hasActed says that some run has come to an action that always joins; see NoteAction.
 	hasActed bool
 	// joined has the last pause or end of a pause of each subscription, if that has joined.
 	joined []joinedPause
@@ -53,10 +53,10 @@ type lessons struct {
 type transactionRun struct {
 	// bypassed is what it has written outside, which its snapshot does not show.
 	bypassed []Subscription
-	// actedOn has the subscriptions of its skips, retries and removals.
+	// actedOn has the subscriptions of its actions that always join.
 	actedOn []Subscription
-	// holdsLock says that it has begun to write a subscription in the transaction.
-	holdsLock bool
+	// written has the subscriptions that it has begun to write in the transaction.
+	written []Subscription
 	// conflict is the error with which such a write has aborted the transaction.
 	conflict error
 	// unseen is what earlier runs have switched, and this one has not paused or resumed yet.

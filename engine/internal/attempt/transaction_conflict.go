@@ -23,7 +23,7 @@ type contendedWrite struct {
 
 // Write makes the writes of a removal, or of a pause that joins.
 func (t *Transaction) Write(s Subscription, lock Lock, write func() error) error {
-	t.owner.locked(func() { t.run.holdsLock = true })
+	t.owner.locked(func() { t.run.written = append(t.run.written, s) })
 	err := write()
 	if t.IsConflict(err) {
 		t.owner.locked(func() {
@@ -34,6 +34,32 @@ func (t *Transaction) Write(s Subscription, lock Lock, write func() error) error
 		})
 	}
 	return err
+}
+
+// Needs reports whether this run has written a subscription, or an earlier one has conflicted
+// over it.
+func (t *Transaction) Needs(s Subscription) (needs bool) {
+	t.owner.locked(func() { needs = slices.Contains(t.run.written, s) || t.conflictsOver(s) > 0 })
+	return needs
+}
+
+// HasLocked reports whether a write outside would wait for this run. A conflict ends its locks.
+func (t *Transaction) HasLocked(s Subscription) (has bool) {
+	t.owner.locked(func() {
+		if t.run.conflict == nil {
+			has = slices.Contains(t.run.written, s) || t.conflictsOver(s) >= conflictsBeforeLock
+		}
+	})
+	return has
+}
+
+func (t *Transaction) conflictsOver(s Subscription) int {
+	for _, write := range t.contended {
+		if write.Subscription == s {
+			return write.conflicts
+		}
+	}
+	return 0
 }
 
 func (t *Transaction) contendedWriteOf(s Subscription) *contendedWrite {

@@ -4,7 +4,7 @@ package attempt
 
 import "slices"
 
-// NoteAction is called before a skip, a retry or a removal writes.
+// NoteAction is called before a skip, a retry, a removal or an action under OnCommit writes.
 func (t *Transaction) NoteAction(s Subscription) {
 	t.owner.locked(func() {
 		t.hasActed = true
@@ -31,7 +31,7 @@ func (t *Transaction) ProtectsAction(s Subscription, stored Stored) (protects bo
 // has locked that has begun later, so no handlers wait in a cycle.
 func (t *Transaction) Joins(s Subscription) (joins bool) {
 	t.owner.locked(func() {
-		joins = (t.joinsAll() || t.run.holdsLock) && !slices.Contains(t.run.bypassed, s)
+		joins = (t.joinsAll() || len(t.run.written) > 0) && !slices.Contains(t.run.bypassed, s)
 	})
 	return joins
 }

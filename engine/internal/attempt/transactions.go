@@ -11,10 +11,14 @@ import (
 // the next attempt of its event begins as a rerun does, or else all of them would fail.
 type Transactions struct {
 	lock
-	// failed has the lessons of such attempts. An entry stays if its event does not come back
-	// to this guard, but those conflicts are rare.
+	// failed has the lessons of such attempts, and order their keys, oldest first.
 	failed map[Key]lessons
+	order  []Key
 }
+
+// maxFailed bounds the lessons, since an event need not come back to this guard. An attempt whose
+// lessons were dropped learns them again, as it does on another replica.
+const maxFailed = 1024
 
 // Begin is called before the first run.
 func (all *Transactions) Begin(ctx context.Context, key Key, session Session) *Transaction {
@@ -22,7 +26,7 @@ func (all *Transactions) Begin(ctx context.Context, key Key, session Session) *T
 	all.locked(func() {
 		if earlier, exists := all.failed[key]; exists {
 			t.lessons = earlier
-			delete(all.failed, key) // if this attempt only pauses, the next one must bypass
+			all.forget(key) // if this attempt only pauses, the next one must bypass
 		}
 	})
 	return t
@@ -47,6 +51,16 @@ func (all *Transactions) remember(key Key, learned lessons) {
 		if all.failed == nil {
 			all.failed = map[Key]lessons{}
 		}
+		all.forget(key)
+		if len(all.order) == maxFailed {
+			all.forget(all.order[0])
+		}
 		all.failed[key] = learned
+		all.order = append(all.order, key)
 	})
+}
+
+func (all *Transactions) forget(key Key) {
+	delete(all.failed, key)
+	all.order = slices.DeleteFunc(all.order, func(other Key) bool { return other == key })
 }

@@ -12,6 +12,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/calltimeout"
 )
 
 // ErrStreamEnded is returned by Next when the server ended the change stream, as it does after an
@@ -28,6 +29,7 @@ type stream struct {
 	changes *mongo.ChangeStream
 	token   bson.D        // after the last change, or as far as the server has scanned
 	inUse   chan struct{} // semaphore of one, for the driver's stream
+	limit   time.Duration // of one getMore or killCursors
 
 	mu     sync.Mutex
 	closed bool
@@ -48,15 +50,20 @@ func (s *Store) Watch(ctx context.Context, watch store.Watch) (store.Stream, err
 	if pipeline == nil {
 		pipeline = []bson.D{}
 	}
-	changes, err := s.collection(watch.Collection).Watch(ctx, pipeline, opts)
+	var changes *mongo.ChangeStream
+	err := calltimeout.Run(ctx, s.limit, func(ctx context.Context) (err error) {
+		changes, err = s.collection(watch.Collection).Watch(ctx, pipeline, opts)
+		return err
+	})
 	if err != nil {
 		return nil, translate(err)
 	}
 	token, err := tokenOf(changes)
 	if err != nil {
-		return nil, errors.Join(err, changes.Close(ctx))
+		return nil, errors.Join(err, calltimeout.Run(ctx, calltimeout.Default, changes.Close))
 	}
-	return &stream{changes: changes, token: token, inUse: make(chan struct{}, 1)}, nil
+	limit := max(s.limit, watch.MaxAwait+calltimeout.Default)
+	return &stream{changes: changes, token: token, limit: limit, inUse: make(chan struct{}, 1)}, nil
 }
 
 // tokenOf returns the driver's resume token. It is that of the last change, or later if the server
@@ -120,8 +127,12 @@ func (withoutDeadline) Deadline() (deadline time.Time, ok bool) { return time.Ti
 // next polls with getMore. The driver's blocking Next would fail permanently if the client has a
 // Timeout and no change arrives within it.
 func (s *stream) next(ctx context.Context) (store.Change, error) {
-	for !s.changes.TryNext(ctx) {
-		switch err := s.changes.Err(); {
+	for {
+		found, err := s.tryNext(ctx)
+		if found {
+			break
+		}
+		switch {
 		case err != nil:
 			return store.Change{}, translate(err)
 		case s.changes.ID() == 0:
@@ -138,6 +149,14 @@ func (s *stream) next(ctx context.Context) (store.Change, error) {
 		s.token = change.Token
 	}
 	return change, err
+}
+
+func (s *stream) tryNext(ctx context.Context) (found bool, err error) {
+	err = calltimeout.Run(ctx, s.limit, func(ctx context.Context) error {
+		found = s.changes.TryNext(ctx)
+		return s.changes.Err()
+	})
+	return found, err
 }
 
 // changeOf decodes a change event.
@@ -166,6 +185,10 @@ func (s *stream) Close(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+	return within(ctx, s.limit, s.close)
+}
+
+func (s *stream) close(ctx context.Context) error {
 	err := s.changes.Close(ctx)
 	if ctx.Err() == nil && (errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)) {
 		return nil // the error of the interrupted Next

@@ -22,7 +22,7 @@ var layers = [][]string{
 	{"scenarios"},
 	{"sim", "internal/mutation"},
 	{"internal/backend"},
-	{"engine", "internal/protocol", "internal/opsformat", "internal/mongosession", "internal/samplecodec"},
+	{"engine", "internal/protocol", "internal/opsformat", "internal/mongosession", "internal/calltimeout", "internal/samplecodec"},
 	{"internal/core/page", "internal/core/stress"},
 	{"internal/core/runner", "internal/core/crashtable"},
 	{"internal/core/timeline", "internal/core/finding"},

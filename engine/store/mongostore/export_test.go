@@ -1,0 +1,13 @@
+package mongostore
+
+import (
+	"time"
+
+	"github.com/fencepost-sim/fencepost/engine/store"
+)
+
+// SetLimit spares a test in real time the two minutes.
+func SetLimit(s store.Stream, limit time.Duration) { s.(*stream).limit = limit }
+
+// Limit returns the time after which a command is given up.
+func (s *Store) Limit() time.Duration { return s.limit }
