@@ -28,6 +28,15 @@ jobs:
           restore-keys: go-
       - run: .ci/run
 
+  # It needs the network, and a new advisory can fail it without any change.
+  govulncheck:
+    runs-on: ubuntu-latest
+    container: golang:1.26
+    steps:
+      - uses: actions/checkout@v6
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/vulnerabilities
+
   list:
     runs-on: ubuntu-latest
     outputs:

@@ -327,7 +327,7 @@ func TestUnreplicatedClaimFails(t *testing.T) {
 func TestClusterSweepCoversEveryMaster(t *testing.T) {
 	t.Parallel()
 	addresses := cluster(t, 3)
-	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: addresses, ContextTimeoutEnabled: true, DisableIndentity: true})
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: addresses, ContextTimeoutEnabled: true})
 	defer client.Close()
 	store, err := redisstore.New(client, "svc", patient)
 	if err != nil {

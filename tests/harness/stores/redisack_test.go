@@ -62,8 +62,8 @@ func (a ackWorker) world(w *simtest.World) {
 }
 
 func init() {
-	if redis.Version() != "9.7.0" { // the newest waits 5 s for a reply, which outlasts the plan's freeze
-		twins.NeedsOtherVersion["2d0370f9.txt"] = "go-redis 9.7.0 and its read timeout of 3 s"
+	if redis.Version() != "9.7.3" { // the newest waits 5 s for a reply, which outlasts the plan's freeze
+		twins.NeedsOtherVersion["2d0370f9.txt"] = "go-redis 9.7 and its read timeout of 3 s"
 	}
 }
 

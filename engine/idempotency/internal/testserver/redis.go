@@ -27,7 +27,7 @@ func Redis(t testing.TB, args ...string) (address string) {
 func RedisClient(t testing.TB, address string) *redis.Client {
 	t.Helper()
 	client := redis.NewClient(&redis.Options{
-		Addr: address, ContextTimeoutEnabled: true, DisableIndentity: true, ReadTimeout: time.Minute,
+		Addr: address, ContextTimeoutEnabled: true, ReadTimeout: time.Minute,
 	})
 	t.Cleanup(func() { _ = client.Close() })
 	return client

@@ -16,8 +16,6 @@ var fixed = flag.Bool("fixed", false, "keep keys and balances in Redis")
 
 func main() {
 	flag.Parse()
-	// Before 9.7.3, go-redis mixes up replies if its CLIENT SETINFO times out, and the search finds
-	// that.
-	client := redis.NewClient(&redis.Options{DisableIndentity: true, Addr: os.Getenv("REDIS_ADDR")})
+	client := redis.NewClient(&redis.Options{Addr: os.Getenv("REDIS_ADDR")})
 	log.Fatal(wallet.Service{Redis: client, Fixed: *fixed, Entry: rand.Text}.Serve())
 }
