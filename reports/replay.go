@@ -8,8 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 	"github.com/fencepost-sim/fencepost/reports/internal/journalfile"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -63,9 +65,31 @@ func NewRegression(run *scenarios.Run) *Replay {
 	return r
 }
 
-// Write writes the file.
-func (r *Replay) Write(out io.Writer) error {
+// Write writes the file. It leaves out a journal with which the file would be too large for
+// [ReadReplay]. The run's inputs are enough to replay it.
+func (r *Replay) Write(out io.Writer) error { return r.write(out, textfile.Recording) }
+
+func (r *Replay) write(out io.Writer, limit textfile.Limit) error {
+	inputs := r.inputs()
+	lines := r.journalSection()
+	size := int64(len(inputs))
+	for _, line := range lines {
+		size += int64(len(line) + len("\r\n")) // Git or an editor may convert the line endings
+	}
+	if size > int64(limit) {
+		lines = []string{fmt.Sprintf("# the journal is left out: the file would exceed %d MiB", limit>>20)}
+	}
 	w := bufio.NewWriter(out)
+	fmt.Fprint(w, inputs)
+	for _, line := range lines {
+		fmt.Fprintln(w, line)
+	}
+	return w.Flush()
+}
+
+// inputs returns the part of the file that determines the run.
+func (r *Replay) inputs() string {
+	w := &strings.Builder{}
 	fmt.Fprintln(w, replayMagic, r.format())
 	if r.Build != "" {
 		fmt.Fprintln(w, buildComment+r.Build)
@@ -82,16 +106,19 @@ func (r *Replay) Write(out io.Writer) error {
 		fmt.Fprintf(w, "guard %s\n", r.Guard)
 	}
 	fmt.Fprintf(w, "seed %d\n%s", r.Seed, r.Plan)
-	if len(r.Lines) > 0 {
-		for _, stalled := range r.stalled {
-			fmt.Fprintln(w, stalled)
-		}
-		fmt.Fprintf(w, "hash %s\njournal\n", r.Hash)
+	return w.String()
+}
+
+// journalSection returns the lines that follow the inputs.
+func (r *Replay) journalSection() (lines []string) {
+	if len(r.Lines) == 0 {
+		return nil
 	}
-	for _, line := range r.Lines {
-		fmt.Fprintln(w, line)
+	for _, stalled := range r.stalled {
+		lines = append(lines, stalled.String())
 	}
-	return w.Flush()
+	lines = append(lines, "hash "+r.Hash, "journal")
+	return append(lines, r.Lines...)
 }
 
 func (r *Replay) format() int {

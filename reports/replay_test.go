@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/reports/internal/journalfile"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -154,5 +155,31 @@ func TestASavedRunNamesItsStalledProcesses(t *testing.T) {
 	}
 	if got, want := stalledIn(stored.Journal), stalledIn(run.Journal); len(want) == 0 || !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestARunThatIsTooLargeToReadIsSavedWithoutItsJournal(t *testing.T) {
+	run, err := scenarios.Workload{}.Run(faults.Plan{Schedule: faults.Seeded}, 7, scenarios.Bug{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var whole, file bytes.Buffer
+	if err := NewReplay(run).Write(&whole); err != nil {
+		t.Fatal(err)
+	}
+	limit := whole.Len() - 1
+	if err := NewReplay(run).write(&file, textfile.Limit(limit)); err != nil {
+		t.Fatal(err)
+	}
+	if file.Len() > limit || !strings.Contains(file.String(), "# the journal is left out") {
+		t.Fatalf("got %d bytes, want at most %d and a comment", file.Len(), limit)
+	}
+	saved, err := ReadReplay(&file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	again, err := saved.Again(scenarios.Bug{})
+	if err != nil || again.Journal.Hash() != run.Journal.Hash() {
+		t.Errorf("the file does not repeat the run: %v", err)
 	}
 }

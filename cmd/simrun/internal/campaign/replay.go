@@ -55,14 +55,35 @@ type savedRun struct {
 	shown   *scenarios.Run // as it was saved
 	rerun   *scenarios.Run // nil if this build cannot run the plan
 	differs error          // why rerun is not shown
+	// oversized says that the file's journal was not read.
+	oversized bool
 }
 
-func openRun(path string, mutant *mutants.Mutant) (*savedRun, error) {
-	text, err := textfile.Read(path, textfile.Recording)
+// inputsOfOversized returns what precedes the journal of a file that is too large to read whole.
+// Earlier releases saved such files. For any other file, ok is false.
+func inputsOfOversized(path string) (inputs string, ok bool) {
+	if info, err := os.Stat(path); err != nil || info.Size() <= int64(textfile.Recording) {
+		return "", false
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return "", false
+	}
+	defer file.Close()
+	head, err := io.ReadAll(io.LimitReader(textfile.ToUTF8(file), int64(textfile.Plan)))
+	inputs, _, ok = strings.Cut(string(head), "\nhash ")
+	return inputs, ok && err == nil
+}
+
+func openRun(path string, mutant *mutants.Mutant) (_ *savedRun, err error) {
+	text, oversized := inputsOfOversized(path)
+	if !oversized {
+		text, err = textfile.Read(path, textfile.Recording)
+	}
 	if err != nil {
 		return nil, err
 	}
-	s := &savedRun{}
+	s := &savedRun{oversized: oversized}
 	if s.file, err = reports.ReadReplay(strings.NewReader(text)); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -105,6 +126,8 @@ func (l *Replay) Run(path string, out io.Writer) (holds bool, err error) {
 	switch {
 	case s.rerun == nil:
 		return false, fmt.Errorf("%s can be viewed, but this build cannot run its plan: %w", path, s.differs)
+	case s.oversized:
+		compared = "the file's journal is too large to read, so that nothing is compared"
 	case s.file.Hash == "":
 		compared = "the file has no journal, so that nothing is compared"
 	case s.differs != nil && s.file.Build == buildID():
