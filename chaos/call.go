@@ -57,6 +57,9 @@ func (r *record) recordCall(l *incarnation, request wire.Frame, body bson.D) *ca
 	command := commandOf(body)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if prefix := prefixOf(command.Collection); prefix != "" && !slices.Contains(r.prefixes, prefix) && isStep(body) {
+		r.prefixes = append(r.prefixes, prefix)
+	}
 	number := retryKey(body)
 	if earlier := r.sent[number]; earlier != nil {
 		earlier.resent, earlier.reservedIndex = true, r.add(journal.Event{})

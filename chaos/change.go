@@ -76,6 +76,11 @@ var engineChanges = mongo.Pipeline{{{Key: "$match", Value: bson.D{{Key: "ns.coll
 	{Key: "$regex", Value: `\.(events|subscriptions|deliveries|history|mark)$`},
 }}}}}}
 
+// prefixOf returns a collection's name up to its last dot, or "" if it has none.
+func prefixOf(collection string) string {
+	return collection[:max(0, strings.LastIndex(collection, "."))]
+}
+
 // notification is an event of the change stream.
 type notification struct {
 	Operation string                `bson:"operationType"`
@@ -114,6 +119,9 @@ func (r *record) recordChange(n *notification) {
 	key := fmt.Sprint(n.Key.ID)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if len(r.prefixes) > 0 && !slices.Contains(r.prefixes, prefixOf(n.Namespace.Coll)) {
+		return // the service's own collection, whose name only ends like an engine's
+	}
 	c := change{
 		seen: moment{len(r.entries), r.now()}, time: n.Time, kind: journal.Wrote,
 		write: journal.Write{Collection: n.Namespace.Coll, Key: key},

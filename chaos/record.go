@@ -23,6 +23,7 @@ type record struct {
 	tasks    map[string]int // task numbers, by incarnation and name
 	lastTask int
 	sent     map[string]*call // by retryKey
+	prefixes []string         // of the collections that engines have sent a step to
 	*round
 	feed
 }

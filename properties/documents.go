@@ -198,6 +198,7 @@ type Attempt struct {
 
 func (s *State) wrote(event *journal.Event, write *journal.Write) {
 	switch {
+	case !s.ofEngine(write):
 	case strings.HasSuffix(write.Collection, ".events"):
 		s.wroteEvent(event, write)
 	case strings.HasSuffix(write.Collection, ".subscriptions"):

@@ -116,7 +116,9 @@ func (h *history) observe(s *State, event *journal.Event) {
 	case journal.FaultStruck:
 		h.faultInjected(event.Data.(*journal.Fault).Kind)
 	case journal.Expired:
-		h.expired(s, event, event.Data.(*journal.Write).Key)
+		if write := event.Data.(*journal.Write); s.ofEngine(write) {
+			h.expired(s, event, write.Key)
+		}
 	case journal.Wrote:
 		if operatorStep(event) {
 			h.operatorWrote(s, event)

@@ -43,15 +43,8 @@ type retry struct {
 // grants reports whether the attempt is the one that the reopening has asked for.
 func (r retry) grants(a *Attempt) bool { return r.after > 0 && a.Number == r.after+1 && !r.overtaken }
 
-// commitPoint is the author of all writes of a transaction.
-const commitPoint = "driver.commitTransaction"
-
-// operatorStep reports whether the write of a subscription, a delivery or an attempt is part of an
-// operator's action. Replicas write those in no transaction.
-func operatorStep(event *journal.Event) bool {
-	point := pointOf(event)
-	return strings.HasPrefix(point, "operator.") || point == commitPoint
-}
+// operatorStep reports whether the write is part of an operator's action.
+func operatorStep(event *journal.Event) bool { return strings.HasPrefix(pointOf(event), "operator.") }
 
 // reopened reports whether the change is an operator's retry of a failed delivery.
 func reopened(c *Change[Delivery], event *journal.Event) bool {

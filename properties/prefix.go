@@ -36,7 +36,10 @@ func CheckPrefix(j *journal.Journal) *Prefix {
 
 // Check is properties.Check for the whole run, once it has ended.
 func (p *Prefix) Check() []Verdict {
-	if j := p.check.state.Journal; len(applicable(j)) != len(p.check.verdicts) { // a guard was opened since
+	j := p.check.state.Journal
+	hasNewGuard := len(applicable(j)) != len(p.check.verdicts)
+	hasNewCollections := len(prefixesIn(j)) != len(p.check.state.prefixes)
+	if hasNewGuard || hasNewCollections {
 		return Check(j)
 	}
 	return p.check.finish()

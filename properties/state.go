@@ -38,6 +38,7 @@ type State struct {
 	stalls        []stall
 	stallsKnown   bool          // see readStallsAhead
 	lastAction    time.Duration // of an operator
+	prefixes      []string      // of the engines' collections
 	start         time.Time
 	slack         time.Duration // see clock.go
 	step          int
@@ -70,7 +71,7 @@ type State struct {
 
 func newState(j *journal.Journal) *State {
 	return &State{
-		Journal: j, Guards: newGuards(storeOf(j)),
+		Journal: j, Guards: newGuards(storeOf(j)), prefixes: prefixesIn(j),
 		events: map[string]*Event{}, inTransaction: map[string]bool{}, uncommitted: map[int][]string{},
 		deliveries: map[string]*Delivery{}, attempts: map[string]*Attempt{}, byDelivery: map[string][]*Attempt{},
 		lives: map[int]int{}, tasks: map[int]int{}, claimers: map[string]Claimer{}, faulted: map[int]bool{},
@@ -101,6 +102,8 @@ func (s *State) violateAt(step int, at time.Duration, format string, values ...a
 func (s *State) Note(format string, values ...any) {
 	s.verdict.Notes = append(s.verdict.Notes, fmt.Sprintf(format, values...))
 }
+
+const commitPoint = "driver.commitTransaction"
 
 // apply updates the state with an event, before the properties see it.
 func (s *State) apply(event *journal.Event) {
@@ -156,7 +159,9 @@ func (s *State) apply(event *journal.Event) {
 	case journal.Wrote:
 		s.wrote(event, event.Data.(*journal.Write))
 	case journal.Deleted, journal.Expired:
-		s.deleted(event.Data.(*journal.Write).Key)
+		if write := event.Data.(*journal.Write); s.ofEngine(write) {
+			s.deleted(write.Key)
+		}
 	case journal.Published:
 		s.published(event.Task, event.Data.(*journal.Publication))
 	case journal.Issued:

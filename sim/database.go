@@ -10,6 +10,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
@@ -103,9 +104,19 @@ func (w *World) recordWrite(by world.Author, entry *mongosim.Entry) {
 		return // a collection was created or dropped
 	}
 	w.core.Record(journal.Event{Kind: kind, Process: by.Process, Task: by.Task, Data: w.journal.Write(journal.Write{
-		Point: by.Point, Collection: entry.Collection, Key: keyText(entry.ID), Document: entry.After,
+		Point: pointOfWrite(by, entry), Collection: entry.Collection, Key: keyText(entry.ID), Document: entry.After,
 	})})
 	w.recordDocumentEffect(by, entry)
+}
+
+// pointOfWrite returns the point of the command that made a write visible, which in a transaction
+// is the commit. An operator's step keeps its own point there, because the invariants must tell it
+// from the transaction's other writes.
+func pointOfWrite(by world.Author, entry *mongosim.Entry) string {
+	if entry.Origin != nil && protocol.IsOperatorStep(entry.Origin.Point) {
+		return string(entry.Origin.Point)
+	}
+	return by.Point
 }
 
 func keyText(id any) string {

@@ -20,6 +20,8 @@ type Statement struct {
 	Place   int32  // index in the batch, from 0
 	// InTransaction marks a write of a multi-document transaction, which is tracked as a whole.
 	InTransaction bool
+	// Point is the comment of a command in a transaction, by which an engine names its step.
+	Point store.Point
 }
 
 // sessionState tracks a session's latest txnNumber.

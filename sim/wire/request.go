@@ -206,7 +206,7 @@ func (r *request) caller() mongosim.Caller {
 		c.Router = r.router()
 	}
 	if r.transaction {
-		c.Statement = &mongosim.Statement{Session: r.session, Number: r.txnNumber, InTransaction: true}
+		c.Statement = &mongosim.Statement{Session: r.session, Number: r.txnNumber, InTransaction: true, Point: r.point}
 	}
 	if r.readsLaggingSecondary() {
 		behind := *r.connection.env.Secondary
