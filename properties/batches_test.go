@@ -106,15 +106,32 @@ func TestABatchOfAnOrderedTopicSurvivesEveryPairOfFaults(t *testing.T) {
 		return run.Journal
 	}
 	for _, first := range at(protocol.OrderHandoff) {
-		cuts, lost := cutsAndLosses(check(first))
+		alone := check(first)
+		cuts, lost := cutsAndLosses(alone)
 		outage := first.Span > 0 && first.Kind != faults.LateCommand
 		if (cuts == 1) != (first.Kind == faults.PartialBatch) || lost > 1 || lost > 0 && !outage {
 			t.Errorf("%s: %d batches cut, %d attempts lost", first, cuts, lost)
 		}
 		for _, second := range at(protocol.OrderHandoff, protocol.AttemptRelease, protocol.AttemptSucceed) {
-			if _, lost := cutsAndLosses(check(first, second)); lost > 1 && second.Point == first.Point {
+			if !reaches(alone, second) {
+				continue // the run would be the same
+			}
+			both := check(first, second)
+			if _, lost := cutsAndLosses(both); lost > 1 && second.Point == first.Point {
 				t.Errorf("%s; %s: %d attempts lost", first, second, lost)
 			}
+			both.Recycle()
 		}
 	}
+}
+
+// reaches reports whether a run has the call at which a fault of any process would fire.
+func reaches(j *journal.Journal, fault faults.Fault) bool {
+	calls := 0
+	for _, event := range j.Events {
+		if event.Kind == journal.Issued && event.Data.(*journal.Command).Point == fault.Point {
+			calls++
+		}
+	}
+	return calls >= fault.Occurrence
 }

@@ -26,6 +26,7 @@ var (
 	causeClaimLost    = cause(idempotency.ErrLostClaim.Error())
 	causeEnginePanic  = cause(protocol.Panicked)
 	causeTooMany      = cause(journal.TooMany)
+	causeTooFew       = cause(protocol.TooFew)
 	causeWrongPayload = cause(journal.NotAsPublished)
 )
 

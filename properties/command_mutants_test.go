@@ -39,13 +39,18 @@ const decisiveFile = "internal/sweep/decisive.go"
 type ledger struct {
 	survivors, neverDecisive []mutation.Equivalent
 	entries                  map[commands.Mutant]*entry
+	hints                    map[string]string
 	closed                   bool // no mutant is hunted
 }
 
 type entry struct {
-	maySurvive, mayNotDecide bool // by the lists
-	decisive                 int  // in how many runs
-	killedBy                 string
+	maySurvive, mayNotDecide bool   // by the lists
+	decisive                 int    // in how many runs
+	survived                 int    // of those that were tried
+	killedBy, killedIn       string // the invariant, and the run's ID
+
+	hint    string // the ID of the run to try first
+	waiting []probedRun
 }
 
 func newLedger(t *testing.T) *ledger {
@@ -53,6 +58,7 @@ func newLedger(t *testing.T) *ledger {
 		survivors:     readList(t, survivorsList),
 		neverDecisive: readList(t, neverDecisiveList),
 		entries:       map[commands.Mutant]*entry{},
+		hints:         readHints(t),
 	}
 }
 
@@ -111,25 +117,27 @@ func (r probedRun) limited() explore.Case {
 // hunt records what the probes of a round have seen, and runs each open mutant on cases that it
 // would change.
 func (l *ledger) hunt(t *testing.T, runs []probedRun) {
-	changes := map[commands.Mutant][]explore.Case{}
+	changes := map[commands.Mutant][]probedRun{}
 	for _, run := range runs {
 		for m, decisive := range run.seen {
 			if l.entries[m] == nil {
-				l.entries[m] = &entry{maySurvive: isListed(l.survivors, m), mayNotDecide: isListed(l.neverDecisive, m)}
+				l.entries[m] = &entry{
+					maySurvive: isListed(l.survivors, m), mayNotDecide: isListed(l.neverDecisive, m), hint: l.hints[m.String()],
+				}
 			}
 			if decisive {
 				l.entries[m].decisive++
 			}
 			if decisive && run.steps < longestHunt {
-				changes[m] = append(changes[m], run.limited())
+				changes[m] = append(changes[m], run)
 			}
 		}
 	}
 	open := slices.DeleteFunc(slices.Collect(maps.Keys(changes)), func(m commands.Mutant) bool { return !l.isOpen(m) })
-	err := explore.Each(len(open), func(i int) (err error) {
+	err := explore.Each(len(open), func(i int) error {
 		m := open[i]
-		l.entries[m].killedBy, err = killer(m, mostPromising(m, changes[m]))
-		return err
+		e := l.entries[m]
+		return e.try(m, e.due(mostPromising(m, changes[m])))
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -142,44 +150,51 @@ const (
 	longestHunt   = 20_000 // steps of a run
 )
 
-// mostPromising returns first some cases with a fault at the mutant's step, and then some others.
-func mostPromising(m commands.Mutant, cases []explore.Case) []explore.Case {
-	var aimed, others []explore.Case
-	for _, c := range cases {
-		if slices.ContainsFunc(c.Plan.Faults, func(f faults.Fault) bool { return f.Point == string(m.Point) }) {
-			aimed = append(aimed, c)
+// mostPromising returns first some runs with a fault at the mutant's step, and then some others.
+func mostPromising(m commands.Mutant, runs []probedRun) []probedRun {
+	var aimed, others []probedRun
+	for _, run := range runs {
+		if slices.ContainsFunc(run.Plan.Faults, func(f faults.Fault) bool { return f.Point == string(m.Point) }) {
+			aimed = append(aimed, run)
 		} else {
-			others = append(others, c)
+			others = append(others, run)
 		}
 	}
 	return append(spread(aimed, triesPerRound), spread(others, triesPerRound)...)
 }
 
-// spread takes up to n cases at even distances, since neighbours are alike.
-func spread(cases []explore.Case, n int) (taken []explore.Case) {
+// spread takes up to n runs at even distances, since neighbours are alike. The shortest come first.
+func spread(cases []probedRun, n int) (taken []probedRun) {
 	n = min(n, len(cases))
 	for i := range n {
 		taken = append(taken, cases[i*len(cases)/n])
 	}
+	slices.SortStableFunc(taken, func(a, b probedRun) int { return a.steps - b.steps })
 	return taken
 }
 
-// killer returns an invariant that the mutant violates in one of the cases, or "".
-func killer(m commands.Mutant, cases []explore.Case) (string, error) {
+// try runs the mutant on the cases, until it has violated an invariant.
+func (e *entry) try(m commands.Mutant, cases []probedRun) error {
+	if e.killedBy != "" {
+		return nil
+	}
 	for _, c := range cases {
-		run, err := c.Run(scenarios.Bug{Decorate: m.Plant})
+		run, err := c.limited().Run(scenarios.Bug{Decorate: m.Plant})
 		if err != nil {
-			return "", err
+			return err
 		}
 		violations := properties.Violations(run.Journal)
 		run.Journal.Recycle()
 		for _, v := range violations {
 			if checksReplies := strings.HasPrefix(v.Property, "I15 "); !checksReplies || !m.FakesReply() {
-				return v.Property, nil
+				e.killedBy = v.Property
+				e.killedIn = c.id()
+				return nil
 			}
 		}
+		e.survived++
 	}
-	return "", nil
+	return nil
 }
 
 // judge requires that each mutant is killed, or listed as what it is.
@@ -188,6 +203,9 @@ func (l *ledger) judge(t *testing.T) {
 	all := slices.SortedFunc(maps.Keys(l.entries), byName)
 	var kills []string
 	for _, m := range all {
+		if err := l.entries[m].try(m, l.entries[m].waiting); err != nil {
+			t.Fatal(err)
+		}
 		if problem := l.entries[m].problem(m); problem != "" {
 			t.Errorf("%s\n\t%s", m, problem)
 		}
@@ -238,9 +256,9 @@ func mutantsOfWrites(t *testing.T) []string {
 	return strings.Split(strings.TrimSpace(string(text)), "\n")
 }
 
-// knownCases are the runs that have exposed a bug, planted or real.
+// knownCases are the runs that have exposed a bug, planted or real. They run on the real engine
+// first, so that a similar real bug fails.
 func knownCases(t *testing.T) (cases []explore.Case) {
-	cases = sweep.Decisive()
 	for i := range mutants.All {
 		m := &mutants.All[i]
 		c := explore.Case{Workload: m.Workload, Plan: faults.Plan{Faults: m.Faults}, Seed: 1}
@@ -256,5 +274,6 @@ func knownCases(t *testing.T) (cases []explore.Case) {
 		}
 		cases = append(cases, explore.Case{Workload: kept.Workload, Plan: kept.Plan, Seed: kept.Seed})
 	}
-	return cases
+	// These come last, when few mutants are left to try: each kills only the one that it is for.
+	return append(cases, sweep.Decisive()...)
 }

@@ -118,7 +118,7 @@ func TestACrashRepeatsAnEffectOnlyInDocumentedWindows(t *testing.T) {
 	visited := map[explore.Cell]bool{}
 	for _, guard := range []scenarios.Guard{scenarios.Unguarded, scenarios.Redis, scenarios.Postgres} {
 		for _, c := range []tally{
-			crashEverywhere(t, guarded(guard, scenarios.Work{}), 1, nil),
+			crashEverywhere(t, guarded(guard, scenarios.Work{}), 1, afterStartup),
 			crashEverywhere(t, guarded(guard, scenarios.Work{FailFirst: 1}), 1, nearGuard),
 		} {
 			if again := slices.Sorted(maps.Keys(c.duplicates)); !slices.Equal(again, duplicateWindows[guard]) {
@@ -149,6 +149,10 @@ func TestACrashRepeatsAnEffectOnlyInDocumentedWindows(t *testing.T) {
 		}
 	}
 }
+
+// afterStartup leaves out the windows in which an engine opens, since its process has no guard yet.
+// TestACrashAtEveryPointAndPositionConverges has those.
+func afterStartup(w explore.Window) bool { return !strings.HasPrefix(w.Point, "startup.") }
 
 // nearGuard reports whether the window is at a step of the guard, the handler or the outcome.
 func nearGuard(w explore.Window) bool {
@@ -208,7 +212,7 @@ func TestTheMongoDBGuardHasOneEffectInEveryCrashWindow(t *testing.T) {
 	t.Parallel()
 	base := guarded(scenarios.MongoDB, scenarios.Work{})
 	for _, c := range []tally{
-		crashEverywhere(t, base, 1, nil),
+		crashEverywhere(t, base, 1, afterStartup),
 		crashEverywhere(t, base, 2, nearGuard),
 		crashEverywhere(t, guarded(scenarios.MongoDB, scenarios.Work{FailFirst: 1}), 1, nearGuard),
 	} {

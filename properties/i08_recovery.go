@@ -14,6 +14,7 @@ import (
 // engine then idles. An operator's action restarts the clock, and a paused topic has no bound.
 // What follows a failed attempt is written within a few polls, however many other events wait.
 // A missing first attempt is written within two scans of the backlog, however long that waits.
+// In a workload with a surge, new events then find every replica at its full capacity.
 var recovery = Property{
 	ID: "I8", Name: "recovery",
 	Statement:     "Once faults stop, every delivery completes within a bounded time.",
@@ -48,6 +49,7 @@ func (b *recoveryChecker) Observe(s *State, event *journal.Event) {
 	if event.Kind == journal.HandlerEnded {
 		if h := s.Running(event); h != nil {
 			b.longest = max(b.longest, event.Time-h.Started)
+			checkCapacity(s, h)
 		}
 	}
 	if c := s.Attempt; c != nil && (c.Before == nil && c.After.Number == 1 || snoozed(event)) {
@@ -74,6 +76,14 @@ func (b *recoveryChecker) Observe(s *State, event *journal.Event) {
 	}
 	if event.Kind == journal.RunEnded && s.Ended == sim.EndedStepLimit && event.Step > idleSteps(s) {
 		s.Violate("expected the run to become idle; saw a busy loop")
+	}
+}
+
+// checkCapacity judges a handler that has ended. Those of a surge count the free slots themselves.
+func checkCapacity(s *State, h *Handler) {
+	if causeTooFew.begins(h.Error) {
+		s.Violate("expected group %s to run topic %s at its full capacity after the last fault; saw %s",
+			h.Group, h.Topic, h.Error)
 	}
 }
 

@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// TestEveryCommandToleratesALostRequestOrReply injects both faults at every call site.
+// TestEveryCommandToleratesALostRequestOrReply fails the command of every call site.
 func TestEveryCommandToleratesALostRequestOrReply(t *testing.T) {
 	t.Parallel()
 	requests, err := explore.LostRequests()
@@ -18,6 +20,7 @@ func TestEveryCommandToleratesALostRequestOrReply(t *testing.T) {
 	if err = errors.Join(err, failure); err != nil || len(all) < 400 {
 		t.Fatalf("%d cases, %v", len(all), err)
 	}
+	all = slices.DeleteFunc(all, losesTheReplyOfARead)
 	err = explore.Each(len(all), func(i int) error {
 		run, err := all[i].Base.Workload.Run(all[i].Plan(), 1, scenarios.Bug{})
 		if err != nil {
@@ -35,4 +38,11 @@ func TestEveryCommandToleratesALostRequestOrReply(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
+}
+
+// losesTheReplyOfARead reports whether the case equals the one that loses the request: the caller
+// gets an unknown outcome, and the database is unchanged.
+func losesTheReplyOfARead(d explore.Disturbed) bool {
+	isRead := func(step protocol.Step) bool { return string(step.Point) == d.Fault.Point && !step.Write }
+	return d.Fault.Kind == faults.LoseReply && slices.ContainsFunc(protocol.Steps(), isRead)
 }

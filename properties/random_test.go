@@ -67,6 +67,7 @@ func TestCrowdedWorkloadsKeepEveryInvariant(t *testing.T) {
 		if found := properties.Violations(run.Journal); len(found) > 0 {
 			t.Errorf("run %d: %s", number+1, found[0])
 		}
+		run.Journal.Recycle()
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/internal/mutation/commands"
 	"github.com/fencepost-sim/fencepost/internal/sweep"
+	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -28,7 +29,10 @@ func TestTheSweepKeepsEveryInvariant(t *testing.T) {
 	for cases := range slices.Chunk(knownCases(t), 8) {
 		r := newRound(cases, mutants)
 		r.finish(t, explore.Each(len(cases), func(i int) error {
-			_, err := r.run(i)
+			j, err := r.run(i)
+			if err == nil {
+				j.Recycle()
+			}
 			return err
 		}))
 	}
@@ -40,8 +44,12 @@ func TestTheSweepKeepsEveryInvariant(t *testing.T) {
 		runs += len(r.probed)
 	}
 	t.Logf("the sweep has %d runs", runs)
-	if !mutants.closed {
-		mutants.judge(t)
+	if mutants.closed {
+		return
+	}
+	mutants.judge(t)
+	if *golden.Update {
+		mutants.writeHints(t)
 	}
 }
 

@@ -60,6 +60,9 @@ func (w Workload) publish(ctx context.Context, p *sim.Process, clients *mongodri
 		}
 	}
 	progress.finished = true
+	if w.Surge && progress.first {
+		return w.surge.run(ctx, p, eng)
+	}
 	return nil
 }
 

@@ -144,6 +144,10 @@ type Workload struct {
 	Audit bool
 	// JoinAt is when the consumers start. Default 0.
 	JoinAt time.Duration
+	// Surge checks that no fault has cost a replica a worker. When everything is delivered and the
+	// faults have ended, the first publisher stores as many events as each topic can run at once.
+	// Their handlers wait for each other, and I8 is violated if they wait in vain.
+	Surge bool
 	// StayFor is how long the processes keep running after everything is delivered. Default 0.
 	StayFor time.Duration
 	// CloseAt is when the processes close, even if handlers are running. Default: when everything
@@ -156,6 +160,7 @@ type Workload struct {
 
 	bug       Bug
 	operators *operators
+	surge     *surge         // nil without Surge
 	numbers   map[string]int // order number by event ID, once Publish has returned
 }
 
@@ -206,6 +211,9 @@ func (w Workload) withDefaults() Workload {
 func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 	w = w.withDefaults()
 	w.numbers, w.operators = map[string]int{}, &operators{}
+	if w.Surge {
+		w.surge = &surge{workload: w, world: world}
+	}
 	for g := range w.Groups {
 		if g == 0 && w.Aftermath != "" {
 			world.Expect(successorGroup)
@@ -257,11 +265,20 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 		if w.Aftermath != "" {
 			sum = sum.Numbers(int64(w.operators.retirement))
 		}
+		if w.Surge {
+			sum = sum.Numbers(int64(w.surge.passed), int64(w.surge.read))
+		}
 		return uint64(sum)
 	})
-	return func(world *sim.World) bool {
+	delivered := func() bool {
 		busy := slices.ContainsFunc(publishers, func(p progress) bool { return !p.finished })
-		if !w.delivered(world, ended) || busy || w.operators.busy {
+		return !busy && !w.operators.busy && w.delivered(world, ended)
+	}
+	if w.Surge {
+		w.surge.delivered = delivered
+	}
+	return func(world *sim.World) bool {
+		if (w.Surge && !w.surge.finished()) || !delivered() {
 			return false
 		}
 		if deliveredAt < 0 {
@@ -314,6 +331,9 @@ func (r replica) topics() (topics []TopicLoad) {
 			}
 			if topic.Options.RetryDelay > 0 {
 				topic.Options.RetryDelay += 50 * time.Millisecond
+			}
+			if topic.Options.MaxRetryDelay > 0 {
+				topic.Options.MaxRetryDelay = max(topic.Options.MaxRetryDelay, topic.Options.RetryDelay)
 			}
 		}
 		if r.group > 0 {
@@ -416,8 +436,12 @@ func (r replica) subscribe(
 	ctx context.Context, p *sim.Process, eng *engine.Engine, guarded guardFunc,
 ) (subscriptions []*engine.Subscription, err error) {
 	for _, topic := range r.topics() {
+		do := topic.Do.task(p.World(), eng)
+		if r.Surge {
+			do = r.surge.handle(eng, do)
+		}
 		subscription, err := engine.NewTopic[Order](topic.Name).Subscribe(ctx, eng, topic.Options,
-			guarded(r.withChecks(topic, topic.Do.task(p.World(), eng))))
+			guarded(r.withChecks(topic, do)))
 		if err != nil {
 			return nil, err
 		}

@@ -13,8 +13,10 @@ import (
 
 // An aim is what a run is for: one kind of fault at one step.
 type aim struct {
-	step step
-	kind faults.Kind
+	step    step
+	kind    faults.Kind
+	streak  int  // its length
+	extreme bool // the load is
 	// landing is the write after which a delay ends. It is empty for the longest delay, and for
 	// faults that are no delay.
 	landing string
@@ -24,10 +26,10 @@ type aim struct {
 const longestDelay = time.Minute
 
 // successors lists the candidates that a node's run suggests: its own fault with each other end of
-// its delay, and a further fault at each site that its parent did not visit.
+// its delay or as a shorter streak, and a further fault at each site that its parent did not visit.
 func (n *node) successors(j *journal.Journal) (all []*node) {
 	writes := writesIn(j)
-	if n.aim.landing == "" && isDelay(n.aim.kind) {
+	if n.aim.landing == "" && isDelay(n.aim.kind) && !n.load.extreme {
 		for _, l := range n.visit.landings(writes) {
 			landed := *n
 			landed.fault.Span = l.span
@@ -36,8 +38,12 @@ func (n *node) successors(j *journal.Journal) (all []*node) {
 			all = append(all, &landed)
 		}
 	}
+	visits := beforeSurge(visitsIn(j, writes), j)
+	if short, ok := n.shortened(visits); ok {
+		all = append(all, short)
+	}
 	parent := &finished{node: n, visited: map[site]bool{}, steps: j.Steps()}
-	for _, v := range onePerSite(visitsIn(j, writes), n.load.aimsAtLastVisit) {
+	for _, v := range onePerSite(visits, n.load.aimsAtLastVisit) {
 		parent.visited[v.site] = true
 		if n.parent == nil || !n.parent.visited[v.site] {
 			all = append(all, parent.children(v, writes)...)
@@ -50,7 +56,8 @@ func (n *node) successors(j *journal.Journal) (all []*node) {
 func (f *finished) children(v visit, writes []write) (all []*node) {
 	landings := v.landings(writes)
 	for _, fault := range f.load.faultsAt(&v) {
-		child := &node{load: f.load, parent: f, fault: fault, visit: &v, aim: aim{step: v.site.step, kind: fault.Kind}}
+		child := &node{load: f.load, parent: f, fault: fault, visit: &v}
+		child.aim = aim{step: v.site.step, kind: fault.Kind, streak: fault.length, extreme: f.load.extreme}
 		if fault.Kind == faults.LateCommand && v.site.matched {
 			child.expected = landings
 		}
@@ -60,11 +67,11 @@ func (f *finished) children(v visit, writes []write) (all []*node) {
 }
 
 // faultsAt lists the faults to try at a visit.
-func (l *load) faultsAt(v *visit) (list []faults.Fault) {
+func (l *load) faultsAt(v *visit) (list []streak) {
 	add := func(kind faults.Kind, position faults.Position, span time.Duration) {
 		fault := v.Fault(kind, position)
 		fault.Span = span
-		list = append(list, fault)
+		list = append(list, l.streaksOf(fault)...)
 	}
 	if v.Point == protocol.Effect {
 		add(faults.Crash, faults.After, lease/2)

@@ -18,6 +18,10 @@ const (
 	triesAtLanding = 2
 	// Further ones, for an aim that comes up again in the recovery from another fault.
 	triesInRecovery = 1
+	// Errors have many aims: a refusal, and a request or reply that is lost once or in a streak.
+	triesAtError = 3
+	// For a short streak, and for the other faults of extreme loads.
+	triesAtExtreme = 2
 )
 
 func (n *node) tries() int {
@@ -27,7 +31,18 @@ func (n *node) tries() int {
 	case n.aim.step.point == protocol.Effect:
 		return triesInHandler
 	case n.parent.parent != nil:
-		return triesAtStep + triesInRecovery
+		return n.aim.firstTries() + triesInRecovery
+	}
+	return n.aim.firstTries()
+}
+
+// firstTries is how many runs have the aim's fault as their first.
+func (a aim) firstTries() int {
+	switch {
+	case a.extreme && a.streak < longStreak:
+		return triesAtExtreme
+	case a.kind == faults.LoseCall || a.kind == faults.LoseReply || a.kind == faults.Refuse:
+		return triesAtError
 	}
 	return triesAtStep
 }

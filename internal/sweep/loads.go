@@ -1,6 +1,7 @@
 package sweep
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -28,7 +29,12 @@ type load struct {
 	traits traits
 	// aimsAtLastVisit puts faults at the last visit of each site, instead of the first.
 	aimsAtLastVisit bool
+	extreme         bool // see extremes.go
 }
+
+const defaultLease = 30 * time.Second // of engine.Options
+
+func (l *load) lease() time.Duration { return cmp.Or(l.Workload.LockTimeout, defaultLease) }
 
 func (l *load) topic() *scenarios.TopicLoad { return &l.Workload.Topics[0] }
 
@@ -129,15 +135,25 @@ var drawn = []setting{
 	},
 }
 
-// loadsOf returns the loads of a seed, and then the fixed ones that reach the rarest steps.
-func loadsOf(seed uint64) (all []*load) {
-	combinations := 1
+// combinations counts those of the enumerated settings.
+func combinations() int {
+	count := 1
 	for _, s := range enumerated {
-		combinations *= len(s.lots())
+		count *= len(s.lots())
 	}
-	for number := range combinations {
-		all = append(all, drawLoad(seed, number))
+	return count
+}
+
+// loadsOf returns the loads of a seed.
+func loadsOf(seed uint64) (all []*load) {
+	for number := range combinations() {
+		all = append(all, drawLoad(rand.New(rand.NewPCG(seed, uint64(number))), number, drawn))
 	}
+	return slices.Concat(all, fixedLoads(seed), extremeLoads(seed))
+}
+
+// fixedLoads reach the rarest steps.
+func fixedLoads(seed uint64) (all []*load) {
 	for _, base := range explore.Loads() {
 		if base.Workload.Guard == "" {
 			base.Workload.CloseAt = closeAt
@@ -147,9 +163,8 @@ func loadsOf(seed uint64) (all []*load) {
 	return all
 }
 
-// drawLoad returns the load with a combination of the enumerated settings.
-func drawLoad(seed uint64, combination int) *load {
-	random := rand.New(rand.NewPCG(seed, uint64(combination)))
+// drawLoad returns the load with a combination of the enumerated settings, and draws the others.
+func drawLoad(random *rand.Rand, combination int, others []setting) *load {
 	l := &load{}
 	l.Seed = 1 + random.Uint64N(1<<32)
 	l.Plan.Schedule = faults.Seeded
@@ -177,7 +192,7 @@ func drawLoad(seed uint64, combination int) *load {
 		choose(s, combination%len(s.lots()))
 		combination /= len(s.lots())
 	}
-	for _, s := range drawn {
+	for _, s := range others {
 		choose(s, random.IntN(len(s.lots())))
 	}
 	return l

@@ -4,14 +4,14 @@
 // It works in rounds. The first runs small workloads, each with its own subset of the engine's
 // features (loads.go). Each later round adds a fault to runs of the round before, at a step that is
 // new in them, or ends their delay just after another write (aims.go). Of the many runs that could
-// try one fault at one step, it takes the few that differ most (choice.go).
+// try one fault at one step, it takes the few that differ most (choice.go). Half of the
+// workloads have the smallest limits, and their faults repeat (extremes.go).
 package sweep
 
 import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/explore"
-	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -29,7 +29,7 @@ type node struct {
 	load   *load
 	parent *finished // nil for a load
 
-	fault faults.Fault
+	fault streak
 	visit *visit // in the parent's run
 	aim   aim
 	// expected has the landings in the parent's run, which a late command's will resemble.
@@ -48,7 +48,7 @@ func (n *node) asCase() explore.Case {
 		return n.load.Case
 	}
 	c := n.parent.asCase()
-	c.Plan.Faults = append(slices.Clip(c.Plan.Faults), n.fault)
+	c.Plan.Faults = append(slices.Clip(c.Plan.Faults), n.fault.faults()...)
 	return c
 }
 

@@ -16,7 +16,7 @@ import (
 
 func TestEveryOptionIsATraitOfSomeLoad(t *testing.T) {
 	options := 0
-	for _, s := range slices.Concat(enumerated, drawn) {
+	for _, s := range slices.Concat(enumerated, drawn, minimums) {
 		for _, o := range s {
 			if o.apply != nil {
 				options++
@@ -118,5 +118,26 @@ func TestTheFaultsOfDecisiveRunsFire(t *testing.T) {
 		if len(run.Unstruck) > 0 {
 			t.Errorf("the run in which %s: not triggered: %v", d.why, run.Unstruck)
 		}
+	}
+}
+
+func TestHeartbeatsFailInALongStreakAndThenInAShortOne(t *testing.T) {
+	l := &load{extreme: true}
+	l.Workload = scenarios.Workload{LockTimeout: lease, Surge: true, Topics: topics{{Do: scenarios.Work{Time: 3 * lease}}}}
+	s := &Sweep{tried: map[aim]*coverage{}, next: []*node{{load: l}}}
+	var fired []int // by round
+	for len(s.next) > 0 && len(fired) < 3 {
+		c := s.Cases()[0]
+		run, err := c.Run(scenarios.Bug{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		fired = append(fired, len(c.Plan.Faults)-len(run.Unstruck))
+		s.next = slices.DeleteFunc(s.choose(s.next[0].successors(run.Journal)), func(n *node) bool {
+			return n.aim.kind != faults.LoseCall || n.aim.step.point != string(protocol.OrderHeartbeat)
+		})
+	}
+	if len(fired) != 3 || fired[1] <= shortStreak || fired[2] != shortStreak {
+		t.Errorf("the rounds lose %v heartbeats, want none, a long streak and a short one", fired)
 	}
 }

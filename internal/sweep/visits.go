@@ -71,7 +71,9 @@ func taskKinds(j *journal.Journal) map[int]string {
 func visitsIn(j *journal.Journal, writes []write) (visits []visit) {
 	kinds := taskKinds(j)
 	latest := map[int]int{} // by task: an index of visits
-	for _, at := range search.Sites(j.Core()) {
+	sites := search.Sites(j.Core())
+	visits = make([]visit, 0, len(sites))
+	for _, at := range sites {
 		// A task has one call at a time, so its writes up to here belong to its previous visit.
 		for ; len(writes) > 0 && writes[0].step <= at.Step; writes = writes[1:] {
 			if i, ok := latest[writes[0].task]; ok {

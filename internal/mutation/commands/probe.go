@@ -22,7 +22,11 @@ type Probe struct {
 
 	wanted func(Mutant) bool
 	open   map[shape][]Mutant // wanted, and not yet decisive
+	judged int                // commands
 }
+
+// maxJudged bounds the cost of a run that polls for hours, and is too long to try mutants on.
+const maxJudged = 5000
 
 // NewProbe returns a probe that judges the wanted mutants. Each costs a query for each of its
 // commands.
@@ -50,9 +54,10 @@ func ofProtocol(point store.Point) bool {
 
 // Arriving judges the mutants of a command that the database is about to run.
 func (p *Probe) Arriving(c *store.Command, query Query) {
-	if !ofProtocol(c.Point) {
+	if !ofProtocol(c.Point) || p.judged == maxJudged {
 		return
 	}
+	p.judged++
 	shape := shapeOf(c)
 	open, known := p.open[shape]
 	if !known {
