@@ -39,6 +39,7 @@ type Memory struct {
 // apply it twice. In virtual time the default holds.
 func NewMemory() *Memory {
 	s := store.New()
+	//lint:ignore SA1019 A user may hold go-redis at 9.7.0, which lacks the new spelling.
 	options := &redis.Options{Addr: address, ContextTimeoutEnabled: true, DisableIndentity: true}
 	options.Dialer = func(context.Context, string, string) (net.Conn, error) {
 		inner, err := s.Data.Dial()
