@@ -25,6 +25,12 @@ import (
 // A write outside waits for any transaction that has written the same document, also for the
 // caller's own. So make such calls before those that join. If a guard's transaction has locked the
 // subscription for an action, a Pause, Resume or Remove that would change it returns [ErrRefused].
+// If the guard itself took that lock before a rerun, it then reruns the handler without the lock,
+// whatever the handler returns. That happens up to 16 times in an attempt, and spends no retry.
+//
+// A write outside also makes a later write of that subscription in the transaction conflict. So a
+// handler that makes both commits only in a rerun that finds its immediate action done: do not undo
+// that action in a deferred call.
 func Immediately(ctx context.Context) context.Context {
 	return protocol.WithTiming(ctx, protocol.Immediately)
 }
@@ -110,5 +116,6 @@ func (c *Client) checkUnlocked(ctx context.Context, s subscription) error {
 	if guard == nil || protocol.TimingOf(ctx) != protocol.Immediately || !guard.HasLocked(c.keyOf(s)) {
 		return nil
 	}
+	guard.Yield(c.keyOf(s))
 	return refused("the handler's transaction has locked %s, so it cannot change immediately; use OnCommit", s.describe())
 }

@@ -160,3 +160,27 @@ func TestImmediatelyDoesNotWaitForItsOwnTransaction(t *testing.T) {
 		}))
 	})
 }
+
+// Another handler's commit can end the pause just before the guard locks the subscription.
+func TestTheLockOfARerunGivesWayToAnImmediateCall(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		s.Shop.Close()
+		runs := 0
+		err := s.guardedWithin(5, func(inside context.Context) error {
+			runs++
+			if err := unwrapped(operate.Immediately(inside), s.Client.Pause, outage.Billing); err != nil {
+				return err
+			}
+			if !s.isPaused(ctx, outage.Billing) {
+				s.Errorf("run %d has not paused", runs)
+			}
+			if runs == 2 {
+				must(s.Client.Resume(ctx, outage.Billing, request))
+			}
+			return unwrapped(operate.OnCommit(inside), s.Client.Resume, outage.Billing)
+		})
+		if err != nil || s.isPaused(ctx, outage.Billing) {
+			s.Errorf("not resumed after %d runs: %v", runs, err)
+		}
+	})
+}

@@ -38,6 +38,8 @@ type Transaction struct {
 	hasActed bool
 	// joined has the last pause or end of a pause of each subscription, if that has joined.
 	joined []joinedPause
+	// yields counts the locks that runs have given up; see Yield.
+	yields int
 	run    transactionRun
 }
 
@@ -59,6 +61,8 @@ type transactionRun struct {
 	written []Subscription
 	// conflict is the error with which such a write has aborted the transaction.
 	conflict error
+	// yielded has the subscriptions that the next run must not begin by locking.
+	yielded []Subscription
 	// unseen is what earlier runs have switched, and this one has not paused or resumed yet.
 	unseen switches
 }
@@ -86,7 +90,7 @@ func (t *Transaction) Run(ctx context.Context, handle func(context.Context) erro
 		return err
 	}
 	defer func() {
-		if conflict := t.conflict(); conflict != nil {
+		if conflict := t.endRun(); conflict != nil {
 			host.Rethrow(recover())
 			err = conflict
 		}

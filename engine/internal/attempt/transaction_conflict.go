@@ -19,6 +19,7 @@ type contendedWrite struct {
 	Subscription
 	conflicts int
 	lock      Lock
+	err       error // of the last conflict
 }
 
 // Write makes the writes of a removal, or of a pause that joins.
@@ -31,6 +32,7 @@ func (t *Transaction) Write(s Subscription, lock Lock, write func() error) error
 			contended := t.contendedWriteOf(s)
 			contended.conflicts++
 			contended.lock = lock
+			contended.err = err
 		})
 	}
 	return err
@@ -53,6 +55,22 @@ func (t *Transaction) HasLocked(s Subscription) (has bool) {
 	return has
 }
 
+// maxYields ends the reruns of a handler that can never commit, because each of its runs changes a
+// subscription outside and then writes it inside.
+const maxYields = 16
+
+// Yield is called if a write outside is refused because of HasLocked. If only the guard has taken
+// that lock, the handler is not at fault. Its run then ends as a conflict, and the next one begins
+// without the lock.
+func (t *Transaction) Yield(s Subscription) {
+	t.owner.locked(func() {
+		if t.yields < maxYields && !slices.Contains(t.run.written, s) {
+			t.yields++
+			t.run.yielded = append(t.run.yielded, s)
+		}
+	})
+}
+
 func (t *Transaction) conflictsOver(s Subscription) int {
 	for _, write := range t.contended {
 		if write.Subscription == s {
@@ -71,9 +89,17 @@ func (t *Transaction) contendedWriteOf(s Subscription) *contendedWrite {
 	return &t.contended[i]
 }
 
-func (t *Transaction) conflict() (err error) {
-	t.owner.locked(func() { err = t.run.conflict })
-	return err
+// endRun returns the conflict for which the handler must run again, or nil.
+func (t *Transaction) endRun() (conflict error) {
+	t.owner.locked(func() {
+		conflict = t.run.conflict
+		for _, s := range t.run.yielded {
+			write := t.contendedWriteOf(s)
+			write.conflicts = conflictsBeforeLock - 1
+			conflict = write.err
+		}
+	})
+	return conflict
 }
 
 func (t *Transaction) lockContended(inside context.Context) error {
