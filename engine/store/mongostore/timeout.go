@@ -23,10 +23,11 @@ func limitOf(client *mongo.Client) time.Duration {
 }
 
 // mayTakeLong reports whether giving up could fail a call that would succeed. The engine repeats
-// its own commands, but not those of a publisher or an operator.
+// its own commands, but not those of a publisher or an operator, nor a search of the history.
+// PublishStamps is bounded, since discovery sends it too, with a context that does not end.
 func mayTakeLong(c *store.Command) bool {
-	isPublication := c.Point == protocol.Publish || c.Point == protocol.PublishStamps
-	return isPublication || protocol.IsOperatorStep(c.Point) || c.Kind == store.CreateIndexes
+	isOfOperator := c.Point == protocol.HistoryFind || protocol.IsOperatorStep(c.Point)
+	return c.Point == protocol.Publish || isOfOperator || c.Kind == store.CreateIndexes
 }
 
 // within bounds a call that translates its own errors.

@@ -1,12 +1,15 @@
 package mongostore_test
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
+	"github.com/fencepost-sim/fencepost/internal/calltimeout"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
 	"github.com/fencepost-sim/fencepost/mongotest"
 )
@@ -41,4 +44,46 @@ func TestAStreamIsGivenUpIfMongoDBNeverAnswers(t *testing.T) {
 			t.Errorf("Close: got %v", err)
 		}
 	})
+}
+
+func TestTheLimitDoesNotUndercutTheCaller(t *testing.T) {
+	s := mongostore.New(testmongo.Swallowing(t, mongotest.Start(t), "unanswered"))
+	s.SetLimit(time.Millisecond)
+	isGivenUp := func(ctx context.Context, point store.Point) bool {
+		_, err := s.Run(ctx, store.Command{Point: point, Kind: store.Find, Collection: "unanswered"})
+		return errors.Is(err, calltimeout.ErrNoAnswer)
+	}
+	if !isGivenUp(t.Context(), protocol.SubscriptionFind) {
+		t.Error("a command without a deadline was not given up")
+	}
+
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	if isGivenUp(ctx, protocol.SubscriptionFind) {
+		t.Error("a command was given up before its caller's deadline")
+	}
+
+	ctx, cancel = context.WithCancel(t.Context())
+	time.AfterFunc(100*time.Millisecond, cancel)
+	if isGivenUp(ctx, protocol.HistoryFind) {
+		t.Error("the query of History was given up")
+	}
+}
+
+// A replica's context has no deadline, so a step without a limit could stop it for good.
+func TestEveryStepOfAReplicaIsGivenUp(t *testing.T) {
+	s := mongostore.New(testmongo.Swallowing(t, mongotest.Start(t), "unanswered"))
+	s.SetLimit(time.Millisecond)
+	for _, step := range protocol.Steps() {
+		if step.Point == protocol.Publish || step.Point == protocol.HistoryFind { // only users send these
+			continue
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		timer := time.AfterFunc(10*time.Second, cancel)
+		_, err := s.Run(ctx, store.Command{Point: step.Point, Kind: store.Find, Collection: "unanswered"})
+		timer.Stop()
+		if !errors.Is(err, calltimeout.ErrNoAnswer) {
+			t.Errorf("%s: got %v", step.Point, err)
+		}
+	}
 }
