@@ -349,7 +349,8 @@ type Fault struct {
 	Position   Position
 	Span       time.Duration // its meaning depends on the kind; see Entry.Span
 	// Count is how many consecutive notifications are affected, or how many writes are lost. All
-	// means every one from Occurrence on.
+	// means every one from Occurrence on. For LoseCall and LoseReply it is how many calls in a row
+	// fail, as long as each follows the last within 3 s.
 	Count int
 	// Peers names the other ends of the links that the fault cuts, with commas between them. For
 	// SplitNetwork it names the groups, as in "a,b/c,d".

@@ -82,6 +82,13 @@ func (s *worldSearch) WithoutWaiting() runner.Search {
 	return &early
 }
 
+// WithoutCheckup implements runner.CheckingUp.
+func (s *worldSearch) WithoutCheckup() runner.Search {
+	early := *s
+	early.options.lacksCheckup = true
+	return &early
+}
+
 // Find implements runner.Search. It returns the first failure of each invariant, or with KeepGoing
 // of each finding.
 func (s *worldSearch) Find() (_ []finding.Failure, err error) {

@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
@@ -38,7 +38,7 @@ type tableRun struct {
 	scene   string          // of the plan
 	options Options
 	patient bool
-	unfair  bool
+	usual   *history.Usual
 }
 
 // CrashTable is where packages queuetest and locktest attach. Tests cannot call it, since its
@@ -50,18 +50,37 @@ func (w *World) CrashTable(subject crashtable.Subject) *crashtable.Run {
 	if names := subject.SceneNames(); w.table.scene != "" && !slices.Contains(names, w.table.scene) {
 		w.refuse(fmt.Errorf("the plan has the scene %q, but this adapter and its claims have %q", w.table.scene, names))
 	}
-	var patience time.Duration
-	if w.table.patient {
-		patience = subject.Patience()
+	if w.table.usual == nil {
+		w.refuse(errNeedsUsual)
 	}
-	hasOwnChecks := func() bool { return len(w.always)+len(w.finalChecks)+w.otherInvariants > 1 } // the table is one
-	test := crashtable.Test{Scene: w.table.scene, MayStop: w.table.options.mayStop, HasOwnChecks: hasOwnChecks, Unfair: w.table.unfair}
-	w.table.run = crashtable.NewRun(subject, test, w.core, w.start, patience)
+	test := w.tableTest()
+	if test.Scene == crashtable.Generated {
+		w.choices().Ops = crashtable.OwnOps(w.given) // for the shrinker
+	}
+	w.table.run = crashtable.NewRun(subject, test, *w.table.usual, w.core, w.start)
 	w.otherInvariants++
-	w.lease = cmp.Or(w.lease, subject.Recovery)
+	w.lease = cmp.Or(w.lease, subject.Rules.Recovery)
 	// The table's observer ends every run, so the limit only has to stay out of its way.
-	w.autoLimit = max(defaultLimit, 40*subject.Recovery)
+	w.autoLimit = max(defaultLimit, 100*subject.Rules.Recovery)
 	return w.table.run
+}
+
+func (w *World) tableTest() crashtable.Test {
+	asKept := w.table.options.lacksCheckup && w.table.scene != crashtable.Generated
+	return crashtable.Test{
+		Scene: w.table.scene, Workload: w.given, Patient: w.table.patient, AsKept: asKept,
+		// A limit that fits the fixed workload may leave no time for a checkup.
+		EndsEarly:    asKept || (0 < w.explicitLimit && w.explicitLimit < defaultLimit),
+		MayStop:      w.table.options.mayStop,
+		HasOwnChecks: func() bool { return len(w.always)+len(w.finalChecks)+w.otherInvariants > 1 }, // the table is one
+		HasOwnEnd:    func() bool { return w.hasUntil || len(w.returned) > 1 || len(w.tallies) > 0 },
+		ServedTask: func() int {
+			if call := w.servedNow(); call != nil {
+				return call.began.Task
+			}
+			return 0
+		},
+	}
 }
 
 // mayStop reports whether a table may stop a worker for good. That is like SIGTERM and like a crash
@@ -86,7 +105,7 @@ func (o Options) mayHit(process string, kind faults.Kind) bool {
 	return o.allows(kind) && !slices.ContainsFunc(o.Exclude, excludes)
 }
 
-// checkTable raises what the table's judge has found.
+// checkTable raises what the table's checkers have found.
 func (w *World) checkTable() {
 	if w.table.run == nil {
 		return
@@ -99,6 +118,7 @@ func (w *World) checkTable() {
 // endTable tells the table's run of every violation, accepted ones too. It removes those from the
 // outcome that a hung call explains.
 func (w *World) endTable(outcome *finding.Outcome) {
+	outcome.ChecksUp = !w.table.run.AsKept
 	violations := outcome.Violations
 	for _, entry := range slices.Sorted(maps.Keys(w.accepted.met)) {
 		violations = slices.Concat(violations, w.accepted.met[entry])
@@ -114,30 +134,6 @@ func (w *World) endTable(outcome *finding.Outcome) {
 // mayNeedProgress reports whether correct code can violate an invariant while one of its calls
 // hangs. Any check of the user may count on a deadline, so only a panic or a race is a sure bug.
 func mayNeedProgress(v finding.Violation) bool { return v.Property != noPanic && v.Property != noRace }
-
-// sceneRun names the fault-free run of a scene.
-type sceneRun struct {
-	scene string
-	seed  uint64
-}
-
-// isUnfair reports whether a worker lacks its turn even without the faults of a plan. A table has
-// played the scene without them already, and a single plan plays it here.
-func (s subject) isUnfair(plan faults.Plan, seed uint64) (unfair bool) {
-	if plan.Scene == "" || len(plan.Faults) == 0 {
-		return false
-	}
-	key := sceneRun{plan.Scene, seed}
-	if known, ok := s.seen.unfair.Load(key); ok {
-		return known.(bool)
-	}
-	s.rerun = true
-	s.uncounted = true
-	s.judged = func(r *crashtable.Run) { unfair = r.FoundUnfair }
-	_, _ = s.Run(faults.Plan{Scene: plan.Scene}, seed, world.Hooks{}) // the plan's own run reports an error
-	s.seen.unfair.Store(key, unfair)
-	return unfair
-}
 
 // runPatiently repeats a run of a crash table with longer deadlines. It returns nil if that run
 // shows neither an overdue job nor a recovery, because something else has ended it.

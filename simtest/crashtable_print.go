@@ -37,6 +37,10 @@ func (s *worldSearch) linkTable() {
 			cell.Page = filepath.Base(s.check.pagePath(cell.Anchor()))
 		}
 	}
+	for i := range table.Found {
+		found := &table.Found[i]
+		found.Reproduce, _ = s.check.replayCommand(&finding.Failure{Outcome: &finding.Outcome{Seed: found.Seed}}, planOf(found))
+	}
 	if *reportDir == "" {
 		return
 	}
@@ -94,6 +98,9 @@ func (s *worldSearch) printTable() {
 		return
 	}
 	text := table.String() + cellCommands(table)
+	for _, found := range table.Found {
+		text += fmt.Sprintf("\n%s: %s\n  %s", found.Window, found.Label(), found.Reproduce)
+	}
 	if table.Page != "" {
 		text += "\npage      " + s.check.pagePath("crash table")
 	}
@@ -105,6 +112,11 @@ func (s *worldSearch) printTable() {
 	for _, cell := range table.Cells {
 		cell.What = clip.To(cell.What, 400)
 		s.sendPart(CrashTable{Title: table.Title, Page: table.Page, Cells: []CrashCell{cell}})
+	}
+	for _, found := range table.Found {
+		found.What = clip.To(found.What, 400)
+		found.FullPlan = "" // Reproduce has it
+		s.sendPart(CrashTable{Title: table.Title, Found: []CrashCell{found}})
 	}
 	for _, claim := range table.Claims {
 		s.sendPart(CrashTable{Title: table.Title, Claims: []CrashClaim{claim}})

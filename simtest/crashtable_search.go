@@ -10,6 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
@@ -17,51 +18,90 @@ import (
 // tableSearch is the state of one table.
 type tableSearch struct {
 	*searcher
-	// results has an entry for each trial before that runs, so concurrent runs only read the map.
-	results map[crashtable.Trial]*tableResult
-	// usual has the harm of each scene without a fault.
-	usual map[string][]crashtable.Harm
+	planner *crashtable.Planner
+	// results has an entry for the key of each trial before that runs, so concurrent runs only read
+	// the map.
+	results map[string]*tableResult
 }
 
 // tableResult is what came of one trial. It is zero if the trial has not run, or was abandoned.
 type tableResult struct {
 	verdict *crashtable.Verdict
-	missed  bool // the fault has not fired
+	harms   []crashtable.Harm
+	missed  bool // a fault has not fired
+	// reach is set for a generated workload without faults that gets to its checkup.
+	reach *crashtable.Reach
 }
 
-// tableOutcome is a run of a scene.
+// tableOutcome is a run of a table's world.
 type tableOutcome struct {
-	run      *crashtable.Run
-	journal  *journal.Journal
-	failures []finding.Failure // those that the options do not accept
+	run       *crashtable.Run
+	journal   *journal.Journal
+	failures  []finding.Failure // those that the options do not accept
+	abandoned bool
+}
+
+func (o tableOutcome) violated() (invariants []string) {
+	for _, failure := range o.failures {
+		invariants = append(invariants, failure.Violation.PlainName())
+	}
+	return invariants
+}
+
+// failsInWorkload reports whether a violation has ended the run before its checkup, or would have
+// without Options.KeepGoing.
+func (o tableOutcome) failsInWorkload() bool {
+	checkup := o.run.FirstCheckup
+	return !checkup.IsSet() || slices.ContainsFunc(o.failures, func(f finding.Failure) bool { return f.Violation.Time < checkup.Time })
 }
 
 // fillTable runs the table's plans. As with the crashes of an engine, only a budget that the user
 // has set cuts them short.
-func (h *searcher) fillTable() {
+func (h *searcher) fillTable() *tableSearch {
 	defer h.suspendDefaultBudget()()
 	h.Failed = len(h.report.failures) > 0
-	t := &tableSearch{searcher: h, results: map[crashtable.Trial]*tableResult{}, usual: map[string][]crashtable.Harm{}}
-	baselines, err := t.runBaselines()
-	h.Err = cmp.Or(h.Err, err)
+	t := &tableSearch{searcher: h, results: map[string]*tableResult{}}
+	h.Err = cmp.Or(h.Err, t.plan())
 	if h.Err != nil {
-		return
+		return t
 	}
-	scope := crashtable.Scope{Permits: h.Permits, ClockSkew: h.ClockSkew}
-	recovery := crashtable.FirstCrash(h.table, scope, baselines)
-	if h.Err = t.runRecovery(&recovery); h.Err != nil {
-		return
-	}
-	table, plans := crashtable.Plans(h.table, scope, baselines, recovery)
+	table, plans := t.planner.Table, slices.Clone(t.planner.Plans)
 	h.report.CrashTable = table
 	t.runAll("plans of the crash table", h.Shard, plans)
+	workloads := t.planner.Workloads()
+	t.runAll("small workloads", h.Shard, workloads)
+	// Each shard goes on from its own runs.
+	extended := t.planner.Extend(t.reaches(workloads))
+	t.runAll("faults in small workloads", search.Shard{}, extended)
 	followUps := t.followUps(table, plans)
-	t.runAll("shorter faults", search.Shard{}, followUps) // each shard follows up its own runs
-	plans = append(plans, followUps...)
+	t.runAll("shorter faults", search.Shard{}, followUps)
+	plans = slices.Concat(plans, workloads, extended, followUps)
 	h.Err = cmp.Or(h.Err, t.fill(table, plans))
-	table.Claims = append(table.Claims, recovery.Unchecked()...)
 	t.warnOfMissed(plans)
 	h.report.failedInTable = h.Failed
+	if !h.KeepGoing { // which keeps its own order
+		plainestFirst(h.report.failures)
+	}
+	return t
+}
+
+func (t *tableSearch) plan() error {
+	baselines, err := t.runBaselines()
+	if err != nil {
+		return err
+	}
+	permits := func(fault faults.Fault, site search.Site) bool {
+		site.Time = 0 // a scene may last longer than the faults of the search's workload
+		return t.Permits(fault, site)
+	}
+	scope := crashtable.Scope{Permits: permits, Applies: t.Applies, ClockSkew: t.ClockSkew}
+	recovery := crashtable.FirstCrash(t.table, scope, baselines)
+	if err := t.runRecovery(&recovery); err != nil {
+		return err
+	}
+	t.planner = crashtable.NewPlanner(t.table, scope, baselines, recovery)
+	t.planner.Table.Claims = slices.Concat(recovery.Unchecked(), t.planner.Unreached())
+	return nil
 }
 
 // runBaselines plays each scene without a fault.
@@ -70,7 +110,7 @@ func (t *tableSearch) runBaselines() ([]crashtable.Baseline, error) {
 	surveys := make([]search.Survey, len(scenes))
 	outcomes := make([]tableOutcome, len(scenes))
 	for _, scene := range scenes {
-		t.results[crashtable.Trial{Scene: scene.Name}] = &tableResult{}
+		t.results[crashtable.Trial{Scene: scene.Name}.Key()] = &tableResult{}
 	}
 	err := search.Each(len(scenes), func(i int) (err error) {
 		outcomes[i], err = t.runOne(crashtable.Trial{Scene: scenes[i].Name}, search.Hooks{Issuing: surveys[i].Issuing})
@@ -83,13 +123,13 @@ func (t *tableSearch) runBaselines() ([]crashtable.Baseline, error) {
 	for i, outcome := range outcomes {
 		t.report.Runs++
 		t.Failed = t.recorder(outcome.failures)() || t.Failed
-		t.usual[scenes[i].Name] = outcome.run.Harms
-		t.subject.seen.unfair.Store(sceneRun{scenes[i].Name, t.Seed}, outcome.run.FoundUnfair)
+		t.subject.seen.usual.unfair.Store(sceneRun{scenes[i].Name, t.Seed}, outcome.run.Learned(nil).Unfair)
 		baseline := crashtable.Baseline{Scene: scenes[i], Journal: outcome.journal}
-		baseline.Failed = len(outcome.failures) > 0 || !outcome.run.Finished
+		baseline.Failed = outcome.failsInWorkload() && (len(outcome.failures) > 0 || !outcome.run.Finished)
 		if !baseline.Failed {
 			baseline.Sites = t.AddScene(scenes[i].Name, outcome.journal, &surveys[i])
-			baseline.Spans = outcome.run.Spans()
+			baseline.Spans = outcome.run.Subject.Spans()
+			baseline.Situations = outcome.run.Situations()
 		}
 		baselines = append(baselines, baseline)
 	}
@@ -106,63 +146,109 @@ func (t *tableSearch) runRecovery(recovery *crashtable.Recovery) error {
 	s := t.subject
 	s.uncounted = true
 	s.judged = func(r *crashtable.Run) { run = r }
-	trial := crashtable.Trial{Scene: recovery.Name, Fault: recovery.Crash}
-	outcome, err := s.Run(trial.Plan(), t.Seed, search.Hooks{Issuing: survey.Issuing})
+	plan := faults.Plan{Scene: recovery.Name, Faults: []faults.Fault{recovery.Crash}}
+	outcome, err := s.Run(plan, t.Seed, search.Hooks{Issuing: survey.Issuing})
 	if err != nil {
 		return err
 	}
+	usual := t.usual(crashtable.TrialOf(plan))
+	isNew := func(v finding.Violation) bool { return !run.Repeats(usual, v.PlainName()) }
 	recovery.Journal = outcome.Journal
 	recovery.Sites = survey.Sites(outcome.Journal)
-	recovery.Until = run.Checkup
-	recovery.Failed = len(outcome.Violations) > 0 || !run.Finished
+	recovery.Until = run.FirstCheckup
+	recovery.Failed = slices.ContainsFunc(outcome.Violations, isNew) || (!run.Finished && !run.FirstCheckup.IsSet())
 	return nil
+}
+
+// usual returns the harm of a trial's workload without its faults.
+func (t *tableSearch) usual(trial crashtable.Trial) []crashtable.Harm {
+	if len(trial.Faults) == 0 {
+		return nil
+	}
+	return t.results[trial.WithoutFaults().Key()].harms
 }
 
 // runAll runs the trials that are new.
 func (t *tableSearch) runAll(name string, shard search.Shard, plans []crashtable.Plan) {
 	var all []faults.Plan
 	for _, plan := range plans {
-		if t.results[plan.Trial] == nil {
-			t.results[plan.Trial] = &tableResult{}
+		if t.results[plan.Key()] == nil {
+			t.results[plan.Key()] = &tableResult{}
 			all = append(all, plan.Plan())
 		}
 	}
-	defer func() { t.Run = t.run }()
 	t.Run = func(trial search.Trial, hooks search.Hooks) (*journal.Journal, func() bool, error) {
-		outcome, err := t.runOne(crashtable.TrialOf(trial.Plan), hooks)
+		run := t.runOne
+		if len(trial.Plan.Faults) == 0 {
+			run = t.runWorkload
+		}
+		outcome, err := run(crashtable.TrialOf(trial.Plan), hooks)
 		return outcome.journal, t.recorder(outcome.failures), err
 	}
 	t.Every(name, shard, all)
 }
 
-// runOne stores the result of a trial.
-func (t *tableSearch) runOne(trial crashtable.Trial, hooks search.Hooks) (o tableOutcome, err error) {
+func (t *tableSearch) play(trial search.Trial, hooks search.Hooks) (o tableOutcome, err error) {
 	s := t.subject
 	s.judged = func(r *crashtable.Run) { o.run = r }
-	outcome, err := s.Run(trial.Plan(), t.Seed, hooks)
+	outcome, err := s.Run(trial.Plan, trial.Seed, hooks)
 	if err != nil {
 		return o, err
 	}
+	o.abandoned = outcome.Abandoned != ""
 	o.journal, o.failures, err = t.failuresOf(outcome)
-	var violated []string
 	for _, failure := range o.failures {
-		violated = append(violated, failure.Violation.PlainName())
 		o.run.AddForeign(failure.Violation.PlainName(), failure.Violation.Headline()) // a spin is known only now
 	}
+	return o, err
+}
+
+// runOne stores the result of a trial. A failure that its checkup has without the fault too is
+// reported without the fault.
+func (t *tableSearch) runOne(trial crashtable.Trial, hooks search.Hooks) (tableOutcome, error) {
+	o, err := t.play(search.Trial{Plan: trial.Plan(), Seed: t.Seed}, hooks)
+	if err != nil {
+		return o, err
+	}
+	result, usual := t.results[trial.Key()], t.usual(trial)
+	if base := t.results[trial.WithoutFaults().Key()].verdict; base != nil && !base.Accepted {
+		o.failures = slices.DeleteFunc(o.failures, func(f finding.Failure) bool { return o.run.Repeats(usual, f.Violation.PlainName()) })
+	}
 	switch {
-	case outcome.Abandoned != "": // the result names it
-	case len(search.Injected(o.journal)) < len(outcome.Plan.Faults):
-		t.results[trial].missed = true
+	case o.abandoned: // the result names it
+	case len(search.Injected(o.journal)) < len(trial.Faults):
+		result.missed = true
 	default:
-		t.results[trial].verdict = new(o.run.Verdict(trial, violated, t.usual[trial.Scene]))
+		result.harms = o.run.Harms
+		result.verdict = new(o.run.Verdict(trial, o.violated(), usual))
+	}
+	return o, nil
+}
+
+// runWorkload is runOne for a generated workload without faults.
+func (t *tableSearch) runWorkload(trial crashtable.Trial, hooks search.Hooks) (tableOutcome, error) {
+	var survey search.Survey
+	hooks.Issuing = survey.Issuing
+	o, err := t.runOne(trial, hooks)
+	if err == nil && !o.abandoned && !o.failsInWorkload() {
+		t.results[trial.Key()].reach = new(t.planner.ReachOf(trial, o.run, o.journal, survey.Sites(o.journal)))
 	}
 	return o, err
+}
+
+func (t *tableSearch) reaches(workloads []crashtable.Plan) (reaches []crashtable.Reach) {
+	for _, plan := range workloads {
+		if reach := t.results[plan.Key()].reach; reach != nil {
+			reaches = append(reaches, *reach)
+		}
+	}
+	return reaches
 }
 
 func (t *tableSearch) followUps(table *CrashTable, plans []crashtable.Plan) []crashtable.Plan {
 	var followUps []crashtable.Plan
 	for _, plan := range plans {
-		verdict := t.results[plan.Trial].verdict
+		verdict := t.results[plan.Key()].verdict
 		if verdict == nil {
 			continue
 		}
@@ -175,13 +261,20 @@ func (t *tableSearch) followUps(table *CrashTable, plans []crashtable.Plan) []cr
 
 // fill sums up the runs of each cell, and of each claim.
 func (t *tableSearch) fill(table *CrashTable, plans []crashtable.Plan) error {
+	var faultFree []*crashtable.Verdict
+	for _, plan := range plans {
+		if verdict := t.results[plan.Key()].verdict; verdict != nil && len(plan.Faults) == 0 {
+			faultFree = append(faultFree, verdict)
+		}
+	}
+	crashtable.BlameOnce(faultFree)
 	byCell := make([][]crashtable.Verdict, len(table.Cells))
 	for _, plan := range plans {
-		if verdict := t.results[plan.Trial].verdict; verdict != nil {
+		if verdict := t.results[plan.Key()].verdict; verdict != nil {
 			byCell[plan.Cell] = append(byCell[plan.Cell], *verdict)
 		}
 	}
-	table.Claims = t.table.Claims(slices.Concat(byCell...))
+	table.Claims = append(t.table.Claims(slices.Concat(byCell...)), table.Claims...)
 	return search.Each(len(byCell), func(cell int) error {
 		err := t.tellLateFromLost(byCell[cell])
 		crashtable.Fill(&table.Cells[cell], byCell[cell])
@@ -190,15 +283,15 @@ func (t *tableSearch) fill(table *CrashTable, plans []crashtable.Plan) error {
 }
 
 func (t *tableSearch) warnOfMissed(plans []crashtable.Plan) {
-	var missed []crashtable.Trial
+	var missed []string
 	for _, plan := range plans {
-		if t.results[plan.Trial].missed && !slices.Contains(missed, plan.Trial) {
-			missed = append(missed, plan.Trial)
+		if t.results[plan.Key()].missed && !slices.Contains(missed, plan.Key()) {
+			missed = append(missed, plan.Key())
 		}
 	}
 	if len(missed) > 0 {
 		t.report.warn(fmt.Sprintf("%d plans of the crash table never reached their injection point, "+
-			"so their cells are incomplete; the first is: %s, in the scene %s", len(missed), missed[0].Fault, missed[0].Scene))
+			"so their cells are incomplete; the first is: %q", len(missed), missed[0]))
 	}
 }
 
@@ -214,8 +307,8 @@ func (t *tableSearch) tellLateFromLost(verdicts []crashtable.Verdict) error {
 		if err != nil || run == nil || slices.ContainsFunc(run.Harms, crashtable.Harm.Overdue) {
 			return err
 		}
-		verdict.Harm.Outcome = crashtable.Late
-		verdict.Recovery = run.Recovered
+		verdict.Harm.Outcome = history.Late
+		verdict.Recovery = run.Recovered()
 	}
 	return nil
 }

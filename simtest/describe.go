@@ -111,7 +111,7 @@ func replayOptions(failure *finding.Failure) string {
 	switch {
 	case strings.Contains(plan, "`"):
 		return fmt.Sprintf("Options{%s, Plan: %q}%s", fields, plan, through)
-	case plan != "" && plan == faults.Plan{Scene: failure.Outcome.Plan.Scene}.String():
+	case plan != "" && plan == faults.Plan{Scene: failure.Outcome.Plan.Scene, Workload: failure.Outcome.Plan.Workload}.String() && failure.Outcome.Plan.Scene != "":
 		return fmt.Sprintf("This happens without any fault, with Options{%s, Plan: %q}%s.", fields, strings.TrimSpace(plan), through)
 	case plan != "":
 		return fmt.Sprintf("Options{%s, Plan: `\n%s`}%s", fields, plan, through)

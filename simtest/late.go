@@ -71,8 +71,8 @@ func lateInTable(s subject, failure *finding.Failure) string {
 		return ""
 	}
 	if slices.ContainsFunc(run.Harms, crashtable.Harm.Overdue) {
-		return fmt.Sprintf("\nnot late  A run that waits %v longer fails in the same way.\n", run.Patience())
+		return fmt.Sprintf("\nnot late  A run that waits %v longer fails in the same way.\n", run.LongWait())
 	}
 	return fmt.Sprintf("\nlate      This is late, not lost: a longer run recovers %v after the fault. "+
-		"Raise Claims.Recovery if that is soon enough.\n", run.Recovered.Round(time.Second))
+		"Raise Claims.Recovery if that is soon enough.\n", run.Recovered().Round(time.Second))
 }

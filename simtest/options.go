@@ -112,6 +112,7 @@ type Options struct {
 	testEnds      time.Time         // by go test -timeout
 	prepared      *preparation      // see sharingPreparation
 	kept          bool              // Plan is a kept one, for which Accept holds as in a search
+	lacksCheckup  bool              // Plan was kept before every run of a table had a checkup
 	endsEarly     bool              // Plan was kept by a release whose runs did not wait for jobs
 	defaultBudget bool              // neither Budget nor its variable is set
 }

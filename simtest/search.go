@@ -24,7 +24,9 @@ type searcher struct {
 	causes  []finding.Cause // of the first failures, which have been shrunk
 	// table is nil unless the world is that of a crash table.
 	table *crashtable.Subject
-	spins spins
+	// failsInWorkload says that its run without a fault does not get as far as the checkup.
+	failsInWorkload bool
+	spins           spins
 	// room is nil unless faults have to end before Options.Limit.
 	room *room
 }
@@ -35,7 +37,7 @@ func (h *searcher) search(baseline *journal.Journal) error {
 	shard, _ := o.shard()
 	report.engine, report.concurrent = hasEngine(baseline), s.seen.concurrent.Load()
 	if h.table != nil {
-		o.Lease = cmp.Or(o.Lease, h.table.Recovery)
+		o.Lease = cmp.Or(o.Lease, h.table.Rules.Recovery)
 	}
 	h.Searcher = search.Searcher{
 		Run: h.run, Baseline: baseline, Survey: h.Survey, Seed: o.Seed, Shard: shard, Deadline: deadline,
@@ -61,8 +63,9 @@ func (h *searcher) search(baseline *journal.Journal) error {
 		h.Err = checkEngineBaseline(baseline)
 	}
 	named := search.ByName(string(o.Strategy))
+	afterSearch := func() {}
 	if h.table != nil {
-		h.fillTable()
+		afterSearch = h.fillTable().prepareSearch()
 	} else if report.engine && named.Stages == nil {
 		h.everyCrash()
 	}
@@ -75,6 +78,7 @@ func (h *searcher) search(baseline *journal.Journal) error {
 	default:
 		h.Standard(o.Runs, 0)
 	}
+	afterSearch()
 	if h.Cut != "" {
 		shorter := "World.Until ends runs earlier"
 		if h.table != nil {

@@ -168,7 +168,7 @@ func (s subject) runSearch() (*Report, error) {
 	if s.options.KeepGoing {
 		report.failures = distinctFindings(report.failures)
 	}
-	if len(report.failures) > 0 && h.table != nil && !h.table.TableDespiteFailure {
+	if len(report.failures) > 0 && h.failsInWorkload && !h.table.TableDespiteFailure {
 		report.warn(fmt.Sprintf(failsWithoutFaults, h.table.Title))
 		return report, nil
 	}
@@ -256,7 +256,10 @@ func (s subject) failures(name string, outcome *finding.Outcome) (failures []fin
 // may then not replay. The second run is surveyed. It returns the failing run, if there is one.
 func (h *searcher) runBaseline() (baseline *finding.Outcome, err error) {
 	s := h.subject
-	s.judged = func(run *crashtable.Run) { h.table = &run.Subject }
+	s.judged = func(run *crashtable.Run) {
+		h.table = &run.Subject
+		h.failsInWorkload = !run.FirstCheckup.IsSet() && !run.Closing
+	}
 	first, err := s.runFaultFree(world.Hooks{})
 	if err != nil {
 		return nil, err

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/bubble"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
@@ -48,8 +50,8 @@ type subject struct {
 	redeploys bool
 	// judged, if set, gets the run of a crash table when it is over.
 	judged func(*crashtable.Run)
-	// unfair is crashtable.Test.Unfair.
-	unfair bool
+	// usual is what the subject of a table does without faults, once that is known.
+	usual *history.Usual
 	// refusesReading makes a run that reads memory statistics an error. haltsAtReading also sets
 	// simos.Control.EndsAtReading.
 	refusesReading, haltsAtReading bool
@@ -89,9 +91,9 @@ type observations struct {
 	profile         profile
 	samples         runner.Samples
 	roles           atomic.Pointer[runner.Roles]
-	waits           limits                 // each mutex that a violation has waited for, with that symptom
-	guarantees      sync.Map               // the invariants that the code under test claims for itself
-	unfair          sync.Map               // by sceneRun: its crashtable.Run.FoundUnfair
+	waits           limits   // each mutex that a violation has waited for, with that symptom
+	guarantees      sync.Map // the invariants that the code under test claims for itself
+	usual           usualRuns
 	tooSlow         atomic.Pointer[string] // why the fault-free run was abandoned
 }
 
@@ -122,7 +124,7 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 		loopback = nil // a fault may have kept the process from listening
 	} else if plan.Scene == "" {
 		ready := cmp.Or(time.Duration(w.ready.Load()), w.sdk.ready)
-		o.scope.Store(&scope{w.drivers, w.expendable, ready, w.until != nil, w.limit(), slices.Sorted(maps.Keys(w.servers)), w.healedAt, w.chosen != nil, w.shapes(), w.operations})
+		o.scope.Store(&scope{w.drivers, w.expendable, ready, w.until != nil, w.limit(), slices.Sorted(maps.Keys(w.servers)), cmp.Or(w.healedAt, w.core.Journal().Healed), w.chosen != nil, w.shapes(), w.operations})
 	}
 	for _, host := range slices.Concat(hosts, loopback) {
 		o.unknownHosts.add([]limit{{host, host}})
@@ -150,7 +152,18 @@ var startTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // Run implements finding.Subject.
 func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding.Outcome, error) {
-	s.unfair = s.isUnfair(plan, seed)
+	outcome, err := s.runAnnounced(plan, seed, hooks)
+	if !errors.Is(err, errNeedsUsual) {
+		return outcome, err
+	}
+	if err := s.learnUsual(); err != nil {
+		return nil, err
+	}
+	return s.runAnnounced(plan, seed, hooks)
+}
+
+func (s subject) runAnnounced(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding.Outcome, error) {
+	s.usual = s.usualFor(plan, seed)
 	defer worker.Announce(worker.Run{Search: s.search, Seed: seed, Plan: plan.String()})()
 	isControl := !hooks.Control.IsZero() // its plan alone gives another run
 	outcome, err := s.simulateMeasuring(plan, seed, hooks)
@@ -203,7 +216,7 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	w.table.patient = s.patient
 	w.table.scene = plan.Scene
 	w.table.options = s.options
-	w.table.unfair = s.unfair
+	w.table.usual = s.usual
 	if plan.Scene != "" && w.explicitLimit < defaultLimit {
 		w.explicitLimit = 0 // it was chosen for another workload, and the observer ends a scene
 	}

@@ -1,6 +1,6 @@
 package locktest
 
-// The end of every scene: once the faults are over, each process that lives has to get the lock.
+// The end of every run: once the faults are over, each process that lives has to get the lock.
 // One that has had its turn stops asking, so that it can hide no other. An election need not be
 // fair, though: if the run without a fault shows that it is not, any holder will do.
 
@@ -9,72 +9,60 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 )
 
-// beginCheckup waits for Recovery after a fault has fired, however short that was. Until then a run
-// must not depend on the length of its fault; see crashtable.Run.Succeeded.
-func (j *judge) beginCheckup(now crashtable.Moment) {
-	recent := func(h crashtable.Hit) bool { return now.Time <= max(h.End, h.At+j.Recovery) }
+// CheckUp implements crashtable.Driver.
+func (d *driver) CheckUp() { d.checks = true }
+
+// beginCheckup waits until no fault excuses anything. A kept plan waits only for Recovery after its
+// fault has fired, as it did when it was kept.
+func (d *driver) beginCheckup(now crashtable.Moment) {
+	recent := func(i history.Interval) bool {
+		if d.run.AsKept {
+			return now.Time <= max(i.To, i.From.Time+d.Recovery)
+		}
+		return now.Time <= i.Until
+	}
 	switch {
-	case slices.ContainsFunc(j.run.Hits(), recent):
-		j.run.Checkup = crashtable.Moment{} // the fault may have hit the scene's last turn
-	case j.run.Checkup.Time == 0 && len(j.turns) >= j.scene.turns:
-		j.run.Checkup = now
+	case slices.ContainsFunc(d.run.Faults, recent):
+		d.run.CancelCheckup() // the fault may have hit the scene's last turn
+	case !d.run.Checkup.IsSet() && len(d.turns) >= d.scene.turns:
+		d.run.BeginCheckup()
 	}
 }
 
-// hasRecovered reports whether the lock has had two holders after the faults. The first may have
-// got it before them.
-func (j *judge) hasRecovered() bool { return j.turnsSince(j.run.Calm()) >= 2 }
-
-// awaitsTheRest reports whether the lock works, and only some processes have yet to get it.
-func (j *judge) awaitsTheRest() bool {
-	return !j.run.Unfair && j.hasRecovered() && slices.ContainsFunc(contenders, j.hasPassed)
-}
-
-func (j *judge) isCheckedUp() bool {
-	if j.run.Unfair {
-		return j.run.Checkup.Time > 0 && j.turnsSince(j.run.Checkup.Time) >= 2
+func (d *driver) isCheckedUp() bool {
+	if d.run.Usual.Unfair {
+		return d.run.Checkup.IsSet() && len(d.run.HoldsSince(d.run.Checkup.Time)) >= 2
 	}
-	return j.awaitsTheRest() && len(j.owed()) == 0 && len(j.holders()) == 0
-}
-
-// isHalted is for a lock that has no holder. Recovery covers any holder. That a certain process is
-// slow breaks only the claim SharedClient, so otherwise it gets as long as a patient run would.
-func (j *judge) isHalted(now time.Duration) bool {
-	mayBeSlow := j.awaitsTheRest() && !j.SharedClient && len(j.run.Hits()) > 0 && !j.run.HangsWithoutTimeout()
-	if mayBeSlow {
-		now -= j.run.Patience()
-	}
-	return j.run.IsOverdue(j.free, now)
-}
-
-// owed lists the processes that have yet to get the lock in the checkup.
-func (j *judge) owed() []string { return slices.DeleteFunc(j.run.LiveWorkers(), j.hasPassed) }
-
-func (j *judge) hasPassed(process string) bool {
-	return j.run.Checkup.Time > 0 && slices.ContainsFunc(j.turns, func(t *turn) bool { return t.Process == process && t.entered.Time > j.run.Checkup.Time })
+	return d.run.AwaitsTheRest() && len(d.run.Owed()) == 0 && len(d.run.Running()) == 0
 }
 
 // abstains reports whether a process stops asking. A long hold needs its rivals.
-func (j *judge) abstains(process string) bool {
-	if j.scene.alone && len(j.turns) < j.scene.turns && len(j.run.Hits()) == 0 {
+func (d *driver) abstains(process string) bool {
+	if d.scene.alone && len(d.turns) < d.scene.turns && len(d.run.Faults) == 0 {
 		return process != contenders[0]
 	}
-	return j.awaitsTheRest() && j.hasPassed(process) && !slices.ContainsFunc(j.holders(), func(t *turn) bool { return t.takes > shortHold })
+	// The turn of a rival could wake a waiter that has missed a release.
+	if d.awaitsGoroutines() {
+		return slices.ContainsFunc(d.asks, func(t *turn) bool { return !t.returned.IsSet() && t.hold == nil && d.run.IsAlive(t.Actor) })
+	}
+	holdsLong := func(t *turn) bool { return t.hold.Result == history.Open && t.takes > shortHold }
+	return d.run.AwaitsTheRest() && d.run.HasPassed(process) && !slices.ContainsFunc(d.turns, holdsLong)
 }
 
 // holdInScene returns how long a new holder stays. In the checkup, a process that a fault has hit
 // shows that it still renews its lease.
-func (j *judge) holdInScene(t *turn) time.Duration {
-	if j.run.Checkup.Time > 0 && !j.hasPassed(t.Process) && j.run.Disturbed(t.Actor, j.run.Checkup.Time) {
-		return j.longestHold()
+func (d *driver) holdInScene(t *turn) time.Duration {
+	if d.run.Checkup.IsSet() && !d.run.HasPassed(t.Process) && d.run.WasHit(t.Process) {
+		return d.longestHold()
 	}
 	takes := shortHold
-	for _, hit := range j.run.Hits() {
+	for _, i := range d.run.Faults {
 		// The sender of a late request must get the lock again while that is on its way.
-		if !j.run.IsStraggler(hit) {
-			takes = max(takes, hit.End+j.Recovery/2-t.entered.Time)
+		if !i.Is(history.Straggles) {
+			takes = max(takes, i.To+d.Recovery/2-d.run.Now)
 		}
 	}
 	return takes

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 )
 
 // Claims is what a lock guarantees, as its adapter configures it. Recovery is required. The table
@@ -38,6 +39,12 @@ type Claims struct {
 	// CallTimeout is how long the lock waits for a call that never returns. After that, all other
 	// claims hold. With 0, such a call may do any harm, which the table shows in lower case.
 	CallTimeout time.Duration
+	// WellBehaved makes the checks that fit every subject fail the test, which otherwise show in
+	// lower case. A process exits after SIGTERM, repeats no call without a pause, piles up no
+	// connections, and is as fast after a fault as before. A waiter gets a released lock before its
+	// lease ends. That lease is Options.Lease, or else the longest within Recovery that the lock's
+	// commands show.
+	WellBehaved bool
 }
 
 // The invariants, for [simtest.Finding].
@@ -54,7 +61,13 @@ const (
 	BecomesFree = "the lock becomes free"
 	// KeepsLock is the claim of that name.
 	KeepsLock = "a healthy holder keeps the lock"
+	// WellBehaved is the claim of that name. The outcome, such as "spins", is the subject of most
+	// of its findings.
+	WellBehaved = crashtable.WellBehaved
 )
+
+// handsOn is the part of WellBehaved that needs the lease.
+const handsOn = "a released lock is handed on"
 
 func (c Claims) check() error {
 	switch {
@@ -88,5 +101,29 @@ func (c Claims) guarantees() []crashtable.Guarantee {
 	g.Add(c.SharedClient, "SharedClient")
 	g.AddLatency("KeepsLock", c.latency())
 	g.AddCallTimeout(c.CallTimeout)
+	g.AddWellBehaved(c.WellBehaved)
+	g.AddChecked(c.WellBehaved, "WellBehaved at a release", handsOn, "the length of the lease, which no command shows: set Options.Lease")
 	return g
+}
+
+func (c Claims) safety() []history.Checker {
+	checkers := []history.Checker{history.ExclusiveTurns}
+	if c.RisingTokens {
+		checkers = append(checkers, history.Rising)
+	}
+	if c.KeepsLock {
+		checkers = append(checkers, history.KeptTurns)
+	}
+	return checkers
+}
+
+func (c Claims) invariants() map[history.Guarantee]string {
+	return map[history.Guarantee]string{
+		history.Excludes:     OneHolder,
+		history.Recovers:     BecomesFree,
+		history.RaisesTokens: RisingTokens,
+		history.KeepsHolds:   KeepsLock,
+		history.Cancels:      crashtable.Claim(c.Cancels, Cancels),
+		history.Behaves:      crashtable.Claim(c.WellBehaved, WellBehaved),
+	}
 }

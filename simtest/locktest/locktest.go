@@ -11,9 +11,9 @@
 //		})
 //	}
 //
-// The package supplies three contenders and the invariants, and judges only by what holders see. As
-// in package queuetest, the table's plans run first, and the general search of [simtest.Check]
-// follows.
+// The package supplies three contenders and the invariants, and judges by what holders see and by
+// the faults that it has injected. As in package queuetest, the table's plans run first, and the
+// general search of [simtest.Check] follows.
 package locktest
 
 import (

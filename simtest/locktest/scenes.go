@@ -1,7 +1,7 @@
 package locktest
 
-// The workloads. A cell's run plays one short scene, and then the checkup. A plan without a scene
-// runs the workload of the general search, which kept plans depend on.
+// The fixed workloads, on which kept plans depend: the scenes of the rows, and that of a plan
+// without a scene. A new workload belongs in generated.go.
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 )
 
 // The rows of the table.
@@ -35,7 +36,7 @@ type scene struct {
 	crashtable.Scene
 	// firstTries has the delay of each contender.
 	firstTries []time.Duration
-	// holds has the length of the first turns. The judge chooses where it is 0, and after those.
+	// holds has the length of the first turns. The driver chooses where it is 0, and after those.
 	holds []time.Duration
 	// turns is how many the scene has at least.
 	turns int
@@ -43,7 +44,7 @@ type scene struct {
 	impatient []impatient
 	// alone keeps the other processes away from the first one's turns, unless a fault fires.
 	alone bool
-	spans func(*judge) []crashtable.Span
+	spans func(*driver) []crashtable.Span
 }
 
 // impatient is a goroutine that asks once, and gives up if it has to wait for too long.
@@ -61,23 +62,23 @@ func (c Claims) withoutScene() *scene {
 	return &scene{firstTries: racing, holds: []time.Duration{0, c.longestHold()}, turns: 4}
 }
 
-func newScene(name string, spans func(*judge) []crashtable.Span, windows ...string) scene {
+func newScene(name string, spans func(*driver) []crashtable.Span, windows ...string) scene {
 	return scene{Scene: crashtable.Scene{Name: name, Windows: windows}, firstTries: racing, turns: 2, spans: spans}
 }
 
 func (c Claims) scenes() []scene {
-	long := newScene("long-hold", (*judge).holdSpans, holding)
+	long := newScene("long-hold", (*driver).holdSpans, holding)
 	long.holds = []time.Duration{c.longestHold()}
 	// A holder that had to wait may have got the lock by other code than one that found it free.
-	waited := newScene("hold-after-wait", (*judge).holdSpans, holding)
+	waited := newScene("hold-after-wait", (*driver).holdSpans, holding)
 	waited.holds = []time.Duration{0, c.longestHold()}
-	scenes := []scene{newScene("turns", (*judge).turnSpans, acquiring, holding, releasing), long, waited}
+	scenes := []scene{newScene("turns", (*driver).turnSpans, acquiring, holding, releasing), long, waited}
 	if c.SharedClient {
-		scenes = append(scenes, newScene("start-up", (*judge).startSpans, atStartUp), c.giveUp(), c.siblings())
+		scenes = append(scenes, newScene("start-up", (*driver).startSpans, atStartUp), c.giveUp(), c.siblings())
 	}
 	if c.KeepsLock {
 		// An error of one renewal may have to add up over many before it costs the lease.
-		endures := newScene("many-renewals", (*judge).renewalSpans, inLongHold)
+		endures := newScene("many-renewals", (*driver).renewalSpans, inLongHold)
 		endures.holds = []time.Duration{cmp.Or(c.LongestHold, 10*c.Recovery)}
 		scenes = append(scenes, endures)
 	}
@@ -89,7 +90,7 @@ func (c Claims) scenes() []scene {
 // beside the holder.
 func (c Claims) giveUp() scene {
 	hold := min(shortHold, c.longestHold())
-	s := newScene("give-up", (*judge).giveUpSpans, givingUp)
+	s := newScene("give-up", (*driver).giveUpSpans, givingUp)
 	s.firstTries = []time.Duration{stagger + 2*hold, stagger + hold/4, stagger + hold/3}
 	s.impatient = []impatient{
 		{contenders[0], stagger, hold / 2},
@@ -103,7 +104,7 @@ func (c Claims) giveUp() scene {
 // releases it. No rival asks, since its turn could wake a waiter that has missed the release.
 func (c Claims) siblings() scene {
 	hold := min(shortHold, c.longestHold())
-	s := newScene("siblings", (*judge).siblingSpans, handingOn)
+	s := newScene("siblings", (*driver).siblingSpans, handingOn)
 	s.firstTries = []time.Duration{stagger + hold/4, stagger, stagger}
 	s.impatient = []impatient{{contenders[0], stagger, hold / 2}}
 	s.holds = []time.Duration{c.longestHold()}
@@ -114,8 +115,10 @@ func (c Claims) siblings() scene {
 // subject describes the table of the scenes.
 func (c Claims) subject(scenes []scene) crashtable.Subject {
 	subject := crashtable.Subject{
-		Title: "lock", Guarantees: c.guarantees(), Recovery: c.Recovery, CallTimeout: c.CallTimeout, Latency: c.latency(),
-		Workers: contenders, Helpers: []string{observer}, CrashIn: holding,
+		Title: "lock", Guarantees: c.guarantees(), Invariants: c.invariants(), Grammar: c.grammar(),
+		Rules:  history.Rules{Recovery: c.Recovery, CallTimeout: c.CallTimeout, Latency: c.latency(), Fair: c.SharedClient},
+		Safety: c.safety(), Liveness: []history.Checker{history.Free}, Manners: append(slices.Clone(history.Manners), history.Released),
+		Workers: [][]string{contenders}, Helpers: []string{observer}, CrashIn: holding, OutageIn: holding,
 	}
 	for _, s := range scenes {
 		subject.Scenes = append(subject.Scenes, s.Scene)
@@ -128,53 +131,53 @@ func span(window string, shape crashtable.Shape, t *turn, from, to crashtable.Mo
 }
 
 // spans has none for a scene that an accepted violation has cut short.
-func (j *judge) spans() []crashtable.Span {
-	if len(j.turns) == 0 {
+func (d *driver) spans() []crashtable.Span {
+	if len(d.turns) == 0 {
 		return nil
 	}
-	return j.scene.spans(j)
+	return d.scene.spans(d)
 }
 
 // turnSpans follows the first two turns. One finds the lock free, and the other has to wait for it.
-func (j *judge) turnSpans() []crashtable.Span {
+func (d *driver) turnSpans() []crashtable.Span {
 	var spans []crashtable.Span
-	for _, t := range j.turns[:min(2, len(j.turns))] {
-		spans = append(spans, span(acquiring, crashtable.Leading, t, t.asked, t.entered), span(releasing, crashtable.Trailing, t, t.left, t.returned))
+	for _, t := range d.turns[:min(2, len(d.turns))] {
+		spans = append(spans, span(acquiring, crashtable.Leading, t, t.op.Submitted, t.hold.Begin), span(releasing, crashtable.Trailing, t, t.hold.End, t.returned))
 	}
 	return spans
 }
 
 // holdSpans follows the long turn, which is the last one whose length the scene sets.
-func (j *judge) holdSpans() []crashtable.Span {
-	if len(j.turns) < len(j.scene.holds) {
+func (d *driver) holdSpans() []crashtable.Span {
+	if len(d.turns) < len(d.scene.holds) {
 		return nil
 	}
-	t := j.turns[len(j.scene.holds)-1]
-	return []crashtable.Span{span(holding, crashtable.During, t, t.entered, t.left), span(releasing, crashtable.Trailing, t, t.left, t.returned)}
+	t := d.turns[len(d.scene.holds)-1]
+	return []crashtable.Span{span(holding, crashtable.During, t, t.hold.Begin, t.hold.End), span(releasing, crashtable.Trailing, t, t.hold.End, t.returned)}
 }
 
-func (j *judge) startSpans() []crashtable.Span {
-	t := j.asks[0]
-	return []crashtable.Span{span(atStartUp, crashtable.Starting, t, crashtable.Moment{}, t.asked)}
+func (d *driver) startSpans() []crashtable.Span {
+	t := d.asks[0]
+	return []crashtable.Span{span(atStartUp, crashtable.Starting, t, crashtable.Moment{}, t.op.Submitted)}
 }
 
-func (j *judge) giveUpSpans() []crashtable.Span {
-	first := j.turns[0]
-	spans := []crashtable.Span{span(givingUp, crashtable.Leading, first, first.asked, first.entered)}
-	if i := slices.IndexFunc(j.asks, func(t *turn) bool { return t.gaveUp.Event != 0 && t.Process != first.Process }); i >= 0 {
-		t := j.asks[i]
-		spans = append(spans, span(givingUp, crashtable.Leading, t, t.asked, t.gaveUp), span(givingUp, crashtable.Trailing, t, t.gaveUp, t.returned))
+func (d *driver) giveUpSpans() []crashtable.Span {
+	first := d.turns[0]
+	spans := []crashtable.Span{span(givingUp, crashtable.Leading, first, first.op.Submitted, first.hold.Begin)}
+	if i := slices.IndexFunc(d.asks, func(t *turn) bool { return t.gaveUp.Event != 0 && t.Process != first.Process }); i >= 0 {
+		t := d.asks[i]
+		spans = append(spans, span(givingUp, crashtable.Leading, t, t.op.Submitted, t.gaveUp), span(givingUp, crashtable.Trailing, t, t.gaveUp, t.returned))
 	}
 	return spans
 }
 
 // siblingSpans has the release of the first goroutine, and the calls by which the second follows.
-func (j *judge) siblingSpans() []crashtable.Span {
-	first := j.turns[0]
-	spans := []crashtable.Span{span(handingOn, crashtable.Trailing, first, first.left, first.returned)}
-	if len(j.turns) > 1 {
-		second := j.turns[1]
-		spans = append(spans, span(handingOn, crashtable.Leading, second, first.left, second.entered))
+func (d *driver) siblingSpans() []crashtable.Span {
+	first := d.turns[0]
+	spans := []crashtable.Span{span(handingOn, crashtable.Trailing, first, first.hold.End, first.returned)}
+	if len(d.turns) > 1 {
+		second := d.turns[1]
+		spans = append(spans, span(handingOn, crashtable.Leading, second, first.hold.End, second.hold.Begin))
 	}
 	for i := range spans {
 		spans[i].Effort = crashtable.FewCalls
@@ -182,9 +185,9 @@ func (j *judge) siblingSpans() []crashtable.Span {
 	return spans
 }
 
-func (j *judge) renewalSpans() []crashtable.Span {
-	t := j.turns[0]
-	held := span(inLongHold, crashtable.During, t, t.entered, t.left)
+func (d *driver) renewalSpans() []crashtable.Span {
+	t := d.turns[0]
+	held := span(inLongHold, crashtable.During, t, t.hold.Begin, t.hold.End)
 	held.Effort = crashtable.OnlyLatency
 	return []crashtable.Span{held}
 }

@@ -1,8 +1,9 @@
 package locktest
 
-// The processes of a run. They call the adapter, and tell the judge what they see.
+// The processes of a run. They call the adapter, and tell the driver what they see.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,35 +11,40 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-const observer = "observer"
+const observer = crashtable.Observer
 
 var contenders = []string{"node-1", "node-2", "node-3"}
 
 func build(claims Claims, open func(*simtest.World) Lock) func(*simtest.World) {
 	scenes := claims.scenes()
 	return func(w *simtest.World) {
-		j := &judge{Claims: claims, scene: claims.withoutScene()}
+		d := &driver{Claims: claims, scene: claims.withoutScene(), returns: map[string]int{}}
 		subject := claims.subject(scenes)
-		subject.Spans = j.spans
-		j.run = w.CrashTable(subject)
-		if i := slices.Index(subject.SceneNames(), j.run.Scene); i >= 0 {
-			j.scene = &scenes[i]
+		subject.Spans = d.spans
+		d.run = w.CrashTable(subject)
+		d.checks = d.run.IsScripted()
+		ops, err := d.run.GeneratedOps()
+		if d.run.Scene == crashtable.Generated {
+			d.scene = claims.generatedScene(ops)
+		} else if d.checks {
+			d.scene = &scenes[slices.Index(subject.SceneNames(), d.run.Scene)]
 		}
 		lock := open(w)
-		if err := lock.check(claims); err != nil {
+		if err := cmp.Or(lock.check(claims), err); err != nil {
 			w.Stores().Fail(err)
 			return
 		}
 		for i, name := range contenders {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
-				return contend(ctx, p, j, lock, j.scene.firstTries[i])
+				return contend(ctx, p, d, lock, d.scene.firstTries[i])
 			})
 		}
 		w.Client(observer, func(ctx context.Context, p *simtest.Process) error {
-			return j.run.Watch(ctx, actorOf(p), j.step)
+			return d.run.Watch(ctx, actorOf(p), d)
 		})
 	}
 }
@@ -71,68 +77,68 @@ func actorOf(p *simtest.Process) crashtable.Actor {
 	return crashtable.Actor{Process: p.Name(), Life: p.Life()}
 }
 
-func contend(ctx context.Context, p *simtest.Process, j *judge, lock Lock, wait time.Duration) error {
+func contend(ctx context.Context, p *simtest.Process, d *driver, lock Lock, wait time.Duration) error {
 	client, err := lock.client(ctx, p)
 	if err != nil {
 		return err
 	}
-	for _, asker := range j.scene.impatient {
+	for _, asker := range d.scene.impatient {
 		if asker.process == p.Name() && p.Life() == 1 {
-			go askOnce(ctx, p, j, client, asker)
+			go askOnce(ctx, p, d, client, asker)
 		}
 	}
 	for ; crashtable.Sleep(ctx, wait) == nil; wait = rest {
-		if j.inScene() && abstains(p, j) {
+		if abstains(p, d) {
 			continue
 		}
-		t := ask(p, j)
-		err := client(ctx, func(ctx context.Context, token int64) { hold(ctx, j, t, token) })
+		t := ask(p, d)
+		err := client(ctx, func(ctx context.Context, token int64) { hold(ctx, d, t, token) })
 		if err != nil && ctx.Err() == nil {
 			return fmt.Errorf("Lock.Hold: %w", err)
 		}
-		j.run.Inspect(func(now crashtable.Moment) { t.returned = now })
+		d.run.Inspect(func(now crashtable.Moment) { t.returned = now })
 	}
 	return nil
 }
 
-func abstains(p *simtest.Process, j *judge) (abstains bool) {
-	j.run.Inspect(func(crashtable.Moment) { abstains = j.abstains(p.Name()) })
+func abstains(p *simtest.Process, d *driver) (abstains bool) {
+	d.run.Inspect(func(crashtable.Moment) { abstains = d.abstains(p.Name()) })
 	return abstains
 }
 
-func ask(p *simtest.Process, j *judge) *turn {
+func ask(p *simtest.Process, d *driver) *turn {
 	t := &turn{Actor: actorOf(p)}
-	j.run.Report(t.Actor, "▶ asks for the lock", func(now crashtable.Moment) {
-		t.asked = now
-		j.asks = append(j.asks, t)
-	})
+	d.run.Report(t.Actor, "▶ asks for the lock", func(crashtable.Moment) { d.asked(t) })
 	return t
 }
 
 // askOnce is the goroutine of an impatient contender.
-func askOnce(ctx context.Context, p *simtest.Process, j *judge, client Client, asker impatient) {
+func askOnce(ctx context.Context, p *simtest.Process, d *driver, client Client, asker impatient) {
 	if crashtable.Sleep(ctx, asker.at) != nil {
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	t := ask(p, j)
+	t := ask(p, d)
 	patience := time.AfterFunc(asker.patience, func() {
-		j.run.Report(t.Actor, "■ one of its goroutines gives up waiting", func(now crashtable.Moment) { t.gaveUp = now })
+		d.run.Report(t.Actor, "■ one of its goroutines gives up waiting", func(now crashtable.Moment) { t.gaveUp = now })
 		cancel()
 	})
 	defer patience.Stop()
 	// The process goes on with its client, whatever this goroutine is told.
 	_ = client(ctx, func(ctx context.Context, token int64) {
 		if patience.Stop() {
-			hold(ctx, j, t, token)
+			hold(ctx, d, t, token)
 		}
 	})
-	j.run.Inspect(func(now crashtable.Moment) { t.returned = now })
+	d.run.Inspect(func(now crashtable.Moment) {
+		t.returned = now
+		d.returns[t.Process]++
+	})
 }
 
-// hold keeps the lock for as long as the judge directs, or until its context ends.
-func hold(ctx context.Context, j *judge, t *turn, token int64) {
+// hold keeps the lock for as long as the driver directs, or until its context ends.
+func hold(ctx context.Context, d *driver, t *turn, token int64) {
 	if ctx.Err() != nil { // the lock has said in time that it is lost
 		return
 	}
@@ -141,11 +147,12 @@ func hold(ctx context.Context, j *judge, t *turn, token int64) {
 		text += fmt.Sprint(", with token ", token)
 	}
 	var takes time.Duration
-	j.run.Report(t.Actor, text, func(now crashtable.Moment) { takes = j.entered(t, token, now) })
+	d.run.Report(t.Actor, text, func(crashtable.Moment) { takes = d.entered(t, token) })
 	text = "■ has finished its work"
-	cancelled := crashtable.Sleep(ctx, takes) != nil
-	if cancelled {
+	how := history.Succeeded
+	if crashtable.Sleep(ctx, takes) != nil {
+		how = history.Cancelled
 		text = "■ stops its work: its context has ended"
 	}
-	j.run.Report(t.Actor, text, func(now crashtable.Moment) { j.left(t, cancelled, now) })
+	d.run.Report(t.Actor, text, func(crashtable.Moment) { d.left(t, how) })
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 )
 
 // Delivery is how often a queue runs a job.
@@ -72,6 +73,11 @@ type Claims struct {
 	// CallTimeout is how long the queue waits for a call that never returns. After that, all other
 	// claims hold. With 0, such a call may do any harm, which the table shows in lower case.
 	CallTimeout time.Duration
+	// WellBehaved makes the checks that fit every subject fail the test, which otherwise show in
+	// lower case. A worker exits after SIGTERM, repeats no call without a pause, piles up no
+	// connections, and is as fast after a fault as before. With Drain, its shutdown drops no job
+	// that it has fetched.
+	WellBehaved bool
 }
 
 // The invariants, for [simtest.Finding].
@@ -102,6 +108,9 @@ const (
 	NotEarly = "no delayed job starts early"
 	// KeepsJobs is the claim of that name.
 	KeepsJobs = "a healthy worker keeps its job"
+	// WellBehaved is the claim of that name. The outcome, such as "spins", is the subject of most
+	// of its findings.
+	WellBehaved = crashtable.WellBehaved
 )
 
 const (
@@ -165,7 +174,46 @@ func (c Claims) guarantees() []crashtable.Guarantee {
 	g.Add(c.Delays, "Delays")
 	g.AddLatency("KeepsJobs", c.latency())
 	g.AddCallTimeout(c.CallTimeout)
+	g.AddWellBehaved(c.WellBehaved)
 	return g
+}
+
+func (c Claims) rules() history.Rules {
+	return history.Rules{
+		Recovery: c.Recovery, CallTimeout: c.CallTimeout, Latency: c.latency(),
+		AtMostOnce: c.Delivery == AtMostOnce, MayDrop: c.Delivery != AtLeastOnce,
+		MaxAttempts: c.MaxAttempts, Slots: c.Slots, Drain: c.Drain,
+		ResubmitAfter: producerRestart + crashtable.Tick(c.Recovery),
+	}
+}
+
+func (c Claims) safety() []history.Checker {
+	checkers := []history.Checker{
+		history.Known, history.Punctual, history.Bounded, history.Needed, history.ExclusiveAttempts,
+		history.AtCapacity, history.Drained, history.Fenced,
+	}
+	if c.KeepsJobs {
+		checkers = append(checkers, history.KeptJobs)
+	}
+	return checkers
+}
+
+func (c Claims) invariants() map[history.Guarantee]string {
+	return map[history.Guarantee]string{
+		history.KnowsKeys:       KnownJobs,
+		history.Finishes:        JobsEnd,
+		history.Recovers:        LaterJobsRun,
+		history.HappensOnce:     StartsOnce,
+		history.BoundsAttempts:  AttemptsAreBounded,
+		history.HasSlots:        HasItsSlots,
+		history.Drains:          Drains,
+		history.Waits:           NotEarly,
+		history.KeepsHolds:      KeepsJobs,
+		history.Excludes:        crashtable.Claim(c.NoOverlap, NoOverlap),
+		history.Fences:          crashtable.Claim(c.Fencing, Fencing),
+		history.HasOneSuccessor: crashtable.Claim(c.OneNextAttempt, OneNextAttempt),
+		history.Behaves:         crashtable.Claim(c.WellBehaved, WellBehaved),
+	}
 }
 
 // prevents names the setting that keeps a job from having so many attempts, if there is one.

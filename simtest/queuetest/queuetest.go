@@ -11,16 +11,16 @@
 //		})
 //	}
 //
-// The package supplies a producer, two workers, the jobs and the invariants. It judges only by what
-// handlers see, so it needs to know nothing about the queue's storage. The queue may use MongoDB,
-// Redis, PostgreSQL, or a broker that the test adds to the world as a process.
+// The package supplies a producer, two workers, the jobs and the invariants. It judges by what
+// handlers see and by the faults that it has injected, so it needs to know nothing about the
+// queue's storage. The queue may use MongoDB, Redis, PostgreSQL, or a broker that the test adds to
+// the world as a process.
 //
-// [CheckService] does the same for an endpoint, a webhook receiver or an outbox, and asks whether
-// the effect of each request happens once.
+// Package servicetest does the same for an application, an endpoint or an outbox.
 //
 // The table's plans run first, and all of them run. The general search of [simtest.Check] follows,
-// unless the table has failed or Options.Runs is [simtest.NoRuns]. Failures are shrunk, kept and
-// accepted as in any simulation test.
+// unless Options.Runs is [simtest.NoRuns]. Failures are shrunk, kept and accepted as in any
+// simulation test.
 package queuetest
 
 import (

@@ -1,8 +1,8 @@
 package queuetest
 
-// The workloads. A cell's run plays one short scene, and then the checkup. A plan without a scene
-// runs the sequence of the general search, which kept plans depend on. A scene for one job of that
-// sequence plays it up to this job, since some bugs need a worker that has run other jobs before.
+// The fixed workloads, on which kept plans depend: the scenes of the rows, and the sequence of a
+// plan without a scene. A scene for one job of that sequence plays it up to this job, since some
+// bugs need a worker that has run other jobs before. A new workload belongs in generated.go.
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 )
 
 // The rows of the table.
@@ -72,35 +73,35 @@ type scene struct {
 	secondStart time.Duration
 	// age is the least time for which the workers have run before the first of jobs, after startUp.
 	age   time.Duration
-	spans func(*judge) []crashtable.Span
+	spans func(*driver) []crashtable.Span
 }
 
-func newScene(name string, spans func(*judge) []crashtable.Span, jobs []script, windows ...string) scene {
+func newScene(name string, spans func(*driver) []crashtable.Span, jobs []script, windows ...string) scene {
 	return scene{Scene: crashtable.Scene{Name: name, Windows: windows}, jobs: jobs, spans: spans}
 }
 
 func (c Claims) scenes() []scene {
 	scenes := []scene{
-		newScene("one-job", (*judge).jobSpans, []script{plain}, duringEnqueue, claimed, inHandler, afterEffect),
-		newScene("retry", (*judge).jobSpans, []script{failsOnce}, afterError),
+		newScene("one-job", (*driver).jobSpans, []script{plain}, duringEnqueue, claimed, inHandler, afterEffect),
+		newScene("retry", (*driver).jobSpans, []script{failsOnce}, afterError),
 	}
 	if c.MaxAttempts > 1 {
-		scenes = append(scenes, newScene("last-attempt", (*judge).jobSpans, []script{alwaysFails}, afterError))
+		scenes = append(scenes, newScene("last-attempt", (*driver).jobSpans, []script{alwaysFails}, afterError))
 	}
 	scenes = append(scenes, c.longJobScene(), c.backlog(), startUpScene())
 	if c.Delays {
 		// The delay outlasts the leases, and any window in which a queue treats a job as due soon.
 		delayed := script{description: "is delayed", takes: shortJob, delay: max(10*time.Second, c.Recovery*5/4).Round(time.Second)}
-		scenes = append(scenes, newScene("delay", (*judge).delaySpans, []script{delayed}, whileDelayed))
+		scenes = append(scenes, newScene("delay", (*driver).delaySpans, []script{delayed}, whileDelayed))
 	}
 	if c.SurvivesPanics {
 		panics := script{description: "panics once", takes: shortJob, errors: 1, panics: true}
-		scenes = append(scenes, newScene("panic", (*judge).panicSpans, []script{panics}, afterPanic))
+		scenes = append(scenes, newScene("panic", (*driver).panicSpans, []script{panics}, afterPanic))
 	}
 	if c.KeepsJobs {
 		// An error of one renewal may have to add up over many before it costs the lease.
 		endures := script{description: "takes very long", takes: cmp.Or(c.LongestJob, 10*c.Recovery)}
-		scenes = append(scenes, newScene("many-renewals", (*judge).renewalSpans, []script{endures}, inLongJob))
+		scenes = append(scenes, newScene("many-renewals", (*driver).renewalSpans, []script{endures}, inLongJob))
 	}
 	return scenes
 }
@@ -108,7 +109,7 @@ func (c Claims) scenes() []scene {
 // longJobScene begins once all periodic work has had its first turn. The other scenes begin early,
 // so they would miss a reaper that runs only once.
 func (c Claims) longJobScene() scene {
-	s := newScene("long-job", (*judge).jobSpans, []script{c.longJob()}, inHandler)
+	s := newScene("long-job", (*driver).jobSpans, []script{c.longJob()}, inHandler)
 	s.age = c.Recovery
 	return s
 }
@@ -119,47 +120,48 @@ func (c Claims) backlog() scene {
 	long := script{description: "takes long", takes: min(c.longestJob(), 8*time.Second), lingers: true}
 	straggler := plain
 	straggler.after = gap
-	s := newScene("backlog", (*judge).backlogSpans, []script{long, long, plain, plain, plain, straggler}, inBacklog)
+	s := newScene("backlog", (*driver).backlogSpans, []script{long, long, plain, plain, plain, straggler}, inBacklog)
 	s.secondStart = 730 * time.Millisecond
 	return s
 }
 
 // startUpScene has no job of its own. One worker is the first of its queue, and the other joins.
 func startUpScene() scene {
-	s := newScene("start-up", (*judge).startSpans, nil, atStartUp)
+	s := newScene("start-up", (*driver).startSpans, nil, atStartUp)
 	s.secondStart = 2 * time.Second
 	return s
 }
 
 // leadIn returns the jobs of the sequence that run before those of the scene, one after the other.
 // The user's own checks may expect the whole sequence, in its order and before any other job.
-func (j *judge) leadIn() []script {
-	sequence := j.sequence()
+func (d *driver) leadIn() []script {
+	sequence := d.sequence()
 	switch {
-	case len(j.scene.jobs) == 0:
+	case len(d.scene.jobs) == 0:
 		return nil
-	case slices.Contains(sequence, j.scene.jobs[0]):
-		return sequence[:slices.Index(sequence, j.scene.jobs[0])]
-	case j.run.HasOwnChecks():
+	case d.run.IsScripted() && slices.Contains(sequence, d.scene.jobs[0]):
+		return sequence[:slices.Index(sequence, d.scene.jobs[0])]
+	case d.run.HasOwnChecks():
 		return sequence
 	}
 	return nil
 }
 
 // staged returns the jobs of the scene itself that have been released.
-func (j *judge) staged() []*job {
-	if j.began == 0 {
+func (d *driver) staged() []*job {
+	if d.began == 0 {
 		return nil
 	}
-	jobs := j.jobs[len(j.leadIn()):]
-	return jobs[:min(len(jobs), len(j.scene.jobs))]
+	jobs := d.jobs[len(d.leadIn()):]
+	return jobs[:min(len(jobs), len(d.scene.jobs))]
 }
 
 // subject describes the table of the scenes.
 func (c Claims) subject(scenes []scene) crashtable.Subject {
 	subject := crashtable.Subject{
-		Title: "job queue", Guarantees: c.guarantees(), Recovery: c.Recovery, CallTimeout: c.CallTimeout, Latency: c.latency(),
-		Workers: workers, Helpers: []string{producer, observer}, CrashIn: inHandler,
+		Title: "job queue", Guarantees: c.guarantees(), Rules: c.rules(), Invariants: c.invariants(),
+		Safety: c.safety(), Liveness: []history.Checker{history.Finished}, Manners: history.Manners,
+		Workers: [][]string{workers}, Helpers: []string{producer, observer}, CrashIn: inHandler, OutageIn: inHandler,
 	}
 	for _, s := range scenes {
 		subject.Scenes = append(subject.Scenes, s.Scene)

@@ -6,68 +6,69 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 )
 
 func span(window string, shape crashtable.Shape, process string, from, to crashtable.Moment) crashtable.Span {
 	return crashtable.Span{Window: window, Shape: shape, Process: process, From: from, To: to}
 }
 
-func (j *judge) spans() []crashtable.Span {
-	return append(j.scene.spans(j), span("", crashtable.Idle, "", j.idle, j.run.Checkup))
+func (d *driver) spans() []crashtable.Span {
+	return append(d.scene.spans(d), span("", crashtable.Idle, "", d.idle, d.run.FirstCheckup))
 }
 
 // jobSpans follows the one job of a scene. Of several attempts, the first and the last differ most:
 // one leads to a retry, and the other ends the job.
-func (j *judge) jobSpans() []crashtable.Span {
-	job := j.staged()[0]
-	spans := []crashtable.Span{span(duringEnqueue, crashtable.Leading, producer, job.enqueued, job.accepted)}
-	for k, a := range job.attempts {
-		last := k == len(job.attempts)-1
+func (d *driver) jobSpans() []crashtable.Span {
+	job := d.staged()[0]
+	spans := []crashtable.Span{span(duringEnqueue, crashtable.Leading, producer, job.op.Submitted, job.op.Answered)}
+	for k, a := range job.Holds {
+		last := k == len(job.Holds)-1
 		if k > 0 && !last {
 			continue
 		}
-		from := job.enqueued
+		from := job.op.Submitted
 		if k > 0 {
-			from = job.attempts[k-1].end
+			from = job.Holds[k-1].End
 		}
-		spans = append(spans, span(claimed, crashtable.Leading, a.Process, from, a.start))
+		spans = append(spans, span(claimed, crashtable.Leading, a.Process, from, a.Begin))
 		if last && job.script != failsOnce {
-			handler := span(inHandler, crashtable.During, a.Process, a.start, a.end)
-			if a.takes == shortJob { // it ends before a lost heartbeat matters
+			handler := span(inHandler, crashtable.During, a.Process, a.Begin, a.End)
+			if job.script.takes == shortJob { // it ends before a lost heartbeat matters
 				handler.Effort = crashtable.NoCalls
 			}
 			spans = append(spans, handler)
 		}
 		window := afterError
-		if a.result == succeeded {
+		if a.Result == history.Succeeded {
 			window = afterEffect
 		}
-		spans = append(spans, j.after(window, job, k))
+		spans = append(spans, d.after(window, job, k))
 	}
 	return spans
 }
 
 // after returns the span from the end of an attempt until the next one starts, or the scene ends.
-func (j *judge) after(window string, job *job, attempt int) crashtable.Span {
-	a, to := job.attempts[attempt], j.idle
-	if attempt+1 < len(job.attempts) && job.attempts[attempt+1].start.Event > a.end.Event {
-		to = job.attempts[attempt+1].start
+func (d *driver) after(window string, job *job, attempt int) crashtable.Span {
+	a, to := job.Holds[attempt], d.idle
+	if attempt+1 < len(job.Holds) && job.Holds[attempt+1].Begin.Event > a.End.Event {
+		to = job.Holds[attempt+1].Begin
 	}
-	return span(window, crashtable.Trailing, a.Process, a.end, to)
+	return span(window, crashtable.Trailing, a.Process, a.End, to)
 }
 
 // backlogSpans has the time from which each worker holds the most jobs, and the claim that leads
 // to it.
-func (j *judge) backlogSpans() []crashtable.Span {
+func (d *driver) backlogSpans() []crashtable.Span {
 	var spans []crashtable.Span
 	for _, worker := range workers {
-		a := j.fullest(worker)
+		a := d.fullest(worker)
 		if a == nil {
 			continue
 		}
-		spans = append(spans, span(inBacklog, crashtable.During, worker, a.start, j.idle))
+		spans = append(spans, span(inBacklog, crashtable.During, worker, a.Begin, d.idle))
 		if len(spans) == 1 {
-			spans = append(spans, span(inBacklog, crashtable.Leading, worker, a.job.enqueued, a.start))
+			spans = append(spans, span(inBacklog, crashtable.Leading, worker, a.Key.Ops[0].Submitted, a.Begin))
 		}
 	}
 	for i := range spans {
@@ -77,19 +78,19 @@ func (j *judge) backlogSpans() []crashtable.Span {
 }
 
 // fullest returns the attempt of the scene after whose start a worker holds the most jobs, or nil.
-func (j *judge) fullest(worker string) *attempt {
-	var own []*attempt
-	for _, job := range j.staged() {
-		for _, a := range job.attempts {
+func (d *driver) fullest(worker string) *history.Hold {
+	var own []*history.Hold
+	for _, job := range d.staged() {
+		for _, a := range job.Holds {
 			if a.Process == worker {
 				own = append(own, a)
 			}
 		}
 	}
-	var fullest *attempt
+	var fullest *history.Hold
 	most := 0
 	for _, a := range own {
-		if load := loadAt(own, a.start.Time+crashtable.IntoSpan); load > most {
+		if load := loadAt(own, a.Begin.Time+crashtable.IntoSpan); load > most {
 			fullest = a
 			most = load
 		}
@@ -97,57 +98,57 @@ func (j *judge) fullest(worker string) *attempt {
 	return fullest
 }
 
-func loadAt(attempts []*attempt, at time.Duration) int {
+func loadAt(attempts []*history.Hold, at time.Duration) int {
 	load := 0
 	for _, a := range attempts {
-		if a.start.Time <= at && at < a.end.Time {
+		if a.Begin.Time <= at && at < a.End.Time {
 			load++
 		}
 	}
 	return load
 }
 
-func (j *judge) startSpans() []crashtable.Span {
+func (d *driver) startSpans() []crashtable.Span {
 	var spans []crashtable.Span
 	for _, worker := range workers {
-		spans = append(spans, span(atStartUp, crashtable.Starting, worker, j.workBegan[worker], j.idle))
+		spans = append(spans, span(atStartUp, crashtable.Starting, worker, d.workBegan[worker], d.idle))
 	}
 	return spans
 }
 
-func (j *judge) delaySpans() []crashtable.Span {
-	job := j.staged()[0]
-	if len(job.attempts) == 0 { // its loss is accepted
+func (d *driver) delaySpans() []crashtable.Span {
+	job := d.staged()[0]
+	if len(job.Holds) == 0 { // its loss is accepted
 		return nil
 	}
-	a := job.attempts[0]
+	a := job.Holds[0]
 	spans := []crashtable.Span{
-		span(whileDelayed, crashtable.Leading, producer, job.enqueued, job.accepted),
-		span(whileDelayed, crashtable.Leading, a.Process, job.accepted, a.start),
+		span(whileDelayed, crashtable.Leading, producer, job.op.Submitted, job.op.Answered),
+		span(whileDelayed, crashtable.Leading, a.Process, job.op.Answered, a.Begin),
 	}
 	for _, worker := range workers { // either may keep the timer
-		waiting := span(whileDelayed, crashtable.During, worker, job.accepted, a.start)
+		waiting := span(whileDelayed, crashtable.During, worker, job.op.Answered, a.Begin)
 		waiting.Effort = crashtable.FewCalls
 		spans = append(spans, waiting)
 	}
 	return spans
 }
 
-func (j *judge) panicSpans() []crashtable.Span {
-	job := j.staged()[0]
-	if len(job.attempts) == 0 {
+func (d *driver) panicSpans() []crashtable.Span {
+	job := d.staged()[0]
+	if len(job.Holds) == 0 {
 		return nil
 	}
-	return []crashtable.Span{j.after(afterPanic, job, 0)}
+	return []crashtable.Span{d.after(afterPanic, job, 0)}
 }
 
-func (j *judge) renewalSpans() []crashtable.Span {
-	job := j.staged()[0]
-	if len(job.attempts) == 0 {
+func (d *driver) renewalSpans() []crashtable.Span {
+	job := d.staged()[0]
+	if len(job.Holds) == 0 {
 		return nil
 	}
-	a := job.attempts[0]
-	running := span(inLongJob, crashtable.During, a.Process, a.start, a.end)
+	a := job.Holds[0]
+	running := span(inLongJob, crashtable.During, a.Process, a.Begin, a.End)
 	running.Effort = crashtable.OnlyLatency
 	return []crashtable.Span{running}
 }

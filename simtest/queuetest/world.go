@@ -1,20 +1,22 @@
 package queuetest
 
-// The processes of a run. They call the adapter, and tell the judge what they see.
+// The processes of a run. They call the adapter, and tell the driver what they see.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
 const (
 	producer = "producer"
-	observer = "observer"
+	observer = crashtable.Observer
 )
 
 var workers = []string{"worker-1", "worker-2"}
@@ -29,22 +31,27 @@ var (
 func build(claims Claims, open func(*simtest.World) Queue) func(*simtest.World) {
 	scenes := claims.scenes()
 	return func(w *simtest.World) {
-		j := newJudge(claims)
+		d := newDriver(claims)
 		subject := claims.subject(scenes)
-		subject.Spans = j.spans
-		j.run = w.CrashTable(subject)
-		j.scene = sceneNamed(scenes, j.run.Scene)
+		subject.Spans = d.spans
+		d.run = w.CrashTable(subject)
+		d.scene = sceneNamed(scenes, d.run.Scene)
 		queue := open(w)
-		if err := queue.check(claims); err != nil {
+		d.run.Subject.Grammar = claims.grammar(d.run.HasOwnChecks())
+		ops, err := d.run.GeneratedOps()
+		if err := cmp.Or(queue.check(claims), err); err != nil {
 			w.Stores().Fail(err)
 			return
 		}
-		w.Go(producer, func(ctx context.Context, p *simtest.Process) error { return produce(ctx, p, j, queue) })
+		if d.run.Scene == crashtable.Generated {
+			d.scene = claims.generatedScene(ops)
+		}
+		w.Go(producer, func(ctx context.Context, p *simtest.Process) error { return produce(ctx, p, d, queue) })
 		for _, name := range workers {
-			w.Go(name, func(ctx context.Context, p *simtest.Process) error { return work(ctx, p, j, queue) })
+			w.Go(name, func(ctx context.Context, p *simtest.Process) error { return work(ctx, p, d, queue) })
 		}
 		w.Client(observer, func(ctx context.Context, p *simtest.Process) error {
-			return j.run.Watch(ctx, actorOf(p), j.step)
+			return d.run.Watch(ctx, actorOf(p), d)
 		})
 	}
 }
@@ -65,21 +72,23 @@ func actorOf(p *simtest.Process) crashtable.Actor {
 	return crashtable.Actor{Process: p.Name(), Life: p.Life()}
 }
 
-// produce enqueues each job that the judge has released, those of a burst without a pause.
-func produce(ctx context.Context, p *simtest.Process, j *judge, queue Queue) error {
-	for crashtable.Sleep(ctx, j.run.Tick()) == nil {
+// produce enqueues each job that the driver has released, those of a burst without a pause.
+func produce(ctx context.Context, p *simtest.Process, d *driver, queue Queue) error {
+	for crashtable.Sleep(ctx, d.run.Tick()) == nil {
 		var next *job
-		j.run.Inspect(func(crashtable.Moment) { next = j.toEnqueue() })
+		d.run.Inspect(func(crashtable.Moment) { next = d.toEnqueue() })
 		for next != nil {
 			job := next
-			text := fmt.Sprintf("▶ enqueues %s, which %s", job.id, job.script.description)
-			j.run.Report(actorOf(p), text, func(now crashtable.Moment) { j.enqueuing(job, now) })
+			text := fmt.Sprintf("▶ enqueues %s, which %s", job.Name, job.script.description)
+			d.run.Report(actorOf(p), text, func(crashtable.Moment) {
+				d.run.Record(history.Entry{Kind: history.Submit, Op: job.op.ID, Actor: actorOf(p)})
+			})
 			if err := queue.enqueue(ctx, p, job); err != nil {
 				return err
 			}
-			j.run.Report(actorOf(p), "■ the queue has accepted "+job.id, func(now crashtable.Moment) {
-				j.accepted(job, now)
-				next = j.toEnqueue()
+			d.run.Report(actorOf(p), "■ the queue has accepted "+job.Name, func(crashtable.Moment) {
+				d.accepted(job)
+				next = d.toEnqueue()
 			})
 		}
 	}
@@ -88,71 +97,64 @@ func produce(ctx context.Context, p *simtest.Process, j *judge, queue Queue) err
 
 func (q Queue) enqueue(ctx context.Context, p *simtest.Process, job *job) error {
 	if job.script.delay > 0 {
-		if err := q.EnqueueAfter(ctx, p, job.id, job.script.delay); err != nil {
+		if err := q.EnqueueAfter(ctx, p, job.Name, job.script.delay); err != nil {
 			return fmt.Errorf("Queue.EnqueueAfter: %w", err)
 		}
 		return nil
 	}
-	if err := q.Enqueue(ctx, p, job.id); err != nil {
+	if err := q.Enqueue(ctx, p, job.Name); err != nil {
 		return fmt.Errorf("Queue.Enqueue: %w", err)
 	}
 	return nil
 }
 
-func work(ctx context.Context, p *simtest.Process, j *judge, queue Queue) error {
-	if j.scene != nil && p.Life() == 1 {
-		if p.Name() != workers[0] && crashtable.Sleep(ctx, j.scene.secondStart) != nil {
+func work(ctx context.Context, p *simtest.Process, d *driver, queue Queue) error {
+	if d.scene != nil && p.Life() == 1 {
+		if p.Name() != workers[0] && crashtable.Sleep(ctx, d.scene.secondStart) != nil {
 			return nil
 		}
-		j.run.Inspect(func(now crashtable.Moment) { j.workBegan[p.Name()] = now })
+		d.run.Inspect(func(now crashtable.Moment) { d.workBegan[p.Name()] = now })
 	}
-	err := queue.Work(ctx, p, func(ctx context.Context, id string) error { return handle(ctx, p, j, id) })
+	err := queue.Work(ctx, p, func(ctx context.Context, id string) error { return handle(ctx, p, d, id) })
 	if err == nil && ctx.Err() == nil {
 		return errWorkEnded
 	}
 	return err
 }
 
-// handle runs one attempt as the judge directs. It stops as soon as its context ends.
-func handle(ctx context.Context, p *simtest.Process, j *judge, id string) error {
+// handle runs one attempt as the driver directs. It stops as soon as its context ends.
+func handle(ctx context.Context, p *simtest.Process, d *driver, id string) error {
 	var a *attempt
-	var takes time.Duration
-	var fails bool
-	j.run.Report(actorOf(p), "▶ starts "+id, func(now crashtable.Moment) {
-		if a = j.started(id, actorOf(p), now); a != nil {
-			takes = a.takes
-			fails = a.fails
-		}
-	})
+	d.run.Report(actorOf(p), "▶ starts "+id, func(crashtable.Moment) { a = d.started(id, actorOf(p)) })
 	if a == nil {
 		return errUnknownJob
 	}
 	err := ctx.Err()
 	if err == nil {
-		err = crashtable.Sleep(ctx, takes)
+		err = crashtable.Sleep(ctx, a.takes)
 	}
 	if err == nil && a.job.script.lingers {
-		err = linger(ctx, j, a)
+		err = linger(ctx, d, a)
 	}
-	how, text := succeeded, "■ has done "+id
+	how, text := history.Succeeded, "■ has done "+id
 	switch {
 	case err != nil:
-		how, text = cancelled, "■ stops "+id+": its context has ended"
-	case fails && a.job.script.panics:
-		j.run.Report(actorOf(p), "■ panics in "+id, func(now crashtable.Moment) { j.ended(a, failed, now) })
+		how, text = history.Cancelled, "■ stops "+id+": its context has ended"
+	case a.fails && a.job.script.panics:
+		d.run.Report(actorOf(p), "■ panics in "+id, func(crashtable.Moment) { d.ended(a, history.Failed) })
 		panic(errJobPanics)
-	case fails:
-		how, text = failed, "■ returns an error for "+id
+	case a.fails:
+		how, text = history.Failed, "■ returns an error for "+id
 		err = errJobFails
 	}
-	j.run.Report(actorOf(p), text, func(now crashtable.Moment) { j.ended(a, how, now) })
+	d.run.Report(actorOf(p), text, func(crashtable.Moment) { d.ended(a, how) })
 	return err
 }
 
-func linger(ctx context.Context, j *judge, a *attempt) error {
+func linger(ctx context.Context, d *driver, a *attempt) error {
 	for {
 		var more time.Duration
-		j.run.Inspect(func(now crashtable.Moment) { more = j.lingerFor(a, now.Time) })
+		d.run.Inspect(func(crashtable.Moment) { more = d.lingerFor(a) })
 		if more <= 0 {
 			return nil
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
@@ -25,9 +26,9 @@ func TestLabelIsOKOnlyIfEveryPlanHasRun(t *testing.T) {
 		{Cell{Plans: 2, Runs: 1}, "partial", "unchecked"},
 		{Cell{Plans: 2, Runs: 2, Excluded: true}, "partial", "unchecked"},
 		{Cell{Plans: 1, Runs: 1, Usual: true}, "same 0s", "harm"},
-		{Cell{Plans: 1, Runs: 1, Outcome: Twice}, "twice 0s", "harm"},
-		{Cell{Plans: 1, Runs: 1, Outcome: Lost, Invariant: "i", Accepted: true}, "lost*", "harm"},
-		{Cell{Plans: 2, Runs: 1, Outcome: Lost, Invariant: "i"}, "LOST", "broken"},
+		{Cell{Plans: 1, Runs: 1, Outcome: history.Twice}, "twice 0s", "harm"},
+		{Cell{Plans: 1, Runs: 1, Outcome: history.Lost, Invariant: "i", Accepted: true}, "lost*", "harm"},
+		{Cell{Plans: 2, Runs: 1, Outcome: history.Lost, Invariant: "i"}, "LOST", "broken"},
 	} {
 		if c.cell.Label() != c.label || c.cell.Class() != c.class {
 			t.Errorf("%+v: got %q and %q, want %q and %q", c.cell, c.cell.Label(), c.cell.Class(), c.label, c.class)
@@ -36,8 +37,8 @@ func TestLabelIsOKOnlyIfEveryPlanHasRun(t *testing.T) {
 }
 
 func TestVerdictShowsWhatTheFaultAdds(t *testing.T) {
-	twice, overlap := Harm{Outcome: Twice}, Harm{Outcome: Overlap}
-	accepted, broken := Harm{Outcome: Lost, Invariant: "ends"}, Harm{Outcome: Extra, Invariant: "bounded"}
+	twice, overlap := Harm{Outcome: history.Twice}, Harm{Outcome: history.Overlap}
+	accepted, broken := Harm{Outcome: history.Lost, Invariant: "ends"}, Harm{Outcome: history.Extra, Invariant: "bounded"}
 	for name, c := range map[string]struct {
 		harms, usual    []Harm
 		want            Harm
@@ -49,7 +50,7 @@ func TestVerdictShowsWhatTheFaultAdds(t *testing.T) {
 		"an accepted violation":          {harms: []Harm{twice, accepted}, want: accepted, accepted: true},
 		"a failure above accepted harms": {harms: []Harm{accepted, broken}, want: broken},
 	} {
-		v := (&Run{Harms: c.harms}).Verdict(Trial{}, []string{broken.Invariant}, c.usual)
+		v := (&Run{Harms: c.harms, Facts: history.Facts{History: &history.History{}}}).Verdict(Trial{}, []string{broken.Invariant}, c.usual)
 		if v.Harm.Outcome != c.want.Outcome || v.Accepted != c.accepted || v.Usual != c.again {
 			t.Errorf("%s: got %+v", name, v)
 		}
@@ -58,13 +59,13 @@ func TestVerdictShowsWhatTheFaultAdds(t *testing.T) {
 
 func TestCellHasThePlanOfItsWorstRun(t *testing.T) {
 	trial := func(span time.Duration) Trial {
-		return Trial{Scene: "backlog", Fault: faults.Fault{Kind: faults.Freeze, Process: "w", Point: "time.1s", Position: faults.Before, Occurrence: 1, Span: span}}
+		return Trial{Scene: "backlog", Faults: []faults.Fault{{Kind: faults.Freeze, Process: "w", Point: "time.1s", Position: faults.Before, Occurrence: 1, Span: span}}}
 	}
 	var cell Cell
 	Fill(&cell, []Verdict{
 		{Trial: trial(time.Second), Recovery: time.Minute},
-		{Trial: trial(2 * time.Second), Harm: Harm{Outcome: Twice}},
-		{Trial: trial(3 * time.Second), Harm: Harm{Outcome: Twice}, Recovery: time.Second},
+		{Trial: trial(2 * time.Second), Harm: Harm{Outcome: history.Twice}},
+		{Trial: trial(3 * time.Second), Harm: Harm{Outcome: history.Twice}, Recovery: time.Second},
 	})
 	plan, err := faults.Parse(cell.Plan)
 	if err != nil || plan.String() != trial(3*time.Second).Plan().String() || cell.Recovery != time.Minute || cell.Runs != 3 {
@@ -98,7 +99,7 @@ func record(scene string, windows ...string) *recording {
 
 func (r *recording) at(now time.Duration) Moment {
 	r.Journal.Events = append(r.Journal.Events, journal.Event{Time: now})
-	return Moment{len(r.Journal.Events) - 1, now}
+	return Moment{Event: len(r.Journal.Events) - 1, Time: now}
 }
 
 func (r *recording) call(now time.Duration, host string) {
@@ -131,11 +132,13 @@ func oneJob(scene string) Baseline {
 }
 
 func plan(permits func(faults.Fault, search.Site) bool, baselines ...Baseline) (*Table, []Plan) {
-	subject := &Subject{Recovery: 8 * time.Second, Workers: []string{"worker"}}
+	subject := &Subject{Rules: history.Rules{Recovery: 8 * time.Second}, Workers: [][]string{{"worker", "rival"}}}
 	for _, b := range baselines {
 		subject.Scenes = append(subject.Scenes, b.Scene)
 	}
-	return Plans(subject, Scope{Permits: permits, ClockSkew: time.Minute}, baselines, Recovery{})
+	nowhere := func(faults.Kind, search.Site) bool { return false }
+	p := NewPlanner(subject, Scope{Permits: permits, Applies: nowhere, ClockSkew: time.Minute}, baselines, Recovery{})
+	return p.Table, p.Plans
 }
 
 func permitAll(faults.Fault, search.Site) bool { return true }
@@ -180,11 +183,12 @@ func TestHungCallIsFollowedUpByAStallThatEndsAtTheMoment(t *testing.T) {
 	if _, ok := table.FollowUp(hung, Verdict{}); ok {
 		t.Error("a run without a moment has a follow-up")
 	}
-	var run Run
-	run.endAt(Hit{At: 2 * time.Second}, 5*time.Second)
-	run.endAt(Hit{At: 2 * time.Second}, 7*time.Second)
+	run := Run{Facts: history.Facts{History: &history.History{}}}
+	for _, run.Now = range []time.Duration{5 * time.Second, 7 * time.Second} {
+		run.endNow(history.Interval{From: Moment{Time: 2 * time.Second}})
+	}
 	next, ok := table.FollowUp(hung, run.Verdict(hung.Trial, nil, nil))
-	if !ok || next.Fault.Span != 3*time.Second+justAfter || next.Cell != table.index("done", stall) || table.Cells[next.Cell].Plans != 2 {
+	if !ok || next.Faults[0].Span != 3*time.Second+history.JustAfter || next.Cell != table.index("done", stall) || table.Cells[next.Cell].Plans != 2 {
 		t.Errorf("got %+v, in %+v", next, table.Cells[next.Cell])
 	}
 }

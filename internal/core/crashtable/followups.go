@@ -1,7 +1,7 @@
 package crashtable
 
 // The search for a fault's length. An outage that outlasts every lease misses the bugs that need it
-// to end at one moment. A judge names that moment in the long run, and a follow-up ends the fault
+// to end at one moment. A driver names that moment in the long run, and a follow-up ends the fault
 // just after it. The two runs are the same until then.
 
 import (
@@ -9,63 +9,56 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 )
-
-// justAfter is how long after the moment a follow-up's fault ends.
-const justAfter = 10 * time.Millisecond
 
 // Succeeded says that a process has got a job or the lock. A request of its own that is still on
 // its way may undo that, if the server cannot tell the two tries apart. So may the write of a
 // recovery that a fault has held up, since another process has recovered the work meanwhile.
-func (r *Run) Succeeded(process string, now time.Duration) {
-	if hits := r.Hits(); len(hits) == 2 {
-		r.TakenOver(hits[1].Process, now)
+//
+// What a driver does must not depend on the end of such a fault, or its follow-up would differ.
+func (r *Run) Succeeded(process string) {
+	if len(r.Faults) == 2 {
+		r.TakenOver(r.Faults[1].Process)
 	}
-	for _, hit := range r.Hits() {
-		inFlight := hit.Hangs || now < hit.End
-		if hit.Process == process && r.IsStraggler(hit) && inFlight && now-hit.At+justAfter < r.Recovery {
-			r.endAt(hit, now)
+	for _, i := range r.Faults {
+		inFlight := i.Is(history.Hangs) || r.Now < i.To
+		if i.Process == process && i.Is(history.Straggles) && inFlight && r.Now-i.From.Time+history.JustAfter < r.Recovery {
+			r.endNow(i)
 		}
 	}
-}
-
-// IsStraggler reports whether a fault holds one request back, for ever or for less than Recovery.
-// What a judge does must not depend on the end of such a fault, or its follow-up would differ.
-func (r *Run) IsStraggler(h Hit) bool {
-	ofRequest := h.Kind == faults.LateCommand || (h.Kind == faults.Stall && h.Position == faults.Before)
-	return ofRequest && (h.Hangs || h.Span < r.Recovery)
 }
 
 // TakenOver says that another process has taken over the work of one that a fault holds up, and
 // will have finished before that fault ends. The result of the first must arrive in between.
-func (r *Run) TakenOver(process string, now time.Duration) {
-	for _, hit := range r.Hits() {
-		if hit.Process == process && slices.Contains(outages, hit.Kind) && now+justAfter < hit.End {
-			r.endAt(hit, now)
+func (r *Run) TakenOver(process string) {
+	for _, i := range r.Faults {
+		if i.Process == process && i.Is(history.Outage) && !i.Is(history.Wears) && r.Now+history.JustAfter < i.To {
+			r.endNow(i)
 		}
 	}
 }
 
-var outages = []faults.Kind{faults.Freeze, faults.Partition, faults.Stall}
-
-func (r *Run) endAt(hit Hit, now time.Duration) {
+func (r *Run) endNow(i history.Interval) {
 	if r.shorterSpan == 0 {
-		r.shorterSpan = (now - hit.At + justAfter).Round(time.Millisecond)
+		r.shorterSpan = (r.Now - i.From.Time + history.JustAfter).Round(time.Millisecond)
 	}
 }
 
-// FollowUp adds the plan that ends the fault of a run at the moment which its judge has named. It
+// FollowUp adds the plan that ends the fault of a run at the moment which its driver has named. It
 // reports false if there is no such moment. A request whose loss has cost a lease gets no follow-up
 // either, since a second holder would then say nothing about its late arrival.
 func (t *Table) FollowUp(plan Plan, run Verdict) (Plan, bool) {
-	isStale := func(h Harm) bool { return h.Outcome == Stale }
-	if run.shorterSpan == 0 || (plan.After.Kind == "" && slices.ContainsFunc(run.harms, isStale)) {
+	isStale := func(h Harm) bool { return h.Outcome == history.Stale }
+	if run.shorterSpan == 0 || (len(plan.Faults) == 1 && slices.ContainsFunc(run.harms, isStale)) {
 		return Plan{}, false
 	}
-	if plan.Fault.Span == faults.Forever {
+	plan.Faults = slices.Clone(plan.Faults)
+	fault := &plan.Faults[len(plan.Faults)-1]
+	if fault.Span == faults.Forever {
 		plan.Cell = t.index(t.Cells[plan.Cell].Window, stall)
 	}
-	plan.Fault.Span = run.shorterSpan
+	fault.Span = run.shorterSpan
 	t.Cells[plan.Cell].Plans++
 	return plan, true
 }

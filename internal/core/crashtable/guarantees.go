@@ -11,7 +11,7 @@ import (
 type Guarantee struct {
 	// Name has the field of the claims, with its value unless that is true.
 	Name string
-	// Invariant is what a judge passes to Run.Exercise. It is empty if every run checks the claim.
+	// Invariant is what a driver passes to Run.Exercise. It is empty if every run checks the claim.
 	Invariant string
 	// Needs says what a run needs to exercise the claim, and which setting may prevent that.
 	Needs string
@@ -35,7 +35,18 @@ const (
 	timesOut         = "a call times out"
 	toleratesLatency = "latency costs no lease"
 	worksAlone       = "a worker works alone"
+	exits            = "a worker exits"
 )
+
+// WellBehaved is the invariant of the checks that fit every subject.
+const WellBehaved = "processes are well behaved"
+
+// AddWellBehaved adds the claim of that name.
+func (g *Guarantees) AddWellBehaved(claimed bool) {
+	g.Add(claimed, "WellBehaved")
+	g.AddChecked(claimed, "WellBehaved at the last SIGTERM", exits,
+		"options that neither exclude nor accept a crash or SIGTERM, and a world without its own Client or Until")
+}
 
 // AddAlone adds the part of Recovery that takes the stop of another worker.
 func (g *Guarantees) AddAlone(worker string) {

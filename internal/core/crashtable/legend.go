@@ -52,11 +52,15 @@ func (t *Table) UsualHarm() string {
 	return fmt.Sprintf("without any fault: %s. For example, %s.", listOutcomes(outcomes), worst.What)
 }
 
-// Notes has the line of UsualHarm, and one for each claim that was not checked.
+// Notes has the line of UsualHarm, one for each finding of the search, and one for each claim that
+// was not checked.
 func (t *Table) Notes() []string {
 	var notes []string
 	if usual := t.UsualHarm(); usual != "" {
 		notes = append(notes, usual)
+	}
+	for _, found := range t.Found {
+		notes = append(notes, fmt.Sprintf("%s: %s: %s", found.Window, strings.ToUpper(found.Outcome), found.What))
 	}
 	for _, claim := range t.Claims {
 		if claim.Unchecked != "" {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
@@ -32,16 +33,19 @@ const (
 	skew         = "clock skew"
 	failover     = "failover"
 	latency      = "latency"
+	errorBurst   = "error burst"
+	longOutage   = "long outage"
+	storeRace    = "store race"
 )
 
 func (s *Subject) columns() []string {
 	columns := []string{
 		noFault, crash, noRestart, sigterm, freeze, stall, hang, partition, lostRequest, lostReply, notification, skew, failover,
 	}
-	if s.Latency > 0 {
+	if s.Rules.Latency > 0 {
 		columns = append(columns, latency)
 	}
-	return columns
+	return append(columns, errorBurst, longOutage, storeRace)
 }
 
 const (
@@ -50,90 +54,62 @@ const (
 	// restartDelay is shorter than a lease, so that a process comes back while its old one lasts.
 	restartDelay = time.Second
 	electionTime = 5 * time.Second
-	// BriefStall is shorter than any lease or timeout, and longer than a rival's whole request.
-	BriefStall = 500 * time.Millisecond
 	// IntoSpan is how long after its start a span gets the faults that need no call.
 	IntoSpan = 500 * time.Millisecond
 )
 
-// Trial is a scene with one fault. Without a fault, Fault is zero.
-type Trial struct {
-	Scene string
-	Fault faults.Fault
-	// After is the crash whose recovery Fault hits. It is zero in the other rows.
-	After faults.Fault
-}
-
-// Plan returns the plan of the trial's run.
-func (t Trial) Plan() faults.Plan {
-	plan := faults.Plan{Scene: t.Scene}
-	for _, fault := range []faults.Fault{t.After, t.Fault} {
-		if fault.Kind != "" {
-			plan.Faults = append(plan.Faults, fault)
-		}
-	}
-	return plan
-}
-
-// line returns the trial as the text of one fault, or "" if it has none or two.
-func (t Trial) line() string {
-	if t.Fault.Kind == "" || t.After.Kind != "" {
-		return ""
-	}
-	t.Fault.Scene = t.Scene
-	return t.Fault.String()
-}
-
-// TrialOf is the inverse of Trial.Plan, for a plan that has a fault.
-func TrialOf(plan faults.Plan) Trial {
-	if len(plan.Faults) == 2 {
-		return Trial{Scene: plan.Scene, After: plan.Faults[0], Fault: plan.Faults[1]}
-	}
-	return Trial{Scene: plan.Scene, Fault: plan.Faults[0]}
-}
-
-// Plan is a trial, with the index of its cell. Several cells may share a trial.
-type Plan struct {
-	Trial
-	Cell int
-}
-
 // Baseline is the fault-free run of a scene.
 type Baseline struct {
 	Scene
-	Journal *journal.Journal
-	Sites   []search.Site
-	Spans   []Span
-	// Failed says that a violation has ended the run, so its faults could add nothing.
+	Journal    *journal.Journal
+	Sites      []search.Site
+	Spans      []Span
+	Situations []history.Situation
+	// Failed says that a violation has ended the workload, so its faults could add nothing.
 	Failed bool
 }
 
 // Scope is what the options allow.
 type Scope struct {
-	Permits   func(faults.Fault, search.Site) bool
+	Permits func(faults.Fault, search.Site) bool
+	// Applies reports whether the search would try a kind of fault at a site, if it were allowed.
+	Applies   func(faults.Kind, search.Site) bool
 	ClockSkew time.Duration
 }
 
-type planner struct {
+// Planner has the empty table of a subject, and the plans that fill it. Those of the first column
+// have no fault: they are the baselines themselves.
+type Planner struct {
+	Table *Table
+	Plans []Plan
+
 	Scope
-	subject *Subject
-	table   *Table
-	plans   []Plan
-	// begun has the windows that have had a span.
-	begun map[string]bool
-	// baseline and span are those whose plans are being added, and after is their first fault.
+	subject   *Subject
+	processes []string
+	// usualCalls and usualStates are those of the fault-free runs.
+	usualCalls  map[callKey]bool
+	usualStates map[history.State]bool
+	// begun has the windows that have had a span, and enlarged the calls that have had large faults.
+	begun    map[string]bool
+	enlarged map[callKey]bool
+	// reached has the processes of which a call was chosen.
+	reached map[string]bool
+	// baseline and span are those whose plans are being added, and trial is what each plan extends.
 	baseline *Baseline
 	span     Span
-	after    faults.Fault
+	trial    Trial
 }
 
-// Plans returns the empty table of a subject, and the plans that fill it. Those of the first column
-// have no fault: they are the baselines themselves.
-func Plans(subject *Subject, scope Scope, baselines []Baseline, recovery Recovery) (*Table, []Plan) {
-	p := &planner{Scope: scope, subject: subject, table: &Table{Title: subject.Title}, begun: map[string]bool{}}
+// NewPlanner plans the rows of the scenes.
+func NewPlanner(subject *Subject, scope Scope, baselines []Baseline, recovery Recovery) *Planner {
+	p := &Planner{
+		Scope: scope, subject: subject, processes: baselines[0].Journal.Processes, Table: &Table{Title: subject.Title},
+		usualCalls: map[callKey]bool{}, usualStates: map[history.State]bool{},
+		begun: map[string]bool{}, enlarged: map[callKey]bool{}, reached: map[string]bool{},
+	}
 	for _, window := range subject.windows() {
 		for _, column := range subject.columns() {
-			p.table.Cells = append(p.table.Cells, Cell{Window: window, Fault: column})
+			p.Table.Cells = append(p.Table.Cells, Cell{Window: window, Fault: column})
 		}
 	}
 	chooser := newChooser(subject)
@@ -141,9 +117,11 @@ func Plans(subject *Subject, scope Scope, baselines []Baseline, recovery Recover
 	for i, baseline := range baselines {
 		calls[i] = callsOf(baseline.Journal, baseline.Sites)
 		chooser.notePolls(calls[i], baseline.Spans)
+		p.noteUsual(calls[i], baseline.Situations)
 	}
 	for i := range baselines {
 		p.baseline = &baselines[i]
+		p.trial = Trial{Scene: p.baseline.Name}
 		p.withoutFaults()
 		for _, span := range p.baseline.Spans {
 			if span.Shape != Idle {
@@ -153,26 +131,55 @@ func Plans(subject *Subject, scope Scope, baselines []Baseline, recovery Recover
 		}
 	}
 	if subject.CrashIn != "" {
-		p.inRecovery(recovery, slices.Concat(calls...))
+		p.inRecovery(recovery)
 	}
-	return p.table, p.plans
+	return p
+}
+
+func (p *Planner) noteUsual(calls []call, situations []history.Situation) {
+	for _, c := range calls {
+		p.usualCalls[c.key] = true
+	}
+	for _, s := range situations {
+		p.usualStates[s.State] = true
+	}
+}
+
+// Unreached names the processes of which no call gets a fault, nor that of a replica.
+func (p *Planner) Unreached() []TableClaim {
+	var claims []TableClaim
+	for _, process := range p.processes {
+		reached := slices.ContainsFunc(p.subject.ReplicasOf(process), func(replica string) bool { return p.reached[replica] })
+		if reached || p.subject.Unreached == "" || slices.Contains(p.subject.Helpers, process) {
+			continue
+		}
+		needs := p.subject.Unreached
+		if p.subject.isWorker(process) {
+			needs = "a run without faults that passes, and in which that process makes a call"
+		}
+		claims = append(claims, TableClaim{Name: "the process " + process, Unchecked: needs})
+	}
+	return claims
 }
 
 // withoutFaults adds the baseline to the first column. If it has failed, each other cell of its
 // rows lacks a run.
-func (p *planner) withoutFaults() {
+func (p *Planner) withoutFaults() {
 	for _, window := range p.baseline.Windows {
-		p.plans = append(p.plans, Plan{Trial{Scene: p.baseline.Name}, p.table.index(window, noFault)})
+		p.Plans = append(p.Plans, Plan{p.trial, p.Table.index(window, noFault)})
 		for _, column := range p.subject.columns() {
 			if column == noFault || p.baseline.Failed {
-				p.table.Cell(window, column).Plans++
+				p.Table.Cell(window, column).Plans++
 			}
 		}
 	}
 }
 
 // inSpan adds the plans of a span. all lists every call of its scene.
-func (p *planner) inSpan(chosen, all []call) {
+func (p *Planner) inSpan(chosen, all []call) {
+	for _, c := range chosen {
+		p.reached[c.Process] = true
+	}
 	switch {
 	case p.span.Effort == OnlyLatency:
 		p.addLatency()
@@ -182,7 +189,7 @@ func (p *planner) inSpan(chosen, all []call) {
 			p.atCallAlone(c)
 		}
 	case p.span.Shape == Starting:
-		p.atStart(chosen)
+		p.atStart(chosen, all)
 	default:
 		for _, c := range chosen {
 			p.atCall(c)
@@ -196,6 +203,9 @@ func (p *planner) inSpan(chosen, all []call) {
 		if len(chosen) == 0 {
 			p.withoutCalls()
 		}
+		if p.span.Window == p.subject.OutageIn {
+			p.longOutages(all)
+		}
 		p.skewClocks()
 		p.addLatency()
 	}
@@ -205,66 +215,83 @@ func (p *planner) inSpan(chosen, all []call) {
 
 // atStart makes each step of a start fail, which takes short runs. The other faults hit only its
 // first and its last step.
-func (p *planner) atStart(calls []call) {
+func (p *Planner) atStart(calls, all []call) {
 	for i, c := range calls {
 		if i == 0 || i == len(calls)-1 {
 			p.atCall(c)
 		}
 		p.add(lostRequest, c.Site, faults.LoseCall, faults.Before, 0)
 	}
+	// A loop may treat each of its turns in another way.
+	steps := slices.DeleteFunc(slices.Clone(all), func(c call) bool {
+		return len(calls) == 0 || c.Process != p.span.Process || c.Event < calls[0].Event || c.Time-calls[0].Time >= burst
+	})
+	for _, c := range steps[:min(len(steps), maxStartingSteps)] {
+		if slices.ContainsFunc(calls, func(chosen call) bool { return chosen.key == c.key }) {
+			p.add(lostRequest, c.Site, faults.LoseCall, faults.Before, 0)
+		}
+	}
 }
 
 // withoutCalls covers a window whose state is only in memory, as that of a retry may be.
-func (p *planner) withoutCalls() {
+func (p *Planner) withoutCalls() {
 	if p.span.Shape == Trailing && p.span.To.Time-p.span.From.Time > burst {
 		p.atTime(p.span.From.Time + burst)
 	}
 }
 
 // failOverAtAnyCall also reaches a span whose own process makes no call.
-func (p *planner) failOverAtAnyCall(all []call) {
+func (p *Planner) failOverAtAnyCall(all []call) {
 	if i := slices.IndexFunc(all, p.span.contains); i >= 0 && !all[i].Of(faultspec.Network) {
 		p.failOver(all[i])
 	}
 }
 
-func (p *planner) add(column string, s search.Site, kind faults.Kind, position faults.Position, span time.Duration) {
+func (p *Planner) add(column string, s search.Site, kind faults.Kind, position faults.Position, span time.Duration) {
 	fault := s.Fault(kind, position)
 	fault.Span = span
 	p.addFault(column, s, fault)
 }
 
-func (p *planner) addFault(column string, s search.Site, fault faults.Fault) {
-	i := p.table.index(p.span.Window, column)
-	cell := &p.table.Cells[i]
-	switch plan := (Plan{Trial{Scene: p.baseline.Name, Fault: fault, After: p.after}, i}); {
-	case !p.Permits(fault, s):
-		cell.Excluded = true
-	case !slices.Contains(p.plans, plan):
+func (p *Planner) addFault(column string, s search.Site, fault faults.Fault) {
+	p.addFaults(column, []search.Site{s}, []faults.Fault{fault})
+}
+
+// addFaults adds one plan, whose faults are at the sites.
+func (p *Planner) addFaults(column string, sites []search.Site, all []faults.Fault) {
+	plan := Plan{p.trial.with(all...), p.Table.index(p.span.Window, column)}
+	cell := &p.Table.Cells[plan.Cell]
+	for i, fault := range all {
+		if !p.Permits(fault, sites[i]) {
+			cell.Excluded = true
+			return
+		}
+	}
+	if !slices.ContainsFunc(p.Plans, func(other Plan) bool { return other.Cell == plan.Cell && other.Key() == plan.Key() }) {
 		cell.Plans++
-		p.plans = append(p.plans, plan)
+		p.Plans = append(p.Plans, plan)
 	}
 }
 
 // ofProcess adds the faults that hit a whole process.
-func (p *planner) ofProcess(s search.Site, position faults.Position) {
+func (p *Planner) ofProcess(s search.Site, position faults.Position) {
 	p.add(crash, s, faults.Crash, position, restartDelay)
-	if slices.Contains(p.subject.Workers, s.Process) { // the run cannot go on without a helper
+	if len(p.subject.ReplicasOf(s.Process)) > 1 { // or else the run cannot go on
 		p.add(noRestart, s, faults.Crash, position, 0)
 	}
 	p.add(sigterm, s, faults.Terminate, position, GracePeriod)
-	p.add(freeze, s, faults.Freeze, position, p.subject.outage())
-	p.add(partition, s, faults.Partition, position, p.subject.outage())
+	p.add(freeze, s, faults.Freeze, position, p.subject.Rules.Outage())
+	p.add(partition, s, faults.Partition, position, p.subject.Rules.Outage())
 }
 
-func (p *planner) atTime(at time.Duration) {
+func (p *Planner) atTime(at time.Duration) {
 	s := timeSite(p.span.Process, at)
 	p.ofProcess(s, faults.Before)
-	for _, process := range p.baseline.Journal.Processes {
+	for _, process := range p.processes {
 		if p.subject.isServer(process) {
 			p.add(failover, timeSite(process, at), faults.Crash, faults.Before, restartDelay)
 			// A client may reconnect at once, but not after it has waited in vain for a while.
-			p.add(failover, timeSite(process, at), faults.Crash, faults.Before, p.subject.outage())
+			p.add(failover, timeSite(process, at), faults.Crash, faults.Before, p.subject.Rules.Outage())
 		}
 	}
 }
@@ -276,14 +303,14 @@ func timeSite(process string, at time.Duration) search.Site {
 
 // position hits a leading call once it has taken effect, and any other before it does. Those are
 // the moments at which the process and its server disagree.
-func (p *planner) position() faults.Position {
-	if p.span.Shape == Leading || p.span.Shape == Serving {
+func (p *Planner) position() faults.Position {
+	if p.span.Shape == Leading || p.span.Shape == Serving || p.span.Shape == Working {
 		return faults.Unanswered
 	}
 	return faults.Before
 }
 
-func (p *planner) atCall(c call) {
+func (p *Planner) atCall(c call) {
 	if p.subject.isServer(c.Process) {
 		p.atPacketOfServer(c.Site)
 		return
@@ -293,17 +320,19 @@ func (p *planner) atCall(c call) {
 	}
 	p.atCallAlone(c)
 	if p.span.Effort == Racing && !c.Of(faultspec.Network) {
-		p.add(stall, c.Site, faults.Stall, faults.Unanswered, BriefStall)
+		p.add(stall, c.Site, faults.Stall, faults.Unanswered, history.BriefStall)
 	}
 	if c.Event > p.span.From.Event {
 		p.add(hang, c.Site, faults.Stall, faults.Before, faults.Forever)
 		p.lateCommand(c)
 	}
 	p.failOver(c)
+	p.largeAtCall(c)
+	p.storeRaces(c)
 }
 
 // atCallAlone adds the faults that delay or lose one call.
-func (p *planner) atCallAlone(c call) {
+func (p *Planner) atCallAlone(c call) {
 	if p.subject.isServer(c.Process) {
 		p.add(lostReply, c.Site, faults.LoseCall, faults.Before, 0)
 		return
@@ -312,7 +341,7 @@ func (p *planner) atCallAlone(c call) {
 	if c.Of(faultspec.Network) { // a packet has no reply to delay
 		position = faults.Before
 	}
-	p.add(stall, c.Site, faults.Stall, position, p.subject.outage())
+	p.add(stall, c.Site, faults.Stall, position, p.subject.Rules.Outage())
 	if c.Event > p.span.From.Event {
 		p.add(lostRequest, c.Site, faults.LoseCall, faults.Before, 0)
 	}
@@ -321,15 +350,15 @@ func (p *planner) atCallAlone(c call) {
 
 // lateCommand lets a write of MongoDB arrive after its client has given up. There, a stall loses
 // the request instead.
-func (p *planner) lateCommand(c call) {
+func (p *Planner) lateCommand(c call) {
 	if c.Of(faultspec.Mongo) && c.Has(operation.Writes) {
 		entry, _ := faults.Lookup(faults.LateCommand)
-		p.add(stall, c.Site, faults.LateCommand, faults.Before, min(entry.Most, p.subject.Recovery-justAfter))
+		p.add(stall, c.Site, faults.LateCommand, faults.Before, min(entry.Most, p.subject.Rules.Recovery-history.JustAfter))
 	}
 }
 
 // failOver adds the failure of the server that a call goes to.
-func (p *planner) failOver(c call) {
+func (p *Planner) failOver(c call) {
 	switch c.Backend {
 	case faultspec.Redis:
 		p.add(failover, c.Site, faults.RedisFailover, faults.After, 0)
@@ -338,20 +367,20 @@ func (p *planner) failOver(c call) {
 	case faultspec.Mongo, faultspec.Engine:
 		p.add(failover, c.Site, faults.Failover, faults.Unanswered, electionTime)
 	case faultspec.Network:
-		if strings.HasPrefix(c.Point, simos.PointSend) && slices.Contains(p.baseline.Journal.Processes, c.Peer) && p.subject.isServer(c.Peer) {
+		if strings.HasPrefix(c.Point, simos.PointSend) && slices.Contains(p.processes, c.Peer) && p.subject.isServer(c.Peer) {
 			p.add(failover, receipt(c.Site), faults.Crash, faults.After, restartDelay)
 		}
 	}
 }
 
 // atPacketOfServer covers a broker that pushes its work, for which a worker makes no call.
-func (p *planner) atPacketOfServer(s search.Site) {
+func (p *Planner) atPacketOfServer(s search.Site) {
 	if !strings.HasPrefix(s.Point, simos.PointSend) {
 		return
 	}
 	if p.span.Shape == Leading {
 		p.ofProcess(receipt(s), faults.Before)
-		p.add(stall, s, faults.Stall, faults.Before, p.subject.outage())
+		p.add(stall, s, faults.Stall, faults.Before, p.subject.Rules.Outage())
 		p.add(hang, s, faults.Stall, faults.Before, faults.Forever)
 	}
 	p.add(lostReply, s, faults.LoseCall, faults.Before, 0)
@@ -366,10 +395,10 @@ func receipt(sent search.Site) search.Site {
 
 // skewClocks steps the clock of the span's process as the span begins. During a span, the clock of
 // a rival matters too, since that may judge the lease.
-func (p *planner) skewClocks() {
+func (p *Planner) skewClocks() {
 	processes := []string{p.span.Process}
 	if p.span.Shape == During {
-		processes = p.subject.Workers
+		processes = p.subject.workers()
 	}
 	for _, process := range processes {
 		for _, offset := range []time.Duration{p.ClockSkew, -p.ClockSkew} {
@@ -378,14 +407,14 @@ func (p *planner) skewClocks() {
 	}
 }
 
-func (p *planner) addLatency() {
-	if p.subject.Latency > 0 {
-		p.add(latency, timeSite(p.span.Process, p.onset()), faults.Latency, faults.Before, p.subject.Latency)
+func (p *Planner) addLatency() {
+	if p.subject.Rules.Latency > 0 {
+		p.add(latency, timeSite(p.span.Process, p.onset()), faults.Latency, faults.Before, p.subject.Rules.Latency)
 	}
 }
 
 // onset is when a fault begins that lasts for the rest of the run.
-func (p *planner) onset() time.Duration {
+func (p *Planner) onset() time.Duration {
 	if p.span.Shape == During {
 		return p.span.From.Time + IntoSpan
 	}
@@ -393,7 +422,7 @@ func (p *planner) onset() time.Duration {
 }
 
 // dropNotifications covers both the change events of MongoDB and the messages of the other stores.
-func (p *planner) dropNotifications() {
+func (p *Planner) dropNotifications() {
 	j := p.baseline.Journal
 	var changes []journal.Push
 	for i := range j.Events {
@@ -411,7 +440,7 @@ func (p *planner) dropNotifications() {
 }
 
 // dropFirst drops the first of the notifications that falls into the span.
-func (p *planner) dropFirst(kind faults.Kind, notifications []journal.Push) {
+func (p *Planner) dropFirst(kind faults.Kind, notifications []journal.Push) {
 	counts := map[int]int{} // by process
 	for _, n := range notifications {
 		counts[n.Process]++
@@ -425,7 +454,7 @@ func (p *planner) dropFirst(kind faults.Kind, notifications []journal.Push) {
 // drop makes every listener miss a notification. Each process counts its own, and the fault ends
 // when one of them reaches the count, which therefore is 2. A loss for good would accuse a queue
 // whose recovery notifies again, and no server behaves so.
-func (p *planner) drop(kind faults.Kind, occurrence int) {
+func (p *Planner) drop(kind faults.Kind, occurrence int) {
 	fault := faults.Fault{Kind: kind, Process: faults.AnyProcess, Occurrence: occurrence, Count: 2}
 	p.addFault(notification, search.Site{}, fault)
 }

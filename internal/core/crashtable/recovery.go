@@ -5,6 +5,7 @@ package crashtable
 // faults into the calls that only the crash has caused.
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
@@ -56,24 +57,24 @@ func (r Recovery) Unchecked() []TableClaim {
 	return []TableClaim{{Name: "all claims " + duringRecovery, Unchecked: "a first crash that breaks no claim, not even an accepted one"}}
 }
 
-// inRecovery adds the plans of the row. usual lists the calls of all fault-free runs.
-func (p *planner) inRecovery(recovery Recovery, usual []call) {
+// inRecovery adds the plans of the row.
+func (p *Planner) inRecovery(recovery Recovery) {
 	if recovery.Journal == nil || recovery.Failed {
 		p.leaveOutRecovery(recovery.Excluded)
 		return
 	}
 	p.baseline = &recovery.Baseline
-	p.after = recovery.Crash
-	for _, c := range p.recoveryCalls(recovery.Until, usual) {
+	p.trial = Trial{Scene: recovery.Name}.with(recovery.Crash)
+	for _, c := range p.recoveryCalls(recovery.Until) {
 		p.span = Span{Window: duringRecovery, Shape: Trailing, Process: c.Process}
 		p.atCall(c)
 	}
 }
 
 // leaveOutRecovery marks the cells that lack their runs, because there is no recovery to hit.
-func (p *planner) leaveOutRecovery(excluded bool) {
+func (p *Planner) leaveOutRecovery(excluded bool) {
 	for _, column := range p.subject.columns() {
-		switch cell := p.table.Cell(duringRecovery, column); {
+		switch cell := p.Table.Cell(duringRecovery, column); {
 		case column == noFault:
 		case excluded:
 			cell.Excluded = true
@@ -85,14 +86,11 @@ func (p *planner) leaveOutRecovery(excluded bool) {
 
 // recoveryCalls returns the workers' calls that no fault-free run makes. Writes are preferred,
 // since the others are often only the new connections of a pool.
-func (p *planner) recoveryCalls(until Moment, usual []call) []call {
-	known := map[callKey]bool{}
-	for _, c := range usual {
-		known[c.key] = true
-	}
+func (p *Planner) recoveryCalls(until Moment) []call {
+	known := maps.Clone(p.usualCalls)
 	var writes, others []call
 	for _, c := range callsOf(p.baseline.Journal, p.baseline.Sites) {
-		if known[c.key] || c.Event > until.Event || !slices.Contains(p.subject.Workers, c.Process) {
+		if known[c.key] || c.Event > until.Event || !p.subject.isWorker(c.Process) {
 			continue
 		}
 		known[c.key] = true

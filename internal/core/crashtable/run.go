@@ -1,157 +1,170 @@
 package crashtable
 
-// The link between a front end's judge and the world of one run.
+// The link between a front end's driver and the world of one run.
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
-// Moment is a point of a run. Event is the index of the last event of the journal.
-type Moment struct {
-	Event int
-	Time  time.Duration
-}
-
-// Actor is one incarnation of a process.
-type Actor struct {
-	Process string
-	Life    int
-}
+type (
+	// Moment is a point of a run.
+	Moment = history.Moment
+	// Actor is one incarnation of a process.
+	Actor = history.Actor
+)
 
 // Test is what a run has to know of its plan and of the user's test.
 type Test struct {
-	// Scene is that of the plan. It is empty for the workload of the general search.
+	// Scene is that of the plan. It is empty for the fixed workload of the general search.
 	Scene string
+	// Workload has the operations of the scene Generated.
+	Workload *faults.Workload
+	// Patient extends every deadline.
+	Patient bool
+	// AsKept replays a plan that was kept before every run had a checkup, in the way that it ran
+	// then. EndsEarly, which it implies, ends the run with its workload.
+	AsKept, EndsEarly bool
 	// MayStop reports whether the options allow the shutdown and the loss of a worker.
 	MayStop func(worker string) bool
-	// HasOwnChecks reports whether the adapter has added invariants.
-	HasOwnChecks func() bool
-	// Unfair says that some worker never gets its turn in this scene, even without a fault.
-	Unfair bool
+	// HasOwnChecks reports whether the adapter has added invariants, and HasOwnEnd whether it may
+	// need the workers for longer than the table does.
+	HasOwnChecks, HasOwnEnd func() bool
+	// ServedTask returns the task whose call the current goroutine serves, or 0.
+	ServedTask func() int
 }
 
-// Run is one run of a subject. The judge's state belongs to no process, so the judge touches it
-// only in the functions that it passes to Report, Inspect and Watch. Those never overlap. The other
-// methods are for use inside them.
+// Run is one run of a subject. Its state and the driver's belong to no process, so the driver
+// touches them only in the functions that it passes to Report, Inspect and Watch. Those never
+// overlap. The other methods are for use inside them.
 type Run struct {
-	Subject
+	Subject Subject
 	Test
-	// Harms lists what has gone wrong so far. Recovered is how long after the end of its faults the
-	// work that they have hit went on.
-	Harms     []Harm
-	Recovered time.Duration
-	// Finished says that the judge has seen the whole run, which no violation or limit has ended.
-	Finished bool
-	// Checkup is when the judge has begun its final check, which assumes that no fault follows.
-	Checkup Moment
-	// FoundUnfair is what a run without a fault leaves for the Test.Unfair of its scene.
-	FoundUnfair bool
+	history.Facts
+	// Harms lists what has gone wrong so far.
+	Harms []Harm
+	// FirstCheckup is when the workload has ended, or zero.
+	FirstCheckup Moment
+	// Closing says that the last checkup is over, so that new work counts for nothing. Finished
+	// says that the whole run is, which no violation or limit has ended.
+	Closing, Finished bool
 
-	world    *world.World
-	start    time.Time
-	patience time.Duration
-	taken    int // harms
-	hits     []Hit
-	lives    map[string]int // by process
-	read     int            // events
-	// calling has the processes that have made a call. calledAt is when each incarnation has made
-	// its last one, and diedAt when it has ended.
-	calling          map[string]bool
-	calledAt, diedAt map[Actor]time.Duration
-	// inFlight has the calls that have not ended, oldest first.
-	inFlight []*Call
-	// written has the calls that may have changed something since Causes was last called.
-	written []*Call
+	world *world.World
+	start time.Time
+	journalReader
+	// judged counts the entries that the checkers of safety have seen.
+	judged int
+	// unraised has the violations that the world has yet to take.
+	unraised []Harm
 	// exercised has the invariants that the run could have violated.
 	exercised map[string]bool
 	// shorterSpan is the span of a follow-up, or 0.
 	shorterSpan time.Duration
-	// next is what the observer does after its step, or nil.
-	next *action
+	// next is what the observer does after its step.
+	next []action
 }
 
-// NewRun returns the run of a world that has begun at start. patience extends every deadline.
-func NewRun(subject Subject, test Test, w *world.World, start time.Time, patience time.Duration) *Run {
+// NewRun returns the run of a world that has begun at start.
+func NewRun(subject Subject, test Test, usual history.Usual, w *world.World, start time.Time) *Run {
+	rules := subject.Rules
+	rules.Strict = test.AsKept
+	rules.Aimed = test.IsScripted()
+	if test.Patient {
+		rules.Patience = rules.LongWait()
+	}
 	return &Run{
-		Subject: subject, Test: test, world: w, start: start, patience: patience,
-		lives: map[string]int{}, calling: map[string]bool{}, exercised: map[string]bool{},
-		calledAt: map[Actor]time.Duration{}, diedAt: map[Actor]time.Duration{},
+		Subject: subject, Test: test, Facts: history.Facts{History: &history.History{}, Rules: rules, Usual: usual},
+		world: w, start: start, journalReader: newJournalReader(), exercised: map[string]bool{},
 	}
 }
+
+// IsScripted reports whether the plan names a fixed scene, whose driver begins its own checkup.
+func (t Test) IsScripted() bool { return t.Scene != "" && t.Scene != Generated }
 
 // Report adds a line to the timeline of the calling process, and calls update in the same step.
 func (r *Run) Report(by Actor, text string, update func(Moment)) {
 	r.world.Process(by.Process).Instance().Report(text, func() {
-		update(Moment{len(r.world.Journal().Events) - 1, r.world.Now()})
+		update(r.advance(r.world.Now()))
+		if len(r.Entries) > r.judged {
+			r.checkSafety()
+		}
 	})
 }
 
 // Inspect calls read outside the calling process, and leaves no trace in the journal.
-func (r *Run) Inspect(read func(Moment)) { simos.Detached(func() { read(r.Now()) }) }
+func (r *Run) Inspect(read func(Moment)) { simos.Detached(func() { read(r.Advance()) }) }
 
-// Now returns the present moment.
-func (r *Run) Now() Moment { return Moment{len(r.world.Journal().Events) - 1, time.Since(r.start)} }
+// Advance brings the facts up to the present moment, and returns that. Only a check of the world
+// has to call it.
+func (r *Run) Advance() Moment { return r.advance(time.Since(r.start)) }
 
-// Tick is the interval at which a front end polls its judge. It is off the usual periods, so that
-// the workload does not run in step with the timers of the code under test.
-func (r *Run) Tick() time.Duration {
-	return max(470*time.Millisecond, (r.Recovery / 64).Round(time.Millisecond))
+func (r *Run) advance(now time.Duration) Moment {
+	r.Now = now
+	r.follow()
+	return r.moment()
 }
 
-// Watch is the main function of an observer. It calls step at each tick, until that returns true.
-func (r *Run) Watch(ctx context.Context, by Actor, step func(Moment) (done bool)) error {
-	for done := false; !done; {
-		if err := Sleep(ctx, r.Tick()); err != nil {
-			return err
-		}
-		var news []Harm
-		var next *action
-		r.Inspect(func(now Moment) {
-			known := len(r.Harms)
-			done = step(now)
-			news = slices.Clone(r.Harms[known:])
-			next = r.next
-			r.next = nil
-		})
-		for _, harm := range news {
-			r.Report(by, "▶ "+harm.What, func(Moment) {}) // invariants are checked after a report
-		}
-		if next != nil {
-			r.Report(by, next.text, func(Moment) { next.apply() })
-		}
+func (r *Run) moment() Moment { return Moment{Event: len(r.world.Journal().Events) - 1, Time: r.Now} }
+
+// Record adds an entry at the present moment.
+func (r *Run) Record(e history.Entry) {
+	e.At = r.moment()
+	r.History.Add(e)
+}
+
+// Offer records an entry of that kind, and returns its op.
+func (r *Run) Offer(e history.Entry) *history.Op {
+	if len(r.Ops) == 0 {
+		r.countConnections()
 	}
-	r.Inspect(func(Moment) { r.Finished = true })
-	return nil
+	e.Kind = history.Offer
+	r.Record(e)
+	return r.Ops[len(r.Ops)-1]
 }
 
-// action is a change of the world, with its line in the timeline.
-type action struct {
-	text  string
-	apply func()
+// Begin records an entry of that kind, and returns its hold.
+func (r *Run) Begin(e history.Entry) *history.Hold {
+	e.Kind = history.Begin
+	r.Record(e)
+	delete(r.streaks, e.Actor) // its calls have led somewhere
+	return r.Holds[len(r.Holds)-1]
 }
 
-// Retire makes the observer stop a worker for good. It reports false if the options forbid that.
-func (r *Run) Retire(worker string) bool {
-	if !r.MayStop(worker) {
-		return false
+// End records the end of a hold.
+func (r *Run) End(hold *history.Hold, result history.Result) {
+	r.Record(history.Entry{Kind: history.End, Hold: hold.ID, Result: result, Span: r.Now - r.calledAt[hold.Actor]})
+}
+
+// BeginCheckup records that the workload and its faults are over.
+func (r *Run) BeginCheckup() {
+	r.Record(history.Entry{Kind: history.Checkup})
+	if !r.FirstCheckup.IsSet() {
+		r.FirstCheckup = r.Checkup
 	}
-	r.WorksAlone()
-	r.next = &action{"▶ stops " + worker + ", to see whether the other works alone", r.world.Process(worker).Retire}
-	return true
 }
 
-// WorksAlone says that no other worker can hide the one that the checkup is for.
-func (r *Run) WorksAlone() { r.Exercise(worksAlone) }
+// CancelCheckup calls off a checkup that a fault has disturbed.
+func (r *Run) CancelCheckup() {
+	if r.Checkup.IsSet() {
+		r.Record(history.Entry{Kind: history.Checkup, Result: history.Cancelled})
+	}
+}
 
-// Revive makes the observer start a worker again that it has stopped.
-func (r *Run) Revive(worker string) {
-	r.next = &action{"▶ starts " + worker + " again, as a rival", r.world.Process(worker).Revive}
+// Tick is the interval at which a driver takes its steps. It is off the usual periods, so that the
+// workload does not run in step with the timers of the code under test.
+func (r *Run) Tick() time.Duration { return Tick(r.Subject.Rules.Recovery) }
+
+// Tick returns Run.Tick for a claimed time to recover.
+func Tick(recovery time.Duration) time.Duration {
+	return max(470*time.Millisecond, (recovery / 64).Round(time.Millisecond))
 }
 
 // Exercise says that the run has come into a situation in which it could violate an invariant.
@@ -169,101 +182,36 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Add records a harm, unless the run has the same already.
-func (r *Run) Add(harm Harm) {
-	if r.HangsWithoutTimeout() {
-		harm.Invariant = ""
-	}
-	same := func(h Harm) bool {
-		return h.Outcome == harm.Outcome && h.Invariant == harm.Invariant && h.Subject == harm.Subject
-	}
-	if !slices.ContainsFunc(r.Harms, same) {
-		r.Harms = append(r.Harms, harm)
-	}
-}
-
-// AddForeign records, once the run is over, a violation that the judge has not raised. invariant is
-// empty if the violation is excused.
-func (r *Run) AddForeign(invariant, what string) {
-	if invariant == "" || !slices.ContainsFunc(r.Harms, func(h Harm) bool { return h.Invariant == invariant }) {
-		r.Harms = append(r.Harms, Harm{Outcome: Fails, Invariant: invariant, What: what})
-	}
-}
-
-// HangsWithoutTimeout reports whether a call hangs for ever, and no timeout is claimed. The claims
-// guarantee nothing for that case.
-func (r *Run) HangsWithoutTimeout() bool { return r.CallTimeout == 0 && r.hangs() }
-
-// TakeViolations returns the harms since the last call that break a claim.
-func (r *Run) TakeViolations() []Harm {
-	var broken []Harm
-	for _, harm := range r.Harms[r.taken:] {
-		if harm.Invariant == "" {
-			continue
-		}
-		citation := journal.Citation{Error: harm.What}
-		for _, moment := range harm.Evidence {
-			citation.Events = append(citation.Events, moment.Event)
-		}
-		r.world.Journal().Citations = append(r.world.Journal().Citations, citation)
-		broken = append(broken, harm)
-	}
-	r.taken = len(r.Harms)
-	return broken
-}
-
-// thawGrace is how long a thawed process has to notice what it has lost. Nothing can stop a frozen
-// process from holding a stale belief.
-const thawGrace = time.Second
-
 // IsAlive reports whether the incarnation has not died.
 func (r *Run) IsAlive(a Actor) bool { return r.world.Process(a.Process).IsAlive(a.Life) }
-
-// IsAwake reports whether the incarnation is alive, and neither frozen nor just thawed.
-func (r *Run) IsAwake(a Actor) bool { return r.world.Process(a.Process).IsAwake(a.Life, thawGrace) }
-
-// LiveWorkers lists the workers that run or will restart. A process that has made no call is no
-// worker: an adapter may leave one idle, if its queue allows only one consumer.
-func (r *Run) LiveWorkers() []string {
-	r.follow()
-	return slices.DeleteFunc(slices.Clone(r.Workers), func(worker string) bool {
-		return r.IsGone(worker) || !r.calling[worker]
-	})
-}
 
 // IsGone reports whether a process has ended, and will not restart.
 func (r *Run) IsGone(process string) bool { return r.world.Process(process).IsGone() }
 
 // Current returns the latest incarnation of a process.
 func (r *Run) Current(process string) Actor {
-	return Actor{process, r.world.Process(process).Incarnation()}
+	return Actor{Process: process, Life: r.world.Process(process).Incarnation()}
 }
 
-// DiedAt returns when an incarnation that is not alive has ended.
-func (r *Run) DiedAt(a Actor) time.Duration {
-	r.follow()
-	return r.diedAt[a]
+// WasHit reports whether a fault may have left a trace in the current incarnation of a worker.
+func (r *Run) WasHit(worker string) bool { return r.HasTouched(r.Current(worker), r.Checkup.Time) }
+
+// liveWorkers leaves out a process that has made no call: an adapter may leave one idle, if its
+// queue allows only one consumer.
+func (r *Run) liveWorkers() []string {
+	return slices.DeleteFunc(r.Subject.workers(), func(worker string) bool { return r.IsGone(worker) || !r.calling[worker] })
 }
 
-// SilentBeforeDeath returns for how long an incarnation that is not alive had made no call.
-func (r *Run) SilentBeforeDeath(a Actor) time.Duration { return r.DiedAt(a) - r.calledAt[a] }
-
-// Waited returns how long there has been no progress since a time, not counting the faults.
-func (r *Run) Waited(since, now time.Duration) time.Duration { return now - max(since, r.Calm()) }
-
-// IsQuiet reports whether the claimed time to recover has passed without progress.
-func (r *Run) IsQuiet(since, now time.Duration) bool {
-	return r.Waited(since, now) > r.Recovery+r.allowance()
-}
-
-// IsPatient reports whether this is a second run, whose deadlines are extended.
-func (r *Run) IsPatient() bool { return r.patience > 0 }
-
-// IsOverdue is IsQuiet for a deadline whose miss is harm. A longer second run extends it. So does a
-// call that hangs, since the subject may have a timeout that it does not claim.
-func (r *Run) IsOverdue(since, now time.Duration) bool {
-	if r.HangsWithoutTimeout() && !r.IsQuiet(r.Calm()+r.outage(), now) {
-		return false
+// CheckWorkers is called once the world is built, if its user has named some of the workers.
+func (r *Run) CheckWorkers() error {
+	processes := r.world.Journal().Processes
+	if slices.ContainsFunc(r.Subject.Workers, func(group []string) bool { return len(group) == 0 }) {
+		return errors.New("a group of replicas is empty")
 	}
-	return r.IsQuiet(since, now-r.patience)
+	for _, worker := range r.Subject.workers() {
+		if !slices.Contains(processes, worker) {
+			return fmt.Errorf("there is no process %q; the world has %q", worker, processes)
+		}
+	}
+	return nil
 }

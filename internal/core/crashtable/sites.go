@@ -4,6 +4,7 @@ package crashtable
 // box, so its calls are told apart by when they happen, and by the stack that makes them.
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -30,6 +31,8 @@ const (
 	Starting
 	// Serving calls are made for one request, however long after it has arrived.
 	Serving
+	// Working calls are all that a process makes for a request, with the polls that fetch it.
+	Working
 	// Idle calls happen without any work. They belong to no window.
 	Idle
 )
@@ -70,6 +73,8 @@ const (
 	// maxStartingCalls is larger, since a start takes many steps, and most of its runs are short.
 	maxStartingCalls = 16
 	maxServingCalls  = 8
+	// maxStartingSteps also counts the repetitions of a call.
+	maxStartingSteps = 32
 )
 
 func (s Span) maxCalls() int {
@@ -78,6 +83,8 @@ func (s Span) maxCalls() int {
 		return maxStartingCalls
 	case s.Shape == Serving:
 		return maxServingCalls
+	case s.Shape == Working:
+		return math.MaxInt
 	case s.Effort == FewCalls:
 		return fewCalls
 	case s.Effort == NoCalls, s.Effort == OnlyLatency:
@@ -109,7 +116,7 @@ func callsOf(j *journal.Journal, sites []search.Site) []call {
 	answers := map[int][]Moment{} // by task
 	for i := range j.Events {
 		if event := &j.Events[i]; event.Kind == journal.Answered {
-			answers[event.Task] = append(answers[event.Task], Moment{i, event.Time})
+			answers[event.Task] = append(answers[event.Task], Moment{Event: i, Time: event.Time})
 		}
 	}
 	var calls []call
@@ -117,7 +124,7 @@ func callsOf(j *journal.Journal, sites []search.Site) []call {
 		if !s.Call || s.Of(faultspec.Files) {
 			continue
 		}
-		c := call{Site: s, answered: Moment{s.Event, s.Time}, key: callKey{point: s.Point, code: s.Code}}
+		c := call{Site: s, answered: Moment{Event: s.Event, Time: s.Time}, key: callKey{point: s.Point, code: s.Code}}
 		if i := slices.IndexFunc(answers[s.Task], func(m Moment) bool { return m.Event > s.Event }); i >= 0 {
 			c.answered = answers[s.Task][i]
 		}
@@ -141,7 +148,7 @@ func commandOf(text string) string {
 
 func (s Span) contains(c call) bool {
 	event := c.Event
-	if s.Shape == Leading { // a blocking read is sent long before its work arrives
+	if s.Shape == Leading || s.Shape == Working { // a blocking read is sent long before its work arrives
 		event = c.answered.Event
 	}
 	return s.From.Event < event && event <= s.To.Event
@@ -181,6 +188,9 @@ func (c *chooser) notePolls(calls []call, spans []Span) {
 // choose returns the calls of a span that its window has not had yet, in the order of the run.
 func (c *chooser) choose(span Span, calls []call) []call {
 	candidates := slices.DeleteFunc(slices.Clone(calls), func(one call) bool { return !c.belongs(span, one) })
+	if span.Shape == Working {
+		candidates = c.withoutIdlePolls(candidates)
+	}
 	if span.Shape == Leading {
 		slices.Reverse(candidates)
 	}
@@ -209,6 +219,16 @@ func (c *chooser) choose(span Span, calls []call) []call {
 	return chosen
 }
 
+// withoutIdlePolls keeps a call that looks like a poll only if it is in one step with another call.
+func (c *chooser) withoutIdlePolls(calls []call) []call {
+	work := slices.DeleteFunc(slices.Clone(calls), func(one call) bool { return c.idle[one.key] })
+	return slices.DeleteFunc(calls, func(one call) bool {
+		return !slices.ContainsFunc(work, func(other call) bool {
+			return other.Time-one.answered.Time < burst && one.Time-other.answered.Time < burst
+		})
+	})
+}
+
 // rank puts the calls that only work causes before those that look like a poll. A rival's come
 // last, or its vain try would stand for the same call of the winner.
 func (c *chooser) rank(span Span, one call) int {
@@ -229,7 +249,7 @@ func (c *chooser) belongs(span Span, one call) bool {
 	switch {
 	case !span.contains(one):
 		return false
-	case span.Shape == Starting:
+	case span.Shape == Starting, span.Shape == Working:
 		return own
 	case span.Shape == Serving:
 		return own && (!c.idle[one.key] || span.To.Event == one.Event)
@@ -243,6 +263,6 @@ func (c *chooser) belongs(span Span, one call) bool {
 		return false
 	}
 	// Any worker may prepare the work that another one then claims.
-	amongWorkers := slices.Contains(c.subject.Workers, span.Process) && slices.Contains(c.subject.Workers, one.Process)
+	amongWorkers := c.subject.isWorker(span.Process) && c.subject.isWorker(one.Process)
 	return own || (span.Shape == Leading && amongWorkers)
 }

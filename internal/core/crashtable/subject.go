@@ -4,30 +4,37 @@ package crashtable
 
 import (
 	"slices"
-	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 )
 
 // Subject describes the world of a front end.
 type Subject struct {
 	Title string
-	// Scenes lists the workloads of the table.
-	Scenes []Scene
-	// CrashIn names a window with a During span. If it is set, the table has a last row whose
+	// Scenes lists the fixed workloads, whose windows are the rows. Grammar generates the others.
+	Scenes  []Scene
+	Grammar Grammar
+	// OutageIn names the window in which all workers, or their servers, go down for long.
+	OutageIn string
+	// CrashIn names a window with a During span. If it is set, the table has a row whose
 	// faults hit the recovery from a crash in that window.
 	CrashIn string
 	// Guarantees lists what the user has claimed.
-	Guarantees []Guarantee
-	// Recovery is the claimed time to recover. Faults outlast it.
-	Recovery time.Duration
-	// CallTimeout is the claimed time after which a call that gets no reply fails. Without it, a
-	// call that never returns excuses any harm.
-	CallTimeout time.Duration
-	// Latency is the delay of each request and reply that must cost nobody a lease. Without it, the
-	// table has no column for latency.
-	Latency time.Duration
-	// Workers names the processes that compete for work, and Helpers the front end's other ones.
-	// Any further process is the user's, and counts as a server.
-	Workers, Helpers []string
+	Guarantees Guarantees
+	// Rules has the claimed figures. Faults outlast its Recovery, and the table has a column for
+	// latency only with its Latency.
+	Rules history.Rules
+	// Safety lists the checkers that run after each entry, Liveness those that run at each tick,
+	// and Manners those that run at the end.
+	Safety, Liveness, Manners []history.Checker
+	// Invariants names the guarantees that the user has claimed.
+	Invariants map[history.Guarantee]string
+	// Workers names the processes under test, in groups of replicas, and Helpers the front end's
+	// other ones. Any further process is the user's, and counts as a server.
+	Workers [][]string
+	Helpers []string
+	// Unreached, if set, says what such a process needs to get faults.
+	Unreached string
 	// TableDespiteFailure asks for a table even if the run without a scene fails without any fault.
 	TableDespiteFailure bool
 	// Spans returns the windows of a scene's fault-free run, once that has ended.
@@ -55,7 +62,7 @@ func (s *Subject) windows() []string {
 	if s.CrashIn != "" {
 		windows = append(windows, duringRecovery)
 	}
-	return windows
+	return append(windows, otherWorkloads)
 }
 
 // SceneNames lists the names of the scenes.
@@ -64,17 +71,26 @@ func (s *Subject) SceneNames() []string {
 	for _, scene := range s.Scenes {
 		names = append(names, scene.Name)
 	}
-	return names
+	return append(names, Generated)
+}
+
+func (s *Subject) workers() []string { return slices.Concat(s.Workers...) }
+
+func (s *Subject) isWorker(process string) bool {
+	return slices.ContainsFunc(s.Workers, func(group []string) bool { return slices.Contains(group, process) })
+}
+
+// ReplicasOf lists a process and its replicas.
+func (s *Subject) ReplicasOf(process string) []string {
+	for _, group := range s.Workers {
+		if slices.Contains(group, process) {
+			return group
+		}
+	}
+	return []string{process}
 }
 
 // isServer reports whether the user has added a process, as one does for a broker.
 func (s *Subject) isServer(process string) bool {
-	return !slices.Contains(s.Workers, process) && !slices.Contains(s.Helpers, process)
+	return !s.isWorker(process) && !slices.Contains(s.Helpers, process)
 }
-
-// outage is the span of a fault that outlasts the subject's leases, and the reaping that follows.
-func (s *Subject) outage() time.Duration { return (s.Recovery * 5 / 4).Round(time.Millisecond) }
-
-// Patience is the further wait that tells what is late from what never happens. Reapers often run
-// every ten minutes.
-func (s *Subject) Patience() time.Duration { return max(15*time.Minute, 2*s.Recovery) }

@@ -1,9 +1,9 @@
-// Package crashtable is what packages queuetest and locktest share. A crash table has a row for
-// each window of a protocol and a column for each fault, and says what came of that fault in that
-// window.
+// Package crashtable is what packages queuetest, locktest and servicetest share. A crash table has
+// a row for each window of a protocol and a column for each fault, and says what came of that fault
+// in that window.
 //
-// A front end describes its world as a [Subject], whose scenes are short workloads, and judges each
-// run through a [Run]. [Plans] turns the windows of each scene's fault-free run into single faults.
+// A front end describes its world as a [Subject], and its [Driver] records each [Run] for the
+// checkers of package history. A [Planner] turns the windows of each fault-free run into faults.
 // Package simtest runs those before its general search, and adds each [Verdict] to a [Cell].
 package crashtable
 
@@ -13,6 +13,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 )
 
 // Table is the crash table of one test.
@@ -25,6 +27,9 @@ type Table struct {
 	Page string `json:"page,omitempty"`
 	// Claims lists what the test has claimed.
 	Claims []TableClaim `json:"claims,omitempty"`
+	// Found lists what the search after the table has found, and no cell shows. Each has the Window
+	// "in the search".
+	Found []Cell `json:"found,omitempty"`
 	// Key replaces the legend of a table whose cells have their own Text, as that of the engine
 	// does.
 	Key string `json:"key,omitempty"`
@@ -66,12 +71,14 @@ type Cell struct {
 	What string `json:"what,omitempty"`
 	// Recovery is the longest that the work which the fault has hit waited once that was over.
 	Recovery time.Duration `json:"recovery"`
-	// Plan is the fault of the worst run, with its scene. It is empty if that run has no fault, or
-	// two. FullPlan is the plan of that run in any case. Either is fit for Options.Plan. Reproduce
-	// is the command that prints its timeline.
+	// Plan is the fault of the worst run, with its scene. It is empty if that run has no fault,
+	// several, or a generated workload. FullPlan is the plan of that run in any case. Either is fit
+	// for Options.Plan. Reproduce is the command that prints its timeline.
 	Plan      string `json:"plan,omitempty"`
 	FullPlan  string `json:"full_plan,omitempty"`
 	Reproduce string `json:"reproduce,omitempty"`
+	// Seed is that of the run, if it is not the one of the options.
+	Seed uint64 `json:"seed,omitempty"`
 	// Page is the file of that run's HTML page, if one was written.
 	Page string `json:"page,omitempty"`
 }
@@ -92,7 +99,7 @@ const (
 // Label is the text of the cell. It is "ok" only if every plan has run.
 func (c Cell) Label() string {
 	recovery := fmt.Sprintf(" %.0fs", c.Recovery.Seconds())
-	if neverEnds(c.Outcome) || c.Fault == noFault {
+	if history.NeverEnds(c.Outcome) || c.Fault == noFault {
 		recovery = ""
 	}
 	switch {
@@ -197,7 +204,7 @@ func (t *Table) String() string {
 // Commands lists the cells that have a story, each with the command that prints its timeline.
 func (t *Table) Commands() string {
 	var text strings.Builder
-	for _, cell := range t.Cells {
+	for _, cell := range slices.Concat(t.Cells, t.Found) {
 		switch {
 		case cell.Outcome != "":
 			fmt.Fprintf(&text, "%s, %s: %s\n  %s\n", cell.Window, cell.Fault, cell.What, cell.Reproduce)

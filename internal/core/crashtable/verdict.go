@@ -3,24 +3,14 @@ package crashtable
 // How the verdicts of runs add up to a cell.
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
-
-// Harm is something that has gone wrong in a run.
-type Harm struct {
-	Outcome string
-	// Invariant is empty if the claims allow the harm.
-	Invariant string
-	// Subject is the job or the lock, for the identity of the finding.
-	Subject string
-	What    string
-	// Evidence lists the moments that the timeline must show.
-	Evidence []Moment
-}
-
-// Overdue reports whether a longer run might end without the harm.
-func (h Harm) Overdue() bool { return h.Invariant != "" && neverEnds(h.Outcome) }
 
 // Verdict is what a cell needs to know of one run.
 type Verdict struct {
@@ -41,14 +31,14 @@ type Verdict struct {
 // options accept that. usual is the harm of its scene without a fault, which no fault is to blame
 // for.
 func (r *Run) Verdict(trial Trial, violated []string, usual []Harm) Verdict {
-	verdict := Verdict{Trial: trial, Recovery: r.Recovered, harms: r.Harms, exercised: r.exercised, shorterSpan: r.shorterSpan}
+	verdict := Verdict{Trial: trial, Recovery: r.Recovered(), harms: r.Harms, exercised: r.exercised, shorterSpan: r.shorterSpan}
 	var broken, added []Harm
 	for _, harm := range r.Harms {
 		switch {
 		case slices.Contains(violated, harm.Invariant):
 			broken = append(broken, harm)
-		case slices.ContainsFunc(usual, func(h Harm) bool { return h.Outcome == harm.Outcome && h.Invariant == harm.Invariant }):
-			verdict.Usual = true
+		case slices.ContainsFunc(usual, harm.isLike):
+			verdict.Usual = verdict.Usual || !harm.ofManners // those are in every run
 		default:
 			added = append(added, harm)
 		}
@@ -60,6 +50,21 @@ func (r *Run) Verdict(trial Trial, violated []string, usual []Harm) Verdict {
 	verdict.Harm = worstOf(added)
 	verdict.Accepted = verdict.Harm.Invariant != ""
 	return verdict
+}
+
+// BlameOnce is for the verdicts of the runs without a fault. A checkup does some of the work of
+// other scenes, so its harm belongs to the rows whose own workload has it, if there are any.
+func BlameOnce(verdicts []*Verdict) {
+	for _, v := range verdicts {
+		inWorkload := func(other *Verdict) bool {
+			return other.Harm.isLike(v.Harm) && !other.Harm.inCheckup && other.Workload == nil
+		}
+		if v.Harm.inCheckup && v.Harm.Invariant != "" && slices.ContainsFunc(verdicts, inWorkload) {
+			v.Harm = Harm{}
+			v.Accepted = false
+			v.Usual = true
+		}
+	}
 }
 
 // worstOf returns the harm that a cell shows. It is zero if there are none.
@@ -132,4 +137,30 @@ func (s *Subject) Claims(runs []Verdict) []TableClaim {
 		claims = append(claims, claim)
 	}
 	return claims
+}
+
+// Found returns the verdict of a run of the general search as an entry of Table.Found.
+func (v Verdict) Found(trial search.Trial) Cell {
+	return Cell{
+		Window: "in the search", Fault: fmt.Sprint("seed ", trial.Seed), Plans: 1, Runs: 1, Seed: trial.Seed,
+		Outcome: v.Harm.Outcome, Invariant: v.Harm.Invariant, What: v.Harm.What, FullPlan: trial.Plan.String(),
+		Text: strings.ToUpper(v.Harm.Outcome),
+	}
+}
+
+// AddFound reports whether a finding of the search is new. Of equal ones it keeps the shortest plan.
+func (t *Table) AddFound(found Cell) bool {
+	same := func(c Cell) bool {
+		return c.Broken() && c.Invariant == found.Invariant && (c.Outcome == found.Outcome || c.Outcome == history.Late)
+	}
+	if slices.ContainsFunc(t.Cells, same) {
+		return false
+	}
+	i := slices.IndexFunc(t.Found, same)
+	if i < 0 {
+		t.Found = append(t.Found, found)
+	} else if len(found.FullPlan) < len(t.Found[i].FullPlan) {
+		t.Found[i] = found
+	}
+	return i < 0
 }

@@ -163,6 +163,8 @@ type Journal struct {
 	// Throttled has, for each reply that the world has delayed to slow a busy loop down, the index
 	// of the next event.
 	Throttled []int `json:"-"`
+	// Healed is when the run has stopped injecting faults, or 0.
+	Healed time.Duration `json:"-"`
 	// Goroutines is how the goroutines of processes were scheduled.
 	Goroutines Scheduling `json:"-"`
 

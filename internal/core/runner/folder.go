@@ -97,6 +97,15 @@ func (p *Plan) IsOf(invariant string) bool { return strings.HasPrefix(p.text, "#
 // awaitsJobs marks the plan of a missing job, whose run has waited for that job.
 const awaitsJobs = "# the run waits for missing jobs\n"
 
+// checksUp marks the plan of a crash table, whose run ends with a checkup.
+const checksUp = "# the run ends with a checkup\n"
+
+// lacksCheckup reports whether Save has written the plan without that mark. If it is of a table,
+// its bug may need the end that the run had then.
+func (p *Plan) lacksCheckup() bool {
+	return strings.Contains(p.text, "\n# test: ") && !strings.Contains(p.text, strings.TrimSpace(checksUp))
+}
+
 // keptFor returns the line that describes the plan's violation.
 func (p *Plan) keptFor() string {
 	line, _, _ := strings.Cut(p.text, "\n")
@@ -226,6 +235,9 @@ func (f Folder) Save(failure *finding.Failure, plan faults.Plan) (string, error)
 	notes := callComments(outcome)
 	if failure.Violation.Missing {
 		notes += awaitsJobs
+	}
+	if outcome.ChecksUp {
+		notes += checksUp
 	}
 	text := fmt.Sprintf("# %s\n# test: %s\n%sseed %d\n%s", comment, f.Test, notes, outcome.Seed, plan)
 	file := filepath.Join(f.roots[0], path)

@@ -28,6 +28,9 @@ type KeptResult struct {
 // Waiting is a Search whose runs wait for missing jobs.
 type Waiting interface{ WithoutWaiting() Search }
 
+// CheckingUp is a Search whose runs may end with the checkup of a crash table.
+type CheckingUp interface{ WithoutCheckup() Search }
+
 // Doubting is a Search that doubts a new failure more than one for which a plan was kept.
 type Doubting interface {
 	ForKeptPlan(plan Plan) Search
@@ -43,6 +46,9 @@ func (r *Runner) runKept(result *Result) error {
 		waiting, waits := search.(Waiting)
 		if waits && plan.endsEarly() {
 			search = waiting.WithoutWaiting()
+		}
+		if checking, ok := search.(CheckingUp); ok && plan.lacksCheckup() {
+			search = checking.WithoutCheckup()
 		}
 		if doubting, doubts := search.(Doubting); doubts {
 			search = doubting.ForKeptPlan(plan)

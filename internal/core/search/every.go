@@ -3,8 +3,11 @@ package search
 // Plans that the caller has chosen, and of which it needs every result.
 
 import (
+	"slices"
+
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 )
 
 // AddScene returns the sites of the fault-free run of a scene. It also notes their call sites, so
@@ -35,4 +38,16 @@ func (x *Searcher) Every(name string, shard Shard, plans []faults.Plan) {
 	x.interleave(listed(name, trials))
 	x.exhaustive = false
 	x.Shard = own
+}
+
+// Applies reports whether a kind of fault has a place at a site, whatever the options allow.
+func (x *Searcher) Applies(kind faults.Kind, s Site) bool {
+	d, _ := injection.Lookup(kind)
+	return slices.ContainsFunc(d.Tries, func(try injection.Try) bool { return len(d.At(try, s, &x.Setting)) > 0 })
+}
+
+// SearchAgain forgets the failures so far, which would otherwise end the next sequence.
+func (x *Searcher) SearchAgain() {
+	x.Failed = false
+	x.failures = 0
 }

@@ -11,6 +11,9 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 )
 
+// seeds bounds those of random plans, which keeps them short enough to read.
+const seeds = 1_000_000
+
 // schedule returns a random schedule with up to two faults.
 func (x *Searcher) schedule(number int) Trial {
 	source := Seeded(x.Seed, -2-number)
@@ -57,7 +60,6 @@ func (x *Searcher) varied(source Source, all []faults.Fault) Trial {
 			return f.Process != victim && slices.Contains(members, f.Process) && faultspec.BackendOf(f.Point) != faultspec.Time
 		})
 	}
-	const seeds = 1_000_000 // short enough to read
 	trial := Trial{faults.Plan{Schedule: faults.Seeded, Faults: all}, 1 + uint64(source.Below(seeds, "seed"))}
 	if x.Varies {
 		trial.Plan.Workload = &faults.Workload{Random: true}

@@ -30,6 +30,8 @@ type Searcher struct {
 	Varies bool
 	// Scripts describes the generated workloads of the baseline.
 	Scripts []Script
+	// Generate, if set, returns the plan of a random workload that replaces that of the baseline.
+	Generate func(Source) faults.Plan
 
 	Ready time.Duration // see PhasesOf
 	// DoneAtShutdown says that the workload is complete when the shutdown begins.
@@ -114,6 +116,9 @@ func (x *Searcher) Standard(runs, pairs int) {
 	sources := []*source{singles, x.followUps(singles, followUps+pairs), random[0], random[1]}
 	if len(x.Scripts) > 0 {
 		sources = append(sources, x.overlaps(random[0], overlapsPerRun*runs)...)
+	}
+	if x.Generate != nil {
+		sources = append(sources, x.generated(runs)...)
 	}
 	if len(x.Singles) == 0 {
 		random[1].quota, random = 0, random[:1]

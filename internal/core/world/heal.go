@@ -3,6 +3,7 @@ package world
 // When the faults of a run are over, so that calls have to succeed again.
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -77,6 +78,7 @@ func (w *World) Heal() {
 	if !w.NeedsHealing() {
 		return
 	}
+	w.journal.Healed = cmp.Or(w.journal.Healed, w.now)
 	if d.healed, d.unended = true, false; d.lasting {
 		d.lasting, d.until = false, max(d.until, w.now)
 	}

@@ -63,7 +63,8 @@ func (w *World) countHitOf(p *Process, point string) dueFaults {
 	if w.disruption.healed {
 		return nil
 	}
-	return w.faults.Due(func(f *faults.Fault) bool { return f.Point == point && w.targets(f, p) })
+	due := w.faults.Due(func(f *faults.Fault) bool { return f.Point == point && w.targets(f, p) })
+	return p.burst.extend(due, point, w.now)
 }
 
 func (w *World) targets(f *faults.Fault, p *Process) bool {

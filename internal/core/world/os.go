@@ -180,8 +180,7 @@ func (p *Process) terminate(position faults.Position, grace time.Duration) {
 // after the grace period. That is no fault, and the process does not restart.
 func (p *Process) Retire() {
 	inst := p.instance
-	p.retired = true
-	p.stopUserCode()
+	p.Stop()
 	p.world.After(gracePeriod, func() {
 		if !inst.dead {
 			p.Kill(DiedByExit, 0)
@@ -218,3 +217,10 @@ func (p *Process) Revive() {
 
 // updateOS publishes the process's clock offset and frozen state to its user goroutines.
 func (p *Process) updateOS() { p.instance.os.Set(p.clock.offset, p.frozen > 0) }
+
+// Stop sends SIGTERM, after which the process does not restart. Unlike Retire it kills nothing, so
+// a shutdown that hangs is still there for the checks at the end of the run.
+func (p *Process) Stop() {
+	p.retired = true
+	p.stopUserCode()
+}

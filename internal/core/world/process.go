@@ -46,6 +46,7 @@ type Process struct {
 	// instance identifies the current incarnation. Whatever refers to an earlier one is dead.
 	instance *Instance
 	noise
+	burst     burst
 	pushed    int // notifications of Redis and PostgreSQL, in all its lives
 	reusedPID int // of every later life; see faults.ReusePID
 }
@@ -257,7 +258,9 @@ func (p *Process) close() {
 		return
 	}
 	p.world.Record(journal.Event{Kind: journal.ProcessClosing, Process: p.index})
-	p.stopUserCode()
+	if !p.retired { // a second SIGTERM often means "exit at once"
+		p.stopUserCode()
+	}
 	p.world.Spawn(p, "close", func() {
 		p.world.config.Plugin.CloseProcess(p)
 	})

@@ -23,7 +23,8 @@ type userCode struct {
 	wakes          []wake
 	changes        int // counts writes and wakeups, to trigger Checks.Always
 	checkedChanges int
-	busySystems    map[string]bool // external systems that are serving a call
+	replyDelays    map[int]time.Duration // by task; see DelayReply
+	busySystems    map[string]bool       // external systems that are serving a call
 	relays         []*Relay
 	relayConns     int // opened so far
 }
@@ -466,4 +467,18 @@ func (inst *Instance) runExternal(system string, run func(detach func())) {
 		w.busySystems[system] = false
 		w.Changed()
 	})
+	until := w.now + w.replyDelays[t.id]
+	delete(w.replyDelays, t.id)
+	for w.now < until {
+		t.sleep(context.Background(), until-w.now, nil)
+	}
+}
+
+// DelayReply is called while an outside system serves the call of a task. Its reply then takes that
+// much longer, and the system serves other calls meanwhile.
+func (w *World) DelayReply(task int, delay time.Duration) {
+	if w.replyDelays == nil {
+		w.replyDelays = map[int]time.Duration{}
+	}
+	w.replyDelays[task] = delay
 }

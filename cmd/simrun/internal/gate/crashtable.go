@@ -19,6 +19,7 @@ func tablesOf(test string, attributes []string) []reports.TestTable {
 			if len(tables) > 0 {
 				last := &tables[len(tables)-1].Table
 				last.Claims = append(last.Claims, part.Claims...)
+				last.Found = append(last.Found, part.Found...)
 			}
 			continue
 		}

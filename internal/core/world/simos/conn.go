@@ -33,6 +33,7 @@ type conn struct {
 
 	accepted, ipv6              bool
 	closed, broken              bool
+	stale                       bool // see Process.StaleWrites
 	writing                     bool // a write is between two of its parts
 	abortive                    bool // closing it resets it, as after SetLinger(0)
 	refusesTLS                  bool // its peer is a handler, which has no certificate; until the first write
@@ -193,6 +194,7 @@ func (c *conn) Write(data []byte) (n int, err error) {
 		return 0, c.failure("write", c.owner.refuse("TLS to a handler", "a client other than net/http uses TLS with a host of World.Serve"))
 	}
 	c.refusesTLS = false
+	c.countIfStale()
 	spend(sendTime)
 	if err = c.awaitRoom(true); err != nil {
 		return 0, c.failure("write", err)

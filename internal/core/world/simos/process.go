@@ -23,6 +23,7 @@ type Process struct {
 	began    time.Time
 	inMain   bool
 	conns    []*conn
+	stale    int      // see StaleWrites
 	vanished *silence // see Vanish
 	passedOn string   // recorded output that is on its way to the real stream
 	signals

@@ -111,6 +111,7 @@ func (s *Socket) Write(data []byte) (int, error) {
 	case passed(s.writeDeadline):
 		err = os.ErrDeadlineExceeded
 	default:
+		s.countIfStale()
 		sentFrom(data)
 		s.peer.order.Release()
 		err = s.write(data)

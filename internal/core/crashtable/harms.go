@@ -1,0 +1,143 @@
+package crashtable
+
+// Running the checkers, and letting the claims decide which of their harms fail the test.
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+)
+
+// Harm is something that has gone wrong in a run.
+type Harm struct {
+	Outcome string
+	// Invariant is empty if the claims allow the harm.
+	Invariant string
+	// Subject is the job or the lock, for the identity of the finding.
+	Subject string
+	What    string
+	// Evidence lists the moments that the timeline must show.
+	Evidence []Moment
+
+	// ofManners says that it is one of the checks that fit every subject.
+	ofManners bool
+	// inCheckup says that it has shown only after the workload.
+	inCheckup bool
+}
+
+// Overdue reports whether a longer run might end without the harm.
+func (h Harm) Overdue() bool { return h.Invariant != "" && history.NeverEnds(h.Outcome) }
+
+func (h Harm) isLike(other Harm) bool {
+	return h.Outcome == other.Outcome && h.Invariant == other.Invariant
+}
+
+func (r *Run) checkSafety() {
+	r.judged = len(r.Entries)
+	if !r.Closing {
+		r.check(r.Subject.Safety...)
+	}
+}
+
+func (r *Run) checkAll() {
+	if len(r.Entries) > r.judged || len(r.Running()) > 1 || r.Final {
+		r.checkSafety()
+	}
+	r.check(r.Subject.Liveness...)
+}
+
+func (r *Run) checkManners() {
+	r.countConnections()
+	r.check(r.Subject.Manners...)
+}
+
+func (r *Run) check(checkers ...history.Checker) {
+	for _, checker := range checkers {
+		for _, found := range checker(&r.Facts) {
+			r.abandon(found)
+			if found.Outcome != "" {
+				r.add(found)
+			}
+		}
+	}
+}
+
+func (r *Run) abandon(found history.Harm) {
+	if found.Abandons == "" || r.Key(found.Abandons).Abandoned != history.Open {
+		return
+	}
+	result := history.Cancelled
+	if r.Subject.Invariants[found.Breaks] != "" {
+		result = history.Failed
+	}
+	r.Record(history.Entry{Kind: history.Abandon, Key: found.Abandons, Result: result})
+}
+
+// add records a harm, unless the run has the same already.
+func (r *Run) add(found history.Harm) {
+	harm := Harm{
+		Outcome: found.Outcome, Subject: found.Subject, What: found.What, Evidence: found.Evidence,
+		ofManners: found.Subject == found.Outcome, inCheckup: r.FirstCheckup.IsSet(),
+	}
+	if !r.HangsWithoutTimeout() {
+		harm.Invariant = r.Subject.Invariants[found.Breaks]
+	}
+	if slices.ContainsFunc(r.Harms, func(h Harm) bool { return h.isLike(harm) && h.Subject == harm.Subject }) {
+		return
+	}
+	r.Harms = append(r.Harms, harm)
+	if !harm.ofManners {
+		r.raise(harm)
+	}
+}
+
+func (r *Run) raise(harm Harm) {
+	if harm.Invariant != "" {
+		r.unraised = append(r.unraised, harm)
+	}
+}
+
+// AddForeign records, once the run is over, a violation that no checker has raised. invariant is
+// empty if the violation is excused.
+func (r *Run) AddForeign(invariant, what string) {
+	if invariant == "" || !slices.ContainsFunc(r.Harms, func(h Harm) bool { return h.Invariant == invariant }) {
+		r.Harms = append(r.Harms, Harm{Outcome: Fails, Invariant: invariant, What: what, inCheckup: r.FirstCheckup.IsSet()})
+	}
+}
+
+// TakeViolations returns the harms since the last call that break a claim.
+func (r *Run) TakeViolations() []Harm {
+	broken := r.unraised
+	r.unraised = nil
+	for _, harm := range broken {
+		citation := journal.Citation{Error: harm.What}
+		for _, moment := range harm.Evidence {
+			citation.Events = append(citation.Events, moment.Event)
+		}
+		r.world.Journal().Citations = append(r.world.Journal().Citations, citation)
+	}
+	return broken
+}
+
+// Repeats reports whether the run violates an invariant only in its checkup, and in the way that
+// the run of its workload without a fault does.
+func (r *Run) Repeats(usual []Harm, invariant string) bool {
+	return !slices.ContainsFunc(r.Harms, func(h Harm) bool {
+		return h.Invariant == invariant && (!h.inCheckup || !slices.ContainsFunc(usual, h.isLike))
+	})
+}
+
+// Learned returns what a run without faults says about the subject. leases lists the durations that
+// its commands have shown.
+func (r *Run) Learned(leases []time.Duration) history.Usual {
+	usual := history.Usual{Wait: r.UsualWait()}
+	usual.Unfair = slices.ContainsFunc(r.Harms, func(h Harm) bool { return h.Outcome == history.Halted && h.Invariant == "" })
+	for _, lease := range leases {
+		if lease <= r.Recovery {
+			usual.Lease = max(usual.Lease, lease)
+		}
+	}
+	return usual
+}

@@ -1,0 +1,72 @@
+package crashtable
+
+// Faults that are larger than one call or one process. A driver hides a single error by a retry,
+// and a healthy worker hides the outage of another.
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
+)
+
+// burstLength is more tries than the usual drivers make by themselves.
+const burstLength = 5
+
+// longOutage also outlasts the two minutes for which some clients try to reconnect.
+func (s *Subject) longOutage() time.Duration { return max(3*s.Rules.Recovery, 150*time.Second) }
+
+// largeAtCall adds the large faults of a call, unless the same call has had them in another window.
+func (p *Planner) largeAtCall(c call) {
+	if c.Event <= p.span.From.Event || p.enlarged[c.key] {
+		return
+	}
+	p.enlarged[c.key] = true
+	burst := c.Fault(faults.LoseCall, faults.Before)
+	burst.Count = burstLength
+	p.addFault(errorBurst, c.Site, burst)
+	// A server refuses a command for all its callers, so one of those stands for the others.
+	command := callKey{point: c.Point}
+	if !c.Of(faultspec.Network) && !p.enlarged[command] && p.Permits(burst, c.Site) {
+		p.enlarged[command] = true
+		p.add(longOutage, c.Site, faults.Refuse, faults.Before, p.subject.longOutage())
+	}
+}
+
+// storeRaces lets other clients run in the middle of a call, where its store allows that.
+func (p *Planner) storeRaces(c call) {
+	for _, kind := range history.Races {
+		if c.Event > p.span.From.Event && p.Applies(kind, c.Site) {
+			p.add(storeRace, c.Site, kind, faults.Before, history.RaceSpan)
+		}
+	}
+}
+
+// longOutages takes down all workers, their network, and each of their brokers. all lists every
+// call of the scene.
+func (p *Planner) longOutages(all []call) {
+	at := p.span.From.Time + min(IntoSpan, max(time.Millisecond, (p.span.To.Time-p.span.From.Time)/2))
+	p.outageOf(faults.Crash, at, p.subject.workers())
+	p.outageOf(faults.Partition, at, p.subject.workers())
+	for _, process := range p.processes {
+		if p.subject.isServer(process) && slices.ContainsFunc(all, func(c call) bool { return c.Peer == process }) {
+			p.outageOf(faults.Crash, at, []string{process})
+		}
+	}
+}
+
+func (p *Planner) outageOf(kind faults.Kind, at time.Duration, processes []string) {
+	var sites []search.Site
+	var all []faults.Fault
+	for _, process := range processes {
+		site := timeSite(process, at)
+		fault := site.Fault(kind, faults.Before)
+		fault.Span = p.subject.longOutage()
+		sites = append(sites, site)
+		all = append(all, fault)
+	}
+	p.addFaults(longOutage, sites, all)
+}

@@ -1,0 +1,53 @@
+package simtest
+
+// The general search after a crash table. It follows a failed table too, so that one bug hides no
+// other, and what it finds is shown with the table.
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
+)
+
+// prepareSearch is called once the table is filled. The result's restore is called after the search.
+func (t *tableSearch) prepareSearch() (restore func()) {
+	failed, first := t.Failed, t.FirstFailure
+	t.Generate = t.table.Grammar.Random
+	t.Run = t.runInSearch
+	if !failed || t.failsInWorkload { // every run would then end at that failure
+		return func() {}
+	}
+	t.SearchAgain()
+	return func() {
+		t.Failed = true
+		t.FirstFailure = first
+	}
+}
+
+func (t *tableSearch) runInSearch(trial search.Trial, hooks search.Hooks) (*journal.Journal, func() bool, error) {
+	o, err := t.play(trial, hooks)
+	if err != nil || len(o.failures) == 0 {
+		return o.journal, nil, err
+	}
+	found := o.run.Verdict(crashtable.Trial{}, o.violated(), nil).Found(trial)
+	return o.journal, func() bool {
+		news := t.report.CrashTable.AddFound(found)
+		if !t.report.failedInTable || t.KeepGoing {
+			return t.recorder(o.failures)()
+		}
+		if news {
+			t.recorder(o.failures)()
+		}
+		return false // the test has failed anyway, so the search may as well use its budget
+	}, nil
+}
+
+// plainestFirst makes a report show a bug without a fault if it needs none.
+func plainestFirst(failures []finding.Failure) {
+	slices.SortStableFunc(failures, func(a, b finding.Failure) int {
+		return min(1, len(a.Outcome.Plan.Faults)) - min(1, len(b.Outcome.Plan.Faults))
+	})
+}

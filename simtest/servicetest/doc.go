@@ -1,0 +1,2 @@
+// Package servicetest tests a service under faults.
+package servicetest

@@ -1,0 +1,182 @@
+package servicetest
+
+// The processes of an endpoint's run: its replicas, the client and the outside host.
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httputil"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+var replicas = []string{"replica-1", "replica-2"}
+
+func buildEndpoint(claims Claims, open func(*simtest.World) Endpoint) func(*simtest.World) {
+	return func(w *simtest.World) {
+		endpoint := open(w)
+		d, err := newEndpointDriver(w, claims, endpoint)
+		if err != nil {
+			w.Stores().Fail(err)
+			return
+		}
+		w.Go(client, d.sendAll)
+		w.Driver(client)
+		for _, name := range replicas {
+			switch {
+			case endpoint.hasProgram():
+				w.Exec(name, endpoint.Program)
+			case endpoint.Handler != nil:
+				w.Go(name, endpoint.serve)
+			default:
+				w.Go(name, endpoint.Run)
+			}
+		}
+		w.Client(observer, func(ctx context.Context, p *simtest.Process) error { return d.run.Watch(ctx, actorOf(p), d) })
+		if endpoint.Host != "" {
+			w.Serve(endpoint.Host, d)
+		}
+		if all := endpoint.counters(); len(all) > 0 {
+			w.Always("Service.Count", d.recount(all))
+		}
+		if err := d.run.CheckWorkers(); err != nil {
+			w.Stores().Fail(fmt.Errorf("servicetest: Workers: %w", err))
+		}
+	}
+}
+
+func newEndpointDriver(w *simtest.World, claims Claims, endpoint Endpoint) (*endpointDriver, error) {
+	if err := endpoint.check(); err != nil {
+		return nil, err
+	}
+	d := &endpointDriver{claims: claims, endpoint: endpoint, numbered: map[int]*request{}}
+	d.recovery = claims.Recovery
+	d.isFinal = func(_ *delivery, err error) bool { return hasStatus(err, endpoint.Final) }
+	subject := claims.subject(append([][]string{replicas}, endpoint.Workers...), endpoint.effects())
+	subject.Guarantees.AddAlone("replica")
+	subject.Spans = d.spans
+	subject.OutageIn = atEffect
+	subject.Unreached = "its name in the adapter's Workers"
+	subject.Grammar = grammar(1, len(replicas), endpoint.Host != "")
+	if claims.deduplicates() {
+		subject.Grammar = grammar(3, len(replicas), endpoint.Host != "")
+	}
+	scenes := endpointScenes(claims, endpoint)
+	for _, s := range scenes {
+		subject.Scenes = append(subject.Scenes, s.Scene)
+	}
+	d.run = w.CrashTable(subject)
+	if d.run.Scene != crashtable.Generated {
+		d.scene = sceneOf(scenes, d.run.Scene)
+	}
+	var err error
+	d.ops, err = d.run.GeneratedOps()
+	return d, err
+}
+
+func (e Endpoint) counters() counters {
+	all := counters{}
+	maps.Copy(all, e.Effects)
+	if e.Count != nil {
+		all[""] = e.Count
+	}
+	return all
+}
+
+func (e Endpoint) effects() []history.NamedEffect {
+	var all []history.NamedEffect
+	if e.Count == nil && e.Host != "" {
+		all = append(all, history.NamedEffect{Hint: fmt.Sprintf("no request to %s, other than a GET, has had its ID", e.Host)})
+	}
+	for _, name := range e.counters().names() {
+		all = append(all, history.NamedEffect{Name: name})
+	}
+	return all
+}
+
+// serve is the main function of a replica that has a Handler.
+func (e Endpoint) serve(ctx context.Context, p *simtest.Process) error {
+	handler, err := e.Handler(ctx, p)
+	if err != nil {
+		return fmt.Errorf("Service.Handler: %w", err)
+	}
+	if handler == nil {
+		return errors.New("Service.Handler has returned no handler")
+	}
+	server := &http.Server{Addr: fmt.Sprint(":", e.port()), Handler: handler}
+	ended := make(chan error, 1)
+	go func() { ended <- server.ListenAndServe() }()
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+		return server.Shutdown(context.WithoutCancel(ctx))
+	}
+}
+
+// send makes one try.
+func (e Endpoint) send(ctx context.Context, p *simtest.Process, replica, id string) error {
+	if e.Send != nil {
+		return e.Send(ctx, p, replica, id)
+	}
+	request := e.Request(id)
+	if request == nil {
+		return errors.New("Service.Request has returned nil")
+	}
+	request = request.Clone(ctx)
+	request.RequestURI = ""
+	request.URL.Scheme = "http"
+	request.URL.Host = net.JoinHostPort(replica, fmt.Sprint(e.port()))
+	return roundTrip(request)
+}
+
+// ServeHTTP is Endpoint.Host.
+func (d *endpointDriver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	head, _ := httputil.DumpRequest(r, false) // only a body can fail
+	text := append(head, bodyOf(r)...)
+	isEffect := d.endpoint.isEffect(r)
+	var declined, takesTime bool
+	d.run.Serve(func(causes []*history.Call) {
+		for _, request := range d.requests {
+			if isEffect && bytes.Contains(text, []byte(request.id)) {
+				takesTime = true
+				declined = d.reachesHost(request, causes) || declined
+			}
+		}
+	})
+	if declined {
+		decline(w)
+	} else {
+		reply(d.endpoint.Reply, w, r)
+	}
+	if takesTime {
+		d.run.DelayReply(history.EffectTakes)
+	}
+}
+
+func (e Endpoint) isEffect(r *http.Request) bool {
+	if e.IsEffect == nil {
+		return !isRead(r)
+	}
+	return e.IsEffect(r.Method, r.URL.Path)
+}
+
+// reachesHost reports whether the host declines a request's effect.
+func (d *endpointDriver) reachesHost(r *request, causes []*history.Call) (declined bool) {
+	if r.fails && !r.declined.IsSet() {
+		r.declined = d.run.Advance()
+		d.active = d.run.Now
+		return true
+	}
+	if d.endpoint.Count == nil {
+		d.happened(r, "", causes)
+	}
+	return false
+}
