@@ -273,8 +273,18 @@ func TestTheRestartAlsoShowsADroppedJobBesideOtherEvents(t *testing.T) {
 func TestTheRestartSparesAProcessThatTheOptionsExclude(t *testing.T) {
 	twins.NeedRuntime(t)
 	options := simtest.Options{Plan: "# no fault", Exclude: []simtest.Exclusion{{Process: "buffer"}}}
-	if report := explore(t, options, buffer(false)); len(report.Failures) > 0 {
+	besideAnother := func(w *simtest.World) {
+		buffer(false)(w)
+		w.Go("other", func(ctx context.Context, _ *simtest.Process) error {
+			<-ctx.Done()
+			return nil
+		})
+	}
+	if report := explore(t, options, besideAnother); len(report.Failures) > 0 {
 		t.Error(report.Failures)
+	}
+	if report := explore(t, options, buffer(false)); len(report.Failures) == 0 {
+		t.Error("the only process drops its job at a restart, and that is not reported")
 	}
 }
 
