@@ -25,7 +25,7 @@ return 'taken'`
 
 func openSession(ttl, period time.Duration) func(*simtest.World) locktest.Lock {
 	return func(w *simtest.World) locktest.Lock {
-		options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, ReadTimeout: -1, DisableIndentity: true}
+		options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, ReadTimeout: -1}
 		return locktest.Lock{Hold: func(ctx context.Context, _ *simtest.Process, work locktest.Work) error {
 			db, session := redis.NewClient(new(options)), rand.Text()
 			defer db.Close()

@@ -62,7 +62,7 @@ func TestBrokenCellLeadsToItsCommandAndItsPage(t *testing.T) {
 }
 
 func TestKeptPlanFailsAgainWithoutASearch(t *testing.T) {
-	t.Cleanup(func() { os.RemoveAll("testdata") }) // plans are kept beside the test, which has no other data
+	t.Cleanup(func() { os.RemoveAll(filepath.Join("testdata", "simtest", t.Name())) })
 	t.Setenv("FENCEPOST_KEEP", "yes")
 	for _, want := range []string{"\nkept      ", "fails again: " + queuetest.JobsEnd} {
 		r := &recorder{TB: t}

@@ -44,7 +44,7 @@ var reapedClaims = queuetest.Claims{
 
 func openReaped(b bug) func(*simtest.World) queuetest.Queue {
 	return func(w *simtest.World) queuetest.Queue {
-		options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, ReadTimeout: -1, DisableIndentity: true}
+		options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, ReadTimeout: -1}
 		return queuetest.Queue{
 			Enqueue: func(ctx context.Context, _ *simtest.Process, id string) error {
 				db := redis.NewClient(new(options))

@@ -169,7 +169,7 @@ func TestCellWithAnExcludedPlanIsPartial(t *testing.T) {
 // onRedis adapts a queue that polls once a second.
 func onRedis(enqueue func(context.Context, *redis.Client, string) error, poll func(context.Context, *redis.Client, queuetest.Handler)) func(*simtest.World) queuetest.Queue {
 	return func(w *simtest.World) queuetest.Queue {
-		options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, DisableIndentity: true}
+		options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1}
 		return queuetest.Queue{
 			Enqueue: func(ctx context.Context, _ *simtest.Process, id string) error {
 				db := redis.NewClient(new(options))
@@ -300,7 +300,7 @@ func TestWorkerWhoseStopHaltsTheOtherFailsWithoutAFault(t *testing.T) {
 	}
 	report := explore(t, checking(faults.SetClock), listClaims, open)
 	wantLabel(t, report, "claimed", "no fault", "HALTED")
-	wantLabel(t, report, "claimed", "clock skew", "not run")
+	wantLabel(t, report, "claimed", "clock skew", "same")
 	mustPass(t, explore(t, only(faults.SetClock, faults.Crash), listClaims, open)) // SIGTERM is left out
 }
 

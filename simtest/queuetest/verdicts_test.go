@@ -36,7 +36,7 @@ var listClaims = queuetest.Claims{Delivery: queuetest.AtMostOnce, Recovery: 5 * 
 func (q list) open(w *simtest.World) queuetest.Queue {
 	addr := simredis.New(w, simredis.Options{}).Addr()
 	client := func(retries int) *redis.Client {
-		return redis.NewClient(&redis.Options{Addr: addr, MaxRetries: retries, ReadTimeout: time.Second, DisableIndentity: true})
+		return redis.NewClient(&redis.Options{Addr: addr, MaxRetries: retries, ReadTimeout: time.Second})
 	}
 	return queuetest.Queue{
 		Enqueue: func(ctx context.Context, _ *simtest.Process, id string) error {

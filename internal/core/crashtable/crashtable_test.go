@@ -1,6 +1,7 @@
 package crashtable
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -190,5 +191,30 @@ func TestHungCallIsFollowedUpByAStallThatEndsAtTheMoment(t *testing.T) {
 	next, ok := table.FollowUp(hung, run.Verdict(hung.Trial, nil, nil))
 	if !ok || next.Faults[0].Span != 3*time.Second+history.JustAfter || next.Cell != table.index("done", stall) || table.Cells[next.Cell].Plans != 2 {
 		t.Errorf("got %+v, in %+v", next, table.Cells[next.Cell])
+	}
+}
+
+func TestGrammarListsEachSmallWorkloadOnceAndReadsItsOwnPlans(t *testing.T) {
+	g := Grammar{Name: "send", Fields: []Field{{Name: "to", Small: 1, Most: 1, Relative: true}, {Name: "size", Most: 9}}}
+	var got []string
+	for _, workload := range g.Small() {
+		ops, err := g.parse(workload)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var text string
+		for _, op := range ops {
+			text += fmt.Sprint(op["to"] + op["size"])
+		}
+		got = append(got, text)
+	}
+	if want := []string{"9", "0", "00", "000", "01", "001", "010", "011"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	for number := range 50 {
+		plan, err := faults.Parse(g.Random(search.Seeded(1, number)).String())
+		if ops, invalid := g.parse(plan.Workload); err != nil || invalid != nil || len(ops) < 2 {
+			t.Fatal(plan, err, invalid)
+		}
 	}
 }

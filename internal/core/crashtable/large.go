@@ -28,9 +28,13 @@ func (p *Planner) largeAtCall(c call) {
 	burst := c.Fault(faults.LoseCall, faults.Before)
 	burst.Count = burstLength
 	p.addFault(errorBurst, c.Site, burst)
-	// A server refuses a command for all its callers, so one of those stands for the others.
-	command := callKey{point: c.Point}
-	if !c.Of(faultspec.Network) && !p.enlarged[command] && p.Permits(burst, c.Site) {
+	// A server refuses a command for all its callers, so in a window one stands for the others.
+	command := callKey{point: c.Point, command: p.span.Window}
+	switch {
+	case c.Of(faultspec.Network) || p.enlarged[command]:
+	case !p.Permits(burst, c.Site):
+		p.Table.Cell(p.span.Window, longOutage).Excluded = true
+	default:
 		p.enlarged[command] = true
 		p.add(longOutage, c.Site, faults.Refuse, faults.Before, p.subject.longOutage())
 	}

@@ -235,6 +235,9 @@ func (h *History) begin(e Entry) {
 		h.Progress = min(h.Progress, since) // a call for a free lock is no progress
 	case len(key.Ops) > 0:
 		hold.Asked = key.Ops[0].Submitted.Time
+		if len(key.Holds) == 0 {
+			since = max(since, h.Progress) // it may have waited behind other jobs
+		}
 	}
 	h.progress(since, e.At.Time)
 	h.Holds = append(h.Holds, hold)
