@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/page"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -54,13 +55,14 @@ func (w *World) addProcess(name string, main func(context.Context, *Process) err
 	w.core.Go(name, func(ctx context.Context, _ *world.Process) error { return main(ctx, w.newProcess(name)) })
 }
 
-func (*World) close()                            {}
-func (*World) hasPendingRetry() bool             { return false }
-func (*World) delivered() bool                   { return false }
-func (*World) hasOpenEngine() bool               { return false }
-func (*World) hasUnusedURI() bool                { return false }
-func (*World) saveDocuments() func(*World) error { return func(*World) error { return nil } }
-func (clients) expand(text string) string        { return text }
+func (*World) close()                                 {}
+func (*World) hasPendingRetry() bool                  { return false }
+func (*World) delivered() bool                        { return false }
+func (*World) hasOpenEngine() bool                    { return false }
+func (*World) hasUnusedURI() bool                     { return false }
+func (*World) saveDocuments() func(*World) error      { return func(*World) error { return nil } }
+func (*World) listDocuments() ([]state.Record, error) { return nil, nil }
+func (clients) expand(text string) string             { return text }
 
 func publicFailure(f *Failure) *Failure                                           { return f }
 func coreFailure(f *Failure) *Failure                                             { return f }

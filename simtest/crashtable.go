@@ -26,6 +26,9 @@ type (
 	// CrashClaim is an entry of a [CrashTable]'s Claims. Unchecked is empty if a run has exercised
 	// the claim, and otherwise says what that needs.
 	CrashClaim = crashtable.TableClaim
+	// CrashEnding is an entry of a [CrashTable]'s Endings: an outcome of package servicetest, with
+	// its Line, its smallest Plan, and whether it is Approved.
+	CrashEnding = crashtable.Ending
 )
 
 const failsWithoutFaults = "there is no crash table, since the %s fails without any fault. " +
@@ -51,7 +54,7 @@ func (w *World) CrashTable(subject crashtable.Subject) *crashtable.Run {
 		w.refuse(fmt.Errorf("the plan has the scene %q, but this adapter and its claims have %q", w.table.scene, names))
 	}
 	if w.table.usual == nil {
-		w.refuse(errNeedsUsual)
+		w.refuse(&needsUsual{subject.Learn})
 	}
 	test := w.tableTest()
 	if test.Scene == crashtable.Generated {
@@ -74,6 +77,7 @@ func (w *World) tableTest() crashtable.Test {
 		MayStop:      w.table.options.mayStop,
 		HasOwnChecks: func() bool { return len(w.always)+len(w.finalChecks)+w.otherInvariants > 1 }, // the table is one
 		HasOwnEnd:    func() bool { return w.hasUntil || len(w.returned) > 1 || len(w.tallies) > 0 },
+		Stores:       w.stores.all, Warn: w.warn, Refuse: w.stores.Fail,
 		ServedTask: func() int {
 			if call := w.servedNow(); call != nil {
 				return call.began.Task
@@ -123,7 +127,7 @@ func (w *World) endTable(outcome *finding.Outcome) {
 	for _, entry := range slices.Sorted(maps.Keys(w.accepted.met)) {
 		violations = slices.Concat(violations, w.accepted.met[entry])
 	}
-	hangs := w.table.run.HangsWithoutTimeout()
+	hangs := w.table.run.HangsWithoutTimeout() && w.table.run.Subject.Learn == nil
 	excused := func(v finding.Violation) bool { return hangs && mayNeedProgress(v) }
 	for _, v := range violations {
 		w.table.run.AddForeign(crashtable.Claim(!excused(v), v.PlainName()), v.Headline())

@@ -45,9 +45,15 @@ func (t *tableSearch) runInSearch(trial search.Trial, hooks search.Hooks) (*jour
 	}, nil
 }
 
-// plainestFirst makes a report show a bug without a fault if it needs none.
-func plainestFirst(failures []finding.Failure) {
-	slices.SortStableFunc(failures, func(a, b finding.Failure) int {
-		return min(1, len(a.Outcome.Plan.Faults)) - min(1, len(b.Outcome.Plan.Faults))
-	})
+// plainestFirst makes a report show a bug without a fault if it needs none, and the outcomes of an
+// application in their order, each with its smallest plan.
+func plainestFirst(failures []finding.Failure, endings []CrashEnding) {
+	rank := func(f finding.Failure) int {
+		i := slices.IndexFunc(endings, func(e CrashEnding) bool { return e.Line == f.Violation.Subject && e.Plan == f.Outcome.Plan.String() })
+		if i >= 0 {
+			return i
+		}
+		return len(endings) + min(1, len(f.Outcome.Plan.Faults))
+	}
+	slices.SortStableFunc(failures, func(a, b finding.Failure) int { return rank(a) - rank(b) })
 }

@@ -41,6 +41,11 @@ func (s *worldSearch) linkTable() {
 		found := &table.Found[i]
 		found.Reproduce, _ = s.check.replayCommand(&finding.Failure{Outcome: &finding.Outcome{Seed: found.Seed}}, planOf(found))
 	}
+	for i := range table.Endings {
+		ending := &table.Endings[i]
+		run := &finding.Failure{Outcome: &finding.Outcome{Seed: s.report.searched.options.Seed}}
+		ending.Reproduce, _ = s.check.replayCommand(run, planOf(&CrashCell{FullPlan: ending.Plan}))
+	}
 	if *reportDir == "" {
 		return
 	}
@@ -97,7 +102,7 @@ func (s *worldSearch) printTable() {
 	if table == nil {
 		return
 	}
-	text := table.String() + cellCommands(table)
+	text := table.String() + cellCommands(table) + s.howToApprove(table)
 	for _, found := range table.Found {
 		text += fmt.Sprintf("\n%s: %s\n  %s", found.Window, found.Label(), found.Reproduce)
 	}
@@ -117,6 +122,14 @@ func (s *worldSearch) printTable() {
 		found.What = clip.To(found.What, 400)
 		found.FullPlan = "" // Reproduce has it
 		s.sendPart(CrashTable{Title: table.Title, Found: []CrashCell{found}})
+	}
+	for _, line := range table.Reference {
+		s.sendPart(CrashTable{Title: table.Title, Reference: []string{clip.To(line, 1000)}})
+	}
+	for _, ending := range table.Endings {
+		ending.What = clip.To(ending.What, 1000)
+		ending.Line = clip.To(ending.Line, 1000)
+		s.sendPart(CrashTable{Title: table.Title, Endings: []CrashEnding{ending}})
 	}
 	for _, claim := range table.Claims {
 		s.sendPart(CrashTable{Title: table.Title, Claims: []CrashClaim{claim}})
@@ -140,6 +153,7 @@ func cellCommands(table *CrashTable) string {
 			}
 		}
 	}
+	cells = slices.DeleteFunc(cells, func(c CrashCell) bool { return c.Ending != "" }) // each is listed once
 	if len(cells) == 0 {
 		return ""
 	}

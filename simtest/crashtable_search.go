@@ -80,7 +80,7 @@ func (h *searcher) fillTable() *tableSearch {
 	t.warnOfMissed(plans)
 	h.report.failedInTable = h.Failed
 	if !h.KeepGoing { // which keeps its own order
-		plainestFirst(h.report.failures)
+		plainestFirst(h.report.failures, table.Endings)
 	}
 	return t
 }
@@ -195,7 +195,7 @@ func (t *tableSearch) play(trial search.Trial, hooks search.Hooks) (o tableOutco
 	if err != nil {
 		return o, err
 	}
-	o.abandoned = outcome.Abandoned != ""
+	o.abandoned = outcome.Abandoned != "" || o.run.Unjudged
 	o.journal, o.failures, err = t.failuresOf(outcome)
 	for _, failure := range o.failures {
 		o.run.AddForeign(failure.Violation.PlainName(), failure.Violation.Headline()) // a spin is known only now
@@ -274,6 +274,7 @@ func (t *tableSearch) fill(table *CrashTable, plans []crashtable.Plan) error {
 			byCell[plan.Cell] = append(byCell[plan.Cell], *verdict)
 		}
 	}
+	table.AddEndings(byCell)
 	table.Claims = append(t.table.Claims(slices.Concat(byCell...)), table.Claims...)
 	return search.Each(len(byCell), func(cell int) error {
 		err := t.tellLateFromLost(byCell[cell])

@@ -3,8 +3,8 @@ package simtest
 // What the subject of a crash table does without faults. Its checkers compare other runs with that.
 
 import (
-	"errors"
 	"sync"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
@@ -16,8 +16,12 @@ import (
 // usualSeed is fixed, so that a run's verdict depends only on its own plan and seed.
 const usualSeed = 1
 
-// errNeedsUsual ends the first run of a search, once its world turns out to be that of a table.
-var errNeedsUsual = errors.New("the crash table has yet to see a run without faults")
+// needsUsual ends the first run of a search, once its world turns out to be that of a table.
+type needsUsual struct {
+	learn func(crashtable.Player) error // nil unless the table has references of its own
+}
+
+func (*needsUsual) Error() string { return "the crash table has yet to see a run without faults" }
 
 // usualRuns has what the runs without faults have shown.
 type usualRuns struct {
@@ -43,8 +47,15 @@ func (s subject) runAside(plan faults.Plan, seed uint64) (run *crashtable.Run, o
 	return run, outcome, err
 }
 
-func (s subject) learnUsual() error {
+func (s subject) learnUsual(need *needsUsual) error {
 	s.seen.usual.general = &history.Usual{}
+	if need.learn != nil {
+		return need.learn(func(seed uint64, shift time.Duration) error {
+			s.start = s.options.start().Add(shift)
+			_, _, err := s.runAside(faults.Plan{Scene: crashtable.Generated}, seed)
+			return err
+		})
+	}
 	run, outcome, err := s.runAside(faults.Plan{}, usualSeed)
 	if err != nil || run == nil {
 		return err

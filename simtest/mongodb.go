@@ -22,10 +22,16 @@ import (
 )
 
 // Documents returns the documents of a collection in [Process.Database], in insertion order. It is
-// for checks: no fault affects it. It panics if a document does not decode into T.
+// for checks: no fault affects it. It panics if a document does not decode into T. If that
+// database is not in use, and just one other has the collection, it reads that one.
 func Documents[T any](w *World, collection string) []T {
+	return DocumentsIn[T](w, w.databaseOf(collection), collection)
+}
+
+// DocumentsIn is [Documents] for a database that the test names.
+func DocumentsIn[T any](w *World, database, collection string) []T {
 	var all []T
-	for _, document := range w.World.Documents(collection) {
+	for _, document := range w.committed(database, collection) {
 		var one T
 		raw, err := bson.Marshal(document)
 		if err == nil {

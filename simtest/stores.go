@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	store "github.com/fencepost-sim/fencepost/internal/core/world/backend"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
@@ -21,6 +22,7 @@ type stores struct {
 	relays    []*world.Relay
 	failovers []faults.Kind
 	addresses []string
+	listed    []state.Store
 	// attaching, if set, sees each store first, and returns what to attach in its place.
 	attaching func(server store.Store, address string) store.Store
 }
@@ -74,6 +76,18 @@ func (s *stores) Fail(err error) {
 
 func (s *stores) Servers(failover faults.Kind) int {
 	return len(slices.DeleteFunc(slices.Clone(s.failovers), func(kind faults.Kind) bool { return kind != failover }))
+}
+
+func (s *stores) Lists(server state.Store) (earlier []string) {
+	for _, other := range s.listed {
+		earlier = append(earlier, other.Name)
+	}
+	s.listed = append(s.listed, server)
+	return earlier
+}
+
+func (s *stores) all() []state.Store {
+	return append([]state.Store{{Name: "MongoDB", List: s.world.listDocuments}}, s.listed...)
 }
 
 func (s *stores) Seed() uint64           { return s.seed }

@@ -153,10 +153,11 @@ var startTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 // Run implements finding.Subject.
 func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding.Outcome, error) {
 	outcome, err := s.runAnnounced(plan, seed, hooks)
-	if !errors.Is(err, errNeedsUsual) {
+	need, ok := errors.AsType[*needsUsual](err)
+	if !ok {
 		return outcome, err
 	}
-	if err := s.learnUsual(); err != nil {
+	if err := s.learnUsual(need); err != nil {
 		return nil, err
 	}
 	return s.runAnnounced(plan, seed, hooks)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/ratchet"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/locktest"
 )
@@ -39,7 +40,10 @@ func TestReleasedPlans(t *testing.T) {
 			log := &errorLog{TB: t}
 			locktest.Check(log, tableOnly, c.claims, c.open)
 			if failed := strings.Count(log.text.String(), "fails again: "); failed != len(plans) || failed == 0 {
-				t.Errorf("%d of %d plans fail again:\n%s", failed, len(plans), &log.text)
+				t.Fatalf("%d of %d plans fail again:\n%s", failed, len(plans), &log.text)
+			}
+			for _, plan := range plans {
+				ratchet.SawPlan(t, plan)
 			}
 		})
 	}

@@ -39,7 +39,7 @@ type gated struct {
 
 func openGated(b bug, shared bool) func(*simtest.World) locktest.Lock {
 	return func(w *simtest.World) locktest.Lock {
-		options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, ReadTimeout: 3 * time.Second, DisableIndentity: true}
+		options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, ReadTimeout: 3 * time.Second, DisableIdentity: true}
 		if b == waitsForEver {
 			options.ReadTimeout = -1
 		}

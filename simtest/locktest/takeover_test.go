@@ -29,7 +29,7 @@ return ''`
 
 func openExpiring(b bug) func(*simtest.World) locktest.Lock {
 	return func(w *simtest.World) locktest.Lock {
-		options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, ReadTimeout: -1, DisableIndentity: true}
+		options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, ReadTimeout: -1, DisableIdentity: true}
 		return locktest.Lock{Hold: func(ctx context.Context, _ *simtest.Process, work locktest.Work) error {
 			db := redis.NewClient(new(options))
 			defer db.Close()
@@ -81,7 +81,7 @@ redis.call('set', 'lock', ARGV[1]) redis.call('set', 'expiry', now + 300)
 return holder and holder ~= ARGV[1] and 'taken over' or ''`
 		release = fenced + `return redis.call('del', 'lock')`
 	)
-	options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, ReadTimeout: -1, DisableIndentity: true}
+	options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, ReadTimeout: -1, DisableIdentity: true}
 	return locktest.Lock{Hold: func(ctx context.Context, _ *simtest.Process, work locktest.Work) error {
 		db := redis.NewClient(new(options))
 		defer db.Close()

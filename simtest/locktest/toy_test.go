@@ -55,7 +55,7 @@ func openToy(b bug) func(*simtest.World) locktest.Lock {
 }
 
 func (l toy) client() *redis.Client {
-	return redis.NewClient(&redis.Options{Addr: l.addr, MaxRetries: -1, ReadTimeout: time.Second, DisableIndentity: true})
+	return redis.NewClient(&redis.Options{Addr: l.addr, MaxRetries: -1, ReadTimeout: time.Second, DisableIdentity: true})
 }
 
 func (l toy) hold(ctx context.Context, _ *simtest.Process, work locktest.Work) error {

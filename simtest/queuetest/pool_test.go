@@ -106,7 +106,7 @@ return 1`)
 
 func openPool(b bug) func(*simtest.World) queuetest.Queue {
 	return func(w *simtest.World) queuetest.Queue {
-		options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, ReadTimeout: 3 * time.Second, DisableIndentity: true}
+		options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, ReadTimeout: 3 * time.Second, DisableIdentity: true}
 		enqueue := func(ctx context.Context, _ *simtest.Process, id string, delay time.Duration) error {
 			db := redis.NewClient(new(options))
 			defer db.Close()

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/ratchet"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/queuetest"
 )
@@ -35,7 +36,10 @@ func TestReleasedPlans(t *testing.T) {
 			r := &recorder{TB: t}
 			check(r)
 			if failed := strings.Count(r.text.String(), "fails again: "); failed != len(plans) || failed == 0 {
-				t.Errorf("%d of %d plans fail again:\n%s", failed, len(plans), &r.text)
+				t.Fatalf("%d of %d plans fail again:\n%s", failed, len(plans), &r.text)
+			}
+			for _, plan := range plans {
+				ratchet.SawPlan(t, plan)
 			}
 		})
 	}

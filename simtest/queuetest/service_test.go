@@ -61,7 +61,7 @@ func charge(id string) bool {
 }
 
 func newRedis(addr string) *redis.Client {
-	return redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, ReadTimeout: time.Second, DisableIndentity: true})
+	return redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, ReadTimeout: time.Second, DisableIdentity: true})
 }
 
 type endpoint struct {
@@ -187,7 +187,7 @@ func openLog(b bug) func(*simtest.World) queuetest.Service {
 		addr := simredis.New(w, simredis.Options{}).Addr()
 		return queuetest.Service{
 			Handler: func(ctx context.Context, _ *simtest.Process) (http.Handler, error) {
-				db := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, ReadTimeout: 4 * time.Second, DisableIndentity: true})
+				db := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, ReadTimeout: 4 * time.Second, DisableIdentity: true})
 				go func() {
 					for pause(ctx, 2*time.Second) {
 						relayLog(ctx, db, b)

@@ -78,7 +78,7 @@ func openToy(b bug, attempts int) func(*simtest.World) queuetest.Queue {
 }
 
 func (q toy) client() *redis.Client {
-	return redis.NewClient(&redis.Options{Addr: q.addr, MaxRetries: -1, ReadTimeout: time.Second, DisableIndentity: true})
+	return redis.NewClient(&redis.Options{Addr: q.addr, MaxRetries: -1, ReadTimeout: time.Second, DisableIdentity: true})
 }
 
 func (q toy) enqueue(ctx context.Context, _ *simtest.Process, id string) error {

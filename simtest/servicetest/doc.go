@@ -1,2 +1,42 @@
-// Package servicetest tests a service under faults.
+// Package servicetest runs an application under faults, and lists every way in which a request can
+// end. It needs no invariant: it compares what each run leaves behind with what runs without faults
+// leave.
+//
+//	func TestMain(m *testing.M) { simtest.Main(m) }
+//
+//	func TestPayment(t *testing.T) {
+//		server := simpostgres.Start(t, simpostgres.Options{Schema: schema})
+//		servicetest.Check(t, simtest.Options{}, func(w *simtest.World) servicetest.Service {
+//			env := []string{"DATABASE_URL=" + server.In(w).URL()}
+//			return servicetest.Service{
+//				Programs: map[string]simtest.Program{
+//					"api":    {Package: "shop/cmd/api", Env: env},
+//					"worker": {Package: "shop/cmd/worker", Env: env},
+//				},
+//				Requests: []servicetest.Request{servicetest.Post("http://api:8080/orders/7/pay", `{"amount": 10}`)},
+//				Hosts:    []string{"bank.example", "mail.example"},
+//				Recovery: time.Minute,
+//			}
+//		})
+//	}
+//
+// [CheckEndpoint] is for a service whose requests have an ID that shows in their effect. It makes
+// up new requests, so it can also tell whether each replica still works after a fault, and which
+// repeats no store of keys could prevent.
+//
+// # Outcomes
+//
+// An outcome is how a settled run differs from its reference, in the rows of PostgreSQL, the
+// documents of MongoDB, the Redis keys that do not expire, the calls to outside hosts, and whether
+// each request was accepted. Files, memory, headers and the bodies of answers are not part of it.
+//
+// The references are runs without faults that send each request once, in each order. A run is
+// compared with those orders that its client has not ruled out by waiting for an answer. Further
+// runs with other seeds, times and sequence numbers show which values vary, and those are masked.
+//
+// A run has settled when its faults are over, and nothing has changed for Recovery. It waits three
+// times as long before it reports an outcome that is not approved.
+//
+// An outcome has no exact numbers, counts or free text, so one more retry makes no new one. If you
+// approve that a number is higher, that covers every higher number.
 package servicetest

@@ -24,7 +24,7 @@ func (c counters) names() []string { return slices.Sorted(maps.Keys(c)) }
 func (c counters) check() error {
 	for _, name := range c.names() {
 		if name == "" || c[name] == nil {
-			return fmt.Errorf("servicetest: the entry %q of Effects needs a name and a function", name)
+			return fmt.Errorf("the entry %q of Effects needs a name and a function", name)
 		}
 	}
 	return nil

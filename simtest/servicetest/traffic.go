@@ -36,8 +36,10 @@ type traffic struct {
 	run      *crashtable.Run
 	recovery time.Duration
 	// isFinal reports whether the client leaves it at an error.
-	isFinal  func(*delivery, error) bool
-	requests []*request
+	isFinal func(*delivery, error) bool
+	// mayBeRejected says that such an answer needs no reason, since it is part of the outcome.
+	mayBeRejected bool
+	requests      []*request
 	// due has the deliveries that the client has yet to begin.
 	due []*delivery
 	// active is when a request last made progress.
@@ -79,7 +81,7 @@ func (t *traffic) release(d *delivery) {
 	if r.checks {
 		offer.Number = 1
 	}
-	if r.fails || d.givesUp {
+	if r.fails || d.givesUp || t.mayBeRejected {
 		offer.Result = history.Failed
 	}
 	d.Op = t.run.Offer(offer)

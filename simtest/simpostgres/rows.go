@@ -44,8 +44,7 @@ func collect[T any](db *Database, scan pgx.RowToFunc[T], sql string, args []any)
 	return all
 }
 
-func (db *Database) use(sql string, run func(context.Context) error) {
-	var err error
+func (db *Database) try(run func(context.Context) error) (err error) {
 	simos.Detached(func() {
 		ctx := context.Background()
 		if db.conn == nil || db.conn.IsClosed() {
@@ -58,6 +57,11 @@ func (db *Database) use(sql string, run func(context.Context) error) {
 			err = run(ctx)
 		}
 	})
+	return err
+}
+
+func (db *Database) use(sql string, run func(context.Context) error) {
+	err := db.try(run)
 	if errors.Is(err, backend.ErrWouldBlock) && simos.Current() == nil {
 		panic(hooks.SimWouldBlock)
 	} else if err != nil {

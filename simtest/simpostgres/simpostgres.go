@@ -33,6 +33,7 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 
@@ -96,6 +97,8 @@ type Database struct {
 	server *Server
 	dial   func() net.Conn
 	conn   *pgx.Conn // of Exec, Rows and Values
+	// isFirst says that its world has had no other PostgreSQL before it.
+	isFirst bool
 }
 
 // In adds the database to a world. Call it in the function that builds the world.
@@ -106,7 +109,10 @@ func (s *Server) In(w *simtest.World) *Database {
 		w.Stores().Fail(err)
 		panic(err) // simtest reports the failure instead
 	}
-	return &Database{server: s, dial: dial}
+	db := &Database{server: s, dial: dial}
+	earlier := w.Stores().Lists(db.store())
+	db.isFirst = !slices.ContainsFunc(earlier, func(name string) bool { return strings.HasPrefix(name, storeName) })
+	return db
 }
 
 // URL returns the connection string for processes.

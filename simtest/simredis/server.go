@@ -10,6 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/backend/redis"
 	"github.com/fencepost-sim/fencepost/internal/backend/redis/external"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
@@ -66,7 +67,9 @@ func attach(w *simtest.World, store *redis.Store, options Options) *Instance {
 	simos.Reserve(address)
 	store.Attach(w.Stores(), address, options.Failover)
 	host, port, _ := net.SplitHostPort(address) // Attach has checked it
-	return &Instance{store, host, port}
+	instance := &Instance{store, host, port}
+	w.Stores().Lists(state.Store{Name: "Redis at " + address, List: instance.list})
+	return instance
 }
 
 // Addr returns the address that processes dial.

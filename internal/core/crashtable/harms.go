@@ -25,13 +25,14 @@ type Harm struct {
 	ofManners bool
 	// inCheckup says that it has shown only after the workload.
 	inCheckup bool
+	isEnding  bool
 }
 
 // Overdue reports whether a longer run might end without the harm.
 func (h Harm) Overdue() bool { return h.Invariant != "" && history.NeverEnds(h.Outcome) }
 
 func (h Harm) isLike(other Harm) bool {
-	return h.Outcome == other.Outcome && h.Invariant == other.Invariant
+	return h.Outcome == other.Outcome && h.Invariant == other.Invariant && (!h.isEnding || h.Subject == other.Subject)
 }
 
 func (r *Run) checkSafety() {
@@ -79,9 +80,9 @@ func (r *Run) abandon(found history.Harm) {
 func (r *Run) add(found history.Harm) {
 	harm := Harm{
 		Outcome: found.Outcome, Subject: found.Subject, What: found.What, Evidence: found.Evidence,
-		ofManners: found.Subject == found.Outcome, inCheckup: r.FirstCheckup.IsSet(),
+		ofManners: found.Subject == found.Outcome, inCheckup: r.FirstCheckup.IsSet(), isEnding: found.IsEnding,
 	}
-	if !r.HangsWithoutTimeout() {
+	if !r.HangsWithoutTimeout() || found.IsEnding {
 		harm.Invariant = r.Subject.Invariants[found.Breaks]
 	}
 	if slices.ContainsFunc(r.Harms, func(h Harm) bool { return h.isLike(harm) && h.Subject == harm.Subject }) {

@@ -53,10 +53,10 @@ func (t *Table) UsualHarm() string {
 }
 
 // Notes has the line of UsualHarm, one for each finding of the search, and one for each claim that
-// was not checked.
+// was not checked. The outcomes of an application follow.
 func (t *Table) Notes() []string {
 	var notes []string
-	if usual := t.UsualHarm(); usual != "" {
+	if usual := t.UsualHarm(); usual != "" && len(t.Endings) == 0 {
 		notes = append(notes, usual)
 	}
 	for _, found := range t.Found {
@@ -67,7 +67,7 @@ func (t *Table) Notes() []string {
 			notes = append(notes, fmt.Sprintf("not checked: %s. It needs %s.", claim.Name, claim.Unchecked))
 		}
 	}
-	return notes
+	return append(notes, t.endingNotes()...)
 }
 
 // Meanings explains the outcomes that the table has.

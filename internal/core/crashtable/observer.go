@@ -89,7 +89,7 @@ func (o *observer) drive(now Moment) {
 // anything. One that has stopped for good would only show that again.
 func (o *observer) needsCheckup() bool {
 	stopped := slices.ContainsFunc(o.Keys, func(k *history.Key) bool { return k.Abandoned == history.Failed })
-	if stopped || o.healed > 0 || o.HangsWithoutTimeout() {
+	if stopped || o.healed > 0 || o.Subject.compares() || o.HangsWithoutTimeout() {
 		return false
 	}
 	return !o.Checkup.IsSet() || !o.IsClearFrom(o.Checkup.Time)

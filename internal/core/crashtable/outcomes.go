@@ -20,6 +20,7 @@ type Meaning struct{ Outcome, Text string }
 var meanings = []Meaning{
 	{Fails, "another invariant is violated, as by a panic"},
 	{history.Lost, "accepted work is never finished, or is undone"},
+	{history.Missing, "a call or a record is missing that a run without faults has"},
 	{history.Halted, "a process lives, but takes no more work"},
 	{history.Stuck, "a request is never accepted: its key stays blocked, or replays a failure"},
 	{history.Endless, "a job is started without end"},
@@ -36,6 +37,8 @@ var meanings = []Meaning{
 	{history.Stale, "a holder goes on after its lease may have ended"},
 	{history.Dropped, "a job is never finished, since a fault has used up its attempts"},
 	{history.Twice, "the work is done twice"},
+	{history.Restless, "the stored data never stops changing"},
+	{history.Differs, "the data or an answer differs from that of a run without faults"},
 	{history.Late, "the work goes on, but later than Recovery"},
 	{history.Unfilled, "a worker does not use all its slots"},
 	{history.Unfreed, "a released lock is handed on only when its lease ends"},

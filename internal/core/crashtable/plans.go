@@ -94,6 +94,8 @@ type Planner struct {
 	enlarged map[callKey]bool
 	// reached has the processes of which a call was chosen.
 	reached map[string]bool
+	// named has those that a worker of another kind dials, for which no replica can stand in.
+	named map[string]bool
 	// baseline and span are those whose plans are being added, and trial is what each plan extends.
 	baseline *Baseline
 	span     Span
@@ -103,9 +105,9 @@ type Planner struct {
 // NewPlanner plans the rows of the scenes.
 func NewPlanner(subject *Subject, scope Scope, baselines []Baseline, recovery Recovery) *Planner {
 	p := &Planner{
-		Scope: scope, subject: subject, processes: baselines[0].Journal.Processes, Table: &Table{Title: subject.Title},
+		Scope: scope, subject: subject, processes: baselines[0].Journal.Processes, Table: &Table{Title: subject.Title, Reference: subject.Reference},
 		usualCalls: map[callKey]bool{}, usualStates: map[history.State]bool{},
-		begun: map[string]bool{}, enlarged: map[callKey]bool{}, reached: map[string]bool{},
+		begun: map[string]bool{}, enlarged: map[callKey]bool{}, reached: map[string]bool{}, named: map[string]bool{},
 	}
 	for _, window := range subject.windows() {
 		for _, column := range subject.columns() {
@@ -139,6 +141,9 @@ func NewPlanner(subject *Subject, scope Scope, baselines []Baseline, recovery Re
 func (p *Planner) noteUsual(calls []call, situations []history.Situation) {
 	for _, c := range calls {
 		p.usualCalls[c.key] = true
+		if c.Verb == "dial" && p.subject.isWorker(c.Process) && !slices.Contains(p.subject.ReplicasOf(c.Process), c.Peer) {
+			p.named[c.Peer] = true
+		}
 	}
 	for _, s := range situations {
 		p.usualStates[s.State] = true
@@ -188,6 +193,11 @@ func (p *Planner) inSpan(chosen, all []call) {
 		for _, c := range chosen {
 			p.atCallAlone(c)
 		}
+	case p.span.Repeats:
+		for _, c := range chosen {
+			p.atRepeatedCall(c)
+		}
+		return
 	case p.span.Shape == Starting:
 		p.atStart(chosen, all)
 	default:
@@ -262,7 +272,8 @@ func (p *Planner) addFaults(column string, sites []search.Site, all []faults.Fau
 	plan := Plan{p.trial.with(all...), p.Table.index(p.span.Window, column)}
 	cell := &p.Table.Cells[plan.Cell]
 	for i, fault := range all {
-		if !p.Permits(fault, sites[i]) {
+		unclaimed := column == hang && p.subject.compares() && p.subject.Rules.CallTimeout == 0
+		if unclaimed || !p.Permits(fault, sites[i]) {
 			cell.Excluded = true
 			return
 		}
@@ -276,7 +287,7 @@ func (p *Planner) addFaults(column string, sites []search.Site, all []faults.Fau
 // ofProcess adds the faults that hit a whole process.
 func (p *Planner) ofProcess(s search.Site, position faults.Position) {
 	p.add(crash, s, faults.Crash, position, restartDelay)
-	if len(p.subject.ReplicasOf(s.Process)) > 1 { // or else the run cannot go on
+	if len(p.subject.ReplicasOf(s.Process)) > 1 && !p.named[s.Process] { // or else the run cannot go on
 		p.add(noRestart, s, faults.Crash, position, 0)
 	}
 	p.add(sigterm, s, faults.Terminate, position, GracePeriod)
@@ -329,6 +340,20 @@ func (p *Planner) atCall(c call) {
 	p.failOver(c)
 	p.largeAtCall(c)
 	p.storeRaces(c)
+}
+
+// atRepeatedCall looks only for what another state of the data changes about a known call.
+func (p *Planner) atRepeatedCall(c call) {
+	switch {
+	case c.Of(faultspec.Network):
+	case !p.enlarged[c.key]:
+		p.atCall(c)
+	case p.span.Effort == Racing:
+		p.add(stall, c.Site, faults.Stall, faults.Unanswered, history.BriefStall)
+		p.storeRaces(c)
+	default:
+		p.add(lostRequest, c.Site, faults.LoseCall, faults.Before, 0)
+	}
 }
 
 // atCallAlone adds the faults that delay or lose one call.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -40,6 +41,11 @@ type Test struct {
 	HasOwnChecks, HasOwnEnd func() bool
 	// ServedTask returns the task whose call the current goroutine serves, or 0.
 	ServedTask func() int
+	// Stores lists the servers of the world.
+	Stores func() []state.Store
+	// Warn says what a pass does not vouch for. Refuse ends the test with an error that is no finding.
+	Warn   func(string)
+	Refuse func(error)
 }
 
 // Run is one run of a subject. Its state and the driver's belong to no process, so the driver
@@ -56,6 +62,8 @@ type Run struct {
 	// Closing says that the last checkup is over, so that new work counts for nothing. Finished
 	// says that the whole run is, which no violation or limit has ended.
 	Closing, Finished bool
+	// Unjudged says that something has kept the run from getting a verdict.
+	Unjudged bool
 
 	world *world.World
 	start time.Time

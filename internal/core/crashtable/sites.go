@@ -44,6 +44,8 @@ type Span struct {
 	Process  string
 	From, To Moment
 	Effort   Effort
+	// Repeats says that the calls which another row has had get only an error, or a race.
+	Repeats bool
 }
 
 // Effort says which faults a span gets.

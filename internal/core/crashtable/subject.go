@@ -35,6 +35,10 @@ type Subject struct {
 	Helpers []string
 	// Unreached, if set, says what such a process needs to get faults.
 	Unreached string
+	// Learn is set if runs are compared with references. It plays those once, before any other run.
+	// Reference describes them from then on.
+	Learn     func(Player) error
+	Reference []string
 	// TableDespiteFailure asks for a table even if the run without a scene fails without any fault.
 	TableDespiteFailure bool
 	// Spans returns the windows of a scene's fault-free run, once that has ended.
@@ -73,6 +77,10 @@ func (s *Subject) SceneNames() []string {
 	}
 	return append(names, Generated)
 }
+
+// compares reports whether runs are compared with references. The workload is then all that the
+// subject can be asked, so there is no checkup, and no claim excuses a call that hangs.
+func (s *Subject) compares() bool { return s.Learn != nil }
 
 func (s *Subject) workers() []string { return slices.Concat(s.Workers...) }
 

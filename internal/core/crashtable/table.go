@@ -30,6 +30,9 @@ type Table struct {
 	// Found lists what the search after the table has found, and no cell shows. Each has the Window
 	// "in the search".
 	Found []Cell `json:"found,omitempty"`
+	// Reference says what an application does without faults, and Endings how else it has ended.
+	Reference []string `json:"reference,omitempty"`
+	Endings   []Ending `json:"endings,omitempty"`
 	// Key replaces the legend of a table whose cells have their own Text, as that of the engine
 	// does.
 	Key string `json:"key,omitempty"`
@@ -69,6 +72,8 @@ type Cell struct {
 	Outcomes string `json:"outcomes,omitempty"`
 	// What describes the outcome in one line.
 	What string `json:"what,omitempty"`
+	// Ending is the Line of that outcome among the table's Endings, if it is one of those.
+	Ending string `json:"-"`
 	// Recovery is the longest that the work which the fault has hit waited once that was over.
 	Recovery time.Duration `json:"recovery"`
 	// Plan is the fault of the worst run, with its scene. It is empty if that run has no fault,
@@ -99,7 +104,7 @@ const (
 // Label is the text of the cell. It is "ok" only if every plan has run.
 func (c Cell) Label() string {
 	recovery := fmt.Sprintf(" %.0fs", c.Recovery.Seconds())
-	if history.NeverEnds(c.Outcome) || c.Fault == noFault {
+	if history.NeverEnds(c.Outcome) || c.Fault == noFault || c.Ending != "" {
 		recovery = ""
 	}
 	switch {

@@ -93,6 +93,7 @@ const (
 	Waits
 	KeepsHolds
 	Behaves
+	EndsAlike
 )
 
 // The outcomes, as the cells of a table show them.
@@ -120,6 +121,11 @@ const (
 	Twice    = "twice"
 	Unfilled = "unfilled"
 
+	// These compare what a run leaves behind with a reference, as Twice may too.
+	Missing  = "missing"
+	Restless = "restless"
+	Differs  = "differs"
+
 	Lingers = "lingers"
 	Spins   = "spins"
 	Leaks   = "leaks"
@@ -142,6 +148,8 @@ type Harm struct {
 	Evidence []Moment
 	// Abandons names the key that the run need not wait for any longer, if there is one.
 	Abandons string
+	// IsEnding says that Subject tells how the run has ended otherwise than its reference.
+	IsEnding bool
 }
 
 func (k *Key) harm(outcome string, breaks Guarantee, what string) Harm {

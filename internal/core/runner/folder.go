@@ -82,6 +82,18 @@ func (f Folder) ReadBeside(name string) (path, text string, err error) {
 	return path, "", nil
 }
 
+// ApprovedFile lists the harmless outcomes of an application.
+const ApprovedFile = "approved"
+
+// WriteBeside replaces a file that ReadBeside reads.
+func (f Folder) WriteBeside(name, text string) error {
+	file := filepath.Join(f.roots[0], folderOfTest(f.Test), name)
+	if err := os.MkdirAll(filepath.Dir(file), 0o777); err != nil {
+		return err
+	}
+	return os.WriteFile(file, []byte(text), 0o666)
+}
+
 // Plan is a kept plan.
 type Plan struct {
 	search.Trial

@@ -20,6 +20,8 @@ func tablesOf(test string, attributes []string) []reports.TestTable {
 				last := &tables[len(tables)-1].Table
 				last.Claims = append(last.Claims, part.Claims...)
 				last.Found = append(last.Found, part.Found...)
+				last.Endings = append(last.Endings, part.Endings...)
+				last.Reference = append(last.Reference, part.Reference...)
 			}
 			continue
 		}

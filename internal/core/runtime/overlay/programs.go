@@ -85,11 +85,13 @@ func (b *build) programNames(p listed) (names []string) {
 	if all := bytes.Join(texts, nil); !bytes.Contains(all, []byte("Program")) || !bytes.Contains(all, []byte("Package")) {
 		return nil
 	}
+	modules := append(b.localModules(p.Module.Dir), p.Module.Path)
 	for _, text := range texts {
 		tokens := scan(text)
 		for _, t := range tokens[endOfImports(tokens):] {
 			value, err := strconv.Unquote(t.text)
-			ours := strings.HasPrefix(value+"/", p.Module.Path+"/") && !strings.ContainsAny(value, " \n")
+			inModule := func(module string) bool { return strings.HasPrefix(value+"/", module+"/") }
+			ours := slices.ContainsFunc(modules, inModule) && !strings.ContainsAny(value, " \n")
 			if err == nil && (ours || importPath.MatchString(value)) && !strings.Contains(value, "...") {
 				names = append(names, value)
 			}
@@ -98,6 +100,20 @@ func (b *build) programNames(p listed) (names []string) {
 	slices.Sort(names)
 	return slices.Compact(names)
 }
+
+// localModules returns the modules of the workspace, and those that a module replaces. Only these
+// can have a path without a dot, which importPath does not match.
+func (b *build) localModules(folder string) []string {
+	workspace, _ := b.list("-m") // go test reports what is wrong
+	modules := strings.Fields(string(workspace))
+	text, _ := os.ReadFile(filepath.Join(folder, "go.mod"))
+	for _, match := range replacedModule.FindAllSubmatch(text, -1) {
+		modules = append(modules, string(match[1]))
+	}
+	return modules
+}
+
+var replacedModule = regexp.MustCompile(`(?m)^\s*(?:replace\s+)?"?([^\s"]+)"?(?:\s+v\S+)?\s+=>`)
 
 type lexeme struct {
 	kind   token.Token

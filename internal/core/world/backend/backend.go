@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
 // Register adds a kind of store, whose injection points begin with its name and a dot, and the
@@ -104,6 +105,8 @@ type World interface {
 	Fail(error)
 	// Servers counts the attached stores whose failover of this kind is searched.
 	Servers(failover faults.Kind) int
+	// Lists makes the data of a store part of an outcome. It returns the names of those before it.
+	Lists(state.Store) (earlier []string)
 	Seed() uint64
 	Faults() []faults.Fault
 }

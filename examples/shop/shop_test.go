@@ -1,0 +1,32 @@
+package shop_test
+
+import (
+	"flag"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+)
+
+var bug = flag.String("bug", "", "run with the bug lost-update, no-transaction or lost-mail")
+
+func TestMain(m *testing.M) { simtest.Main(m) }
+
+func TestShop(t *testing.T) { servicetest.Check(t, simtest.Options{}, open) }
+
+func open(*simtest.World) servicetest.Service {
+	env := []string{"MONGODB_URI=" + simtest.MongoURI, "BUG=" + *bug}
+	return servicetest.Service{
+		Programs: map[string]simtest.Program{
+			"api":    {Package: "github.com/fencepost-sim/fencepost/examples/shop/cmd/api", Env: env},
+			"worker": {Package: "github.com/fencepost-sim/fencepost/examples/shop/cmd/worker", Env: env},
+		},
+		Requests: []servicetest.Request{
+			servicetest.Post("http://api:8080/payments", `{"id": "p1", "cents": 100}`),
+			servicetest.Post("http://api:8080/payments", `{"id": "p2", "cents": 20}`),
+		},
+		Hosts:    []string{"mail.example"},
+		Recovery: 90 * time.Second, // MongoDB ends the transaction of a dead client after a minute
+	}
+}

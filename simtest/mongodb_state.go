@@ -1,0 +1,64 @@
+//go:build !fencepost_core
+
+package simtest
+
+// The documents of a run, in whichever database its programs have chosen.
+
+import (
+	"fmt"
+	"slices"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/sim"
+)
+
+func (w *World) listDocuments() (records []state.Record, err error) {
+	for _, database := range w.Model().DatabaseNames() {
+		for _, collection := range w.Model().CollectionNames(database) {
+			source := collection
+			if database != sim.Database {
+				source = database + "/" + collection
+			}
+			for _, document := range w.committed(database, collection) {
+				text, err := bson.MarshalExtJSON(document, false, false)
+				if err != nil {
+					return nil, err
+				}
+				record := state.New(state.Document, state.Safe(source))
+				record.Set("", string(text))
+				records = append(records, record)
+			}
+			if len(records) > state.MaxRecords {
+				return nil, state.ErrTooLarge
+			}
+		}
+	}
+	return records, nil
+}
+
+func (w *World) committed(database, collection string) []bson.D {
+	documents, err := w.Model().MajorityDocuments(database, collection)
+	if err != nil { // its indexes are still being built
+		return w.Model().Documents(database, collection)
+	}
+	return documents
+}
+
+// databaseOf returns the database that Documents reads. A program that does not use the default one
+// at all would otherwise seem to have stored nothing.
+func (w *World) databaseOf(collection string) string {
+	all := w.Model().DatabaseNames()
+	if slices.Contains(all, sim.Database) {
+		return sim.Database
+	}
+	all = slices.DeleteFunc(all, func(name string) bool { return !slices.Contains(w.Model().CollectionNames(name), collection) })
+	if len(all) == 1 {
+		return all[0]
+	}
+	if len(all) > 1 {
+		w.warn(fmt.Sprintf("simtest.Documents has read nothing: the databases %q all have %s; choose one with simtest.DocumentsIn", all, collection))
+	}
+	return sim.Database
+}

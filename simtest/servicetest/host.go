@@ -1,0 +1,98 @@
+package servicetest
+
+// An outside host of an application, whose calls are part of the outcome.
+
+import (
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+)
+
+// host is state of its run, like the driver.
+type host struct {
+	driver *serviceDriver
+	name   string
+	// declined counts the calls that it has declined.
+	declined int
+	// answers has those to replay, by their idempotency keys.
+	answers map[string]*httptest.ResponseRecorder
+}
+
+func (h *host) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	d := h.driver
+	call := h.recordOf(r)
+	key := r.Header.Get(d.service.IdempotencyKeys[h.name])
+	var answer *httptest.ResponseRecorder
+	d.run.Serve(func([]*history.Call) { answer = h.knownAnswer(r, key) })
+	if answer == nil {
+		answer = httptest.NewRecorder()
+		reply(d.service.Replies[h.name], answer, r)
+		d.run.Serve(func([]*history.Call) { h.answered(r, call, key, answer) })
+	}
+	maps.Copy(w.Header(), answer.Header())
+	w.WriteHeader(answer.Code)
+	_, _ = w.Write(answer.Body.Bytes()) // the caller may have gone
+	takes := history.EffectTakes
+	if d.probe != nil {
+		takes += d.probe.slower
+	}
+	d.run.DelayReply(takes)
+}
+
+// knownAnswer returns the answer to a call that has no effect, or nil. The host declines one call
+// for each request that asks for that.
+func (h *host) knownAnswer(r *http.Request, key string) *httptest.ResponseRecorder {
+	failing := slices.DeleteFunc(slices.Clone(h.driver.requests), func(r *request) bool { return !r.fails })
+	if h.declined < len(failing) && !isRead(r) {
+		h.declined++
+		answer := httptest.NewRecorder()
+		decline(answer)
+		return answer
+	}
+	return h.answers[r.URL.Path+" "+key]
+}
+
+func (h *host) answered(r *http.Request, call state.Record, key string, answer *httptest.ResponseRecorder) {
+	d := h.driver
+	known := func(other state.Record) bool { return other.Source == call.Source }
+	if answer.Code >= http.StatusBadRequest || (isRead(r) && slices.ContainsFunc(d.calls, known)) {
+		return
+	}
+	d.calls = append(d.calls, call)
+	if key == "" || isRead(r) {
+		return
+	}
+	if h.answers == nil {
+		h.answers = map[string]*httptest.ResponseRecorder{}
+	}
+	h.answers[r.URL.Path+" "+key] = answer
+}
+
+func (h *host) recordOf(r *http.Request) state.Record {
+	call := state.New(state.Call, r.Method+" "+h.name+state.General(r.URL.Path))
+	if isRead(r) {
+		return call
+	}
+	call.Set(state.KeyField, r.URL.Path)
+	setForm(call, r.URL.RawQuery)
+	switch body := string(bodyOf(r)); {
+	case strings.HasPrefix(r.Header.Get("Content-Type"), "application/x-www-form-urlencoded"):
+		setForm(call, body)
+	case body != "":
+		call.Set("", body)
+	}
+	return call
+}
+
+func setForm(call state.Record, text string) {
+	form, _ := url.ParseQuery(text) // a damaged form counts as far as it goes
+	for _, name := range slices.Sorted(maps.Keys(form)) {
+		call.Set(state.General(name), strings.Join(form[name], ","))
+	}
+}

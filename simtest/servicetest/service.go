@@ -1,0 +1,145 @@
+package servicetest
+
+// What a test says about its application.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+// Service is an application, with the requests to send it. It needs Requests, Recovery, and
+// Programs or Funcs.
+type Service struct {
+	// Programs has each process by its name, which is also its host name.
+	Programs map[string]simtest.Program
+	// Funcs has the processes that are no whole program. Each returns when ctx ends.
+	Funcs map[string]func(ctx context.Context, p *simtest.Process) error
+	// Replicas says how many processes run under a name, from 1 to 5. The default is 1. Those of
+	// "api" are api, api-2 and so on. The client tries them in turn, and programs reach the first.
+	Replicas map[string]int
+
+	// Setup runs before the requests, while no fault is active. It can log in, or create a prior
+	// state through the API. The requests get the cookies of its client. After an error it runs
+	// again, since the programs may still be starting.
+	Setup func(ctx context.Context, client *http.Client) error
+	// Requests lists one to four, in their usual order. A status from 200 to 299 accepts a request,
+	// as does 303. After any other the client tries again, until Recovery has passed.
+	Requests []Request
+	// Final lists the statuses after which it does not try again, such as 409 for "already done".
+	Final []int
+	// SendsOnce is for a sender that never tries again, and sends no copies.
+	SendsOnce bool
+
+	// Hosts names outside HTTP services, such as "bank.example". Each answers with the status 200 and
+	// an empty object, unless it has a handler in Replies. Calls that get a status below 400 are
+	// part of the outcome. Of GET and HEAD, it has only whether they were made.
+	Hosts   []string
+	Replies map[string]http.Handler
+	// IdempotencyKeys has the header, such as "Idempotency-Key", by which a host recognizes a repeat.
+	// The host then replays its answer, and the call does not count.
+	IdempotencyKeys map[string]string
+
+	// Recovery is the longest that work may stand still while no fault is active. It must cover a
+	// lease, a poll and the longest delay of a retry. Faults last a quarter longer.
+	Recovery time.Duration
+	// CallTimeout is how long the programs wait for a call that never returns. With 0 no call hangs.
+	CallTimeout time.Duration
+	// Deduplicates, NeverRepeats and WellBehaved are as in [Claims]. The first two need Effects.
+	Deduplicates, NeverRepeats, WellBehaved bool
+	// Effects counts, by name, the effects that every accepted request must have. No approval
+	// excuses one that is missing. Each function gets a request's name, and runs as a check does.
+	Effects map[string]func(request string) int
+
+	// Ignore lists tables and fields that are no part of an outcome, such as "audit_log" or
+	// "jobs.attempts". A * matches anything. Approved lists harmless outcomes. Both add to the file
+	// that [Check] reads.
+	Ignore, Approved []string
+}
+
+// OutcomesAreApproved is the invariant that each run ends as one without faults does, or in a way
+// that the user has approved.
+const OutcomesAreApproved = "every outcome is approved"
+
+const maxRequests, maxReplicas = 4, 5
+
+func (s Service) claims() Claims {
+	return Claims{Recovery: s.Recovery, CallTimeout: s.CallTimeout, Deduplicates: s.Deduplicates, NeverRepeats: s.NeverRepeats, WellBehaved: s.WellBehaved}
+}
+
+// roles lists the names of the programs and functions.
+func (s Service) roles() []string {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(s.Programs)), maps.Keys(s.Funcs))
+	slices.Sort(names)
+	return names
+}
+
+func (s Service) replicasOf(role string) []string {
+	names := []string{role}
+	for n := 2; n <= s.Replicas[role]; n++ {
+		names = append(names, fmt.Sprint(role, "-", n))
+	}
+	return names
+}
+
+func (s Service) workers() (groups [][]string) {
+	for _, role := range s.roles() {
+		groups = append(groups, s.replicasOf(role))
+	}
+	return groups
+}
+
+func (s Service) hosts() []string {
+	names := slices.AppendSeq(slices.Clone(s.Hosts), maps.Keys(s.Replies))
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func (s Service) check() error {
+	switch {
+	case len(s.roles()) == 0:
+		return errors.New("the Service needs Programs or Funcs")
+	case len(s.Requests) == 0 || len(s.Requests) > maxRequests:
+		return fmt.Errorf("the Service has %d Requests, but needs from 1 to %d, since each order is run; move the others to Setup", len(s.Requests), maxRequests)
+	case s.claims().deduplicates() && len(s.Effects) == 0:
+		return errors.New("Service.Deduplicates and NeverRepeats need Effects; without them, any repeat is an outcome")
+	}
+	for _, r := range s.Requests {
+		if err := r.check(s.roles()); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(s.claims().check(), s.checkNames(), counters(s.Effects).check())
+}
+
+func (s Service) checkNames() error {
+	for role, count := range s.Replicas {
+		if !slices.Contains(s.roles(), role) || count < 1 || count > maxReplicas {
+			return fmt.Errorf("Service.Replicas has %d for %q, but needs from 1 to %d for one of %q", count, role, maxReplicas, s.roles())
+		}
+	}
+	for host := range s.IdempotencyKeys {
+		if !slices.Contains(s.hosts(), host) {
+			return fmt.Errorf("Service.IdempotencyKeys has the host %q, but the hosts are %q", host, s.hosts())
+		}
+	}
+	taken := []string{client, observer}
+	for _, name := range append(slices.Concat(s.workers()...), s.hosts()...) {
+		if name == "" || strings.ContainsAny(name, ":/ ") {
+			return errors.New("a process or an outside host must be a bare host name, without a scheme, a port or a path")
+		}
+		if slices.Contains(taken, name) {
+			return fmt.Errorf("the name %q is taken", name)
+		}
+		taken = append(taken, name)
+	}
+	return nil
+}

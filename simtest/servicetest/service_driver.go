@@ -1,0 +1,173 @@
+package servicetest
+
+// The driver of an application runs its setup, sends its requests, and waits until it has settled.
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/http/cookiejar"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+// serviceDriver is the state of one run. See crashtable.Run for who may touch it.
+type serviceDriver struct {
+	traffic
+	*application
+	service Service
+	script  script
+	// ops has the rest of the workload.
+	ops []crashtable.Op
+	// listed has an entry for each of Service.Requests.
+	listed []*request
+	jar    http.CookieJar
+	// started is when the start-up was over, and ready says that Service.Setup is too.
+	started  crashtable.Moment
+	ready    bool
+	setupErr error
+	// calls are those to outside hosts.
+	calls []state.Record
+	settling
+}
+
+func (a *application) newDriver(w *simtest.World, service Service) (*serviceDriver, error) {
+	if err := service.check(); err != nil {
+		return nil, err
+	}
+	d := &serviceDriver{application: a, service: service}
+	d.recovery = service.Recovery
+	d.mayBeRejected = true
+	d.isFinal = func(sent *delivery, err error) bool {
+		return service.SendsOnce || hasStatus(err, service.Final) || d.run.IsQuiet(sent.Offer.At.Time+gap, d.run.Now)
+	}
+	d.jar, _ = cookiejar.New(nil) // it has no error without options
+	scripts := service.scripts()
+	d.run = w.CrashTable(d.subject(scripts))
+	for i, name := range namesOf(service.Requests) {
+		r := service.Requests[i]
+		send := func(ctx context.Context, p *simtest.Process, replica string) error {
+			return r.send(ctx, p, replica, d.jar)
+		}
+		d.listed = append(d.listed, &request{Key: d.run.Key(name), id: cmp.Or(r.Name, name), send: send})
+	}
+	ops, err := d.run.GeneratedOps()
+	if i := slices.IndexFunc(scripts, func(s script) bool { return s.Name == d.run.Scene }); i >= 0 {
+		d.script = scripts[i]
+		ops = d.script.ops
+	}
+	if a.probe != nil {
+		ops = each(a.probe.order, afterLast)
+	}
+	d.ops = service.complete(ops)
+	return d, err
+}
+
+func (d *serviceDriver) subject(scripts []script) crashtable.Subject {
+	s := d.service
+	var effects []history.NamedEffect
+	for _, name := range counters(s.Effects).names() {
+		if d.probe == nil {
+			effects = append(effects, history.NamedEffect{Name: name})
+		}
+	}
+	subject := s.claims().subject(s.workers(), effects)
+	subject.Liveness = append(subject.Liveness, d.checkOutcome)
+	subject.Invariants[history.EndsAlike] = OutcomesAreApproved
+	subject.Grammar = s.grammar()
+	subject.Spans = d.spans
+	subject.OutageIn = "in " + d.roleOf(0)
+	subject.Unreached = "a place in Service.Programs or Service.Funcs"
+	subject.Learn = func(play crashtable.Player) error { return d.learn(s, play) }
+	if d.references != nil {
+		subject.Reference = d.references.report
+	}
+	for _, workload := range scripts {
+		subject.Scenes = append(subject.Scenes, workload.Scene)
+	}
+	return subject
+}
+
+// roleOf names the processes that a request goes to. For one of Request.Send any will do.
+func (d *serviceDriver) roleOf(request int) string {
+	return cmp.Or(d.service.Requests[request].parsed().Hostname(), d.service.roles()[0])
+}
+
+func (d *serviceDriver) deliveryOf(op crashtable.Op) *delivery {
+	r := d.listed[op["request"]]
+	if !slices.Contains(d.requests, r) {
+		d.requests = append(d.requests, r)
+	}
+	return &delivery{request: r, replicas: d.service.replicasOf(d.roleOf(op["request"]))}
+}
+
+// runClient is the main function of the client.
+func (d *serviceDriver) runClient(ctx context.Context, p *simtest.Process) error {
+	for done := false; !done && crashtable.Sleep(ctx, d.run.Tick()) == nil; {
+		var started bool
+		d.run.Inspect(func(crashtable.Moment) { started = d.started.IsSet() })
+		if started {
+			done = d.trySetup(ctx)
+		}
+	}
+	return d.sendAll(ctx, p)
+}
+
+// trySetup reports whether the setup is over, for better or worse.
+func (d *serviceDriver) trySetup(ctx context.Context) (over bool) {
+	var err error
+	if d.service.Setup != nil {
+		err = d.service.Setup(ctx, &http.Client{Jar: d.jar, Timeout: d.timeout(), Transport: &http.Transport{DisableKeepAlives: true}})
+	}
+	d.run.Inspect(func(now crashtable.Moment) {
+		over = err == nil || d.run.IsQuiet(d.started.Time, now.Time)
+		d.ready = over
+		d.setupErr = err
+		if d.service.Setup != nil {
+			d.active = now.Time
+		}
+	})
+	return over
+}
+
+// Step implements crashtable.Driver.
+func (d *serviceDriver) Step(now crashtable.Moment) (done bool) {
+	switch {
+	case d.judged:
+		d.run.BeginCheckup()
+		return true
+	case !d.started.IsSet():
+		if d.hasStarted(now.Time) {
+			d.started = now
+		}
+	case !d.ready, slices.ContainsFunc(d.run.Keys, d.run.IsPending), now.Time < d.active+gap:
+	case d.setupErr != nil:
+		d.failSetup()
+	case len(d.ops) > 0:
+		if len(d.requests) == 0 && d.probe != nil {
+			d.beginProbe()
+		}
+		d.ops = d.releaseOps(d.ops, d.deliveryOf)
+	default:
+		d.settle(now)
+	}
+	return false
+}
+
+// hasStarted lets the faults of the start-up end first, unless a client that tries again can meet
+// them. A setup that is done by half would look like an outcome.
+func (d *serviceDriver) hasStarted(now time.Duration) bool {
+	if d.probe != nil {
+		return now >= startUp+time.Duration(d.probe.idles)*d.recovery
+	}
+	needsCalm := len(d.run.Faults) > 0 && (d.service.Setup != nil || d.service.SendsOnce)
+	return now >= startUp && (!needsCalm || d.run.IsQuiet(0, now))
+}
+
+// CheckUp implements crashtable.Driver. No run gets to it: a checkup needs new requests.
+func (d *serviceDriver) CheckUp() {}

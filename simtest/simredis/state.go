@@ -1,0 +1,89 @@
+package simredis
+
+// The lasting keys of a run, for package servicetest.
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+)
+
+// databases is how many a server has by default.
+const databases = 16
+
+// lister reads a server, and keeps its first error.
+type lister struct {
+	server  *Instance
+	records []state.Record
+	err     error
+}
+
+func (l *lister) do(command string, args ...string) []string {
+	reply := l.server.store.Do(command, args...)
+	if reply.Failed() && l.err == nil {
+		l.err = fmt.Errorf("%s: %s", command, reply.Text)
+	}
+	return reply.Strings()
+}
+
+func (r *Instance) list() ([]state.Record, error) {
+	l := &lister{server: r}
+	for n := databases - 1; n >= 0 && l.err == nil; n-- { // which leaves the default one selected
+		l.do("SELECT", strconv.Itoa(n))
+		for _, key := range l.do("KEYS", "*") {
+			if slices.Equal(l.do("PTTL", key), []string{"-1"}) {
+				l.addKey(key)
+			}
+		}
+	}
+	if len(l.records) > state.MaxRecords {
+		return nil, state.ErrTooLarge
+	}
+	return l.records, l.err
+}
+
+// addKey gives a hash one record, as a row has, and any other collection one for each element.
+func (l *lister) addKey(key string) {
+	elements := func(values []string) {
+		for _, value := range values {
+			l.add(key).Set("", value)
+		}
+	}
+	switch kind := strings.Join(l.do("TYPE", key), ""); kind {
+	case "string":
+		elements(l.do("GET", key))
+	case "list":
+		elements(l.do("LRANGE", key, "0", "-1"))
+	case "set":
+		elements(l.do("SMEMBERS", key))
+	case "hash":
+		setPairs(l.add(key), l.do("HGETALL", key))
+	case "zset":
+		for pair := range slices.Chunk(l.do("ZRANGE", key, "0", "-1", "WITHSCORES"), 2) {
+			setPairs(l.add(key), []string{"value", pair[0], "score", pair[len(pair)-1]})
+		}
+	case "stream":
+		for entry := l.do("XRANGE", key, "-", "+", "COUNT", "1"); len(entry) > 0 && l.err == nil; {
+			setPairs(l.add(key), entry[1:])
+			entry = l.do("XRANGE", key, "("+entry[0], "+", "COUNT", "1")
+		}
+	default:
+		l.add(key).Set("type", kind)
+	}
+}
+
+func (l *lister) add(key string) state.Record {
+	record := state.New(state.Element, "redis:"+state.General(key))
+	record.Set(state.KeyField, key)
+	l.records = append(l.records, record)
+	return record
+}
+
+func setPairs(record state.Record, flat []string) {
+	for _, pair := range slices.SortedFunc(slices.Chunk(flat, 2), slices.Compare) {
+		record.Set(state.General(pair[0]), pair[len(pair)-1])
+	}
+}
