@@ -36,7 +36,7 @@ func TestReleasedPlans(t *testing.T) {
 		"takeover": {locktest.Claims{Recovery: 10 * time.Second, LongestHold: 4 * time.Second}, openExpiring(evictsAnyHolder)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			plans, _ := filepath.Glob(filepath.Join("testdata", "simtest", t.Name(), "*.txt"))
+			plans, _ := filepath.Glob(filepath.Join("testdata", "simtest", "TestReleasedPlans-"+name, "*.txt"))
 			log := &errorLog{TB: t}
 			locktest.Check(log, tableOnly, c.claims, c.open)
 			if failed := strings.Count(log.text.String(), "fails again: "); failed != len(plans) || failed == 0 {

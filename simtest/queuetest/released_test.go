@@ -32,7 +32,7 @@ func TestReleasedPlans(t *testing.T) {
 		"cursor":  service(outboxClaims, openLog(skipsLateRows)),
 	} {
 		t.Run(name, func(t *testing.T) {
-			plans, _ := filepath.Glob(filepath.Join("testdata", "simtest", t.Name(), "*.txt"))
+			plans, _ := filepath.Glob(filepath.Join("testdata", "simtest", "TestReleasedPlans-"+name, "*.txt"))
 			r := &recorder{TB: t}
 			check(r)
 			if failed := strings.Count(r.text.String(), "fails again: "); failed != len(plans) || failed == 0 {
