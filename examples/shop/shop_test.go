@@ -26,7 +26,8 @@ func open(*simtest.World) servicetest.Service {
 			servicetest.Post("http://api:8080/payments", `{"id": "p1", "cents": 100}`),
 			servicetest.Post("http://api:8080/payments", `{"id": "p2", "cents": 20}`),
 		},
-		Hosts:    []string{"mail.example"},
-		Recovery: 90 * time.Second, // MongoDB ends the transaction of a dead client after a minute
+		WellBehaved: true,
+		Hosts:       []string{"mail.example"},
+		Recovery:    90 * time.Second, // MongoDB ends the transaction of a dead client after a minute
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"log"
 	"net/http"
 	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -24,7 +26,19 @@ type receiver struct {
 func main() {
 	r := receiver{redis.NewClient(&redis.Options{Addr: os.Getenv("REDIS_ADDR")}), os.Getenv("BUG") == "1"}
 	http.Handle("POST /events/{id}", r)
-	log.Fatal(http.ListenAndServe(":8080", nil))
+	stopping, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	server := &http.Server{Addr: ":8080"}
+	go func() {
+		if err := server.ListenAndServe(); err != http.ErrServerClosed {
+			log.Fatal(err)
+		}
+	}()
+	<-stopping.Done()
+	// An event that is being credited has to be recorded, or each deployment could repeat one.
+	if err := server.Shutdown(context.Background()); err != nil {
+		log.Print(err)
+	}
 }
 
 func (r receiver) ServeHTTP(w http.ResponseWriter, request *http.Request) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 	"github.com/fencepost-sim/fencepost/simtest"
-	"github.com/fencepost-sim/fencepost/simtest/queuetest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
 
@@ -18,17 +18,17 @@ var bug = flag.Bool("bug", false, "test the receiver with its bug")
 func TestMain(m *testing.M) { simtest.Main(m) }
 
 var (
-	claims    = queuetest.ServiceClaims{Recovery: 12 * time.Second, Deduplicates: true}
+	claims    = servicetest.Claims{Recovery: 12 * time.Second, Deduplicates: true, WellBehaved: true}
 	tableOnly = simtest.Options{Runs: simtest.NoRuns}
 )
 
-func adapter(bug bool) func(*simtest.World) queuetest.Service {
-	return func(w *simtest.World) queuetest.Service {
+func adapter(bug bool) func(*simtest.World) servicetest.Endpoint {
+	return func(w *simtest.World) servicetest.Endpoint {
 		env := []string{"REDIS_ADDR=" + simredis.New(w, simredis.Options{}).Addr()}
 		if bug {
 			env = append(env, "BUG=1")
 		}
-		return queuetest.Service{
+		return servicetest.Endpoint{
 			Program: simtest.Program{Main: main, Env: env},
 			Port:    8080,
 			Request: func(id string) *http.Request { return httptest.NewRequest("POST", "/events/"+id, nil) },
@@ -38,16 +38,17 @@ func adapter(bug bool) func(*simtest.World) queuetest.Service {
 }
 
 func TestCrashTable(t *testing.T) {
-	queuetest.CheckService(t, tableOnly, claims, adapter(*bug))
+	servicetest.CheckEndpoint(t, tableOnly, claims, adapter(*bug))
 }
 
 func TestBugCreditsTwoCopiesAtOnce(t *testing.T) {
-	report, err := queuetest.ExploreService(tableOnly, claims, adapter(true))
+	report, err := servicetest.ExploreEndpoint(tableOnly, claims, adapter(true))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, cell := range report.CrashTable.Cells {
-		if cell.Broken() != (cell.Window == "two at once" && cell.Fault == "no fault") {
+		hasCopies := cell.Window == "two at once" || cell.Window == "other workloads"
+		if cell.Broken() != (hasCopies && cell.Fault == "no fault") {
 			t.Errorf("got %q in %+v", cell.Label(), cell)
 		}
 	}

@@ -94,7 +94,7 @@ func TestClaimGuardsRepeatAnEffectOnlyAsDocumented(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			table := serviceTable(t, queuetest.ServiceClaims{Recovery: 15 * time.Second, Deduplicates: true}, open)
+			table := serviceTable(t, queuetest.ServiceClaims{Recovery: 15 * time.Second, Deduplicates: true, WellBehaved: true}, open)
 			// The manual's causes: a crash, a pause or a store out of reach before the result is
 			// stored, and a handler that fails after its effect.
 			want := map[string][]string{
@@ -116,7 +116,7 @@ func TestEnginemongoNeverRepeatsAnEffect(t *testing.T) {
 	orders := engine.NewTopic[invoice]("orders")
 	options := engine.Options{ConsumerGroup: "billing", LockTimeout: 10 * time.Second, Logger: silent}
 	// A dead worker's transaction blocks its event until the server aborts it, after 60 s.
-	serviceTable(t, queuetest.ServiceClaims{Recovery: 90 * time.Second, NeverRepeats: true}, func(w *simtest.World) queuetest.Service {
+	serviceTable(t, queuetest.ServiceClaims{Recovery: 90 * time.Second, NeverRepeats: true, WellBehaved: true}, func(w *simtest.World) queuetest.Service {
 		return queuetest.Service{
 			Handler: func(ctx context.Context, p *simtest.Process) (http.Handler, error) {
 				eng, err := p.Engine(ctx, options)
@@ -153,7 +153,7 @@ func TestDurableNeverRepeatsAnEffect(t *testing.T) {
 		defer pool.Close()
 		return durable.Migrate(ctx, pool)
 	}})
-	serviceTable(t, queuetest.ServiceClaims{Recovery: 10 * time.Second, NeverRepeats: true}, func(w *simtest.World) queuetest.Service {
+	serviceTable(t, queuetest.ServiceClaims{Recovery: 10 * time.Second, NeverRepeats: true, WellBehaved: true}, func(w *simtest.World) queuetest.Service {
 		db := server.In(w)
 		return queuetest.Service{
 			Handler: func(ctx context.Context, _ *simtest.Process) (http.Handler, error) {
