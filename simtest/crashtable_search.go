@@ -6,6 +6,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
+	"testing"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
@@ -55,10 +58,12 @@ func (o tableOutcome) failsInWorkload() bool {
 	return !checkup.IsSet() || slices.ContainsFunc(o.failures, func(f finding.Failure) bool { return f.Violation.Time < checkup.Time })
 }
 
-// fillTable runs the table's plans. As with the crashes of an engine, only a budget that the user
-// has set cuts them short.
+// fillTable runs the table's plans. As with the crashes of an engine, the default budget does not
+// cut them short.
 func (h *searcher) fillTable() *tableSearch {
 	defer h.suspendDefaultBudget()()
+	defer h.endBeforeTimeout()()
+	h.announceReference()
 	h.Failed = len(h.report.failures) > 0
 	t := &tableSearch{searcher: h, results: map[string]*tableResult{}}
 	h.Err = cmp.Or(h.Err, t.plan())
@@ -83,6 +88,24 @@ func (h *searcher) fillTable() *tableSearch {
 		plainestFirst(h.report.failures, table.Endings)
 	}
 	return t
+}
+
+// endBeforeTimeout leaves time to print what a table has found, which the panic of -timeout would
+// lose. The result is called after the table.
+func (h *searcher) endBeforeTimeout() (note func()) {
+	ends := h.subject.options.testEnds
+	if ends.IsZero() || !h.Deadline.IsZero() {
+		return func() {}
+	}
+	h.Deadline = ends.Add(-min(time.Minute, time.Until(ends)/3))
+	return func() { h.report.timedOut = h.Cut != "" }
+}
+
+// announceReference lets the user see a wrong request at once, and not after the whole table.
+func (h *searcher) announceReference() {
+	if len(h.table.Reference) > 0 && testing.Testing() && testing.Verbose() {
+		h.subject.options.progress(strings.Join(h.table.Reference, "\n"))
+	}
 }
 
 func (t *tableSearch) plan() error {

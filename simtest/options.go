@@ -120,7 +120,7 @@ type Options struct {
 // logging makes a search report its progress to a test. Without -v the test's log is held back
 // until its end, so the lines go to standard error.
 func (o Options) logging(t testing.TB) Options {
-	if test, is := t.(*testing.T); is && t.Name() != "" {
+	if test, is := t.(interface{ Deadline() (time.Time, bool) }); is && t.Name() != "" {
 		o.testEnds, _ = test.Deadline()
 	}
 	o.log = func(line string) {

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 )
 
 // profile has one sample for each tick of a supervisor. A run that is shorter than a tick has none.
@@ -35,7 +37,7 @@ func (v *supervisor) profile() {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	p.samples++
-	if sample.Host == "" {
+	if sample.Host == "" || (sample.Host == crashtable.Observer && v.seen.isTable.Load()) {
 		return
 	}
 	if p.goroutines == nil {

@@ -97,6 +97,8 @@ type Report struct {
 	shortened string
 	// failedInTable says that a plan of the crash table has failed, which stops none of the others.
 	failedInTable bool
+	// timedOut says that the table has ended early, since the test's -timeout was near.
+	timedOut bool
 }
 
 // CutShort is the prefix of the log line that reports an incomplete search. go test shows that line

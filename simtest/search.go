@@ -86,6 +86,9 @@ func (h *searcher) search(baseline *journal.Journal) error {
 		}
 		report.Cut = fmt.Sprintf("the budget of %v was spent after %s. %s, Options.Budget gives more time.", o.Budget, h.Cut, shorter)
 	}
+	if report.timedOut {
+		report.Cut = fmt.Sprintf("the test's -timeout was near after %s. Raise it, or split the test by Options.Shard.", h.Cut)
+	}
 	if h.FirstFailure > 0 {
 		report.FirstFailure = report.Runs + h.FirstFailure
 	}
@@ -178,6 +181,9 @@ func (h *searcher) suspendDefaultBudget() (begin func()) {
 	}
 	h.Deadline = time.Time{}
 	return func() {
+		if h.report.timedOut {
+			return
+		}
 		h.Deadline = time.Now().Add(o.Budget)
 		h.subject.seen.deadline.Store(new(h.Deadline))
 	}

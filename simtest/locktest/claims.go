@@ -102,7 +102,7 @@ func (c Claims) guarantees() []crashtable.Guarantee {
 	g.AddLatency("KeepsLock", c.latency())
 	g.AddCallTimeout(c.CallTimeout)
 	g.AddWellBehaved(c.WellBehaved)
-	g.AddChecked(c.WellBehaved, "WellBehaved at a release", handsOn, "the length of the lease, which no command shows: set Options.Lease")
+	g.AddChecked(c.WellBehaved, "WellBehaved at a release", handsOn, "Options.Lease, since no command shows a lease between 2 s and Recovery")
 	return g
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -68,6 +69,27 @@ func TestRelayThatForgetsItsClaimsLeavesARowBehind(t *testing.T) {
 	mustContain(t, report.CrashTable.Cell("in relay", "crash").Label(), "MISSING")
 	// A rollback leaves a gap in the sequence, which is no outcome.
 	wantOutcomes(t, only(faults.Crash), openOutbox(server, "new", "sending"))
+}
+
+// The backend has thousands of rows of its own, and reading them would take most of a test's time.
+func TestStateLeavesOutTheSchemaOfTheBackend(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{Schema: "create schema billing"})
+	report := wantOutcomes(t, only(), func(w *simtest.World) servicetest.Service {
+		url := server.In(w).URL()
+		service := api(func(_ *simtest.Process, _ http.ResponseWriter, r *http.Request) error {
+			conn, err := pgx.Connect(r.Context(), url)
+			if err == nil {
+				_, err = conn.Exec(r.Context(), "create table billing.shown as select 1; create table if not exists fencepost.hidden as select 1")
+			}
+			return err
+		}, "/pay")
+		service.SendsOnce = true
+		service.Approved = []string{"billing.shown lacks its row; POST /pay is not accepted", "POST /pay is not accepted"}
+		return service
+	})
+	if got := fmt.Sprint(report.CrashTable.Reference); !strings.Contains(got, "billing.shown") || strings.Contains(got, "hidden") {
+		t.Error(got)
+	}
 }
 
 func TestStoreThatCannotBeReadIsSaid(t *testing.T) {

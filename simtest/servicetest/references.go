@@ -155,7 +155,10 @@ func (r *references) describe(before outcome.Snapshot, names []string) {
 		}
 	}
 	if len(done) <= len(names) && r.warning == "" {
-		r.warning = "the requests change no store and call no outside host, so only their answers are compared"
+		r.warning = "the requests leave nothing lasting in a store, and call no outside host, so lost work would not show; Service.Effects can count it"
+	}
+	if r.warning != "" {
+		r.report = append(r.report, "  but "+r.warning)
 	}
 	if masked := r.masks.Names(); len(masked) > 0 {
 		r.report = append(r.report, "masked, since they differ between runs: "+strings.Join(masked, ", "))

@@ -232,7 +232,7 @@ func TestRunThatNeverSettlesIsSaid(t *testing.T) {
 }
 
 func TestRequestThatDoesNothingPassesOnlyInPart(t *testing.T) {
-	for want, result := range map[string]error{"change no store": nil, "not accepted even without a fault": errors.New("no")} {
+	for want, result := range map[string]error{"leave nothing lasting": nil, "not accepted even without a fault": errors.New("no")} {
 		report := wantOutcomes(t, only(faults.Crash), onRedis(func(*redis.Client, *http.Request) error { return result }, "/pay"))
 		mustContain(t, strings.Join(report.Reasons, "\n"), want)
 	}
@@ -285,4 +285,18 @@ func TestOutcomeFailsUntilItsFileApprovesIt(t *testing.T) {
 	t.Setenv("FENCEPOST_APPROVE", "1")
 	expect("were added to " + path)
 	expect("passed: ")
+}
+
+// hurried is a test whose -timeout is about to end it.
+type hurried struct{ *recorder }
+
+func (hurried) Deadline() (time.Time, bool) { return time.Now(), true }
+
+func TestOutcomesArePrintedBeforeTheTimeout(t *testing.T) {
+	t.Setenv("FENCEPOST_BUDGET", "")
+	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
+	r := &recorder{TB: t}
+	servicetest.Check(hurried{r}, simtest.Options{}, mailsFirst)
+	mustContain(t, r.text.String(), "NOT APPROVED: "+repeatedMail)
+	mustContain(t, r.text.String(), "some outcomes may be missing, since the test's -timeout was near")
 }

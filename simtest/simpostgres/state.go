@@ -12,8 +12,10 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
-// ownRelations selects what the user has created. The catalogs have lower OIDs.
-const ownRelations = `from pg_class where oid >= 16384 and relpersistence <> 't' and not relispartition`
+// ownRelations selects what the user has created. The catalogs have lower OIDs, and the backend
+// keeps its copies of them, and of the first rows, in a schema of its own.
+const ownRelations = `from pg_class where oid >= 16384 and relpersistence <> 't' and not relispartition
+	and relnamespace::regnamespace::text <> 'fencepost'`
 
 const storeName = "PostgreSQL at "
 

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 )
 
 // Player runs the world once without faults, with a seed, and with its clock moved ahead.
@@ -52,7 +54,7 @@ func (t *Table) AddEndings(byCell [][]Verdict) {
 		}
 	}
 	slices.SortStableFunc(t.Endings, func(a, b Ending) int {
-		return cmp.Or(rank(b.Outcome)-rank(a.Outcome), strings.Count(a.Line, ";")-strings.Count(b.Line, ";"))
+		return cmp.Or(outcome.Urgency(b.Line)-outcome.Urgency(a.Line), rank(b.Outcome)-rank(a.Outcome), strings.Count(a.Line, ";")-strings.Count(b.Line, ";"))
 	})
 }
 

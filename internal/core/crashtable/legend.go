@@ -14,6 +14,9 @@ func (t *Table) Legend() string {
 		return t.Key
 	}
 	legend := []string{"A time is how long the work that the fault has hit waited after it."}
+	if len(t.Reference) > 0 {
+		legend[0] = "A time is how long a request waited for its answer after the fault."
+	}
 	explain := func(text string, applies func(Cell) bool) {
 		if slices.ContainsFunc(t.Cells, applies) {
 			legend = append(legend, text)

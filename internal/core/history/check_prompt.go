@@ -18,7 +18,7 @@ func Prompt(f *Facts) []Harm {
 	for _, w := range f.idleWaits() {
 		waited := w.to.Time - w.from
 		if f.Usual.Wait > 0 && waited > factor*f.Usual.Wait+time.Second && f.IsClearFrom(w.from) {
-			what := fmt.Sprintf("long after the fault, %s waits %v for idle workers; without a fault none waits over %v",
+			what := fmt.Sprintf("%s waits %v, although nobody is busy and no fault is active; in the run without faults none waits over %v",
 				w.key, rounded(waited), rounded(f.Usual.Wait))
 			return misbehaves(Slow, what, w.to)
 		}

@@ -217,7 +217,10 @@ func (h *History) answer(op *Op, e Entry) {
 		op.refused = op.tried
 		op.failure = e.Text
 	}
-	if op.IsDone() {
+	switch {
+	case e.Result == Rejected: // how long a client insists says nothing about the subject
+		h.progress(e.At.Time, e.At.Time)
+	case op.IsDone():
 		h.progress(op.Submitted.Time, e.At.Time)
 	}
 }

@@ -153,16 +153,29 @@ func changes(want, got state.Record) (all []Difference) {
 	return all
 }
 
+const isMissing, isRepeated = " is missing", " is repeated"
+
+// Urgency is higher for the Line of an outcome that shows outside the application.
+func Urgency(line string) int {
+	switch {
+	case strings.Contains(line, isMissing):
+		return 2
+	case strings.Contains(line, isRepeated):
+		return 1
+	}
+	return 0
+}
+
 func missing(r state.Record) Difference {
 	if r.Kind == state.Call {
-		return Difference{Class: Missing, Line: r.Source + " is missing"}
+		return Difference{Class: Missing, Line: r.Source + isMissing}
 	}
 	return Difference{Class: Missing, Line: fmt.Sprintf("%s lacks its %s%s", r.Source, r.Kind, wordsOf(r))}
 }
 
 func doubled(r state.Record) Difference {
 	if r.Kind == state.Call {
-		return Difference{Class: Doubled, Line: r.Source + " is repeated"}
+		return Difference{Class: Doubled, Line: r.Source + isRepeated}
 	}
 	return Difference{Class: Doubled, Line: fmt.Sprintf("%s repeats its %s%s", r.Source, r.Kind, wordsOf(r))}
 }
@@ -171,7 +184,11 @@ func added(r state.Record) Difference {
 	if r.Kind == state.Answer {
 		return Difference{Class: Changed, Line: r.Source + " " + r.Fields[AnswerField]}
 	}
-	return Difference{Class: Changed, Line: fmt.Sprintf("%s has another %s%s", r.Source, r.Kind, wordsOf(r))}
+	d := Difference{Class: Changed, Line: fmt.Sprintf("%s has another %s%s", r.Source, r.Kind, wordsOf(r))}
+	if r.Kind == state.Element { // the reference may have the same key, with an expiry
+		d.Detail = "it never expires"
+	}
+	return d
 }
 
 // wordsOf tells a failed attempt from a second success, without any value that may vary.
@@ -186,34 +203,4 @@ func wordsOf(r state.Record) string {
 		return ""
 	}
 	return " with " + strings.Join(words, ", ")
-}
-
-// Describe says what a workload has done, given the states before and after it.
-func Describe(before, after Snapshot) (lines []string) {
-	gone, came := before.surplus(after), after.surplus(before)
-	for _, source := range slices.Sorted(maps.Keys(came)) {
-		r, count := after[came[source][0]].Record, len(came[source])
-		switch {
-		case r.Kind == state.Answer:
-			lines = append(lines, added(r).Line)
-		case len(gone[source]) == count:
-			old := before[gone[source][nearest(r, gone[source], before)]].Record
-			lines = append(lines, Of(changes(old, r)...).String())
-		default:
-			lines = append(lines, fmt.Sprintf("%s: %d new %s%s", source, count, plural(r.Kind, count), wordsOf(r)))
-		}
-	}
-	for _, source := range slices.Sorted(maps.Keys(gone)) {
-		if count := len(gone[source]) - len(came[source]); count > 0 {
-			lines = append(lines, fmt.Sprintf("%s: %d %s removed", source, count, plural(before[gone[source][0]].Kind, count)))
-		}
-	}
-	return lines
-}
-
-func plural(kind state.Kind, count int) string {
-	if count == 1 {
-		return string(kind)
-	}
-	return string(kind) + "s"
 }

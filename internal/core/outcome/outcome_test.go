@@ -115,3 +115,13 @@ func TestGeneralNamesHaveNoIDsOrTokens(t *testing.T) {
 		}
 	}
 }
+
+func TestReferenceTellsNewRowsFromChangedOnes(t *testing.T) {
+	masks := NewMasks(nil)
+	before := masks.Apply(rows(`{"id": 1, "status": "open"}`))
+	after := masks.Apply(rows(`{"id": 1, "status": "paid"}`, `{"id": 2, "status": "debit"}`, `{"id": 3, "status": "credit"}`))
+	want := []string{`t.status is "paid", not "open"`, `t: 1 new row with status "credit"`, `t: 1 new row with status "debit"`}
+	if got := Describe(before, after); !slices.Equal(got, want) {
+		t.Errorf("%q", got)
+	}
+}
