@@ -12,7 +12,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
-// prepareSearch is called once the table is filled. The result's restore is called after the search.
+// prepareSearch is called once the table is filled. The result's restore is called after the
+// search.
 func (t *tableSearch) prepareSearch() (restore func()) {
 	failed, first := t.Failed, t.FirstFailure
 	t.Generate = t.table.Grammar.Random

@@ -162,7 +162,11 @@ func cellCommands(table *CrashTable) string {
 	}
 	command, _, _ := strings.Cut(cells[0].Reproduce, " -simtest.plan")
 	text := "\n\nFor the timeline of a cell, add its plan to: " + command
-	for _, cell := range cells {
+	for i, cell := range cells {
+		repeats := func(c CrashCell) bool { return c.Fault == cell.Fault && c.What == cell.What }
+		if len(planOf(&cell).Faults) == 0 && slices.ContainsFunc(cells[:i], repeats) {
+			continue
+		}
 		text += fmt.Sprintf("\n%s, %s: %s\n  %s", cell.Window, cell.Fault, cell.Label(), strings.TrimPrefix(cell.Reproduce, command+" "))
 		text += "\n  " + fitted(timeline.Printable(whatHappened(cell)))
 	}

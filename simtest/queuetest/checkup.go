@@ -122,8 +122,8 @@ func (d *driver) leastProven(live []string) string {
 	return ""
 }
 
-// awaitsRepeat reports whether the run has to wait for a lease, to see whether a worker that a fault
-// has hit still records its results. Only OneNextAttempt forbids such a repeat.
+// awaitsRepeat reports whether the run has to wait for a lease, to see whether a worker that a
+// fault has hit still records its results. Only OneNextAttempt forbids such a repeat.
 func (d *driver) awaitsRepeat() bool {
 	matters := d.OneNextAttempt && !d.run.EndsEarly && d.run.IsClearFrom(d.run.Checkup.Time)
 	return matters && slices.ContainsFunc(d.run.Live, d.run.WasHit) && !d.run.IsQuiet(d.active, d.run.Now)

@@ -24,8 +24,8 @@ type Claims struct {
 	// NeverRepeats is Deduplicates without that exception. It holds if the effect commits together
 	// with its record, or if the receiver checks a key.
 	NeverRepeats bool
-	// CallTimeout is how long the service waits for a call that never returns. After that, all other
-	// claims hold. With 0, such a call may do any harm, which the table shows in lower case.
+	// CallTimeout is how long the service waits for a call that never returns. After that, all
+	// other claims hold. With 0, such a call may do any harm, which the table shows in lower case.
 	CallTimeout time.Duration
 	// WellBehaved makes the checks that fit every subject fail the test, which otherwise show in
 	// lower case. A process exits after SIGTERM, repeats no call without a pause, piles up no

@@ -46,18 +46,20 @@ type Endpoint struct {
 	// runs as a check does, so it may use simtest.Documents or simpostgres.Values. With Count, the
 	// requests to Host are not counted, but they still fail once.
 	Count func(id string) int
-	// Effects has a function like Count for each further effect that every request must have, by its
-	// name. Unlike Count, it leaves the requests to Host counted.
+	// Effects has a function like Count for each further effect that every request must have, by
+	// its name. Unlike Count, it leaves the requests to Host counted.
 	Effects map[string]func(id string) int
 	// IsEffect selects the requests to Host that count, if some with the ID change nothing, such as
 	// a quote before a charge.
 	IsEffect func(method, path string) bool
 
 	// Final lists the statuses after which the client does not try again, such as 500 for a service
-	// that replays its errors. Such an answer needs a reason: a fault, or an effect that has failed.
+	// that replays its errors. Such an answer needs a reason: a fault, or an effect that has
+	// failed.
 	Final []int
-	// Workers names the other processes of the service, which the adapter has added to the world, in
-	// groups of replicas: {{"relay"}, {"sender-1", "sender-2"}}. Their calls then get faults too.
+	// Workers names the other processes of the service, which the adapter has added to the world,
+	// in groups of replicas: {{"relay"}, {"sender-1", "sender-2"}}. Their calls then get faults
+	// too.
 	Workers [][]string
 }
 

@@ -38,8 +38,8 @@ var variations = []variation{
 type probe struct {
 	variation
 	order []int
-	// before is the state when the first request is sent, and after the one at the end. It is nil if
-	// a violation has ended the run.
+	// before is the state when the first request is sent, and after the one at the end. It is nil
+	// if a violation has ended the run.
 	before, after []state.Record
 	setupErr      error
 }

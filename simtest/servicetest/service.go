@@ -39,19 +39,20 @@ type Service struct {
 	// SendsOnce is for a sender that never tries again, and sends no copies.
 	SendsOnce bool
 
-	// Hosts names outside HTTP services, such as "bank.example". Each answers with the status 200 and
-	// an empty object, unless it has a handler in Replies. Calls that get a status below 400 are
-	// part of the outcome. Of GET and HEAD, it has only whether they were made.
+	// Hosts names outside HTTP services, such as "bank.example". Each answers with the status 200
+	// and an empty object, unless it has a handler in Replies. Calls that get a status below 400
+	// are part of the outcome. Of GET and HEAD, it has only whether they were made.
 	Hosts   []string
 	Replies map[string]http.Handler
-	// IdempotencyKeys has the header, such as "Idempotency-Key", by which a host recognizes a repeat.
-	// The host then replays its answer, and the call does not count.
+	// IdempotencyKeys has the header, such as "Idempotency-Key", by which a host recognizes a
+	// repeat. The host then replays its answer, and the call does not count.
 	IdempotencyKeys map[string]string
 
 	// Recovery is the longest that work may stand still while no fault is active. It must cover a
 	// lease, a poll and the longest delay of a retry. Faults last a quarter longer.
 	Recovery time.Duration
-	// CallTimeout is how long the programs wait for a call that never returns. With 0 no call hangs.
+	// CallTimeout is how long the programs wait for a call that never returns. With 0 no call
+	// hangs.
 	CallTimeout time.Duration
 	// Deduplicates, NeverRepeats and WellBehaved are as in [Claims]. The first two need Effects.
 	Deduplicates, NeverRepeats, WellBehaved bool

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// patience is for how many times Recovery a state must stand before it is reported, or becomes a
-	// reference. After restless times, a state that still changes is reported as such.
+	// patience is for how many times Recovery a state must stand before it is reported, or becomes
+	// a reference. After restless times, a state that still changes is reported as such.
 	patience, restless = 3, 20
 
 	accepted = "is accepted"

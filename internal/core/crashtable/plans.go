@@ -89,7 +89,8 @@ type Planner struct {
 	// usualCalls and usualStates are those of the fault-free runs.
 	usualCalls  map[callKey]bool
 	usualStates map[history.State]bool
-	// begun has the windows that have had a span, and enlarged the calls that have had large faults.
+	// begun has the windows that have had a span, and enlarged the calls that have had large
+	// faults.
 	begun    map[string]bool
 	enlarged map[callKey]bool
 	// reached has the processes of which a call was chosen.

@@ -43,7 +43,8 @@ type Test struct {
 	ServedTask func() int
 	// Stores lists the servers of the world.
 	Stores func() []state.Store
-	// Warn says what a pass does not vouch for. Refuse ends the test with an error that is no finding.
+	// Warn says what a pass does not vouch for. Refuse ends the test with an error that is no
+	// finding.
 	Warn   func(string)
 	Refuse func(error)
 }

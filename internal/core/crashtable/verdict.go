@@ -38,7 +38,8 @@ func (r *Run) Verdict(trial Trial, violated []string, usual []Harm) Verdict {
 		case slices.Contains(violated, harm.Invariant):
 			broken = append(broken, harm)
 		case slices.ContainsFunc(usual, harm.isLike):
-			verdict.Usual = verdict.Usual || !harm.ofManners // those are in every run
+			// Bad manners are in every run, and would fill a table that does not claim good ones.
+			verdict.Usual = verdict.Usual || !harm.ofManners || harm.Invariant != ""
 		default:
 			added = append(added, harm)
 		}
@@ -151,7 +152,8 @@ func (v Verdict) Found(trial search.Trial) Cell {
 	}
 }
 
-// AddFound reports whether a finding of the search is new. Of equal ones it keeps the shortest plan.
+// AddFound reports whether a finding of the search is new. Of equal ones it keeps the shortest
+// plan.
 func (t *Table) AddFound(found Cell) bool {
 	same := func(c Cell) bool {
 		return c.Broken() && c.Invariant == found.Invariant && (c.Outcome == found.Outcome || c.Outcome == history.Late)

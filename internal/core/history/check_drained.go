@@ -18,7 +18,8 @@ func Drained(f *Facts) (harms []Harm) {
 			harms = append(harms, a.Key.harm(Aborted, Drains, what))
 		}
 	}
-	// A worker that had to give up a job may have had no time left, or may record jobs only in order.
+	// A worker that had to give up a job may have had no time left, or may record jobs only in
+	// order.
 	if slices.ContainsFunc(f.Holds, (*Hold).isCutShort) {
 		return harms
 	}

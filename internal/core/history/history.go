@@ -129,7 +129,8 @@ type Op struct {
 	Offer Entry
 	Actor Actor
 	Tries int
-	// Submitted is the first try, and Answered the end of the last one. Result is Open during a try.
+	// Submitted is the first try, and Answered the end of the last one. Result is Open during a
+	// try.
 	Submitted, Answered Moment
 	Result              Result
 

@@ -28,8 +28,9 @@ func (c column) String() string { return c.source + "." + c.field }
 
 // Masks says what a comparison leaves out.
 type Masks struct {
-	// varying has the columns with a value that differs between runs, and fixed those of their values
-	// that do not. So the rows of a prior state keep their IDs, and a time that is never set shows.
+	// varying has the columns with a value that differs between runs, and fixed those of their
+	// values that do not. So the rows of a prior state keep their IDs, and a time that is never set
+	// shows.
 	varying map[column]bool
 	fixed   map[column]map[string]bool
 	// growing has the sources that gain records as time passes, such as a log of heartbeats.

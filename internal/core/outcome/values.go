@@ -31,7 +31,8 @@ func (c column) isSecret() bool {
 	return secretName.MatchString(c.field) || (c.field == "value" && secretName.MatchString(c.source))
 }
 
-// changed tells how a value differs. line is the same for one more retry, and detail has the values.
+// changed tells how a value differs. line is the same for one more retry, and detail has the
+// values.
 func changed(c column, want, got string) (line, detail string) {
 	wanted, wantErr := strconv.ParseFloat(want, 64)
 	have, gotErr := strconv.ParseFloat(got, 64)

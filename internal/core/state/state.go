@@ -42,12 +42,14 @@ const (
 	Answer   Kind = "answer"
 )
 
-// Record is a row, a document, an element of a key, a call to an outside host, or a client's answer.
+// Record is a row, a document, an element of a key, a call to an outside host, or a client's
+// answer.
 type Record struct {
 	Kind Kind
 	// Source is the table, or what stands for one.
 	Source string
-	// Fields has each value as a literal: a quoted string, a number, true or false. A null is absent.
+	// Fields has each value as a literal: a quoted string, a number, true or false. A null is
+	// absent.
 	Fields map[string]string
 }
 

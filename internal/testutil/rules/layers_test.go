@@ -25,11 +25,11 @@ var layers = [][]string{
 	{"engine", "internal/protocol", "internal/opsformat", "internal/mongosession", "internal/calltimeout", "internal/samplecodec"},
 	{"internal/core/page", "internal/core/stress"},
 	{"internal/core/runner", "internal/core/crashtable"},
-	{"internal/core/timeline", "internal/core/finding"},
+	{"internal/core/timeline", "internal/core/finding", "internal/core/history", "internal/core/outcome"},
 	{"internal/core/search"},
 	{"internal/core/world"},
 	{"internal/core/journal", "internal/core/runtime", "internal/core/plan", "faults"},
-	{"internal/core/text", "internal/core/attribute", "internal/core/unreached", "internal/core/figures"},
+	{"internal/core/text", "internal/core/attribute", "internal/core/unreached", "internal/core/figures", "internal/core/state"},
 }
 
 // upward lists the released packages whose API needs a higher layer than that of their folder.
