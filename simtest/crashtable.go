@@ -17,11 +17,27 @@ import (
 )
 
 type (
-	// CrashTable says what each kind of fault has led to in each window of a job queue or a lock.
-	// Its Cells are listed row by row, Cell(window, fault) finds one, and String formats them all.
+	// CrashTable says what each kind of fault has led to in each window of a job queue, a lock or a
+	// service. Cell(window, fault) finds one cell, and String formats them all. Its fields are:
+	//
+	//	Title     string        // what was tested
+	//	Cells     []CrashCell   // row by row
+	//	Claims    []CrashClaim
+	//	Found     []CrashCell   // what only the search after the table has found
+	//	Reference []string      // what an application does without faults
+	//	Endings   []CrashEnding // how else it has ended
+	//	Page      string        // the file of its HTML page, if one was written
 	CrashTable = crashtable.Table
 	// CrashCell is one cell of a [CrashTable]. Label is its text, and Broken reports whether it
-	// fails the test.
+	// fails the test. Its main fields are:
+	//
+	//	Window, Fault string        // its row and its column
+	//	Plans, Runs   int           // how many plans it has, and how many of them have a verdict
+	//	Outcome, What string        // the worst outcome, such as "lost", and a line about it
+	//	Invariant     string        // what that violates; empty if the claims allow it
+	//	Accepted      bool          // Options.Accept covers the violation
+	//	Recovery      time.Duration // how long the work waited after the fault
+	//	FullPlan      string        // the plan of the worst run, for Options.Plan
 	CrashCell = crashtable.Cell
 	// CrashClaim is an entry of a [CrashTable]'s Claims. Unchecked is empty if a run has exercised
 	// the claim, and otherwise says what that needs.

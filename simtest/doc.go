@@ -13,7 +13,12 @@
 //		})
 //	}
 //
-// Ten names cover most first tests:
+// Three subpackages bring their own workload and invariants, so look at them first:
+//
+//   - servicetest takes an application and a request, and lists every way in which that can end;
+//   - queuetest prints the crash table of a job queue, and locktest that of a lock or an election.
+//
+// For a test with your own invariants, ten names cover most needs:
 //
 //   - [Main] goes into TestMain, and [Check] runs the search;
 //   - [World.Exec] runs a program, [World.Go] a function, and [World.Client] the test's own client;

@@ -9,9 +9,9 @@
 //		})
 //	})
 //
-// Any driver works. now() and the server's timeouts follow virtual time, and every statement is an
-// injection point, such as postgres.insert.orders. The package needs Linux, PostgreSQL 14 to 18, a
-// C compiler and the deterministic runtime; see simtest.Main.
+// Any driver works. now() and the timeouts of statements, locks and idle sessions follow virtual
+// time, and every statement is an injection point, such as postgres.insert.orders. The package
+// needs Linux, PostgreSQL 14 to 18, a C compiler and the deterministic runtime; see simtest.Main.
 //
 // # Limits
 //
@@ -23,7 +23,10 @@
 //     test. An error in COPY arrives when the copy ends.
 //   - Transaction IDs, pg_backend_pid(), the pg_stat views and the random functions of extensions,
 //     except uuid_generate_v4(), differ between runs. A notification's process ID is not
-//     pg_backend_pid(). random() has no seed in Options.Setup.
+//     pg_backend_pid(). random() has no seed in Options.Setup. uuidv4(), uuidv7() and
+//     array_shuffle() differ between runs too.
+//   - TCP's keep-alive, tcp_user_timeout and client_connection_check_interval have no effect, so a
+//     session that is cut off keeps its locks.
 //   - There is one database, in UTC and the C locale. Passwords are ignored, and an unknown user is
 //     the superuser.
 //   - TLS, replication connections and prepared transactions are refused.
