@@ -77,6 +77,7 @@ func (h *host) answered(r *http.Request, call state.Record, key string, answer *
 func (h *host) recordOf(r *http.Request) state.Record {
 	call := state.New(state.Call, r.Method+" "+h.name+state.General(r.URL.Path))
 	if isRead(r) {
+		call.Kind = state.Read
 		return call
 	}
 	call.Set(state.KeyField, r.URL.Path)

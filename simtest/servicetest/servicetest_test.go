@@ -175,6 +175,7 @@ func TestOldEventThatComesAgainIsNoOtherOrder(t *testing.T) {
 	}, "/started", "/ended")
 	report := wantOutcomes(t, only(faults.Crash), open, `redis:plan.value is "started", not "ended"`, `redis:plan.value is "ended", not "started"`)
 	mustContain(t, report.CrashTable.String(), "the order matters: after POST /ended and then POST /started")
+	mustContain(t, report.CrashTable.Endings[0].What, "as if the requests had come in another order")
 	mustContain(t, report.CrashTable.Cell("all at once", "no fault").Label(), "ok")
 }
 

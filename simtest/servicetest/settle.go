@@ -169,6 +169,10 @@ func (d *serviceDriver) checkOutcome(f *history.Facts) []history.Harm {
 		return nil
 	}
 	harm := history.Harm{Outcome: words[d.outcome[0].Class], Subject: d.outcome.Line(), What: d.outcome.String(), IsEnding: true}
+	reordered := func(r reference) bool { return r.snapshot.Equal(d.last) && !d.isPossible(r.order) }
+	if slices.ContainsFunc(d.references.all, reordered) {
+		harm.What += ", as if the requests had come in another order"
+	}
 	if !d.approvals.Approves(d.outcome) {
 		harm.Breaks = history.EndsAlike
 	}

@@ -53,9 +53,9 @@ func (a *Approvals) parseLine(line string) error {
 
 var (
 	sourceName = regexp.MustCompile(`^([A-Z*]+ )?[^ ;,"]+$`)
-	difference = regexp.MustCompile(`^the run does not settle$|^the setup fails$|\S (is (missing|repeated|set|not set|higher|lower|accepted|not accepted)|` +
+	difference = regexp.MustCompile(`^the run does not settle$|^the setup fails$|\S (is (missing|repeated|set|not set|higher|lower|accepted|not accepted|not called)|` +
 		`is (".*"|true|false), not (".*"|true|false)|is refused with \d+|has another value|` +
-		`(lacks its|repeats its|has another) (row|document|element|call|answer)( with .*("|true|false))?)$`)
+		`(lacks its|repeats its|has another) (row|document|element|call|read|answer)( with .*("|true|false))?)$`)
 )
 
 // Ignore leaves a table or a field out of every comparison.

@@ -167,7 +167,10 @@ func Urgency(line string) int {
 }
 
 func missing(r state.Record) Difference {
-	if r.Kind == state.Call {
+	switch r.Kind {
+	case state.Read: // a cache may have saved it
+		return Difference{Class: Changed, Line: r.Source + " is not called"}
+	case state.Call:
 		return Difference{Class: Missing, Line: r.Source + isMissing}
 	}
 	return Difference{Class: Missing, Line: fmt.Sprintf("%s lacks its %s%s", r.Source, r.Kind, wordsOf(r))}

@@ -125,3 +125,13 @@ func TestReferenceTellsNewRowsFromChangedOnes(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestLostCallIsMoreUrgentThanASavedRead(t *testing.T) {
+	without := func(kind state.Kind, source string) string {
+		return Compare(NewMasks(nil).Apply([]state.Record{state.New(kind, source)}), nil).Line()
+	}
+	call, read := without(state.Call, "POST bank/pay"), without(state.Read, "GET bank/rates")
+	if err := new(Approvals).Approve(read); err != nil || Urgency(call) <= Urgency(read) {
+		t.Errorf("%q, %q: %v", call, read, err)
+	}
+}

@@ -39,6 +39,7 @@ const (
 	Document Kind = "document"
 	Element  Kind = "element"
 	Call     Kind = "call"
+	Read     Kind = "read"
 	Answer   Kind = "answer"
 )
 
