@@ -71,9 +71,12 @@ func (a *application) build(w *simtest.World) {
 	w.Driver(client)
 	for _, role := range service.roles() {
 		for _, name := range service.replicasOf(role) {
-			if run, ok := service.Funcs[role]; ok {
+			switch run, isFunc := service.Funcs[role]; {
+			case a.probe != nil && name != role: // or a race of replicas would become the reference
+				w.Go(name, idle)
+			case isFunc:
 				w.Go(name, run)
-			} else {
+			default:
 				w.Exec(name, service.Programs[role])
 			}
 		}
@@ -85,4 +88,9 @@ func (a *application) build(w *simtest.World) {
 	if len(service.Effects) > 0 && a.probe == nil {
 		w.Always("Service.Effects", d.recount(service.Effects))
 	}
+}
+
+func idle(ctx context.Context, _ *simtest.Process) error {
+	<-ctx.Done()
+	return nil
 }

@@ -30,9 +30,10 @@
 // documents of MongoDB, the Redis keys that do not expire, the calls to outside hosts, and whether
 // each request was accepted. Files, memory, headers and the bodies of answers are not part of it.
 //
-// The references are runs without faults that send each request once, in each order. A run is
-// compared with those orders that its client has not ruled out by waiting for an answer. Further
-// runs with other seeds, times and sequence numbers show which values vary, and those are masked.
+// The references are runs without faults that send each request once, in each order, to one replica
+// of each program. A run is compared with those orders that its client has not ruled out by waiting
+// for an answer. Further runs with other seeds, times and sequence numbers show which values vary,
+// and those are masked.
 //
 // A run has settled when its faults are over, and nothing has changed for Recovery. It waits three
 // times as long before it reports an outcome that is not approved.

@@ -25,6 +25,7 @@ type Service struct {
 	Funcs map[string]func(ctx context.Context, p *simtest.Process) error
 	// Replicas says how many processes run under a name, from 1 to 5. The default is 1. Those of
 	// "api" are api, api-2 and so on. The client tries them in turn, and programs reach the first.
+	// The references run only the first.
 	Replicas map[string]int
 
 	// Setup runs before the requests, while no fault is active. It can log in, or create a prior

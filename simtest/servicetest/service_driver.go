@@ -5,6 +5,7 @@ package servicetest
 import (
 	"cmp"
 	"context"
+	"net"
 	"net/http"
 	"net/http/cookiejar"
 	"slices"
@@ -103,7 +104,11 @@ func (d *serviceDriver) deliveryOf(op crashtable.Op) *delivery {
 	if !slices.Contains(d.requests, r) {
 		d.requests = append(d.requests, r)
 	}
-	return &delivery{request: r, replicas: d.service.replicasOf(d.roleOf(op["request"]))}
+	replicas := d.service.replicasOf(d.roleOf(op["request"]))
+	if d.probe != nil {
+		replicas = replicas[:1]
+	}
+	return &delivery{request: r, replicas: replicas}
 }
 
 // runClient is the main function of the client.
@@ -122,7 +127,11 @@ func (d *serviceDriver) runClient(ctx context.Context, p *simtest.Process) error
 func (d *serviceDriver) trySetup(ctx context.Context) (over bool) {
 	var err error
 	if d.service.Setup != nil {
-		err = d.service.Setup(ctx, &http.Client{Jar: d.jar, Timeout: d.timeout(), Transport: &http.Transport{DisableKeepAlives: true}})
+		transport := &http.Transport{DisableKeepAlives: true}
+		if len(d.service.Replicas) > 0 {
+			transport.DialContext = d.dialLive
+		}
+		err = d.service.Setup(ctx, &http.Client{Jar: d.jar, Timeout: d.timeout(), Transport: transport})
 	}
 	d.run.Inspect(func(now crashtable.Moment) {
 		over = err == nil || d.run.IsQuiet(d.started.Time, now.Time)
@@ -133,6 +142,15 @@ func (d *serviceDriver) trySetup(ctx context.Context) (over bool) {
 		}
 	})
 	return over
+}
+
+// dialLive reaches another replica if the first one is gone for good, as a load balancer does.
+func (d *serviceDriver) dialLive(ctx context.Context, network, address string) (net.Conn, error) {
+	host, port, _ := net.SplitHostPort(address) // net/http always adds the port
+	if d.service.Replicas[host] > 1 {
+		d.run.Inspect(func(crashtable.Moment) { host = cmp.Or(append(d.live(d.service.replicasOf(host)), host)...) })
+	}
+	return new(net.Dialer).DialContext(ctx, network, net.JoinHostPort(host, port))
 }
 
 // Step implements crashtable.Driver.

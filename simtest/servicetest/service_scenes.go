@@ -103,7 +103,9 @@ func (d *serviceDriver) spans() []crashtable.Span {
 	}
 	for _, role := range d.service.roles() {
 		if d.script.Name == inOrder {
-			spans = append(spans, span(atStartUp, crashtable.Starting, role, crashtable.Moment{}, d.started))
+			start := span(atStartUp, crashtable.Starting, role, crashtable.Moment{}, d.started)
+			start.Effort = crashtable.EveryStep
+			spans = append(spans, start)
 		}
 	}
 	return spans

@@ -301,3 +301,63 @@ func TestOutcomesArePrintedBeforeTheTimeout(t *testing.T) {
 	mustContain(t, r.text.String(), "NOT APPROVED: "+repeatedMail)
 	mustContain(t, r.text.String(), "some outcomes may be missing, since the test's -timeout was near")
 }
+
+func TestReplicasInLockstepAreNoReference(t *testing.T) {
+	open := func(w *simtest.World) servicetest.Service {
+		options := &redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr()}
+		service := api(func(_ *simtest.Process, _ http.ResponseWriter, r *http.Request) error {
+			return redis.NewClient(new(*options)).SetNX(r.Context(), "job", "new", 0).Err()
+		}, "/pay")
+		service.Funcs["worker"] = func(ctx context.Context, p *simtest.Process) error {
+			for db := redis.NewClient(new(*options)); ctx.Err() == nil; time.Sleep(time.Second) {
+				if db.Get(ctx, "job").Val() == "new" && mail("") == nil {
+					db.Set(ctx, "job", p.Name(), 0)
+				}
+			}
+			return nil
+		}
+		service.Replicas = map[string]int{"worker": 2}
+		return service
+	}
+	wantOutcomes(t, only(faults.Crash), open, repeatedMail)
+}
+
+func TestSetupReachesTheReplicaThatIsLeft(t *testing.T) {
+	open := changed(onRedis(func(db *redis.Client, r *http.Request) error {
+		return db.Set(r.Context(), r.URL.Path, 1, 0).Err()
+	}, "/pay"), func(s *servicetest.Service) {
+		s.Replicas = map[string]int{"api": 2}
+		s.Setup = func(_ context.Context, client *http.Client) error {
+			_, err := client.Get("http://api/login")
+			return err
+		}
+	})
+	report, err := servicetest.Explore(simtest.Options{Plan: "crash process=api point=time.1s"}, open)
+	if err != nil || report.Status != simtest.Passed {
+		t.Fatal(report.Failures, err)
+	}
+}
+
+func TestMigrationThatStaysDirtyKeepsTheProgramDown(t *testing.T) {
+	open := func(w *simtest.World) servicetest.Service {
+		addr := simredis.New(w, simredis.Options{}).Addr()
+		service := api(func(*simtest.Process, http.ResponseWriter, *http.Request) error { return mail("7") }, "/pay")
+		service.IdempotencyKeys = map[string]string{"mail.example": "Idempotency-Key"}
+		service.Ignore = []string{"redis:*"}
+		serve := service.Funcs["api"]
+		service.Funcs["api"] = func(ctx context.Context, p *simtest.Process) error {
+			db := redis.NewClient(&redis.Options{Addr: addr})
+			for table := 'g'; table <= 'z'; table++ {
+				db.Exists(ctx, string(table))
+			}
+			if !db.SetNX(ctx, "dirty", 1, 0).Val() {
+				return errors.New("the schema is dirty")
+			}
+			db.Del(ctx, "dirty")
+			db.Ping(ctx)
+			return serve(ctx, p)
+		}
+		return service
+	}
+	wantOutcomes(t, only(faults.Crash), open, lostMail+"; POST /pay is not accepted")
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
@@ -48,7 +49,27 @@ func (d *serviceDriver) read() ([]state.Record, error) {
 		}
 		records = append(records, more...)
 	}
-	return records, nil
+	return d.service.anonymous(records), nil
+}
+
+// anonymous gives all replicas the name of the first, since it is no outcome which one has worked.
+func (s Service) anonymous(records []state.Record) []state.Record {
+	var pairs []string
+	for _, group := range s.workers() {
+		for _, replica := range group[1:] {
+			pairs = append(pairs, replica, group[0])
+		}
+	}
+	if len(pairs) == 0 {
+		return records
+	}
+	rename := strings.NewReplacer(pairs...)
+	for _, r := range records {
+		for field, value := range r.Fields {
+			r.Fields[field] = rename.Replace(value)
+		}
+	}
+	return records
 }
 
 // finalAnswer is what the sender believes in the end.

@@ -46,7 +46,24 @@ func (r *Run) checkAll() {
 	if len(r.Entries) > r.judged || len(r.Running()) > 1 || r.Final {
 		r.checkSafety()
 	}
+	r.checkSpinning()
 	r.check(r.Subject.Liveness...)
+}
+
+// checkSpinning ends a run that spins without any fault. The world slows such a run down, so its
+// other harm may be of our own making, and every run of its table would take very long.
+func (r *Run) checkSpinning() {
+	if len(r.Faults) > 0 || r.AsKept {
+		return
+	}
+	known := len(r.Harms)
+	r.check(history.Rests)
+	for i := known; i < len(r.Harms); i++ {
+		if r.Harms[i].Invariant != "" {
+			r.Harms[i].ofManners = false
+			r.raise(r.Harms[i])
+		}
+	}
 }
 
 func (r *Run) checkManners() {
@@ -87,6 +104,9 @@ func (r *Run) add(found history.Harm) {
 	}
 	if slices.ContainsFunc(r.Harms, func(h Harm) bool { return h.isLike(harm) && h.Subject == harm.Subject }) {
 		return
+	}
+	if spins := history.Rests(&r.Facts); len(spins) > 0 && harm.Overdue() {
+		harm.What += "; " + spins[0].What + ", for which the simulation slows all calls down"
 	}
 	r.Harms = append(r.Harms, harm)
 	if !harm.ofManners {

@@ -231,6 +231,9 @@ func (p *Planner) atStart(calls, all []call) {
 		if i == 0 || i == len(calls)-1 {
 			p.atCall(c)
 		}
+		if p.span.Effort == EveryStep && c.MayChange() {
+			p.add(crash, c.Site, faults.Crash, faults.Unanswered, restartDelay)
+		}
 		p.add(lostRequest, c.Site, faults.LoseCall, faults.Before, 0)
 	}
 	// A loop may treat each of its turns in another way.

@@ -64,6 +64,8 @@ const (
 	NoCalls
 	// OnlyLatency spans are too long for any fault whose run has to outlast it.
 	OnlyLatency
+	// EveryStep is for a start that may migrate a schema. Its process crashes after each write.
+	EveryStep
 )
 
 const (
@@ -81,12 +83,12 @@ const (
 
 func (s Span) maxCalls() int {
 	switch {
+	case s.Shape == Working, s.Effort == EveryStep:
+		return math.MaxInt
 	case s.Shape == Starting:
 		return maxStartingCalls
 	case s.Shape == Serving:
 		return maxServingCalls
-	case s.Shape == Working:
-		return math.MaxInt
 	case s.Effort == FewCalls:
 		return fewCalls
 	case s.Effort == NoCalls, s.Effort == OnlyLatency:

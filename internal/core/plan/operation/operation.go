@@ -52,6 +52,17 @@ const (
 // Has reports whether the operation has the effect.
 func (o Op) Has(effect Effect) bool { return o.Does&effect != 0 }
 
+// MayChange reports whether others may see an effect of the operation, once it has been answered.
+func (o Op) MayChange() bool {
+	switch o.Backend {
+	case faultspec.Postgres: // which tells which of its statements commit a write
+		return o.Has(Commits)
+	case faultspec.Mongo, faultspec.Engine:
+		return o.Has(Writes | Commits)
+	}
+	return !o.Has(Reads)
+}
+
 // IsWith reports whether the name is that of the peer, or of its kind of store.
 func (o Op) IsWith(name string) bool {
 	return name == o.Peer || name == string(o.Backend) && faultspec.Relayed(name)
