@@ -30,6 +30,9 @@ func (p *Planner) largeAtCall(c call) {
 	p.addFault(errorBurst, c.Site, burst)
 	// A server refuses a command for all its callers, so in a window one stands for the others.
 	command := callKey{point: c.Point, command: p.span.Window}
+	if p.span.Shape == Working && c.MayChange() { // that window has all steps of a request
+		command.code = c.Code
+	}
 	switch {
 	case c.Of(faultspec.Network) || p.enlarged[command]:
 	case !p.Permits(burst, c.Site):
