@@ -21,9 +21,20 @@ func ViolationOf(record runner.Record, headline, story string) Violation {
 		What: headline, Story: story, Reproduce: record.Reproduce, Page: record.PageFile,
 		Test: record.TestName, Invariant: v.Property, Message: redact.Text(v.What), Step: v.Step, Time: v.Time,
 		Seed: &record.Seed, Plan: strings.FieldsFunc(record.Plan, func(r rune) bool { return r == '\n' }),
-		Locations: foldersToRoot().locationsOf(record.Locations()),
-		found:     &record.Cause, isWorded: true,
+		Locations: foldersToRoot().locationsOf(record.Locations()), Window: windowCalls(record),
+		found: &record.Cause, isWorded: true,
 	}
+}
+
+func windowCalls(record runner.Record) (calls []WindowCall) {
+	for _, c := range record.Window.Calls {
+		call := WindowCall{Call: c.Text, Fate: c.Fate}
+		if c.At.Line > 0 {
+			call.Location = foldersToRoot().locationsOf([]finding.Source{c.At})[0]
+		}
+		calls = append(calls, call)
+	}
+	return calls
 }
 
 // report is what every format is written from. All its text is inert.

@@ -74,6 +74,8 @@ type Violation struct {
 	Seed      *uint64 `json:"seed,omitempty"`
 	// Locations lists the lines to look at, the most telling first.
 	Locations []Location `json:"locations,omitempty"`
+	// Window has the calls of the crash window, in their order.
+	Window []WindowCall `json:"window,omitempty"`
 	// Step and Time are the scheduler's step and the virtual time, of simulated runs.
 	Step int           `json:"step,omitempty"`
 	Time time.Duration `json:"time,omitempty"`
@@ -97,6 +99,15 @@ type Violation struct {
 	causeTitle string
 	// isWorded says that What is a whole sentence, which needs no step before it.
 	isWorded bool
+}
+
+// WindowCall is a call that a fault has come before or after.
+type WindowCall struct {
+	Call string `json:"call"`
+	// Fate says what has become of it, such as "done" or "never sent".
+	Fate string `json:"fate"`
+	// Location is zero if no line of the user's code makes the call.
+	Location Location `json:"location,omitzero"`
 }
 
 // Turn is an event on the way to a violation.

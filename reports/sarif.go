@@ -191,7 +191,21 @@ func sarifResultOf(r *Result, check *Check, v *Violation, rule int, folders sear
 		}
 		result.Flows = []sarifFlow{{[]sarifThread{thread}}}
 	}
+	if thread := sarifWindow(v.Window); len(thread.Locations) > 0 {
+		result.Flows = append(result.Flows, sarifFlow{[]sarifThread{thread}})
+	}
 	return result
+}
+
+func sarifWindow(calls []WindowCall) (thread sarifThread) {
+	for _, call := range calls {
+		if call.Location.Line > 0 && !call.Location.External {
+			location := sarifLocationOf(call.Location)
+			location.Message = new(messageOf(call.Call + ": " + call.Fate))
+			thread.Locations = append(thread.Locations, sarifFrame{location})
+		}
+	}
+	return thread
 }
 
 func sarifLocationOf(line Location) sarifLocation {

@@ -24,7 +24,7 @@ func (s *worldSearch) printCauses(records []runner.Explained) string {
 		for k := range group {
 			record := &group[k]
 			if k == 0 {
-				text.WriteString("violated: " + describeWith(record.Failure, record.Story))
+				text.WriteString("violated: " + describeRecord(record))
 				text.WriteString(windowNote(record.Violation) + lateNote(record.Failure))
 				text.WriteString(isolationNote(record.Failure) + record.Replay.Note() + otherWaits(record.Failure))
 			} else {

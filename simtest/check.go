@@ -89,8 +89,8 @@ func (s *worldSearch) WithoutCheckup() runner.Search {
 	return &early
 }
 
-// Find implements runner.Search. It returns the first failure of each invariant, or with KeepGoing
-// of each finding.
+// Find implements runner.Search. It returns the findings of a crash table, and then the first
+// failure of each other invariant. With KeepGoing it returns one of each finding.
 func (s *worldSearch) Find() (_ []finding.Failure, err error) {
 	hasSearched.Store(true)
 	s.report, err = Explore(s.options.logging(s.t), s.build)
@@ -103,7 +103,10 @@ func (s *worldSearch) Find() (_ []finding.Failure, err error) {
 	case options.KeepGoing:
 		return s.report.failures, nil
 	}
-	return distinctFindings(perInvariant(slowLast(s.report.failures))), nil
+	ofTable := s.report.tableFailures()
+	told := func(f finding.Failure) bool { return s.report.CrashTable.Tells(f.Violation.PlainName()) }
+	others := slices.DeleteFunc(slowLast(s.report.failures), told)
+	return append(ofTable, distinctFindings(perInvariant(others))...), nil
 }
 
 // passing implements runner.Fresh.Passing. A search with a warning may be known to differ already.
@@ -152,7 +155,7 @@ func (s *worldSearch) print(result runner.Result, err error) {
 		t.Log(result.NotReplayed)
 	}
 	s.linkTable()
-	causes := s.printCauses(result.Records)
+	causes := s.printCauses(s.printFindings(result.Records))
 	s.printGivenPlan()
 	report.doubt(stale...)
 	if result.Differs != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/page"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
@@ -45,6 +46,11 @@ func (s *worldSearch) linkTable() {
 		ending := &table.Endings[i]
 		run := &finding.Failure{Outcome: &finding.Outcome{Seed: s.report.searched.options.Seed}}
 		ending.Reproduce, _ = s.check.replayCommand(run, planOf(&CrashCell{FullPlan: ending.Plan}))
+	}
+	for i := range table.Findings {
+		found := &table.Findings[i]
+		run := &finding.Failure{Outcome: &finding.Outcome{Seed: s.report.searched.options.Seed}}
+		found.Reproduce, _ = s.check.replayCommand(run, planOf(&found.Cell))
 	}
 	if *reportDir == "" {
 		return
@@ -78,7 +84,9 @@ func (s *worldSearch) writeTablePages(table *CrashTable) error {
 			cell.Page = ""
 			continue
 		}
-		if err := s.check.writeFailurePage(s.check.pagePath(cell.Anchor()), &failures[k], finding.Story{}, table); err != nil {
+		record := &runner.Explained{Failure: &failures[k]}
+		record.Window = windowOf(record.Failure)
+		if err := s.check.writeFailurePage(s.check.pagePath(cell.Anchor()), record, table); err != nil {
 			return err
 		}
 	}
@@ -156,7 +164,7 @@ func cellCommands(table *CrashTable) string {
 			}
 		}
 	}
-	cells = slices.DeleteFunc(cells, func(c CrashCell) bool { return c.Ending != "" }) // each is listed once
+	cells = slices.DeleteFunc(cells, func(c CrashCell) bool { return c.Ending != "" || table.HasTold(c) }) // each is listed once
 	if len(cells) == 0 {
 		return ""
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"math"
 	"path"
 	"slices"
 	"strings"
@@ -11,11 +12,14 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/attribute"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
+	"github.com/fencepost-sim/fencepost/internal/core/window"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
@@ -28,11 +32,34 @@ func describe(failure *finding.Failure) string {
 	if failure.Outcome.Journal == nil {
 		failure = failure.Shrink()
 	}
-	return describeWith(failure, finding.StoryOf(failure))
+	return describeWith(failure, finding.StoryOf(failure), windowOf(failure), maxLines)
 }
 
-func describeWith(failure *finding.Failure, story finding.Story) string {
-	head := fmt.Sprintf("%s\n\n%s\n\n", failure.Violation, replayOptions(failure))
+// windowOf costs two runs. An ordinary test under stress has its story instead.
+func windowOf(failure *finding.Failure) window.Window {
+	s, ours := failure.Subject.(subject)
+	if !ours || s.test != nil || isSlow(failure) || failure.Outcome.Journal == nil {
+		return window.Window{}
+	}
+	return window.Of(failure)
+}
+
+// describeRecord also gives the record its window. That says most, so the timeline is then short,
+// except under the command that reproduces the failure.
+func describeRecord(record *runner.Explained) string {
+	record.Window = windowOf(record.Failure)
+	limit := maxLines
+	switch {
+	case (Options{}).withReplay().Plan != "":
+		limit = wholeTimeline
+	case !record.Window.IsZero() && !attribute.WantsRecords():
+		limit = linesBesideWindow
+	}
+	return describeWith(record.Failure, record.Story, record.Window, limit)
+}
+
+func describeWith(failure *finding.Failure, story finding.Story, crash window.Window, limit int) string {
+	head := fmt.Sprintf("%s\n%s\n%s\n\n", failure.Violation, crash, replayOptions(failure))
 	if j := failure.Outcome.Journal; j != nil && len(j.Settings) > 0 {
 		head += "settings  " + timeline.Printable(strings.Join(j.Settings, ", ")) + "\n\n"
 	}
@@ -51,7 +78,7 @@ func describeWith(failure *finding.Failure, story finding.Story) string {
 		return head
 	}
 	var text strings.Builder
-	if err := writeFailureTimeline(&text, failure); err != nil {
+	if err := writeFailureTimeline(&text, failure, limit); err != nil {
 		return head + err.Error() // a strings.Builder does not fail
 	}
 	return head + text.String()
@@ -132,12 +159,12 @@ func durationLiteral(d time.Duration) string {
 	return fmt.Sprintf("%d", d)
 }
 
-// maxLines is the length to which a timeline is shortened.
-const maxLines = 120
+// The lengths to which a timeline is shortened.
+const maxLines, linesBesideWindow, wholeTimeline = 120, 50, math.MaxInt
 
 // writeFailureTimeline writes the timeline of a failure, with the source line of each Redis command
 // and SQL statement.
-func writeFailureTimeline(out io.Writer, failure *finding.Failure) error {
+func writeFailureTimeline(out io.Writer, failure *finding.Failure, limit int) error {
 	j := failure.Outcome.Journal
 	named := evidence(j, failure.Violation)
 	origins, differs := originsOfSends(failure)
@@ -155,7 +182,10 @@ func writeFailureTimeline(out io.Writer, failure *finding.Failure) error {
 	if failure.Violation.Property == noRace {
 		return timeline.WriteLines(out, j, excerptAroundRace(j, texts, failure.Violation))
 	}
-	return timeline.WriteLines(out, j, timeline.Excerpt(j, texts, named, maxLines))
+	if s, ours := failure.Subject.(subject); ours && s.seen.isTable.Load() && limit != wholeTimeline {
+		return timeline.WriteLines(out, j, timeline.Brief(j, texts, named, limit))
+	}
+	return timeline.WriteLines(out, j, timeline.Excerpt(j, texts, named, limit))
 }
 
 // nameCallers adds to the text of each Redis command and SQL statement the line of the library that

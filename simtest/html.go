@@ -24,7 +24,7 @@ func (c checkID) writeReport(record *runner.Explained, table *CrashTable) string
 		return ""
 	}
 	path := c.pagePath(record.Violation.Property)
-	if err := c.writeFailurePage(path, record.Failure, record.Story, table); err != nil {
+	if err := c.writeFailurePage(path, record, table); err != nil {
 		return fmt.Sprintf("\nno report: %v\n", err)
 	}
 	record.PageFile = filepath.Base(path)
@@ -50,9 +50,11 @@ func (c checkID) pagePath(about string) string {
 	return runner.InPackage(filepath.Join(*reportDir, name))
 }
 
-func (c checkID) writeFailurePage(path string, failure *finding.Failure, story finding.Story, table *CrashTable) error {
-	p := failurePage(c.title(), failure, story, strings.Replace(replayOptions(failure), "Options{", "simtest.Options{", 1))
+func (c checkID) writeFailurePage(path string, record *runner.Explained, table *CrashTable) error {
+	failure := record.Failure
+	p := failurePage(c.title(), failure, record.Story, strings.Replace(replayOptions(failure), "Options{", "simtest.Options{", 1))
 	p.Table = table
+	p.Crash = record.Window
 	var html strings.Builder
 	if err := renderPage(&html, p); err != nil {
 		return err

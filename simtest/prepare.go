@@ -104,7 +104,7 @@ func (p *preparation) run(o Options) error {
 		return errors.Join(err, unsaved)
 	}
 	var text strings.Builder
-	_ = writeFailureTimeline(&text, &finding.Failure{Subject: plain, Outcome: outcome, Violation: outcome.Violations[0]}) // cannot fail
+	_ = writeFailureTimeline(&text, &finding.Failure{Subject: plain, Outcome: outcome, Violation: outcome.Violations[0]}, maxLines) // cannot fail
 	return fmt.Errorf("it fails without any fault: %s\n\n%s", outcome.Violations[0], &text)
 }
 

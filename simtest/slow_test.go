@@ -23,7 +23,7 @@ func failureThatTook(took time.Duration, build func(*World)) finding.Failure {
 func TestSlowFailureIsExplainedWithoutReplays(t *testing.T) {
 	var runs atomic.Int64
 	failure := failureThatTook(6*time.Second, func(*World) { runs.Add(1) })
-	text := describeWith(&failure, finding.Story{}) + lateNote(&failure)
+	text := describeWith(&failure, finding.Story{}, windowOf(&failure), maxLines) + lateNote(&failure)
 	if runs.Load() != 0 || !strings.Contains(text, "This run takes 6s") {
 		t.Errorf("%d replays, and:\n%s", runs.Load(), text)
 	}

@@ -323,6 +323,6 @@ func testTimeline(failure *finding.Failure) (string, error) {
 		return "", nil
 	}
 	var text strings.Builder
-	err := writeFailureTimeline(&text, failure)
+	err := writeFailureTimeline(&text, failure, maxLines)
 	return text.String(), err
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -46,7 +47,12 @@ func TestDocumentedOutputMatchesTheCommands(t *testing.T) {
 			case planErr == nil, servePlanErr == nil:
 			case strings.HasSuffix(page, "/tutorial.md"): // tested in examples/wallet
 			case strings.HasSuffix(page, "/races.md"): // tested in tests/harness/races
-			case strings.Contains(b.Text, "\nduring enqueue "): // tested in examples/jobqueue
+			case strings.Contains(b.Text, "\nduring enqueue "), strings.HasPrefix(b.Text, "LOST: job-2"): // tested in examples/jobqueue
+			case strings.HasPrefix(b.Text, "NOT APPROVED"): // tested in examples/shop
+			case strings.Contains(b.Text, "\napprove "):
+				if err := new(outcome.Approvals).Parse(b.Text); err != nil {
+					t.Errorf("%s: %v", page, err)
+				}
 			case strings.Contains(b.Text, "\nbefore the effect "): // tested in examples/webhook
 			case isOfFlakyExample(b): // tested in stress_documented_test.go
 			case strings.HasPrefix(b.Text, "ACL "): // tested in package redisstore

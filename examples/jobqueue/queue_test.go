@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
+	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/queuetest"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
@@ -57,6 +58,9 @@ func TestBugLosesAJobAfterAnError(t *testing.T) {
 		t.Fatal("the manual does not show the table")
 	}
 	blocks[i].ExpectIn(t, report.CrashTable.String())
+	printed := &twins.Recorder{TB: t}
+	queuetest.Check(printed, tableOnly, claims, adapter(true))
+	blocks[i-1].ExpectIn(t, printed.Errors.String())
 	for _, cell := range report.CrashTable.Cells {
 		if cell.Broken() && cell.Window != "after an error" {
 			t.Errorf("the bug is not in the window of %+v", cell)

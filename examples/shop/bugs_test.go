@@ -2,7 +2,9 @@ package shop_test
 
 import (
 	"flag"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/faults"
@@ -13,24 +15,30 @@ import (
 
 var seeds = flag.Uint64("seeds", 0, "run the whole table of the correct shop at so many seeds")
 
-// explore approves what the file of TestShop does.
-func explore(t *testing.T, options simtest.Options, withBug string) *simtest.Report {
-	t.Helper()
-	defer flag.Set("bug", *bug)
+// approved approves what the file of TestShop does.
+func approved(t *testing.T, withBug string) func(*simtest.World) servicetest.Service {
+	given := *bug
+	t.Cleanup(func() { *bug = given })
 	*bug = withBug
-	report, err := servicetest.Explore(options, func(w *simtest.World) servicetest.Service {
+	return func(w *simtest.World) servicetest.Service {
 		service := open(w)
 		service.Ignore = []string{"orionjs.pulse"}
 		service.Approved = []string{"POST mail.example/send is repeated"}
 		return service
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
-	return report
 }
 
+// recorder keeps what a Check prints, and does not fail.
+type recorder struct {
+	testing.TB
+	text strings.Builder
+}
+
+func (r *recorder) Error(values ...any) { fmt.Fprintln(&r.text, values...) }
+func (r *recorder) Log(values ...any)   { r.Error(values...) }
+
 func TestEachBugIsAnOutcome(t *testing.T) {
+	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
 	for _, c := range []struct {
 		bug  string
 		kind faults.Kind
@@ -46,12 +54,17 @@ func TestEachBugIsAnOutcome(t *testing.T) {
 				options.Without = append(options.Without, entry.Kind)
 			}
 		}
-		table := explore(t, options, c.bug).CrashTable
-		if !slices.ContainsFunc(table.Endings, func(e simtest.CrashEnding) bool { return e.Line == c.want && !e.Approved }) {
-			t.Errorf("%s: want %q in the %s", c.bug, c.want, table)
+		printed := &recorder{TB: t}
+		servicetest.Check(printed, options, approved(t, c.bug))
+		if text := printed.text.String(); !strings.Contains(text, "\napprove "+c.want+"\n") {
+			t.Errorf("%s: want %q in:\n%s", c.bug, c.want, text)
 		}
-		if c.bug == "no-transaction" {
-			documented.Blocks(t, "../../docs/guide/applications.md")[1].ExpectIn(t, table.String())
+		for _, page := range []string{"../../README.md", "../../docs/guide/applications.md"} {
+			for _, block := range documented.Blocks(t, page) {
+				if c.bug == "no-transaction" && strings.Contains(block.Text, "NOT APPROVED") {
+					block.ExpectIn(t, printed.text.String())
+				}
+			}
 		}
 	}
 }
@@ -62,7 +75,11 @@ func TestApprovalsHoldAtOtherSeeds(t *testing.T) {
 		all = append(all, simtest.Options{Seed: seed + 1})
 	}
 	for _, options := range all {
-		if report := explore(t, options, ""); report.Status != simtest.Passed {
+		report, err := servicetest.Explore(options, approved(t, ""))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if report.Status != simtest.Passed {
 			t.Errorf("seed %d: %s %q, with the %s", options.Seed, report.Status, report.Reasons, report.CrashTable)
 		}
 	}

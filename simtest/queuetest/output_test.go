@@ -42,7 +42,7 @@ func TestBrokenCellLeadsToItsCommandAndItsPage(t *testing.T) {
 	queuetest.Check(r, only(faults.LoseCall), toyClaims, openToy(slowAfterError, 4))
 	const plan = "fault lose-request process=worker-1 point=redis.eval"
 	mustContain(t, r.text.String(), "violated: "+queuetest.JobsEnd, "This is late, not lost", "crash table of the job queue",
-		"after an error, lost request: LATE 599s\n  -simtest.plan '"+plan)
+		"LATE: job-2", "after an error × lost request", "LATE 599s", "-simtest.plan '"+plan)
 	read := func(pattern string) (name, html string) {
 		names, _ := filepath.Glob(filepath.Join(folder, pattern))
 		if len(names) != 1 {

@@ -30,6 +30,8 @@ type Ending struct {
 	Window    string `json:"window"`
 	Fault     string `json:"fault"`
 	Reproduce string `json:"reproduce,omitempty"`
+
+	invariant string
 }
 
 // AddEndings takes the verdicts of each cell. It lists missing and doubled effects first.
@@ -65,16 +67,19 @@ func (t *Table) addEnding(harm Harm, trial Trial, cell Cell) {
 	}
 	t.Endings = append(t.Endings, Ending{
 		Line: harm.Subject, What: harm.What, Outcome: harm.Outcome, Approved: harm.Invariant == "", Runs: 1,
-		Plan: trial.Key(), Window: cell.Window, Fault: cell.Fault,
+		Plan: trial.Key(), Window: cell.Window, Fault: cell.Fault, invariant: harm.Invariant,
 	})
 }
 
-// endingNotes lists the approved ones last.
+// endingNotes lists the approved ones last, and leaves out those that a finding has told.
 func (t *Table) endingNotes() []string {
 	var notes, approved []string
 	for _, e := range t.Endings {
 		if e.Approved {
 			approved = append(approved, "approved: "+e.Line)
+			continue
+		}
+		if slices.ContainsFunc(t.Findings, func(f Finding) bool { return f.Ending == e.Line || slices.Contains(f.Also, e.What) }) {
 			continue
 		}
 		notes = append(notes, "NOT APPROVED: "+e.What, fmt.Sprintf("  in %d of the runs, such as: %s, %s", e.Runs, e.Window, e.Fault))

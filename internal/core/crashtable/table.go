@@ -33,6 +33,8 @@ type Table struct {
 	// Reference says what an application does without faults, and Endings how else it has ended.
 	Reference []string `json:"reference,omitempty"`
 	Endings   []Ending `json:"endings,omitempty"`
+	// Findings is set only while a Check reports. Other reports have a violation for each.
+	Findings []Finding `json:"-"`
 	// Key replaces the legend of a table whose cells have their own Text, as that of the engine
 	// does.
 	Key string `json:"key,omitempty"`
@@ -169,6 +171,50 @@ func (t *Table) Rows() [][]Cell {
 	return rows
 }
 
+// ShownRows is Rows without the columns that have no run.
+func (t *Table) ShownRows() [][]Cell {
+	rows := t.Rows()
+	for i := range rows {
+		rows[i] = slices.DeleteFunc(rows[i], func(c Cell) bool { return t.emptyLabel(c.Fault) != "" })
+	}
+	return rows
+}
+
+// EmptyColumns names those columns, or returns "".
+func (t *Table) EmptyColumns() string {
+	var parts []string
+	for _, label := range []string{labelNotRun, labelExcluded, labelNoPlan} {
+		var names []string
+		for _, cell := range t.Cells {
+			if cell.Window == t.Cells[0].Window && t.emptyLabel(cell.Fault) == label {
+				names = append(names, cell.Fault)
+			}
+		}
+		if len(names) > 0 {
+			parts = append(parts, fmt.Sprintf("%s (%s)", strings.Join(names, ", "), label))
+		}
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return "columns without a run: " + strings.Join(parts, "; ")
+}
+
+// emptyLabel says why a column has no run, or returns "" if it has one.
+func (t *Table) emptyLabel(column string) string {
+	why := labelNoPlan
+	for _, cell := range t.Cells {
+		switch {
+		case cell.Fault != column:
+		case cell.Runs > 0 || cell.Text != "" || cell.Outcome != "" || t.Key != "":
+			return ""
+		case cell.Label() != labelNoPlan && why != labelNotRun:
+			why = cell.Label()
+		}
+	}
+	return why
+}
+
 // Runs counts the runs with a fault that the table is made of.
 func (t *Table) Runs() int {
 	runs := 0
@@ -184,7 +230,7 @@ func (t *Table) Runs() int {
 func (t *Table) String() string {
 	var grid strings.Builder
 	out := tabwriter.NewWriter(&grid, 0, 0, 2, ' ', 0)
-	for i, row := range t.Rows() {
+	for i, row := range t.ShownRows() {
 		if i == 0 {
 			fmt.Fprint(out, header(row))
 		}
@@ -200,6 +246,9 @@ func (t *Table) String() string {
 		text += strings.TrimRight(line, " \n") + "\n"
 	}
 	lines := []string{t.Legend()}
+	if empty := t.EmptyColumns(); empty != "" {
+		lines = slices.Insert(lines, 0, empty)
+	}
 	for _, meaning := range t.Meanings() {
 		lines = append(lines, meaning.Outcome+": "+meaning.Text)
 	}

@@ -72,7 +72,7 @@ func (c *Callers) frames(event int) (shown []runtime.Frame) {
 	for more := true; more; {
 		var frame runtime.Frame
 		frame, more = frames.Next()
-		if _, ok := fileOf(frame); ok {
+		if _, ok := fileOf(frame); ok && !isGenerated(frame.File) {
 			shown = append(shown, frame)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
+	"github.com/fencepost-sim/fencepost/internal/core/window"
 )
 
 // Page is what a page is made from.
@@ -32,6 +33,8 @@ type Page struct {
 	Race                      string   // the switches of goroutines, with their source
 	// Table is the crash table of the run's test, or nil.
 	Table *crashtable.Table
+	// Crash is the crash window of the failure, if it has one.
+	Crash window.Window
 	Protocol
 }
 
@@ -118,6 +121,7 @@ type pageData struct {
 	Race                 string
 	Window               string // the crash window, as the crash table names it
 	Table                *crashtable.Table
+	Crash                window.Window
 	Checks               []Check
 	Also                 []storyEntry // further violations
 	Output               []storyEntry // what the processes printed
@@ -153,7 +157,7 @@ func (p *Page) Write(out io.Writer) error {
 		Title: p.Title, Variant: p.Variant, Seed: fmt.Sprint(p.Run.Seed), Status: p.Status, Checks: p.Checks, Lede: p.Lede,
 		Plan:      strings.FieldsFunc(p.Run.Plan.String(), func(r rune) bool { return r == '\n' }),
 		Reproduce: p.Reproduce, Hash: cmp.Or(p.Hash, j.Hash()), Steps: j.Steps(), Units: scale.units,
-		Kinds: map[string]bool{}, Output: outputOf(j), Table: p.Table,
+		Kinds: map[string]bool{}, Output: outputOf(j), Table: p.Table, Crash: p.Crash,
 		Lanes: lanes.byProcess(j, scale, p.Evidence), Instants: scale.instants(), Window: p.Window, Race: p.Race,
 	}
 	for _, lane := range d.Lanes {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/window"
 )
 
 // Record is one failure, with all that is known about it. It is plain data, so it crosses processes
@@ -25,6 +26,8 @@ type Record struct {
 	Story  finding.Story `json:",omitzero"`
 	Cause  finding.Cause `json:",omitzero"`
 	Replay Replay        `json:",omitzero"`
+	// Window is the crash window, if the failure has one.
+	Window window.Window `json:",omitzero"`
 	// Issuers are the lines that have made the call behind the failure, from the innermost.
 	Issuers []finding.Source `json:",omitempty"`
 
@@ -52,14 +55,14 @@ func (r *Record) Lines() []finding.Source {
 }
 
 // Locations returns the lines to look at, the most telling first: where a goroutine was held in the
-// code, where the failure has shown, and what has made the call behind it.
+// code, where the failure has shown, its crash window, and what has made the call behind it.
 func (r *Record) Locations() []finding.Source {
 	var held []finding.Source
 	if i := r.Story.Decisive(); i >= 0 && r.Cause.Place != finding.InTest {
 		held = append(held, r.Story.Holds[i].At())
 	}
 	var all []finding.Source
-	for _, line := range slices.Concat(held, r.Lines(), r.Issuers) {
+	for _, line := range slices.Concat(held, r.Lines(), r.Window.Lines(), r.Issuers) {
 		if line.Line > 0 && !slices.Contains(all, line) {
 			all = append(all, line)
 		}

@@ -137,12 +137,8 @@ func (s *userView) sentence(event *journal.Event) string {
 	}
 	switch data := event.Data.(type) {
 	case *journal.Command:
-		s.command[event.Task] = strings.TrimSpace(data.Collection + " " + decoded(data.Name))
-		if faultspec.BackendOf(data.Point) == faultspec.HTTP {
-			s.command[event.Task] = withHost(withoutControls(s.command[event.Task]), data.Point)
-		}
+		s.command[event.Task] = s.session(event.Task, data.Point) + Command(data)
 		if faultspec.Relayed(data.Point) {
-			s.command[event.Task] = s.session(event.Task, data.Point) + abbreviate(data.Name)
 			s.relayed[event.Task] = &relayed{prompt: s.prompt[event.Step]}
 		}
 		s.pending[event.Task] = !s.prompt[event.Step]

@@ -34,11 +34,11 @@ type relayConn struct {
 // relayed is a queued or in-flight request.
 type relayed struct {
 	backend.Request
-	stage       relayStage
-	call        Call
-	callerStack []uintptr
-	errText     string
-	waited      bool // Run has returned, so a reply has to restart runDirectly
+	stage   relayStage
+	call    Call
+	caller  Caller
+	errText string
+	waited  bool // Run has returned, so a reply has to restart runDirectly
 }
 
 type relayStage int
@@ -57,10 +57,7 @@ func (c *relayConn) write(data []byte) error {
 	if c.ended {
 		return nil // the next read fails
 	}
-	var callerStack []uintptr
-	if c.relay.world.Hooks.Issuing != nil {
-		callerStack = simos.Callers(1)
-	}
+	by := c.relay.world.Hooks.caller()
 	idle := len(c.queue) == 0
 	for c.unparsed = append(c.unparsed, data...); len(c.unparsed) > 0; {
 		request, length, err := c.session.Parse(c.unparsed)
@@ -71,7 +68,7 @@ func (c *relayConn) write(data []byte) error {
 		if length == 0 {
 			break
 		}
-		c.unparsed, c.queue = c.unparsed[length:], append(c.queue, &relayed{Request: request, callerStack: callerStack})
+		c.unparsed, c.queue = c.unparsed[length:], append(c.queue, &relayed{Request: request, caller: by})
 	}
 	switch {
 	case c.owner == nil:
@@ -121,7 +118,7 @@ func (c *relayConn) exchange() {
 	w, t := c.owner.begin()
 	r, due := c.queue[0], dueFaults(nil)
 	r.call = Call{w, t, externalPeer, Message{Point: r.Point, Kind: r.Text, Op: r.Op}}
-	if t.callerStack, t.sending = r.callerStack, true; r.Point != "" {
+	if t.caller, t.sending = r.caller, true; r.Point != "" {
 		c.relay.name(r.Request)
 		r.call.issue()
 		c.annotate(t, "")

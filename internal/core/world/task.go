@@ -14,14 +14,14 @@ import (
 
 // Task is a coroutine of a process.
 type Task struct {
-	callerStack []uintptr // of the user goroutine that it serves; see Hooks.Issuing
-	id          int
-	number      int // within its incarnation
-	name        string
-	process     *Process
-	run         func()
-	coroutine   *coroutine.Coroutine // nil until it first runs
-	stopped     bool                 // it is unwinding and will not be scheduled again
+	caller    Caller // the user goroutine that it serves; see Hooks.Issuing
+	id        int
+	number    int // within its incarnation
+	name      string
+	process   *Process
+	run       func()
+	coroutine *coroutine.Coroutine // nil until it first runs
+	stopped   bool                 // it is unwinding and will not be scheduled again
 
 	isReady     bool
 	timedOut    bool

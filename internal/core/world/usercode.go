@@ -281,10 +281,7 @@ func (p *Process) RunAsTask(ctx context.Context, inst *Instance, caller, name st
 	if order == nil {
 		order = func() string { return "" }
 	}
-	var callerStack []uintptr
-	if w.Hooks.Issuing != nil {
-		callerStack = simos.Callers(1)
-	}
+	by := w.Hooks.caller()
 	if inst.goroutines == nil { // connected after the run, to an incarnation that never began
 		return bubble.ErrRunOver
 	}
@@ -293,7 +290,7 @@ func (p *Process) RunAsTask(ctx context.Context, inst *Instance, caller, name st
 			return // the goroutine stays blocked
 		}
 		w.Spawn(p, name, func() {
-			w.current.callerStack = callerStack
+			w.current.caller = by
 			run()
 			w.wakes = append(w.wakes, wake{inst, resume, remote})
 		})

@@ -39,6 +39,8 @@ type Hooks struct {
 	BeforeStep func(step int)
 	// Issuing gets the journal index of each command, and the stack of its user goroutine.
 	Issuing func(event int, stack []uintptr)
+	// Calling is Issuing, and also tells the goroutines apart. That is costly.
+	Calling func(event int, by Caller)
 	// Sending gets the journal index of each packet, and the code behind it. That is costly.
 	Sending func(event int, origin string)
 	// Synchronizing precedes each lock, channel or atomic operation of user code.

@@ -29,17 +29,30 @@ func (p *Process) Origin(packet Packet) string {
 		return ""
 	}
 	sender := outermostLibraryCall(stack)
-	blocked := hooks.Runtime.Blocked(&p.state, true)
-	slices.SortStableFunc(blocked, func(a, b hooks.SimGoroutine) int { return cmp.Compare(b.Since, a.Since) })
-	for _, g := range blocked {
-		if line, call := ownCall(g.Stack); line != "" && libraryOf(call) == libraryOf(sender) {
-			return "while " + line + " waits in " + call
-		}
+	if line, call := ownCall(p.WaitingFor(stack)); line != "" {
+		return "while " + line + " waits in " + call
 	}
 	if readable {
 		return ""
 	}
 	return "in the background: " + sender
+}
+
+// WaitingFor takes the stack of a library's own goroutine. It returns that of the user's goroutine
+// which has last begun to wait in the same library, or nil.
+func (p *Process) WaitingFor(stack []uintptr) []uintptr {
+	if line, _ := ownCall(stack); line != "" {
+		return nil
+	}
+	library := libraryOf(outermostLibraryCall(stack))
+	blocked := hooks.Runtime.Blocked(&p.state, true)
+	slices.SortStableFunc(blocked, func(a, b hooks.SimGoroutine) int { return cmp.Compare(b.Since, a.Since) })
+	for _, g := range blocked {
+		if line, call := ownCall(g.Stack); line != "" && libraryOf(call) == library {
+			return g.Stack
+		}
+	}
+	return nil
 }
 
 func libraryOf(call string) string {

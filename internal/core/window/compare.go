@@ -1,0 +1,198 @@
+package window
+
+// Where a failing run leaves the way that it would have taken without its fault.
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/timeline"
+)
+
+var (
+	stops = []faults.Kind{faults.Crash, faults.SilentCrash, faults.Terminate, faults.PowerLoss, faults.ReusePID}
+	holds = []faults.Kind{faults.Stall, faults.Freeze, faults.Partition, faults.Pause, faults.LateCommand, faults.SlowCommit}
+)
+
+// reach is for how many effects after a fault the two runs are compared.
+const reach = 4
+
+// Finder finds the windows of one subject's failures, which often share their run without the
+// fault. The zero value is ready, and safe for concurrent use.
+type Finder struct {
+	traces sync.Map // of func() (*Trace, error), by trial
+}
+
+type trial struct {
+	plan string
+	seed uint64
+}
+
+// Of runs a failure again, and returns its window.
+func Of(f *finding.Failure) Window {
+	if f.Subject == nil {
+		return Window{}
+	}
+	failing, err := TraceOf(f.Subject, f.Outcome.Plan, f.Outcome.Seed)
+	if err != nil || !failing.Outcome.Violates(f.Violation.Property) {
+		return Window{}
+	}
+	return new(Finder).Find(f, failing)
+}
+
+// Find returns the window of a failure, given its trace. Of several faults, the last one counts.
+func (finder *Finder) Find(f *finding.Failure, failing *Trace) Window {
+	fault, at, ok := lastFault(failing.Outcome.Journal, f.Violation.Step)
+	if !ok {
+		if len(f.Violation.Lines()) > 0 || f.Violation.Overdue { // it has a better line, or no race
+			return Window{}
+		}
+		return failing.checkThenAct()
+	}
+	plan := f.Outcome.Plan
+	plan.Faults = slices.DeleteFunc(slices.Clone(plan.Faults), func(other faults.Fault) bool { return other == fault })
+	usual, err := finder.trace(f.Subject, plan, f.Outcome.Seed)
+	same := func(v finding.Violation) bool {
+		return v.Property == f.Violation.Property && v.Subject == f.Violation.Subject
+	}
+	if err != nil || slices.ContainsFunc(usual.Outcome.Violations, same) {
+		return Window{}
+	}
+	return compare(failing, usual, fault.Kind, at)
+}
+
+func (finder *Finder) trace(subject finding.Subject, plan faults.Plan, seed uint64) (*Trace, error) {
+	run := sync.OnceValues(func() (*Trace, error) { return TraceOf(subject, plan, seed) })
+	once, _ := finder.traces.LoadOrStore(trial{plan.String(), seed}, run)
+	return once.(func() (*Trace, error))()
+}
+
+// lastFault also returns the index of the event at which that fault has first fired.
+func lastFault(j *journal.Journal, until int) (fault faults.Fault, at int, ok bool) {
+	var seen []faults.Fault
+	for i := 0; j != nil && i < len(j.Events) && j.Events[i].Step <= until; i++ {
+		if next, fired := search.FaultOf(&j.Events[i]); fired && !slices.Contains(seen, next) {
+			seen = append(seen, next)
+			fault = next
+			at = i
+		}
+	}
+	return fault, at, len(seen) > 0
+}
+
+// fork is the point at which a goroutine has done something else because of a fault.
+type fork struct {
+	*Trace
+	// pivot is the call that the fault has hit, or else the last effect before it. before and after
+	// are the goroutine's steps, with the pivot among the latter.
+	pivot         *step
+	before, after []*step
+	// done is the last effect that both runs have. missing is the next one of the run without the
+	// fault. Either may be nil.
+	done, missing *step
+}
+
+func compare(failing, usual *Trace, kind faults.Kind, at int) Window {
+	stopped, held := slices.Contains(stops, kind), slices.Contains(holds, kind)
+	pivot := failing.hitAt(at)
+	if pivot == nil && (stopped || held) {
+		pivot = failing.effectBefore(at)
+	}
+	if pivot == nil {
+		return Window{}
+	}
+	twin := first(usual.steps, func(s *step) bool { return s.Visit == pivot.Visit })
+	if twin == nil {
+		return Window{}
+	}
+	f := &fork{Trace: failing, pivot: pivot}
+	f.before, f.after = failing.around(pivot)
+	_, wanted := usual.around(twin)
+	f.follow(filter(wanted, changes))
+	if stopped {
+		return f.stop()
+	}
+	if race := f.race(at); held && !race.IsZero() {
+		return race
+	}
+	if failed := f.failedCall(); failed != nil {
+		return f.afterError(failed)
+	}
+	if held {
+		return f.delay(pivot == failing.hitAt(at))
+	}
+	return Window{}
+}
+
+func (t *Trace) hitAt(at int) *step {
+	task := t.Outcome.Journal.Events[at].Task
+	return last(t.steps, func(s *step) bool { return task != 0 && s.task == task && s.issued < at && !s.isReport() })
+}
+
+func (t *Trace) effectBefore(at int) *step {
+	j := t.Outcome.Journal
+	process := j.ProcessName(j.Events[at].Process)
+	return last(t.steps, func(s *step) bool { return s.Process == process && s.changes && s.applied < at && !s.isReport() })
+}
+
+// around returns the steps of a call's goroutine, with the reports of its process.
+func (t *Trace) around(pivot *step) (before, after []*step) {
+	own := filter(t.steps, func(s *step) bool {
+		return s.Process == pivot.Process && s.life == pivot.life && (s.isReport() || s.goroutine == pivot.goroutine)
+	})
+	i := slices.Index(own, pivot)
+	return own[:i], own[i:]
+}
+
+// follow compares the effects from the pivot on.
+func (f *fork) follow(wanted []*step) {
+	f.done = last(f.before, changes)
+	had := filter(f.after, changes)
+	for i, want := range wanted[:min(len(wanted), reach)] {
+		if i < len(had) && had[i].site() == want.site() {
+			continue
+		}
+		if i > 0 {
+			f.done = had[i-1]
+		}
+		if next := i + 1; next >= len(had) || had[next].site() != want.site() { // or it is only late
+			f.missing = want
+		}
+		return
+	}
+}
+
+// failedCall returns the first call after the fault that has an error, before any further effect.
+func (f *fork) failedCall() *step {
+	s := first(f.after, func(s *step) bool { return s.failure != "" || (s != f.pivot && s.changes && !s.isReport()) })
+	if s == nil || s.failure == "" {
+		return nil
+	}
+	return s
+}
+
+// instead returns what the goroutine has done after a call, apart from trying that again in vain.
+func (f *fork) instead(after *step) *step {
+	return first(f.after, func(s *step) bool {
+		isCleanUp := timeline.IsHandshake(s.Point) || s.Verb == "rollback" || s.Verb == "abortTransaction"
+		return s.issued > after.issued && s.applied > 0 && !isCleanUp
+	})
+}
+
+// origin returns the call that has led to done, if that is a report or nothing. Another goroutine
+// may have made it, such as the one that fetches the jobs.
+func (f *fork) origin() *step {
+	if f.done != nil && !f.done.isReport() {
+		return nil
+	}
+	until := cmp.Or(f.done, f.pivot).issued
+	isEffect := func(s *step) bool {
+		return s.Process == f.pivot.Process && s.life == f.pivot.life && s.changes && s.applied < until && !s.isReport()
+	}
+	return cmp.Or(last(slices.Concat(f.before, f.after), isEffect), last(f.steps, isEffect))
+}

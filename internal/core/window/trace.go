@@ -1,0 +1,263 @@
+package window
+
+// The steps of a run, each with the goroutine and the code behind it.
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/timeline"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
+)
+
+// step is a call, or a report such as "has done job-1". A report has no point and no goroutine.
+type step struct {
+	search.Visit
+	operation.Op
+	life      int
+	task      int
+	goroutine uint64
+	// lines are those of the user's code, from the innermost.
+	lines []finding.Source
+	text  string
+	// object is the table, the collection or the key.
+	object string
+	// issued and applied are indexes of the journal. applied is 0 if no server has run the call.
+	issued, applied int
+	result, failure string
+	// changes says that it has had an effect which others can see.
+	changes bool
+}
+
+func (s *step) isReport() bool { return s.Point == "" }
+
+// site is the same for the steps that do the same thing, in any run.
+func (s *step) site() string {
+	switch {
+	case s.isReport():
+		return finding.Pattern(s.text)
+	case s.Backend == faultspec.Network: // which tells one status of an answer from another
+		return s.Point + status.FindString(s.text)
+	}
+	return fmt.Sprint(s.Point, s.lines)
+}
+
+var status = regexp.MustCompile(`HTTP/1\.[01] \d+`)
+
+// Trace is a run with its steps.
+type Trace struct {
+	Outcome *finding.Outcome
+	steps   []*step
+}
+
+// TraceOf runs a plan.
+func TraceOf(subject finding.Subject, plan faults.Plan, seed uint64) (*Trace, error) {
+	callers := map[int]world.Caller{}
+	outcome, err := subject.Run(plan, seed, world.Hooks{Calling: func(event int, by world.Caller) { callers[event] = by }})
+	if err != nil {
+		return nil, err
+	}
+	t := &Trace{Outcome: outcome}
+	if outcome.Journal != nil {
+		t.read(outcome.Journal)
+		t.addCallers(callers)
+		t.discountPolls()
+		t.nameCommits()
+	}
+	return t, nil
+}
+
+func (t *Trace) read(j *journal.Journal) {
+	lives := map[int]int{}
+	visits := map[search.Visit]int{}
+	open := map[int]*step{} // by task
+	for i := range j.Events {
+		event := &j.Events[i]
+		add := func(point, text string) *step {
+			s := &step{life: lives[event.Process], task: event.Task, text: text, issued: i}
+			s.Visit = search.Visit{Process: j.ProcessName(event.Process), Point: point}
+			visits[s.Visit]++
+			s.Occurrence = visits[s.Visit]
+			t.steps = append(t.steps, s)
+			return s
+		}
+		call := open[event.Task]
+		switch data := event.Data.(type) {
+		case *journal.Life:
+			lives[event.Process] = data.Number
+		case *journal.Command:
+			if data.Point != "" {
+				call = add(data.Point, timeline.Command(data))
+				call.Op = data.Operation()
+				call.object = objectOf(data)
+				open[event.Task] = call
+			}
+		case *journal.Reply:
+			if call != nil {
+				call.replied(event.Kind, data, i)
+			}
+		case journal.Changer:
+			if call != nil {
+				call.changes = true
+			}
+		case *journal.Remark:
+			if call != nil && faultspec.Relayed(call.Point) {
+				call.result = data.Text
+			} else if event.Task != 0 && call == nil {
+				report := add("", strings.TrimLeft(data.Text, "▶■● "))
+				report.applied = i
+				report.changes = true
+			}
+		}
+	}
+}
+
+func (s *step) replied(kind journal.Kind, reply *journal.Reply, event int) {
+	switch {
+	case reply.Error != "":
+		s.failure = reply.Error
+	case kind != journal.Applied:
+	case s.Backend == faultspec.HTTP && reply.Documents >= http.StatusBadRequest:
+		s.failure = fmt.Sprint("status ", reply.Documents)
+	default:
+		s.applied = event
+		s.changes = s.changes || s.mayChange()
+	}
+}
+
+// redisRead matches the commands that change nothing, which that backend does not say.
+var redisRead = regexp.MustCompile(`^([hm]{0,2}get(all)?|h?exists|p?ttl|type|time|keys|info|script|watch|unwatch|multi|xread|xinfo|xpending|lindex|` +
+	`.*(len|card|count|score|rank|members?|scan)|[lxz](rev)?range.*)$`)
+
+func (s *step) isRead() bool {
+	if s.Backend == faultspec.Redis {
+		return !s.mayChange()
+	}
+	return s.Has(operation.Reads) && !s.Has(operation.Writes) && !s.changes
+}
+
+func (s *step) mayChange() bool {
+	switch {
+	case timeline.IsHandshake(s.Point):
+		return false
+	case s.Backend == faultspec.Mongo, s.Backend == faultspec.Engine: // the journal has their writes
+		return false
+	case s.Backend == faultspec.HTTP:
+		return !strings.HasPrefix(s.text, http.MethodGet)
+	case s.Backend == faultspec.Redis:
+		return strings.HasPrefix(s.Verb, "zrem") || !redisRead.MatchString(s.Verb)
+	}
+	return s.MayChange()
+}
+
+func objectOf(command *journal.Command) string {
+	switch words := strings.Fields(command.Name); faultspec.BackendOf(command.Point) {
+	case faultspec.Redis:
+		if len(words) > 1 && !strings.HasPrefix(words[0], "EVAL") {
+			return words[1]
+		}
+	case faultspec.Postgres:
+		if parts := strings.SplitN(command.Point, ".", 3); len(parts) == 3 {
+			return parts[2]
+		}
+	}
+	return command.Collection
+}
+
+func (t *Trace) addCallers(callers map[int]world.Caller) {
+	known := map[digest.Sum][]finding.Source{} // most calls share their stack
+	for _, s := range t.steps {
+		by := callers[s.issued]
+		var sum digest.Sum
+		for _, pc := range by.Stack {
+			sum = sum.Numbers(int64(pc))
+		}
+		if _, ok := known[sum]; !ok {
+			known[sum] = finding.UserLines(by.Stack)
+		}
+		s.goroutine = by.Goroutine
+		s.lines = known[sum]
+	}
+}
+
+// discountPolls finds the commands of Redis that have changed nothing: those with an empty result,
+// from a line that has a result at other times, or that repeats them word for word.
+func (t *Trace) discountPolls() {
+	const minPolls = 4
+	isEmpty := func(s *step) bool {
+		result, _, _ := strings.Cut(s.result, " ")
+		return slices.Contains([]string{"nil", "0", "[]", `""`}, result)
+	}
+	commands := filter(t.steps, func(s *step) bool { return s.Backend == faultspec.Redis && s.changes })
+	fruitful, repeats := map[string]bool{}, map[string]int{}
+	for _, s := range commands {
+		repeats[s.text]++
+		if !isEmpty(s) {
+			fruitful[s.site()] = true
+		}
+	}
+	for _, s := range commands {
+		isPoll := isEmpty(s) && (repeats[s.text] >= minPolls || fruitful[s.site()])
+		s.changes = !isPoll && s.result != "QUEUED"
+	}
+}
+
+// nameCommits describes each commit by the first write of its transaction.
+func (t *Trace) nameCommits() {
+	pending := map[uint64]*step{} // by goroutine
+	for _, s := range t.steps {
+		write := pending[s.goroutine]
+		switch s.Verb {
+		case "commit", "commitTransaction", "exec":
+			if write != nil {
+				s.text = "commit of " + write.text
+				s.object = write.object
+			}
+			delete(pending, s.goroutine)
+		case "begin", "rollback", "abortTransaction", "multi":
+			delete(pending, s.goroutine)
+		default:
+			if write == nil && !s.changes && (s.Has(operation.Writes) || s.result == "QUEUED") {
+				pending[s.goroutine] = s
+			}
+		}
+	}
+}
+
+func filter(steps []*step, keep func(*step) bool) (kept []*step) {
+	for _, s := range steps {
+		if keep(s) {
+			kept = append(kept, s)
+		}
+	}
+	return kept
+}
+
+// first and last return nil if no step matches.
+func first(steps []*step, matches func(*step) bool) *step {
+	if i := slices.IndexFunc(steps, matches); i >= 0 {
+		return steps[i]
+	}
+	return nil
+}
+
+func last(steps []*step, matches func(*step) bool) *step {
+	for _, s := range slices.Backward(steps) {
+		if matches(s) {
+			return s
+		}
+	}
+	return nil
+}
+
+func changes(s *step) bool { return s.changes }

@@ -1,0 +1,76 @@
+// Package window finds the crash window of a failure: the two steps of the user's code that its
+// fault has come between. It compares the failing run with the same run without that fault.
+//
+// A window explains a verdict, and never decides one.
+package window
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
+)
+
+// Window is plain data, like the record that has it. The zero value is no window.
+type Window struct {
+	// Title continues a sentence about the harm, as in "if worker-1 stops between".
+	Title string `json:"title"`
+	Calls []Call `json:"calls"`
+	// Key is the same for all faults that come between the same two lines.
+	Key string `json:"-"`
+}
+
+// Call is a call in a window, or something that its process has reported.
+type Call struct {
+	// At is the line to look at. Also is the line that sends the call, if that is in another
+	// function, or else the caller. Either may be zero.
+	At   finding.Source `json:"at,omitzero"`
+	Also finding.Source `json:"also,omitzero"`
+	Text string         `json:"text"`
+	// Fate says what has become of it, such as "never sent".
+	Fate string `json:"fate"`
+	// Decisive marks the call that the fault has prevented or broken.
+	Decisive bool `json:"decisive,omitempty"`
+}
+
+// IsZero reports whether there is no window.
+func (w Window) IsZero() bool { return len(w.Calls) == 0 }
+
+// Place names the lines of the call.
+func (c Call) Place() string {
+	if c.Also.Line == 0 {
+		return c.At.String()
+	}
+	return fmt.Sprintf("%s (%s)", c.At, c.Also)
+}
+
+// Lines returns those of the calls, the decisive one first.
+func (w Window) Lines() (lines []finding.Source) {
+	for _, c := range w.Calls {
+		switch {
+		case c.At.Line == 0:
+		case c.Decisive:
+			lines = slices.Insert(lines, 0, c.At)
+		default:
+			lines = append(lines, c.At)
+		}
+	}
+	return lines
+}
+
+// String returns whole lines, or "" for no window.
+func (w Window) String() string {
+	if w.IsZero() {
+		return ""
+	}
+	var text strings.Builder
+	out := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	for _, c := range w.Calls {
+		fmt.Fprintf(out, "  %s\t%s\t%s\n", c.Place(), clip.To(c.Text, 64), c.Fate)
+	}
+	_ = out.Flush() // a strings.Builder does not fail
+	return w.Title + "\n" + text.String()
+}

@@ -1,0 +1,169 @@
+package servicetest_test
+
+// The crash windows of failures. A comment such as "at: record" names a line for the assertions.
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+	"github.com/fencepost-sim/fencepost/simtest/simredis"
+)
+
+// mustShow requires lines in their order. "{record}" stands for that line of this file, and "…" for
+// anything.
+func mustShow(t *testing.T, output, want string) {
+	t.Helper()
+	source, err := os.ReadFile("window_test.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, line := range strings.Split(string(source), "\n") {
+		if _, name, ok := strings.Cut(line, "// at: "); ok {
+			want = strings.ReplaceAll(want, "{"+name+"}", fmt.Sprint("window_test.go:", i+1))
+		}
+	}
+	documented.Block{Page: t.Name(), Text: want}.ExpectIn(t, output)
+}
+
+func printed(t *testing.T, options simtest.Options, open opener) string {
+	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
+	r := &recorder{TB: t}
+	servicetest.Check(r, options, open)
+	return r.text.String()
+}
+
+func do(db *redis.Client, command ...any) *redis.Cmd { return db.Do(context.Background(), command...) }
+
+var twoWrites = onRedis(func(db *redis.Client, _ *http.Request) error {
+	if fresh, err := do(db, "setnx", "seen", 1).Bool(); !fresh { // at: record
+		return err
+	}
+	return generatedSet(db, "order") // at: effect
+}, "/pay")
+
+func TestCellsOfOneWindowAreOneFinding(t *testing.T) {
+	folder := t.TempDir()
+	defer flag.Set("simtest.report", flag.Lookup("simtest.report").Value.String())
+	flag.Set("simtest.report", folder)
+	text := printed(t, only(faults.Crash, faults.LoseCall), twoWrites)
+	mustShow(t, text, `NOT APPROVED: redis:order lacks its element
+		if api stops between
+		{record}… SETNX seen 1 done
+		{effect} SET order … never sent
+		cells: in api × crash, lost request…
+		reproduce … 'fault crash …
+		columns without a run: …SIGTERM…(off)…`)
+	if strings.Count(text, "reproduce") != 1 || strings.Count(text, "\n") > 45 {
+		t.Errorf("want one short finding:\n%s", text)
+	}
+	pages, _ := filepath.Glob(filepath.Join(folder, "*table.html"))
+	html, err := os.ReadFile(strings.Join(pages, ""))
+	if err != nil || strings.Contains(string(html), "<b>paid") {
+		t.Fatal("the page is missing, or has a value as markup:", err)
+	}
+	mustShow(t, string(html), `<mark> return generatedSet(db, …← never sent…`)
+}
+
+func TestErrorShowsWhatComesInPlaceOfTheCall(t *testing.T) {
+	open := onRedis(func(db *redis.Client, _ *http.Request) error {
+		do(db, "get", "settings")
+		do(db, "set", "order", "postgres://ada:hunter2@db") // at: dropped
+		return nil
+	}, "/pay")
+	text, _, _ := strings.Cut(printed(t, simtest.Options{Plan: "lose-request process=api point=redis.set"}, open), "Options{")
+	mustShow(t, text, `if a call of api fails
+		{dropped} (servicetest_test.go…) SET order … fails: …
+		send to client: HTTP/1.1 200 OK comes next`)
+	if strings.Contains(text, "hunter2") {
+		t.Errorf("the password is printed:\n%s", text)
+	}
+}
+
+func TestRaceShowsTheCallBetween(t *testing.T) {
+	open := changed(onRedis(func(db *redis.Client, r *http.Request) error {
+		if r.URL.Path == "/second" {
+			time.Sleep(50 * time.Millisecond)
+		}
+		count, _ := db.Get(r.Context(), "count").Int()        // at: read
+		return db.Set(r.Context(), "count", count+1, 0).Err() // at: write
+	}, "/first", "/second"), func(s *servicetest.Service) { s.Replicas = map[string]int{"api": 2} })
+	const plan = "scene all-at-once\nstall process=api point=redis.get position=unanswered span=1s"
+	mustShow(t, printed(t, simtest.Options{Plan: plan}, open), `if api-2 comes between two steps of api
+		{read} GET count done
+		{write} SET count 1 by api-2
+		{write} SET count 1 goes ahead`)
+}
+
+func TestWorkloadTakesThePlaceOfAFault(t *testing.T) {
+	open := onRedis(func(*redis.Client, *http.Request) error {
+		_ = mail("") // at: mail
+		return nil
+	}, "/pay")
+	mustShow(t, printed(t, only(), open), lostMail+`
+		({mail}) POST mail.example/send … fails: status 503
+		`+repeatedMail+`
+		without any fault, this call is made twice
+		({mail}) POST mail.example/send … sent again`)
+}
+
+func TestAnyCheckHasAWindowOnlyIfItsFaultMatters(t *testing.T) {
+	for key, hasWindow := range map[string]bool{"receipt": true, "never written": false} {
+		options := simtest.Options{Plan: "crash process=shop point=redis.incr position=before span=1s"}
+		report, err := simtest.Explore(options, func(w *simtest.World) {
+			server := simredis.New(w, simredis.Options{})
+			w.Go("shop", func(ctx context.Context, _ *simtest.Process) error {
+				db := redis.NewClient(&redis.Options{Addr: server.Addr()})
+				if db.SetNX(ctx, "order", 1, 0).Val() {
+					db.Incr(ctx, "receipt")
+				}
+				return nil
+			})
+			w.Finally("the key exists", func() error {
+				if !server.Exists(key) {
+					return errors.New("it does not")
+				}
+				return nil
+			})
+		})
+		if err != nil || len(report.Failures) != 1 {
+			t.Fatal(report, err)
+		}
+		if text := simtest.Describe(&report.Failures[0]); strings.Contains(text, "if shop stops between") != hasWindow {
+			t.Errorf("%s:\n%s", key, text)
+		}
+	}
+}
+
+func TestStartUpIsFoldedExceptInTheWholeTimeline(t *testing.T) {
+	open := changed(twoWrites, func(s *servicetest.Service) {
+		serve := s.Funcs["api"]
+		s.Funcs["api"] = func(ctx context.Context, p *simtest.Process) error {
+			fmt.Println("a route is added")
+			return serve(ctx, p)
+		}
+	})
+	const plan = "lose-request process=api point=redis.set"
+	if text := printed(t, simtest.Options{Plan: plan}, open); strings.Contains(text, "a route") || strings.Contains(text, "HELLO") || strings.Contains(text, "queries_test.go") {
+		t.Error(text)
+	}
+	defer flag.Set("simtest.seed", "0")
+	flag.Set("simtest.seed", "1")
+	broken := changed(open, func(s *servicetest.Service) {
+		s.Effects = map[string]func(string) int{"none": func(string) int { return 0 }}
+	})
+	mustShow(t, printed(t, simtest.Options{}, broken), "violated: …\na route is added\nHELLO…")
+}
