@@ -11,7 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
-	"github.com/fencepost-sim/fencepost/internal/core/window"
+	crash "github.com/fencepost-sim/fencepost/internal/core/window"
 )
 
 // everyFormat returns the text of each file.
@@ -104,7 +104,7 @@ func TestSARIFHasURIsFromTheRootOfTheRepository(t *testing.T) {
 		violation Violation
 		want      string
 	}{
-		"a window":         {ViolationOf(runner.Record{Window: window.Window{Calls: []window.Call{{At: library}, {At: own, Decisive: true}}}}, "lost", ""), encoded},
+		"a window":         {ViolationOf(runner.Record{Window: crash.Window{Calls: []crash.Call{{At: library}, {At: own, Decisive: true}}}}, "lost", ""), encoded},
 		"a record":         {ViolationOf(runner.Record{Issuers: []finding.Source{library, own}}, "lost", ""), encoded},
 		"a module's line":  {Violation{Lines: []finding.Line{{File: "pool/größe #1.go", Line: 7}}}, encoded},
 		"without any line": {Violation{}, `"uri": "svc/go.mod"`},

@@ -224,13 +224,14 @@ func (p *Planner) inSpan(chosen, all []call) {
 	p.begun[p.span.Window] = true
 }
 
-// atStart makes each step of a start fail, which takes short runs. The other faults hit only its
+// atStart makes each step of a start fail, and outlast its timeout. The other faults hit only its
 // first and its last step.
 func (p *Planner) atStart(calls, all []call) {
 	for i, c := range calls {
 		if i == 0 || i == len(calls)-1 {
 			p.atCall(c)
 		}
+		p.add(stall, c.Site, faults.Stall, faults.Before, p.subject.Rules.Outage())
 		if p.span.Effort == EveryStep && c.MayChange() {
 			p.add(crash, c.Site, faults.Crash, faults.Unanswered, restartDelay)
 		}
