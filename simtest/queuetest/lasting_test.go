@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -29,6 +30,7 @@ const (
 	countsErrors   bug = "stops for good after four errors in a row"
 	needsAPoller   bug = "lets its jobs expire if nobody polls for 40 s"
 	haltsInLoop    bug = "halts if the twentieth call of its start fails"
+	haltsIfSlow    bug = "halts if a step in the middle of its start times out"
 	ackerDies      bug = "acknowledges nothing after an error"
 	dropsFetched   bug = "drops a fetched job at its shutdown"
 	forgetsSecond  bug = "drops a job that fails while another waits for its retry"
@@ -80,6 +82,9 @@ func (l *leased) work(stop context.Context) {
 		if l.db.SAdd(stop, "topics", i).Err() != nil && i == 19 {
 			<-stop.Done()
 		}
+	}
+	if l.bug == haltsIfSlow && os.IsTimeout(l.db.SAdd(stop, "workers", 1).Err()) {
+		<-stop.Done()
 	}
 	for busy := false; stop.Err() == nil || (busy && l.bug == exitsWhenEmpty); {
 		busy = l.poll(stop)
@@ -166,6 +171,7 @@ func TestEachGeneralMechanismFindsItsBug(t *testing.T) {
 		{countsErrors, checking(faults.LoseCall), "error burst", "HALTED", queuetest.LaterJobsRun},
 		{needsAPoller, only(faults.Crash), "long outage", "LOST", queuetest.JobsEnd},
 		{haltsInLoop, checking(faults.LoseCall), "lost request", "HALTED", queuetest.LaterJobsRun},
+		{haltsIfSlow, checking(faults.Stall), "stalled call", "HALTED", queuetest.LaterJobsRun},
 		{ackerDies, only(faults.LoseCall), "lost request", "FORKED", queuetest.OneNextAttempt},
 		{forgetsSecond, only(faults.SetClock), "no fault", "LOST", queuetest.JobsEnd},
 	} {
