@@ -35,7 +35,7 @@ var meanings = []Meaning{
 	{history.Extra, "a job has more attempts than MaxAttempts"},
 	{history.Token, "a fencing token does not rise"},
 	{history.Stale, "a holder goes on after its lease may have ended"},
-	{history.Dropped, "a job is never finished, since a fault has used up its attempts"},
+	{history.Dropped, "work is never finished, since a fault may have used up its attempts"},
 	{history.Twice, "the work is done twice"},
 	{history.Restless, "the stored data never stops changing"},
 	{history.Differs, "the data or an answer differs from that of a run without faults"},

@@ -60,6 +60,13 @@ func (f *Facts) withoutEffect(request *Key, effect NamedEffect) Harm {
 		}
 	}
 	what := fmt.Sprintf("%s was accepted, but has had no %s %s", request.Name, effect, f.within())
+	// A service claims no number of attempts, and a fault that goes on may have used them all up.
+	outlasts := func(i Interval) bool {
+		return i.Is(Wears) && !i.Is(Kills) && i.ActiveSince(request.Ops[0].Answered.Time+JustOver)
+	}
+	if slices.ContainsFunc(f.Faults, outlasts) {
+		return request.abandon(Dropped, None, what+"; its retries may have run out")
+	}
 	everSeen := slices.ContainsFunc(f.Entries, func(e Entry) bool { return e.Kind == Effect && e.Text == effect.Name })
 	if len(f.Faults) == 0 && !everSeen && request.Ops[0].Offer.Result != Failed && effect.Hint != "" {
 		what += "; " + effect.Hint + " " + request.Ops[0].Offer.Text

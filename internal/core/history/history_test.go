@@ -155,6 +155,8 @@ func TestCheckersOnWrittenHistories(t *testing.T) {
 		"never accepted":         {Served, Rules{}, "1 c ask r; 12 c refused r", "STUCK"},
 		"accepted in the end":    {Served, Rules{}, served + "5 c refused r; 9 c accepted r; 30 c waits", ""},
 		"no effect":              {Served, Rules{}, "1 c ask r; 2 c accepted r; 13 c waits", "LOST"},
+		"retries run out":        {Served, Rules{}, "1 c ask r; 2 c accepted r; 3 a refuse span=150s; 1300 c waits", "dropped"},
+		"lost in a long crash":   {Served, Rules{}, "1 c ask r; 2 c accepted r; 3 a crash span=150s; 1300 c waits", "LOST"},
 		"an undone effect":       {Served, Rules{}, served + "2 c accepted r; 3 b undo r; 14 c waits", "LOST"},
 		"rejected for a fault":   {Served, Rules{}, "1 c ask r; 1 a lose-reply; 2 c rejected r; 30 c waits", ""},
 		"rejected for no reason": {Served, Rules{}, "1 c ask r; 2 c rejected r", "STUCK"},

@@ -98,7 +98,7 @@ func TestClaimGuardsRepeatAnEffectOnlyAsDocumented(t *testing.T) {
 			// The manual's causes: a crash, a pause or a store out of reach before the result is
 			// stored, and a handler that fails after its effect.
 			want := map[string][]string{
-				"at the effect":    {"crash", "no restart", "freeze", "stalled call", "partition", "lost reply"},
+				"at the effect":    {"crash", "no restart", "freeze", "stalled call", "partition", "lost reply", "long outage"},
 				"after the effect": {"crash", "no restart", "freeze", "partition"},
 				"sent again":       nil,
 			}
