@@ -94,8 +94,8 @@ func tellFinding(found *crashtable.Finding, record *runner.Explained, isEarly bo
 	failure := record.Failure
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s: %s\n%s%s\n", found.Word(), record.Violation.What, found.Crash, found.Extent())
-	for _, also := range found.Also {
-		fmt.Fprintln(&text, fitted("also      "+also))
+	if found.Others > 0 {
+		fmt.Fprintf(&text, "also      the window of %d of the outcomes below the table\n", found.Others)
 	}
 	fmt.Fprintf(&text, "violated: %s\n", record.Violation.PlainName())
 	switch {
@@ -107,7 +107,7 @@ func tellFinding(found *crashtable.Finding, record *runner.Explained, isEarly bo
 	if !breaksOwnGuarantee(failure) {
 		text.WriteString(acceptedNote(withoutNeedlessLosses(failure)))
 	}
-	if found.Outcome == history.Late {
+	if found.Outcome == history.Late || isEarly {
 		text.WriteString(lateNote(failure))
 	}
 	if isEarly {

@@ -127,6 +127,7 @@ func (s *worldSearch) printTable() {
 	// test2json takes only short lines for attributes, so the gate gets the table in parts.
 	for _, cell := range table.Cells {
 		cell.What = clip.To(cell.What, 400)
+		cell.Ending = clip.To(cell.Ending, 400)
 		s.sendPart(CrashTable{Title: table.Title, Page: table.Page, Cells: []CrashCell{cell}})
 	}
 	for _, found := range table.Found {

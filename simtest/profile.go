@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // profile has one sample for each tick of a supervisor. A run that is shorter than a tick has none.
@@ -59,6 +60,9 @@ func (p *profile) costliest(budget time.Duration) string {
 			continue
 		}
 		line := slices.MaxFunc(slices.Sorted(maps.Keys(spot.lines)), func(a, b string) int { return spot.lines[a] - spot.lines[b] })
+		if line == (simos.Sample{}).Line() { // such as the engine's work, which the user cannot change
+			continue
+		}
 		return fmt.Sprintf("slow runs have spent %d%% of their time in %s, in %s, mostly at %s. "+
 			"If that is a loop that does not wait, give it a pause", 100*spot.samples/p.samples, spot.host, name, line)
 	}

@@ -114,7 +114,26 @@ func (c checkID) selected(t testing.TB) bool {
 // replayLine gives a record its command, and returns the line that shows it.
 func (c checkID) replayLine(record *runner.Explained) string {
 	record.Reproduce, record.Flags = c.replayCommand(record.Failure, record.Failure.Outcome.Plan)
-	return "\nreproduce " + record.Reproduce + "\n"
+	return "\nreproduce " + record.Reproduce + "\n" + omittedFlags()
+}
+
+// omittedFlags names the test's own flags that ownSwitches leaves out.
+func omittedFlags() string {
+	var names []string
+	flag.Visit(func(f *flag.Flag) {
+		_, isSwitch := f.Value.(interface{ IsBoolFlag() bool })
+		if !isSwitch && f.Value.String() != f.DefValue && isOwnFlag(f) {
+			names = append(names, "-"+f.Name)
+		}
+	})
+	if len(names) == 0 {
+		return ""
+	}
+	return "note      Add " + strings.Join(names, " and ") + " as before. Such values are not printed, since they may be secrets.\n"
+}
+
+func isOwnFlag(f *flag.Flag) bool {
+	return !strings.HasPrefix(f.Name, "test.") && !strings.HasPrefix(f.Name, "simtest.")
 }
 
 // replayCommand runs only a form of the failure's plan, with this test's build flags. It also
@@ -154,7 +173,7 @@ func ownSwitches() []string {
 	var words []string
 	flag.Visit(func(f *flag.Flag) {
 		boolean, ok := f.Value.(interface{ IsBoolFlag() bool })
-		if ok && boolean.IsBoolFlag() && !strings.HasPrefix(f.Name, "test.") && !strings.HasPrefix(f.Name, "simtest.") {
+		if ok && boolean.IsBoolFlag() && isOwnFlag(f) {
 			words = append(words, "-"+f.Name+"="+f.Value.String())
 		}
 	})

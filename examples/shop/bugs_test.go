@@ -3,6 +3,7 @@ package shop_test
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -15,11 +16,29 @@ import (
 
 var seeds = flag.Uint64("seeds", 0, "run the whole table of the correct shop at so many seeds")
 
+// The bugs are boolean flags, since the command that reproduces a failure repeats only those.
+var bugs = map[string]*bool{
+	"lost-mail":      flag.Bool("lost-mail", false, "ignore an error of the mail"),
+	"lost-update":    flag.Bool("lost-update", false, "read the balance outside the transaction"),
+	"no-transaction": flag.Bool("no-transaction", false, "store a payment and its event one after the other"),
+}
+
+func bug() string {
+	for _, name := range slices.Sorted(maps.Keys(bugs)) {
+		if *bugs[name] {
+			return name
+		}
+	}
+	return ""
+}
+
 // approved approves what the file of TestShop does.
 func approved(t *testing.T, withBug string) func(*simtest.World) servicetest.Service {
-	given := *bug
-	t.Cleanup(func() { *bug = given })
-	*bug = withBug
+	for name, isSet := range bugs {
+		given := *isSet
+		t.Cleanup(func() { *isSet = given })
+		*isSet = name == withBug
+	}
 	return func(w *simtest.World) servicetest.Service {
 		service := open(w)
 		service.Ignore = []string{"orionjs.pulse"}

@@ -1,7 +1,6 @@
 package shop_test
 
 import (
-	"flag"
 	"testing"
 	"time"
 
@@ -9,14 +8,12 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 )
 
-var bug = flag.String("bug", "", "run with the bug lost-update, no-transaction or lost-mail")
-
 func TestMain(m *testing.M) { simtest.Main(m) }
 
 func TestShop(t *testing.T) { servicetest.Check(t, simtest.Options{}, open) }
 
 func open(*simtest.World) servicetest.Service {
-	env := []string{"MONGODB_URI=" + simtest.MongoURI, "BUG=" + *bug}
+	env := []string{"MONGODB_URI=" + simtest.MongoURI, "BUG=" + bug()}
 	return servicetest.Service{
 		Programs: map[string]simtest.Program{
 			"api":    {Package: "github.com/fencepost-sim/fencepost/examples/shop/cmd/api", Env: env},

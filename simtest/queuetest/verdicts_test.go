@@ -170,7 +170,7 @@ func TestLimitDoesNotTurnLostIntoLate(t *testing.T) {
 	options.Limit = 5 * time.Minute
 	r := &recorder{TB: t}
 	queuetest.Check(r, options, toyClaims, openToy(dropsAtShutdown, 4))
-	mustContain(t, r.text.String(), "in the handler, SIGTERM: LOST", "\nnot late ")
+	mustContain(t, r.text.String(), "LOST: job-1", "in the handler × SIGTERM", "\nnot late ")
 }
 
 func TestSummarySaysThatTheTableWentOn(t *testing.T) {

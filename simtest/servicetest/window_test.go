@@ -86,7 +86,7 @@ func TestErrorShowsWhatComesInPlaceOfTheCall(t *testing.T) {
 	}, "/pay")
 	text, _, _ := strings.Cut(printed(t, simtest.Options{Plan: "lose-request process=api point=redis.set"}, open), "Options{")
 	mustShow(t, text, `if a call of api fails
-		{dropped} (servicetest_test.go…) SET order … fails: …
+		{dropped} (from servicetest_test.go…) SET order … fails: …
 		send to client: HTTP/1.1 200 OK comes next`)
 	if strings.Contains(text, "hunter2") {
 		t.Errorf("the password is printed:\n%s", text)
@@ -114,10 +114,10 @@ func TestWorkloadTakesThePlaceOfAFault(t *testing.T) {
 		return nil
 	}, "/pay")
 	mustShow(t, printed(t, only(), open), lostMail+`
-		({mail}) POST mail.example/send … fails: status 503
+		(from {mail}) POST mail.example/send … fails: status 503
 		`+repeatedMail+`
 		without any fault, this call is made twice
-		({mail}) POST mail.example/send … sent again`)
+		(from {mail}) POST mail.example/send … sent again`)
 }
 
 func TestAnyCheckHasAWindowOnlyIfItsFaultMatters(t *testing.T) {
@@ -166,4 +166,30 @@ func TestStartUpIsFoldedExceptInTheWholeTimeline(t *testing.T) {
 		s.Effects = map[string]func(string) int{"none": func(string) int { return 0 }}
 	})
 	mustShow(t, printed(t, simtest.Options{}, broken), "violated: …\na route is added\nHELLO…")
+}
+
+func TestOutageIsNotBlamedOnItsFirstVictim(t *testing.T) {
+	open := onRedis(func(db *redis.Client, r *http.Request) error {
+		if r.URL.Path == "/cache" {
+			db.Set(r.Context(), "cache", 1, time.Hour)
+			return nil
+		}
+		db.Set(r.Context(), "order", 1, 0)
+		return nil
+	}, "/cache", "/pay")
+	text := printed(t, simtest.Options{Plan: "refuse-commands process=api point=redis.set span=10s"}, open)
+	if !strings.Contains(text, "redis:order lacks") || strings.Contains(text, "if a call of") {
+		t.Error(text)
+	}
+}
+
+var _ = flag.String("region", "", "a flag of the test's own")
+
+func TestReproduceNamesTheFlagsThatItLeavesOut(t *testing.T) {
+	defer flag.Set("region", "")
+	flag.Set("region", "hunter2")
+	text := printed(t, simtest.Options{Plan: "lose-request process=api point=redis.set"}, twoWrites)
+	if !strings.Contains(text, "Add -region") || strings.Contains(text, "hunter2") {
+		t.Error(text)
+	}
 }

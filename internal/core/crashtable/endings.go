@@ -79,7 +79,7 @@ func (t *Table) endingNotes() []string {
 			approved = append(approved, "approved: "+e.Line)
 			continue
 		}
-		if slices.ContainsFunc(t.Findings, func(f Finding) bool { return f.Ending == e.Line || slices.Contains(f.Also, e.What) }) {
+		if slices.ContainsFunc(t.Findings, func(f Finding) bool { return f.Ending == e.Line }) {
 			continue
 		}
 		notes = append(notes, "NOT APPROVED: "+e.What, fmt.Sprintf("  in %d of the runs, such as: %s, %s", e.Runs, e.Window, e.Fault))

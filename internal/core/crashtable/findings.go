@@ -17,9 +17,9 @@ type Finding struct {
 	// Cell is the one with the plainest fault.
 	Cell
 	Crash window.Window
-	// Cells lists them all, and Also has the further outcomes of an application.
-	Cells []Cell
-	Also  []string
+	// Cells lists them all, and Others counts the further outcomes of an application.
+	Cells  []Cell
+	Others int
 }
 
 // Examples returns a cell for each outcome that is not approved, and then the other broken cells,
@@ -53,6 +53,9 @@ func (t *Table) AddExample(example Cell, crash window.Window) bool {
 		if f.Crash.IsZero() { // harm that needs neither a fault nor an overlap is no race
 			return alike(f) && (crash.IsZero() || example.Fault == noFault)
 		}
+		if f.Ending != example.Ending && f.Crash.Title != crash.Title { // an error path is other code
+			return false
+		}
 		return !crash.IsZero() && f.Crash.Key == crash.Key && f.Invariant == example.Invariant
 	})
 	cells := []Cell{example}
@@ -68,7 +71,7 @@ func (t *Table) AddExample(example Cell, crash window.Window) bool {
 	known := &t.Findings[i]
 	known.Cells = append(known.Cells, cells...)
 	if example.Ending != "" {
-		known.Also = append(known.Also, example.What)
+		known.Others++
 	}
 	return false
 }

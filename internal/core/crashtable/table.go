@@ -75,7 +75,7 @@ type Cell struct {
 	// What describes the outcome in one line.
 	What string `json:"what,omitempty"`
 	// Ending is the Line of that outcome among the table's Endings, if it is one of those.
-	Ending string `json:"-"`
+	Ending string `json:"ending,omitempty"`
 	// Recovery is the longest that the work which the fault has hit waited once that was over.
 	Recovery time.Duration `json:"recovery"`
 	// Plan is the fault of the worst run, with its scene. It is empty if that run has no fault,
@@ -202,17 +202,29 @@ func (t *Table) EmptyColumns() string {
 
 // emptyLabel says why a column has no run, or returns "" if it has one.
 func (t *Table) emptyLabel(column string) string {
-	why := labelNoPlan
+	var labels []string
 	for _, cell := range t.Cells {
 		switch {
 		case cell.Fault != column:
 		case cell.Runs > 0 || cell.Text != "" || cell.Outcome != "" || t.Key != "":
 			return ""
-		case cell.Label() != labelNoPlan && why != labelNotRun:
-			why = cell.Label()
+		case !t.failsAnyway(cell.Window):
+			labels = append(labels, cell.Label())
 		}
 	}
-	return why
+	switch {
+	case len(labels) == 0 || slices.Contains(labels, labelNotRun):
+		return labelNotRun
+	case slices.Contains(labels, labelExcluded):
+		return labelExcluded
+	}
+	return labelNoPlan
+}
+
+// failsAnyway reports whether a row fails without a fault, which says nothing about its columns.
+func (t *Table) failsAnyway(window string) bool {
+	cell := t.Cell(window, noFault)
+	return cell != nil && cell.Broken()
 }
 
 // Runs counts the runs with a fault that the table is made of.

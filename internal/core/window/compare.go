@@ -121,6 +121,9 @@ func compare(failing, usual *Trace, kind faults.Kind, at int) Window {
 		return race
 	}
 	if failed := f.failedCall(); failed != nil {
+		if kind == faults.Refuse && f.failsElsewhere(failed) {
+			return Window{}
+		}
 		return f.afterError(failed)
 	}
 	if held {
@@ -174,6 +177,13 @@ func (f *fork) failedCall() *step {
 		return nil
 	}
 	return s
+}
+
+// failsElsewhere reports whether the server has also refused other code, which may be to blame.
+func (f *fork) failsElsewhere(refused *step) bool {
+	return slices.ContainsFunc(f.steps, func(s *step) bool {
+		return s.issued > refused.issued && s.Point == refused.Point && s.failure != "" && s.goroutine != refused.goroutine && s.site() != refused.site()
+	})
 }
 
 // instead returns what the goroutine has done after a call, apart from trying that again in vain.

@@ -4,6 +4,7 @@ package window
 
 import (
 	"os"
+	"path"
 	"slices"
 	"strings"
 
@@ -24,21 +25,30 @@ func commonCaller(a, b []finding.Source) string {
 	return ""
 }
 
-// place returns Call.At and Call.Also.
-func (t *Trace) place(s *step, common string) (at, also finding.Source) {
+// place returns Call.At and Call.Place.
+func (t *Trace) place(s *step, common string) (finding.Source, string) {
 	lines := s.lines
 	for len(lines) > 1 && lines[0].Function != common && t.isWrapper(lines[0], lines[1], s) {
 		lines = lines[1:]
 	}
 	switch i := slices.IndexFunc(lines, func(line finding.Source) bool { return line.Function == common }); {
 	case len(lines) == 0:
-		return at, also
+		return finding.Source{}, ""
 	case i > 0:
-		return lines[i], lines[0]
+		return lines[i], t.name(lines[i]) + " (in " + t.name(lines[0]) + ")"
 	case i == 0, len(lines) == 1:
-		return lines[0], also
+		return lines[0], t.name(lines[0])
 	}
-	return lines[0], lines[1]
+	return lines[0], t.name(lines[0]) + " (from " + t.name(lines[1]) + ")"
+}
+
+// name adds the folder if the run has another file of that name.
+func (t *Trace) name(line finding.Source) string {
+	isNamesake := func(other finding.Source) bool { return other.Path != line.Path && other.File() == line.File() }
+	if slices.ContainsFunc(t.steps, func(s *step) bool { return slices.ContainsFunc(s.lines, isNamesake) }) {
+		return path.Base(path.Dir(line.Path)) + "/" + line.String()
+	}
+	return line.String()
 }
 
 // isWrapper reports whether a line sends another kind of call for another caller.

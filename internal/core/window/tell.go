@@ -105,7 +105,7 @@ func (t *Trace) window(title string, opens, closes *step, entries ...entry) Wind
 	for _, e := range entries {
 		if e.step != nil {
 			call := Call{Text: timeline.Printable(e.text), Fate: e.fate}
-			call.At, call.Also = t.place(e.step, common)
+			call.At, call.Place = t.place(e.step, common)
 			w.Calls = append(w.Calls, call)
 		}
 	}

@@ -212,25 +212,37 @@ func (t *Trace) discountPolls() {
 	}
 }
 
-// nameCommits describes each commit by the first write of its transaction.
+// nameCommits describes each commit by the writes of its transaction.
 func (t *Trace) nameCommits() {
-	pending := map[uint64]*step{} // by goroutine
+	pending := map[uint64][]*step{} // by goroutine
 	for _, s := range t.steps {
-		write := pending[s.goroutine]
 		switch s.Verb {
 		case "commit", "commitTransaction", "exec":
-			if write != nil {
-				s.text = "commit of " + write.text
-				s.object = write.object
-			}
+			s.commits(pending[s.goroutine])
 			delete(pending, s.goroutine)
 		case "begin", "rollback", "abortTransaction", "multi":
 			delete(pending, s.goroutine)
 		default:
-			if write == nil && !s.changes && (s.Has(operation.Writes) || s.result == "QUEUED") {
-				pending[s.goroutine] = s
+			if !s.changes && (s.Has(operation.Writes) || s.result == "QUEUED") {
+				pending[s.goroutine] = append(pending[s.goroutine], s)
 			}
 		}
+	}
+}
+
+func (s *step) commits(writes []*step) {
+	var objects []string
+	for _, write := range writes {
+		if !slices.Contains(objects, write.object) {
+			objects = append(objects, write.object)
+		}
+	}
+	if len(writes) > 0 {
+		s.text = "commit of " + writes[0].text
+		s.object = objects[0]
+	}
+	if len(objects) > 1 {
+		s.text = "commit to " + strings.Join(objects, ", ") + ": " + writes[0].text
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 	"text/tabwriter"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 )
 
 // Window is plain data, like the record that has it. The zero value is no window.
@@ -25,11 +24,11 @@ type Window struct {
 
 // Call is a call in a window, or something that its process has reported.
 type Call struct {
-	// At is the line to look at. Also is the line that sends the call, if that is in another
-	// function, or else the caller. Either may be zero.
-	At   finding.Source `json:"at,omitzero"`
-	Also finding.Source `json:"also,omitzero"`
-	Text string         `json:"text"`
+	// At is the line to look at, or zero. Place names it, with the line that sends the call or with
+	// its caller.
+	At    finding.Source `json:"at,omitzero"`
+	Place string         `json:"place,omitempty"`
+	Text  string         `json:"text"`
 	// Fate says what has become of it, such as "never sent".
 	Fate string `json:"fate"`
 	// Decisive marks the call that the fault has prevented or broken.
@@ -38,14 +37,6 @@ type Call struct {
 
 // IsZero reports whether there is no window.
 func (w Window) IsZero() bool { return len(w.Calls) == 0 }
-
-// Place names the lines of the call.
-func (c Call) Place() string {
-	if c.Also.Line == 0 {
-		return c.At.String()
-	}
-	return fmt.Sprintf("%s (%s)", c.At, c.Also)
-}
 
 // Lines returns those of the calls, the decisive one first.
 func (w Window) Lines() (lines []finding.Source) {
@@ -69,8 +60,18 @@ func (w Window) String() string {
 	var text strings.Builder
 	out := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	for _, c := range w.Calls {
-		fmt.Fprintf(out, "  %s\t%s\t%s\n", c.Place(), clip.To(c.Text, 64), c.Fate)
+		fmt.Fprintf(out, "  %s\t%s\t%s\n", c.Place, shortened(c.Text), c.Fate)
 	}
 	_ = out.Flush() // a strings.Builder does not fail
 	return w.Title + "\n" + text.String()
+}
+
+// shortened keeps the end too, where an update has its values.
+func shortened(text string) string {
+	const head, tail = 44, 28
+	letters := []rune(text)
+	if len(letters) <= head+tail+1 {
+		return text
+	}
+	return string(letters[:head]) + "…" + string(letters[len(letters)-tail:])
 }
