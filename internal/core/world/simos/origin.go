@@ -29,7 +29,7 @@ func (p *Process) Origin(packet Packet) string {
 		return ""
 	}
 	sender := outermostLibraryCall(stack)
-	if line, call := ownCall(p.WaitingFor(stack)); line != "" {
+	if line, call := ownCall(p.waitingFor(stack)); line != "" {
 		return "while " + line + " waits in " + call
 	}
 	if readable {
@@ -38,9 +38,9 @@ func (p *Process) Origin(packet Packet) string {
 	return "in the background: " + sender
 }
 
-// WaitingFor takes the stack of a library's own goroutine. It returns that of the user's goroutine
+// waitingFor takes the stack of a library's own goroutine. It returns that of the user's goroutine
 // which has last begun to wait in the same library, or nil.
-func (p *Process) WaitingFor(stack []uintptr) []uintptr {
+func (p *Process) waitingFor(stack []uintptr) []uintptr {
 	if line, _ := ownCall(stack); line != "" {
 		return nil
 	}
