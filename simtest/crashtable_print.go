@@ -27,30 +27,25 @@ func (s *worldSearch) linkTable() {
 	if table == nil {
 		return
 	}
+	seed := s.report.searched.options.Seed
 	for i := range table.Cells {
 		cell := &table.Cells[i]
 		if cell.Runs == 0 {
 			continue
 		}
-		run := &finding.Failure{Outcome: &finding.Outcome{Seed: s.report.searched.options.Seed}}
-		cell.Reproduce, _ = s.check.replayCommand(run, planOf(cell))
+		cell.Reproduce = s.commandOf(seed, cell.FullPlan)
 		if cell.Broken() && *reportDir != "" {
 			cell.Page = filepath.Base(s.check.pagePath(cell.Anchor()))
 		}
 	}
-	for i := range table.Found {
-		found := &table.Found[i]
-		found.Reproduce, _ = s.check.replayCommand(&finding.Failure{Outcome: &finding.Outcome{Seed: found.Seed}}, planOf(found))
+	for i, found := range table.Found {
+		table.Found[i].Reproduce = s.commandOf(found.Seed, found.FullPlan)
 	}
-	for i := range table.Endings {
-		ending := &table.Endings[i]
-		run := &finding.Failure{Outcome: &finding.Outcome{Seed: s.report.searched.options.Seed}}
-		ending.Reproduce, _ = s.check.replayCommand(run, planOf(&CrashCell{FullPlan: ending.Plan}))
+	for i, ending := range table.Endings {
+		table.Endings[i].Reproduce = s.commandOf(seed, ending.Plan)
 	}
-	for i := range table.Findings {
-		found := &table.Findings[i]
-		run := &finding.Failure{Outcome: &finding.Outcome{Seed: s.report.searched.options.Seed}}
-		found.Reproduce, _ = s.check.replayCommand(run, planOf(&found.Cell))
+	for i, found := range table.Findings {
+		table.Findings[i].Reproduce = s.commandOf(seed, found.FullPlan)
 	}
 	if *reportDir == "" {
 		return
@@ -60,8 +55,15 @@ func (s *worldSearch) linkTable() {
 	}
 }
 
-func planOf(cell *CrashCell) faults.Plan {
-	plan, _ := faults.Parse(cell.FullPlan) // it is the text of a plan that has run
+// commandOf returns the command that replays a run of the table.
+func (s *worldSearch) commandOf(seed uint64, plan string) string {
+	run := &finding.Failure{Outcome: &finding.Outcome{Seed: seed}}
+	command, _ := s.check.replayCommand(run, planOf(plan))
+	return command
+}
+
+func planOf(text string) faults.Plan {
+	plan, _ := faults.Parse(text) // it is the text of a plan that has run
 	return plan
 }
 
@@ -74,7 +76,7 @@ func (s *worldSearch) writeTablePages(table *CrashTable) error {
 		if cell.Page == "" {
 			continue
 		}
-		outcome, err := searched.Run(planOf(cell), searched.options.Seed, world.Hooks{})
+		outcome, err := searched.Run(planOf(cell.FullPlan), searched.options.Seed, world.Hooks{})
 		if err != nil {
 			return err
 		}
@@ -173,7 +175,7 @@ func cellCommands(table *CrashTable) string {
 	text := "\n\nFor the timeline of a cell, add its plan to: " + command
 	for i, cell := range cells {
 		repeats := func(c CrashCell) bool { return c.Fault == cell.Fault && c.What == cell.What }
-		if len(planOf(&cell).Faults) == 0 && slices.ContainsFunc(cells[:i], repeats) {
+		if len(planOf(cell.FullPlan).Faults) == 0 && slices.ContainsFunc(cells[:i], repeats) {
 			continue
 		}
 		text += fmt.Sprintf("\n%s, %s: %s\n  %s", cell.Window, cell.Fault, cell.Label(), strings.TrimPrefix(cell.Reproduce, command+" "))

@@ -45,7 +45,7 @@ func (a *application) newDriver(w *simtest.World, service Service) (*serviceDriv
 	d.recovery = service.Recovery
 	d.mayBeRejected = true
 	d.isFinal = func(sent *delivery, err error) bool {
-		return service.SendsOnce || hasStatus(err, service.Final) || d.run.IsOverdue(sent.Offer.At.Time, sent.tried)
+		return service.SendsOnce || hasStatus(err, service.Final) || d.run.IsOverdue(sent.Offer.At.Time, sent.Tried())
 	}
 	d.jar, _ = cookiejar.New(nil) // it has no error without options
 	scripts := service.scripts()

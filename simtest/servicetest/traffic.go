@@ -71,8 +71,6 @@ type delivery struct {
 	// wait delays its first try, and givesUp cuts that short.
 	wait    time.Duration
 	givesUp bool
-	// tried is when its latest try began.
-	tried time.Duration
 	// failure is the last error that says something about the request.
 	failure error
 }
@@ -125,8 +123,7 @@ func (t *traffic) deliver(ctx context.Context, p *simtest.Process, d *delivery) 
 	for try, goOn := 0, true; goOn; try++ {
 		replica := d.replicas[try%len(d.replicas)]
 		text := fmt.Sprintf("▶ sends %s to %s", d.request.Name, replica)
-		t.run.Report(actorOf(p), text, func(now crashtable.Moment) {
-			d.tried = now.Time
+		t.run.Report(actorOf(p), text, func(crashtable.Moment) {
 			t.run.Record(history.Entry{Kind: history.Submit, Op: d.ID, Actor: actorOf(p)})
 		})
 		err := t.try(ctx, p, d, replica, d.givesUp && try == 0)

@@ -201,6 +201,9 @@ func (h *History) Key(name string) *Key {
 	return h.Keys[len(h.Keys)-1]
 }
 
+// Tried returns when the last try began.
+func (op *Op) Tried() time.Duration { return op.tried }
+
 func (op *Op) submit(e Entry) {
 	if op.Tries == 0 {
 		op.Submitted = e.At

@@ -100,7 +100,8 @@ type fork struct {
 func compare(failing, usual *Trace, kind faults.Kind, at int) Window {
 	stopped, held := slices.Contains(stops, kind), slices.Contains(holds, kind)
 	pivot := failing.hitAt(at)
-	if pivot == nil && (stopped || held) {
+	hitsCall := pivot != nil
+	if !hitsCall && (stopped || held) {
 		pivot = failing.effectBefore(at)
 	}
 	if pivot == nil {
@@ -117,8 +118,10 @@ func compare(failing, usual *Trace, kind faults.Kind, at int) Window {
 	if stopped {
 		return f.stop()
 	}
-	if race := f.race(at); held && !race.IsZero() {
-		return race
+	if held {
+		if race := f.race(at); !race.IsZero() {
+			return race
+		}
 	}
 	if failed := f.failedCall(); failed != nil {
 		if kind == faults.Refuse && f.failsElsewhere(failed) {
@@ -127,7 +130,7 @@ func compare(failing, usual *Trace, kind faults.Kind, at int) Window {
 		return f.afterError(failed)
 	}
 	if held {
-		return f.delay(pivot == failing.hitAt(at))
+		return f.delay(hitsCall)
 	}
 	return Window{}
 }

@@ -29,12 +29,13 @@ func never(s *step) entry {
 func (f *fork) stop() Window { return f.between("stops", never(f.missing)) }
 
 func (f *fork) between(verb string, missing entry) Window {
-	opens := cmp.Or(f.origin(), f.done)
+	origin := f.origin()
+	opens := cmp.Or(origin, f.done)
 	if opens == nil || f.missing == nil {
 		return Window{}
 	}
 	title := fmt.Sprintf("if %s %s between", f.pivot.Process, verb)
-	return f.window(title, opens, f.missing, done(f.origin()), done(f.done), missing)
+	return f.window(title, opens, f.missing, done(origin), done(f.done), missing)
 }
 
 // delay is for a caller that is late, or has given up although the journal shows no error.
@@ -91,8 +92,7 @@ func (t *Trace) overtaken(opens, rival, closes *step) Window {
 	return w
 }
 
-// window takes the steps that identify it, and the latter may
-// be nil.
+// window returns the one that opens and closes identify. closes may be nil.
 func (t *Trace) window(title string, opens, closes *step, entries ...entry) Window {
 	w := Window{Title: title, Key: opens.site()}
 	var common string
