@@ -63,6 +63,9 @@ func (o tableOutcome) failsInWorkload() bool {
 func (h *searcher) fillTable() *tableSearch {
 	defer h.suspendDefaultBudget()()
 	defer h.endBeforeTimeout()()
+	if h.table.Learn != nil {
+		h.waitForSlowRuns()
+	}
 	h.announceReference()
 	h.Failed = len(h.report.failures) > 0
 	t := &tableSearch{searcher: h, results: map[string]*tableResult{}}
@@ -99,6 +102,13 @@ func (h *searcher) endBeforeTimeout() (note func()) {
 	}
 	h.Deadline = ends.Add(-min(time.Minute, time.Until(ends)/3))
 	return func() { h.report.timedOut = h.Cut != "" }
+}
+
+// waitForSlowRuns abandons no run before the table's own deadline. Each run of an application may
+// have an outcome of its own, so a slow machine would otherwise list fewer of them.
+func (h *searcher) waitForSlowRuns() {
+	never := time.Now().AddDate(1, 0, 0)
+	h.subject.seen.deadline.Store(new(cmp.Or(h.Deadline, never)))
 }
 
 // announceReference lets the user see a wrong request at once, and not after the whole table.

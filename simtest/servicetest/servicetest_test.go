@@ -3,9 +3,11 @@ package servicetest_test
 import (
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,6 +19,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
@@ -360,4 +363,30 @@ func TestMigrationThatStaysDirtyKeepsTheProgramDown(t *testing.T) {
 		return service
 	}
 	wantOutcomes(t, only(faults.Crash), open, lostMail+"; POST /pay is not accepted")
+}
+
+func TestASlowRunKeepsItsOutcome(t *testing.T) {
+	budget, overrun := simos.DefaultBudget, simos.LeastOverrun
+	defer func() { simos.DefaultBudget, simos.LeastOverrun = budget, overrun }()
+	simos.DefaultBudget, simos.LeastOverrun = time.Nanosecond, 0
+	slowAfterAnError := func(*simtest.World) servicetest.Service {
+		service := api(func(*simtest.Process, http.ResponseWriter, *http.Request) error {
+			if _, isLost := errors.AsType[*url.Error](mail("7")); !isLost {
+				return nil
+			}
+			block := make([]byte, 1<<20)
+			for range 400 {
+				block[0] = sha256.Sum256(block)[0]
+				time.Sleep(time.Microsecond)
+			}
+			return nil
+		}, "/pay")
+		service.SendsOnce = true
+		service.Approved = []string{"POST /pay is not accepted"} // of a client that gives up
+		return service
+	}
+	report := wantOutcomes(t, only(faults.LoseCall), slowAfterAnError, lostMail)
+	if len(report.NotSimulated) > 0 {
+		t.Errorf("not every run was judged: %q", report.NotSimulated)
+	}
 }
