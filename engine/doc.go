@@ -43,6 +43,66 @@
 // its lease on its monotonic clock, from just before its request. So the workers' wall clocks never
 // decide who owns what. Only an event's CreatedAt comes from its publisher's clock.
 //
+// A new primary whose clock is behind delays retries and lease expiry; one that is ahead expires
+// leases early. A publisher whose clock runs fast keeps its events longer.
+//
+// Cluster time never goes back. So if a primary's clock was once far ahead, the seconds of cluster
+// time stand still until real time catches up. The engine keeps delivering, and warns after two
+// minutes. Meanwhile:
+//
+//   - Each process rescans the events that it has not yet watched for two minutes.
+//   - New events and their history do not expire, and the backlog's age reads too low. A process
+//     that ran during the jump keeps its events longer by that much, until it restarts.
+//   - A new Latest group skips only the newest 10,000 events since the jump.
+//   - Legacy events can be missed if the jump exceeds LegacyWindow.
+//
+// # Latency
+//
+// The handler of an isolated unordered event starts three round trips after its publication. One
+// process discovers a burst, and the others join within about 250 ms. Under load, workers claim in
+// batches, and a success waits up to 25 ms to be recorded with others. An ordered topic prefetches
+// up to 32 events, without leasing them.
+//
+// Events are ordered by their stamp, which is MongoDB's cluster time at their publication. An event
+// with a key, or in a transaction, can become visible long after its stamp, when discovery has
+// already moved past it. If it is over five seconds late, it can therefore get a new stamp. In an
+// unordered topic, that puts it behind all undiscovered events. If its publisher also dies and its
+// notification is lost, it can wait four lock timeouts in a quiet topic. An event with a new stamp
+// can be delivered once more if all replicas of the group stop just after its delivery, and stay
+// down until that has expired under HistoryRetention.
+//
+// A cross-shard transaction that waits for a primary stalls the topics it publishes to. A write
+// that a dead process has left out can wait many polls in a long backlog; see
+// [Options.ReconcileBatch].
+//
+// # Sharing a group with Pulse
+//
+// Pulse (@orion-js/pulse) is the TypeScript library whose collections this engine uses. Replicas of
+// Pulse 4.4.3 can share a group with it, but upgrade consumers before you use new features. Pulse
+// ignores MaxRetryDelay, and also Permanent and RetryAfter when its recovery sees the failure
+// first. Its replicas also differ in this:
+//
+//   - They run a delayed event at once if they discover it, and do not keep an event until a long
+//     retry is due.
+//   - They follow a snooze and a release by Close, but their own Close spends a retry.
+//   - They can silently zero fields that were encoded with a registry or BSON options.
+//   - They have no Timeout, and retry handler_timeout like any error.
+//   - They ignore a pause, and store a removed subscription again or stall. So stop them before you
+//     replace or remove a group, and start the new group without them.
+//   - They follow a retry and a skip, but in a race can fail a retried delivery without running it,
+//     let it expire, or run a skipped event.
+//   - A Pulse replica times leases and orders events by wall clocks, and does not cancel handlers.
+//     It can miss an event that becomes visible late, and expire a delivery so early that the event
+//     runs again.
+//   - If Pulse created the subscription, each Go replica uses its own HistoryRetention.
+//   - An operator's action warns if such a replica has recently worked on the topic, or there are
+//     no attempts to judge by. status and Health warn if the topic's events have a codec or a
+//     delay. An idle replica goes unnoticed.
+//   - Never share a group with Pulse 4.5 or later. Let it finish its deliveries and stop it first.
+//   - Legacy events (Pulse before 4.4) are ordered only among themselves, by their publishers'
+//     clocks, and those of a publisher whose clock is behind can be reordered. If their
+//     notification is lost, they can wait four lock timeouts.
+//
 // # Stored fields
 //
 // The four collections are orionjs.pulse.events and so on, unless Options.CollectionPrefix is set.

@@ -44,6 +44,22 @@ func (e *ConfigurationError) Unwrap() error { return ErrConfiguration }
 
 // IndexError reports an index that differs from the expected one, is lost, or cannot be built. The
 // engine never drops or replaces an index; that is left to you. It wraps [ErrIndex] and Cause.
+//
+// A running engine treats a change of its indexes as follows. [Engine.Health] answers from the last
+// check, so it notices a change one call late.
+//
+//   - It builds a dropped unique index again, and adds nothing to the collection meanwhile. Health
+//     fails until the index is built.
+//   - It leaves a TTL index dropped, so nothing in the collection expires.
+//   - It builds any other dropped index again.
+//   - It leaves a hidden or changed index as it is. Health fails only if that no longer enforces a
+//     unique key.
+//
+// Replicas can write duplicates before they notice, and these prevent the build of that one index.
+// Health then names one, and Open fails. Keep one document for each key, and delete the others;
+// stop the replicas if more appear. The engine tries again within a minute. While the server
+// refuses the build, delivery goes on without the index, and an event can run twice. The documents
+// of a dropped collection stay lost, so the events that were in progress can run again, or never.
 type IndexError struct {
 	Collection string
 	Index      string

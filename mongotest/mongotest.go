@@ -28,6 +28,31 @@
 //     the fields of an upserted document, can come in another order.
 //
 // sim/internal/fidelity/testdata/known.txt lists the cases of the differential test that differ.
+//
+// # Limits
+//
+// The model has transactions, change streams, retryable writes, indexes, TTL, aggregation, views,
+// validators, capped collections, collations of strength 1 to 3, and fail points. The oplog keeps
+// 131,072 writes. setParameter accepts ttlMonitorSleepSecs and transactionLifetimeLimitSeconds. Its
+// main gaps are:
+//
+//   - Text and geospatial queries. Text, 2dsphere, hashed and wildcard indexes can be created, but
+//     no query uses them.
+//   - Time series, mapReduce, $where, bitwise queries, $graphLookup, $setWindowFields, $bucketAuto,
+//     $densify, $fill, and $merge with a pipeline or on other fields than _id.
+//   - Decimal128 beyond basic arithmetic and averages, and sums of decimals and doubles.
+//
+// Input beyond these sizes is refused:
+//
+//	document                        16 MiB; 180 levels
+//	BSON on the wire or in a dump   200 levels
+//	field path                      200 components
+//	one computed value              64 MiB; 200 levels
+//	all that one stage computes     512 MiB
+//	pipeline                        1,000 stages; sub-pipelines 20 deep
+//	dump                            1 GiB of documents; 16 MiB for a metadata file
+//
+// The model passes MongoDB's driver specification tests: see sim/wire/SPECIFICATIONS.md.
 package mongotest
 
 import (

@@ -21,6 +21,17 @@ import (
 // Fault, Process, Replica, Point and Window narrow it to runs in which the violation needs such a
 // fault. A run that fails with that fault is repeated without it: if it still fails, that is
 // reported.
+//
+// Two violations are one finding if they have the same invariant, the same line of your code, and
+// the same subject apart from its numbers. All illegal histories of one linearizability invariant
+// are one finding. Its causes are reported apart if they differ in Replica or Window.
+//
+// An entry hides every other bug that matches it, so keep it narrow. Accept the Window "stale" only
+// if you have a lease, since a check without one looks the same. "outside" may stand for several
+// bugs, so add a Fault or a Point to it.
+//
+// The test passes only in part if a run with an accepted finding does not finish, or if a complete
+// search never meets the finding.
 type Finding struct {
 	// Invariant is the name of the violated invariant.
 	Invariant string

@@ -1,6 +1,6 @@
 package simtest
 
-// The assertions that a program makes with the Antithesis SDK. docs/assertions.md has the rules.
+// The assertions that a program makes with the Antithesis SDK. Type Assertion has the rules.
 
 import (
 	"cmp"
@@ -21,6 +21,24 @@ import (
 
 // Assertion counts the runs that reached an assertion of the Antithesis Go SDK. As in the SDK,
 // calls with the same message are one assertion.
+//
+// The SDK lets a program or a library state invariants without importing Fencepost. It needs no
+// build tag, and is unchanged outside a simulation. Inside one:
+//
+//   - Always, AlwaysOrUnreachable, Unreachable and their variants are invariants, named by their
+//     message.
+//   - Sometimes, Reachable and their variants are only counted, also if never true.
+//   - Package random follows the seed, and lifecycle.SetupComplete stands for [World.Ready].
+//   - lifecycle.SendEvent and guidance are ignored.
+//
+// The log lists each Always of your module that no run has reached, if its message is a literal.
+// Such an assertion fails no test, unless the test has checked nothing else. To require that
+// something happens, use [World.Sometimes].
+//
+// Versions 0.3.8 to 0.9.0 work, enabled or no-op. What is unknown in another version is reported as
+// not simulated, as are all assertions without the deterministic runtime.
+// ANTITHESIS_SDK_LOCAL_OUTPUT gets a simulation's assertions only from w.Exec and isolated
+// processes. Elsewhere the SDK's own code is skipped, because it remembers earlier runs.
 type Assertion struct {
 	Message string
 	// Site is the file and line of a call.

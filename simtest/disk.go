@@ -20,6 +20,24 @@ import (
 //
 // A file's name is the one that a program of [World.Exec] uses: relative to its working directory,
 // or absolute. A process of [World.Go] reaches the same file under [Disk.Path].
+//
+// Files are dated by the simulated clock, and holes cost no memory. flock and fcntl locks exclude
+// other processes, until their holder ends. A memory mapping lasts until the run ends, and the
+// result names any that has to outlive it. Of the devices, a program can open null, zero, full,
+// random and urandom, and /dev/stdout and /dev/stderr lead to the timeline.
+//
+// The search tries power-loss wherever something is unsynced, also after a successful exit.
+// read-error spares read-only files outside the disks. Storage engines often panic on purpose when
+// a write fails, so after an injected disk error only a runtime error, such as a nil dereference,
+// counts as a panic.
+//
+// A new or renamed file keeps its name once its folder is synced. As on ext4 and XFS, though not by
+// POSIX, fsync on the file is enough too, and fdatasync on a new one. A short, unaligned append can
+// be torn at any byte, since a test's small log would otherwise never reach a sector boundary.
+//
+// In the plan of a power loss, count=0 loses everything unsynced, 1 keeps names and truncations,
+// and 2 tears each file's last write. Higher numbers select random outcomes. A power loss skips a
+// file with over 128 MiB of data, and says so.
 type Disk struct {
 	world *World
 	host  string

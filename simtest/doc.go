@@ -80,4 +80,13 @@
 //
 // With go test -simtest.report DIR, or FENCEPOST_REPORT=DIR, each failure also gets an HTML page in
 // that folder, which shows what every process did and every document at every step.
+//
+// # Flags of a test
+//
+//	-simtest.seed N, -simtest.plan LINE   run one plan, and show what it prints; LINE may repeat
+//	-simtest.keepgoing                    go on after a violation, to reach a later one
+//	-simtest.check N                      run only the test's Nth Check
+//	-simtest.break STEP                   stop a debugger before that step of the plan's run
+//	-simtest.report DIR                   write a page for each failure
+//	-simtest.untried                      with -v, say why each kind of fault was not tried
 package simtest

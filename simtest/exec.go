@@ -18,6 +18,20 @@ import (
 
 // Program is an unmodified Go program for [World.Exec] or [World.Command]. Set either Main or
 // Package.
+//
+// Each incarnation has its own package variables, but these stay shared:
+//
+//   - Variables of test files, so that processes can report to checks. A check sees no process's
+//     own variables.
+//   - The values of sentinel errors without state, so that errors.Is works in checks. A process
+//     that assigns to such a variable changes only its own.
+//   - Embedded files, unexported variables that never change, and dependencies' large constant
+//     tables.
+//   - The rest of the standard library, such as an assignment to time.Local. Also Fencepost,
+//     MongoDB's driver and a few more modules.
+//   - The state of C code, and a package that cannot be rewritten. The result names both.
+//   - Variables that assembly or go:linkname refers to. The result names a write to one of your
+//     module's.
 type Program struct {
 	// Main is the program's main function, if the test can name it.
 	Main func()

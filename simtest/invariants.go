@@ -168,6 +168,12 @@ func (w *World) AtMostOnce(invariant string) *Tally {
 // Unless the test calls [World.Until], a run goes on while one is missing, up to Options.Limit.
 //
 // It panics if no job is listed, because the invariant could never be violated.
+//
+// A run does not wait for a job that is done during the shutdown, or whose loss is accepted. One
+// that had to wait is repeated with a SIGTERM at the moment when the wait would begin, and the jobs
+// must still get done. That signal spares clients, drivers, and the processes for which the options
+// exclude it, unless they exclude every process as a whole. If the second run cannot be judged, the
+// test passes only in part.
 func (w *World) AtLeastOnce(invariant string, jobs ...string) *Tally {
 	if len(jobs) == 0 {
 		panic(fmt.Sprintf("simtest: AtLeastOnce(%q) names no job, so it could never be violated", invariant))

@@ -33,6 +33,11 @@ import (
 //
 // Runs are concurrent. Each has fresh package variables, except those of test files. Without [Main]
 // in TestMain, Stress builds the test binary again for this test.
+//
+// It does less than the command: it confirms nothing, and finds data races only under -race. A run
+// that fails may end without its deferred calls, so use the command for a test that changes a
+// variable of a test file. Use it too for a test that reads memory statistics: Stress skips t if
+// the simulation's fixed figures may have changed the course of the test, or caused its failure.
 func Stress(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	switch {

@@ -25,6 +25,11 @@ type Op func(ctx context.Context, d *Draw) error
 // Workload describes what a process can do. [Process.Run] lets the search decide what it does:
 // which operations, in which order, from how many goroutines, and with which gaps between them.
 // To debug a workload, run it once without faults: go test -v -simtest.seed=1.
+//
+// A fault excuses calls for twice its own duration, plus Recovery. The longest wait between two
+// calls is Recovery plus 10 s. A goroutine that is held back to overlap with a timer waits up to
+// ten minutes for it, or one minute if the code is busy meanwhile. If an operation never succeeds
+// in any run, the test can still pass, but names that operation.
 type Workload struct {
 	// Ops are the operations by name, such as "get" and "put".
 	Ops map[string]Op

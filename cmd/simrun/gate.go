@@ -17,7 +17,25 @@ import (
 var gateCommand = &command{
 	use:     "gate [FILE]",
 	summary: "Run the checks in fencepost.yaml, for CI",
-	details: `Exit status: 0 passed, 1 failed, 2 could not run.`,
+	details: `Exit status: 0 passed, 1 failed, 2 could not run.
+
+Each section of the file runs one command, and its keys are that command's
+flags. The last three sections check Fencepost's own engine.
+  tests       "simrun test": packages, budget, timeout, keep-going
+  stress      "simrun stress": packages, against, budget, timeout, margin,
+              faults, race, no-race, no-real-runs, short, run, skip, tags,
+              shuffle, seed
+  chaos       "simrun chaos": scenario, variant, duration, seed, workers,
+              worker, publish, load, database, uri-env, mongodb
+  scenarios   "simrun --scenario": names, variants, runs, seed, schedule, guard
+  search      "simrun explore": strategy, runs, seed, depth, coverage, exercised
+  mutants     "simrun mutants": a list of names, or all. A mutant that can be
+              built only in a clone of Fencepost is skipped elsewhere
+
+The keys report and strict stand outside the sections. exercised is the minimum
+number of runs that exercise each invariant: one number, or a mapping like
+{all: 1, I3: 100}. A list of one value needs no brackets. The file may have
+1 MiB, and 1,000 items in a list.`,
 	examples: `  simrun gate --init
   simrun gate --report out`,
 	args:     operands{0, 1, "one file"},

@@ -25,7 +25,17 @@ var serveCommand = &command{
   lose-reply command=insert collection=orders count=3
   refuse command=find code=13 after=5s for=10s
   stepdown after=1m for=2s
-  drop-notifications collection=orders count=all`,
+  drop-notifications collection=orders count=all
+
+Its further keys are:
+  command=any   every command except the driver's monitoring and cleanup
+  collection    only this collection
+  count         consecutive commands, or all (default 1)
+  after, for    a time window from the start; stepdown lasts 5s by default
+  code          the error of refuse (default 13, Unauthorized)
+
+A fault that never fires is listed on exit. --dump removes dropped collections
+from its folder.`,
 	examples: `  simrun serve --members 3 --faults plan.txt
   simrun serve --load dump --dump dump`,
 	graceful:  true,

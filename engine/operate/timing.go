@@ -48,6 +48,10 @@ func Immediately(ctx context.Context) context.Context {
 // conflict under traffic. A guard then reruns the handler, whatever that returns. After two
 // conflicts it locks the subscription before each rerun, which can hold up all topics of the group:
 // keep such a handler well below LockTimeout. In your own transaction, make these calls first.
+//
+// The wrapper affects only this package. If you also use [Immediately], make those calls first,
+// since they cannot change what the transaction has locked. SubscribeOptions.Timeout begins anew
+// for a rerun, but a deadline of your own around the guard does not.
 func OnCommit(ctx context.Context) context.Context {
 	return protocol.WithTiming(ctx, protocol.OnCommit)
 }

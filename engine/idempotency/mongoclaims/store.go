@@ -8,6 +8,11 @@
 //
 // If the collection's collation merges keys, such as abc and ABC, the store hashes the keys that
 // would collide.
+//
+// TTL indexes remove old records. If you drop or change that of a running guard, the guard leaves
+// it so, and after its next sweep reports it once to OnError, as an engine.IndexError. The next
+// Init creates a dropped index again, and fails on a changed one. Dropping the index does not make
+// claims last longer, since expired ones are ignored. Raise TTL for that.
 package mongoclaims
 
 import (
