@@ -20,7 +20,7 @@ func TestCommandCounts(t *testing.T) {
 		return fmt.Sprintf(format+" / "+format, per(published, unordered), per(published, ordered))
 	}
 	fleet := float64(countFleet(t, 20, 20)-countFleet(t, 20, 0)) / 20
-	golden.Table(t, "../docs/figures.md", "## Database commands", [][]string{
+	golden.Table(t, "../docs/figures.md", "### Database commands", [][]string{
 		{"load", "commands"},
 		{"burst of 400, unordered / ordered, per event", both("%.2f", burst{400, false})},
 		{"burst of 400 by `PublishAll`, unordered / ordered, per event", both("%.2f", burst{400, true})},

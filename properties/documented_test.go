@@ -26,10 +26,10 @@ func TestInvariantTablesAreUpToDate(t *testing.T) {
 		slices.SortStableFunc(invariants, func(a, b properties.Property) int { return properties.CompareIDs(a.ID, b.ID) })
 		rows := [][]string{{"invariant", "statement"}}
 		for _, p := range invariants {
-			link := fmt.Sprintf("[%s](../../properties/%s)", properties.Plain(p.ID+" "+p.Name), definingFile(t, p))
+			link := fmt.Sprintf("[%s](%s)", properties.Plain(p.ID+" "+p.Name), definingFile(t, p))
 			rows = append(rows, []string{link, p.Statement})
 		}
-		golden.Table(t, "../docs/engine/invariants.md", heading, rows)
+		golden.Table(t, "README.md", heading, rows)
 	}
 }
 

@@ -31,9 +31,15 @@ func TestDocumentedOutputMatchesTheCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	pages = append(pages, inFolders...)
+	for _, page := range []string{
+		"README.md", "CHANGELOG.md", "ARCHITECTURE.md", "TESTING.md", "scenarios/README.md", "properties/README.md",
+		"internal/core/crashtable/README.md", "internal/core/stress/README.md",
+	} {
+		pages = append(pages, "../../"+page)
+	}
 	command := regexp.MustCompile(`(?m)^(?:go run \./cmd/|go tool )?simrun (--scenario .*)\n\z`)
 	compared := 0
-	for _, page := range append(pages, "../../README.md", "../../scenarios/README.md") {
+	for _, page := range pages {
 		before := documented.Block{}
 		for _, b := range documented.Blocks(t, page) {
 			if b.Language != "text" {
@@ -45,8 +51,7 @@ func TestDocumentedOutputMatchesTheCommands(t *testing.T) {
 			ran := command.FindStringSubmatch(before.Text)
 			switch {
 			case planErr == nil, servePlanErr == nil:
-			case strings.HasSuffix(page, "/tutorial.md"): // tested in examples/wallet
-			case strings.HasSuffix(page, "/races.md"): // tested in tests/harness/races
+			case strings.HasPrefix(b.Text, "no process has a data race"): // tested in tests/harness/races
 			case strings.Contains(b.Text, "\nduring enqueue "), strings.HasPrefix(b.Text, "LOST: job-2"): // tested in examples/jobqueue
 			case strings.HasPrefix(b.Text, "NOT APPROVED"): // tested in examples/shop
 			case strings.Contains(b.Text, "\napprove "):
@@ -105,7 +110,7 @@ func TestProgramsOfThePageFailAsDocumented(t *testing.T) {
 	folder := t.TempDir()
 	program := map[string]string{} // the overlay: virtual path to real path
 	shown := 0
-	for _, b := range documented.Blocks(t, "../../docs/guide/test-your-own-code.md") {
+	for _, b := range documented.Blocks(t, "../../docs/guide/invariants.md") {
 		switch {
 		case strings.HasPrefix(b.Text, "package "):
 			addSource(t, program, b.Text)
@@ -125,7 +130,7 @@ func TestProgramsOfThePageFailAsDocumented(t *testing.T) {
 func TestTheFirstProgramOfTheGuideChargesTwice(t *testing.T) {
 	t.Parallel()
 	program := map[string]string{}
-	blocks := documented.Blocks(t, "../../docs/guide/first-test.md")
+	blocks := documented.Blocks(t, "../../docs/guide/concepts.md")
 	for _, b := range blocks {
 		if strings.HasPrefix(b.Text, "package ") {
 			addSource(t, program, b.Text)
@@ -135,8 +140,7 @@ func TestTheFirstProgramOfTheGuideChargesTwice(t *testing.T) {
 	if !strings.Contains(out, "violated: no order is charged twice") {
 		t.Error(out)
 	}
-	explanation := documented.Blocks(t, "../../docs/guide/concepts.md")
-	for _, b := range append(blocks, explanation...) {
+	for _, b := range blocks {
 		if b.Language == "text" {
 			b.ExpectIn(t, out)
 		}

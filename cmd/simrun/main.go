@@ -1,5 +1,5 @@
 // Command simrun is Fencepost's command line: deterministic simulation, fault injection and a gate
-// for CI. Run "simrun --help", or see docs/simrun.md.
+// for CI. Run "simrun --help", or see docs/guide/ci.md.
 package main
 
 import (

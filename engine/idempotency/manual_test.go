@@ -11,7 +11,7 @@ import (
 )
 
 func TestTheManualListsTheScenariosThatLoseOrRepeatAnEffect(t *testing.T) {
-	page, err := os.ReadFile("../../docs/engine/guard-guarantees.md")
+	page, err := os.ReadFile("../../docs/engine/idempotency.md")
 	if err != nil {
 		t.Fatal(err)
 	}

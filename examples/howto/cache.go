@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// Cache is the subject of docs/guide/workloads.md.
+// Cache is the subject of docs/guide/invariants.md.
 type Cache struct{ shards []shard }
 
 type shard struct {

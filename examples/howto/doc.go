@@ -1,2 +1,2 @@
-// Package howto runs the snippets of docs/guide/how-to.md and docs/search.md. It has only tests.
+// Package howto runs the snippets of the guide and of docs/faults.md. It has only tests.
 package howto

@@ -20,9 +20,10 @@ func TestEverySnippetIsTested(t *testing.T) {
 		}
 		source += strings.ReplaceAll(string(text), "github.com/fencepost-sim/fencepost/examples/", "example.com/")
 	}
-	for _, page := range []string{"guide/how-to.md", "guide/workloads.md", "search.md"} {
+	for _, page := range []string{"guide/invariants.md", "guide/ci.md", "faults.md"} {
 		for _, block := range documented.Blocks(t, "../../docs/"+page) {
-			if block.Language == "go" {
+			// The tests of cmd/simrun build and run the blocks that are whole files.
+			if block.Language == "go" && !strings.HasPrefix(block.Text, "package ") {
 				block.ExpectIn(t, source)
 			}
 		}

@@ -1,5 +1,5 @@
 // Package lock has two locks in MongoDB: Lock looks correct but is not, and LockInTime fixes it.
-// The test finds the bug; docs/guide/test-your-own-code.md explains how.
+// The test finds the bug; docs/guide/invariants.md explains how.
 package lock
 
 import (

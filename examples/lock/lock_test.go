@@ -68,7 +68,7 @@ func TestLateReplyGivesLockTwoHolders(t *testing.T) {
 }
 
 func TestGuideQuotesLock(t *testing.T) {
-	page, err := os.ReadFile("../../docs/guide/test-your-own-code.md")
+	page, err := os.ReadFile("../../docs/guide/invariants.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,5 +1,5 @@
-// Wallet is the service of docs/guide/tutorial.md. It loses deposits, unless -transaction applies
-// the tutorial's fix.
+// Wallet is the service that README.md explains. It loses deposits, unless -transaction applies
+// the fix.
 package main
 
 import (

@@ -10,7 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 )
 
-const tutorial = "../../docs/guide/tutorial.md"
+const tutorial = "README.md"
 
 // asOnThePage removes what lets this package test both versions, and skip without PostgreSQL.
 var asOnThePage = strings.NewReplacer(

@@ -52,5 +52,5 @@ func TestBugCreditsTwoCopiesAtOnce(t *testing.T) {
 			t.Errorf("got %q in %+v", cell.Label(), cell)
 		}
 	}
-	documented.Blocks(t, "../../docs/guide/side-effects.md")[1].ExpectIn(t, report.CrashTable.String())
+	documented.BlockWith(t, "../../docs/guide/crash-table.md", "\nbefore the effect ").ExpectIn(t, report.CrashTable.String())
 }

@@ -27,6 +27,18 @@ func Blocks(t *testing.T, page string) (all []Block) {
 	return all
 }
 
+// BlockWith returns the first block of a page that contains part. It fails the test if none does.
+func BlockWith(t *testing.T, page, part string) Block {
+	t.Helper()
+	for _, b := range Blocks(t, page) {
+		if strings.Contains(b.Text, part) {
+			return b
+		}
+	}
+	t.Fatalf("%s has no block with %q", page, part)
+	return Block{}
+}
+
 var (
 	spaces = regexp.MustCompile(`\s+`)
 	// Some pages omit a timeline's step numbers.

@@ -16,7 +16,7 @@ import (
 )
 
 // client counts its failures without the lock, unless it is fixed. So it races only if a call
-// fails. docs/races.md shows the lines of both accesses.
+// fails. docs/simulation.md shows the lines of both accesses.
 type client struct {
 	fixed    bool
 	mutex    sync.Mutex
@@ -60,7 +60,7 @@ func errorPath(fixed bool) func(*simtest.World) {
 
 func TestARaceOnAnErrorPath(t *testing.T) {
 	description := twins.Fails(t, noRace, errorPath(false))
-	documented.Blocks(t, "../../../docs/races.md")[0].ExpectIn(t, description)
+	documented.BlockWith(t, "../../../docs/simulation.md", "no process has a data race").ExpectIn(t, description)
 	if !strings.Contains(description, "point=http.bank") {
 		t.Error("the plan does not fail the call:", description)
 	}

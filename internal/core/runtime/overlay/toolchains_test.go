@@ -18,11 +18,11 @@ func TestEachSupportedReleaseIsTestedAndDocumented(t *testing.T) {
 	for _, tested := range toolchains {
 		mentions(".ci/long", "GOTOOLCHAIN="+tested+" .ci/toolchain plain")
 		mentions(".ci/long", "GOTOOLCHAIN="+tested+" .ci/toolchain race")
-		for _, page := range []string{"README.md", "docs/guide/tutorial.md", "docs/runtime.md"} {
+		for _, page := range []string{"README.md", "docs/guide/applications.md", "docs/simulation.md"} {
 			mentions(page, strings.Replace(version.Lang(tested), "go", " ", 1))
 		}
 	}
-	mentions("docs/runtime.md", "GOTOOLCHAIN="+toolchains[len(toolchains)-1])
+	mentions("docs/simulation.md", "GOTOOLCHAIN="+toolchains[len(toolchains)-1])
 }
 
 func TestAToolchainThatDoesNotFitIsToldWhichToPin(t *testing.T) {
