@@ -37,7 +37,7 @@ func flakySamples(t *testing.T, pages ...string) []sample {
 }
 
 func TestTheManualShowsWhatStressPrintsForTheFlakyExample(t *testing.T) {
-	samples := flakySamples(t, "../../docs/guide/stress.md", "../../docs/guide/flaky-tests.md", "../../docs/guide/gate.md")
+	samples := flakySamples(t, "../../docs/guide/flaky-tests.md", "../../docs/guide/ci.md")
 	if len(samples) == 0 {
 		t.Fatal("the manual has no sample")
 	}
