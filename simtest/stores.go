@@ -14,7 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
-// stores are the Redis and PostgreSQL servers of a world. It implements backend.World.
+// stores are the servers of a world, other than MongoDB. It implements backend.World.
 type stores struct {
 	world     *World
 	kernel    *simos.Kernel
@@ -23,11 +23,12 @@ type stores struct {
 	failovers []faults.Kind
 	addresses []string
 	listed    []state.Store
+	hosts     []*store.Host
 	// attaching, if set, sees each store first, and returns what to attach in its place.
 	attaching func(server store.Store, address string) store.Store
 }
 
-// Stores is where packages simredis and simpostgres attach. Tests do not call it.
+// Stores is where packages such as simredis attach. Tests do not call it.
 func (w *World) Stores() store.World {
 	if w.stores.kernel == nil {
 		w.refuse(errors.New("simredis and simpostgres need the deterministic runtime. " + notSimulated()))
@@ -85,6 +86,10 @@ func (s *stores) Lists(server state.Store) (earlier []string) {
 	s.listed = append(s.listed, server)
 	return earlier
 }
+
+func (s *stores) AddHost(host *store.Host) { s.hosts = append(s.hosts, host) }
+func (s *stores) Hosts() []*store.Host     { return s.hosts }
+func (s *stores) Go(run func())            { s.kernel.Go(run) }
 
 func (s *stores) all() []state.Store {
 	return append([]state.Store{{Name: "MongoDB", List: s.world.listDocuments}}, s.listed...)

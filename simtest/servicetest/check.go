@@ -85,6 +85,9 @@ func (a *application) build(w *simtest.World) {
 	for _, name := range service.hosts() {
 		w.Serve(name, &host{driver: d, name: name})
 	}
+	for _, server := range w.Stores().Hosts() {
+		server.Decide = (&host{driver: d, name: server.Name}).decide
+	}
 	if len(service.Effects) > 0 && a.probe == nil {
 		w.Always("Service.Effects", d.recount(service.Effects))
 	}

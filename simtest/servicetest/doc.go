@@ -27,8 +27,9 @@
 // # Outcomes
 //
 // An outcome is how a settled run differs from its reference, in the rows of PostgreSQL, the
-// documents of MongoDB, the Redis keys that do not expire, the calls to outside hosts, and whether
-// each request was accepted. Files, memory, headers and the bodies of answers are not part of it.
+// documents of MongoDB, the Redis keys that do not expire, the records of Kafka, the mails, the
+// calls to outside hosts, and whether each request was accepted. Files, memory, headers and the
+// bodies of answers are not part of it.
 //
 // The references are runs without faults that send each request once, in each order, to one replica
 // of each program. A run is compared with those orders that its client has not ruled out by waiting

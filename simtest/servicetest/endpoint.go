@@ -38,7 +38,8 @@ type Endpoint struct {
 
 	// Host is an outside HTTP service that the package adds to the world, such as "bank.example". A
 	// request to it is an effect if it has the ID in its URL, a header or its body, and is neither
-	// a GET nor a HEAD. Set Host, Count or both.
+	// a GET nor a HEAD. If it is the host of a simsmtp server, so is a mail that has the ID. Set
+	// Host, Count or both.
 	Host string
 	// Reply answers the requests to Host. By default each gets the status 200 and an empty object.
 	Reply http.Handler

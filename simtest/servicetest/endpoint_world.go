@@ -3,7 +3,6 @@ package servicetest
 // The processes of an endpoint's run: its replicas, the client and the outside host.
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,9 +10,11 @@ import (
 	"net"
 	"net/http"
 	"net/http/httputil"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
@@ -42,6 +43,11 @@ func buildEndpoint(claims Claims, open func(*simtest.World) Endpoint) func(*simt
 		w.Client(observer, func(ctx context.Context, p *simtest.Process) error { return d.run.Watch(ctx, actorOf(p), d) })
 		if endpoint.Host != "" {
 			w.Serve(endpoint.Host, d)
+		}
+		for _, server := range w.Stores().Hosts() {
+			if server.Name == endpoint.Host {
+				server.Decide = d.decide
+			}
 		}
 		if all := endpoint.counters(); len(all) > 0 {
 			w.Always("Service.Count", d.recount(all))
@@ -142,23 +148,37 @@ func (d *endpointDriver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	head, _ := httputil.DumpRequest(r, false) // only a body can fail
 	text := append(head, bodyOf(r)...)
 	isEffect := d.endpoint.isEffect(r)
-	var declined, takesTime bool
+	var decision backend.Decision
 	d.run.Serve(func(causes []*history.Call) {
-		for _, request := range d.requests {
-			if isEffect && bytes.Contains(text, []byte(request.id)) {
-				takesTime = true
-				declined = d.reachesHost(request, causes) || declined
-			}
+		if isEffect {
+			decision = d.receive(string(text), causes)
 		}
 	})
-	if declined {
+	if decision.Declined {
 		decline(w)
 	} else {
 		reply(d.endpoint.Reply, w, r)
 	}
-	if takesTime {
-		d.run.DelayReply(history.EffectTakes)
+	if decision.Takes > 0 {
+		d.run.DelayReply(decision.Takes)
 	}
+}
+
+// decide is ServeHTTP for a backend.Host.
+func (d *endpointDriver) decide(effect backend.Effect) (decision backend.Decision) {
+	d.run.ServeOp(effect.Op, func(causes []*history.Call) { decision = d.receive(effect.Text, causes) })
+	return decision
+}
+
+// receive takes a call as the effect of each request whose ID it has.
+func (d *endpointDriver) receive(text string, causes []*history.Call) (decision backend.Decision) {
+	for _, request := range d.requests {
+		if strings.Contains(text, request.id) {
+			decision.Takes = history.EffectTakes
+			decision.Declined = d.reachesHost(request, causes) || decision.Declined
+		}
+	}
+	return decision
 }
 
 func (e Endpoint) isEffect(r *http.Request) bool {

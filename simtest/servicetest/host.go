@@ -9,9 +9,11 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
 
 // host is state of its run, like the driver.
@@ -38,19 +40,42 @@ func (h *host) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	maps.Copy(w.Header(), answer.Header())
 	w.WriteHeader(answer.Code)
 	_, _ = w.Write(answer.Body.Bytes()) // the caller may have gone
-	takes := history.EffectTakes
-	if d.probe != nil {
-		takes += d.probe.slower
-	}
-	d.run.DelayReply(takes)
+	d.run.DelayReply(h.takes())
 }
 
-// knownAnswer returns the answer to a call that has no effect, or nil. The host declines one call
-// for each request that asks for that.
-func (h *host) knownAnswer(r *http.Request, key string) *httptest.ResponseRecorder {
+// decide is ServeHTTP for a backend.Host.
+func (h *host) decide(effect backend.Effect) backend.Decision {
+	d := h.driver
+	decision := backend.Decision{Takes: h.takes()}
+	d.run.ServeOp(effect.Op, func([]*history.Call) {
+		decision.Declined = h.declines()
+		if !decision.Declined {
+			d.calls = append(d.calls, effect.Record)
+		}
+	})
+	return decision
+}
+
+func (h *host) takes() time.Duration {
+	if probe := h.driver.probe; probe != nil {
+		return history.EffectTakes + probe.slower
+	}
+	return history.EffectTakes
+}
+
+// declines is true once for each request that asks for a failure.
+func (h *host) declines() bool {
 	failing := slices.DeleteFunc(slices.Clone(h.driver.requests), func(r *request) bool { return !r.fails })
-	if h.declined < len(failing) && !isRead(r) {
-		h.declined++
+	if h.declined >= len(failing) {
+		return false
+	}
+	h.declined++
+	return true
+}
+
+// knownAnswer returns the answer to a call that has no effect, or nil.
+func (h *host) knownAnswer(r *http.Request, key string) *httptest.ResponseRecorder {
+	if !isRead(r) && h.declines() {
 		answer := httptest.NewRecorder()
 		decline(answer)
 		return answer

@@ -33,7 +33,8 @@ type serviceDriver struct {
 	ready    bool
 	setupErr error
 	// calls are those to outside hosts.
-	calls []state.Record
+	calls    []state.Record
+	hasHosts bool
 	settling
 }
 
@@ -48,7 +49,8 @@ func (a *application) newDriver(w *simtest.World, service Service) (*serviceDriv
 		return service.SendsOnce || hasStatus(err, service.Final) || d.run.IsOverdue(sent.Offer.At.Time, sent.Tried())
 	}
 	d.jar, _ = cookiejar.New(nil) // it has no error without options
-	scripts := service.scripts()
+	d.hasHosts = len(service.hosts())+len(w.Stores().Hosts()) > 0
+	scripts := service.scripts(d.hasHosts)
 	d.run = w.CrashTable(d.subject(scripts))
 	for i, name := range namesOf(service.Requests) {
 		r := service.Requests[i]
@@ -80,7 +82,7 @@ func (d *serviceDriver) subject(scripts []script) crashtable.Subject {
 	subject := s.claims().subject(s.workers(), effects)
 	subject.Liveness = append(subject.Liveness, d.checkOutcome)
 	subject.Invariants[history.EndsAlike] = OutcomesAreApproved
-	subject.Grammar = s.grammar()
+	subject.Grammar = s.grammar(d.hasHosts)
 	subject.Spans = d.spans
 	subject.OutageIn = "in " + d.roleOf(0)
 	subject.Unreached = "a place in Service.Programs or Service.Funcs"

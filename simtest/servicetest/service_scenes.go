@@ -27,7 +27,7 @@ func each(order []int, after int) (ops []crashtable.Op) {
 	return ops
 }
 
-func (s Service) scripts() []script {
+func (s Service) scripts(hasHosts bool) []script {
 	order := orders(len(s.Requests))[0]
 	all := []script{{Scene: crashtable.Scene{Name: inOrder}, ops: each(order, afterLast)}}
 	for _, role := range s.roles() {
@@ -53,18 +53,18 @@ func (s Service) scripts() []script {
 	if len(order) > 1 {
 		add("all-at-once", "all at once", script{ops: together, racing: true})
 	}
-	if len(s.hosts()) > 0 {
+	if hasHosts {
 		add("host-fails", afterFailure, script{ops: failing})
 	}
 	return all
 }
 
-func (s Service) grammar() crashtable.Grammar {
+func (s Service) grammar(hasHosts bool) crashtable.Grammar {
 	replicas := 1
 	for _, r := range s.Requests {
 		replicas = max(replicas, s.Replicas[r.parsed().Hostname()])
 	}
-	g := grammar(len(s.Requests), replicas, len(s.hosts()) > 0)
+	g := grammar(len(s.Requests), replicas, hasHosts)
 	g.Fields[0].Relative = false // the requests differ, so any may come first
 	return g
 }

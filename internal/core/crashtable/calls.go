@@ -35,8 +35,7 @@ func (r *Run) followCall(event *journal.Event, at Moment) {
 	call := r.inFlight[i]
 	call.Answered = at.Time
 	r.inFlight = slices.Delete(r.inFlight, i, i+1)
-	// PostgreSQL tells which of its statements commit a write.
-	if op := call.command.Operation(); event.Kind == journal.Applied && (op.Backend != faultspec.Postgres || op.Has(operation.Commits)) {
+	if event.Kind == journal.Applied && (!faultspec.Relayed(call.Point) || call.command.Operation().MayChange()) {
 		r.written = append(r.written[max(0, len(r.written)-maxWritten):], call)
 	}
 }
@@ -49,7 +48,7 @@ const maxWritten = 16
 func (r *Run) Causes() (causes []*history.Call, changed bool) {
 	var all []*pendingCall
 	for _, call := range r.inFlight { // a host acts before its call ends
-		if call.command.Operation().Backend == faultspec.HTTP && r.Now-call.At.Time < time.Minute {
+		if call.command.Operation().IsToHost() && r.Now-call.At.Time < time.Minute {
 			all = append(all, call)
 		}
 	}
@@ -68,16 +67,25 @@ func (r *Run) Causes() (causes []*history.Call, changed bool) {
 // or none for a request that has come over a connection of its own.
 func (r *Run) Serve(read func(causes []*history.Call)) {
 	task := r.ServedTask()
+	r.serve(func(c *pendingCall) bool { return c.task == task && task != 0 }, read)
+}
+
+// ServeOp is Serve for a backend.Host, which knows the operation that it serves.
+func (r *Run) ServeOp(op *operation.Op, read func(causes []*history.Call)) {
+	r.serve(func(c *pendingCall) bool { return c.command.Op == op }, read)
+}
+
+func (r *Run) serve(isServed func(*pendingCall) bool, read func(causes []*history.Call)) {
 	r.Inspect(func(Moment) {
 		var causes []*history.Call
-		if i := slices.IndexFunc(r.inFlight, func(c *pendingCall) bool { return c.task == task }); i >= 0 && task != 0 {
+		if i := slices.IndexFunc(r.inFlight, isServed); i >= 0 {
 			causes = append(causes, &r.inFlight[i].Call)
 		}
 		read(causes)
 	})
 }
 
-// DelayReply makes the answer of such a handler take time, in which its host serves other calls.
+// DelayReply makes the answer of an HTTP handler take time, in which its host serves other calls.
 func (r *Run) DelayReply(delay time.Duration) {
 	task := r.ServedTask()
 	if task == 0 || r.AsKept {

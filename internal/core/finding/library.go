@@ -14,6 +14,7 @@ var clients = []string{
 	"github.com/redis/go-redis", "github.com/go-redis/redis", "github.com/gomodule/redigo", "github.com/garyburd/redigo",
 	"github.com/mediocregopher/radix", "github.com/redis/rueidis", "github.com/valkey-io/valkey-go",
 	"github.com/jackc", "github.com/lib/pq", "github.com/jmoiron/sqlx", "github.com/uptrace/bun", "gorm.io", "entgo.io",
+	"github.com/segmentio/kafka-go", "github.com/IBM/sarama", "github.com/Shopify/sarama", "github.com/twmb/franz-go",
 	"go.opentelemetry.io", "golang.org/x",
 }
 

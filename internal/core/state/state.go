@@ -38,13 +38,14 @@ const (
 	Row      Kind = "row"
 	Document Kind = "document"
 	Element  Kind = "element"
+	Message  Kind = "record"
 	Call     Kind = "call"
 	Read     Kind = "read"
 	Answer   Kind = "answer"
 )
 
-// Record is a row, a document, an element of a key, a call to an outside host, or a client's
-// answer.
+// Record is a row, a document, an element of a key, a message in a topic, a call to an outside
+// host, or a client's answer.
 type Record struct {
 	Kind Kind
 	// Source is the table, or what stands for one.

@@ -12,6 +12,7 @@ import (
 
 var handshakes = []string{
 	"redis.hello", "redis.auth", "redis.select", "redis.ping", "postgres.connect", "postgres.ping", "postgres.cancel", "driver.ping", "net.dial",
+	"kafka.metadata", "kafka.find-coordinator", "kafka.heartbeat", "kafka.consumer-group-heartbeat", "smtp.hello", "smtp.quit",
 }
 
 // IsHandshake reports whether the calls at an injection point only look after their connection.

@@ -10,6 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 )
@@ -149,10 +150,19 @@ func (t *Trace) effectBefore(at int) *step {
 // around returns the steps of a call's goroutine, with the reports of its process.
 func (t *Trace) around(pivot *step) (before, after []*step) {
 	own := filter(t.steps, func(s *step) bool {
-		return s.Process == pivot.Process && s.life == pivot.life && (s.isReport() || s.goroutine == pivot.goroutine)
+		return s.Process == pivot.Process && s.life == pivot.life && (s == pivot || s.isReport() || s.mayGoWith(pivot))
 	})
 	i := slices.Index(own, pivot)
 	return own[:i], own[i:]
+}
+
+// mayGoWith reports whether two calls of a process may be steps of one piece of work. Where the
+// goroutine does not tell, only writes count, or polls and heartbeats would.
+func (s *step) mayGoWith(pivot *step) bool {
+	if s.isDelegated() || pivot.isDelegated() {
+		return s.changes || s.Has(operation.Writes)
+	}
+	return s.goroutine == pivot.goroutine
 }
 
 // follow compares the effects from the pivot on.

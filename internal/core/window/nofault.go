@@ -9,6 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
 
 // checkThenAct finds two goroutines that both read something before one of them writes it, and that
@@ -69,7 +70,7 @@ func (t *Trace) actsAlike(stale, read, write *step) *step {
 
 // Declined returns what a service does after the first call that an outside host has declined.
 func (t *Trace) Declined() Window {
-	declined := first(t.steps, func(s *step) bool { return s.failure == "status 503" })
+	declined := first(t.steps, func(s *step) bool { return s.failure == "status 503" || s.failure == backend.Declined })
 	if declined == nil {
 		return Window{}
 	}
@@ -93,7 +94,7 @@ func (t *Trace) Repeated(harm string) Window {
 	again := cmp.Or(
 		first(effects, func(s *step) bool { return isNamed(s) && earlier(s, strings.TrimSpace) != nil }),
 		first(effects, func(s *step) bool { return isNamed(s) && earlier(s, finding.Pattern) != nil }),
-		first(effects, func(s *step) bool { return s.Backend == faultspec.HTTP && earlier(s, strings.TrimSpace) != nil }),
+		first(effects, func(s *step) bool { return s.IsToHost() && earlier(s, strings.TrimSpace) != nil }),
 	)
 	if again == nil {
 		return Window{}

@@ -41,6 +41,10 @@ type step struct {
 
 func (s *step) isReport() bool { return s.Point == "" }
 
+// isDelegated reports whether a client has sent the call from a goroutine of its own, as those of
+// Kafka do. Any goroutine of the process may have asked for it.
+func (s *step) isDelegated() bool { return len(s.lines) == 0 && faultspec.Relayed(s.Point) }
+
 // site is the same for the steps that do the same thing, in any run.
 func (s *step) site() string {
 	switch {
@@ -166,7 +170,7 @@ func objectOf(command *journal.Command) string {
 		if len(words) > 1 && !strings.HasPrefix(words[0], "EVAL") {
 			return words[1]
 		}
-	case faultspec.Postgres:
+	case faultspec.Postgres, faultspec.Kafka, faultspec.SMTP:
 		if parts := strings.SplitN(command.Point, ".", 3); len(parts) == 3 {
 			return parts[2]
 		}

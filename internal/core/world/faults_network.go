@@ -60,7 +60,7 @@ func init() {
 	// relayConn applies it.
 	relayed := func(s site, _ *setting) bool { return faultspec.Relayed(s.Point) }
 	in.Define(definition{
-		Kind: faults.TruncateReply, Needs: in.Requirement{What: "a command of Redis or PostgreSQL", Holds: relayed},
+		Kind: faults.TruncateReply, Needs: in.Requirement{What: "a command of Redis, PostgreSQL, Kafka or SMTP", Holds: relayed},
 		Tries: []try{{Position: unanswered, At: in.Early}},
 	})
 

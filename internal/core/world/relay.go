@@ -37,11 +37,12 @@ func (r *Relay) Dial(from *simos.Process, to *simos.Endpoint) *simos.Socket {
 	r.world.relayConns++
 	c := &relayConn{relay: r, number: r.world.relayConns}
 	c.owner, _ = from.Link.(*link)
-	c.socket, c.session = from.Socket(to, c.write, c.close), r.store.Open(c)
+	c.socket = from.Socket(to, c.write, c.close)
 	r.conns, r.address = append(r.conns, c), to.Address()
 	if c.owner != nil {
 		c.socket.CutFor = func() time.Duration { return c.cutFor(true) }
 	}
+	c.session = r.store.Open(c) // which may push a greeting
 	return c.socket
 }
 

@@ -17,6 +17,8 @@ const (
 	Process  Backend = "process"
 	Redis    Backend = "redis"
 	Postgres Backend = "postgres"
+	Kafka    Backend = "kafka"
+	SMTP     Backend = "smtp"
 	Files    Backend = "file"
 	Time     Backend = "time"
 	Sync     Backend = "sync"
@@ -25,8 +27,8 @@ const (
 
 var (
 	local   = []Backend{Files, Process, Time, Sync}
-	remote  = []Backend{Mongo, HTTP, Network, Redis, Postgres}
-	relayed = []Backend{Redis, Postgres}
+	remote  = []Backend{Mongo, HTTP, Network, Redis, Postgres, Kafka, SMTP}
+	relayed = []Backend{Redis, Postgres, Kafka, SMTP}
 )
 
 // AddStore adds a backend that a sim.Relay serves. Call it while the program initializes.

@@ -57,10 +57,15 @@ func (o Op) MayChange() bool {
 	switch o.Backend {
 	case faultspec.Postgres: // which tells which of its statements commit a write
 		return o.Has(Commits)
-	case faultspec.Mongo, faultspec.Engine:
+	case faultspec.Mongo, faultspec.Engine, faultspec.Kafka, faultspec.SMTP:
 		return o.Has(Writes | Commits)
 	}
 	return !o.Has(Reads)
+}
+
+// IsToHost reports whether it asks something of an outside host.
+func (o Op) IsToHost() bool {
+	return o.Backend == faultspec.HTTP || (o.Backend == faultspec.SMTP && o.MayChange())
 }
 
 // IsWith reports whether the name is that of the peer, or of its kind of store.

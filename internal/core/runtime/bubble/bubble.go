@@ -82,6 +82,7 @@ type request struct {
 	order     func() string
 	handle    func()
 	arrivesAt time.Duration
+	prompt    bool
 }
 
 // New returns a bubble whose clock begins now.
@@ -253,7 +254,10 @@ func (b *Bubble) SetTaskRunning(running bool) {
 
 func (b *Bubble) submit(r *request) {
 	b.mutex.Lock()
-	r.arrivesAt = r.inst.arrival(r.caller, b.Now())
+	r.arrivesAt = b.Now()
+	if !r.prompt {
+		r.arrivesAt = r.inst.arrival(r.caller, r.arrivesAt)
+	}
 	b.requests = append(b.requests, r)
 	b.mutex.Unlock()
 	select {
@@ -341,6 +345,11 @@ func (l *Incarnation) Start(run func(), where func() string, ended func(Exit)) {
 // Post hands a function to the scheduler, and does not wait for it.
 func (l *Incarnation) Post(handle func()) {
 	l.bubble.submit(&request{inst: l, order: func() string { return "" }, handle: handle})
+}
+
+// PostNow is Post without arrivalQuantum, for a server whose replies take no time.
+func (l *Incarnation) PostNow(handle func()) {
+	l.bubble.submit(&request{inst: l, order: func() string { return "" }, handle: handle, prompt: true})
 }
 
 // ErrRunOver is returned for requests after the run has ended.

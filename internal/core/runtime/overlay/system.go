@@ -122,8 +122,11 @@ func systemEdits() map[string][]edit {
 		"runtime/mcleanup.go": {
 			{`(?m)^func AddCleanup\[.*\{`, "${0} if simDropsFinalizer(sys.GetCallerPC()) { return Cleanup{} };", 1},
 		},
-		// Virtual time starts at a fixed date, before a real certificate becomes valid.
-		"crypto/x509/verify.go": {replace("if now.Before(c.NotBefore)", "§ && !simIssued(c, now)")},
+		"crypto/x509/verify.go": {
+			// Virtual time starts at a fixed date, before a real certificate becomes valid.
+			replace("if now.Before(c.NotBefore)", "§ && !simIssued(c, now)"),
+			{`(?m)^func \(c \*Certificate\) Verify\(.*\{`, "${0} opts.Roots = simRoots(c, opts.Roots);", 1},
+		},
 	}
 }
 

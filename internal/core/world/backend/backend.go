@@ -68,6 +68,9 @@ type Client interface {
 	// Injected returns the running request's fault of a kind that the store has to apply.
 	Injected(faults.Kind) (fault faults.Fault, found bool)
 	Reply(Reply)
+	// ReplyLater is Reply for a server with goroutines of its own. serve runs on a new goroutine, as
+	// by World.Go, and may wait in virtual time.
+	ReplyLater(serve func() Reply)
 	// Push sends data that completes no request.
 	Push(data []byte)
 	// Note adds a deterministic line to the timeline of the client's process.
@@ -85,6 +88,8 @@ type Reply struct {
 	// Values is the start of a query's first row. It may differ between replays, as a transaction
 	// ID does, so it stays out of the journal's hash.
 	Values string
+	// Last closes the connection after the reply of Client.ReplyLater.
+	Last bool
 }
 
 // Config describes how a store is attached to a world.
@@ -107,6 +112,11 @@ type World interface {
 	Servers(failover faults.Kind) int
 	// Lists makes the data of a store part of an outcome. It returns the names of those before it.
 	Lists(state.Store) (earlier []string)
+	// AddHost adds an outside host, and Hosts lists those.
+	AddHost(*Host)
+	Hosts() []*Host
+	// Go starts a goroutine that belongs to no process, and ends with the run.
+	Go(func())
 	Seed() uint64
 	Faults() []faults.Fault
 }

@@ -223,6 +223,9 @@ func (k *Kernel) Services() *Process {
 	return k.services
 }
 
+// Go starts a goroutine of the services.
+func (k *Kernel) Go(run func()) { k.services.Run(func() { go run() }) }
+
 const servicesHost = faultspec.Services
 
 // unfailing is the Link of the services, and of connections within a process.

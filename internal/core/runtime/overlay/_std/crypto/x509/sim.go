@@ -13,3 +13,14 @@ func simIssued(c *Certificate, now time.Time) bool {
 	return runtime.SimOn() && c.NotBefore.Sub(time.Now()) > margin && time.Since(now).Abs() < margin &&
 		c.NotBefore.Unix() <= runtime.SimRealSeconds()
 }
+
+// simRoots trusts the certificate of a simulated outside host, as a machine trusts that of a real
+// one. The issuer's name is proof enough, since a process can reach nothing outside its simulation.
+func simRoots(c *Certificate, roots *CertPool) *CertPool {
+	if runtime.SimCurrent() == nil || c.Issuer.CommonName != "Fencepost simulated host" {
+		return roots
+	}
+	roots = NewCertPool()
+	roots.AddCert(c)
+	return roots
+}
