@@ -30,6 +30,11 @@ var libraries = []library{
 		prologue("getV7Time", `last := simrt.SimVariable("uuid"); if last == nil { last = &(lastV7time) }`),
 		{`(<= |= |\t)lastV7time`, "${1}*last", 3},
 	}},
+	// The broker of simkafka is no isolated process, so it would share this pool with other runs.
+	{module: "github.com/twmb/franz-go/pkg/kfake", file: "misc.go", edits: []edit{
+		importRuntime,
+		prologue("randPoolFill", "if p := simrt.SimCurrent(); p != nil && p.Globals == nil { rand.Read(into); return }"),
+	}},
 	// Processes share a sentinel error of gRPC. Its message caches the type information of the
 	// first one that uses it, and protobuf panics if another process mixes that with its own.
 	{module: "google.golang.org/genproto/googleapis/rpc", file: "status/status.pb.go", edits: []edit{
