@@ -111,7 +111,11 @@ func (d *endpointDriver) requestSpans() []crashtable.Span {
 	spans := []crashtable.Span{span(beforeEffect, crashtable.Serving, replicas[0], first.Submitted, justBefore)}
 	if first.Answered.Event < call.At.Event {
 		spans[0].To = first.Answered
-		spans = append(spans, span(beforeEffect, crashtable.Leading, call.Process, first.Answered, justBefore))
+		from := first.Answered
+		if d.endpoint.Send != nil { // a broker may answer a waiting consumer before the sender
+			from = first.Submitted
+		}
+		spans = append(spans, span(beforeEffect, crashtable.Leading, call.Process, from, justBefore))
 	}
 	answered := crashtable.Moment{Event: call.At.Event, Time: call.Answered}
 	return append(spans,

@@ -86,6 +86,9 @@ func isUserEvent(event *journal.Event) bool {
 }
 
 type userView struct {
+	// answeredAtOnce has the tasks whose reply has come as soon as the server had run the request.
+	answeredAtOnce map[int]bool
+
 	start   time.Time
 	closing bool           // the processes have been asked to exit
 	command map[int]string // by task
@@ -103,7 +106,9 @@ type userView struct {
 }
 
 type relayed struct {
-	prompt  bool
+	prompt bool
+	// plain says that the moment at which the server runs it tells nothing more than its answer.
+	plain   bool
 	result  string
 	stalled time.Duration
 }
@@ -112,18 +117,22 @@ func newUserView(j *journal.Journal) *userView {
 	s := &userView{command: map[int]string{}, number: map[int]int64{}, prompt: map[int]bool{}, statements: j.Statements}
 	s.files = fileTexts(j)
 	s.relayed, s.pending = map[int]*relayed{}, map[int]bool{}
-	issued := map[int]*journal.Event{} // by task
+	s.answeredAtOnce = map[int]bool{}
+	issued, applied := map[int]*journal.Event{}, map[int]time.Duration{} // by task
 	for i := range j.Events {
 		switch event := &j.Events[i]; event.Kind {
 		case journal.RunStarted:
 			s.start = time.UnixMilli(event.Data.(*journal.Start).Clock)
 		case journal.Issued:
 			issued[event.Task] = event
+		case journal.Applied:
+			applied[event.Task] = event.Time
 		case journal.FaultStruck:
 			delete(issued, event.Task)
 		case journal.Answered:
 			if request := issued[event.Task]; request != nil {
 				s.prompt[request.Step] = event.Time-request.Time < time.Millisecond
+				s.answeredAtOnce[event.Task] = event.Time-applied[event.Task] < time.Millisecond
 			}
 		}
 	}
@@ -139,7 +148,7 @@ func (s *userView) sentence(event *journal.Event) string {
 	case *journal.Command:
 		s.command[event.Task] = s.session(event.Task, data.Point) + Command(data)
 		if faultspec.Relayed(data.Point) {
-			s.relayed[event.Task] = &relayed{prompt: s.prompt[event.Step]}
+			s.relayed[event.Task] = &relayed{prompt: s.prompt[event.Step], plain: !data.Operation().MayChange() && s.answeredAtOnce[event.Task]}
 		}
 		s.pending[event.Task] = !s.prompt[event.Step]
 		if s.prompt[event.Step] {
@@ -169,7 +178,7 @@ func (s *userView) sentence(event *journal.Event) string {
 		if values := s.statements[event.Task].Values; values != "" {
 			command.result += " {" + Printable(values) + "}"
 		}
-		if command.prompt {
+		if command.prompt || command.plain {
 			return ""
 		}
 		return s.served(event.Task, command.result)

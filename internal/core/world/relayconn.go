@@ -76,6 +76,7 @@ func (c *relayConn) write(data []byte) error {
 	case idle && len(c.queue) > 0:
 		c.owner.goroutines.Post(c.next)
 	}
+	c.flush()
 	return nil
 }
 

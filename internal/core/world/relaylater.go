@@ -1,6 +1,13 @@
 package world
 
-import "github.com/fencepost-sim/fencepost/internal/core/world/backend"
+// Requests that get their reply later, or none.
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
+)
 
 // ReplyLater implements backend.Client.
 func (c *relayConn) ReplyLater(serve func() backend.Reply) {
@@ -18,4 +25,14 @@ func (c *relayConn) ReplyLater(serve func() backend.Reply) {
 		reply := serve()
 		relay.services.PostNow(func() { relay.use(func() { finish(reply) }) })
 	})
+}
+
+// flush lets a client's write last until its one-way request has arrived, unless a fault holds that
+// up. Otherwise an exit just after the write would lose what a real kernel still sends.
+func (c *relayConn) flush() {
+	const patience = 20 * time.Millisecond
+	isOneWay := func(r *relayed) bool { return r.OneWay }
+	for waited := time.Duration(0); waited < patience && !c.ended && slices.ContainsFunc(c.queue, isOneWay); waited += time.Millisecond {
+		time.Sleep(time.Millisecond)
+	}
 }

@@ -59,6 +59,8 @@ type Request struct {
 	Text  string
 	// Op is what it does, if the point does not say all. The store may complete it until the reply.
 	Op *operation.Op
+	// OneWay says that the client expects no reply.
+	OneWay bool
 	// Run leads to one Client.Reply, now or later. A refused request gets an error.
 	Run func(refused bool)
 }

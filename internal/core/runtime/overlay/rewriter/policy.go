@@ -49,6 +49,7 @@ var sharedModules = []string{
 	harness,
 	"go.mongodb.org/mongo-driver", // the harness installs its dialer there
 	"golang.org/x/sys", "github.com/klauspost/cpuid", "github.com/bytedance/sonic",
+	"github.com/segmentio/kafka-go/protocol", // constant codecs, which are slow to build
 	"github.com/stretchr/testify", "github.com/testcontainers", "go.uber.org/goleak", "pgregory.net/rapid",
 }
 
