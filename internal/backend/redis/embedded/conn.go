@@ -145,6 +145,7 @@ func (c *conn) now() time.Time {
 
 // Close implements resp.Conn.
 func (c *conn) Close() {
+	c.server.clients = slices.DeleteFunc(c.server.clients, func(other *conn) bool { return other == c })
 	c.unblock()
 	c.endTransaction()
 	c.unsubscribeAll()

@@ -17,6 +17,9 @@ var connectionCommands = map[string]handler{
 	"CLUSTER": func(*conn, []string) resp.Value {
 		return resp.Errorf("ERR This instance has cluster support disabled")
 	},
+	"INFO": func(c *conn, command []string) resp.Value {
+		return resp.Value{Kind: resp.Bulk, Text: c.server.info(command[1:])}
+	},
 	"PING": func(c *conn, command []string) resp.Value {
 		if c.onlyListens() {
 			return c.listener.do(command...)

@@ -28,42 +28,27 @@ type Server struct {
 
 	test     *conn // of Do
 	lastID   int
+	clients  []*conn
 	blocked  []*conn // longest waiting first
 	watchers []*conn
 
 	touches int // counts the writes that a comparison of values would miss
 	history history
+	started time.Time
 	runID   string
 	skew    time.Duration // of the clock, since a failover
 }
 
 // New returns an empty server whose keys expire by the clock.
 func New() *Server {
-	s := &Server{Data: miniredis.NewMiniRedis(), runID: "memory", extras: extras{}}
+	s := &Server{Data: miniredis.NewMiniRedis(), runID: "memory", extras: extras{}, started: time.Now()}
 	s.Data.ClockTTL(true)
 	if first, err := s.Data.Dial(); err == nil { // starts the server, which cannot fail without a port
 		_ = first.Close()
 	}
 	s.handlers = s.Data.Server()
-	s.handlers.SetPreHook(s.info)
+	s.handlers.SetPreHook(s.infoHook)
 	return s
-}
-
-// info answers INFO for the sections that the guards ask for and miniredis lacks. It is a hook, so
-// that it also serves the clients of Data.Dial.
-func (s *Server) info(peer *server.Peer, command string, args ...string) bool {
-	if command != "INFO" || len(args) != 1 {
-		return false
-	}
-	switch args[0] {
-	case "memory":
-		peer.WriteBulk("# Memory\r\nmaxmemory:0\r\nmaxmemory_policy:noeviction\r\n")
-	case "server":
-		peer.WriteBulk("# Server\r\nrun_id:" + s.runID + "\r\n")
-	default:
-		return false
-	}
-	return true
 }
 
 // Begin implements resp.Server.
@@ -75,7 +60,9 @@ func (s *Server) Begin(run resp.Run) {
 // Connect implements resp.Server.
 func (s *Server) Connect(client resp.Client) resp.Conn {
 	s.lastID++
-	return &conn{server: s, client: client, id: s.lastID, peer: s.newPeer(client.Push)}
+	c := &conn{server: s, client: client, id: s.lastID, peer: s.newPeer(client.Push)}
+	s.clients = append(s.clients, c)
+	return c
 }
 
 // Do implements resp.Server.
