@@ -89,6 +89,13 @@ func (s *worldSearch) WithoutCheckup() runner.Search {
 	return &early
 }
 
+// WithoutStoreTimers implements runner.TimingOut.
+func (s *worldSearch) WithoutStoreTimers() runner.Search {
+	early := *s
+	early.options.lacksTimers = true
+	return &early
+}
+
 // Find implements runner.Search. It returns the findings of a crash table, and then the first
 // failure of each other invariant. With KeepGoing it returns one of each finding.
 func (s *worldSearch) Find() (_ []finding.Failure, err error) {

@@ -114,6 +114,7 @@ type Options struct {
 	prepared      *preparation      // see sharingPreparation
 	kept          bool              // Plan is a kept one, for which Accept holds as in a search
 	lacksCheckup  bool              // Plan was kept before every run of a table had a checkup
+	lacksTimers   bool              // Plan was kept before TCP's timers ran on connections to stores
 	endsEarly     bool              // Plan was kept by a release whose runs did not wait for jobs
 	defaultBudget bool              // neither Budget nor its variable is set
 }

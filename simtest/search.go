@@ -45,6 +45,7 @@ func (h *searcher) search(baseline *journal.Journal) error {
 		Setting: injection.Setting{
 			Allows: h.allows, LeaseSpans: faultSpans(baseline, o.Lease), ClockSkew: o.ClockSkew,
 			KnowPID: *s.seen.pidHosts.Load(), UseAtomics: *s.seen.atomicHosts.Load(), Concurrent: report.concurrent,
+			KeepDeadSessions: *s.seen.sessionKeepers.Load(),
 		},
 	}
 	if o.KeepGoing {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	store "github.com/fencepost-sim/fencepost/internal/core/world/backend"
@@ -24,6 +25,8 @@ type stores struct {
 	addresses []string
 	listed    []state.Store
 	hosts     []*store.Host
+	// lacksTimers is that of Options.
+	lacksTimers bool
 	// attaching, if set, sees each store first, and returns what to attach in its place.
 	attaching func(server store.Store, address string) store.Store
 }
@@ -58,6 +61,8 @@ func (s *stores) Attach(server store.Store, config store.Config) func() net.Conn
 		server = s.attaching(server, config.Address)
 	}
 	relay := s.world.core.Relay(server, config.Failover, s.Fail)
+	relay.WithoutTimers = s.lacksTimers
+	relay.KeepDeadSessions = config.KeepDeadSessions && !s.lacksTimers
 	if s.relays = append(s.relays, relay); config.Search {
 		s.failovers = append(s.failovers, config.Failover)
 	}
@@ -73,6 +78,24 @@ func (s *stores) Attach(server store.Store, config store.Config) func() net.Conn
 func (s *stores) Fail(err error) {
 	s.world.misuse = cmp.Or(s.world.misuse, fmt.Errorf("%w: %w", ErrInvalid, err))
 	s.world.core.End("cannot be simulated")
+}
+
+func (s *stores) NotSimulated(key, text string) {
+	if !slices.Contains(s.world.limits, limit{key, text}) {
+		s.kernel.NotSimulated(key, text)
+	}
+}
+
+func (s *stores) RunsTimers() bool { return !s.lacksTimers }
+
+// sessionKeepers returns the kinds of the stores that keep dead sessions.
+func (s *stores) sessionKeepers() (kinds []faultspec.Backend) {
+	for _, relay := range s.relays {
+		if relay.KeepDeadSessions && relay.Kind() != "" {
+			kinds = append(kinds, faultspec.Backend(relay.Kind()))
+		}
+	}
+	return kinds
 }
 
 func (s *stores) Servers(failover faults.Kind) int {

@@ -16,6 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/bubble"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
@@ -73,6 +74,7 @@ type observations struct {
 	unknownHosts    limits                        // of all runs
 	optIns          atomic.Pointer[[]faults.Kind] // those that it or its stores asked for
 	atomicHosts     atomic.Pointer[[]string]
+	sessionKeepers  atomic.Pointer[[]faultspec.Backend] // the stores that keep dead sessions
 	pidHosts        atomic.Pointer[[]string]
 	programs        atomic.Pointer[[]string] // the processes of World.Exec
 	drivers         atomic.Pointer[[]string]
@@ -113,6 +115,7 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 	o.sharing.Store(int64(len(w.core.Journal().Processes) - len(w.programs)))
 	o.concurrent.Store(kernel.Concurrent())
 	o.optIns.Store(new(slices.Concat(w.stores.failovers, w.optIns)))
+	o.sessionKeepers.Store(new(w.stores.sessionKeepers()))
 	o.programs.Store(new(w.programs))
 	o.drivers.Store(new(w.drivers))
 	o.pidHosts.Store(new(kernel.PIDHosts()))
@@ -226,7 +229,7 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	defer func() { err = cmp.Or(err, w.storage.Close()) }()
 	defer kernel.End()
 	defer s.supervise(w, kernel, plan, seed)(&outcome)
-	w.stores = stores{world: w, kernel: kernel, seed: seed}
+	w.stores = stores{world: w, kernel: kernel, seed: seed, lacksTimers: s.options.lacksTimers}
 	defer w.stores.each((*world.Relay).Close)
 	config := world.Config{Plan: plan, Seed: seed, Start: w.start, Limit: cmp.Or(w.explicitLimit, defaultLimit), InBubble: true, Kernel: kernel}
 	if err := w.open(config, s.options.Through); err != nil {
@@ -289,6 +292,7 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	*refusals, w.core.Journal().Workload = w.refusals, w.listed()
 	outcome = &finding.Outcome{Seed: seed, Plan: plan, Journal: w.core.Journal(), Deviations: w.core.Deviations(), Unstruck: w.core.Unstruck()}
 	outcome.MetAccepted = len(w.accepted.met) > 0
+	outcome.StoreTimers = len(w.stores.relays) > 0 && w.stores.RunsTimers()
 	outcome.Repeats = w.repeats
 	// The user's invariants first: the rest may follow from them.
 	outcome.Violations = slices.Concat(w.violations, judgeEngine(outcome), w.races)

@@ -21,12 +21,15 @@
 //   - A statement is interleaved with others where it waits, and under the fault slow-commit.
 //     Computing takes no virtual time, so it never meets statement_timeout; 15 s of it end the
 //     test. An error in COPY arrives when the copy ends.
-//   - Transaction IDs, pg_backend_pid(), the pg_stat views and the random functions of extensions,
-//     except uuid_generate_v4(), differ between runs. A notification's process ID is not
-//     pg_backend_pid(). random() has no seed in Options.Setup. uuidv4(), uuidv7() and
-//     array_shuffle() differ between runs too.
-//   - TCP's keep-alive, tcp_user_timeout and client_connection_check_interval have no effect, so a
-//     session that is cut off keeps its locks.
+//   - Transaction IDs, pg_backend_pid(), sizes, WAL positions and the pg_stat views differ between
+//     runs. A notification's process ID is not pg_backend_pid().
+//   - Random and clock functions replay, also those of pgcrypto, uuid-ossp and tablefunc. The
+//     exceptions are pgp_pub_encrypt() and the times of real files and processes, such as
+//     pg_postmaster_start_time(). The result names each that a statement or the schema mentions. A
+//     session that has called uuidv7() or uuid_generate_v1() costs a new server process.
+//   - tcp_keepalives_idle, tcp_keepalives_interval, tcp_keepalives_count and tcp_user_timeout end a
+//     session that is cut off, but SHOW gives 0 for them. client_connection_check_interval counts
+//     from the start of each statement.
 //   - There is one database, in UTC and the C locale. Passwords are ignored, and an unknown user is
 //     the superuser.
 //   - TLS, replication connections and prepared transactions are refused.
@@ -58,6 +61,12 @@ type Options struct {
 	// Addr is the host and port in the simulated network. Set it for code with a fixed address, or
 	// for a second server. Default postgres.invalid:5432.
 	Addr string
+	// KeepDeadSessions makes the server miss that a client's host has vanished, as a real one does,
+	// and makes the search try that fault, silent-crash. The session keeps its locks until TCP or a
+	// timeout ends it: for two hours, unless you set tcp_keepalives_idle and tcp_user_timeout, or
+	// the timeouts of idle sessions. The same goes for a client whose own TCP has given up during a
+	// partition. By default the server notices as soon as no partition is in the way.
+	KeepDeadSessions bool
 }
 
 const defaultAddr = "postgres.invalid:5432"
@@ -67,6 +76,8 @@ type Server struct {
 	cluster *postgres.Cluster
 	address string
 	checks  *pgx.ConnConfig
+
+	keepDeadSessions bool
 }
 
 // Start prepares a server in a temporary folder, which lasts until the test ends. Call it outside
@@ -92,7 +103,7 @@ func Start(t testing.TB, options Options) *Server {
 			t.Error("simpostgres:", err)
 		}
 	})
-	return &Server{cluster, cmp.Or(options.Addr, defaultAddr), checks}
+	return &Server{cluster, cmp.Or(options.Addr, defaultAddr), checks, options.KeepDeadSessions}
 }
 
 // Database is one run's view of the server.
@@ -107,7 +118,7 @@ type Database struct {
 // In adds the database to a world. Call it in the function that builds the world.
 func (s *Server) In(w *simtest.World) *Database {
 	simos.Reserve(s.address)
-	dial, err := s.cluster.Attach(w.Stores(), s.address)
+	dial, err := s.cluster.Attach(w.Stores(), s.address, s.keepDeadSessions)
 	if err != nil {
 		w.Stores().Fail(err)
 		panic(err) // simtest reports the failure instead

@@ -65,6 +65,7 @@ type Instance struct {
 func attach(w *simtest.World, store *redis.Store, options Options) *Instance {
 	address := cmp.Or(options.Addr, "redis.invalid:6379")
 	simos.Reserve(address)
+	store.KeepDeadSessions = options.KeepDeadSessions
 	store.Attach(w.Stores(), address, options.Failover)
 	host, port, _ := net.SplitHostPort(address) // Attach has checked it
 	instance := &Instance{store, host, port}

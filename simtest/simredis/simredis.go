@@ -23,6 +23,8 @@
 //   - Outside scripts, a scan without COUNT pages only under a fault.
 //   - A key expires up to 1 ms earlier, and nothing is evicted.
 //   - CONFIG returns an error, as on managed servers.
+//   - INFO has the fields that describe the server, its clients and its keys, but few statistics.
+//     Its figures for memory and CPU are constant.
 //   - A failover drops the expiry of hash fields.
 //
 // # The real server
@@ -45,6 +47,10 @@ type Options struct {
 	Addr string
 	// Failover makes the search try a failover that loses the last write.
 	Failover bool
+	// KeepDeadSessions makes the server miss that a client's host has vanished, as a real one does,
+	// and makes the search try that fault, silent-crash. Until the server's keep-alive ends the
+	// connection, after 5 to 10 minutes, the dead client's BLPOP still takes an element.
+	KeepDeadSessions bool
 }
 
 // Redis is the embedded server of one run. The methods of miniredis, such as Get, List and Set,

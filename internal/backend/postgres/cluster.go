@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -30,6 +31,9 @@ type Cluster struct {
 	remove func() error
 	roles  []string
 	files  map[string]fs.FileInfo // of the template's data directory
+
+	unreplayed         *regexp.Regexp // matches the functions that do not replay
+	unreplayedInSchema []string
 
 	mutex   sync.Mutex
 	idle    []*server
@@ -131,7 +135,7 @@ func (c *Cluster) recordInitial(ctx context.Context, url, script string) error {
 	for _, row := range roles[0].Rows {
 		c.roles = append(c.roles, string(row[0]))
 	}
-	return nil
+	return c.findUnreplayed(ctx, url)
 }
 
 // execute runs scripts on a new connection, and returns the results of the last.

@@ -70,8 +70,11 @@ func locate() (installation, error) {
 //go:embed preload/lockstep.c
 var preloadSource string
 
+//go:embed preload/random.c
+var randomSource string
+
 func (i installation) compilePreload(output string) error {
-	return lockstep.Compile(preloadSource, output, fmt.Sprint("-DMAJOR=", i.major))
+	return lockstep.Compile(preloadSource+randomSource, output, fmt.Sprint("-DMAJOR=", i.major))
 }
 
 // command does not inherit the test's environment: PGDATA, PGPORT and the locale must not matter.

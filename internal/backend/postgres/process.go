@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/lockstep"
+	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
 
 // process is a backend in lockstep; see preload/lockstep.c.
@@ -27,6 +28,11 @@ type process struct {
 	waitEvent uint32 // what it sleeps on
 	signals   int    // server.signals after its last turn
 
+	// The server ignores these settings on its Unix socket, so the simulation applies them.
+	timers        backend.TCPTimers
+	checkInterval time.Duration // client_connection_check_interval
+
+	seed        uint64        // for the next turn; with 0 the generators go on
 	commitDelay time.Duration // of the current request
 	committed   bool          // it has committed a write during the current request
 	inspect     bool          // the next report is to count the residue
@@ -120,10 +126,12 @@ func (p *process) turn(data []byte, signal syscall.Signal) (output []message) {
 // begin sends struct turn.
 func (p *process) begin(signal syscall.Signal) {
 	p.server.shareClock()
-	var turn [16]byte
+	var turn [24]byte
 	binary.NativeEndian.PutUint64(turn[:], uint64(p.commitDelay.Microseconds()))
-	if turn[8] = byte(signal); p.inspect {
-		turn[9] = 1
+	binary.NativeEndian.PutUint64(turn[8:], p.seed)
+	p.seed = 0
+	if turn[16] = byte(signal); p.inspect {
+		turn[17] = 1
 	}
 	p.turns.Write(turn[:])
 }
@@ -138,7 +146,7 @@ func (p *process) awaitReport() (alive bool) {
 		s.fail(fmt.Errorf("%w. Virtual time stands still while a statement computes: give it less work", err))
 		return false
 	}
-	var report [24]byte
+	var report [48]byte
 	n, _ := p.turns.Read(report[:])
 	order := binary.NativeEndian
 	if alive = n == len(report); !alive || order.Uint32(report[12:]) != 0 {
@@ -146,6 +154,13 @@ func (p *process) awaitReport() (alive bool) {
 	}
 	p.due, p.waitEvent, p.signals = int64(order.Uint64(report[:])), order.Uint32(report[8:]), s.signals
 	p.committed, p.residue = p.committed || order.Uint32(report[16:]) != 0, order.Uint32(report[20:])
+	p.timers = backend.TCPTimers{
+		Idle:        time.Duration(order.Uint32(report[24:])) * time.Second,
+		Interval:    time.Duration(order.Uint32(report[28:])) * time.Second,
+		Probes:      int(order.Uint32(report[32:])),
+		UserTimeout: time.Duration(order.Uint32(report[36:])) * time.Millisecond,
+	}
+	p.checkInterval = time.Duration(order.Uint32(report[40:])) * time.Millisecond
 	return alive
 }
 

@@ -41,7 +41,8 @@ func (c *Cluster) derive(s *server) (_ *Cluster, err error) {
 	if err := cmp.Or(s.failure, s.stop(s.failure == nil)); err != nil {
 		return nil, err
 	}
-	next := &Cluster{installation: c.installation, salt: c.salt}
+	// With the same salt, a run could repeat the random keys that are in the data.
+	next := &Cluster{installation: c.installation, salt: c.salt + "+"}
 	if next.dir, next.remove, err = child.TempDir("fencepost-pg"); err != nil {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ import (
 
 // server is a running PostgreSQL.
 type server struct {
+	cluster    *Cluster
 	dir        string
 	postmaster *child.Process
 	shared     *os.File        // the clock, and the backend to adopt
@@ -48,7 +49,7 @@ var settings = []string{
 
 // start runs a server on dir/data.
 func (c *Cluster) start(dir string) (*server, error) {
-	s := &server{dir: dir, statements: map[string]*statement{}}
+	s := &server{cluster: c, dir: dir, statements: map[string]*statement{}}
 	log, err := os.Create(s.path("log"))
 	if err != nil {
 		return nil, err
@@ -70,7 +71,7 @@ func (c *Cluster) start(dir string) (*server, error) {
 		cmd.Args = append(cmd.Args, "-c", "io_method=sync")
 	}
 	cmd.Stderr = log
-	cmd.Env = append(cmd.Env, "LD_PRELOAD="+c.preload(),
+	cmd.Env = append(cmd.Env, "LD_PRELOAD="+c.preload(), "FENCEPOST_SALT="+c.salt,
 		"FENCEPOST_CLOCK="+s.path("clock"), "FENCEPOST_TURNS="+s.path("turns"))
 	err = cmp.Or(sharedErr, turnsErr, s.failure, chownToServer(dir),
 		chownToServer(s.path("clock")), chownToServer(s.path("turns")))

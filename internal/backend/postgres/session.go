@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"encoding/binary"
+	"math/rand/v2"
 	"regexp"
 	"slices"
 	"strings"
@@ -21,6 +22,7 @@ type session struct {
 	client  backend.Client
 	id      uint32 // the process ID that the client sees
 	process *process
+	random  *rand.Rand
 
 	started    bool // the startup message is parsed
 	statements map[string]*statement
@@ -30,6 +32,9 @@ type session struct {
 	output  []message // of the running batch
 	synced  bool      // the backend is ready for a query
 	hungUp  bool      // the client has hung up
+
+	began    time.Time // of the running batch
+	checkDue int64     // when the server finds that the client of the running batch is gone, or never
 
 	inTransaction bool
 	mentionsLocks bool // a statement has had the word, so it may hold advisory locks
@@ -48,6 +53,12 @@ func (c *session) run(b *batch, refused bool) {
 		if slow, is := c.client.Injected(faults.SlowCommit); is {
 			c.process.commitDelay = slow.Span
 		}
+		if b.source != nil {
+			c.store.reportUnreplayed(b.source.unreplayed)
+		}
+		// Each request gets a seed, since what the server draws for itself depends on earlier runs.
+		c.process.seed = c.random.Uint64()
+		c.began = time.Now()
 		c.turn(b.data, 0)
 	}
 }
@@ -132,11 +143,35 @@ func (c *session) inspect(m message) message {
 	return m
 }
 
-// Hangup leaves a waiting statement alone: PostgreSQL notices only when it next reads or writes.
+// Hangup leaves a waiting statement alone: PostgreSQL notices only when it next reads or writes,
+// or at the next tick of client_connection_check_interval.
 func (c *session) Hangup() {
 	if c.hungUp = true; c.running == nil {
 		c.end()
+	} else if p := c.process; p != nil && p.checkInterval > 0 && c.store.world.RunsTimers() {
+		lastCheck := c.began.Add(time.Since(c.began).Truncate(p.checkInterval))
+		c.checkDue = lastCheck.Add(p.checkInterval).UnixMicro()
 	}
+}
+
+// TCPTimers implements backend.Prober.
+func (c *session) TCPTimers() backend.TCPTimers {
+	if c.process == nil {
+		return backend.TCPTimers{}
+	}
+	return c.process.timers
+}
+
+func (c *session) runnable() bool { return c.process.runnable() || c.checkDue <= c.store.server.now }
+
+// resume continues a runnable session.
+func (c *session) resume() {
+	if c.process.runnable() {
+		c.turn(nil, 0)
+		return
+	}
+	c.client.Note("PostgreSQL finds its connection closed, cancels its statement and releases its locks")
+	c.Abort()
 }
 
 // end is Abort for a session that its client or the server has ended. It tells the timeline of the

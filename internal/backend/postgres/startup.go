@@ -102,8 +102,8 @@ func (c *session) connect(version uint32, parameters map[string]string, refused 
 		return
 	}
 	// Keep full precision: two sessions with the same seed would generate the same UUIDs.
-	random := rand.New(rand.NewPCG(s.world.Seed(), uint64(s.ordinal)<<32|uint64(c.id)))
-	p.query(fmt.Sprintf("select setseed(%g)", random.Float64()))
+	c.random = rand.New(rand.NewPCG(s.world.Seed(), uint64(s.ordinal)<<32|uint64(c.id)))
+	p.query(fmt.Sprintf("select setseed(%g)", c.random.Float64()))
 	c.process, c.synced, s.sessions = p, true, append(s.sessions, c)
 	var greeting []message
 	if version != protocol30 {

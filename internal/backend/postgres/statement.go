@@ -20,9 +20,10 @@ import (
 
 type statement struct {
 	portal
-	paramOIDs []uint32
-	columns   []pgproto3.FieldDescription
-	secret    bool
+	paramOIDs  []uint32
+	columns    []pgproto3.FieldDescription
+	secret     bool
+	unreplayed []string // the functions in its text that do not replay
 	// The intervals in its text are found once, since a poll binds it again and again.
 	literals    []time.Duration
 	hasInterval bool
@@ -44,6 +45,7 @@ func (s *server) statementOf(sql string, paramOIDs []uint32) *statement {
 			clear(s.statements)
 		}
 		known = newStatement(sql)
+		known.unreplayed = s.cluster.unreplayedIn(known.text)
 		s.statements[strings.Clone(sql)] = known
 	}
 	own := *known

@@ -23,18 +23,21 @@ type store struct {
 }
 
 // Attach adds a server with the initial data to a world.
-func (c *Cluster) Attach(w backend.World, address string) (dial func() net.Conn, err error) {
+func (c *Cluster) Attach(w backend.World, address string, keepDeadSessions bool) (dial func() net.Conn, err error) {
 	s := &store{cluster: c, world: w, ordinal: w.Servers(faults.PostgresFailover), ids: map[uint32]uint32{}}
 	// This comes first, since a prepared world gives the store another cluster.
-	dial = w.Attach(s, backend.Config{Address: address, Failover: faults.PostgresFailover, Search: true})
+	dial = w.Attach(s, backend.Config{
+		Address: address, Failover: faults.PostgresFailover, Search: true, KeepDeadSessions: keepDeadSessions,
+	})
 	hooks.Runtime.Outside(func() { s.server, err = s.cluster.acquire() })
+	s.reportUnreplayed(s.cluster.unreplayedInSchema)
 	return dial, err
 }
 
 func (s *store) Open(client backend.Client) backend.Session {
 	s.lastID++
 	return &session{
-		store: s, client: client, id: s.lastID,
+		store: s, client: client, id: s.lastID, checkDue: never,
 		statements: map[string]*statement{}, portals: map[string]bound{},
 	}
 }
@@ -42,17 +45,17 @@ func (s *store) Open(client backend.Client) backend.Session {
 func (s *store) Settle() (next time.Time) {
 	s.server.setClock(time.Now())
 	for {
-		i := slices.IndexFunc(s.sessions, func(c *session) bool { return c.process.runnable() })
+		i := slices.IndexFunc(s.sessions, (*session).runnable)
 		if i < 0 {
 			break
 		}
-		s.sessions[i].turn(nil, 0)
+		s.sessions[i].resume()
 	}
 	if s.server.failure != nil {
 		s.world.Fail(s.server.failure)
 	}
 	for _, c := range s.sessions {
-		if due := c.process.due; due != never && (next.IsZero() || due < next.UnixMicro()) {
+		if due := min(c.process.due, c.checkDue); due != never && (next.IsZero() || due < next.UnixMicro()) {
 			next = time.UnixMicro(due)
 		}
 	}

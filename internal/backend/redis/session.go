@@ -161,3 +161,8 @@ func (c *session) IsNotification(data []byte) bool {
 	value, length := resp.Cut(data)
 	return length == len(data) && len(value.Items) > 0 && strings.HasSuffix(value.Items[0].Text, "message")
 }
+
+// TCPTimers implements backend.Prober, for the default of the setting tcp-keepalive.
+func (c *session) TCPTimers() backend.TCPTimers {
+	return backend.TCPTimers{Idle: 300 * time.Second, Interval: 100 * time.Second, Probes: 3}
+}

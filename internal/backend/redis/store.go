@@ -18,6 +18,9 @@ import (
 
 // Store implements backend.Store.
 type Store struct {
+	// KeepDeadSessions is that of backend.Config. Set it before Attach.
+	KeepDeadSessions bool
+
 	server resp.Server
 	resp3  bool // sessions start in RESP3
 }
@@ -46,7 +49,9 @@ func (s *Store) Attach(w backend.World, address string, failover bool) (dial fun
 		}
 	}
 	s.server.Begin(run)
-	return w.Attach(s, backend.Config{Address: address, Failover: faults.RedisFailover, Search: failover})
+	return w.Attach(s, backend.Config{
+		Address: address, Failover: faults.RedisFailover, Search: failover, KeepDeadSessions: s.KeepDeadSessions,
+	})
 }
 
 // Do runs a command without faults.

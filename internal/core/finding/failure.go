@@ -38,6 +38,8 @@ type Outcome struct {
 	Measures bool
 	// ChecksUp says that the run is that of a crash table, and ends with a checkup.
 	ChecksUp bool
+	// StoreTimers says that the run has stores, on whose connections TCP's timers run.
+	StoreTimers bool
 	// Source is the subject's own record of the run, if it keeps one.
 	Source interface{ Listed() faults.Plan }
 }

@@ -112,10 +112,13 @@ const awaitsJobs = "# the run waits for missing jobs\n"
 // checksUp marks the plan of a crash table, whose run ends with a checkup.
 const checksUp = "# the run ends with a checkup\n"
 
-// lacksCheckup reports whether Save has written the plan without that mark. If it is of a table,
-// its bug may need the end that the run had then.
-func (p *Plan) lacksCheckup() bool {
-	return strings.Contains(p.text, "\n# test: ") && !strings.Contains(p.text, strings.TrimSpace(checksUp))
+// storeTimers marks the plan of a world with stores, whose connections can time out.
+const storeTimers = "# TCP's timers run on connections to stores\n"
+
+// lacks reports whether Save has written the plan without a mark. Its bug may need the run as it
+// was then.
+func (p *Plan) lacks(mark string) bool {
+	return strings.Contains(p.text, "\n# test: ") && !strings.Contains(p.text, strings.TrimSpace(mark))
 }
 
 // keptFor returns the line that describes the plan's violation.
@@ -250,6 +253,9 @@ func (f Folder) Save(failure *finding.Failure, plan faults.Plan) (string, error)
 	}
 	if outcome.ChecksUp {
 		notes += checksUp
+	}
+	if outcome.StoreTimers {
+		notes += storeTimers
 	}
 	text := fmt.Sprintf("# %s\n# test: %s\n%sseed %d\n%s", comment, f.Test, notes, outcome.Seed, plan)
 	file := filepath.Join(f.roots[0], path)

@@ -89,7 +89,7 @@ func (w *World) cutLinks(senders, receivers []string, span time.Duration) {
 			w.cuts = append(w.cuts, cut{from, to, w.now + span})
 		}
 	}
-	w.config.Kernel.LinksCut()
+	w.linksCut()
 	w.config.Plugin.LinksCut(func(from, to string) bool { return w.cutFor(from, to) > 0 })
 	w.HoldWhileAlive(span, func() {
 		w.cuts = slices.DeleteFunc(w.cuts, func(c cut) bool { return c.until <= w.now })

@@ -122,7 +122,7 @@ func (w *World) refuse(point string, span time.Duration) {
 func (w *World) partition(p *Process, span time.Duration) {
 	p.partitions++
 	p.partitionedUntil = max(p.partitionedUntil, w.now+span)
-	w.config.Kernel.LinksCut()
+	w.linksCut()
 	w.config.Plugin.LinksCut(func(_, to string) bool { return to == p.name })
 	w.HoldWhileAlive(span, func() { p.partitions-- })
 }

@@ -43,8 +43,11 @@ func init() {
 		{At: in.Reread, Faults: in.Tried(faults.ReadError, nil)},
 	}}, crash)
 
-	// Stores notice at once: when a real one does is a setting of its server.
-	connected := func(s site, x *setting) bool { return x.Uses(s.Process, faultspec.Network) && x.Allows(faults.Crash) }
+	// To a store it is a plain crash, unless the store keeps dead sessions.
+	hasSession := func(s site, x *setting) bool { return x.Uses(s.Process, x.KeepDeadSessions...) }
+	connected := func(s site, x *setting) bool {
+		return (x.Uses(s.Process, faultspec.Network) || hasSession(s, x)) && x.Allows(faults.Crash)
+	}
 	expendable := func(s site, x *setting) bool { return x.MayLose(s.Process) }
 	either := func(s site, x *setting) bool { return connected(s, x) || expendable(s, x) }
 	define(definition{Kind: faults.SilentCrash, Simpler: faults.Crash, Outage: either, Loses: true, Tries: []try{
@@ -52,6 +55,7 @@ func init() {
 		{Position: before, At: in.And(in.Early, expendable)},
 		{Position: before, At: in.And(waiting, expendable)},
 		{Position: before, At: in.And(in.Passive, connected), Spans: restarting},
+		{Position: unanswered, At: in.And(in.Call, hasSession, connected), Spans: restarting},
 	}}, func(t *Task, f faults.Fault) {
 		t.process.instance.os.Vanish(f.Span)
 		crash(t, f)

@@ -13,6 +13,12 @@ import (
 // Relay carries requests to a store, one at a time and through the faults. It is for package
 // simtest, and needs Config.Kernel.
 type Relay struct {
+	// KeepDeadSessions is that of backend.Config.
+	KeepDeadSessions bool
+	// WithoutTimers turns TCP's timers off, for a plan that was kept without them.
+	WithoutTimers bool
+
+	toldOfTimers  bool // the timeline says that they are off
 	world         *World
 	store         backend.Store
 	kind, address string // known once a process has sent a request
@@ -41,10 +47,16 @@ func (r *Relay) Dial(from *simos.Process, to *simos.Endpoint) *simos.Socket {
 	r.conns, r.address = append(r.conns, c), to.Address()
 	if c.owner != nil {
 		c.socket.CutFor = func() time.Duration { return c.cutFor(true) }
+		c.socket.OnOptions(c.setTimers)
+		c.noteSent(&c.client, &c.server) // the handshake
 	}
 	c.session = r.store.Open(c) // which may push a greeting
+	simos.Detached(c.noteCuts)
 	return c.socket
 }
+
+// Kind returns the first word of the store's injection points, once a process has sent a request.
+func (r *Relay) Kind() string { return r.kind }
 
 // Settle resumes the store's blocked requests that can now proceed.
 func (r *Relay) Settle() { r.use(func() {}) }

@@ -15,7 +15,7 @@ import (
 )
 
 // relayConn is one connection to a store. As with TCP, a stall or a partition delays data, and what
-// was sent arrives even if the sender has given up or died.
+// was sent arrives even if the sender has given up or died, unless TCP's timers end the connection.
 type relayConn struct {
 	relay   *Relay
 	owner   *link // nil for the test's own services
@@ -29,6 +29,9 @@ type relayConn struct {
 
 	closed bool // by the client
 	ended  bool // the server takes no more requests
+
+	client, server tcpEnd
+	outage         tcpOutage // the last one
 }
 
 // relayed is a queued or in-flight request.
@@ -54,6 +57,9 @@ func (c *relayConn) at(stage relayStage) bool { return len(c.queue) > 0 && c.que
 
 // write runs on the client's goroutine.
 func (c *relayConn) write(data []byte) error {
+	if c.interrupted() {
+		simos.Detached(func() { c.noteSent(&c.client, &c.server) })
+	}
 	if c.ended {
 		return nil // the next read fails
 	}
@@ -109,7 +115,7 @@ func (c *relayConn) runDirectly() {
 
 // next starts a task for the first request.
 func (c *relayConn) next() {
-	if c.hangUp(); len(c.queue) > 0 && !c.ended && !c.owner.dead {
+	if c.hangUp(); len(c.queue) > 0 && !c.ended && !c.owner.dead && !c.client.gone {
 		c.relay.world.Spawn(c.owner.process, cmp.Or(c.queue[0].Point, "protocol"), c.exchange)
 	}
 }
@@ -125,7 +131,10 @@ func (c *relayConn) exchange() {
 		c.annotate(t, "")
 		due = w.CountHit(t, r.Point)
 	}
-	if lost := c.roundTrip(r, due); lost != "" {
+	lost := c.roundTrip(r, due)
+	if c.client.gone {
+		r.errText = lostConnection // and the server has yet to learn of it
+	} else if lost != "" {
 		if lost == truncatedReply {
 			c.socket.Deliver(c.held[:len(c.held)/2])
 		}
@@ -156,12 +165,14 @@ func (c *relayConn) roundTrip(r *relayed, due dueFaults) (lost string) {
 		return lostRequest
 	}
 	r.stage = inTransit
+	c.noteCuts() // a cut may name the store's kind, which only a request shows
+	c.noteSent(&c.client, &c.server)
 	if delay := c.delay(t, false); delay > 0 {
 		w.HoldRun(delay, c.arrive)
 	} else {
 		c.arrive()
 	}
-	for r.stage != replied && !c.ended {
+	for r.stage != replied && !c.ended && !c.client.gone {
 		t.Suspend()
 	}
 	switch {
@@ -177,6 +188,9 @@ func (c *relayConn) roundTrip(r *relayed, due dueFaults) (lost string) {
 	}
 	for until := w.now + c.delay(t, true); w.now < until; {
 		t.sleep(context.Background(), until-w.now, nil)
+	}
+	if c.server.gone {
+		return lostConnection
 	}
 	return ""
 }
@@ -226,7 +240,7 @@ func (c *relayConn) inject(due dueFaults, position faults.Position) (lost bool) 
 }
 
 func (c *relayConn) arrive() {
-	if r := c.queue[0]; !c.ended {
+	if r := c.queue[0]; !c.ended && !c.client.gone {
 		r.stage = atServer
 		w := c.relay.world
 		if slow, is := c.Injected(faults.SlowCommit); is {
@@ -253,6 +267,7 @@ func (c *relayConn) Reply(reply backend.Reply) {
 		return
 	}
 	c.resume()
+	c.noteSent(&c.server, &c.client)
 	r.stage, r.errText, c.held = replied, reply.Error, reply.Data
 	w.changes++
 	switch {
@@ -277,7 +292,7 @@ func (c *relayConn) annotate(t *Task, values string) {
 
 // resume wakes the task that waits for the server.
 func (c *relayConn) resume() {
-	waits := c.owner != nil && !c.owner.dead && (c.at(inTransit) || c.at(atServer))
+	waits := c.owner != nil && !c.owner.dead && !c.client.gone && (c.at(inTransit) || c.at(atServer))
 	if w := c.relay.world; waits && w.ended == "" && c.queue[0].call.Task != w.current {
 		w.MakeReady(c.queue[0].call.Task)
 	}
@@ -296,6 +311,7 @@ func (c *relayConn) Push(data []byte) {
 	if c.drops(data) {
 		return
 	}
+	c.noteSent(&c.server, &c.client)
 	if c.at(replied) {
 		c.held = append(c.held, data...)
 	} else {
@@ -317,6 +333,7 @@ func (c *relayConn) Drop() {
 		c.resume()
 	}
 	c.ended = true
+	c.setTimers()
 }
 
 func (c *relayConn) abort() {
@@ -330,17 +347,23 @@ func (c *relayConn) close() {
 		c.relay.useDirectly(c.abort)
 		return
 	}
+	span, vanished := c.socket.Vanished()
 	c.owner.goroutines.Post(func() {
+		if vanished && c.relay.KeepDeadSessions {
+			c.vanish(span)
+		}
 		c.closed = true
+		c.setTimers()
 		c.hangUp()
 	})
 }
 
 // hangUp tells the server that the connection is closed, after the requests already sent.
 func (c *relayConn) hangUp() {
+	sending := c.at(inTransit) || (c.at(atClient) && !c.owner.dead)
 	switch delay := max(c.owner.PartitionedFor(), c.cutFor(false)); {
-	case !c.closed || c.ended || c.at(inTransit):
-	case c.at(atClient) && !c.owner.dead:
+	case !c.closed || c.ended || c.isAbandoned():
+	case sending && !c.client.gone:
 	case delay > 0:
 		c.relay.world.After(delay, c.hangUp)
 	default:

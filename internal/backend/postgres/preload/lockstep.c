@@ -31,11 +31,18 @@ extern void ProcessInterrupts(void) __attribute__((weak));
 extern uint32_t GetTempToastNamespace(void) __attribute__((weak));
 extern int GetNumConfigOptions(void) __attribute__((weak)); // until 15
 extern void *get_guc_variables(int *count) __attribute__((weak)); // since 16
+extern int tcp_keepalives_idle __attribute__((weak)), tcp_keepalives_interval __attribute__((weak)),
+	tcp_keepalives_count __attribute__((weak)), tcp_user_timeout __attribute__((weak)),
+	client_connection_check_interval __attribute__((weak));
 
 // The structs are mirrored in Go. Times are Unix microseconds.
 static volatile struct { int64_t now, adopt; } *shared;
-static struct { int64_t commit_delay; uint8_t signal, inspect; } turn;
-struct report { int64_t due; uint32_t wait_event, signalled, committed, residue; };
+static struct { int64_t commit_delay, seed; uint8_t signal, inspect; } turn;
+struct report {
+	int64_t due;
+	uint32_t wait_event, signalled, committed, residue;
+	uint32_t idle, interval, probes, user_timeout, check_interval, padding;
+};
 
 #define NEVER INT64_MAX
 #define POSTGRES_EPOCH 946684800000000
@@ -45,6 +52,10 @@ struct report { int64_t due; uint32_t wait_event, signalled, committed, residue;
 static struct sockaddr_un address = {AF_UNIX};
 static int turns = -1;
 static bool signalled, committed;
+static bool remembers_time; // a generator of UUIDs does
+static uint64_t salt, *backends; // the count of backends is shared by all of them
+
+static void reseed(uint64_t seed); // in random.c
 
 __attribute__((constructor)) static void begin(void) {
 	const char *clock = getenv("FENCEPOST_CLOCK"), *socket = getenv("FENCEPOST_TURNS");
@@ -52,9 +63,21 @@ __attribute__((constructor)) static void begin(void) {
 	if (fd < 0 || (shared = mmap(0, sizeof *shared, PROT_READ, MAP_SHARED, fd, 0)) == MAP_FAILED) abort();
 	close(fd);
 	strncpy(address.sun_path, socket, sizeof address.sun_path - 1);
+	for (const char *c = getenv("FENCEPOST_SALT"); c && *c; c++) salt = (salt ^ *c) * 0x100000001b3;
+	backends = mmap(0, sizeof *backends, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	if (backends == MAP_FAILED) abort();
 }
 
-static bool simulated(void) { return shared && &MyProcPort && MyProcPort; }
+// simulated reports whether this process is a backend, and prepares a new one. The first seed
+// serves the sessions of Setup, which take no turns.
+static bool simulated(void) {
+	static bool prepared;
+	if (!prepared && shared && &MyProcPort && MyProcPort) {
+		prepared = true;
+		reseed(__atomic_add_fetch(backends, 1, __ATOMIC_RELAXED));
+	}
+	return prepared;
+}
 
 int clock_gettime(clockid_t id, struct timespec *t) {
 	if (!simulated()) return syscall(SYS_clock_gettime, id, t);
@@ -67,6 +90,13 @@ int gettimeofday(struct timeval *v, void *zone) {
 	clock_gettime(CLOCK_REALTIME, &t);
 	*v = (struct timeval){t.tv_sec, t.tv_nsec / 1000};
 	return 0;
+}
+
+time_t time(time_t *result) {
+	struct timespec t;
+	clock_gettime(CLOCK_REALTIME, &t);
+	if (result) *result = t.tv_sec;
+	return t.tv_sec;
 }
 
 // epoll_wait raises SIGALRM instead. C libraries disagree on the type of the first parameter.
@@ -94,12 +124,12 @@ static int64_t next_timeout(void) {
 }
 
 // residue grows with the state that DISCARD ALL keeps: custom settings, those of loaded libraries,
-// and the schema for temporary objects. No view lists custom settings.
+// the schema for temporary objects, and the time of the last UUID. No view lists custom settings.
 static uint32_t residue(void) {
 	int settings;
 	if (MAJOR >= 16) get_guc_variables(&settings);
 	else settings = GetNumConfigOptions();
-	return settings + (GetTempToastNamespace() != 0);
+	return settings + (GetTempToastNamespace() != 0) + remembers_time;
 }
 
 // yield ends the turn and waits for the next, which may come with a signal.
@@ -107,12 +137,15 @@ static void yield(int64_t until) {
 	int64_t timeout = next_timeout();
 	struct report report = {
 		timeout < until ? timeout : until, *my_wait_event_info, signalled, committed, turn.inspect ? residue() : 0,
+		tcp_keepalives_idle, tcp_keepalives_interval, tcp_keepalives_count, tcp_user_timeout,
+		client_connection_check_interval,
 	};
 	ssize_t n;
 	signalled = committed = false;
 	if (write(turns, &report, sizeof report) != sizeof report) _exit(2);
 	while ((n = read(turns, &turn, sizeof turn)) < 0 && errno == EINTR) {}
 	if (n != sizeof turn) _exit(2); // the test has exited
+	if (turn.seed) reseed(turn.seed);
 	if (turn.signal) raise(turn.signal);
 	if (timeout <= shared->now) raise(SIGALRM);
 }

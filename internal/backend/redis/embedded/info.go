@@ -77,8 +77,8 @@ func (s *Server) info(names []string) string {
 	return strings.Join(sections, "\r\n")
 }
 
-// infoHook serves the clients of Data.Dial, which reach miniredis directly. It has only the sections
-// that the guards ask for: a script of miniredis holds the lock that the keyspace would need.
+// infoHook serves the clients of Data.Dial, which reach miniredis directly. It has only the
+// sections that the guards ask for: a script of miniredis holds the lock of the keyspace.
 func (s *Server) infoHook(peer *server.Peer, command string, args ...string) bool {
 	if command != "INFO" || len(args) != 1 || !(hasOption(args, "server") || hasOption(args, "memory")) {
 		return false

@@ -70,6 +70,8 @@ type Setting struct {
 	KnowPID    []string // the processes that ask for their PID
 	UseAtomics []string // those whose goroutines call atomic functions
 	Concurrent bool     // a process starts goroutines
+	// KeepDeadSessions lists the stores that do not notice a vanished host at once.
+	KeepDeadSessions []faultspec.Backend
 
 	uses    map[use]operation.Effect
 	peers   map[string][]string

@@ -101,6 +101,9 @@ type Config struct {
 	// Failover is the fault that calls Store.Failover. The search tries it if Search is set.
 	Failover faults.Kind
 	Search   bool
+	// KeepDeadSessions leaves it to the server's TCP timers to notice a client that is gone without
+	// a word. Otherwise the server notices as soon as no partition is in the way.
+	KeepDeadSessions bool
 }
 
 // World is a run, as a store sees it.
@@ -110,6 +113,10 @@ type World interface {
 	Attach(Store, Config) (dial func() net.Conn)
 	// Fail ends the test with an error that is not a finding.
 	Fail(error)
+	// NotSimulated names a limit of the simulation in the result. One text is shown for each key.
+	NotSimulated(key, text string)
+	// RunsTimers is false for a plan that was kept while no timer ended a connection to a store.
+	RunsTimers() bool
 	// Servers counts the attached stores whose failover of this kind is searched.
 	Servers(failover faults.Kind) int
 	// Lists makes the data of a store part of an outcome. It returns the names of those before it.

@@ -26,6 +26,7 @@ type conn struct {
 	silence  *silence       // nil unless its peer has vanished
 	outage   *outage        // nil until a partition cuts it
 	onClose  func()         // of a Socket
+	onTimers func()         // of a Socket: its timers have changed
 
 	tcpTimers
 	descriptor int            // for its syscall.RawConn

@@ -90,7 +90,8 @@ func (e *Endpoint) connect(ctx context.Context, from *Process) (net.Conn, error)
 // Socket is a client's connection to a store.
 type Socket struct {
 	*conn
-	write func([]byte) error
+	write  func([]byte) error
+	failed error // see Fail
 	// CutFor is how much longer a cut link holds back what the store sends.
 	CutFor func() time.Duration
 }
@@ -100,7 +101,7 @@ func (p *Process) Socket(to *Endpoint, write func([]byte) error, closed func()) 
 	c := &conn{owner: p, address: p.kernel.ephemeral(p.host), onClose: closed, tcpTimers: goTimers}
 	c.peer = &conn{owner: p.kernel.services, address: &to.address, peer: c}
 	p.conns = append(p.conns, c)
-	return &Socket{c, write, func() time.Duration { return 0 }}
+	return &Socket{conn: c, write: write, CutFor: func() time.Duration { return 0 }}
 }
 
 func (s *Socket) Write(data []byte) (int, error) {
@@ -110,6 +111,8 @@ func (s *Socket) Write(data []byte) (int, error) {
 		err = net.ErrClosed
 	case passed(s.writeDeadline):
 		err = os.ErrDeadlineExceeded
+	case s.failed != nil:
+		err = s.failed
 	default:
 		s.countIfStale()
 		sentFrom(data)

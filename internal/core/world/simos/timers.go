@@ -56,6 +56,9 @@ func (c *conn) SetKeepAlivePeriod(idle time.Duration) error {
 
 // timersChanged restarts the probes of an outage. The time that has passed counts as idle.
 func (c *conn) timersChanged(old tcpTimers) {
+	if c.onTimers != nil && c.tcpTimers != old {
+		Detached(c.onTimers)
+	}
 	if o := c.outage; o != nil && !passed(o.until) && !o.unacked && c.tcpTimers != old {
 		if o.givesUp = (time.Time{}); c.keepAlive {
 			o.givesUp = time.Now().Add(c.idleTimeout() - min(c.idle, time.Since(o.began)))
@@ -100,7 +103,8 @@ func (k *Kernel) LinksCut() {
 	}
 }
 
-// watchOutage lets the connection time out if a partition outlasts its timer.
+// watchOutage lets the connection time out if a partition outlasts its timer. The world does that
+// for a Socket.
 func (c *conn) watchOutage(sent bool) {
 	if c.onClose != nil || c.silence != nil {
 		return
@@ -132,18 +136,22 @@ func (c *conn) giveUp() {
 	if c.closed || passed(c.timesOut) {
 		return
 	}
-	for _, end := range []*conn{c, c.peer} {
-		if held := slices.IndexFunc(end.inbox, func(s segment) bool { return !passed(s.arrives) }); held >= 0 {
-			for _, lost := range end.inbox[held:] {
-				end.unread -= len(lost.data)
-			}
-			end.inbox = end.inbox[:held]
-		}
-	}
+	c.loseHeld()
+	c.peer.loseHeld()
 	c.timeOut(0)
 	if peer := c.peer; !passed(peer.timesOut) {
 		if peer.losePeer(c.outage.until); peer.outage != nil && peer.outage.unacked {
 			peer.sentInVain()
 		}
+	}
+}
+
+// loseHeld drops the data that has not arrived yet.
+func (c *conn) loseHeld() {
+	if held := slices.IndexFunc(c.inbox, func(s segment) bool { return !passed(s.arrives) }); held >= 0 {
+		for _, lost := range c.inbox[held:] {
+			c.unread -= len(lost.data)
+		}
+		c.inbox = c.inbox[:held]
 	}
 }
