@@ -45,6 +45,7 @@
 //   - MongoDB, through [Process.Mongo] or [Process.URI];
 //   - HTTP services of [World.Serve], through any http.Client;
 //   - Redis and PostgreSQL, from the subpackages simredis and simpostgres;
+//   - Kafka and a mail server, from the modules simkafka and simsmtp below this package;
 //   - the event delivery engine, through [Process.Engine].
 //
 // [World.Exec] runs a whole, unmodified program, with its own package variables, flags and

@@ -1,0 +1,239 @@
+package broker
+
+// The injection point of each request, and its lines in a timeline.
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
+	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
+)
+
+// points has the injection point of each kind of request, such as kafka.offset-commit.
+var points = func() (all [kmsg.MaxKey + 1]string) {
+	hump := regexp.MustCompile(`([a-z])([A-Z])`)
+	for key := range all {
+		all[key] = "kafka." + strings.ToLower(hump.ReplaceAllString(kmsg.NameForKey(int16(key)), "$1-$2"))
+	}
+	return all
+}()
+
+// describe returns a request without its Run.
+func (s *session) describe(request kmsg.Request) backend.Request {
+	b := s.broker
+	point := points[request.Key()]
+	op := operation.At(point)
+	words := []string{kmsg.NameForKey(request.Key())}
+	var oneWay bool
+	switch r := request.(type) {
+	case *kmsg.ApiVersionsRequest:
+		return backend.Request{}
+	case *kmsg.ProduceRequest:
+		op.Does = operation.Writes
+		oneWay = r.Acks == 0
+		if topics := b.topicsOf(r); len(topics) > 0 {
+			point += "." + state.Safe(topics[0])
+		}
+		words = append(words, b.produced(r)...)
+	case *kmsg.FetchRequest:
+		op.Does = operation.Reads
+		words = append(words, strings.Join(s.topicsFetched(r), ","))
+	case *kmsg.OffsetCommitRequest:
+		op.Does = operation.Writes
+		words = append(words, b.committed(r)...)
+		words = append(words, "of group", r.Group)
+	case *kmsg.JoinGroupRequest:
+		op.Leases = []time.Duration{time.Duration(r.SessionTimeoutMillis) * time.Millisecond}
+		words = append(words, r.Group, subscription(r), fmt.Sprintf("(session of %v)", op.Leases[0]))
+	case *kmsg.SyncGroupRequest:
+		words = append(words, r.Group)
+	case *kmsg.HeartbeatRequest:
+		words = append(words, r.Group)
+	case *kmsg.LeaveGroupRequest:
+		words = append(words, r.Group)
+	case *kmsg.EndTxnRequest:
+		op.Does = operation.Writes
+		words = append(words, fmt.Sprint("commit=", r.Commit))
+	case *kmsg.TxnOffsetCommitRequest, *kmsg.CreateTopicsRequest, *kmsg.DeleteTopicsRequest:
+		op.Does = operation.Writes
+	}
+	return backend.Request{Point: point, Op: &op, Text: strings.Join(words, " "), OneWay: oneWay}
+}
+
+// nameOf takes both fields of a request, which has the one or the other.
+func (b *Broker) nameOf(topic string, id [16]byte) string { return cmp.Or(topic, b.names[id]) }
+
+func (b *Broker) topicsOf(r *kmsg.ProduceRequest) (topics []string) {
+	for _, t := range r.Topics {
+		topics = append(topics, b.nameOf(t.Topic, t.TopicID))
+	}
+	slices.Sort(topics)
+	return topics
+}
+
+func (b *Broker) produced(r *kmsg.ProduceRequest) (words []string) {
+	for _, t := range r.Topics {
+		for _, p := range t.Partitions {
+			words = append(words, fmt.Sprintf("%s/%d%s", b.nameOf(t.Topic, t.TopicID), p.Partition, contentOf(p.Records)))
+		}
+	}
+	if r.Acks == 0 {
+		words = append(words, "(acks=0)")
+	}
+	return words
+}
+
+var sensitive = regexp.MustCompile(`(?i)passw|secret|token`)
+
+// contentOf shows the first value of some batches, after a space. A fetch may return any number.
+func contentOf(batches []byte) string {
+	const longest = 80
+	var values []kmsg.Record
+	for batch := new(kmsg.RecordBatch); batch.ReadFrom(batches) == nil; batches = batches[beforeLength+batch.Length:] {
+		const control = 0x20
+		if records, err := kfake.BatchRecords(*batch); err == nil && batch.Attributes&control == 0 {
+			values = append(values, records...)
+		}
+	}
+	if len(values) == 0 {
+		return ""
+	}
+	text := " " + clip.To(fmt.Sprintf("%#q", values[0].Value), longest)
+	if sensitive.Match(values[0].Value) {
+		text = " (a value that may have a secret)"
+	}
+	if len(values) > 1 {
+		text += fmt.Sprintf(" and %d more", len(values)-1)
+	}
+	return text
+}
+
+func (s *session) topicsFetched(r *kmsg.FetchRequest) []string {
+	if r.SessionEpoch <= 0 {
+		s.fetched = nil
+	}
+	for _, t := range r.Topics {
+		s.fetched = append(s.fetched, s.broker.nameOf(t.Topic, t.TopicID))
+	}
+	slices.Sort(s.fetched)
+	s.fetched = slices.Compact(s.fetched)
+	return s.fetched
+}
+
+func (b *Broker) committed(r *kmsg.OffsetCommitRequest) (words []string) {
+	for _, t := range r.Topics {
+		for _, p := range t.Partitions {
+			words = append(words, fmt.Sprintf("%s/%d at %d", b.nameOf(t.Topic, t.TopicID), p.Partition, p.Offset))
+		}
+	}
+	slices.Sort(words)
+	return words
+}
+
+func subscription(r *kmsg.JoinGroupRequest) string {
+	var member kmsg.ConsumerMemberMetadata
+	if len(r.Protocols) > 0 {
+		_ = member.ReadFrom(r.Protocols[0].Metadata) // the topics come first, and clients differ in the rest
+	}
+	return "for " + strings.Join(member.Topics, ",")
+}
+
+func assignment(data []byte) (words []string) {
+	var member kmsg.ConsumerMemberAssignment
+	_ = member.ReadFrom(data) // as in subscription
+	for _, t := range member.Topics {
+		for _, partition := range t.Partitions {
+			words = append(words, fmt.Sprintf("%s/%d", t.Topic, partition))
+		}
+	}
+	slices.Sort(words)
+	return words
+}
+
+// result collects what the parts of a response say.
+type result struct {
+	words []string
+	code  int16
+}
+
+func (r *result) add(code int16, words ...string) {
+	r.code = cmp.Or(r.code, code)
+	r.words = append(r.words, words...)
+}
+
+// reply has the text otherwise if there are no words.
+func (r *result) reply(otherwise string) backend.Reply {
+	if r.code != 0 {
+		return backend.Reply{Error: kerr.TypedErrorForCode(r.code).Message}
+	}
+	return backend.Reply{Text: cmp.Or(strings.Join(r.words, ", "), otherwise), Rows: int64(len(r.words))}
+}
+
+// describeResponse returns a reply without its Data. It also learns the IDs of topics.
+func (b *Broker) describeResponse(response kmsg.Response) backend.Reply {
+	var all result
+	switch r := response.(type) {
+	case *kmsg.MetadataResponse:
+		for _, t := range r.Topics {
+			all.add(t.ErrorCode)
+			if t.Topic != nil {
+				b.names[t.TopicID] = *t.Topic
+			}
+		}
+	case *kmsg.ProduceResponse:
+		for _, t := range r.Topics {
+			for _, p := range t.Partitions {
+				all.add(p.ErrorCode, fmt.Sprint("offset ", p.BaseOffset))
+			}
+		}
+	case *kmsg.FetchResponse:
+		return b.describeFetched(r)
+	case *kmsg.OffsetCommitResponse:
+		for _, t := range r.Topics {
+			for _, p := range t.Partitions {
+				all.add(p.ErrorCode)
+			}
+		}
+	case *kmsg.JoinGroupResponse:
+		if r.ErrorCode == kerr.MemberIDRequired.Code { // the first step of every join
+			return all.reply("a member ID")
+		}
+		all.add(r.ErrorCode, fmt.Sprint("generation ", r.Generation))
+	case *kmsg.SyncGroupResponse:
+		all.add(r.ErrorCode, assignment(r.MemberAssignment)...)
+		return all.reply("no partition")
+	case *kmsg.HeartbeatResponse:
+		all.add(r.ErrorCode)
+	case *kmsg.ConsumerGroupHeartbeatResponse:
+		all.add(r.ErrorCode)
+	case *kmsg.EndTxnResponse:
+		all.add(r.ErrorCode)
+	default:
+		return all.reply("answered")
+	}
+	return all.reply("ok")
+}
+
+func (b *Broker) describeFetched(r *kmsg.FetchResponse) backend.Reply {
+	all := result{code: r.ErrorCode}
+	for _, t := range r.Topics {
+		for _, p := range t.Partitions {
+			all.add(p.ErrorCode)
+			if content := contentOf(p.RecordBatches); content != "" {
+				all.add(0, fmt.Sprintf("%s/%d%s", b.nameOf(t.Topic, t.TopicID), p.Partition, content))
+			}
+		}
+	}
+	return all.reply("no record")
+}

@@ -1,0 +1,170 @@
+package messaging
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+	"github.com/fencepost-sim/fencepost/simtest/simkafka"
+	"github.com/fencepost-sim/fencepost/simtest/simsmtp"
+)
+
+var recovers = servicetest.Claims{Recovery: 45 * time.Second}
+
+func ship(id string) {
+	for ; ; time.Sleep(time.Second) {
+		if r, err := http.Post("http://post.example/"+id, "", nil); err == nil && r.StatusCode == http.StatusOK {
+			return
+		}
+	}
+}
+
+func commitsFirst(id string, commit func()) {
+	commit()
+	ship(id)
+}
+
+func commitsLast(id string, commit func()) {
+	ship(id)
+	commit()
+}
+
+func consumer(c client, handle handler) func(*simtest.World) servicetest.Endpoint {
+	return func(w *simtest.World) servicetest.Endpoint {
+		broker := simkafka.New(w, simkafka.Options{Topics: []string{topic}})
+		return servicetest.Endpoint{
+			Run: func(ctx context.Context, _ *simtest.Process) error { return c.consume(ctx, handle) },
+			Send: func(_ context.Context, _ *simtest.Process, _, id string) error {
+				broker.Produce(simkafka.Record{Topic: topic, Value: id})
+				return nil
+			},
+			Host: "post.example",
+		}
+	}
+}
+
+func TestAConsumerThatCommitsFirstLosesItsEffect(t *testing.T) {
+	for _, c := range clients {
+		t.Run(c.name, func(t *testing.T) {
+			open := consumer(c, commitsFirst)
+			report, err := servicetest.ExploreEndpoint(only(faults.Crash), recovers, open)
+			if err != nil {
+				t.Fatal(err)
+			}
+			cell := report.CrashTable.Cell("before the effect", "crash")
+			if cell.Outcome != "lost" {
+				t.Fatalf("want a loss in the %s", report.CrashTable)
+			}
+			replay := simtest.Options{Plan: cell.Plan, Isolate: true}
+			mustReplay(t, replay, open)
+			r := &recorder{TB: t}
+			servicetest.CheckEndpoint(r, replay, recovers, open)
+			window := "… stops between\n…OffsetCommit parcels/0 at 1 of group post done\n…tables_test.go:… POST post.example/… never sent"
+			documented.Block{Page: t.Name(), Text: window}.ExpectIn(t, r.text.String())
+		})
+	}
+}
+
+func mustReplay(t *testing.T, options simtest.Options, open func(*simtest.World) servicetest.Endpoint) {
+	t.Helper()
+	var first *simtest.Journal
+	for i := range 20 {
+		report, err := servicetest.ExploreEndpoint(options, recovers, open)
+		if err != nil || len(report.Failures) == 0 {
+			t.Fatalf("replay %d does not fail: %v", i, err)
+		}
+		if first == nil {
+			first = report.Journal
+		}
+		if report.Journal.Hash() != first.Hash() {
+			t.Fatalf("replay %d differs", i)
+		}
+	}
+}
+
+func TestAConsumerThatCommitsLastPasses(t *testing.T) {
+	options := only(faults.Crash, faults.Freeze)
+	if *all {
+		options = tableOnly
+	}
+	for _, c := range clients {
+		t.Run(c.name, func(t *testing.T) { servicetest.CheckEndpoint(t, options, recovers, consumer(c, commitsLast)) })
+	}
+}
+
+// notifier turns a record into a mail and another record.
+func notifier(handle handler) func(*simtest.World) servicetest.Service {
+	return func(w *simtest.World) servicetest.Service {
+		broker := simkafka.New(w, simkafka.Options{Topics: []string{topic}})
+		simsmtp.New(w, simsmtp.Options{Addr: mailAddress})
+		run := func(ctx context.Context, _ *simtest.Process) error { return consumeByFranz(ctx, handle) }
+		return servicetest.Service{
+			Funcs:     map[string]mainFunc{"worker": run},
+			Requests:  []servicetest.Request{broker.Request(simkafka.Record{Topic: topic, Value: "7"})},
+			SendsOnce: true,
+			Recovery:  20 * time.Second,
+		}
+	}
+}
+
+func TestRecordsAndMailsArePartOfAnOutcome(t *testing.T) {
+	const mail = "MAIL mail.example/Parcel_*_is_sent"
+	report, err := servicetest.Explore(only(faults.Crash), notifier(func(id string, commit func()) {
+		sendMail("Subject: Parcel " + id + " is sent\r\n\r\nat " + time.Now().String())
+		commit()
+		produceByFranz(context.Background(), "sent", id, time.Now().String())
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, ending := range report.CrashTable.Endings {
+		got = append(got, ending.Line+" after "+ending.Fault)
+	}
+	slices.Sort(got)
+	want := []string{mail + " is missing after no fault", mail + " is repeated after crash", "kafka:sent lacks its record after crash"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q in the %s", got, want, report.CrashTable)
+	}
+}
+
+func mailer(reportsErrors bool) func(*simtest.World) servicetest.Endpoint {
+	serve := func(w http.ResponseWriter, r *http.Request) {
+		if err := sendMail(r.URL.Path); err != nil && reportsErrors {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+		}
+	}
+	return func(w *simtest.World) servicetest.Endpoint {
+		return servicetest.Endpoint{
+			Handler: func(context.Context, *simtest.Process) (http.Handler, error) { return http.HandlerFunc(serve), nil },
+			Request: func(id string) *http.Request { return httptest.NewRequest("POST", "/"+id, nil) },
+			Host:    simsmtp.New(w, simsmtp.Options{Addr: mailAddress}).Host(),
+		}
+	}
+}
+
+func TestAMailIsTheEffectOfAnEndpoint(t *testing.T) {
+	options, claims := simtest.Options{Runs: simtest.NoRuns}, servicetest.Claims{Recovery: 10 * time.Second}
+	correct, err := servicetest.ExploreEndpoint(options, claims, mailer(true))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(correct.Failures) > 0 || correct.CrashTable.Cell("at the effect", "lost reply").Outcome != "twice" {
+		t.Errorf("want no failure, and a repeat after a lost reply, in the %s", correct.CrashTable)
+	}
+	faulty, err := servicetest.ExploreEndpoint(options, claims, mailer(false))
+	if err != nil {
+		t.Fatal(err)
+	}
+	table := faulty.CrashTable
+	if table.Cell("after a failure", "no fault").Outcome != "lost" || table.Cell("at the effect", "lost request").Outcome != "lost" {
+		t.Errorf("want a declined and a lost mail in the %s", table)
+	}
+}
