@@ -39,7 +39,8 @@ type session struct {
 	backend.Client
 	server *Server
 	dialog *dialog
-	// waiting counts the requests that the server has yet to finish. What follows them must wait too.
+	// waiting counts the requests that the server has yet to finish. What follows them must wait
+	// too.
 	waiting int
 }
 

@@ -60,7 +60,8 @@ var offLimits = []string{
 var exceptions = map[string]string{
 	"engine/idempotency/durable Rollback: use of context.WithTimeout": "the pgx adapter, which pgsim replaces",
 
-	"internal/core/world File: use of time.Sleep": "on a goroutine of the user's, in virtual time",
+	"internal/core/world File: use of time.Sleep":  "on a goroutine of the user's, in virtual time",
+	"internal/core/world flush: use of time.Sleep": "the same",
 
 	"engine/internal/attempt type: use of sync.Mutex":    "for a handler's own goroutines; no holder yields the turn",
 	"engine/internal/attempt locked: use of sync.Lock":   "the same",

@@ -70,8 +70,8 @@ type Client interface {
 	// Injected returns the running request's fault of a kind that the store has to apply.
 	Injected(faults.Kind) (fault faults.Fault, found bool)
 	Reply(Reply)
-	// ReplyLater is Reply for a server with goroutines of its own. serve runs on a new goroutine, as
-	// by World.Go, and may wait in virtual time.
+	// ReplyLater is Reply for a server with goroutines of its own. serve runs on a new goroutine,
+	// as by World.Go, and may wait in virtual time.
 	ReplyLater(serve func() Reply)
 	// Push sends data that completes no request.
 	Push(data []byte)
