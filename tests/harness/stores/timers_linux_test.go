@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -48,7 +49,7 @@ type timerResult struct {
 
 func secondsSince(began time.Time) int { return int(time.Since(began).Round(time.Second).Seconds()) }
 
-func (c timerCase) hold(ctx context.Context, url string, got *timerResult) {
+func (c timerCase) hold(ctx context.Context, t *testing.T, url string, got *timerResult) {
 	config := must(pgx.ParseConfig(url))
 	config.DialFunc = (&net.Dialer{KeepAlive: -1, KeepAliveConfig: c.probes}).DialContext
 	db := must(pgx.ConnectConfig(ctx, config))
@@ -65,6 +66,11 @@ func (c timerCase) hold(ctx context.Context, url string, got *timerResult) {
 	must(0, socket.SetReadDeadline(began.Add(40*time.Second)))
 	if _, err := socket.Read(make([]byte, 1)); errors.As(err, &got.cause) {
 		got.clientFails = secondsSince(began)
+		_, readErr := socket.Read(make([]byte, 1))
+		_, writeErr := socket.Write([]byte{0})
+		if readErr != io.EOF || !errors.Is(writeErr, syscall.EPIPE) {
+			t.Errorf("Linux reports the cause once, but the next calls get %v and %v", readErr, writeErr)
+		}
 	}
 }
 
@@ -76,7 +82,7 @@ func (c timerCase) run(t *testing.T, server *simpostgres.Server) (got timerResul
 		w.Go("a", func(ctx context.Context, _ *simtest.Process) error {
 			lives++
 			if lives == 1 {
-				c.hold(ctx, url, &got)
+				c.hold(ctx, t, url, &got)
 			}
 			<-ctx.Done()
 			return nil

@@ -112,7 +112,7 @@ func (s *Socket) Write(data []byte) (int, error) {
 	case passed(s.writeDeadline):
 		err = os.ErrDeadlineExceeded
 	case s.failed != nil:
-		err = s.failed
+		err = s.takeFailure()
 	default:
 		s.countIfStale()
 		sentFrom(data)

@@ -4,6 +4,8 @@ package simos
 
 import (
 	"cmp"
+	"errors"
+	"io"
 	"syscall"
 	"time"
 
@@ -79,6 +81,24 @@ func (s *Socket) Fail(cause error) {
 	s.failed = cause
 	s.inbox = append(s.inbox, segment{arrives: time.Now(), end: s.failure("read", cause)})
 	s.changed.signal()
+}
+
+// takeFailure returns the error of a failed connection. Linux reports the cause once: after that a
+// write gets EPIPE, and a read the end of the stream. pgx takes ETIMEDOUT for a deadline, and needs
+// the second read to see that the connection is dead.
+func (s *Socket) takeFailure() error {
+	cause := s.failed
+	s.failed = syscall.EPIPE
+	s.inbox[len(s.inbox)-1].end = io.EOF
+	return cause
+}
+
+func (s *Socket) Read(into []byte) (int, error) {
+	n, err := s.conn.Read(into)
+	if s.failed != nil && errors.Is(err, s.failed) {
+		return 0, s.failure("read", s.takeFailure())
+	}
+	return n, err
 }
 
 // SyscallConn lets the client set options, such as TCP_USER_TIMEOUT.
