@@ -28,7 +28,8 @@ also runs for real, as in go test, to confirm that.
 
 --from and --failure look for one failure: the status is 1 if it is reproduced.
 --against compares with a git revision: the status is 1 if a failure is new, or
-if the given one remains.`,
+if the given one remains. The check of a change runs every test that it searches
+under the race detector too, on top of the budget.`,
 	examples: `  simrun stress ./...
   simrun stress --from ci.log
   simrun stress --from ci.log --against HEAD

@@ -296,15 +296,8 @@ func TestAFailureOfEveryRunIsNewOnlyOnceAndANewPackageIsCompared(t *testing.T) {
 func TestTheGateCallsNoFailureNewIfTheRevisionDoesNotBuild(t *testing.T) {
 	inFlakyExample(t)
 	editFile(t, "pool.go", "// Go starts a job.", "var _ = generated")
-	err := errors.Join(
-		os.WriteFile(".gitignore", []byte("generated.go\n"), 0o600),
-		os.WriteFile("generated.go", []byte("package flaky\n\nconst generated = 1\n"), 0o600),
-	)
-	if err != nil {
-		t.Fatal(err)
-	}
 	commit(t)
-	editFile(t, "pool.go", "var _ = generated", "var _ = generated + 1")
+	tree{"generated.go": "package flaky\n\nconst generated = 1\n"}.write(t)
 	out := stressOutputOf(t, exitUsage, "--against", "HEAD", "--no-real-runs", "--budget=1s")
 	wantParts(t, out, "not compared with HEAD", "undefined: generated")
 	if strings.Contains(out, "new: ") {

@@ -3,6 +3,7 @@ package main
 // The verdicts of simrun stress --against on small repositories.
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -268,6 +269,32 @@ func TestMany(t *testing.T) {
 	inRepositoryOf(t, tree{"m.go": code, "m_test.go": test})
 	editFile(t, "m.go", "mutex.Lock(); reads++; mutex.Unlock()", "mutex.RLock(); reads++; mutex.RUnlock()")
 	wantParts(t, stressOutputOf(t, exitViolated, "--no-race=false", "--against=HEAD", "--no-real-runs", "--budget=1ms"), "new: m TestMany")
+}
+
+func TestTheGateFailsWhatOnlyTheRaceBuildFailsAfterAChangeOfNoFunction(t *testing.T) {
+	if !*allCases {
+		t.Skip("with -all it builds the standard library with -race")
+	}
+	const tests = `package m
+
+import ("sync"; "testing")
+
+func TestWorkers(t *testing.T) {
+	var g sync.WaitGroup
+	n := 0
+	for range workers { g.Go(func() { n++ }) }
+	g.Wait()
+}
+
+func TestSequential(t *testing.T) { if hasDetector && workers > 1 { t.Error("too many") } }
+`
+	const tagged = "//go:build %s\n\npackage m; import \"testing\"; const hasDetector = %v; func Test%s(*testing.T) {}"
+	inRepositoryOf(t, tree{"m.go": "package m; const workers = 1", "m_test.go": tests,
+		"a_test.go": fmt.Sprintf(tagged, "!race", false, "Without"), "b_test.go": fmt.Sprintf(tagged, "race", true, "With")})
+	tree{"m.go": "package m; const workers = 2"}.write(t)
+	out := stressOutputOf(t, exitViolated, "--no-race=false", "--against=HEAD", "--budget=1ms")
+	wantParts(t, out, "new: m TestWorkers", "new: m [in order]: TestSequential", "not checked: m TestWith: only a build with the race")
+	wantNone(t, out, "a later part of the search stopped")
 }
 
 // flakyCode has a function that sometimes returns 0, if its argument says so.
@@ -561,7 +588,7 @@ func isBad(name string) bool { return name == "old" }`
 func TestAnOldFailureHidesNoShorterMessageAndNoOtherNumberedCase(t *testing.T) {
 	const tests = `package m
 
-import "testing"
+import ("math/rand/v2"; "testing")
 
 func TestShorter(t *testing.T) {
 	for i, problem := range []string{"closed by peer", "closed"} {
@@ -581,6 +608,18 @@ func TestSecondLine(t *testing.T) {
 	}
 }
 
+func TestVaries(t *testing.T) {
+	for _, row := range []string{"head", "tail"} {
+		t.Run(row, func(t *testing.T) {
+			if rand.N(2) == 0 { t.Errorf("got %c%c", 'g'+rand.N(20), 'G'+rand.N(10)+10*bad) }
+		})
+	}
+}
+
+func TestCounts(t *testing.T) {
+	if n := rand.N(3); n > 0 { t.Error(n, "jobs are lost") }
+}
+
 func TestFrequent(t *testing.T) {
 	if Count(true) != int32(1-bad) { t.Error("the count is wrong") }
 }
@@ -591,6 +630,8 @@ func TestFrequent(t *testing.T) {
 	wantParts(t, out, "new: m TestShorter: m_test.go:7: the connection is closed\n", "unchanged: m TestShorter",
 		"not checked: m TestNumbered: numbers and later lines are not compared", "case 1 has failed",
 		"not checked: m TestSecondLine: numbers and later lines", "input: second", "not checked: m TestFrequent: an old failure now needs no switch")
+	wantParts(t, out, "unchanged: m TestVaries: TestVaries/head", "unchanged: m TestVaries: TestVaries/tail", "unchanged: m TestCounts")
+	wantNone(t, out, "new: m TestVaries", "gone: m TestVaries", "one of these may be new: \"1 jobs", "one of these may be new: \"2 jobs")
 }
 
 func TestOnlyTheRowThatNowAlwaysFailsIsNew(t *testing.T) {

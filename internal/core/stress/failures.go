@@ -35,7 +35,7 @@ func (s *Search) wanted(outcome *finding.Outcome) []*finding.Failure {
 		if !slices.ContainsFunc(s.State.Others, v.SameFinding) {
 			s.State.Others = append(s.State.Others, identity(v))
 		}
-		if classOf(outcome.Plan, v) == Fails {
+		if classOf(outcome.Plan, v) == Fails || isCrash(v) { // a pause seldom excuses a crash
 			s.State.addVariant(outcome, v)
 		}
 	}

@@ -13,8 +13,13 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 )
 
-// MaxVariants bounds State.Variants, since a message may differ in every run.
-const MaxVariants = 100
+const (
+	// ManyVariants is the length of State.Variants from which each statement gets only two, so that
+	// a message which differs in every run leaves room for the other statements.
+	ManyVariants = 100
+	// MaxVariants bounds State.Variants, since the name of a subtest may differ in every run too.
+	MaxVariants = ManyVariants + 50
+)
 
 // Variant is a failure that has not been judged or shrunk.
 type Variant struct {
@@ -32,6 +37,16 @@ type Variant struct {
 // Is reports whether a violation has the line, the subtest and the message of the variant.
 func (v Variant) Is(other finding.Violation) bool {
 	return v.Violation.SameFinding(other) && v.Key == other.Variant()
+}
+
+// SameStatement reports whether two variants differ at most in their messages.
+func (v Variant) SameStatement(other Variant) bool {
+	return v.Violation.Test == other.Violation.Test && v.Origin == other.Origin && v.Violation.SameFinding(other.Violation)
+}
+
+// Wordings returns the variants that have the statement of v.
+func (v Variant) Wordings(all []Variant) []Variant {
+	return slices.DeleteFunc(slices.Clone(all), func(other Variant) bool { return !v.SameStatement(other) })
 }
 
 // noteVariants adds the failures of a run at lines that are known to fail.
@@ -63,6 +78,9 @@ func (s *State) addVariant(outcome *finding.Outcome, v finding.Violation) {
 	}
 	variant := Variant{Violation: identity(v), Key: key, Hint: Hint{Seed: outcome.Seed, Plan: outcome.Plan.String()}}
 	variant.Origin = v.Origin()
+	if len(s.Variants) >= ManyVariants && len(variant.Wordings(s.Variants)) > 1 {
+		return
+	}
 	variant.Violation.What = v.Gist()
 	variant.addText(v)
 	s.Variants = append(s.Variants, variant)

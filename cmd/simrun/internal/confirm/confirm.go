@@ -92,6 +92,9 @@ type trial struct {
 	left time.Duration
 	// usual is the longest time that a passing run without delays has taken.
 	usual time.Duration
+	// flags has -v once a run has hung, since go test prints a test's errors only when that ends.
+	// The earlier runs are quiet, because printing changes their timing.
+	flags []string
 }
 
 // Run takes at most the given time, besides its builds.
@@ -140,8 +143,8 @@ func (t *trial) confirm(ctx context.Context) (err error) {
 }
 
 func (t *trial) command(count int) string {
-	flags := []string{fmt.Sprint("-count=", count)}
-	if t.Violation.Kind() == finding.AHang {
+	flags := append([]string{fmt.Sprint("-count=", count)}, t.flags...)
+	if t.Violation.Kind() == finding.AHang || t.flags != nil {
 		flags = append(flags, "-timeout="+max(30*time.Second, 3*t.usual.Round(time.Second)).String())
 	}
 	return t.Command(flags...)
@@ -197,7 +200,7 @@ func (t *trial) runPlain(ctx context.Context) error {
 	enough := t.left - longest
 	total := most
 	for total < plainRuns && t.left > max(limit, enough) && ctx.Err() == nil {
-		outcomes := t.repeat(ctx, runs, limit)
+		outcomes := t.probe(ctx, runs, limit)
 		total += len(outcomes)
 		if same := count(outcomes, func(o Outcome) bool { return o.Shows(t.Violation) }); same > 0 {
 			t.result.Failed = same
@@ -231,7 +234,7 @@ func (t *trial) runWith(ctx context.Context, delays []delay) error {
 		return err
 	}
 	isSame := func(o Outcome) bool { return o.Shows(t.Violation) && !sleepsInDelay(o, delays) }
-	outcomes := t.repeat(ctx, first, limit)
+	outcomes := t.probe(ctx, first, limit)
 	if count(outcomes, isSame) > 0 {
 		outcomes = append(outcomes, t.repeat(ctx, runs-first, limit)...)
 	}
@@ -240,6 +243,7 @@ func (t *trial) runWith(ctx context.Context, delays []delay) error {
 		t.result.Runs = len(outcomes)
 		t.result.Patch = change.formatted.patch(module.Dir)
 		t.result.Patched = module
+		t.result.Command = t.command(1)
 	}
 	return nil
 }
@@ -275,6 +279,17 @@ func sleepsInDelay(o Outcome, delays []delay) bool {
 	return false
 }
 
+// probe is repeat, but starts again with -v if a hang may have hidden a failed assertion.
+func (t *trial) probe(ctx context.Context, n int, limit time.Duration) []Outcome {
+	outcomes := t.repeat(ctx, n, limit)
+	isShown := slices.ContainsFunc(outcomes, func(o Outcome) bool { return o.Shows(t.Violation) })
+	if isShown || t.flags != nil || !t.Violation.Assertion || !slices.ContainsFunc(outcomes, hasTimedOut) {
+		return outcomes
+	}
+	t.flags = []string{"-v"}
+	return t.repeat(ctx, n, limit)
+}
+
 // repeat runs the test n times, for at most the limit each. Real runs mostly wait, so they overlap
 // if that is safe. A run that the remaining time cuts short is left out.
 func (t *trial) repeat(ctx context.Context, n int, limit time.Duration) []Outcome {
@@ -289,7 +304,7 @@ func (t *trial) repeat(ctx context.Context, n int, limit time.Duration) []Outcom
 		began := time.Now()
 		var group sync.WaitGroup
 		for i := range outcomes {
-			group.Go(func() { outcomes[i] = t.binary.Run(ctx, allowed) })
+			group.Go(func() { outcomes[i] = t.binary.Run(ctx, allowed, t.flags...) })
 		}
 		group.Wait()
 		t.left -= time.Since(began)

@@ -23,6 +23,8 @@ func TestSlow(t *testing.T) { time.Sleep(time.Hour) } // 8
 func TestBare(t *testing.T) { t.Fail() } // 10
 
 func TestOtherLine(t *testing.T) { t.Error("wrong") } // 12
+
+func TestThenHangs(t *testing.T) { t.Error("wrong"); select {} } // 14
 `
 
 func TestOnlyTheSameFailureConfirmsAFinding(t *testing.T) {
@@ -48,6 +50,19 @@ func TestOnlyTheSameFailureConfirmsAFinding(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", c.violation.Test, result, c.want)
 		}
 	}
+
+	t.Run("an error before a hang", func(t *testing.T) {
+		test := Test{ImportPath: "example.com/real", Dir: folder, Flags: []string{"-run=TestThenHangs"}, TempDir: t.TempDir()}
+		binary, err := Build(t.Context(), test)
+		if err != nil {
+			t.Fatal(err)
+		}
+		v := finding.Violation{Site: "real_test.go:14", Assertion: true}
+		trial := &trial{Finding: Finding{Test: test, Violation: v}, binary: binary, left: time.Minute}
+		if outcomes := trial.probe(t.Context(), 1, time.Second); !outcomes[0].Shows(v) || !strings.Contains(trial.command(1), " -v ") {
+			t.Error(outcomes, trial.command(1))
+		}
+	})
 }
 
 const oneLineTests = `package real

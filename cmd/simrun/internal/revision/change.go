@@ -20,48 +20,68 @@ type Change struct {
 	// Packages has the import path of each package whose tests the change can affect, and Untested
 	// that of each affected package without tests.
 	Packages, Untested []string
-	// LeftOut counts the other packages that have tests.
-	LeftOut int
+	// LeftOut has the other packages that have tests.
+	LeftOut []string
+	// OfOtherBuilds has the affected packages whose tests are not part of the first build.
+	OfOtherBuilds []string
 	// Functions has the lines of each function that was changed or added.
 	Functions []finding.Lines
 	// OtherFiles lists the changed files that are no known input, from the repository's root. A
 	// test may read one all the same.
 	OtherFiles []string
-	// Lacks names an input of which git has no earlier state, and Borrows one that the copy takes
-	// from the working tree. Both are by import path.
+	// Lacks names an input of which git has no earlier state, and Borrows a changed one that the
+	// copy takes from the working tree. Both are by import path.
 	Lacks, Borrows map[string]string
+	// Shared lists the inputs that both sides take from the working tree.
+	Shared []string
 }
 
 // Change returns what the working tree changes for the packages that match the patterns. builds has
 // the flags of the go command for each way in which the tests are built. Only the first has to
-// work, and it decides which packages match.
+// work. Afterwards the copy has the ignored inputs of the affected tests.
 func (r *Revision) Change(ctx context.Context, patterns []string, builds ...[]string) (Change, error) {
 	tree, old := newSide(r.tree), newSide(r.Root)
-	var names []string
+	hasTests := map[string]bool{} // for each package of the first build
 	for i, flags := range builds {
 		err := tree.add(ctx, patterns, flags)
 		if err != nil && i == 0 {
 			return Change{}, err
 		}
 		if i == 0 {
-			names = tree.order
+			for name, in := range tree.packages {
+				hasTests[name] = in.hasTests
+			}
 		}
 		// If the revision cannot be listed, no package is known to be the same.
 		_ = r.Inside(func() error { return old.add(ctx, patterns, flags) })
 	}
 	change := Change{Lacks: map[string]string{}, Borrows: map[string]string{}}
-	for _, name := range names {
+	// A test may check its workspace, as it may its go.mod.
+	editsWorkspace := slices.ContainsFunc(r.changed, func(name string) bool { return filepath.Base(name) == "go.work" })
+	for _, name := range tree.order {
 		after, before := tree.packages[name], old.packages[name]
+		isAffected := editsWorkspace || !after.equal(before)
+		isTested, isBuilt := hasTests[name]
 		switch {
-		case !after.equal(before) && after.hasTests:
+		case isAffected && isTested:
 			change.Packages = append(change.Packages, name)
 			r.addGaps(&change, name, after, before)
-		case !after.equal(before):
-			change.Untested = append(change.Untested, name)
+		case isAffected && after.hasTests:
+			change.OfOtherBuilds = append(change.OfOtherBuilds, name)
 		case after.hasTests:
-			change.LeftOut++
+			change.LeftOut = append(change.LeftOut, name)
+		}
+		if isAffected && isBuilt && !isTested {
+			change.Untested = append(change.Untested, name)
 		}
 	}
+	ignored, err := r.ShareIgnored(ctx, slices.Sorted(maps.Keys(change.Lacks)), builds[0])
+	if err != nil {
+		return Change{}, err
+	}
+	change.Shared = append(change.Shared, ignored...)
+	slices.Sort(change.Shared)
+	change.Shared = slices.Compact(change.Shared)
 	change.Functions = r.changedFunctions(tree.differingFrom(old))
 	change.OtherFiles = r.otherFiles(tree, old)
 	return change, ctx.Err()
@@ -93,11 +113,7 @@ func (in *inputs) equal(other *inputs) bool {
 // addGaps records in which way the copy is not the revision, for one package.
 func (r *Revision) addGaps(change *Change, name string, after, before *inputs) {
 	for _, file := range slices.Sorted(maps.Keys(after.files)) {
-		hasFile := func(folder string) bool {
-			_, ok := within(folder, file)
-			return ok
-		}
-		if filepath.IsLocal(file) && slices.ContainsFunc(r.unavailable, hasFile) {
+		if isInAny(r.ignored, file) || isInAny(r.unavailable, file) {
 			change.Lacks[name] = filepath.ToSlash(file)
 			break
 		}
@@ -105,9 +121,19 @@ func (r *Revision) addGaps(change *Change, name string, after, before *inputs) {
 	if before == nil {
 		return
 	}
-	for _, file := range slices.Sorted(maps.Keys(before.files)) {
+	folders := map[string]bool{}
+	for file := range before.files {
 		if relative, ok := within(r.tree, file); ok {
-			change.Borrows[name] = filepath.ToSlash(relative)
+			change.Shared = append(change.Shared, relative)
+			folders[filepath.Dir(relative)] = true
+		}
+	}
+	for _, file := range r.changed {
+		path := filepath.Join(r.tree, file)
+		_, isBorrowed := before.files[path]
+		mayHaveBeenInput := folders[filepath.Dir(file)] && !exists(path)
+		if isBorrowed || mayHaveBeenInput {
+			change.Borrows[name] = filepath.ToSlash(file)
 			break
 		}
 	}

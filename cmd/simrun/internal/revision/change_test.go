@@ -2,6 +2,7 @@ package revision
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -47,6 +48,7 @@ func TestAChangeAffectsThePackagesWhoseTestsAreBuiltFromIt(t *testing.T) {
 		"a comment in go.mod":     {nil, files{"go.mod": "module m // new\n\ngo 1.26\n"}, ""},
 		"an unused replace":       {nil, files{"go.mod": "module m\n\ngo 1.26\n\nreplace lib => ../lib\n"}, all},
 		"another build's package": {nil, files{"only/a_test.go": "//go:build second\n\npackage only\n"}, ""},
+		"a workspace":             {nil, files{"go.work": "go 1.26\n\nuse .\n"}, all},
 		"a removed dependency":    {nil, files{"store": ""}, "m/api m/tool"},
 		"a removed embed":         {embedding, files{"api/pages/b": ""}, "m/api m/tool"},
 		"an ignored file":         {files{".gitignore": "made.go"}, files{"api/made.go": "package api\n"}, "m/api m/tool"},
@@ -69,7 +71,7 @@ func TestAChangeAffectsThePackagesWhoseTestsAreBuiltFromIt(t *testing.T) {
 func TestAChangeNamesTheFilesThatNoTestIsKnownToRead(t *testing.T) {
 	inRepository(t)
 	files{"fixtures/größe.txt": "new", "store/testdata/input": "new", "api/api_test.go": ""}.write(t)
-	if change := changeOf(t); !slices.Equal(change.OtherFiles, []string{"fixtures/größe.txt"}) || change.LeftOut != 1 {
+	if change := changeOf(t); !slices.Equal(change.OtherFiles, []string{"fixtures/größe.txt"}) || !slices.Equal(change.LeftOut, []string{"m/tool"}) {
 		t.Errorf("%+v", change)
 	}
 }
@@ -105,9 +107,41 @@ func TestACopyThatIsBuiltFromTheWorkingTreeIsNoRevision(t *testing.T) {
 		"tool/t.go": "package tool\n\nimport _ \"lib\"\n",
 	}.write(t)
 	git(t, "add .", commit)
+	write(t, "lib/README.md", "new")
+	if change := changeOf(t); len(change.Borrows) > 0 || !slices.Equal(change.Shared, []string{filepath.Join("lib", "lib.go")}) {
+		t.Errorf("both sides have the same module: %+v", change)
+	}
 	write(t, "lib/lib.go", "package lib // new\n")
 	if change := changeOf(t); !slices.Equal(change.Packages, []string{"m/tool"}) || change.Borrows["m/tool"] != "lib/lib.go" {
 		t.Errorf("%+v", change)
+	}
+}
+
+func TestAChangeNamesThePackagesWhoseTestsNeedAnotherBuild(t *testing.T) {
+	inRepository(t)
+	const tag = "//go:build second\n\n"
+	files{"only/a_test.go": tag + "package only\n", "untested/a_test.go": tag + "package untested\n"}.write(t)
+	change := changeOf(t, []string{"-tags=second"})
+	if !slices.Equal(change.OfOtherBuilds, []string{"m/untested", "m/only"}) || !slices.Equal(change.Untested, []string{"m/untested"}) {
+		t.Errorf("%+v", change)
+	}
+}
+
+func TestTheCopyGetsTheIgnoredInputsThatCompileThere(t *testing.T) {
+	inRepository(t)
+	files{".gitignore": "made*", "api/use.go": "package api; var _ = Made"}.write(t)
+	git(t, "add .", commit)
+	files{
+		"api/made.go": "package api; const Made = 1", "api/made.log": "no input",
+		"api/new.go": "package api; type New int", "api/made_mock.go": "package api; var _ New",
+	}.write(t)
+	r := openHead(t)
+	change, err := r.Change(t.Context(), []string{"./api"}, nil)
+	if err != nil || !slices.Equal(change.Shared, []string{filepath.Join("api", "made.go")}) {
+		t.Errorf("%+v, %v", change, err)
+	}
+	if err := r.Inside(exec.Command("go", "build", "./api").Run); err != nil {
+		t.Error("the copy does not build:", err)
 	}
 }
 

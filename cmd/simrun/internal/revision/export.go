@@ -59,7 +59,7 @@ func (r *Revision) addDifferences(ctx context.Context, repo repository, folder s
 		r.changed = append(r.changed, filepath.Join(folder, name))
 	}
 	for _, name := range ignored {
-		r.unavailable = append(r.unavailable, filepath.Join(folder, name))
+		r.ignored = append(r.ignored, filepath.Join(folder, name))
 	}
 	return err
 }

@@ -26,9 +26,9 @@ type Revision struct {
 	// The paths below are relative to the roots. changed has the files that git sees as modified,
 	// added or removed.
 	changed []string
-	// unavailable has the files and folders of the working tree whose earlier state git cannot
-	// give: those that it ignores, and submodules that lack their commit.
-	unavailable []string
+	// ignored has the files and folders of the working tree that git ignores, and unavailable the
+	// submodules that lack their commit. Git cannot give the earlier state of either.
+	ignored, unavailable []string
 
 	// compared caches the result of compareCode, by its folder.
 	compared map[string]code

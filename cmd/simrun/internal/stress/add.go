@@ -169,7 +169,7 @@ func (s *session) report(ctx context.Context, t *Test, news []*Finding) {
 
 // isFinal reports whether nothing can change the result of a test any more.
 func (s *session) isFinal(t *Test) bool {
-	awaitsRaces := s.looksForRaces() && t.mayHaveARace()
+	awaitsRaces := s.looksForRaces() && s.needsRaceDetector(t)
 	hasOwnResult := t.Status != core.NoMatch && len(t.Subtests) == 0
 	return t.plain.closed && !awaitsRaces && hasOwnResult && len(t.Findings)+len(t.unsettled)+t.openDoubts == 0
 }

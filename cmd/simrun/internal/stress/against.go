@@ -65,13 +65,17 @@ func (c *Config) auxiliary(budget time.Duration) *Config {
 	other.Shard = Shard{}
 	other.Changed = nil
 	other.NotesVariants = false
-	other.runsInOrder = false
+	other.isGate = false
 	other.FailFast = false
 	return &other
 }
 
 // compareTarget searches both sides for the given failure.
 func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revision.Revision) (*Outcome, error) {
+	shared, err := rev.ShareIgnored(ctx, c.Packages, c.buildFlags(false))
+	if err != nil {
+		return nil, err
+	}
 	old, err := c.searchRevision(ctx, listener, rev)
 	if err != nil {
 		return nil, fmt.Errorf("at %s: %w", c.Against, err)
@@ -103,6 +107,12 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 	}
 	defer s.close()
 	after := s.answer()
+	if after == nil {
+		s.Answer.closest = s.findClosest(ctx)
+	}
+	if len(shared) > 0 {
+		s.note(sharedText(shared))
+	}
 	if old.hasAdoptedTests {
 		s.note("the tests of " + c.Against + " do not show the failure, so its code ran with the tests of the working tree")
 	}
@@ -116,9 +126,6 @@ func (c *Config) compareTarget(ctx context.Context, listener Listener, rev *revi
 		o, err := s.conclude(ctx)
 		const text = "the revision does not show the failure either, in %s, so nothing says that it is fixed"
 		return o, cmp.Or(err, fmt.Errorf(text, page.Plural(old.runs(), "run")))
-	}
-	if after == nil {
-		s.Answer.closest = s.findClosest(ctx)
 	}
 	shown := cmp.Or(before, after)
 	inTree := s.testsOf(shown)

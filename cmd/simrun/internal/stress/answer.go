@@ -22,7 +22,7 @@ type Answer struct {
 	Others []string
 	// Stock is the try with the stock go test, if there was one.
 	Stock *StockRuns
-	// closest is the failure without a pause that is most like the given one, if that was missed.
+	// closest is the failure that is most like the given one, if that was missed.
 	closest *Finding
 }
 
@@ -75,6 +75,7 @@ func (c *Config) searchTarget(ctx context.Context, listener Listener) (*session,
 		if t.failsOtherwise() {
 			t.addNote(core.Note{Kind: core.Incomplete, Subject: t.otherFailureText()})
 		}
+		t.hasOtherFailure = t.failsOtherwise() || t.Fails() || len(t.plain.state.Variants)+len(t.withRace.state.Variants) > 0
 		t.Findings = slices.DeleteFunc(t.Findings, func(f *Finding) bool { return f != best })
 	}
 	if best != nil {
@@ -159,8 +160,8 @@ func (o *Outcome) missText() string {
 // storyText describes a failure that is not among the results.
 func (f *Finding) storyText() string { return f.Reason() + "\n" + indented(f.Text+f.footer()) }
 
-// findClosest searches again for the failure that is most like the target, among those that the
-// search has met without a pause. It returns nil if there is none.
+// findClosest searches again for the failure that is most like the target, among the crashes and
+// the failures without a pause that the search has met. It returns nil if there is none.
 func (s *session) findClosest(ctx context.Context) *Finding {
 	const budget = time.Second // its own plan shows it at once
 	var closest *aim

@@ -72,12 +72,6 @@ func (b *budget) firstSlice(packages, testsOfPackage int) time.Duration {
 	return min(all/time.Duration(packages*testsOfPackage), longestFirstSlice, b.left(firstLookShare))
 }
 
-// forEachOf divides the time of all cores in one budget among some runs, and gives none more than
-// half a budget.
-func (b *budget) forEachOf(runs int) time.Duration {
-	return min(b.total/2, b.total*time.Duration(b.cores)/time.Duration(max(1, runs)))
-}
-
 // forShrinking returns the time that a slice gets for shrinking, if it finds a failure.
 func (b *budget) forShrinking() time.Duration {
 	const least = 100 * time.Millisecond

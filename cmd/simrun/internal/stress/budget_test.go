@@ -1,6 +1,7 @@
 package stress
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -75,5 +76,33 @@ func TestBuildsAreFreeAndEverythingElseEndsWithinOneAndAHalfBudgets(t *testing.T
 	now = now.Add(20 * time.Second)
 	if left := b.forConfirming(); left != 0 {
 		t.Errorf("%v is left after 90s", left)
+	}
+}
+
+func TestAFirstRaceRunNeedsSomeBudgetExceptInTheGate(t *testing.T) {
+	for _, c := range []struct {
+		used         time.Duration
+		isGate, want bool
+	}{{30 * time.Second, false, true}, {time.Minute, false, false}, {time.Minute, true, true}} {
+		tests := concurrentTests(2)
+		tests[0].withRace.spent = time.Second
+		s := &session{Config: &Config{isGate: c.isGate}}
+		s.budget = budget{total: time.Minute, cores: 1, charged: c.used}
+		s.Outcome.Packages = []*Package{{Tests: tests}}
+		if got := s.chooseSlice(true, raceShare, 1).test == tests[1]; got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+		if s.chooseSlice(true, raceShare, 1).test != nil {
+			t.Errorf("%+v: a test gets a second slice", c)
+		}
+	}
+}
+
+func TestARaceBinarySleepsAtItsExitOnlyIfTheUserAsks(t *testing.T) {
+	for own, want := range map[string]string{"": "atexit_sleep_ms=0", "atexit_sleep_ms=9": "atexit_sleep_ms=0 atexit_sleep_ms=9"} {
+		t.Setenv("GORACE", own)
+		if env := (&child{Config: &Config{}}).command(t.Context()).Environ(); !slices.Contains(env, "GORACE="+want) {
+			t.Errorf("GORACE is not %q", want)
+		}
 	}
 }

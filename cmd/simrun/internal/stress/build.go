@@ -3,6 +3,7 @@ package stress
 // Building the packages, and making their lists of tests.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -76,7 +77,7 @@ func (s *session) build(ctx context.Context, build *overlay.StressBuild, index i
 	var names []string
 	err := build.Compile(ctx, p.ImportPath, p.binary)
 	if err == nil {
-		names, err = s.list(ctx, p)
+		names, err = s.list(ctx, p, p.binary)
 	}
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -184,23 +185,59 @@ func groupOf(name string, tests []*Test) *Test {
 	return group
 }
 
-// buildWithRace builds the packages of the tests with the race detector.
-func (s *session) buildWithRace(ctx context.Context, tests []*Test) error {
+// buildWithRace builds the packages that have open tests with the race detector. It closes the
+// tests that such a build lacks. A package that does not build costs no other one its search.
+func (s *session) buildWithRace(ctx context.Context) error {
 	build, err := overlay.PrepareStress(s.buildFlags(true), nil, announcer{s})
 	if err != nil {
 		return err
 	}
-	for _, t := range tests {
-		p := t.Package
-		if p.raceBinary != "" {
+	var broken []string
+	var firstError error
+	for _, p := range s.Outcome.Packages {
+		if !slices.ContainsFunc(p.Tests, func(t *Test) bool { return !t.withRace.closed && !t.isReplaced() }) {
 			continue
 		}
 		p.raceBinary = strings.TrimSuffix(p.binary, ".test") + "-race.test"
-		if err := build.Compile(ctx, p.ImportPath, p.raceBinary); err != nil {
-			return err
+		var names []string
+		err := build.Compile(ctx, p.ImportPath, p.raceBinary)
+		if err == nil {
+			names, err = s.list(ctx, p, p.raceBinary)
+		}
+		if err != nil {
+			broken = append(broken, p.ImportPath)
+			firstError = cmp.Or(firstError, err)
+		}
+		s.locked(func() { s.selectForRaces(p, names) })
+	}
+	if firstError != nil && ctx.Err() == nil {
+		s.noteNoRaces(fmt.Errorf("in %s: %w", firstFew(broken), firstError))
+	}
+	return ctx.Err()
+}
+
+// selectForRaces takes the names that the binary with the race detector has listed. Build tags can
+// give it other tests than the plain one.
+func (s *session) selectForRaces(p *Package, names []string) {
+	p.withRace = names
+	for _, t := range p.Tests {
+		if !slices.Contains(names, topLevel(t.Name)) && len(t.membersFor(true)) == 0 {
+			t.withRace.closed = true
 		}
 	}
-	return nil
+	added := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return slices.Contains(p.selected, name) || slices.Contains(p.LeftOut, name)
+	})
+	if len(added) > 0 {
+		s.Notes = append(s.Notes, onlyWithRaceText(p.ImportPath+" "+firstFew(added)))
+	}
+}
+
+// membersFor returns the members of a group that one of the package's two binaries has.
+func (t *Test) membersFor(race bool) []string {
+	return slices.DeleteFunc(slices.Clone(t.Members), func(name string) bool {
+		return race && !slices.Contains(t.Package.withRace, name)
+	})
 }
 
 // removeAll also removes the folders that a test has made read-only.

@@ -72,6 +72,7 @@ func (c *child) command(ctx context.Context) *exec.Cmd {
 	command.Env = append(command.Environ(),
 		core.Variable+"="+c.requestFile(),
 		"GODEBUG="+debug,
+		"GORACE="+raceOptions(),
 		"TMPDIR="+c.folder, // a binary that is killed leaves its copies of files there
 		fmt.Sprint("GOMAXPROCS=", c.cores),
 		overlay.NoRebuild,
@@ -79,9 +80,13 @@ func (c *child) command(ctx context.Context) *exec.Cmd {
 	return command
 }
 
+// raceOptions keeps a binary with the race detector from sleeping for a second at its exit. The
+// user's own options come later, and so prevail.
+func raceOptions() string { return strings.TrimSpace("atexit_sleep_ms=0 " + os.Getenv("GORACE")) }
+
 // list returns the top-level tests, fuzz tests and examples that --run and --skip select.
-func (s *session) list(ctx context.Context, p *Package) ([]string, error) {
-	c, err := s.newChild(p, p.binary, core.Request{List: true})
+func (s *session) list(ctx context.Context, p *Package, binary string) ([]string, error) {
+	c, err := s.newChild(p, binary, core.Request{List: true})
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +114,7 @@ func (s *session) request(job slice) core.Request {
 	t := job.test
 	r := core.Request{
 		Options:      s.Options,
-		Together:     t.Members,
+		Together:     t.membersFor(job.race),
 		Shuffle:      t.Shuffle,
 		State:        t.progress(job.race).state,
 		Hints:        s.hints,
@@ -122,7 +127,7 @@ func (s *session) request(job slice) core.Request {
 		Pages:        s.Report != "" || s.Shard.Of > 0,
 	}
 	r.Once = t.Name == inOrderName && t.aim == nil
-	if job.race && t.reachesChange {
+	if s.isGate && (s.Race || job.race) && !r.Once {
 		r.LeastRounds = leastRaceRounds
 	}
 	r.Args = slices.Concat(s.Args, t.args)
@@ -183,7 +188,7 @@ func (s *session) ask(ctx context.Context, job slice, request core.Request) (cor
 	defer removeAll(c.folder)
 	c.pattern = request.Pattern
 	if t.Members != nil {
-		c.pattern = shell.RunPattern(t.Members[0])
+		c.pattern = shell.RunPattern(request.Together[0])
 	}
 	if !t.Package.Standard { // the runs of a standard package share their variables
 		c.cores = job.cores

@@ -6,6 +6,7 @@ package stress
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -49,7 +50,7 @@ func (pr *pullRequest) pairAndControl(ctx context.Context, pairings []*pairing) 
 func (p *pairing) needsControl() bool {
 	hasTwin := p.before != nil && !p.isSimilar
 	isEdited := p.anyMessage // otherwise the control would only repeat the search at the revision
-	return p.control == notControlled && isEdited && !hasTwin && len(p.candidates) > 0
+	return p.control == notControlled && isEdited && !hasTwin && len(p.candidates) > 0 && !p.old.vary()
 }
 
 // searchControl sets the field control of each pairing.
@@ -59,6 +60,9 @@ func (pr *pullRequest) searchControl(ctx context.Context, pairings []*pairing) e
 		return err
 	}
 	defer rev.Close()
+	if _, err := rev.ShareIgnored(ctx, slices.Sorted(maps.Keys(pr.change.Lacks)), pr.buildFlags(false)); err != nil {
+		return err
+	}
 	var folders []string
 	for _, p := range pairings {
 		folders = append(folders, p.after.Test.Package.Dir)

@@ -26,8 +26,11 @@ func (p *pairing) noteGaps() {
 }
 
 // differentTexts returns two messages that count as one failure, or nil. They may be those of two
-// cases of a table without subtests.
+// cases of a table without subtests, unless the revision's message varies too.
 func (p *pairing) differentTexts() []string {
+	if p.old.vary() || (p.old.differInDetails() && !p.after.FailsForReal) {
+		return nil
+	}
 	for _, variant := range p.after.Test.progress(p.after.Race).state.Variants {
 		if variant.Is(p.after.Violation) && len(variant.Texts) > 1 {
 			return variant.Texts

@@ -24,6 +24,12 @@ func (pr *pullRequest) dropOldFailures(ctx context.Context) error {
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
+	if err := pr.sampleMessages(ctx, pairings); err != nil || ctx.Err() != nil {
+		return err
+	}
+	for _, p := range pairings {
+		p.setWordings(pr.oldWordings(p.trace))
+	}
 	variants, err := pr.findVariants(ctx, pairings)
 	if err != nil || ctx.Err() != nil {
 		return err
@@ -31,6 +37,9 @@ func (pr *pullRequest) dropOldFailures(ctx context.Context) error {
 	more, err := pr.seekAtRevision(ctx, variants)
 	if err != nil || ctx.Err() != nil {
 		return err
+	}
+	for _, p := range more {
+		p.setWordings(pr.oldWordings(p.trace))
 	}
 	pairings = append(pairings, more...)
 	if err := pr.pairAndControl(ctx, pairings); err != nil || ctx.Err() != nil {
@@ -44,7 +53,9 @@ func (pr *pullRequest) dropOldFailures(ctx context.Context) error {
 			pr.onBothSides = append(pr.onBothSides, p.before)
 		}
 		pr.gone = slices.DeleteFunc(pr.gone, func(g goneFailure) bool {
-			return g.importPath == p.variant().importPath && slices.Contains(p.taken, g.key)
+			isReworded := p.old.vary() && p.old[0].SameStatement(statementOf(g.before))
+			id := variantOf(g.before)
+			return id.importPath == p.variant().importPath && (isReworded || slices.Contains(p.taken, id.key))
 		})
 	}
 	for _, p := range pairings {
@@ -159,6 +170,10 @@ func (pr *pullRequest) judge(p *pairing) {
 		f.Test.Findings = slices.DeleteFunc(f.Test.Findings, func(other *Finding) bool { return other == f })
 		f.Test.addNote(core.Note{Kind: core.Old, Subject: f.Reason()})
 		p.noteGaps()
+		if p.old.vary() {
+			const format = "the message of %s at %s was not compared, since it varies at %s too"
+			pr.note(fmt.Sprintf(format, f.testName(), siteOf(f.Violation), pr.Against))
+		}
 	}
 }
 
@@ -174,7 +189,7 @@ func (pr *pullRequest) whyNoEvidence(p *pairing) string {
 	case before != nil && borrowed != "":
 		return "it fails too, but is built with " + borrowed + " of the working tree"
 	case before != nil && before.FailsForReal && lacking != "":
-		return "it fails in every run, but lacks " + lacking + ", of which git has no earlier state"
+		return "it fails in every run, but lacks " + lacking + " as it was then, since git has no earlier state of it"
 	case before != nil, old == nil:
 		return ""
 	case p.mayHaveMore:
@@ -243,19 +258,29 @@ func (pr *pullRequest) findVariants(ctx context.Context, compared []*pairing) ([
 func (pr *pullRequest) variantsOf(t *Test, compared []*pairing) []*aim {
 	var aims []*aim
 	variants := t.plain.state.Variants
-	for _, variant := range variants {
+	mayLackSome := len(variants) == core.MaxVariants
+	for i, variant := range variants {
+		varies := pr.variesAtRevision(t, variant) // then one message stands for all
 		makesNeedless := func(p *pairing) bool {
 			isNewLine := len(p.candidates) == 0 && p.after.Test == t && p.after.Violation.SameFinding(variant.Violation)
-			return isNewLine || (p.after.Test.Package == t.Package && variant.Is(p.after.Violation))
+			isSame := variant.Is(p.after.Violation) || (varies && variant.SameStatement(statementOf(p.after)))
+			return isNewLine || (p.after.Test.Package == t.Package && isSame)
 		}
-		if !slices.ContainsFunc(compared, makesNeedless) {
-			aims = append(aims, aimAtVariant(t, variant, pr.Race))
+		if slices.ContainsFunc(compared, makesNeedless) || (varies && slices.ContainsFunc(variants[:i], variant.SameStatement)) {
+			continue
 		}
+		aims = append(aims, aimAtVariant(t, variant, pr.Race))
+		mayLackSome = mayLackSome || (!varies && len(variants) >= core.ManyVariants)
 	}
-	if len(variants) == core.MaxVariants && len(aims) > 0 {
-		t.unchecked(fmt.Sprintf("only the first %d of its failures were compared", core.MaxVariants))
+	if mayLackSome && len(aims) > 0 {
+		t.unchecked(fmt.Sprintf("only the first %d of its failures were compared", len(variants)))
 	}
 	return aims
+}
+
+// statementOf returns a variant with the fields that core.Variant.SameStatement compares.
+func statementOf(f *Finding) core.Variant {
+	return core.Variant{Violation: f.Violation, Origin: f.Violation.Origin()}
 }
 
 // unchecked notes a part of a test of which the gate knows nothing.

@@ -47,6 +47,8 @@ type Package struct {
 	binary, raceBinary string
 	// selected names the top-level tests that --run and --skip select, in their order.
 	selected []string
+	// withRace names the selected tests of raceBinary.
+	withRace []string
 	// hadFirstLook says that each test has had its first slice.
 	hadFirstLook bool
 	// hasDependentSpec says that the spec of a log is not searched alone.
@@ -106,6 +108,8 @@ type Test struct {
 	skipped []string
 	// rows is the sorted union of core.Result.Rows.
 	rows []string
+	// hasOtherFailure says that an aimed search has met a failure that is not its answer.
+	hasOtherFailure bool
 	// reachesChange says that the test runs a changed function, which may be its own.
 	reachesChange bool
 	finished      bool

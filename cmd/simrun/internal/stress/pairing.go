@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
@@ -32,6 +33,9 @@ type pairing struct {
 	control   control
 	// taken has the keys of all failures of the package at the revision that stand for one.
 	taken []string
+	// old has the statement's wordings at the revision, if those were sampled. If they vary, they
+	// are the candidates, and stand for this failure together.
+	old wordings
 }
 
 // candidate is one subtest and message with which a line fails at the revision.
@@ -40,6 +44,10 @@ type candidate struct {
 	line *Finding
 	// key is the result of finding.Violation.Variant.
 	key, test, message string
+}
+
+func candidateOf(line *Finding, variant core.Variant) candidate {
+	return candidate{line: line, key: variant.Key, test: variant.Violation.Test, message: variant.Violation.What}
 }
 
 // reason is like Finding.Reason, but always names the subtest.
@@ -86,7 +94,7 @@ func (p *pairing) addCandidates(a *aim) {
 	add(found)
 	for _, variant := range a.searched.plain.state.Variants {
 		if variant.Violation.SameFinding(v) && variant.Origin == v.Origin() {
-			add(candidate{line: line, key: variant.Key, test: variant.Violation.Test, message: variant.Violation.What})
+			add(candidateOf(line, variant))
 		}
 	}
 }
@@ -107,6 +115,20 @@ func pair(pairings []*pairing) {
 	chosen := map[variantID]option{}
 	holders := map[variantID][]option{}
 	taken := map[string][]string{}
+	choose := func(o option) {
+		id := o.of.variant()
+		old := variantID{importPath: id.importPath, key: o.key}
+		chosen[id] = o
+		holders[old] = append(holders[old], o)
+		taken[id.importPath] = append(taken[id.importPath], o.key)
+	}
+	for _, p := range pairings {
+		if p.old.vary() {
+			for _, c := range p.candidates {
+				choose(option{of: p, candidate: c, isTwin: p.hasRowOf(c) && !p.isRewritten()})
+			}
+		}
+	}
 	options := optionsOf(pairings)
 	for _, mayShare := range []bool{false, true} {
 		for _, o := range options {
@@ -117,9 +139,7 @@ func pair(pairings []*pairing) {
 			if isPaired || (o.isShared && !(mayShare && o.isPartWith(holders[old]))) {
 				continue
 			}
-			chosen[id] = o
-			holders[old] = append(holders[old], o)
-			taken[id.importPath] = append(taken[id.importPath], o.key)
+			choose(o)
 		}
 	}
 	for _, p := range pairings {

@@ -29,12 +29,14 @@ type pullRequest struct {
 	// gone has the failures at the revision that findGone has missed in the working tree. One of
 	// those may yet be paired with a similar failure.
 	gone []goneFailure
+	// samples has the plain search at the revision of each test whose messages may vary.
+	samples map[*Test]*aim
 	// undecided says why the first failure that was not compared has no verdict.
 	undecided error
 }
 
 type goneFailure struct {
-	variantID
+	before     *Finding
 	comparison Comparison
 }
 
@@ -50,7 +52,7 @@ func (c *Config) compareAll(ctx context.Context, listener Listener, rev *revisio
 	if err != nil {
 		return nil, err
 	}
-	o := &Outcome{Notes: []string{"the change since " + c.Against + " touches no tested package"}}
+	o := &Outcome{}
 	if len(change.Packages) > 0 {
 		o, err = c.searchChange(ctx, listener, rev, change)
 	}
@@ -58,11 +60,34 @@ func (c *Config) compareAll(ctx context.Context, listener Listener, rev *revisio
 		return nil, err
 	}
 	o.addBroken(broken)
-	if change.LeftOut > 0 && len(change.OtherFiles) > 0 {
-		const format = "not checked: whether a test of the %s left out reads a changed file outside its testdata: %s"
-		o.Notes = append(o.Notes, fmt.Sprintf(format, page.Plural(change.LeftOut, "package"), firstFew(change.OtherFiles)))
-	}
+	o.Notes = append(o.Notes, c.notesOn(change)...)
 	return o, err
+}
+
+// notesOn says which packages were left out, and which inputs were not compared.
+func (c *Config) notesOn(change revision.Change) []string {
+	var notes []string
+	if len(change.Packages)+len(change.OfOtherBuilds) == 0 {
+		notes = append(notes, "the change since "+c.Against+" touches no tested package")
+	}
+	for _, name := range change.OfOtherBuilds {
+		notes = append(notes, onlyWithRaceText(name))
+	}
+	if len(change.LeftOut) > 0 && len(change.OtherFiles) > 0 {
+		const format = "not checked: whether a test of the %s left out (%s) reads a changed file outside its testdata: %s"
+		count := page.Plural(len(change.LeftOut), "package")
+		notes = append(notes, fmt.Sprintf(format, count, firstFew(change.LeftOut), firstFew(change.OtherFiles)))
+	}
+	if len(change.Shared) > 0 {
+		notes = append(notes, sharedText(change.Shared))
+	}
+	return notes
+}
+
+func sharedText(files []string) string { return "both sides use the working tree's " + firstFew(files) }
+
+func onlyWithRaceText(what string) string {
+	return "not checked: " + what + ": only a build with the race detector has these tests, so search them with -race"
 }
 
 // builds returns the flags of the go command for each build of the tests.
@@ -86,7 +111,7 @@ func (c *Config) searchChange(ctx context.Context, listener Listener, rev *revis
 	tree.Packages = change.Packages
 	tree.Changed = change.Functions
 	tree.NotesVariants = true
-	tree.runsInOrder = true
+	tree.isGate = true
 	tree.Budget = 2 * third
 	if c.Run != "" {
 		tree.Budget = third
@@ -199,7 +224,7 @@ func (pr *pullRequest) findGone(ctx context.Context) error {
 		}
 		if after == nil || !pr.isCompared(after) { // dropOldFailures compares the others
 			comparison := compared(before, []*Test{before.Test}, after, aims[i].tests())
-			pr.gone = append(pr.gone, goneFailure{variantID: variantOf(before), comparison: comparison})
+			pr.gone = append(pr.gone, goneFailure{before: before, comparison: comparison})
 		}
 	}
 	return nil

@@ -43,7 +43,7 @@ func (s *session) confirmEarly(ctx context.Context) {
 		case why == "":
 			s.startConfirming(ctx, f, isFirst)
 		case isFirst:
-			f.Real = notTried(why)
+			f.Real = s.orFirstRuns(f, notTried(why))
 			s.listener.Confirmed(f)
 		}
 	}
@@ -84,12 +84,21 @@ func (s *session) startConfirming(ctx context.Context, f *Finding, isFirst bool)
 	s.confirming.Go(func() {
 		result := s.confirm(ctx, f)
 		s.locked(func() {
-			f.Real = result
+			f.Real = s.orFirstRuns(f, result)
 			f.Group.confirming = false
 			s.listener.Confirmed(f)
 			s.confirmEarly(ctx)
 		})
 	})
+}
+
+// orFirstRuns replaces a result that has not confirmed the answer of an aimed search, if the real
+// runs before that search have shown the failure.
+func (o *Outcome) orFirstRuns(f *Finding, result *confirm.Result) *confirm.Result {
+	if result.Confirmed() || !f.IsAnswer || !o.Answer.Stock.Failed() {
+		return result
+	}
+	return &confirm.Result{Failed: 1, Runs: o.Answer.Stock.Runs, Command: o.Answer.Stock.Command, Tested: result.Tested}
 }
 
 func (s *session) confirm(ctx context.Context, f *Finding) *confirm.Result {
@@ -105,7 +114,7 @@ func (s *session) confirm(ctx context.Context, f *Finding) *confirm.Result {
 	if limit == 0 {
 		return notTried("the budget was spent")
 	}
-	test := s.realTest(f.Test.Package, f.Violation.Property == core.NoRace)
+	test := s.realTest(f.Test.Package, f.Violation.Property == core.NoRace || (f.Race && f.FailsForReal))
 	test.Flags = append(s.realSelection(f), test.Flags...)
 	test.Args = slices.Concat(test.Args, f.Test.args)
 	s.announceRealRun(f, howConfirmed(f))

@@ -201,3 +201,24 @@ func TestATerminalHasOneProgressLineWithTheTimeLeft(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestATestThatHasFailedIsNotCountedAsAPass(t *testing.T) {
+	o := &Outcome{Packages: []*Package{{Tests: []*Test{
+		{Status: core.Searched, hasOtherFailure: true},
+		{Status: core.Searched, Notes: []core.Note{{Kind: core.Old}}},
+	}}}}
+	wantParts(t, "the summary", o.Summary(), "0 pass, 1 fail as before, 1 fail in another way\n")
+}
+
+func TestTheFirstRealRunsConfirmOnlyTheAnswer(t *testing.T) {
+	o := &Outcome{Answer: &Answer{Stock: &StockRuns{Runs: 900, Output: "two IDs collide"}}}
+	missed := notTried("it is rare")
+	wantParts(t, "the result", o.orFirstRuns(&Finding{IsAnswer: true}, missed).String(), "1 of 900 runs")
+	if o.orFirstRuns(&Finding{}, missed).Confirmed() {
+		t.Error("another failure is confirmed")
+	}
+	o.Answer.Stock.Output = ""
+	if o.orFirstRuns(&Finding{IsAnswer: true}, missed).Confirmed() {
+		t.Error("runs that have passed confirm the answer")
+	}
+}

@@ -41,8 +41,6 @@ type session struct {
 	budget   budget
 	// splitsPackages says that the shards divide the tests of each package, and not the packages.
 	splitsPackages bool
-	// owedPatience is the time for a run that a test is owed under the race detector.
-	owedPatience time.Duration
 	// confirmedCauses counts the causes that have had real runs.
 	confirmedCauses int
 	// stock has the real runs of an aimed search. It is nil until there are some.
@@ -142,7 +140,7 @@ func (s *session) runStages(ctx, outer context.Context) error {
 
 // runInOrder gives the tests of each package a run in one process, on top of the budget.
 func (s *session) runInOrder(ctx, outer context.Context) error {
-	if !s.runsInOrder {
+	if !s.isGate {
 		return nil
 	}
 	group, ctx := errgroup.WithContext(ctx)
@@ -326,7 +324,7 @@ func (s *session) chooseSlice(race bool, part float64, workers int) slice {
 	open := s.where(func(t *Test) bool { return !t.progress(race).closed })
 	left := s.budget.left(part)
 	if left == 0 {
-		open = slices.DeleteFunc(open, func(t *Test) bool { return !race || !t.isOwedARaceRun() })
+		open = slices.DeleteFunc(open, func(t *Test) bool { return !race || s.owedTo(t) == 0 })
 	}
 	workers = min(workers, len(open))
 	t, time := nextSlice(open, race, left, workers)
@@ -334,16 +332,23 @@ func (s *session) chooseSlice(race bool, part float64, workers int) slice {
 		return slice{}
 	}
 	job := slice{test: t, race: race, budget: time, patience: time, cores: s.budget.cores / workers}
-	if race && t.isOwedARaceRun() {
-		job.patience = max(time, s.owedPatience)
+	if race {
+		job.patience = max(time, s.owedTo(t))
 	}
 	t.progress(race).running = true
 	return job
 }
 
-// isOwedARaceRun reports whether a test gets a run under the race detector, on top of the budget.
-func (t *Test) isOwedARaceRun() bool {
-	return t.withRace.spent == 0 && (t.hasRacePlan || t.reachesChange)
+// owedTo returns the time that a test has for its first run under the race detector, even if the
+// share of that stage is spent.
+func (s *session) owedTo(t *Test) time.Duration {
+	switch {
+	case t.withRace.spent > 0:
+		return 0
+	case t.hasRacePlan, s.isGate:
+		return max(s.Budget/2, shortestSlice) // on top of the budget
+	}
+	return s.budget.left(1)
 }
 
 // searchForRaces builds the packages again, and searches the tests that could have a race.
@@ -352,7 +357,7 @@ func (s *session) searchForRaces(ctx, outer context.Context) error {
 	s.locked(func() {
 		s.budget.stop()
 		for _, t := range s.Tests() {
-			t.withRace.closed = !t.mayHaveARace() || s.hasAnswer()
+			t.withRace.closed = !s.needsRaceDetector(t) || s.hasAnswer()
 		}
 		tests = s.where(func(t *Test) bool { return !t.withRace.closed })
 	})
@@ -360,19 +365,18 @@ func (s *session) searchForRaces(ctx, outer context.Context) error {
 		return nil
 	}
 	s.announce("building with the race detector; --no-race leaves that out")
-	if err := s.buildWithRace(ctx, tests); err != nil {
+	if err := s.buildWithRace(ctx); err != nil {
 		if ctx.Err() == nil {
-			s.note("data races were not looked for: " + strings.Join(strings.Fields(err.Error()), " "))
+			s.noteNoRaces(err)
 		}
 		return nil
 	}
 	var until float64
 	s.locked(func() {
-		// This stage gets exactly its share of the budget, however much the plain stage has used.
+		tests = s.where(func(t *Test) bool { return !t.withRace.closed })
+		// This stage gets its share of the budget, however much the plain stage has used.
 		until = float64(s.budget.used())/float64(s.Budget) + raceShare
 		s.budget.start()
-		owed := slices.DeleteFunc(slices.Clone(tests), func(t *Test) bool { return !t.isOwedARaceRun() })
-		s.owedPatience = s.budget.forEachOf(len(owed))
 	})
 	if err := s.share(ctx, outer, true, until); err != nil {
 		return err
@@ -385,10 +389,17 @@ func (s *session) searchForRaces(ctx, outer context.Context) error {
 	return nil
 }
 
-// mayHaveARace reports whether the race detector could add to the test's result.
-func (t *Test) mayHaveARace() bool {
-	isSearched := t.Status == core.Searched || t.inPart
-	return t.hasRacePlan || (isSearched && t.Concurrent && len(t.Subtests) == 0 && t.Shuffle == 0 && t.Name != inOrderName)
+func (s *session) noteNoRaces(why error) {
+	s.note("data races were not looked for: " + strings.Join(strings.Fields(why.Error()), " "))
+}
+
+// needsRaceDetector reports whether the race detector could add to a test's result. Its build can
+// break a sequential test too, so the gate runs those as well, mostly within [in order].
+func (s *session) needsRaceDetector(t *Test) bool {
+	isSearched := (t.Status == core.Searched || t.inPart) && len(t.Subtests) == 0 && t.Shuffle == 0
+	covers := func(group *Test) bool { return group.Name == inOrderName && slices.Contains(group.Members, t.Name) }
+	isOwed := s.isGate && !slices.ContainsFunc(t.Package.Tests, covers)
+	return t.hasRacePlan || (isSearched && (t.Concurrent || isOwed))
 }
 
 func (s *session) hasFindings() bool {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/confirm"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 )
@@ -67,6 +68,10 @@ func (s *session) settleTest(ctx context.Context, t *Test, excuse string) {
 type stockJudge struct {
 	*session
 	binary *confirm.Binary
+	// race says that the binary has the race detector.
+	race bool
+	// deadlocks has those that a real run has shown.
+	deadlocks []finding.Violation
 }
 
 func (j *stockJudge) close() {
@@ -92,16 +97,18 @@ func (j *stockJudge) stockExcuse(ctx context.Context, t *Test) string {
 	if j.NoRealRuns || ctx.Err() != nil {
 		return notCompared + ": "
 	}
-	if j.binary == nil {
-		binary, err := confirm.Build(ctx, j.realTest(t.Package, false))
+	f := t.unsettled[0]
+	if j.binary == nil || j.race != f.Race {
+		binary, err := confirm.Build(ctx, j.realTest(t.Package, f.Race))
 		if err != nil {
 			return fmt.Sprintf("%s (%v): ", notCompared, err)
 		}
+		j.close()
 		j.binary = binary
+		j.race = f.Race
 	}
-	f := t.unsettled[0]
 	j.announceRealRun(f, "")
-	outcome := j.binary.Run(ctx, j.timeout(), j.realSelection(f)...)
+	outcome := j.run(ctx, f)
 	if !f.Violation.Late {
 		j.locked(func() { t.stock = &outcome })
 	}
@@ -113,8 +120,39 @@ func (j *stockJudge) stockExcuse(ctx context.Context, t *Test) string {
 		return "it needs the deterministic runtime, so run it with simrun test: "
 	case outcome.Ending == confirm.Passed, mustMatch && !outcome.Shows(f.Violation):
 		return core.OnlyWhenSimulated
+	case outcome.Ending == confirm.Blocked: // a confirmation would wait for a passing run in vain
+		test := j.binary.Test
+		test.Flags = append(j.realSelection(f), test.Flags...)
+		result := &confirm.Result{Failed: 1, Runs: 1, Command: test.Command("-count=1", "-v", "-timeout=30s")}
+		j.locked(func() { f.Real = result })
 	}
 	return ""
+}
+
+// run does not wait for the timeout if the test is blocked at the line of a simulated deadlock. To
+// see its stacks ends a run, so one that has not got there yet is repeated with more time.
+func (j *stockJudge) run(ctx context.Context, f *Finding) confirm.Outcome {
+	const forNewDeadlock, forKnownDeadlock, growth = 3 * time.Second, 200 * time.Millisecond, 4
+	v := f.Violation
+	flags := append(j.realSelection(f), "-v") // or else a test that hangs never prints its errors
+	limit := j.timeout()
+	switch {
+	case slices.ContainsFunc(j.deadlocks, v.SameFinding):
+		limit = forKnownDeadlock
+	case v.Property == core.NoDeadlock, v.Lock != "":
+		limit = forNewDeadlock
+	}
+	for ; limit < j.timeout() && ctx.Err() == nil; limit *= growth {
+		outcome := j.binary.Run(ctx, limit, flags...)
+		if !timedOut(&outcome) {
+			return outcome
+		}
+		if outcome.Shows(v) {
+			j.deadlocks = append(j.deadlocks, v)
+			return outcome
+		}
+	}
+	return j.binary.Run(ctx, j.timeout(), flags...)
 }
 
 // passesAfterEarlierTests simulates a test once after those that go test would run before it. With
@@ -122,6 +160,9 @@ func (j *stockJudge) stockExcuse(ctx context.Context, t *Test) string {
 func (j *stockJudge) passesAfterEarlierTests(ctx context.Context, t *Test) bool {
 	if t.Members != nil || j.Shuffle != 0 || j.Replay || strings.Contains(t.Name, "/") {
 		return false
+	}
+	if t.unsettled[0].Race && !j.Race {
+		return false // it has passed alone without the race detector
 	}
 	var earlier []*Test
 	j.locked(func() {

@@ -54,8 +54,9 @@ type Config struct {
 	mayBeEmpty bool
 	// triesStockFirst repeats the test with the stock toolchain while the simulation is built.
 	triesStockFirst bool
-	// runsInOrder also runs the tests of each package once in one process.
-	runsInOrder bool
+	// isGate adds the runs of go test -race, whatever the budget is: the tests of each package run
+	// once in one process, and every test runs under the race detector.
+	isGate bool
 	// aims, if set, replaces the tests that Run selects.
 	aims []*aim
 	// hints are plans that each test tries first.

@@ -95,8 +95,10 @@ func (t *Test) closingText(verbose bool) string {
 		text = fmt.Sprintf("--- NOT REPLAYED: %s: %s\n", t.FullName(), t.Reason)
 	case class == core.Skipped && (verbose || t.Status == core.NeverRan):
 		text = fmt.Sprintf("--- SKIP: %s: %s\n", t.FullName(), t.Reason)
-	case class == core.Passes && slices.ContainsFunc(t.Notes, func(n core.Note) bool { return n.Kind == core.Old }):
+	case t.shownClass() == notNew:
 		text = fmt.Sprintf("--- NOT NEW: %s\n", t.FullName())
+	case t.shownClass() == failsInAnotherWay:
+		text = fmt.Sprintf("--- OTHER FAILURE: %s\n", t.FullName())
 	case class == core.Passes && (verbose || len(t.Notes) > 0):
 		text = fmt.Sprintf("--- PASS: %s (%s, %.2fs)\n", t.FullName(), page.Plural(t.Runs, "run"), t.Took.Seconds())
 	case len(t.Notes) > 0:
@@ -106,6 +108,25 @@ func (t *Test) closingText(verbose bool) string {
 		text += indented(note.String())
 	}
 	return text
+}
+
+// These describe a test whose failures do not fail the command.
+const (
+	notNew            core.Class = "fail as before"
+	failsInAnotherWay core.Class = "fail in another way"
+)
+
+// shownClass is like Class, but calls no test a pass that has failed.
+func (t *Test) shownClass() core.Class {
+	switch class := t.Class(); {
+	case class != core.Passes:
+		return class
+	case slices.ContainsFunc(t.Notes, func(n core.Note) bool { return n.Kind == core.Old }):
+		return notNew
+	case t.hasOtherFailure:
+		return failsInAnotherWay
+	}
+	return core.Passes
 }
 
 // margins returns the timing results that are not causes, the smallest first.
@@ -142,12 +163,20 @@ func (o *Outcome) countsLine() string {
 	runs := 0
 	tests := o.Tests()
 	for _, t := range tests {
-		count[t.Class()]++
+		count[t.shownClass()]++
 		runs += t.Runs
 	}
 	line := fmt.Sprintf("%s in %s: %d fail, %d depend on timing, %d not simulated, %d skipped, %d pass",
 		page.Plural(len(tests), "test"), page.Plural(runs, "run"),
 		count[core.Fails], count[core.Timing], count[core.NotSimulated], count[core.Skipped], count[core.Passes])
+	if o.Answer != nil && o.Answer.Stock != nil && count[core.Passes] > 0 {
+		line += " in simulation" // the real runs may have failed
+	}
+	for _, class := range []core.Class{notNew, failsInAnotherWay} {
+		if count[class] > 0 {
+			line += fmt.Sprintf(", %d %s", count[class], class)
+		}
+	}
 	if count[""] > 0 {
 		line += fmt.Sprintf(", %d not run", count[""])
 	}

@@ -26,7 +26,10 @@ type trace struct {
 }
 
 // traceOf returns a trace that accepts only twins.
-func traceOf(f *Finding, rev *revision.Revision) trace {
+func traceOf(f *Finding, rev *revision.Revision) trace { return traceVia(f, f.Violation.Origin(), rev) }
+
+// traceVia takes the result of finding.Violation.Origin, for a failure that may lack its stack.
+func traceVia(f *Finding, origin finding.Source, rev *revision.Revision) trace {
 	t := trace{
 		after: f,
 		test:  rev.InCopy(f.Violation.Test),
@@ -34,7 +37,7 @@ func traceOf(f *Finding, rev *revision.Revision) trace {
 		call:  revision.Moved{Places: []finding.Lines{{}}}, // any call will do
 		rows:  rows{tree: rowsInTree(f, rev), isFlaky: !f.FailsForReal},
 	}
-	if origin := f.Violation.Origin(); origin.Line > 0 {
+	if origin.Line > 0 {
 		// It is the test's call that must stay in its function. A helper behind it may be new.
 		t.call = rev.ToRevision(origin)
 		t.site = follow(f, rev.ToRevisionOrHelper)
