@@ -121,6 +121,9 @@ func (b *Binary) Run(ctx context.Context, limit time.Duration, more ...string) O
 	command := exec.CommandContext(limited, b.path(), append(arguments, b.Args...)...)
 	command.Dir = b.Dir
 	command.Env = append(command.Environ(), overlay.NoRebuild, "TMPDIR="+b.TempDir)
+	if options := os.Getenv("GORACE"); strings.Contains(options, "log_path") {
+		command.Env = append(command.Env, "GORACE="+options+" log_path=stderr") // Shows needs the reports
+	}
 	command.Cancel = func() error { return command.Process.Signal(syscall.SIGQUIT) } // it prints the stacks
 	command.WaitDelay = time.Second
 	began := time.Now()
@@ -160,6 +163,12 @@ func isBlocked(dump string) bool {
 		}
 	}
 	return len(goroutines) > 0
+}
+
+// WaitsForMutex reports whether the run's stacks have a goroutine that waits for a mutex.
+func (o Outcome) WaitsForMutex() bool {
+	goroutines := goroutineState.FindAllStringSubmatch(o.Output, -1)
+	return slices.ContainsFunc(goroutines, func(g []string) bool { return strings.Contains(g[1], "Mutex.") })
 }
 
 // Shows reports whether the run has failed in the same way as a simulated one, and at its line.

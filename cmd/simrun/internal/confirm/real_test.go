@@ -105,3 +105,14 @@ func TestSeveralDelaysWithinOneStatementCompile(t *testing.T) {
 		}
 	}
 }
+
+func TestARealRunPrintsItsRacesDespiteALogPath(t *testing.T) {
+	t.Setenv("GORACE", "log_path=races halt_on_error=1")
+	b := &Binary{folder: t.TempDir()}
+	if err := os.WriteFile(b.path(), []byte("#!/bin/sh\necho $GORACE\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if got := b.Run(t.Context(), time.Minute).Output; got != "log_path=races halt_on_error=1 log_path=stderr\n" {
+		t.Errorf("GORACE is %q", got)
+	}
+}

@@ -70,7 +70,7 @@ type stockJudge struct {
 	binary *confirm.Binary
 	// race says that the binary has the race detector.
 	race bool
-	// deadlocks has those that a real run has shown.
+	// deadlocks has those at whose line a real run was blocked.
 	deadlocks []finding.Violation
 }
 
@@ -129,8 +129,9 @@ func (j *stockJudge) stockExcuse(ctx context.Context, t *Test) string {
 	return ""
 }
 
-// run does not wait for the timeout if the test is blocked at the line of a simulated deadlock. To
-// see its stacks ends a run, so one that has not got there yet is repeated with more time.
+// run does not wait for the timeout if the test is blocked at the line of a simulated deadlock,
+// and a goroutine waits for a mutex. To see its stacks ends a run, so one that has not got there
+// yet is repeated with more time.
 func (j *stockJudge) run(ctx context.Context, f *Finding) confirm.Outcome {
 	const forNewDeadlock, forKnownDeadlock, growth = 3 * time.Second, 200 * time.Millisecond, 4
 	v := f.Violation
@@ -147,10 +148,20 @@ func (j *stockJudge) run(ctx context.Context, f *Finding) confirm.Outcome {
 		if !timedOut(&outcome) {
 			return outcome
 		}
-		if outcome.Shows(v) {
-			j.deadlocks = append(j.deadlocks, v)
+		if !outcome.Shows(v) {
+			continue
+		}
+		j.deadlocks = append(j.deadlocks, v)
+		if outcome.WaitsForMutex() {
 			return outcome
 		}
+		// Any other wait may be for something that the simulation lacks, such as a finalizer. So
+		// only Go's deadlock detector may end it early, which the timer of -timeout would prevent.
+		outcome = j.binary.Run(ctx, j.timeout(), append(flags, "-timeout=0")...)
+		if strings.Contains(outcome.Output, "fatal error: all goroutines are asleep") {
+			outcome.Ending = confirm.Blocked
+		}
+		return outcome
 	}
 	return j.binary.Run(ctx, j.timeout(), flags...)
 }
