@@ -110,6 +110,9 @@ func tellFinding(found *crashtable.Finding, record *runner.Explained, isEarly bo
 	if found.Outcome == history.Late || isEarly {
 		text.WriteString(lateNote(failure))
 	}
+	if record.Violation.Property == noPanic {
+		text.WriteString("note      If your program panics in order to be restarted, set Options.AllowPanics.\n")
+	}
 	if isEarly {
 		text.WriteString(isolationNote(failure))
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"slices"
 	"testing"
 	"time"
@@ -66,7 +67,8 @@ func TestAConsumerThatCommitsFirstLosesItsEffect(t *testing.T) {
 			mustReplay(t, replay, open)
 			r := &recorder{TB: t}
 			servicetest.CheckEndpoint(r, replay, recovers, open)
-			window := "… stops between\n…OffsetCommit parcels/0 at 1 of group post done\n…tables_test.go:… POST post.example/… never sent"
+			window := "… stops between\n…OffsetCommit parcels/0 at 1 of group post done\n…tables_test.go:… POST post.example/… never sent" +
+				"\nOffsetFetch → parcels/0 at 1…"
 			documented.Block{Page: t.Name(), Text: window}.ExpectIn(t, r.text.String())
 		})
 	}
@@ -132,6 +134,33 @@ func TestRecordsAndMailsArePartOfAnOutcome(t *testing.T) {
 	want := []string{mail + " is missing after no fault", mail + " is repeated after crash", "kafka:sent lacks its record after crash"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q in the %s", got, want, report.CrashTable)
+	}
+}
+
+func TestTheWindowOfARecordThatIsRepeatedOrLost(t *testing.T) {
+	r := &recorder{TB: t}
+	servicetest.Check(r, only(faults.LoseCall), func(w *simtest.World) servicetest.Service {
+		service := notifier(func(id string, commit func()) {
+			produceByKafkaGo(context.Background(), "sent", "", id)
+			commit()
+		})(w)
+		consume := service.Funcs["worker"]
+		service.Funcs["worker"] = func(ctx context.Context, p *simtest.Process) error {
+			ship("started") // which is in no window
+			return consume(ctx, p)
+		}
+		service.Hosts = []string{"post.example"}
+		service.SendsOnce = false
+		return service
+	})
+	const want = `NOT APPROVED: kafka:sent lacks its record
+		Produce sent/0 … fails: the request was lost
+		NOT APPROVED: kafka:sent repeats its record
+		Produce sent/0 … done
+		Produce sent/0 … sent again`
+	documented.Block{Page: t.Name(), Text: want}.ExpectIn(t, r.text.String())
+	if regexp.MustCompile(`started +done`).MatchString(r.text.String()) {
+		t.Errorf("a window begins at the start-up:\n%s", &r.text)
 	}
 }
 

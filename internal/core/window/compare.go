@@ -149,9 +149,12 @@ func (t *Trace) effectBefore(at int) *step {
 
 // around returns the steps of a call's goroutine, with the reports of its process.
 func (t *Trace) around(pivot *step) (before, after []*step) {
-	own := filter(t.steps, func(s *step) bool {
-		return s.Process == pivot.Process && s.life == pivot.life && (s == pivot || s.isReport() || s.mayGoWith(pivot))
-	})
+	ofProcess := filter(t.steps, func(s *step) bool { return s.Process == pivot.Process && s.life == pivot.life })
+	// The work of a consumer begins with its first records.
+	if fetch := first(ofProcess, func(s *step) bool { return s.fetches && s.applied < pivot.issued }); fetch != nil && pivot.isDelegated() {
+		ofProcess = filter(ofProcess, func(s *step) bool { return s.issued > fetch.applied })
+	}
+	own := filter(ofProcess, func(s *step) bool { return s == pivot || s.isReport() || s.mayGoWith(pivot) })
 	i := slices.Index(own, pivot)
 	return own[:i], own[i:]
 }

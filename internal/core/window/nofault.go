@@ -82,7 +82,12 @@ func (t *Trace) Declined() Window {
 
 // Repeated returns the effect that a service has had twice. harm is the text of the violation.
 func (t *Trace) Repeated(harm string) Window {
-	effects := filter(t.steps, func(s *step) bool { return len(s.lines) > 0 && (s.changes || (s.applied == 0 && s.failure == "")) })
+	effects := filter(t.steps, func(s *step) bool {
+		if s.isDelegated() {
+			return s.changes
+		}
+		return len(s.lines) > 0 && (s.changes || (s.applied == 0 && s.failure == ""))
+	})
 	earlier := func(s *step, text func(string) string) *step {
 		return first(effects, func(e *step) bool {
 			return e.issued < s.issued && e.changes && e.site() == s.site() && text(e.text) == text(s.text)

@@ -37,6 +37,8 @@ type step struct {
 	result, failure string
 	// changes says that it has had an effect which others can see.
 	changes bool
+	// fetches says that it has brought records from a broker.
+	fetches bool
 }
 
 func (s *step) isReport() bool { return s.Point == "" }
@@ -135,6 +137,7 @@ func (s *step) replied(kind journal.Kind, reply *journal.Reply, event int) {
 		s.failure = fmt.Sprint("status ", reply.Documents)
 	default:
 		s.applied = event
+		s.fetches = s.Backend == faultspec.Kafka && s.Has(operation.Reads) && reply.Documents > 0
 		s.changes = s.changes || s.mayChange()
 	}
 }

@@ -1,6 +1,6 @@
 package broker
 
-// The injection point of each request, and its lines in a timeline.
+// The injection point of each request, and its text in a timeline.
 
 import (
 	"cmp"
@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -56,6 +55,8 @@ func (s *session) describe(request kmsg.Request) backend.Request {
 	case *kmsg.JoinGroupRequest:
 		op.Leases = []time.Duration{time.Duration(r.SessionTimeoutMillis) * time.Millisecond}
 		words = append(words, r.Group, subscription(r), fmt.Sprintf("(session of %v)", op.Leases[0]))
+	case *kmsg.ListOffsetsRequest:
+		words = append(words, sought(r)...)
 	case *kmsg.SyncGroupRequest:
 		words = append(words, r.Group)
 	case *kmsg.HeartbeatRequest:
@@ -141,99 +142,20 @@ func (b *Broker) committed(r *kmsg.OffsetCommitRequest) (words []string) {
 	return words
 }
 
+func sought(r *kmsg.ListOffsetsRequest) (words []string) {
+	ends := map[int64]string{-1: "newest", -2: "oldest"}
+	for _, t := range r.Topics {
+		for _, p := range t.Partitions {
+			words = append(words, fmt.Sprintf("%s/%d %s", t.Topic, p.Partition, cmp.Or(ends[p.Timestamp], "by time")))
+		}
+	}
+	return words
+}
+
 func subscription(r *kmsg.JoinGroupRequest) string {
 	var member kmsg.ConsumerMemberMetadata
 	if len(r.Protocols) > 0 {
 		_ = member.ReadFrom(r.Protocols[0].Metadata) // the topics come first, and clients differ in the rest
 	}
 	return "for " + strings.Join(member.Topics, ",")
-}
-
-func assignment(data []byte) (words []string) {
-	var member kmsg.ConsumerMemberAssignment
-	_ = member.ReadFrom(data) // as in subscription
-	for _, t := range member.Topics {
-		for _, partition := range t.Partitions {
-			words = append(words, fmt.Sprintf("%s/%d", t.Topic, partition))
-		}
-	}
-	slices.Sort(words)
-	return words
-}
-
-// result collects what the parts of a response say.
-type result struct {
-	words []string
-	code  int16
-}
-
-func (r *result) add(code int16, words ...string) {
-	r.code = cmp.Or(r.code, code)
-	r.words = append(r.words, words...)
-}
-
-// reply has the text otherwise if there are no words.
-func (r *result) reply(otherwise string) backend.Reply {
-	if r.code != 0 {
-		return backend.Reply{Error: kerr.TypedErrorForCode(r.code).Message}
-	}
-	return backend.Reply{Text: cmp.Or(strings.Join(r.words, ", "), otherwise), Rows: int64(len(r.words))}
-}
-
-// describeResponse returns a reply without its Data. It also learns the IDs of topics.
-func (b *Broker) describeResponse(response kmsg.Response) backend.Reply {
-	var all result
-	switch r := response.(type) {
-	case *kmsg.MetadataResponse:
-		for _, t := range r.Topics {
-			all.add(t.ErrorCode)
-			if t.Topic != nil {
-				b.names[t.TopicID] = *t.Topic
-			}
-		}
-	case *kmsg.ProduceResponse:
-		for _, t := range r.Topics {
-			for _, p := range t.Partitions {
-				all.add(p.ErrorCode, fmt.Sprint("offset ", p.BaseOffset))
-			}
-		}
-	case *kmsg.FetchResponse:
-		return b.describeFetched(r)
-	case *kmsg.OffsetCommitResponse:
-		for _, t := range r.Topics {
-			for _, p := range t.Partitions {
-				all.add(p.ErrorCode)
-			}
-		}
-	case *kmsg.JoinGroupResponse:
-		if r.ErrorCode == kerr.MemberIDRequired.Code { // the first step of every join
-			return all.reply("a member ID")
-		}
-		all.add(r.ErrorCode, fmt.Sprint("generation ", r.Generation))
-	case *kmsg.SyncGroupResponse:
-		all.add(r.ErrorCode, assignment(r.MemberAssignment)...)
-		return all.reply("no partition")
-	case *kmsg.HeartbeatResponse:
-		all.add(r.ErrorCode)
-	case *kmsg.ConsumerGroupHeartbeatResponse:
-		all.add(r.ErrorCode)
-	case *kmsg.EndTxnResponse:
-		all.add(r.ErrorCode)
-	default:
-		return all.reply("answered")
-	}
-	return all.reply("ok")
-}
-
-func (b *Broker) describeFetched(r *kmsg.FetchResponse) backend.Reply {
-	all := result{code: r.ErrorCode}
-	for _, t := range r.Topics {
-		for _, p := range t.Partitions {
-			all.add(p.ErrorCode)
-			if content := contentOf(p.RecordBatches); content != "" {
-				all.add(0, fmt.Sprintf("%s/%d%s", b.nameOf(t.Topic, t.TopicID), p.Partition, content))
-			}
-		}
-	}
-	return all.reply("no record")
 }
