@@ -8,7 +8,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 )
 
-const inOrder = "in-order"
+const inOrder, allAtOnce = "in-order", "all-at-once"
 
 // script is the workload of a row.
 type script struct {
@@ -51,7 +51,7 @@ func (s Service) scripts(hasHosts bool) []script {
 		add("two-at-once", twoAtOnce, script{ops: twice, racing: true})
 	}
 	if len(order) > 1 {
-		add("all-at-once", "all at once", script{ops: together, racing: true})
+		add(allAtOnce, "all at once", script{ops: together, racing: true})
 	}
 	if hasHosts {
 		add("host-fails", afterFailure, script{ops: failing})
@@ -92,6 +92,7 @@ func (d *serviceDriver) spans() []crashtable.Span {
 		for _, worker := range group {
 			working := span(d.script.Windows[0], crashtable.Working, worker, from, d.idle)
 			working.Repeats = d.script.Name != inOrder
+			working.Batches = d.script.Name == allAtOnce
 			if !working.Repeats {
 				working.Window = "in " + group[0]
 			}

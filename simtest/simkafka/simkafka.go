@@ -19,7 +19,8 @@
 // The broker is franz-go's kfake, and has not been compared with a real one. It is one node that
 // never crashes, so there is no replication, change of leader or loss of acknowledged records. A
 // topic gets one replica, however many a client asks for. A new group does not wait for further
-// members before its first rebalance, and quotas have no effect.
+// members before its first rebalance, and quotas have no effect. There are no fetch sessions. A
+// waiting fetch is answered 15 ms after its first record, so that simultaneous ones form a batch.
 //
 // TLS, SASL and the message formats before Kafka 0.11 end the test with an error, as does a broker
 // in simtest.Options.Prepare. Clients that are written in C, such as confluent-kafka-go, cannot be

@@ -6,8 +6,11 @@ import (
 	"net/http/httptest"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
@@ -161,6 +164,43 @@ func TestTheWindowOfARecordThatIsRepeatedOrLost(t *testing.T) {
 	documented.Block{Page: t.Name(), Text: want}.ExpectIn(t, r.text.String())
 	if regexp.MustCompile(`started +done`).MatchString(r.text.String()) {
 		t.Errorf("a window begins at the start-up:\n%s", &r.text)
+	}
+}
+
+func TestACommitInTheMiddleOfABatch(t *testing.T) {
+	for _, faulty := range []bool{true, false} {
+		consume := func(ctx context.Context, _ *simtest.Process) error {
+			client, _ := kgo.NewClient(kgo.SeedBrokers(address), kgo.ConsumeTopics(topic), kgo.ConsumerGroup(group),
+				kgo.DisableAutoCommit(), kgo.SessionTimeout(session))
+			for ctx.Err() == nil {
+				for _, record := range client.PollFetches(ctx).Records() {
+					ship(string(record.Value))
+					if faulty {
+						client.CommitUncommittedOffsets(ctx)
+					} else {
+						client.CommitRecords(ctx, record)
+					}
+				}
+			}
+			return nil
+		}
+		report, err := servicetest.Explore(only(faults.Crash), func(w *simtest.World) servicetest.Service {
+			broker := simkafka.New(w, simkafka.Options{Topics: []string{topic}})
+			service := servicetest.Service{Funcs: map[string]mainFunc{"worker": consume}, Hosts: []string{"post.example"}}
+			service.SendsOnce = true
+			service.Recovery = 2 * session
+			for _, value := range []string{"first", "second"} {
+				service.Requests = append(service.Requests, broker.Request(simkafka.Record{Topic: topic, Value: value}))
+			}
+			return service
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		isLoss := func(e simtest.CrashEnding) bool { return strings.Contains(e.Line, "is missing") }
+		if slices.ContainsFunc(report.CrashTable.Endings, isLoss) != faulty {
+			t.Errorf("faulty is %t in the %s", faulty, report.CrashTable)
+		}
 	}
 }
 

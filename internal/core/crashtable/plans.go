@@ -356,6 +356,9 @@ func (p *Planner) atRepeatedCall(c call) {
 	case p.span.Effort == Racing:
 		p.add(stall, c.Site, faults.Stall, faults.Unanswered, history.BriefStall)
 		p.storeRaces(c)
+		if p.span.Batches && c.MayChange() {
+			p.add(crash, c.Site, faults.Crash, faults.Unanswered, restartDelay)
+		}
 	default:
 		p.add(lostRequest, c.Site, faults.LoseCall, faults.Before, 0)
 	}

@@ -46,6 +46,8 @@ type Span struct {
 	Effort   Effort
 	// Repeats says that the calls which another row has had get only an error, or a race.
 	Repeats bool
+	// Batches says that such a call may stand for several requests, so a crash follows each write.
+	Batches bool
 }
 
 // Effort says which faults a span gets.

@@ -59,7 +59,7 @@ func Start(w backend.World, address string, topics []string, partitions int) (*B
 	if err != nil {
 		return nil, err
 	}
-	for _, key := range []kmsg.Key{kmsg.Produce, kmsg.Metadata, kmsg.CreateTopics} {
+	for _, key := range []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.Metadata, kmsg.CreateTopics} {
 		b.cluster.ControlKey(key.Int16(), func(request kmsg.Request) (kmsg.Response, error, bool) {
 			adjust(request)
 			return nil, nil, false
@@ -76,6 +76,8 @@ func adjust(request kmsg.Request) {
 		if r.Acks == 0 { // the timeline needs the result; the session withholds it from the client
 			r.Acks = 1
 		}
+	case *kmsg.FetchRequest:
+		r.SessionEpoch = -1 // a broker may decline a fetch session; a fetch can then be repeated
 	case *kmsg.MetadataRequest:
 		if r.Version < 4 { // the field is absent, and the protocol's default is true
 			r.AllowAutoTopicCreation = true

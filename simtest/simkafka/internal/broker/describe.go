@@ -29,8 +29,7 @@ var points = func() (all [kmsg.MaxKey + 1]string) {
 }()
 
 // describe returns a request without its Run.
-func (s *session) describe(request kmsg.Request) backend.Request {
-	b := s.broker
+func (b *Broker) describe(request kmsg.Request) backend.Request {
 	point := points[request.Key()]
 	op := operation.At(point)
 	words := []string{kmsg.NameForKey(request.Key())}
@@ -47,7 +46,7 @@ func (s *session) describe(request kmsg.Request) backend.Request {
 		words = append(words, b.produced(r)...)
 	case *kmsg.FetchRequest:
 		op.Does = operation.Reads
-		words = append(words, strings.Join(s.topicsFetched(r), ","))
+		words = append(words, strings.Join(b.topicsFetched(r), ","))
 	case *kmsg.OffsetCommitRequest:
 		op.Does = operation.Writes
 		words = append(words, b.committed(r)...)
@@ -120,16 +119,12 @@ func contentOf(batches []byte) string {
 	return text
 }
 
-func (s *session) topicsFetched(r *kmsg.FetchRequest) []string {
-	if r.SessionEpoch <= 0 {
-		s.fetched = nil
-	}
+func (b *Broker) topicsFetched(r *kmsg.FetchRequest) (topics []string) {
 	for _, t := range r.Topics {
-		s.fetched = append(s.fetched, s.broker.nameOf(t.Topic, t.TopicID))
+		topics = append(topics, b.nameOf(t.Topic, t.TopicID))
 	}
-	slices.Sort(s.fetched)
-	s.fetched = slices.Compact(s.fetched)
-	return s.fetched
+	slices.Sort(topics)
+	return topics
 }
 
 func (b *Broker) committed(r *kmsg.OffsetCommitRequest) (words []string) {

@@ -17,8 +17,6 @@ type session struct {
 	backend.Client
 	broker *Broker
 	pipe   pipe
-	// fetched has the topics of the fetch session, whose later requests name only what has changed.
-	fetched []string
 	// serving says that kfake has a request, and ended that the client has gone.
 	serving, ended bool
 }
@@ -47,7 +45,7 @@ func (s *session) parse(data []byte) (backend.Request, int, error) {
 	if err != nil {
 		return s.rejection(err), len(data), nil
 	}
-	request := s.describe(decoded)
+	request := s.broker.describe(decoded)
 	request.Run = func(refused bool) {
 		if refused {
 			s.ReplyLater(refusal)
@@ -81,7 +79,7 @@ func (s *session) rejection(reason error) backend.Request {
 }
 
 func (s *session) serve(request kmsg.Request, op *operation.Op, frame []byte) backend.Reply {
-	data, err := s.pipe.exchange(frame)
+	data, err := s.exchange(request, frame)
 	s.serving = false
 	if s.ended {
 		s.pipe.close()
@@ -109,6 +107,21 @@ func (s *session) serve(request kmsg.Request, op *operation.Op, frame []byte) ba
 		s.broker.world.Fail(err)
 	}
 	return reply
+}
+
+// exchange lets a waiting fetch gather the records that arrive together. Where calls take no time,
+// a consumer would otherwise never see the batches that it gets under load.
+func (s *session) exchange(request kmsg.Request, frame []byte) ([]byte, error) {
+	const linger = 15 * time.Millisecond
+	began := time.Now()
+	data, err := s.pipe.exchange(frame)
+	fetch, isFetch := request.(*kmsg.FetchRequest)
+	waited := time.Since(began)
+	if err != nil || !isFetch || waited == 0 || (waited+linger).Milliseconds() >= int64(fetch.MaxWaitMillis) {
+		return data, err
+	}
+	time.Sleep(linger)
+	return s.pipe.exchange(frame)
 }
 
 func (s *session) Hangup() { s.Abort() }
