@@ -11,10 +11,11 @@ import (
 	"time"
 )
 
-// responseTimeout bounds each wait for a server, in real time.
-const responseTimeout = 15 * time.Second
+// ResponseTimeout bounds each wait for a server, in real time.
+const ResponseTimeout = 15 * time.Second
 
-var errTimeout = fmt.Errorf("no answer in %v of real time", responseTimeout)
+// ErrTimeout is the error after that time.
+var ErrTimeout = fmt.Errorf("no answer in %v of real time", ResponseTimeout)
 
 // Epoch is the time at which every world starts.
 var Epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)

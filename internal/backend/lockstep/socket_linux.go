@@ -32,12 +32,12 @@ func NewSocket(path string, listen bool) (Socket, error) {
 
 // Await waits until there is something to read or accept.
 func (s Socket) Await() error {
-	left := unix.NsecToTimespec(int64(responseTimeout)) // the kernel counts it down
+	left := unix.NsecToTimespec(int64(ResponseTimeout)) // the kernel counts it down
 	for {
 		switch ready, err := unix.Ppoll([]unix.PollFd{{Fd: int32(s), Events: unix.POLLIN}}, &left, nil); {
 		case err == unix.EINTR:
 		case err == nil && ready == 0:
-			return errTimeout
+			return ErrTimeout
 		default:
 			return err
 		}

@@ -17,12 +17,13 @@ import (
 // injected between two statements of a pipeline.
 type batch struct {
 	bound
-	data       []byte
-	last       byte // the type of its last message
-	described  []*statement
-	describing *statement
-	refused    bool
-	op         operation.Op
+	data          []byte
+	last          byte // the type of its last message
+	described     []*statement
+	describing    *statement
+	refused       bool
+	readsActivity bool
+	op            operation.Op
 }
 
 // portal is a statement with its parameters.
@@ -89,6 +90,7 @@ func (c *session) add(b *batch, m message) {
 	switch b.last = m[0]; m[0] {
 	case 'Q':
 		b.bound = c.store.server.statementOf(m.text(), nil).bind(&pgproto3.Bind{})
+		b.readsActivity = b.readsActivity || b.source.readsActivity
 	case 'P':
 		var parse pgproto3.Parse
 		if !m.decodes(&parse) {
@@ -96,6 +98,7 @@ func (c *session) add(b *batch, m message) {
 		}
 		prepared := c.store.server.statementOf(parse.Query, parse.ParameterOIDs)
 		c.statements[parse.Name], b.text = prepared, prepared.text
+		b.readsActivity = b.readsActivity || prepared.readsActivity
 	case 'D':
 		if name, is := strings.CutPrefix(m.text(), "S"); is {
 			b.described = append(b.described, c.statement(name))

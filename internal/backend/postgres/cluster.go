@@ -34,6 +34,7 @@ type Cluster struct {
 
 	unreplayed         *regexp.Regexp // matches the functions that do not replay
 	unreplayedInSchema []string
+	readsActivity      bool // the schema does
 
 	mutex   sync.Mutex
 	idle    []*server

@@ -17,16 +17,18 @@ import (
 
 // process is a backend in lockstep; see preload/lockstep.c.
 type process struct {
-	server      *server
-	parameters  map[string]string
-	greeting    []message
-	data, turns lockstep.Socket
-	unsent      []byte
-	received    []byte // an incomplete message
+	server     *server
+	parameters map[string]string
+	greeting   []message
+	// socket carries only the handshake. slot is nil before that.
+	socket   lockstep.Socket
+	slot     *slot
+	pid      uint32
+	unsent   []byte
+	received []byte // an incomplete message
 
 	due       int64  // its next timeout
 	waitEvent uint32 // what it sleeps on
-	signals   int    // server.signals after its last turn
 
 	// The server ignores these settings on its Unix socket, so the simulation applies them.
 	timers        backend.TCPTimers
@@ -48,7 +50,7 @@ const (
 )
 
 func (s *server) connect(parameters map[string]string) *process {
-	p := &process{server: s, parameters: parameters, turns: -1}
+	p := &process{server: s, parameters: parameters}
 	s.processes = append(s.processes, p)
 	if err := p.adopt(); err != nil {
 		s.fail(fmt.Errorf("connect: %w", err))
@@ -59,60 +61,67 @@ func (s *server) connect(parameters map[string]string) *process {
 
 func (p *process) adopt() (err error) {
 	s := p.server
-	s.shareClock()
-	if p.data, err = lockstep.NewSocket(s.path(".s.PGSQL.5432"), false); err != nil {
+	if p.socket, err = lockstep.NewSocket(s.path(".s.PGSQL.5432"), false); err != nil {
 		return err
 	}
-	p.data.Write(encode(&pgproto3.StartupMessage{ProtocolVersion: protocol30, Parameters: p.parameters}))
+	p.socket.Write(encode(&pgproto3.StartupMessage{ProtocolVersion: protocol30, Parameters: p.parameters}))
 	for find(p.greeting, 'Z') == nil {
-		if err := p.data.Await(); err != nil {
+		if err := p.socket.Await(); err != nil {
 			return err
 		}
-		if p.greeting, err = p.receive(p.greeting); find(p.greeting, 'E') != nil {
+		if p.greeting, err = p.receiveGreeting(); find(p.greeting, 'E') != nil {
 			p.close()
 			return nil
 		} else if err != nil {
 			return err
 		}
 	}
-	s.share(adoptOffset, int64(binary.BigEndian.Uint32(find(p.greeting, 'K').body())))
-	defer s.share(adoptOffset, 0)
-	p.data.Write(encode(&pgproto3.Sync{})) // makes it call epoll_wait again
-	if p.turns, err = s.turns.Accept(); err != nil {
+	p.pid = binary.BigEndian.Uint32(find(p.greeting, 'K').body())
+	p.slot = s.shared.offer(p.pid)
+	p.socket.Write(encode(&pgproto3.Sync{})) // makes it call epoll_wait again
+	alive, err := p.slot.await(p.pid)
+	s.shared.adoptPID = 0
+	if err != nil {
 		return fmt.Errorf("the server has not loaded LD_PRELOAD. It must be linked dynamically, "+
 			"and TMPDIR must allow execution: %w", err)
 	}
-	p.awaitReport()
+	if !alive {
+		return errCrashed
+	}
 	p.inspect = true
 	p.turn(nil, 0)
 	p.inspect, p.freshResidue = false, p.residue
 	return nil
 }
 
-// receive appends the messages that have arrived.
-func (p *process) receive(all []message) (_ []message, err error) {
+var errCrashed = errors.New("a backend has crashed")
+
+func (p *process) receiveGreeting() ([]message, error) {
 	var buffer [8192]byte
-	for n := len(buffer); n == len(buffer); {
-		n, err = p.data.Read(buffer[:])
-		p.received = append(p.received, buffer[:n]...)
-	}
+	n, err := p.socket.Read(buffer[:])
+	return p.receive(p.greeting, buffer[:n]), err
+}
+
+// receive appends the messages that data completes.
+func (p *process) receive(all []message, data []byte) []message {
+	p.received = append(p.received, data...)
 	for m := cut(p.received); m != nil; m = cut(p.received) {
 		all, p.received = append(all, m), p.received[len(m):]
 	}
-	return all, err
+	return all
 }
 
 // turn sends data and a signal, lets the backend run until it sleeps, and returns its output.
 func (p *process) turn(data []byte, signal syscall.Signal) (output []message) {
+	shared := p.server.shared
+	terminates := signal == syscall.SIGTERM
 	for p.unsent = append(p.unsent, data...); !p.exited; signal = 0 {
-		if len(p.unsent) > 0 {
-			p.unsent = p.unsent[p.data.Write(p.unsent):]
-		}
-		p.begin(signal)
-		alive := p.awaitReport()
-		if output, _ = p.receive(output); !alive {
-			if find(output, 'E') == nil && signal != syscall.SIGTERM {
-				p.server.fail(errors.New("a backend has crashed"))
+		shared.fill(p.unsent)
+		alive := p.run(signal)
+		p.unsent = p.unsent[shared.inputRead:]
+		if output = p.receive(output, shared.output[:shared.outputSize]); !alive {
+			if find(output, 'E') == nil && !terminates {
+				p.server.fail(errCrashed)
 			}
 			p.close()
 		}
@@ -123,49 +132,45 @@ func (p *process) turn(data []byte, signal syscall.Signal) (output []message) {
 	return output
 }
 
-// begin sends struct turn.
-func (p *process) begin(signal syscall.Signal) {
-	p.server.shareClock()
-	var turn [24]byte
-	binary.NativeEndian.PutUint64(turn[:], uint64(p.commitDelay.Microseconds()))
-	binary.NativeEndian.PutUint64(turn[8:], p.seed)
-	p.seed = 0
-	if turn[16] = byte(signal); p.inspect {
-		turn[17] = 1
-	}
-	p.turns.Write(turn[:])
-}
-
-// awaitReport receives struct report.
-func (p *process) awaitReport() (alive bool) {
+// run hands over to the backend once.
+func (p *process) run(signal syscall.Signal) (alive bool) {
 	s := p.server
 	if s.failure != nil {
 		return false
 	}
-	if err := p.turns.Await(); err != nil {
+	s.shared.turn = turn{commitDelay: p.commitDelay.Microseconds(), seed: p.seed, signal: uint32(signal)}
+	if p.inspect {
+		s.shared.turn.inspect = 1
+	}
+	p.seed = 0
+	alive, err := p.slot.run(p.pid)
+	if err != nil {
 		s.fail(fmt.Errorf("%w. Virtual time stands still while a statement computes: give it less work", err))
-		return false
 	}
-	var report [48]byte
-	n, _ := p.turns.Read(report[:])
-	order := binary.NativeEndian
-	if alive = n == len(report); !alive || order.Uint32(report[12:]) != 0 {
-		s.signals++
+	var last report
+	if alive {
+		last = s.shared.report
 	}
-	p.due, p.waitEvent, p.signals = int64(order.Uint64(report[:])), order.Uint32(report[8:]), s.signals
-	p.committed, p.residue = p.committed || order.Uint32(report[16:]) != 0, order.Uint32(report[20:])
-	p.timers = backend.TCPTimers{
-		Idle:        time.Duration(order.Uint32(report[24:])) * time.Second,
-		Interval:    time.Duration(order.Uint32(report[28:])) * time.Second,
-		Probes:      int(order.Uint32(report[32:])),
-		UserTimeout: time.Duration(order.Uint32(report[36:])) * time.Millisecond,
-	}
-	p.checkInterval = time.Duration(order.Uint32(report[40:])) * time.Millisecond
+	p.note(last)
 	return alive
 }
 
+func (p *process) note(r report) {
+	p.due = r.due
+	p.waitEvent = r.waitEvent
+	p.committed = p.committed || r.committed != 0
+	p.residue = r.residue
+	p.timers = backend.TCPTimers{
+		Idle:        time.Duration(r.idle) * time.Second,
+		Interval:    time.Duration(r.interval) * time.Second,
+		Probes:      int(r.probes),
+		UserTimeout: time.Duration(r.userTimeout) * time.Millisecond,
+	}
+	p.checkInterval = time.Duration(r.checkInterval) * time.Millisecond
+}
+
 // runnable reports whether a turn could change anything.
-func (p *process) runnable() bool { return p.signals != p.server.signals || p.due <= p.server.now }
+func (p *process) runnable() bool { return p.slot.hasNews(p.pid) || p.due <= p.server.now }
 
 // query runs one of the harness's own statements, and returns its first value.
 func (p *process) query(sql string) string {
@@ -200,8 +205,13 @@ func (p *process) terminate() {
 }
 
 func (p *process) close() {
+	if p.exited {
+		return
+	}
 	p.exited = true
-	p.data.Close()
-	p.turns.Close()
+	p.socket.Close()
+	if p.slot != nil {
+		p.slot.state = free
+	}
 	p.server.processes = slices.DeleteFunc(p.server.processes, func(other *process) bool { return other == p })
 }

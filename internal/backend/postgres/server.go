@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -22,14 +21,11 @@ type server struct {
 	cluster    *Cluster
 	dir        string
 	postmaster *child.Process
-	shared     *os.File        // the clock, and the backend to adopt
-	turns      lockstep.Socket // adopted backends connect here
+	shared     *shared
 	now        int64
-	sharedNow  int64 // what the clock's file has
 	processes  []*process
 	statements map[string]*statement // by their text
 	runs       int
-	signals    int   // counts the turns that may have woken another backend
 	altered    bool  // in a way that no reset undoes
 	failure    error // the first error
 }
@@ -55,13 +51,10 @@ func (c *Cluster) start(dir string) (*server, error) {
 		return nil, err
 	}
 	defer log.Close()
-	var sharedErr, turnsErr error
-	_ = os.Remove(s.path("turns")) // of an earlier server
-	s.shared, sharedErr = os.Create(s.path("clock"))
-	s.turns, turnsErr = lockstep.NewSocket(s.path("turns"), true)
+	if s.shared, err = mapShared(s.path("shared")); err != nil {
+		return nil, err
+	}
 	s.setClock(lockstep.Epoch)
-	s.shareClock()
-	s.share(adoptOffset, 0)
 
 	cmd := c.command(dir, "postgres", "-D", s.path("data"), "-k", dir)
 	for _, setting := range settings {
@@ -71,10 +64,8 @@ func (c *Cluster) start(dir string) (*server, error) {
 		cmd.Args = append(cmd.Args, "-c", "io_method=sync")
 	}
 	cmd.Stderr = log
-	cmd.Env = append(cmd.Env, "LD_PRELOAD="+c.preload(), "FENCEPOST_SALT="+c.salt,
-		"FENCEPOST_CLOCK="+s.path("clock"), "FENCEPOST_TURNS="+s.path("turns"))
-	err = cmp.Or(sharedErr, turnsErr, s.failure, chownToServer(dir),
-		chownToServer(s.path("clock")), chownToServer(s.path("turns")))
+	cmd.Env = append(cmd.Env, "LD_PRELOAD="+c.preload(), "FENCEPOST_SALT="+c.salt, "FENCEPOST_SHARED="+s.path("shared"))
+	err = cmp.Or(chownToServer(dir), chownToServer(s.path("shared")))
 	if err == nil {
 		s.postmaster, err = child.Start(cmd)
 	}
@@ -117,7 +108,6 @@ func (s *server) awaitReady() error {
 // stop writes a checkpoint only if the data is kept.
 func (s *server) stop(keepData bool) (err error) {
 	if s.postmaster != nil {
-		s.shareClock()
 		signal := syscall.SIGQUIT
 		if keepData {
 			signal = syscall.SIGINT
@@ -132,8 +122,7 @@ func (s *server) stop(keepData bool) (err error) {
 	for len(s.processes) > 0 {
 		s.processes[0].close()
 	}
-	s.turns.Close()
-	return errors.Join(err, s.shared.Close())
+	return errors.Join(err, s.shared.unmap())
 }
 
 func (s *server) fail(err error) {
@@ -143,23 +132,9 @@ func (s *server) fail(err error) {
 	}
 }
 
-// The fields of the shared file.
-const clockOffset, adoptOffset = 0, 8
-
-func (s *server) share(offset, value int64) {
-	if _, err := s.shared.WriteAt(binary.NativeEndian.AppendUint64(nil, uint64(value)), offset); err != nil {
-		s.fail(err)
-	}
-}
-
-func (s *server) setClock(now time.Time) { s.now = now.UnixMicro() }
-
-// shareClock is called before the server runs. Most steps of a run do not involve it.
-func (s *server) shareClock() {
-	if s.sharedNow != s.now {
-		s.sharedNow = s.now
-		s.share(clockOffset, s.now)
-	}
+func (s *server) setClock(now time.Time) {
+	s.now = now.UnixMicro()
+	s.shared.now = s.now
 }
 
 // take returns a backend with these startup parameters. Starting one costs more than most runs, so
@@ -171,7 +146,10 @@ func (s *server) take(parameters map[string]string) *process {
 	for _, p := range spare {
 		if maps.Equal(p.parameters, parameters) {
 			// A turn shows whether pg_terminate_backend has killed it.
-			if p.turn(nil, 0); !p.exited {
+			if p.runnable() {
+				p.turn(nil, 0)
+			}
+			if !p.exited {
 				p.spare = false
 				return p
 			}

@@ -36,7 +36,8 @@ type session struct {
 	began    time.Time // of the running batch
 	checkDue int64     // when the server finds that the client of the running batch is gone, or never
 
-	inTransaction bool
+	status        byte // of the transaction, as ReadyForQuery has it
+	skipped       ping
 	mentionsLocks bool // a statement has had the word, so it may hold advisory locks
 }
 
@@ -47,6 +48,8 @@ func (c *session) run(b *batch, refused bool) {
 		c.reject()
 	case refused:
 		c.refuse(b)
+	case c.skipsPing(b):
+		c.random.Uint64() // or the later requests would get other seeds
 	default:
 		c.running, c.synced, c.process.committed = b, false, false
 		c.mentionsLocks = c.mentionsLocks || strings.Contains(strings.ToLower(b.text), "lock")
@@ -55,6 +58,9 @@ func (c *session) run(b *batch, refused bool) {
 		}
 		if b.source != nil {
 			c.store.reportUnreplayed(b.source.unreplayed)
+		}
+		if b.readsActivity {
+			c.store.sendPings()
 		}
 		// Each request gets a seed, since what the server draws for itself depends on earlier runs.
 		c.process.seed = c.random.Uint64()
@@ -121,7 +127,7 @@ var irreversible = regexp.MustCompile(`^(ANALYZE|VACUUM|CLUSTER|REINDEX|\w+ (SYS
 func (c *session) inspect(m message) message {
 	switch b := c.running; {
 	case m[0] == 'Z':
-		c.synced, c.inTransaction = true, m.body()[0] == 'T'
+		c.synced, c.status = true, m.body()[0]
 	case m[0] == 'A':
 		binary.BigEndian.PutUint32(m.body(), c.store.ids[binary.BigEndian.Uint32(m.body())])
 	case m[0] == 'C' && irreversible.Match(m.body()):
@@ -182,7 +188,7 @@ func (c *session) end() {
 	case p == nil:
 	case c.synced && c.mentionsLocks && !p.exited && p.query(advisoryLocks) != "":
 		c.client.Note("PostgreSQL ends its session, and releases its advisory locks")
-	case c.inTransaction:
+	case c.status == 'T':
 		c.client.Note("PostgreSQL ends its session, rolls back its transaction and releases its locks")
 	}
 	c.Abort()

@@ -20,10 +20,11 @@ import (
 
 type statement struct {
 	portal
-	paramOIDs  []uint32
-	columns    []pgproto3.FieldDescription
-	secret     bool
-	unreplayed []string // the functions in its text that do not replay
+	paramOIDs     []uint32
+	columns       []pgproto3.FieldDescription
+	secret        bool
+	readsActivity bool
+	unreplayed    []string // the functions in its text that do not replay
 	// The intervals in its text are found once, since a poll binds it again and again.
 	literals    []time.Duration
 	hasInterval bool
@@ -45,6 +46,7 @@ func (s *server) statementOf(sql string, paramOIDs []uint32) *statement {
 			clear(s.statements)
 		}
 		known = newStatement(sql)
+		known.readsActivity = readsActivity(sql)
 		known.unreplayed = s.cluster.unreplayedIn(known.text)
 		s.statements[strings.Clone(sql)] = known
 	}

@@ -13,13 +13,14 @@ import (
 
 // store is a server during one run. It implements backend.Store.
 type store struct {
-	cluster  *Cluster
-	server   *server
-	world    backend.World
-	ordinal  int        // among the world's PostgreSQL servers
-	sessions []*session // those with a backend, oldest first
-	lastID   uint32
-	ids      map[uint32]uint32 // session IDs by real process ID
+	cluster    *Cluster
+	server     *server
+	world      backend.World
+	ordinal    int        // among the world's PostgreSQL servers
+	sessions   []*session // those with a backend, oldest first
+	lastID     uint32
+	sendsPings bool              // see ping.go
+	ids        map[uint32]uint32 // session IDs by real process ID
 }
 
 // Attach adds a server with the initial data to a world.
@@ -30,6 +31,7 @@ func (c *Cluster) Attach(w backend.World, address string, keepDeadSessions bool)
 		Address: address, Failover: faults.PostgresFailover, Search: true, KeepDeadSessions: keepDeadSessions,
 	})
 	hooks.Runtime.Outside(func() { s.server, err = s.cluster.acquire() })
+	s.sendsPings = s.cluster.readsActivity
 	s.reportUnreplayed(s.cluster.unreplayedInSchema)
 	return dial, err
 }
@@ -37,7 +39,7 @@ func (c *Cluster) Attach(w backend.World, address string, keepDeadSessions bool)
 func (s *store) Open(client backend.Client) backend.Session {
 	s.lastID++
 	return &session{
-		store: s, client: client, id: s.lastID, checkDue: never,
+		store: s, client: client, id: s.lastID, checkDue: never, status: 'I',
 		statements: map[string]*statement{}, portals: map[string]bound{},
 	}
 }

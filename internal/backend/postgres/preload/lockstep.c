@@ -1,4 +1,4 @@
-// Preloaded into PostgreSQL. Backends read their clock from a file that the test shares. A backend
+// Preloaded into PostgreSQL. Backends read their clock from memory that the test shares. A backend
 // that the test has adopted runs only during its turn, which ends when it would sleep. So the test
 // knows when a statement waits, and backends never race. Other server processes run as usual.
 //
@@ -13,15 +13,16 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
-#include <sys/un.h>
 #include <time.h>
 #include <unistd.h>
 
 // Exported by the server. Weak, since its own child programs load this library too.
-extern void *MyProcPort __attribute__((weak));
+extern struct { int socket; } *MyProcPort __attribute__((weak));
+extern volatile struct { sig_atomic_t is_set; } *MyLatch __attribute__((weak));
 extern uint32_t *my_wait_event_info __attribute__((weak));
 extern bool get_timeout_active(int) __attribute__((weak));
 extern int64_t get_timeout_finish_time(int) __attribute__((weak));
@@ -35,34 +36,52 @@ extern int tcp_keepalives_idle __attribute__((weak)), tcp_keepalives_interval __
 	tcp_keepalives_count __attribute__((weak)), tcp_user_timeout __attribute__((weak)),
 	client_connection_check_interval __attribute__((weak));
 
-// The structs are mirrored in Go. Times are Unix microseconds.
-static volatile struct { int64_t now, adopt; } *shared;
-static struct { int64_t commit_delay, seed; uint8_t signal, inspect; } turn;
+// These are mirrored and explained in shared.go. Times are Unix microseconds.
+#define SLOTS 256
+#define BUFFER_SIZE 65536
+struct turn { int64_t commit_delay, seed; uint32_t signal, inspect; };
 struct report {
 	int64_t due;
-	uint32_t wait_event, signalled, committed, residue;
-	uint32_t idle, interval, probes, user_timeout, check_interval, padding;
+	uint32_t wait_event, committed, residue;
+	uint32_t idle, interval, probes, user_timeout, check_interval;
 };
+struct slot { uint32_t state, signalled; };
+static struct {
+	volatile int64_t now;
+	volatile uint32_t adopt_pid, adopt_slot;
+	struct turn turn;
+	struct report report;
+	uint32_t input_size, input_read, output_size, padding;
+	struct slot slots[SLOTS];
+	char input[BUFFER_SIZE], output[BUFFER_SIZE];
+} *shared;
+
+// As in linux/futex.h, which not every C library brings.
+#define FUTEX_WAIT 0
+#define FUTEX_WAKE 1
+#define FUTEX_WAITERS 0x80000000u
 
 #define NEVER INT64_MAX
 #define POSTGRES_EPOCH 946684800000000
 #define WAIT_CLASS_IPC 0x08
+#define CLIENT_READ 0x06000000
+#define CLIENT_WRITE 0x06000001
 #define XACT_EVENT_PRE_COMMIT 5
 
-static struct sockaddr_un address = {AF_UNIX};
-static int turns = -1;
-static bool signalled, committed;
+static struct slot *slot; // of an adopted backend
+static uint32_t pid;
+static struct turn turn;
+static bool committed;
 static bool remembers_time; // a generator of UUIDs does
 static uint64_t salt, *backends; // the count of backends is shared by all of them
 
 static void reseed(uint64_t seed); // in random.c
 
 __attribute__((constructor)) static void begin(void) {
-	const char *clock = getenv("FENCEPOST_CLOCK"), *socket = getenv("FENCEPOST_TURNS");
-	int fd = clock && socket ? open(clock, O_RDONLY) : -1;
-	if (fd < 0 || (shared = mmap(0, sizeof *shared, PROT_READ, MAP_SHARED, fd, 0)) == MAP_FAILED) abort();
+	const char *path = getenv("FENCEPOST_SHARED");
+	int fd = path ? open(path, O_RDWR) : -1;
+	if (fd < 0 || (shared = mmap(0, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0)) == MAP_FAILED) abort();
 	close(fd);
-	strncpy(address.sun_path, socket, sizeof address.sun_path - 1);
 	for (const char *c = getenv("FENCEPOST_SALT"); c && *c; c++) salt = (salt ^ *c) * 0x100000001b3;
 	backends = mmap(0, sizeof *backends, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (backends == MAP_FAILED) abort();
@@ -106,9 +125,35 @@ int set_timer(int which, const void *next, void *old) {
 }
 
 // A signal is how a backend hands over a lock, or announces a notification.
-int kill(pid_t pid, int number) {
-	signalled |= pid != getpid();
-	return syscall(SYS_kill, pid, number);
+int kill(pid_t target, int number) {
+	for (int i = 0; slot && abs(target) != pid && i < SLOTS; i++) {
+		if (shared->slots[i].state == abs(target)) shared->slots[i].signalled = true;
+	}
+	return syscall(SYS_kill, target, number);
+}
+
+static bool has_turn(void) { return __atomic_load_n(&slot->state, __ATOMIC_ACQUIRE) & FUTEX_WAITERS; }
+
+// An adopted backend talks to its client through the shared buffers.
+ssize_t recv(int fd, void *to, size_t size, int flags) {
+	if (!slot || fd != MyProcPort->socket) return recvfrom(fd, to, size, flags, NULL, NULL);
+	size_t left = shared->input_size - shared->input_read;
+	if (left == 0) return errno = EAGAIN, -1;
+	if (size > left) size = left;
+	memcpy(to, shared->input + shared->input_read, size);
+	shared->input_read += size;
+	return size;
+}
+
+ssize_t send(int fd, const void *from, size_t size, int flags) {
+	if (!slot || fd != MyProcPort->socket) return sendto(fd, from, size, flags, NULL, 0);
+	if (!has_turn()) return size; // the last words of a server that is shut down
+	size_t room = BUFFER_SIZE - shared->output_size;
+	if (room == 0) return errno = EAGAIN, -1;
+	if (size > room) size = room;
+	memcpy(shared->output + shared->output_size, from, size);
+	shared->output_size += size;
+	return size;
 }
 
 // The TimeoutIds that a client can observe: deadlock, lock, statement, idle in transaction,
@@ -135,16 +180,16 @@ static uint32_t residue(void) {
 // yield ends the turn and waits for the next, which may come with a signal.
 static void yield(int64_t until) {
 	int64_t timeout = next_timeout();
-	struct report report = {
-		timeout < until ? timeout : until, *my_wait_event_info, signalled, committed, turn.inspect ? residue() : 0,
+	shared->report = (struct report){
+		timeout < until ? timeout : until, *my_wait_event_info, committed, turn.inspect ? residue() : 0,
 		tcp_keepalives_idle, tcp_keepalives_interval, tcp_keepalives_count, tcp_user_timeout,
 		client_connection_check_interval,
 	};
-	ssize_t n;
-	signalled = committed = false;
-	if (write(turns, &report, sizeof report) != sizeof report) _exit(2);
-	while ((n = read(turns, &turn, sizeof turn)) < 0 && errno == EINTR) {}
-	if (n != sizeof turn) _exit(2); // the test has exited
+	committed = false;
+	__atomic_store_n(&slot->state, pid, __ATOMIC_RELEASE);
+	syscall(SYS_futex, &slot->state, FUTEX_WAKE, 1);
+	while (!has_turn()) syscall(SYS_futex, &slot->state, FUTEX_WAIT, pid, NULL);
+	turn = shared->turn;
 	if (turn.seed) reseed(turn.seed);
 	if (turn.signal) raise(turn.signal);
 	if (timeout <= shared->now) raise(SIGALRM);
@@ -157,13 +202,34 @@ static void before_commit(int event, void *unused) {
 	committed = true;
 }
 
-int epoll_wait(int fd, struct epoll_event *events, int max_events, int timeout) {
-	if (turns < 0 && simulated() && shared->adopt == getpid()) {
-		turns = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-		if (connect(turns, (struct sockaddr *)&address, sizeof address) < 0) abort();
-		RegisterXactCallback(before_commit, NULL);
+// adopt makes the slot's state a robust futex, which the kernel marks however the process dies.
+// PostgreSQL has no robust mutex, so the C library does not miss its own list.
+static void adopt(void) {
+	static struct { void *first; long offset; void *pending; } list;
+	static void *entry = &list;
+	pid = getpid();
+	slot = &shared->slots[shared->adopt_slot];
+	list.first = &entry;
+	list.offset = (char *)&slot->state - (char *)&entry;
+	syscall(SYS_set_robust_list, &list, sizeof list);
+	prctl(PR_SET_PDEATHSIG, SIGKILL); // between turns it cannot notice that the server has died
+	RegisterXactCallback(before_commit, NULL);
+}
+
+// await_client ends by setting the latch, after which the server tries its socket again.
+static int await_client(void) {
+	bool reads = *my_wait_event_info == CLIENT_READ;
+	while (!MyLatch->is_set && (reads ? shared->input_read == shared->input_size : shared->output_size == BUFFER_SIZE)) {
+		yield(NEVER);
 	}
-	if (turns < 0) return epoll_pwait(fd, events, max_events, timeout, NULL);
+	MyLatch->is_set = true;
+	return errno = EINTR, -1;
+}
+
+int epoll_wait(int fd, struct epoll_event *events, int max_events, int timeout) {
+	if (!slot && simulated() && shared->adopt_pid == getpid()) adopt();
+	if (!slot) return epoll_pwait(fd, events, max_events, timeout, NULL);
+	if (*my_wait_event_info == CLIENT_READ || *my_wait_event_info == CLIENT_WRITE) return await_client();
 	int64_t until = timeout < 0 ? NEVER : shared->now + timeout * 1000LL;
 	for (;;) {
 		// A background process, such as the checkpointer, responds in real time.

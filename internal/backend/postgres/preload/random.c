@@ -26,7 +26,7 @@ static void reseed(uint64_t seed) {
 int RAND_bytes(unsigned char *bytes, int count) {
 	if (!simulated()) return syscall(SYS_getrandom, bytes, count, 0) == count;
 	// uuidv7 asks for 8 bytes. It remembers its last time, which a later run must not see.
-	if (MAJOR >= 18 && count == 8 && turns >= 0) remembers_time = true;
+	if (MAJOR >= 18 && count == 8 && slot) remembers_time = true;
 	for (int i = 0; i < count; i++) bytes[i] = next_random();
 	return 1;
 }

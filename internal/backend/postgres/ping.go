@@ -1,0 +1,53 @@
+package postgres
+
+// A pool pings a connection before most of its uses. The ping of an idle session changes only its
+// row in pg_stat_activity, so it needs no turn until somebody may look there.
+
+import (
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+)
+
+// ping is one that the server has not seen.
+type ping struct {
+	data []byte
+	at   time.Time
+}
+
+var pong = []message{encode(&pgproto3.EmptyQueryResponse{}), encode(&pgproto3.ReadyForQuery{TxStatus: 'I'})}
+
+// isPing knows those of pgx and lib/pq.
+func (b *batch) isPing() bool {
+	m := message(b.data)
+	return m[0] == 'Q' && (string(m.body()) == "-- ping\x00" || string(m.body()) == ";\x00")
+}
+
+// readsActivity also matches the functions behind pg_stat_activity.
+func readsActivity(sql string) bool { return strings.Contains(strings.ToLower(sql), "pg_stat_") }
+
+// skipsPing answers a request if it is a ping whose answer is certain. A real one would also
+// restart idle_session_timeout, and drop the unnamed statement.
+func (c *session) skipsPing(b *batch) bool {
+	c.skipped = ping{}
+	isIdle := c.synced && c.status == 'I' && c.process.due == never && !c.process.runnable()
+	if !b.isPing() || !isIdle || c.statements[""] != nil || c.store.sendsPings {
+		return false
+	}
+	c.skipped = ping{b.data, time.Now()}
+	c.client.Reply(replyOf(pong))
+	return true
+}
+
+// sendPings makes up for the last ping of each session, at its own time, and skips no more.
+func (s *store) sendPings() {
+	s.sendsPings = true
+	for _, c := range s.sessions {
+		if c.skipped.data != nil {
+			s.server.setClock(c.skipped.at)
+			c.process.turn(c.skipped.data, 0)
+			c.skipped = ping{}
+		}
+	}
+}
