@@ -5,6 +5,7 @@ package simtest
 import (
 	"flag"
 	"fmt"
+	"os"
 	"reflect"
 	"runtime/debug"
 	"slices"
@@ -160,9 +161,13 @@ func (c checkID) replayCommand(failure *finding.Failure, plan faults.Plan) (comm
 	}
 	run = append(run, ownSwitches()...)
 	words := slices.Concat([]string{"test", tested}, build, []string{"-run", shell.RunPattern(c.test)}, run)
-	command = "go " + shell.Join(words...)
-	if simos.Available() && !overlay.Rebuilds {
+	switch {
+	case os.Getenv(shell.LauncherVariable) != "": // any other command would need another build
+		command = shell.Launcher(words[1:]...)
+	case simos.Available() && !overlay.Rebuilds:
 		command = shell.Simrun(words...)
+	default:
+		command = "go " + shell.Join(words...)
 	}
 	return command, slices.Concat(build, run)
 }

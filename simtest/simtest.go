@@ -33,9 +33,9 @@ var ErrNothingHappens = errors.New("simtest: nothing happens")
 // Main runs the tests of a package under the deterministic runtime, and exits. Call it from
 // TestMain.
 //
-// It rebuilds the test binary with an overlay of the installed toolchain, unless "simrun test" has
-// done that. With FENCEPOST_OVERLAY=off, the tests run without it and log what is not
-// simulated. If it is missing for another reason, each simulation fails.
+// It rebuilds the test binary with an overlay of the installed toolchain, unless "go tool simtest"
+// or "simrun test" has done that. With FENCEPOST_OVERLAY=off, the tests run without it and log what
+// is not simulated. If it is missing for another reason, each simulation fails.
 //
 // If a simulated process has a fatal error, such as a stack overflow, that is a finding. The test
 // binary then starts again, with TestMain, for the tests that remain. FENCEPOST_SUPERVISOR=off

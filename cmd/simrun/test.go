@@ -1,15 +1,11 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"io"
 	"os"
-	"strings"
 
+	"github.com/fencepost-sim/fencepost/cmd/internal/gotest"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
-	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 )
 
 var testCommand = &command{
@@ -26,42 +22,12 @@ ran out of budget are listed at the end.`,
 }
 
 func goTest(ctx context.Context, c *call) error {
-	arguments, err := changeFolder(c.args)
-	if err != nil {
-		return err
-	}
-	child, err := overlay.Test(ctx, arguments, c.stderr)
-	if err != nil {
-		return err
-	}
-	notes, err := os.CreateTemp("", "fencepost-notes-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(notes.Name())
-	defer notes.Close()
-	child.Env = append(child.Environ(), "FENCEPOST_NOTES="+notes.Name())
 	if terminal.Columns(c.out) > 0 {
 		c.out = os.Stdout // wrapping would break the plans that users copy
 	}
-	status := c.runChild(child)
-	_, err = io.Copy(c.stderr, notes) // stdout may be JSON
-	return cmp.Or(status, err)
-}
-
-// changeFolder applies a leading -C, as the go command does before it reads any other argument.
-func changeFolder(arguments []string) (rest []string, err error) {
-	if len(arguments) == 0 {
-		return nil, nil
+	status, err := gotest.Run(ctx, c.args, c.out, c.stderr)
+	if status != 0 {
+		return exitStatus(status)
 	}
-	flag, folder, assigned := strings.Cut(arguments[0], "=")
-	if rest = arguments[1:]; flag != "-C" && flag != "--C" || !assigned && len(rest) == 0 {
-		return arguments, nil // the go command says that a folder is missing
-	} else if !assigned {
-		folder, rest = rest[0], rest[1:]
-	}
-	if err := os.Chdir(folder); err != nil {
-		return nil, fmt.Errorf("-C: %w", err)
-	}
-	return rest, nil
+	return err
 }

@@ -69,6 +69,19 @@ func simrun() string {
 	return "go run " + program
 }
 
+// LauncherVariable is set for the tests that the command simtest starts.
+const LauncherVariable = "FENCEPOST_LAUNCHER"
+
+// Launcher is Simrun for the command simtest.
+func Launcher(args ...string) string {
+	const program = module + "/cmd/simtest"
+	dir, _ := os.Getwd()
+	if _, goMod := findModule(dir); strings.Contains(goMod, program) { // a tool directive
+		return "go tool simtest " + Join(args...)
+	}
+	return "go run " + program + " " + Join(args...)
+}
+
 var ownModule = regexp.MustCompile(`(?m)^module ` + regexp.QuoteMeta(module) + `\s*$`)
 
 // InCheckout reports whether the working directory is in Fencepost's own module.
