@@ -6,8 +6,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
-	"testing"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
@@ -25,6 +23,7 @@ type tableSearch struct {
 	// results has an entry for the key of each trial before that runs, so concurrent runs only read
 	// the map.
 	results map[string]*tableResult
+	news    tableNews
 }
 
 // tableResult is what came of one trial. It is zero if the trial has not run, or was abandoned.
@@ -62,13 +61,15 @@ func (o tableOutcome) failsInWorkload() bool {
 // cut them short.
 func (h *searcher) fillTable() *tableSearch {
 	defer h.suspendDefaultBudget()()
-	defer h.endBeforeTimeout()()
+	h.reserveTimeToPrint()
+	h.endBeforeTimeout()
 	if h.table.Learn != nil {
 		h.waitForSlowRuns()
 	}
 	h.announceReference()
 	h.Failed = len(h.report.failures) > 0
 	t := &tableSearch{searcher: h, results: map[string]*tableResult{}}
+	t.news.began = time.Now()
 	h.Err = cmp.Or(h.Err, t.plan())
 	if h.Err != nil {
 		return t
@@ -85,37 +86,13 @@ func (h *searcher) fillTable() *tableSearch {
 	t.runAll("shorter faults", search.Shard{}, followUps)
 	plans = slices.Concat(plans, workloads, extended, followUps)
 	h.Err = cmp.Or(h.Err, t.fill(table, plans))
+	h.report.timedOut = h.subject.seen.isCutOff() && slices.ContainsFunc(plans, t.lacksResult)
 	t.warnOfMissed(plans)
 	h.report.failedInTable = h.Failed
 	if !h.KeepGoing { // which keeps its own order
 		plainestFirst(h.report.failures, table.Endings)
 	}
 	return t
-}
-
-// endBeforeTimeout leaves time to print what a table has found, which the panic of -timeout would
-// lose. The result is called after the table.
-func (h *searcher) endBeforeTimeout() (note func()) {
-	ends := h.subject.options.testEnds
-	if ends.IsZero() || !h.Deadline.IsZero() {
-		return func() {}
-	}
-	h.Deadline = ends.Add(-min(time.Minute, time.Until(ends)/3))
-	return func() { h.report.timedOut = h.Cut != "" }
-}
-
-// waitForSlowRuns abandons no run before the table's own deadline. Each run of an application may
-// have an outcome of its own, so a slow machine would otherwise list fewer of them.
-func (h *searcher) waitForSlowRuns() {
-	never := time.Now().AddDate(1, 0, 0)
-	h.subject.seen.deadline.Store(new(cmp.Or(h.Deadline, never)))
-}
-
-// announceReference lets the user see a wrong request at once, and not after the whole table.
-func (h *searcher) announceReference() {
-	if len(h.table.Reference) > 0 && testing.Testing() && testing.Verbose() {
-		h.subject.options.progress(strings.Join(h.table.Reference, "\n"))
-	}
 }
 
 func (t *tableSearch) plan() error {
@@ -155,7 +132,7 @@ func (t *tableSearch) runBaselines() ([]crashtable.Baseline, error) {
 	var baselines []crashtable.Baseline
 	for i, outcome := range outcomes {
 		t.report.Runs++
-		t.Failed = t.recorder(outcome.failures)() || t.Failed
+		t.Failed = t.record(crashtable.Trial{Scene: scenes[i].Name}, outcome) || t.Failed
 		t.subject.seen.usual.unfair.Store(sceneRun{scenes[i].Name, t.Seed}, outcome.run.Learned(nil).Unfair)
 		baseline := crashtable.Baseline{Scene: scenes[i], Journal: outcome.journal}
 		baseline.Failed = outcome.failsInWorkload() && (len(outcome.failures) > 0 || !outcome.run.Finished)
@@ -215,8 +192,9 @@ func (t *tableSearch) runAll(name string, shard search.Shard, plans []crashtable
 		if len(trial.Plan.Faults) == 0 {
 			run = t.runWorkload
 		}
-		outcome, err := run(crashtable.TrialOf(trial.Plan), hooks)
-		return outcome.journal, t.recorder(outcome.failures), err
+		own := crashtable.TrialOf(trial.Plan)
+		outcome, err := run(own, hooks)
+		return outcome.journal, func() bool { return t.record(own, outcome) }, err
 	}
 	t.Every(name, shard, all)
 }
@@ -316,6 +294,11 @@ func (t *tableSearch) fill(table *CrashTable, plans []crashtable.Plan) error {
 	})
 }
 
+func (t *tableSearch) lacksResult(plan crashtable.Plan) bool {
+	result := t.results[plan.Key()]
+	return result.verdict == nil && !result.missed
+}
+
 func (t *tableSearch) warnOfMissed(plans []crashtable.Plan) {
 	var missed []string
 	for _, plan := range plans {
@@ -334,7 +317,7 @@ func (t *tableSearch) warnOfMissed(plans []crashtable.Plan) {
 func (t *tableSearch) tellLateFromLost(verdicts []crashtable.Verdict) error {
 	for i := range verdicts {
 		verdict := &verdicts[i]
-		if !verdict.Harm.Overdue() {
+		if !verdict.Harm.Overdue() || t.subject.seen.isCutOff() {
 			continue
 		}
 		run, err := t.subject.runPatiently(verdict.Plan(), t.Seed)

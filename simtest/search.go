@@ -67,6 +67,7 @@ func (h *searcher) search(baseline *journal.Journal) error {
 	afterSearch := func() {}
 	if h.table != nil {
 		afterSearch = h.fillTable().prepareSearch()
+		h.endBeforeTimeout()
 	} else if report.engine && named.Stages == nil {
 		h.everyCrash()
 	}
@@ -80,6 +81,7 @@ func (h *searcher) search(baseline *journal.Journal) error {
 		h.Standard(o.Runs, 0)
 	}
 	afterSearch()
+	h.announceIfCutOff()
 	if h.Cut != "" {
 		shorter := "World.Until ends runs earlier"
 		if h.table != nil {
@@ -87,8 +89,8 @@ func (h *searcher) search(baseline *journal.Journal) error {
 		}
 		report.Cut = fmt.Sprintf("the budget of %v was spent after %s. %s, Options.Budget gives more time.", o.Budget, h.Cut, shorter)
 	}
-	if report.timedOut {
-		report.Cut = fmt.Sprintf("the test's -timeout was near after %s. Raise it, or split the test by Options.Shard.", h.Cut)
+	if report.timedOut || (h.Cut != "" && s.seen.isCutOff()) {
+		report.Cut = fmt.Sprintf("the test's -timeout was near after %s. Raise it, or split the test by Options.Shard.", cmp.Or(h.Cut, "all but the last runs"))
 	}
 	if h.FirstFailure > 0 {
 		report.FirstFailure = report.Runs + h.FirstFailure

@@ -43,5 +43,9 @@ func (s *worldSearch) shrinkBudget() time.Duration {
 			slowest = max(slowest, failure.Outcome.Took)
 		}
 	}
-	return s.report.searched.ShrinkRules().Budget - uncounted*slowest
+	budget := s.report.searched.ShrinkRules().Budget
+	if cutOff := s.report.searched.seen.cutOff.Load(); cutOff != nil {
+		budget = min(budget, time.Until(*cutOff))
+	}
+	return budget - uncounted*slowest
 }

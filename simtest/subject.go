@@ -83,6 +83,7 @@ type observations struct {
 	likelyCause     atomic.Pointer[string]    // of nondeterminism
 	scope           atomic.Pointer[scope]     // of a fault-free run
 	deadline        atomic.Pointer[time.Time] // of the search
+	cutOff          atomic.Pointer[time.Time] // of a table, by go test -timeout
 	limits          limits                    // of all runs
 	excused         excuses
 	accepted        acceptedTotals

@@ -260,6 +260,9 @@ func (v *supervisor) isOverdue(took time.Duration) (overdue bool) {
 	if deadline == nil && v.options.Plan == "" && !v.rerun { // processor time, as in isStuck
 		return min(took, simos.ProcessorTime()-v.processorAtStart) > max(2*v.options.Budget, slowestBaseline)
 	}
+	if v.seen.isCutOff() && !v.rerun && !isFaultFree(v.plan) {
+		return took > time.Second
+	}
 	if deadline == nil || time.Now().Before(*deadline) || isFaultFree(v.plan) {
 		return false
 	}

@@ -31,7 +31,8 @@ type Harm struct {
 // Overdue reports whether a longer run might end without the harm.
 func (h Harm) Overdue() bool { return h.Invariant != "" && history.NeverEnds(h.Outcome) }
 
-func (h Harm) isLike(other Harm) bool {
+// IsLike reports whether two harms are of one kind. Each outcome of an application is its own.
+func (h Harm) IsLike(other Harm) bool {
 	return h.Outcome == other.Outcome && h.Invariant == other.Invariant && (!h.isEnding || h.Subject == other.Subject)
 }
 
@@ -102,7 +103,7 @@ func (r *Run) add(found history.Harm) {
 	if !r.HangsWithoutTimeout() || found.IsEnding {
 		harm.Invariant = r.Subject.Invariants[found.Breaks]
 	}
-	if slices.ContainsFunc(r.Harms, func(h Harm) bool { return h.isLike(harm) && h.Subject == harm.Subject }) {
+	if slices.ContainsFunc(r.Harms, func(h Harm) bool { return h.IsLike(harm) && h.Subject == harm.Subject }) {
 		return
 	}
 	if spins := history.Rests(&r.Facts); len(spins) > 0 && harm.Overdue() {
@@ -146,7 +147,7 @@ func (r *Run) TakeViolations() []Harm {
 // the run of its workload without a fault does.
 func (r *Run) Repeats(usual []Harm, invariant string) bool {
 	return !slices.ContainsFunc(r.Harms, func(h Harm) bool {
-		return h.Invariant == invariant && (!h.inCheckup || !slices.ContainsFunc(usual, h.isLike))
+		return h.Invariant == invariant && (!h.inCheckup || !slices.ContainsFunc(usual, h.IsLike))
 	})
 }
 

@@ -37,7 +37,7 @@ func (r *Run) Verdict(trial Trial, violated []string, usual []Harm) Verdict {
 		switch {
 		case slices.Contains(violated, harm.Invariant):
 			broken = append(broken, harm)
-		case slices.ContainsFunc(usual, harm.isLike):
+		case slices.ContainsFunc(usual, harm.IsLike):
 			// Bad manners are in every run, and would fill a table that does not claim good ones.
 			verdict.Usual = verdict.Usual || !harm.ofManners || harm.Invariant != ""
 		default:
@@ -58,7 +58,7 @@ func (r *Run) Verdict(trial Trial, violated []string, usual []Harm) Verdict {
 func BlameOnce(verdicts []*Verdict) {
 	for _, v := range verdicts {
 		inWorkload := func(other *Verdict) bool {
-			return other.Harm.isLike(v.Harm) && !other.Harm.inCheckup && other.Workload == nil
+			return other.Harm.IsLike(v.Harm) && !other.Harm.inCheckup && other.Workload == nil
 		}
 		if v.Harm.inCheckup && v.Harm.Invariant != "" && slices.ContainsFunc(verdicts, inWorkload) {
 			v.Harm = Harm{}
