@@ -63,7 +63,7 @@ func (h *searcher) fillTable() *tableSearch {
 	defer h.suspendDefaultBudget()()
 	h.reserveTimeToPrint()
 	h.endBeforeTimeout()
-	if h.table.Learn != nil {
+	if h.isOfApplication() {
 		h.waitForSlowRuns()
 	}
 	h.announceReference()
@@ -132,7 +132,7 @@ func (t *tableSearch) runBaselines() ([]crashtable.Baseline, error) {
 	var baselines []crashtable.Baseline
 	for i, outcome := range outcomes {
 		t.report.Runs++
-		t.Failed = t.record(crashtable.Trial{Scene: scenes[i].Name}, outcome) || t.Failed
+		t.Failed = t.announcing(crashtable.Trial{Scene: scenes[i].Name}, outcome.failures)() || t.Failed
 		t.subject.seen.usual.unfair.Store(sceneRun{scenes[i].Name, t.Seed}, outcome.run.Learned(nil).Unfair)
 		baseline := crashtable.Baseline{Scene: scenes[i], Journal: outcome.journal}
 		baseline.Failed = outcome.failsInWorkload() && (len(outcome.failures) > 0 || !outcome.run.Finished)
@@ -194,7 +194,7 @@ func (t *tableSearch) runAll(name string, shard search.Shard, plans []crashtable
 		}
 		own := crashtable.TrialOf(trial.Plan)
 		outcome, err := run(own, hooks)
-		return outcome.journal, func() bool { return t.record(own, outcome) }, err
+		return outcome.journal, t.announcing(own, outcome.failures), err
 	}
 	t.Every(name, shard, all)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 )
@@ -83,15 +84,18 @@ func (n *tableNews) due(now time.Time) []string {
 	return lines
 }
 
-// record is searcher.recorder for a run of the table.
-func (t *tableSearch) record(trial crashtable.Trial, outcome tableOutcome) (failed bool) {
-	if verdict := t.results[trial.Key()].verdict; verdict != nil && len(outcome.failures) > 0 {
-		t.news.add(verdict, t.Seed)
+// announcing is searcher.recorder for a run of the table. The result waits in a queue, so it must
+// not refer to the run's world.
+func (t *tableSearch) announcing(trial crashtable.Trial, failures []finding.Failure) func() bool {
+	return func() bool {
+		if verdict := t.results[trial.Key()].verdict; verdict != nil && len(failures) > 0 {
+			t.news.add(verdict, t.Seed)
+		}
+		for _, line := range t.news.due(time.Now()) {
+			t.subject.options.progress(line)
+		}
+		return t.recorder(failures)()
 	}
-	for _, line := range t.news.due(time.Now()) {
-		t.subject.options.progress(line)
-	}
-	return t.recorder(outcome.failures)()
 }
 
 // announceIfCutOff prints a table before its failures are explained, which takes further runs.

@@ -14,7 +14,6 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
-	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // Options configures [Check] and [Explore].
@@ -218,7 +217,7 @@ func (o Options) resolved() (Options, error) {
 	o.Seed, o.Runs = cmp.Or(o.Seed, 1), max(0, cmp.Or(o.Runs, 100))
 	o.Isolate = o.Isolate || o.IsolateAll
 	o.defaultBudget = o.defaultBudget || o.Budget == 0
-	o.Budget, o.ClockSkew = cmp.Or(o.Budget, simos.DefaultBudget), cmp.Or(o.ClockSkew, 30*time.Second)
+	o.Budget, o.ClockSkew = cmp.Or(o.Budget, 20*time.Second), cmp.Or(o.ClockSkew, 30*time.Second)
 	return o, err
 }
 

@@ -49,9 +49,9 @@ type Exclusion struct {
 	// Process is the name of a process.
 	Process string
 	// Peer is the other end of a call: a process, a host of [World.Serve], or a kind of store,
-	// which is "mongodb", "postgres" or "redis". Calls to it are spared. Its callers get no
-	// partition, which would cut those calls too, so only their other links are cut. A caller's own
-	// crashes, freezes and latency still affect the calls.
+	// which is "mongodb", "postgres", "redis", "kafka" or "smtp". Calls to it are spared. Its
+	// callers get no partition, which would cut those calls too, so only their other links are cut.
+	// A caller's own crashes, freezes and latency still affect the calls.
 	Peer string
 	// Kinds lists the kinds of fault.
 	Kinds []faults.Kind

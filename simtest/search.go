@@ -176,10 +176,11 @@ func (h *searcher) everyCrash() {
 }
 
 // suspendDefaultBudget lifts the deadline until begin is called, which starts the whole budget
-// anew. It leaves a budget that the user has set alone.
+// anew. It leaves a budget that the user has set alone, unless that would approve the outcomes of
+// an application that a slow machine does not get to.
 func (h *searcher) suspendDefaultBudget() (begin func()) {
 	o := h.subject.options
-	if !o.defaultBudget {
+	if !o.defaultBudget && !h.isOfApplication() {
 		return func() {}
 	}
 	h.Deadline = time.Time{}
@@ -191,3 +192,5 @@ func (h *searcher) suspendDefaultBudget() (begin func()) {
 		h.subject.seen.deadline.Store(new(h.Deadline))
 	}
 }
+
+func (h *searcher) isOfApplication() bool { return h.table != nil && h.table.Learn != nil }

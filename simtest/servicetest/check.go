@@ -17,8 +17,9 @@ import (
 // open is called once for every run. It adds the application's stores to the world, with their
 // prior state. The names client and observer are taken.
 //
-// Only the table runs, so that a faster machine finds no more outcomes. If Options.Runs is set, the
-// general search of [simtest.Check] follows, whose runs with several faults combine outcomes.
+// Only the table runs, whatever the budget is, so that a faster machine finds no more outcomes. If
+// Options.Runs is set, the general search of [simtest.Check] follows, whose runs with several
+// faults combine outcomes.
 func Check(t testing.TB, options simtest.Options, open func(w *simtest.World) Service) {
 	t.Helper()
 	if open == nil {

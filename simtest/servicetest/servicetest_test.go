@@ -366,9 +366,9 @@ func TestMigrationThatStaysDirtyKeepsTheProgramDown(t *testing.T) {
 }
 
 func TestASlowRunKeepsItsOutcome(t *testing.T) {
-	budget, overrun := simos.DefaultBudget, simos.LeastOverrun
-	defer func() { simos.DefaultBudget, simos.LeastOverrun = budget, overrun }()
-	simos.DefaultBudget, simos.LeastOverrun = time.Nanosecond, 0
+	defer func(old time.Duration) { simos.LeastOverrun = old }(simos.LeastOverrun)
+	simos.LeastOverrun = 0
+	t.Setenv("FENCEPOST_BUDGET", "1ns") // a gate sets it
 	slowAfterAnError := func(*simtest.World) servicetest.Service {
 		service := api(func(*simtest.Process, http.ResponseWriter, *http.Request) error {
 			if _, isLost := errors.AsType[*url.Error](mail("7")); !isLost {
@@ -386,7 +386,7 @@ func TestASlowRunKeepsItsOutcome(t *testing.T) {
 		return service
 	}
 	report := wantOutcomes(t, only(faults.LoseCall), slowAfterAnError, lostMail)
-	if len(report.NotSimulated) > 0 {
-		t.Errorf("not every run was judged: %q", report.NotSimulated)
+	if len(report.NotSimulated) > 0 || report.Cut != "" {
+		t.Errorf("not every run was judged: %q %s", report.NotSimulated, report.Cut)
 	}
 }

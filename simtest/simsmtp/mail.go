@@ -72,7 +72,8 @@ func textOfParts(parts *multipart.Reader) string {
 // reminder then does not approve that of an invoice.
 func (m *Mail) effect(host string, op *operation.Op) backend.Effect {
 	to := strings.Join(slices.Sorted(slices.Values(m.To)), ",")
-	record := state.New(state.Call, strings.TrimSuffix("MAIL "+host+"/"+state.General(m.Subject), "/"))
+	subject := state.General(strings.ReplaceAll(m.Subject, ",", "")) // no ignored name has a comma
+	record := state.New(state.Call, strings.TrimSuffix("MAIL "+host+"/"+subject, "/"))
 	record.Set(state.KeyField, m.Subject)
 	record.Set("from", m.From)
 	record.Set("to", to)

@@ -121,11 +121,12 @@ func notifier(handle handler) func(*simtest.World) servicetest.Service {
 
 func TestRecordsAndMailsArePartOfAnOutcome(t *testing.T) {
 	const mail = "MAIL mail.example/Parcel_*_is_sent"
-	report, err := servicetest.Explore(only(faults.Crash), notifier(func(id string, commit func()) {
-		sendMail("Subject: Parcel " + id + " is sent\r\n\r\nat " + time.Now().String())
+	open := notifier(func(id string, commit func()) {
+		sendMail("Subject: Parcel, " + id + " is sent\r\n\r\nat " + time.Now().String())
 		commit()
 		produceByFranz(context.Background(), "sent", id, time.Now().String())
-	}))
+	})
+	report, err := servicetest.Explore(only(faults.Crash), open)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,6 +138,16 @@ func TestRecordsAndMailsArePartOfAnOutcome(t *testing.T) {
 	want := []string{mail + " is missing after no fault", mail + " is repeated after crash", "kafka:sent lacks its record after crash"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q in the %s", got, want, report.CrashTable)
+	}
+	for _, harmless := range []servicetest.Service{
+		{Approved: []string{"kafka:sent lacks its record"}, Ignore: []string{mail}},
+		{Approved: []string{mail + " is missing", mail + " is repeated"}, Ignore: []string{"kafka:sent"}},
+	} {
+		servicetest.Check(t, only(faults.Crash), func(w *simtest.World) servicetest.Service {
+			service := open(w)
+			service.Approved, service.Ignore = harmless.Approved, harmless.Ignore
+			return service
+		})
 	}
 }
 

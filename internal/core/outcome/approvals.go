@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
 
@@ -55,7 +56,7 @@ var (
 	sourceName = regexp.MustCompile(`^([A-Z*]+ )?[^ ;,"]+$`)
 	difference = regexp.MustCompile(`^the run does not settle$|^the setup fails$|\S (is (missing|repeated|set|not set|higher|lower|accepted|not accepted|not called)|` +
 		`is (".*"|true|false), not (".*"|true|false)|is refused with \d+|has another value|` +
-		`(lacks its|repeats its|has another) (row|document|element|call|read|answer)( with .*("|true|false))?)$`)
+		`(lacks its|repeats its|has another) (` + state.Kinds + `)( with .*("|true|false))?)$`)
 )
 
 // Ignore leaves a table or a field out of every comparison.

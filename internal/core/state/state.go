@@ -44,6 +44,9 @@ const (
 	Answer   Kind = "answer"
 )
 
+// Kinds is a regular expression for all of those.
+const Kinds = string(Row + "|" + Document + "|" + Element + "|" + Message + "|" + Call + "|" + Read + "|" + Answer)
+
 // Record is a row, a document, an element of a key, a message in a topic, a call to an outside
 // host, or a client's answer.
 type Record struct {

@@ -24,8 +24,6 @@ var (
 	LeastPatience = 10 * time.Second
 	// LeastOverrun is for the whole run, once the budget is spent.
 	LeastOverrun = 5 * time.Second
-	// DefaultBudget is for a whole search.
-	DefaultBudget = 20 * time.Second
 )
 
 // Monitor watches a simulation. Its methods are called outside that simulation.
