@@ -26,6 +26,7 @@ var (
 	assignment = regexp.MustCompile(`(?m)^(\w+)='([^']*)'$`)
 	shellWord  = regexp.MustCompile(`'[^']*'|"[^"]*"|[^\s'"()]+`)
 	allBut     = regexp.MustCompile(`\$\(all_but ([^)]*)\)`)
+	anyOf      = regexp.MustCompile(`\$\(any_of "([^"]*)"\)`)
 	braces     = regexp.MustCompile(`^(.*)\{(.*)\}$`)
 )
 
@@ -33,9 +34,13 @@ var (
 // beside a go.mod runs all of its commands there.
 func testCommands(repository fs.FS, file, text string) (commands []testCommand) {
 	text = strings.ReplaceAll(text, "\\\n", " ")
-	common, _ := fs.ReadFile(repository, ".ci/common") // a repository in a test may lack it
-	for _, variable := range assignment.FindAllStringSubmatch(text+"\n"+string(common), -1) {
+	common, _ := fs.ReadFile(repository, ".ci/common") // a repository in a test may lack these
+	deferred, _ := fs.ReadFile(repository, ".ci/deferred")
+	for _, variable := range assignment.FindAllStringSubmatch(text+"\n"+string(common)+string(deferred), -1) {
 		text = strings.ReplaceAll(text, "$"+variable[1], strings.ReplaceAll(variable[2], "\n", " "))
+	}
+	for _, call := range anyOf.FindAllStringSubmatch(text, -1) {
+		text = strings.ReplaceAll(text, call[0], strings.Join(strings.Fields(call[1]), "|"))
 	}
 	var compiled []string
 	for _, match := range commandLine.FindAllStringSubmatch(text, -1) {

@@ -47,6 +47,8 @@ func TestTestsThatNoJobRunsAreReported(t *testing.T) {
 		{"a", plain, "go test ./a -run Two", "no job runs all of it"},
 		{"a", plain, "go test ./a -skip One/x", "no job runs all of it"},
 		{"a", plain, "go test ./a -skip One/x\ngo test ./a -run One/x", ""},
+		{"a", plain, `go test ./a -skip "$(any_of "Two One")"`, "no job runs all of it"},
+		{"a", plain, `go test ./a -run "$(any_of "Two One")"`, ""},
 		{"module", plain, "go test ./...", "no job runs all of it"},
 		{"module", plain, "(cd module && A=b \"$simrun\" test ./...)", ""},
 		{"a", "//go:build race\n" + plain, "go test ./a", "no job runs all of it"},
