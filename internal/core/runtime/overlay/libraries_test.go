@@ -16,7 +16,11 @@ func TestTheLowestAndNewestLibrariesTakeTheirPatches(t *testing.T) {
 			if strings.HasPrefix(l.module, driverV1) {
 				inside = l.module + "/bson"
 			}
-			root, err := goOutput("list", "-modfile="+modfile, "-find", "-f", "{{.Module.Dir}}", inside)
+			requirements := "-modfile=" + modfile
+			if path.Base(l.module) == "kfake" { // only simkafka's own module requires it
+				requirements = "-C=simtest/simkafka"
+			}
+			root, err := goOutput("list", requirements, "-find", "-f", "{{.Module.Dir}}", inside)
 			must(t, err)
 			_, err = patch(strings.TrimSpace(string(root)), l.file, l.edits)
 			if err != nil && !(mayLackFiles && errors.Is(err, fs.ErrNotExist)) {
