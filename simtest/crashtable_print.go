@@ -120,7 +120,7 @@ func (s *worldSearch) printTable() {
 		text += "\npage      " + s.check.pagePath("crash table")
 	}
 	s.t.Log(text)
-	if s.report.timedOut && len(table.Reference) > 0 { // or a slow machine would approve the rest
+	if s.report.timedOut {
 		s.t.Error("some outcomes may be missing, since " + s.report.Cut)
 	}
 	if s.report.Status != Failed {

@@ -76,23 +76,35 @@ func (h *searcher) fillTable() *tableSearch {
 	}
 	table, plans := t.planner.Table, slices.Clone(t.planner.Plans)
 	h.report.CrashTable = table
-	t.runAll("plans of the crash table", h.Shard, plans)
-	workloads := t.planner.Workloads()
-	t.runAll("small workloads", h.Shard, workloads)
-	// Each shard goes on from its own runs.
-	extended := t.planner.Extend(t.reaches(workloads))
-	t.runAll("faults in small workloads", search.Shard{}, extended)
-	followUps := t.followUps(table, plans)
-	t.runAll("shorter faults", search.Shard{}, followUps)
-	plans = slices.Concat(plans, workloads, extended, followUps)
+	single := slices.DeleteFunc(slices.Clone(plans), table.IsLarge)
+	t.runAll("plans of the crash table", h.Shard, single)
+	t.runAll("shorter faults", search.Shard{}, t.followUps(table, single))
+	h.report.timedOut = t.hasTimedOut(single)
+	plans = t.runFurther(table, plans)
+	if h.isOfApplication() { // or a slow machine would approve the rest
+		h.report.timedOut = t.hasTimedOut(plans)
+	}
 	h.Err = cmp.Or(h.Err, t.fill(table, plans))
-	h.report.timedOut = h.subject.seen.isCutOff() && slices.ContainsFunc(plans, t.lacksResult)
 	t.warnOfMissed(plans)
 	h.report.failedInTable = h.Failed
 	if !h.KeepGoing { // which keeps its own order
 		plainestFirst(h.report.failures, table.Endings)
 	}
 	return t
+}
+
+// runFurther runs the large faults and the generated workloads, and returns all plans of the table.
+func (t *tableSearch) runFurther(table *CrashTable, plans []crashtable.Plan) []crashtable.Plan {
+	defer t.leaveTimeForOtherTests()()
+	t.runAll("large faults", t.Shard, plans)
+	workloads := t.planner.Workloads()
+	t.runAll("small workloads", t.Shard, workloads)
+	// Each shard goes on from its own runs.
+	extended := t.planner.Extend(t.reaches(workloads))
+	t.runAll("faults in small workloads", search.Shard{}, extended)
+	followUps := t.followUps(table, plans)
+	t.runAll("shorter large faults", search.Shard{}, followUps)
+	return slices.Concat(plans, workloads, extended, followUps)
 }
 
 func (t *tableSearch) plan() error {
@@ -292,11 +304,6 @@ func (t *tableSearch) fill(table *CrashTable, plans []crashtable.Plan) error {
 		crashtable.Fill(&table.Cells[cell], byCell[cell])
 		return err
 	})
-}
-
-func (t *tableSearch) lacksResult(plan crashtable.Plan) bool {
-	result := t.results[plan.Key()]
-	return result.verdict == nil && !result.missed
 }
 
 func (t *tableSearch) warnOfMissed(plans []crashtable.Plan) {

@@ -20,7 +20,7 @@ import (
 // reserveTimeToPrint is called once the world is known to be that of a table.
 func (h *searcher) reserveTimeToPrint() {
 	if ends := h.subject.options.testEnds; !ends.IsZero() {
-		h.subject.seen.cutOff.Store(new(ends.Add(-min(time.Minute, time.Until(ends)/3))))
+		h.subject.seen.cutOff.Store(new(ends.Add(-min(30*time.Second, time.Until(ends)/10))))
 	}
 }
 
@@ -29,6 +29,38 @@ func (h *searcher) endBeforeTimeout() {
 	if cutOff := h.subject.seen.cutOff.Load(); cutOff != nil && (h.Deadline.IsZero() || cutOff.Before(h.Deadline)) {
 		h.Deadline = *cutOff
 	}
+}
+
+// leaveTimeForOtherTests gives the next stages a third of what is left of -timeout, which all tests
+// of a package share. If they need more, the test goes on, and passes only in part.
+func (t *tableSearch) leaveTimeForOtherTests() (restore func()) {
+	cutOff, deadline := t.subject.seen.cutOff.Load(), t.Deadline
+	if cutOff == nil || t.Cut != "" || t.isOfApplication() {
+		return func() {}
+	}
+	share := time.Now().Add(time.Until(*cutOff) / 3)
+	if deadline.Before(share) {
+		return func() {}
+	}
+	t.Deadline = share
+	return func() {
+		t.Deadline = deadline
+		if t.Cut != "" {
+			t.report.Cut = timeoutText(t.Cut)
+			t.Cut = ""
+		}
+	}
+}
+
+func timeoutText(extent string) string {
+	return fmt.Sprintf("the test's -timeout was near after %s. Raise it, or split the test by Options.Shard.", extent)
+}
+
+func (t *tableSearch) hasTimedOut(plans []crashtable.Plan) bool {
+	return t.subject.seen.isCutOff() && slices.ContainsFunc(plans, func(plan crashtable.Plan) bool {
+		result := t.results[plan.Key()]
+		return result.verdict == nil && !result.missed
+	})
 }
 
 // isCutOff reports whether the time that is left belongs to the report.

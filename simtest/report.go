@@ -97,7 +97,8 @@ type Report struct {
 	shortened string
 	// failedInTable says that a plan of the crash table has failed, which stops none of the others.
 	failedInTable bool
-	// timedOut says that the table has ended early, since the test's -timeout was near.
+	// timedOut says that the table lacks runs that a pass needs, since the test's -timeout was
+	// near.
 	timedOut bool
 }
 
@@ -274,6 +275,8 @@ func (r *Report) summary(o Options) string {
 	switch {
 	case o.Plan != "":
 		return "only the given plan was run"
+	case len(r.Failures) == 0 && r.timedOut:
+		return fmt.Sprintf("out of time after %d runs, none of which has a finding: %s tried", r.Runs, tried)
 	case len(r.Failures) == 0:
 		return fmt.Sprintf("no failure in %d runs: %s tried", r.Runs, cmp.Or(tried, "no plan"))
 	case r.atLimit:

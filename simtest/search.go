@@ -82,7 +82,7 @@ func (h *searcher) search(baseline *journal.Journal) error {
 	}
 	afterSearch()
 	h.announceIfCutOff()
-	if h.Cut != "" {
+	if h.Cut != "" && (h.table == nil || report.Cut == "") {
 		shorter := "World.Until ends runs earlier"
 		if h.table != nil {
 			shorter = "Options{Runs: NoRuns} runs only the crash table"
@@ -90,7 +90,7 @@ func (h *searcher) search(baseline *journal.Journal) error {
 		report.Cut = fmt.Sprintf("the budget of %v was spent after %s. %s, Options.Budget gives more time.", o.Budget, h.Cut, shorter)
 	}
 	if report.timedOut || (h.Cut != "" && s.seen.isCutOff()) {
-		report.Cut = fmt.Sprintf("the test's -timeout was near after %s. Raise it, or split the test by Options.Shard.", cmp.Or(h.Cut, "all but the last runs"))
+		report.Cut = timeoutText(cmp.Or(h.Cut, "all but the last runs"))
 	}
 	if h.FirstFailure > 0 {
 		report.FirstFailure = report.Runs + h.FirstFailure

@@ -127,6 +127,14 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 		run = func() (*Report, error) { return &Report{Runs: 1, failures: []finding.Failure{*fatal}}, nil }
 	}
 	report, err := run()
+	if err == nil && s.seen.isTable.Load() && len(report.NotTriggered) > 0 && len(report.failures) == 0 && !options.lacksCheckup && !options.kept {
+		// A plan of an earlier release may aim at the shutdown, which the checkup has moved.
+		early := options
+		early.lacksCheckup = true
+		if again, err := Explore(early, build); err == nil && len(again.NotTriggered) == 0 {
+			return again, nil
+		}
+	}
 	unreached := s.seen.dialWarning() // only now: a host may be dialed only in recovery
 	if report != nil {
 		report.searched = s

@@ -11,23 +11,40 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 )
 
-func TestATableEndsBeforeTheTimeoutWhateverItsBudget(t *testing.T) {
-	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
+// mailer calls atExit when it gets SIGTERM.
+func mailer(atExit func()) func(*simtest.World) servicetest.Endpoint {
 	serve := func(w http.ResponseWriter, r *http.Request) {
 		if mail(r.URL.Path) != nil {
 			w.WriteHeader(http.StatusBadGateway)
 		}
 	}
+	run := func(ctx context.Context, _ *simtest.Process) error {
+		go http.ListenAndServe(":80", http.HandlerFunc(serve))
+		<-ctx.Done()
+		atExit()
+		return nil
+	}
+	return func(w *simtest.World) servicetest.Endpoint {
+		w.Serve("registry.example", http.NotFoundHandler())
+		request := func(id string) *http.Request { return httptest.NewRequest("POST", "/"+id, nil) }
+		return servicetest.Endpoint{Run: run, Request: request, Host: "mail.example"}
+	}
+}
+
+var recovers = servicetest.Claims{Recovery: 10 * time.Second}
+
+func TestATableFailsBeforeTheTimeoutWhateverItsBudget(t *testing.T) {
+	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
 	r := &recorder{TB: t}
-	claims := servicetest.Claims{Recovery: 10 * time.Second}
-	servicetest.CheckEndpoint(hurried{r}, simtest.Options{Budget: time.Hour}, claims, func(*simtest.World) servicetest.Endpoint {
-		return servicetest.Endpoint{
-			Handler: func(context.Context, *simtest.Process) (http.Handler, error) { return http.HandlerFunc(serve), nil },
-			Request: func(id string) *http.Request { return httptest.NewRequest("POST", "/"+id, nil) },
-			Host:    "mail.example",
-		}
-	})
-	for _, want := range []string{"-timeout was near", string(simtest.PassedInPart), "crash table of the service", "not run"} {
+	servicetest.CheckEndpoint(hurried{r}, simtest.Options{Budget: time.Hour}, recovers, mailer(func() {}))
+	for _, want := range []string{"some outcomes may be missing, since the test's -timeout was near", "crash table of the service", "not run", "\nfailed: "} {
 		mustContain(t, r.text.String(), want)
+	}
+}
+
+func TestAGivenPlanReachesTheFinalShutdown(t *testing.T) {
+	for _, replica := range []string{"replica-1", "replica-2"} {
+		options := simtest.Options{Plan: "fault crash process=" + replica + " point=http.registry.example position=before span=5s"}
+		servicetest.CheckEndpoint(t, options, recovers, mailer(func() { http.Get("http://registry.example/leave") }))
 	}
 }

@@ -19,6 +19,11 @@ const burstLength = 5
 // longOutage also outlasts the two minutes for which some clients try to reconnect.
 func (s *Subject) longOutage() time.Duration { return max(3*s.Rules.Recovery, 150*time.Second) }
 
+// IsLarge reports whether a plan belongs to one of the columns of this file.
+func (t *Table) IsLarge(plan Plan) bool {
+	return slices.Contains([]string{errorBurst, longOutage, storeRace}, t.Cells[plan.Cell].Fault)
+}
+
 // largeAtCall adds the large faults of a call, unless the same call has had them in another window.
 func (p *Planner) largeAtCall(c call) {
 	if c.Event <= p.span.From.Event || p.enlarged[c.key] {

@@ -192,7 +192,8 @@ func again(ended []string) *exec.Cmd {
 	command := self(startArgs[1:]...)
 	if len(ended) > 0 {
 		skip, _ := flagValue(startArgs[1:], "test.skip")
-		command.Args = append(withoutFlags(command.Args, "test.skip"), "-test.skip="+strings.TrimPrefix(skip+"|"+shell.RunPattern(ended...), "|"))
+		// The first alternative that matches decides, even if it names only a subtest.
+		command.Args = append(withoutFlags(command.Args, "test.skip"), "-test.skip="+strings.TrimSuffix(shell.RunPattern(ended...)+"|"+skip, "|"))
 	}
 	command.Stdin, command.Stdout, command.Stderr = os.Stdin, os.Stdout, os.Stderr
 	return command
