@@ -40,6 +40,7 @@ func (s *worldSearch) runner() *runner.Runner {
 	fresh := s.check.fresh(s.t)
 	if fresh != nil {
 		fresh.Limit = func(runs int) time.Duration { return s.report.searched.replayLimit(runs) }
+		fresh.OutOfTime = func() bool { return s.report.searched.seen.isCutOff() }
 		fresh.Passing = s.passing
 	}
 	r := &runner.Runner{

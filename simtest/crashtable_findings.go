@@ -20,7 +20,7 @@ import (
 // tableFailures sets the table's Findings, and returns a failure for each, in the same order.
 func (r *Report) tableFailures() (failures []finding.Failure) {
 	table := r.CrashTable
-	if table == nil || r.timedOut || len(r.failures) == 0 {
+	if table == nil || len(r.failures) == 0 {
 		return nil
 	}
 	examples := table.Examples()
@@ -39,11 +39,12 @@ func (r *Report) tableFailures() (failures []finding.Failure) {
 	return failures
 }
 
-// trace returns nil if the failure of a cell does not repeat. It is then reported like any other.
+// trace returns nil if the failure of a cell does not repeat, or if time is up. It is then reported
+// like any other.
 func (r *Report) trace(finder *window.Finder, cell *CrashCell) (*finding.Failure, window.Window) {
 	isOfCell := func(v finding.Violation) bool { return v.PlainName() == cell.Invariant }
 	i := slices.IndexFunc(r.failures, func(f finding.Failure) bool { return isOfCell(f.Violation) && f.Outcome.Plan.String() == cell.FullPlan })
-	if i < 0 {
+	if i < 0 || r.searched.seen.isCutOff() {
 		return nil, window.Window{}
 	}
 	failure := r.failures[i]

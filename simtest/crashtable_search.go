@@ -78,9 +78,10 @@ func (h *searcher) fillTable() *tableSearch {
 	h.report.CrashTable = table
 	single := slices.DeleteFunc(slices.Clone(plans), table.IsLarge)
 	t.runAll("plans of the crash table", h.Shard, single)
-	t.runAll("shorter faults", search.Shard{}, t.followUps(table, single))
+	shorter := t.followUps(table, single)
+	t.runAll("shorter faults", search.Shard{}, shorter)
 	h.report.timedOut = t.hasTimedOut(single)
-	plans = t.runFurther(table, plans)
+	plans = slices.Concat(plans, t.runFurther(table), shorter)
 	if h.isOfApplication() { // or a slow machine would approve the rest
 		h.report.timedOut = t.hasTimedOut(plans)
 	}
@@ -93,18 +94,19 @@ func (h *searcher) fillTable() *tableSearch {
 	return t
 }
 
-// runFurther runs the large faults and the generated workloads, and returns all plans of the table.
-func (t *tableSearch) runFurther(table *CrashTable, plans []crashtable.Plan) []crashtable.Plan {
+// runFurther runs the large faults and the generated workloads. It returns the plans that it adds.
+func (t *tableSearch) runFurther(table *CrashTable) []crashtable.Plan {
 	defer t.leaveTimeForOtherTests()()
-	t.runAll("large faults", t.Shard, plans)
+	large := slices.DeleteFunc(slices.Clone(t.planner.Plans), func(plan crashtable.Plan) bool { return !table.IsLarge(plan) })
+	t.runAll("large faults", t.Shard, large)
 	workloads := t.planner.Workloads()
 	t.runAll("small workloads", t.Shard, workloads)
 	// Each shard goes on from its own runs.
 	extended := t.planner.Extend(t.reaches(workloads))
 	t.runAll("faults in small workloads", search.Shard{}, extended)
-	followUps := t.followUps(table, plans)
+	followUps := t.followUps(table, large)
 	t.runAll("shorter large faults", search.Shard{}, followUps)
-	return slices.Concat(plans, workloads, extended, followUps)
+	return slices.Concat(workloads, extended, followUps)
 }
 
 func (t *tableSearch) plan() error {

@@ -20,7 +20,9 @@ import (
 // reserveTimeToPrint is called once the world is known to be that of a table.
 func (h *searcher) reserveTimeToPrint() {
 	if ends := h.subject.options.testEnds; !ends.IsZero() {
-		h.subject.seen.cutOff.Store(new(ends.Add(-min(30*time.Second, time.Until(ends)/10))))
+		left := time.Until(ends)
+		reserve := min(max(left/10, 3*time.Second), 30*time.Second, left/3)
+		h.subject.seen.cutOff.Store(new(ends.Add(-reserve)))
 	}
 }
 
@@ -130,9 +132,10 @@ func (t *tableSearch) announcing(trial crashtable.Trial, failures []finding.Fail
 	}
 }
 
-// announceIfCutOff prints a table before its failures are explained, which takes further runs.
+// announceIfCutOff prints a table at once, since what the test logs is lost if it times out after
+// all.
 func (h *searcher) announceIfCutOff() {
-	if h.report.CrashTable != nil && h.Failed && h.subject.seen.isCutOff() {
+	if h.report.CrashTable != nil && (h.Failed || h.report.timedOut) && h.subject.seen.isCutOff() {
 		h.subject.options.progress("-timeout is near, so here is the " + h.report.CrashTable.String())
 	}
 }

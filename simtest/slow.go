@@ -15,15 +15,22 @@ import (
 // given plan has no budget.
 func isSlow(failure *finding.Failure) bool {
 	s, ok := failure.Subject.(subject)
-	return ok && s.test == nil && s.options.Plan == "" && failure.Outcome.Took > max(s.options.Budget/8, 2*time.Second)
+	if !ok || s.test != nil || s.options.Plan != "" {
+		return false
+	}
+	return failure.Outcome.Took > max(s.options.Budget/8, 2*time.Second) || s.seen.isCutOff()
 }
 
 func slowNote(failure *finding.Failure) string {
 	if !isSlow(failure) {
 		return ""
 	}
-	return fmt.Sprintf("This run takes %v, so it was not replayed to check that it repeats, or to name its source lines. "+
-		"The command below does the latter.\n\n", failure.Outcome.Took.Round(time.Second))
+	why := fmt.Sprint("This run takes ", failure.Outcome.Took.Round(time.Second))
+	if failure.Subject.(subject).seen.isCutOff() {
+		why = "This failure came close to -timeout"
+	}
+	return why + ", so it was not replayed to check that it repeats, or to name its source lines. " +
+		"The command below does the latter.\n\n"
 }
 
 // slowLast lets a fast failure stand for an invariant, if there is one.

@@ -302,6 +302,7 @@ func TestOutcomesArePrintedBeforeTheTimeout(t *testing.T) {
 	r := &recorder{TB: t}
 	servicetest.Check(hurried{r}, simtest.Options{}, mailsFirst)
 	mustContain(t, r.text.String(), "NOT APPROVED: "+repeatedMail)
+	mustContain(t, r.text.String(), "came close to -timeout, so it was not replayed")
 	mustContain(t, r.text.String(), "some outcomes may be missing, since the test's -timeout was near")
 }
 

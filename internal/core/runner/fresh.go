@@ -34,6 +34,8 @@ type Fresh struct {
 	Alone bool
 	// Limit returns the real time for replaying some runs. It is called after the search.
 	Limit func(runs int) time.Duration
+	// OutOfTime, if set, can call the replays off. It is called after the search.
+	OutOfTime func() bool
 	// Passing returns the subject and the passing runs of the search. It returns no samples if they
 	// are not worth checking.
 	Passing func() (Replayable, *Samples)

@@ -12,6 +12,7 @@
 package runner
 
 import (
+	"errors"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
@@ -128,6 +129,10 @@ func (r *Runner) counts(f *finding.Failure) bool {
 // replay checks the failures that count in a fresh process, or else a sample of the passing runs.
 func (r *Runner) replay(result *Result) {
 	if r.Fresh == nil || r.Given {
+		return
+	}
+	if r.Fresh.OutOfTime != nil && r.Fresh.OutOfTime() {
+		result.NotReplayed = errors.New("no run was replayed in a fresh process, since -timeout is near")
 		return
 	}
 	if len(result.Records) == 0 {
