@@ -24,6 +24,7 @@ type process struct {
 	socket   lockstep.Socket
 	slot     *slot
 	pid      uint32
+	core     int // that it is bound to, or -1
 	unsent   []byte
 	received []byte // an incomplete message
 
@@ -50,7 +51,7 @@ const (
 )
 
 func (s *server) connect(parameters map[string]string) *process {
-	p := &process{server: s, parameters: parameters}
+	p := &process{server: s, parameters: parameters, core: -1}
 	s.processes = append(s.processes, p)
 	if err := p.adopt(); err != nil {
 		s.fail(fmt.Errorf("connect: %w", err))
@@ -143,7 +144,9 @@ func (p *process) run(signal syscall.Signal) (alive bool) {
 		s.shared.turn.inspect = 1
 	}
 	p.seed = 0
+	release := p.shareCore()
 	alive, err := p.slot.run(p.pid)
+	release()
 	if err != nil {
 		s.fail(fmt.Errorf("%w. Virtual time stands still while a statement computes: give it less work", err))
 	}

@@ -54,6 +54,11 @@ func wake(word *uint32) {
 
 // waitWhile waits in real time, and does not yield to the simulation's scheduler.
 func waitWhile(word *uint32, value uint32, limit time.Duration) {
+	// Most turns are shorter than it takes Go to hand the thread's work to another.
+	if atomic.LoadUint32(word) == value {
+		brief := unix.NsecToTimespec(int64(10 * time.Millisecond))
+		unix.RawSyscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(word)), futexWait, uintptr(value), uintptr(unsafe.Pointer(&brief)), 0, 0)
+	}
 	timeout := unix.NsecToTimespec(int64(limit))
 	for atomic.LoadUint32(word) == value {
 		_, _, errno := unix.Syscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(word)), futexWait, uintptr(value), uintptr(unsafe.Pointer(&timeout)), 0, 0)

@@ -18,3 +18,4 @@ func (*shared) unmap() error                   { return nil }
 func wake(*uint32)                             {}
 func waitWhile(*uint32, uint32, time.Duration) {}
 func exists(uint32) bool                       { return false }
+func (*process) shareCore() (release func())   { return func() {} }
