@@ -166,7 +166,7 @@ func TestJSONMatchesSchema(t *testing.T) {
 	text := formatted(t, "results.json", append(sampleResults(t), full, note))
 	validation, err := gojsonschema.Validate(gojsonschema.NewBytesLoader(schema), gojsonschema.NewBytesLoader(text))
 	if err != nil || !validation.Valid() {
-		t.Fatalf("%v, %v", validation, err)
+		t.Fatalf("%v, %v", validation.Errors(), err)
 	}
 	for _, wrong := range []string{
 		`{"version": 2, "totals": {}, "results": []}`, strings.Replace(string(text), `"violated"`, `"fine"`, 2),
