@@ -80,9 +80,14 @@ func (h *searcher) fillTable() *tableSearch {
 	t.runAll("plans of the crash table", h.Shard, single)
 	shorter := t.followUps(table, single)
 	t.runAll("shorter faults", search.Shard{}, shorter)
-	h.report.timedOut = t.hasTimedOut(single)
-	plans = slices.Concat(plans, t.runFurther(table), shorter)
-	if h.isOfApplication() { // or a slow machine would approve the rest
+	h.report.timedOut = t.hasTimedOut(slices.Concat(single, shorter))
+	if t.isFull() || h.subject.options.Runs >= defaultRuns {
+		plans = slices.Concat(plans, t.runFurther(table), shorter)
+	} else {
+		t.planner.ExcludeFurther()
+		plans = slices.Concat(single, shorter)
+	}
+	if t.isFull() {
 		h.report.timedOut = t.hasTimedOut(plans)
 	}
 	h.Err = cmp.Or(h.Err, t.fill(table, plans))
@@ -92,21 +97,6 @@ func (h *searcher) fillTable() *tableSearch {
 		plainestFirst(h.report.failures, table.Endings)
 	}
 	return t
-}
-
-// runFurther runs the large faults and the generated workloads. It returns the plans that it adds.
-func (t *tableSearch) runFurther(table *CrashTable) []crashtable.Plan {
-	defer t.leaveTimeForOtherTests()()
-	large := slices.DeleteFunc(slices.Clone(t.planner.Plans), func(plan crashtable.Plan) bool { return !table.IsLarge(plan) })
-	t.runAll("large faults", t.Shard, large)
-	workloads := t.planner.Workloads()
-	t.runAll("small workloads", t.Shard, workloads)
-	// Each shard goes on from its own runs.
-	extended := t.planner.Extend(t.reaches(workloads))
-	t.runAll("faults in small workloads", search.Shard{}, extended)
-	followUps := t.followUps(table, large)
-	t.runAll("shorter large faults", search.Shard{}, followUps)
-	return slices.Concat(workloads, extended, followUps)
 }
 
 func (t *tableSearch) plan() error {

@@ -33,27 +33,6 @@ func (h *searcher) endBeforeTimeout() {
 	}
 }
 
-// leaveTimeForOtherTests gives the next stages a third of what is left of -timeout, which all tests
-// of a package share. If they need more, the test goes on, and passes only in part.
-func (t *tableSearch) leaveTimeForOtherTests() (restore func()) {
-	cutOff, deadline := t.subject.seen.cutOff.Load(), t.Deadline
-	if cutOff == nil || t.Cut != "" || t.isOfApplication() {
-		return func() {}
-	}
-	share := time.Now().Add(time.Until(*cutOff) / 3)
-	if deadline.Before(share) {
-		return func() {}
-	}
-	t.Deadline = share
-	return func() {
-		t.Deadline = deadline
-		if t.Cut != "" {
-			t.report.Cut = timeoutText(t.Cut)
-			t.Cut = ""
-		}
-	}
-}
-
 func timeoutText(extent string) string {
 	return fmt.Sprintf("the test's -timeout was near after %s. Raise it, or split the test by Options.Shard.", extent)
 }
@@ -101,10 +80,7 @@ func (n *tableNews) add(v *crashtable.Verdict, seed uint64) {
 		return
 	}
 	n.known = append(n.known, v.Harm)
-	flags := []string{fmt.Sprint("-simtest.seed=", seed)}
-	for line := range strings.Lines(v.Plan().String()) {
-		flags = append(flags, "-simtest.plan", strings.TrimSpace(line))
-	}
+	flags := append([]string{fmt.Sprint("-simtest.seed=", seed)}, planFlags(v.Plan())...)
 	n.held = append(n.held, fitted("found: "+timeline.Printable(headlineOf(v.Harm.What))), "  "+shell.Join(flags...))
 }
 

@@ -30,19 +30,3 @@ func TestASlowTablePrintsEachKindOfFindingOnce(t *testing.T) {
 	add("twice", "job-1 runs twice")
 	expect(newsAfter, "found: job-1 runs twice", flags)
 }
-
-func TestLargeFaultsLeaveTimeForOtherTests(t *testing.T) {
-	cutOff := time.Now().Add(3 * time.Hour)
-	table := &tableSearch{searcher: &searcher{subject: subject{seen: &observations{}}, report: &Report{}}}
-	table.subject.seen.cutOff.Store(&cutOff)
-	table.endBeforeTimeout()
-	restore := table.leaveTimeForOtherTests()
-	if share := time.Until(table.Deadline).Round(time.Hour); share != time.Hour {
-		t.Errorf("they get %v of three hours", share)
-	}
-	table.Cut = "1 of 9 large faults"
-	restore()
-	if table.Stopped() || !table.Deadline.Equal(cutOff) || table.report.Cut != timeoutText("1 of 9 large faults") {
-		t.Errorf("the search must go on, and the report say what is missing: %q", table.report.Cut)
-	}
-}

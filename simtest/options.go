@@ -28,8 +28,13 @@ type Options struct {
 	// Seed is the random seed. Default 1, or FENCEPOST_SEED.
 	Seed uint64
 	// Runs scales how many random plans and follow-ups complete a search. Default 100, for about
-	// 500 in all; NoRuns for none. With NoRuns, a crash table runs only its own plans.
+	// 500 in all; NoRuns for none. With NoRuns, no search follows a crash table.
 	Runs int
+	// FullTable makes a crash table run all its error bursts, long outages, store races and
+	// generated workloads, which can triple its time. Otherwise those get up to half of the budget
+	// of the search that follows, and are off if Runs is below its default. The table of an
+	// application is always full, as is one with the claim WellBehaved.
+	FullTable bool
 	// Pairs tries a hundred times as many pairs of faults. With an engine it also injects a second
 	// crash after each first one, which takes minutes.
 	//
@@ -171,6 +176,8 @@ const (
 	NoSkew time.Duration = -1
 )
 
+const defaultRuns = 100
+
 // The default limits of a run in virtual time, with and without an engine. The second is a minimum;
 // see extendLimit.
 const (
@@ -214,7 +221,7 @@ func (o Options) resolved() (Options, error) {
 	if wrong := worker.CheckSettings(); wrong != nil && err == nil {
 		err = fmt.Errorf("%w: %w", ErrInvalid, wrong)
 	}
-	o.Seed, o.Runs = cmp.Or(o.Seed, 1), max(0, cmp.Or(o.Runs, 100))
+	o.Seed, o.Runs = cmp.Or(o.Seed, 1), max(0, cmp.Or(o.Runs, defaultRuns))
 	o.Isolate = o.Isolate || o.IsolateAll
 	o.defaultBudget = o.defaultBudget || o.Budget == 0
 	o.Budget, o.ClockSkew = cmp.Or(o.Budget, 20*time.Second), cmp.Or(o.ClockSkew, 30*time.Second)

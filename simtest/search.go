@@ -29,6 +29,8 @@ type searcher struct {
 	spins           spins
 	// room is nil unless faults have to end before Options.Limit.
 	room *room
+	// borrowed is the part of the budget that a table has used.
+	borrowed time.Duration
 }
 
 func (h *searcher) search(baseline *journal.Journal) error {
@@ -82,12 +84,8 @@ func (h *searcher) search(baseline *journal.Journal) error {
 	}
 	afterSearch()
 	h.announceIfCutOff()
-	if h.Cut != "" && (h.table == nil || report.Cut == "") {
-		shorter := "World.Until ends runs earlier"
-		if h.table != nil {
-			shorter = "Options{Runs: NoRuns} runs only the crash table"
-		}
-		report.Cut = fmt.Sprintf("the budget of %v was spent after %s. %s, Options.Budget gives more time.", o.Budget, h.Cut, shorter)
+	if h.Cut != "" {
+		report.Cut = h.budgetText()
 	}
 	if report.timedOut || (h.Cut != "" && s.seen.isCutOff()) {
 		report.Cut = timeoutText(cmp.Or(h.Cut, "all but the last runs"))
@@ -107,6 +105,19 @@ func (h *searcher) search(baseline *journal.Journal) error {
 		report.warn("only clients and drivers make calls, and they get no faults; add the code under test with World.Go or World.Exec")
 	}
 	return nil
+}
+
+// budgetText says where the budget has ended the search, after what the table lacks.
+func (h *searcher) budgetText() string {
+	shorter := "World.Until ends runs earlier"
+	if h.table != nil {
+		shorter = "Options{Runs: NoRuns} runs only the crash table"
+	}
+	text := fmt.Sprintf("the budget of %v was spent after %s. %s, Options.Budget gives more time.", h.subject.options.Budget, h.Cut, shorter)
+	if h.table != nil && h.report.Cut != "" {
+		return h.report.Cut + " Then " + text
+	}
+	return text
 }
 
 func (h *searcher) allows(kind faults.Kind) bool {
@@ -175,9 +186,9 @@ func (h *searcher) everyCrash() {
 	}
 }
 
-// suspendDefaultBudget lifts the deadline until begin is called, which starts the whole budget
-// anew. It leaves a budget that the user has set alone, unless that would approve the outcomes of
-// an application that a slow machine does not get to.
+// suspendDefaultBudget lifts the deadline until begin is called, which starts the budget anew. It
+// leaves a budget that the user has set alone, unless that would approve the outcomes of an
+// application that a slow machine does not get to.
 func (h *searcher) suspendDefaultBudget() (begin func()) {
 	o := h.subject.options
 	if !o.defaultBudget && !h.isOfApplication() {
@@ -188,7 +199,7 @@ func (h *searcher) suspendDefaultBudget() (begin func()) {
 		if h.report.timedOut {
 			return
 		}
-		h.Deadline = time.Now().Add(o.Budget)
+		h.Deadline = time.Now().Add(o.Budget - h.borrowed)
 		h.subject.seen.deadline.Store(new(h.Deadline))
 	}
 }

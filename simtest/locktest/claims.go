@@ -43,7 +43,7 @@ type Claims struct {
 	// lower case. A process exits after SIGTERM, repeats no call without a pause, piles up no
 	// connections, and is as fast after a fault as before. A waiter gets a released lock before its
 	// lease ends. That lease is Options.Lease, or else the longest within Recovery that the lock's
-	// commands show.
+	// commands show. The claim implies Options.FullTable.
 	WellBehaved bool
 }
 

@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { simtest.Main(m) }
 
-var tableOnly = simtest.Options{Runs: simtest.NoRuns}
+var tableOnly = simtest.Options{Runs: simtest.NoRuns, FullTable: true}
 
 func explore(t *testing.T, options simtest.Options, claims locktest.Claims, b bug) *simtest.Report {
 	t.Helper()

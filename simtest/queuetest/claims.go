@@ -76,7 +76,7 @@ type Claims struct {
 	// WellBehaved makes the checks that fit every subject fail the test, which otherwise show in
 	// lower case. A worker exits after SIGTERM, repeats no call without a pause, piles up no
 	// connections, and is as fast after a fault as before. With Drain, its shutdown drops no job
-	// that it has fetched.
+	// that it has fetched. The claim implies Options.FullTable.
 	WellBehaved bool
 }
 

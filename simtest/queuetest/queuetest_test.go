@@ -14,7 +14,7 @@ import (
 
 func TestMain(m *testing.M) { simtest.Main(m) }
 
-var tableOnly = simtest.Options{Runs: simtest.NoRuns}
+var tableOnly = simtest.Options{Runs: simtest.NoRuns, FullTable: true}
 
 func explore(t *testing.T, options simtest.Options, claims queuetest.Claims, open func(*simtest.World) queuetest.Queue) *simtest.Report {
 	t.Helper()

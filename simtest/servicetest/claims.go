@@ -30,7 +30,7 @@ type Claims struct {
 	// WellBehaved makes the checks that fit every subject fail the test, which otherwise show in
 	// lower case. A process exits after SIGTERM, repeats no call without a pause, piles up no
 	// connections, and is as fast after a fault as before. With Deduplicates, its shutdown repeats
-	// no effect.
+	// no effect. The claim implies Options.FullTable.
 	WellBehaved bool
 }
 

@@ -21,7 +21,7 @@ var all = flag.Bool("all", false, "run every column of the consumers' tables")
 
 type mainFunc = func(context.Context, *simtest.Process) error
 
-var tableOnly = simtest.Options{Runs: simtest.NoRuns, Isolate: true}
+var tableOnly = simtest.Options{Runs: simtest.NoRuns, FullTable: true, Isolate: true}
 
 // only leaves out the columns that a test does not look at.
 func only(kinds ...faults.Kind) simtest.Options {

@@ -20,8 +20,21 @@ const burstLength = 5
 func (s *Subject) longOutage() time.Duration { return max(3*s.Rules.Recovery, 150*time.Second) }
 
 // IsLarge reports whether a plan belongs to one of the columns of this file.
-func (t *Table) IsLarge(plan Plan) bool {
-	return slices.Contains([]string{errorBurst, longOutage, storeRace}, t.Cells[plan.Cell].Fault)
+func (t *Table) IsLarge(plan Plan) bool { return t.Cells[plan.Cell].isLarge() }
+
+func (c Cell) isLarge() bool {
+	return slices.Contains([]string{errorBurst, longOutage, storeRace}, c.Fault)
+}
+
+// ExcludeFurther labels the large faults and the generated workloads as left out by the options.
+func (p *Planner) ExcludeFurther() {
+	for i := range p.Table.Cells {
+		if cell := &p.Table.Cells[i]; cell.isLarge() && cell.Plans > 0 {
+			cell.Plans = 0
+			cell.Excluded = true
+		}
+	}
+	p.Table.Cell(otherWorkloads, noFault).Excluded = true
 }
 
 // largeAtCall adds the large faults of a call, unless the same call has had them in another window.

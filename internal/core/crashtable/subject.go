@@ -82,6 +82,10 @@ func (s *Subject) SceneNames() []string {
 // subject can be asked, so there is no checkup, and no claim excuses a call that hangs.
 func (s *Subject) compares() bool { return s.Learn != nil }
 
+// NeedsFullTable reports whether a pass rests on the large faults too. An application must have all
+// its outcomes listed, and a spin or a leak often shows only in a long outage.
+func (s *Subject) NeedsFullTable() bool { return s.compares() || s.Invariants[history.Behaves] != "" }
+
 func (s *Subject) workers() []string { return slices.Concat(s.Workers...) }
 
 func (s *Subject) isWorker(process string) bool {

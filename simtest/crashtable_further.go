@@ -1,0 +1,55 @@
+package simtest
+
+// The large faults and the generated workloads of a crash table. They can cost more than all its
+// other runs, and a test has to fit its -timeout. So unless it asks for the full table, they get
+// only time that the general search would have had.
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
+)
+
+func (t *tableSearch) isFull() bool { return t.subject.options.FullTable || t.table.NeedsFullTable() }
+
+// runFurther returns the plans that it adds to those of the planner.
+func (t *tableSearch) runFurther(table *CrashTable) []crashtable.Plan {
+	if !t.isFull() {
+		defer t.borrowBudget()()
+	}
+	large := slices.DeleteFunc(slices.Clone(t.planner.Plans), func(plan crashtable.Plan) bool { return !table.IsLarge(plan) })
+	t.runAll("large faults", t.Shard, large)
+	workloads := t.planner.Workloads()
+	t.runAll("small workloads", t.Shard, workloads)
+	// Each shard goes on from its own runs.
+	extended := t.planner.Extend(t.reaches(workloads))
+	t.runAll("faults in small workloads", search.Shard{}, extended)
+	followUps := t.followUps(table, large)
+	t.runAll("shorter large faults", search.Shard{}, followUps)
+	return slices.Concat(workloads, extended, followUps)
+}
+
+// borrowBudget gives the next stages half of the search's time. If they need more, the search
+// follows all the same, and the test passes only in part.
+func (t *tableSearch) borrowBudget() (restore func()) {
+	if t.Cut != "" {
+		return func() {}
+	}
+	began, deadline := time.Now(), t.Deadline
+	left := t.subject.options.Budget
+	if !deadline.IsZero() {
+		left = min(left, deadline.Sub(began))
+	}
+	t.Deadline = began.Add(left / 2)
+	return func() {
+		t.Deadline = deadline
+		t.borrowed = time.Since(began)
+		if t.Cut != "" {
+			t.report.Cut = fmt.Sprintf("the crash table had used half of the search's time after %s. Options.FullTable runs all of it.", t.Cut)
+			t.Cut = ""
+		}
+	}
+}
