@@ -41,6 +41,15 @@ func TestCrashTable(t *testing.T) {
 	servicetest.CheckEndpoint(t, tableOnly, claims, adapter(*bug))
 }
 
+// The lost request costs one lease, and the ledger's refusal of the retry another.
+func TestEachFailureHasItsOwnRecovery(t *testing.T) {
+	const plan = `
+		scene generated
+		op send process=observer fails=1
+		fault lose-request process=replica-1 point=http.ledger.example`
+	servicetest.CheckEndpoint(t, simtest.Options{Plan: plan}, claims, adapter(false))
+}
+
 func TestBugCreditsTwoCopiesAtOnce(t *testing.T) {
 	report, err := servicetest.ExploreEndpoint(tableOnly, claims, adapter(true))
 	if err != nil {

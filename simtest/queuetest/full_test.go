@@ -10,6 +10,7 @@ import (
 
 // Only a long outage shows the bug of this queue.
 func TestLargeFaultsNeedAWholeSearchOrAFullTable(t *testing.T) {
+	t.Setenv("FENCEPOST_STRATEGY", "random") // the shortest search
 	for name, c := range map[string]struct {
 		runs              int
 		full, wellBehaved bool
@@ -25,7 +26,6 @@ func TestLargeFaultsNeedAWholeSearchOrAFullTable(t *testing.T) {
 			options := only(faults.Crash)
 			options.Budget = time.Hour
 			options.Runs = c.runs
-			options.Strategy = simtest.Random // the shortest search
 			options.FullTable = c.full
 			claims := leasedClaims
 			claims.WellBehaved = c.wellBehaved

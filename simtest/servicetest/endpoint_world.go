@@ -192,6 +192,7 @@ func (e Endpoint) isEffect(r *http.Request) bool {
 func (d *endpointDriver) reachesHost(r *request, causes []*history.Call) (declined bool) {
 	if r.fails && !r.declined.IsSet() {
 		r.declined = d.run.Advance()
+		d.run.Record(history.Entry{Kind: history.Decline})
 		d.active = d.run.Now
 		return true
 	}

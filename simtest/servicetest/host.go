@@ -70,6 +70,7 @@ func (h *host) declines() bool {
 		return false
 	}
 	h.declined++
+	h.driver.run.Record(history.Entry{Kind: history.Decline})
 	return true
 }
 

@@ -55,6 +55,8 @@ const (
 	Connections
 	// Streak says that Actor has made Number calls at the point Text without a pause.
 	Streak
+	// Decline says that an outside host has refused an effect, as the workload intends.
+	Decline
 )
 
 // Result is how a try or a hold has ended.
@@ -109,6 +111,8 @@ type History struct {
 	Progress time.Duration
 
 	waits []wait
+	// declined is the time of the last Decline. As after a fault, a recovery begins there.
+	declined time.Duration
 }
 
 // Key is a job, a request or the lock.
@@ -176,6 +180,8 @@ func (h *History) Add(e Entry) {
 		h.effect(h.Key(e.Key), e)
 	case Undo:
 		h.Key(e.Key).undo(e)
+	case Decline:
+		h.declined = e.At.Time
 	case Abandon:
 		h.Key(e.Key).Abandoned = e.Result
 	case Checkup:

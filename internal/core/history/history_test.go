@@ -49,7 +49,7 @@ func (h *History) write(verb string, e Entry) (known bool) {
 	}
 	ends := map[string]Result{"done": Succeeded, "error": Failed, "cancelled": Cancelled}
 	answers := map[string]Result{"accepted": Succeeded, "refused": Failed, "rejected": Rejected}
-	plain := map[string]Kind{"effect": Effect, "undo": Undo, "exit": Exit, "checkup": Checkup, "has": Connections, "calls": Streak}
+	plain := map[string]Kind{"effect": Effect, "undo": Undo, "exit": Exit, "checkup": Checkup, "has": Connections, "calls": Streak, "declines": Decline}
 	for _, op := range h.Ops {
 		if op.Key.Name == e.Key && op.Actor == e.Actor {
 			e.Op = op.ID
@@ -158,6 +158,10 @@ func TestCheckersOnWrittenHistories(t *testing.T) {
 		"retries run out":        {Served, Rules{}, "1 c ask r; 2 c accepted r; 3 a refuse span=150s; 1300 c waits", "dropped"},
 		"lost in a long crash":   {Served, Rules{}, "1 c ask r; 2 c accepted r; 3 a crash span=150s; 1300 c waits", "LOST"},
 		"an undone effect":       {Served, Rules{}, served + "2 c accepted r; 3 b undo r; 14 c waits", "LOST"},
+		"a second lease":         {Served, Rules{}, "1 c ask r; 1 a lose-request; 10 h declines; 19 c refused r", ""},
+		"stuck after a decline":  {Served, Rules{}, "1 c ask r; 1 a lose-request; 10 h declines; 21 c refused r", "STUCK"},
+		"a second retry":         {Served, Rules{}, "1 c ask r; 2 c accepted r; 2 a crash; 11 h declines; 20 c waits", ""},
+		"lost after a decline":   {Served, Rules{}, "1 c ask r; 2 c accepted r; 2 a crash; 11 h declines; 22 c waits", "LOST"},
 		"rejected for a fault":   {Served, Rules{}, "1 c ask r; 1 a lose-reply; 2 c rejected r; 30 c waits", ""},
 		"rejected for no reason": {Served, Rules{}, "1 c ask r; 2 c rejected r", "STUCK"},
 
