@@ -140,6 +140,7 @@ func TestOnlyANewFailureFailsTheGateOfAPullRequest(t *testing.T) {
 		t.Fatal(exit, out, stderr)
 	}
 	wantInOrder(t, out, "new: example.com/flaky TestWaitCountsEveryJob", "at HEAD: not in ", "switch    at pool.go:23")
+	wantParts(t, out, "miss a test that disturbs one in another shard")
 	wantParts(t, readFile(t, "out/junit.xml"), "2 of 3 jobs have finished")
 
 	editFile(t, "1.json", `"HEAD=`, `"HEAD=another`)

@@ -50,6 +50,9 @@ func (s *session) prepare() (*overlay.StressBuild, error) {
 	defer s.mutex.Unlock()
 	s.Folders = foldersOf(build, listed, s.folder)
 	s.splitsPackages = s.Shard.splitsPackages(len(listed))
+	if s.splitsPackages && s.Shard.Of > 1 && !s.AllTogether {
+		s.Notes = append(s.Notes, "the shards divide each package's tests, so they miss a test that disturbs one in another shard")
+	}
 	for i, p := range listed {
 		if s.splitsPackages || s.Shard.has(i) {
 			s.Outcome.Packages = append(s.Outcome.Packages, &Package{TestedPackage: p})

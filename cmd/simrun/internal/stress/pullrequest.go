@@ -144,7 +144,7 @@ func (pr *pullRequest) compare(ctx context.Context) error {
 			return err
 		}
 	}
-	isNew := func(c Comparison) bool { return c.Change == New && c.After.Margin == 0 }
+	isNew := func(c Comparison) bool { return c.Change == New && (c.After.Margin == 0 || c.After.Margin < pr.Margin) }
 	if slices.ContainsFunc(pr.Comparisons, isNew) {
 		return nil // the change fails the gate, whatever the open verdicts would be
 	}
