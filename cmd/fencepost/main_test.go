@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
+	"io"
 	"net/url"
 	"os/exec"
 	"regexp"
@@ -164,5 +166,14 @@ func TestCommandDoesNotLinkTheSimulator(t *testing.T) {
 	harness := regexp.MustCompile(`/fencepost/(sim|faults|properties|scenarios|reports|explore|chaos).*`)
 	if found := harness.FindAll(linked, -1); found != nil {
 		t.Errorf("it links %s", found)
+	}
+}
+
+func TestAnInterruptedActionSaysWhoCompletesIt(t *testing.T) {
+	for kind, want := range map[string]string{"remove": "repeat the command", "skip": "a replica will complete it"} {
+		err := new(app).report(kind, operate.Request{}, operate.Result{Changed: 1}, io.EOF)
+		if !errors.Is(err, io.EOF) || !strings.HasSuffix(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", kind, err, want)
+		}
 	}
 }
