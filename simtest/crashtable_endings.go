@@ -3,14 +3,10 @@ package simtest
 // The outcomes of an application, in the terminal and in the file of approved ones.
 
 import (
-	"os"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 )
-
-// approveVariable is the environment variable that, if set, approves every new outcome.
-const approveVariable = "FENCEPOST_APPROVE"
 
 // howToApprove returns the end of a table's text, or "" if every outcome is approved.
 func (s *worldSearch) howToApprove(table *CrashTable) string {
@@ -25,7 +21,7 @@ func (s *worldSearch) howToApprove(table *CrashTable) string {
 	}
 	folder := runner.FolderOf(s.t.Name())
 	path, text, err := folder.ReadBeside(runner.ApprovedFile)
-	if os.Getenv(approveVariable) == "" {
+	if !s.report.searched.options.approves {
 		return "\n\nIf an outcome is harmless, add its line to " + path + ":" + lines
 	}
 	if err == nil {

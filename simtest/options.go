@@ -28,7 +28,7 @@ type Options struct {
 	// Seed is the random seed. Default 1, or FENCEPOST_SEED.
 	Seed uint64
 	// Runs scales how many random plans and follow-ups complete a search. Default 100, for about
-	// 500 in all; NoRuns for none. With NoRuns, no search follows a crash table.
+	// 450 in all; NoRuns for none. With NoRuns, no search follows a crash table.
 	Runs int
 	// FullTable makes a crash table run all its error bursts, long outages, store races and
 	// generated workloads, which can triple its time. Otherwise those get up to half of the budget
@@ -121,6 +121,7 @@ type Options struct {
 	lacksTimers   bool              // Plan was kept before TCP's timers ran on connections to stores
 	endsEarly     bool              // Plan was kept by a release whose runs did not wait for jobs
 	defaultBudget bool              // neither Budget nor its variable is set
+	approves      bool              // new outcomes are added to the file of the approved ones
 }
 
 // logging makes a search report its progress to a test. Without -v the test's log is held back
@@ -216,6 +217,7 @@ func (o Options) resolved() (Options, error) {
 		fromEnvironment(&o.Budget, "FENCEPOST_BUDGET", "a duration, such as 10m", time.ParseDuration),
 		fromEnvironment(&o.Long, "FENCEPOST_LONG", "true or false", strconv.ParseBool),
 		fromEnvironment(&o.KeepGoing, "FENCEPOST_KEEP_GOING", "true or false", strconv.ParseBool),
+		fromEnvironment(&o.approves, "FENCEPOST_APPROVE", "true or false", strconv.ParseBool),
 	)
 	err = cmp.Or(err, o.check())
 	if wrong := worker.CheckSettings(); wrong != nil && err == nil {

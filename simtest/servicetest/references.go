@@ -163,6 +163,9 @@ func (r *references) describe(before outcome.Snapshot, names []string) {
 	if masked := r.masks.Names(); len(masked) > 0 {
 		r.report = append(r.report, "masked, since they differ between runs: "+strings.Join(masked, ", "))
 	}
+	if growing := r.masks.Growing(); len(growing) > 0 {
+		r.report = append(r.report, "not checked, since they grow as time passes: "+strings.Join(growing, ", "))
+	}
 	var told []string
 	for _, other := range r.all[1:] {
 		if o := outcome.Compare(first.snapshot, other.snapshot); len(o) > 0 && !slices.Contains(told, o.Line()) {

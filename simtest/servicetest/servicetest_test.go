@@ -283,6 +283,7 @@ func TestOutcomeFailsUntilItsFileApprovesIt(t *testing.T) {
 		mustContain(t, r.text.String(), want)
 	}
 	t.Setenv("FENCEPOST_KEEP", "1")
+	t.Setenv("FENCEPOST_APPROVE", "0")
 	expect("add its line to " + path + ":\napprove " + repeatedMail)
 	expect("fails again: " + servicetest.OutcomesAreApproved)
 	os.RemoveAll("testdata")

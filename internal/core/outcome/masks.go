@@ -114,9 +114,14 @@ func valuesOf(records []state.Record) map[column]map[string]bool {
 	return all
 }
 
-// Names lists what is masked.
+// Growing lists the sources that are not compared at all, although the user has not ignored them.
+func (m *Masks) Growing() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.growing)), m.ignores)
+}
+
+// Names lists the fields whose values are masked.
 func (m *Masks) Names() []string {
-	names := slices.Collect(maps.Keys(m.growing))
+	var names []string
 	for c := range m.varying {
 		if !m.growing[c.source] {
 			names = append(names, c.String())

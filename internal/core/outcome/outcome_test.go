@@ -72,8 +72,8 @@ func TestOnlyWhatTimeChangesIsMasked(t *testing.T) {
 	} {
 		masks := NewMasks(nil)
 		masks.Learn(runs)
-		if got := strings.Join(masks.Names(), " "); got != want {
-			t.Errorf("got %q, want %q", got, want)
+		if got := strings.Join(masks.Growing(), " "); got != want || len(masks.Names()) > 0 {
+			t.Errorf("got %q and the fields %q, want %q", got, masks.Names(), want)
 		}
 	}
 }
