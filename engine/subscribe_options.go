@@ -66,8 +66,8 @@ type SubscribeOptions struct {
 	// RetryDelay is the wait before the second attempt. Default 1 s; NoDelay for none.
 	RetryDelay time.Duration
 	// RetryMultiplier multiplies the wait before each further attempt. Default 2. The longest wait
-	// may not exceed 100 years. An event whose worker is lost twice waits up to a LockTimeout
-	// longer: see "Poison events" in the package's README.
+	// may not exceed 100 years. If a retry loses its worker, the next waits up to a LockTimeout
+	// longer: see "Poison events" in docs/engine/README.md.
 	RetryMultiplier float64
 	// MaxConcurrency is how many handlers of this topic run at once in this process. Default
 	// Options.Workers; always 1 for an ordered topic.

@@ -64,7 +64,7 @@ type tableRun struct {
 // argument is internal. So are the members of that argument and of its result, which may change.
 func (w *World) CrashTable(subject crashtable.Subject) *crashtable.Run {
 	if w.stores.kernel == nil {
-		w.refuse(errors.New("queuetest and locktest need the deterministic runtime. " + notSimulated()))
+		w.refuse(errors.New("a crash table needs the deterministic runtime. " + notSimulated()))
 	}
 	if names := subject.SceneNames(); w.table.scene != "" && !slices.Contains(names, w.table.scene) {
 		w.refuse(fmt.Errorf("the plan has the scene %q, but this adapter and its claims have %q", w.table.scene, names))

@@ -84,8 +84,8 @@ type Report struct {
 	CallSites, CallSitesHit int `json:",omitempty"`
 	// Accepted has an entry for each of Options.Accept.
 	Accepted []Accepted `json:",omitempty"`
-	// CrashTable is the table of packages queuetest and locktest. It is nil for any other world,
-	// for a given plan, and if the run without faults fails.
+	// CrashTable is the table of packages queuetest, locktest and servicetest. It is nil for any
+	// other world, for a given plan, and if a queue or a lock fails without any fault.
 	CrashTable *CrashTable `json:",omitempty"`
 
 	searched   subject

@@ -259,7 +259,7 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 		return nil, w.misuse
 	}
 	if plan.Scene != "" && w.table.run == nil {
-		return nil, fmt.Errorf("%w: the plan's line \"scene\" is only for queuetest and locktest", ErrInvalid)
+		return nil, fmt.Errorf("%w: the plan's line \"scene\" is only for queuetest, locktest and servicetest", ErrInvalid)
 	}
 	if s.seen.roles.Load() == nil {
 		s.seen.roles.Store(new(w.roles()))

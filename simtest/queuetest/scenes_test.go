@@ -340,7 +340,7 @@ func TestUnknownSceneIsNamed(t *testing.T) {
 	}
 	mustContain(t, err.Error(), `the scene "delay"`, `"backlog"`)
 	_, err = simtest.Explore(simtest.Options{Plan: "scene backlog"}, func(*simtest.World) {})
-	if !errors.Is(err, simtest.ErrInvalid) || !strings.Contains(err.Error(), "only for queuetest and locktest") {
+	if !errors.Is(err, simtest.ErrInvalid) || !strings.Contains(err.Error(), "only for queuetest, locktest and servicetest") {
 		t.Error(err)
 	}
 }

@@ -116,9 +116,10 @@ const retryDelay = time.Second
 // a dead worker, and after other transient errors for one minute. SubscribeOptions.Timeout bounds
 // each run of the handler, and not these waits.
 //
-// The guard gives up a command of its own after two minutes. Neither the client's timeout nor the
-// context ends a commit or an abort earlier. The attempt then waits as above, and the marker tells
-// whether the commit was applied. Each such try doubles the limit, so a slow commit gets through.
+// The guard gives up a command of its own after two minutes. The attempt then waits as above, and
+// the marker tells whether the commit was applied. Each such try doubles the limit, so a slow
+// commit gets through. The context ends neither a commit nor an abort earlier. The client's timeout
+// does in newer drivers, such as 2.10, so keep it above the time of a commit.
 //
 // An event has one marker. A second handler under the same guard is therefore skipped, which is
 // reported to Options.OnError; see [engine.Event.ConsumerGroups] for a marker of its own.

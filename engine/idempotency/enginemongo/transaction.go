@@ -144,7 +144,7 @@ func (g *Guard) abort(ctx context.Context, session *mongo.Session) {
 // commit repeats a commit whose outcome is unknown. To start over at once would leave the
 // transaction open, and its documents locked, if the request was lost.
 //
-// The driver applies the client's timeout to neither a commit nor an abort. A commit that is given
+// Older drivers apply the client's timeout to neither a commit nor an abort. A commit that is given
 // up may still arrive, but then its marker makes the next transaction conflict or skip the event.
 func (g *Guard) commit(ctx context.Context, session *mongo.Session, event string, limit time.Duration) error {
 	deadline := g.monotonic() + abortBudget
