@@ -145,6 +145,11 @@ func fill(v reflect.Value) {
 		v.SetBool(true)
 	case v.CanInt():
 		v.SetInt(1)
+	case v.CanUint():
+		v.SetUint(1)
+	case v.Kind() == reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		fill(v.Elem())
 	case v.Kind() == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		fill(v.Index(0))
@@ -158,11 +163,14 @@ func fill(v reflect.Value) {
 func TestJSONMatchesSchema(t *testing.T) {
 	var full, note reports.Result
 	fill(reflect.ValueOf(&full).Elem())
+	full.Checks[0].Exercise.Status = "held"
 	note, full.OnlyNote = full, false
 	schema, err := os.ReadFile("../../docs/results.schema.json")
 	if err != nil {
 		t.Fatal(err)
 	}
+	// A user's copy must take the fields of later releases, but ours must describe every field.
+	schema = bytes.ReplaceAll(schema, []byte(`"properties":`), []byte(`"additionalProperties": false, "properties":`))
 	text := formatted(t, "results.json", append(sampleResults(t), full, note))
 	validation, err := gojsonschema.Validate(gojsonschema.NewBytesLoader(schema), gojsonschema.NewBytesLoader(text))
 	if err != nil || !validation.Valid() {
