@@ -80,6 +80,10 @@ func faultSpans(j *journal.Journal, configured time.Duration) []time.Duration {
 	if len(observed) == 0 && configured == 0 {
 		outlast(assumedLease)
 	}
+	// Rounding, or a similar span, may have left none that outlasts the longest lease.
+	if longest := slices.Max(append(observed, configured)); slices.Max(all) <= longest {
+		all = append(all, (longest + longest/4).Round(time.Millisecond))
+	}
 	return all
 }
 

@@ -41,8 +41,10 @@ func TestFaultsOutlastLeasesInEveryEncoding(t *testing.T) {
 		configured time.Duration
 		want       []time.Duration
 	}{
-		"nothing":   {insert("n", 600), 0, []time.Duration{injection.ShortSpan, 45 * time.Second}},
-		"an option": {insert("n", 600), 10 * time.Minute, nil},
+		"nothing":          {insert("n", 600), 0, []time.Duration{injection.ShortSpan, 45 * time.Second}},
+		"an option":        {insert("n", 600), 10 * time.Minute, nil},
+		"a short option":   {insert("n", 600), time.Second, []time.Duration{injection.ShortSpan, 1250 * time.Millisecond}},
+		"a similar option": {insert("ttl", 44), 32 * time.Second, []time.Duration{injection.ShortSpan, 40 * time.Second, 55 * time.Second}},
 		"a time ahead": {func(ctx context.Context, c *mongo.Collection) error {
 			return insert("lock", bson.M{"until": time.Now().Add(10 * time.Minute)})(ctx, c)
 		}, 0, nil},
