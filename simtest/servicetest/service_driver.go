@@ -80,6 +80,7 @@ func (d *serviceDriver) subject(scripts []script) crashtable.Subject {
 		}
 	}
 	subject := s.claims().subject(s.workers(), effects)
+	subject.Rules.NeverGivesUp = true // an effect that may be lost is approved, and not named
 	subject.Liveness = append(subject.Liveness, d.checkOutcome)
 	subject.Invariants[history.EndsAlike] = OutcomesAreApproved
 	subject.Grammar = s.grammar(d.hasHosts)

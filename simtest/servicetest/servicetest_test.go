@@ -206,6 +206,31 @@ func TestLoginAndSignatureReachAnyDatabase(t *testing.T) {
 	mustContain(t, report.CrashTable.String(), "POST /pay is accepted")
 }
 
+func TestNamedEffectMustOutlastAnErrorBurst(t *testing.T) {
+	const burst = "scene in-order\nlose-request point=http.mail.example count=5"
+	for tries, want := range map[int]int{4: 1, 6: 0} {
+		report, err := servicetest.Explore(simtest.Options{Plan: burst}, func(*simtest.World) servicetest.Service {
+			send := func() {
+				for try := 0; try < tries && mail("7") != nil; try++ {
+					time.Sleep(time.Second)
+				}
+			}
+			s := api(func(*simtest.Process, http.ResponseWriter, *http.Request) error {
+				go send()
+				return nil
+			}, "/pay")
+			mails := 0
+			s.Replies = map[string]http.Handler{"mail.example": http.HandlerFunc(func(http.ResponseWriter, *http.Request) { mails++ })}
+			s.Effects = map[string]func(string) int{"mail": func(string) int { return mails }}
+			s.Approved = []string{lostMail}
+			return s
+		})
+		if err != nil || len(report.Failures) != want || (want > 0 && report.Failures[0].Violation.Property != servicetest.EffectsHappen) {
+			t.Error(tries, "tries:", report, err)
+		}
+	}
+}
+
 func TestNoApprovalExcusesANamedEffect(t *testing.T) {
 	report, err := servicetest.Explore(simtest.Options{Plan: "scene host-fails"}, changed(recordsFirst, func(s *servicetest.Service) {
 		mails := 0

@@ -64,7 +64,7 @@ func (f *Facts) withoutEffect(request *Key, effect NamedEffect) Harm {
 	outlasts := func(i Interval) bool {
 		return i.Is(Wears) && !i.Is(Kills) && i.ActiveSince(request.Ops[0].Answered.Time+JustOver)
 	}
-	if slices.ContainsFunc(f.Faults, outlasts) {
+	if !f.NeverGivesUp && slices.ContainsFunc(f.Faults, outlasts) {
 		return request.abandon(Dropped, None, what+"; its retries may have run out")
 	}
 	everSeen := slices.ContainsFunc(f.Entries, func(e Entry) bool { return e.Kind == Effect && e.Text == effect.Name })

@@ -27,6 +27,8 @@ type Rules struct {
 	// Effects lists those that each request of a service has.
 	Effects                    []NamedEffect
 	Deduplicates, NeverRepeats bool
+	// NeverGivesUp says that no fault may use up the retries of an effect.
+	NeverGivesUp bool
 }
 
 // NamedEffect is a side effect of every request.

@@ -156,6 +156,7 @@ func TestCheckersOnWrittenHistories(t *testing.T) {
 		"accepted in the end":    {Served, Rules{}, served + "5 c refused r; 9 c accepted r; 30 c waits", ""},
 		"no effect":              {Served, Rules{}, "1 c ask r; 2 c accepted r; 13 c waits", "LOST"},
 		"retries run out":        {Served, Rules{}, "1 c ask r; 2 c accepted r; 3 a refuse span=150s; 1300 c waits", "dropped"},
+		"it must keep trying":    {Served, Rules{NeverGivesUp: true}, "1 c ask r; 2 c accepted r; 3 a refuse span=150s; 1300 c waits", "LOST"},
 		"lost in a long crash":   {Served, Rules{}, "1 c ask r; 2 c accepted r; 3 a crash span=150s; 1300 c waits", "LOST"},
 		"an undone effect":       {Served, Rules{}, served + "2 c accepted r; 3 b undo r; 14 c waits", "LOST"},
 		"a second lease":         {Served, Rules{}, "1 c ask r; 1 a lose-request; 10 h declines; 19 c refused r", ""},
