@@ -50,7 +50,7 @@ type Options struct {
 	// Limit is the virtual time at which a run is shut down, at least 1 ms. Default 4 hours with an
 	// engine. Without one it is 5 minutes, or three times the longest lease or fault. A run with
 	// many faults, or with a [Workload], gets time to recover on top. It does not cut a scene of a
-	// crash table short.
+	// crash table short, but below 4 hours it leaves the checkup out of a run without a scene.
 	//
 	// If you set it, a long fault could leave correct code no time to recover. Under such a fault
 	// the search counts a violation at the limit only if a longer run has it too. It also runs the

@@ -423,7 +423,7 @@ func TestInvalidServiceIsNamed(t *testing.T) {
 		"one of Program, Handler and Run": func(s *queuetest.Service) { s.Handler = nil },
 		"one of Request and Send":         func(s *queuetest.Service) { s.Request = nil },
 		"Host or Count":                   func(s *queuetest.Service) { s.Host = "" },
-		"Service.Port":                    func(s *queuetest.Service) { s.Port = -1 },
+		"Endpoint.Port":                   func(s *queuetest.Service) { s.Port = -1 },
 	} {
 		_, err := queuetest.ExploreService(tableOnly, dedupClaims, func(w *simtest.World) queuetest.Service {
 			service := openEndpoint(none)(w)

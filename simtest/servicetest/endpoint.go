@@ -120,9 +120,9 @@ func (e Endpoint) check() error {
 	case e.Host == "" && e.Count == nil && len(e.Effects) == 0:
 		return errors.New("servicetest: the adapter needs Host or Count, to see an effect")
 	case e.Host == "" && e.Reply != nil:
-		return errors.New("servicetest: Service.Reply needs Service.Host")
+		return errors.New("servicetest: Endpoint.Reply needs Endpoint.Host")
 	case e.Port < 0 || e.Port > 65535:
-		return fmt.Errorf("servicetest: Service.Port is %d, but must be from 1 to 65535, or 0 for the default of 80", e.Port)
+		return fmt.Errorf("servicetest: Endpoint.Port is %d, but must be from 1 to 65535, or 0 for the default of 80", e.Port)
 	}
 	return counters(e.Effects).check()
 }

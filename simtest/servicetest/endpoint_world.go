@@ -111,10 +111,10 @@ func (e Endpoint) effects() []history.NamedEffect {
 func (e Endpoint) serve(ctx context.Context, p *simtest.Process) error {
 	handler, err := e.Handler(ctx, p)
 	if err != nil {
-		return fmt.Errorf("Service.Handler: %w", err)
+		return fmt.Errorf("Endpoint.Handler: %w", err)
 	}
 	if handler == nil {
-		return errors.New("Service.Handler has returned no handler")
+		return errors.New("Endpoint.Handler has returned no handler")
 	}
 	server := &http.Server{Addr: fmt.Sprint(":", e.port()), Handler: handler}
 	ended := make(chan error, 1)
@@ -134,7 +134,7 @@ func (e Endpoint) send(ctx context.Context, p *simtest.Process, replica, id stri
 	}
 	request := e.Request(id)
 	if request == nil {
-		return errors.New("Service.Request has returned nil")
+		return errors.New("Endpoint.Request has returned nil")
 	}
 	request = request.Clone(ctx)
 	request.RequestURI = ""
