@@ -95,16 +95,10 @@ func compared(before *Finding, old []*Test, after *Finding, tree []*Test) Compar
 		c.After = Side{Why: "the test skips itself in some runs or all"} // those may be the failing ones
 	}
 	c.Change = changeOf(c.Before, c.After)
-	if before != nil && after != nil && after.isWorseThan(before) {
+	if before != nil && after != nil && before.Class == core.Timing && after.Class == core.Fails {
 		c.Change = New
 	}
 	return c
-}
-
-// isWorseThan reports whether a failure has fallen below --margin, or no longer needs any pause.
-func (f *Finding) isWorseThan(old *Finding) bool {
-	lostItsMargin := old.BelowMargin > 0 && f.BelowMargin == 0
-	return f.Class == core.Fails && (old.Class == core.Timing || lostItsMargin)
 }
 
 // isSkippedBy reports whether a search has seen a skip of the finding's test, or of its parent.

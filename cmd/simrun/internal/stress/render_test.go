@@ -192,23 +192,6 @@ func TestAComparisonIsGoneOnlyIfTheTestWasSearchedAndHasNotFailed(t *testing.T) 
 	}
 }
 
-func TestAMarginHidesNoFailureThatNeedsNoPause(t *testing.T) {
-	test := sampleOutcome().Tests()[0]
-	failure := func(margin, below time.Duration) *Finding {
-		f := failureAt("a_test.go:1", "it is late")
-		f.Test = test
-		f.Margin = margin
-		f.BelowMargin = below
-		return f
-	}
-	before := failure(50*time.Millisecond, time.Second)
-	for want, after := range map[Change]*Finding{New: failure(0, 0), Narrowed: failure(time.Millisecond, time.Second), Unchanged: before} {
-		if got := compared(before, nil, after, nil).Change; got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	}
-}
-
 func TestATerminalHasOneProgressLineWithTheTimeLeft(t *testing.T) {
 	var out strings.Builder
 	status := Status{Out: &out, Live: true}
