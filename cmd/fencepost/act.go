@@ -159,8 +159,8 @@ func (a *app) report(kind string, request operate.Request, result operate.Result
 	switch {
 	case err != nil && request.DryRun:
 		return err
-	case err != nil && result.Changed > 0 && kind == "remove":
-		return fmt.Errorf("%w\nOnly a part may be removed: repeat the command", err)
+	case err != nil && kind == "remove" && (result.Changed > 0 || errors.Is(err, store.ErrUnknownOutcome)):
+		return fmt.Errorf("%w\nThe removal may be incomplete: repeat the command", err)
 	case err != nil && result.Changed > 0:
 		return fmt.Errorf("%w\nThe %s is stored, and a replica will complete it", err, kind)
 	case errors.Is(err, store.ErrUnknownOutcome):

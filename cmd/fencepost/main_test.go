@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/operate"
+	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
 	"github.com/fencepost-sim/fencepost/internal/testutil/outage"
 	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
@@ -175,5 +176,8 @@ func TestAnInterruptedActionSaysWhoCompletesIt(t *testing.T) {
 		if !errors.Is(err, io.EOF) || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", kind, err, want)
 		}
+	}
+	if err := new(app).report("remove", operate.Request{}, operate.Result{}, store.ErrUnknownOutcome); !strings.HasSuffix(err.Error(), "repeat the command") {
+		t.Errorf("after a lost reply: %v", err)
 	}
 }
