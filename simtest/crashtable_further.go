@@ -48,7 +48,7 @@ func (t *tableSearch) borrowBudget() (restore func()) {
 		t.Deadline = deadline
 		t.borrowed = time.Since(began)
 		if t.Cut != "" {
-			t.report.Cut = fmt.Sprintf("the crash table had used half of the search's time after %s. Options.FullTable runs all of it.", t.Cut)
+			t.report.Cut = fmt.Sprintf("the crash table had used half of the search's time after %s. Options.FullTable lifts that limit.", t.Cut)
 			t.Cut = ""
 		}
 	}

@@ -33,7 +33,8 @@ type Options struct {
 	// FullTable makes a crash table run all its error bursts, long outages, store races and
 	// generated workloads, which can triple its time. Otherwise those get up to half of the budget
 	// of the search that follows, and are off if Runs is below its default. The table of an
-	// application is always full, as is one with the claim WellBehaved.
+	// application is always full, as is one with the claim WellBehaved. A Budget that you set still
+	// bounds any table but that of an application.
 	FullTable bool
 	// Pairs tries a hundred times as many pairs of faults. With an engine it also injects a second
 	// crash after each first one, which takes minutes.
@@ -44,13 +45,13 @@ type Options struct {
 	// [faults.Parse]. Check fails if one of its faults is not triggered or has no effect.
 	Plan string
 	// Budget bounds the search, in real time. Default 20 s, or FENCEPOST_BUDGET. The default begins
-	// only after a crash table, or after the crash at every step of an engine. Shrinking all
-	// failures gets what the search has left, and half a budget or 5 s on top.
+	// only after a crash table (but see FullTable), or after the crash at every step of an engine.
+	// Shrinking all failures gets what the search has left, and half a budget or 5 s on top.
 	Budget time.Duration
 	// Limit is the virtual time at which a run is shut down, at least 1 ms. Default 4 hours with an
 	// engine. Without one it is 5 minutes, or three times the longest lease or fault. A run with
 	// many faults, or with a [Workload], gets time to recover on top. It does not cut a scene of a
-	// crash table short, but below 4 hours it leaves the checkup out of a run without a scene.
+	// crash table short, but below 4 hours the table's other runs may then lack their checkup.
 	//
 	// If you set it, a long fault could leave correct code no time to recover. Under such a fault
 	// the search counts a violation at the limit only if a longer run has it too. It also runs the

@@ -111,7 +111,7 @@ func (h *searcher) search(baseline *journal.Journal) error {
 func (h *searcher) budgetText() string {
 	shorter := "World.Until ends runs earlier"
 	if h.table != nil {
-		shorter = "Options{Runs: NoRuns} runs only the crash table"
+		shorter = "Options{Runs: NoRuns, FullTable: true} runs only the crash table"
 	}
 	text := fmt.Sprintf("the budget of %v was spent after %s. %s, Options.Budget gives more time.", h.subject.options.Budget, h.Cut, shorter)
 	if h.table != nil && h.report.Cut != "" {

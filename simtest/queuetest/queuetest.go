@@ -18,9 +18,9 @@
 //
 // Package servicetest does the same for an application, an endpoint or an outbox.
 //
-// The table's plans run first, and all of them run. The general search of [simtest.Check] follows,
-// unless Options.Runs is [simtest.NoRuns]. Failures are shrunk, kept and accepted as in any
-// simulation test.
+// The table's plans run first, and a failure stops none of them; see Options.FullTable for the
+// costly ones. The general search of [simtest.Check] follows, unless Options.Runs is
+// [simtest.NoRuns]. Failures are shrunk, kept and accepted as in any simulation test.
 package queuetest
 
 import (
