@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -79,6 +80,8 @@ func circuitBreaker(markers *enginemongo.Guard) {
 func quota(markers *enginemongo.Guard) {
 	eng, topic := open(database, "quota"), engine.NewTopic[bool]("quota")
 	var observed atomic.Bool // ends the reruns
+	moved := make(chan struct{})
+	noteMove := sync.OnceFunc(func() { close(moved) })
 	subscription := func() string {
 		return must(database.Collection("orionjs.pulse.subscriptions").FindOne(ctx, bson.M{"topic": "quota"}).Raw()).Lookup("cursorSequence").String()
 	}
@@ -89,10 +92,12 @@ func quota(markers *enginemongo.Guard) {
 		for before := subscription(); subscription() == before; time.Sleep(200 * time.Millisecond) {
 			must(topic.Publish(ctx, eng, false))
 		}
+		noteMove()
 		_, err := operator.Pause(inside, operate.Scope{Group: "quota", Topic: "quota"}, onCall)
 		return err
 	})))
 	must(topic.Publish(ctx, eng, true))
+	<-moved // the cursor lags by seconds, which must not count against the pause
 	fmt.Println("paused by a guarded handler under traffic:", eventually(func() bool { return isPaused("quota") }))
 	observed.Store(true)
 	must(0, eng.Close(ctx))
