@@ -2,6 +2,7 @@ package simtest_test
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,9 +26,9 @@ func TestAKeyThatIsPublishedAfterItsExpiryBreaksNoInvariant(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			handled := 0
 			simtest.Check(t, simtest.Options{Plan: "schedule seeded"}, func(w *simtest.World) {
-				done := false
+				var done atomic.Bool
 				handled = 0
-				w.Until(func() bool { return done })
+				w.Until(done.Load)
 				w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
 					e, err := p.Engine(ctx, engine.Options{ConsumerGroup: "shop", EventRetention: time.Minute, HistoryRetention: c.history})
 					if err != nil {
@@ -43,7 +44,7 @@ func TestAKeyThatIsPublishedAfterItsExpiryBreaksNoInvariant(t *testing.T) {
 						}
 						time.Sleep(90 * time.Second)
 					}
-					done = true
+					done.Store(true)
 					p.Wait(ctx)
 					return nil
 				})
