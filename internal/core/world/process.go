@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
@@ -56,7 +55,7 @@ type Process struct {
 type Instance struct {
 	process    *Process
 	dead       bool
-	inMain     atomic.Bool         // its main function has not returned; user code calls Settled
+	inMain     bool                // its main function has not returned
 	goroutines *bubble.Incarnation // its user goroutines, if it has had any
 	os         *simos.Process      // their process, under the runtime overlay
 
@@ -109,7 +108,7 @@ func (w *World) Add(name string, main Main) *Process {
 // Mains counts the processes whose main function has not returned, except dead ones.
 func (w *World) Mains() (count int) {
 	for _, p := range w.processes {
-		if p.instance == nil || p.instance.inMain.Load() {
+		if p.instance == nil || p.instance.inMain {
 			count++
 		}
 	}
@@ -148,9 +147,9 @@ func (p *Process) start() {
 	life := &journal.Life{Number: p.incarnation, InShutdown: w.closing}
 	w.Record(journal.Event{Kind: journal.ProcessStarted, Process: p.index, Data: life})
 	inst := p.instance
-	inst.inMain.Store(true)
+	inst.inMain = true
 	w.Spawn(p, "main", func() {
-		defer inst.inMain.Store(false)
+		defer func() { inst.inMain = false }()
 		if err := p.main(context.Background(), p); err != nil {
 			p.Report(err)
 			p.fail(DiedByExit)

@@ -69,7 +69,7 @@ func (w *World) Go(name string, main Main) *Process {
 		case err != nil && !errors.Is(err, ErrStopped) && !w.closing:
 			return err
 		}
-		p.instance.inMain.Store(false)
+		p.instance.inMain = false
 		if !w.closing { // otherwise it is being closed
 			p.world.config.Plugin.CloseProcess(p)
 			p.finish()
@@ -206,7 +206,13 @@ func (w *World) LiftLimit() {
 }
 
 // Settled marks the main function as only waiting from now on, so that Mains does not count it.
-func (p *Process) Settled() { p.instance.inMain.Store(false) }
+func (p *Process) Settled() {
+	// A sleep orders nothing for Go's race detector. Ours does not watch the scheduler.
+	if p.world.bubble != nil && !simos.Available() {
+		p.world.bubble.Sync()
+	}
+	p.instance.inMain = false
+}
 
 // IsAwake reports whether the given incarnation is alive, and has not been frozen or had a
 // goroutine paused within that duration.
