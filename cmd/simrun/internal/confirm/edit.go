@@ -50,7 +50,8 @@ type editedFile struct {
 func edit(delays []delay, mayHoist bool) (change, error) {
 	c := change{compact: sources{}, formatted: sources{}}
 	files := map[string]*editedFile{}
-	for number, d := range delays {
+	for _, number := range latestVisitFirst(delays) {
+		d := delays[number]
 		path := filepath.FromSlash(d.At().Path)
 		if files[path] == nil {
 			file, err := readFile(path)
@@ -74,6 +75,17 @@ func edit(delays []delay, mayHoist bool) (change, error) {
 		c.formatted[path] = file.formatted(delays)
 	}
 	return c, nil
+}
+
+// latestVisitFirst returns the numbers of the delays. Two at one line count its visits separately,
+// so a goroutine must pass the counter of the later one before it sleeps, and is overtaken.
+func latestVisitFirst(delays []delay) []int {
+	numbers := make([]int, len(delays))
+	for i := range numbers {
+		numbers[i] = i
+	}
+	slices.SortStableFunc(numbers, func(a, b int) int { return delays[b].first - delays[a].first })
+	return numbers
 }
 
 func readFile(path string) (*editedFile, error) {

@@ -129,3 +129,16 @@ func f(n *atomic.Int32) {
 		t.Errorf("the form that is run has other lines:\n%s", compact)
 	}
 }
+
+func TestASleepDoesNotChangeTheVisitsThatALaterDelayCounts(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "p.go")
+	if err := os.WriteFile(path, []byte(sample), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	hold := finding.Hold{To: finding.Source{Path: path, Line: 4}}
+	change, err := edit([]delay{{hold, 3, 3, short}, {hold, 4, 4, long}}, true)
+	const want = "fencepostDelay(1, 4, 4, 25); fencepostDelay(0, 3, 3, 2); mu.Lock()"
+	if err != nil || !strings.Contains(change.compact[path], want) {
+		t.Errorf("%v; want %q in\n%s", err, want, change.compact[path])
+	}
+}
