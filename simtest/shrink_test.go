@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -68,8 +69,9 @@ func TestShrinkingShortensSpansAndKeepsTheBug(t *testing.T) {
 func TestAFailureIsAnnouncedBeforeItIsShrunk(t *testing.T) {
 	var happened []string
 	searched := false
+	var ran atomic.Bool // the shrinker's runs are concurrent
 	build := func(w *World) {
-		if searched {
+		if searched && !ran.Swap(true) {
 			happened = append(happened, "a run")
 		}
 		slowNotes(func(_ int, took time.Duration) string { return strings.Repeat("delay", int(min(took/time.Second, 1))) })(w)
