@@ -68,7 +68,6 @@ var simplifications = []func(*scenarios.Workload) bool{
 		w.Guard = scenarios.Unguarded
 		return was != w.Guard && was != ""
 	},
-	func(w *scenarios.Workload) bool { return lower(&w.SweepEvery, 0) },
 	func(w *scenarios.Workload) bool { return decrement(&w.Replicas) },
 	func(w *scenarios.Workload) bool { return decrement(&w.Workers) },
 	func(w *scenarios.Workload) bool { return lower(&w.RollAt, 0) },

@@ -22,8 +22,10 @@ func inEngine(where in.Where, spans in.Spans) try {
 }
 
 func init() {
-	define(definition{Kind: faults.Drift, Needs: anEngine, Tries: []try{inEngine(in.Call, in.Lasting(5*time.Minute, -5*time.Minute))}},
-		func(p *Process, f faults.Fault) { p.core.Drift(f.Span) })
+	define(definition{
+		Kind: faults.Drift, Traits: in.Corrupts,
+		Needs: anEngine, Tries: []try{inEngine(in.Call, in.Lasting(5*time.Minute, -5*time.Minute))},
+	}, func(p *Process, f faults.Fault) { p.core.Drift(f.Span) })
 	define(definition{Kind: faults.DropIndex, Needs: anEngine, Tries: []try{inEngine(in.Call, nil)}},
 		func(p *Process, _ faults.Fault) { p.world.dropIndexes() })
 

@@ -53,13 +53,16 @@ func defineCommandFaults() {
 	world.DefineForServer(definition{Kind: faults.Conflict, Needs: aCommand, Tries: []try{
 		{Position: before, At: in.And(driverCommand, transactions)}, inEngine(writes, nil),
 	}}, database, postgresPeer)
-	world.DefineForServer(definition{Kind: faults.LateCommand, Needs: aCommand, Tries: []try{inEngine(writes, restarting)}},
-		database, redisPeer)
+	world.DefineForServer(definition{
+		Kind: faults.LateCommand, Traits: in.Local | in.OneCall | in.Holds,
+		Needs: aCommand, Tries: []try{inEngine(writes, restarting)},
+	}, database, redisPeer)
 	world.DefineForServer(definition{Kind: faults.VisibilityGap, Needs: aCommand, Tries: []try{
 		inEngine(in.Point(string(protocol.Publish)), in.Lasting(2*time.Second)), // which the server stamps
 	}}, database)
 	world.DefineForServer(definition{
-		Kind: faults.TornUpsert, Needs: in.Requirement{What: "an upsert", Holds: in.Doing(operation.Upserts)},
+		Kind: faults.TornUpsert, Traits: in.Interleaves,
+		Needs: in.Requirement{What: "an upsert", Holds: in.Doing(operation.Upserts)},
 		Tries: []try{{Position: before, At: driverCommand, Spans: briefly}, inEngine(writes, briefly)},
 	}, database)
 	world.DefineForServer(definition{
@@ -79,7 +82,8 @@ func defineCommandFaults() {
 	in.Define(definition{Kind: faults.ShortBatches, Needs: in.AtPoint("driver.find", "driver.aggregate"), Tries: many})
 	in.Define(definition{Kind: faults.PartialWrite, Needs: in.AtPoint("driver.update", "driver.delete"), Tries: many})
 	in.Define(definition{
-		Kind: faults.TornWrite, Needs: in.AtPoint("driver.insert", "driver.update", "driver.delete"),
+		Kind: faults.TornWrite, Traits: in.Interleaves,
+		Needs: in.AtPoint("driver.insert", "driver.update", "driver.delete"),
 		Tries: []try{{Position: before, At: manyDocuments, Spans: in.Leases}},
 	})
 }
@@ -88,14 +92,16 @@ func defineCommandFaults() {
 func defineStreamFaults() {
 	notification := func(s site, _ *setting) bool { return s.Point == "" }
 	ofEngine := in.And(notification, func(s site, x *setting) bool { return x.Uses(s.Process, faultspec.Engine) })
-	add := func(kind faults.Kind, where try) {
-		in.Define(definition{Kind: kind, Tries: []try{where}, Counts: func(faults.Fault) []int { return []int{1} }})
-	}
-	add(faults.FailWatch, try{At: notification})
-	add(faults.LoseHistory, try{At: notification})
-	add(faults.Drop, try{At: ofEngine, Priority: in.Sampled})
-	add(faults.Duplicate, try{At: ofEngine, Priority: in.Sampled})
-	add(faults.Delay, try{At: ofEngine, Priority: in.Sampled, Spans: restarting})
+	once := func(faults.Fault) []int { return []int{1} }
+	each := []try{{At: notification}}
+	sampled := []try{{At: ofEngine, Priority: in.Sampled}}
+	in.Define(definition{Kind: faults.FailWatch, Counts: once, Tries: each})
+	in.Define(definition{Kind: faults.LoseHistory, Counts: once, Tries: each})
+	in.Define(definition{Kind: faults.Drop, Traits: in.Local | in.Drops, Counts: once, Tries: sampled})
+	in.Define(definition{Kind: faults.Duplicate, Counts: once, Tries: sampled})
+	in.Define(definition{Kind: faults.Delay, Counts: once, Tries: []try{
+		{At: ofEngine, Priority: in.Sampled, Spans: restarting},
+	}})
 }
 
 func defineDeploymentFaults() {
@@ -106,7 +112,7 @@ func defineDeploymentFaults() {
 		inEngine(in.Call, election),
 	}}, func(p *Process, f faults.Fault) { p.world.failOver(f.Span) })
 
-	define(definition{Kind: faults.Rollback, Needs: aMongoDB, FixedSpan: true, Tries: []try{
+	define(definition{Kind: faults.Rollback, Traits: in.Corrupts, Needs: aMongoDB, FixedSpan: true, Tries: []try{
 		{Position: before, At: driverCommand, Spans: election}, inEngine(in.Call, election),
 	}}, func(p *Process, f faults.Fault) { p.world.rollBack(p, f.Span) })
 
@@ -136,8 +142,10 @@ func defineDeploymentFaults() {
 			w := p.world
 			setFor(&w.mongo.slowReplies, p, slowdown{f.Span, w.Now() + faults.SlowSpans*f.Span})
 		})
-	define(definition{Kind: faults.RouterClock, Needs: aMongoClient, Tries: []try{inEngine(in.Call, in.Lasting(slight, -slight))}},
-		func(p *Process, f faults.Fault) { setFor(&p.world.mongo.routerSkews, p, f.Span) })
+	define(definition{
+		Kind: faults.RouterClock, Traits: in.Corrupts,
+		Needs: aMongoClient, Tries: []try{inEngine(in.Call, in.Lasting(slight, -slight))},
+	}, func(p *Process, f faults.Fault) { setFor(&p.world.mongo.routerSkews, p, f.Span) })
 }
 
 // setFor makes the map on first use: most runs need none.

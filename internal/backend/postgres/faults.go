@@ -14,7 +14,8 @@ func init() {
 	in.Define(in.Definition{Kind: faults.PostgresFailover, Needs: aStatement, Tries: []in.Try{{Position: faults.After, At: in.Call}}})
 
 	autocommits := in.And(in.Doing(operation.Commits), in.Not(in.Point("postgres.commit", "postgres.end")))
-	in.Define(in.Definition{Kind: faults.SlowCommit, Needs: aStatement, Tries: []in.Try{
-		{Position: faults.Before, At: autocommits, Spans: in.Leases},
-	}})
+	in.Define(in.Definition{
+		Kind: faults.SlowCommit, Traits: in.Holds | in.Interleaves, Needs: aStatement,
+		Tries: []in.Try{{Position: faults.Before, At: autocommits, Spans: in.Leases}},
+	})
 }

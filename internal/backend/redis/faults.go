@@ -11,7 +11,8 @@ import (
 
 func init() {
 	in.Define(in.Definition{
-		Kind: faults.RedisFailover, Needs: in.Requirement{What: "a Redis command", Holds: in.Of(faultspec.Redis)},
+		Kind: faults.RedisFailover, Traits: in.Corrupts,
+		Needs: in.Requirement{What: "a Redis command", Holds: in.Of(faultspec.Redis)},
 		Tries: []in.Try{{Position: faults.After, At: in.Call}}, OptIn: true,
 	})
 	aScan := in.Requirement{What: "a Redis scan", Holds: in.And(in.Of(faultspec.Redis), in.Doing(operation.Scans))}

@@ -10,6 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
@@ -63,9 +64,12 @@ func (p *Planner) largeAtCall(c call) {
 
 // storeRaces lets other clients run in the middle of a call, where its store allows that.
 func (p *Planner) storeRaces(c call) {
-	for _, kind := range history.Races {
-		if c.Event > p.span.From.Event && p.Applies(kind, c.Site) {
-			p.add(storeRace, c.Site, kind, faults.Before, history.RaceSpan)
+	if c.Event <= p.span.From.Event {
+		return
+	}
+	for _, definition := range injection.All() {
+		if definition.Traits.Has(injection.Interleaves) && p.Applies(definition.Kind, c.Site) {
+			p.add(storeRace, c.Site, definition.Kind, faults.Before, history.RaceSpan)
 		}
 	}
 }

@@ -91,11 +91,12 @@ func (r *Run) inject(in history.Injection) {
 }
 
 func (r *Run) fired(fault faults.Fault, at Actor, now Moment) {
-	if definition, _ := injection.Lookup(fault.Kind); definition.Harmless {
+	definition, _ := injection.Lookup(fault.Kind)
+	if definition.Harmless {
 		return
 	}
 	// One fault drops several notifications, and counts at the last.
-	if fault.Kind == faults.Drop || fault.Kind == faults.DropMessages {
+	if definition.Traits.Has(injection.Drops) {
 		r.injections = slices.DeleteFunc(r.injections, func(in history.Injection) bool { return in.Fault.Kind == fault.Kind })
 	}
 	r.inject(history.Injection{Fault: fault, Actor: at, At: now, AtServer: r.Subject.isServer(at.Process)})

@@ -1,13 +1,14 @@
 package history
 
-// The only place that knows the kinds of fault. A checker sees what a fault may have done, to whom,
-// and from when until when.
+// Turns the faults that have fired into intervals: what each may have done, to whom, and from when
+// until when.
 
 import (
 	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 )
 
 // Injection is a fault that has fired.
@@ -36,7 +37,8 @@ const (
 	Latent
 )
 
-// Trait is a set of things that a fault does.
+// Trait is a set of things that a fired fault does. They follow from its definition, its span and
+// the subject's claims.
 type Trait uint32
 
 // The traits.
@@ -69,39 +71,8 @@ const (
 	Exhausts
 )
 
-// traits has the faults that affect only their own process. Any other kind is Global.
-var traits = map[faults.Kind]Trait{
-	faults.Crash:         Kills,
-	faults.SilentCrash:   Kills,
-	faults.ReusePID:      Kills,
-	faults.PowerLoss:     Kills,
-	faults.Terminate:     Kills | Graceful,
-	faults.Freeze:        Suspends | Outage,
-	faults.Pause:         Suspends,
-	faults.Partition:     Outage,
-	faults.Stall:         OneCall | Outage,
-	faults.LateCommand:   OneCall,
-	faults.LoseCall:      OneCall,
-	faults.LoseReply:     OneCall,
-	faults.TruncateReply: OneCall,
-	faults.Latency:       Lasts,
-	faults.HalfOpen:      0,
-	faults.SplitPacket:   0,
-	faults.Drop:          0,
-	faults.DropMessages:  0,
-	faults.SlowDisk:      Global | Lasts,
-	faults.SetClock:      Global | Corrupts | Lasts,
-	faults.Drift:         Global | Corrupts,
-	faults.RouterClock:   Global | Corrupts,
-	faults.RedisFailover: Global | Corrupts,
-	faults.Rollback:      Global | Corrupts,
-}
-
-// Races are the faults that let other clients run in the middle of a command. Up to RaceSpan they
-// are only a schedule of the store, and cast no doubt.
-var Races = []faults.Kind{faults.SlowCommit, faults.TornUpsert, faults.TornWrite}
-
-// RaceSpan is shorter than any timeout.
+// RaceSpan is shorter than any timeout. Up to that span, a fault that lets other clients run in the
+// middle of a command is only a schedule of the store, and casts no doubt.
 const RaceSpan = 150 * time.Millisecond
 
 // Interval is a time in which an actor may have lost a lease, or the result of a call.
@@ -127,8 +98,9 @@ func DoubtOf(injections []Injection, rules Rules) Doubt {
 	var d Doubt
 	for _, in := range injections {
 		interval := intervalOf(in, rules)
+		isRace := injection.TraitsOf(in.Fault.Kind).Has(injection.Interleaves) && in.Fault.Span <= RaceSpan
 		switch {
-		case slices.Contains(Races, in.Fault.Kind) && in.Fault.Span <= RaceSpan && !rules.Strict:
+		case isRace && !rules.Strict:
 		case in.Origin == Staged:
 			d.Stops = append(d.Stops, interval)
 		case in.Origin == Latent:
@@ -166,20 +138,26 @@ func intervalOf(in Injection, rules Rules) Interval {
 
 func traitsOf(in Injection, rules Rules) Trait {
 	fault := in.Fault
-	t, local := traits[fault.Kind]
+	definition, _ := injection.Lookup(fault.Kind)
+	does := definition.Traits.Has
+	var t Trait
 	add := func(trait Trait, applies bool) {
 		if applies {
 			t |= trait
 		}
 	}
-	if !local || in.AtServer {
-		t = t&^OneCall | Global
-	}
-	add(Lasts, fault.Count == faults.All)
+	add(Global, !does(injection.Local) || in.AtServer)
+	add(OneCall, does(injection.OneCall) && !in.AtServer)
+	add(Kills, does(injection.Kills))
+	add(Graceful, does(injection.Graceful))
+	add(Suspends, does(injection.Suspends))
+	add(Outage, does(injection.Resumable))
+	add(Corrupts, does(injection.Corrupts))
+	add(Lasts, definition.Lasts == injection.UntilHealed || fault.Count == faults.All)
 	add(Hangs, fault.Span == faults.Forever)
 	add(Delays, fault.Span != 0 && (t&Kills == 0 || t&Global != 0))
-	add(Tolerated, fault.Kind == faults.Latency && fault.Span <= rules.Latency)
-	ofRequest := fault.Kind == faults.LateCommand || (fault.Kind == faults.Stall && fault.Position == faults.Before)
+	add(Tolerated, does(injection.Slows) && fault.Span <= rules.Latency)
+	ofRequest := does(injection.OneCall|injection.Holds) && fault.Position == faults.Before
 	add(Straggles, ofRequest && (t&Hangs != 0 || fault.Span < rules.Recovery))
 	if rules.Strict {
 		return t

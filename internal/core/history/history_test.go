@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	_ "github.com/fencepost-sim/fencepost/internal/core/world" // defines the faults
 )
 
 // written builds facts from lines of the form "TIME PROCESS VERB [ARGUMENT...]", with semicolons

@@ -36,11 +36,6 @@ func Seeded(seed uint64, number int) Source { return seeded{rand.NewPCG(seed, ui
 // Seed returns a random seed for a run.
 func Seed(s Source) uint64 { return uint64(s.Below(1<<32, "seed")) }
 
-// Enumerate tries each case of a list.
-func Enumerate[Case any](cases []Case) Strategy[Case] {
-	return Strategy[Case]{Count: len(cases), Case: func(i int) Case { return cases[i] }}
-}
-
 // Space is what the random strategies need to know about a subject's cases.
 type Space[Case any] struct {
 	Seed     uint64

@@ -10,14 +10,10 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
-)
-
-var (
-	stops = []faults.Kind{faults.Crash, faults.SilentCrash, faults.Terminate, faults.PowerLoss, faults.ReusePID}
-	holds = []faults.Kind{faults.Stall, faults.Freeze, faults.Partition, faults.Pause, faults.LateCommand, faults.SlowCommit}
 )
 
 // reach is for how many effects after a fault the two runs are compared.
@@ -99,7 +95,9 @@ type fork struct {
 }
 
 func compare(failing, usual *Trace, kind faults.Kind, at int) Window {
-	stopped, held := slices.Contains(stops, kind), slices.Contains(holds, kind)
+	traits := injection.TraitsOf(kind)
+	stopped := traits.Has(injection.Kills)
+	held := traits.Has(injection.Holds)
 	pivot := failing.hitAt(at)
 	hitsCall := pivot != nil
 	if !hitsCall && (stopped || held) {

@@ -30,12 +30,16 @@ func init() {
 		t.process.losePower(f)
 		panic(t.process.world.config.Killed)
 	}
-	define(definition{Kind: faults.PowerLoss, Needs: theRuntime, Outage: hasFiles, Counts: powerLossOutcomes, Tries: []try{
-		{Position: unanswered, At: leavesUnsynced, Spans: restarting},
-		{Position: before, At: in.And(hasUnsynced, waiting), Spans: restarting},
-		{Position: before, At: in.And(hasUnsynced, file, in.Acted), Spans: restarting},
-		{Position: before, At: in.And(hasUnsynced, in.Point(faultspec.ProcessExit))},
-	}}, losePower)
+	define(definition{
+		Kind: faults.PowerLoss, Traits: kills,
+		Needs: theRuntime, Outage: hasFiles, Counts: powerLossOutcomes,
+		Tries: []try{
+			{Position: unanswered, At: leavesUnsynced, Spans: restarting},
+			{Position: before, At: in.And(hasUnsynced, waiting), Spans: restarting},
+			{Position: before, At: in.And(hasUnsynced, file, in.Acted), Spans: restarting},
+			{Position: before, At: in.And(hasUnsynced, in.Point(faultspec.ProcessExit))},
+		},
+	}, losePower)
 	writesFiles := func(s site, x *setting) bool { return underRuntime(s, x) && x.Uses(s.Process, faultspec.Files) }
 	aWriter := in.Requirement{What: "a process that writes files, under " + runtimeAdvice, Holds: writesFiles}
 	mayLosePower := func(_ site, x *setting) bool { return x.Allows(faults.PowerLoss) }

@@ -15,27 +15,35 @@ import (
 // retransmission is how long Linux takes to give up on a silent peer.
 const retransmission = 15 * time.Minute
 
+// oneCall is the traits of a fault that hits a single call.
+const oneCall = in.Local | in.OneCall
+
 var aCall = in.Requirement{
 	What: "a call", Holds: in.And(in.Not(in.Passive), in.Not(in.Of(faultspec.Process, faultspec.Sync, faultspec.Files))),
 }
 
 func init() {
 	lose := func(t *Task, _ faults.Fault) { t.lost = true }
-	define(definition{Kind: faults.LoseCall, Needs: aCall, Tries: []try{
+	define(definition{Kind: faults.LoseCall, Traits: oneCall, Needs: aCall, Tries: []try{
 		{Position: before, At: in.Call},
 	}}, lose)
-	define(definition{Kind: faults.LoseReply, Needs: aCall, Tries: []try{
+	define(definition{Kind: faults.LoseReply, Traits: oneCall, Needs: aCall, Tries: []try{
 		{Position: unanswered, At: in.And(in.Call, in.Not(in.Point(simos.PointDatagram)))},
 	}}, lose)
 
 	define(definition{Kind: faults.Refuse, Needs: aCall, Tries: []try{{Position: before, At: in.Call, Spans: restarting}}},
 		func(t *Task, f faults.Fault) { t.process.world.refuse(f.Point, f.Span) })
 
-	define(definition{Kind: faults.Stall, Needs: in.Requirement{What: aCall.What, Holds: in.Not(in.Passive)}, Tries: []try{
-		{Position: before, At: in.Call, Spans: in.Leases},
-		{Position: before, At: file, Spans: in.OneLease},
-		{Position: unanswered, At: in.Request, Spans: in.Leases},
-	}, FollowUps: []in.FollowUp{{At: in.NextCall, Faults: in.CrashBefore}}}, func(t *Task, f faults.Fault) {
+	define(definition{
+		Kind: faults.Stall, Traits: oneCall | in.Holds | in.Resumable,
+		Needs: in.Requirement{What: aCall.What, Holds: in.Not(in.Passive)},
+		Tries: []try{
+			{Position: before, At: in.Call, Spans: in.Leases},
+			{Position: before, At: file, Spans: in.OneLease},
+			{Position: unanswered, At: in.Request, Spans: in.Leases},
+		},
+		FollowUps: []in.FollowUp{{At: in.NextCall, Faults: in.CrashBefore}},
+	}, func(t *Task, f faults.Fault) {
 		if !t.detached && t.process.world.stallCall(t, f.Span, t.process.world.HoldRun) {
 			t.lost = true
 		}
@@ -43,32 +51,48 @@ func init() {
 
 	aCaller := func(s site, x *setting) bool { return x.Uses(s.Process, faultspec.Remote()...) }
 	connected := func(s site, x *setting) bool { return aCaller(s, x) || x.Uses(s.Process, faultspec.Engine) }
-	define(definition{Kind: faults.Partition, Outage: connected, Isolates: true, Tries: []try{
-		{Position: before, At: in.Call, Spans: in.Leases},
-		{Position: unanswered, At: in.Call, Spans: in.Leases},
-		{Position: before, At: waiting, Spans: in.OneLease},
-	}}, func(t *Task, f faults.Fault) {
+	define(definition{
+		Kind: faults.Partition, Traits: in.Local | in.Holds | in.Resumable,
+		Outage: connected, Isolates: true,
+		Tries: []try{
+			{Position: before, At: in.Call, Spans: in.Leases},
+			{Position: unanswered, At: in.Call, Spans: in.Leases},
+			{Position: before, At: waiting, Spans: in.OneLease},
+		},
+	}, func(t *Task, f faults.Fault) {
 		t.process.world.partition(t.process, f.Span)
 		t.lost = t.lost || !t.sending
 	})
 
-	define(definition{Kind: faults.Latency, Needs: in.Requirement{What: "a process that makes calls", Holds: aCaller}, Lasts: in.UntilHealed, Tries: []try{
-		{Position: before, At: processStart, Spans: in.Lasting(500 * time.Millisecond)},
-		{Position: before, At: processStart, Spans: in.Lasting(5*time.Millisecond, 50*time.Millisecond, 500*time.Millisecond), Priority: in.Noise},
-	}}, func(t *Task, f faults.Fault) { t.process.setLatency(f.Span) })
+	define(definition{
+		Kind: faults.Latency, Traits: in.Local | in.Slows,
+		Needs: in.Requirement{What: "a process that makes calls", Holds: aCaller}, Lasts: in.UntilHealed,
+		Tries: []try{
+			{Position: before, At: processStart, Spans: in.Lasting(500 * time.Millisecond)},
+			{Position: before, At: processStart, Spans: in.Lasting(5*time.Millisecond, 50*time.Millisecond, 500*time.Millisecond), Priority: in.Noise},
+		},
+	}, func(t *Task, f faults.Fault) { t.process.setLatency(f.Span) })
 
 	// relayConn applies it.
 	relayed := func(s site, _ *setting) bool { return faultspec.Relayed(s.Point) }
 	in.Define(definition{
-		Kind: faults.TruncateReply, Needs: in.Requirement{What: "a command of Redis, PostgreSQL, Kafka or SMTP", Holds: relayed},
+		Kind: faults.TruncateReply, Traits: oneCall,
+		Needs: in.Requirement{What: "a command of Redis, PostgreSQL, Kafka or SMTP", Holds: relayed},
 		Tries: []try{{Position: unanswered, At: in.Early}},
 	})
 
 	// link.Send applies these to a packet.
-	in.Define(definition{Kind: faults.SplitPacket, Needs: in.AtPoint(simos.PointSend), Tries: []try{{Position: before, At: in.Call}}})
-	in.Define(definition{Kind: faults.HalfOpen, Needs: in.AtPoint(simos.PointSend), FixedSpan: true, Tries: []try{
-		{Position: before, At: in.Call, Spans: in.Lasting(retransmission)},
-	}})
+	in.Define(definition{
+		Kind: faults.SplitPacket, Traits: in.Local,
+		Needs: in.AtPoint(simos.PointSend), Tries: []try{{Position: before, At: in.Call}},
+	})
+	in.Define(definition{
+		Kind: faults.HalfOpen, Traits: in.Local,
+		Needs: in.AtPoint(simos.PointSend), FixedSpan: true,
+		Tries: []try{
+			{Position: before, At: in.Call, Spans: in.Lasting(retransmission)},
+		},
+	})
 	in.Define(definition{Kind: faults.DuplicatePacket, Needs: in.AtPoint(simos.PointDatagram), Tries: []try{
 		{Position: before, At: in.Call},
 	}})

@@ -15,6 +15,9 @@ import (
 // gracePeriod is the time between SIGTERM and SIGKILL, as in Kubernetes.
 const gracePeriod = 30 * time.Second
 
+// kills is the traits of a crash.
+const kills = in.Local | in.Kills
+
 const runtimeAdvice = "the deterministic runtime: add func TestMain(m *testing.M) { simtest.Main(m) }"
 
 var (
@@ -29,7 +32,7 @@ func underRuntime(site, *setting) bool { return simos.Available() }
 
 func init() {
 	firstVisit := func(s site, _ *setting) bool { return s.Occurrence == 1 && !s.Acted }
-	define(definition{Kind: faults.Crash, Outage: in.Anywhere, Tries: []try{
+	define(definition{Kind: faults.Crash, Traits: kills, Outage: in.Anywhere, Tries: []try{
 		{Position: unanswered, At: in.Call, Spans: restarting, Priority: in.First},
 		{Position: unanswered, At: file, Spans: restarting, Priority: in.First},
 		// between an effect and the call that would record it
@@ -50,13 +53,17 @@ func init() {
 	}
 	expendable := func(s site, x *setting) bool { return x.MayLose(s.Process) }
 	either := func(s site, x *setting) bool { return connected(s, x) || expendable(s, x) }
-	define(definition{Kind: faults.SilentCrash, Simpler: faults.Crash, Outage: either, Loses: true, Tries: []try{
-		{Position: unanswered, At: in.And(in.Call, expendable)},
-		{Position: before, At: in.And(in.Early, expendable)},
-		{Position: before, At: in.And(waiting, expendable)},
-		{Position: before, At: in.And(in.Passive, connected), Spans: restarting},
-		{Position: unanswered, At: in.And(in.Call, hasSession, connected), Spans: restarting},
-	}}, func(t *Task, f faults.Fault) {
+	define(definition{
+		Kind: faults.SilentCrash, Traits: kills,
+		Simpler: faults.Crash, Outage: either, Loses: true,
+		Tries: []try{
+			{Position: unanswered, At: in.And(in.Call, expendable)},
+			{Position: before, At: in.And(in.Early, expendable)},
+			{Position: before, At: in.And(waiting, expendable)},
+			{Position: before, At: in.And(in.Passive, connected), Spans: restarting},
+			{Position: unanswered, At: in.And(in.Call, hasSession, connected), Spans: restarting},
+		},
+	}, func(t *Task, f faults.Fault) {
 		t.process.instance.os.Vanish(f.Span)
 		crash(t, f)
 	})
@@ -64,45 +71,61 @@ func init() {
 	// What a stale PID breaks does not depend on the very call, so a few sites are enough.
 	knowsPID := func(s site, x *setting) bool { return slices.Contains(x.KnowPID, s.Process) && x.Allows(faults.Crash) }
 	early := func(s site, _ *setting) bool { return s.Call && s.Occurrence <= 2 }
-	define(definition{Kind: faults.ReusePID, Simpler: faults.Crash, Needs: theRuntime, Outage: knowsPID, Tries: []try{
-		{Position: before, At: in.And(knowsPID, waiting), Spans: restarting},
-		{Position: unanswered, At: in.And(knowsPID, early), Spans: restarting},
-	}}, func(t *Task, f faults.Fault) {
+	define(definition{
+		Kind: faults.ReusePID, Traits: kills,
+		Simpler: faults.Crash, Needs: theRuntime, Outage: knowsPID,
+		Tries: []try{
+			{Position: before, At: in.And(knowsPID, waiting), Spans: restarting},
+			{Position: unanswered, At: in.And(knowsPID, early), Spans: restarting},
+		},
+	}, func(t *Task, f faults.Fault) {
 		t.process.reusedPID = t.process.instance.os.PID()
 		crash(t, f)
 	})
 
-	define(definition{Kind: faults.Freeze, Outage: in.Anywhere, Tries: []try{
-		{Position: before, At: in.Call, Spans: in.Leases},
-		{Position: unanswered, At: in.Call, Spans: in.Leases},
-		{Position: after, At: in.Request, Spans: in.Leases},
-		{Position: before, At: waiting, Spans: in.OneLease},
-	}}, func(t *Task, f faults.Fault) {
+	define(definition{
+		Kind: faults.Freeze, Traits: in.Local | in.Holds | in.Suspends | in.Resumable,
+		Outage: in.Anywhere,
+		Tries: []try{
+			{Position: before, At: in.Call, Spans: in.Leases},
+			{Position: unanswered, At: in.Call, Spans: in.Leases},
+			{Position: after, At: in.Request, Spans: in.Leases},
+			{Position: before, At: waiting, Spans: in.OneLease},
+		},
+	}, func(t *Task, f faults.Fault) {
 		if t.process.freeze(f.Span); !t.detached {
 			t.Pause()
 		}
 	})
 
 	grace := in.Lasting(gracePeriod)
-	define(definition{Kind: faults.Terminate, FixedSpan: true, Outage: underRuntime, Tries: []try{
-		{Position: after, At: in.And(handlerStart, underRuntime), Spans: grace},
-		{Position: before, At: in.And(in.Passive, underRuntime), Spans: grace},
-		{Position: after, At: in.And(in.Call, underRuntime), Spans: grace},
-		{Position: unanswered, At: in.And(in.Call, underRuntime), Spans: grace},
-	}}, func(t *Task, f faults.Fault) { t.process.terminate(f.Position, f.Span) })
+	define(definition{
+		Kind: faults.Terminate, Traits: kills | in.Graceful,
+		FixedSpan: true, Outage: underRuntime,
+		Tries: []try{
+			{Position: after, At: in.And(handlerStart, underRuntime), Spans: grace},
+			{Position: before, At: in.And(in.Passive, underRuntime), Spans: grace},
+			{Position: after, At: in.And(in.Call, underRuntime), Spans: grace},
+			{Position: unanswered, At: in.And(in.Call, underRuntime), Spans: grace},
+		},
+	}, func(t *Task, f faults.Fault) { t.process.terminate(f.Position, f.Span) })
 
 	aClock := func(s site, x *setting) bool { return simos.Available() || x.Uses("", faultspec.Engine) }
-	define(definition{Kind: faults.SetClock, Needs: in.Requirement{What: runtimeAdvice, Holds: aClock}, Lasts: in.UntilHealed, Tries: []try{
-		{Position: before, At: processStart, Spans: skews(1, -1, 10, -10)},
-		{Position: after, At: in.Early, Spans: skews(1, -1)}, // a step, as NTP makes one
-		{Position: after, At: handlerStart, Spans: skews(1, -1)},
-		{Position: before, At: in.And(waiting, underRuntime), Spans: skews(1, -1)},
-	}}, func(t *Task, f faults.Fault) {
+	define(definition{
+		Kind: faults.SetClock, Traits: in.Corrupts,
+		Needs: in.Requirement{What: runtimeAdvice, Holds: aClock}, Lasts: in.UntilHealed,
+		Tries: []try{
+			{Position: before, At: processStart, Spans: skews(1, -1, 10, -10)},
+			{Position: after, At: in.Early, Spans: skews(1, -1)}, // a step, as NTP makes one
+			{Position: after, At: handlerStart, Spans: skews(1, -1)},
+			{Position: before, At: in.And(waiting, underRuntime), Spans: skews(1, -1)},
+		},
+	}, func(t *Task, f faults.Fault) {
 		t.process.clock.offset = f.Span
 		t.process.updateOS()
 	})
 
-	define(definition{Kind: faults.Pause, Needs: theRuntime, Tries: []try{
+	define(definition{Kind: faults.Pause, Traits: in.Local | in.Holds | in.Suspends, Needs: theRuntime, Tries: []try{
 		{Position: before, At: in.Of(faultspec.Sync), Spans: in.Lasting(in.MaxPause)},
 	}, FollowUps: []in.FollowUp{
 		// A background commit can get ahead of the code that it belongs to.

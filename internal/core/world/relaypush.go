@@ -15,7 +15,8 @@ import (
 func init() {
 	ofStore := func(s site, _ *setting) bool { return s.Of(faultspec.Redis) || s.Of(faultspec.Postgres) }
 	injection.Define(definition{
-		Kind: faults.DropMessages, Needs: injection.Requirement{What: "Redis or PostgreSQL", Holds: ofStore},
+		Kind: faults.DropMessages, Traits: injection.Local | injection.Drops,
+		Needs: injection.Requirement{What: "Redis or PostgreSQL", Holds: ofStore},
 	})
 }
 

@@ -10,10 +10,12 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 )
 
-// Definition is one kind of fault, as the search sees it. Its effect stands beside it, in its
-// backend.
+// Definition is one kind of fault, as the search and the judges of a run see it. Its effect stands
+// beside it, in its backend.
 type Definition struct {
 	Kind faults.Kind
+	// Traits say what the fault does. Without any, it may affect every process in any way.
+	Traits Trait
 	// Needs says where the fault can act. A plan that puts it elsewhere is reported.
 	Needs Requirement
 	// Tries lists where the search injects it. Without any, only a given plan does.

@@ -17,13 +17,6 @@ type Operation struct {
 	Library  bool // the file belongs to a dependency of the subject
 }
 
-// OnOperation calls reached before every Operation.
-//
-// Deprecated: Use WatchOperations.
-func (p *Process) OnOperation(reached func(Operation)) {
-	p.WatchOperations(func(at Operation) func() { return func() { reached(at) } })
-}
-
 // WatchOperations asks watch, once for each Operation, for a function that each goroutine of the
 // process calls before it. That function may block, or be nil. A nil watch ends the watching.
 // p may be nil.
