@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
@@ -138,7 +139,7 @@ func acceptLine(failure *finding.Failure, roles runner.Roles) string {
 // constantPart returns the longest part of a message's first clause that has neither a number nor
 // the name of a process.
 func constantPart(what string, processes []string) string {
-	headline, _, _ := strings.Cut(headlineOf(what), "; ")
+	headline, _, _ := strings.Cut(clip.FirstLine(what), "; ")
 	headline, _, _ = strings.Cut(headline, limitHintStart)
 	pattern := headline
 	for _, name := range processes {
@@ -231,7 +232,7 @@ func (f Finding) coversSeveral(met []finding.Violation) string {
 		return fmt.Sprintf("{%s} of Options.Accept covers repeats inside and outside the window before the record; give it a Window", f)
 	case f.Subject == "":
 		return fmt.Sprintf("{%s} of Options.Accept covers several findings, such as %q and %q; a Subject or a Message narrows it",
-			f, headlineOf(met[0].What), headlineOf(met[1].What))
+			f, clip.FirstLine(met[0].What), clip.FirstLine(met[1].What))
 	case met[0].Site != met[1].Site:
 		return fmt.Sprintf("{%s} of Options.Accept covers findings at %s and at %s; give it a Site",
 			f, min(met[0].Site, met[1].Site), max(met[0].Site, met[1].Site))
@@ -251,9 +252,4 @@ func (r *Report) unmet(f Finding, o Options) string {
 		return "not met in this partial search"
 	}
 	return ""
-}
-
-func headlineOf(text string) string {
-	headline, _, _ := strings.Cut(text, "\n")
-	return headline
 }

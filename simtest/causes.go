@@ -28,7 +28,7 @@ func (s *worldSearch) printCauses(records []runner.Explained) string {
 				text.WriteString(windowNote(record.Violation) + lateNote(record.Failure))
 				text.WriteString(isolationNote(record.Failure) + record.Replay.Note() + otherWaits(record.Failure))
 			} else {
-				fmt.Fprintf(&text, "\nalso      the same cause violates %s\n", headlineOf(record.Violation.String()))
+				fmt.Fprintf(&text, "\nalso      the same cause violates %s\n", clip.FirstLine(record.Violation.String()))
 			}
 			accept := ""
 			if searched, ok := record.Failure.Subject.(subject); ok && searched.options.KeepGoing && record.Failure.Outcome.Journal != nil {
@@ -41,7 +41,7 @@ func (s *worldSearch) printCauses(records []runner.Explained) string {
 		group[0].Text = text.String()
 		failWith(s.t, withIssuers(group[0]))
 		title, v := cmp.Or(group[0].Cause.Title, finding.NeedsNothing), group[0].Violation
-		list += "\n" + fitted(fmt.Sprintf("%2d. %s: violates %q: %s", i+1, title, v.PlainName(), v.Headline()))
+		list += "\n" + clip.ToTerminal(fmt.Sprintf("%2d. %s: violates %q: %s", i+1, title, v.PlainName(), v.Headline()))
 	}
 	if len(groups) < 2 {
 		return ""
@@ -68,6 +68,3 @@ func otherWaits(f *finding.Failure) string {
 }
 
 func symptomOf(v finding.Violation) string { return cmp.Or(v.Subject, "a deadlock at "+v.Site) }
-
-// fitted cuts a line to the width of a terminal.
-func fitted(line string) string { return clip.To(line, 119) }

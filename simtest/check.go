@@ -17,6 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 )
 
@@ -40,7 +41,7 @@ func (s *worldSearch) runner() *runner.Runner {
 	fresh := s.check.fresh(s.t)
 	if fresh != nil {
 		fresh.Limit = func(runs int) time.Duration { return s.report.searched.replayLimit(runs) }
-		fresh.OutOfTime = func() bool { return s.report.searched.seen.isCutOff() }
+		fresh.OutOfTime = func() bool { return s.report.searched.budget.IsCutOff() }
 		fresh.Passing = s.passing
 	}
 	r := &runner.Runner{
@@ -111,7 +112,7 @@ func (s *worldSearch) Find() (_ []finding.Failure, err error) {
 	case options.KeepGoing:
 		return s.report.failures, nil
 	}
-	ofTable := s.report.tableFailures()
+	ofTable := s.report.CrashTable.Trace(s.report.failures, s.report.searched.budget)
 	told := func(f finding.Failure) bool { return s.report.CrashTable.Tells(f.Violation.PlainName()) }
 	others := slices.DeleteFunc(slowLast(s.report.failures), told)
 	return append(ofTable, distinctFindings(perInvariant(others))...), nil
@@ -133,7 +134,7 @@ func (s *worldSearch) announceShrinking(failures []finding.Failure) {
 		if failure.Shrunk && !failure.Unfinished {
 			continue
 		}
-		o.progress(fitted("shrinking a failure: " + headlineOf(failure.Violation.String())))
+		o.progress(clip.ToTerminal("shrinking a failure: " + clip.FirstLine(failure.Violation.String())))
 		if !o.testEnds.IsZero() && o.testEnds.Before(end) {
 			o.progress(fmt.Sprintf("-timeout is near; unshrunk, it replays with Seed: %d, Plan: %q",
 				failure.Outcome.Seed, cmp.Or(failure.Outcome.Plan.String(), "\n")))

@@ -13,7 +13,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
-	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
 type (
@@ -70,7 +69,7 @@ func (w *World) CrashTable(subject crashtable.Subject) *crashtable.Run {
 		w.refuse(fmt.Errorf("the plan has the scene %q, but this adapter and its claims have %q", w.table.scene, names))
 	}
 	if w.table.usual == nil {
-		w.refuse(&needsUsual{subject.Learn})
+		w.refuse(&crashtable.NeedsUsual{Learn: subject.Learn})
 	}
 	test := w.tableTest()
 	if test.Scene == crashtable.Generated {
@@ -154,22 +153,3 @@ func (w *World) endTable(outcome *finding.Outcome) {
 // mayNeedProgress reports whether correct code can violate an invariant while one of its calls
 // hangs. Any check of the user may count on a deadline, so only a panic or a race is a sure bug.
 func mayNeedProgress(v finding.Violation) bool { return v.Property != noPanic && v.Property != noRace }
-
-// runPatiently repeats a run of a crash table with longer deadlines. It returns nil if that run
-// shows neither an overdue job nor a recovery, because something else has ended it.
-func (s subject) runPatiently(plan faults.Plan, seed uint64) (*crashtable.Run, error) {
-	var run *crashtable.Run
-	s = s.longer()
-	if s.options.Limit < defaultLimit {
-		s.options.Limit = 0 // the user's would cut the extra time short
-	}
-	s.judged = func(r *crashtable.Run) { run = r }
-	outcome, err := s.Run(plan, seed, world.Hooks{})
-	if err != nil || outcome.Abandoned != "" {
-		return nil, err
-	}
-	if !run.Finished && !slices.ContainsFunc(run.Harms, crashtable.Harm.Overdue) {
-		return nil, nil
-	}
-	return run, nil
-}

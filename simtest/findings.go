@@ -9,23 +9,23 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
-	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
 // filter returns what tells accepted and known failures from news.
 func (s subject) filter() runner.Filter {
-	s.uncounted = true
 	filter := runner.Filter{Roles: s.roles()}
 	for _, f := range s.options.Accept {
 		filter.Accept = append(filter.Accept, f.known())
 	}
 	filter.Rerun = func(of finding.Failure, plan faults.Plan) ([]finding.Failure, error) {
-		outcome, err := s.Run(plan, of.Outcome.Seed, world.Hooks{})
+		request := s.request(plan, of.Outcome.Seed)
+		request.Uncounted = true
+		outcome, err := s.run(request)
 		if err != nil {
 			return nil, err
 		}
 		outcome.Journal = nil // shrinking recreates it
-		return s.failures(of.Name, outcome), nil
+		return s.failures(of.Name, outcome.Outcome), nil
 	}
 	return filter
 }
@@ -54,14 +54,14 @@ func distinctFindings(failures []finding.Failure) (first []finding.Failure) {
 }
 
 // goesOn reports whether a run continues after a violation that is not accepted.
-func (s subject) goesOn(v finding.Violation, plan faults.Plan) bool {
+func (e execution) goesOn(v finding.Violation) bool {
 	switch {
-	case s.stopAt != nil && s.stopAt.SameFinding(v):
+	case e.StopAt != nil && e.StopAt.SameFinding(v):
 		return false
-	case s.test != nil:
-		return testGoesOn(v, plan)
+	case e.test != nil:
+		return testGoesOn(v, e.Plan)
 	}
-	return s.options.KeepGoing
+	return e.options.KeepGoing
 }
 
 // Rerunning implements runner.Replayable. A loop that spins is found by real time, so it has no
@@ -70,11 +70,10 @@ func (s subject) Rerunning(stopAt *finding.Violation) finding.Subject {
 	if stopAt != nil && stopAt.Property == noSpinning {
 		return nil
 	}
-	s.rerun = true
-	if s.test == nil { // the failures of a test are of whole runs
-		s.stopAt = stopAt
+	if s.test != nil { // the failures of a test are of whole runs
+		stopAt = nil
 	}
-	return s
+	return s.replaying(stopAt)
 }
 
 // replayLimit is the real time that a fresh process gets for some runs.
@@ -84,9 +83,8 @@ func (s subject) replayLimit(runs int) time.Duration {
 
 // fatalFailure returns the failure of a search that has ended an earlier worker, or nil.
 func (s subject) fatalFailure() *finding.Failure {
-	s.rerun = true
 	run := func(plan faults.Plan, seed uint64) {
-		_, _ = s.simulate(plan, seed, world.Hooks{}) // only its death would say something
+		_, _ = s.executionOf(s.replaying(nil).request(plan, seed)).simulate() // only its death would say something
 	}
 	return runner.Suspect{Search: s.search, Run: run, Given: s.options.Plan != "", Start: startTime}.FatalFailure()
 }

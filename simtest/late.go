@@ -9,17 +9,10 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
-
-// longer returns the subject for a second run, which counts for nothing in the report.
-func (s subject) longer() subject {
-	s.patient = true
-	s.rerun = true
-	s.uncounted = true
-	s.stopAt = nil
-	return s
-}
 
 // lateNote says whether an overdue failure is still there in a longer run. It returns "" if that
 // run has no verdict.
@@ -33,23 +26,21 @@ func lateNote(failure *finding.Failure) string {
 	if s.seen.isTable.Load() && !atLimit {
 		return lateInTable(s, failure)
 	}
-	s = s.longer()
-	s.options.KeepGoing = true // or another violation would end the run before its final checks
-	s.options.Limit = max(30*time.Minute, (2 * v.Time).Round(time.Minute))
-	outcome, err := s.Run(failure.Outcome.Plan, failure.Outcome.Seed, world.Hooks{})
+	limit := max(30*time.Minute, (2 * v.Time).Round(time.Minute))
+	outcome, err := s.run(runner.Longer(failure.Outcome.Plan, failure.Outcome.Seed, limit))
 	if err != nil || outcome.Abandoned != "" {
 		return ""
 	}
 	same := func(other finding.Violation) bool { return other.SameFinding(v) && other.Subject == v.Subject }
 	if slices.ContainsFunc(outcome.Violations, same) {
-		return fmt.Sprintf("\nnot late  A run with a limit of %v fails in the same way.\n", s.options.Limit)
+		return fmt.Sprintf("\nnot late  A run with a limit of %v fails in the same way.\n", limit)
 	}
 	if len(outcome.Violations) > 0 {
-		return lateDespite(outcome, v, s.options.Limit)
+		return lateDespite(outcome.Outcome, v, limit)
 	}
 	end := outcome.Journal.Events[len(outcome.Journal.Events)-1].Time
 	return fmt.Sprintf("\nlate      This is late, not lost: with Options{Limit: %s} the same plan passes, and ends after %v. "+
-		"Raise the limit if that is soon enough.\n", durationLiteral(s.options.Limit), end.Round(time.Second))
+		"Raise the limit if that is soon enough.\n", durationLiteral(limit), end.Round(time.Second))
 }
 
 // lateDespite is the note for a longer run that has only other violations.
@@ -62,11 +53,11 @@ func lateDespite(longer *finding.Outcome, v finding.Violation, limit time.Durati
 	}
 	other := longer.Violations[0]
 	return fmt.Sprintf("\nlate      This is late, not lost: with Options{Limit: %s} it does not occur. That run violates %q instead: %s\n",
-		durationLiteral(limit), other.PlainName(), headlineOf(other.What))
+		durationLiteral(limit), other.PlainName(), clip.FirstLine(other.What))
 }
 
 func lateInTable(s subject, failure *finding.Failure) string {
-	run, err := s.runPatiently(failure.Outcome.Plan, failure.Outcome.Seed)
+	run, err := crashtable.Simulate(s.run).Patiently(failure.Outcome.Plan, failure.Outcome.Seed)
 	if err != nil || run == nil {
 		return ""
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 )
 
 // Inferring lease durations from a run. A lease is how long a crashed or frozen process can block
@@ -160,7 +161,7 @@ func (w *World) withLimitHint(v finding.Violation, stuck stuckCause) finding.Vio
 		return v
 	}
 	v.Formerly = v.What + hint
-	headline := headlineOf(v.What)
+	headline := clip.FirstLine(v.What)
 	v.What = headline + over + ", and " + stuck.String() + lease + v.What[len(headline):]
 	return v
 }

@@ -90,7 +90,7 @@ func (r *scriptRunner) narrateResult(c *call, err error, began time.Duration) {
 	}
 	result := " → ok"
 	if err != nil {
-		simos.Detached(func() { result = " → error: " + headlineOf(fmt.Sprint(err)) })
+		simos.Detached(func() { result = " → error: " + clip.FirstLine(fmt.Sprint(err)) })
 	}
 	if took := r.w.elapsed() - began; took >= time.Millisecond {
 		result += fmt.Sprintf(", after %v", took.Round(time.Millisecond))

@@ -86,7 +86,7 @@ func (p *preparation) run(o Options) error {
 	if o.Limit > ordinaryLimit { // a shorter one is meant for the workload
 		options.Limit = o.Limit
 	}
-	plain := subject{options: options, build: o.Prepare, seen: &observations{}, reports: newReportTracker(), rerun: true}
+	plain := unsupervisedSubject(options, o.Prepare).replaying(nil)
 	saving := plain
 	var unsaved error
 	saving.build = func(w *World) {

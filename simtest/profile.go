@@ -30,7 +30,7 @@ type hotSpot struct {
 
 // profile samples a run of a search.
 func (v *supervisor) profile() {
-	if v.test != nil || v.rerun || v.options.Plan != "" {
+	if v.test != nil || v.Rerun || v.options.Plan != "" {
 		return
 	}
 	sample := v.monitor.Sample()

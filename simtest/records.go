@@ -24,7 +24,6 @@ func failWith(t testing.TB, record runner.Record) {
 func withIssuers(found runner.Explained) runner.Record {
 	s, ok := found.Failure.Subject.(subject)
 	if ok && attribute.WantsRecords() && found.Failure.Outcome.Journal != nil {
-		s.rerun = true
 		found.Issuers = finding.CallersOf(s, found.Failure.Outcome).SourcesOfFault()
 	}
 	return found.Record

@@ -28,23 +28,26 @@ func (w *World) refusedCall(key, text string) {
 
 // blameRefusal turns a violation into an error, unless the program is known to do without what was
 // refused, as it does without an optional socket for logs.
-func (s subject) blameRefusal(plan faults.Plan, outcome *finding.Outcome, refusals []limit) error {
-	faultFree := isFaultFree(plan)
+func (e execution) blameRefusal(outcome *finding.Outcome, refusals []limit) error {
+	faultFree := isFaultFree(e.Plan)
 	// A race is the program's own, whatever has led to it.
 	if !slices.ContainsFunc(outcome.Violations, func(v finding.Violation) bool { return v.Property != noRace }) {
 		for _, refusal := range refusals {
 			if faultFree { // so that the verdict does not depend on the order of runs
-				s.seen.harmless.Store(refusal.key, true)
+				e.seen.harmless.Store(refusal.key, true)
 			}
 		}
 		return nil
 	}
 	suspect := func(l limit) bool {
-		_, harmless := s.seen.harmless.Load(l.key)
+		_, harmless := e.seen.harmless.Load(l.key)
 		return !harmless
 	}
 	if !faultFree && slices.ContainsFunc(refusals, suspect) { // a replay has no run without faults yet
-		if _, err := s.simulate(faults.Plan{}, outcome.Seed, world.Hooks{}); err != nil {
+		plain := e
+		plain.Plan = faults.Plan{}
+		plain.Hooks = world.Hooks{}
+		if _, err := plain.simulate(); err != nil {
 			return err
 		}
 	}

@@ -156,7 +156,7 @@ func (c checkID) replayCommand(failure *finding.Failure, plan faults.Plan) (comm
 	if followsAnother(failure) {
 		run = append(run, "-simtest.keepgoing")
 	}
-	run = slices.Concat(run, planFlags(plan), ownSwitches())
+	run = slices.Concat(run, runner.PlanFlags(plan), ownSwitches())
 	words := slices.Concat([]string{"test", tested}, build, []string{"-run", shell.RunPattern(c.test)}, run)
 	switch {
 	case os.Getenv(shell.LauncherVariable) != "": // any other command would need another build
@@ -167,13 +167,6 @@ func (c checkID) replayCommand(failure *finding.Failure, plan faults.Plan) (comm
 		command = "go " + shell.Join(words...)
 	}
 	return command, slices.Concat(build, run)
-}
-
-func planFlags(plan faults.Plan) (flags []string) {
-	for line := range strings.Lines(plan.String()) {
-		flags = append(flags, "-simtest.plan", strings.TrimSpace(line))
-	}
-	return flags
 }
 
 // ownSwitches returns the test's own boolean flags that are set, since the failure may need them.

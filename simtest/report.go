@@ -21,6 +21,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
@@ -177,7 +178,7 @@ func (r *Report) log(t testing.TB, options Options) {
 				key = attribute.Gone
 			}
 			notify(t, key, reason)
-			options.alsoWithoutV(string(r.Status) + ": " + headlineOf(reason))
+			options.alsoWithoutV(string(r.Status) + ": " + clip.FirstLine(reason))
 		}
 	}
 	if r.Costly != "" {

@@ -17,6 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
@@ -51,36 +52,34 @@ func (r *room) run(s subject, trial search.Trial, hooks search.Hooks) (*finding.
 	if fits || !r.failsAsItIs(s, trial) {
 		return s.Run(fitted, trial.Seed, hooks)
 	}
-	return r.runToLimit(s, trial, hooks)
+	return r.runToLimit(s, runner.Request{Trial: trial, Hooks: hooks})
 }
 
 // runToLimit leaves out the violations that only say that the fault has left no time. Those are at
 // the limit, and a run with enough time does not have them.
-func (r *room) runToLimit(s subject, trial search.Trial, hooks search.Hooks) (*finding.Outcome, error) {
-	outcome, err := s.Run(trial.Plan, trial.Seed, hooks)
+func (r *room) runToLimit(s subject, request runner.Request) (*finding.Outcome, error) {
+	outcome, err := s.run(request)
 	if err != nil {
 		return nil, err
 	}
-	withTime := sync.OnceValue(func() []finding.Violation { return r.violationsWithTime(s, trial) })
+	withTime := sync.OnceValue(func() []finding.Violation { return r.violationsWithTime(s, request.Trial) })
 	outcome.Violations = slices.DeleteFunc(outcome.Violations, func(v finding.Violation) bool {
 		isSame := func(other finding.Violation) bool { return other.SameFinding(v) && other.Subject == v.Subject }
 		return (v.Overdue || v.Time >= r.limit) && !slices.ContainsFunc(withTime(), isSame)
 	})
-	return outcome, nil
+	return outcome.Outcome, nil
 }
 
 // violationsWithTime returns those of a run that has the whole limit left after its faults, and the
 // backoff that follows them.
 func (r *room) violationsWithTime(s subject, trial search.Trial) []finding.Violation {
-	s = s.longer()
-	s.options.KeepGoing = true // or another violation would end the run before its final checks
-	s.options.Limit = 2 * r.limit
+	limit := 2 * r.limit
 	for _, fault := range trial.Plan.Faults {
 		if isDuration(fault) {
-			s.options.Limit += 2 * fault.Span
+			limit += 2 * fault.Span
 		}
 	}
-	outcome, err := s.Run(trial.Plan, trial.Seed, search.Hooks{})
+	outcome, err := s.run(runner.Longer(trial.Plan, trial.Seed, limit))
 	if err != nil {
 		return nil
 	}
@@ -89,8 +88,7 @@ func (r *room) violationsWithTime(s subject, trial search.Trial) []finding.Viola
 
 // failsAsItIs runs without hooks, since those must see only one run of a trial.
 func (r *room) failsAsItIs(s subject, trial search.Trial) bool {
-	s.uncounted = true
-	outcome, err := r.runToLimit(s, trial, search.Hooks{})
+	outcome, err := r.runToLimit(s, runner.Request{Trial: trial, Uncounted: true})
 	if err != nil {
 		return false
 	}

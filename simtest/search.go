@@ -5,15 +5,16 @@ package simtest
 import (
 	"cmp"
 	"fmt"
-	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/budget"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 )
 
 // searcher is the state of one search.
@@ -29,21 +30,19 @@ type searcher struct {
 	spins           spins
 	// room is nil unless faults have to end before Options.Limit.
 	room *room
-	// borrowed is the part of the budget that a table has used.
-	borrowed time.Duration
 }
 
 func (h *searcher) search(baseline *journal.Journal) error {
 	s, report := h.subject, h.report
-	o, deadline := s.options, time.Now().Add(s.options.Budget)
+	o := s.options
 	shard, _ := o.shard()
 	report.engine, report.concurrent = hasEngine(baseline), s.seen.concurrent.Load()
 	if h.table != nil {
 		o.Lease = cmp.Or(o.Lease, h.table.Rules.Recovery)
 	}
 	h.Searcher = search.Searcher{
-		Run: h.run, Baseline: baseline, Survey: h.Survey, Seed: o.Seed, Shard: shard, Deadline: deadline,
-		KeepGoing: o.KeepGoing, Long: o.Long, Progress: func(extent string) { o.progress(fitted("searching: " + extent)) },
+		Run: h.run, Baseline: baseline, Survey: h.Survey, Seed: o.Seed, Shard: shard, Deadline: s.budget.Enter(budget.Searching),
+		KeepGoing: o.KeepGoing, Long: o.Long, Progress: func(extent string) { o.progress(clip.ToTerminal("searching: " + extent)) },
 		Setting: injection.Setting{
 			Allows: h.allows, LeaseSpans: faultSpans(baseline, o.Lease), ClockSkew: o.ClockSkew,
 			KnowPID: *s.seen.pidHosts.Load(), UseAtomics: *s.seen.atomicHosts.Load(), Concurrent: report.concurrent,
@@ -53,7 +52,6 @@ func (h *searcher) search(baseline *journal.Journal) error {
 	if o.KeepGoing {
 		h.Causes = h.countCauses
 	}
-	s.seen.deadline.Store(&deadline)
 	if err := h.applyScope(); err != nil {
 		return err
 	}
@@ -68,11 +66,11 @@ func (h *searcher) search(baseline *journal.Journal) error {
 	named := search.ByName(string(o.Strategy))
 	afterSearch := func() {}
 	if h.table != nil {
-		afterSearch = h.fillTable().prepareSearch()
-		h.endBeforeTimeout()
+		afterSearch = h.fillTable()
 	} else if report.engine && named.Stages == nil {
 		h.everyCrash()
 	}
+	h.Deadline = s.budget.Enter(budget.Searching)
 	switch {
 	case h.table != nil && o.Runs == 0:
 	case named.Stages != nil:
@@ -83,11 +81,10 @@ func (h *searcher) search(baseline *journal.Journal) error {
 		h.Standard(o.Runs, 0)
 	}
 	afterSearch()
-	h.announceIfCutOff()
 	if h.Cut != "" {
 		report.Cut = h.budgetText()
 	}
-	if report.timedOut || (h.Cut != "" && s.seen.isCutOff()) {
+	if report.timedOut || (h.Cut != "" && s.budget.IsCutOff()) {
 		report.Cut = timeoutText(cmp.Or(h.Cut, "all but the last runs"))
 	}
 	if h.FirstFailure > 0 {
@@ -105,6 +102,35 @@ func (h *searcher) search(baseline *journal.Journal) error {
 		report.warn("only clients and drivers make calls, and they get no faults; add the code under test with World.Go or World.Exec")
 	}
 	return nil
+}
+
+// fillTable returns what to call after the search that follows the table.
+func (h *searcher) fillTable() (afterSearch func()) {
+	s, report := h.subject, h.report
+	h.Failed = len(report.failures) > 0
+	filler := &crashtable.Filler{
+		Searcher: &h.Searcher, Subject: h.table, Simulate: s.run, Usuals: &s.seen.usual, Budget: s.budget,
+		FailuresOf: h.failuresOf,
+		Record:     func(failures []finding.Failure) bool { return h.recorder(failures)() },
+		Print:      s.options.progress,
+		Full:       s.options.FullTable,
+		Further:    s.options.Runs >= defaultRuns,
+	}
+	filler.Fill()
+	report.CrashTable = filler.Table
+	report.Runs += filler.Baselines
+	report.Cut = filler.Lacks
+	report.failedInTable = filler.FailedInTable
+	report.timedOut = filler.TimedOut
+	report.warn(filler.Warning)
+	if filler.Table != nil && !h.KeepGoing { // which keeps its own order
+		crashtable.PlainestFirst(report.failures, filler.Table.Endings)
+	}
+	restore := filler.PrepareSearch(h.failsInWorkload)
+	return func() {
+		restore()
+		filler.AnnounceIfCutOff()
+	}
 }
 
 // budgetText says where the budget has ended the search, after what the table lacks.
@@ -176,7 +202,7 @@ func (h *searcher) countCauses() int {
 // only by a budget that the user has set.
 func (h *searcher) everyCrash() {
 	o := h.subject.options
-	defer h.suspendDefaultBudget()()
+	h.Deadline = h.subject.budget.Enter(budget.Enumerating)
 	h.report.Windows = len(search.Windows(h.Baseline))
 	if missed := h.EveryCrash(); missed > 0 {
 		h.report.Cut = fmt.Sprintf("%d crashes never reached their injection point, since runs differ", missed)
@@ -186,22 +212,6 @@ func (h *searcher) everyCrash() {
 	}
 }
 
-// suspendDefaultBudget lifts the deadline until begin is called, which starts the budget anew. It
-// leaves a budget that the user has set alone, unless that would approve the outcomes of an
-// application that a slow machine does not get to.
-func (h *searcher) suspendDefaultBudget() (begin func()) {
-	o := h.subject.options
-	if !o.defaultBudget && !h.isOfApplication() {
-		return func() {}
-	}
-	h.Deadline = time.Time{}
-	return func() {
-		if h.report.timedOut {
-			return
-		}
-		h.Deadline = time.Now().Add(o.Budget - h.borrowed)
-		h.subject.seen.deadline.Store(new(h.Deadline))
-	}
+func timeoutText(extent string) string {
+	return fmt.Sprintf("the test's -timeout was near after %s. Raise it, or split the test by Options.Shard.", extent)
 }
-
-func (h *searcher) isOfApplication() bool { return h.table != nil && h.table.Learn != nil }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/budget"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
@@ -21,11 +22,7 @@ func (o Options) shrinkBudget() time.Duration { return max(o.Budget/2, 5*time.Se
 
 // ShrinkRules implements search.Ruled.
 func (s subject) ShrinkRules() search.Rules {
-	rules := search.Rules{Budget: s.options.shrinkBudget(), KeepsBug: true}
-	if deadline := s.seen.deadline.Load(); deadline != nil {
-		rules.Budget += max(0, time.Until(*deadline))
-	}
-	return rules
+	return search.Rules{Budget: s.options.shrinkBudget() + s.budget.Left(), KeepsBug: true}
 }
 
 // lossless has, for a fault that loses writes, the same outage without that loss.
@@ -60,6 +57,7 @@ func isolationNote(failure *finding.Failure) string {
 		return ""
 	}
 	s.options.Isolate, s.seen = true, &observations{}
+	s.budget = &budget.Budget{} // so that no run is abandoned
 	// Isolation shifts the schedule, on which the failure may depend.
 	const seeds = 3
 	for seed := range uint64(seeds) {

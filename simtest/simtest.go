@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/bubble"
@@ -245,17 +244,16 @@ func (s subject) showAccepted(outcome *finding.Outcome) (*finding.Outcome, error
 	if len(accept) == len(s.options.Accept) || len(outcome.Violations) == 0 && !s.seen.accepted.any() {
 		return outcome, nil
 	}
-	s.rerun = true
-	return s.Run(outcome.Plan, outcome.Seed, world.Hooks{})
+	return s.replaying(nil).Run(outcome.Plan, outcome.Seed, world.Hooks{})
 }
 
 func (s subject) failures(name string, outcome *finding.Outcome) (failures []finding.Failure) {
-	s.rerun = true
 	for _, violation := range outcome.Violations {
-		if s.options.Plan == "" { // a given plan is shown whole
-			s.stopAt = &violation
+		stopAt := &violation
+		if s.options.Plan != "" { // a given plan is shown whole
+			stopAt = nil
 		}
-		failures = append(failures, finding.Failure{Name: name, Subject: s, Outcome: outcome, Violation: violation})
+		failures = append(failures, finding.Failure{Name: name, Subject: s.replaying(stopAt), Outcome: outcome, Violation: violation})
 	}
 	return failures
 }
@@ -264,18 +262,14 @@ func (s subject) failures(name string, outcome *finding.Outcome) (failures []fin
 // may then not replay. The second run is surveyed. It returns the failing run, if there is one.
 func (h *searcher) runBaseline() (baseline *finding.Outcome, err error) {
 	s := h.subject
-	s.judged = func(run *crashtable.Run) {
-		h.table = &run.Subject
-		h.failsInWorkload = !run.FirstCheckup.IsSet() && !run.Closing
-	}
-	first, err := s.runFaultFree(world.Hooks{})
+	first, err := h.runFaultFree(world.Hooks{})
 	if err != nil {
 		return nil, err
 	}
 	if err := s.checkStarts(first); err != nil {
 		return nil, err
 	}
-	second, err := s.runFaultFree(world.Hooks{Issuing: h.Survey.Issuing, Synchronizing: h.Survey.Synchronizing, Accessing: h.Survey.Accessing})
+	second, err := h.runFaultFree(world.Hooks{Issuing: h.Survey.Issuing, Synchronizing: h.Survey.Synchronizing, Accessing: h.Survey.Accessing})
 	if err != nil {
 		return nil, err
 	}
@@ -295,10 +289,16 @@ func (h *searcher) runBaseline() (baseline *finding.Outcome, err error) {
 	return first, nil
 }
 
-func (s subject) runFaultFree(hooks world.Hooks) (*finding.Outcome, error) {
-	outcome, err := s.Run(faults.Plan{}, s.options.Seed, hooks)
+// runFaultFree also notes whether the world is that of a table.
+func (h *searcher) runFaultFree(hooks world.Hooks) (*finding.Outcome, error) {
+	s := h.subject
+	outcome, err := s.run(runner.Request{Trial: search.Trial{Seed: s.options.Seed}, Hooks: hooks})
+	if run := outcome.Run; run != nil {
+		h.table = &run.Subject
+		h.failsInWorkload = !run.FirstCheckup.IsSet() && !run.Closing
+	}
 	if slow := s.seen.tooSlow.Load(); err == nil && slow != nil {
 		err = fmt.Errorf("%w: %s", ErrNothingHappens, *slow)
 	}
-	return outcome, err
+	return outcome.Outcome, err
 }

@@ -18,7 +18,7 @@ func isSlow(failure *finding.Failure) bool {
 	if !ok || s.test != nil || s.options.Plan != "" {
 		return false
 	}
-	return failure.Outcome.Took > max(s.options.Budget/8, 2*time.Second) || s.seen.isCutOff()
+	return failure.Outcome.Took > max(s.options.Budget/8, 2*time.Second) || s.budget.IsCutOff()
 }
 
 func slowNote(failure *finding.Failure) string {
@@ -26,7 +26,7 @@ func slowNote(failure *finding.Failure) string {
 		return ""
 	}
 	why := fmt.Sprint("This run takes ", failure.Outcome.Took.Round(time.Second))
-	if failure.Subject.(subject).seen.isCutOff() {
+	if failure.Subject.(subject).budget.IsCutOff() {
 		why = "This failure came close to -timeout"
 	}
 	return why + ", so it was not replayed to check that it repeats, or to name its source lines. " +
@@ -50,9 +50,6 @@ func (s *worldSearch) shrinkBudget() time.Duration {
 			slowest = max(slowest, failure.Outcome.Took)
 		}
 	}
-	budget := s.report.searched.ShrinkRules().Budget
-	if cutOff := s.report.searched.seen.cutOff.Load(); cutOff != nil {
-		budget = min(budget, time.Until(*cutOff))
-	}
-	return budget - uncounted*slowest
+	searched := s.report.searched
+	return searched.budget.BeforeCutOff(searched.ShrinkRules().Budget) - uncounted*slowest
 }

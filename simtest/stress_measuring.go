@@ -7,10 +7,8 @@ import (
 	"runtime"
 	"sync/atomic"
 
-	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
-	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
@@ -44,20 +42,20 @@ func (g *steeringGuard) endsAt(reading simos.Reading) bool {
 }
 
 // simulateMeasuring is simulate, with an error for a reading that the subject refuses.
-func (s subject) simulateMeasuring(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding.Outcome, error) {
-	hooks.Control.EndsAtReading = hooks.Control.EndsAtReading || s.haltsAtReading
+func (e execution) simulateMeasuring() (result, error) {
+	e.Hooks.Control.EndsAtReading = e.Hooks.Control.EndsAtReading || e.haltsAtReading
 	var guard steeringGuard
-	if s.test != nil && s.test.sharesVariables && !hooks.Control.EndsAtReading {
-		hooks.Control.EndsAt = guard.endsAt
+	if e.test != nil && e.test.sharesVariables && !e.Hooks.Control.EndsAtReading {
+		e.Hooks.Control.EndsAt = guard.endsAt
 	}
-	outcome, err := s.simulate(plan, seed, hooks)
+	outcome, err := e.simulate()
 	switch {
 	case guard.isSteered.Load():
-		return nil, errSteered
+		return result{}, errSteered
 	case err != nil:
-		return nil, err
-	case s.refusesReading && outcome.Measures:
-		return nil, stress.Discarded{Outcome: outcome}
+		return result{}, err
+	case e.refusesReading && outcome.Measures:
+		return result{}, stress.Discarded{Outcome: outcome.Outcome}
 	}
 	return outcome, nil
 }

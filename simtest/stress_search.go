@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/budget"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
@@ -63,7 +64,8 @@ func searchTest(t *testing.T, check checkID, body func(*testing.T), request stre
 	if found != nil {
 		s.Found = func(f *finding.Failure) { found(s.provisional(f)) }
 	}
-	s.subject.seen.deadline.Store(new(time.Now().Add(request.Budget)))
+	s.subject.budget.Length = request.Budget
+	s.subject.budget.Enter(budget.Searching)
 	s.Fatal = s.subject.fatalFailure()
 	s.noteReadingOfFatal()
 	ran, err := s.runner().Run()

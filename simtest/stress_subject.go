@@ -159,7 +159,7 @@ func (o *ordinaryTest) subject(options Options) subject {
 	options.Limit = testLimit
 	s := newSubject(options, o.build)
 	s.test = o
-	s.rerun = true // what a test prints belongs in its timeline
+	s.usually.Rerun = true // what a test prints belongs in its timeline
 	s.start = testStart
 	return s
 }

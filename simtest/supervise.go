@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
@@ -64,9 +63,7 @@ func (p *pace) longestRun() time.Duration {
 
 // supervisor watches one run from outside its simulation.
 type supervisor struct {
-	subject
-	plan             faults.Plan
-	seed             uint64
+	*simulation
 	monitor          simos.Monitor
 	end              func()
 	began            time.Time
@@ -88,12 +85,12 @@ type supervisor struct {
 
 // supervise is called in a run's simulation. The function that it returns is called there when the
 // run is over, and corrects its outcome, which may be nil.
-func (s subject) supervise(w *World, kernel *simos.Kernel, plan faults.Plan, seed uint64) func(**finding.Outcome) {
+func (s *simulation) supervise(w *World, kernel *simos.Kernel) func(**finding.Outcome) {
 	if kernel == nil {
 		return func(**finding.Outcome) {}
 	}
 	kernel.Spins = func(what string) { w.failInKernel(noSpinning, what) }
-	v := &supervisor{subject: s, plan: plan, seed: seed, monitor: kernel.Monitor()}
+	v := &supervisor{simulation: s, monitor: kernel.Monitor()}
 	v.end = func() {
 		if w.core != nil {
 			w.core.End(interrupted)
@@ -106,7 +103,7 @@ func (s subject) supervise(w *World, kernel *simos.Kernel, plan faults.Plan, see
 		v.withPace(func(p *pace) { usual = p.allocated })
 	})
 	kernel.MayAllocate = func(bytes uintptr, what string) bool {
-		if v.allocated += bytes; len(plan.Faults) > 0 && v.mayAbandon() && v.allocated > max(maxHugeAllocations, slowFactor*usual) {
+		if v.allocated += bytes; len(s.Plan.Faults) > 0 && v.mayAbandon() && v.allocated > max(maxHugeAllocations, slowFactor*usual) {
 			v.tooLarge = "a run was abandoned for its memory, and has no verdict: " + v.describe(simos.Sample{HugeAllocation: what})
 			v.end()
 		}
@@ -124,7 +121,7 @@ func (s subject) supervise(w *World, kernel *simos.Kernel, plan faults.Plan, see
 		case v.stuck != "": // the checks have seen half a run
 			spin := finding.Violation{Property: noSpinning, Step: w.core.Journal().Steps(), Time: w.Now(), What: v.stuck}
 			outcome.Violations = []finding.Violation{w.withReadings(spin)}
-		case v.abandoned != "" && s.seen.deadline.Load() == nil:
+		case v.abandoned != "" && !s.budget.HasBegun():
 			s.seen.tooSlow.Store(new(fmt.Sprintf("the run without faults is too slow for a budget of %v. It reached %v of virtual time: %s. "+
 				"Look for a very short ticker or sleep, shorten the workload, or raise Options.Budget",
 				s.options.Budget, time.Duration(v.now-w.start.UnixNano()), v.abandoned)))
@@ -174,8 +171,8 @@ func (v *supervisor) withPace(use func(*pace)) {
 }
 
 func (v *supervisor) recordDuration(p *pace) {
-	if took := time.Since(v.began); v.stuck == "" && v.abandoned == "" && !v.rerun {
-		if p.longest = max(p.longest, took); isFaultFree(v.plan) {
+	if took := time.Since(v.began); v.stuck == "" && v.abandoned == "" && !v.Rerun {
+		if p.longest = max(p.longest, took); isFaultFree(v.Plan) {
 			p.faultFree, p.allocated = max(p.faultFree, took), max(p.allocated, v.allocated)
 		}
 	}
@@ -216,7 +213,7 @@ func (v *supervisor) tick() {
 }
 
 // mayAbandon reports whether the run is one of many, whose verdict the test can do without.
-func (v *supervisor) mayAbandon() bool { return v.seen.deadline.Load() != nil && !isFaultFree(v.plan) }
+func (v *supervisor) mayAbandon() bool { return v.budget.HasBegun() && !isFaultFree(v.Plan) }
 
 func (v *supervisor) hasOutgrownItsHeap() bool {
 	live := gcpolicy.LiveHeap()
@@ -256,19 +253,18 @@ func (v *supervisor) isStuck(sample simos.Sample) bool {
 // run without faults, but cannot wait for ever. A run that shrinks a failure may take longer than
 // any of the search, of which the failure is one.
 func (v *supervisor) isOverdue(took time.Duration) (overdue bool) {
-	deadline := v.seen.deadline.Load()
-	if deadline == nil && v.options.Plan == "" && !v.rerun { // processor time, as in isStuck
+	if !v.budget.HasBegun() && v.options.Plan == "" && !v.Rerun { // processor time, as in isStuck
 		return min(took, simos.ProcessorTime()-v.processorAtStart) > max(2*v.options.Budget, slowestBaseline)
 	}
-	if v.seen.isCutOff() && !v.rerun && !isFaultFree(v.plan) {
+	if v.budget.IsCutOff() && !v.Rerun && !isFaultFree(v.Plan) {
 		return took > time.Second
 	}
-	if deadline == nil || time.Now().Before(*deadline) || isFaultFree(v.plan) {
+	if !v.budget.IsSpent() || isFaultFree(v.Plan) {
 		return false
 	}
 	v.withPace(func(p *pace) {
 		usual := p.faultFree
-		if v.rerun {
+		if v.Rerun {
 			usual = p.longest
 		}
 		overdue = took > max(v.options.overrun(), slowFactor*usual)
@@ -281,7 +277,7 @@ func (v *supervisor) isOverdue(took time.Duration) (overdue bool) {
 
 func (v *supervisor) describe(sample simos.Sample) string {
 	const longestPlan = 500 // a listed schedule can have thousands of lines
-	text := fmt.Sprintf("seed %d, plan %q", v.seed, clip.To(strings.TrimSpace(v.plan.String()), longestPlan))
+	text := fmt.Sprintf("seed %d, plan %q", v.Seed, clip.To(strings.TrimSpace(v.Plan.String()), longestPlan))
 	if sample.Host != "" {
 		text += fmt.Sprintf("; %s was computing at %s", sample.Host, sample.Line())
 	}

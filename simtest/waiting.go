@@ -16,66 +16,80 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/budget"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
-func (s subject) simulate(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding.Outcome, error) {
-	if s.options.endsEarly {
-		return s.simulateOnce(plan, seed, hooks)
+// waits says how one simulation of a run treats unfinished work.
+type waits struct {
+	// mayRepeat says that another simulation follows if this one should have waited.
+	mayRepeat bool
+	// awaitsJobs makes it go on while a listed job is missing, and awaitsRetries while a delivery is
+	// pending that an operator has retried.
+	awaitsJobs, awaitsRetries bool
+	// redeploys restarts the processes when that wait begins.
+	redeploys bool
+}
+
+func (e execution) simulate() (result, error) {
+	if e.options.endsEarly {
+		only, _, err := e.simulateOnce(waits{})
+		return only, err
 	}
 	// Hooks count what they see, so they must see one run. If a second is likely, the first is only
 	// a probe.
-	likely := s.seen.baselineWaits.Load() || (s.rerun && s.seen.someRunWaits.Load())
-	probes := likely && !reflect.ValueOf(hooks).IsZero()
-	var lacks lacking
-	first, firstHooks := s, hooks
-	first.endedEarly = &lacks
+	likely := e.seen.baselineWaits.Load() || (e.Rerun && e.seen.someRunWaits.Load())
+	probes := likely && !reflect.ValueOf(e.Hooks).IsZero()
+	first := e
 	if probes {
-		first.uncounted = true
-		firstHooks = world.Hooks{}
+		first.Uncounted = true
+		first.Hooks = world.Hooks{}
 	}
-	outcome, err := first.simulateOnce(plan, seed, firstHooks)
+	seen, lacks, err := first.simulateOnce(waits{mayRepeat: true})
 	endedEarly := lacks.any()
 	// A run that has ended early may have blamed its missing job on a refused call.
 	if !endedEarly && (err != nil || !probes) {
-		return outcome, err
+		return seen, err
 	}
 	if endedEarly {
-		s.awaitsJobs = lacks.jobs
-		s.awaitsRetries = lacks.retry
-		s.seen.someRunWaits.Store(true)
+		e.seen.someRunWaits.Store(true)
 	}
-	if endedEarly && isFaultFree(plan) && seed == s.options.Seed {
-		s.seen.baselineWaits.Store(true)
+	if endedEarly && isFaultFree(e.Plan) && e.Seed == e.options.Seed {
+		e.seen.baselineWaits.Store(true)
 	}
-	if !probes && !s.rerun && s.options.Plan == "" {
-		hooks = world.Hooks{} // the search makes do with what the first run has shown
+	if !probes && !e.Rerun && e.options.Plan == "" {
+		e.Hooks = world.Hooks{} // the search makes do with what the first run has shown
 	}
-	outcome, err = s.simulateOnce(plan, seed, hooks)
-	if err != nil || !lacks.jobs || len(outcome.Violations) > 0 || !s.shutdownDropsJobs(plan, seed) {
-		return outcome, err
+	mode := waits{awaitsJobs: lacks.jobs, awaitsRetries: lacks.retry}
+	seen, _, err = e.simulateOnce(mode)
+	if err != nil || !lacks.jobs || len(seen.Violations) > 0 || !e.shutdownDropsJobs(mode) {
+		return seen, err
 	}
-	return s.simulateRedeploy(plan, seed, hooks)
+	return e.simulateRedeploy(mode)
 }
 
 // shutdownDropsJobs reports false if its run has no verdict, and the result then says so.
-func (s subject) shutdownDropsJobs(plan faults.Plan, seed uint64) bool {
-	probe := s
+func (e execution) shutdownDropsJobs(mode waits) bool {
+	probe := e
+	probe.Hooks = world.Hooks{}
+	probe.budget = &budget.Budget{}
 	probe.seen = &observations{} // what a restart leads to, such as a refused dial, is no warning
-	for refusal, isHarmless := range s.seen.harmless.Range {
+	for refusal, isHarmless := range e.seen.harmless.Range {
 		probe.seen.harmless.Store(refusal, isHarmless)
 	}
-	outcome, err := probe.simulateRedeploy(plan, seed, world.Hooks{})
+	outcome, err := probe.simulateRedeploy(mode)
 	if err == nil && outcome.Abandoned != "" {
 		err = errors.New("the run was abandoned: " + outcome.Abandoned)
 	}
 	if err != nil {
-		s.seen.limits.add([]limit{{key: uncheckedRestart, text: uncheckedRestart + headlineOf(err.Error())}})
+		e.seen.limits.add([]limit{{key: uncheckedRestart, text: uncheckedRestart + clip.FirstLine(err.Error())}})
 		return false
 	}
-	return s.hasMissingJob(outcome)
+	return e.hasMissingJob(outcome.Outcome)
 }
 
 const uncheckedRestart = "a restart after the clients' end, which may lose a job, could not be judged: "
@@ -94,12 +108,12 @@ func (w *World) noteExcludedRestarts() {
 }
 
 // simulateRedeploy judges only the missing jobs, since no fault of the plan has caused the restart.
-func (s subject) simulateRedeploy(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding.Outcome, error) {
-	s.redeploys = true
-	s.uncounted = true
-	outcome, err := s.simulateOnce(plan, seed, hooks)
+func (e execution) simulateRedeploy(mode waits) (result, error) {
+	mode.redeploys = true
+	e.Uncounted = true
+	outcome, _, err := e.simulateOnce(mode)
 	if err != nil {
-		return nil, err
+		return result{}, err
 	}
 	outcome.Violations = slices.DeleteFunc(outcome.Violations, func(v finding.Violation) bool { return !v.Missing })
 	for i := range outcome.Violations {
@@ -116,10 +130,10 @@ type lacking struct{ jobs, retry bool }
 
 func (l lacking) any() bool { return l.jobs || l.retry }
 
-func (s subject) lacks(w *World, plan faults.Plan) lacking {
-	jobs := s.lacksJobs(w, plan)
+func (e execution) lacksOf(w *World) lacking {
+	jobs := e.lacksJobs(w, e.Plan)
 	mayPass := jobs || len(w.violations) == 0
-	return lacking{jobs: jobs, retry: mayPass && s.lacksRetry(w, plan)}
+	return lacking{jobs: jobs, retry: mayPass && e.lacksRetry(w, e.Plan)}
 }
 
 // lacksRetry is lacksJobs for the attempt that an operator's retry has granted.
@@ -160,8 +174,7 @@ func earlyEndNote(failure *finding.Failure) string {
 		return ""
 	}
 	s.options.endsEarly = false
-	s.uncounted = true
-	outcome, err := s.Run(failure.Outcome.Plan, failure.Outcome.Seed, world.Hooks{})
+	outcome, err := s.run(runner.Aside(failure.Outcome.Plan, failure.Outcome.Seed))
 	if err != nil || len(outcome.Violations) > 0 {
 		return ""
 	}

@@ -16,42 +16,41 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
-	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
 // classifyRepeats sets the Window of each repeated job, if the options tell windows apart.
-func (s subject) classifyRepeats(outcome *finding.Outcome) {
-	wanted := s.options.KeepGoing || slices.ContainsFunc(s.options.Accept, func(f Finding) bool { return f.Window != "" })
-	if !wanted || s.patient || len(outcome.Plan.Faults) == 0 {
+func (e execution) classifyRepeats(outcome *finding.Outcome) {
+	wanted := e.options.KeepGoing || slices.ContainsFunc(e.options.Accept, func(f Finding) bool { return f.Window != "" })
+	if !wanted || e.Patient || len(outcome.Plan.Faults) == 0 {
 		return
 	}
 	for i, v := range outcome.Violations {
 		if v.First != (finding.Effect{}) {
-			outcome.Violations[i].Window = s.windowOf(outcome, v)
+			outcome.Violations[i].Window = e.windowOf(outcome, v)
 		}
 	}
 }
 
-func (s subject) windowOf(outcome *finding.Outcome, v finding.Violation) finding.Window {
+func (e execution) windowOf(outcome *finding.Outcome, v finding.Violation) finding.Window {
 	if isDisturbed(outcome.Journal, v.First.Task) { // the caller may never have learned of the effect
 		return finding.InsideWindow
 	}
-	s.rerun = true
-	s.uncounted = true
-	s.options.KeepGoing = true
-	s.options.Accept = nil
-	s.stopAt = &v
+	strict := e.subject
+	strict.options.Accept = nil
 	repeatsWith := func(all []faults.Fault) bool {
-		plan := outcome.Plan
-		plan.Faults = all
-		crashed, err := s.simulate(plan, outcome.Seed, world.Hooks{})
+		request := runner.Aside(outcome.Plan, outcome.Seed)
+		request.Plan.Faults = all
+		request.KeepGoing = true
+		request.StopAt = &v
+		crashed, err := strict.executionOf(request).simulate()
 		repeats := func(other finding.Violation) bool {
 			return other.Property == v.Property && finding.Pattern(other.Subject) == finding.Pattern(v.Subject)
 		}
 		return err == nil && slices.ContainsFunc(crashed.Violations, repeats)
 	}
-	if slices.ContainsFunc(s.crashesInPlace(outcome.Journal, v), repeatsWith) {
+	if slices.ContainsFunc(e.crashesInPlace(outcome.Journal, v), repeatsWith) {
 		return finding.InsideWindow
 	}
 	fired, delayed := faultsBefore(outcome.Journal, v.First)

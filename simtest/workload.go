@@ -15,6 +15,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
@@ -253,7 +254,7 @@ func (r *scriptRunner) judgeClose(err error) {
 }
 
 func (r *scriptRunner) violate(subject, what string, wait simos.Wait) {
-	r.p.contact.Report("✗ "+headlineOf(what), func() {
+	r.p.contact.Report("✗ "+clip.FirstLine(what), func() {
 		v := finding.Violation{Property: opsSucceed, Process: r.p.Name(), Subject: subject, What: r.p.Name() + ": " + strings.TrimSpace(what)}
 		r.w.raise(waiting(v, wait))
 	})

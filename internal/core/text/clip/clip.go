@@ -1,10 +1,23 @@
 // Package clip shortens text for one line of a report.
 package clip
 
+import (
+	"strings"
+)
+
 // To returns text if it has no more characters than limit, and otherwise that many and an ellipsis.
 func To(text string, limit int) string {
 	if runes := []rune(text); len(runes) > limit {
 		return string(runes[:limit]) + "…"
 	}
 	return text
+}
+
+// ToTerminal cuts a line to the width of a terminal.
+func ToTerminal(line string) string { return To(line, 119) }
+
+// FirstLine returns a text up to its first line break.
+func FirstLine(text string) string {
+	line, _, _ := strings.Cut(text, "\n")
+	return line
 }

@@ -1,17 +1,19 @@
-package simtest
+package crashtable
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/budget"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
 func TestASlowTablePrintsEachKindOfFindingOnce(t *testing.T) {
 	var news tableNews
 	add := func(outcome, what string) {
-		verdict := &crashtable.Verdict{Trial: crashtable.Trial{Scene: "one-job"}}
+		verdict := &Verdict{Trial: Trial{Scene: "one-job"}}
 		verdict.Harm.Outcome = outcome
 		verdict.Harm.What = what
 		news.add(verdict, 3)
@@ -29,4 +31,15 @@ func TestASlowTablePrintsEachKindOfFindingOnce(t *testing.T) {
 	expect(newsAfter, "found: job-1 is lost", flags)
 	add("twice", "job-1 runs twice")
 	expect(newsAfter, "found: job-1 runs twice", flags)
+}
+
+func TestTheSearchFollowsLargeFaultsThatWereCutShort(t *testing.T) {
+	table := &Filler{Searcher: &search.Searcher{}, Subject: &Subject{}, Budget: &budget.Budget{Length: time.Hour}}
+	table.Budget.Enter(table.stage())
+	restore := table.borrowBudget()
+	table.Cut = "1 of 9 large faults"
+	restore()
+	if table.Stopped() || !strings.Contains(table.Lacks, "after 1 of 9 large faults") {
+		t.Errorf("the search must go on, and the report say what is missing: %q", table.Lacks)
+	}
 }

@@ -1,4 +1,4 @@
-package simtest
+package crashtable
 
 // The outcomes of an application, in the terminal and in the file of approved ones.
 
@@ -8,10 +8,11 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 )
 
-// howToApprove returns the end of a table's text, or "" if every outcome is approved.
-func (s *worldSearch) howToApprove(table *CrashTable) string {
+// HowToApprove returns the end of a table's text, or "" if every outcome is approved. With writes,
+// it adds the lines to the test's file.
+func (t *Table) HowToApprove(folder runner.Folder, writes bool) string {
 	var lines string
-	for _, ending := range table.Endings {
+	for _, ending := range t.Endings {
 		if !ending.Approved {
 			lines += "\napprove " + ending.Line
 		}
@@ -19,9 +20,8 @@ func (s *worldSearch) howToApprove(table *CrashTable) string {
 	if lines == "" {
 		return ""
 	}
-	folder := runner.FolderOf(s.t.Name())
 	path, text, err := folder.ReadBeside(runner.ApprovedFile)
-	if !s.report.searched.options.approves {
+	if !writes {
 		return "\n\nIf an outcome is harmless, add its line to " + path + ":" + lines
 	}
 	if err == nil {

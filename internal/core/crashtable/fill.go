@@ -1,4 +1,4 @@
-package simtest
+package crashtable
 
 // Filling a crash table. Its runs come before the general search.
 
@@ -9,35 +9,75 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/budget"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
-// tableSearch is the state of one table.
-type tableSearch struct {
-	*searcher
-	planner *crashtable.Planner
+// Filler runs the plans of one table. Set the fields up to Further, and call Fill.
+type Filler struct {
+	// Searcher has begun. It runs the plans in parallel, and keeps the totals.
+	*search.Searcher
+	Subject  *Subject
+	Simulate Simulate
+	Usuals   *Usuals
+	Budget   *budget.Budget
+	// FailuresOf takes the journal out of an outcome, and returns the failures that the options do
+	// not accept. Record adds those to the report, and says whether they are news.
+	FailuresOf func(*finding.Outcome) (*journal.Journal, []finding.Failure, error)
+	Record     func([]finding.Failure) bool
+	// Print shows a line while the table runs.
+	Print func(string)
+	// Full asks for all large faults and generated workloads, and Further for those that fit into
+	// half of the budget.
+	Full, Further bool
+
+	Filled
+	planner *Planner
 	// results has an entry for the key of each trial before that runs, so concurrent runs only read
 	// the map.
 	results map[string]*tableResult
 	news    tableNews
 }
 
+// Filled is what came of a table.
+type Filled struct {
+	// Table is nil if it could not be planned.
+	Table *Table
+	// Baselines counts the runs that Searcher.Runs leaves out.
+	Baselines int
+	// FailedInTable says that a plan has failed, which stops none of the others.
+	FailedInTable bool
+	// TimedOut says that runs which a pass needs are missing, since the test's -timeout was near.
+	TimedOut bool
+	// Lacks says which further plans the budget has left out, and Warning which faults did not fire.
+	Lacks, Warning string
+}
+
+// Simulate runs the world of a subject.
+type Simulate func(runner.Request) (Result, error)
+
+// Result is what a run has seen. Run is nil unless its world is that of a table.
+type Result struct {
+	*finding.Outcome
+	Run *Run
+}
+
 // tableResult is what came of one trial. It is zero if the trial has not run, or was abandoned.
 type tableResult struct {
-	verdict *crashtable.Verdict
-	harms   []crashtable.Harm
+	verdict *Verdict
+	harms   []Harm
 	missed  bool // a fault has not fired
 	// reach is set for a generated workload without faults that gets to its checkup.
-	reach *crashtable.Reach
+	reach *Reach
 }
 
 // tableOutcome is a run of a table's world.
 type tableOutcome struct {
-	run       *crashtable.Run
+	run       *Run
 	journal   *journal.Journal
 	failures  []finding.Failure // those that the options do not accept
 	abandoned bool
@@ -57,49 +97,48 @@ func (o tableOutcome) failsInWorkload() bool {
 	return !checkup.IsSet() || slices.ContainsFunc(o.failures, func(f finding.Failure) bool { return f.Violation.Time < checkup.Time })
 }
 
-// fillTable runs the table's plans. As with the crashes of an engine, the default budget does not
-// cut them short.
-func (h *searcher) fillTable() *tableSearch {
-	defer h.suspendDefaultBudget()()
-	h.reserveTimeToPrint()
-	h.endBeforeTimeout()
-	if h.isOfApplication() {
-		h.waitForSlowRuns()
-	}
-	h.announceReference()
-	h.Failed = len(h.report.failures) > 0
-	t := &tableSearch{searcher: h, results: map[string]*tableResult{}}
+// Fill runs the table's plans, and leaves an error in Err. The default budget does not cut them
+// short.
+func (t *Filler) Fill() {
+	t.Budget.ReserveForReport()
+	t.Deadline = t.Budget.Enter(t.stage())
+	t.announceReference()
+	t.results = map[string]*tableResult{}
 	t.news.began = time.Now()
-	h.Err = cmp.Or(h.Err, t.plan())
-	if h.Err != nil {
-		return t
+	t.Err = cmp.Or(t.Err, t.plan())
+	if t.Err != nil {
+		return
 	}
 	table, plans := t.planner.Table, slices.Clone(t.planner.Plans)
-	h.report.CrashTable = table
+	t.Table = table
 	single := slices.DeleteFunc(slices.Clone(plans), table.IsLarge)
-	t.runAll("plans of the crash table", h.Shard, single)
+	t.runAll("plans of the crash table", t.Shard, single)
 	shorter := t.followUps(table, single)
 	t.runAll("shorter faults", search.Shard{}, shorter)
-	h.report.timedOut = t.hasTimedOut(slices.Concat(single, shorter))
-	if t.isFull() || h.subject.options.Runs >= defaultRuns {
+	t.TimedOut = t.hasTimedOut(slices.Concat(single, shorter))
+	if t.isFull() || t.Further {
 		plans = slices.Concat(plans, t.runFurther(table), shorter)
 	} else {
 		t.planner.ExcludeFurther()
 		plans = slices.Concat(single, shorter)
 	}
 	if t.isFull() {
-		h.report.timedOut = t.hasTimedOut(plans)
+		t.TimedOut = t.hasTimedOut(plans)
 	}
-	h.Err = cmp.Or(h.Err, t.fill(table, plans))
+	t.Err = cmp.Or(t.Err, t.fill(table, plans))
 	t.warnOfMissed(plans)
-	h.report.failedInTable = h.Failed
-	if !h.KeepGoing { // which keeps its own order
-		plainestFirst(h.report.failures, table.Endings)
-	}
-	return t
+	t.FailedInTable = t.Failed
 }
 
-func (t *tableSearch) plan() error {
+// stage lifts any budget for an application, or a slow machine would list fewer outcomes.
+func (t *Filler) stage() budget.Stage {
+	if t.Subject.compares() {
+		return budget.Exhausting
+	}
+	return budget.Enumerating
+}
+
+func (t *Filler) plan() error {
 	baselines, err := t.runBaselines()
 	if err != nil {
 		return err
@@ -108,37 +147,37 @@ func (t *tableSearch) plan() error {
 		site.Time = 0 // a scene may last longer than the faults of the search's workload
 		return t.Permits(fault, site)
 	}
-	scope := crashtable.Scope{Permits: permits, Applies: t.Applies, ClockSkew: t.ClockSkew}
-	recovery := crashtable.FirstCrash(t.table, scope, baselines)
+	scope := Scope{Permits: permits, Applies: t.Applies, ClockSkew: t.ClockSkew}
+	recovery := FirstCrash(t.Subject, scope, baselines)
 	if err := t.runRecovery(&recovery); err != nil {
 		return err
 	}
-	t.planner = crashtable.NewPlanner(t.table, scope, baselines, recovery)
+	t.planner = NewPlanner(t.Subject, scope, baselines, recovery)
 	t.planner.Table.Claims = slices.Concat(recovery.Unchecked(), t.planner.Unreached())
 	return nil
 }
 
 // runBaselines plays each scene without a fault.
-func (t *tableSearch) runBaselines() ([]crashtable.Baseline, error) {
-	scenes := t.table.Scenes
+func (t *Filler) runBaselines() ([]Baseline, error) {
+	scenes := t.Subject.Scenes
 	surveys := make([]search.Survey, len(scenes))
 	outcomes := make([]tableOutcome, len(scenes))
 	for _, scene := range scenes {
-		t.results[crashtable.Trial{Scene: scene.Name}.Key()] = &tableResult{}
+		t.results[Trial{Scene: scene.Name}.Key()] = &tableResult{}
 	}
 	err := search.Each(len(scenes), func(i int) (err error) {
-		outcomes[i], err = t.runOne(crashtable.Trial{Scene: scenes[i].Name}, search.Hooks{Issuing: surveys[i].Issuing})
+		outcomes[i], err = t.runOne(Trial{Scene: scenes[i].Name}, search.Hooks{Issuing: surveys[i].Issuing})
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	var baselines []crashtable.Baseline
+	var baselines []Baseline
 	for i, outcome := range outcomes {
-		t.report.Runs++
-		t.Failed = t.announcing(crashtable.Trial{Scene: scenes[i].Name}, outcome.failures)() || t.Failed
-		t.subject.seen.usual.unfair.Store(sceneRun{scenes[i].Name, t.Seed}, outcome.run.Learned(nil).Unfair)
-		baseline := crashtable.Baseline{Scene: scenes[i], Journal: outcome.journal}
+		t.Baselines++
+		t.Failed = t.announcing(Trial{Scene: scenes[i].Name}, outcome.failures)() || t.Failed
+		t.Usuals.unfair.Store(sceneRun{scenes[i].Name, t.Seed}, outcome.run.Learned(nil).Unfair)
+		baseline := Baseline{Scene: scenes[i], Journal: outcome.journal}
 		baseline.Failed = outcome.failsInWorkload() && (len(outcome.failures) > 0 || !outcome.run.Finished)
 		if !baseline.Failed {
 			baseline.Sites = t.AddScene(scenes[i].Name, outcome.journal, &surveys[i])
@@ -151,21 +190,22 @@ func (t *tableSearch) runBaselines() ([]crashtable.Baseline, error) {
 }
 
 // runRecovery only looks for the calls that follow a crash. That crash is judged in its own cell.
-func (t *tableSearch) runRecovery(recovery *crashtable.Recovery) error {
+func (t *Filler) runRecovery(recovery *Recovery) error {
 	if recovery.Crash.Kind == "" {
 		return nil
 	}
 	var survey search.Survey
-	var run *crashtable.Run
-	s := t.subject
-	s.uncounted = true
-	s.judged = func(r *crashtable.Run) { run = r }
 	plan := faults.Plan{Scene: recovery.Name, Faults: []faults.Fault{recovery.Crash}}
-	outcome, err := s.Run(plan, t.Seed, search.Hooks{Issuing: survey.Issuing})
+	outcome, err := t.Simulate(runner.Request{
+		Trial:     search.Trial{Plan: plan, Seed: t.Seed},
+		Hooks:     search.Hooks{Issuing: survey.Issuing},
+		Uncounted: true,
+	})
 	if err != nil {
 		return err
 	}
-	usual := t.usual(crashtable.TrialOf(plan))
+	run := outcome.Run
+	usual := t.usual(TrialOf(plan))
 	isNew := func(v finding.Violation) bool { return !run.Repeats(usual, v.PlainName()) }
 	recovery.Journal = outcome.Journal
 	recovery.Sites = survey.Sites(outcome.Journal)
@@ -175,7 +215,7 @@ func (t *tableSearch) runRecovery(recovery *crashtable.Recovery) error {
 }
 
 // usual returns the harm of a trial's workload without its faults.
-func (t *tableSearch) usual(trial crashtable.Trial) []crashtable.Harm {
+func (t *Filler) usual(trial Trial) []Harm {
 	if len(trial.Faults) == 0 {
 		return nil
 	}
@@ -183,7 +223,7 @@ func (t *tableSearch) usual(trial crashtable.Trial) []crashtable.Harm {
 }
 
 // runAll runs the trials that are new.
-func (t *tableSearch) runAll(name string, shard search.Shard, plans []crashtable.Plan) {
+func (t *Filler) runAll(name string, shard search.Shard, plans []Plan) {
 	var all []faults.Plan
 	for _, plan := range plans {
 		if t.results[plan.Key()] == nil {
@@ -196,22 +236,21 @@ func (t *tableSearch) runAll(name string, shard search.Shard, plans []crashtable
 		if len(trial.Plan.Faults) == 0 {
 			run = t.runWorkload
 		}
-		own := crashtable.TrialOf(trial.Plan)
+		own := TrialOf(trial.Plan)
 		outcome, err := run(own, hooks)
 		return outcome.journal, t.announcing(own, outcome.failures), err
 	}
 	t.Every(name, shard, all)
 }
 
-func (t *tableSearch) play(trial search.Trial, hooks search.Hooks) (o tableOutcome, err error) {
-	s := t.subject
-	s.judged = func(r *crashtable.Run) { o.run = r }
-	outcome, err := s.Run(trial.Plan, trial.Seed, hooks)
+func (t *Filler) play(trial search.Trial, hooks search.Hooks) (o tableOutcome, err error) {
+	outcome, err := t.Simulate(runner.Request{Trial: trial, Hooks: hooks})
 	if err != nil {
 		return o, err
 	}
+	o.run = outcome.Run
 	o.abandoned = outcome.Abandoned != "" || o.run.Unjudged
-	o.journal, o.failures, err = t.failuresOf(outcome)
+	o.journal, o.failures, err = t.FailuresOf(outcome.Outcome)
 	for _, failure := range o.failures {
 		o.run.AddForeign(failure.Violation.PlainName(), failure.Violation.Headline()) // a spin is known only now
 	}
@@ -220,7 +259,7 @@ func (t *tableSearch) play(trial search.Trial, hooks search.Hooks) (o tableOutco
 
 // runOne stores the result of a trial. A failure that its checkup has without the fault too is
 // reported without the fault.
-func (t *tableSearch) runOne(trial crashtable.Trial, hooks search.Hooks) (tableOutcome, error) {
+func (t *Filler) runOne(trial Trial, hooks search.Hooks) (tableOutcome, error) {
 	o, err := t.play(search.Trial{Plan: trial.Plan(), Seed: t.Seed}, hooks)
 	if err != nil {
 		return o, err
@@ -241,7 +280,7 @@ func (t *tableSearch) runOne(trial crashtable.Trial, hooks search.Hooks) (tableO
 }
 
 // runWorkload is runOne for a generated workload without faults.
-func (t *tableSearch) runWorkload(trial crashtable.Trial, hooks search.Hooks) (tableOutcome, error) {
+func (t *Filler) runWorkload(trial Trial, hooks search.Hooks) (tableOutcome, error) {
 	var survey search.Survey
 	hooks.Issuing = survey.Issuing
 	o, err := t.runOne(trial, hooks)
@@ -251,7 +290,7 @@ func (t *tableSearch) runWorkload(trial crashtable.Trial, hooks search.Hooks) (t
 	return o, err
 }
 
-func (t *tableSearch) reaches(workloads []crashtable.Plan) (reaches []crashtable.Reach) {
+func (t *Filler) reaches(workloads []Plan) (reaches []Reach) {
 	for _, plan := range workloads {
 		if reach := t.results[plan.Key()].reach; reach != nil {
 			reaches = append(reaches, *reach)
@@ -260,8 +299,8 @@ func (t *tableSearch) reaches(workloads []crashtable.Plan) (reaches []crashtable
 	return reaches
 }
 
-func (t *tableSearch) followUps(table *CrashTable, plans []crashtable.Plan) []crashtable.Plan {
-	var followUps []crashtable.Plan
+func (t *Filler) followUps(table *Table, plans []Plan) []Plan {
+	var followUps []Plan
 	for _, plan := range plans {
 		verdict := t.results[plan.Key()].verdict
 		if verdict == nil {
@@ -275,30 +314,30 @@ func (t *tableSearch) followUps(table *CrashTable, plans []crashtable.Plan) []cr
 }
 
 // fill sums up the runs of each cell, and of each claim.
-func (t *tableSearch) fill(table *CrashTable, plans []crashtable.Plan) error {
-	var faultFree []*crashtable.Verdict
+func (t *Filler) fill(table *Table, plans []Plan) error {
+	var faultFree []*Verdict
 	for _, plan := range plans {
 		if verdict := t.results[plan.Key()].verdict; verdict != nil && len(plan.Faults) == 0 {
 			faultFree = append(faultFree, verdict)
 		}
 	}
-	crashtable.BlameOnce(faultFree)
-	byCell := make([][]crashtable.Verdict, len(table.Cells))
+	BlameOnce(faultFree)
+	byCell := make([][]Verdict, len(table.Cells))
 	for _, plan := range plans {
 		if verdict := t.results[plan.Key()].verdict; verdict != nil {
 			byCell[plan.Cell] = append(byCell[plan.Cell], *verdict)
 		}
 	}
 	table.AddEndings(byCell)
-	table.Claims = append(t.table.Claims(slices.Concat(byCell...)), table.Claims...)
+	table.Claims = append(t.Subject.Claims(slices.Concat(byCell...)), table.Claims...)
 	return search.Each(len(byCell), func(cell int) error {
 		err := t.tellLateFromLost(byCell[cell])
-		crashtable.Fill(&table.Cells[cell], byCell[cell])
+		Fill(&table.Cells[cell], byCell[cell])
 		return err
 	})
 }
 
-func (t *tableSearch) warnOfMissed(plans []crashtable.Plan) {
+func (t *Filler) warnOfMissed(plans []Plan) {
 	var missed []string
 	for _, plan := range plans {
 		if t.results[plan.Key()].missed && !slices.Contains(missed, plan.Key()) {
@@ -306,25 +345,40 @@ func (t *tableSearch) warnOfMissed(plans []crashtable.Plan) {
 		}
 	}
 	if len(missed) > 0 {
-		t.report.warn(fmt.Sprintf("%d plans of the crash table never reached their injection point, "+
-			"so their cells are incomplete; the first is: %q", len(missed), missed[0]))
+		t.Warning = fmt.Sprintf("%d plans of the crash table never reached their injection point, "+
+			"so their cells are incomplete; the first is: %q", len(missed), missed[0])
 	}
 }
 
 // tellLateFromLost repeats the overdue runs of a cell with more patience. It stops at the first
 // that stays overdue, since that decides the cell and long runs are costly.
-func (t *tableSearch) tellLateFromLost(verdicts []crashtable.Verdict) error {
+func (t *Filler) tellLateFromLost(verdicts []Verdict) error {
 	for i := range verdicts {
 		verdict := &verdicts[i]
-		if !verdict.Harm.Overdue() || t.subject.seen.isCutOff() {
+		if !verdict.Harm.Overdue() || t.Budget.IsCutOff() {
 			continue
 		}
-		run, err := t.subject.runPatiently(verdict.Plan(), t.Seed)
-		if err != nil || run == nil || slices.ContainsFunc(run.Harms, crashtable.Harm.Overdue) {
+		run, err := t.Simulate.Patiently(verdict.Plan(), t.Seed)
+		if err != nil || run == nil || slices.ContainsFunc(run.Harms, Harm.Overdue) {
 			return err
 		}
 		verdict.Harm.Outcome = history.Late
 		verdict.Recovery = run.Recovered()
 	}
 	return nil
+}
+
+// Patiently repeats a run with longer deadlines. It returns nil if that run shows neither an
+// overdue job nor a recovery, because something else has ended it.
+func (simulate Simulate) Patiently(plan faults.Plan, seed uint64) (*Run, error) {
+	request := runner.Aside(plan, seed)
+	request.Patient = true
+	result, err := simulate(request)
+	if err != nil || result.Abandoned != "" {
+		return nil, err
+	}
+	if !result.Run.Finished && !slices.ContainsFunc(result.Run.Harms, Harm.Overdue) {
+		return nil, nil
+	}
+	return result.Run, nil
 }

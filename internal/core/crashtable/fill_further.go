@@ -1,4 +1,4 @@
-package simtest
+package crashtable
 
 // The large faults and the generated workloads of a crash table. They can cost more than all its
 // other runs, and a test has to fit its -timeout. So unless it asks for the full table, they get
@@ -7,20 +7,19 @@ package simtest
 import (
 	"fmt"
 	"slices"
-	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/budget"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
-func (t *tableSearch) isFull() bool { return t.subject.options.FullTable || t.table.NeedsFullTable() }
+func (t *Filler) isFull() bool { return t.Full || t.Subject.NeedsFullTable() }
 
 // runFurther returns the plans that it adds to those of the planner.
-func (t *tableSearch) runFurther(table *CrashTable) []crashtable.Plan {
+func (t *Filler) runFurther(table *Table) []Plan {
 	if !t.isFull() {
 		defer t.borrowBudget()()
 	}
-	large := slices.DeleteFunc(slices.Clone(t.planner.Plans), func(plan crashtable.Plan) bool { return !table.IsLarge(plan) })
+	large := slices.DeleteFunc(slices.Clone(t.planner.Plans), func(plan Plan) bool { return !table.IsLarge(plan) })
 	t.runAll("large faults", t.Shard, large)
 	workloads := t.planner.Workloads()
 	t.runAll("small workloads", t.Shard, workloads)
@@ -34,21 +33,15 @@ func (t *tableSearch) runFurther(table *CrashTable) []crashtable.Plan {
 
 // borrowBudget gives the next stages half of the search's time. If they need more, the search
 // follows all the same, and the test passes only in part.
-func (t *tableSearch) borrowBudget() (restore func()) {
+func (t *Filler) borrowBudget() (restore func()) {
 	if t.Cut != "" {
 		return func() {}
 	}
-	began, deadline := time.Now(), t.Deadline
-	left := t.subject.options.Budget
-	if !deadline.IsZero() {
-		left = min(left, deadline.Sub(began))
-	}
-	t.Deadline = began.Add(left / 2)
+	t.Deadline = t.Budget.Enter(budget.Borrowing)
 	return func() {
-		t.Deadline = deadline
-		t.borrowed = time.Since(began)
+		t.Deadline = t.Budget.Enter(t.stage())
 		if t.Cut != "" {
-			t.report.Cut = fmt.Sprintf("the crash table had used half of the search's time after %s. Options.FullTable lifts that limit.", t.Cut)
+			t.Lacks = fmt.Sprintf("the crash table had used half of the search's time after %s. Options.FullTable lifts that limit.", t.Cut)
 			t.Cut = ""
 		}
 	}

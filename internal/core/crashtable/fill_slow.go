@@ -1,0 +1,84 @@
+package crashtable
+
+// A table that takes long still answers. It prints its findings as they come, and ends before the
+// panic of -timeout would lose them.
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
+	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
+	"github.com/fencepost-sim/fencepost/internal/core/timeline"
+)
+
+func (t *Filler) hasTimedOut(plans []Plan) bool {
+	return t.Budget.IsCutOff() && slices.ContainsFunc(plans, func(plan Plan) bool {
+		result := t.results[plan.Key()]
+		return result.verdict == nil && !result.missed
+	})
+}
+
+// announceReference lets the user see a wrong request at once, and not after the whole table.
+func (t *Filler) announceReference() {
+	if len(t.Subject.Reference) > 0 && testing.Testing() && testing.Verbose() {
+		t.Print(strings.Join(t.Subject.Reference, "\n"))
+	}
+}
+
+// newsAfter is the time for which a table prints no finding, since its report may follow at once.
+const newsAfter = 5 * time.Second
+
+// tableNews has a line for the first run with each kind of harm.
+type tableNews struct {
+	began time.Time
+	known []Harm
+	held  []string
+}
+
+// add takes the verdict of a run that has failed.
+func (n *tableNews) add(v *Verdict, seed uint64) {
+	if v.Harm.Outcome == "" || slices.ContainsFunc(n.known, v.Harm.IsLike) {
+		return
+	}
+	n.known = append(n.known, v.Harm)
+	flags := append([]string{fmt.Sprint("-simtest.seed=", seed)}, runner.PlanFlags(v.Plan())...)
+	n.held = append(n.held, clip.ToTerminal("found: "+timeline.Printable(clip.FirstLine(v.Harm.What))), "  "+shell.Join(flags...))
+}
+
+// due returns the lines to print now.
+func (n *tableNews) due(now time.Time) []string {
+	if now.Sub(n.began) < newsAfter {
+		return nil
+	}
+	lines := n.held
+	n.held = nil
+	return lines
+}
+
+// announcing returns the function that records the failures of a run. That waits in a queue, so
+// it must not refer to the run's world.
+func (t *Filler) announcing(trial Trial, failures []finding.Failure) func() bool {
+	return func() bool {
+		if verdict := t.results[trial.Key()].verdict; verdict != nil && len(failures) > 0 {
+			t.news.add(verdict, t.Seed)
+		}
+		for _, line := range t.news.due(time.Now()) {
+			t.Print(line)
+		}
+		return t.Record(failures)
+	}
+}
+
+// AnnounceIfCutOff prints a table at once, since what the test logs is lost if it times out after
+// all.
+func (t *Filler) AnnounceIfCutOff() {
+	if t.Table != nil && (t.Failed || t.TimedOut) && t.Budget.IsCutOff() {
+		t.Print("-timeout is near, so here is the " + t.Table.String())
+	}
+}

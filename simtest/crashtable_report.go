@@ -1,0 +1,158 @@
+package simtest
+
+// What a Check does with its crash table: it fails the test, writes pages, and tells the gate.
+
+import (
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/attribute"
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/page"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
+)
+
+// linkTable gives each cell its command. If pages are written, it writes the table's, and one for
+// each broken cell.
+func (s *worldSearch) linkTable() {
+	table := s.report.CrashTable
+	if table == nil {
+		return
+	}
+	table.Link(s.report.searched.options.Seed, func(trial search.Trial) string {
+		command, _ := s.check.replayCommand(&finding.Failure{Outcome: &finding.Outcome{Seed: trial.Seed}}, trial.Plan)
+		return command
+	})
+	if *reportDir == "" {
+		return
+	}
+	for i, cell := range table.Cells {
+		if cell.Runs > 0 && cell.Broken() {
+			table.Cells[i].Page = filepath.Base(s.check.pagePath(cell.Anchor()))
+		}
+	}
+	if err := s.writeTablePages(table); err != nil {
+		s.t.Logf("no report of the crash table: %v", err)
+	}
+}
+
+func (s *worldSearch) writeTablePages(table *CrashTable) error {
+	searched := s.report.searched
+	for i := range table.Cells {
+		cell := &table.Cells[i]
+		if cell.Page == "" {
+			continue
+		}
+		result, err := searched.run(runner.Aside(crashtable.PlanOf(cell.FullPlan), searched.options.Seed))
+		if err != nil {
+			return err
+		}
+		failures := searched.failures(cell.Anchor(), result.Outcome)
+		k := slices.IndexFunc(failures, func(f finding.Failure) bool { return f.Violation.PlainName() == cell.Invariant })
+		if k < 0 { // the run does not repeat, which the result says elsewhere
+			cell.Page = ""
+			continue
+		}
+		record := &runner.Explained{Failure: &failures[k]}
+		record.Window = windowOf(record.Failure)
+		if err := s.check.writeFailurePage(s.check.pagePath(cell.Anchor()), record, table); err != nil {
+			return err
+		}
+	}
+	var html strings.Builder
+	if err := page.WriteTable(&html, s.check.title(), table); err != nil {
+		return err
+	}
+	path := s.check.pagePath("crash table")
+	if err := writePage(path, html.String()); err != nil {
+		return err
+	}
+	table.Page = filepath.Base(path)
+	return nil
+}
+
+// printTable comes last, so that the table is what a terminal still shows. Like a part of a pass,
+// it is shown without -v too.
+func (s *worldSearch) printTable() {
+	s.t.Helper()
+	table := s.report.CrashTable
+	if table == nil {
+		return
+	}
+	text := table.Text(table.HowToApprove(runner.FolderOf(s.t.Name()), s.report.searched.options.approves))
+	if table.Page != "" {
+		text += "\npage      " + s.check.pagePath("crash table")
+	}
+	s.t.Log(text)
+	if s.report.timedOut {
+		s.t.Error("some outcomes may be missing, since " + s.report.Cut)
+	}
+	if s.report.Status != Failed {
+		s.report.searched.options.alsoWithoutV(text)
+	}
+	for _, part := range table.Parts() {
+		if data, err := json.Marshal(part); err == nil {
+			attribute.Set(s.t, attribute.Cell, string(data))
+		}
+	}
+}
+
+// Findings after the first few get no timeline, so that the table stays in sight.
+const findingsWithTimeline, linesOfFinding = 2, 16
+
+// printFindings fails the test for each finding of the table, and returns the other records.
+func (s *worldSearch) printFindings(records []runner.Explained) []runner.Explained {
+	s.t.Helper()
+	table := s.report.CrashTable
+	if table == nil {
+		return records
+	}
+	check := s.check
+	for i := range table.Findings {
+		found, record := &table.Findings[i], &records[i]
+		record.Window = found.Crash
+		check.finding = 1 + len(slices.DeleteFunc(slices.Clone(records[:i]), func(r runner.Explained) bool {
+			return r.Violation.Property != record.Violation.Property
+		}))
+		text := tellFinding(found, record, i < findingsWithTimeline) + check.replayLine(record)
+		text += check.writeReport(record, table) + keptLine(s.t, *record)
+		record.Text = strings.ReplaceAll(text, "\n\n", "\n")
+		failWith(s.t, withIssuers(*record))
+	}
+	return records[len(table.Findings):]
+}
+
+func tellFinding(found *crashtable.Finding, record *runner.Explained, isEarly bool) string {
+	failure := record.Failure
+	var text strings.Builder
+	fmt.Fprintf(&text, "%s: %s\n%s%s\n", found.Word(), record.Violation.What, found.Crash, found.Extent())
+	if found.Others > 0 {
+		fmt.Fprintf(&text, "also      the window of %d of the outcomes below the table\n", found.Others)
+	}
+	fmt.Fprintf(&text, "violated: %s\n", record.Violation.PlainName())
+	switch {
+	case attribute.WantsRecords(): // a report has room
+		_ = writeFailureTimeline(&text, failure, maxLines) // a strings.Builder does not fail
+	case found.Crash.IsZero() && found.Ending == "" && isEarly:
+		_ = writeFailureTimeline(&text, failure, linesOfFinding)
+	}
+	if !breaksOwnGuarantee(failure) {
+		text.WriteString(acceptedNote(withoutNeedlessLosses(failure)))
+	}
+	if found.Outcome == history.Late || isEarly {
+		text.WriteString(lateNote(failure))
+	}
+	if record.Violation.Property == noPanic {
+		text.WriteString("note      If your program panics in order to be restarted, set Options.AllowPanics.\n")
+	}
+	if isEarly {
+		text.WriteString(isolationNote(failure))
+	}
+	return text.String() + record.Replay.Note()
+}

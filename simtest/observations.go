@@ -1,0 +1,103 @@
+package simtest
+
+// What the runs of one search have in common.
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+)
+
+// observations are facts about the last world that its journal does not show.
+type observations struct {
+	invariants      atomic.Bool                   // it has some
+	isTable         atomic.Bool                   // it is that of a crash table
+	linksAssertions atomic.Bool                   // a program of World.Exec has some of the SDK's
+	sharing         atomic.Int64                  // the processes of World.Go
+	concurrent      atomic.Bool                   // a process started a goroutine
+	unusedURI       atomic.Bool                   // a URI was handed out but never dialed
+	warnings        limits                        // likely mistakes in the test
+	unknownHosts    limits                        // of all runs
+	optIns          atomic.Pointer[[]faults.Kind] // those that it or its stores asked for
+	atomicHosts     atomic.Pointer[[]string]
+	sessionKeepers  atomic.Pointer[[]faultspec.Backend] // the stores that keep dead sessions
+	pidHosts        atomic.Pointer[[]string]
+	programs        atomic.Pointer[[]string] // the processes of World.Exec
+	drivers         atomic.Pointer[[]string]
+	someRunWaits    atomic.Bool // for a missing job
+	baselineWaits   atomic.Bool
+	likelyCause     atomic.Pointer[string] // of nondeterminism
+	scope           atomic.Pointer[scope]  // of a fault-free run
+	limits          limits                 // of all runs
+	excused         excuses
+	accepted        acceptedTotals
+	sdk             sdkTotals
+	harmless        sync.Map // the keys of refusals in spite of which a run has passed
+	operations      sync.Map // by name: whether a call has succeeded
+	pace            pace
+	profile         profile
+	samples         runner.Samples
+	roles           atomic.Pointer[runner.Roles]
+	waits           limits   // each mutex that a violation has waited for, with that symptom
+	guarantees      sync.Map // the invariants that the code under test claims for itself
+	usual           crashtable.Usuals
+	tooSlow         atomic.Pointer[string] // why the fault-free run was abandoned
+}
+
+func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) {
+	o.invariants.Store(len(w.always)+len(w.finalChecks)+w.otherInvariants+len(w.scripts) > 0)
+	o.isTable.Store(w.table.run != nil)
+	o.linksAssertions.Store(w.sdk.linked)
+	o.warnings.add(w.warnings)
+	for _, invariant := range w.guarantees {
+		o.guarantees.Store(invariant, true)
+	}
+	for name, succeeded := range w.succeeded {
+		if _, known := o.operations.LoadOrStore(name, succeeded); known && succeeded {
+			o.operations.Store(name, true)
+		}
+	}
+	o.sharing.Store(int64(len(w.core.Journal().Processes) - len(w.programs)))
+	o.concurrent.Store(kernel.Concurrent())
+	o.optIns.Store(new(slices.Concat(w.stores.failovers, w.optIns)))
+	o.sessionKeepers.Store(new(w.stores.sessionKeepers()))
+	o.programs.Store(new(w.programs))
+	o.drivers.Store(new(w.drivers))
+	o.pidHosts.Store(new(kernel.PIDHosts()))
+	o.likelyCause.Store(new(kernel.LikelyNondeterminism()))
+	o.atomicHosts.Store(new(kernel.AtomicHosts()))
+	o.unusedURI.Store(w.hasUnusedURI())
+	hosts, loopback := kernel.Missing()
+	if !isFaultFree(plan) {
+		loopback = nil // a fault may have kept the process from listening
+	} else if plan.Scene == "" {
+		ready := cmp.Or(time.Duration(w.ready.Load()), w.sdk.ready)
+		o.scope.Store(&scope{w.drivers, w.expendable, ready, w.until != nil, w.limit(), slices.Sorted(maps.Keys(w.servers)), cmp.Or(w.healedAt, w.core.Journal().Healed), w.chosen != nil, w.shapes(), w.operations})
+	}
+	for _, host := range slices.Concat(hosts, loopback) {
+		o.unknownHosts.add([]limit{{host, host}})
+	}
+}
+
+// dialWarning returns a warning if a process could not reach its database or server.
+func (o *observations) dialWarning() string {
+	if unknown := o.unknownHosts.list(); len(unknown) > 0 {
+		return "a process dialed " + strings.Join(unknown, ", ") + ", which the simulated network does not have: " +
+			"use p.URI() for MongoDB, simredis or simpostgres for those stores, " +
+			"and add other hosts with World.Go or World.Serve"
+	}
+	if o.unusedURI.Load() && !simos.Available() {
+		return "a connection string of p.URI could not be dialed: " + addMain + ", or give the client p.Dialer()"
+	}
+	return ""
+}
