@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/reports"
 )
 
 // testdata/released records what 8c02526 accepted and wrote, and a subfolder each later release.
@@ -67,6 +69,35 @@ func hasField(value json.RawMessage, path []string) bool {
 		return slices.ContainsFunc(list, func(v json.RawMessage) bool { return hasField(v, path) })
 	}
 	return json.Unmarshal(value, &object) == nil && hasField(object[path[0]], path[1:])
+}
+
+func TestReleasedFieldsOfResults(t *testing.T) {
+	text, err := textfile.Read("testdata/released/2dcb4231/results-json.txt", textfile.Plan)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, field := range textfile.Lines(text) {
+		if !encodesField(reflect.TypeFor[reports.Result](), strings.Split(field, ".")[1:]) {
+			t.Errorf("the field %s is gone", field)
+		}
+	}
+}
+
+// encodesField is hasField for a type, so it also sees the fields that a result leaves empty.
+func encodesField(of reflect.Type, path []string) bool {
+	if len(path) == 0 {
+		return true
+	}
+	switch of.Kind() {
+	case reflect.Slice, reflect.Pointer:
+		return encodesField(of.Elem(), path)
+	case reflect.Struct:
+		return slices.ContainsFunc(reflect.VisibleFields(of), func(field reflect.StructField) bool {
+			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+			return name == path[0] && encodesField(field.Type, path[1:])
+		})
+	}
+	return false
 }
 
 func TestReleasedFaultAndPointNames(t *testing.T) {

@@ -26,7 +26,7 @@ import (
 
 func record(file, source string) error {
 	config := &packages.Config{Dir: source, Mode: packages.NeedName | packages.NeedFiles}
-	loaded, err := packages.Load(config, "./...")
+	loaded, err := packages.Load(config, "work")
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"log"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,20 +28,41 @@ func main() {
 	release := flag.String("record", "", "record the API as the baseline with this `name`")
 	flag.Parse()
 	log.SetFlags(0)
-	var err error
-	if *release != "" {
-		err = record(filepath.Join("releases", *release+".api"), *source)
-	} else {
-		err = checkAll(*source)
-	}
-	if err != nil {
+	if err := run(*source, *release); err != nil {
 		log.Fatal(err)
 	}
 }
 
+func run(source, release string) error {
+	folder, err := os.MkdirTemp("", "apicheck")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(folder)
+	if err := enterWorkspace(filepath.Join(folder, "go.work"), source); err != nil {
+		return err
+	}
+	if release != "" {
+		return record(filepath.Join("releases", release+".api"), source)
+	}
+	return checkAll(source)
+}
+
+// enterWorkspace makes later go commands see the modules that users import as one, so that they
+// share their types. The pattern "work" then matches all of their packages.
+func enterWorkspace(file, source string) error {
+	if err := os.Setenv("GOWORK", file); err != nil {
+		return err
+	}
+	create := exec.Command("go", "work", "init", ".", "simtest/simkafka", "simtest/simsmtp")
+	create.Dir = source
+	create.Stderr = os.Stderr
+	return create.Run()
+}
+
 // load returns the packages that users can import.
 func load(folder string) (public []*types.Package, err error) {
-	loaded, err := packages.Load(withTypes(folder), "./...")
+	loaded, err := packages.Load(withTypes(folder), "work")
 	for _, p := range loaded {
 		if len(p.Errors) > 0 {
 			return nil, p.Errors[0]

@@ -1,0 +1,33 @@
+package replay
+
+// Release 2dcb4231 wrote the files of these tests. Never regenerate them.
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+)
+
+// The release added the approve lines with FENCEPOST_APPROVE=1, to a file that had the ignore line.
+// However outcomes are worded today, a user's file must keep its test passing.
+func TestApprovedShop(t *testing.T) {
+	servicetest.Check(t, tableOnly, openShop)
+
+	text, err := os.ReadFile("testdata/simtest/TestApprovedShop/approved")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if sum := fmt.Sprintf("%.4x", sha256.Sum256(text)); sum != "83d4bdfc" {
+		t.Errorf("the file is no longer the release's: its checksum is %s", sum)
+	}
+}
+
+// With only the ignore line, the same shop fails.
+func TestUnapprovedShop(t *testing.T) {
+	check := &recorder{TB: t}
+	servicetest.Check(check, tableOnly, openShop)
+	check.wantKeptPlans(servicetest.OutcomesAreApproved)
+}
