@@ -43,7 +43,7 @@ func (d *driver) started(id string, by crashtable.Actor) *attempt {
 	if job.IsOfCheckup() {
 		d.noteStart(a)
 	}
-	if len(job.Holds) > 1 && !d.run.MayBeDuplicated(job.Key) && d.Delivery != AtMostOnce {
+	if len(job.Holds) > 1 && !job.MayBeDuplicated() && d.Delivery != AtMostOnce {
 		d.run.Exercise(OneNextAttempt)
 	}
 	if d.run.Replaces(a.hold) {

@@ -74,7 +74,7 @@ func (r *Run) restarted(process string, now time.Duration) {
 			in.Ended = now
 		}
 	}
-	r.Doubt = history.DoubtOf(r.injections, r.Rules)
+	r.Mark(history.DoubtOf(r.injections, r.Rules))
 }
 
 func (r *Run) noteHealing() {
@@ -82,12 +82,12 @@ func (r *Run) noteHealing() {
 	for i := range r.injections {
 		r.injections[i].Healed = r.Now
 	}
-	r.Doubt = history.DoubtOf(r.injections, r.Rules)
+	r.Mark(history.DoubtOf(r.injections, r.Rules))
 }
 
 func (r *Run) inject(in history.Injection) {
 	r.injections = append(r.injections, in)
-	r.Doubt = history.DoubtOf(r.injections, r.Rules)
+	r.Mark(history.DoubtOf(r.injections, r.Rules))
 }
 
 func (r *Run) fired(fault faults.Fault, at Actor, now Moment) {

@@ -9,7 +9,7 @@ const EndlessAttempts = 20
 func Bounded(f *Facts) (harms []Harm) {
 	for _, job := range f.jobs() {
 		// What the checkup's stop has repeated is no harm of the run's fault.
-		attempts := filter(job.Holds, func(a *Hold) bool { return !f.isStopped(a.Actor) })
+		attempts := filter(job.Holds, func(a *Hold) bool { return !a.stopped })
 		if len(attempts) < 2 {
 			continue
 		}
@@ -26,30 +26,17 @@ func (f *Facts) tooMany(job *Key, attempts []*Hold) []Harm {
 	what := fmt.Sprintf("%s has started %d times", job.Name, len(job.Holds))
 	afterFaults := filter(attempts, func(a *Hold) bool { return a.Begin.Time > f.Over() })
 	switch {
-	case len(afterFaults) > EndlessAttempts*job.Ops[0].Tries+2*len(f.Faults)+f.redelivered():
+	case len(afterFaults) > EndlessAttempts*job.Ops[0].Tries+f.lateAttempts():
 		return []Harm{job.abandon(Endless, Finishes, what)}
-	case f.MayBeDuplicated(job):
+	case job.MayBeDuplicated():
 	case f.AtMostOnce:
 		return []Harm{job.harm(Twice, HappensOnce, what)}
 	case f.MaxAttempts > 0 && starts > f.MaxAttempts:
 		harm := job.harm(Extra, None, fmt.Sprintf("%s, and Claims.MaxAttempts is %d", what, f.MaxAttempts))
-		// A skewed clock can cost any number of attempts.
-		if starts > f.MaxAttempts+f.attemptsAtStake(job)+len(f.Latent) && !f.Has(Lasts) {
+		if starts > f.MaxAttempts+f.extraAttempts(job) {
 			harm.Breaks = BoundsAttempts
 		}
 		return []Harm{harm}
 	}
 	return nil
-}
-
-// redelivered bounds the copies of a job that a broker may have pushed during the long faults, and
-// which their worker runs only afterwards. No lease is shorter than a second.
-func (f *Facts) redelivered() int {
-	copies := 0
-	for _, i := range f.Faults {
-		if i.Is(Exhausts) {
-			copies += int(i.Span.Seconds())
-		}
-	}
-	return copies
 }

@@ -13,7 +13,7 @@ func Drained(f *Facts) (harms []Harm) {
 		return nil
 	}
 	for _, a := range f.Draining() {
-		if took := a.End.Time - stop.From.Time; a.isCutShort() && took < f.Drain-JustOver {
+		if took := a.End.Time - stop.at.Time; a.isCutShort() && took < f.Drain-JustOver {
 			what := fmt.Sprintf("%s has stopped %s %v after SIGTERM, and Claims.Drain is %v", a.Process, a.Key.Name, rounded(took), f.Drain)
 			harms = append(harms, a.Key.harm(Aborted, Drains, what))
 		}
@@ -24,8 +24,8 @@ func Drained(f *Facts) (harms []Harm) {
 		return harms
 	}
 	for _, a := range f.Holds {
-		inTime := a.Actor == stop.Actor && a.Result == Succeeded && a.End.Time <= stop.From.Time+f.Drain-time.Second
-		if next := a.next(); inTime && next != nil && next.Begin.Event > max(a.End.Event, stop.From.Event) && f.succeeds(a.Key) {
+		inTime := a.Actor == stop.Actor && a.Result == Succeeded && a.End.Time <= stop.at.Time+f.Drain-time.Second
+		if next := a.next(); inTime && next != nil && next.Begin.Event > max(a.End.Event, stop.at.Event) && f.succeeds(a.Key) {
 			what := fmt.Sprintf("%s starts %s again: %s has done it, but has not recorded that after SIGTERM", next.Process, a.Key.Name, a.Process)
 			harms = append(harms, a.Key.harm(Aborted, Drains, what))
 		}
@@ -34,14 +34,14 @@ func Drained(f *Facts) (harms []Harm) {
 }
 
 // drain returns the shutdown to which the claim Drain applies.
-func (f *Facts) drain() (Interval, bool) {
+func (f *Facts) drain() (shutdown, bool) {
 	stop, ok := f.onlyShutdown()
-	return stop, ok && f.Drain > 0 && stop.Span >= f.Drain
+	return stop, ok && f.Drain > 0 && stop.grace >= f.Drain
 }
 
 // Draining lists the attempts that were running when that shutdown began. Later ones may be
 // refused.
 func (f *Facts) Draining() []*Hold {
 	stop, ok := f.drain()
-	return filter(f.Holds, func(a *Hold) bool { return ok && a.Actor == stop.Actor && a.isOpenAt(stop.From) })
+	return filter(f.Holds, func(a *Hold) bool { return ok && a.Actor == stop.Actor && a.isOpenAt(stop.at) })
 }

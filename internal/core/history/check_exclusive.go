@@ -33,7 +33,7 @@ func (f *Facts) overlaps(key *Key) iter.Seq[overlap] {
 func ExclusiveAttempts(f *Facts) (harms []Harm) {
 	for _, job := range f.jobs() {
 		for o := range f.overlaps(job) {
-			if !f.MayBeDuplicated(job) {
+			if !job.MayBeDuplicated() {
 				what := fmt.Sprintf("%s and %s both run %s, and the context of neither has ended", o.first.Process, o.second.Process, job.Name)
 				harms = append(harms, job.harm(Overlap, Excludes, what))
 			}

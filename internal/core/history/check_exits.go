@@ -2,7 +2,6 @@ package history
 
 import (
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -12,8 +11,8 @@ const ExitTakes = 25 * time.Second
 
 // Exits finds a process that goes on after SIGTERM, although its work and all faults have ended.
 func Exits(f *Facts) []Harm {
-	for _, stop := range slices.Concat(f.Faults, f.Stops) {
-		if !stop.Is(Graceful) || stop.Is(Global) || f.Now <= stop.From.Time+ExitTakes {
+	for _, stop := range f.shutdowns() {
+		if f.Now <= stop.at.Time+ExitTakes {
 			continue
 		}
 		until, exited := f.exitOf(stop.Actor)
@@ -22,7 +21,7 @@ func Exits(f *Facts) []Harm {
 		}
 		if until > f.freeToExit(stop, until)+ExitTakes {
 			what := fmt.Sprintf("%s still runs %v after SIGTERM and the end of the work that it had then", stop.Process, ExitTakes)
-			return misbehaves(Lingers, what, stop.From)
+			return misbehaves(Lingers, what, stop.at)
 		}
 	}
 	return nil
@@ -30,20 +29,14 @@ func Exits(f *Facts) []Harm {
 
 // freeToExit counts the holds that begin within a second of the signal, since a fetch may have been
 // on its way.
-func (f *Facts) freeToExit(stop Interval, until time.Duration) time.Duration {
-	free := stop.From.Time
-	for _, i := range f.Faults {
-		switch {
-		case i == stop || i.From.Time > until:
-		case i.Active && !i.Is(Hangs):
-			return until
-		default:
-			free = max(free, i.Calm)
-		}
+func (f *Facts) freeToExit(stop shutdown, until time.Duration) time.Duration {
+	free := f.unhinderedFrom(stop, until)
+	if free == never {
+		return until
 	}
 	for _, h := range f.Holds {
 		switch {
-		case h.Actor != stop.Actor || h.Begin.Time > stop.From.Time+time.Second:
+		case h.Actor != stop.Actor || h.Begin.Time > stop.at.Time+time.Second:
 		case h.Result == Open:
 			return until
 		default:

@@ -5,7 +5,7 @@ import "fmt"
 // Fenced finds an attempt that the late result of a stale one has stopped.
 func Fenced(f *Facts) (harms []Harm) {
 	for _, a := range f.Holds {
-		if a.Result != Cancelled || f.covers(a, a.End.Time, 0) {
+		if a.Result != Cancelled || a.isInDoubt(a.End.Time) {
 			continue
 		}
 		if stale := f.StaleBefore(a.Key, a.End); stale != nil && stale != a {

@@ -27,7 +27,7 @@ func (f *Facts) overdue(job *Key) []Harm {
 		return nil
 	}
 	harm := f.harmOfWaiting(job)
-	mayStillCome := NeverEnds(harm.Outcome) || (f.Has(Wears) && harm.Breaks != None)
+	mayStillCome := NeverEnds(harm.Outcome) || (f.mayBackOff() && harm.Breaks != None)
 	if mayStillCome && !f.IsOverdue(since, now) {
 		return nil
 	}
@@ -35,7 +35,7 @@ func (f *Facts) overdue(job *Key) []Harm {
 }
 
 func (f *Facts) within() string {
-	if f.Has(Wears) {
+	if f.mayBackOff() {
 		return fmt.Sprint("within ", f.Recovery+f.LongWait())
 	}
 	return fmt.Sprintf("within %v (Claims.Recovery)", f.Recovery)
@@ -45,13 +45,12 @@ func (f *Facts) within() string {
 func (f *Facts) harmOfWaiting(job *Key) Harm {
 	op, attempts, atStake := job.Ops[0], len(job.Holds), f.attemptsAtStake(job)
 	exhausted := f.MaxAttempts > 0 && attempts+atStake >= f.MaxAttempts
-	firedSince := func(i Interval) bool { return (i.Active && i.Is(Lasts)) || i.From.Time >= op.Offer.At.Time }
 	switch {
 	case !op.IsDone():
 		return job.abandon(Halted, Recovers, fmt.Sprintf("Enqueue has not succeeded for %s %s", job.Name, f.within()))
 	case attempts == 0 && job.IsOfCheckup() && len(f.Running()) > 0:
 		return f.unfilled(job)
-	case attempts == 0 && op.Offer.Actor.Process != "" && (f.isIdleIn(op.Offer) || len(f.Stops) > 0):
+	case attempts == 0 && op.Offer.Actor.Process != "" && (f.isIdleIn(op.Offer) || f.stoppedLast() != ""):
 		return f.harmOfRound(job)
 	case f.isOwedRetry(job):
 		what := fmt.Sprintf("%s is not retried after the error of %s: the late success of %s has ended it",
@@ -66,7 +65,7 @@ func (f *Facts) harmOfWaiting(job *Key) Harm {
 	case attempts > 0:
 		what := fmt.Sprintf("%s has not succeeded, and attempt %d has not started %s", job.Name, attempts+1, f.within())
 		return job.abandon(Lost, Finishes, what)
-	case len(f.Faults) > 0 && !slices.ContainsFunc(f.Faults, firedSince):
+	case !f.isFaultFree() && f.isCalmSince(op.Offer.At.Time):
 		return job.abandon(Halted, Recovers, fmt.Sprintf("%s was accepted after the last fault, but has not started %s", job.Name, f.within()))
 	}
 	return job.abandon(Lost, Finishes, fmt.Sprintf("%s was accepted, but has not started %s", job.Name, f.within()))
@@ -106,10 +105,7 @@ func (f *Facts) isIdleIn(offer Entry) bool {
 // harmOfRound is for a job of the checkup that was meant for one worker.
 func (f *Facts) harmOfRound(job *Key) Harm {
 	offer := job.Ops[0].Offer
-	var stopped string
-	if n := len(f.Stops); n > 0 {
-		stopped = f.Stops[n-1].Process
-	}
+	stopped := f.stoppedLast()
 	if !f.isIdleIn(offer) {
 		return job.abandon(Dropped, None, fmt.Sprintf("%s has never started: the queue may have sent it to %s, which was stopped", job.Name, stopped))
 	}
@@ -128,7 +124,7 @@ func (f *Facts) cutShort(job *Key) []Harm {
 		return nil
 	}
 	a := job.Holds[i]
-	if f.attemptsAtStake(job) > 0 || f.covers(a, f.Now, 0) {
+	if f.attemptsAtStake(job) > 0 || a.isInDoubt(f.Now) {
 		return []Harm{job.harm(Dropped, None, job.Name+" was cut short, and has no attempt left")}
 	}
 	what := fmt.Sprintf("%s has no attempt left, and its handler was stopped after %v without any fault", job.Name, rounded(a.End.Time-a.Begin.Time))

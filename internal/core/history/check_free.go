@@ -24,10 +24,10 @@ func Free(f *Facts) []Harm {
 	case !f.AwaitsTheRest():
 	case len(owed) == 0:
 		return nil
-	case len(f.Faults) == 0 && !f.Fair: // it may be a witness, or have a low priority
+	case f.isFaultFree() && !f.Fair: // it may be a witness, or have a low priority
 		harm.Breaks = None
 		harm.What = owed[0] + " does not get the free lock while the others rest, so no run checks that each process can get it"
-	case !f.Fair && !f.HangsWithoutTimeout() && !f.Has(Wears) && !f.IsOverdue(freed, f.Now-f.LongWait()):
+	case !f.Fair && !f.HangsWithoutTimeout() && !f.mayBackOff() && !f.IsOverdue(freed, f.Now-f.LongWait()):
 		return []Harm{harmOfTurns(Late, None, owed[0]+" has not got the free lock within Claims.Recovery")}
 	default:
 		waited := f.Now - max(freed, f.Over())

@@ -7,7 +7,7 @@ func KeptJobs(f *Facts) (harms []Harm) {
 	for _, job := range f.jobs() {
 		for _, a := range job.Holds {
 			at, how := f.lossOf(a)
-			if how == "" || f.covers(a, at.Time, Tolerated) || f.MayBeDuplicated(job) {
+			if how == "" || a.mayHaveLostLease(at.Time) || job.MayBeDuplicated() {
 				continue
 			}
 			if stale := f.StaleBefore(job, at); stale == nil || stale == a {
@@ -33,7 +33,7 @@ func (f *Facts) lossOf(a *Hold) (at Moment, how string) {
 // KeptTurns finds a healthy holder that loses the lock.
 func KeptTurns(f *Facts) (harms []Harm) {
 	for _, t := range f.Holds {
-		if t.Result == Cancelled && !f.covers(t, t.End.Time, Tolerated) {
+		if t.Result == Cancelled && !t.mayHaveLostLease(t.End.Time) {
 			what := fmt.Sprintf("%s is healthy, but its context has ended after %v", t.Process, rounded(t.End.Time-t.Begin.Time))
 			harms = append(harms, harmOfTurns(Evicted, KeepsHolds, what, t))
 		}

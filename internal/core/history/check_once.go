@@ -2,7 +2,6 @@ package history
 
 import (
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -32,14 +31,13 @@ func Once(f *Facts) (harms []Harm) {
 func (f *Facts) repeated(request *Key, effect NamedEffect, earlier, repeat Entry) []Harm {
 	what := fmt.Sprintf("%s repeats the %s of %s, which %s has already had", repeat.author(), effect, request.Name, earlier.author())
 	harm := request.harm(Twice, HappensOnce, what)
-	explains := func(i Interval) bool { return f.explainsRepeat(i, request, earlier, repeat) }
 	switch stop, graceful := f.onlyShutdown(); {
 	case f.NeverRepeats:
-	case slices.ContainsFunc(f.Stops, func(i Interval) bool { return earlier.isReachedBy(i) && explains(i) }):
+	case f.checkupExplainsRepeat(request, earlier, repeat):
 		return nil // that is the harm of the checkup, and not of the run's fault
 	case !f.Deduplicates:
 		harm.Breaks = None
-	case !slices.ContainsFunc(slices.Concat(f.Faults, f.Latent), explains):
+	case !f.faultExplainsRepeat(request, earlier, repeat):
 		harm.What += "; no fault fell between that effect and its record"
 	case graceful:
 		harm.Breaks = Behaves
@@ -48,22 +46,6 @@ func (f *Facts) repeated(request *Key, effect NamedEffect, earlier, repeat Entry
 		harm.Breaks = None
 	}
 	return []Harm{harm}
-}
-
-// explainsRepeat reports whether a fault explains a repeat that no store of keys could prevent. It
-// may have kept the effect from being recorded, or have outlasted the record. Or it may have held a
-// replica up until its claim was stale, which explains nothing for a copy that is sent later. An
-// error that another replica takes for "not seen" is none of those.
-func (f *Facts) explainsRepeat(i Interval, request *Key, earlier, repeat Entry) bool {
-	recorded := f.RecordedBy(request, earlier)
-	lasts := (i.Is(Hangs|Lasts) || i.Span > BriefStall) && i.ActiveSince(earlier.At.Time-JustOver)
-	if lasts && i.Is(Wears) && i.To <= repeat.At.Time {
-		return true
-	}
-	sentLater := slices.ContainsFunc(request.Ops, func(op *Op) bool { return op.Submitted.Time > recorded && op.IsOpenAt(repeat.At) })
-	hindersRecord := earlier.isReachedBy(i) && (earlier.precedes(i) || (lasts && !i.Is(OneCall)))
-	outlastsClaim := lasts && !sentLater && (earlier.isReachedBy(i) || repeat.isReachedBy(i))
-	return i.From.Time <= min(recorded, repeat.At.Time) && (hindersRecord || outlastsClaim)
 }
 
 // RecordedBy returns when an effect must have been recorded. No history shows the record. It is due
@@ -90,18 +72,4 @@ func (e Entry) author() string {
 		return "a replica"
 	}
 	return e.Causes[0].Process
-}
-
-// isReachedBy reports whether a fault acts on a replica that may have had the effect. Without any
-// known cause, every replica may have.
-func (e Entry) isReachedBy(i Interval) bool {
-	return len(e.Causes) == 0 || slices.ContainsFunc(e.Causes, func(c *Call) bool { return i.Reaches(c.Actor) })
-}
-
-// precedes reports whether a fault may have fired after the effect.
-func (e Entry) precedes(i Interval) bool {
-	if len(e.Causes) == 0 {
-		return i.From.Time >= e.At.Time-time.Second
-	}
-	return slices.ContainsFunc(e.Causes, func(c *Call) bool { return i.From.Event > c.At.Event })
 }

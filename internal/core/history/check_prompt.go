@@ -12,7 +12,7 @@ import (
 // It also shows the backoff that a long fault allows.
 func Prompt(f *Facts) []Harm {
 	const factor = 10
-	if !f.Final || len(f.Faults) == 0 {
+	if !f.Final || f.isFaultFree() {
 		return nil
 	}
 	for _, w := range f.idleWaits() {
@@ -23,7 +23,7 @@ func Prompt(f *Facts) []Harm {
 			return misbehaves(Slow, what, w.to)
 		}
 	}
-	if waited := f.standstill(); waited > 0 && f.Has(Wears) {
+	if waited := f.standstill(); waited > 0 && f.mayBackOff() {
 		what := fmt.Sprintf("the work goes on %v after the fault, which a backoff explains", waited.Round(time.Second))
 		return []Harm{{Outcome: Late, Subject: Late, What: what}}
 	}

@@ -10,7 +10,7 @@ import (
 func Punctual(f *Facts) (harms []Harm) {
 	for _, job := range f.jobs() {
 		op := job.Ops[0]
-		if len(job.Holds) == 0 || f.Has(Global) {
+		if len(job.Holds) == 0 || f.clocksMayBeWrong() {
 			continue
 		}
 		if early := op.Submitted.Time + op.Offer.Span - job.Holds[0].Begin.Time; early > time.Second {

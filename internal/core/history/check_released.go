@@ -1,9 +1,6 @@
 package history
 
-import (
-	"fmt"
-	"slices"
-)
+import "fmt"
 
 // Released finds a lock that a waiter gets only once the lease of its last holder has ended,
 // although that holder was done long before.
@@ -21,7 +18,7 @@ func Released(f *Facts) []Harm {
 }
 
 // Handovers lists the turns that have ended in no doubt, with half of their lease left, while
-// another process was waiting. A process that shuts down can still release its lock.
+// another process was waiting.
 func (f *Facts) Handovers() []*Hold {
 	if f.Usual.Lease == 0 {
 		return nil
@@ -31,9 +28,6 @@ func (f *Facts) Handovers() []*Hold {
 		if next == nil || t.Result == Open || t.Result == Died || t.silent > f.Usual.Lease/2 || next.Asked > t.End.Time {
 			return false
 		}
-		return !slices.ContainsFunc(slices.Concat(f.Faults, f.Latent), func(i Interval) bool {
-			stopsHolder := i.Is(Graceful) && i.Actor == t.Actor
-			return i.meets(min(t.Asked, next.Asked), next.Begin.Time) && !stopsHolder
-		})
+		return !f.mayDelayHandover(t, next)
 	})
 }

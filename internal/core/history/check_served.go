@@ -31,9 +31,8 @@ func (f *Facts) isSettled(op *Op) bool {
 	if op.Result != Rejected {
 		return op.IsDone()
 	}
-	first := op.Key.Ops[0]
 	provoked := slices.ContainsFunc(op.Key.Ops, func(other *Op) bool { return other.Offer.Result == Failed })
-	return provoked || f.any(func(i Interval) bool { return i.meets(first.Submitted.Time, op.Answered.Time) })
+	return provoked || op.mayBeDisturbed
 }
 
 // missing lists the effects that an accepted request lacks.
@@ -60,15 +59,11 @@ func (f *Facts) withoutEffect(request *Key, effect NamedEffect) Harm {
 		}
 	}
 	what := fmt.Sprintf("%s was accepted, but has had no %s %s", request.Name, effect, f.within())
-	// A service claims no number of attempts, and a fault that goes on may have used them all up.
-	outlasts := func(i Interval) bool {
-		return i.Is(Wears) && !i.Is(Kills) && i.ActiveSince(request.Ops[0].Answered.Time+JustOver)
-	}
-	if !f.NeverGivesUp && slices.ContainsFunc(f.Faults, outlasts) {
+	if !f.NeverGivesUp && f.mayExhaustRetries(request) {
 		return request.abandon(Dropped, None, what+"; its retries may have run out")
 	}
 	everSeen := slices.ContainsFunc(f.Entries, func(e Entry) bool { return e.Kind == Effect && e.Text == effect.Name })
-	if len(f.Faults) == 0 && !everSeen && request.Ops[0].Offer.Result != Failed && effect.Hint != "" {
+	if f.isFaultFree() && !everSeen && request.Ops[0].Offer.Result != Failed && effect.Hint != "" {
 		what += "; " + effect.Hint + " " + request.Ops[0].Offer.Text
 	}
 	return f.ofReplica(request, request.abandon(Lost, Finishes, what))
@@ -90,7 +85,7 @@ func culpritOf(undo Entry) string {
 
 // ofReplica blames a replica, and not the request, if that has come after the faults.
 func (f *Facts) ofReplica(request *Key, harm Harm) Harm {
-	if request.IsOfCheckup() && len(f.Faults) > 0 {
+	if request.IsOfCheckup() && !f.isFaultFree() {
 		harm.Outcome = Halted
 		harm.Breaks = Recovers
 		harm.What = fmt.Sprintf("at %s, after the last fault, %s", request.Ops[len(request.Ops)-1].Offer.Actor.Process, harm.What)

@@ -233,30 +233,14 @@ func (d Doubt) HasTouched(a Actor, at time.Duration) bool {
 	return slices.ContainsFunc(d.Faults, func(i Interval) bool { return i.touches(a, at) })
 }
 
-// HoldsUp reports whether what an actor believes at a time may be out of date.
-func (d Doubt) HoldsUp(a Actor, at time.Duration) bool {
+// isHeldUp reports whether what an actor believes at a time may be out of date.
+func (d Doubt) isHeldUp(a Actor, at time.Duration) bool {
 	return slices.ContainsFunc(d.Faults, func(i Interval) bool { return i.holdsUp(a, at) })
-}
-
-// covers reports whether a hold may have lost its lease or its result by a time. Faults with one
-// of the traits do not count.
-func (d Doubt) covers(h *Hold, by time.Duration, except Trait) bool {
-	return d.any(func(i Interval) bool {
-		return i.touches(h.Actor, h.Begin.Time) && i.meets(h.Asked, by) && !i.Is(except)
-	})
 }
 
 // isStopped reports whether the checkup has stopped an incarnation.
 func (d Doubt) isStopped(a Actor) bool {
 	return slices.ContainsFunc(d.Stops, func(i Interval) bool { return i.Actor == a })
-}
-
-// onlyShutdown returns the run's only fault, if that is the graceful stop of a worker.
-func (d Doubt) onlyShutdown() (Interval, bool) {
-	if len(d.Faults) != 1 || !d.Faults[0].Is(Graceful) || d.Faults[0].Is(Global) {
-		return Interval{}, false
-	}
-	return d.Faults[0], true
 }
 
 // thawGrace is how long a thawed process has to notice what it has lost. Nothing can stop a frozen

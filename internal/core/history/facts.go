@@ -60,7 +60,6 @@ type Usual struct {
 // Facts is all that a checker knows.
 type Facts struct {
 	*History
-	Doubt
 	Rules
 	Usual Usual
 	Now   time.Duration

@@ -1,7 +1,7 @@
 // Package history judges the runs of a crash table. The driver of a queue, a lock or a service
 // records what its processes did and were told as a [History]. [DoubtOf] turns the faults of the
-// run into intervals of [Doubt]. A [Checker] is a pure function of the two that names no kind of
-// fault, so it can be tested on a written history.
+// run into intervals of [Doubt], with which [History.Mark] marks its holds and ops. A [Checker] is
+// a pure function of the marked history that sees no fault, so it can be tested on a written one.
 package history
 
 import (
@@ -99,8 +99,10 @@ type Call struct {
 	Answered time.Duration
 }
 
-// History is the record of one run. Only Add changes it. The other fields are views of Entries.
+// History is the record of one run. Only Add and Mark change it.
 type History struct {
+	Doubt
+	// The other fields are views of Entries.
 	Entries []Entry
 	Keys    []*Key
 	Ops     []*Op
@@ -142,6 +144,7 @@ type Op struct {
 	// error.
 	tried, refused time.Duration
 	failure        string
+	opMarks
 }
 
 // Hold is an attempt of a job, or a turn with the lock.
@@ -157,6 +160,7 @@ type Hold struct {
 
 	// silent is for how long it had lasted without a call when it ended.
 	silent time.Duration
+	holdMarks
 }
 
 // Add appends an entry.
@@ -168,10 +172,15 @@ func (h *History) Add(e Entry) {
 		h.Ops = append(h.Ops, op)
 		op.Key.Ops = append(op.Key.Ops, op)
 		h.Progress = e.At.Time
+		h.markOps(op.Key.Ops)
 	case Submit:
-		h.Ops[e.Op-1].submit(e)
+		op := h.Ops[e.Op-1]
+		op.submit(e)
+		h.markOps(op.Key.Ops)
 	case Answer:
-		h.answer(h.Ops[e.Op-1], e)
+		op := h.Ops[e.Op-1]
+		h.answer(op, e)
+		h.markOps(op.Key.Ops)
 	case Begin:
 		h.begin(e)
 	case End:
@@ -253,6 +262,7 @@ func (h *History) begin(e Entry) {
 		}
 	}
 	h.progress(since, e.At.Time)
+	h.markHold(hold)
 	h.Holds = append(h.Holds, hold)
 	key.Holds = append(key.Holds, hold)
 }

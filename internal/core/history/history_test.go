@@ -38,7 +38,7 @@ func written(t *testing.T, rules Rules, text string) *Facts {
 		}
 		injections = append(injections, Injection{Fault: fault, Actor: e.Actor, At: e.At})
 	}
-	f.Doubt = DoubtOf(injections, rules)
+	f.Mark(DoubtOf(injections, rules))
 	return f
 }
 

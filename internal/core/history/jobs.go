@@ -12,24 +12,9 @@ func (f *Facts) jobs() []*Key { return filter(f.Keys, (*Key).isSubmitted) }
 
 func (k *Key) isSubmitted() bool { return len(k.Ops) > 0 && k.Ops[0].Submitted.IsSet() }
 
-// MayBeDuplicated reports whether the queue may hold a job twice through no fault of its own: its
-// enqueue was repeated, or a fault may have made the client repeat a command.
-func (f *Facts) MayBeDuplicated(job *Key) bool {
-	op := job.Ops[0]
-	return op.Tries > 1 || slices.ContainsFunc(f.Faults, func(i Interval) bool {
-		if op.IsDone() && i.From.Event > op.Answered.Event {
-			return false
-		}
-		if i.Is(Lasts) && i.Is(Corrupts) { // a wrong clock delays no call
-			return i.From.Time >= op.Submitted.Time
-		}
-		return i.Reaches(op.Actor) && i.ActiveSince(op.Submitted.Time)
-	})
-}
-
 // succeeds reports whether each attempt of a job is the successor of the one before it.
 func (f *Facts) succeeds(job *Key) bool {
-	return len(job.Holds) > 1 && job.isSubmitted() && !f.AtMostOnce && !f.MayBeDuplicated(job)
+	return len(job.Holds) > 1 && job.isSubmitted() && !f.AtMostOnce && !job.MayBeDuplicated()
 }
 
 // backToBack is the gap within which a worker goes on with a delivery that it already has.
@@ -52,7 +37,7 @@ func (f *Facts) mayBeOld(a *Hold) bool {
 		}
 	}
 	return slices.ContainsFunc(chain, func(e *Hold) bool {
-		return f.HoldsUp(e.Actor, e.Begin.Time) || (e != a && f.isTakenOver(e))
+		return e.beganLate || (e != a && f.isTakenOver(e))
 	})
 }
 
@@ -75,7 +60,7 @@ func (f *Facts) isTakenOver(a *Hold) bool {
 // and is in no doubt. It returns nil if there is none.
 func (f *Facts) rightful(a *Hold) *Hold {
 	for _, e := range a.earlier() {
-		if (e.isOpenAt(a.Begin) || e.Result == Succeeded) && !f.covers(e, a.Begin.Time, 0) {
+		if (e.isOpenAt(a.Begin) || e.Result == Succeeded) && !e.isInDoubt(a.Begin.Time) {
 			return e
 		}
 	}
@@ -123,7 +108,7 @@ func (f *Facts) isOwedRetry(job *Key) bool {
 	}
 	stale, last := job.Holds[n-2], job.Holds[n-1]
 	inOrder := stale.Result == Succeeded && last.Result == Failed && stale.End.Event < last.End.Event
-	return inOrder && f.Replaces(last) && !f.covers(last, last.End.Time, 0) && f.HasAttemptsLeft(job)
+	return inOrder && f.Replaces(last) && !last.isInDoubt(last.End.Time) && f.HasAttemptsLeft(job)
 }
 
 // Awaits reports whether the queue still has to do something about a job.
@@ -159,6 +144,28 @@ func (f *Facts) attemptsAtStake(job *Key) int {
 	return count
 }
 
+// extraAttempts returns how many attempts the faults may have added to a job. A skewed clock can
+// add any number.
+func (f *Facts) extraAttempts(job *Key) int {
+	if f.Has(Lasts) {
+		return countless
+	}
+	return f.attemptsAtStake(job) + len(f.Latent)
+}
+
+// lateAttempts bounds the attempts that the faults may cause once they are over. During a long
+// fault a broker may push copies of a job, which their worker runs only afterwards. No lease is
+// shorter than a second.
+func (f *Facts) lateAttempts() int {
+	attempts := 2 * len(f.Faults)
+	for _, i := range f.Faults {
+		if i.Is(Exhausts) {
+			attempts += int(i.Span.Seconds())
+		}
+	}
+	return attempts
+}
+
 // HasRoom reports whether every worker is known to be able to start a job. One worker with room is
 // not enough: it may be a standby, or a full one may have prefetched the job. Without the claim
 // Slots, the job must also have run beside the others before, since a queue may keep them in order.
@@ -181,7 +188,7 @@ func (f *Facts) HasRoom(job *Key) bool {
 func (f *Facts) capacity() int {
 	capacity := 0
 	for _, a := range f.Holds {
-		if !f.covers(a, a.Begin.Time, 0) {
+		if !a.isInDoubt(a.Begin.Time) {
 			capacity = max(capacity, 1+f.Load(a.Actor, a.Begin.Time-backToBack, a.Begin.Time))
 		}
 	}

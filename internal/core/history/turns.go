@@ -36,11 +36,20 @@ func (f *Facts) hasOvertaken(t *Hold, i Interval) bool {
 // mayPrecede reports whether the server may have granted a turn before another that has begun
 // sooner. A fault must then have held the news up for long enough that its lease could end.
 func (f *Facts) mayPrecede(late, other *Hold) bool {
-	return f.HoldsUp(late.Actor, late.Begin.Time) && slices.ContainsFunc(f.cutsOff(late, late.Begin.Time), func(i Interval) bool {
+	return late.beganLate && slices.ContainsFunc(f.cutsOff(late, late.Begin.Time), func(i Interval) bool {
 		if !i.Is(Outage) || i.Is(Global) { // the server may have ended the lease at once
 			return true
 		}
 		return other.Begin.Time-i.From.Time >= f.shortestLease()
+	})
+}
+
+// mayDelayHandover reports whether a fault may have kept the lock from passing at once from one
+// turn to the next. A process that shuts down can still release its lock.
+func (f *Facts) mayDelayHandover(t, next *Hold) bool {
+	return slices.ContainsFunc(slices.Concat(f.Faults, f.Latent), func(i Interval) bool {
+		stopsHolder := i.Is(Graceful) && i.Actor == t.Actor
+		return i.meets(min(t.Asked, next.Asked), next.Begin.Time) && !stopsHolder
 	})
 }
 
@@ -51,7 +60,7 @@ func (f *Facts) shortestLease() time.Duration {
 	const least, most = time.Millisecond, 500 * time.Millisecond
 	shortest := least
 	for _, t := range f.Holds {
-		if !f.covers(t, t.End.Time, Kills) {
+		if !t.mayBeDelayed(t.End.Time) {
 			shortest = max(shortest, t.silent)
 		}
 	}
