@@ -51,13 +51,15 @@ func (p *Plan) parseLine(line string) error {
 		return p.Machine.parseLine(words)
 	case words[0] == "scene":
 		return p.parseScene(words)
+	case words[0] == "rules":
+		return p.parseRules(words[1:])
 	case words[0] == "choose":
 		var choice Choice
 		err := parseIntFields("choice", words[1:], map[string]*int{"step": &choice.Step, "take": &choice.Take})
 		p.Choices = append(p.Choices, choice)
 		return cmp.Or(err, Plan{Choices: []Choice{choice}}.Validate())
 	}
-	return fmt.Errorf("%w: %.80q must begin with schedule, fault, choose, workload, setting or op, or with goroutines, switch, machine or scene", ErrInvalid, line)
+	return fmt.Errorf("%w: %.80q must begin with schedule, fault, choose, workload, setting or op, or with goroutines, switch, machine, scene or rules", ErrInvalid, line)
 }
 
 func (p *Plan) parseFault(words []string) error {

@@ -52,6 +52,7 @@ func (s *worldSearch) runner() *runner.Runner {
 		Shrinking:    s.announceShrinking,
 		Fresh:        fresh,
 	}
+	r.Plans.StatesRules = true
 	if os.Getenv(keepVariable) != "" {
 		r.Keep = r.Plans
 	}
@@ -75,27 +76,6 @@ func (s *worldSearch) Try(trial search.Trial) (runner.Attempt, error) {
 	failures, err := report.searched.unaccepted(report.failures)
 	attempt.Failures = perInvariant(failures)
 	return attempt, err
-}
-
-// WithoutWaiting implements runner.Waiting.
-func (s *worldSearch) WithoutWaiting() runner.Search {
-	early := *s
-	early.options.endsEarly = true
-	return &early
-}
-
-// WithoutCheckup implements runner.CheckingUp.
-func (s *worldSearch) WithoutCheckup() runner.Search {
-	early := *s
-	early.options.lacksCheckup = true
-	return &early
-}
-
-// WithoutStoreTimers implements runner.TimingOut.
-func (s *worldSearch) WithoutStoreTimers() runner.Search {
-	early := *s
-	early.options.lacksTimers = true
-	return &early
 }
 
 // Find implements runner.Search. It returns the findings of a crash table, and then the first

@@ -52,11 +52,12 @@ const failsWithoutFaults = "there is no crash table, since the %s fails without 
 
 // tableRun is the part of a World that belongs to a crash table.
 type tableRun struct {
-	run     *crashtable.Run // nil in any other world
-	scene   string          // of the plan
-	options Options
-	patient bool
-	usual   *history.Usual
+	run      *crashtable.Run // nil in any other world
+	scene    string          // of the plan
+	options  Options
+	patient  bool
+	checksUp bool // see faults.Rules
+	usual    *history.Usual
 }
 
 // CrashTable is where packages queuetest and locktest attach. Tests cannot call it, since its
@@ -84,7 +85,7 @@ func (w *World) CrashTable(subject crashtable.Subject) *crashtable.Run {
 }
 
 func (w *World) tableTest() crashtable.Test {
-	asKept := w.table.options.lacksCheckup && w.table.scene != crashtable.Generated
+	asKept := !w.table.checksUp && w.table.scene != crashtable.Generated
 	return crashtable.Test{
 		Scene: w.table.scene, Workload: w.given, Patient: w.table.patient, AsKept: asKept,
 		// A limit that fits the fixed workload may leave no time for a checkup.
@@ -137,7 +138,6 @@ func (w *World) checkTable() {
 // endTable tells the table's run of every violation, accepted ones too. It removes those from the
 // outcome that a hung call explains.
 func (w *World) endTable(outcome *finding.Outcome) {
-	outcome.ChecksUp = !w.table.run.AsKept
 	violations := outcome.Violations
 	for _, entry := range slices.Sorted(maps.Keys(w.accepted.met)) {
 		violations = slices.Concat(violations, w.accepted.met[entry])

@@ -135,10 +135,12 @@ func replayOptions(failure *finding.Failure) string {
 			through += ", and Accept as it is now"
 		}
 	}
+	full := failure.Outcome.Plan
+	undisturbed := faults.Plan{Scene: full.Scene, Workload: full.Workload, Rules: full.Rules}
 	switch {
 	case strings.Contains(plan, "`"):
 		return fmt.Sprintf("Options{%s, Plan: %q}%s", fields, plan, through)
-	case plan != "" && plan == faults.Plan{Scene: failure.Outcome.Plan.Scene, Workload: failure.Outcome.Plan.Workload}.String() && failure.Outcome.Plan.Scene != "":
+	case plan == undisturbed.String() && (undisturbed.Scene != "" || undisturbed.Rules != nil):
 		return fmt.Sprintf("This happens without any fault, with Options{%s, Plan: %q}%s.", fields, strings.TrimSpace(plan), through)
 	case plan != "":
 		return fmt.Sprintf("Options{%s, Plan: `\n%s`}%s", fields, plan, through)

@@ -36,6 +36,7 @@ type execution struct {
 	runner.Request
 	// usual is what the subject of a table does without faults, once that is known.
 	usual *history.Usual
+	rules faults.Rules
 }
 
 func (s subject) executionOf(request runner.Request) execution {
@@ -45,7 +46,8 @@ func (s subject) executionOf(request runner.Request) execution {
 		s.options.Limit = 0 // the user's would cut the extra time short
 	}
 	s.options.Limit = cmp.Or(request.Limit, s.options.Limit)
-	return execution{subject: s, Request: request, usual: usual}
+	rules := cmp.Or(request.Plan.Rules, s.options.rules).OrCurrent()
+	return execution{subject: s, Request: request, usual: usual, rules: rules}
 }
 
 func (e execution) run() (result, error) {
@@ -117,6 +119,7 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 	w.table.patient = s.Patient
 	w.table.scene = plan.Scene
 	w.table.options = s.options
+	w.table.checksUp = s.rules.Checkup
 	w.table.usual = s.usual
 	if plan.Scene != "" && w.explicitLimit < defaultLimit {
 		w.explicitLimit = 0 // it was chosen for another workload, and the observer ends a scene
@@ -126,7 +129,7 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 	defer func() { err = cmp.Or(err, w.storage.Close()) }()
 	defer kernel.End()
 	defer s.supervise(w, kernel)(&outcome)
-	w.stores = stores{world: w, kernel: kernel, seed: seed, lacksTimers: s.options.lacksTimers}
+	w.stores = stores{world: w, kernel: kernel, seed: seed, lacksTimers: !s.rules.StoreTimers}
 	defer w.stores.each((*world.Relay).Close)
 	config := world.Config{Plan: plan, Seed: seed, Start: w.start, Limit: cmp.Or(w.explicitLimit, defaultLimit), InBubble: true, Kernel: kernel}
 	if err := w.open(config, s.options.Through); err != nil {
@@ -188,7 +191,6 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 	s.refusals, w.core.Journal().Workload = w.refusals, w.listed()
 	outcome = &finding.Outcome{Seed: seed, Plan: plan, Journal: w.core.Journal(), Deviations: w.core.Deviations(), Unstruck: w.core.Unstruck()}
 	outcome.MetAccepted = len(w.accepted.met) > 0
-	outcome.StoreTimers = len(w.stores.relays) > 0 && w.stores.RunsTimers()
 	outcome.Repeats = w.repeats
 	// The user's invariants first: the rest may follow from them.
 	outcome.Violations = slices.Concat(w.violations, judgeEngine(outcome), w.races)

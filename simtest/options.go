@@ -118,9 +118,7 @@ type Options struct {
 	testEnds      time.Time         // by go test -timeout
 	prepared      *preparation      // see sharingPreparation
 	kept          bool              // Plan is a kept one, for which Accept holds as in a search
-	lacksCheckup  bool              // Plan was kept before every run of a table had a checkup
-	lacksTimers   bool              // Plan was kept before TCP's timers ran on connections to stores
-	endsEarly     bool              // Plan was kept by a release whose runs did not wait for jobs
+	rules         *faults.Rules     // those that Plan states, which also hold for the runs that explain it
 	defaultBudget bool              // neither Budget nor its variable is set
 	approves      bool              // new outcomes are added to the file of the approved ones
 }
@@ -208,7 +206,9 @@ func fromEnvironment[T comparable](field *T, name, expected string, parse func(s
 // resolved validates the options and fills in their defaults.
 func (o Options) resolved() (Options, error) {
 	if o.Plan != "" {
-		o.Seed = cmp.Or(o.Seed, 1) // a plan belongs to its seed
+		o.Seed = cmp.Or(o.Seed, 1)      // a plan belongs to its seed
+		plan, _ := faults.Parse(o.Plan) // runPlan reports an error
+		o.rules = plan.Rules
 	}
 	o.Strategy = cmp.Or(o.Strategy, Strategy(os.Getenv("FENCEPOST_STRATEGY")))
 	o.Shard = cmp.Or(o.Shard, os.Getenv("FENCEPOST_SHARD"))

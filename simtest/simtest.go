@@ -126,10 +126,12 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 		run = func() (*Report, error) { return &Report{Runs: 1, failures: []finding.Failure{*fatal}}, nil }
 	}
 	report, err := run()
-	if err == nil && s.seen.isTable.Load() && len(report.NotTriggered) > 0 && len(report.failures) == 0 && !options.lacksCheckup && !options.kept {
+	if err == nil && s.seen.isTable.Load() && len(report.NotTriggered) > 0 && len(report.failures) == 0 && options.rules == nil {
 		// A plan of an earlier release may aim at the shutdown, which the checkup has moved.
+		rules := faults.CurrentRules()
+		rules.Checkup = false
 		early := options
-		early.lacksCheckup = true
+		early.Plan += "\n" + rules.String()
 		if again, err := Explore(early, build); err == nil && len(again.NotTriggered) == 0 {
 			return again, nil
 		}

@@ -25,7 +25,7 @@ type stores struct {
 	addresses []string
 	listed    []state.Store
 	hosts     []*store.Host
-	// lacksTimers is that of Options.
+	// lacksTimers says that the plan runs without faults.Rules.StoreTimers.
 	lacksTimers bool
 	// attaching, if set, sees each store first, and returns what to attach in its place.
 	attaching func(server store.Store, address string) store.Store

@@ -36,7 +36,7 @@ type waits struct {
 }
 
 func (e execution) simulate() (result, error) {
-	if e.options.endsEarly {
+	if !e.rules.WaitForJobs {
 		only, _, err := e.simulateOnce(waits{})
 		return only, err
 	}
@@ -170,14 +170,17 @@ func (s subject) hasMissingJob(outcome *finding.Outcome) bool {
 // earlyEndNote explains the failure of an old kept plan that would pass with the wait.
 func earlyEndNote(failure *finding.Failure) string {
 	s, ok := failure.Subject.(subject)
-	if !ok || !s.options.endsEarly || !failure.Violation.Missing {
+	plan := failure.Outcome.Plan
+	rules := plan.Rules.OrCurrent()
+	if !ok || rules.WaitForJobs || !failure.Violation.Missing {
 		return ""
 	}
-	s.options.endsEarly = false
-	outcome, err := s.run(runner.Aside(failure.Outcome.Plan, failure.Outcome.Seed))
+	rules.WaitForJobs = true
+	plan.Rules = &rules
+	outcome, err := s.run(runner.Aside(plan, failure.Outcome.Seed))
 	if err != nil || len(outcome.Violations) > 0 {
 		return ""
 	}
 	return "\nlate      This plan was kept when runs did not wait for missing jobs, and replays that way. With the wait it passes, " +
-		"also as Options.Plan. Delete it unless the shutdown has to finish the job.\n"
+		"as it does with wait-for-jobs among its rules. Delete it unless the shutdown has to finish the job.\n"
 }

@@ -64,9 +64,6 @@ func (e execution) windowOf(outcome *finding.Outcome, v finding.Violation) findi
 	return finding.OutsideWindow
 }
 
-// delays are the faults after which a process, or its call, goes on as if no time had passed.
-var delays = []faults.Kind{faults.Freeze, faults.Pause, faults.Stall, faults.Partition, faults.LateCommand}
-
 // faultsBefore returns the faults that have fired before the first effect, and the indexes of the
 // delays among them that last until that effect, or until just before it.
 func faultsBefore(j *journal.Journal, first finding.Effect) (fired []faults.Fault, delayed []int) {
@@ -76,7 +73,8 @@ func faultsBefore(j *journal.Journal, first finding.Effect) (fired []faults.Faul
 			continue
 		}
 		lasts := j.Events[first.Event].Time-j.Events[i].Time-injection.ShortSpan <= fault.Span
-		if lasts && fault.Point != "" && slices.Contains(delays, fault.Kind) {
+		delays := injection.TraitsOf(fault.Kind).Has(injection.Local | injection.Holds)
+		if lasts && fault.Point != "" && delays {
 			delayed = append(delayed, len(fired))
 		}
 		fired = append(fired, fault)

@@ -36,10 +36,6 @@ type Outcome struct {
 	Took time.Duration
 	// Measures says that an ordinary test has read memory statistics, at whatever point.
 	Measures bool
-	// ChecksUp says that the run is that of a crash table, and ends with a checkup.
-	ChecksUp bool
-	// StoreTimers says that the run has stores, on whose connections TCP's timers run.
-	StoreTimers bool
 	// Source is the subject's own record of the run, if it keeps one.
 	Source interface{ Listed() faults.Plan }
 }

@@ -19,7 +19,7 @@ type Violation struct {
 	Property string // the invariant
 	Step     int
 	Time     time.Duration
-	What     string // for people; nothing is decided by it
+	What     string // for people; identities and accepted findings also match its text
 
 	// Process, Site and Subject identify the finding, together with Property. Each may be empty.
 	Process string `json:",omitempty"`

@@ -39,6 +39,9 @@ func InPackage(path string) string {
 // Folder has the kept plans of one test.
 type Folder struct {
 	Test string
+	// StatesRules says that the test's runs depend on faults.Rules, as those of a Check do and those
+	// of stress do not. Every plan that is read or saved then states its rules.
+	StatesRules bool
 	// roots are the folders that have keptFolder. Plans are saved in the first.
 	roots []string
 }
@@ -106,21 +109,6 @@ type Plan struct {
 // IsOf reports whether the plan was kept for a violation of the invariant.
 func (p *Plan) IsOf(invariant string) bool { return strings.HasPrefix(p.text, "# "+invariant+",") }
 
-// awaitsJobs marks the plan of a missing job, whose run has waited for that job.
-const awaitsJobs = "# the run waits for missing jobs\n"
-
-// checksUp marks the plan of a crash table, whose run ends with a checkup.
-const checksUp = "# the run ends with a checkup\n"
-
-// storeTimers marks the plan of a world with stores, whose connections can time out.
-const storeTimers = "# TCP's timers run on connections to stores\n"
-
-// lacks reports whether Save has written the plan without a mark. Its bug may need the run as it
-// was then.
-func (p *Plan) lacks(mark string) bool {
-	return strings.Contains(p.text, "\n# test: ") && !strings.Contains(p.text, strings.TrimSpace(mark))
-}
-
 // keptFor returns the line that describes the plan's violation.
 func (p *Plan) keptFor() string {
 	line, _, _ := strings.Cut(p.text, "\n")
@@ -137,13 +125,8 @@ func (p *Plan) IsFor(v finding.Violation) bool {
 	return finding.Mentions(p.keptFor(), v.Site) && strings.Contains(p.keptFor(), message)
 }
 
-// endsEarly reports whether the plan was kept for a missing job by a release whose runs did not
-// wait for it. Its bug may be that the shutdown drops the job, which a longer run would not show.
-func (p *Plan) endsEarly() bool {
-	return strings.Contains(p.keptFor(), ": 0 times") && !strings.Contains(p.text, strings.TrimSpace(awaitsJobs))
-}
-
-// Read returns the plans of the test, including those in the folder that version 0.1 used.
+// Read returns the plans of the test, including those in a folder whose name lacks its hash, as
+// earlier releases wrote it.
 func (f Folder) Read() ([]Plan, error) {
 	folders := []string{folderOfTest(f.Test)}
 	if old := slug(f.Test); old != FileName(f.Test) && len(old) <= 255 {
@@ -184,6 +167,9 @@ func (f Folder) readFolder(root, folder string) ([]Plan, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
+		if f.StatesRules && trial.Plan.Rules == nil {
+			trial.Plan.Rules = rulesOfOldFile(text)
+		}
 		plans = append(plans, Plan{Trial: trial, Path: path, text: text})
 	}
 	return plans, nil
@@ -206,7 +192,7 @@ func (f Folder) isPlan(path, text string) bool {
 
 var (
 	planLine = regexp.MustCompile(`^(fault|choose|schedule)\s|^[a-z-]+\s+(command|point|process)=`)
-	// Version 0.1 did not quote process names.
+	// Early releases did not quote process names.
 	unquotedProcess = regexp.MustCompile(`^(fault \S+ process=)([^"'“‘][^=#]*[^=#\s])( (?:point|occurrence)=.*)`)
 )
 
@@ -247,17 +233,10 @@ func (f Folder) Save(failure *finding.Failure, plan faults.Plan) (string, error)
 	}
 	path := filepath.Join(folderOfTest(f.Test), name+".txt")
 	comment := strings.ReplaceAll(strings.Join(strings.Fields(failure.Violation.String()), " "), "\x00", "")
-	notes := callComments(outcome)
-	if failure.Violation.Missing {
-		notes += awaitsJobs
+	if f.StatesRules {
+		plan.Rules = new(plan.Rules.OrCurrent())
 	}
-	if outcome.ChecksUp {
-		notes += checksUp
-	}
-	if outcome.StoreTimers {
-		notes += storeTimers
-	}
-	text := fmt.Sprintf("# %s\n# test: %s\n%sseed %d\n%s", comment, f.Test, notes, outcome.Seed, plan)
+	text := fmt.Sprintf("# %s\n# test: %s\n%sseed %d\n%s", comment, f.Test, callComments(outcome), outcome.Seed, plan)
 	file := filepath.Join(f.roots[0], path)
 	if err := os.MkdirAll(filepath.Dir(file), 0o777); err != nil {
 		return "", err

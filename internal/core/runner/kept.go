@@ -25,15 +25,6 @@ type KeptResult struct {
 	NeedsRace bool
 }
 
-// Waiting is a Search whose runs wait for missing jobs.
-type Waiting interface{ WithoutWaiting() Search }
-
-// CheckingUp is a Search whose runs may end with the checkup of a crash table.
-type CheckingUp interface{ WithoutCheckup() Search }
-
-// TimingOut is a Search in whose runs TCP's timers may end a connection to a store.
-type TimingOut interface{ WithoutStoreTimers() Search }
-
 // Doubting is a Search that doubts a new failure more than one for which a plan was kept.
 type Doubting interface {
 	ForKeptPlan(plan Plan) Search
@@ -46,16 +37,6 @@ func (r *Runner) runKept(result *Result) error {
 	}
 	for _, plan := range plans {
 		search := r.Search
-		waiting, waits := search.(Waiting)
-		if waits && plan.endsEarly() {
-			search = waiting.WithoutWaiting()
-		}
-		if checking, ok := search.(CheckingUp); ok && plan.lacks(checksUp) {
-			search = checking.WithoutCheckup()
-		}
-		if timing, ok := search.(TimingOut); ok && plan.lacks(storeTimers) {
-			search = timing.WithoutStoreTimers()
-		}
 		if doubting, doubts := search.(Doubting); doubts {
 			search = doubting.ForKeptPlan(plan)
 		}

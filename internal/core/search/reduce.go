@@ -105,8 +105,10 @@ func (s *Shrinker[Subject]) tryEach(plans ...faults.Plan) bool {
 	return false
 }
 
-// WithoutFaults returns a plan with the same workload, scene, goroutine switches and machine, but
-// without faults and with the default order of tasks.
+// WithoutFaults returns a plan with the same workload, scene, goroutine switches, machine and
+// rules, but without faults and with the default order of tasks.
 func WithoutFaults(plan faults.Plan) faults.Plan {
-	return faults.Plan{Workload: plan.Workload, Goroutines: plan.Goroutines, Machine: plan.Machine, Scene: plan.Scene}
+	return faults.Plan{
+		Workload: plan.Workload, Goroutines: plan.Goroutines, Machine: plan.Machine, Scene: plan.Scene, Rules: plan.Rules,
+	}
 }

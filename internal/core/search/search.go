@@ -1,5 +1,6 @@
-// Package search chooses, shards and shrinks plans. It knows nothing of what they run on, and names
-// no kind of fault: the caller runs a plan, and package injection says where each fault applies.
+// Package search chooses, shards and shrinks plans. It knows nothing of what they run on: the
+// caller runs a plan, and package injection says where each fault applies. The only kinds of fault
+// that it names are those that choose a schedule of goroutines.
 //
 // A [Searcher] tries one sequence of plans for a seed. Four sources take turns in it:
 //
