@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/wire"
 )
@@ -106,6 +107,7 @@ func TestTheCrashTableOfTheREADMEMatchesItsScenarios(t *testing.T) {
 // TestProgramsOfThePageFailAsDocumented builds the packages that a reader copies from the page, and
 // runs their tests.
 func TestProgramsOfThePageFailAsDocumented(t *testing.T) {
+	long.Only(t, "run")
 	t.Parallel()
 	folder := t.TempDir()
 	program := map[string]string{} // the overlay: virtual path to real path
@@ -128,6 +130,7 @@ func TestProgramsOfThePageFailAsDocumented(t *testing.T) {
 }
 
 func TestTheFirstProgramOfTheGuideChargesTwice(t *testing.T) {
+	long.Only(t, "run")
 	t.Parallel()
 	program := map[string]string{}
 	blocks := documented.Blocks(t, "../../docs/guide/concepts.md")

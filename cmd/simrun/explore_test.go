@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 func TestInterruptedSearchReportsPartialResults(t *testing.T) {
@@ -31,6 +33,7 @@ func TestInterruptedSearchReportsPartialResults(t *testing.T) {
 }
 
 func TestSearchFailuresAreReportedAndReproducible(t *testing.T) {
+	long.Only(t, "run")
 	t.Parallel()
 	for _, mutant := range []string{"publish-stores-nothing", "retry-not-unique"} {
 		t.Run(mutant, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/gate"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 func writeGateFile(t *testing.T, text string) string {
@@ -20,6 +21,7 @@ func writeGateFile(t *testing.T, text string) string {
 }
 
 func TestSimulatedGateResultsAreDeterministic(t *testing.T) {
+	long.Only(t, "run")
 	t.Parallel()
 	file := writeGateFile(t, `
 scenarios: [{names: [no-faults, heartbeat-stall], variants: all, runs: 3}]

@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 // library has one bug: the faulty Add sends on the channel that Close closes.
@@ -192,6 +194,7 @@ func expecting(t *testing.T) func(wantExit int, line string, wanted ...string) {
 }
 
 func TestInitDoesNotMisuseALibrary(t *testing.T) {
+	long.Only(t, "verdicts")
 	inModuleOf(t, demanding)
 	if err := errors.Join(os.Mkdir("memory", 0o777), os.WriteFile("memory/memory.go", []byte(memoryStore), 0o666)); err != nil {
 		t.Fatal(err)
@@ -209,6 +212,7 @@ func TestInitDoesNotMisuseALibrary(t *testing.T) {
 }
 
 func TestInitWritesATestThatFindsABug(t *testing.T) {
+	long.Only(t, "run")
 	inModuleOf(t, library)
 	expect := expecting(t)
 	expect(exitHolds, "init ./queue.Queue", "queue/queue_workload_test.go; operations: 2", "gap: Export needs a value for conn", "gap: Take may block")

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
 )
 
 func TestSearchPassesIfASourceMutantSurvives(t *testing.T) {
+	long.Only(t, "run")
 	t.Parallel()
 	exit, out, stderr := simrun("explore", "--runs", "1", "--mutant", "head-left", "--save", t.TempDir())
 	if exit != exitHolds || stderr != "" || !strings.Contains(out, "1 runs") {

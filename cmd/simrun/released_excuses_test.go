@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 const seatTaken = "the seat is taken twice"
@@ -43,6 +44,7 @@ func inExcusesModuleWithoutPlans(t *testing.T) {
 }
 
 func TestReleasedPlansStayFailures(t *testing.T) {
+	long.Only(t, "run")
 	inExcusesModule(t)
 	plans, _ := filepath.Glob("testdata/simtest/*/*.txt") // the pattern is valid
 	var tests []string
@@ -65,6 +67,7 @@ func TestReleasedEntryAcceptsTheLineOfAHelper(t *testing.T) {
 }
 
 func TestReleasedFindingsAreStillFound(t *testing.T) {
+	long.Only(t, "verdicts")
 	inExcusesModuleWithoutPlans(t)
 	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-skip", "Accepted")
 	if verdict, _ := results["TestFaultyPanicAfterTheCodesTimer"].Findings[0].Verdict(); verdict != stress.InTheCode {
@@ -93,6 +96,7 @@ func TestReleasedFindingsAreStillFound(t *testing.T) {
 }
 
 func TestTheStockRuntimeDecidesADoubtfulFailure(t *testing.T) {
+	long.Only(t, "run")
 	inExcusesModuleWithoutPlans(t)
 	results, output := stressResults(t, exitViolated, "-run", "DoubtfulAfterMetrics|SoundDeadline")
 	wantClass(t, results, "TestDoubtfulAfterMetrics", stress.Fails, seatTaken)
@@ -102,6 +106,7 @@ func TestTheStockRuntimeDecidesADoubtfulFailure(t *testing.T) {
 
 // What counts as a test's helper or timer must not change the verdicts of release 8bad2db9.
 func TestReleasedVerdictsOnHelpersAndTimersStay(t *testing.T) {
+	long.Only(t, "run")
 	inModule(t, "testdata/released/8bad2db9/excuses")
 	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-skip", controlled)
 	wantClass(t, results, "TestFaultyInAFileThatImportsTesting", stress.Fails, "the token has expired")
@@ -123,6 +128,7 @@ func TestReleasedVerdictsOnHelpersAndTimersStay(t *testing.T) {
 const controlled = "^Test(Race|Clock|Memory|Narrow)"
 
 func TestControlRunsTellABugFromAGapOfTheSimulation(t *testing.T) {
+	long.Only(t, "verdicts")
 	inModule(t, "testdata/released/8bad2db9/excuses")
 	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-run", controlled)
 	if len(results) != 38 {
@@ -141,6 +147,7 @@ func TestControlRunsTellABugFromAGapOfTheSimulation(t *testing.T) {
 }
 
 func TestNoPlanIsKeptForAFailureOfFixedFigures(t *testing.T) {
+	long.Only(t, "verdicts")
 	inModule(t, "testdata/released/8bad2db9/excuses")
 	results, _ := stressResults(t, exitViolated, "--keep", "-run", "NarrowRangeOfMemory|RaceAfterABoundOnAllocations")
 	wantClass(t, results, "TestRaceAfterABoundOnAllocations", stress.Fails, "the job is not counted")
@@ -156,6 +163,7 @@ func TestNoPlanIsKeptForAFailureOfFixedFigures(t *testing.T) {
 }
 
 func TestAPlanOfAFixedBugGivesAFailureOfFixedFiguresNoWeight(t *testing.T) {
+	long.Only(t, "verdicts")
 	inModule(t, "testdata/released/8bad2db9/excuses")
 	const donor = "TestRaceAfterABoundOnAllocations"
 	stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s", "-run", donor)
@@ -173,6 +181,7 @@ func TestAPlanOfAFixedBugGivesAFailureOfFixedFiguresNoWeight(t *testing.T) {
 }
 
 func TestAKeptPlanFailsWhereverTheFiguresGo(t *testing.T) {
+	long.Only(t, "run")
 	const tests = `package m
 import ("runtime"; "testing")
 var stats runtime.MemStats
@@ -193,6 +202,7 @@ func TestCount(t *testing.T) {
 }
 
 func TestADoubtfulFailureLeavesAKeptPlanAlone(t *testing.T) {
+	long.Only(t, "verdicts")
 	inFlakyExample(t)
 	stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s")
 	const check = `defer func() {
@@ -206,6 +216,7 @@ func TestADoubtfulFailureLeavesAKeptPlanAlone(t *testing.T) {
 }
 
 func TestASubtestThatMeasuresLeavesItsSiblingsTheirOwnFiles(t *testing.T) {
+	long.Only(t, "verdicts")
 	const tests = `package m
 import ("runtime"; "testing")
 func TestBoth(t *testing.T) {
@@ -222,6 +233,7 @@ func TestBoth(t *testing.T) {
 }
 
 func TestAReadingOfTheParentLeavesASubtestItsAcceptedFindings(t *testing.T) {
+	long.Only(t, "verdicts")
 	const tests = `package m
 import ("runtime"; "testing")
 func TestBoth(t *testing.T) {
@@ -236,6 +248,7 @@ func TestBoth(t *testing.T) {
 }
 
 func TestTheOldPlanOfASubtestThatNowNeedsItsSiblingAccusesNothing(t *testing.T) {
+	long.Only(t, "verdicts")
 	const tests = `package m
 import ("runtime"; "testing")
 func read() { runtime.ReadMemStats(new(runtime.MemStats)) }
@@ -266,6 +279,7 @@ func TestBoth(t *testing.T) {
 }
 
 func TestThePlanOfASubtestStillFailsWhenThatBeginsToMeasure(t *testing.T) {
+	long.Only(t, "verdicts")
 	const tests = `package m
 import ("runtime"; "testing")
 func read() { runtime.ReadMemStats(new(runtime.MemStats)) }
@@ -285,6 +299,7 @@ func TestBoth(t *testing.T) {
 }
 
 func TestAReadingOfTheParentOrOfAHelperKeepsTheSubtestsTogether(t *testing.T) {
+	long.Only(t, "verdicts")
 	const tests = `package m
 import ("runtime"; "testing"; "m/testutil")
 func steps(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 const measuringTests = `package m
@@ -19,6 +20,7 @@ func logHeap(t *testing.T) { var m runtime.MemStats; runtime.ReadMemStats(&m); t
 `
 
 func TestAChangedNumberOfProcessorsCastsDoubtOnATestThatMeasures(t *testing.T) {
+	long.Only(t, "run")
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
 func TestCounted(t *testing.T) {
 	procs := 0
@@ -51,6 +53,7 @@ func TestByHand(t *testing.T) {
 }
 
 func TestALoopThatAFigureKeepsSpinningIsDoubtful(t *testing.T) {
+	long.Only(t, "verdicts")
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
 func TestSpin(t *testing.T) {
 	n := testing.AllocsPerRun(1, one)
@@ -60,6 +63,7 @@ func TestSpin(t *testing.T) {
 }
 
 func TestAFatalErrorAfterAReadingIsDoubtfulUnlessItsPlanIsKept(t *testing.T) {
+	long.Only(t, "verdicts")
 	inRepositoryOf(t, tree{"m.go": flakyCode, "small_test.go": smallStacks, "m_test.go": measuringTests + `
 func count() int { return 0 }
 func TestDeep(t *testing.T) {
@@ -74,6 +78,7 @@ func TestDeep(t *testing.T) {
 }
 
 func TestAFatalErrorBesideASubtestThatMeasuresIsAFailure(t *testing.T) {
+	long.Only(t, "run")
 	inRepositoryOf(t, tree{"m.go": flakyCode, "small_test.go": smallStacks, "m_test.go": measuringTests + `
 func TestFaulty(t *testing.T) {
 	t.Run("memory", func(t *testing.T) { logHeap(t) })
@@ -91,6 +96,7 @@ func TestSound(t *testing.T) {
 }
 
 func TestTheListingOfSubtestsEndsAtAReading(t *testing.T) {
+	long.Only(t, "verdicts")
 	inRepositoryOf(t, tree{"m.go": flakyCode, "small_test.go": smallStacks, "m_test.go": measuringTests + `
 func TestBoth(t *testing.T) {
 	done := 0
@@ -107,6 +113,7 @@ func TestBoth(t *testing.T) {
 }
 
 func TestAKeptPlanGivesNoWeightToACheckOfSpeed(t *testing.T) {
+	long.Only(t, "verdicts")
 	for name, condition := range map[string]string{"in every run": "true", "in most runs": "rand.IntN(10) > 0"} {
 		t.Run(name, func(t *testing.T) { checkSpeedUnderAKeptPlan(t, condition) })
 	}
@@ -126,6 +133,7 @@ func TestCount(t *testing.T) { if Count(true) != 1 { t.Error("lost") } }`})
 }
 
 func TestACheckOfSpeedInSomeRunsOfATestThatMeasuresIsDoubtful(t *testing.T) {
+	long.Only(t, "run")
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests, "speed_test.go": `package m
 import ("math/rand/v2"; "testing"; "time")
 func isInstant() bool { began := time.Now(); for range 100000 { one() }; return time.Since(began) < 10*time.Microsecond }
@@ -145,6 +153,7 @@ func TestPick(t *testing.T) { isInstant(); if rand.IntN(4) == 0 { t.Error("bad p
 }
 
 func TestAFirstFailureNeedsTheStockRuntimeOnlyIfEveryPassingRunMeasures(t *testing.T) {
+	long.Only(t, "verdicts")
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "speed_test.go": `package m
 import ("math/rand/v2"; "testing"; "time")
 func id() int64 { return time.Now().UnixMilli()<<4 | rand.Int64N(16) }
@@ -157,6 +166,7 @@ func TestEvery(t *testing.T) { check(t); logHeap(t) }`})
 }
 
 func TestARunThatReadsBeforeItFailsHasNotAvoidedTheFailure(t *testing.T) {
+	long.Only(t, "verdicts")
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "procs_test.go": `package m
 import ("math/rand/v2"; "runtime"; "testing")
 func TestProcs(t *testing.T) {
@@ -168,6 +178,7 @@ func TestProcs(t *testing.T) {
 }
 
 func TestAFatalErrorFromFiguresInAnotherRunHidesNoEarlierFailure(t *testing.T) {
+	long.Only(t, "verdicts")
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "grow_test.go": `package m
 import ("math/rand/v2"; "runtime"; "runtime/debug"; "testing")
 func allocated() uint64 { var m runtime.MemStats; runtime.ReadMemStats(&m); return m.TotalAlloc }
@@ -183,6 +194,7 @@ func TestPick(t *testing.T) {
 }
 
 func TestAFatalErrorFromFiguresHidesNoFailureThatGoTestHasToo(t *testing.T) {
+	long.Only(t, "verdicts")
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "grow_test.go": `package m
 import ("math/rand/v2"; "runtime"; "runtime/debug"; "testing")
 func allocated() uint64 { var m runtime.MemStats; runtime.ReadMemStats(&m); return m.TotalAlloc }
@@ -196,6 +208,7 @@ func TestPick(t *testing.T) {
 }
 
 func TestRunsThatReadNothingAreSearchedAfterAFatalErrorFromFigures(t *testing.T) {
+	long.Only(t, "verdicts")
 	inRepositoryOf(t, tree{"small_test.go": smallStacks, "m_test.go": measuringTests, "grow_test.go": `package m
 import ("math/rand/v2"; "testing")
 func TestPick(t *testing.T) {
@@ -206,6 +219,7 @@ func TestPick(t *testing.T) {
 }
 
 func TestTheKeptPlanOfAFrequentRandomFailureStaysOneInATestThatMeasures(t *testing.T) {
+	long.Only(t, "verdicts")
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "random_test.go": `package m
 import ("math/rand/v2"; "testing")
 func TestPick(t *testing.T) { if rand.IntN(8) >= 3 { t.Error("bad pick") }; logHeap(t) }`})
@@ -215,6 +229,7 @@ func TestPick(t *testing.T) { if rand.IntN(8) >= 3 { t.Error("bad pick") }; logH
 }
 
 func TestTheKeptPlanOfACrashFailsWhereverTheFiguresGo(t *testing.T) {
+	long.Only(t, "verdicts")
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
 func measure(t *testing.T) {}
 func TestPanic(t *testing.T) { measure(t); if Count(true) != 1 { panic("lost") } }
@@ -232,6 +247,7 @@ import "runtime/debug"
 func init() { debug.SetMaxStack(16 << 20) }`
 
 func TestASplitTestShowsItsOwnDoubtfulFailure(t *testing.T) {
+	long.Only(t, "verdicts")
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
 func TestBoth(t *testing.T) {
 	t.Run("memory", func(t *testing.T) { logHeap(t) })
@@ -258,6 +274,7 @@ func TestInAHelper(t *testing.T) { logHeap(t); race() }`})
 }
 
 func TestAFalseCheckOfAFigureHidesNoLaterDeadlockOrPanic(t *testing.T) {
+	long.Only(t, "verdicts")
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
 func TestHangs(t *testing.T) {
 	if testing.AllocsPerRun(1, one) != 1 { t.Error("none") }
@@ -278,6 +295,7 @@ func TestFollows(t *testing.T) {
 }
 
 func TestKeptPlansOfATestThatMeasuresAreNotTakenForFailuresOfEveryRun(t *testing.T) {
+	long.Only(t, "verdicts")
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "kept_test.go": `package m
 import ("math/rand/v2"; "testing")
 func TestEither(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -89,6 +90,7 @@ func injectLeak(name string) {
 }
 
 func TestSelfcheckFindsInjectedNondeterminism(t *testing.T) {
+	long.Only(t, "run")
 	for name := range leaks {
 		if !*allCases && name != "the wall clock" && name != "the order of a map" {
 			continue

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 // inFlakyExample changes into a git repository whose one commit is examples/flaky.
@@ -78,6 +80,7 @@ func TestAnAimedSearchFailsForAMarginAndTellsItsStory(t *testing.T) {
 }
 
 func TestWhatTheSimulationMissesIsTriedWithTheStockGoTest(t *testing.T) {
+	long.Only(t, "comparisons")
 	inFlakyExample(t)
 	editFile(t, "pool_test.go", `import "testing"`, `import ("os/exec"; "testing")
 		func TestChild(t *testing.T) { t.Error("the child says", exec.Command("false").Run()) }`)
@@ -110,6 +113,7 @@ func TestALongerSleepIsNoFix(t *testing.T) {
 }
 
 func TestAFixIsNotProvenByARevisionThatLacksTheFailure(t *testing.T) {
+	long.Only(t, "run")
 	inFlakyExample(t)
 	editFile(t, "pool.go", faultyOrder, rightOrder)
 	commit(t)
@@ -118,6 +122,7 @@ func TestAFixIsNotProvenByARevisionThatLacksTheFailure(t *testing.T) {
 }
 
 func TestOnlyANewFailureFailsTheGateOfAPullRequest(t *testing.T) {
+	long.Only(t, "run")
 	inFlakyExample(t)
 	flags := []string{"--against", "HEAD", "--no-real-runs", "--budget=4s"}
 	editFile(t, "ci.log", "FAIL", "a file that no test reads")
@@ -215,6 +220,7 @@ func TestTheGateFindsARemovedLockWhateverItsBudgetIs(t *testing.T) {
 }
 
 func TestAReplayFollowsMovedLinesAndNeverClaimsAFix(t *testing.T) {
+	long.Only(t, "run")
 	inFlakyExample(t)
 	out := stressOutputOf(t, exitViolated, "--no-real-runs", "-failfast")
 	_, line, _ := strings.Cut(reproduceLine.FindString(out), " stress ")
@@ -225,6 +231,7 @@ func TestAReplayFollowsMovedLinesAndNeverClaimsAFix(t *testing.T) {
 }
 
 func TestAFailureIsNotGoneIfItIsOnlyRewordedHiddenMovedOrSkipped(t *testing.T) {
+	long.Only(t, "comparisons")
 	inFlakyExample(t)
 	flags := []string{"--failure", "jobs have finished", "--against", "HEAD", "--no-real-runs", "--budget=2s"}
 	editFile(t, "pool_test.go", "%d of 3 jobs have finished", "only %d are done")
@@ -259,6 +266,7 @@ func TestAFailureIsNotGoneIfItIsOnlyRewordedHiddenMovedOrSkipped(t *testing.T) {
 }
 
 func TestAFailureOfASubtestIsNotGoneIfItHasBecomeASkip(t *testing.T) {
+	long.Only(t, "comparisons")
 	inFlakyExample(t)
 	editFile(t, "pool_test.go", "func TestWaitCountsEveryJob(t *testing.T) {",
 		"func TestWaitCountsEveryJob(t *testing.T) { t.Run(\"row\", check) }\n\nfunc check(t *testing.T) {")
@@ -269,6 +277,7 @@ func TestAFailureOfASubtestIsNotGoneIfItHasBecomeASkip(t *testing.T) {
 }
 
 func TestAFailureIsNotGoneIfAHelperNowReportsItAtTheCaller(t *testing.T) {
+	long.Only(t, "comparisons")
 	inFlakyExample(t)
 	editFile(t, "pool_test.go", "func TestWaitCountsEveryJob(t *testing.T) {",
 		"func TestWaitCountsEveryJob(t *testing.T) { check(t) }\n\nfunc check(t *testing.T) {")
@@ -279,6 +288,7 @@ func TestAFailureIsNotGoneIfAHelperNowReportsItAtTheCaller(t *testing.T) {
 }
 
 func TestAFailureOfEveryRunIsNewOnlyOnceAndANewPackageIsCompared(t *testing.T) {
+	long.Only(t, "comparisons")
 	inFlakyExample(t)
 	flags := []string{"--against", "HEAD", "-failfast", "--budget=1s", "."}
 	editFile(t, "pool.go", "p.finished.Add(1)", "p.finished.Add(0)")

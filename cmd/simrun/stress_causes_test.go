@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 func wantParts(t *testing.T, text string, parts ...string) {
@@ -74,6 +75,7 @@ func TestStressConfirmsOneSwitchInABusyTest(t *testing.T) {
 }
 
 func TestStressRanksCausesAndConfirmsThemWithAPatch(t *testing.T) {
+	long.Only(t, "run")
 	inModule(t, "testdata/causes")
 	folder, _ := os.Getwd()
 	second := secondTestOfTheMeter(t)
@@ -120,6 +122,7 @@ func TestStressRanksCausesAndConfirmsThemWithAPatch(t *testing.T) {
 }
 
 func TestStressTellsTimingFromBugsAndWorkFromHangs(t *testing.T) {
+	long.Only(t, "verdicts")
 	inModule(t, "testdata/causes")
 	results, _ := stressResults(t, exitHolds, "--no-real-runs", "-run", "Timing|Polling|OneGoroutine|RawDatagrams", ".")
 	if runs := results["TestOneGoroutine"].Runs; runs != 1 {
@@ -137,6 +140,7 @@ func TestStressTellsTimingFromBugsAndWorkFromHangs(t *testing.T) {
 }
 
 func TestStressFindsABugBehindATickerAtEverySeed(t *testing.T) {
+	long.Only(t, "verdicts")
 	inModule(t, "testdata/causes")
 	for _, seed := range []string{"2000", "4000", "6000"} {
 		results, _ := stressResults(t, exitViolated, "--no-real-runs", "--seed", seed, "-run", "TestPaced", ".")
@@ -145,6 +149,7 @@ func TestStressFindsABugBehindATickerAtEverySeed(t *testing.T) {
 }
 
 func TestStressStatesWhereAGoroutineWasHeld(t *testing.T) {
+	long.Only(t, "run")
 	inModule(t, "testdata/causes")
 	_, output := stressResults(t, exitViolated, "--no-real-runs", "-run", "TestRelay|TestBranch|TestBlockedCallback", ".")
 	wantParts(t, output["TestRelay"], "verdict   code or test: a goroutine was held in the ")
@@ -154,6 +159,7 @@ func TestStressStatesWhereAGoroutineWasHeld(t *testing.T) {
 }
 
 func TestStressKeepsThePanicsOfSynctest(t *testing.T) {
+	long.Only(t, "run")
 	inModule(t, "testdata/causes")
 	results, output := stressResults(t, exitViolated, "--no-real-runs", "-run", "Synctest", ".")
 	wantClass(t, results, "TestSynctestPanicsAsUsual", stress.Passes, "")
@@ -162,6 +168,7 @@ func TestStressKeepsThePanicsOfSynctest(t *testing.T) {
 }
 
 func TestStressFindsWhatTestsDoToEachOther(t *testing.T) {
+	long.Only(t, "run")
 	inModule(t, "testdata/causes")
 	results, output := stressResults(t, exitViolated, "./late")
 	wantClass(t, results, "TestUse", stress.NotSimulated, "it needs an earlier test")
@@ -178,6 +185,7 @@ func TestStressFindsWhatTestsDoToEachOther(t *testing.T) {
 }
 
 func TestStressSelectsAndBuildsAsGoTestDoes(t *testing.T) {
+	long.Only(t, "run")
 	inModule(t, "testdata/causes")
 	results, _ := stressResults(t, exitHolds, "-run", "TestRows/(atomic|none)", ".")
 	wantClass(t, results, "TestRows", stress.Passes, "")

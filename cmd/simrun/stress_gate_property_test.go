@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 // randomPackage is the model of a package. Its function Sum adds a value from each kind of input.
@@ -178,6 +180,7 @@ var (
 )
 
 func TestTheGateAgreesWithTheStockGoTest(t *testing.T) {
+	long.Only(t, "comparisons")
 	// With this seed the change moves a row that panics, fixes a row and breaks its neighbour, and
 	// rewords the message of a table in which it breaks a second row.
 	first, last := uint64(270), uint64(270)

@@ -9,6 +9,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 // tree maps paths to their texts. An empty text removes the file.
@@ -80,6 +82,7 @@ func TestStillOld(t *testing.T) {
 `
 
 func TestAnOldFailureExcusesNoOtherSubtestOrMessageOfItsLine(t *testing.T) {
+	long.Only(t, "run")
 	inRepositoryOf(t, tree{"m_test.go": tableTests, "m.go": `package m; func isBad(name string) bool { return name == "1" || name == "one" }`})
 	tree{"m.go": "package m; func isBad(string) bool { return true }", "m_test.go": "", "moved_test.go": "\n" + tableTests}.write(t)
 	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=1ms")
@@ -89,6 +92,7 @@ func TestAnOldFailureExcusesNoOtherSubtestOrMessageOfItsLine(t *testing.T) {
 }
 
 func TestARevisionThatFailsBeforeTheLineIsNoEvidence(t *testing.T) {
+	long.Only(t, "run")
 	const test = "package m\n\nimport \"testing\"\n\nfunc TestLate(t *testing.T) {\n\tif !ready {\n\t\tt.Fatal(\"not ready\")\n\t}\n\tt.Error(\"late\")\n}\n"
 	inRepositoryOf(t, tree{"m_test.go": test, "m.go": "package m; const ready = false"})
 	tree{"m.go": "package m; const ready = true", "fencepost.yaml": "stress:\n  - {packages: [.], against: HEAD, budget: 1ms, no-race: true}\n"}.write(t)
@@ -101,6 +105,7 @@ func TestARevisionThatFailsBeforeTheLineIsNoEvidence(t *testing.T) {
 }
 
 func TestAFailureIsNotOldIfTheCopyLacksItsInput(t *testing.T) {
+	long.Only(t, "comparisons")
 	const test = `package m; import ("os"; "testing"); func TestInput(t *testing.T) { if text, _ := os.ReadFile("testdata/made"); string(text) != "right" { t.Error("wrong") } }`
 	inRepositoryOf(t, tree{"m_test.go": test, ".gitignore": "made"})
 	tree{"testdata/made": "broken"}.write(t)
@@ -108,6 +113,7 @@ func TestAFailureIsNotOldIfTheCopyLacksItsInput(t *testing.T) {
 }
 
 func TestATestWithoutASimulatedVerdictIsJudgedOrListed(t *testing.T) {
+	long.Only(t, "run")
 	const tests = `package m
 
 import ("fmt"; "os"; "os/exec"; "testing")
@@ -148,6 +154,7 @@ func TestAChangeThatDoesNotCompileFailsTheGateWithoutAnyTest(t *testing.T) {
 }
 
 func TestAFixCanBringItsOwnTest(t *testing.T) {
+	long.Only(t, "run")
 	inFlakyExample(t)
 	test := readFile(t, "pool_test.go")
 	tree{"pool_test.go": ""}.write(t)
@@ -187,6 +194,7 @@ func Add() {
 }
 
 func TestAFailureIsKnownByTheTestsCallAndNotByItsHelperOrItsRowsNumber(t *testing.T) {
+	long.Only(t, "run")
 	const before = `package m
 
 import "testing"
@@ -331,6 +339,7 @@ func Wait(isFlaky bool) {
 `
 
 func TestAnOldFailureOfAnyKindMovesWithItsRow(t *testing.T) {
+	long.Only(t, "comparisons")
 	const tests = `package m
 
 import "testing"
@@ -366,6 +375,7 @@ func TestSaysMore(t *testing.T) {
 }
 
 func TestARewordedFailureExcusesOnlyItself(t *testing.T) {
+	long.Only(t, "comparisons")
 	const tests = `package m
 
 import "testing"
@@ -422,6 +432,7 @@ func TestNumbered(t *testing.T) {
 }
 
 func TestAnEditedTestsFailureIsSimilarUnlessTheCodeHasCausedIt(t *testing.T) {
+	long.Only(t, "run")
 	const tests = `package m
 
 import ("os"; "testing")
@@ -469,6 +480,7 @@ func TestReplaced(t *testing.T) {
 }
 
 func TestATestThatNeedsTheNewCodeIsSimilarOnlyInWhatWasEdited(t *testing.T) {
+	long.Only(t, "comparisons")
 	const tests = `package m
 
 import "testing"
@@ -501,6 +513,7 @@ func TestUntouched(t *testing.T) {
 }
 
 func TestAFlakyAssertionMayBeSplitButExcusesNoAddedOne(t *testing.T) {
+	long.Only(t, "comparisons")
 	const tests = `package m
 
 import "testing"
@@ -524,6 +537,7 @@ func TestAdded(t *testing.T) {
 }
 
 func TestAnEditMayTellTheCasesOfAFlakyTestApart(t *testing.T) {
+	long.Only(t, "comparisons")
 	const tests = `package m
 
 import "testing"
@@ -586,6 +600,7 @@ func isBad(name string) bool { return name == "old" }`
 }
 
 func TestAnOldFailureHidesNoShorterMessageAndNoOtherNumberedCase(t *testing.T) {
+	long.Only(t, "comparisons")
 	const tests = `package m
 
 import ("math/rand/v2"; "testing")
@@ -635,6 +650,7 @@ func TestFrequent(t *testing.T) {
 }
 
 func TestOnlyTheRowThatNowAlwaysFailsIsNew(t *testing.T) {
+	long.Only(t, "comparisons")
 	const tests = `package m
 
 import ("math/rand/v2"; "testing")
@@ -658,6 +674,7 @@ func TestBroken(t *testing.T) { run(t, isBroken) }
 }
 
 func TestTheCodeMayRenameOrRenumberAFailingRow(t *testing.T) {
+	long.Only(t, "comparisons")
 	const tests = `package m
 
 import "testing"
@@ -695,6 +712,7 @@ func TestBoth(t *testing.T)       { run(t, both) }
 }
 
 func TestAFailureIsNotGoneIfARealRunOfTheFixDoesNotEnd(t *testing.T) {
+	long.Only(t, "comparisons")
 	const test = `package m
 
 import ("os/exec"; "testing"; "time")

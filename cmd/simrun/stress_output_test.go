@@ -8,9 +8,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 func TestOneFailureHidesNoOther(t *testing.T) {
+	long.Only(t, "run")
 	inModule(t, "testdata/causes")
 	results, output := stressResults(t, exitViolated, "./hiding")
 	wantParts(t, output["TestKnownAndNew"], "a new bug", "accepted finding: ")
@@ -32,6 +35,7 @@ func TestEndless(t *testing.T) {
 }`
 
 func TestAFailureIsStreamedAndAnInterruptionLosesNothing(t *testing.T) {
+	long.Only(t, "run")
 	program, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 const siblingTests = `package m
@@ -75,6 +77,7 @@ func fromLost(t *testing.T, wantExit int, test string, line int, flags ...string
 }
 
 func TestAFixOfOneSubtestIsNotBlamedForItsSiblings(t *testing.T) {
+	long.Only(t, "comparisons")
 	inSiblingsRepository(t)
 	tree{"fixed.go": `package m; var fixed = "logged"`}.write(t)
 	editFile(t, "m_test.go", "without a wait", "with a wait")
@@ -86,6 +89,7 @@ func TestAFixOfOneSubtestIsNotBlamedForItsSiblings(t *testing.T) {
 }
 
 func TestAFailureOfALogIsNotGoneAfterHalfAFix(t *testing.T) {
+	long.Only(t, "comparisons")
 	inSiblingsRepository(t)
 	tree{"fixed.go": `package m; var fixed = "logged"`}.write(t)
 	wantParts(t, fromLost(t, exitUsage, "TestHalfFixed", 32, "--against=HEAD", "--budget=6s"), "fail in another way")
@@ -94,6 +98,7 @@ func TestAFailureOfALogIsNotGoneAfterHalfAFix(t *testing.T) {
 }
 
 func TestThePlanOfALogsSubtestIsKeptWhereASearchFindsIt(t *testing.T) {
+	long.Only(t, "run")
 	inSiblingsRepository(t)
 	fromLost(t, exitViolated, "TestRenamed/without_a_wait", 12, "--no-real-runs", "--keep")
 	if plans, _ := filepath.Glob("testdata/simtest/TestRenamed/*.txt"); len(plans) != 1 {
@@ -104,6 +109,7 @@ func TestThePlanOfALogsSubtestIsKeptWhereASearchFindsIt(t *testing.T) {
 }
 
 func TestASubtestThatFailsOnlyAloneIsReportedWithAWayOut(t *testing.T) {
+	long.Only(t, "comparisons")
 	inSiblingsRepository(t)
 	tree{"fixed.go": `package m; var fixed = "yes"`}.write(t)
 	wantParts(t, fromLost(t, exitViolated, "TestSteps/reads", 52), "fails at once alone", "--failure with -run TestSteps")

@@ -12,6 +12,7 @@ import (
 
 	searched "github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 // inStressModule changes into a copy of a module that does not require Fencepost.
@@ -63,6 +64,7 @@ func wantClass(t *testing.T, results map[string]searched.Result, test string, cl
 }
 
 func TestStressClassifiesUnchangedTests(t *testing.T) {
+	long.Only(t, "run")
 	inStressModule(t)
 	before, _ := filepath.Glob("*")
 	results, output := stressResults(t, exitViolated, "./...")
@@ -100,6 +102,7 @@ func TestStressClassifiesUnchangedTests(t *testing.T) {
 }
 
 func TestStressFindsBugsOfErrorPathsAndShortMargins(t *testing.T) {
+	long.Only(t, "run")
 	inStressModule(t)
 	results, _ := stressResults(t, exitViolated, "--faults", "--margin=100ms", "-run", "ErrorPath|Files|Slow|Generous")
 	wantClass(t, results, "TestErrorPathOfFile", stress.Fails, "code.go:58: the test is deadlocked")
@@ -110,6 +113,7 @@ func TestStressFindsBugsOfErrorPathsAndShortMargins(t *testing.T) {
 }
 
 func TestTheGateKeepsAndAcceptsFindingsOfStress(t *testing.T) {
+	long.Only(t, "run")
 	inStressModule(t)
 	write := func(path, text string) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -138,6 +142,7 @@ func TestTheGateKeepsAndAcceptsFindingsOfStress(t *testing.T) {
 }
 
 func TestStressKeepsPlansOnlyInTheUsersModule(t *testing.T) {
+	long.Only(t, "run")
 	inStressModule(t)
 	folder, _ := os.Getwd()
 	t.Chdir(t.TempDir())
@@ -178,6 +183,7 @@ func TestStressFindsDataRaces(t *testing.T) {
 }
 
 func TestStressPausesInsideATestedStandardPackage(t *testing.T) {
+	long.Only(t, "run")
 	inStressModule(t)
 	// An aimed search ends soon after its match. A complete one would take minutes, on one core.
 	results, _ := stressResults(t, exitViolated, "--failure=sql_test.go", "--no-real-runs", "-run", "^TestIssue20575$", "database/sql")

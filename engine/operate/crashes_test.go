@@ -16,6 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -57,6 +58,7 @@ func (in incident) windows(seed uint64) (all []faults.Fault) {
 }
 
 func TestActionsSurviveAFaultAtEveryStep(t *testing.T) {
+	long.Only(t, "seeds")
 	runs, crashed := 0, map[string]int{}
 	for _, in := range incidents() {
 	incident:

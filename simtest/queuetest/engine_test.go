@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/queuetest"
 )
@@ -66,6 +67,9 @@ func TestEngineKeepsItsCrashTable(t *testing.T) {
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			if c.claims.Delivery == queuetest.AtMostOnce {
+				long.Only(t, "replays")
+			}
 			claims := c.claims
 			claims.Recovery = 20 * time.Second
 			claims.NoOverlap = true

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 var scripts = map[string][]publication{
@@ -45,6 +47,9 @@ func TestNoPairOfFaultsLosesOrReordersAnEvent(t *testing.T) {
 		for variant := range 12 {
 			page, ordered, stuck := 1+variant%3, variant/3%2 == 1, variant >= 6
 			t.Run(fmt.Sprintf("%s, page %d, ordered %v, stuck %v", name, page, ordered, stuck), func(t *testing.T) {
+				if page != 2 {
+					long.Only(t, "seeds")
+				}
 				t.Parallel()
 				config := Config{Ordered: ordered, Page: page, IndexPage: page, Poll: 3 * time.Second}
 				plan, runs := map[int]fault{}, 0

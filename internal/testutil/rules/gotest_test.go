@@ -26,7 +26,7 @@ var (
 	assignment = regexp.MustCompile(`(?m)^(\w+)='([^']*)'$`)
 	shellWord  = regexp.MustCompile(`'[^']*'|"[^"]*"|[^\s'"()]+`)
 	allBut     = regexp.MustCompile(`\$\(all_but ([^)]*)\)`)
-	anyOf      = regexp.MustCompile(`\$\(any_of "([^"]*)"\)`)
+	marked     = regexp.MustCompile(`\$\(marked (\S+) ([^)]*)\)`)
 	braces     = regexp.MustCompile(`^(.*)\{(.*)\}$`)
 )
 
@@ -34,13 +34,12 @@ var (
 // beside a go.mod runs all of its commands there.
 func testCommands(repository fs.FS, file, text string) (commands []testCommand) {
 	text = strings.ReplaceAll(text, "\\\n", " ")
-	common, _ := fs.ReadFile(repository, ".ci/common") // a repository in a test may lack these
-	deferred, _ := fs.ReadFile(repository, ".ci/deferred")
-	for _, variable := range assignment.FindAllStringSubmatch(text+"\n"+string(common)+string(deferred), -1) {
+	common, _ := fs.ReadFile(repository, ".ci/common") // a repository in a test may lack it
+	for _, variable := range assignment.FindAllStringSubmatch(text+"\n"+string(common), -1) {
 		text = strings.ReplaceAll(text, "$"+variable[1], strings.ReplaceAll(variable[2], "\n", " "))
 	}
-	for _, call := range anyOf.FindAllStringSubmatch(text, -1) {
-		text = strings.ReplaceAll(text, call[0], strings.Join(strings.Fields(call[1]), "|"))
+	for _, call := range marked.FindAllStringSubmatch(text, -1) {
+		text = strings.ReplaceAll(text, call[0], markedTests(repository, call[1], call[2]))
 	}
 	var compiled []string
 	for _, match := range commandLine.FindAllStringSubmatch(text, -1) {
@@ -68,6 +67,18 @@ func testCommands(repository fs.FS, file, text string) (commands []testCommand) 
 		commands = append(commands, command)
 	}
 	return commands
+}
+
+// markedTests returns what the function marked of .ci/common prints. Without any such test, it
+// returns a pattern that matches none, which is reported.
+func markedTests(repository fs.FS, job, folder string) string {
+	source, _ := testSource(repository, folder) // a missing folder has no marked test
+	mark := regexp.QuoteMeta(`long.Only(t, "` + job + `")`)
+	names := captures(regexp.MustCompile(`(?m)^func (Test\w+)\(.*\n.*`+mark), source)
+	if len(names) == 0 {
+		return "NoTestIsMarked"
+	}
+	return "^" + strings.Join(names, "$|^") + "$"
 }
 
 func parseArguments(line, folder, here string) testCommand {

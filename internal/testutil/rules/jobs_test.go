@@ -38,6 +38,8 @@ func TestTestsThatNoJobRunsAreReported(t *testing.T) {
 		plain   = `func TestOne(t *T) {}`
 		flagged = `var all = flag.Bool("all"); func TestOne(t *T) { slow(t) }; func slow(t *T) { if !*all { t.Skip() } }`
 		server  = `func TestOne(t *T) { localmongo.URI(t) }`
+		slow    = "\nfunc TestOne(t *T) {\nlong.Only(t, \"slow\") }"
+		slowRow = "\nfunc TestOne(t *T) {\nt.Run(\"row\", func(t *T) {\nlong.Only(t, \"slow\") }) }"
 	)
 	for _, c := range []struct{ file, source, script, want string }{
 		{"a", plain, "go test ./...", ""},
@@ -47,8 +49,14 @@ func TestTestsThatNoJobRunsAreReported(t *testing.T) {
 		{"a", plain, "go test ./a -run Two", "no job runs all of it"},
 		{"a", plain, "go test ./a -skip One/x", "no job runs all of it"},
 		{"a", plain, "go test ./a -skip One/x\ngo test ./a -run One/x", ""},
-		{"a", plain, `go test ./a -skip "$(any_of "Two One")"`, "no job runs all of it"},
-		{"a", plain, `go test ./a -run "$(any_of "Two One")"`, ""},
+		{"a", plain, "go test ./a -skip 'Two|One'", "no job runs all of it"},
+		{"a", plain, "go test ./a -run 'Two|One'", ""},
+		{"a", slow, "go test ./a", "it needs LONG_TESTS=slow"},
+		{"a", slow, "LONG_TESTS=slower go test ./a", "it needs LONG_TESTS=slow"},
+		{"a", slow, "LONG_TESTS=slow go test ./a -run Two\ngo test ./a", "it needs LONG_TESTS=slow"},
+		{"a", slow, `LONG_TESTS=slow go test ./a -run "$(marked slow a)"`, ""},
+		{"a", slowRow, `LONG_TESTS=slow go test ./a -run "$(marked slow a)"`, "no job runs all of it"},
+		{"a", slowRow, "LONG_TESTS=slow go test ./a", ""},
 		{"module", plain, "go test ./...", "no job runs all of it"},
 		{"module", plain, "(cd module && A=b \"$simrun\" test ./...)", ""},
 		{"a", "//go:build race\n" + plain, "go test ./a", "no job runs all of it"},
@@ -93,17 +101,20 @@ func jobProblems(t *testing.T, repository fs.FS) (problems []string, tests int) 
 	var commands []testCommand
 	var linted []string
 	callers := ""
+	common, _ := fs.ReadFile(repository, ".ci/common") // a repository in a test may lack it
 	for i, script := range jobScripts {
 		data, _ := fs.ReadFile(repository, script) // without it, its tests are reported
 		text := shellComment.ReplaceAllString(string(data), "")
+		exports := captures(exportLine, text)
 		if i < 2 {
 			callers += text
+			exports = append(exports, captures(exportLine, string(common))...)
 		} else if text != "" && !strings.Contains(callers, script) {
 			problems = append(problems, "no job calls "+script)
 		}
 		linted = append(linted, strings.Fields(strings.Join(captures(lintLine, text), " "))...)
 		for _, command := range testCommands(repository, script, text) {
-			command.variables += strings.Join(captures(exportLine, text), " ")
+			command.variables += strings.Join(exports, " ")
 			commands = append(commands, command)
 		}
 	}
@@ -146,7 +157,7 @@ func moduleOf(repository fs.FS, folder string) string {
 type declaredTest struct {
 	file, name string
 	builds     map[bool]bool // whether Linux builds its file, by -race
-	needs      []string      // a flag, the start of a variable's assignment, or "go test"
+	needs      []string      // a flag, a variable's assignment or its start, or "go test"
 }
 
 func (d declaredTest) problem(repository fs.FS, commands []testCommand) string {
@@ -170,13 +181,23 @@ func (d declaredTest) problem(repository fs.FS, commands []testCommand) string {
 		commands = slices.DeleteFunc(commands, func(c testCommand) bool {
 			_, hasFlag := c.flags[strings.TrimPrefix(need, "-")]
 			isPlain := need == "go test" && !simrunTest.MatchString(c.text)
-			return !hasFlag && !isPlain && !regexp.MustCompile(`\b`+regexp.QuoteMeta(need)).MatchString(c.variables)
+			return !hasFlag && !isPlain && !c.sets(need)
 		})
 		if len(commands) == 0 {
 			return "it skips in every job: it needs " + need
 		}
 	}
 	return ""
+}
+
+// sets reports whether the command has the assignment. One that ends in "=" may have any value.
+func (c testCommand) sets(assignment string) bool {
+	return slices.ContainsFunc(strings.Fields(c.variables), func(set string) bool {
+		if strings.HasSuffix(assignment, "=") {
+			return strings.HasPrefix(set, assignment)
+		}
+		return set == assignment
+	})
 }
 
 func (c testCommand) includes(repository fs.FS, folder string) bool {
@@ -282,6 +303,10 @@ func (p testPackage) needs(name string, seen map[string]bool) (all []string) {
 			case *ast.CallExpr:
 				if skipCall.MatchString(types.ExprString(node.Fun)) {
 					all = append(all, p.lifts(conditionOf(stack))...)
+				}
+				if types.ExprString(node.Fun) == "long.Only" {
+					job := strings.Trim(types.ExprString(node.Args[1]), `"`)
+					all = append(all, "LONG_TESTS="+job)
 				}
 			}
 			return true

@@ -15,6 +15,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 	"go.mongodb.org/mongo-driver/v2/mongo/readconcern"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
@@ -79,5 +80,9 @@ func gapWorld(fixed bool) func(*simtest.World) {
 }
 
 func TestPositionGap(t *testing.T) {
-	twins.Check(t, "each event is projected", gapWorld(false), gapWorld(true))
+	t.Run("faulty", func(t *testing.T) { twins.Fails(t, "each event is projected", gapWorld(false)) })
+	t.Run("fixed", func(t *testing.T) {
+		long.Only(t, "replays")
+		twins.Passes(t, gapWorld(true))
+	})
 }

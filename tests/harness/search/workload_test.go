@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
@@ -64,7 +65,11 @@ func logStore(fixed bool) func(*simtest.World) {
 }
 
 func TestABugOfTwoOperationsALargeValueAndACrashShrinksToThose(t *testing.T) {
-	checkTwins(t, "acknowledged records survive", logStore)
+	t.Run("faulty", func(t *testing.T) { twins.Fails(t, "acknowledged records survive", logStore(false)) })
+	t.Run("fixed", func(t *testing.T) {
+		long.Only(t, "replays")
+		simtest.Check(t, simtest.Options{Runs: 20, Budget: time.Hour}, logStore(true))
+	})
 	plan := explore(t, simtest.Options{}, logStore(false)).Failures[0].Shrink().Outcome.Plan
 	// The crash needs a place: a third call, or a gap.
 	ops := slices.DeleteFunc(slices.Clone(plan.Workload.Ops), func(op faults.Op) bool {

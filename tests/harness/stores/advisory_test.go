@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
@@ -53,5 +54,9 @@ func TestAdvisory(t *testing.T) {
 			}
 		}
 	}
-	twins.Check(t, "one node leads", world(false), world(true))
+	t.Run("faulty", func(t *testing.T) { twins.Fails(t, "one node leads", world(false)) })
+	t.Run("fixed", func(t *testing.T) {
+		long.Only(t, "replays")
+		twins.Passes(t, world(true))
+	})
 }

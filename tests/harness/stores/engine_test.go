@@ -9,6 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redistest"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
@@ -52,5 +53,9 @@ func TestEngineHandlersReachBothStores(t *testing.T) {
 			})
 		}
 	}
-	twins.Check(t, "both stores", world(false), world(true))
+	t.Run("faulty", func(t *testing.T) { twins.Fails(t, "both stores", world(false)) })
+	t.Run("fixed", func(t *testing.T) {
+		long.Only(t, "replays")
+		twins.Passes(t, world(true))
+	})
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/httpidem"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/mongoclaims"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisstore"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/queuetest"
@@ -112,6 +113,7 @@ func TestClaimGuardsRepeatAnEffectOnlyAsDocumented(t *testing.T) {
 }
 
 func TestEnginemongoNeverRepeatsAnEffect(t *testing.T) {
+	long.Only(t, "replays")
 	type invoice struct{ Order string }
 	orders := engine.NewTopic[invoice]("orders")
 	options := engine.Options{ConsumerGroup: "billing", LockTimeout: 10 * time.Second, Logger: silent}
@@ -148,6 +150,7 @@ func TestEnginemongoNeverRepeatsAnEffect(t *testing.T) {
 }
 
 func TestDurableNeverRepeatsAnEffect(t *testing.T) {
+	long.Only(t, "replays")
 	server := twins.Postgres(t, simpostgres.Options{Schema: "create table invoices (id text)", Setup: func(ctx context.Context, url string) error {
 		pool := must(pgxpool.New(ctx, url))
 		defer pool.Close()
