@@ -23,16 +23,16 @@ func inEngine(where in.Where, spans in.Spans) try {
 
 func init() {
 	define(definition{
-		Kind: faults.Drift, Traits: in.Corrupts,
+		Kind: faults.Drift, Cause: in.ClockSkew, Traits: in.Corrupts,
 		Needs: anEngine, Tries: []try{inEngine(in.Call, in.Lasting(5*time.Minute, -5*time.Minute))},
 	}, func(p *Process, f faults.Fault) { p.core.Drift(f.Span) })
-	define(definition{Kind: faults.DropIndex, Needs: anEngine, Tries: []try{inEngine(in.Call, nil)}},
+	define(definition{Kind: faults.DropIndex, Cause: in.UnknownResult, Needs: anEngine, Tries: []try{inEngine(in.Call, nil)}},
 		func(p *Process, _ faults.Fault) { p.world.dropIndexes() })
 
 	// No handler can survive these, so only a given plan injects them.
-	define(definition{Kind: faults.Unlock, Needs: anEngine}, func(p *Process, _ faults.Fault) { p.world.unlock(p) })
-	define(definition{Kind: faults.Delete, Needs: anEngine}, func(p *Process, _ faults.Fault) { p.world.deleteEvents() })
-	define(definition{Kind: faults.DeleteSubscriptions, Needs: anEngine},
+	define(definition{Kind: faults.Unlock, Cause: in.UnknownResult, Needs: anEngine}, func(p *Process, _ faults.Fault) { p.world.unlock(p) })
+	define(definition{Kind: faults.Delete, Cause: in.UnknownResult, Needs: anEngine}, func(p *Process, _ faults.Fault) { p.world.deleteEvents() })
+	define(definition{Kind: faults.DeleteSubscriptions, Cause: in.UnknownResult, Needs: anEngine},
 		func(p *Process, _ faults.Fault) { p.world.deleteSubscriptions() })
 
 	// The models of the guards' stores. The stores of simtest define these faults for the search.

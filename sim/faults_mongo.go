@@ -50,39 +50,39 @@ func init() {
 func defineCommandFaults() {
 	transactions := func(_ site, x *setting) bool { return x.Does(faultspec.Mongo, operation.Commits) }
 	writes := in.Doing(operation.Writes)
-	world.DefineForServer(definition{Kind: faults.Conflict, Needs: aCommand, Tries: []try{
+	world.DefineForServer(definition{Kind: faults.Conflict, Cause: in.FailedCall, Needs: aCommand, Tries: []try{
 		{Position: before, At: in.And(driverCommand, transactions)}, inEngine(writes, nil),
 	}}, database, postgresPeer)
 	world.DefineForServer(definition{
-		Kind: faults.LateCommand, Traits: in.Local | in.OneCall | in.Holds,
+		Kind: faults.LateCommand, Cause: in.UnknownResult, Traits: in.Local | in.OneCall | in.Holds,
 		Needs: aCommand, Tries: []try{inEngine(writes, restarting)},
 	}, database, redisPeer)
-	world.DefineForServer(definition{Kind: faults.VisibilityGap, Needs: aCommand, Tries: []try{
+	world.DefineForServer(definition{Kind: faults.VisibilityGap, Cause: in.SlowCall, Needs: aCommand, Tries: []try{
 		inEngine(in.Point(string(protocol.Publish)), in.Lasting(2*time.Second)), // which the server stamps
 	}}, database)
 	world.DefineForServer(definition{
-		Kind: faults.TornUpsert, Traits: in.Interleaves,
+		Kind: faults.TornUpsert, Cause: in.SlowCall, Traits: in.Interleaves,
 		Needs: in.Requirement{What: "an upsert", Holds: in.Doing(operation.Upserts)},
 		Tries: []try{{Position: before, At: driverCommand, Spans: briefly}, inEngine(writes, briefly)},
 	}, database)
 	world.DefineForServer(definition{
-		Kind: faults.Stale, Needs: in.Requirement{What: "a read from a secondary", Holds: in.Doing(operation.ReadsSecondary)},
+		Kind: faults.Stale, Cause: in.SlowCall, Needs: in.Requirement{What: "a read from a secondary", Holds: in.Doing(operation.ReadsSecondary)},
 		Tries: []try{{Position: before, At: driverCommand, Spans: briefly}},
 	}, database)
 	world.DefineForServer(definition{
-		Kind: faults.TornFind, Needs: in.Requirement{What: "a query of the engine", Holds: engineStep},
+		Kind: faults.TornFind, Cause: in.SlowCall, Needs: in.Requirement{What: "a query of the engine", Holds: engineStep},
 		Tries: []try{inEngine(in.And(in.Doing(operation.Reads), manyDocuments), briefly)},
 	}, database)
 	world.DefineForServer(definition{
-		Kind: faults.PartialBatch, Needs: in.Requirement{What: "a batch of the engine", Holds: engineStep},
+		Kind: faults.PartialBatch, Cause: in.UnknownResult, Needs: in.Requirement{What: "a batch of the engine", Holds: engineStep},
 		Tries: []try{inEngine(in.And(writes, manyDocuments), nil)},
 	}, database)
 	// Package mongodriver applies these.
 	many := []try{{Position: before, At: manyDocuments}}
-	in.Define(definition{Kind: faults.ShortBatches, Needs: in.AtPoint("driver.find", "driver.aggregate"), Tries: many})
-	in.Define(definition{Kind: faults.PartialWrite, Needs: in.AtPoint("driver.update", "driver.delete"), Tries: many})
+	in.Define(definition{Kind: faults.ShortBatches, Cause: in.NoFault, Needs: in.AtPoint("driver.find", "driver.aggregate"), Tries: many})
+	in.Define(definition{Kind: faults.PartialWrite, Cause: in.UnknownResult, Needs: in.AtPoint("driver.update", "driver.delete"), Tries: many})
 	in.Define(definition{
-		Kind: faults.TornWrite, Traits: in.Interleaves,
+		Kind: faults.TornWrite, Cause: in.SlowCall, Traits: in.Interleaves,
 		Needs: in.AtPoint("driver.insert", "driver.update", "driver.delete"),
 		Tries: []try{{Position: before, At: manyDocuments, Spans: in.Leases}},
 	})
@@ -95,41 +95,41 @@ func defineStreamFaults() {
 	once := func(faults.Fault) []int { return []int{1} }
 	each := []try{{At: notification}}
 	sampled := []try{{At: ofEngine, Priority: in.Sampled}}
-	in.Define(definition{Kind: faults.FailWatch, Counts: once, Tries: each})
-	in.Define(definition{Kind: faults.LoseHistory, Counts: once, Tries: each})
-	in.Define(definition{Kind: faults.Drop, Traits: in.Local | in.Drops, Counts: once, Tries: sampled})
-	in.Define(definition{Kind: faults.Duplicate, Counts: once, Tries: sampled})
-	in.Define(definition{Kind: faults.Delay, Counts: once, Tries: []try{
+	in.Define(definition{Kind: faults.FailWatch, Cause: in.LostNotification, Counts: once, Tries: each})
+	in.Define(definition{Kind: faults.LoseHistory, Cause: in.LostNotification, Counts: once, Tries: each})
+	in.Define(definition{Kind: faults.Drop, Cause: in.LostNotification, Traits: in.Local | in.Drops, Counts: once, Tries: sampled})
+	in.Define(definition{Kind: faults.Duplicate, Cause: in.NoFault, Counts: once, Tries: sampled})
+	in.Define(definition{Kind: faults.Delay, Cause: in.SlowCall, Counts: once, Tries: []try{
 		{At: ofEngine, Priority: in.Sampled, Spans: restarting},
 	}})
 }
 
 func defineDeploymentFaults() {
 	election := in.Lasting(electionTime)
-	define(definition{Kind: faults.Failover, Needs: aMongoDB, FixedSpan: true, Tries: []try{
+	define(definition{Kind: faults.Failover, Cause: in.UnknownResult, Needs: aMongoDB, FixedSpan: true, Tries: []try{
 		{Position: unanswered, At: driverCommand, Spans: election},
 		{Position: before, At: driverCommand, Spans: election},
 		inEngine(in.Call, election),
 	}}, func(p *Process, f faults.Fault) { p.world.failOver(f.Span) })
 
-	define(definition{Kind: faults.Rollback, Traits: in.Corrupts, Needs: aMongoDB, FixedSpan: true, Tries: []try{
+	define(definition{Kind: faults.Rollback, Cause: in.UnknownResult, Traits: in.Corrupts, Needs: aMongoDB, FixedSpan: true, Tries: []try{
 		{Position: before, At: driverCommand, Spans: election}, inEngine(in.Call, election),
 	}}, func(p *Process, f faults.Fault) { p.world.rollBack(p, f.Span) })
 
-	define(definition{Kind: faults.Lag, Needs: aMongoDB, Tries: []try{inEngine(in.Call, election)}},
+	define(definition{Kind: faults.Lag, Cause: in.SlowCall, Needs: aMongoDB, Tries: []try{inEngine(in.Call, election)}},
 		func(p *Process, f faults.Fault) { p.world.lag(f.Span) })
 
-	define(definition{Kind: faults.TTLPass, Needs: aMongoDB, Tries: []try{inEngine(in.Call, nil)}},
+	define(definition{Kind: faults.TTLPass, Cause: in.NoFault, Needs: aMongoDB, Tries: []try{inEngine(in.Call, nil)}},
 		func(p *Process, _ faults.Fault) { p.world.ExpireNow() })
 
-	define(definition{Kind: faults.TTLPause, Needs: aMongoDB, Tries: []try{inEngine(in.Call, in.OneLease)}},
+	define(definition{Kind: faults.TTLPause, Cause: in.SlowCall, Needs: aMongoDB, Tries: []try{inEngine(in.Call, in.OneLease)}},
 		func(p *Process, f faults.Fault) {
 			w := p.world
 			w.mongo.ttlPauses++
 			w.core.HoldWhileAlive(f.Span, func() { w.mongo.ttlPauses-- })
 		})
 
-	define(definition{Kind: faults.ClusterTimeJump, Needs: aMongoDB, Tries: []try{inEngine(in.Call, in.Lasting(time.Minute))}},
+	define(definition{Kind: faults.ClusterTimeJump, Cause: in.ClockSkew, Needs: aMongoDB, Tries: []try{inEngine(in.Call, in.Lasting(time.Minute))}},
 		func(p *Process, f faults.Fault) {
 			w := p.world
 			w.model.Gossip(bson.Timestamp{T: uint32(w.ServerNow().Add(f.Span).Unix())})
@@ -137,13 +137,13 @@ func defineDeploymentFaults() {
 
 	// These spans are as much as the shortest lease of an engine tolerates.
 	const slight = 10 * time.Millisecond
-	define(definition{Kind: faults.SlowDatabase, Needs: aMongoClient, Tries: []try{inEngine(in.Call, in.Lasting(slight))}},
+	define(definition{Kind: faults.SlowDatabase, Cause: in.SlowCall, Needs: aMongoClient, Tries: []try{inEngine(in.Call, in.Lasting(slight))}},
 		func(p *Process, f faults.Fault) {
 			w := p.world
 			setFor(&w.mongo.slowReplies, p, slowdown{f.Span, w.Now() + faults.SlowSpans*f.Span})
 		})
 	define(definition{
-		Kind: faults.RouterClock, Traits: in.Corrupts,
+		Kind: faults.RouterClock, Cause: in.ClockSkew, Traits: in.Corrupts,
 		Needs: aMongoClient, Tries: []try{inEngine(in.Call, in.Lasting(slight, -slight))},
 	}, func(p *Process, f faults.Fault) { setFor(&p.world.mongo.routerSkews, p, f.Span) })
 }

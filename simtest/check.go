@@ -39,6 +39,9 @@ type worldSearch struct {
 
 func (s *worldSearch) runner() *runner.Runner {
 	fresh := s.check.fresh(s.t)
+	if resolved, _ := s.options.resolved(); resolved.approves { // Find reports an error
+		fresh = nil // it would read the file that this test has changed
+	}
 	if fresh != nil {
 		fresh.Limit = func(runs int) time.Duration { return s.report.searched.replayLimit(runs) }
 		fresh.OutOfTime = func() bool { return s.report.searched.budget.IsCutOff() }

@@ -41,8 +41,14 @@ type (
 	// CrashClaim is an entry of a [CrashTable]'s Claims. Unchecked is empty if a run has exercised
 	// the claim, and otherwise says what that needs.
 	CrashClaim = crashtable.TableClaim
-	// CrashEnding is an entry of a [CrashTable]'s Endings: an outcome of package servicetest, with
-	// its Line, its smallest Plan, and whether it is Approved.
+	// CrashEnding is an entry of a [CrashTable]'s Endings: an outcome of package servicetest under
+	// one cause. Its main fields are:
+	//
+	//	Difference, Cause string // what differs, and why
+	//	Line              string // both, for Service.Approved or the file
+	//	Diff              string // the values that differ
+	//	Approved, Known   bool   // with neither, it fails the test
+	//	Plan              string // the smallest that leads to it
 	CrashEnding = crashtable.Ending
 )
 
@@ -130,8 +136,14 @@ func (w *World) checkTable() {
 	if w.table.run == nil {
 		return
 	}
-	for _, harm := range w.table.run.TakeViolations() {
-		w.raise(finding.Violation{Property: harm.Invariant, What: harm.What, Subject: harm.Subject, Overdue: harm.Overdue()})
+	harms := w.table.run.TakeViolations()
+	for i, harm := range harms {
+		v := finding.Violation{Property: harm.Invariant, What: harm.Text(), Subject: harm.Subject, Overdue: harm.Overdue()}
+		if harm.IsEnding() && i < len(harms)-1 { // only the last of a run's outcomes ends it
+			w.record(v)
+			continue
+		}
+		w.raise(v)
 	}
 }
 

@@ -90,6 +90,9 @@ func (s *worldSearch) printTable() {
 		text += "\npage      " + s.check.pagePath("crash table")
 	}
 	s.t.Log(text)
+	for _, line := range table.KnownBugs() {
+		notify(s.t, attribute.Accepted, line)
+	}
 	if s.report.timedOut {
 		s.t.Error("some outcomes may be missing, since " + s.report.Cut)
 	}

@@ -225,7 +225,7 @@ func (w *World) kernelConfig(s *simulation) simos.Config {
 		w.core.End("cannot be simulated")
 	}
 	return simos.Config{
-		Seed: s.Seed, Quiet: s.options.Plan == "" || s.Rerun,
+		Seed: s.Seed, Schedule: s.Schedule, Quiet: s.options.Plan == "" || s.Rerun,
 		Panic: violates(noPanic, s.options.AllowPanics), Deadlock: violates(noDeadlock, false),
 		Stores: &w.stores, NotSimulated: func(key, text string) { w.limits = append(w.limits, limit{key, text}) },
 		PowerLoss: slices.ContainsFunc(w.faults, losesWrites),

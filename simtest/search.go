@@ -122,7 +122,7 @@ func (h *searcher) fillTable() (afterSearch func()) {
 	report.Cut = filler.Lacks
 	report.failedInTable = filler.FailedInTable
 	report.timedOut = filler.TimedOut
-	report.warn(filler.Warning)
+	report.warn(filler.Warnings...)
 	if filler.Table != nil && !h.KeepGoing { // which keeps its own order
 		crashtable.PlainestFirst(report.failures, filler.Table.Endings)
 	}

@@ -26,15 +26,17 @@
 //
 // # Outcomes
 //
-// An outcome is how a settled run differs from its reference, in the rows of PostgreSQL, the
-// documents of MongoDB, the Redis keys that do not expire, the records of Kafka, the mails, the
-// calls to outside hosts, and whether each request was accepted. Files, memory, headers and the
-// bodies of answers are not part of it.
+// An outcome is how a settled run differs from its reference, and the cause of that: no fault, a
+// shutdown, a slow call, a failed call, a call whose result is unknown, a lost notification, clock
+// skew or a crash. The state has the rows and the schema of PostgreSQL and SQLite, the documents of
+// MongoDB, the Redis keys that do not expire, the records of Kafka, the mails, the calls to outside
+// hosts, and whether each request was accepted. Memory, headers and the bodies of answers are not
+// part of it.
 //
 // The references are runs without faults that send each request once, in each order, to one replica
 // of each program. A run is compared with those orders that its client has not ruled out by waiting
-// for an answer. Further runs with other seeds, times and sequence numbers show which values vary,
-// and those are masked.
+// for an answer. Further runs vary the random numbers, the clock and the schedule, one at a time.
+// They show which words of the state are IDs, which are times, and which a race decides.
 //
 // A run has settled when its faults are over, and nothing has changed for Recovery. It waits three
 // times as long before it reports an outcome that is not approved.

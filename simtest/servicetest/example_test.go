@@ -39,6 +39,11 @@ func Example() {
 		fmt.Println(outcome.Line)
 	}
 	// Output:
-	// POST mail.example/welcome is missing
-	// POST mail.example/welcome is repeated
+	// POST mail.example/welcome is repeated when: no fault
+	// POST mail.example/welcome is repeated when: shutdown
+	// POST mail.example/welcome is repeated when: slow call to mail.example
+	// POST mail.example/welcome is missing when: failed call to mail.example
+	// POST mail.example/welcome is repeated when: unknown result of api
+	// POST mail.example/welcome is repeated when: unknown result of mail.example
+	// POST mail.example/welcome is repeated when: crash
 }

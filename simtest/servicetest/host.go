@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
@@ -23,7 +24,12 @@ type host struct {
 	// declined counts the calls that it has declined.
 	declined int
 	// answers has those to replay, by their idempotency keys.
-	answers map[string]*httptest.ResponseRecorder
+	answers map[string]keptAnswer
+}
+
+type keptAnswer struct {
+	call   state.Record
+	answer *httptest.ResponseRecorder
 }
 
 func (h *host) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -31,7 +37,7 @@ func (h *host) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	call := h.recordOf(r)
 	key := r.Header.Get(d.service.IdempotencyKeys[h.name])
 	var answer *httptest.ResponseRecorder
-	d.run.Serve(func([]*history.Call) { answer = h.knownAnswer(r, key) })
+	d.run.Serve(func([]*history.Call) { answer = h.knownAnswer(r, call, key) })
 	if answer == nil {
 		answer = httptest.NewRecorder()
 		reply(d.service.Replies[h.name], answer, r)
@@ -70,18 +76,23 @@ func (h *host) declines() bool {
 		return false
 	}
 	h.declined++
+	h.driver.declinedAt[h.name] = h.driver.run.Now
 	h.driver.run.Record(history.Entry{Kind: history.Decline})
 	return true
 }
 
 // knownAnswer returns the answer to a call that has no effect, or nil.
-func (h *host) knownAnswer(r *http.Request, key string) *httptest.ResponseRecorder {
+func (h *host) knownAnswer(r *http.Request, call state.Record, key string) *httptest.ResponseRecorder {
 	if !isRead(r) && h.declines() {
 		answer := httptest.NewRecorder()
 		decline(answer)
 		return answer
 	}
-	return h.answers[r.URL.Path+" "+key]
+	kept, isRepeat := h.answers[r.URL.Path+" "+key]
+	if isRepeat && !isRead(r) && !outcome.SameContent(kept.call, call) {
+		h.driver.reusedKeys[call.Source] = true
+	}
+	return kept.answer
 }
 
 func (h *host) answered(r *http.Request, call state.Record, key string, answer *httptest.ResponseRecorder) {
@@ -95,9 +106,9 @@ func (h *host) answered(r *http.Request, call state.Record, key string, answer *
 		return
 	}
 	if h.answers == nil {
-		h.answers = map[string]*httptest.ResponseRecorder{}
+		h.answers = map[string]keptAnswer{}
 	}
-	h.answers[r.URL.Path+" "+key] = answer
+	h.answers[r.URL.Path+" "+key] = keptAnswer{call, answer}
 }
 
 func (h *host) recordOf(r *http.Request) state.Record {
@@ -107,19 +118,19 @@ func (h *host) recordOf(r *http.Request) state.Record {
 		return call
 	}
 	call.Set(state.KeyField, r.URL.Path)
-	setForm(call, r.URL.RawQuery)
+	setForm(&call, r.URL.RawQuery)
 	switch body := string(bodyOf(r)); {
 	case strings.HasPrefix(r.Header.Get("Content-Type"), "application/x-www-form-urlencoded"):
-		setForm(call, body)
+		setForm(&call, body)
 	case body != "":
-		call.Set("", body)
+		call.Values = append(call.Values, state.Value{Text: body, Type: r.Header.Get("Content-Type")})
 	}
 	return call
 }
 
-func setForm(call state.Record, text string) {
+func setForm(call *state.Record, text string) {
 	form, _ := url.ParseQuery(text) // a damaged form counts as far as it goes
 	for _, name := range slices.Sorted(maps.Keys(form)) {
-		call.Set(state.General(name), strings.Join(form[name], ","))
+		call.Set(name, strings.Join(form[name], ","))
 	}
 }

@@ -64,7 +64,7 @@ func relay(ctx context.Context, conn *pgx.Conn, statuses []string) error {
 
 func TestRelayThatForgetsItsClaimsLeavesARowBehind(t *testing.T) {
 	server := twins.Postgres(t, schema(3))
-	const stuck = `outbox.sent_at is not set; outbox.status is "sending", not "sent"`
+	const stuck = `outbox.status is "sending", not "sent" and sent_at is not set`
 	report := wantOutcomes(t, only(faults.Crash), openOutbox(server, "new"), lostMail+"; "+stuck, stuck)
 	mustContain(t, report.CrashTable.Cell("in relay", "crash").Label(), "MISSING")
 	// A rollback leaves a gap in the sequence, which is no outcome.

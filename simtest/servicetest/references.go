@@ -1,60 +1,39 @@
 package servicetest
 
-// The runs without faults, with which all others are compared.
+// What the runs without faults leave, with which all others are compared.
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
-// variation is how a run without faults differs from the plain one. A value that it changes is a
-// time, a duration, a counter of polls or an ID.
-type variation struct {
-	seed uint64
-	// shift moves the clock of the whole world, and idles is for how many times Recovery its
-	// processes run before the requests.
-	shift time.Duration
-	idles int
-	// slower is added to the time that a host takes.
-	slower       time.Duration
-	skipsNumbers bool
-}
-
-var variations = []variation{
-	{seed: 1},
-	{seed: 2, shift: 97_300 * time.Millisecond, idles: 1, slower: 23 * time.Millisecond},
-	{seed: 3, shift: 211_700 * time.Millisecond, idles: 3, slower: 59 * time.Millisecond},
-	{seed: 4, skipsNumbers: true},
-}
-
-// probe is one run that sends each request once.
-type probe struct {
-	variation
-	order []int
-	// before is the state when the first request is sent, and after the one at the end. It is nil
-	// if a violation has ended the run.
-	before, after []state.Record
-	setupErr      error
-}
-
+// reference is that of one order of the requests.
 type reference struct {
-	order    []int
-	snapshot outcome.Snapshot
+	outcome.Reference
+	order  []int
+	before *outcome.Snapshot
+	// released is set if an approval names no cause.
+	released released.Snapshot
 }
 
 type references struct {
-	masks *outcome.Masks
-	all   []reference
-	// report describes them, and warning says why a pass would mean little.
-	report  []string
-	warning string
+	form *outcome.Form
+	all  []reference
+	// masks is set if an approval names no cause.
+	masks *released.Masks
+	cache cacheReference
+	// report describes them, and warnings say why a pass would mean little.
+	report, warnings []string
+	// refusal says that no request is accepted.
+	refusal error
 }
 
 // learn implements crashtable.Subject.Learn.
@@ -62,69 +41,89 @@ func (a *application) learn(service Service, play crashtable.Player) error {
 	if a.references != nil {
 		return nil
 	}
-	var problems []error
-	for _, name := range service.Ignore {
-		problems = append(problems, a.approvals.Ignore(name))
-	}
-	for _, line := range service.Approved {
-		problems = append(problems, a.approvals.Approve(line))
-	}
-	if err := errors.Join(problems...); err != nil {
+	if err := a.addLines(service); err != nil {
 		return invalid(err)
 	}
-	r := &references{masks: outcome.NewMasks(a.approvals.Ignored)}
+	r := &references{}
+	var samples [][]outcome.Sample
 	var plain []*probe
+	variations := allVariations(service.roles())
 	for _, order := range orders(len(service.Requests)) {
-		p, err := a.learnOrder(order, r.masks, play)
+		probes, err := a.probeAll(each(order, afterLast), variations, play)
 		if err != nil {
 			return err
 		}
-		if p.after != nil {
-			plain = append(plain, p)
+		if len(probes) == 0 {
+			continue
+		}
+		variations = fewVariations
+		plain = append(plain, probes[0])
+		samples = append(samples, samplesOf(probes))
+		r.all = append(r.all, reference{order: order})
+		if plain[0].refusal != nil {
+			r.refusal = plain[0].refusal
+			break
 		}
 	}
-	for _, p := range plain {
-		r.all = append(r.all, reference{p.order, r.masks.Apply(p.after)})
+	var learned []outcome.Reference
+	r.form, learned = outcome.Learn(samples, &a.approvals.Ignored)
+	for i := range r.all {
+		r.all[i].Reference = learned[i]
+		r.all[i].before = r.form.Apply(plain[i].before)
 	}
 	if len(plain) > 0 {
-		r.describe(r.masks.Apply(plain[0].before), namesOf(service.Requests))
+		r.describe(plain[0], namesOf(service.Requests))
+	}
+	if r.refusal == nil {
+		if err := cmp.Or(a.learnReleased(r, plain, play), a.learnCache(r, service, play)); err != nil {
+			return err
+		}
 	}
 	a.references = r
 	return nil
 }
 
-// learnOrder returns the plain run.
-func (a *application) learnOrder(order []int, masks *outcome.Masks, play crashtable.Player) (plain *probe, err error) {
-	defer func() { a.probe = nil }()
-	var states [][]state.Record
-	for _, v := range variations {
-		p := &probe{variation: v, order: order}
-		a.probe = p
-		if err := play(v.seed, v.shift); err != nil {
-			return nil, err
-		}
-		if p.setupErr != nil {
-			return nil, invalid(fmt.Errorf("Service.Setup fails without any fault: %w", p.setupErr))
-		}
-		if plain == nil {
-			plain = p
-		}
-		// A request may name an ID or a time that the variation has changed.
-		if p.after != nil && answersOf(p.after) == answersOf(plain.after) {
-			states = append(states, p.after)
+func (a *application) addLines(service Service) error {
+	var problems []error
+	add := func(verb string, entries []string) {
+		for _, entry := range entries {
+			problems = append(problems, a.approvals.Add(verb, entry))
 		}
 	}
-	masks.Learn(states)
-	return plain, nil
+	add(outcome.Ignore, service.Ignore)
+	add(outcome.Approve, service.Approved)
+	add(outcome.Know, service.Known)
+	return errors.Join(problems...)
 }
 
-func answersOf(records []state.Record) (text string) {
-	for _, r := range records {
-		if r.Kind == state.Answer {
-			text += r.Fields[outcome.AnswerField]
-		}
+func samplesOf(probes []*probe) (samples []outcome.Sample) {
+	for _, p := range probes {
+		samples = append(samples, outcome.Sample{Listing: p.after, Axis: p.axis})
 	}
-	return text
+	return samples
+}
+
+// learnReleased takes the plain probe of each reference.
+func (a *application) learnReleased(r *references, plain []*probe, play crashtable.Player) error {
+	if !a.approvals.HasBroad() {
+		return nil
+	}
+	r.masks = released.NewMasks(a.approvals.Ignored.Names())
+	for _, first := range plain {
+		probes, err := a.probeAll(first.ops, releasedVariations, play, first)
+		if err != nil {
+			return err
+		}
+		var states [][]state.Record
+		for _, p := range probes {
+			states = append(states, p.after.Records)
+		}
+		r.masks.Learn(states)
+	}
+	for i := range r.all {
+		r.all[i].released = r.masks.Apply(plain[i].after.Records)
+	}
+	return nil
 }
 
 // orders lists the permutations of so many requests, the given order first.
@@ -142,36 +141,42 @@ func orders(count int) [][]int {
 	return all
 }
 
-func (r *references) describe(before outcome.Snapshot, names []string) {
+func (r *references) describe(plain *probe, names []string) {
 	first := r.all[0]
-	done := outcome.Describe(before, first.snapshot)
+	done := r.form.Describe(first.before, first.Ends[0])
 	r.report = []string{"without a fault:"}
 	for _, line := range done {
 		r.report = append(r.report, "  "+line)
 	}
 	for _, name := range names {
 		if !slices.Contains(done, name+" "+accepted) {
-			r.warning = name + " is not accepted even without a fault; the timeline of the plan \"scene in-order\" shows its answers"
+			r.warnings = []string{name + " is not accepted even without a fault; the timeline of the plan \"scene in-order\" shows its answers"}
 		}
 	}
-	if len(done) <= len(names) && r.warning == "" {
-		r.warning = "the requests leave nothing lasting in a store, and call no outside host, so lost work would not show; Service.Effects can count it"
+	if len(done) <= len(names) && len(r.warnings) == 0 {
+		r.warnings = []string{"the requests leave nothing lasting in a store, and call no outside host, so lost work would not show; Service.Effects can count it"}
 	}
-	if r.warning != "" {
-		r.report = append(r.report, "  but "+r.warning)
+	r.warnings = append(r.warnings, plain.warnings...)
+	for _, warning := range r.warnings {
+		r.report = append(r.report, "  but "+warning)
 	}
-	if masked := r.masks.Names(); len(masked) > 0 {
-		r.report = append(r.report, "masked, since they differ between runs: "+strings.Join(masked, ", "))
-	}
-	if growing := r.masks.Growing(); len(growing) > 0 {
-		r.report = append(r.report, "not checked, since they grow as time passes: "+strings.Join(growing, ", "))
-	}
+	ids, times, unchecked := r.form.Normalized()
+	r.list("random IDs, compared by what they refer to", ids)
+	r.list("times, which may move by the length of a run", times)
+	r.list("not checked, since they differ even without a fault", unchecked)
+	r.list("not checked, since they cannot be listed", plain.unlisted)
 	var told []string
 	for _, other := range r.all[1:] {
-		if o := outcome.Compare(first.snapshot, other.snapshot); len(o) > 0 && !slices.Contains(told, o.Line()) {
+		if o := r.form.Compare(first.before, first.Ends[0], other.Ends[0]); len(o) > 0 && !slices.Contains(told, o.Line()) {
 			told = append(told, o.Line())
-			r.report = append(r.report, fmt.Sprintf("the order matters: after %s, %s", other.sequence(names), o))
+			r.report = append(r.report, fmt.Sprintf("the order matters: after %s, %s", other.sequence(names), o.Headline()))
 		}
+	}
+}
+
+func (r *references) list(title string, names []string) {
+	if len(names) > 0 {
+		r.report = append(r.report, title+": "+strings.Join(names, ", "))
 	}
 }
 
@@ -185,15 +190,35 @@ func (r reference) sequence(names []string) string {
 
 // compare returns the smallest difference from the orders that a run may have had. It reports false
 // if none of them has a reference.
-func (r *references) compare(got outcome.Snapshot, possible func(order []int) bool) (nearest outcome.Outcome, ok bool) {
+func (r *references) compare(got *outcome.Snapshot, possible func(order []int) bool) (nearest outcome.Outcome, ok bool) {
 	for _, want := range r.all {
 		if !possible(want.order) {
 			continue
 		}
-		if o := outcome.Compare(want.snapshot, got); !ok || len(o) < len(nearest) {
-			nearest = o
-			ok = true
+		for _, end := range want.Ends {
+			if o := r.form.Compare(want.before, end, got); !ok || len(o) < len(nearest) {
+				nearest = o
+				ok = true
+			}
 		}
 	}
 	return nearest, ok
+}
+
+// compareAsReleased is compare for the approvals that name no cause. It is nil if there are none.
+func (r *references) compareAsReleased(got outcome.Listing, possible func(order []int) bool) (nearest []released.Difference) {
+	if r.masks == nil {
+		return nil
+	}
+	snapshot, ok := r.masks.Apply(got.Records), false
+	for _, want := range r.all {
+		if !possible(want.order) {
+			continue
+		}
+		if differences := released.Compare(want.released, snapshot); !ok || len(differences) < len(nearest) {
+			nearest = differences
+			ok = true
+		}
+	}
+	return nearest
 }

@@ -85,8 +85,8 @@ func namesOf(requests []Request) (names []string) {
 	return names
 }
 
-// send makes one try.
-func (r Request) send(ctx context.Context, p *simtest.Process, replica string, jar http.CookieJar) error {
+// send makes one try. It tells answered of an answer by HTTP.
+func (r Request) send(ctx context.Context, p *simtest.Process, replica string, jar http.CookieJar, answered func(response)) error {
 	if r.Send != nil {
 		return r.Send(ctx, p)
 	}
@@ -104,5 +104,9 @@ func (r Request) send(ctx context.Context, p *simtest.Process, replica string, j
 		r.Prepare(request)
 	}
 	request.URL.Host = net.JoinHostPort(replica, cmp.Or(request.URL.Port(), "80"))
-	return roundTrip(request)
+	answer, err := exchange(request)
+	if answer.status != 0 {
+		answered(answer)
+	}
+	return err
 }

@@ -46,7 +46,8 @@ type Service struct {
 	Hosts   []string
 	Replies map[string]http.Handler
 	// IdempotencyKeys has the header, such as "Idempotency-Key", by which a host recognizes a
-	// repeat. The host then replays its answer, and the call does not count.
+	// repeat. The host then replays its answer, and the call does not count. A repeat with another
+	// body is an outcome, since a real host may refuse it.
 	IdempotencyKeys map[string]string
 
 	// Recovery is the longest that work may stand still while no fault is active. It must cover a
@@ -61,10 +62,16 @@ type Service struct {
 	// excuses one that is missing. Each function gets a request's name, and runs as a check does.
 	Effects map[string]func(request string) int
 
+	// Caches lists the keys of Redis that are only a cache, such as "valid:*". They are no part of
+	// an outcome, and a run in which they vanish before each request must give the same answers.
+	Caches []string
+
 	// Ignore lists tables and fields that are no part of an outcome, such as "audit_log" or
-	// "jobs.attempts". A * matches anything. Approved lists harmless outcomes. Both add to the file
-	// that [Check] reads.
+	// "jobs.attempts". A * matches anything. Approved lists harmless outcomes with their causes, as
+	// in "POST mail.example/send is repeated when: crash". Both add to the file that [Check] reads.
 	Ignore, Approved []string
+	// Known lists the outcomes that are bugs, but are not fixed yet. They do not fail the test.
+	Known []string
 }
 
 // OutcomesAreApproved is the invariant that each run ends as one without faults does, or in a way

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/cookiejar"
+	"regexp"
 	"slices"
 	"time"
 
@@ -29,12 +30,20 @@ type serviceDriver struct {
 	listed []*request
 	jar    http.CookieJar
 	// started is when the start-up was over, and ready says that Service.Setup is too.
-	started  crashtable.Moment
-	ready    bool
-	setupErr error
+	started crashtable.Moment
+	ready   bool
+	// setupErr is that of the last try of the setup.
+	setupErr, firstSetupErr error
 	// calls are those to outside hosts.
 	calls    []state.Record
 	hasHosts bool
+	// declinedAt has when each host has last declined a call.
+	declinedAt map[string]time.Duration
+	// reusedKeys has the sources of the calls that have repeated a key with another body.
+	reusedKeys map[string]bool
+	// caches matches the keys of Service.Caches. If there are any, replies has each answer.
+	caches  *regexp.Regexp
+	replies []state.Record
 	settling
 }
 
@@ -42,7 +51,8 @@ func (a *application) newDriver(w *simtest.World, service Service) (*serviceDriv
 	if err := service.check(); err != nil {
 		return nil, err
 	}
-	d := &serviceDriver{application: a, service: service}
+	d := &serviceDriver{application: a, service: service, declinedAt: map[string]time.Duration{}, reusedKeys: map[string]bool{}}
+	d.caches = service.cacheKeys()
 	d.recovery = service.Recovery
 	d.mayBeRejected = true
 	d.isFinal = func(sent *delivery, err error) bool {
@@ -55,7 +65,7 @@ func (a *application) newDriver(w *simtest.World, service Service) (*serviceDriv
 	for i, name := range namesOf(service.Requests) {
 		r := service.Requests[i]
 		send := func(ctx context.Context, p *simtest.Process, replica string) error {
-			return r.send(ctx, p, replica, d.jar)
+			return r.send(ctx, p, replica, d.jar, func(answer response) { d.noteReply(name, answer) })
 		}
 		d.listed = append(d.listed, &request{Key: d.run.Key(name), id: cmp.Or(r.Name, name), send: send})
 	}
@@ -65,8 +75,9 @@ func (a *application) newDriver(w *simtest.World, service Service) (*serviceDriv
 		ops = d.script.ops
 	}
 	if a.probe != nil {
-		ops = each(a.probe.order, afterLast)
+		ops = a.probe.ops
 	}
+	d.leaveGap(gapAtStart)
 	d.ops = service.complete(ops)
 	return d, err
 }
@@ -87,9 +98,11 @@ func (d *serviceDriver) subject(scripts []script) crashtable.Subject {
 	subject.Spans = d.spans
 	subject.OutageIn = "in " + d.roleOf(0)
 	subject.Unreached = "a place in Service.Programs or Service.Funcs"
+	subject.Approvals = &d.approvals
 	subject.Learn = func(play crashtable.Player) error { return d.learn(s, play) }
 	if d.references != nil {
 		subject.Reference = d.references.report
+		subject.Vacuous = d.references.refusal
 	}
 	for _, workload := range scripts {
 		subject.Scenes = append(subject.Scenes, workload.Scene)
@@ -140,6 +153,7 @@ func (d *serviceDriver) trySetup(ctx context.Context) (over bool) {
 		over = err == nil || d.run.IsQuiet(d.started.Time, now.Time)
 		d.ready = over
 		d.setupErr = err
+		d.firstSetupErr = cmp.Or(d.firstSetupErr, err)
 		if d.service.Setup != nil {
 			d.active = now.Time
 		}
@@ -172,6 +186,9 @@ func (d *serviceDriver) Step(now crashtable.Moment) (done bool) {
 	case len(d.ops) > 0:
 		if len(d.requests) == 0 && d.probe != nil {
 			d.beginProbe()
+		}
+		if d.run.Scene == coldCache {
+			d.evictCaches()
 		}
 		d.ops = d.releaseOps(d.ops, d.deliveryOf)
 	default:

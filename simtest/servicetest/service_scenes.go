@@ -38,16 +38,14 @@ func (s Service) scripts(hasHosts bool) []script {
 		workload.Scene = crashtable.Scene{Name: name, Windows: []string{window}}
 		all = append(all, workload)
 	}
-	var again, twice, together, failing []crashtable.Op
+	var twice, together, failing []crashtable.Op
 	for _, i := range order {
-		// The oldest request comes last, so that it can undo the later ones.
-		again = slices.Insert(again, 0, crashtable.Op{"request": i, "after": afterLast, "to": 1})
 		twice = append(twice, crashtable.Op{"request": i, "after": afterLast}, crashtable.Op{"request": i, "after": withLast, "to": 1})
 		together = append(together, crashtable.Op{"request": i, "after": withLast, "to": i})
 		failing = append(failing, crashtable.Op{"request": i, "after": afterLast, "fails": 1})
 	}
 	if !s.SendsOnce {
-		add("sent-again", sentAgain, script{ops: append(each(order, afterLast), again...), from: len(order)})
+		add("sent-again", sentAgain, script{ops: s.withRepeats(), from: len(order)})
 		add("two-at-once", twoAtOnce, script{ops: twice, racing: true})
 	}
 	if len(order) > 1 {
@@ -56,7 +54,21 @@ func (s Service) scripts(hasHosts bool) []script {
 	if hasHosts {
 		add("host-fails", afterFailure, script{ops: failing})
 	}
+	if len(s.Caches) > 0 {
+		add(coldCache, "with a cold cache", script{ops: s.withRepeats()})
+	}
 	return all
+}
+
+// withRepeats sends each request, and then each again. The oldest comes last, so that it can undo
+// the later ones.
+func (s Service) withRepeats() []crashtable.Op {
+	order := orders(len(s.Requests))[0]
+	ops := each(order, afterLast)
+	for _, i := range slices.Backward(order) {
+		ops = append(ops, crashtable.Op{"request": i, "after": afterLast, "to": 1})
+	}
+	return ops
 }
 
 func (s Service) grammar(hasHosts bool) crashtable.Grammar {
@@ -84,7 +96,7 @@ func (s Service) complete(ops []crashtable.Op) (all []crashtable.Op) {
 // spans gives every call of the first row every fault. The other rows repeat most of those calls.
 func (d *serviceDriver) spans() []crashtable.Span {
 	spans := []crashtable.Span{span("", crashtable.Idle, "", d.idle, d.run.FirstCheckup)}
-	if len(d.run.Ops) == 0 {
+	if len(d.run.Ops) == 0 || d.script.Name == coldCache {
 		return spans
 	}
 	from := d.run.Ops[d.script.from].Submitted

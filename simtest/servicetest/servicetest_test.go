@@ -80,8 +80,13 @@ func changed(open opener, change func(*servicetest.Service)) opener {
 	}
 }
 
+// mail has a random ID unless it has a key, whose repeats must have one body.
 func mail(key string) error {
-	request, _ := http.NewRequest("POST", "https://mail.example/send", strings.NewReader(`{"id": "`+rand.Text()+`"}`))
+	id := key
+	if key == "" {
+		id = rand.Text()
+	}
+	request, _ := http.NewRequest("POST", "https://mail.example/send", strings.NewReader(`{"id": "`+id+`"}`))
 	request.Header.Set("Idempotency-Key", key)
 	response, err := (&http.Client{Timeout: 2 * time.Second}).Do(request)
 	if err != nil {
@@ -100,7 +105,7 @@ var (
 		if fresh, err := db.HSetNX(r.Context(), "order:7", "paid", time.Now().Unix()).Result(); !fresh {
 			return err
 		}
-		return mail("7")
+		return mail("")
 	}, "/pay")
 	mailsFirst = onRedis(func(db *redis.Client, r *http.Request) error {
 		db.Set(r.Context(), rand.Text(), "a cache", time.Hour)
@@ -110,7 +115,8 @@ var (
 
 const lostMail, repeatedMail = "POST mail.example/send is missing", "POST mail.example/send is repeated"
 
-// wantOutcomes requires that exactly these are not approved, and that the plan of each leads to it.
+// wantOutcomes requires that exactly these differences are not approved, under whichever causes, and
+// that the plan of each ending leads to it.
 func wantOutcomes(t *testing.T, options simtest.Options, open opener, want ...string) *simtest.Report {
 	t.Helper()
 	report, err := servicetest.Explore(options, open)
@@ -119,12 +125,17 @@ func wantOutcomes(t *testing.T, options simtest.Options, open opener, want ...st
 	}
 	var got []string
 	for _, ending := range report.CrashTable.Endings {
-		if ending.Approved {
+		if ending.Approved || ending.Known {
 			continue
 		}
-		got = append(got, ending.Line)
+		if !slices.Contains(got, ending.Difference) {
+			got = append(got, ending.Difference)
+		}
+		isOfEnding := func(f simtest.Failure) bool {
+			return f.Violation.Subject == ending.Difference && strings.Contains(f.Violation.What, "\nwhen: "+ending.Cause)
+		}
 		replay, err := servicetest.Explore(simtest.Options{Plan: ending.Plan}, open)
-		if err != nil || len(replay.Failures) != 1 || replay.Failures[0].Violation.Subject != ending.Line {
+		if err != nil || !slices.ContainsFunc(replay.Failures, isOfEnding) {
 			t.Errorf("%q does not replay: %v", ending.Line, err)
 		}
 	}
@@ -145,10 +156,11 @@ func mustContain(t *testing.T, text string, parts ...string) {
 
 func TestLostMailIsListedOnceWithItsSmallestPlan(t *testing.T) {
 	table := wantOutcomes(t, simtest.Options{}, recordsFirst, lostMail).CrashTable
-	if e := table.Endings[0]; e.Plan != "scene host-fails\n" || e.Runs < 5 || table.Cell("in api", "crash").Label() != "MISSING" {
+	e := table.Endings[slices.IndexFunc(table.Endings, func(e simtest.CrashEnding) bool { return e.Cause == "failed call to mail.example" })]
+	if e.Plan != "scene host-fails\n" || e.Runs < 2 || table.Cell("in api", "crash").Label() != "MISSING" {
 		t.Errorf("%+v in the %s", e, table)
 	}
-	mustContain(t, table.String(), "POST mail.example/send: 1 new call", "differ between runs: POST mail.example/send.id, redis:order:*.paid")
+	mustContain(t, table.String(), "POST mail.example/send: 1 new call", "what they refer to: POST mail.example/send.id\n", "length of a run: redis:order:*.paid\n")
 }
 
 func TestRepeatGoesWithAKeyOrAnApproval(t *testing.T) {
@@ -176,9 +188,9 @@ func TestOldEventThatComesAgainIsNoOtherOrder(t *testing.T) {
 	open := onRedis(func(db *redis.Client, r *http.Request) error {
 		return db.Set(r.Context(), "plan", r.URL.Path[1:], 0).Err()
 	}, "/started", "/ended")
-	report := wantOutcomes(t, only(faults.Crash), open, `redis:plan.value is "started", not "ended"`, `redis:plan.value is "ended", not "started"`)
+	report := wantOutcomes(t, only(faults.Crash), open, `redis:plan.value is "ended", not "started"`, `redis:plan.value is "started", not "ended"`)
 	mustContain(t, report.CrashTable.String(), "the order matters: after POST /ended and then POST /started")
-	mustContain(t, report.CrashTable.Endings[0].What, "as if the requests had come in another order")
+	mustContain(t, report.CrashTable.Endings[0].Diff, "as if the requests had come in another order")
 	mustContain(t, report.CrashTable.Cell("all at once", "no fault").Label(), "ok")
 }
 
@@ -262,7 +274,10 @@ func TestRunThatNeverSettlesIsSaid(t *testing.T) {
 
 func TestRequestThatDoesNothingPassesOnlyInPart(t *testing.T) {
 	for want, result := range map[string]error{"leave nothing lasting": nil, "not accepted even without a fault": errors.New("no")} {
-		report := wantOutcomes(t, only(faults.Crash), onRedis(func(*redis.Client, *http.Request) error { return result }, "/pay"))
+		open := changed(onRedis(func(*redis.Client, *http.Request) error { return result }, "/pay"), func(s *servicetest.Service) {
+			s.Final = []int{http.StatusInternalServerError}
+		})
+		report := wantOutcomes(t, only(faults.Crash), open)
 		mustContain(t, strings.Join(report.Reasons, "\n"), want)
 	}
 }
@@ -309,7 +324,9 @@ func TestOutcomeFailsUntilItsFileApprovesIt(t *testing.T) {
 	}
 	t.Setenv("FENCEPOST_KEEP", "1")
 	t.Setenv("FENCEPOST_APPROVE", "0")
-	expect("add its line to " + path + ":\napprove " + repeatedMail)
+	expect("\napprove " + repeatedMail + " when: no fault, crash\n")
+	os.RemoveAll("testdata")
+	expect("Copy each line into " + path)
 	expect("fails again: " + servicetest.OutcomesAreApproved)
 	os.RemoveAll("testdata")
 	t.Setenv("FENCEPOST_APPROVE", "1")

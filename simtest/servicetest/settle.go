@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
@@ -24,32 +26,39 @@ const (
 )
 
 type settling struct {
-	// last is the state since traffic.idle, and readAt when it was last read.
-	last   outcome.Snapshot
-	readAt time.Duration
-	// judged says that the run has its outcome, or cannot get one.
-	judged  bool
-	outcome outcome.Outcome
+	// last is the state since traffic.idle. listing is its latest reading, at readAt.
+	last    *outcome.Snapshot
+	listing outcome.Listing
+	readAt  time.Duration
+	// judged says that the run has its verdicts, or cannot get them.
+	judged   bool
+	verdicts []*outcome.Verdict
 }
 
 // read returns the state, or an error for a store that cannot be read now.
-func (d *serviceDriver) read() ([]state.Record, error) {
+func (d *serviceDriver) read() (outcome.Listing, error) {
 	records := slices.Clone(d.calls)
 	for _, r := range d.listed {
 		if len(r.deliveries) > 0 {
 			answer := state.New(state.Answer, r.Name)
-			answer.Fields[outcome.AnswerField] = r.finalAnswer()
+			answer.Set(outcome.AnswerField, r.finalAnswer())
 			records = append(records, answer)
 		}
 	}
 	for _, store := range d.run.Stores() {
 		more, err := store.List()
 		if err != nil {
-			return nil, fmt.Errorf("%s cannot be read: %w", store.Name, err)
+			return outcome.Listing{}, fmt.Errorf("%s cannot be read: %w", store.Name, err)
 		}
 		records = append(records, more...)
 	}
-	return d.service.anonymous(records), nil
+	listing := outcome.Listing{Records: d.service.anonymous(d.withoutCaches(records)), Start: d.run.Start(), Lasted: d.run.Now}
+	for _, fault := range d.run.Faults {
+		if fault.Is(history.Corrupts) { // it may have moved a clock
+			listing.Lasted += fault.Span
+		}
+	}
+	return listing, nil
 }
 
 // anonymous gives all replicas the name of the first, since it is no outcome which one has worked.
@@ -64,13 +73,20 @@ func (s Service) anonymous(records []state.Record) []state.Record {
 		return records
 	}
 	rename := strings.NewReplacer(pairs...)
-	for _, r := range records {
-		for field, value := range r.Fields {
-			r.Fields[field] = rename.Replace(value)
+	for i := range records {
+		values := slices.Clone(records[i].Values)
+		for k, value := range values {
+			if utf8.ValidString(value.Text) && !strings.ContainsFunc(value.Text, isBinary) {
+				values[k].Text = rename.Replace(value.Text)
+			}
 		}
+		records[i].Values = values
 	}
 	return records
 }
+
+// isBinary keeps a name in protobuf as it is, since another length would damage the message.
+func isBinary(r rune) bool { return r < ' ' && !unicode.IsSpace(r) }
 
 // finalAnswer is what the sender believes in the end.
 func (r *request) finalAnswer() string {
@@ -81,36 +97,6 @@ func (r *request) finalAnswer() string {
 		return fmt.Sprint("is refused with ", answer.status)
 	}
 	return "is not accepted"
-}
-
-func (d *serviceDriver) beginProbe() {
-	d.probe.before, _ = d.read() // the reading at the end reports an error
-	for _, store := range d.run.Stores() {
-		if d.probe.skipsNumbers && store.SkipNumbers != nil {
-			store.SkipNumbers()
-		}
-	}
-}
-
-// endProbe waits for a fixed time, since it has no masks yet to tell work from heartbeats.
-func (d *serviceDriver) endProbe(now time.Duration) {
-	if now < d.active+(patience+1)*d.recovery {
-		return
-	}
-	var err error
-	d.probe.after, err = d.read()
-	if err != nil {
-		d.run.Refuse(fmt.Errorf("servicetest: %w", err))
-	}
-	d.judged = true
-}
-
-func (d *serviceDriver) failSetup() {
-	if d.probe != nil {
-		d.probe.setupErr = d.setupErr
-	}
-	d.outcome = outcome.Of(outcome.Difference{Class: outcome.Changed, Line: "the setup fails"})
-	d.judged = true
 }
 
 // settle is called at each tick once all requests have their answers.
@@ -124,17 +110,19 @@ func (d *serviceDriver) settle(now crashtable.Moment) {
 	}
 	d.readAt = now.Time
 	isRestless := now.Time > max(d.active, d.run.Calm())+restless*d.recovery
-	records, err := d.read()
+	listing, err := d.read()
 	if err != nil {
 		if isRestless {
 			d.giveUp(err.Error())
 		}
 		return
 	}
-	if snapshot := d.references.masks.Apply(records); d.last == nil || !snapshot.Equal(d.last) {
-		d.last = snapshot
+	snapshot := d.references.form.Apply(listing)
+	if d.last == nil || !snapshot.Equal(d.last) {
 		d.idle = now
 	}
+	d.last = snapshot
+	d.listing = listing
 	switch {
 	case d.run.IsQuiet(d.idle.Time, now.Time):
 		d.compare(d.run.IsQuiet(d.idle.Time+(patience-1)*d.recovery, now.Time))
@@ -150,12 +138,12 @@ func (d *serviceDriver) compare(final bool, also ...outcome.Difference) {
 		d.giveUp("the run of that order of requests fails without any fault, so there is no reference")
 		return
 	}
-	if d.references.warning != "" {
-		d.run.Warn(d.references.warning)
+	for _, warning := range d.references.warnings {
+		d.run.Warn(warning)
 	}
-	o = outcome.Of(append(o, also...)...)
-	if final || len(o) == 0 || d.approvals.Approves(o) {
-		d.outcome = o
+	verdicts := d.judgeState(o, also)
+	if final || len(verdicts) == 0 || verdicts[0].Status != outcome.NotApproved {
+		d.verdicts = append(verdicts, d.judgeCourse()...)
 		d.judged = true
 	}
 }
@@ -178,27 +166,4 @@ func (d *serviceDriver) isPossible(order []int) bool {
 		}
 	}
 	return true
-}
-
-var words = map[outcome.Class]string{
-	outcome.Missing: history.Missing, outcome.Doubled: history.Twice, outcome.Unsettled: history.Restless, outcome.Changed: history.Differs,
-}
-
-// checkOutcome is a history.Checker.
-func (d *serviceDriver) checkOutcome(f *history.Facts) []history.Harm {
-	if len(d.outcome) == 0 || d.probe != nil {
-		return nil
-	}
-	harm := history.Harm{Outcome: words[d.outcome[0].Class], Subject: d.outcome.Line(), What: d.outcome.String(), IsEnding: true}
-	reordered := func(r reference) bool { return r.snapshot.Equal(d.last) && !d.isPossible(r.order) }
-	if slices.ContainsFunc(d.references.all, reordered) {
-		harm.What += ", as if the requests had come in another order"
-	}
-	if !d.approvals.Approves(d.outcome) {
-		harm.Breaks = history.EndsAlike
-	}
-	for _, op := range f.Ops {
-		harm.Evidence = append(harm.Evidence, op.Submitted, op.Answered)
-	}
-	return []history.Harm{harm}
 }

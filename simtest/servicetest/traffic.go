@@ -73,6 +73,9 @@ type delivery struct {
 	givesUp bool
 	// failure is the last error that says something about the request.
 	failure error
+	// refusedAt is when it has last got a status that does not accept it.
+	refusedAt   time.Duration
+	refusedWith int
 }
 
 func (t *traffic) release(d *delivery) {
@@ -160,6 +163,10 @@ func (t *traffic) answered(d *delivery, replica string, err error) (again bool) 
 	if answer.Result != history.Cancelled {
 		d.failure = err
 	}
+	if refusal, ok := errors.AsType[*statusError](err); ok {
+		d.refusedAt = t.run.Now
+		d.refusedWith = refusal.status
+	}
 	t.run.Record(answer)
 	if !d.IsDone() {
 		return d.request.Abandoned == history.Open && !t.run.Closing
@@ -201,17 +208,29 @@ func hasStatus(err error, statuses []int) bool {
 	return ok && slices.Contains(statuses, answer.status)
 }
 
-// roundTrip makes one try. Each has its own connection, or net/http might repeat a request by
-// itself. See Other is how a form says that it is done.
+// response is an answer by HTTP.
+type response struct {
+	status int
+	body   string
+}
+
 func roundTrip(request *http.Request) error {
-	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	if response.StatusCode/100 != 2 && response.StatusCode != http.StatusSeeOther {
-		return &statusError{response.StatusCode, clip.To(strings.TrimSpace(string(body)), 80)}
-	}
+	_, err := exchange(request)
 	return err
+}
+
+// exchange makes one try. Each has its own connection, or net/http might repeat a request by itself.
+// See Other is how a form says that it is done.
+func exchange(request *http.Request) (response, error) {
+	received, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+	if err != nil {
+		return response{}, err
+	}
+	defer received.Body.Close()
+	body, err := io.ReadAll(received.Body)
+	answer := response{received.StatusCode, string(body)}
+	if answer.status/100 != 2 && answer.status != http.StatusSeeOther {
+		return answer, &statusError{answer.status, clip.To(strings.TrimSpace(answer.body), 80)}
+	}
+	return answer, err
 }

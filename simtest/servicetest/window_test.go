@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -55,20 +56,26 @@ var twoWrites = onRedis(func(db *redis.Client, _ *http.Request) error {
 	return generatedSet(db, "order") // at: effect
 }, "/pay")
 
-func TestCellsOfOneWindowAreOneFinding(t *testing.T) {
+func TestEachCauseHasItsOwnWindowAndCommand(t *testing.T) {
 	folder := t.TempDir()
 	defer flag.Set("simtest.report", flag.Lookup("simtest.report").Value.String())
 	flag.Set("simtest.report", folder)
 	text := printed(t, only(faults.Crash, faults.LoseCall), twoWrites)
 	mustShow(t, text, `NOT APPROVED: redis:order lacks its element
+		when: failed call to redis
+		if a call of api fails
+		cells: in api × lost request…
+		reproduce … 'fault lose-request …
+		NOT APPROVED: redis:order lacks its element
+		when: crash
 		if api stops between
 		{record}… SETNX seen 1 done
 		{effect} SET order … never sent
-		cells: in api × crash, lost request…
+		cell: in api × crash…
 		reproduce … 'fault crash …
 		columns without a run: …SIGTERM…(off)…`)
-	if strings.Count(text, "reproduce") != 1 || strings.Count(text, "\n") > 45 {
-		t.Errorf("want one short finding:\n%s", text)
+	if strings.Count(text, "reproduce") != 2 || strings.Count(text, "\n") > 55 {
+		t.Errorf("want two short findings:\n%s", text)
 	}
 	pages, _ := filepath.Glob(filepath.Join(folder, "*table.html"))
 	html, err := os.ReadFile(strings.Join(pages, ""))
@@ -113,11 +120,13 @@ func TestWorkloadTakesThePlaceOfAFault(t *testing.T) {
 		_ = mail("") // at: mail
 		return nil
 	}, "/pay")
-	mustShow(t, printed(t, only(), open), lostMail+`
-		(from {mail}) POST mail.example/send … fails: status 503
-		`+repeatedMail+`
+	mustShow(t, printed(t, only(), open), repeatedMail+`
+		when: no fault
 		without any fault, this call is made twice
-		(from {mail}) POST mail.example/send … sent again`)
+		(from {mail}) POST mail.example/send … sent again
+		`+lostMail+`
+		when: failed call to mail.example
+		(from {mail}) POST mail.example/send … fails: status 503`)
 }
 
 func TestAnyCheckHasAWindowOnlyIfItsFaultMatters(t *testing.T) {
@@ -192,4 +201,36 @@ func TestReproduceNamesTheFlagsThatItLeavesOut(t *testing.T) {
 	if !strings.Contains(text, "Add -region") || strings.Contains(text, "hunter2") {
 		t.Error(text)
 	}
+}
+
+func TestWindowFollowsTheGoroutinesThatAHandlerWaitsFor(t *testing.T) {
+	open := onRedis(func(db *redis.Client, _ *http.Request) (err error) {
+		if fresh, err := do(db, "setnx", "order", 1).Bool(); !fresh { // at: order
+			return err
+		}
+		var group sync.WaitGroup
+		group.Go(func() { err = do(db, "set", "stock", 1).Err() }) // at: stock
+		group.Wait()
+		do(db, "set", "cache", 1, "ex", 60)
+		return err
+	}, "/pay")
+	mustShow(t, printed(t, only(faults.Crash), open), `when: crash
+		if api stops between
+		(from {order}) SETNX order 1 done
+		{stock} SET stock 1 never sent`)
+}
+
+func TestShutdownHasTheWindowOfWorkThatWaitsInMemory(t *testing.T) {
+	open := onRedis(func(db *redis.Client, _ *http.Request) error {
+		fresh, err := do(db, "setnx", "order", 1).Bool() // at: accepted
+		if fresh {
+			time.AfterFunc(time.Second, func() { _ = mail("") })
+		}
+		return err
+	}, "/pay")
+	mustShow(t, printed(t, only(faults.Terminate), open), lostMail+`
+		when: shutdown
+		if api stops between
+		(from {accepted}) SETNX order 1 done
+		POST mail.example/send … never sent`)
 }

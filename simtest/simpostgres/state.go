@@ -20,7 +20,7 @@ const ownRelations = `from pg_class where oid >= 16384 and relpersistence <> 't'
 const storeName = "PostgreSQL at "
 
 func (db *Database) store() state.Store {
-	return state.Store{Name: storeName + db.server.address, List: db.list, SkipNumbers: db.skipNumbers}
+	return state.Store{Name: storeName + db.server.address, List: db.list, SkipNumbers: db.skipNumbers, VaryNumbers: func(int) { db.skipNumbers() }}
 }
 
 func (db *Database) list() (records []state.Record, err error) {

@@ -29,20 +29,37 @@ func (l *lister) do(command string, args ...string) []string {
 	return reply.Strings()
 }
 
-func (r *Instance) list() ([]state.Record, error) {
-	l := &lister{server: r}
+// eachKey visits the keys of all databases, each while its own is selected.
+func (l *lister) eachKey(visit func(key string)) {
 	for n := databases - 1; n >= 0 && l.err == nil; n-- { // which leaves the default one selected
 		l.do("SELECT", strconv.Itoa(n))
 		for _, key := range l.do("KEYS", "*") {
-			if slices.Equal(l.do("PTTL", key), []string{"-1"}) {
-				l.addKey(key)
-			}
+			visit(key)
 		}
 	}
+}
+
+func (r *Instance) list() ([]state.Record, error) {
+	l := &lister{server: r}
+	l.eachKey(func(key string) {
+		if slices.Equal(l.do("PTTL", key), []string{"-1"}) {
+			l.addKey(key)
+		}
+	})
 	if len(l.records) > state.MaxRecords {
 		return nil, state.ErrTooLarge
 	}
 	return l.records, l.err
+}
+
+// evict ignores an error, which the listing at the end of the run reports.
+func (r *Instance) evict(isCache func(key string) bool) {
+	l := &lister{server: r}
+	l.eachKey(func(key string) {
+		if isCache(key) {
+			l.do("DEL", key)
+		}
+	})
 }
 
 // addKey gives a hash one record, as a row has, and any other collection one for each element.
@@ -56,7 +73,11 @@ func (l *lister) addKey(key string) {
 	case "string":
 		elements(l.do("GET", key))
 	case "list":
-		elements(l.do("LRANGE", key, "0", "-1"))
+		for i, value := range l.do("LRANGE", key, "0", "-1") {
+			element := l.add(key)
+			element.Set("", value)
+			element.Position = i + 1
+		}
 	case "set":
 		elements(l.do("SMEMBERS", key))
 	case "hash":
@@ -75,15 +96,16 @@ func (l *lister) addKey(key string) {
 	}
 }
 
-func (l *lister) add(key string) state.Record {
+// add returns a pointer that is valid until its next call.
+func (l *lister) add(key string) *state.Record {
 	record := state.New(state.Element, "redis:"+state.General(key))
 	record.Set(state.KeyField, key)
 	l.records = append(l.records, record)
-	return record
+	return &l.records[len(l.records)-1]
 }
 
-func setPairs(record state.Record, flat []string) {
+func setPairs(record *state.Record, flat []string) {
 	for _, pair := range slices.SortedFunc(slices.Chunk(flat, 2), slices.Compare) {
-		record.Set(state.General(pair[0]), pair[len(pair)-1])
+		record.Set(pair[0], pair[len(pair)-1])
 	}
 }

@@ -11,11 +11,11 @@ import (
 
 func init() {
 	aStatement := in.Requirement{What: "a PostgreSQL statement", Holds: in.Of(faultspec.Postgres)}
-	in.Define(in.Definition{Kind: faults.PostgresFailover, Needs: aStatement, Tries: []in.Try{{Position: faults.After, At: in.Call}}})
+	in.Define(in.Definition{Kind: faults.PostgresFailover, Cause: in.UnknownResult, Needs: aStatement, Tries: []in.Try{{Position: faults.After, At: in.Call}}})
 
 	autocommits := in.And(in.Doing(operation.Commits), in.Not(in.Point("postgres.commit", "postgres.end")))
 	in.Define(in.Definition{
-		Kind: faults.SlowCommit, Traits: in.Holds | in.Interleaves, Needs: aStatement,
+		Kind: faults.SlowCommit, Cause: in.SlowCall, Traits: in.Holds | in.Interleaves, Needs: aStatement,
 		Tries: []in.Try{{Position: faults.Before, At: autocommits, Spans: in.Leases}},
 	})
 }

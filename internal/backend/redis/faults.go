@@ -11,12 +11,12 @@ import (
 
 func init() {
 	in.Define(in.Definition{
-		Kind: faults.RedisFailover, Traits: in.Corrupts,
+		Kind: faults.RedisFailover, Cause: in.UnknownResult, Traits: in.Corrupts,
 		Needs: in.Requirement{What: "a Redis command", Holds: in.Of(faultspec.Redis)},
 		Tries: []in.Try{{Position: faults.After, At: in.Call}}, OptIn: true,
 	})
 	aScan := in.Requirement{What: "a Redis scan", Holds: in.And(in.Of(faultspec.Redis), in.Doing(operation.Scans))}
 	for _, kind := range []faults.Kind{faults.ShortScan, faults.RepeatScan} {
-		in.Define(in.Definition{Kind: kind, Needs: aScan, Tries: []in.Try{{Position: faults.Before, At: in.Early}}})
+		in.Define(in.Definition{Kind: kind, Cause: in.NoFault, Needs: aScan, Tries: []in.Try{{Position: faults.Before, At: in.Early}}})
 	}
 }

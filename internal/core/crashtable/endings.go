@@ -7,85 +7,138 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 )
 
-// Player runs the world once without faults, with a seed, and with its clock moved ahead.
-type Player func(seed uint64, shift time.Duration) error
-
-// Ending is one way in which runs have ended otherwise than those without faults.
+// Ending is one way in which runs have ended otherwise than those without faults, with one cause.
 type Ending struct {
-	// Line identifies it, as the file of approved outcomes has it. What also has the values.
-	Line string `json:"line"`
+	// Line identifies it, as the file of approved outcomes has it: Difference, " when: " and Cause.
+	Line       string `json:"line"`
+	Difference string `json:"difference,omitempty"`
+	Cause      string `json:"cause,omitempty"`
+	// What is Difference in at most 160 characters. Diff has a line for each value that differs.
 	What string `json:"what"`
+	Diff string `json:"diff,omitempty"`
 	// Outcome is its word in the cells.
-	Outcome  string `json:"outcome"`
-	Approved bool   `json:"approved,omitempty"`
-	Runs     int    `json:"runs"`
+	Outcome string `json:"outcome"`
+	// Approved says that it is harmless, and Known that it is a recorded bug. Either passes.
+	Approved bool `json:"approved,omitempty"`
+	Known    bool `json:"known,omitempty"`
+	Runs     int  `json:"runs"`
 	// Plan is the smallest that leads to it, Window and Fault name the cell of that plan, and
 	// Reproduce is the command that prints its timeline.
 	Plan      string `json:"plan"`
 	Window    string `json:"window"`
 	Fault     string `json:"fault"`
 	Reproduce string `json:"reproduce,omitempty"`
+	// DoesNotReplay says that a second run of Plan has ended in another way.
+	DoesNotReplay bool `json:"does_not_replay,omitempty"`
 
 	invariant string
+	verdict   *outcome.Verdict
 }
 
-// AddEndings takes the verdicts of each cell. It lists missing and doubled effects first.
+func (e Ending) fails() bool { return !e.Approved && !e.Known }
+
+// AddEndings takes the verdicts of each cell. It lists the most ordinary cause first, and within a
+// cause the missing and doubled effects.
 func (t *Table) AddEndings(byCell [][]Verdict) {
 	type example struct {
-		Verdict
-		cell int
+		Harm
+		trial Trial
+		cell  int
 	}
 	var examples []example
 	for cell, verdicts := range byCell {
 		for _, v := range verdicts {
-			examples = append(examples, example{v, cell})
+			for _, harm := range v.harms {
+				if harm.ending != nil {
+					examples = append(examples, example{harm, v.Trial, cell})
+				}
+			}
 		}
 	}
 	columns := len(t.Rows()[0])
 	slices.SortStableFunc(examples, func(a, b example) int {
-		return cmp.Or(len(a.Faults)-len(b.Faults), len(OwnOps(a.Workload))-len(OwnOps(b.Workload)), a.cell%columns-b.cell%columns)
+		return cmp.Or(len(a.ending.Outcome)-len(b.ending.Outcome), cmp.Compare(b.ending.Status, a.ending.Status),
+			len(a.trial.Faults)-len(b.trial.Faults), len(OwnOps(a.trial.Workload))-len(OwnOps(b.trial.Workload)), a.cell%columns-b.cell%columns)
 	})
+	var list outcome.List
 	for _, e := range examples {
-		if i := slices.IndexFunc(e.harms, func(h Harm) bool { return h.isEnding }); i >= 0 {
-			t.addEnding(e.harms[i], e.Trial, t.Cells[e.cell])
+		if known := t.ending(e.ending.Line()); known != nil {
+			known.Runs++
+		} else if list.Add(e.ending) {
+			t.Endings = append(t.Endings, newEnding(e.Harm, e.trial, t.Cells[e.cell]))
 		}
 	}
 	slices.SortStableFunc(t.Endings, func(a, b Ending) int {
-		return cmp.Or(outcome.Urgency(b.Line)-outcome.Urgency(a.Line), rank(b.Outcome)-rank(a.Outcome), strings.Count(a.Line, ";")-strings.Count(b.Line, ";"))
+		return cmp.Or(cmp.Compare(a.verdict.Cause().Kind, b.verdict.Cause().Kind),
+			outcome.Worse(a.verdict.Outcome, b.verdict.Outcome), strings.Compare(a.Line, b.Line))
 	})
 }
 
-func (t *Table) addEnding(harm Harm, trial Trial, cell Cell) {
-	if i := slices.IndexFunc(t.Endings, func(e Ending) bool { return e.Line == harm.Subject }); i >= 0 {
-		t.Endings[i].Runs++
-		return
+// ending returns the one with a line, or nil.
+func (t *Table) ending(line string) *Ending {
+	i := slices.IndexFunc(t.Endings, func(e Ending) bool { return e.Line == line })
+	if i < 0 {
+		return nil
 	}
-	t.Endings = append(t.Endings, Ending{
-		Line: harm.Subject, What: harm.What, Outcome: harm.Outcome, Approved: harm.Invariant == "", Runs: 1,
-		Plan: trial.Key(), Window: cell.Window, Fault: cell.Fault, invariant: harm.Invariant,
-	})
+	return &t.Endings[i]
 }
 
-// endingNotes lists the approved ones last, and leaves out those that a finding has told.
+func newEnding(harm Harm, trial Trial, cell Cell) Ending {
+	v := harm.ending
+	return Ending{
+		Line: v.Line(), Difference: v.Outcome.Line(), Cause: v.Cause().String(),
+		What: harm.What, Diff: strings.Join(v.Outcome.Diff(), "\n"), Outcome: harm.Outcome,
+		Approved: v.Status == outcome.Approved, Known: v.Status == outcome.Known, Runs: 1,
+		Plan: trial.Key(), Window: cell.Window, Fault: cell.Fault, invariant: harm.Invariant, verdict: v,
+	}
+}
+
+// endingNotes lists the known and the approved ones last, and leaves out those that a finding has
+// told.
 func (t *Table) endingNotes() []string {
-	var notes, approved []string
+	var notes []string
 	for _, e := range t.Endings {
-		if e.Approved {
-			approved = append(approved, "approved: "+e.Line)
+		if !e.fails() || slices.ContainsFunc(t.Findings, func(f Finding) bool { return f.Ending == e.Line }) {
 			continue
 		}
-		if slices.ContainsFunc(t.Findings, func(f Finding) bool { return f.Ending == e.Line }) {
-			continue
+		notes = append(notes, "NOT APPROVED: "+e.What, fmt.Sprintf("  when: %s, in %d of the runs, such as: %s, %s", e.Cause, e.Runs, e.Window, e.Fault))
+		for line := range strings.Lines(e.Diff) {
+			notes = append(notes, "  "+strings.TrimSuffix(line, "\n"))
 		}
-		notes = append(notes, "NOT APPROVED: "+e.What, fmt.Sprintf("  in %d of the runs, such as: %s, %s", e.Runs, e.Window, e.Fault))
+		if e.DoesNotReplay {
+			notes = append(notes, "  It does not replay: a second run of its plan has ended otherwise. Runs may share a package variable.")
+		}
 		if e.Reproduce != "" {
 			notes = append(notes, "  "+e.Reproduce)
 		}
 	}
-	return slices.Concat(t.Reference, notes, approved)
+	approved := t.linesOf("approved:", func(e Ending) bool { return e.Approved })
+	return slices.Concat(t.Reference, notes, t.KnownBugs(), approved, t.Remarks)
+}
+
+// KnownBugs has a line for each known outcome that a run has had.
+func (t *Table) KnownBugs() []string {
+	return t.linesOf("known bug:", func(e Ending) bool { return e.Known })
+}
+
+// linesOf joins the causes of each outcome. It goes by the text, which is all that a table from
+// JSON has.
+func (t *Table) linesOf(verb string, selects func(Ending) bool) (lines []string) {
+	index := map[string]int{}
+	for _, e := range t.Endings {
+		i, isListed := index[e.Difference]
+		switch {
+		case !selects(e):
+		case isListed && e.Difference != "":
+			lines[i] += ", " + e.Cause
+		default:
+			index[e.Difference] = len(lines)
+			lines = append(lines, verb+" "+e.Line)
+		}
+	}
+	return lines
 }

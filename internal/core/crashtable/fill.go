@@ -53,8 +53,10 @@ type Filled struct {
 	FailedInTable bool
 	// TimedOut says that runs which a pass needs are missing, since the test's -timeout was near.
 	TimedOut bool
-	// Lacks says which further plans the budget has left out, and Warning which faults did not fire.
-	Lacks, Warning string
+	// Lacks says which further plans the budget has left out.
+	Lacks string
+	// Warnings say what a pass does not vouch for.
+	Warnings []string
 }
 
 // Simulate runs the world of a subject.
@@ -105,7 +107,10 @@ func (t *Filler) Fill() {
 	t.announceReference()
 	t.results = map[string]*tableResult{}
 	t.news.began = time.Now()
-	t.Err = cmp.Or(t.Err, t.plan())
+	t.Err = cmp.Or(t.Err, t.Subject.Vacuous)
+	if t.Err == nil {
+		t.Err = t.plan()
+	}
 	if t.Err != nil {
 		return
 	}
@@ -176,7 +181,6 @@ func (t *Filler) runBaselines() ([]Baseline, error) {
 	for i, outcome := range outcomes {
 		t.Baselines++
 		t.Failed = t.announcing(Trial{Scene: scenes[i].Name}, outcome.failures)() || t.Failed
-		t.Usuals.unfair.Store(sceneRun{scenes[i].Name, t.Seed}, outcome.run.Learned(nil).Unfair)
 		baseline := Baseline{Scene: scenes[i], Journal: outcome.journal}
 		baseline.Failed = outcome.failsInWorkload() && (len(outcome.failures) > 0 || !outcome.run.Finished)
 		if !baseline.Failed {
@@ -264,6 +268,9 @@ func (t *Filler) runOne(trial Trial, hooks search.Hooks) (tableOutcome, error) {
 	if err != nil {
 		return o, err
 	}
+	if len(trial.Faults) == 0 {
+		t.Usuals.note(trial, t.Seed, o.run)
+	}
 	result, usual := t.results[trial.Key()], t.usual(trial)
 	if base := t.results[trial.WithoutFaults().Key()].verdict; base != nil && !base.Accepted {
 		o.failures = slices.DeleteFunc(o.failures, func(f finding.Failure) bool { return o.run.Repeats(usual, f.Violation.PlainName()) })
@@ -329,6 +336,7 @@ func (t *Filler) fill(table *Table, plans []Plan) error {
 		}
 	}
 	table.AddEndings(byCell)
+	t.reviewApprovals(byCell)
 	table.Claims = append(t.Subject.Claims(slices.Concat(byCell...)), table.Claims...)
 	return search.Each(len(byCell), func(cell int) error {
 		err := t.tellLateFromLost(byCell[cell])
@@ -345,8 +353,8 @@ func (t *Filler) warnOfMissed(plans []Plan) {
 		}
 	}
 	if len(missed) > 0 {
-		t.Warning = fmt.Sprintf("%d plans of the crash table never reached their injection point, "+
-			"so their cells are incomplete; the first is: %q", len(missed), missed[0])
+		t.Warnings = append(t.Warnings, fmt.Sprintf("%d plans of the crash table never reached their injection point, "+
+			"so their cells are incomplete; the first is: %q", len(missed), missed[0]))
 	}
 }
 

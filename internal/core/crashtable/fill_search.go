@@ -49,7 +49,7 @@ func (t *Filler) runInSearch(trial search.Trial, hooks search.Hooks) (*journal.J
 // application in their order, each with its smallest plan.
 func PlainestFirst(failures []finding.Failure, endings []Ending) {
 	rank := func(f finding.Failure) int {
-		i := slices.IndexFunc(endings, func(e Ending) bool { return e.Line == f.Violation.Subject && e.Plan == f.Outcome.Plan.String() })
+		i := slices.IndexFunc(endings, func(e Ending) bool { return e.Difference == f.Violation.Subject && e.Plan == f.Outcome.Plan.String() })
 		if i >= 0 {
 			return i
 		}

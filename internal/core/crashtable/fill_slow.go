@@ -4,6 +4,7 @@ package crashtable
 // panic of -timeout would lose them.
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -48,7 +49,8 @@ func (n *tableNews) add(v *Verdict, seed uint64) {
 	}
 	n.known = append(n.known, v.Harm)
 	flags := append([]string{fmt.Sprint("-simtest.seed=", seed)}, runner.PlanFlags(v.Plan())...)
-	n.held = append(n.held, clip.ToTerminal("found: "+timeline.Printable(clip.FirstLine(v.Harm.What))), "  "+shell.Join(flags...))
+	what := cmp.Or(v.Harm.endingLine(), clip.FirstLine(v.Harm.What))
+	n.held = append(n.held, clip.ToTerminal("found: "+timeline.Printable(what)), "  "+shell.Join(flags...))
 }
 
 // due returns the lines to print now.

@@ -27,7 +27,7 @@ type Finding struct {
 func (t *Table) Examples() []Cell {
 	var examples []Cell
 	for _, e := range t.Endings {
-		if !e.Approved {
+		if e.fails() {
 			examples = append(examples, Cell{
 				Window: e.Window, Fault: e.Fault, Outcome: e.Outcome, Invariant: e.invariant, What: e.What, Ending: e.Line, FullPlan: e.Plan,
 			})
@@ -53,7 +53,7 @@ func (t *Table) AddExample(example Cell, crash window.Window) bool {
 		if f.Crash.IsZero() { // harm that needs neither a fault nor an overlap is no race
 			return alike(f) && (crash.IsZero() || example.Fault == noFault)
 		}
-		if f.Ending != example.Ending && f.Crash.Title != crash.Title { // an error path is other code
+		if f.Ending != example.Ending && (f.Crash.Title != crash.Title || !t.shareCause(f.Ending, example.Ending)) {
 			return false
 		}
 		return !crash.IsZero() && f.Crash.Key == crash.Key && f.Invariant == example.Invariant
@@ -74,6 +74,13 @@ func (t *Table) AddExample(example Cell, crash window.Window) bool {
 		known.Others++
 	}
 	return false
+}
+
+// shareCause takes the lines of two endings. Each cause has its own window, since the user may
+// approve one and not the other.
+func (t *Table) shareCause(a, b string) bool {
+	first, second := t.ending(a), t.ending(b)
+	return first != nil && second != nil && first.Cause == second.Cause
 }
 
 // Word is the outcome, in capitals.

@@ -4,10 +4,12 @@ package crashtable
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 )
 
 // Harm is something that has gone wrong in a run.
@@ -25,7 +27,8 @@ type Harm struct {
 	ofManners bool
 	// inCheckup says that it has shown only after the workload.
 	inCheckup bool
-	isEnding  bool
+	// ending is set for an outcome of an application.
+	ending *outcome.Verdict
 }
 
 // Overdue reports whether a longer run might end without the harm.
@@ -33,8 +36,30 @@ func (h Harm) Overdue() bool { return h.Invariant != "" && history.NeverEnds(h.O
 
 // IsLike reports whether two harms are of one kind. Each outcome of an application is its own.
 func (h Harm) IsLike(other Harm) bool {
-	return h.Outcome == other.Outcome && h.Invariant == other.Invariant && (!h.isEnding || h.Subject == other.Subject)
+	return h.Outcome == other.Outcome && h.Invariant == other.Invariant && h.endingLine() == other.endingLine()
 }
+
+// IsEnding reports whether the harm is an outcome of an application.
+func (h Harm) IsEnding() bool { return h.ending != nil }
+
+func (h Harm) endingLine() string {
+	if h.ending == nil {
+		return ""
+	}
+	return h.ending.Line()
+}
+
+// Text is What, and for an outcome also its cause and the values that differ.
+func (h Harm) Text() string {
+	if h.ending == nil {
+		return h.What
+	}
+	return strings.Join(slices.Concat([]string{h.What, "when: " + h.ending.Cause().String()}, h.ending.Outcome.Diff()), "\n")
+}
+
+// isDeferred reports whether the harm is raised only when the run is over, so that it hides no
+// other harm, and its row still gets faults.
+func (h Harm) isDeferred() bool { return h.ofManners || h.ending != nil }
 
 func (r *Run) checkSafety() {
 	r.judged = len(r.Entries)
@@ -98,9 +123,9 @@ func (r *Run) abandon(found history.Harm) {
 func (r *Run) add(found history.Harm) {
 	harm := Harm{
 		Outcome: found.Outcome, Subject: found.Subject, What: found.What, Evidence: found.Evidence,
-		ofManners: found.Subject == found.Outcome, inCheckup: r.FirstCheckup.IsSet(), isEnding: found.IsEnding,
+		ofManners: found.Subject == found.Outcome, inCheckup: r.FirstCheckup.IsSet() || found.Ending != nil, ending: found.Ending,
 	}
-	if !r.HangsWithoutTimeout() || found.IsEnding {
+	if !r.HangsWithoutTimeout() || found.Ending != nil {
 		harm.Invariant = r.Subject.Invariants[found.Breaks]
 	}
 	if slices.ContainsFunc(r.Harms, func(h Harm) bool { return h.IsLike(harm) && h.Subject == harm.Subject }) {
@@ -110,13 +135,14 @@ func (r *Run) add(found history.Harm) {
 		harm.What += "; " + spins[0].What + ", for which the simulation slows all calls down"
 	}
 	r.Harms = append(r.Harms, harm)
-	if !harm.ofManners {
+	if !harm.isDeferred() {
 		r.raise(harm)
 	}
 }
 
 func (r *Run) raise(harm Harm) {
-	if harm.Invariant != "" {
+	isKnown := harm.ending != nil && harm.ending.Status == outcome.Known
+	if harm.Invariant != "" && !isKnown {
 		r.unraised = append(r.unraised, harm)
 	}
 }
@@ -156,6 +182,11 @@ func (r *Run) Repeats(usual []Harm, invariant string) bool {
 func (r *Run) Learned(leases []time.Duration) history.Usual {
 	usual := history.Usual{Wait: r.UsualWait()}
 	usual.Unfair = slices.ContainsFunc(r.Harms, func(h Harm) bool { return h.Outcome == history.Halted && h.Invariant == "" })
+	for _, harm := range r.Harms {
+		if harm.ending != nil {
+			usual.Endings = append(usual.Endings, harm.ending.Ending)
+		}
+	}
 	for _, lease := range leases {
 		if lease <= r.Recovery {
 			usual.Lease = max(usual.Lease, lease)

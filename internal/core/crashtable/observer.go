@@ -9,6 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 )
 
 // Driver plays the workload of a front end, and records it. It gives no verdict.
@@ -148,16 +149,28 @@ func (o *observer) awaitExits(now Moment) {
 	}
 }
 
-// finish raises bad manners only now, so that they hide no other harm.
+// finish raises the harm that was deferred. An application's outcomes come first, and together.
 func (o *observer) finish() {
 	if !o.Closing {
 		o.checkManners()
 	}
 	o.Closing = true
 	o.stage = nil
+	fails := func(h Harm) bool { return h.ending != nil && h.ending.Status == outcome.NotApproved }
+	if i := slices.IndexFunc(o.Harms, fails); i >= 0 {
+		o.next = append(o.next, action{"▶ not approved: " + o.Harms[i].What, o.raiseEndings})
+	}
 	for _, harm := range o.Harms {
 		if harm.ofManners {
 			o.next = append(o.next, action{"▶ " + harm.What, func() { o.raise(harm) }})
+		}
+	}
+}
+
+func (o *observer) raiseEndings() {
+	for _, harm := range o.Harms {
+		if harm.ending != nil {
+			o.raise(harm)
 		}
 	}
 }

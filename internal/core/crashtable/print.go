@@ -60,7 +60,12 @@ func (t *Table) Parts() (parts []Table) {
 	for _, ending := range t.Endings {
 		ending.What = clip.To(ending.What, 1000)
 		ending.Line = clip.To(ending.Line, 1000)
+		ending.Difference = clip.To(ending.Difference, 500)
+		ending.Diff = clip.To(ending.Diff, 500)
 		parts = append(parts, Table{Title: t.Title, Endings: []Ending{ending}})
+	}
+	for _, remark := range t.Remarks {
+		parts = append(parts, Table{Title: t.Title, Remarks: []string{clip.To(remark, 1000)}})
 	}
 	for _, claim := range t.Claims {
 		parts = append(parts, Table{Title: t.Title, Claims: []TableClaim{claim}})

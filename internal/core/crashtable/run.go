@@ -95,6 +95,9 @@ func NewRun(subject Subject, test Test, usual history.Usual, w *world.World, sta
 	}
 }
 
+// Start is the wall clock at the beginning of the run.
+func (r *Run) Start() time.Time { return r.start }
+
 // IsScripted reports whether the plan names a fixed scene, whose driver begins its own checkup.
 func (t Test) IsScripted() bool { return t.Scene != "" && t.Scene != Generated }
 

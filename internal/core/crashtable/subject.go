@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 )
 
 // Subject describes the world of a front end.
@@ -39,6 +40,10 @@ type Subject struct {
 	// Reference describes them from then on.
 	Learn     func(Player) error
 	Reference []string
+	// Approvals are the user's lines about the outcomes of those comparisons.
+	Approvals *outcome.Approvals
+	// Vacuous, if set, says why no table of the subject could find anything.
+	Vacuous error
 	// TableDespiteFailure asks for a table even if the run without a scene fails without any fault.
 	TableDespiteFailure bool
 	// Spans returns the windows of a scene's fault-free run, once that has ended.

@@ -4,7 +4,7 @@
 //
 // A front end describes its world as a [Subject], and its [Driver] records each [Run] for the
 // checkers of package history. A [Planner] turns the windows of each fault-free run into faults.
-// Package simtest runs those before its general search, and adds each [Verdict] to a [Cell].
+// A [Filler] runs those before the general search, and adds each [Verdict] to a [Cell].
 package crashtable
 
 import (
@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 )
 
 // Table is the crash table of one test.
@@ -33,11 +34,16 @@ type Table struct {
 	// Reference says what an application does without faults, and Endings how else it has ended.
 	Reference []string `json:"reference,omitempty"`
 	Endings   []Ending `json:"endings,omitempty"`
+	// Remarks names the user's lines about those that match nothing.
+	Remarks []string `json:"remarks,omitempty"`
 	// Findings is set only while a Check reports. Other reports have a violation for each.
 	Findings []Finding `json:"-"`
 	// Key replaces the legend of a table whose cells have their own Text, as that of the engine
 	// does.
 	Key string `json:"key,omitempty"`
+
+	// review is set if every run of an application has its verdict.
+	review *outcome.Review
 }
 
 // TableClaim is a claim of the test.

@@ -24,7 +24,7 @@ func (t *Table) Trace(failures []finding.Failure, time *budget.Budget) (told []f
 	var finder window.Finder
 	_ = search.Each(len(examples), func(i int) error { // it returns no error
 		if !time.IsCutOff() {
-			traced[i], windows[i] = trace(&finder, &examples[i], failures)
+			traced[i], windows[i] = t.trace(&finder, &examples[i], failures)
 		}
 		return nil
 	})
@@ -38,15 +38,24 @@ func (t *Table) Trace(failures []finding.Failure, time *budget.Budget) (told []f
 
 // trace returns nil if the failure of a cell does not repeat. It is then reported like
 // any other.
-func trace(finder *window.Finder, cell *Cell, failures []finding.Failure) (*finding.Failure, window.Window) {
-	isOfCell := func(v finding.Violation) bool { return v.PlainName() == cell.Invariant }
+func (t *Table) trace(finder *window.Finder, cell *Cell, failures []finding.Failure) (*finding.Failure, window.Window) {
+	ending := t.ending(cell.Ending)
+	isOfCell := func(v finding.Violation) bool {
+		return v.PlainName() == cell.Invariant && (ending == nil || v.Subject == ending.Difference)
+	}
 	i := slices.IndexFunc(failures, func(f finding.Failure) bool { return isOfCell(f.Violation) && f.Outcome.Plan.String() == cell.FullPlan })
 	if i < 0 {
 		return nil, window.Window{}
 	}
 	failure := failures[i]
 	run, err := window.TraceOf(failure.Subject, failure.Outcome.Plan, failure.Outcome.Seed)
-	if err != nil || !slices.ContainsFunc(run.Outcome.Violations, isOfCell) {
+	if err != nil {
+		return nil, window.Window{}
+	}
+	if !slices.ContainsFunc(run.Outcome.Violations, isOfCell) {
+		if ending != nil {
+			ending.DoesNotReplay = true
+		}
 		return nil, window.Window{}
 	}
 	run.Outcome.Took = failure.Outcome.Took // tracing is slower

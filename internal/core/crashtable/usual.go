@@ -9,6 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
@@ -28,13 +29,40 @@ func (*NeedsUsual) Error() string { return "the crash table has yet to see a run
 type Usuals struct {
 	// general is nil until the first run of a search has asked for it. No other runs meanwhile.
 	general *history.Usual
-	unfair  sync.Map // by sceneRun
+	// compares says that the subject has learned its references.
+	compares bool
+	// workloads has the *history.Usual of each workloadRun.
+	workloads sync.Map
 }
 
-// sceneRun names the fault-free run of a scene.
-type sceneRun struct {
-	scene string
+// workloadRun names the fault-free run of a workload.
+type workloadRun struct {
+	trial string
 	seed  uint64
+}
+
+// Player runs the world once without faults.
+type Player func(Variation) error
+
+// Variation is how such a run differs from others.
+type Variation struct {
+	// Seed gives the random numbers. Schedule gives the order of goroutines, unless it is zero.
+	Seed, Schedule uint64
+	// Shift moves the clock ahead.
+	Shift time.Duration
+	// ShuffledMaps names the processes in which each range over a map has its own order.
+	ShuffledMaps []string
+}
+
+func (v Variation) request() runner.Request {
+	request := runner.Aside(faults.Plan{Scene: Generated}, v.Seed)
+	request.Schedule = v.Schedule
+	request.Shift = v.Shift
+	for _, process := range v.ShuffledMaps {
+		shuffle := faults.Fault{Kind: faults.MapOrder, Process: process, Point: faultspec.ProcessStart, Position: faults.Before, Occurrence: 1}
+		request.Plan.Faults = append(request.Plan.Faults, shuffle)
+	}
+	return request
 }
 
 // Learn plays the runs that a subject needs. lease is that of the options, or zero. leasesOf finds
@@ -42,12 +70,12 @@ type sceneRun struct {
 func (u *Usuals) Learn(need *NeedsUsual, simulate Simulate, lease time.Duration, leasesOf func(*journal.Journal) []time.Duration) error {
 	u.general = &history.Usual{}
 	if need.Learn != nil {
-		return need.Learn(func(seed uint64, shift time.Duration) error {
-			request := runner.Aside(faults.Plan{Scene: Generated}, seed)
-			request.Shift = shift
-			_, err := simulate(request)
+		err := need.Learn(func(v Variation) error {
+			_, err := simulate(v.request())
 			return err
 		})
+		u.compares = true
+		return err
 	}
 	result, err := simulate(runner.Aside(faults.Plan{}, usualSeed))
 	if err != nil || result.Run == nil {
@@ -62,22 +90,31 @@ func (u *Usuals) Learn(need *NeedsUsual, simulate Simulate, lease time.Duration,
 }
 
 // For returns nil if that is yet to be learned. Whether every process gets its turn depends on the
-// scene. A table has played that without faults already, and a single plan plays it here.
+// workload, and so do the outcomes that need no fault. A table has played that already, and a single
+// plan plays it here.
 func (u *Usuals) For(trial search.Trial, simulate Simulate) *history.Usual {
-	if u.general == nil || !(Test{Scene: trial.Plan.Scene}).IsScripted() {
+	dependsOnWorkload := u.compares || Test{Scene: trial.Plan.Scene}.IsScripted()
+	if u.general == nil || !dependsOnWorkload || len(trial.Plan.Faults) == 0 {
 		return u.general
 	}
-	usual := *u.general
-	usual.Unfair = len(trial.Plan.Faults) > 0 && u.isUnfair(sceneRun{trial.Plan.Scene, trial.Seed}, simulate)
-	return &usual
+	workload := TrialOf(trial.Plan).WithoutFaults()
+	key := workloadRun{workload.Key(), trial.Seed}
+	if _, known := u.workloads.Load(key); !known {
+		result, _ := simulate(runner.Aside(workload.Plan(), trial.Seed)) // the plan's own run reports an error
+		u.note(workload, trial.Seed, result.Run)
+	}
+	usual, _ := u.workloads.Load(key)
+	return usual.(*history.Usual)
 }
 
-func (u *Usuals) isUnfair(key sceneRun, simulate Simulate) bool {
-	if known, ok := u.unfair.Load(key); ok {
-		return known.(bool)
+// note takes the run of a workload without faults, which may be nil.
+func (u *Usuals) note(workload Trial, seed uint64, run *Run) {
+	usual := *u.general
+	usual.Unfair = false
+	if run != nil {
+		learned := run.Learned(nil)
+		usual.Unfair = learned.Unfair
+		usual.Endings = learned.Endings
 	}
-	result, _ := simulate(runner.Aside(faults.Plan{Scene: key.scene}, key.seed)) // the plan's own run reports an error
-	unfair := result.Run != nil && result.Run.Learned(nil).Unfair
-	u.unfair.Store(key, unfair)
-	return unfair
+	u.workloads.Store(workloadRun{workload.Key(), seed}, &usual)
 }

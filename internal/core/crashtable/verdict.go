@@ -112,9 +112,7 @@ func Fill(cell *Cell, verdicts []Verdict) {
 	cell.Invariant = worst.Harm.Invariant
 	cell.Accepted = worst.Accepted
 	cell.What = worst.Harm.What
-	if worst.Harm.isEnding {
-		cell.Ending = worst.Harm.Subject
-	}
+	cell.Ending = worst.Harm.endingLine()
 	cell.Plan = worst.line()
 	cell.FullPlan = worst.Plan().String()
 }

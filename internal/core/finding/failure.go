@@ -132,9 +132,13 @@ func (f *Failure) shrink(rules search.Rules) *Failure {
 	if listed := smallest.Plan.Goroutines; listed != nil && len(listed.Switches) > 4*search.FewSwitches && f.Outcome.Journal != nil {
 		return &shrunk
 	}
+	i := slices.IndexFunc(smallest.Violations, same)
+	if i < 0 { // the failure does not replay, which its report says
+		return &shrunk
+	}
 	shrunk.Subject = s.Subject
 	shrunk.Outcome = smallest
-	shrunk.Violation = smallest.Violations[slices.IndexFunc(smallest.Violations, same)]
+	shrunk.Violation = smallest.Violations[i]
 	return &shrunk
 }
 

@@ -2,7 +2,11 @@ package history
 
 // What a checker gets, and what it returns.
 
-import "time"
+import (
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+)
 
 // Rules are the figures that a subject claims. A zero field claims nothing.
 type Rules struct {
@@ -55,6 +59,8 @@ type Usual struct {
 	Wait time.Duration
 	// Lease is that of the lock, or 0 if it is not known.
 	Lease time.Duration
+	// Endings are those that the run's own workload has without faults.
+	Endings []outcome.Ending
 }
 
 // Facts is all that a checker knows.
@@ -150,8 +156,8 @@ type Harm struct {
 	Evidence []Moment
 	// Abandons names the key that the run need not wait for any longer, if there is one.
 	Abandons string
-	// IsEnding says that Subject tells how the run has ended otherwise than its reference.
-	IsEnding bool
+	// Ending is set if the run has ended otherwise than its reference.
+	Ending *outcome.Verdict
 }
 
 func (k *Key) harm(outcome string, breaks Guarantee, what string) Harm {

@@ -163,6 +163,9 @@ type Journal struct {
 	// Throttled has, for each reply that the world has delayed to slow a busy loop down, the index
 	// of the next event.
 	Throttled []int `json:"-"`
+	// Unawaited has the tasks of the calls to outside hosts whose callers had given up before the
+	// reply. The host goes on with such a call, so its events show no error.
+	Unawaited []int `json:"-"`
 	// Healed is when the run has stopped injecting faults, or 0.
 	Healed time.Duration `json:"-"`
 	// Goroutines is how the goroutines of processes were scheduled.

@@ -2,8 +2,9 @@ package outcome
 
 // The file of approved outcomes:
 //
-//	# The receiver drops a second copy.
-//	approve POST mail.example/send is repeated
+//	# Nobody can know whether the mail had gone out.
+//	approve POST mail.example/send is repeated when: crash, unknown result of mail.example
+//	known POST bank.example/refund is missing when: crash
 //	ignore audit_log
 
 import (
@@ -16,81 +17,145 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
 
-// Approvals is what the user has found harmless. The zero value approves nothing.
+// Status is what the user has said of an outcome. A higher one is worse.
+type Status int
+
+// The statuses.
+const (
+	// Approved outcomes are harmless.
+	Approved Status = iota
+	// Known outcomes are bugs that are not fixed yet. They do not fail the test.
+	Known
+	NotApproved
+)
+
+// The verbs of the file.
+const (
+	Approve = "approve"
+	Know    = "known"
+	Ignore  = "ignore"
+)
+
+// Approvals is what the user has said of a test's outcomes. The zero value approves nothing.
 type Approvals struct {
-	// Ignored lists tables and fields.
-	Ignored  []string
-	approved []string
+	Ignored Ignored
+	rules   []*rule
 }
+
+// line is one of the file, or an entry of a field of the Service.
+type line struct {
+	// number is 0 for an entry of a field.
+	number     int
+	verb, rest string
+}
+
+func (l *line) String() string {
+	if l.number == 0 {
+		return fmt.Sprintf("the Service's entry to %s %s", strings.TrimSuffix(l.verb, "n"), l.rest)
+	}
+	return fmt.Sprintf("line %d of the file approved: %s %s", l.number, l.verb, l.rest)
+}
+
+// rule is one cause of a line. A line without causes has one rule, which covers any.
+type rule struct {
+	// clauses are the result of keysOfClauses.
+	clauses []string
+	cause   Cause
+	status  Status
+	line    *line
+}
+
+func (r *rule) isBroad() bool { return r.cause == Cause{} }
 
 // Parse adds the lines of a file. An error names the line.
 func (a *Approvals) Parse(text string) error {
-	for number, line := range textfile.Lines(text) {
-		if err := a.parseLine(line); err != nil {
+	for number, content := range textfile.Lines(text) {
+		content, _, _ = strings.Cut(content, "#")
+		verb, rest, _ := strings.Cut(strings.Join(strings.Fields(content), " "), " ")
+		if err := a.add(&line{number, strings.ToLower(verb), rest}); err != nil {
 			return fmt.Errorf("line %d: %w", number, err)
 		}
 	}
 	return nil
 }
 
-// typography undoes what an editor does to quotes.
-var typography = strings.NewReplacer("“", `"`, "”", `"`, "„", `"`)
+// Add is Parse for one line that is not from the file.
+func (a *Approvals) Add(verb, rest string) error { return a.add(&line{verb: verb, rest: rest}) }
 
-func (a *Approvals) parseLine(line string) error {
-	line, _, _ = strings.Cut(typography.Replace(line), "#")
-	verb, rest, _ := strings.Cut(strings.Join(strings.Fields(line), " "), " ")
-	switch verb = strings.ToLower(verb); {
-	case verb == "":
-		return nil
-	case verb != "approve" && verb != "ignore":
-		return fmt.Errorf("it must begin with approve or ignore, and not with %.40q", verb)
-	case rest == "":
-		return fmt.Errorf("%s needs something to %s", verb, verb)
-	case verb == "ignore":
-		return a.Ignore(rest)
+func (a *Approvals) add(l *line) error {
+	switch {
+	case !slices.Contains([]string{Approve, Know, Ignore}, l.verb):
+		return fmt.Errorf("it must begin with approve, known or ignore, and not with %.40q", l.verb)
+	case l.rest == "" && l.number > 0:
+		return fmt.Errorf("%s needs something after it", l.verb)
+	case l.verb != Ignore:
+		return a.addRules(l)
+	case !sourceName.MatchString(l.rest):
+		return fmt.Errorf("ignore takes one table or field, such as orders.attempts, and not %.80q", l.rest)
 	}
-	return a.Approve(rest)
+	a.Ignored.add(l.rest, l)
+	return nil
 }
+
+const when = " when: "
 
 var (
 	sourceName = regexp.MustCompile(`^([A-Z*]+ )?[^ ;,"]+$`)
-	difference = regexp.MustCompile(`^the run does not settle$|^the setup fails$|\S (is (missing|repeated|set|not set|higher|lower|accepted|not accepted|not called)|` +
-		`is (".*"|true|false), not (".*"|true|false)|is refused with \d+|has another value|` +
-		`(lacks its|repeats its|has another) (` + state.Kinds + `)( with .*("|true|false))?)$`)
+	whenPart   = regexp.MustCompile(`(?i)\swhen\s?:`)
+	// clause matches the end of anything that a run can have.
+	clause = regexp.MustCompile(`^the run does not settle$|^the setup fails$|\S (` + strings.Join([]string{
+		`is (missing( once| several times)?|repeated|set|not set|higher|lower|later|earlier|in another order)`,
+		`is (accepted|not accepted|not called|refused with \d+|refused for long)`,
+		`is (".*"|true|false), not (".*"|true|false)`,
+		`has another value|and more|refers to another record|(does not match|matches) .+`,
+		`(lacks|repeats|has another|has lost)( [a-z]+){0,3} (item|` + state.Kinds + `)s?( with .*("|true|false))?`,
+		`reuses its key with another body|gets another answer without the cache`,
+	}, "|") + `)$`)
 )
 
-// Ignore leaves a table or a field out of every comparison.
-func (a *Approvals) Ignore(name string) error {
-	if !sourceName.MatchString(name) {
-		return fmt.Errorf("ignore takes one table or field, such as orders.attempts, and not %.80q", name)
+func (a *Approvals) addRules(l *line) error {
+	parts := whenPart.Split(l.rest, 2)
+	clauses := keysOfClauses(strings.Split(parts[0], ";"))
+	for _, text := range clauses {
+		if !clause.MatchString(text) {
+			return fmt.Errorf("%.80q is no difference that a run can have; copy the line that begins with approve from the test's output", text)
+		}
 	}
-	a.Ignored = append(a.Ignored, name)
+	causes := []Cause{{}}
+	if len(parts) > 1 {
+		causes = nil
+		for text := range strings.SplitSeq(strings.TrimRight(parts[1], ",; "), ",") {
+			cause, err := parseCause(text)
+			if err != nil {
+				return err
+			}
+			causes = append(causes, cause)
+		}
+	}
+	status := Approved
+	if l.verb == Know {
+		status = Known
+	}
+	for _, cause := range causes {
+		a.rules = append(a.rules, &rule{clauses, cause, status, l})
+	}
 	return nil
 }
 
-// Approve takes the Line of an outcome, whose parts may be in any order.
-func (a *Approvals) Approve(line string) error {
-	for _, part := range partsOf(line) {
-		if !difference.MatchString(part) {
-			return fmt.Errorf("%.80q is no difference that a run can have; copy the line that begins with approve from the test's output", part)
+// typography undoes what an editor does to quotes. A name may have such quotes too, so it applies
+// to both sides of a match.
+var typography = strings.NewReplacer("“", `"`, "”", `"`, "„", `"`)
+
+// keysOfClauses returns the same for an outcome however it is typed.
+func keysOfClauses(clauses []string) (keys []string) {
+	for _, text := range clauses {
+		if key := strings.Join(strings.Fields(typography.Replace(text)), " "); key != "" {
+			keys = append(keys, key)
 		}
 	}
-	a.approved = append(a.approved, strings.Join(partsOf(line), "; "))
-	return nil
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }
 
-func partsOf(line string) (parts []string) {
-	for part := range strings.SplitSeq(line, ";") {
-		if part = strings.Join(strings.Fields(part), " "); part != "" {
-			parts = append(parts, part)
-		}
-	}
-	slices.Sort(parts)
-	return slices.Compact(parts)
-}
-
-// Approves holds only for the very outcome. One with fewer differences may well be harmful: a
-// missing row is harmless if the client was told of an error.
-func (a *Approvals) Approves(o Outcome) bool {
-	return slices.Contains(a.approved, strings.Join(partsOf(o.Line()), "; "))
-}
+// HasBroad reports whether a line names no cause, as all lines of release 2dcb4231 do.
+func (a *Approvals) HasBroad() bool { return slices.ContainsFunc(a.rules, (*rule).isBroad) }

@@ -1,5 +1,7 @@
 package outcome
 
+// One clause for each record that differs.
+
 import (
 	"cmp"
 	"fmt"
@@ -10,200 +12,166 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
-// Class orders differences, the likeliest harm first.
-type Class int
+// AnswerField is the one field of an answer. Its value is a phrase such as "is accepted".
+const AnswerField = "answer"
 
-// The classes.
-const (
-	Missing Class = iota
-	Doubled
-	Unsettled
-	Changed
-)
-
-// Difference is one way in which a run has ended otherwise than its reference.
-type Difference struct {
-	Class Class
-	// Line identifies it. Detail has values that may vary with the fault, or is empty.
-	Line, Detail string
+// comparison is that of a run with its reference. before is the state that the workload began with.
+type comparison struct {
+	*Form
+	before, want, got *Snapshot
+	// was has the text in the reference of each record that has changed, by its text in the run.
+	was map[string]string
 }
 
-// Outcome is all differences of a run, in order. It is empty for the reference itself.
-type Outcome []Difference
-
-// NotSettled is the difference of a run whose state goes on changing.
-var NotSettled = Difference{Class: Unsettled, Line: "the run does not settle"}
-
-// Of puts differences in order, each once.
-func Of(all ...Difference) Outcome {
-	slices.SortFunc(all, func(a, b Difference) int {
-		return cmp.Or(cmp.Compare(a.Class, b.Class), strings.Compare(a.Line, b.Line), strings.Compare(a.Detail, b.Detail))
-	})
-	return slices.CompactFunc(all, func(a, b Difference) bool { return a.Line == b.Line })
-}
-
-// Line identifies the outcome, as the file of approved ones has it.
-func (o Outcome) Line() string {
-	var lines []string
-	for _, d := range o {
-		lines = append(lines, d.Line)
-	}
-	return strings.Join(lines, "; ")
-}
-
-// String is Line with the details.
-func (o Outcome) String() string {
-	var lines []string
-	for _, d := range o {
-		if d.Detail != "" {
-			d.Line += " (" + d.Detail + ")"
-		}
-		lines = append(lines, d.Line)
-	}
-	return strings.Join(lines, "; ")
-}
-
-// surplus returns the records that one snapshot has more often than the other, by their sources.
-func (s Snapshot) surplus(other Snapshot) map[string][]string {
-	texts := map[string][]string{}
-	for text, r := range s {
-		count := r.count
-		if other[text] != nil {
-			count -= other[text].count
-		}
-		for range count {
-			texts[r.Source] = append(texts[r.Source], text)
-		}
-	}
-	for _, ofSource := range texts {
-		slices.Sort(ofSource)
-	}
-	return texts
-}
-
-// Compare returns how a snapshot differs from its reference.
-func Compare(want, got Snapshot) Outcome {
+// Compare returns how a snapshot differs from its reference. before may be nil.
+func (f *Form) Compare(before, want, got *Snapshot) Outcome {
+	c := &comparison{Form: f, before: before, want: want, got: got, was: map[string]string{}}
 	var all []Difference
-	lacking := want.surplus(got)
-	for source, extra := range got.surplus(want) {
-		for _, text := range extra {
-			r := got[text].Record
-			switch {
-			case want[text] != nil && (r.Kind == state.Call || len(lacking[source]) == 0):
-				all = append(all, doubled(r))
-			case len(lacking[source]) == 0:
-				all = append(all, added(r))
-			default:
-				rest := lacking[source]
-				i := nearest(r, rest, want)
-				all = append(all, changes(want[rest[i]].Record, r)...)
-				rest[i] = rest[0]
-				lacking[source] = rest[1:]
-			}
-		}
+	lacking, surplus := want.surplus(got), got.surplus(want)
+	for _, source := range keysOf(lacking, surplus) {
+		all = append(all, c.ofSource(lacking[source], surplus[source])...)
 	}
-	for _, texts := range lacking {
-		for _, text := range texts {
-			all = append(all, missing(want[text].Record))
-		}
+	for _, change := range c.amongAlike() {
+		all = append(all, clauseOf(change))
 	}
 	return Of(all...)
 }
 
-// maxCandidates keeps a comparison linear when a run has changed every row.
-const maxCandidates = 16
-
-// nearest returns the index of the record that the given one most likely was.
-func nearest(r state.Record, candidates []string, in Snapshot) int {
-	best, fewest := 0, 0
-	for i, text := range candidates[:min(len(candidates), maxCandidates)] {
-		if count := len(differingFields(in[text].Record, r)); i == 0 || count < fewest {
-			best = i
-			fewest = count
+// changesBetween returns the fields and lists in which the records of two runs differ.
+func (f *Form) changesBetween(want, got *Snapshot) (all []change) {
+	c := &comparison{Form: f, want: want, got: got, was: map[string]string{}}
+	lacking := want.surplus(got)
+	for source, surplus := range got.surplus(want) {
+		for _, pair := range (pairer{always: true}).pair(lacking[source], surplus).changed {
+			all = append(all, f.changes(source, pair, true)...)
 		}
 	}
-	return best
+	return append(all, c.amongAlike()...)
 }
 
-func differingFields(a, b state.Record) (fields []string) {
-	for field, value := range a.Fields {
-		if b.Fields[field] != value {
-			fields = append(fields, field)
-		}
-	}
-	for field := range b.Fields {
-		if a.Fields[field] == "" {
-			fields = append(fields, field)
-		}
-	}
-	return fields
+func keysOf[V any](a, b map[string]V) []string {
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }
 
-// AnswerField is the one field of an answer. Its value is a phrase such as "is accepted".
-const AnswerField = "answer"
-
-func changes(want, got state.Record) (all []Difference) {
-	if got.Kind == state.Answer {
-		return []Difference{added(got)}
+func (c *comparison) ofSource(lacking, surplus []*thing) (all []Difference) {
+	example := slices.Concat(lacking, surplus)[0].text
+	of := cmp.Or(c.want.classes[example], c.got.classes[example]).shaped
+	if of.kind == state.Answer && len(surplus) > 0 {
+		return []Difference{{Class: Changed, Source: of.source, Line: of.source + " " + surplus[0].fields[AnswerField]}}
 	}
-	for _, field := range differingFields(want, got) {
-		line, detail := changed(columnOf(got, field), want.Fields[field], got.Fields[field])
-		all = append(all, Difference{Changed, line, detail})
+	var extra []*thing
+	if of.kind == state.Call { // a second copy of one call is no other call that has gone wrong
+		extra = slices.DeleteFunc(slices.Clone(surplus), func(t *thing) bool { return c.want.count(t.text) == 0 })
+		surplus = without(surplus, extra)
+	}
+	paired := pairer{}.pair(lacking, surplus)
+	for _, pair := range paired.changed {
+		c.was[pair[1].text] = pair[0].text
+		all = append(all, clauseOf(c.changes(of.source, pair, false)...))
+	}
+	if len(paired.missing) > 0 {
+		all = append(all, c.missing(of, paired.missing))
+	}
+	for _, t := range append(extra, paired.extra...) {
+		all = append(all, c.extra(of, t))
 	}
 	return all
 }
 
-const isMissing, isRepeated = " is missing", " is repeated"
-
-// Urgency is higher for the Line of an outcome that shows outside the application.
-func Urgency(line string) int {
+// missing tells losing all that the workload has made from losing a part, which is how a missing
+// transaction shows. It names no exact number, or each step of a loop would be an outcome.
+func (c *comparison) missing(of *shaped, lost []*thing) Difference {
+	d := Difference{Class: Missing, Source: of.source, IsCall: of.kind == state.Call, Diff: c.diffOfRecords("-", of.source, lost)}
+	made := 0
+	for text, class := range c.want.classes {
+		if class.source == of.source {
+			made += max(0, class.count-c.before.count(text))
+		}
+	}
+	isOld := func(t *thing) bool { return c.got.count(t.text) < c.before.count(t.text) }
+	words := c.wordsOf(of.source, lost...)
 	switch {
-	case strings.Contains(line, isMissing):
-		return 2
-	case strings.Contains(line, isRepeated):
-		return 1
+	case of.kind == state.Read: // a cache may have saved it
+		d.Class = Changed
+		d.Line = "is not called"
+	case of.kind == state.Call && len(lost) >= made:
+		d.Line = "is missing"
+	case of.kind == state.Call && len(lost) == 1:
+		d.Line = "is missing once"
+	case of.kind == state.Call:
+		d.Line = "is missing several times"
+	case slices.ContainsFunc(lost, isOld):
+		d.Line = fmt.Sprintf("has lost an earlier %s%s", of.kind, words)
+	case made == 1:
+		d.Line = fmt.Sprintf("lacks its %s%s", of.kind, words)
+	case len(lost) >= made:
+		d.Line = fmt.Sprintf("lacks all its %ss%s", of.kind, words)
+	case len(lost) == 1:
+		d.Line = fmt.Sprintf("lacks one of its %ss%s", of.kind, words)
+	default:
+		d.Line = fmt.Sprintf("lacks several of its %ss%s", of.kind, words)
 	}
-	return 0
+	d.Line = of.source + " " + d.Line
+	return d
 }
 
-func missing(r state.Record) Difference {
-	switch r.Kind {
-	case state.Read: // a cache may have saved it
-		return Difference{Class: Changed, Line: r.Source + " is not called"}
-	case state.Call:
-		return Difference{Class: Missing, Line: r.Source + isMissing}
-	}
-	return Difference{Class: Missing, Line: fmt.Sprintf("%s lacks its %s%s", r.Source, r.Kind, wordsOf(r))}
-}
-
-func doubled(r state.Record) Difference {
-	if r.Kind == state.Call {
-		return Difference{Class: Doubled, Line: r.Source + isRepeated}
-	}
-	return Difference{Class: Doubled, Line: fmt.Sprintf("%s repeats its %s%s", r.Source, r.Kind, wordsOf(r))}
-}
-
-func added(r state.Record) Difference {
-	if r.Kind == state.Answer {
-		return Difference{Class: Changed, Line: r.Source + " " + r.Fields[AnswerField]}
-	}
-	d := Difference{Class: Changed, Line: fmt.Sprintf("%s has another %s%s", r.Source, r.Kind, wordsOf(r))}
-	if r.Kind == state.Element { // the reference may have the same key, with an expiry
-		d.Detail = "it never expires"
+func (c *comparison) extra(of *shaped, t *thing) Difference {
+	d := Difference{Class: Doubled, Source: of.source, IsCall: of.kind == state.Call, Diff: c.diffOfRecords("+", of.source, []*thing{t})}
+	switch {
+	case c.want.count(t.text) == 0:
+		if !d.IsCall {
+			d.Class = Changed
+		}
+		d.Line = fmt.Sprintf("%s has another %s%s", of.source, of.kind, c.wordsOf(of.source, t))
+		if of.kind == state.Element { // the reference may have the same key, with an expiry
+			d.Diff = append(d.Diff, "  it never expires")
+		}
+	case of.kind == state.Call:
+		d.Line = of.source + " is repeated"
+	default:
+		d.Line = fmt.Sprintf("%s repeats its %s%s", of.source, of.kind, c.wordsOf(of.source, t))
 	}
 	return d
 }
 
-// wordsOf tells a failed attempt from a second success, without any value that may vary.
-func wordsOf(r state.Record) string {
+// maxWords and maxChanges keep the clause of a large record short.
+const maxWords, maxChanges = 2, 3
+
+// wordsOf tells a failed attempt from a second success, by words that the things share.
+func (f *Form) wordsOf(source string, things ...*thing) string {
 	var words []string
-	for _, field := range slices.Sorted(maps.Keys(r.Fields)) {
-		if value := r.Fields[field]; isWord(value) && !strings.ContainsAny(field, ".#") && !columnOf(r, field).isSecret() {
-			words = append(words, field+" "+value)
+	for _, path := range slices.Sorted(maps.Keys(things[0].fields)) {
+		value := things[0].fields[path]
+		differs := func(t *thing) bool { return t.fields[path] != value }
+		isPlain := !strings.Contains(path, ".") && f.isSayable(column{source, path}, value)
+		if isPlain && len(words) < maxWords && !slices.ContainsFunc(things, differs) {
+			words = append(words, path+" "+literal(value))
 		}
 	}
 	if len(words) == 0 {
 		return ""
 	}
 	return " with " + strings.Join(words, ", ")
+}
+
+// clauseOf joins the changes of one record.
+func clauseOf(changes ...change) Difference {
+	slices.SortStableFunc(changes, func(a, b change) int {
+		return cmp.Or(cmp.Compare(a.rank(), b.rank()), strings.Compare(a.path, b.path), strings.Compare(a.says, b.says))
+	})
+	changes = slices.CompactFunc(changes, func(a, b change) bool { return a.column == b.column && a.says == b.says })
+	first := changes[0]
+	d := Difference{Class: first.class, Source: first.source, Line: first.name() + " " + first.says}
+	for i, c := range changes {
+		d.Diff = append(d.Diff, c.diff...)
+		switch {
+		case i == maxChanges:
+			d.Line += " and more"
+		case 0 < i && i < maxChanges:
+			d.Line += " and " + strings.TrimSuffix(c.path, anyItems) + " " + c.says
+		}
+	}
+	return d
 }

@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,12 +13,12 @@ import (
 const maxLines = 4
 
 // Describe says what a workload has done, given the states before and after it.
-func Describe(before, after Snapshot) (all []string) {
+func (f *Form) Describe(before, after *Snapshot) (all []string) {
 	gone, came := before.surplus(after), after.surplus(before)
-	sources := slices.AppendSeq(slices.Collect(maps.Keys(came)), maps.Keys(gone))
-	slices.Sort(sources)
-	for _, source := range slices.Compact(sources) {
-		lines := describeSource(before, after, gone[source], came[source])
+	for _, source := range keysOf(gone, came) {
+		example := slices.Concat(gone[source], came[source])[0].text
+		of := cmp.Or(before.classes[example], after.classes[example]).shaped
+		lines := f.describeSource(of, pairer{}.pair(gone[source], came[source]))
 		if len(lines) > maxLines {
 			lines = append(lines[:maxLines], source+": and more")
 		}
@@ -26,41 +27,24 @@ func Describe(before, after Snapshot) (all []string) {
 	return all
 }
 
-// describeSource takes a record that has gone for the one most like it among those that have come.
-func describeSource(before, after Snapshot, gone, came []string) []string {
+func (f *Form) describeSource(of *shaped, paired pairing) (lines []string) {
 	var changed []Difference
-	for ; len(gone) > 0 && len(came) > 0; gone = gone[1:] {
-		old := before[gone[0]].Record
-		i := nearest(old, came, after)
-		changed = append(changed, changes(old, after[came[i]].Record)...)
-		came[i] = came[0]
-		came = came[1:]
+	for _, pair := range paired.changed {
+		changed = append(changed, clauseOf(f.changes(of.source, pair, false)...))
 	}
-	var lines []string
-	if len(changed) > 0 {
-		lines = append(lines, Of(changed...).String())
-	}
-	if len(gone) > 0 {
-		r := before[gone[0]]
-		lines = append(lines, fmt.Sprintf("%s: %d %s removed", r.Source, len(gone), plural(r.Kind, len(gone))))
-	}
-	return append(lines, describeNew(after, came)...)
-}
-
-func describeNew(after Snapshot, came []string) (lines []string) {
-	if len(came) == 0 {
-		return nil
-	}
-	r := after[came[0]].Record
-	if r.Kind == state.Answer {
-		return []string{added(r).Line}
+	lines = Of(changed...).Clauses()
+	if count := len(paired.missing); count > 0 {
+		lines = append(lines, fmt.Sprintf("%s: %d %s removed", of.source, count, plural(of.kind, count)))
 	}
 	counts := map[string]int{}
-	for _, text := range came {
-		counts[wordsOf(after[text].Record)]++
+	for _, t := range paired.extra {
+		if of.kind == state.Answer {
+			return []string{of.source + " " + t.fields[AnswerField]}
+		}
+		counts[f.wordsOf(of.source, t)]++
 	}
 	for _, words := range slices.Sorted(maps.Keys(counts)) {
-		lines = append(lines, fmt.Sprintf("%s: %d new %s%s", r.Source, counts[words], plural(r.Kind, counts[words]), words))
+		lines = append(lines, fmt.Sprintf("%s: %d new %s%s", of.source, counts[words], plural(of.kind, counts[words]), words))
 	}
 	return lines
 }

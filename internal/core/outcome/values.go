@@ -1,12 +1,13 @@
 package outcome
 
-// How a stored value is told. The file of approved outcomes gets only words such as "paid", since
-// anything else may be a secret, or may change with each retry.
+// How the fields of a record differ. The file of approved outcomes gets only words such as "paid",
+// since anything else may be a secret, or may change with each retry.
 
 import (
-	"cmp"
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -14,46 +15,158 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
+// change is a field or a list that differs.
+type change struct {
+	column
+	class Class
+	// says continues the name of the column. It is the same for one more retry.
+	says string
+	diff []string
+	// hasWords says that it names the values.
+	hasWords bool
+	// isOrder says that only an order differs, and isOfMark that only an ID or a time does.
+	isOrder, isOfMark bool
+}
+
+func (c change) name() string { return strings.TrimSuffix(c.column.String(), anyItems) }
+
+// rank puts first what says most.
+func (c change) rank() int {
+	if c.class == Changed && !c.hasWords {
+		return int(Changed) + 1
+	}
+	return int(c.class)
+}
+
 var (
-	wordLiteral = regexp.MustCompile(`^(true|false|"([a-z_.-]{1,30}|[A-Z_.-]{1,30}|([A-Z]?[a-z]{2,} ?){1,3})")$`)
-	secretName  = regexp.MustCompile(`(?i)pass|pwd|secret|token|key|auth|credential|signature|cookie|session|salt|hash|otp|pin\b|card|cvv`)
+	plainWord  = regexp.MustCompile(`^([a-z_.-]{1,30}|[A-Z_.-]{1,30}|([A-Z]?[a-z]{2,} ?){1,3})$`)
+	secretName = regexp.MustCompile(`(?i)pass|pwd|secret|token|key|auth|credential|signature|cookie|session|salt|hash|otp|pin\b|card|cvv`)
 )
 
-func isWord(literal string) bool { return len(literal) <= 32 && wordLiteral.MatchString(literal) }
+func isWord(text string) bool { return len(text) <= 30 && plainWord.MatchString(text) }
 
-// isEmpty also holds for the zero value of a time in Go.
-func isEmpty(literal string) bool {
-	return literal == "" || literal == `""` || strings.HasPrefix(literal, `"0001-01-01`)
-}
+// isUnset also holds for the zero value of a time in Go.
+func isUnset(text string) bool { return text == "" || strings.HasPrefix(text, "0001-01-01") }
 
 // isSecret judges a key of Redis by its own name, since its value has none.
 func (c column) isSecret() bool {
-	return secretName.MatchString(c.field) || (c.field == "value" && secretName.MatchString(c.source))
+	return secretName.MatchString(c.path) || (strings.HasPrefix(c.path, wholeValue) && secretName.MatchString(c.source))
 }
 
-// changed tells how a value differs. line is the same for one more retry, and detail has the
-// values.
-func changed(c column, want, got string) (line, detail string) {
+// isSayable reports whether a value may be part of a line. A random code can look like a word, so
+// the column must have had a word that is the same in every run.
+func (f *Form) isSayable(c column, text string) bool {
+	return isWord(text) && f.worded[c] && !c.isSecret() && (f.fixed[c][text] || !f.varying[c])
+}
+
+// changes compares a thing of the reference with what it has become. always is that of a pairer.
+func (f *Form) changes(source string, pair [2]*thing, always bool) (all []change) {
+	want, got := pair[0], pair[1]
+	for _, path := range keysOf(want.fields, got.fields) {
+		wanted, isWanted := want.fields[path]
+		have, isSet := got.fields[path]
+		if wanted != have || isWanted != isSet {
+			all = append(all, f.changed(column{source, path}, wanted, have))
+		}
+	}
+	for _, path := range keysOf(want.lists, got.lists) {
+		wanted, have := want.lists[path], got.lists[path]
+		paired := pairer{prefix: path + ".", always: always}.pair(without(wanted, have), without(have, wanted))
+		for _, items := range paired.changed {
+			all = append(all, f.changes(source, items, always)...)
+		}
+		c := column{source, path + anyItems}
+		if len(paired.missing) > 0 {
+			says := "lacks an item"
+			if len(paired.missing) == len(wanted) && len(wanted) > 1 {
+				says = "lacks all its items"
+			}
+			all = append(all, change{column: c, class: Missing, says: says, diff: f.diffOfRecords("-", source, paired.missing)})
+		}
+		for _, item := range paired.extra {
+			extra := change{column: c, class: Changed, says: "has another item", diff: f.diffOfRecords("+", source, []*thing{item})}
+			if slices.ContainsFunc(wanted, func(other *thing) bool { return isSame(item, other) }) {
+				extra.class = Doubled
+				extra.says = "repeats an item"
+			}
+			all = append(all, extra)
+		}
+	}
+	return all
+}
+
+func (f *Form) changed(c column, want, got string) change {
+	result := change{column: c, class: Changed, isOrder: want != "" && sortedWords(want) == sortedWords(got)}
 	wanted, wantErr := strconv.ParseFloat(want, 64)
 	have, gotErr := strconv.ParseFloat(got, 64)
 	switch {
-	case isEmpty(got):
-		line = "is not set"
-	case isWord(got) && isWord(want) && !c.isSecret():
-		return fmt.Sprintf("%s is %s, not %s", c, got, want), ""
-	case isEmpty(want):
-		line = "is set"
+	case isUnset(got):
+		result.says = "is not set"
+	case f.isSayable(c, got) && f.isSayable(c, want):
+		result.says = fmt.Sprintf("is %s, not %s", literal(got), literal(want))
+		result.hasWords = true
+		return result
+	case isUnset(want):
+		result.says = "is set"
 	case wantErr == nil && gotErr == nil && have > wanted:
-		line = "is higher"
+		result.says = "is higher"
 	case wantErr == nil && gotErr == nil && have < wanted:
-		line = "is lower"
+		result.says = "is lower"
 	default:
-		line = "has another value"
+		result.says = "has another value"
 	}
-	if got != masked && !isEmpty(got) && !c.isSecret() {
-		detail = shown(got) + ", not " + shown(want)
+	if !c.isSecret() {
+		want, got = aroundDifference(redact.Text(want), redact.Text(got))
+		result.diff = []string{"- " + c.String() + ": " + shown(want), "+ " + c.String() + ": " + shown(got)}
 	}
-	return c.String() + " " + line, detail
+	return result
 }
 
-func shown(literal string) string { return clip.To(redact.Text(cmp.Or(literal, "null")), 60) }
+// aroundDifference drops the start that two long texts share.
+func aroundDifference(a, b string) (string, string) {
+	const context = 20
+	same := 0
+	for same < min(len(a), len(b)) && a[same] == b[same] {
+		same++
+	}
+	from := strings.LastIndexByte(a[:max(0, same-context)], ' ')
+	if from < 0 {
+		return a, b
+	}
+	return "…" + a[from:], "…" + b[from:]
+}
+
+var bare = regexp.MustCompile(`^(true|false|-?\d+(\.\d+)?|‹\w+›)$`)
+
+func literal(text string) string {
+	if bare.MatchString(text) {
+		return text
+	}
+	return strconv.Quote(text)
+}
+
+func shown(text string) string {
+	if text == "" {
+		return "null"
+	}
+	return literal(clip.To(text, 70))
+}
+
+// diffOfRecords shows the first few things, each on one line behind a sign.
+func (f *Form) diffOfRecords(sign, source string, things []*thing) (lines []string) {
+	const maxRecords, width = 2, 120
+	for _, t := range things[:min(len(things), maxRecords)] {
+		var fields []string
+		for _, path := range slices.Sorted(maps.Keys(t.fields)) {
+			value := t.fields[path]
+			isMark := strings.HasPrefix(value, markBegin) && bare.MatchString(value)
+			if !isUnset(value) && !isMark && !(column{source, path}).isSecret() {
+				fields = append(fields, path+" "+shown(redact.Text(value)))
+			}
+		}
+		if len(fields) > 0 {
+			lines = append(lines, clip.To(sign+" "+source+": "+strings.Join(fields, ", "), width))
+		}
+	}
+	return lines
+}

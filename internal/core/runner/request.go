@@ -29,6 +29,9 @@ type Request struct {
 	Limit time.Duration
 	// Shift moves the wall clock of the whole world ahead.
 	Shift time.Duration
+	// Schedule, unless it is zero, is the seed for the order of goroutines and maps. The trial's
+	// seed then gives only the random numbers.
+	Schedule uint64
 }
 
 // Aside returns the request for a run that counts for nothing in the report.

@@ -3,25 +3,31 @@
 package state
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
-	"maps"
 	"regexp"
-	"slices"
-	"sort"
-	"strconv"
 	"strings"
+	"time"
 )
 
-// Store is a server whose data can be listed.
+// Store is a server whose data can be listed. Only Name and List are required.
 type Store struct {
 	Name string
 	// List returns the committed records that do not expire. It returns ErrTooLarge for more than
 	// MaxRecords.
 	List func() ([]Record, error)
-	// SkipNumbers, if set, advances the store's sequences, as a rollback does.
+	// Unlisted names what the programs have stored so far, but List leaves out.
+	Unlisted func() []string
+	// VaryNumbers makes the store's sequences and other counters yield other numbers from now on,
+	// as rollbacks do. That includes those that are created later. Each round, from 1, has numbers
+	// of its own, and so has each counter.
+	VaryNumbers func(round int)
+	// SkipNumbers advances the existing sequences by 50. Only package outcome/released needs it.
 	SkipNumbers func()
+	// Evict deletes the keys for which isCache holds, as a cache may at any time.
+	Evict func(isCache func(key string) bool)
+	// Lease returns the longest time for which the store lets a dead client keep its work, with the
+	// name of that setting. It is 0 if there is none.
+	Lease func() (time.Duration, string)
 }
 
 // MaxRecords bounds a state, of which each run reads several.
@@ -42,10 +48,12 @@ const (
 	Call     Kind = "call"
 	Read     Kind = "read"
 	Answer   Kind = "answer"
+	// Definition is a part of a schema, such as a column or an index.
+	Definition Kind = "definition"
 )
 
 // Kinds is a regular expression for all of those.
-const Kinds = string(Row + "|" + Document + "|" + Element + "|" + Message + "|" + Call + "|" + Read + "|" + Answer)
+const Kinds = string(Row + "|" + Document + "|" + Element + "|" + Message + "|" + Call + "|" + Read + "|" + Answer + "|" + Definition)
 
 // Record is a row, a document, an element of a key, a message in a topic, a call to an outside
 // host, or a client's answer.
@@ -53,83 +61,38 @@ type Record struct {
 	Kind Kind
 	// Source is the table, or what stands for one.
 	Source string
-	// Fields has each value as a literal: a quoted string, a number, true or false. A null is
-	// absent.
-	Fields map[string]string
+	Values []Value
+	// Position counts the elements of a list from 1. It is 0 where the order means nothing.
+	Position int
+	// Extra marks what release 2dcb4231 did not list, so that its approvals go on matching.
+	Extra bool
+}
+
+// Value is a part of a record, as it is stored. Package outcome decodes it.
+type Value struct {
+	// Name is empty if the text is the whole record, such as a JSON object.
+	Name, Text string
+	// Type is the text's Content-Type, if it has one.
+	Type string
 }
 
 // KeyField has the whole key or path of a record whose Source is General. It is never printed.
 const KeyField = "key"
 
-// New returns a record without fields.
-func New(kind Kind, source string) Record { return Record{kind, source, map[string]string{}} }
+// New returns a record without values.
+func New(kind Kind, source string) Record { return Record{Kind: kind, Source: source} }
 
-// Set adds a text. If that is a JSON object or array, each of its values becomes a field, so that
-// one timestamp inside it does not mask the rest. name may then be empty.
-func (r Record) Set(name, text string) {
-	trimmed := strings.TrimSpace(text)
-	nested := strings.HasPrefix(trimmed, "{") || strings.HasPrefix(trimmed, "[")
-	switch {
-	case nested && json.Valid([]byte(trimmed)):
-		r.setJSON(name, []byte(trimmed))
-	case number.MatchString(text):
-		r.add(name, text)
-	default:
-		r.add(name, strconv.Quote(text))
-	}
-}
+// Set adds a value.
+func (r *Record) Set(name, text string) { r.Values = append(r.Values, Value{Name: name, Text: text}) }
 
-var number = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
-
-// setJSON takes valid JSON.
-func (r Record) setJSON(name string, value json.RawMessage) {
-	switch value[0] {
-	case '{':
-		var object map[string]json.RawMessage
-		_ = json.Unmarshal(value, &object)
-		for _, key := range slices.Sorted(maps.Keys(object)) {
-			r.setJSON(join(name, key), object[key])
+// Get returns the text of the first value with a name, or "".
+func (r Record) Get(name string) string {
+	for _, value := range r.Values {
+		if value.Name == name {
+			return value.Text
 		}
-	case '[':
-		var array []json.RawMessage
-		_ = json.Unmarshal(value, &array)
-		for _, element := range array {
-			r.setJSON(name, element)
-		}
-	case '"':
-		var text string
-		_ = json.Unmarshal(value, &text)
-		r.Set(name, text)
-	case 'n':
-	default:
-		r.add(name, string(bytes.TrimSpace(value)))
 	}
-}
-
-// join leaves out the wrappers of MongoDB's extended JSON, such as $date.
-func join(name, key string) string {
-	if strings.HasPrefix(key, "$") {
-		return name
-	}
-	return strings.TrimPrefix(name+"."+General(key), ".")
-}
-
-// add numbers the further values of one name, as those of an array are.
-func (r Record) add(name, literal string) {
-	if name == "" {
-		name = "value"
-	}
-	if _, taken := r.Fields[name]; taken {
-		name += "#" + strconv.Itoa(r.nextNumber(name))
-	}
-	r.Fields[name] = literal
-}
-
-func (r Record) nextNumber(name string) int {
-	return 2 + sort.Search(len(r.Fields), func(i int) bool {
-		_, taken := r.Fields[name+"#"+strconv.Itoa(i+2)]
-		return !taken
-	})
+	return ""
 }
 
 var (

@@ -10,6 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
@@ -114,6 +115,7 @@ func compare(failing, usual *Trace, kind faults.Kind, at int) Window {
 	f.before, f.after = failing.around(pivot)
 	_, wanted := usual.around(twin)
 	f.follow(filter(wanted, changes))
+	f.followOthers(usual, twin)
 	if stopped {
 		return f.stop()
 	}
@@ -181,6 +183,39 @@ func (f *fork) follow(wanted []*step) {
 			f.missing = want
 		}
 		return
+	}
+}
+
+// followOthers looks for an earlier effect that is lost, in whichever goroutine or process the run
+// without the fault has it. The pivot's goroutine may have waited for that, or handed it on.
+func (f *fork) followOthers(usual *Trace, twin *step) {
+	const minPolls = 4
+	isWork := func(s *step) bool {
+		return s.changes && !s.isReport() && s.Backend != faultspec.Network && (len(s.lines) > 0 || s.isDelegated())
+	}
+	wanted, had := map[string]int{}, map[string]int{}
+	for _, s := range filter(usual.steps, isWork) {
+		wanted[s.site()]++
+	}
+	for _, s := range filter(f.steps, isWork) {
+		had[s.site()]++
+	}
+	lost := first(usual.steps, func(s *step) bool {
+		isRare := wanted[s.site()] < minPolls
+		return s.issued > twin.issued && isWork(s) && isRare && had[s.site()] < wanted[s.site()]
+	})
+	isOwn := lost != nil && lost.Process == twin.Process && lost.mayGoWith(twin)
+	if lost == nil || isOwn || (f.missing != nil && f.missing.issued < lost.issued) {
+		return
+	}
+	if f.missing != nil && f.missing.isReport() { // a handler's end says more than what follows from it
+		return
+	}
+	f.missing = lost
+	f.done = nil
+	isDone := func(s *step) bool { return s.issued < lost.issued && isWork(s) && wanted[s.site()] < minPolls && had[s.site()] > 0 }
+	if prior := last(usual.steps, isDone); prior != nil {
+		f.done = first(f.steps, func(s *step) bool { return isWork(s) && s.site() == prior.site() })
 	}
 }
 

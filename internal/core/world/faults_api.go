@@ -23,7 +23,7 @@ const grpcDeadlineExceeded, grpcResourceExhausted, grpcInternal, grpcUnavailable
 
 func init() {
 	aRequest := in.Requirement{What: "a request to a host of World.Serve", Holds: in.Of(faultspec.HTTP)}
-	define(definition{Kind: faults.RateLimit, Needs: aRequest, Tries: []try{{Position: before, At: in.Call, Spans: restarting}}},
+	define(definition{Kind: faults.RateLimit, Cause: in.FailedCall, Needs: aRequest, Tries: []try{{Position: before, At: in.Call, Spans: restarting}}},
 		func(t *Task, f faults.Fault) {
 			w := t.process.world
 			if w.rateLimits == nil {
@@ -34,14 +34,15 @@ func init() {
 		})
 
 	afterEffect := []try{{Position: unanswered, At: in.Call}}
-	define(definition{Kind: faults.ServerError, Needs: aRequest, Tries: afterEffect},
+	define(definition{Kind: faults.ServerError, Cause: in.UnknownResult, Needs: aRequest, Tries: afterEffect},
 		func(t *Task, _ faults.Fault) { t.failure = backend.HTTPFailure{Status: statusServerError} })
-	define(definition{Kind: faults.TruncateBody, Needs: aRequest, Tries: afterEffect},
+	define(definition{Kind: faults.TruncateBody, Cause: in.UnknownResult, Needs: aRequest, Tries: afterEffect},
 		func(t *Task, _ faults.Fault) { t.failure = backend.HTTPFailure{Truncated: true} })
 
 	// link.Send applies it.
 	in.Define(definition{
 		Kind:  faults.GRPCError,
+		Cause: in.FailedCall,
 		Needs: in.Requirement{What: "a gRPC call without TLS, to a server of the test", Holds: in.Doing(operation.CallsGRPC)},
 		Tries: []try{{Position: before, At: in.Call}, {Position: unanswered, At: in.Call}},
 		Counts: func(f faults.Fault) []int {

@@ -13,7 +13,7 @@ func init() {
 	replica := func(s site, x *setting) bool { return x.MayLose(s.Process) && x.Uses(s.Process, faultspec.Files) }
 	places := func(f faults.Fault) []int { return []int{3 * f.Occurrence, 3*f.Occurrence + 1, 3*f.Occurrence + 2} }
 	for _, kind := range []faults.Kind{faults.FlipBit, faults.TruncateFile} {
-		define(definition{Kind: kind, Needs: theRuntime, OptIn: true, Damages: true, Outage: replica, Counts: places, Tries: []try{
+		define(definition{Kind: kind, Cause: in.Crash, Needs: theRuntime, OptIn: true, Damages: true, Outage: replica, Counts: places, Tries: []try{
 			{Position: before, At: in.And(replica, in.Passive), Spans: restarting},
 		}}, func(t *Task, f faults.Fault) {
 			p, w := t.process, t.process.world

@@ -31,7 +31,7 @@ func init() {
 		panic(t.process.world.config.Killed)
 	}
 	define(definition{
-		Kind: faults.PowerLoss, Traits: kills,
+		Kind: faults.PowerLoss, Cause: in.Crash, Traits: kills,
 		Needs: theRuntime, Outage: hasFiles, Counts: powerLossOutcomes,
 		Tries: []try{
 			{Position: unanswered, At: leavesUnsynced, Spans: restarting},
@@ -43,17 +43,17 @@ func init() {
 	writesFiles := func(s site, x *setting) bool { return underRuntime(s, x) && x.Uses(s.Process, faultspec.Files) }
 	aWriter := in.Requirement{What: "a process that writes files, under " + runtimeAdvice, Holds: writesFiles}
 	mayLosePower := func(_ site, x *setting) bool { return x.Allows(faults.PowerLoss) }
-	define(definition{Kind: faults.TornFirstWrite, Needs: aWriter, OptIn: true, Tries: []try{
+	define(definition{Kind: faults.TornFirstWrite, Cause: in.Crash, Needs: aWriter, OptIn: true, Tries: []try{
 		{Position: unanswered, At: in.And(leavesUnsynced, mayLosePower, in.Point(simdisk.PointWrite)), Spans: restarting},
 	}}, losePower)
 
 	mayBeSlow := func(_ site, x *setting) bool { return x.Allows(faults.Latency) }
-	define(definition{Kind: faults.SlowDisk, Needs: aWriter, Lasts: in.UntilHealed, Tries: []try{
+	define(definition{Kind: faults.SlowDisk, Cause: in.SlowCall, Needs: aWriter, Lasts: in.UntilHealed, Tries: []try{
 		{Position: before, At: in.And(processStart, mayBeSlow), Spans: in.Lasting(diskLatency)},
 		{Position: before, At: in.And(processStart, mayBeSlow), Spans: in.Lasting(diskLatency), Priority: in.Noise},
 	}}, func(t *Task, f faults.Fault) { t.process.setDiskLatency(f.Span) })
 
-	define(definition{Kind: faults.DiskFull, Needs: theRuntime, Lasts: in.UntilRestart, Tries: []try{
+	define(definition{Kind: faults.DiskFull, Cause: in.FailedCall, Needs: theRuntime, Lasts: in.UntilRestart, Tries: []try{
 		{Position: before, At: in.Point(simdisk.PointOpen, simdisk.PointWrite), Spans: restarting},
 	}}, func(t *Task, f faults.Fault) {
 		w := t.process.world
@@ -63,7 +63,7 @@ func init() {
 
 	// link.File applies it.
 	in.Define(definition{
-		Kind: faults.IOError, Needs: in.Requirement{What: "an operation on a file", Holds: file},
+		Kind: faults.IOError, Cause: in.FailedCall, Needs: in.Requirement{What: "an operation on a file", Holds: file},
 		Tries: []try{{Position: before, At: file}}, Lasts: in.UntilRestart,
 		// Until a power loss, reads still show the writes that a failed sync has dropped.
 		FollowUps: []in.FollowUp{{
@@ -76,8 +76,8 @@ func init() {
 	mayFail := []try{{
 		Position: before, At: func(_ site, x *setting) bool { return x.Allows(faults.IOError) },
 	}}
-	in.Define(definition{Kind: faults.ReadError, Needs: in.AtPoint(simdisk.PointRead), Tries: mayFail, Lasts: in.UntilRestart})
-	in.Define(definition{Kind: faults.CloseError, Needs: in.AtPoint(simdisk.PointClose), Tries: mayFail, Lasts: in.UntilRestart})
+	in.Define(definition{Kind: faults.ReadError, Cause: in.FailedCall, Needs: in.AtPoint(simdisk.PointRead), Tries: mayFail, Lasts: in.UntilRestart})
+	in.Define(definition{Kind: faults.CloseError, Cause: in.FailedCall, Needs: in.AtPoint(simdisk.PointClose), Tries: mayFail, Lasts: in.UntilRestart})
 }
 
 // powerLossOutcomes returns the typical ones, and a random one that differs from site to site.

@@ -24,7 +24,7 @@ func init() {
 	// With a single peer, a cut link is a partition.
 	severalPeers := func(s site, x *setting) bool { return len(x.Peers(s.Process)) > 1 }
 	aPeer := in.Requirement{What: "peers that the run has", Holds: in.Anywhere}
-	define(definition{Kind: faults.CutLink, Needs: aPeer, Outage: severalPeers, Peers: peersToCut, Tries: []try{
+	define(definition{Kind: faults.CutLink, Cause: in.UnknownResult, Needs: aPeer, Outage: severalPeers, Peers: peersToCut, Tries: []try{
 		{Position: before, At: in.And(waiting, severalPeers), Spans: in.LongestLease},
 		{Position: before, At: in.And(firstCall, severalPeers), Spans: in.LongestLease},
 	}}, func(t *Task, f faults.Fault) {
@@ -34,18 +34,18 @@ func init() {
 
 	hasPeers := func(s site, x *setting) bool { return len(x.Peers(s.Process)) > 0 }
 	oneWay := []try{{Position: before, At: in.And(waiting, hasPeers), Spans: in.LongestLease}}
-	define(definition{Kind: faults.CutOutbound, Needs: aPeer, Outage: hasPeers, Peers: peersToCut, Tries: oneWay},
+	define(definition{Kind: faults.CutOutbound, Cause: in.UnknownResult, Needs: aPeer, Outage: hasPeers, Peers: peersToCut, Tries: oneWay},
 		func(t *Task, f faults.Fault) {
 			t.process.world.cutLinks([]string{t.process.name}, faultspec.Peers(f.Peers), f.Span)
 		})
-	define(definition{Kind: faults.CutInbound, Needs: aPeer, Outage: hasPeers, Peers: peersToCut, Tries: oneWay},
+	define(definition{Kind: faults.CutInbound, Cause: in.UnknownResult, Needs: aPeer, Outage: hasPeers, Peers: peersToCut, Tries: oneWay},
 		func(t *Task, f faults.Fault) {
 			t.process.world.cutLinks(faultspec.Peers(f.Peers), []string{t.process.name}, f.Span)
 		})
 
 	// In a smaller cluster, one of the groups is a single process, whose links cut-link cuts.
 	inLargeCluster := func(s site, x *setting) bool { return len(x.Cluster()) >= 4 && slices.Contains(x.Cluster(), s.Process) }
-	define(definition{Kind: faults.SplitNetwork, Needs: aPeer, Outage: inLargeCluster, Peers: halves, Tries: []try{
+	define(definition{Kind: faults.SplitNetwork, Cause: in.UnknownResult, Needs: aPeer, Outage: inLargeCluster, Peers: halves, Tries: []try{
 		{Position: before, At: in.And(waiting, inLargeCluster), Spans: in.LongestLease},
 	}}, func(t *Task, f faults.Fault) {
 		groups := faultspec.Groups(f.Peers)

@@ -24,18 +24,18 @@ var aCall = in.Requirement{
 
 func init() {
 	lose := func(t *Task, _ faults.Fault) { t.lost = true }
-	define(definition{Kind: faults.LoseCall, Traits: oneCall, Needs: aCall, Tries: []try{
+	define(definition{Kind: faults.LoseCall, Cause: in.FailedCall, Traits: oneCall, Needs: aCall, Tries: []try{
 		{Position: before, At: in.Call},
 	}}, lose)
-	define(definition{Kind: faults.LoseReply, Traits: oneCall, Needs: aCall, Tries: []try{
+	define(definition{Kind: faults.LoseReply, Cause: in.UnknownResult, Traits: oneCall, Needs: aCall, Tries: []try{
 		{Position: unanswered, At: in.And(in.Call, in.Not(in.Point(simos.PointDatagram)))},
 	}}, lose)
 
-	define(definition{Kind: faults.Refuse, Needs: aCall, Tries: []try{{Position: before, At: in.Call, Spans: restarting}}},
+	define(definition{Kind: faults.Refuse, Cause: in.FailedCall, Needs: aCall, Tries: []try{{Position: before, At: in.Call, Spans: restarting}}},
 		func(t *Task, f faults.Fault) { t.process.world.refuse(f.Point, f.Span) })
 
 	define(definition{
-		Kind: faults.Stall, Traits: oneCall | in.Holds | in.Resumable,
+		Kind: faults.Stall, Cause: in.SlowCall, Traits: oneCall | in.Holds | in.Resumable,
 		Needs: in.Requirement{What: aCall.What, Holds: in.Not(in.Passive)},
 		Tries: []try{
 			{Position: before, At: in.Call, Spans: in.Leases},
@@ -52,7 +52,7 @@ func init() {
 	aCaller := func(s site, x *setting) bool { return x.Uses(s.Process, faultspec.Remote()...) }
 	connected := func(s site, x *setting) bool { return aCaller(s, x) || x.Uses(s.Process, faultspec.Engine) }
 	define(definition{
-		Kind: faults.Partition, Traits: in.Local | in.Holds | in.Resumable,
+		Kind: faults.Partition, Cause: in.UnknownResult, Traits: in.Local | in.Holds | in.Resumable,
 		Outage: connected, Isolates: true,
 		Tries: []try{
 			{Position: before, At: in.Call, Spans: in.Leases},
@@ -65,7 +65,7 @@ func init() {
 	})
 
 	define(definition{
-		Kind: faults.Latency, Traits: in.Local | in.Slows,
+		Kind: faults.Latency, Cause: in.SlowCall, Traits: in.Local | in.Slows,
 		Needs: in.Requirement{What: "a process that makes calls", Holds: aCaller}, Lasts: in.UntilHealed,
 		Tries: []try{
 			{Position: before, At: processStart, Spans: in.Lasting(500 * time.Millisecond)},
@@ -76,24 +76,24 @@ func init() {
 	// relayConn applies it.
 	relayed := func(s site, _ *setting) bool { return faultspec.Relayed(s.Point) }
 	in.Define(definition{
-		Kind: faults.TruncateReply, Traits: oneCall,
+		Kind: faults.TruncateReply, Cause: in.UnknownResult, Traits: oneCall,
 		Needs: in.Requirement{What: "a command of Redis, PostgreSQL, Kafka or SMTP", Holds: relayed},
 		Tries: []try{{Position: unanswered, At: in.Early}},
 	})
 
 	// link.Send applies these to a packet.
 	in.Define(definition{
-		Kind: faults.SplitPacket, Traits: in.Local,
+		Kind: faults.SplitPacket, Cause: in.NoFault, Traits: in.Local,
 		Needs: in.AtPoint(simos.PointSend), Tries: []try{{Position: before, At: in.Call}},
 	})
 	in.Define(definition{
-		Kind: faults.HalfOpen, Traits: in.Local,
+		Kind: faults.HalfOpen, Cause: in.UnknownResult, Traits: in.Local,
 		Needs: in.AtPoint(simos.PointSend), FixedSpan: true,
 		Tries: []try{
 			{Position: before, At: in.Call, Spans: in.Lasting(retransmission)},
 		},
 	})
-	in.Define(definition{Kind: faults.DuplicatePacket, Needs: in.AtPoint(simos.PointDatagram), Tries: []try{
+	in.Define(definition{Kind: faults.DuplicatePacket, Cause: in.NoFault, Needs: in.AtPoint(simos.PointDatagram), Tries: []try{
 		{Position: before, At: in.Call},
 	}})
 }

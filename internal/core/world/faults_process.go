@@ -32,7 +32,7 @@ func underRuntime(site, *setting) bool { return simos.Available() }
 
 func init() {
 	firstVisit := func(s site, _ *setting) bool { return s.Occurrence == 1 && !s.Acted }
-	define(definition{Kind: faults.Crash, Traits: kills, Outage: in.Anywhere, Tries: []try{
+	define(definition{Kind: faults.Crash, Cause: in.Crash, Traits: kills, Outage: in.Anywhere, Tries: []try{
 		{Position: unanswered, At: in.Call, Spans: restarting, Priority: in.First},
 		{Position: unanswered, At: file, Spans: restarting, Priority: in.First},
 		// between an effect and the call that would record it
@@ -54,7 +54,7 @@ func init() {
 	expendable := func(s site, x *setting) bool { return x.MayLose(s.Process) }
 	either := func(s site, x *setting) bool { return connected(s, x) || expendable(s, x) }
 	define(definition{
-		Kind: faults.SilentCrash, Traits: kills,
+		Kind: faults.SilentCrash, Cause: in.Crash, Traits: kills,
 		Simpler: faults.Crash, Outage: either, Loses: true,
 		Tries: []try{
 			{Position: unanswered, At: in.And(in.Call, expendable)},
@@ -72,7 +72,7 @@ func init() {
 	knowsPID := func(s site, x *setting) bool { return slices.Contains(x.KnowPID, s.Process) && x.Allows(faults.Crash) }
 	early := func(s site, _ *setting) bool { return s.Call && s.Occurrence <= 2 }
 	define(definition{
-		Kind: faults.ReusePID, Traits: kills,
+		Kind: faults.ReusePID, Cause: in.Crash, Traits: kills,
 		Simpler: faults.Crash, Needs: theRuntime, Outage: knowsPID,
 		Tries: []try{
 			{Position: before, At: in.And(knowsPID, waiting), Spans: restarting},
@@ -84,7 +84,7 @@ func init() {
 	})
 
 	define(definition{
-		Kind: faults.Freeze, Traits: in.Local | in.Holds | in.Suspends | in.Resumable,
+		Kind: faults.Freeze, Cause: in.Crash, Traits: in.Local | in.Holds | in.Suspends | in.Resumable,
 		Outage: in.Anywhere,
 		Tries: []try{
 			{Position: before, At: in.Call, Spans: in.Leases},
@@ -100,7 +100,7 @@ func init() {
 
 	grace := in.Lasting(gracePeriod)
 	define(definition{
-		Kind: faults.Terminate, Traits: kills | in.Graceful,
+		Kind: faults.Terminate, Cause: in.Shutdown, Traits: kills | in.Graceful,
 		FixedSpan: true, Outage: underRuntime,
 		Tries: []try{
 			{Position: after, At: in.And(handlerStart, underRuntime), Spans: grace},
@@ -112,7 +112,7 @@ func init() {
 
 	aClock := func(s site, x *setting) bool { return simos.Available() || x.Uses("", faultspec.Engine) }
 	define(definition{
-		Kind: faults.SetClock, Traits: in.Corrupts,
+		Kind: faults.SetClock, Cause: in.ClockSkew, Traits: in.Corrupts,
 		Needs: in.Requirement{What: runtimeAdvice, Holds: aClock}, Lasts: in.UntilHealed,
 		Tries: []try{
 			{Position: before, At: processStart, Spans: skews(1, -1, 10, -10)},
@@ -125,7 +125,7 @@ func init() {
 		t.process.updateOS()
 	})
 
-	define(definition{Kind: faults.Pause, Traits: in.Local | in.Holds | in.Suspends, Needs: theRuntime, Tries: []try{
+	define(definition{Kind: faults.Pause, Cause: in.SlowCall, Traits: in.Local | in.Holds | in.Suspends, Needs: theRuntime, Tries: []try{
 		{Position: before, At: in.Of(faultspec.Sync), Spans: in.Lasting(in.MaxPause)},
 	}, FollowUps: []in.FollowUp{
 		// A background commit can get ahead of the code that it belongs to.
@@ -133,20 +133,20 @@ func init() {
 	}}, func(t *Task, f faults.Fault) { t.process.world.pauseGoroutine(t, f.Span) })
 
 	usesAtomics := func(s site, x *setting) bool { return slices.Contains(x.UseAtomics, s.Process) }
-	define(definition{Kind: faults.PreemptAtomics, Needs: theRuntime, Harmless: true, Tries: []try{
+	define(definition{Kind: faults.PreemptAtomics, Cause: in.NoFault, Needs: theRuntime, Harmless: true, Tries: []try{
 		{Position: before, At: in.And(processStart, usesAtomics), Priority: in.Noise},
 	}}, func(t *Task, _ faults.Fault) { t.process.instance.os.PreemptAtomics() })
 
 	concurrent := func(_ site, x *setting) bool { return x.Concurrent }
 	periods := func(faults.Fault) []int { return []int{0, 1, 2} }
-	define(definition{Kind: faults.Prioritize, Needs: theRuntime, Harmless: true, Counts: periods, Tries: []try{
+	define(definition{Kind: faults.Prioritize, Cause: in.NoFault, Needs: theRuntime, Harmless: true, Counts: periods, Tries: []try{
 		{Position: before, At: in.And(processStart, concurrent), Priority: in.Noise},
 	}}, func(t *Task, f faults.Fault) {
 		t.process.priorities = &f.Count
 		t.process.instance.os.Prioritize(f.Count)
 	})
 
-	define(definition{Kind: faults.MapOrder, Needs: theRuntime, Harmless: true, Tries: []try{
+	define(definition{Kind: faults.MapOrder, Cause: in.NoFault, Needs: theRuntime, Harmless: true, Tries: []try{
 		{Position: before, At: processStart},
 		{Position: before, At: processStart, Priority: in.Noise},
 	}}, func(t *Task, _ faults.Fault) {

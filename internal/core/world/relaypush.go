@@ -15,7 +15,7 @@ import (
 func init() {
 	ofStore := func(s site, _ *setting) bool { return s.Of(faultspec.Redis) || s.Of(faultspec.Postgres) }
 	injection.Define(definition{
-		Kind: faults.DropMessages, Traits: injection.Local | injection.Drops,
+		Kind: faults.DropMessages, Cause: injection.LostNotification, Traits: injection.Local | injection.Drops,
 		Needs: injection.Requirement{What: "Redis or PostgreSQL", Holds: ofStore},
 	})
 }

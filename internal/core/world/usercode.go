@@ -449,6 +449,9 @@ func (inst *Instance) CallDetachable(ctx context.Context, point, what string, at
 			})
 			return status, nil
 		}}}.Exchange()
+		if ctx.Err() != nil {
+			w.journal.Unawaited = append(w.journal.Unawaited, t.id)
+		}
 	})
 	if ctxErr != nil { // the remote side continues
 		return ctxErr

@@ -26,6 +26,7 @@ const bitRot faults.Kind = "toy-bit-rot"
 func init() {
 	backend.Register("toy", faults.Entry{Kind: bitRot, What: "a read returns damaged data", Positions: []faults.Position{faults.Before}})
 	injection.Define(injection.Definition{
+		Cause: injection.FailedCall,
 		Kind:  bitRot,
 		Needs: injection.Requirement{What: "a read of the toy store", Holds: injection.And(injection.Of("toy"), injection.Doing(operation.Reads))},
 		Tries: []injection.Try{{Position: faults.Before, At: injection.Call}},

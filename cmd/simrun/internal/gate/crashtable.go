@@ -21,6 +21,7 @@ func tablesOf(test string, attributes []string) []reports.TestTable {
 				last.Claims = append(last.Claims, part.Claims...)
 				last.Found = append(last.Found, part.Found...)
 				last.Endings = append(last.Endings, part.Endings...)
+				last.Remarks = append(last.Remarks, part.Remarks...)
 				last.Reference = append(last.Reference, part.Reference...)
 			}
 			continue

@@ -16,6 +16,8 @@ type Definition struct {
 	Kind faults.Kind
 	// Traits say what the fault does. Without any, it may affect every process in any way.
 	Traits Trait
+	// Cause is the word for it in the outcomes of an application.
+	Cause Cause
 	// Needs says where the fault can act. A plan that puts it elsewhere is reported.
 	Needs Requirement
 	// Tries lists where the search injects it. Without any, only a given plan does.
@@ -139,6 +141,9 @@ func Define(d Definition) {
 	}
 	if _, defined := Lookup(d.Kind); defined || index(d) < 0 {
 		panic("injection: " + d.Kind + " is defined twice, or is not in the catalogue")
+	}
+	if d.Cause == 0 {
+		panic("injection: " + d.Kind + " has no Cause")
 	}
 	definitions = append(definitions, d)
 	slices.SortFunc(definitions, func(a, b Definition) int { return index(a) - index(b) })

@@ -7,6 +7,7 @@
 package simos
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"net"
@@ -27,6 +28,8 @@ func Available() bool { return hooks.Runtime != nil }
 // Config connects a kernel with its test.
 type Config struct {
 	Seed uint64
+	// Schedule, unless it is zero, replaces Seed for the order of goroutines and maps.
+	Schedule uint64
 	// Quiet discards what processes print: a search would repeat it thousands of times.
 	Quiet bool
 	// Panic and Deadlock report findings. Misuse reports code that cannot be simulated.
@@ -152,7 +155,7 @@ func Begin(config Config) *Kernel {
 	if !Available() {
 		return nil
 	}
-	hooks.Runtime.Begin(config.Seed, preemptible)
+	hooks.Runtime.Begin(cmp.Or(config.Schedule, config.Seed), preemptible)
 	k := &Kernel{Config: config, lastPort: firstEphemeralPort, never: make(chan struct{}), unheard: map[portOf]string{}}
 	k.began = virtualNow()
 	if WatchesRaces() {

@@ -1,9 +1,7 @@
-// Package outcome compares what a run leaves behind with what runs without faults leave. The
-// application's own behaviour is its specification, as in Sieve (Sun et al., OSDI 2022).
-//
-// [Masks] learns which values are times or random IDs, [Compare] lists the differences that remain,
-// and [Approvals] has those that the user has found harmless.
-package outcome
+// Package released is the comparison of release 2dcb4231, whose approvals name no cause. Whatever
+// such a line approves must stay approved in any later wording, so a run that has one is also
+// compared in the old way. Do not change its results.
+package released
 
 import (
 	"maps"
@@ -19,7 +17,7 @@ const masked = "*"
 
 type column struct{ source, field string }
 
-func columnOf(r state.Record, field string) column {
+func columnOf(r record, field string) column {
 	field, _, _ = strings.Cut(field, "#") // the elements of an array are one column
 	return column{r.Source, field}
 }
@@ -54,7 +52,11 @@ func (m *Masks) ignores(name string) bool {
 
 // Learn takes what one workload has left in runs with other seeds and times, each longer than the
 // one before. Further runs of any length may follow the first three.
-func (m *Masks) Learn(runs [][]state.Record) {
+func (m *Masks) Learn(states [][]state.Record) {
+	var runs [][]record
+	for _, records := range states {
+		runs = append(runs, flattened(records))
+	}
 	sizes := make([]map[string]int, len(runs))
 	seen := map[column]map[string]int{} // in how many runs
 	for i, run := range runs {
@@ -100,7 +102,7 @@ func (m *Masks) learnColumn(c column, values map[string]int, runs int) {
 	}
 }
 
-func valuesOf(records []state.Record) map[column]map[string]bool {
+func valuesOf(records []record) map[column]map[string]bool {
 	all := map[column]map[string]bool{}
 	for _, r := range records {
 		for field, value := range r.Fields {
@@ -114,28 +116,11 @@ func valuesOf(records []state.Record) map[column]map[string]bool {
 	return all
 }
 
-// Growing lists the sources that are not compared at all, although the user has not ignored them.
-func (m *Masks) Growing() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.growing)), m.ignores)
-}
-
-// Names lists the fields whose values are masked.
-func (m *Masks) Names() []string {
-	var names []string
-	for c := range m.varying {
-		if !m.growing[c.source] {
-			names = append(names, c.String())
-		}
-	}
-	slices.Sort(names)
-	return slices.DeleteFunc(names, m.ignores)
-}
-
 // Snapshot is a masked state. It counts equal records under their text.
 type Snapshot map[string]*counted
 
 type counted struct {
-	state.Record
+	record
 	count int
 }
 
@@ -149,11 +134,11 @@ func (m *Masks) Apply(records []state.Record) Snapshot {
 		return ignored[c]
 	}
 	snapshot := Snapshot{}
-	for _, r := range records {
+	for _, r := range flattened(records) {
 		if ignores(column{source: r.Source}) {
 			continue
 		}
-		kept := state.New(r.Kind, r.Source)
+		kept := record{r.Kind, r.Source, map[string]string{}}
 		for field, value := range r.Fields {
 			switch c := columnOf(r, field); {
 			case ignores(c):
@@ -168,19 +153,14 @@ func (m *Masks) Apply(records []state.Record) Snapshot {
 	return snapshot
 }
 
-func (s Snapshot) add(r state.Record) {
+func (s Snapshot) add(r record) {
 	var text strings.Builder
 	text.WriteString(r.Source)
 	for _, field := range slices.Sorted(maps.Keys(r.Fields)) {
 		text.WriteString("\x00" + field + "=" + r.Fields[field])
 	}
 	if s[text.String()] == nil {
-		s[text.String()] = &counted{Record: r}
+		s[text.String()] = &counted{record: r}
 	}
 	s[text.String()].count++
-}
-
-// Equal reports whether two snapshots have the same records.
-func (s Snapshot) Equal(other Snapshot) bool {
-	return maps.EqualFunc(s, other, func(a, b *counted) bool { return a.count == b.count })
 }

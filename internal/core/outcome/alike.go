@@ -1,0 +1,147 @@
+package outcome
+
+// What can still differ among records that both runs have: their times, the records that their IDs
+// refer to, and their order in a list.
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+)
+
+// spot is a word of all equal records. Its record is their text in the reference.
+type spot struct {
+	column
+	record, where string
+}
+
+// words has the IDs and times of a snapshot.
+type words map[spot][]replaced
+
+func (c *comparison) amongAlike() []change {
+	want, got := wordsIn(c.want, nil), wordsIn(c.got, c.was)
+	// A missing or repeated record has a clause already, and says nothing about its words.
+	isCommon := func(s spot) bool { return len(want[s]) == len(got[s]) }
+	wantTargets, gotTargets := want.targets(), got.targets()
+	var all []change
+	for s := range want {
+		if !isCommon(s) {
+			continue
+		}
+		if found, differs := c.timeChange(s, want[s], got[s]); differs {
+			all = append(all, found)
+		}
+		isUncommon := func(target spot) bool { return !isCommon(target) }
+		wanted, have := wantTargets[s], gotTargets[s]
+		if !slices.Equal(wanted, have) && !slices.ContainsFunc(slices.Concat(wanted, have), isUncommon) {
+			all = append(all, referenceChange(s, wanted, have))
+		}
+	}
+	return append(all, c.orderChanges()...)
+}
+
+func wordsIn(s *Snapshot, was map[string]string) words {
+	all := words{}
+	for text, class := range s.classes {
+		for _, word := range class.replaced {
+			at := spot{column: word.column, record: cmp.Or(was[text], text), where: word.where}
+			all[at] = append(all[at], word)
+		}
+	}
+	return all
+}
+
+// timeChange allows a time to move by as much as either run has lasted. No fault can delay a write
+// by more, so a larger difference comes from another calculation.
+func (c *comparison) timeChange(s spot, want, got []replaced) (_ change, differs bool) {
+	wanted, have := offsets(want, c.want.start), offsets(got, c.got.start)
+	for i := range min(len(wanted), len(have)) {
+		by := have[i] - wanted[i]
+		if by.Abs() <= max(c.want.lasted, c.got.lasted)+time.Second { // a time may be cut to seconds
+			continue
+		}
+		says := "is later"
+		if by < 0 {
+			says = "is earlier"
+		}
+		diff := fmt.Sprintf("  %s %s by %v", s.column, says, by.Abs().Round(time.Minute))
+		return change{column: s.column, class: Changed, says: says, diff: []string{diff}, isOfMark: true}, true
+	}
+	return change{}, false
+}
+
+func offsets(words []replaced, start time.Time) (all []time.Duration) {
+	for _, word := range words {
+		if word.mark == aTime {
+			all = append(all, word.time.Sub(start))
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// targets returns, for each spot, where the IDs that it has in common with another column belong.
+// That names an ID by its record, which is the same in every run.
+func (w words) targets() map[spot][]spot {
+	type id struct {
+		domain *slot
+		text   string
+	}
+	owners := map[id]spot{}
+	for s, all := range w {
+		for _, word := range all {
+			key := id{word.domain, word.id}
+			if owner, known := owners[key]; word.domain != nil && (!known || compareSpots(s, owner) < 0) {
+				owners[key] = s
+			}
+		}
+	}
+	targets := map[spot][]spot{}
+	for s, all := range w {
+		for _, word := range all {
+			if owner, known := owners[id{word.domain, word.id}]; known && owner.column != s.column {
+				targets[s] = append(targets[s], owner)
+			}
+		}
+		slices.SortFunc(targets[s], compareSpots)
+	}
+	return targets
+}
+
+// compareSpots puts the likeliest owner of an ID first.
+func compareSpots(a, b spot) int {
+	rank := func(s spot) int {
+		return -slices.Index([]string{state.KeyField, "uuid", "_id", "id"}, s.path)
+	}
+	return cmp.Or(rank(a)-rank(b), strings.Compare(a.source, b.source), strings.Compare(a.path, b.path),
+		strings.Compare(a.record, b.record), strings.Compare(a.where, b.where))
+}
+
+func referenceChange(s spot, want, got []spot) change {
+	found := change{column: s.column, class: Changed, says: "refers to another record", isOfMark: true}
+	switch {
+	case len(got) < len(want):
+		found.says = "does not match " + want[0].column.String()
+	case len(got) > len(want):
+		found.says = "matches " + got[0].column.String()
+	}
+	return found
+}
+
+// orderChanges compares the order of the elements that both runs have equally often.
+func (c *comparison) orderChanges() (all []change) {
+	isUncommon := func(text string) bool { return c.want.count(text) != c.got.count(text) }
+	for key := range maps.Keys(c.want.lists) {
+		want := slices.DeleteFunc(slices.Clone(c.want.lists[key]), isUncommon)
+		got := slices.DeleteFunc(slices.Clone(c.got.lists[key]), isUncommon)
+		if !slices.Equal(want, got) {
+			all = append(all, change{column: column{source: key.source}, class: Changed, says: "is in another order", isOrder: true})
+		}
+	}
+	return all
+}

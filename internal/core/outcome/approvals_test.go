@@ -1,0 +1,102 @@
+package outcome
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+)
+
+var (
+	lost     = Difference{Class: Missing, Source: "orders", Line: "orders lacks its row"}
+	told     = Difference{Class: Changed, Source: "orders", Line: `orders.status is "a", not "b"`}
+	repeated = Difference{Class: Doubled, Source: "MAIL x/“Dune”", Line: "MAIL x/“Dune” is repeated"}
+
+	crash    = Cause{Kind: injection.Crash}
+	declined = Cause{injection.FailedCall, "mail.example"}
+)
+
+func ending(cause Cause, all ...Difference) Ending {
+	return Ending{Outcome: Of(all...), Causes: []Cause{cause}}
+}
+
+func parsed(t *testing.T, text string) *Approvals {
+	t.Helper()
+	a := &Approvals{}
+	if err := a.Parse(text); err != nil {
+		t.Fatal(err)
+	}
+	return a
+}
+
+func TestApprovalCoversOnlyItsOutcomeAndItsCauses(t *testing.T) {
+	a := parsed(t, "# why\n\n\tApprove  orders.status is “a”, not “b” ;orders lacks its row; When:Crash, # so\nignore POST mail.example/*\n"+
+		"approve MAIL x/“Dune” is repeated when: crash, failed call to mail.example\nknown the run does not settle when: unknown result, crash\n")
+	afterDecline := ending(Cause{Kind: injection.Shutdown}, repeated)
+	afterDecline.UsualCauses = []Cause{declined}
+	alsoWithoutFault := afterDecline
+	alsoWithoutFault.Usual = []string{repeated.Line}
+	for _, c := range []struct {
+		Ending
+		want Status
+	}{
+		{ending(crash, lost, told), Approved},
+		{ending(NoFault, lost, told), NotApproved},
+		{ending(crash, lost), NotApproved},
+		{ending(declined, repeated), Approved},
+		{ending(Cause{injection.FailedCall, "postgres"}, repeated), NotApproved},
+		{ending(crash, lost, told, repeated), Approved},
+		{ending(declined, lost, told, repeated), NotApproved},
+		{ending(crash, repeated, NotSettled), Known},
+		{ending(Cause{injection.UnknownResult, "redis"}, NotSettled), Known},
+		{afterDecline, NotApproved},
+		{alsoWithoutFault, Approved},
+	} {
+		if got := a.Judge(c.Ending, nil).Status; got != c.want {
+			t.Errorf("%s: got %d, want %d", c.Line(), got, c.want)
+		}
+	}
+}
+
+func TestReleasedLineApprovesItsSourcesInAnyWording(t *testing.T) {
+	a := parsed(t, "approve orders.note is set; orders.tries is higher")
+	old := []released.Difference{{Source: "orders", Line: "orders.tries is higher"}, {Source: "orders", Line: "orders.note is set"}}
+	reworded := Difference{Class: Changed, Source: "orders", Line: "orders.note is set and tries is higher"}
+	v := a.Judge(ending(declined, reworded), old)
+	if v.Status != Approved || a.Judge(ending(crash, reworded), old[:1]).Status == Approved || a.Judge(ending(crash, reworded, repeated), old).Status == Approved {
+		t.Error("it must cover the run that it covered, and nothing that is newly compared")
+	}
+	const want = "approve orders.note is set and tries is higher when: failed call to mail.example"
+	if got := a.Review([]*Verdict{v}).Narrowed("anything"); got != want {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestTwoOutcomesAtOnceNeedNoThirdLine(t *testing.T) {
+	var list List
+	var listed []bool
+	for _, e := range []Ending{ending(crash, lost), ending(crash, repeated), ending(crash, lost, repeated), ending(declined, lost, repeated)} {
+		listed = append(listed, list.Add(new(Approvals).Judge(e, nil)))
+	}
+	if !slices.Equal(listed, []bool{true, true, false, true}) {
+		t.Error(listed)
+	}
+}
+
+func TestBadLineIsNamed(t *testing.T) {
+	for line, want := range map[string]string{
+		"allow x is missing":                 "must begin with approve, known or ignore",
+		"approve":                            "needs something",
+		"approve t.n is higher (2, not 1)":   "is no difference",
+		"ignore orders.tries, orders.error":  "one table or field",
+		"known x is missing when: SIGTERM":   `"SIGTERM" is no cause; the causes are: no fault, shutdown, slow call to PEER`,
+		"approve x is missing when:":         `"" is no cause`,
+		"approve x is missing when: crash x": "is no cause",
+	} {
+		if err := new(Approvals).Parse("\n" + line); err == nil || !strings.HasPrefix(err.Error(), "line 2: ") || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: want %q, got %v", line, want, err)
+		}
+	}
+}

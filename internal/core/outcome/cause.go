@@ -1,0 +1,91 @@
+package outcome
+
+// Why a run has ended otherwise, in the words of the file of approved outcomes.
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+)
+
+// Cause is the reason for an outcome. In an approval, a zero field stands for any.
+type Cause struct {
+	Kind injection.Cause
+	// Peer is the other end of a call.
+	Peer string
+}
+
+// NoFault is the cause of what a repeat, a rival or a second replica leads to.
+var NoFault = Cause{Kind: injection.NoFault}
+
+// causeWords has the name of each kind, and the word before its peer if it has one.
+var causeWords = []struct {
+	kind         injection.Cause
+	name, before string
+}{
+	{injection.NoFault, "no fault", ""},
+	{injection.Shutdown, "shutdown", ""},
+	{injection.SlowCall, "slow call", "to"},
+	{injection.FailedCall, "failed call", "to"},
+	{injection.UnknownResult, "unknown result", "of"},
+	{injection.LostNotification, "lost notification", ""},
+	{injection.ClockSkew, "clock skew", ""},
+	{injection.Crash, "crash", ""},
+}
+
+// CauseOf keeps the peer only for a kind that is about a call.
+func CauseOf(kind injection.Cause, peer string) Cause {
+	for _, words := range causeWords {
+		if words.kind == kind && words.before != "" {
+			return Cause{kind, peer}
+		}
+	}
+	return Cause{Kind: kind}
+}
+
+func (c Cause) String() string {
+	for _, words := range causeWords {
+		switch {
+		case words.kind != c.Kind:
+		case c.Peer == "":
+			return words.name
+		default:
+			return words.name + " " + words.before + " " + c.Peer
+		}
+	}
+	return ""
+}
+
+// Compare puts the more ordinary cause first.
+func (c Cause) Compare(other Cause) int {
+	return cmp.Or(cmp.Compare(c.Kind, other.Kind), strings.Compare(c.Peer, other.Peer))
+}
+
+func (c Cause) covers(other Cause) bool {
+	return cmp.Or(c.Kind, other.Kind) == other.Kind && strings.EqualFold(cmp.Or(c.Peer, other.Peer), other.Peer)
+}
+
+func parseCause(text string) (Cause, error) {
+	text = strings.TrimSpace(text)
+	var names []string
+	for _, words := range causeWords {
+		if strings.EqualFold(text, words.name) {
+			return Cause{Kind: words.kind}, nil
+		}
+		start, peer := text, ""
+		if i := strings.LastIndexByte(text, ' '); i >= 0 {
+			start, peer = text[:i], text[i+1:]
+		}
+		if words.before != "" && strings.EqualFold(start, words.name+" "+words.before) {
+			return Cause{words.kind, peer}, nil
+		}
+		example := Cause{Kind: words.kind}
+		if words.before != "" {
+			example.Peer = "PEER"
+		}
+		names = append(names, example.String())
+	}
+	return Cause{}, fmt.Errorf("%.60q is no cause; the causes are: %s", text, strings.Join(names, ", "))
+}

@@ -1,0 +1,244 @@
+package outcome
+
+// From the stored text of a record to its fields and lists.
+
+import (
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"io"
+	"maps"
+	"mime"
+	"mime/multipart"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+)
+
+// thing is a record, or an item of a list in one. Both maps are keyed by the path from the record,
+// such as "items.count". A null is absent.
+type thing struct {
+	fields map[string]string
+	// lists have no order. JSON does give them one, but programs often fill them from a map.
+	lists map[string][]*thing
+	// text is the same for equal things. Only those in canonical form have one.
+	text string
+}
+
+func newThing() *thing { return &thing{fields: map[string]string{}} }
+
+func (t *thing) addItem(path string) *thing {
+	if t.lists == nil {
+		t.lists = map[string][]*thing{}
+	}
+	item := newThing()
+	t.lists[path] = append(t.lists[path], item)
+	return item
+}
+
+// set makes a further value of one name an item.
+func (t *thing) set(path, text string) {
+	if _, taken := t.fields[path]; taken {
+		t = t.addItem(path)
+	}
+	t.fields[path] = text
+}
+
+// each visits the fields of a thing and of all its items.
+func (t *thing) each(visit func(path, text string)) {
+	for path, text := range t.fields {
+		visit(path, text)
+	}
+	for _, items := range t.lists {
+		for _, item := range items {
+			item.each(visit)
+		}
+	}
+}
+
+// wholeValue is the path of a value that has no name.
+const wholeValue = "value"
+
+// column is a field of all records of a source.
+type column struct{ source, path string }
+
+func (c column) String() string { return strings.TrimSuffix(c.source+"."+c.path, ".") }
+
+// decoder reads the records of one source.
+type decoder struct {
+	*layout
+	source string
+	// sawKey and sawBytes are set while the layout is learned.
+	sawKey   func(parent column, key string)
+	sawBytes func(column)
+}
+
+func (d decoder) record(r state.Record) *thing {
+	t := newThing()
+	for _, value := range r.Values {
+		into, path := t, ""
+		if value.Name != "" {
+			into, path = d.member(t, "", value.Name)
+		}
+		d.value(into, path, value)
+	}
+	return t
+}
+
+// member returns where the value of a key belongs. An object whose keys are IDs is a list.
+func (d decoder) member(t *thing, parent, key string) (_ *thing, path string) {
+	name := state.General(key)
+	if d.sawKey != nil {
+		d.sawKey(column{d.source, parent}, name)
+	}
+	name = d.keys[column{d.source, parent}].general(name)
+	path = strings.TrimPrefix(parent+"."+name, ".")
+	if !strings.Contains(name, "*") {
+		return t, path
+	}
+	item := t.addItem(path)
+	item.set(path+"."+state.KeyField, key)
+	return item, path
+}
+
+func (d decoder) value(t *thing, path string, value state.Value) {
+	text := fromBytea(value.Text)
+	trimmed := strings.TrimSpace(text)
+	isNested := strings.HasPrefix(trimmed, "{") || strings.HasPrefix(trimmed, "[")
+	if isNested && json.Valid([]byte(trimmed)) {
+		d.json(t, path, json.RawMessage(trimmed))
+		return
+	}
+	if path == "" {
+		path = wholeValue
+	}
+	switch {
+	case strings.HasPrefix(value.Type, "multipart/") && d.multipart(t, path, value):
+	case !d.opaque[column{d.source, path}] && isText(text):
+		t.set(path, text)
+	default:
+		d.bytes(t, path, text)
+	}
+}
+
+// fromBytea undoes the way in which PostgreSQL prints bytes.
+func fromBytea(text string) string {
+	digits, isBytea := strings.CutPrefix(text, `\x`)
+	if !isBytea {
+		return text
+	}
+	raw, err := hex.DecodeString(digits)
+	if err != nil {
+		return text
+	}
+	return string(raw)
+}
+
+func isText(text string) bool {
+	isControl := func(r rune) bool { return unicode.IsControl(r) && !strings.ContainsRune("\t\n\r\x1b", r) }
+	return utf8.ValidString(text) && !strings.ContainsFunc(text, isControl)
+}
+
+// json takes a valid value.
+func (d decoder) json(t *thing, path string, value json.RawMessage) {
+	switch value[0] {
+	case '{':
+		var object map[string]json.RawMessage
+		_ = json.Unmarshal(value, &object)
+		for _, key := range slices.Sorted(maps.Keys(object)) {
+			d.jsonMember(t, path, key, object[key])
+		}
+	case '[':
+		var array []json.RawMessage
+		_ = json.Unmarshal(value, &array)
+		if path == "" {
+			path = wholeValue
+		}
+		for _, element := range array {
+			d.json(t.addItem(path), path, element)
+		}
+	case '"':
+		var text string
+		_ = json.Unmarshal(value, &text)
+		d.value(t, path, state.Value{Text: text})
+	case 'n':
+	default:
+		t.set(path, strings.TrimSpace(string(value)))
+	}
+}
+
+// jsonMember unwraps MongoDB's extended JSON, such as $date.
+func (d decoder) jsonMember(t *thing, path, key string, value json.RawMessage) {
+	switch {
+	case key == "$binary":
+		var binary struct{ Base64 string }
+		_ = json.Unmarshal(value, &binary) // then it is empty
+		raw, _ := base64.StdEncoding.DecodeString(binary.Base64)
+		d.value(t, strings.TrimPrefix(path+".base64", "."), state.Value{Text: string(raw)})
+	case strings.HasPrefix(key, "$") && path != "":
+		d.json(t, path, value)
+	case strings.HasPrefix(key, "$"):
+		d.json(t, state.General(key), value)
+	default:
+		into, child := d.member(t, path, key)
+		d.json(into, child, value)
+	}
+}
+
+// multipart reports false for a body without any part. A damaged one counts as far as it goes.
+func (d decoder) multipart(t *thing, path string, value state.Value) (decoded bool) {
+	_, parameters, _ := mime.ParseMediaType(value.Type)
+	parts := multipart.NewReader(strings.NewReader(value.Text), parameters["boundary"])
+	for {
+		part, err := parts.NextPart()
+		if err != nil {
+			return decoded
+		}
+		decoded = true
+		name := part.FormName()
+		if name == "" {
+			name = "part"
+		}
+		into, child := d.member(t, path, name)
+		if file := part.FileName(); file != "" {
+			into.set(child+".filename", file)
+		}
+		content, _ := io.ReadAll(part)
+		d.value(into, child, state.Value{Text: string(content), Type: part.Header.Get("Content-Type")})
+	}
+}
+
+// bytes decodes protobuf. Random bytes sometimes look like that, so a column in which any value
+// does not is never decoded.
+func (d decoder) bytes(t *thing, path, raw string) {
+	c := column{d.source, path}
+	fields, isMessage := protobufFields(raw)
+	if !isMessage && d.sawBytes != nil {
+		d.sawBytes(c)
+	}
+	if !isMessage || d.opaque[c] {
+		t.set(path, hex.EncodeToString([]byte(raw)))
+		return
+	}
+	counts := map[string]int{}
+	for _, field := range fields {
+		counts[field.Name]++
+	}
+	for _, field := range fields {
+		into, child := t, path+"."+field.Name
+		if counts[field.Name] > 1 {
+			into = t.addItem(child)
+		}
+		d.value(into, child, state.Value{Text: field.Text})
+	}
+}
+
+// SameContent reports whether two records are equal once they are decoded, as two forms are that
+// differ only in their boundary.
+func SameContent(a, b state.Record) bool {
+	var plain Form
+	return plain.canonical(a, nil).text == plain.canonical(b, nil).text
+}

@@ -1,0 +1,295 @@
+// Package outcome compares what a run leaves behind with what runs without faults leave. The
+// application's own behaviour is its specification, as in Sieve (Sun et al., OSDI 2022).
+//
+// [Learn] finds the [Form] in which those runs are equal, whatever their clocks and random numbers.
+// [Form.Compare] lists how another run differs in that form. A difference and its [Cause] make an
+// [Ending], which [Approvals] judges.
+package outcome
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+)
+
+// What stands for a word that differs between runs.
+const (
+	anID      = "‹id›"
+	aTime     = "‹time›"
+	anything  = "‹any›"
+	markBegin = "‹"
+)
+
+// Form is the canonical form of an application's state. It is read-only once it is learned. The
+// zero value takes everything literally.
+type Form struct {
+	layout
+	ignored *Ignored
+	// fixed has the values and the words that are in every run. So the rows of a prior state keep
+	// their IDs.
+	fixed map[column]set
+	slots map[place]*slot
+	// varying has the columns with a slot, and worded those with a value such as "paid".
+	varying, worded map[column]bool
+	// unchecked has the columns in which the runs without faults differ all the same. One without a
+	// path is a whole source.
+	unchecked map[column]bool
+	// shuffled has the columns whose words have no order. One without a path is a list of Redis.
+	shuffled map[column]bool
+	// known has records that every run leaves, by rawText. Most of a large state is of that kind.
+	known map[string]*shaped
+}
+
+// slot is a place whose words differ between runs, apart from a prefix and a suffix.
+type slot struct {
+	prefix, suffix string
+	// mark replaces the word. It is empty if the schedule decides the word, which then stays.
+	mark string
+	// unit is that of a Unix time.
+	unit time.Duration
+	// lengths has those of its IDs, and hasWords says that one of them has looked like a word.
+	lengths  map[int]bool
+	hasWords bool
+	// domain is the same for the slots that share their IDs. It is nil if no other column has them.
+	domain *slot
+}
+
+// shaped is a record in canonical form.
+type shaped struct {
+	*thing
+	kind   state.Kind
+	source string
+	// replaced has the IDs and the times that its text lacks.
+	replaced []replaced
+}
+
+// replaced is a word that a mark stands for.
+type replaced struct {
+	*slot
+	column column
+	// where tells it from the other words of its record.
+	where string
+	id    string
+	time  time.Time
+}
+
+// Listing is the state that a run has left.
+type Listing struct {
+	Records []state.Record
+	// Start is the run's wall clock at its beginning. Lasted is how far any clock has moved since.
+	Start  time.Time
+	Lasted time.Duration
+}
+
+// Snapshot is a state in canonical form.
+type Snapshot struct {
+	// classes has the equal records under their text.
+	classes map[string]*class
+	// lists has the texts of each list's elements, in their order.
+	lists  map[list][]string
+	start  time.Time
+	lasted time.Duration
+}
+
+type class struct {
+	*shaped
+	count int
+	// replaced is that of all its records.
+	replaced []replaced
+}
+
+// list is a key whose elements have an order.
+type list struct{ source, key string }
+
+// Apply returns the snapshot of a state.
+func (f *Form) Apply(listing Listing) *Snapshot {
+	s := &Snapshot{classes: map[string]*class{}, lists: map[list][]string{}, start: listing.Start, lasted: listing.Lasted}
+	leftOut := map[column]bool{}
+	for _, r := range listing.Records {
+		record := f.known[rawText(r)]
+		if record == nil {
+			record = f.canonical(r, leftOut)
+		}
+		if record == nil {
+			continue
+		}
+		s.add(record)
+		key := record.fields[state.KeyField]
+		if r.Position > 0 && !f.shuffled[column{source: record.source}] && !strings.Contains(key, markBegin) {
+			s.lists[list{record.source, key}] = append(s.lists[list{record.source, key}], record.text)
+		}
+	}
+	return s
+}
+
+func (s *Snapshot) add(record *shaped) {
+	c := s.classes[record.text]
+	if c == nil {
+		c = &class{shaped: record}
+		s.classes[record.text] = c
+	}
+	c.count++
+	c.replaced = append(c.replaced, record.replaced...)
+}
+
+// Equal reports whether two snapshots have the same records, whatever their IDs and times.
+func (s *Snapshot) Equal(other *Snapshot) bool {
+	return maps.EqualFunc(s.classes, other.classes, func(a, b *class) bool { return a.count == b.count })
+}
+
+// rawText is the same for records that are stored alike.
+func rawText(r state.Record) string {
+	var text strings.Builder
+	text.WriteString(r.Source)
+	for _, value := range r.Values {
+		text.WriteString("\x00" + value.Name + "\x00")
+		text.WriteString(value.Text)
+	}
+	return text.String()
+}
+
+// normalizer brings one record into canonical form.
+type normalizer struct {
+	*Form
+	source string
+	// leftOut remembers which columns are ignored, since matching patterns is slow. It may be nil.
+	leftOut map[column]bool
+}
+
+// canonical returns nil for a record that is not compared.
+func (f *Form) canonical(r state.Record, leftOut map[column]bool) *shaped {
+	d := f.decoder(r)
+	n := normalizer{Form: f, source: d.source, leftOut: leftOut}
+	if n.ignores("") || f.unchecked[column{source: d.source}] {
+		return nil
+	}
+	t := d.record(r)
+	words := n.normalize(t)
+	t.text = d.source + t.text
+	return &shaped{thing: t, kind: r.Kind, source: d.source, replaced: words}
+}
+
+func (n normalizer) ignores(path string) bool {
+	c := column{n.source, path}
+	ignored, known := n.leftOut[c]
+	if known {
+		return ignored
+	}
+	ignored = n.ignored.matches(c.String())
+	if n.leftOut != nil {
+		n.leftOut[c] = ignored
+	}
+	return ignored
+}
+
+// normalize changes a thing in place, and gives it its text.
+func (n normalizer) normalize(t *thing) (all []replaced) {
+	var text strings.Builder
+	for _, path := range slices.Sorted(maps.Keys(t.fields)) {
+		if n.ignores(path) {
+			delete(t.fields, path)
+			continue
+		}
+		value, words := n.value(column{n.source, path}, t.fields[path])
+		t.fields[path] = value
+		all = append(all, words...)
+		text.WriteString("\x00" + path + "=" + value)
+	}
+	for _, path := range slices.Sorted(maps.Keys(t.lists)) {
+		if n.ignores(path) || n.unchecked[column{n.source, path + anyItems}] {
+			delete(t.lists, path)
+			continue
+		}
+		items := t.lists[path]
+		for _, item := range items {
+			for _, word := range n.normalize(item) {
+				word.where = item.text + word.where
+				all = append(all, word)
+			}
+		}
+		slices.SortFunc(items, func(a, b *thing) int { return strings.Compare(a.text, b.text) })
+		text.WriteString("\x00" + path + "[")
+		for _, item := range items {
+			text.WriteString(item.text + "\x01")
+		}
+		text.WriteString("]")
+	}
+	t.text = text.String()
+	return all
+}
+
+// anyItems follows the path of a list whose items are not checked.
+const anyItems = "[]"
+
+// value returns a text with a mark for each ID and time.
+func (f *Form) value(c column, text string) (_ string, all []replaced) {
+	switch {
+	case f.fixed[c][text] && !f.shuffled[c], text == "":
+		return text, nil
+	case f.unchecked[c]:
+		return anything, nil
+	case f.varying[c]:
+		text = replaceVarying(c, text, f.fixed[c], func(at place, word string) string {
+			s := f.slots[at]
+			found, ok := s.read(word)
+			if !ok {
+				return word
+			}
+			found.column = c
+			found.where = c.path + strings.Repeat("'", len(all))
+			all = append(all, found)
+			return s.prefix + s.mark + s.suffix
+		})
+	}
+	if f.shuffled[c] {
+		text = sortedWords(text)
+	}
+	return text, all
+}
+
+func sortedWords(text string) string {
+	return strings.Join(slices.Sorted(slices.Values(wordOfText.FindAllString(text, -1))), " ")
+}
+
+// read reports false for a word that is not of the slot's kind. The slot may be nil.
+func (s *slot) read(word string) (found replaced, ok bool) {
+	if s == nil || s.mark == "" {
+		return found, false
+	}
+	core, hasPrefix := strings.CutPrefix(word, s.prefix)
+	core, hasSuffix := strings.CutSuffix(core, s.suffix)
+	if !hasPrefix || !hasSuffix {
+		return found, false
+	}
+	found = replaced{slot: s, id: core}
+	switch s.mark {
+	case aTime:
+		found.time, ok = parseTime(core, s.unit)
+		return found, ok && !isZero(core)
+	case anID:
+		isPlaceholder := isWord(core) && !s.hasWords && !s.lengths[len(core)] // such as "unknown"
+		return found, !isZero(core) && !isPlaceholder
+	}
+	return found, true
+}
+
+// Normalized lists the columns that have IDs, those that have times, and those that are not
+// compared although the user has not ignored them.
+func (f *Form) Normalized() (ids, times, unchecked []string) {
+	byMark := map[string]set{anID: {}, aTime: {}, anything: {}, "": {}}
+	for c := range f.unchecked {
+		byMark[anything][strings.TrimSuffix(c.String(), anyItems)] = true
+	}
+	for at, s := range f.slots {
+		if !f.unchecked[at.column] && !f.unchecked[column{source: at.source}] {
+			byMark[s.mark][at.column.String()] = true
+		}
+	}
+	listed := func(mark string) []string {
+		return slices.DeleteFunc(slices.Sorted(maps.Keys(byMark[mark])), f.ignored.matches)
+	}
+	return listed(anID), listed(aTime), listed(anything)
+}

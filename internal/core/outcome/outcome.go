@@ -1,0 +1,95 @@
+package outcome
+
+// How a run differs from its reference, as the user reads it.
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
+)
+
+// Class orders differences, the likeliest harm first.
+type Class int
+
+// The classes.
+const (
+	Missing Class = iota
+	Doubled
+	Unsettled
+	Changed
+)
+
+// Difference is one way in which a run has ended otherwise than its reference.
+type Difference struct {
+	Class Class
+	// Source is that of the records. IsCall says that they are calls to an outside host.
+	Source string
+	IsCall bool
+	// Line identifies it. Diff has the values, which may vary with the fault.
+	Line string
+	Diff []string
+}
+
+// Outcome is all differences of a run, in order. It is empty for the reference itself.
+type Outcome []Difference
+
+// NotSettled is the difference of a run whose state goes on changing.
+var NotSettled = Difference{Class: Unsettled, Line: "the run does not settle"}
+
+// Of puts differences in order, each once.
+func Of(all ...Difference) Outcome {
+	slices.SortFunc(all, func(a, b Difference) int {
+		return cmp.Or(cmp.Compare(a.Class, b.Class), strings.Compare(a.Line, b.Line), slices.Compare(a.Diff, b.Diff))
+	})
+	return slices.CompactFunc(all, func(a, b Difference) bool { return a.Line == b.Line })
+}
+
+// Clauses has the Line of each difference.
+func (o Outcome) Clauses() (lines []string) {
+	for _, d := range o {
+		lines = append(lines, d.Line)
+	}
+	return lines
+}
+
+// Line identifies the outcome, as the file of approved ones has it.
+func (o Outcome) Line() string { return strings.Join(o.Clauses(), "; ") }
+
+const maxHeadline, maxDiffLines = 160, 8
+
+// Headline is Line, with as many clauses as fit into 160 characters.
+func (o Outcome) Headline() string {
+	line := o.Line()
+	for kept := len(o) - 1; kept > 0 && utf8.RuneCountInString(line) > maxHeadline; kept-- {
+		line = fmt.Sprintf("%s; and %d more", o[:kept].Line(), len(o)-kept)
+	}
+	return clip.To(line, maxHeadline-1)
+}
+
+// Diff has the first values that differ: those of the reference behind "-", and the run's behind
+// "+".
+func (o Outcome) Diff() (lines []string) {
+	for _, d := range o {
+		lines = append(lines, d.Diff...)
+	}
+	if len(lines) > maxDiffLines {
+		lines = append(lines[:maxDiffLines], "…")
+	}
+	return lines
+}
+
+// Worse orders outcomes: a missing or repeated call shows outside the application, so it comes
+// before any record.
+func Worse(a, b Outcome) int {
+	urgency := func(o Outcome) Class {
+		if i := slices.IndexFunc(o, func(d Difference) bool { return d.IsCall && d.Class <= Doubled }); i >= 0 {
+			return o[i].Class - Changed
+		}
+		return o[0].Class
+	}
+	return cmp.Or(cmp.Compare(urgency(a), urgency(b)), len(a)-len(b))
+}

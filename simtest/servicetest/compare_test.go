@@ -1,0 +1,148 @@
+package servicetest_test
+
+// What the comparison sees in whole runs. Package outcome has the cases of single values.
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"mime/multipart"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+)
+
+func postForm(text string) error {
+	var body strings.Builder
+	form := multipart.NewWriter(&body)
+	if err := errors.Join(form.WriteField("text", text), form.Close()); err != nil {
+		return err
+	}
+	request, _ := http.NewRequest("POST", "http://mail.example/send", strings.NewReader(body.String()))
+	request.Header.Set("Content-Type", form.FormDataContentType())
+	request.Header.Set("Idempotency-Key", "7")
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return errors.New(response.Status)
+	}
+	return nil
+}
+
+func withKeys(s *servicetest.Service) {
+	s.IdempotencyKeys = map[string]string{"mail.example": "Idempotency-Key"}
+}
+
+func TestAmountBesideATokenIsCompared(t *testing.T) {
+	open := changed(onRedis(func(db *redis.Client, r *http.Request) error {
+		total := 0
+		if db.SetNX(r.Context(), "paid", 1, 0).Val() {
+			total = 30
+		}
+		return postForm(fmt.Sprintf("You have paid %d EUR. See https://shop.example/r/%s", total, rand.Text()))
+	}, "/pay"), withKeys)
+	const wrong = "POST mail.example/send.value.text has another value"
+	table := wantOutcomes(t, only(), open, "POST mail.example/send reuses its key with another body", wrong).CrashTable
+	mustContain(t, table.String(), `+ POST mail.example/send.value.text: "You have paid 0 EUR. See https://shop.example/r/‹id›"`)
+}
+
+func TestAnotherBoundaryIsTheSameBody(t *testing.T) {
+	wantOutcomes(t, only(faults.Crash), changed(onRedis(func(*redis.Client, *http.Request) error { return postForm("Thanks") }, "/pay"), withKeys))
+}
+
+func TestTimeMayMoveOnlyByADelay(t *testing.T) {
+	renewing := func(adds bool) opener {
+		return onRedis(func(db *redis.Client, r *http.Request) error {
+			from := time.Now()
+			if until, err := db.Get(r.Context(), "until").Time(); err == nil && adds {
+				from = until
+			}
+			return db.Set(r.Context(), "until", from.Add(24*time.Hour), 0).Err()
+		}, "/renew")
+	}
+	wantOutcomes(t, simtest.Options{}, renewing(false))
+	wantOutcomes(t, only(), renewing(true), "redis:until.value is later")
+}
+
+func TestValueThatOnlyTheScheduleChangesIsARace(t *testing.T) {
+	open := onRedis(func(db *redis.Client, r *http.Request) error {
+		var booked atomic.Int64
+		var group sync.WaitGroup
+		for range 3 {
+			group.Add(1)
+			go func() {
+				group.Done()
+				booked.Add(1)
+			}()
+		}
+		group.Wait()
+		return db.HSetNX(r.Context(), "trip", "total", booked.Load()).Err()
+	}, "/book")
+	mustContain(t, strings.Join(linesOf(t, only(), open), "\n"), "redis:trip.total is ", " when: no fault")
+}
+
+func TestCorrectProgramHasTheSameLinesAtTenSeeds(t *testing.T) {
+	open := onRedis(func(db *redis.Client, r *http.Request) error {
+		code := strings.Map(func(letter rune) rune { return 'a' + letter%26 }, rand.Text()[:6])
+		var items []map[string]int
+		var names []string
+		for name, count := range map[string]int{"tea": 1, "milk": 2} {
+			items = append(items, map[string]int{name: count})
+			names = append(names, name)
+		}
+		order, _ := json.Marshal(map[string]any{"items": items, "code": code, "at": time.Now(), "names": strings.Join(names, " ")})
+		if fresh, err := db.SetNX(r.Context(), "order", order, 0).Result(); !fresh {
+			return err
+		}
+		return db.Set(r.Context(), "code:"+code, "open", 0).Err()
+	}, "/pay")
+	for seed := range uint64(10) {
+		options := only(faults.Crash)
+		options.Seed = seed + 1
+		if got := strings.Join(linesOf(t, options, open), "\n"); got != `redis:code:* lacks its element with value "open" when: crash` {
+			t.Errorf("seed %d: %s", options.Seed, got)
+		}
+	}
+}
+
+func TestOrderOfARedisListIsCompared(t *testing.T) {
+	open := onRedis(func(db *redis.Client, r *http.Request) error {
+		const rotate = `return redis.call('RPOPLPUSH', 'queue', 'queue') or redis.call('RPUSH', 'queue', 'first', 'second')`
+		return db.Eval(r.Context(), rotate, nil).Err()
+	}, "/pay")
+	wantOutcomes(t, only(), open, "redis:queue is in another order")
+}
+
+func TestAnswerMustNotDependOnACache(t *testing.T) {
+	program := func(fixed bool) opener {
+		return changed(onRedis(func(db *redis.Client, r *http.Request) error {
+			ctx := r.Context()
+			switch {
+			case r.URL.Path == "/revoke" && fixed:
+				return errors.Join(db.Set(ctx, "revoked", 1, 0).Err(), db.Del(ctx, "valid:k1").Err())
+			case r.URL.Path == "/revoke":
+				return db.Set(ctx, "revoked", 1, 0).Err()
+			case db.Exists(ctx, "valid:k1").Val() == 0 && db.Exists(ctx, "revoked").Val() == 1:
+				return errors.New("revoked")
+			}
+			return db.Set(ctx, "valid:k1", 1, 0).Err()
+		}, "/use", "/revoke"), func(s *servicetest.Service) {
+			s.Caches = []string{"valid:*"}
+			s.Final = []int{http.StatusInternalServerError}
+		})
+	}
+	wantOnlyInFaulty(t, only(), program, "POST /use gets another answer without the cache when: no fault")
+}

@@ -1,0 +1,196 @@
+package servicetest
+
+// The runs without faults. Each varies one thing, to show which values depend on it.
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+// variation is how a run without faults differs from the plain one.
+type variation struct {
+	crashtable.Variation
+	axis outcome.Axis
+	// idles is for how many times Recovery the processes run before the requests.
+	idles int
+	// slower is added to the time that a host takes.
+	slower time.Duration
+	// numbers is when the stores' sequences leave a gap.
+	numbers gapTime
+}
+
+type gapTime int
+
+const (
+	noGap gapTime = iota
+	// gapAtStart may keep a Setup from finding the rows that it has made.
+	gapAtStart
+	gapAtRequests
+	releasedGap
+)
+
+const firstShift, secondShift = 97_300 * time.Millisecond, 211_700 * time.Millisecond
+
+func varied(axis outcome.Axis, seed, schedule uint64) variation {
+	return variation{Variation: crashtable.Variation{Seed: seed, Schedule: schedule}, axis: axis}
+}
+
+func (v variation) later(shift time.Duration, idles int, slower time.Duration) variation {
+	v.Shift = shift
+	v.idles = idles
+	v.slower = slower
+	return v
+}
+
+func (v variation) withGap(at gapTime) variation {
+	v.numbers = at
+	return v
+}
+
+// fewVariations are enough for a workload that is like one which has had them all.
+var fewVariations = []variation{
+	varied(outcome.Plain, 1, 1),
+	varied(outcome.Random, 2, 1).withGap(gapAtRequests),
+	varied(outcome.Clock, 1, 1).later(firstShift, 1, 23*time.Millisecond),
+}
+
+func allVariations(processes []string) []variation {
+	all := append(slices.Clone(fewVariations),
+		varied(outcome.Clock, 1, 1).later(secondShift, 3, 59*time.Millisecond),
+		varied(outcome.Random, 3, 1),
+		varied(outcome.Random, 4, 1).withGap(gapAtStart),
+	)
+	for schedule := range uint64(3) {
+		v := varied(outcome.Schedule, 1, 2+schedule)
+		v.ShuffledMaps = processes
+		all = append(all, v)
+	}
+	return all
+}
+
+// releasedVariations follow the plain run for package released.
+var releasedVariations = []variation{
+	varied(outcome.Random, 2, 2).later(firstShift, 1, 23*time.Millisecond),
+	varied(outcome.Random, 3, 3).later(secondShift, 3, 59*time.Millisecond),
+	varied(outcome.Random, 4, 4).withGap(releasedGap),
+}
+
+// probe is one run without faults.
+type probe struct {
+	variation
+	ops []crashtable.Op
+
+	// before is the state when the first request is sent, and after the one at the end. That has no
+	// Records if a violation has ended the run.
+	before, after outcome.Listing
+	// replies has what the client was told, if the Service has Caches.
+	replies []state.Record
+	// refusal is the last error of the first request, unless some request has a final answer.
+	refusal  error
+	setupErr error
+	// unlisted and warnings are what the stores say of themselves.
+	unlisted, warnings []string
+}
+
+// probeAll plays a workload in several variations, and returns the probes that have ended with the
+// same answers as the first. A request may name an ID or a time that a variation has changed.
+func (a *application) probeAll(ops []crashtable.Op, variations []variation, play crashtable.Player, known ...*probe) ([]*probe, error) {
+	defer func() { a.probe = nil }()
+	probes := known
+	for _, v := range variations {
+		p := &probe{variation: v, ops: ops}
+		a.probe = p
+		if err := play(v.Variation); err != nil {
+			return nil, err
+		}
+		isPlain := len(probes) == 0
+		switch {
+		case p.setupErr != nil && v.numbers != gapAtStart:
+			return nil, invalid(fmt.Errorf("Service.Setup fails without any fault: %w", p.setupErr))
+		case isPlain && p.after.Records == nil:
+			return nil, nil
+		case isPlain && p.refusal != nil:
+			return []*probe{p}, nil
+		case isPlain, p.after.Records != nil && answersOf(p.after) == answersOf(probes[0].after):
+			probes = append(probes, p)
+		}
+	}
+	return probes, nil
+}
+
+func answersOf(listing outcome.Listing) (text string) {
+	for _, r := range listing.Records {
+		if r.Kind == state.Answer {
+			text += r.Get(outcome.AnswerField)
+		}
+	}
+	return text
+}
+
+// leaveGap is called at each time at which a variation may want one.
+func (d *serviceDriver) leaveGap(now gapTime) {
+	if d.probe == nil || d.probe.numbers != now {
+		return
+	}
+	for _, store := range d.run.Stores() {
+		switch {
+		case now == releasedGap && store.SkipNumbers != nil:
+			store.SkipNumbers()
+		case now != releasedGap && store.VaryNumbers != nil:
+			store.VaryNumbers(int(now))
+		}
+	}
+}
+
+func (d *serviceDriver) beginProbe() {
+	d.probe.before, _ = d.read() // the reading at the end reports an error
+	d.leaveGap(gapAtRequests)
+	d.leaveGap(releasedGap)
+}
+
+// endProbe waits for a fixed time, since it cannot yet tell work from heartbeats.
+func (d *serviceDriver) endProbe(now time.Duration) {
+	if now < d.active+(patience+1)*d.recovery {
+		return
+	}
+	p := d.probe
+	var err error
+	p.after, err = d.read()
+	if err != nil {
+		d.run.Refuse(fmt.Errorf("servicetest: %w", err))
+	}
+	p.replies = d.replies
+	p.refusal = d.refusal()
+	for _, store := range d.run.Stores() {
+		if store.Unlisted != nil {
+			p.unlisted = append(p.unlisted, store.Unlisted()...)
+		}
+		if store.Lease == nil {
+			continue
+		}
+		if lease, name := store.Lease(); lease > d.recovery {
+			p.warnings = append(p.warnings, fmt.Sprintf("Service.Recovery is %v, but %s is %v, so work that is only late may look lost", d.recovery, name, lease))
+		}
+	}
+	d.judged = true
+}
+
+// refusal returns nil if some request was accepted, or has got a status of Service.Final.
+func (d *serviceDriver) refusal() error {
+	for _, r := range d.requests {
+		if r.finalAnswer() == accepted || hasStatus(r.deliveries[0].failure, d.service.Final) {
+			return nil
+		}
+	}
+	first := d.requests[0]
+	return fmt.Errorf("%w: no request is accepted even without a fault. The last answer to %s: %s\n"+
+		"If that is the right answer, list its status in Service.Final",
+		simtest.ErrNothingHappens, first.Name, redact.Text(fmt.Sprint(first.deliveries[0].failure)))
+}
