@@ -4,6 +4,7 @@ package simtest
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -203,6 +204,13 @@ func (t *acceptedTotals) any() bool {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
 	return len(t.runs) > 0
+}
+
+// counts returns the runs by index of Options.Accept.
+func (t *acceptedTotals) counts() map[int]int {
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	return maps.Clone(t.runs)
 }
 
 // addTo is called after the last run. If an entry has covered several findings, one of them may be

@@ -9,6 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
+	"github.com/fencepost-sim/fencepost/internal/core/stress"
 )
 
 // filter returns what tells accepted and known failures from news.
@@ -59,7 +60,7 @@ func (e execution) goesOn(v finding.Violation) bool {
 	case e.StopAt != nil && e.StopAt.SameFinding(v):
 		return false
 	case e.test != nil:
-		return testGoesOn(v, e.Plan)
+		return stress.GoesOn(v, e.Plan)
 	}
 	return e.options.KeepGoing
 }

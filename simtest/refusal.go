@@ -20,6 +20,9 @@ type refusalError struct {
 func (e *refusalError) Error() string { return ErrInvalid.Error() + ": " + e.lead + e.cause + e.advice }
 func (e *refusalError) Unwrap() error { return ErrInvalid }
 
+// Cause implements stress.Refusal.
+func (e *refusalError) Cause() string { return e.cause }
+
 func (w *World) refusedCall(key, text string) {
 	if !slices.ContainsFunc(w.refusals, func(l limit) bool { return l.key == key }) {
 		w.limits, w.refusals = append(w.limits, limit{key, text}), append(w.refusals, limit{key, text})

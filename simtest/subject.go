@@ -11,6 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
@@ -21,14 +22,11 @@ type subject struct {
 	seen    *observations
 	reports *reportTracker
 	budget  *budget.Budget
-	start   time.Time     // if set, in place of that of the options
-	search  string        // its name for the supervisor
-	test    *ordinaryTest // if it is one
+	start   time.Time    // if set, in place of that of the options
+	search  string       // its name for the supervisor
+	test    *stress.Test // if it is one
 	// usually is the request of its method Run, but for the trial and the hooks.
 	usually runner.Request
-	// refusesReading makes a run that reads memory statistics an error. haltsAtReading also sets
-	// simos.Control.EndsAtReading.
-	refusesReading, haltsAtReading bool
 }
 
 func newSubject(options Options, build func(*World)) subject {

@@ -3,6 +3,7 @@ package simtest
 // How a run records its violations, and whether one ends it.
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"runtime"
@@ -110,8 +111,8 @@ type verdict struct {
 	processRoles runner.Roles
 	// ofTest says that the run is that of an ordinary test.
 	ofTest bool
-	// testFacts is what the runs of that test have shown so far.
-	testFacts *testFacts
+	// test is that test, once its world is built.
+	test *stress.Test
 	// target is the failure that the search of that test is aimed at, or nil.
 	target *stress.Target
 }
@@ -124,10 +125,8 @@ func (w *World) withReadings(v finding.Violation) finding.Violation {
 	seen := w.stores.kernel.Unsimulated()
 	v.Measured = seen.Measured
 	switch {
-	case seen.MisreadsProcs && w.testFacts != nil: // it may only prepare a reading that comes later
-		if function := w.testFacts.measured.Load(); function != nil {
-			v.Measured = *function
-		}
+	case seen.MisreadsProcs && w.test != nil: // it may only prepare a reading that comes later
+		v.Measured = cmp.Or(w.test.Measured(), v.Measured)
 	case seen.Measured != "":
 		v.Readings = &seen.Readings
 	}

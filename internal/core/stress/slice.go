@@ -1,4 +1,4 @@
-package simtest
+package stress
 
 // Stress as a front end of package runner: it translates a request, and the records of the runner.
 
@@ -12,72 +12,74 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/budget"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
-	"github.com/fencepost-sim/fencepost/internal/core/stress"
 )
 
-// testSearch is one slice of the search of an ordinary test.
-type testSearch struct {
-	stress.Search
-	t       *testing.T
-	check   checkID
-	subject subject
+// slice is a Search with what it needs from the test binary.
+type slice struct {
+	Search
+	t        *testing.T
+	host     Host
+	test     *Test
+	subject  Subject
+	accepted []runner.Known
 	// alone says that a fresh process can judge a failure before it is reported.
 	alone bool
 	// subtests lists those that can be searched one by one. Its first call takes a run.
 	subtests func() []string
 }
 
-// searchTest returns an error only for bad input. Without a body it searches the test binary. found
-// gets a first result for each failure, in case the process is ended while that is shrunk.
-func searchTest(t *testing.T, check checkID, body func(*testing.T), request stress.Request, found func(stress.Result)) (stress.Result, error) {
+// searchSlice returns an error only for bad input. Without a body it searches the test binary.
+// found gets a first result for each failure, in case the process is ended while that is shrunk.
+func searchSlice(t *testing.T, host Host, body func(*testing.T), request Request, found func(Result)) (Result, error) {
 	defer gcpolicy.Borrow()()
 	request.SharesVariables = request.SharesVariables || body != nil
-	s := &testSearch{Search: stress.Search{Request: request}, t: t, check: check}
+	if err := host.Ready(); err != nil {
+		return Result{}, err
+	}
+	s := &slice{Search: Search{Request: request}, t: t, host: host}
 	s.alone = body == nil || worker.RunsOnly(t.Name()) // simrun stress simulates TestMain
-	test, err := newOrdinaryTest(t, body, request)
+	test, err := newTest(t, body, request)
 	if err != nil {
-		return stress.Result{}, err
+		return Result{}, err
 	}
 	if request.State.Measured != "" {
 		test.facts.measured.Store(new(request.State.Measured))
 	}
-	accepted, err := s.readAccepted()
+	s.test = test
+	s.accepted, err = s.readAccepted()
 	if err != nil {
-		return stress.Result{}, err
+		return Result{}, err
 	}
-	s.subject = test.subject(Options{Seed: request.Seed, Budget: request.Patience, Accept: accepted})
+	s.subject = host.Subject(test, request, s.accepted)
 	s.Subject = s.subject
-	s.subtests = sync.OnceValue(func() []string { return s.subject.subtests(t.Name()) })
+	s.subtests = sync.OnceValue(s.listSubtests)
 	if worker.Replaying() {
-		s.check.answerReplays(t, func() (runner.Replayable, error) { return s.subject, nil })
+		host.AnswerReplays(t, func() (runner.Replayable, error) { return s.subject, nil })
 		if body == nil {
 			t.SkipNow() // the file of the result belongs to the process that asks
 		}
-		return stress.Result{Status: stress.SkippedItself}, nil
+		return Result{Status: SkippedItself}, nil
 	}
 	if found != nil {
 		s.Found = func(f *finding.Failure) { found(s.provisional(f)) }
 	}
-	s.subject.budget.Length = request.Budget
-	s.subject.budget.Enter(budget.Searching)
-	s.Fatal = s.subject.fatalFailure()
+	s.Fatal = s.subject.Begin(request.Budget)
 	s.noteReadingOfFatal()
 	ran, err := s.runner().Run()
 	if broken, ok := errors.AsType[*runner.PlanError](err); ok {
-		return stress.Result{}, broken
+		return Result{}, broken
 	}
 	return s.result(request.State, ran, err)
 }
 
 // noteReadingOfFatal is for a run that has measured memory in an earlier process, and then ended
 // it. That makes its failure doubtful, unless a plan was kept for it.
-func (s *testSearch) noteReadingOfFatal() {
+func (s *slice) noteReadingOfFatal() {
 	if s.Fatal == nil || s.Fatal.Violation.Measured == "" {
 		return
 	}
@@ -86,29 +88,29 @@ func (s *testSearch) noteReadingOfFatal() {
 		s.Fatal.Violation.Measured = ""
 		return
 	}
-	s.subject.test.facts.measured.Store(new(s.Fatal.Violation.Measured))
+	s.test.facts.measured.Store(new(s.Fatal.Violation.Measured))
 }
 
 // name is that of the test or subtest that is searched.
-func (s *testSearch) name() string { return cmp.Or(s.Subtest, s.t.Name()) }
+func (s *slice) name() string { return cmp.Or(s.Subtest, s.t.Name()) }
 
-func (s *testSearch) plans() runner.Folder {
+func (s *slice) plans() runner.Folder {
 	if s.SharesPlans {
 		return runner.FolderOf(s.t.Name())
 	}
 	return runner.FolderOf(s.name())
 }
 
-func (s *testSearch) runner() *runner.Runner {
+func (s *slice) runner() *runner.Runner {
 	isFirstSlice := s.State.Runs == 0
-	fresh := s.check.fresh(s.t)
+	fresh := s.host.Fresh(s.t)
 	fresh.Alone = s.alone
-	fresh.Limit = func(runs int) time.Duration { return max(s.ShrinkBudget, s.subject.replayLimit(runs)) }
+	fresh.Limit = func(runs int) time.Duration { return max(s.ShrinkBudget, s.subject.ReplayLimit(runs)) }
 	fresh.Passing = func() (runner.Replayable, *runner.Samples) {
 		if !isFirstSlice {
 			return nil, nil
 		}
-		return s.subject, &s.subject.seen.samples
+		return s.subject, s.subject.Seen().Samples
 	}
 	r := &runner.Runner{
 		Search:       &s.Search,
@@ -119,7 +121,7 @@ func (s *testSearch) runner() *runner.Runner {
 		Shrink:       s.Shrink,
 		Fresh:        fresh,
 		Counts: func(f *finding.Failure) bool {
-			return s.Line(f.Violation).Class == stress.Fails && !s.isAcceptedBySubtest(f.Violation) && !s.isLeftToParent()
+			return s.Line(f.Violation).Class == Fails && !s.isAcceptedBySubtest(f.Violation) && !s.isLeftToParent()
 		},
 	}
 	if s.Keep && !s.Replay && len(s.Together) == 0 {
@@ -129,33 +131,33 @@ func (s *testSearch) runner() *runner.Runner {
 }
 
 // provisional describes a failure that is neither shrunk nor explained.
-func (s *testSearch) provisional(f *finding.Failure) stress.Result {
+func (s *slice) provisional(f *finding.Failure) Result {
 	record := runner.Record{Violation: f.Violation, Seed: f.Outcome.Seed, Plan: f.Outcome.Plan.String(), Unfinished: true}
-	found := stress.Finding{Record: record, Class: stress.Fails}
+	found := Finding{Record: record, Class: Fails}
 	found.Story.Random = true
 	found.Cause.Place = finding.InTest
 	s.addTests(&found, f)
 	found.Reproduce = s.ReplayCommand(&found)
-	return stress.Result{Status: stress.Searched, Findings: []stress.Finding{found}, State: stress.State{Complete: true}}
+	return Result{Status: Searched, Findings: []Finding{found}, State: State{Complete: true}}
 }
 
 // result translates what the runner has returned. before is the state at the start of the slice.
-func (s *testSearch) result(before stress.State, ran runner.Result, refusal error) (stress.Result, error) {
-	result := stress.Result{
+func (s *slice) result(before State, ran runner.Result, refusal error) (Result, error) {
+	result := Result{
 		State:    s.State,
 		Runs:     s.State.Runs - before.Runs,
 		Charged:  ran.Searching - s.FirstRun,
-		Parallel: s.subject.test.facts.parallel.Load(),
+		Parallel: s.test.facts.parallel.Load(),
 		Notes:    s.notes(ran),
 	}
-	for name := range s.subject.test.facts.skippedNames.Range {
+	for name := range s.test.facts.skippedNames.Range {
 		result.Skipped = append(result.Skipped, name.(string))
 	}
-	for name := range s.subject.test.facts.rows.Range {
+	for name := range s.test.facts.rows.Range {
 		result.Rows = append(result.Rows, name.(string))
 	}
-	if function := s.subject.test.facts.measured.Load(); function != nil {
-		result.Unchecked = stress.Measures(*function)
+	if function := s.test.facts.measured.Load(); function != nil {
+		result.Unchecked = Measures(*function)
 		result.State.Measured = *function
 	} else if s.State.MetReading { // the budget may end before that run is repeated
 		result.Unchecked = "one of its runs reads memory statistics, which measure the real machine"
@@ -173,42 +175,42 @@ func (s *testSearch) result(before stress.State, ran runner.Result, refusal erro
 	}
 	result.Status, result.Reason = s.status(result.Findings, refusal, before.Runs == 0)
 	if refusal == nil && len(result.Findings) == 0 && s.isLeftToParent() {
-		result.Status, result.Reason = stress.Refused, result.Unchecked
+		result.Status, result.Reason = Refused, result.Unchecked
 	}
-	if result.Status == stress.Refused {
+	if result.Status == Refused {
 		result.Findings = nil
-		result.Unfinished = errors.Is(refusal, stress.ErrUnfinished)
+		result.Unfinished = errors.Is(refusal, ErrUnfinished)
 	}
 	isSlow := !s.State.Complete && s.FirstRun > slowRun
-	if s.maySplit() && before.Runs == 0 && (result.Status == stress.Refused || result.Unchecked != "" || isSlow) {
+	if s.maySplit() && before.Runs == 0 && (result.Status == Refused || result.Unchecked != "" || isSlow) {
 		result.Subtests = s.subtests()
 	}
 	return result, nil
 }
 
-func (s *testSearch) status(findings []stress.Finding, refusal error, isFirstSlice bool) (_ stress.Status, reason string) {
-	facts := s.subject.test.facts
-	failsAlways := slices.ContainsFunc(findings, func(f stress.Finding) bool { return f.Class == stress.AlwaysFails })
-	unknownHosts := s.subject.seen.unknownHosts.list()
+func (s *slice) status(findings []Finding, refusal error, isFirstSlice bool) (_ Status, reason string) {
+	facts := s.test.facts
+	failsAlways := slices.ContainsFunc(findings, func(f Finding) bool { return f.Class == AlwaysFails })
+	seen := s.subject.Seen()
 	switch {
 	case refusal != nil:
-		return stress.Refused, causeOfRefusal(refusal)
-	case failsAlways && len(unknownHosts) > 0:
-		return stress.Refused, "it needs a real server at " + strings.Join(unknownHosts, ", ")
-	case len(findings)+len(s.State.Others) > 0, s.subject.seen.accepted.any():
-		return stress.Searched, ""
+		return Refused, causeOfRefusal(refusal)
+	case failsAlways && len(seen.UnknownHosts) > 0:
+		return Refused, "it needs a real server at " + strings.Join(seen.UnknownHosts, ", ")
+	case len(findings)+len(s.State.Others) > 0, len(seen.AcceptedRuns) > 0:
+		return Searched, ""
 	case !isFirstSlice:
-		return stress.Searched, "" // an earlier slice has seen the test run
+		return Searched, "" // an earlier slice has seen the test run
 	case !facts.ran.Load() && facts.skipped.Load() != nil:
-		return stress.SkippedItself, cmp.Or(*facts.skipped.Load(), "it calls SkipNow")
+		return SkippedItself, cmp.Or(*facts.skipped.Load(), "it calls SkipNow")
 	case !facts.ran.Load():
-		return stress.NeverRan, "TestMain does not run it"
+		return NeverRan, "TestMain does not run it"
 	case !facts.matched.Load():
-		return stress.NoMatch, "it has no subtest that the pattern selects"
+		return NoMatch, "it has no subtest that the pattern selects"
 	case s.Unreached != "":
-		return stress.NotReplayed, "the run passes, but shows nothing, since it has not reached " + s.Unreached + " of its plan"
+		return NotReplayed, "the run passes, but shows nothing, since it has not reached " + s.Unreached + " of its plan"
 	}
-	return stress.Searched, ""
+	return Searched, ""
 }
 
 // causeOfRefusal returns the cause in the error of a run as one line, without the advice for the
@@ -216,55 +218,56 @@ func (s *testSearch) status(findings []stress.Finding, refusal error, isFirstSli
 func causeOfRefusal(err error) string {
 	const maxLines = 2
 	cause := err.Error()
-	if refusal, ok := errors.AsType[*refusalError](err); ok {
-		cause = refusal.cause
+	if refusal, ok := errors.AsType[Refusal](err); ok {
+		cause = refusal.Cause()
 	}
 	lines := strings.Split(cause, "\n")
 	return strings.Join(strings.Fields(strings.Join(lines[:min(maxLines, len(lines))], " ")), " ")
 }
 
-func (s *testSearch) notes(ran runner.Result) []stress.Note {
-	var notes []stress.Note
-	add := func(kind stress.NoteKind, subject string) {
-		notes = append(notes, stress.Note{Kind: kind, Subject: subject})
+func (s *slice) notes(ran runner.Result) []Note {
+	var notes []Note
+	add := func(kind NoteKind, subject string) {
+		notes = append(notes, Note{Kind: kind, Subject: subject})
 	}
-	for _, limit := range s.subject.seen.limits.list() {
-		add(stress.Incomplete, limit)
+	seen := s.subject.Seen()
+	for _, limit := range seen.Limits {
+		add(Incomplete, limit)
 	}
-	if note, ok := s.State.CostlyNote(); ok && s.subject.test.facts.ran.Load() {
+	if note, ok := s.State.CostlyNote(); ok && s.test.facts.ran.Load() {
 		notes = append(notes, note)
 	}
-	if facts := s.subject.test.facts; facts.ran.Load() && facts.skipped.Load() != nil && len(s.Together) == 0 {
-		add(stress.Incomplete, "the test skips itself in some runs")
+	if facts := s.test.facts; facts.ran.Load() && facts.skipped.Load() != nil && len(s.Together) == 0 {
+		add(Incomplete, "the test skips itself in some runs")
 	}
 	if s.State.CloseCall != "" {
-		add(stress.NotCounted, s.State.CloseCall)
+		add(NotCounted, s.State.CloseCall)
 	}
 	if ran.Differs != nil {
-		add(stress.Incomplete, ran.Differs.String())
+		add(Incomplete, ran.Differs.String())
 	}
 	// A test that cannot be checked alone has been searched alone all the same.
 	if ran.NotReplayed != nil && len(ran.Records) > 0 {
-		add(stress.Incomplete, ran.NotReplayed.Error())
+		add(Incomplete, ran.NotReplayed.Error())
 	}
-	for i, f := range s.subject.options.Accept {
-		kind := stress.AcceptedNotMet
-		if s.subject.seen.accepted.runs[i] > 0 {
-			kind = stress.AcceptedMet
+	for i, f := range s.accepted {
+		kind := AcceptedNotMet
+		if seen.AcceptedRuns[i] > 0 {
+			kind = AcceptedMet
 		}
 		add(kind, fmt.Sprintf("%q: %s", f.Message, f.Reason))
 	}
 	for _, plan := range ran.Plans {
 		if plan.Unreached != "" && !plan.NeedsRace {
-			add(stress.Obsolete, plan.Path)
+			add(Obsolete, plan.Path)
 		}
 	}
 	return notes
 }
 
-func (s *testSearch) findingOf(record runner.Explained) (found stress.Finding, err error) {
+func (s *slice) findingOf(record runner.Explained) (found Finding, err error) {
 	line := s.Line(record.Violation)
-	found = stress.Finding{
+	found = Finding{
 		Record:   record.Record,
 		Class:    line.Class,
 		Margin:   line.Margin,
@@ -276,36 +279,36 @@ func (s *testSearch) findingOf(record runner.Explained) (found stress.Finding, e
 	if record.From != nil && s.Keep {
 		found.Kept = record.From.Path
 	}
-	if !stress.Pauses(record.Failure.Outcome.Plan) {
+	if !Pauses(record.Failure.Outcome.Plan) {
 		found.Margin = 0 // that of its line only ranks a failure at a certain time of day
 	}
-	if line.Class == stress.Fails && line.Margin > 0 {
+	if line.Class == Fails && line.Margin > 0 {
 		found.BelowMargin = s.Margin
 	}
-	if !s.alone && line.Class == stress.Fails && record.From == nil && s.LeavesStateBehind(record.Violation) {
+	if !s.alone && line.Class == Fails && record.From == nil && s.LeavesStateBehind(record.Violation) {
 		found.Replay = runner.Replay{Lost: true, Difference: "the first run has passed, and fails if it is repeated"}
 	}
 	s.addTests(&found, record.Failure)
 	found.Reproduce = s.ReplayCommand(&found)
 	if s.Command == "" {
-		found.Reproduce, found.Flags = s.check.replayCommand(record.Failure, record.Portable)
+		found.Reproduce, found.Flags = s.host.ReplayCommand(record.Failure, record.Portable)
 	}
-	found.Timeline, err = testTimeline(record.Failure)
-	if err == nil && s.Pages && (found.Class != stress.Timing || s.Target != nil) {
-		found.Page, err = pageOf(s.name(), record.Failure, record.Story, found.Reproduce)
+	found.Timeline, err = s.timeline(record.Failure)
+	if err == nil && s.Pages && (found.Class != Timing || s.Target != nil) {
+		found.Page, err = s.host.Page(s.name(), record.Failure, record.Story, found.Reproduce)
 	}
 	return found, cmp.Or(err, record.KeepError)
 }
 
 // addTests names the test of a failure, and in a process with several tests all of those, in the
 // order in which they ran.
-func (s *testSearch) addTests(found *stress.Finding, f *finding.Failure) {
+func (s *slice) addTests(found *Finding, f *finding.Failure) {
 	found.TestName = cmp.Or(f.Violation.Test, s.name())
 	found.Tests = runner.TestsOf(f.Subject)
 	if len(found.Tests) == 0 || s.Shuffle == 0 {
 		return
 	}
-	found.Shuffle = s.subject.test.order(found.Seed)
+	found.Shuffle = s.test.order(found.Seed)
 	// A test that was reported to fail has run after those that it needs.
 	failing, _, _ := strings.Cut(f.Violation.Test, "/")
 	if i := slices.Index(found.Tests, failing); i >= 0 {
@@ -318,13 +321,11 @@ func isIsolated(outcome *finding.Outcome) bool {
 	return !outcome.Journal.Goroutines.BoundFixedAddress && len(search.Calls(outcome.Journal)) == 0
 }
 
-// testTimeline leaves out the timeline of a run that has neither printed nor made a call.
-func testTimeline(failure *finding.Failure) (string, error) {
+// timeline leaves out the timeline of a run that has neither printed nor made a call.
+func (s *slice) timeline(failure *finding.Failure) (string, error) {
 	j := failure.Outcome.Journal
 	if len(j.Output) == 0 && len(search.Calls(j)) == 0 {
 		return "", nil
 	}
-	var text strings.Builder
-	err := writeFailureTimeline(&text, failure, maxLines)
-	return text.String(), err
+	return s.host.Timeline(failure)
 }

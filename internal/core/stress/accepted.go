@@ -1,4 +1,4 @@
-package simtest
+package stress
 
 // The files that list the known findings of an ordinary test.
 
@@ -9,7 +9,6 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
-	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
 
@@ -18,7 +17,7 @@ import (
 const acceptedFile = "accepted"
 
 // readAccepted returns findings without an Invariant, which stands for any.
-func (s *testSearch) readAccepted() ([]Finding, error) {
+func (s *slice) readAccepted() ([]runner.Known, error) {
 	tests := s.Together
 	if len(tests) == 0 {
 		tests = slices.Compact([]string{s.t.Name(), s.name()})
@@ -26,8 +25,8 @@ func (s *testSearch) readAccepted() ([]Finding, error) {
 	return acceptedBy(tests...)
 }
 
-func acceptedBy(tests ...string) ([]Finding, error) {
-	var accepted []Finding
+func acceptedBy(tests ...string) ([]runner.Known, error) {
+	var accepted []runner.Known
 	for _, test := range tests {
 		path, text, err := runner.FolderOf(test).ReadBeside(acceptedFile)
 		if err != nil {
@@ -38,7 +37,7 @@ func acceptedBy(tests ...string) ([]Finding, error) {
 			if err != nil || len(words) < 2 || words[0] == "" {
 				return nil, fmt.Errorf(`%s: line %d must have a part of the message, and then a reason: "pool.go:88" fixed upstream`, path, number)
 			}
-			accepted = append(accepted, Finding{Message: words[0], Reason: strings.Join(words[1:], " ")})
+			accepted = append(accepted, runner.Known{Message: words[0], Reason: strings.Join(words[1:], " ")})
 		}
 	}
 	return accepted, nil
@@ -46,18 +45,18 @@ func acceptedBy(tests ...string) ([]Finding, error) {
 
 // isAcceptedBySubtest is for a test that reads memory statistics. That is usually split, so its
 // subtests may have accepted findings of their own.
-func (s *testSearch) isAcceptedBySubtest(v finding.Violation) bool {
-	if !s.maySplit() || s.subject.test.facts.measured.Load() == nil {
+func (s *slice) isAcceptedBySubtest(v finding.Violation) bool {
+	if !s.maySplit() || s.test.facts.measured.Load() == nil {
 		return false
 	}
 	subtests := slices.Clone(s.subtests())
-	for name := range s.subject.test.facts.afterReading.Range {
+	for name := range s.test.facts.afterReading.Range {
 		subtests = append(subtests, name.(string))
 	}
 	// Any subtest may have reported a violation of the parent, as through a helper that has its t.
 	subtests = slices.DeleteFunc(subtests, func(name string) bool {
-		return v.Test != "" && !stress.AreNested(name, v.Test)
+		return v.Test != "" && !AreNested(name, v.Test)
 	})
 	accepted, _ := acceptedBy(subtests...) // the search of each subtest reports an error
-	return slices.ContainsFunc(accepted, func(f Finding) bool { return f.known().Describes(v) })
+	return slices.ContainsFunc(accepted, func(k runner.Known) bool { return k.Describes(v) })
 }

@@ -1,4 +1,4 @@
-package simtest
+package stress
 
 // Runs of an ordinary test that reads memory statistics.
 
@@ -8,15 +8,14 @@ import (
 	"sync/atomic"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
-// EndingAtReading implements stress.Measuring.
-func (s subject) EndingAtReading(halts bool) finding.Subject {
-	s.refusesReading = true
-	s.haltsAtReading = halts
-	return s
+// EndingAtReading returns the variant of the test for Measuring.EndingAtReading.
+func (t Test) EndingAtReading(halts bool) Test {
+	t.refusesReading = true
+	t.haltsAtReading = halts
+	return t
 }
 
 var errSteered = errors.New("its course may depend on memory statistics, which are fixed here, " +
@@ -30,7 +29,7 @@ type steeringGuard struct{ hasRead, isSteered atomic.Bool }
 // that is safe.
 func (g *steeringGuard) endsAt(reading simos.Reading) bool {
 	isFirst := !g.hasRead.Swap(true)
-	uses := stress.UsesOf(reading)
+	uses := UsesOf(reading)
 	if !uses.Everything && !uses.EndsTest {
 		return false
 	}
@@ -41,21 +40,22 @@ func (g *steeringGuard) endsAt(reading simos.Reading) bool {
 	return isFirst
 }
 
-// simulateMeasuring is simulate, with an error for a reading that the subject refuses.
-func (e execution) simulateMeasuring() (result, error) {
-	e.Hooks.Control.EndsAtReading = e.Hooks.Control.EndsAtReading || e.haltsAtReading
+// GuardReadings calls simulate with control as the test needs it. It returns an error for a reading
+// that the test refuses.
+func (t *Test) GuardReadings(control simos.Control, simulate func(simos.Control) (*finding.Outcome, error)) error {
+	control.EndsAtReading = control.EndsAtReading || t.haltsAtReading
 	var guard steeringGuard
-	if e.test != nil && e.test.sharesVariables && !e.Hooks.Control.EndsAtReading {
-		e.Hooks.Control.EndsAt = guard.endsAt
+	if t.sharesVariables && !control.EndsAtReading {
+		control.EndsAt = guard.endsAt
 	}
-	outcome, err := e.simulate()
+	outcome, err := simulate(control)
 	switch {
 	case guard.isSteered.Load():
-		return result{}, errSteered
+		return errSteered
 	case err != nil:
-		return result{}, err
-	case e.refusesReading && outcome.Measures:
-		return result{}, stress.Discarded{Outcome: outcome.Outcome}
+		return err
+	case t.refusesReading && outcome.Measures:
+		return Discarded{Outcome: outcome}
 	}
-	return outcome, nil
+	return nil
 }
