@@ -15,6 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/antithesis"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/core/text/notes"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -72,7 +73,7 @@ func (w *World) calledSDK(call antithesis.Call) {
 	switch call.Kind {
 	case antithesis.Unknown:
 		text := fmt.Sprintf("%s of this version of the Antithesis SDK is not understood, so its calls are not checked", call.Function)
-		if unknown := (limit{text, text}); !slices.Contains(w.limits, unknown) {
+		if unknown := notes.Of(text); !slices.Contains(w.limits, unknown) {
 			w.limits = append(w.limits, unknown)
 		}
 	case antithesis.SetupComplete:

@@ -56,7 +56,7 @@ func otherWaits(f *finding.Failure) string {
 		return ""
 	}
 	var others []string
-	for _, wait := range s.seen.waits.list() {
+	for _, wait := range s.seen.waits.List() {
 		if subject, same := strings.CutPrefix(wait, f.Violation.Lock+"\n"); same && subject != symptomOf(f.Violation) {
 			others = append(others, subject)
 		}

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"flag"
-	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"reflect"
@@ -20,37 +18,6 @@ import (
 
 // hasSearched says that a Check has run a search.
 var hasSearched atomic.Bool
-
-// runCovered is m.Run. Under go test -cover, a pass then says what no run has reached.
-func runCovered(m *testing.M) (status int) {
-	if flag.Parse(); testing.CoverMode() == "" {
-		return m.Run()
-	}
-	profile := flag.Lookup("test.coverprofile").Value
-	if profile.String() == "" {
-		folder, err := os.MkdirTemp("", "fencepost-cover-")
-		if err != nil {
-			return m.Run()
-		}
-		defer os.RemoveAll(folder)
-		_ = profile.Set(filepath.Join(folder, "cover.out")) // any string is valid
-	}
-	if status = m.Run(); status != 0 || !hasSearched.Load() {
-		return status
-	}
-	text, err := os.ReadFile(profile.String())
-	var summary unreached.Summary
-	if err == nil {
-		summary, err = unreached.Read(string(text), func(importPath string) (string, error) {
-			out, err := exec.Command("go", "list", "-find", "-f", "{{.Dir}}", importPath).Output()
-			return strings.TrimSpace(string(out)), err
-		})
-	}
-	if fmt.Print(summary); err != nil {
-		fmt.Println("cannot say what no run has reached:", err)
-	}
-	return 0
-}
 
 // functionsOf returns the addresses of a workload's functions, which tell where its source is.
 func functionsOf(load Workload) (all []uintptr) {

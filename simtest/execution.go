@@ -18,6 +18,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/bubble"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/text/notes"
+	"github.com/fencepost-sim/fencepost/internal/core/watchdog"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -60,7 +62,7 @@ func (e execution) run() (result, error) {
 	e.classifyRepeats(seen.Outcome)
 	for _, v := range seen.Violations {
 		if wait := v.Lock + "\n" + symptomOf(v); v.Lock != "" {
-			e.seen.waits.add([]limit{{wait, wait}})
+			e.seen.waits.Add(notes.Of(wait))
 		}
 	}
 	if len(seen.Violations) == 0 && seen.Journal.Ended() != interrupted && (!e.Rerun || e.test != nil) && !isControl {
@@ -73,11 +75,11 @@ func (e execution) run() (result, error) {
 type simulation struct {
 	execution
 	waits
-	clock *runClock // for its watchdog
+	clock *watchdog.Clock // for its watchdog
 
 	// The other fields are set when it is over.
 	table    *crashtable.Run
-	refusals []limit
+	refusals []notes.Note
 	lacks    lacking
 }
 
@@ -86,10 +88,10 @@ func (e execution) simulateOnce(mode waits) (result, lacking, error) {
 	s := &simulation{execution: e, waits: mode}
 	var outcome *finding.Outcome
 	var err error
-	withWatchdog(func(clock *runClock) {
+	watchdog.Watchdog{Off: *breakStep > 0, Missing: notSimulated}.Run(func(clock *watchdog.Clock) {
 		s.clock = clock
 		bubble.Run(func() {
-			withPlanLabels(e.Plan, e.Seed, func() { outcome, err = s.runWorld() })
+			watchdog.WithPlanLabels(e.Plan, e.Seed, func() { outcome, err = s.runWorld() })
 		})
 	})
 	if err == nil && len(s.refusals) > 0 {
@@ -141,7 +143,7 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 		w.stores.each((*world.Relay).Disconnect)
 		w.checkFinally()
 		s.seen.record(w, kernel, plan)
-		s.seen.limits.add(w.limits)
+		s.seen.limits.Add(w.limits...)
 		if !s.Rerun && len(w.violations) == 0 {
 			s.seen.excused.add(w.excused)
 		}
@@ -227,7 +229,7 @@ func (w *World) kernelConfig(s *simulation) simos.Config {
 	return simos.Config{
 		Seed: s.Seed, Schedule: s.Schedule, Quiet: s.options.Plan == "" || s.Rerun,
 		Panic: violates(noPanic, s.options.AllowPanics), Deadlock: violates(noDeadlock, false),
-		Stores: &w.stores, NotSimulated: func(key, text string) { w.limits = append(w.limits, limit{key, text}) },
+		Stores: &w.stores, NotSimulated: func(key, text string) { w.limits = append(w.limits, notes.Note{Key: key, Text: text}) },
 		PowerLoss: slices.ContainsFunc(w.faults, losesWrites),
 		Refused:   w.refusedCall,
 		Abort:     func(problem string) { abort(problem, "") },

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/panicked"
+	"github.com/fencepost-sim/fencepost/internal/core/text/notes"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -129,7 +130,7 @@ func (t *transport) RoundTripAs(client *http.Transport, request *http.Request, h
 		}
 	}
 	if t.world.servers[host] == nil {
-		t.world.unknownHosts.add([]limit{{host, host}})
+		t.world.unknownHosts.Add(notes.Of(host))
 		return nil, &net.DNSError{
 			Err: "no such host in the simulated world; World.Serve adds one", Name: request.URL.Host, IsNotFound: true,
 		}

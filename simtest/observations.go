@@ -13,8 +13,10 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/diagnose"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
+	"github.com/fencepost-sim/fencepost/internal/core/text/notes"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
@@ -26,8 +28,8 @@ type observations struct {
 	sharing         atomic.Int64                  // the processes of World.Go
 	concurrent      atomic.Bool                   // a process started a goroutine
 	unusedURI       atomic.Bool                   // a URI was handed out but never dialed
-	warnings        limits                        // likely mistakes in the test
-	unknownHosts    limits                        // of all runs
+	warnings        notes.Set                     // likely mistakes in the test
+	unknownHosts    notes.Set                     // of all runs
 	optIns          atomic.Pointer[[]faults.Kind] // those that it or its stores asked for
 	atomicHosts     atomic.Pointer[[]string]
 	sessionKeepers  atomic.Pointer[[]faultspec.Backend] // the stores that keep dead sessions
@@ -38,18 +40,18 @@ type observations struct {
 	baselineWaits   atomic.Bool
 	likelyCause     atomic.Pointer[string] // of nondeterminism
 	scope           atomic.Pointer[scope]  // of a fault-free run
-	limits          limits                 // of all runs
+	limits          notes.Set              // of all runs
 	excused         excuses
 	accepted        acceptedTotals
 	sdk             sdkTotals
 	harmless        sync.Map // the keys of refusals in spite of which a run has passed
 	operations      sync.Map // by name: whether a call has succeeded
 	pace            pace
-	profile         profile
+	profile         diagnose.Profile
 	samples         runner.Samples
 	roles           atomic.Pointer[runner.Roles]
-	waits           limits   // each mutex that a violation has waited for, with that symptom
-	guarantees      sync.Map // the invariants that the code under test claims for itself
+	waits           notes.Set // each mutex that a violation has waited for, with that symptom
+	guarantees      sync.Map  // the invariants that the code under test claims for itself
 	usual           crashtable.Usuals
 	tooSlow         atomic.Pointer[string] // why the fault-free run was abandoned
 }
@@ -58,7 +60,7 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 	o.invariants.Store(len(w.always)+len(w.finalChecks)+w.otherInvariants+len(w.scripts) > 0)
 	o.isTable.Store(w.table.run != nil)
 	o.linksAssertions.Store(w.sdk.linked)
-	o.warnings.add(w.warnings)
+	o.warnings.Add(w.warnings...)
 	for _, invariant := range w.guarantees {
 		o.guarantees.Store(invariant, true)
 	}
@@ -85,19 +87,27 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 		o.scope.Store(&scope{w.drivers, w.expendable, ready, w.until != nil, w.limit(), slices.Sorted(maps.Keys(w.servers)), cmp.Or(w.healedAt, w.core.Journal().Healed), w.chosen != nil, w.shapes(), w.operations})
 	}
 	for _, host := range slices.Concat(hosts, loopback) {
-		o.unknownHosts.add([]limit{{host, host}})
+		o.unknownHosts.Add(notes.Of(host))
 	}
 }
 
 // dialWarning returns a warning if a process could not reach its database or server.
 func (o *observations) dialWarning() string {
-	if unknown := o.unknownHosts.list(); len(unknown) > 0 {
+	if unknown := o.unknownHosts.List(); len(unknown) > 0 {
 		return "a process dialed " + strings.Join(unknown, ", ") + ", which the simulated network does not have: " +
 			"use p.URI() for MongoDB, simredis or simpostgres for those stores, " +
 			"and add other hosts with World.Go or World.Serve"
 	}
 	if o.unusedURI.Load() && !simos.Available() {
 		return "a connection string of p.URI could not be dialed: " + addMain + ", or give the client p.Dialer()"
+	}
+	return ""
+}
+
+// causeUnderRuntime returns what the kernel suspects, or "" without the deterministic runtime.
+func (o *observations) causeUnderRuntime() string {
+	if cause := o.likelyCause.Load(); cause != nil {
+		return *cause
 	}
 	return ""
 }

@@ -12,8 +12,10 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/diagnose"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/text/notes"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	store "github.com/fencepost-sim/fencepost/internal/core/world/backend"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
@@ -33,7 +35,7 @@ type preparation struct {
 	disks     map[string]*simdisk.Image // by process
 	documents func(*World) error        // restores those of MongoDB
 	stores    map[string]store.Restore  // by address
-	limits    []limit
+	limits    []notes.Note
 }
 
 // sharingPreparation returns options whose copies all use one run of Prepare.
@@ -138,7 +140,7 @@ func (p *preparation) save(w *World) (err error) {
 	}
 	if w.until == nil && w.Now() >= w.limit() { // with Until, that is a violation
 		return fmt.Errorf("a main function had not succeeded after %v, and no World.Until says when the work is done%s",
-			w.limit(), lastError(j))
+			w.limit(), diagnose.LastError(j))
 	}
 	p.end, p.limits, p.documents = time.Now(), w.limits, w.saveDocuments()
 	p.disks, err = w.storage.Images()

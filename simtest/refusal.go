@@ -7,6 +7,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/text/notes"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
@@ -24,26 +25,28 @@ func (e *refusalError) Unwrap() error { return ErrInvalid }
 func (e *refusalError) Cause() string { return e.cause }
 
 func (w *World) refusedCall(key, text string) {
-	if !slices.ContainsFunc(w.refusals, func(l limit) bool { return l.key == key }) {
-		w.limits, w.refusals = append(w.limits, limit{key, text}), append(w.refusals, limit{key, text})
+	if !slices.ContainsFunc(w.refusals, func(l notes.Note) bool { return l.Key == key }) {
+		refusal := notes.Note{Key: key, Text: text}
+		w.limits = append(w.limits, refusal)
+		w.refusals = append(w.refusals, refusal)
 	}
 }
 
 // blameRefusal turns a violation into an error, unless the program is known to do without what was
 // refused, as it does without an optional socket for logs.
-func (e execution) blameRefusal(outcome *finding.Outcome, refusals []limit) error {
+func (e execution) blameRefusal(outcome *finding.Outcome, refusals []notes.Note) error {
 	faultFree := isFaultFree(e.Plan)
 	// A race is the program's own, whatever has led to it.
 	if !slices.ContainsFunc(outcome.Violations, func(v finding.Violation) bool { return v.Property != noRace }) {
 		for _, refusal := range refusals {
 			if faultFree { // so that the verdict does not depend on the order of runs
-				e.seen.harmless.Store(refusal.key, true)
+				e.seen.harmless.Store(refusal.Key, true)
 			}
 		}
 		return nil
 	}
-	suspect := func(l limit) bool {
-		_, harmless := e.seen.harmless.Load(l.key)
+	suspect := func(l notes.Note) bool {
+		_, harmless := e.seen.harmless.Load(l.Key)
 		return !harmless
 	}
 	if !faultFree && slices.ContainsFunc(refusals, suspect) { // a replay has no run without faults yet
@@ -56,7 +59,7 @@ func (e execution) blameRefusal(outcome *finding.Outcome, refusals []limit) erro
 	}
 	if i := slices.IndexFunc(refusals, suspect); i >= 0 {
 		advice := ". The run cannot be judged; it ended with: " + outcome.Violations[0].What
-		return &refusalError{lead: "not simulated: ", cause: refusals[i].text, advice: advice}
+		return &refusalError{lead: "not simulated: ", cause: refusals[i].Text, advice: advice}
 	}
 	return nil
 }

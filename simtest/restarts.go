@@ -5,9 +5,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/diagnose"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/text/notes"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
@@ -27,14 +29,14 @@ func (w *World) checkRestarts() {
 		if !restarted || len(w.faults) == 0 || w.stopped || w.storage.Disk(name).Damaged || !failsForGood(j, i+1, maxFailing) {
 			continue
 		}
-		own := lastErrorOf(j, func(event int) bool { return j.Events[event].Process == i+1 })
+		own := diagnose.LastErrorOf(j, func(event int) bool { return j.Events[event].Process == i+1 })
 		if slices.Contains(w.programs, name) || slices.ContainsFunc(w.scripts, func(s *script) bool { return s.process.Name() == name }) {
-			what := fmt.Sprintf("%s keeps failing%s%s", name, lastWords(j, i+1), lastOutput(j, i+1))
-			formerly := fmt.Sprintf("%s keeps failing%s%s", name, own, lastOutput(j, i+1))
+			what := fmt.Sprintf("%s keeps failing%s%s", name, diagnose.LastWords(j, i+1), diagnose.LastOutput(j, i+1))
+			formerly := fmt.Sprintf("%s keeps failing%s%s", name, own, diagnose.LastOutput(j, i+1))
 			w.stopped = !w.record(finding.Violation{Property: programsRecover, What: what, Formerly: formerly, Process: name})
 		} else if w.violatedAt == nil && w.completed() {
 			key := name + " keeps failing after a fault"
-			w.warnings = append(w.warnings, limit{key, key + ", and no invariant notices that; add one with World.Finally" + own})
+			w.warnings = append(w.warnings, notes.Note{Key: key, Text: key + ", and no invariant notices that; add one with World.Finally" + own})
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/budget"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/diagnose"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
@@ -27,9 +28,9 @@ type searcher struct {
 	table *crashtable.Subject
 	// failsInWorkload says that its run without a fault does not get as far as the checkup.
 	failsInWorkload bool
-	spins           spins
+	spins           diagnose.Spins
 	// room is nil unless faults have to end before Options.Limit.
-	room *room
+	room *search.Room
 }
 
 func (h *searcher) search(baseline *journal.Journal) error {
@@ -56,7 +57,7 @@ func (h *searcher) search(baseline *journal.Journal) error {
 		return err
 	}
 	if o.Limit > 0 && h.table == nil {
-		h.room = newRoom(baseline, o.Limit)
+		h.room = search.NewRoom(baseline, o.Limit)
 	}
 	h.Begin()
 	report.Windows = len(search.Calls(baseline))
@@ -91,8 +92,8 @@ func (h *searcher) search(baseline *journal.Journal) error {
 		report.FirstFailure = report.Runs + h.FirstFailure
 	}
 	report.Runs, report.Stages, report.Tried, report.NotTried = report.Runs+h.Runs, h.Stages, h.Tried, h.notTried()
-	report.shortened = h.room.note()
-	report.Costly = h.spins.worst.String()
+	report.shortened = h.room.Note()
+	report.Costly = h.spins.Worst()
 	report.InWorkload = h.Covered.Faults
 	report.CallSitesHit, report.CallSites = h.Covered.CallSites()
 	if err := cmp.Or(h.Err, h.checkReached()); err != nil {
@@ -152,7 +153,7 @@ func (h *searcher) allows(kind faults.Kind) bool {
 }
 
 func (h *searcher) run(trial search.Trial, hooks search.Hooks) (j *journal.Journal, record func() bool, err error) {
-	outcome, err := h.room.run(h.subject, trial, hooks)
+	outcome, err := h.subject.runInRoom(h.room, trial, hooks)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -163,7 +164,7 @@ func (h *searcher) run(trial search.Trial, hooks search.Hooks) (j *journal.Journ
 // failuresOf takes the journal out of an outcome, and returns the failures that are not accepted.
 func (h *searcher) failuresOf(outcome *finding.Outcome) (*journal.Journal, []finding.Failure, error) {
 	j := outcome.Journal
-	h.spins.add(h.Baseline, j, outcome.Plan)
+	h.spins.Add(h.Baseline, j, outcome.Plan)
 	outcome.Journal = nil // Shrink recreates it
 	failures, err := h.subject.unaccepted(h.subject.failures(fmt.Sprintf("seed %d", outcome.Seed), outcome))
 	return j, failures, err

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/diagnose"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/bubble"
@@ -17,6 +18,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/unreached"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -44,7 +46,7 @@ var ErrNothingHappens = errors.New("simtest: nothing happens")
 // share of error branches that runs have reached.
 func Main(m *testing.M) {
 	Setup()
-	os.Exit(runCovered(m))
+	os.Exit(unreached.RunTests(m, hasSearched.Load))
 }
 
 // Setup is [Main] for a TestMain that calls m.Run itself. Call it first: it returns only in the
@@ -142,13 +144,13 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 		for _, failure := range report.failures {
 			report.Failures = append(report.Failures, *publicFailure(&failure))
 		}
-		report.NotSimulated = s.seen.limits.list()
+		report.NotSimulated = s.seen.limits.List()
 		report.discountStorage(options)
-		report.Costly = cmp.Or(s.seen.profile.costliest(options.Budget), report.Costly)
+		report.Costly = cmp.Or(s.seen.profile.Costliest(options.Budget, supervisionTick), report.Costly)
 		s.seen.sdk.addTo(report, options)
 		report.Excused = s.seen.excused.counts()
 		report.Warning = strings.TrimSpace(unreached + "\n" + report.Warning)
-		report.warn(s.seen.warnings.list()...)
+		report.warn(s.seen.warnings.List()...)
 		s.seen.accepted.addTo(report, options)
 		report.conclude(options, err)
 	}
@@ -278,7 +280,7 @@ func (h *searcher) runBaseline() (baseline *finding.Outcome, err error) {
 	if second.Violates(noPanic) && !first.Violates(noPanic) { // such as a flag or metric that is registered twice
 		return nil, fmt.Errorf("%w: only in the second run, %s\n%s", ErrInvalid, second.Violations[0].What, misuseAdvice)
 	}
-	warning := s.seen.firstDifference(first.Journal, second.Journal)
+	warning := diagnose.FirstDifference(first.Journal, second.Journal, s.seen.causeUnderRuntime())
 	if one, two := fmt.Sprint(first.Violations), fmt.Sprint(second.Violations); warning == "" && one != two {
 		warning = fmt.Sprintf("the runs were judged in two ways, so they share something: first %s, then %s", one, two)
 	}

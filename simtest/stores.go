@@ -10,6 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/internal/core/text/notes"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	store "github.com/fencepost-sim/fencepost/internal/core/world/backend"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
@@ -81,7 +82,7 @@ func (s *stores) Fail(err error) {
 }
 
 func (s *stores) NotSimulated(key, text string) {
-	if !slices.Contains(s.world.limits, limit{key, text}) {
+	if !slices.Contains(s.world.limits, notes.Note{Key: key, Text: text}) {
 		s.kernel.NotSimulated(key, text)
 	}
 }

@@ -66,8 +66,8 @@ func (s subject) ReplayLimit(runs int) time.Duration { return s.replayLimit(runs
 // Seen implements stress.Subject.
 func (s subject) Seen() stress.Seen {
 	return stress.Seen{
-		Limits:       s.seen.limits.list(),
-		UnknownHosts: s.seen.unknownHosts.list(),
+		Limits:       s.seen.limits.List(),
+		UnknownHosts: s.seen.unknownHosts.List(),
 		AcceptedRuns: s.seen.accepted.counts(),
 		Samples:      &s.seen.samples,
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/diagnose"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
@@ -28,7 +29,7 @@ func (w *World) stuckCause() (cause stuckCause) {
 	for i, name := range j.Processes {
 		restarted := w.core.Process(name).Incarnation() > 1
 		if restarted && !slices.Contains(clients, name) && failsForGood(j, i+1, min(maxFailing, w.limit()/2)) {
-			cause.failing = name + " keeps failing" + lastWords(j, i+1)
+			cause.failing = name + " keeps failing" + diagnose.LastWords(j, i+1)
 			break
 		}
 	}

@@ -11,9 +11,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
+	"github.com/fencepost-sim/fencepost/internal/core/text/notes"
+	"github.com/fencepost-sim/fencepost/internal/core/watchdog"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
@@ -40,7 +43,7 @@ const (
 // patience is how long a process may compute at one instant of virtual time. The limit keeps it
 // below that of the watchdog, which ends the test binary.
 func (o Options) patience() time.Duration {
-	return min(max(o.Budget/2, simos.LeastPatience), 4*watchdogInterval)
+	return min(max(o.Budget/2, simos.LeastPatience), 4*watchdog.Interval)
 }
 
 // overrun is how long a run may take in any case, once the budget is spent.
@@ -132,7 +135,7 @@ func (s *simulation) supervise(w *World, kernel *simos.Kernel) func(**finding.Ou
 				return s.test == nil || !(v.Assertion || v.Property == noRace)
 			})
 			outcome.Abandoned = v.abandoned
-			s.seen.limits.add([]limit{{"abandoned", v.abandoned}})
+			s.seen.limits.Add(notes.Note{Key: "abandoned", Text: v.abandoned})
 		case kernel.Spinning() != "" && len(outcome.Violations) > 0 && outcome.Violations[0].Property != noSpinning:
 			outcome.Violations[0].What += "\n  " + kernel.Spinning()
 		}
@@ -210,6 +213,18 @@ func (v *supervisor) tick() {
 		v.announced = true
 		v.options.progress(fmt.Sprintf("a run has taken %v so far: %s", took.Round(time.Second), v.describe(v.monitor.Sample())))
 	}
+}
+
+// profile samples a run of a search.
+func (v *supervisor) profile() {
+	if v.test != nil || v.Rerun || v.options.Plan != "" {
+		return
+	}
+	sample := v.monitor.Sample()
+	if sample.Host == crashtable.Observer && v.seen.isTable.Load() {
+		sample = simos.Sample{}
+	}
+	v.seen.profile.Add(sample)
 }
 
 // mayAbandon reports whether the run is one of many, whose verdict the test can do without.

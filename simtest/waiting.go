@@ -21,6 +21,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
+	"github.com/fencepost-sim/fencepost/internal/core/text/notes"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
@@ -86,7 +87,7 @@ func (e execution) shutdownDropsJobs(mode waits) bool {
 		err = errors.New("the run was abandoned: " + outcome.Abandoned)
 	}
 	if err != nil {
-		e.seen.limits.add([]limit{{key: uncheckedRestart, text: uncheckedRestart + clip.FirstLine(err.Error())}})
+		e.seen.limits.Add(notes.Note{Key: uncheckedRestart, Text: uncheckedRestart + clip.FirstLine(err.Error())})
 		return false
 	}
 	return e.hasMissingJob(outcome.Outcome)
@@ -102,7 +103,7 @@ func (w *World) noteExcludedRestarts() {
 	for _, process := range w.core.Journal().Processes {
 		if w.isSpared(process) && !slices.Contains(w.drivers, process) {
 			text := uncheckedRestart + "the options exclude SIGTERM for " + process
-			w.limits = append(w.limits, limit{key: text, text: text})
+			w.limits = append(w.limits, notes.Of(text))
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package simtest
+package diagnose
 
 // Loops that a fault makes spin on a call, such as a dial that is refused at once. The world slows
 // them down, so they cost a search little. In production they would flood the server.
@@ -26,14 +26,14 @@ type spin struct {
 	plan           faults.Plan
 }
 
-// spins keeps the clearest spin of a search, whose runs are concurrent.
-type spins struct {
+// Spins keeps the clearest spin of a search, whose runs are concurrent.
+type Spins struct {
 	mutex sync.Mutex
 	worst spin
 }
 
-// add looks at a run with faults. Code that is as busy without them only has much to do.
-func (s *spins) add(baseline, j *journal.Journal, plan faults.Plan) {
+// Add looks at a run with faults. Code that is as busy without them only has much to do.
+func (s *Spins) Add(baseline, j *journal.Journal, plan faults.Plan) {
 	if len(plan.Faults) == 0 || len(j.Throttled) < minSpinCalls || len(baseline.Throttled) > 0 {
 		return
 	}
@@ -45,6 +45,9 @@ func (s *spins) add(baseline, j *journal.Journal, plan faults.Plan) {
 		s.worst = found
 	}
 }
+
+// Worst describes the clearest spin, or returns "". It is called after the last run.
+func (s *Spins) Worst() string { return s.worst.String() }
 
 // spinIn returns the call that is the most frequent while the world throttles a run.
 func spinIn(j *journal.Journal) spin {

@@ -1,4 +1,4 @@
-package simtest
+package diagnose
 
 import (
 	"cmp"
@@ -29,32 +29,24 @@ func normalizeIDs(lines []string, keepUUIDs bool) []string {
 	return renamed
 }
 
-// firstDifference describes where two runs of the same plan diverge, and the likely cause. It
-// returns "" if they are the same.
-func (o *observations) firstDifference(first, second *journal.Journal) string {
+// FirstDifference describes where two runs of the same plan diverge, and the likely cause. It
+// returns "" if they are the same. suspected is the cause that the kernel suspects, or "".
+func FirstDifference(first, second *journal.Journal, suspected string) string {
 	one, two := canonicalLines(first), canonicalLines(second)
 	if slices.Equal(one, two) { // as usual under the runtime, and much cheaper than finding the IDs
 		return ""
 	}
 	// A real server's UUIDs differ harmlessly. Those that a process has read from the kernel do not
 	// follow the seed, and it may act on them.
-	fromKernel := strings.Contains(o.causeUnderRuntime(), "/proc/sys/kernel/random/uuid")
+	fromKernel := strings.Contains(suspected, "/proc/sys/kernel/random/uuid")
 	one, two = normalizeIDs(one, fromKernel), normalizeIDs(two, fromKernel)
 	for i := range min(len(one), len(two)) {
 		if one[i] != two[i] {
-			return fmt.Sprintf("%s\n  first %s\n  then  %s", cmp.Or(o.causeUnderRuntime(), likelyCause(one[i], two[i])), one[i], two[i])
+			return fmt.Sprintf("%s\n  first %s\n  then  %s", cmp.Or(suspected, likelyCause(one[i], two[i])), one[i], two[i])
 		}
 	}
 	if len(one) != len(two) {
-		return strings.TrimSuffix(fmt.Sprintf("one run went on for longer: %d and %d events; %s", len(one), len(two), o.causeUnderRuntime()), "; ")
-	}
-	return ""
-}
-
-// causeUnderRuntime returns what the kernel suspects, or "" without the deterministic runtime.
-func (o *observations) causeUnderRuntime() string {
-	if cause := o.likelyCause.Load(); cause != nil {
-		return *cause
+		return strings.TrimSuffix(fmt.Sprintf("one run went on for longer: %d and %d events; %s", len(one), len(two), suspected), "; ")
 	}
 	return ""
 }

@@ -1,4 +1,4 @@
-package simtest
+package watchdog
 
 import (
 	"context"
@@ -11,9 +11,9 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 )
 
-// withPlanLabels runs a world with the seed and plan as goroutine labels. An unrecovered panic ends
+// WithPlanLabels runs a world with the seed and plan as goroutine labels. An unrecovered panic ends
 // the program before a failure can be printed, but Go's traceback shows the labels.
-func withPlanLabels(plan faults.Plan, seed uint64, run func()) {
+func WithPlanLabels(plan faults.Plan, seed uint64, run func()) {
 	if plan.Machine != nil {
 		// Stress reports its own panics, and a long label would slow down runtime.Stack.
 		run()

@@ -1,4 +1,4 @@
-package simtest
+package diagnose
 
 // Where the real time of slow runs goes. A loop that never waits, in a shutdown or during a fault,
 // can take a search's whole budget without being a violation.
@@ -11,12 +11,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
-// profile has one sample for each tick of a supervisor. A run that is shorter than a tick has none.
-type profile struct {
+// Profile has one sample for each tick of a supervisor. A run that is shorter than a tick has none.
+type Profile struct {
 	mutex      sync.Mutex
 	samples    int
 	goroutines map[string]*hotSpot // by name, since replicas share their code
@@ -28,17 +27,12 @@ type hotSpot struct {
 	lines   map[string]int
 }
 
-// profile samples a run of a search.
-func (v *supervisor) profile() {
-	if v.test != nil || v.Rerun || v.options.Plan != "" {
-		return
-	}
-	sample := v.monitor.Sample()
-	p := &v.seen.profile
+// Add counts one tick. A sample without a host is time that belongs to no process of the user's.
+func (p *Profile) Add(sample simos.Sample) {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	p.samples++
-	if sample.Host == "" || (sample.Host == crashtable.Observer && v.seen.isTable.Load()) {
+	if sample.Host == "" {
 		return
 	}
 	if p.goroutines == nil {
@@ -50,13 +44,13 @@ func (v *supervisor) profile() {
 	spot.lines[sample.Line()]++
 }
 
-// costliest describes the goroutine that has most of the samples, if they cover a good part of the
-// budget. Otherwise it returns "".
-func (p *profile) costliest(budget time.Duration) string {
+// Costliest describes the goroutine that has most of the samples, if they cover a good part of the
+// budget. Otherwise it returns "". tick is the time between two samples.
+func (p *Profile) Costliest(budget, tick time.Duration) string {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	for name, spot := range p.goroutines {
-		if 2*spot.samples <= p.samples || time.Duration(spot.samples)*supervisionTick < max(budget/4, time.Second) {
+		if 2*spot.samples <= p.samples || time.Duration(spot.samples)*tick < max(budget/4, time.Second) {
 			continue
 		}
 		line := slices.MaxFunc(slices.Sorted(maps.Keys(spot.lines)), func(a, b string) int { return spot.lines[a] - spot.lines[b] })

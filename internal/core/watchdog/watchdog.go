@@ -1,4 +1,5 @@
-package simtest
+// Package watchdog makes a run that hangs or panics say where it is, before the test binary ends.
+package watchdog
 
 import (
 	"context"
@@ -15,25 +16,33 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
-// watchdogInterval is the real time between two goroutine dumps of a slow run. Nothing in the run
+// Interval is the real time between two goroutine dumps of a slow run. Nothing in the run
 // depends on it.
-const watchdogInterval = 10 * time.Second
+const Interval = 10 * time.Second
 
-// withWatchdog runs a world, and panics with the stack of a goroutine that is stuck. Code that
-// waits for something outside the simulation, such as the real network, stops virtual time, and
-// would otherwise hang silently until the test binary times out.
-func withWatchdog(run func(*runClock)) {
+// Watchdog watches runs from outside their simulations.
+type Watchdog struct {
+	// Off is for a debugger: a goroutine that it holds is not stuck.
+	Off bool
+	// Missing says what is not simulated in this binary, or returns "".
+	Missing func() string
+}
+
+// Run runs a world, and panics with the stack of a goroutine that is stuck. Code that waits for
+// something outside the simulation, such as the real network, stops virtual time, and would
+// otherwise hang silently until the test binary times out.
+func (w Watchdog) Run(run func(*Clock)) {
 	initResolver()
-	clock := &runClock{}
-	if *breakStep > 0 { // a goroutine that a debugger holds is not stuck
+	clock := &Clock{}
+	if w.Off {
 		run(clock)
 		return
 	}
 	done, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
-		if where := findStuck(done, watchdogInterval, clock); where != "" {
-			panic("simtest: " + advice(where) + " Its stack:\n\n" + where)
+		if where := findStuck(done, Interval, clock); where != "" {
+			panic("simtest: " + advice(where, w.Missing()) + " Its stack:\n\n" + where)
 		}
 	}()
 	defer func() {
@@ -43,18 +52,18 @@ func withWatchdog(run func(*runClock)) {
 	run(clock)
 }
 
-// runClock is the virtual time of a run, as its supervisor last saw it.
-type runClock = atomic.Int64
+// Clock is the virtual time of a run, as its supervisor last saw it.
+type Clock = atomic.Int64
 
 // advice says how to fix the stuck goroutine with the given stack.
-func advice(where string) string {
+func advice(where, missing string) string {
 	waitsForMutex := strings.HasPrefix(where, "[sync.Mutex.") || strings.HasPrefix(where, "[sync.RWMutex.")
 	switch {
 	case waitsForMutex && simos.Available():
 		return "a goroutine waits for a mutex that is held outside its simulation. " +
 			"Create the mutex in the main function of the process."
 	case waitsForMutex:
-		return "a goroutine waits for a mutex whose holder is blocked, so virtual time cannot advance. " + notSimulated()
+		return "a goroutine waits for a mutex whose holder is blocked, so virtual time cannot advance. " + missing
 	case strings.HasPrefix(where, "[chan "), strings.HasPrefix(where, "[select]"):
 		return "a goroutine waits for a channel from outside the simulation, such as a variable of a package. " +
 			"Create the channel in the main function of the process."
@@ -68,7 +77,7 @@ func advice(where string) string {
 		return "a goroutine spins without a pause, so virtual time cannot advance."
 	}
 	return "a goroutine waits for real I/O, so virtual time cannot advance. Reach MongoDB with p.Mongo or p.URI, " +
-		"and other systems with World.Serve. " + notSimulated()
+		"and other systems with World.Serve. " + missing
 }
 
 // initResolver loads the machine's resolver configuration outside any simulation. If a simulated
@@ -83,7 +92,7 @@ var initResolver = sync.OnceFunc(func() {
 
 // findStuck returns the stack of a goroutine that is blocked at the same location in two
 // consecutive dumps, or is running in maxBusySamples of them. It returns "" when done is closed.
-func findStuck(done <-chan struct{}, interval time.Duration, clock *runClock) string {
+func findStuck(done <-chan struct{}, interval time.Duration, clock *Clock) string {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	busy := map[string]int{} // by goroutine: consecutive dumps in which it was running

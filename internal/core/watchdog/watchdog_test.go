@@ -1,4 +1,4 @@
-package simtest
+package watchdog
 
 import (
 	"context"
@@ -28,14 +28,14 @@ func TestWatchdogFindsBlockedTask(t *testing.T) {
 		defer close(done)
 		w.Run()
 	}()
-	where := findStuck(done, 20*time.Millisecond, &runClock{})
+	where := findStuck(done, 20*time.Millisecond, &Clock{})
 	close(elsewhere)
 	<-done
 	if !strings.HasPrefix(where, "[chan receive]\n") || !strings.Contains(where, "TestWatchdogFindsBlockedTask") ||
 		strings.Contains(where, "p.Sleep") {
 		t.Errorf("found %q", where)
 	}
-	if where := findStuck(done, 20*time.Millisecond, &runClock{}); where != "" {
+	if where := findStuck(done, 20*time.Millisecond, &Clock{}); where != "" {
 		t.Errorf("nothing runs, and %q was found", where)
 	}
 }
@@ -54,16 +54,16 @@ func TestWatchdogFindsMutexWait(t *testing.T) {
 			defer close(done)
 			bubble.Run(wait)
 		}()
-		where := findStuck(done, 20*time.Millisecond, &runClock{})
+		where := findStuck(done, 20*time.Millisecond, &Clock{})
 		mutex.Unlock()
 		shared.Unlock()
 		<-done
-		if !strings.HasPrefix(where, want) || !strings.Contains(advice(where), "waits for a mutex") {
-			t.Errorf("want %q: found %q, and the advice is %q", want, where, advice(where))
+		if !strings.HasPrefix(where, want) || !strings.Contains(advice(where, ""), "waits for a mutex") {
+			t.Errorf("want %q: found %q, and the advice is %q", want, where, advice(where, ""))
 		}
 	}
 	for where, want := range map[string]string{"[IO wait]\n": "p.Mongo", "[chan send]\n": "variable of a package"} {
-		if got := advice(where); !strings.Contains(got, want) {
+		if got := advice(where, ""); !strings.Contains(got, want) {
 			t.Errorf("the advice for %q is %q", where, got)
 		}
 	}
@@ -80,11 +80,11 @@ func TestWatchdogFindsBusyLoop(t *testing.T) {
 			}
 		})
 	}()
-	where := findStuck(done, 20*time.Millisecond, &runClock{})
+	where := findStuck(done, 20*time.Millisecond, &Clock{})
 	stop.Store(true)
 	<-done
 	if !strings.HasPrefix(where, "[running]\n") || !strings.Contains(where, "TestWatchdogFindsBusyLoop") ||
-		!strings.Contains(advice(where), "without a pause") {
+		!strings.Contains(advice(where, ""), "without a pause") {
 		t.Errorf("found %q", where)
 	}
 }
