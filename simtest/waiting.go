@@ -29,8 +29,8 @@ import (
 type waits struct {
 	// mayRepeat says that another simulation follows if this one should have waited.
 	mayRepeat bool
-	// awaitsJobs makes it go on while a listed job is missing, and awaitsRetries while a delivery is
-	// pending that an operator has retried.
+	// awaitsJobs makes it go on while a listed job is missing, and awaitsRetries while a delivery
+	// is pending that an operator has retried.
 	awaitsJobs, awaitsRetries bool
 	// redeploys restarts the processes when that wait begins.
 	redeploys bool

@@ -39,8 +39,8 @@ func InPackage(path string) string {
 // Folder has the kept plans of one test.
 type Folder struct {
 	Test string
-	// StatesRules says that the test's runs depend on faults.Rules, as those of a Check do and those
-	// of stress do not. Every plan that is read or saved then states its rules.
+	// StatesRules says that the test's runs depend on faults.Rules, as those of a Check do and
+	// those of stress do not. Every plan that is read or saved then states its rules.
 	StatesRules bool
 	// roots are the folders that have keptFolder. Plans are saved in the first.
 	roots []string
