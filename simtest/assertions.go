@@ -81,6 +81,12 @@ func (w *World) assertionFailed(call hooks.SimTestCall) {
 		}
 		return
 	}
+	if w.tableTakesAssertion(call.Site + message) {
+		if call.Fatal {
+			runtime.Goexit()
+		}
+		return
+	}
 	// Each line is an invariant of its own, so that shrinking keeps to it.
 	v := finding.Violation{Property: "the assertion at " + site, What: message, Process: (*Process)(nil).Name(), Site: site}
 	v.Assertion, v.Fatal, v.Bare = true, call.Fatal, call.Message == ""

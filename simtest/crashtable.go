@@ -72,11 +72,11 @@ func (w *World) CrashTable(subject crashtable.Subject) *crashtable.Run {
 	if w.stores.kernel == nil {
 		w.refuse(errors.New("a crash table needs the deterministic runtime. " + notSimulated()))
 	}
+	if w.table.usual == nil { // an application knows its scenes only afterwards
+		w.refuse(&crashtable.NeedsUsual{Learn: subject.Learn})
+	}
 	if names := subject.SceneNames(); w.table.scene != "" && !slices.Contains(names, w.table.scene) {
 		w.refuse(fmt.Errorf("the plan has the scene %q, but this adapter and its claims have %q", w.table.scene, names))
-	}
-	if w.table.usual == nil {
-		w.refuse(&crashtable.NeedsUsual{Learn: subject.Learn})
 	}
 	test := w.tableTest()
 	if test.Scene == crashtable.Generated {
@@ -86,7 +86,7 @@ func (w *World) CrashTable(subject crashtable.Subject) *crashtable.Run {
 	w.otherInvariants++
 	w.lease = cmp.Or(w.lease, subject.Rules.Recovery)
 	// The table's observer ends every run, so the limit only has to stay out of its way.
-	w.autoLimit = max(defaultLimit, 100*subject.Rules.Recovery)
+	w.autoLimit = max(defaultLimit, 100*subject.Rules.Recovery) + subject.MayIdle
 	return w.table.run
 }
 
@@ -129,6 +129,12 @@ func (o Options) mayHit(process string, kind faults.Kind) bool {
 		return e.Peer == "" && e.Process == process && (len(e.Kinds) == 0 || slices.Contains(e.Kinds, kind))
 	}
 	return o.allows(kind) && !slices.ContainsFunc(o.Exclude, excludes)
+}
+
+// tableTakesAssertion reports whether a failed assertion of the calling process is an outcome.
+func (w *World) tableTakesAssertion(message string) bool {
+	run := w.table.run
+	return run != nil && run.TakesAssertion != nil && run.TakesAssertion((*Process)(nil).Name(), message)
 }
 
 // checkTable raises what the table's checkers have found.

@@ -4,6 +4,8 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -21,6 +23,9 @@ var bugs = map[string]*bool{
 	"lost-mail":      flag.Bool("lost-mail", false, "ignore an error of the mail"),
 	"lost-update":    flag.Bool("lost-update", false, "read the balance outside the transaction"),
 	"no-transaction": flag.Bool("no-transaction", false, "store a payment and its event one after the other"),
+	"cancel-race":    flag.Bool("cancel-race", false, "ship an order without claiming it"),
+	"coupon-race":    flag.Bool("coupon-race", false, "check a coupon, and then redeem it"),
+	"lost-reminder":  flag.Bool("lost-reminder", false, "record a reminder before it is sent"),
 }
 
 func bug() string {
@@ -32,17 +37,27 @@ func bug() string {
 	return ""
 }
 
-// approved approves what the file of TestShop does.
-func approved(t *testing.T, withBug string) func(*simtest.World) servicetest.Service {
+// approved sets one bug, and approves what the file of a test does.
+func approved(t *testing.T, test, withBug string) func(*simtest.World) servicetest.Service {
+	file, err := os.ReadFile(filepath.Join("testdata", "simtest", test, "approved"))
+	if err != nil {
+		t.Fatal(err)
+	}
 	for name, isSet := range bugs {
 		given := *isSet
 		t.Cleanup(func() { *isSet = given })
 		*isSet = name == withBug
 	}
 	return func(w *simtest.World) servicetest.Service {
-		service := open(w)
-		service.Ignore = []string{"orionjs.pulse"}
-		service.Approved = []string{"POST mail.example/send is repeated"}
+		service := map[string]func(*simtest.World) servicetest.Service{"TestShop": open, "TestOrders": openOrders}[test](w)
+		for line := range strings.Lines(string(file)) {
+			switch verb, rest, _ := strings.Cut(strings.TrimSpace(line), " "); verb {
+			case "ignore":
+				service.Ignore = append(service.Ignore, rest)
+			case "approve":
+				service.Approved = append(service.Approved, rest)
+			}
+		}
 		return service
 	}
 }
@@ -59,13 +74,16 @@ func (r *recorder) Log(values ...any)   { r.Error(values...) }
 func TestEachBugIsAnOutcome(t *testing.T) {
 	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
 	for _, c := range []struct {
-		bug  string
-		kind faults.Kind
-		want string
+		test, bug string
+		kind      faults.Kind
+		want      string
 	}{
-		{"no-transaction", faults.Crash, "POST mail.example/send is missing"},
-		{"lost-update", faults.Stall, "accounts.cents is lower"},
-		{"lost-mail", faults.SetClock, "POST mail.example/send is missing"},
+		{"TestShop", "no-transaction", faults.Crash, "POST mail.example/send is missing when: crash"},
+		{"TestShop", "lost-update", faults.Stall, "accounts.cents is lower when: no fault"},
+		{"TestShop", "lost-mail", faults.SetClock, "POST mail.example/send is missing when: failed call to mail.example"},
+		{"TestOrders", "cancel-race", faults.Stall, "X when: no fault"},
+		{"TestOrders", "coupon-race", faults.Stall, "POST /users/ada/coupon is accepted twice when: no fault"},
+		{"TestOrders", "lost-reminder", faults.Crash, "POST mail.example/reminders is missing when: crash"},
 	} {
 		var options simtest.Options // one column is enough, and the whole table takes a minute
 		for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
@@ -74,8 +92,8 @@ func TestEachBugIsAnOutcome(t *testing.T) {
 			}
 		}
 		printed := &recorder{TB: t}
-		servicetest.Check(printed, options, approved(t, c.bug))
-		if text := printed.text.String(); !strings.Contains(text, "\napprove "+c.want+"\n") {
+		servicetest.Check(printed, options, approved(t, c.test, c.bug))
+		if text := printed.text.String(); !strings.Contains(text, "\napprove "+c.want) {
 			t.Errorf("%s: want %q in:\n%s", c.bug, c.want, text)
 		}
 		for _, page := range []string{"../../README.md", "../../docs/guide/applications.md"} {
@@ -93,13 +111,17 @@ func TestApprovalsHoldAtOtherSeeds(t *testing.T) {
 	for seed := range *seeds {
 		all = append(all, simtest.Options{Seed: seed + 1})
 	}
-	for _, options := range all {
-		report, err := servicetest.Explore(options, approved(t, ""))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if report.Status != simtest.Passed {
-			t.Errorf("seed %d: %s %q, with the %s", options.Seed, report.Status, report.Reasons, report.CrashTable)
-		}
+	for _, test := range []string{"TestShop", "TestOrders"} {
+		t.Run(test, func(t *testing.T) {
+			for _, options := range all {
+				report, err := servicetest.Explore(options, approved(t, test, ""))
+				if err != nil {
+					t.Fatal(err)
+				}
+				if report.Status != simtest.Passed {
+					t.Errorf("seed %d: %s %q, with the %s", options.Seed, report.Status, report.Reasons, report.CrashTable)
+				}
+			}
+		})
 	}
 }

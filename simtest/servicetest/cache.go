@@ -9,11 +9,10 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
-
-const coldCache = "cold-cache"
 
 // cacheReference is what the client is told while the caches work.
 type cacheReference struct {
@@ -48,25 +47,22 @@ func (d *serviceDriver) evictCaches() {
 	}
 }
 
-// noteReply is called by the client's process, for each answer.
-func (d *serviceDriver) noteReply(request string, answer response) {
-	if d.caches == nil {
+func (d *serviceDriver) noteReply(request string, answer history.Reply) {
+	if d.caches == nil || answer.Status == 0 {
 		return
 	}
-	d.run.Inspect(func(crashtable.Moment) {
-		record := state.New(state.Message, request)
-		record.Set("id", strconv.Itoa(len(d.replies)+1))
-		record.Set("status", strconv.Itoa(answer.status))
-		record.Set("body", answer.body)
-		d.replies = append(d.replies, record)
-	})
+	record := state.New(state.Message, request)
+	record.Set("id", strconv.Itoa(len(d.replies)+1))
+	record.Set("status", strconv.Itoa(answer.Status))
+	record.Set("body", answer.Body)
+	d.replies = append(d.replies, record)
 }
 
 func (a *application) learnCache(r *references, service Service, play crashtable.Player) error {
 	if len(service.Caches) == 0 {
 		return nil
 	}
-	probes, err := a.probeAll(service.complete(service.withRepeats()), allVariations(service.roles()), play)
+	probes, err := a.probeAll(service.coldScript(len(a.outline.steps)), allVariations(service.roles()), play)
 	if err != nil || len(probes) == 0 {
 		return err
 	}
@@ -82,7 +78,7 @@ func (a *application) learnCache(r *references, service Service, play crashtable
 // staleAnswers returns the requests whose answers differ from those with the caches.
 func (d *serviceDriver) staleAnswers() (o outcome.Outcome) {
 	warm, listing := d.references.cache, d.listing
-	if d.run.Scene != coldCache || warm.form == nil {
+	if !d.script.isCold || warm.form == nil {
 		return nil
 	}
 	listing.Records = d.replies

@@ -146,13 +146,20 @@ func TestAStalledCallIsSlowOnlyIfItSucceeds(t *testing.T) {
 
 func TestOutcomesAreListedByCause(t *testing.T) {
 	var kinds []string
-	for _, line := range linesOf(t, simtest.Options{}, mailsFirst) {
+	lines := linesOf(t, simtest.Options{}, onRedis(func(db *redis.Client, r *http.Request) error {
+		err := errors.Join(db.Set(r.Context(), "lease", 1, time.Second).Err(), mail("7"))
+		if err == nil && db.Exists(r.Context(), "lease").Val() == 0 {
+			return errors.New("the lease has ended")
+		}
+		return err
+	}, "/pay"))
+	for _, line := range lines {
 		_, cause, _ := strings.Cut(line, " when: ")
 		kind, _, _ := strings.Cut(cause, " ")
 		kinds = append(kinds, kind)
 	}
 	if got := strings.Join(slices.Compact(kinds), " "); got != "no slow failed unknown crash" {
-		t.Error(got)
+		t.Error(got, lines)
 	}
 }
 

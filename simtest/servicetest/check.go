@@ -59,6 +59,7 @@ type application struct {
 	// probe is the run without faults that is under way, or nil.
 	probe      *probe
 	references *references
+	outline    outline
 }
 
 func (a *application) build(w *simtest.World) {

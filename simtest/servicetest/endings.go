@@ -45,11 +45,16 @@ func (d *serviceDriver) workloadCauses(o outcome.Outcome) []outcome.Cause {
 
 // judgeState takes the difference from the nearest reference, and those that no record shows.
 func (d *serviceDriver) judgeState(o outcome.Outcome, also []outcome.Difference) []*outcome.Verdict {
+	if d.flow.failure != nil {
+		o = slices.DeleteFunc(o, func(one outcome.Difference) bool { return strings.HasSuffix(one.Line, outcome.NotSent) })
+	}
 	o = outcome.Of(append(o, also...)...)
 	if len(o) == 0 {
 		return nil
 	}
-	isImpossible := func(r reference) bool { return r.Ends[0].Equal(d.last) && !d.isPossible(r.order) }
+	isImpossible := func(r reference) bool {
+		return r.rival == 0 && d.script.rival == 0 && r.Ends[0].Equal(d.last) && !d.isPossible(r.order)
+	}
 	if slices.ContainsFunc(d.references.all, isImpossible) {
 		o[0].Diff = append(o[0].Diff, "  as if the requests had come in another order")
 	}
@@ -63,12 +68,12 @@ func (d *serviceDriver) judgeState(o outcome.Outcome, also []outcome.Difference)
 // judgeCourse judges what the final state does not show. Each is an ending of its own, so that they
 // do not multiply the lines to approve.
 func (d *serviceDriver) judgeCourse() (all []*outcome.Verdict) {
-	outcomes := []outcome.Outcome{d.staleAnswers()}
+	outcomes := append(d.impossibleAnswers(), d.staleAnswers())
 	for _, source := range slices.Sorted(maps.Keys(d.reusedKeys)) {
 		outcomes = append(outcomes, outcome.Outcome{{Class: outcome.Changed, Line: source + " reuses its key with another body"}})
 	}
-	for _, r := range d.listed {
-		outcomes = append(outcomes, d.longWait(r))
+	for _, s := range d.sentSteps() {
+		outcomes = append(outcomes, d.longWait(s.request))
 	}
 	if d.run.Scene == inOrder && len(d.run.Faults) == 0 {
 		outcomes = append(outcomes, d.references.races()...)
@@ -92,10 +97,7 @@ func (r *references) races() (all []outcome.Outcome) {
 // longWait finds a request that is refused long after a call has gone wrong, although it is
 // accepted in the end. After a crash that is no outcome, since only a lease can free its key.
 func (d *serviceDriver) longWait(r *request) outcome.Outcome {
-	since := d.run.Calm()
-	for _, at := range d.declinedAt {
-		since = max(since, at)
-	}
+	since := max(d.run.Calm(), d.lastDecline())
 	hasRestarted := func(worker string) bool { return d.run.Current(worker).Life > 1 || d.run.IsGone(worker) }
 	isAboutProcess := d.run.Has(history.Kills|history.Suspends|history.Corrupts) || slices.ContainsFunc(slices.Concat(d.service.workers()...), hasRestarted)
 	if since == 0 || isAboutProcess || r.finalAnswer() != accepted {
@@ -129,7 +131,8 @@ func (d *serviceDriver) setupError() error {
 }
 
 var words = map[outcome.Class]string{
-	outcome.Missing: history.Missing, outcome.Doubled: history.Twice, outcome.Unsettled: history.Restless, outcome.Changed: history.Differs,
+	outcome.Failed: history.Differs, outcome.Missing: history.Missing, outcome.Doubled: history.Twice,
+	outcome.Unsettled: history.Restless, outcome.Changed: history.Differs,
 }
 
 // checkOutcome is a history.Checker.

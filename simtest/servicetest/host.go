@@ -72,7 +72,11 @@ func (h *host) takes() time.Duration {
 // declines is true once for each request that asks for a failure.
 func (h *host) declines() bool {
 	failing := slices.DeleteFunc(slices.Clone(h.driver.requests), func(r *request) bool { return !r.fails })
-	if h.declined >= len(failing) {
+	times := len(failing)
+	if h.driver.script.Name == hostFails && len(h.driver.steps) == 0 && h.driver.begun.IsSet() { // a flow without a request
+		times = 1
+	}
+	if h.declined >= times {
 		return false
 	}
 	h.declined++

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
@@ -24,6 +25,10 @@ type variation struct {
 	slower time.Duration
 	// numbers is when the stores' sequences leave a gap.
 	numbers gapTime
+	// isSurvey marks the slow run that shows the outline.
+	isSurvey bool
+	// usualReplies are those of the same variation without its holds.
+	usualReplies []history.Reply
 }
 
 type gapTime int
@@ -85,7 +90,7 @@ var releasedVariations = []variation{
 // probe is one run without faults.
 type probe struct {
 	variation
-	ops []crashtable.Op
+	script script
 
 	// before is the state when the first request is sent, and after the one at the end. That has no
 	// Records if a violation has ended the run.
@@ -93,19 +98,24 @@ type probe struct {
 	// replies has what the client was told, if the Service has Caches.
 	replies []state.Record
 	// refusal is the last error of the first request, unless some request has a final answer.
-	refusal  error
-	setupErr error
+	refusal           error
+	setupErr, flowErr error
+	outline           outline
+	// acceptedTwice has the indexes of such steps.
+	acceptedTwice []int
+	// rivalTakes is for how long a call must be held for the rival of its script.
+	rivalTakes time.Duration
 	// unlisted and warnings are what the stores say of themselves.
 	unlisted, warnings []string
 }
 
 // probeAll plays a workload in several variations, and returns the probes that have ended with the
 // same answers as the first. A request may name an ID or a time that a variation has changed.
-func (a *application) probeAll(ops []crashtable.Op, variations []variation, play crashtable.Player, known ...*probe) ([]*probe, error) {
+func (a *application) probeAll(s script, variations []variation, play crashtable.Player, known ...*probe) ([]*probe, error) {
 	defer func() { a.probe = nil }()
 	probes := known
 	for _, v := range variations {
-		p := &probe{variation: v, ops: ops}
+		p := &probe{variation: v, script: s}
 		a.probe = p
 		if err := play(v.Variation); err != nil {
 			return nil, err
@@ -114,11 +124,13 @@ func (a *application) probeAll(ops []crashtable.Op, variations []variation, play
 		switch {
 		case p.setupErr != nil && v.numbers != gapAtStart:
 			return nil, invalid(fmt.Errorf("Service.Setup fails without any fault: %w", p.setupErr))
+		case p.flowErr != nil && v.isSurvey:
+			return nil, invalid(fmt.Errorf("Service.Flow fails without any fault: %w", p.flowErr))
 		case isPlain && p.after.Records == nil:
 			return nil, nil
 		case isPlain && p.refusal != nil:
 			return []*probe{p}, nil
-		case isPlain, p.after.Records != nil && answersOf(p.after) == answersOf(probes[0].after):
+		case isPlain, p.after.Records != nil && p.flowErr == nil && answersOf(p.after) == answersOf(probes[0].after):
 			probes = append(probes, p)
 		}
 	}
@@ -150,6 +162,9 @@ func (d *serviceDriver) leaveGap(now gapTime) {
 }
 
 func (d *serviceDriver) beginProbe() {
+	if d.probe == nil {
+		return
+	}
 	d.probe.before, _ = d.read() // the reading at the end reports an error
 	d.leaveGap(gapAtRequests)
 	d.leaveGap(releasedGap)
@@ -157,7 +172,7 @@ func (d *serviceDriver) beginProbe() {
 
 // endProbe waits for a fixed time, since it cannot yet tell work from heartbeats.
 func (d *serviceDriver) endProbe(now time.Duration) {
-	if now < d.active+(patience+1)*d.recovery {
+	if now < max(d.active, d.flow.heard, d.run.Calm())+(patience+1)*d.recovery {
 		return
 	}
 	p := d.probe
@@ -166,7 +181,18 @@ func (d *serviceDriver) endProbe(now time.Duration) {
 	if err != nil {
 		d.run.Refuse(fmt.Errorf("servicetest: %w", err))
 	}
+	if p.after.Records == nil {
+		p.after.Records = []state.Record{}
+	}
 	p.replies = d.replies
+	p.flowErr = d.flow.failure
+	p.acceptedTwice = d.acceptedTwice()
+	if p.isSurvey || d.script.rival > 0 {
+		p.outline = d.outlineOf()
+	}
+	if d.script.rival > 0 {
+		p.rivalTakes = d.holdFor(d.outline.steps[d.script.rival].lag)
+	}
 	p.refusal = d.refusal()
 	for _, store := range d.run.Stores() {
 		if store.Unlisted != nil {
@@ -184,6 +210,9 @@ func (d *serviceDriver) endProbe(now time.Duration) {
 
 // refusal returns nil if some request was accepted, or has got a status of Service.Final.
 func (d *serviceDriver) refusal() error {
+	if len(d.requests) == 0 {
+		return nil
+	}
 	for _, r := range d.requests {
 		if r.finalAnswer() == accepted || hasStatus(r.deliveries[0].failure, d.service.Final) {
 			return nil

@@ -15,10 +15,20 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
-// reference is that of one order of the requests.
+// order is one in which the work may be done, one piece after the other.
+type order struct {
+	// requests has the indexes of Service.Requests, unless it is the order of a race.
+	requests []int
+	// rival is that of the race's script, or 0.
+	rival int
+	// probes begins with the plain one.
+	probes []*probe
+}
+
+// reference is what one order leaves.
 type reference struct {
 	outcome.Reference
-	order  []int
+	order
 	before *outcome.Snapshot
 	// released is set if an approval names no cause.
 	released released.Snapshot
@@ -30,6 +40,8 @@ type references struct {
 	// masks is set if an approval names no cause.
 	masks *released.Masks
 	cache cacheReference
+	// acceptsRepeat has, for each step, whether a second copy is accepted too.
+	acceptsRepeat []bool
 	// report describes them, and warnings say why a pass would mean little.
 	report, warnings []string
 	// refusal says that no request is accepted.
@@ -44,43 +56,83 @@ func (a *application) learn(service Service, play crashtable.Player) error {
 	if err := a.addLines(service); err != nil {
 		return invalid(err)
 	}
-	r := &references{}
-	var samples [][]outcome.Sample
-	var plain []*probe
+	survey := fewVariations[0]
+	survey.isSurvey = true
+	slow, err := a.probeAll(script{isPaced: true}, []variation{survey}, play)
+	if err != nil {
+		return err
+	}
+	if len(slow) > 0 && slow[0].refusal != nil {
+		a.references = a.referencesOf([]order{{probes: slow}})
+		a.references.refusal = slow[0].refusal
+		return nil
+	}
+	if len(slow) > 0 {
+		a.outline = slow[0].outline
+	}
+	r, err := a.learnAtPace(service, play)
+	if err == nil && service.Flow != nil && len(slow) > 0 && len(r.all) > 0 && !r.has(slow[0].after) {
+		a.outline.isSlow = true
+		r, err = a.learnAtPace(service, play)
+	}
+	if err != nil {
+		return err
+	}
+	r.describe(service, a.outline)
+	if !service.SendsOnce {
+		r.acceptsRepeat, err = a.probeRepeats(play)
+	}
+	if err = cmp.Or(err, a.learnReleased(r, play), a.learnCache(r, service, play)); err == nil {
+		a.references = r
+	}
+	return err
+}
+
+// learnAtPace plays each sequential order.
+func (a *application) learnAtPace(service Service, play crashtable.Player) (*references, error) {
+	var all []order
 	variations := allVariations(service.roles())
-	for _, order := range orders(len(service.Requests)) {
-		probes, err := a.probeAll(each(order, afterLast), variations, play)
+	for _, requests := range orders(len(service.Requests)) {
+		probes, err := a.probeAll(script{ops: each(requests, afterLast)}, variations, play)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		if len(probes) == 0 {
-			continue
-		}
-		variations = fewVariations
-		plain = append(plain, probes[0])
-		samples = append(samples, samplesOf(probes))
-		r.all = append(r.all, reference{order: order})
-		if plain[0].refusal != nil {
-			r.refusal = plain[0].refusal
-			break
+		if len(probes) > 0 {
+			variations = fewVariations
+			all = append(all, order{requests: requests, probes: probes})
 		}
 	}
+	for _, r := range a.outline.races(service.Flow != nil) {
+		ofRace, err := a.probeRace(r, play)
+		if err != nil {
+			return nil, err
+		}
+		for _, probes := range ofRace {
+			all = append(all, order{rival: r.rival, probes: probes})
+		}
+	}
+	return a.referencesOf(all), nil
+}
+
+func (a *application) referencesOf(orders []order) *references {
+	var samples [][]outcome.Sample
+	for _, o := range orders {
+		samples = append(samples, samplesOf(o.probes))
+	}
+	r := &references{}
 	var learned []outcome.Reference
 	r.form, learned = outcome.Learn(samples, &a.approvals.Ignored)
-	for i := range r.all {
-		r.all[i].Reference = learned[i]
-		r.all[i].before = r.form.Apply(plain[i].before)
+	for i, o := range orders {
+		o.probes = o.probes[:1:1]
+		r.all = append(r.all, reference{Reference: learned[i], order: o, before: r.form.Apply(o.probes[0].before)})
 	}
-	if len(plain) > 0 {
-		r.describe(plain[0], namesOf(service.Requests))
-	}
-	if r.refusal == nil {
-		if err := cmp.Or(a.learnReleased(r, plain, play), a.learnCache(r, service, play)); err != nil {
-			return err
-		}
-	}
-	a.references = r
-	return nil
+	return r
+}
+
+// has reports whether the usual order can leave a state.
+func (r *references) has(listing outcome.Listing) bool {
+	got := r.form.Apply(listing)
+	return slices.ContainsFunc(r.all[0].Ends, func(end *outcome.Snapshot) bool { return len(r.form.Compare(nil, end, got)) == 0 })
 }
 
 func (a *application) addLines(service Service) error {
@@ -103,14 +155,16 @@ func samplesOf(probes []*probe) (samples []outcome.Sample) {
 	return samples
 }
 
-// learnReleased takes the plain probe of each reference.
-func (a *application) learnReleased(r *references, plain []*probe, play crashtable.Player) error {
+func (a *application) learnReleased(r *references, play crashtable.Player) error {
 	if !a.approvals.HasBroad() {
 		return nil
 	}
 	r.masks = released.NewMasks(a.approvals.Ignored.Names())
-	for _, first := range plain {
-		probes, err := a.probeAll(first.ops, releasedVariations, play, first)
+	for _, want := range r.all {
+		if want.rival > 0 {
+			continue
+		}
+		probes, err := a.probeAll(want.probes[0].script, releasedVariations, play, want.probes[0])
 		if err != nil {
 			return err
 		}
@@ -120,8 +174,8 @@ func (a *application) learnReleased(r *references, plain []*probe, play crashtab
 		}
 		r.masks.Learn(states)
 	}
-	for i := range r.all {
-		r.all[i].released = r.masks.Apply(plain[i].after.Records)
+	for i, want := range r.all {
+		r.all[i].released = r.masks.Apply(want.probes[0].after.Records)
 	}
 	return nil
 }
@@ -141,8 +195,12 @@ func orders(count int) [][]int {
 	return all
 }
 
-func (r *references) describe(plain *probe, names []string) {
-	first := r.all[0]
+func (r *references) describe(service Service, o outline) {
+	if len(r.all) == 0 {
+		return
+	}
+	first, names := r.all[0], namesOf(service.Requests)
+	plain := first.probes[0]
 	done := r.form.Describe(first.before, first.Ends[0])
 	r.report = []string{"without a fault:"}
 	for _, line := range done {
@@ -153,7 +211,7 @@ func (r *references) describe(plain *probe, names []string) {
 			r.warnings = []string{name + " is not accepted even without a fault; the timeline of the plan \"scene in-order\" shows its answers"}
 		}
 	}
-	if len(done) <= len(names) && len(r.warnings) == 0 {
+	if len(done) <= max(len(names), len(o.steps)) && len(r.warnings) == 0 {
 		r.warnings = []string{"the requests leave nothing lasting in a store, and call no outside host, so lost work would not show; Service.Effects can count it"}
 	}
 	r.warnings = append(r.warnings, plain.warnings...)
@@ -165,11 +223,20 @@ func (r *references) describe(plain *probe, names []string) {
 	r.list("times, which may move by the length of a run", times)
 	r.list("not checked, since they differ even without a fault", unchecked)
 	r.list("not checked, since they cannot be listed", plain.unlisted)
+	switch {
+	case o.isSlow:
+		r.report = append(r.report, "the runs are slow, since the flow ends otherwise if it skips its idle time")
+	case len(o.pauses) > 0:
+		r.report = append(r.report, "not checked: the polls while the flow sleeps, apart from those around its work. The runs skip that time")
+	}
 	var told []string
-	for _, other := range r.all[1:] {
-		if o := r.form.Compare(first.before, first.Ends[0], other.Ends[0]); len(o) > 0 && !slices.Contains(told, o.Line()) {
-			told = append(told, o.Line())
-			r.report = append(r.report, fmt.Sprintf("the order matters: after %s, %s", other.sequence(names), o.Headline()))
+	for _, want := range r.all[1:] {
+		if want.rival > 0 {
+			continue
+		}
+		if other := r.form.Compare(first.before, first.Ends[0], want.Ends[0]); len(other) > 0 && !slices.Contains(told, other.Line()) {
+			told = append(told, other.Line())
+			r.report = append(r.report, fmt.Sprintf("the order matters: after %s, %s", want.sequence(names), other.Headline()))
 		}
 	}
 }
@@ -182,7 +249,7 @@ func (r *references) list(title string, names []string) {
 
 func (r reference) sequence(names []string) string {
 	var ordered []string
-	for _, i := range r.order {
+	for _, i := range r.requests {
 		ordered = append(ordered, names[i])
 	}
 	return strings.Join(ordered, " and then ")
@@ -190,7 +257,7 @@ func (r reference) sequence(names []string) string {
 
 // compare returns the smallest difference from the orders that a run may have had. It reports false
 // if none of them has a reference.
-func (r *references) compare(got *outcome.Snapshot, possible func(order []int) bool) (nearest outcome.Outcome, ok bool) {
+func (r *references) compare(got *outcome.Snapshot, possible func(order) bool) (nearest outcome.Outcome, ok bool) {
 	for _, want := range r.all {
 		if !possible(want.order) {
 			continue
@@ -206,7 +273,7 @@ func (r *references) compare(got *outcome.Snapshot, possible func(order []int) b
 }
 
 // compareAsReleased is compare for the approvals that name no cause. It is nil if there are none.
-func (r *references) compareAsReleased(got outcome.Listing, possible func(order []int) bool) (nearest []released.Difference) {
+func (r *references) compareAsReleased(got outcome.Listing, possible func(order) bool) (nearest []released.Difference) {
 	if r.masks == nil {
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
@@ -71,42 +72,44 @@ func (r Request) parsed() *url.URL {
 
 // namesOf numbers the requests that would have one name.
 func namesOf(requests []Request) (names []string) {
-	for i, r := range requests {
-		name := state.Safe(r.Name)
-		if name == "" && r.Send == nil {
-			name = cmp.Or(r.Method, http.MethodGet) + " " + state.General(r.parsed().Path)
-		}
-		name = cmp.Or(name, "request")
-		if slices.Contains(names, name) {
-			name = fmt.Sprintf("%s(%d)", name, i+1)
-		}
-		names = append(names, name)
+	for _, r := range requests {
+		names = append(names, r.nameAfter(names))
 	}
 	return names
 }
 
-// send makes one try. It tells answered of an answer by HTTP.
-func (r Request) send(ctx context.Context, p *simtest.Process, replica string, jar http.CookieJar, answered func(response)) error {
+func (r Request) nameAfter(earlier []string) string {
+	name := state.Safe(r.Name)
+	if name == "" && r.Send == nil {
+		name = cmp.Or(r.Method, http.MethodGet) + " " + state.General(r.parsed().Path)
+	}
+	name = cmp.Or(name, "request")
+	if slices.Contains(earlier, name) {
+		return fmt.Sprintf("%s(%d)", name, len(earlier)+1)
+	}
+	return name
+}
+
+// send makes one try. jar may be nil.
+func (r Request) send(ctx context.Context, p *simtest.Process, replica string, jar http.CookieJar) (history.Reply, error) {
 	if r.Send != nil {
-		return r.Send(ctx, p)
+		return history.Reply{}, r.Send(ctx, p)
 	}
 	request, err := http.NewRequestWithContext(ctx, r.Method, r.URL, strings.NewReader(r.Body))
 	if err != nil {
-		return err
+		return history.Reply{}, err
 	}
 	for name, values := range r.Header {
 		request.Header[http.CanonicalHeaderKey(name)] = slices.Clone(values)
 	}
-	for _, cookie := range jar.Cookies(request.URL) {
-		request.AddCookie(cookie)
+	if jar != nil {
+		for _, cookie := range jar.Cookies(request.URL) {
+			request.AddCookie(cookie)
+		}
 	}
 	if r.Prepare != nil {
 		r.Prepare(request)
 	}
 	request.URL.Host = net.JoinHostPort(replica, cmp.Or(request.URL.Port(), "80"))
-	answer, err := exchange(request)
-	if answer.status != 0 {
-		answered(answer)
-	}
-	return err
+	return exchange(request)
 }

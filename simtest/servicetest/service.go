@@ -16,8 +16,8 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// Service is an application, with the requests to send it. It needs Requests, Recovery, and
-// Programs or Funcs.
+// Service is an application, with what a client asks of it. It needs Recovery, Programs or
+// Funcs, and Flow or Requests.
 type Service struct {
 	// Programs has each process by its name, which is also its host name.
 	Programs map[string]simtest.Program
@@ -32,8 +32,20 @@ type Service struct {
 	// state through the API. The requests get the cookies of its client. After an error it runs
 	// again, since the programs may still be starting.
 	Setup func(ctx context.Context, client *http.Client) error
-	// Requests lists one to four, in their usual order. A status from 200 to 299 accepts a request,
-	// as does 303. After any other the client tries again, until Recovery has passed.
+	// Flow is what a client does, as in an end-to-end test. Each request of its client to a program
+	// is a step, and may use earlier answers. The flow may sleep for up to 31 days, and needs no
+	// request at all. It may have 50 steps, and 200 further requests by GET or HEAD.
+	//
+	// The client sends one step at a time, once the work of the last one is done. It tries again
+	// after no answer, a status of 500 or more, 408, 409, 425 or 429, until Recovery has passed. It
+	// ignores the deadline of a request. The flow gets the last answer.
+	//
+	// An error of the flow is an outcome, and so is a failed assertion on the test's t. Flow runs
+	// once in every run, in the client's process, which gets no faults.
+	Flow func(ctx context.Context, client *http.Client) error
+	// Requests is a flow whose steps are independent, so each order of them is run. It lists one to
+	// four, in their usual order. A status from 200 to 299 accepts a request, as does 303. After any
+	// other the client tries again, until Recovery has passed.
 	Requests []Request
 	// Final lists the statuses after which it does not try again, such as 409 for "already done".
 	Final []int
@@ -116,8 +128,10 @@ func (s Service) check() error {
 	switch {
 	case len(s.roles()) == 0:
 		return errors.New("the Service needs Programs or Funcs")
-	case len(s.Requests) == 0 || len(s.Requests) > maxRequests:
-		return fmt.Errorf("the Service has %d Requests, but needs from 1 to %d, since each order is run; move the others to Setup", len(s.Requests), maxRequests)
+	case s.Flow != nil && len(s.Requests)+len(s.Effects) > 0:
+		return errors.New("a Service with a Flow can have neither Requests nor Effects; let the flow send and assert")
+	case s.Flow == nil && (len(s.Requests) == 0 || len(s.Requests) > maxRequests):
+		return fmt.Errorf("the Service has %d Requests, but needs from 1 to %d, since each order is run; a Flow can have more", len(s.Requests), maxRequests)
 	case s.claims().deduplicates() && len(s.Effects) == 0:
 		return errors.New("Service.Deduplicates and NeverRepeats need Effects; without them, any repeat is an outcome")
 	}

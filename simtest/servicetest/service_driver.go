@@ -26,9 +26,13 @@ type serviceDriver struct {
 	script  script
 	// ops has the rest of the workload.
 	ops []crashtable.Op
-	// listed has an entry for each of Service.Requests.
-	listed []*request
-	jar    http.CookieJar
+	// steps has those that are known, and latest is the index of the last one sent, or -1.
+	steps  []*step
+	latest int
+	flow   flowState
+	// begun is when the workload has.
+	begun crashtable.Moment
+	jar   http.CookieJar
 	// started is when the start-up was over, and ready says that Service.Setup is too.
 	started crashtable.Moment
 	ready   bool
@@ -55,31 +59,39 @@ func (a *application) newDriver(w *simtest.World, service Service) (*serviceDriv
 	d.caches = service.cacheKeys()
 	d.recovery = service.Recovery
 	d.mayBeRejected = true
-	d.isFinal = func(sent *delivery, err error) bool {
-		return service.SendsOnce || hasStatus(err, service.Final) || d.run.IsOverdue(sent.Offer.At.Time, sent.Tried())
-	}
+	d.isFinal = d.isFinalError
 	d.jar, _ = cookiejar.New(nil) // it has no error without options
 	d.hasHosts = len(service.hosts())+len(w.Stores().Hosts()) > 0
-	scripts := service.scripts(d.hasHosts)
+	scripts := service.scripts(a.outline, d.hasHosts)
 	d.run = w.CrashTable(d.subject(scripts))
 	for i, name := range namesOf(service.Requests) {
-		r := service.Requests[i]
-		send := func(ctx context.Context, p *simtest.Process, replica string) error {
-			return r.send(ctx, p, replica, d.jar, func(answer response) { d.noteReply(name, answer) })
-		}
-		d.listed = append(d.listed, &request{Key: d.run.Key(name), id: cmp.Or(r.Name, name), send: send})
+		d.steps = append(d.steps, d.newStep(service.Requests[i], name))
 	}
-	ops, err := d.run.GeneratedOps()
-	if i := slices.IndexFunc(scripts, func(s script) bool { return s.Name == d.run.Scene }); i >= 0 {
-		d.script = scripts[i]
-		ops = d.script.ops
-	}
-	if a.probe != nil {
-		ops = a.probe.ops
+	if service.Flow != nil {
+		d.run.TakesAssertion = d.takesAssertion
 	}
 	d.leaveGap(gapAtStart)
-	d.ops = service.complete(ops)
-	return d, err
+	return d, d.chooseScript(scripts)
+}
+
+// chooseScript takes that of the probe or of the plan's scene, or else the plan's own ops.
+func (d *serviceDriver) chooseScript(scripts []script) error {
+	ops, err := d.run.GeneratedOps()
+	i := slices.IndexFunc(scripts, func(s script) bool { return s.Name == d.run.Scene })
+	switch {
+	case d.probe != nil:
+		d.script = d.probe.script
+	case i >= 0:
+		d.script = scripts[i]
+	case d.service.Flow == nil:
+		d.script.ops = ops
+	}
+	d.run.Staging = d.script.staging
+	d.ops = slices.Clone(d.script.ops)
+	if d.service.Flow == nil && d.script.rival == 0 {
+		d.ops = d.service.complete(d.ops)
+	}
+	return err
 }
 
 func (d *serviceDriver) subject(scripts []script) crashtable.Subject {
@@ -96,7 +108,13 @@ func (d *serviceDriver) subject(scripts []script) crashtable.Subject {
 	subject.Invariants[history.EndsAlike] = OutcomesAreApproved
 	subject.Grammar = s.grammar(d.hasHosts)
 	subject.Spans = d.spans
-	subject.OutageIn = "in " + d.roleOf(0)
+	subject.OutageIn = "in " + s.roles()[0]
+	if len(d.outline.steps) > 0 {
+		subject.OutageIn = "in " + d.outline.steps[0].role
+	}
+	if s.Flow != nil {
+		subject.MayIdle = maxSleep + maxSteps*patience*s.Recovery
+	}
 	subject.Unreached = "a place in Service.Programs or Service.Funcs"
 	subject.Approvals = &d.approvals
 	subject.Learn = func(play crashtable.Player) error { return d.learn(s, play) }
@@ -110,23 +128,6 @@ func (d *serviceDriver) subject(scripts []script) crashtable.Subject {
 	return subject
 }
 
-// roleOf names the processes that a request goes to. For one of Request.Send any will do.
-func (d *serviceDriver) roleOf(request int) string {
-	return cmp.Or(d.service.Requests[request].parsed().Hostname(), d.service.roles()[0])
-}
-
-func (d *serviceDriver) deliveryOf(op crashtable.Op) *delivery {
-	r := d.listed[op["request"]]
-	if !slices.Contains(d.requests, r) {
-		d.requests = append(d.requests, r)
-	}
-	replicas := d.service.replicasOf(d.roleOf(op["request"]))
-	if d.probe != nil {
-		replicas = replicas[:1]
-	}
-	return &delivery{request: r, replicas: replicas}
-}
-
 // runClient is the main function of the client.
 func (d *serviceDriver) runClient(ctx context.Context, p *simtest.Process) error {
 	for done := false; !done && crashtable.Sleep(ctx, d.run.Tick()) == nil; {
@@ -135,6 +136,9 @@ func (d *serviceDriver) runClient(ctx context.Context, p *simtest.Process) error
 		if started {
 			done = d.trySetup(ctx)
 		}
+	}
+	if d.service.Flow != nil {
+		go d.runFlow(ctx)
 	}
 	return d.sendAll(ctx, p)
 }
@@ -180,18 +184,10 @@ func (d *serviceDriver) Step(now crashtable.Moment) (done bool) {
 		if d.hasStarted(now.Time) {
 			d.started = now
 		}
-	case !d.ready, slices.ContainsFunc(d.run.Keys, d.run.IsPending), now.Time < d.active+gap:
+	case !d.ready:
 	case d.setupErr != nil:
 		d.failSetup()
-	case len(d.ops) > 0:
-		if len(d.requests) == 0 && d.probe != nil {
-			d.beginProbe()
-		}
-		if d.run.Scene == coldCache {
-			d.evictCaches()
-		}
-		d.ops = d.releaseOps(d.ops, d.deliveryOf)
-	default:
+	case d.advance(now):
 		d.settle(now)
 	}
 	return false

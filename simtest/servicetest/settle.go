@@ -38,7 +38,7 @@ type settling struct {
 // read returns the state, or an error for a store that cannot be read now.
 func (d *serviceDriver) read() (outcome.Listing, error) {
 	records := slices.Clone(d.calls)
-	for _, r := range d.listed {
+	for _, r := range d.steps {
 		if len(r.deliveries) > 0 {
 			answer := state.New(state.Answer, r.Name)
 			answer.Set(outcome.AnswerField, r.finalAnswer())
@@ -109,7 +109,7 @@ func (d *serviceDriver) settle(now crashtable.Moment) {
 		return
 	}
 	d.readAt = now.Time
-	isRestless := now.Time > max(d.active, d.run.Calm())+restless*d.recovery
+	isRestless := now.Time > max(d.active, d.flow.heard, d.run.Calm())+restless*d.recovery
 	listing, err := d.read()
 	if err != nil {
 		if isRestless {
@@ -141,10 +141,21 @@ func (d *serviceDriver) compare(final bool, also ...outcome.Difference) {
 	for _, warning := range d.references.warnings {
 		d.run.Warn(warning)
 	}
-	verdicts := d.judgeState(o, also)
+	verdicts := d.judgeState(o, append(also, d.flow.difference()...))
 	if final || len(verdicts) == 0 || verdicts[0].Status != outcome.NotApproved {
 		d.verdicts = append(verdicts, d.judgeCourse()...)
 		d.judged = true
+		d.keepReplies()
+	}
+}
+
+// keepReplies is for the runs of this scene with a hold; see answerEarly.
+func (d *serviceDriver) keepReplies() {
+	if d.script.rival == 0 {
+		return
+	}
+	for _, s := range d.steps {
+		d.run.Replies = append(d.run.Replies, s.reply)
 	}
 }
 
@@ -154,13 +165,16 @@ func (d *serviceDriver) giveUp(why string) {
 	d.judged = true
 }
 
-// isPossible reports whether an order puts no request before one that had its answer by the time
-// that this was first sent.
-func (d *serviceDriver) isPossible(order []int) bool {
-	for i, earlier := range order {
-		sent := d.listed[earlier].Ops[0].Submitted
-		for _, later := range order[i+1:] {
-			if slices.ContainsFunc(d.listed[later].Ops, func(op *history.Op) bool { return op.IsDone() && op.Answered.Event < sent.Event }) {
+// isPossible reports whether an order is one of the scene, and puts no request before one that had
+// its answer by the time that this was first sent.
+func (d *serviceDriver) isPossible(o order) bool {
+	if o.rival != d.script.rival {
+		return false
+	}
+	for i, earlier := range o.requests {
+		sent := d.steps[earlier].Ops[0].Submitted
+		for _, later := range o.requests[i+1:] {
+			if slices.ContainsFunc(d.steps[later].Ops, func(op *history.Op) bool { return op.IsDone() && op.Answered.Event < sent.Event }) {
 				return false
 			}
 		}

@@ -71,6 +71,8 @@ type delivery struct {
 	// wait delays its first try, and givesUp cuts that short.
 	wait    time.Duration
 	givesUp bool
+	// hangsUp ends a try as soon as a fault holds it up.
+	hangsUp bool
 	// failure is the last error that says something about the request.
 	failure error
 	// refusedAt is when it has last got a status that does not accept it.
@@ -146,11 +148,29 @@ func (t *traffic) try(ctx context.Context, p *simtest.Process, d *delivery, repl
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	if d.hangsUp {
+		go t.hangUpAtFault(ctx, cancel)
+	}
 	err := d.request.send(ctx, p, replica)
-	if givesUp && err != nil && ctx.Err() != nil {
+	if err != nil && ((d.hangsUp && ctx.Err() == context.Canceled) || (givesUp && ctx.Err() != nil)) {
 		return errGaveUp
 	}
 	return err
+}
+
+// hangUpAtFault ends a try while the run's first fault holds a call.
+func (t *traffic) hangUpAtFault(ctx context.Context, cancel func()) {
+	hasFired := func() (fired bool) {
+		t.run.Inspect(func(crashtable.Moment) {
+			fired = len(t.run.Faults) > 0 && t.run.Now-t.run.Faults[0].From.Time < history.BriefStall
+		})
+		return fired
+	}
+	for crashtable.Sleep(ctx, instant) == nil {
+		if hasFired() {
+			cancel()
+		}
+	}
 }
 
 // answered records the result of a try, and reports whether another is to follow.
@@ -208,12 +228,6 @@ func hasStatus(err error, statuses []int) bool {
 	return ok && slices.Contains(statuses, answer.status)
 }
 
-// response is an answer by HTTP.
-type response struct {
-	status int
-	body   string
-}
-
 func roundTrip(request *http.Request) error {
 	_, err := exchange(request)
 	return err
@@ -221,16 +235,16 @@ func roundTrip(request *http.Request) error {
 
 // exchange makes one try. Each has its own connection, or net/http might repeat a request by itself.
 // See Other is how a form says that it is done.
-func exchange(request *http.Request) (response, error) {
+func exchange(request *http.Request) (history.Reply, error) {
 	received, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
 	if err != nil {
-		return response{}, err
+		return history.Reply{}, err
 	}
 	defer received.Body.Close()
 	body, err := io.ReadAll(received.Body)
-	answer := response{received.StatusCode, string(body)}
-	if answer.status/100 != 2 && answer.status != http.StatusSeeOther {
-		return answer, &statusError{answer.status, clip.To(strings.TrimSpace(answer.body), 80)}
+	answer := history.Reply{Status: received.StatusCode, Header: received.Header, Body: string(body)}
+	if answer.Status/100 != 2 && answer.Status != http.StatusSeeOther {
+		return answer, &statusError{answer.Status, clip.To(strings.TrimSpace(answer.Body), 80)}
 	}
 	return answer, err
 }

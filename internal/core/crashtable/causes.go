@@ -33,6 +33,11 @@ func (r *Run) EndingOf(o outcome.Outcome, workload []outcome.Cause) outcome.Endi
 	return ending
 }
 
+// IsUndisturbed reports whether the faults so far have only chosen an order.
+func (r *Run) IsUndisturbed() bool {
+	return !slices.ContainsFunc(r.causesOfFaults(), func(c outcome.Cause) bool { return c != outcome.NoFault })
+}
+
 // causesOfFaults returns those of the faults that have fired, the gravest first.
 func (r *Run) causesOfFaults() (causes []outcome.Cause) {
 	j := r.world.Journal()
@@ -69,9 +74,11 @@ func (r *Run) causeOf(fault faults.Fault, kind injection.Cause, at int) outcome.
 	gaveUp := failed || (isPacket && fault.Span >= r.Recovery)
 	switch {
 	case kind != injection.SlowCall:
+	case r.Staging == ForHangUp:
+		kind = injection.NoFault
 	case gaveUp:
 		kind = injection.UnknownResult
-	case fault.Span <= history.BriefStall: // it only lets a rival overtake
+	case r.Staging == ForRival, fault.Span <= history.BriefStall: // it only lets a rival overtake
 		kind = injection.NoFault
 	}
 	return outcome.CauseOf(kind, r.Subject.ReplicasOf(peer)[0])

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
@@ -41,6 +42,8 @@ type Filler struct {
 	// the map.
 	results map[string]*tableResult
 	news    tableNews
+	// confirmed has the outcomes that a run without any jump has had.
+	confirmed sync.Map
 }
 
 // Filled is what came of a table.
@@ -129,7 +132,11 @@ func (t *Filler) Fill() {
 	}
 	if t.isFull() {
 		t.TimedOut = t.hasTimedOut(plans)
+		thorough := t.planner.Thorough() // last, so that a test which these push past its -timeout passes in part
+		t.runAll("further calls and races", t.Shard, thorough)
+		plans = append(plans, thorough...)
 	}
+	table.Claims = append(table.Claims, t.planner.Unreached()...)
 	t.Err = cmp.Or(t.Err, t.fill(table, plans))
 	t.warnOfMissed(plans)
 	t.FailedInTable = t.Failed
@@ -158,7 +165,7 @@ func (t *Filler) plan() error {
 		return err
 	}
 	t.planner = NewPlanner(t.Subject, scope, baselines, recovery)
-	t.planner.Table.Claims = slices.Concat(recovery.Unchecked(), t.planner.Unreached())
+	t.planner.Table.Claims = recovery.Unchecked()
 	return nil
 }
 
@@ -266,6 +273,9 @@ func (t *Filler) play(trial search.Trial, hooks search.Hooks) (o tableOutcome, e
 func (t *Filler) runOne(trial Trial, hooks search.Hooks) (tableOutcome, error) {
 	o, err := t.play(search.Trial{Plan: trial.Plan(), Seed: t.Seed}, hooks)
 	if err != nil {
+		return o, err
+	}
+	if err := t.confirm(trial, &o); err != nil {
 		return o, err
 	}
 	if len(trial.Faults) == 0 {

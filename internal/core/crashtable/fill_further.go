@@ -22,10 +22,15 @@ func (t *Filler) runFurther(table *Table) []Plan {
 	large := slices.DeleteFunc(slices.Clone(t.planner.Plans), func(plan Plan) bool { return !table.IsLarge(plan) })
 	t.runAll("large faults", t.Shard, large)
 	workloads := t.planner.Workloads()
-	t.runAll("small workloads", t.Shard, workloads)
-	// Each shard goes on from its own runs.
+	// A shard goes on from its own runs. The shards of an application must add up to its whole
+	// table, so each of those runs all workloads, and its share of what follows from them.
+	ofWorkloads, ofFaults := t.Shard, search.Shard{}
+	if t.Subject.compares() {
+		ofWorkloads, ofFaults = ofFaults, ofWorkloads
+	}
+	t.runAll("small workloads", ofWorkloads, workloads)
 	extended := t.planner.Extend(t.reaches(workloads))
-	t.runAll("faults in small workloads", search.Shard{}, extended)
+	t.runAll("faults in small workloads", ofFaults, extended)
 	followUps := t.followUps(table, large)
 	t.runAll("shorter large faults", search.Shard{}, followUps)
 	return slices.Concat(workloads, extended, followUps)

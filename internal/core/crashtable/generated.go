@@ -26,6 +26,9 @@ type Reach struct {
 
 // Workloads adds the small workloads to the first column, and returns their plans.
 func (p *Planner) Workloads() []Plan {
+	if len(p.subject.Grammar.Fields) == 0 {
+		return nil
+	}
 	var plans []Plan
 	for _, workload := range p.subject.Grammar.Small() {
 		plans = append(plans, Plan{Trial{Scene: Generated, Workload: workload}, p.Table.index(otherWorkloads, noFault)})

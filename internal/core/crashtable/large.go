@@ -40,7 +40,11 @@ func (p *Planner) ExcludeFurther() {
 
 // largeAtCall adds the large faults of a call, unless the same call has had them in another window.
 func (p *Planner) largeAtCall(c call) {
-	if c.Event <= p.span.From.Event || p.enlarged[c.key] {
+	if c.Event <= p.span.From.Event {
+		return
+	}
+	if p.enlarged[c.key] {
+		p.skipped = append(p.skipped, skippedCall{c, p.trial, p.span})
 		return
 	}
 	p.enlarged[c.key] = true

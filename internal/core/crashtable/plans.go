@@ -25,6 +25,7 @@ const (
 	sigterm      = "SIGTERM"
 	freeze       = "freeze"
 	stall        = "stalled call"
+	slowCall     = "slow call"
 	hang         = "hung call"
 	partition    = "partition"
 	lostRequest  = "lost request"
@@ -41,6 +42,9 @@ const (
 func (s *Subject) columns() []string {
 	columns := []string{
 		noFault, crash, noRestart, sigterm, freeze, stall, hang, partition, lostRequest, lostReply, notification, skew, failover,
+	}
+	if s.compares() {
+		columns = slices.Insert(columns, slices.Index(columns, stall), slowCall)
 	}
 	if s.Rules.Latency > 0 {
 		columns = append(columns, latency)
@@ -97,6 +101,11 @@ type Planner struct {
 	reached map[string]bool
 	// named has those that a worker of another kind dials, for which no replica can stand in.
 	named map[string]bool
+	// faulted has the calls that have had every fault. skipped, polls and laterTurns have had fewer.
+	faulted           map[callKey]bool
+	skipped           []skippedCall
+	polls, laterTurns []call
+	baselines         []Baseline
 	// baseline and span are those whose plans are being added, and trial is what each plan extends.
 	baseline *Baseline
 	span     Span
@@ -109,6 +118,7 @@ func NewPlanner(subject *Subject, scope Scope, baselines []Baseline, recovery Re
 		Scope: scope, subject: subject, processes: baselines[0].Journal.Processes, Table: &Table{Title: subject.Title, Reference: subject.Reference},
 		usualCalls: map[callKey]bool{}, usualStates: map[history.State]bool{},
 		begun: map[string]bool{}, enlarged: map[callKey]bool{}, reached: map[string]bool{}, named: map[string]bool{},
+		faulted: map[callKey]bool{}, baselines: baselines,
 	}
 	for _, window := range subject.windows() {
 		for _, column := range subject.columns() {
@@ -127,7 +137,7 @@ func NewPlanner(subject *Subject, scope Scope, baselines []Baseline, recovery Re
 		p.trial = Trial{Scene: p.baseline.Name}
 		p.withoutFaults()
 		for _, span := range p.baseline.Spans {
-			if span.Shape != Idle {
+			if span.Shape != Idle && !span.Later {
 				p.span = span
 				p.inSpan(chooser.choose(span, calls[i]), calls[i])
 			}
@@ -327,6 +337,7 @@ func (p *Planner) position() faults.Position {
 }
 
 func (p *Planner) atCall(c call) {
+	p.faulted[c.key] = true
 	if p.subject.isServer(c.Process) {
 		p.atPacketOfServer(c.Site)
 		return

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
@@ -65,6 +66,13 @@ type Run struct {
 	Closing, Finished bool
 	// Unjudged says that something has kept the run from getting a verdict.
 	Unjudged bool
+	// Replies is what a driver wants to know of this run in those with faults.
+	Replies []history.Reply
+	// Staging says what a stall of the scene is for.
+	Staging Staging
+	// TakesAssertion, if set, reports whether a failed assertion of a process is an outcome, and
+	// not a violation.
+	TakesAssertion func(process, message string) bool
 
 	world *world.World
 	start time.Time
@@ -78,8 +86,24 @@ type Run struct {
 	// shorterSpan is the span of a follow-up, or 0.
 	shorterSpan time.Duration
 	// next is what the observer does after its step.
-	next []action
+	next      []action
+	hasJumped bool
+	// jumpsUntil is a time.Duration.
+	jumpsUntil atomic.Int64
+	hurries    atomic.Bool
 }
+
+// Staging says that a stall is no fault of its own, since it only puts the workload in an order.
+type Staging int
+
+// The stagings.
+const (
+	Unstaged Staging = iota
+	// ForRival holds a call while a rival runs. If that makes it fail, it is a fault after all.
+	ForRival
+	// ForHangUp holds a call while the client hangs up, which may make it fail.
+	ForHangUp
+)
 
 // NewRun returns the run of a world that has begun at start.
 func NewRun(subject Subject, test Test, usual history.Usual, w *world.World, start time.Time) *Run {
@@ -170,9 +194,21 @@ func (r *Run) CancelCheckup() {
 	}
 }
 
-// Tick is the interval at which a driver takes its steps. It is off the usual periods, so that the
-// workload does not run in step with the timers of the code under test.
-func (r *Run) Tick() time.Duration { return Tick(r.Subject.Rules.Recovery) }
+// Tick is the time until a driver's next step. It is off the usual periods, so that the workload
+// does not run in step with the timers of the code under test. It may be called anywhere.
+func (r *Run) Tick() time.Duration {
+	tick := Tick(r.Subject.Rules.Recovery)
+	if r.hurries.Load() {
+		tick = HurriedTick
+	}
+	return max(tick, time.Duration(r.jumpsUntil.Load())-time.Since(r.start))
+}
+
+// HurriedTick lets a driver react within the time for which a call is held.
+const HurriedTick = 47 * time.Millisecond
+
+// Hurry chooses between HurriedTick and the usual one.
+func (r *Run) Hurry(on bool) { r.hurries.Store(on) }
 
 // Tick returns Run.Tick for a claimed time to recover.
 func Tick(recovery time.Duration) time.Duration {

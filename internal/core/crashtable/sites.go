@@ -48,6 +48,11 @@ type Span struct {
 	Repeats bool
 	// Batches says that such a call may stand for several requests, so a crash follows each write.
 	Batches bool
+	// Later leaves the span to Planner.Thorough, which tells its calls apart only by what they do.
+	Later bool
+	// Hold is for how long a Held span holds each call that Touches selects.
+	Hold    time.Duration
+	Touches func(object string) bool
 }
 
 // Effort says which faults a span gets.
@@ -68,6 +73,10 @@ const (
 	OnlyLatency
 	// EveryStep is for a start that may migrate a schema. Its process crashes after each write.
 	EveryStep
+	// Held spans have each call held that touches the data of a rival.
+	Held
+	// HangUps spans have each call held while the client hangs up.
+	HangUps
 )
 
 const (
@@ -118,7 +127,12 @@ type callKey struct {
 	code           digest.Sum
 }
 
+// callsOf leaves out the operations on files.
 func callsOf(j *journal.Journal, sites []search.Site) []call {
+	return slices.DeleteFunc(allCallsOf(j, sites), func(c call) bool { return c.Of(faultspec.Files) })
+}
+
+func allCallsOf(j *journal.Journal, sites []search.Site) []call {
 	answers := map[int][]Moment{} // by task
 	for i := range j.Events {
 		if event := &j.Events[i]; event.Kind == journal.Answered {
@@ -127,7 +141,7 @@ func callsOf(j *journal.Journal, sites []search.Site) []call {
 	}
 	var calls []call
 	for _, s := range sites {
-		if !s.Call || s.Of(faultspec.Files) {
+		if !s.Call {
 			continue
 		}
 		c := call{Site: s, answered: Moment{Event: s.Event, Time: s.Time}, key: callKey{point: s.Point, code: s.Code}}

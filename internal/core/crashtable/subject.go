@@ -4,6 +4,7 @@ package crashtable
 
 import (
 	"slices"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
@@ -42,6 +43,8 @@ type Subject struct {
 	Reference []string
 	// Approvals are the user's lines about the outcomes of those comparisons.
 	Approvals *outcome.Approvals
+	// MayIdle is for how long the workload may wait, on top of the usual limit of a run.
+	MayIdle time.Duration
 	// Vacuous, if set, says why no table of the subject could find anything.
 	Vacuous error
 	// TableDespiteFailure asks for a table even if the run without a scene fails without any fault.
@@ -70,6 +73,9 @@ func (s *Subject) windows() []string {
 	}
 	if s.CrashIn != "" {
 		windows = append(windows, duringRecovery)
+	}
+	if len(s.Grammar.Fields) == 0 {
+		return windows
 	}
 	return append(windows, otherWorkloads)
 }

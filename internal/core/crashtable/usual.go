@@ -3,6 +3,7 @@ package crashtable
 // What the subject of a crash table does without faults. Its checkers compare other runs with that.
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -52,12 +53,15 @@ type Variation struct {
 	Shift time.Duration
 	// ShuffledMaps names the processes in which each range over a map has its own order.
 	ShuffledMaps []string
+	// Holds are stalls that only choose among sequential orders.
+	Holds []faults.Fault
 }
 
 func (v Variation) request() runner.Request {
 	request := runner.Aside(faults.Plan{Scene: Generated}, v.Seed)
 	request.Schedule = v.Schedule
 	request.Shift = v.Shift
+	request.Plan.Faults = slices.Clone(v.Holds)
 	for _, process := range v.ShuffledMaps {
 		shuffle := faults.Fault{Kind: faults.MapOrder, Process: process, Point: faultspec.ProcessStart, Position: faults.Before, Occurrence: 1}
 		request.Plan.Faults = append(request.Plan.Faults, shuffle)
@@ -115,6 +119,7 @@ func (u *Usuals) note(workload Trial, seed uint64, run *Run) {
 		learned := run.Learned(nil)
 		usual.Unfair = learned.Unfair
 		usual.Endings = learned.Endings
+		usual.Replies = run.Replies
 	}
 	u.workloads.Store(workloadRun{workload.Key(), seed}, &usual)
 }

@@ -61,6 +61,15 @@ type Usual struct {
 	Lease time.Duration
 	// Endings are those that the run's own workload has without faults.
 	Endings []outcome.Ending
+	// Replies has the answer to each step of that workload.
+	Replies []Reply
+}
+
+// Reply is an answer by HTTP. Its Status is 0 if there is none.
+type Reply struct {
+	Status int
+	Header map[string][]string
+	Body   string
 }
 
 // Facts is all that a checker knows.

@@ -15,6 +15,9 @@ import (
 // AnswerField is the one field of an answer. Its value is a phrase such as "is accepted".
 const AnswerField = "answer"
 
+// NotSent ends the line of a request that a run has not come to.
+const NotSent = " is not sent"
+
 // comparison is that of a run with its reference. before is the state that the workload began with.
 type comparison struct {
 	*Form
@@ -60,6 +63,9 @@ func (c *comparison) ofSource(lacking, surplus []*thing) (all []Difference) {
 	of := cmp.Or(c.want.classes[example], c.got.classes[example]).shaped
 	if of.kind == state.Answer && len(surplus) > 0 {
 		return []Difference{{Class: Changed, Source: of.source, Line: of.source + " " + surplus[0].fields[AnswerField]}}
+	}
+	if of.kind == state.Answer {
+		return []Difference{{Class: Changed, Source: of.source, Line: of.source + NotSent}}
 	}
 	var extra []*thing
 	if of.kind == state.Call { // a second copy of one call is no other call that has gone wrong

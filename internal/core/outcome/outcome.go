@@ -17,7 +17,9 @@ type Class int
 
 // The classes.
 const (
-	Missing Class = iota
+	// Failed is the error of a flow, from which the other differences usually follow.
+	Failed Class = iota
+	Missing
 	Doubled
 	Unsettled
 	Changed

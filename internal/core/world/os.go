@@ -224,3 +224,6 @@ func (p *Process) Stop() {
 	p.retired = true
 	p.stopUserCode()
 }
+
+// Suspend keeps the process from running for a while, as a machine's sleep does. That is no fault.
+func (p *Process) Suspend(span time.Duration) { p.freeze(span) }

@@ -1,0 +1,37 @@
+package window
+
+import (
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+)
+
+// AnyObject is the Touch.Object of a script, which may touch any key.
+const AnyObject = "(any)"
+
+// Touch is what a call has done to the data.
+type Touch struct {
+	// Object is the table, the collection or the key, or "".
+	Object string
+	// Writes says that it is a write, and Changes that others can see an effect of it.
+	Writes, Changes bool
+	// Reply is a store's own short text of it.
+	Reply string
+}
+
+// Touches describes the calls of a run, by the indexes of their events.
+func Touches(j *journal.Journal) map[int]Touch {
+	t := &Trace{}
+	t.read(j)
+	t.discountPolls()
+	touches := map[int]Touch{}
+	for _, s := range t.steps {
+		object := s.object
+		if strings.HasPrefix(s.Verb, "eval") {
+			object = AnyObject
+		}
+		touches[s.issued] = Touch{Object: object, Writes: s.changes || s.Has(operation.Writes), Changes: s.changes, Reply: s.result}
+	}
+	return touches
+}
