@@ -3,7 +3,7 @@ module github.com/fencepost-sim/fencepost/simtest/simkafka
 go 1.26.0
 
 require (
-	github.com/fencepost-sim/fencepost v0.0.0-20261231152927-156489321fe8
+	github.com/fencepost-sim/fencepost v0.0.0-20261231235936-91df758fa485
 	github.com/twmb/franz-go v1.22.4
 	github.com/twmb/franz-go/pkg/kfake v0.0.0-20260918054303-01f206a7e32c
 	github.com/twmb/franz-go/pkg/kmsg v1.15.2

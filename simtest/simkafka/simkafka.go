@@ -93,7 +93,7 @@ func (b *Broker) start(options Options) (err error) {
 		return err
 	}
 	b.world.Attach(b.server, backend.Config{Address: address})
-	b.world.Lists(state.Store{Name: "Kafka at " + address, List: b.server.List})
+	b.world.Lists(state.Store{Name: "Kafka at " + address, List: b.server.List, Lease: b.server.Lease})
 	simos.Reserve(address)
 	b.host, b.port, err = net.SplitHostPort(address)
 	return err

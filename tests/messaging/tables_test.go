@@ -2,6 +2,9 @@ package messaging
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -132,10 +135,14 @@ func TestRecordsAndMailsArePartOfAnOutcome(t *testing.T) {
 	}
 	var got []string
 	for _, ending := range report.CrashTable.Endings {
-		got = append(got, ending.Line+" after "+ending.Fault)
+		got = append(got, ending.Line)
 	}
 	slices.Sort(got)
-	want := []string{mail + " is missing after no fault", mail + " is repeated after crash", "kafka:sent lacks its record after crash"}
+	want := []string{
+		mail + " is missing when: failed call to mail.example",
+		mail + " is repeated when: crash",
+		"kafka:sent lacks its record when: crash",
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q in the %s", got, want, report.CrashTable)
 	}
@@ -149,6 +156,73 @@ func TestRecordsAndMailsArePartOfAnOutcome(t *testing.T) {
 			return service
 		})
 	}
+}
+
+func TestARecoveryBelowTheSessionTimeoutGetsAWarning(t *testing.T) {
+	warningAt := func(recovery time.Duration) string {
+		report, err := servicetest.Explore(only(), func(w *simtest.World) servicetest.Service {
+			service := notifier(commitsLast)(w)
+			service.Hosts = []string{"post.example"}
+			service.Recovery = recovery
+			return service
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return report.Warning
+	}
+	const want = "Service.Recovery is 6s, but the session timeout of the consumer group post is 10s"
+	if got := warningAt(6 * time.Second); !strings.Contains(got, want) {
+		t.Errorf("got the warning %q, want %q", got, want)
+	}
+	if got := warningAt(session); strings.Contains(got, "session timeout") {
+		t.Errorf("a Recovery that is long enough gets the warning %q", got)
+	}
+}
+
+// billing returns the table of a consumer that bills 30 EUR, and another amount for a repeat.
+func billing(t *testing.T, bill func(amount int), again int) string {
+	t.Helper()
+	report, err := servicetest.Explore(only(), func(w *simtest.World) servicetest.Service {
+		amount := 30
+		service := notifier(func(_ string, commit func()) {
+			bill(amount)
+			commit()
+			amount = again
+		})(w)
+		service.SendsOnce = false
+		return service
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return report.CrashTable.String()
+}
+
+func TestAnAmountBesideATokenInAMailIsCompared(t *testing.T) {
+	mail := func(amount int) {
+		sendMail(fmt.Sprintf("Subject: Receipt\r\n\r\nYou have paid %d EUR. See https://shop.example/r/%s", amount, rand.Text()))
+	}
+	const wrong = `NOT APPROVED: MAIL mail.example/Receipt has another call
+		… body "You have paid 0 EUR. See https://shop.example/r/‹id›…`
+	documented.Block{Page: t.Name(), Text: wrong}.ExpectIn(t, billing(t, mail, 0))
+	const same = "NOT APPROVED: MAIL mail.example/Receipt is repeated"
+	documented.Block{Page: t.Name(), Text: same}.ExpectIn(t, billing(t, mail, 30))
+}
+
+func TestAProtobufRecordWithATimeIsCompared(t *testing.T) {
+	// The record has the amount in field 1, and a google.protobuf.Timestamp in field 2.
+	record := func(amount int) {
+		timestamp := binary.AppendUvarint([]byte{1 << 3}, uint64(time.Now().Unix()))
+		message := append([]byte{1 << 3, byte(amount), 2<<3 | 2, byte(len(timestamp))}, timestamp...)
+		produceByFranz(context.Background(), "billed", "7", string(message))
+	}
+	const wrong = `times, …: kafka:billed.value.2.1
+		NOT APPROVED: kafka:billed has another record
+		+ kafka:billed: value.1 20`
+	documented.Block{Page: t.Name(), Text: wrong}.ExpectIn(t, billing(t, record, 20))
+	const same = "NOT APPROVED: kafka:billed repeats its record"
+	documented.Block{Page: t.Name(), Text: same}.ExpectIn(t, billing(t, record, 30))
 }
 
 func TestTheWindowOfARecordThatIsRepeatedOrLost(t *testing.T) {
@@ -167,11 +241,11 @@ func TestTheWindowOfARecordThatIsRepeatedOrLost(t *testing.T) {
 		service.SendsOnce = false
 		return service
 	})
-	const want = `NOT APPROVED: kafka:sent lacks its record
-		Produce sent/0 … fails: the request was lost
-		NOT APPROVED: kafka:sent repeats its record
+	const want = `NOT APPROVED: kafka:sent repeats its record
 		Produce sent/0 … done
-		Produce sent/0 … sent again`
+		Produce sent/0 … sent again
+		NOT APPROVED: kafka:sent lacks its record
+		Produce sent/0 … fails: the request was lost`
 	documented.Block{Page: t.Name(), Text: want}.ExpectIn(t, r.text.String())
 	if regexp.MustCompile(`started +done`).MatchString(r.text.String()) {
 		t.Errorf("a window begins at the start-up:\n%s", &r.text)
@@ -208,7 +282,7 @@ func TestACommitInTheMiddleOfABatch(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		isLoss := func(e simtest.CrashEnding) bool { return strings.Contains(e.Line, "is missing") }
+		isLoss := func(e simtest.CrashEnding) bool { return strings.Contains(e.Difference, "is missing") }
 		if slices.ContainsFunc(report.CrashTable.Endings, isLoss) != faulty {
 			t.Errorf("faulty is %t in the %s", faulty, report.CrashTable)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
 
@@ -24,6 +25,9 @@ type Broker struct {
 	// names has the topics by their IDs, which clients learn from metadata.
 	names map[[16]byte]string
 	log   *log
+	// longestSession is the longest session timeout of a consumer so far. It is of slowestGroup.
+	longestSession time.Duration
+	slowestGroup   string
 }
 
 // maxSessionTimeout is Kafka's default, which is higher than kfake's.
@@ -96,6 +100,18 @@ func checkTopic(topic string) error {
 		return fmt.Errorf("%q is no name of a topic, which has from 1 to 249 letters, digits, dots, hyphens and underscores", topic)
 	}
 	return nil
+}
+
+func (b *Broker) noteJoin(r *kmsg.JoinGroupRequest) {
+	if timeout := time.Duration(r.SessionTimeoutMillis) * time.Millisecond; timeout > b.longestSession {
+		b.longestSession = timeout
+		b.slowestGroup = r.Group
+	}
+}
+
+// Lease is that of state.Store. A dead consumer keeps its partitions until its session times out.
+func (b *Broker) Lease() (time.Duration, string) {
+	return b.longestSession, "the session timeout of the consumer group " + state.General(b.slowestGroup)
 }
 
 // Open implements backend.Store.

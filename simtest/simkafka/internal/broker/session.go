@@ -79,6 +79,9 @@ func (s *session) rejection(reason error) backend.Request {
 }
 
 func (s *session) serve(request kmsg.Request, op *operation.Op, frame []byte) backend.Reply {
+	if join, ok := request.(*kmsg.JoinGroupRequest); ok {
+		s.broker.noteJoin(join)
+	}
 	data, err := s.exchange(request, frame)
 	s.serving = false
 	if s.ended {
