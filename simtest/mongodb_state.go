@@ -2,7 +2,7 @@
 
 package simtest
 
-// The documents of a run, in whichever database its programs have chosen.
+// The documents and indexes of a run, in whichever database its programs have chosen.
 
 import (
 	"fmt"
@@ -30,12 +30,35 @@ func (w *World) listDocuments() (records []state.Record, err error) {
 				record.Set("", string(text))
 				records = append(records, record)
 			}
+			records = append(records, w.listIndexes(database, collection, source)...)
 			if len(records) > state.MaxRecords {
 				return nil, state.ErrTooLarge
 			}
 		}
 	}
 	return records, nil
+}
+
+// listIndexes includes those that are still being built, since the server finishes them without
+// their client.
+func (w *World) listIndexes(database, collection, source string) (records []state.Record) {
+	for _, description := range w.Model().Indexes(database, collection) {
+		record := state.Record{Kind: state.Definition, Source: state.Schema, Extra: true}
+		record.Set("collection", source)
+		for _, field := range description {
+			switch field.Key {
+			case "v":
+			case "name":
+				record.Set("index", fmt.Sprint(field.Value))
+			case "key": // as text, since the order of the keys matters
+				record.Set("definition", "on "+fmt.Sprint(field.Value))
+			default:
+				record.Set(field.Key, fmt.Sprint(field.Value))
+			}
+		}
+		records = append(records, record)
+	}
+	return records
 }
 
 func (w *World) committed(database, collection string) []bson.D {

@@ -22,7 +22,8 @@
 //     Computing takes no virtual time, so it never meets statement_timeout; 15 s of it end the
 //     test. An error in COPY arrives when the copy ends.
 //   - Transaction IDs, pg_backend_pid(), sizes, WAL positions and the pg_stat views differ between
-//     runs. A notification's process ID is not pg_backend_pid().
+//     runs. A notification's process ID is not pg_backend_pid(). Package servicetest takes a
+//     stored pg_backend_pid() for a random ID.
 //   - Random and clock functions replay, also those of pgcrypto, uuid-ossp and tablefunc. The
 //     exceptions are pgp_pub_encrypt() and the times of real files and processes, such as
 //     pg_postmaster_start_time(). The result names each that a statement or the schema mentions. A
@@ -110,6 +111,8 @@ func Start(t testing.TB, options Options) *Server {
 type Database struct {
 	server *Server
 	dial   func() net.Conn
+	pids   func() []uint32
+	seed   uint64
 	conn   *pgx.Conn // of Exec, Rows and Values
 	// isFirst says that its world has had no other PostgreSQL before it.
 	isFirst bool
@@ -118,12 +121,12 @@ type Database struct {
 // In adds the database to a world. Call it in the function that builds the world.
 func (s *Server) In(w *simtest.World) *Database {
 	simos.Reserve(s.address)
-	dial, err := s.cluster.Attach(w.Stores(), s.address, s.keepDeadSessions)
+	attached, err := s.cluster.Attach(w.Stores(), s.address, s.keepDeadSessions)
 	if err != nil {
 		w.Stores().Fail(err)
 		panic(err) // simtest reports the failure instead
 	}
-	db := &Database{server: s, dial: dial}
+	db := &Database{server: s, dial: attached.Dial, pids: attached.PIDs, seed: w.Stores().Seed()}
 	earlier := w.Stores().Lists(db.store())
 	db.isFirst = !slices.ContainsFunc(earlier, func(name string) bool { return strings.HasPrefix(name, storeName) })
 	return db

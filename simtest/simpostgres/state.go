@@ -1,10 +1,12 @@
 package simpostgres
 
-// The rows of a run, for package servicetest.
+// The rows and the schema of a run, for package servicetest.
 
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
+	"regexp"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -20,27 +22,38 @@ const ownRelations = `from pg_class where oid >= 16384 and relpersistence <> 't'
 const storeName = "PostgreSQL at "
 
 func (db *Database) store() state.Store {
-	return state.Store{Name: storeName + db.server.address, List: db.list, SkipNumbers: db.skipNumbers, VaryNumbers: func(int) { db.skipNumbers() }}
+	return state.Store{Name: storeName + db.server.address, List: db.list, SkipNumbers: db.skipNumbers, VaryNumbers: db.varyNumbers}
 }
+
+// relation is a table or a materialized view.
+type relation struct {
+	Name   string
+	IsView bool
+}
+
+const relationsSQL = `select oid::regclass::text, relkind = 'm' ` + ownRelations +
+	` and relkind in ('r', 'p', 'm') and relispopulated order by 1`
 
 func (db *Database) list() (records []state.Record, err error) {
 	err = db.try(func(ctx context.Context) error {
-		rows, _ := db.conn.Query(ctx, `select oid::regclass::text `+ownRelations+` and relkind in ('r', 'p') order by 1`)
-		tables, err := pgx.CollectRows(rows, pgx.RowTo[string])
-		if err != nil || len(tables) == 0 {
+		rows, _ := db.conn.Query(ctx, relationsSQL)
+		relations, err := pgx.CollectRows(rows, pgx.RowToStructByPos[relation])
+		if err != nil || len(relations) == 0 {
 			return err
 		}
-		var selects, sources []string
-		for i, table := range tables {
-			selects = append(selects, fmt.Sprintf("select %d, to_json(r.*)::text from %s r", i, table))
-			sources = append(sources, db.sourceOf(table))
+		// Each select begins with the index of its blank record.
+		selects := []string{"select 0, d from fencepost.definitions() d"}
+		blanks := []state.Record{{Kind: state.Definition, Source: db.sourceOf(state.Schema), Extra: true}}
+		for _, r := range relations {
+			selects = append(selects, fmt.Sprintf("select %d, to_json(r.*)::text from %s r", len(blanks), r.Name))
+			blanks = append(blanks, state.Record{Kind: state.Row, Source: db.sourceOf(r.Name), Extra: r.IsView})
 		}
-		var table int
-		var row string
+		var blank int
+		var text string
 		rows, _ = db.conn.Query(ctx, fmt.Sprint(strings.Join(selects, " union all "), " limit ", state.MaxRecords+1))
-		_, err = pgx.ForEachRow(rows, []any{&table, &row}, func() error {
-			record := state.New(state.Row, sources[table])
-			record.Set("", row)
+		_, err = pgx.ForEachRow(rows, []any{&blank, &text}, func() error {
+			record := blanks[blank]
+			record.Set("", text)
 			records = append(records, record)
 			return nil
 		})
@@ -49,7 +62,56 @@ func (db *Database) list() (records []state.Record, err error) {
 	if len(records) > state.MaxRecords {
 		return nil, state.ErrTooLarge
 	}
+	db.seedPIDs(records)
 	return records, err
+}
+
+// numberField matches a member of a JSON object whose value is a number, or the text of one.
+var numberField = regexp.MustCompile(`("[^"]+": ?"?)(\d+)("?[,}])`)
+
+// seedPIDs replaces each stored pg_backend_pid() by a number that follows the seed, so that it
+// counts as a random ID. All get the same one, since earlier runs decide which sessions share a
+// backend.
+func (db *Database) seedPIDs(records []state.Record) {
+	pids := map[string]bool{}
+	for _, pid := range db.pids() {
+		pids[fmt.Sprint(pid)] = true
+	}
+	if len(pids) == 0 {
+		return
+	}
+	// A counter or an amount may equal a process ID by chance. So a column counts only if at least
+	// half of its distinct numbers are process IDs.
+	type column struct{ source, name string }
+	seen := map[column]map[string]bool{}
+	lead := map[column]int{}
+	for _, r := range records {
+		for _, field := range numberField.FindAllStringSubmatch(r.Get(""), -1) {
+			c, number := column{r.Source, field[1]}, field[2]
+			if seen[c] == nil {
+				seen[c] = map[string]bool{}
+			}
+			switch {
+			case seen[c][number]:
+			case pids[number]:
+				lead[c]++
+			default:
+				lead[c]--
+			}
+			seen[c][number] = true
+		}
+	}
+	const maxRealPID = 1 << 22
+	seeded := fmt.Sprint(maxRealPID + rand.NewPCG(db.seed, 0).Uint64()%maxRealPID)
+	for _, r := range records {
+		r.Values[0].Text = numberField.ReplaceAllStringFunc(r.Get(""), func(text string) string {
+			field := numberField.FindStringSubmatch(text)
+			if !pids[field[2]] || lead[column{r.Source, field[1]}] < 0 {
+				return text
+			}
+			return field[1] + seeded + field[3]
+		})
+	}
 }
 
 // sourceOf tells the tables of a second server apart.
@@ -65,6 +127,14 @@ func (db *Database) sourceOf(table string) string {
 func (db *Database) skipNumbers() {
 	_ = db.try(func(ctx context.Context) error {
 		_, err := db.conn.Exec(ctx, `select nextval(s.oid) from (select oid `+ownRelations+` and relkind = 'S') s, generate_series(1, 50)`)
+		return err
+	})
+}
+
+// varyNumbers ignores an error, after which the numbers are merely compared as they are.
+func (db *Database) varyNumbers(round int) {
+	_ = db.try(func(ctx context.Context) error {
+		_, err := db.conn.Exec(ctx, fmt.Sprintf("select fencepost.vary_numbers(%d)", round))
 		return err
 	})
 }

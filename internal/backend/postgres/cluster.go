@@ -35,6 +35,7 @@ type Cluster struct {
 	unreplayed         *regexp.Regexp // matches the functions that do not replay
 	unreplayedInSchema []string
 	readsActivity      bool // the schema does
+	readsPID           bool // the schema does
 
 	mutex   sync.Mutex
 	idle    []*server
@@ -46,6 +47,8 @@ var (
 	seededSQL string
 	//go:embed reset.sql
 	resetSQL string
+	//go:embed state.sql
+	stateSQL string
 	//go:embed schema.sql
 	schemaSQL string
 )
@@ -126,7 +129,8 @@ func (c *Cluster) prepare(url, schema string, setup Setup) error {
 // recordInitial runs a script, and then makes the data what each run starts with.
 func (c *Cluster) recordInitial(ctx context.Context, url, script string) error {
 	// Drop the unused databases, since each server copies the whole directory.
-	roles, err := execute(ctx, url, script, resetSQL, schemaSQL, "update pg_database set datistemplate = false",
+	roles, err := execute(ctx, url, script, resetSQL, stateSQL, schemaSQL,
+		"update pg_database set datistemplate = false",
 		"drop database if exists template0", "drop database if exists template1",
 		"select fencepost.record_schema()", "vacuum freeze",
 		"select fencepost.reset(true)", "select rolname from pg_roles where rolcanlogin")

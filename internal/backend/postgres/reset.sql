@@ -13,6 +13,11 @@ select oid::regclass as name, null::text as restore from pg_class
 where relkind = 'r' and relpersistence <> 't'
 	and relnamespace::regnamespace::text not in ('pg_catalog', 'information_schema', 'fencepost');
 
+-- For state.sql: the round of vary_numbers, and how many gaps it has left. They are reset with the
+-- user's sequences.
+create sequence fencepost.gap_round minvalue 0;
+create sequence fencepost.gaps minvalue 0;
+
 create table fencepost.sequences (name regclass, value bigint, called boolean);
 
 do $$
@@ -73,6 +78,14 @@ begin
 	end if;
 end $$;
 
+-- With CONCURRENTLY, a command that fails leaves an invalid index, and never reaches its end.
+create function fencepost.note_index() returns event_trigger language plpgsql security definer as $$
+begin
+	perform setval('fencepost.schema_changed', greatest(last_value, 1)) from fencepost.schema_changed;
+end $$;
+
+create event trigger fencepost_index on ddl_command_start when tag in ('CREATE INDEX', 'DROP INDEX')
+execute function fencepost.note_index();
 create event trigger fencepost_create on ddl_command_end execute function fencepost.note_ddl();
 create event trigger fencepost_drop on sql_drop execute function fencepost.note_ddl();
 reset search_path;

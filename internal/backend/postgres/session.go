@@ -53,6 +53,7 @@ func (c *session) run(b *batch, refused bool) {
 	default:
 		c.running, c.synced, c.process.committed = b, false, false
 		c.mentionsLocks = c.mentionsLocks || strings.Contains(strings.ToLower(b.text), "lock")
+		c.store.readsPID = c.store.readsPID || readsPID(b.text)
 		if slow, is := c.client.Injected(faults.SlowCommit); is {
 			c.process.commitDelay = slow.Span
 		}

@@ -20,20 +20,29 @@ type store struct {
 	sessions   []*session // those with a backend, oldest first
 	lastID     uint32
 	sendsPings bool              // see ping.go
+	readsPID   bool              // see pids.go
 	ids        map[uint32]uint32 // session IDs by real process ID
 }
 
+// Attached is a server in one world.
+type Attached struct {
+	Dial func() net.Conn
+	// PIDs returns the real process IDs that the run may have stored so far.
+	PIDs func() []uint32
+}
+
 // Attach adds a server with the initial data to a world.
-func (c *Cluster) Attach(w backend.World, address string, keepDeadSessions bool) (dial func() net.Conn, err error) {
+func (c *Cluster) Attach(w backend.World, address string, keepDeadSessions bool) (_ Attached, err error) {
 	s := &store{cluster: c, world: w, ordinal: w.Servers(faults.PostgresFailover), ids: map[uint32]uint32{}}
 	// This comes first, since a prepared world gives the store another cluster.
-	dial = w.Attach(s, backend.Config{
+	dial := w.Attach(s, backend.Config{
 		Address: address, Failover: faults.PostgresFailover, Search: true, KeepDeadSessions: keepDeadSessions,
 	})
 	hooks.Runtime.Outside(func() { s.server, err = s.cluster.acquire() })
+	s.readsPID = s.cluster.readsPID
 	s.sendsPings = s.cluster.readsActivity
 	s.reportUnreplayed(s.cluster.unreplayedInSchema)
-	return dial, err
+	return Attached{Dial: dial, PIDs: s.exposedPIDs}, err
 }
 
 func (s *store) Open(client backend.Client) backend.Session {

@@ -108,6 +108,8 @@ func (c *comparison) missing(of *shaped, lost []*thing) Difference {
 		d.Line = "is missing once"
 	case of.kind == state.Call:
 		d.Line = "is missing several times"
+	case of.kind == state.Definition: // a migration makes it before the workload
+		d.Line = fmt.Sprintf("lacks its %s%s", plural(of.kind, len(lost)), words)
 	case slices.ContainsFunc(lost, isOld):
 		d.Line = fmt.Sprintf("has lost an earlier %s%s", of.kind, words)
 	case made == 1:

@@ -76,6 +76,9 @@ type Value struct {
 	Type string
 }
 
+// Schema is the Source of a Definition.
+const Schema = "schema"
+
 // KeyField has the whole key or path of a record whose Source is General. It is never printed.
 const KeyField = "key"
 

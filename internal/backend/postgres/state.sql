@@ -1,0 +1,86 @@
+-- Runs after reset.sql. It defines what package simpostgres needs to compare the states of runs.
+set search_path = pg_catalog;
+
+create view fencepost.own_tables as
+select oid, oid::regclass::text as name from pg_class
+where oid >= 16384 and relkind in ('r', 'p', 'm') and relpersistence <> 't' and not relispartition
+	and relnamespace <> 'fencepost'::regnamespace;
+
+-- The index of a constraint is listed as that constraint. PostgreSQL 18 has one for each NOT NULL.
+create view fencepost.current_definitions (definition) as
+select json_build_object('column', t.name || '.' || attname, 'type', format_type(atttypid, atttypmod),
+	'nullable', not attnotnull)::text
+from fencepost.own_tables t join pg_attribute on attrelid = t.oid where attnum > 0 and not attisdropped
+union all
+select json_build_object('index', indexrelid::regclass::text, 'definition', pg_get_indexdef(indexrelid),
+	'valid', nullif(indisvalid, true))::text
+from fencepost.own_tables t join pg_index on indrelid = t.oid
+where not exists (select from pg_constraint where conrelid = t.oid and conindid = indexrelid and contype <> 'f')
+union all
+select json_build_object('constraint', conname, 'table', t.name, 'definition', pg_get_constraintdef(c.oid))::text
+from fencepost.own_tables t join pg_constraint c on conrelid = t.oid where contype <> 'n' and conparentid = 0;
+
+create table fencepost.initial_definitions (definition text);
+
+-- A run reads its state many times, so the catalogs are read only after DDL.
+create function fencepost.definitions() returns setof text language plpgsql
+set search_path = pg_catalog, public as $$
+begin
+	if (select last_value from fencepost.schema_changed) = 0 then
+		return query table fencepost.initial_definitions;
+	else
+		return query table fencepost.current_definitions;
+	end if;
+end $$;
+
+-- Gives a sequence a gap that no other sequence and no other round has, as far as half of its
+-- remaining numbers allow.
+create function fencepost.leave_gap(sequence regclass) returns void language plpgsql
+set search_path = pg_catalog as $$
+declare
+	max_rounds constant int = 4;
+	block numeric = max_rounds * nextval('fencepost.gaps') + (select last_value from fencepost.gap_round);
+	latest numeric;
+	step numeric;
+	room numeric;
+	gap numeric;
+begin
+	execute format('select last_value from %s', sequence) into latest;
+	select seqincrement, div(case when seqincrement > 0 then seqmax else seqmin end - latest, seqincrement)
+	into step, room from pg_sequence where seqrelid = sequence;
+	gap = mod(block * least(10007, div(room, 256) + 1), div(room, 2) + 1);
+	if gap > 0 then
+		perform setval(sequence, (latest + gap * step)::bigint);
+	end if;
+end $$;
+
+-- The order is that of the names, since OIDs depend on earlier runs.
+create function fencepost.vary_numbers(round int) returns void language plpgsql
+set search_path = pg_catalog as $$
+declare
+	sequence regclass;
+begin
+	perform setval('fencepost.gap_round', round);
+	for sequence in
+		select oid from pg_class
+		where relkind = 'S' and relpersistence <> 't' and relnamespace <> 'fencepost'::regnamespace
+		order by oid::regclass::text
+	loop
+		perform fencepost.leave_gap(sequence);
+	end loop;
+end $$;
+
+create function fencepost.vary_new_sequences() returns event_trigger language plpgsql security definer
+set search_path = pg_catalog as $$
+begin
+	if (select last_value from fencepost.gap_round) > 0 then
+		perform fencepost.leave_gap(objid) from pg_event_trigger_ddl_commands()
+		where command_tag = 'CREATE SEQUENCE';
+	end if;
+end $$;
+
+create event trigger fencepost_sequence on ddl_command_end execute function fencepost.vary_new_sequences();
+
+set search_path = pg_catalog, public;
+insert into fencepost.initial_definitions table fencepost.current_definitions;
+reset search_path;
