@@ -2,12 +2,16 @@
 
 package simdisk
 
+import "io/fs"
+
 // Supported reports whether system calls are intercepted on this platform.
 const Supported = false
 
 type kernelState struct{}
 
 func (*Storage) release() {}
+
+func (*Storage) isTracked(fs.FileInfo) bool { return false }
 
 // Process is the open files of one life of a process. Here it has none.
 type Process struct{}

@@ -137,6 +137,7 @@ func (p *Process) onMachine(path string, to access) place {
 		if parent, err := filepath.EvalSymlinks(filepath.Dir(path)); err == nil {
 			at.real = filepath.Join(parent, at.name)
 		}
+		p.disk.changesPath(at.real)
 	}
 	return at
 }

@@ -62,6 +62,8 @@ type Disk struct {
 	removed   map[string]bool // paths that no longer lead to the machine's files
 	fullUntil time.Time
 	filling   bool // the next write that needs space gets half of it
+
+	changedPaths map[string]bool // of the machine, by processes that are not confined
 }
 
 // Disk returns the disk of a host.

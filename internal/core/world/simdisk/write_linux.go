@@ -73,6 +73,11 @@ func (s *Storage) track(number int, id fileID, name string) *file {
 	return f
 }
 
+func (s *Storage) isTracked(info os.FileInfo) bool {
+	status := info.Sys().(*syscall.Stat_t)
+	return s.known[fileID{status.Dev, status.Ino}] != nil
+}
+
 // modified records a change, and dates the file by the simulated clock.
 func (p *Process) modified(number int, f *file, c change) {
 	p.disk.changed(f, c)

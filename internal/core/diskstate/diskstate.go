@@ -1,0 +1,87 @@
+// Package diskstate is the store of what programs keep on their disks. It lists the SQLite
+// databases, and names every other file that a program has written.
+package diskstate
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
+)
+
+// maxNames bounds the files that are named for each process.
+const maxNames = 4
+
+type store struct {
+	storage *simdisk.Storage
+	// databases has the latest reading of each, by its path.
+	databases map[string]*database
+}
+
+// Store returns the store of one run's disks. It reads them outside the simulation, where it uses
+// none of the run's random numbers, goroutines and time.
+func Store(storage *simdisk.Storage) state.Store {
+	s := &store{storage: storage, databases: map[string]*database{}}
+	return state.Store{Name: "the disks", List: s.list, Unlisted: s.unlisted}
+}
+
+// list never fails. A database that cannot be read has no records, and unlisted names it.
+func (s *store) list() (records []state.Record, _ error) {
+	hooks.Runtime.Outside(func() {
+		for _, file := range s.storage.List() {
+			if db := s.read(file); db != nil {
+				records = append(records, db.records...)
+			}
+		}
+	})
+	return records, nil
+}
+
+func (s *store) unlisted() (all []string) {
+	hooks.Runtime.Outside(func() {
+		byHost := s.unlistedByHost()
+		for _, host := range slices.Sorted(maps.Keys(byHost)) {
+			names := byHost[host]
+			for _, name := range names[:min(len(names), maxNames)] {
+				all = append(all, fmt.Sprintf("%s:%s", host, name))
+			}
+			if len(names) > maxNames {
+				all = append(all, "and more files of "+host)
+			}
+		}
+	})
+	return all
+}
+
+// unlistedByHost puts the databases first, since they matter most.
+func (s *store) unlistedByHost() map[string][]string {
+	files := s.storage.List()
+	byHost := map[string][]string{}
+	ofDatabase := map[string]bool{}
+	for _, file := range files {
+		db := s.read(file)
+		if db == nil {
+			continue
+		}
+		for _, suffix := range []string{"", journalSuffix, walSuffix, indexSuffix} {
+			ofDatabase[file.Path+suffix] = true
+		}
+		for _, gap := range db.gaps {
+			byHost[file.Host] = append(byHost[file.Host], fmt.Sprintf("%s (%s)", state.General(file.Name), gap))
+		}
+	}
+	others := map[string][]string{}
+	for _, file := range files {
+		if file.Written && !ofDatabase[file.Path] {
+			others[file.Host] = append(others[file.Host], state.General(file.Name))
+		}
+	}
+	for host, names := range others {
+		slices.Sort(names)
+		byHost[host] = append(byHost[host], slices.Compact(names)...)
+	}
+	return byHost
+}

@@ -1,0 +1,61 @@
+package simdisk
+
+// The files that a run has at one moment, for comparing it with other runs.
+
+import (
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// Listed is a regular file.
+type Listed struct {
+	Host string
+	// Name is as a confined process gives it. For a file outside the disks it is the base name.
+	Name string
+	// Path is where the file is on the machine.
+	Path string
+	// OnDisk is false for a file of the machine, which all runs share.
+	OnDisk bool
+	// Written says that a process of this run has opened the file for writing.
+	Written bool
+}
+
+// List returns the files on all disks, and those that processes have written elsewhere. It skips
+// what it cannot read.
+func (s *Storage) List() (all []Listed) {
+	for _, host := range slices.Sorted(maps.Keys(s.disks)) {
+		d := s.disks[host]
+		for _, path := range slices.Sorted(maps.Keys(d.changedPaths)) {
+			info, err := os.Lstat(path)
+			if err == nil && info.Mode().IsRegular() && !s.holds(path) && s.isTracked(info) {
+				all = append(all, Listed{Host: host, Name: filepath.Base(path), Path: path, Written: true})
+			}
+		}
+		if d.root == "" {
+			continue
+		}
+		_ = filepath.WalkDir(d.root, func(path string, entry fs.DirEntry, err error) error {
+			if err != nil || !entry.Type().IsRegular() {
+				return nil
+			}
+			if info, err := entry.Info(); err == nil {
+				name := strings.TrimPrefix(filepath.ToSlash(path[len(d.root):]), WorkingDirectory+"/")
+				all = append(all, Listed{Host: host, Name: name, Path: path, OnDisk: true, Written: s.isTracked(info)})
+			}
+			return nil
+		})
+	}
+	return all
+}
+
+// changesPath notes a path that a process which is not confined may change.
+func (d *Disk) changesPath(path string) {
+	if d.changedPaths == nil {
+		d.changedPaths = map[string]bool{}
+	}
+	d.changedPaths[path] = true
+}
