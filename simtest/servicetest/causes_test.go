@@ -147,7 +147,7 @@ func TestAStalledCallIsSlowOnlyIfItSucceeds(t *testing.T) {
 func TestOutcomesAreListedByCause(t *testing.T) {
 	var kinds []string
 	lines := linesOf(t, simtest.Options{}, onRedis(func(db *redis.Client, r *http.Request) error {
-		err := errors.Join(db.Set(r.Context(), "lease", 1, time.Second).Err(), mail("7"))
+		err := errors.Join(db.Set(r.Context(), "lease", 1, 2*time.Second).Err(), mail("7"))
 		if err == nil && db.Exists(r.Context(), "lease").Val() == 0 {
 			return errors.New("the lease has ended")
 		}

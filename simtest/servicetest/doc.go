@@ -1,4 +1,4 @@
-// Package servicetest runs an application under faults, and lists every way in which a request can
+// Package servicetest runs an application under faults, and lists every way in which its work can
 // end. It needs no invariant: it compares what each run leaves behind with what runs without faults
 // leave.
 //
@@ -20,6 +20,9 @@
 //		})
 //	}
 //
+// In place of Requests, Service.Flow takes ordinary client code, whose requests may use earlier
+// answers.
+//
 // [CheckEndpoint] is for a service whose requests have an ID that shows in their effect. It makes
 // up new requests, so it can also tell whether each replica still works after a fault, and which
 // repeats no store of keys could prevent.
@@ -33,10 +36,11 @@
 // hosts, and whether each request was accepted. Memory, headers and the bodies of answers are not
 // part of it.
 //
-// The references are runs without faults that send each request once, in each order, to one replica
-// of each program. A run is compared with those orders that its client has not ruled out by waiting
-// for an answer. Further runs vary the random numbers, the clock and the schedule, one at a time.
-// They show which words of the state are IDs, which are times, and which a race decides.
+// The references are runs without faults that send each request once, to one replica of each
+// program. Requests have one for each order, and a run is compared with those that its client has
+// not ruled out by waiting for an answer. Further runs vary the random numbers, the clock and the
+// schedule, one at a time. They show which words of the state are IDs, which are times, and which a
+// race decides.
 //
 // A run has settled when its faults are over, and nothing has changed for Recovery. It waits three
 // times as long before it reports an outcome that is not approved.
