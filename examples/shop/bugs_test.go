@@ -78,31 +78,33 @@ func TestEachBugIsAnOutcome(t *testing.T) {
 		kind      faults.Kind
 		want      string
 	}{
-		{"TestShop", "no-transaction", faults.Crash, "POST mail.example/send is missing when: crash"},
+		{"TestShop", "no-transaction", faults.Crash, "POST mail.example/send is missing once when: crash"},
 		{"TestShop", "lost-update", faults.Stall, "accounts.cents is lower when: no fault"},
 		{"TestShop", "lost-mail", faults.SetClock, "POST mail.example/send is missing when: failed call to mail.example"},
 		{"TestOrders", "cancel-race", faults.Stall, "X when: no fault"},
 		{"TestOrders", "coupon-race", faults.Stall, "POST /users/ada/coupon is accepted twice when: no fault"},
 		{"TestOrders", "lost-reminder", faults.Crash, "POST mail.example/reminders is missing when: crash"},
 	} {
-		var options simtest.Options // one column is enough, and the whole table takes a minute
-		for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
-			if entry.Kind != c.kind {
-				options.Without = append(options.Without, entry.Kind)
-			}
-		}
-		printed := &recorder{TB: t}
-		servicetest.Check(printed, options, approved(t, c.test, c.bug))
-		if text := printed.text.String(); !strings.Contains(text, "\napprove "+c.want) {
-			t.Errorf("%s: want %q in:\n%s", c.bug, c.want, text)
-		}
-		for _, page := range []string{"../../README.md", "../../docs/guide/applications.md"} {
-			for _, block := range documented.Blocks(t, page) {
-				if c.bug == "no-transaction" && strings.Contains(block.Text, "NOT APPROVED") {
-					block.ExpectIn(t, printed.text.String())
+		t.Run(c.bug, func(t *testing.T) {
+			var options simtest.Options // one column is enough, and the whole table takes minutes
+			for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
+				if entry.Kind != c.kind {
+					options.Without = append(options.Without, entry.Kind)
 				}
 			}
-		}
+			printed := &recorder{TB: t}
+			servicetest.Check(printed, options, approved(t, c.test, c.bug))
+			if text := printed.text.String(); !strings.Contains(text, "\napprove "+c.want) {
+				t.Errorf("%s: want %q in:\n%s", c.bug, c.want, text)
+			}
+			for _, page := range []string{"../../README.md", "../../docs/guide/applications.md"} {
+				for _, block := range documented.Blocks(t, page) {
+					if c.bug == "no-transaction" && strings.Contains(block.Text, "NOT APPROVED") {
+						block.ExpectIn(t, printed.text.String())
+					}
+				}
+			}
+		})
 	}
 }
 

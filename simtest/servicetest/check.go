@@ -12,7 +12,8 @@ import (
 
 // Check runs the crash table of an application, and fails the test for each outcome that is not
 // approved in the file testdata/simtest/TESTNAME/approved. Its output has the line that approves
-// one under its causes. With FENCEPOST_APPROVE=1 it adds those lines to the file, for you to review.
+// one under its causes. With FENCEPOST_APPROVE=1 it adds those lines to the file, for you to
+// review.
 //
 // open is called once for every run. It adds the application's stores to the world, with their
 // prior state. The names client and observer are taken.

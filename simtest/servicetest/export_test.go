@@ -7,8 +7,8 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// Settled returns the state that an application leaves without faults, its form, and what the output
-// says about that.
+// Settled returns the state that an application leaves without faults, its form, and what the
+// output says about that.
 func Settled(open func(*simtest.World) Service) (outcome.Listing, *outcome.Form, []string, error) {
 	a := &application{open: open}
 	if _, err := simtest.Explore(simtest.Options{Plan: "scene in-order"}, a.build); err != nil {

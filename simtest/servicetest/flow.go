@@ -1,7 +1,7 @@
 package servicetest
 
-// The client of a Service.Flow. Each of its requests waits until the driver has sent it, as often as
-// the scene asks, and has its final answer.
+// The client of a Service.Flow. Each of its requests waits until the driver has sent it, as often
+// as the scene asks, and has its final answer.
 
 import (
 	"cmp"

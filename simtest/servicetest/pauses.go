@@ -70,8 +70,8 @@ func (d *serviceDriver) awaitFlow(now time.Duration) {
 }
 
 // idleAfter returns for how long nothing is expected to happen, in a run whose pause has its own
-// beginning. Work may follow from that beginning or from the wall clock, so both times count. Around
-// them, the programs get time to take their leases again.
+// beginning. Work may follow from that beginning or from the wall clock, so both times count.
+// Around them, the programs get time to take their leases again.
 func (p *pause) idleAfter(begun, now time.Time, recovery time.Duration) time.Duration {
 	delay := begun.Sub(p.begins)
 	for _, at := range append(slices.Clip(p.work), p.ends) {

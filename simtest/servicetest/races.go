@@ -66,8 +66,8 @@ func (d *serviceDriver) isRivalDue() bool {
 	return len(d.run.Faults) > 0 && !isReading
 }
 
-// answerEarly lets a flow go on to the rival while the step before it is held. It gets the answer of
-// the run without that hold, of which the rival uses nothing.
+// answerEarly lets a flow go on to the rival while the step before it is held. It gets the answer
+// of the run without that hold, of which the rival uses nothing.
 func (d *serviceDriver) answerEarly() {
 	replies := d.run.Usual.Replies
 	if d.probe != nil {
@@ -81,14 +81,14 @@ func (d *serviceDriver) answerEarly() {
 	d.steps[held].early = &replies[held]
 }
 
-// holdFor is long enough for a step and its work in the background, and ends before the client would
-// give up.
+// holdFor is long enough for a step and its work in the background, and ends before the client
+// would give up.
 func (d *serviceDriver) holdFor(lag time.Duration) time.Duration {
 	return min(time.Second+lag, d.timeout()-time.Second).Round(time.Millisecond)
 }
 
-// probeRace returns the probes of each sequential order: the usual one, and those in which the rival
-// comes before the other step or before its work in the background.
+// probeRace returns the probes of each sequential order: the usual one, and those in which the
+// rival comes before the other step or before its work in the background.
 func (a *application) probeRace(r race, play crashtable.Player) ([][]*probe, error) {
 	usual, err := a.probeAll(r.script(), fewVariations, play)
 	if err != nil || len(usual) == 0 {
@@ -114,8 +114,8 @@ func (a *application) probeRace(r race, play crashtable.Player) ([][]*probe, err
 	return orders, nil
 }
 
-// heldAtFirst returns the variations of some probes, each with a hold before the first of some calls
-// of the step before the rival. Nothing of that work has then happened when the rival runs.
+// heldAtFirst returns the variations of some probes, each with a hold before the first of some
+// calls of the step before the rival. Nothing of that work has then happened when the rival runs.
 func heldAtFirst(probes []*probe, rival int, callsOf func(stepOutline) []crashtable.Deed) (all []variation) {
 	for _, p := range probes {
 		if len(p.outline.steps) <= rival || len(callsOf(p.outline.steps[rival-1])) == 0 {

@@ -44,8 +44,8 @@ type Service struct {
 	// once in every run, in the client's process, which gets no faults.
 	Flow func(ctx context.Context, client *http.Client) error
 	// Requests is a flow whose steps are independent, so each order of them is run. It lists one to
-	// four, in their usual order. A status from 200 to 299 accepts a request, as does 303. After any
-	// other the client tries again, until Recovery has passed.
+	// four, in their usual order. A status from 200 to 299 accepts a request, as does 303. After
+	// any other the client tries again, until Recovery has passed.
 	Requests []Request
 	// Final lists the statuses after which it does not try again, such as 409 for "already done".
 	Final []int

@@ -115,8 +115,8 @@ var (
 
 const lostMail, repeatedMail = "POST mail.example/send is missing", "POST mail.example/send is repeated"
 
-// wantOutcomes requires that exactly these differences are not approved, under whichever causes, and
-// that the plan of each ending leads to it.
+// wantOutcomes requires that exactly these differences are not approved, under whichever causes,
+// and that the plan of each ending leads to it.
 func wantOutcomes(t *testing.T, options simtest.Options, open opener, want ...string) *simtest.Report {
 	t.Helper()
 	report, err := servicetest.Explore(options, open)

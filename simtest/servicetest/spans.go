@@ -34,7 +34,8 @@ func (d *serviceDriver) spans() []crashtable.Span {
 	return append(spans, d.wholeSpans()...)
 }
 
-// ofWorkers returns a span for each process under test. In the first scene each program has its row.
+// ofWorkers returns a span for each process under test. In the first scene each program has its
+// row.
 func (d *serviceDriver) ofWorkers(from, to crashtable.Moment, change func(*crashtable.Span)) (spans []crashtable.Span) {
 	for _, group := range d.service.workers() {
 		for _, worker := range group {
@@ -76,7 +77,8 @@ func (d *serviceDriver) startSpans() (spans []crashtable.Span) {
 	return spans
 }
 
-// until returns when the request after a moment is sent that is a step, or else when the work is over.
+// until returns when the request after a moment is sent that is a step, or else when the work is
+// over.
 func (d *serviceDriver) until(after crashtable.Moment) crashtable.Moment {
 	end := d.idle
 	for _, s := range d.steps {

@@ -233,8 +233,8 @@ func roundTrip(request *http.Request) error {
 	return err
 }
 
-// exchange makes one try. Each has its own connection, or net/http might repeat a request by itself.
-// See Other is how a form says that it is done.
+// exchange makes one try. Each has its own connection, or net/http might repeat a request by
+// itself. See Other is how a form says that it is done.
 func exchange(request *http.Request) (history.Reply, error) {
 	received, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
 	if err != nil {

@@ -24,8 +24,8 @@ func (r *Run) Jump(span time.Duration) {
 	}})
 }
 
-// confirm repeats a run without its jumps, if it is the first to fail with its outcome. The outcomes
-// of that run replace its own.
+// confirm repeats a run without its jumps, if it is the first to fail with its outcome. The
+// outcomes of that run replace its own.
 func (t *Filler) confirm(trial Trial, o *tableOutcome) error {
 	isNew := func(h Harm) bool {
 		_, known := t.confirmed.Load(h.Subject)

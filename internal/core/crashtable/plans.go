@@ -101,7 +101,7 @@ type Planner struct {
 	reached map[string]bool
 	// named has those that a worker of another kind dials, for which no replica can stand in.
 	named map[string]bool
-	// faulted has the calls that have had every fault. skipped, polls and laterTurns have had fewer.
+	// faulted has the calls that have had every fault. The next three have had fewer.
 	faulted           map[callKey]bool
 	skipped           []skippedCall
 	polls, laterTurns []call

@@ -15,8 +15,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 )
 
-// maxTurns bounds how often one line of one step gets faults, as in a loop. A commit of SQLite takes
-// many writes of one line.
+// maxTurns bounds how often one line of one step gets faults, as in a loop. A commit of SQLite
+// takes many writes of one line.
 const maxTurns, maxTurnsOnFile = 8, 64
 
 // maxSlowSpans bounds the lengths of a slow call.
@@ -159,8 +159,8 @@ func (p *Planner) hold(deed Deed, length time.Duration) {
 	}
 }
 
-// slowSpans returns the lengths of calls that outlast a poll or a lease of the run, and may still be
-// within their timeouts. The stalled calls of the table outlast those too.
+// slowSpans returns the lengths of calls that outlast a poll or a lease of the run, and may still
+// be within their timeouts. The stalled calls of the table outlast those too.
 func (p *Planner) slowSpans(deeds []Deed) (spans []time.Duration) {
 	var periods, leases []time.Duration
 	for _, deed := range deeds {

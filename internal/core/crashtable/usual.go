@@ -94,8 +94,8 @@ func (u *Usuals) Learn(need *NeedsUsual, simulate Simulate, lease time.Duration,
 }
 
 // For returns nil if that is yet to be learned. Whether every process gets its turn depends on the
-// workload, and so do the outcomes that need no fault. A table has played that already, and a single
-// plan plays it here.
+// workload, and so do the outcomes that need no fault. A table has played that already, and a
+// single plan plays it here.
 func (u *Usuals) For(trial search.Trial, simulate Simulate) *history.Usual {
 	dependsOnWorkload := u.compares || Test{Scene: trial.Plan.Scene}.IsScripted()
 	if u.general == nil || !dependsOnWorkload || len(trial.Plan.Faults) == 0 {

@@ -82,8 +82,8 @@ func (r *Review) addUnused(rules, unused []*rule, verdicts []*Verdict) {
 	r.Unmatched = append(r.Unmatched, "matches no outcome: "+subject)
 }
 
-// nearestTo returns the line of the verdict that shares most of its words with a text, if any shares
-// half of them.
+// nearestTo returns the line of the verdict that shares most of its words with a text, if any
+// shares half of them.
 func nearestTo(text string, verdicts []*Verdict) (nearest string) {
 	wordsOf := func(text string) []string {
 		words := wordOfName.FindAllString(strings.ToLower(text), -1)

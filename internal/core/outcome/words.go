@@ -92,7 +92,8 @@ func unitOf(word string, run time.Time) time.Duration {
 	return 0
 }
 
-// parseTime reads a timestamp, or a Unix time in a unit unless that is 0. Without a zone, it is UTC.
+// parseTime reads a timestamp, or a Unix time in a unit unless that is 0. Without a zone, it is
+// UTC.
 func parseTime(word string, unit time.Duration) (time.Time, bool) {
 	if parts := wholeTime.FindStringSubmatch(word); parts != nil {
 		at, err := time.Parse("2006-01-02 15:04:05", parts[1]+" "+parts[2])

@@ -213,7 +213,9 @@ func (f *fork) followOthers(usual *Trace, twin *step) {
 	}
 	f.missing = lost
 	f.done = nil
-	isDone := func(s *step) bool { return s.issued < lost.issued && isWork(s) && wanted[s.site()] < minPolls && had[s.site()] > 0 }
+	isDone := func(s *step) bool {
+		return s.issued < lost.issued && isWork(s) && wanted[s.site()] < minPolls && had[s.site()] > 0
+	}
 	if prior := last(usual.steps, isDone); prior != nil {
 		f.done = first(f.steps, func(s *step) bool { return isWork(s) && s.site() == prior.site() })
 	}
