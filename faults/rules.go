@@ -8,7 +8,7 @@ import (
 
 // Rules is the part of a plan that says how package simtest runs it:
 //
-//	rules wait-for-jobs checkup store-timers
+//	rules wait-for-jobs checkup store-timers skip-idle
 //	rules none
 //
 // A release that changes how runs go adds a rule. A plan that states its rules runs under those
@@ -21,6 +21,9 @@ type Rules struct {
 	Checkup bool `json:",omitempty"`
 	// StoreTimers runs TCP's timers on connections to stores.
 	StoreTimers bool `json:",omitempty"`
+	// SkipIdle lets the runs of an application skip idle polls, and restarts a program that fails
+	// at every start with a growing delay.
+	SkipIdle bool `json:",omitempty"`
 }
 
 // rule is the name of a field of Rules in a plan.
@@ -34,6 +37,7 @@ func (r *Rules) all() []rule {
 		{"wait-for-jobs", &r.WaitForJobs},
 		{"checkup", &r.Checkup},
 		{"store-timers", &r.StoreTimers},
+		{"skip-idle", &r.SkipIdle},
 	}
 }
 

@@ -63,7 +63,9 @@ type tableRun struct {
 	options  Options
 	patient  bool
 	checksUp bool // see faults.Rules
-	usual    *history.Usual
+	// skipsIdle is faults.Rules.SkipIdle.
+	skipsIdle bool
+	usual     *history.Usual
 }
 
 // CrashTable is where packages queuetest and locktest attach. Tests cannot call it, since its
@@ -94,6 +96,7 @@ func (w *World) tableTest() crashtable.Test {
 	asKept := !w.table.checksUp && w.table.scene != crashtable.Generated
 	return crashtable.Test{
 		Scene: w.table.scene, Workload: w.given, Patient: w.table.patient, AsKept: asKept,
+		SkipsIdle: w.table.skipsIdle, HasFaults: len(w.faults) > 0,
 		// A limit that fits the fixed workload may leave no time for a checkup.
 		EndsEarly:    asKept || (0 < w.explicitLimit && w.explicitLimit < defaultLimit),
 		MayStop:      w.table.options.mayStop,

@@ -1,11 +1,13 @@
 package simtest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"runtime/debug"
@@ -44,6 +46,10 @@ type Program struct {
 	// Env is the environment, as KEY=VALUE. Nothing is inherited from the test. Under World.Exec,
 	// [MongoURI] in a value or in Args stands for the address of the world's MongoDB.
 	Env []string
+	// Dir is a folder of your machine, such as "..", in which a program of World.Exec starts. It can
+	// read its templates and migrations there, and a write changes only its own copy. By default it
+	// starts in an empty folder. Dir needs Linux.
+	Dir string
 }
 
 // Exec adds a process that runs a whole program. Each incarnation starts as a real one does, with
@@ -58,7 +64,8 @@ type Program struct {
 // Exec needs the deterministic runtime; see [Main].
 func (w *World) Exec(name string, program Program) {
 	image, err := program.image()
-	if err != nil {
+	folder, folderErr := program.folder()
+	if err = cmp.Or(err, folderErr); err != nil {
 		w.refuse(fmt.Errorf("World.Exec(%q): %w", name, err))
 	}
 	main := program.Main
@@ -77,7 +84,10 @@ func (w *World) Exec(name string, program Program) {
 			return list
 		}
 		args := append([]string{commandName(image.Path)}, expand(program.Args...)...)
-		simos.Current().Exec(image, args, append([]string{"HOSTNAME=" + name}, expand(program.Env...)...))
+		env := append([]string{"HOSTNAME=" + name}, expand(program.Env...)...)
+		if err := simos.Current().Exec(image, args, env, folder); err != nil {
+			return err
+		}
 		main()
 		return nil
 	})
@@ -95,6 +105,8 @@ func (w *World) Command(name string, program Program) {
 	switch {
 	case name == "" || strings.Contains(name, "/"):
 		err = errors.New("name must be a file name without a folder")
+	case program.Dir != "":
+		err = errors.New("a command starts in its caller's folder, so it has no Program.Dir")
 	case err == nil && !simdisk.Supported:
 		err = errors.New("subprocesses are simulated on Linux only")
 	}
@@ -106,6 +118,27 @@ func (w *World) Command(name string, program Program) {
 		command.Main = image.Main
 	}
 	w.stores.kernel.AddCommand(name, command)
+}
+
+// folder returns the absolute path of Dir, or "".
+func (p Program) folder() (path string, err error) {
+	if p.Dir == "" {
+		return "", nil
+	}
+	if !simdisk.Supported {
+		return "", errors.New("Program.Dir needs Linux, where files are simulated")
+	}
+	var info os.FileInfo
+	if path, err = filepath.Abs(p.Dir); err == nil {
+		info, err = os.Stat(path)
+	}
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("Program.Dir: %w", err)
+	case !info.IsDir():
+		return "", fmt.Errorf("Program.Dir: %s is not a folder", path)
+	}
+	return path, nil
 }
 
 func (p Program) image() (*simos.Image, error) {

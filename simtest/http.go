@@ -22,7 +22,7 @@ import (
 // Serve adds an external HTTP service under a host name, such as a payment provider. It belongs to
 // no process, so it survives crashes. It handles one request at a time, and the handler may sleep.
 // Processes reach it with any http.Client, or without the deterministic runtime with
-// [Process.HTTPClient].
+// [Process.HTTPClient]. The name resolves to a public IP address, which leads to the handler too.
 //
 // A handler that flushes streams its response: the client gets it so far, and the next request is
 // handled meanwhile. A request's context is cancelled if its client leaves while the handler runs.
@@ -100,10 +100,10 @@ func received(sent *http.Request, body string) (*http.Request, error) {
 }
 
 // upgrade sends a request over a connection of its own, which the handler can take over.
-func (t *transport) upgrade(client *http.Transport, request *http.Request) (*http.Response, error) {
+func (t *transport) upgrade(client *http.Transport, host string, request *http.Request) (*http.Response, error) {
 	out := request.Clone(request.Context())
 	out.Host = cmp.Or(request.Host, request.URL.Host)
-	out.URL.Scheme, out.URL.Host = "http", t.world.stores.kernel.HandlerAddress(request.URL.Hostname())
+	out.URL.Scheme, out.URL.Host = "http", t.world.stores.kernel.HandlerAddress(host)
 	response, err := (&http.Transport{ResponseHeaderTimeout: client.ResponseHeaderTimeout}).RoundTrip(out)
 	if err == nil {
 		response.Request = request
@@ -118,9 +118,9 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 
 // RoundTripAs is called by the patched http.Transport, with its error for ResponseHeaderTimeout.
 func (t *transport) RoundTripAs(client *http.Transport, request *http.Request, headerTimeout error) (*http.Response, error) {
-	host := request.URL.Hostname()
+	host := t.world.stores.kernel.ServedName(request.URL.Hostname())
 	if request.Header.Get("Upgrade") != "" && simos.Current() != nil && t.world.servers[host] != nil {
-		return t.upgrade(client, request)
+		return t.upgrade(client, host, request)
 	}
 	var body strings.Builder
 	if request.Body != nil {

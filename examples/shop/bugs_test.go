@@ -81,7 +81,7 @@ func TestEachBugIsAnOutcome(t *testing.T) {
 		{"TestShop", "no-transaction", faults.Crash, "POST mail.example/send is missing once when: crash"},
 		{"TestShop", "lost-update", faults.Stall, "accounts.cents is lower when: no fault"},
 		{"TestShop", "lost-mail", faults.SetClock, "POST mail.example/send is missing when: failed call to mail.example"},
-		{"TestOrders", "cancel-race", faults.Stall, "X when: no fault"},
+		{"TestOrders", "cancel-race", faults.Stall, "POST /orders/*/cancel is accepted when: no fault"},
 		{"TestOrders", "coupon-race", faults.Stall, "POST /users/ada/coupon is accepted twice when: no fault"},
 		{"TestOrders", "lost-reminder", faults.Crash, "POST mail.example/reminders is missing when: crash"},
 	} {

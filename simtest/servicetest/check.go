@@ -26,7 +26,7 @@ func Check(t testing.TB, options simtest.Options, open func(w *simtest.World) Se
 	if open == nil {
 		t.Fatal(invalid(errNoAdapter))
 	}
-	a := &application{open: open}
+	a := newApplication(options, open)
 	path, text, err := runner.FolderOf(t.Name()).ReadBeside(runner.ApprovedFile)
 	if err == nil {
 		err = a.approvals.Parse(text)
@@ -43,7 +43,7 @@ func Explore(options simtest.Options, open func(w *simtest.World) Service) (*sim
 	if open == nil {
 		return nil, invalid(errNoAdapter)
 	}
-	return simtest.Explore(tableOnly(options), (&application{open: open}).build)
+	return simtest.Explore(tableOnly(options), newApplication(options, open).build)
 }
 
 func tableOnly(options simtest.Options) simtest.Options {
@@ -61,6 +61,12 @@ type application struct {
 	probe      *probe
 	references *references
 	outline    outline
+	// isSearched says that the general search follows the table. It confirms no jumps.
+	isSearched bool
+}
+
+func newApplication(options simtest.Options, open func(*simtest.World) Service) *application {
+	return &application{open: open, isSearched: tableOnly(options).Runs != simtest.NoRuns}
 }
 
 func (a *application) build(w *simtest.World) {

@@ -60,7 +60,7 @@ func (d *serviceDriver) awaitFlow(now time.Duration) {
 		d.flow.isOver = true
 		return
 	}
-	if usual == nil || silent <= longSleep*d.recovery || d.outline.isSlow || d.run.Patient {
+	if usual == nil || silent <= longSleep*d.recovery || d.outline.isSlow || !d.run.MayJump() {
 		return
 	}
 	start := d.run.Start()

@@ -101,6 +101,7 @@ type probe struct {
 	refusal           error
 	setupErr, flowErr error
 	outline           outline
+	hasJumped         bool
 	// acceptedTwice has the indexes of such steps.
 	acceptedTwice []int
 	// rivalTakes is for how long a call must be held for the rival of its script.
@@ -185,6 +186,7 @@ func (d *serviceDriver) endProbe(now time.Duration) {
 		p.after.Records = []state.Record{}
 	}
 	p.replies = d.replies
+	p.hasJumped = d.run.HasJumped()
 	p.flowErr = d.flow.failure
 	p.acceptedTwice = d.acceptedTwice()
 	if p.isSurvey || d.script.rival > 0 {

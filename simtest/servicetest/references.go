@@ -71,7 +71,7 @@ func (a *application) learn(service Service, play crashtable.Player) error {
 		a.outline = slow[0].outline
 	}
 	r, err := a.learnAtPace(service, play)
-	if err == nil && service.Flow != nil && len(slow) > 0 && len(r.all) > 0 && !r.has(slow[0].after) {
+	if err == nil && len(slow) > 0 && len(r.all) > 0 && (service.Flow != nil || r.all[0].probes[0].hasJumped) && !r.has(slow[0].after) {
 		a.outline.isSlow = true
 		r, err = a.learnAtPace(service, play)
 	}
@@ -225,9 +225,9 @@ func (r *references) describe(service Service, o outline) {
 	r.list("not checked, since they cannot be listed", plain.unlisted)
 	switch {
 	case o.isSlow:
-		r.report = append(r.report, "the runs are slow, since the flow ends otherwise if it skips its idle time")
-	case len(o.pauses) > 0:
-		r.report = append(r.report, "not checked: the polls while the flow sleeps, apart from those around its work. The runs skip that time")
+		r.report = append(r.report, "the runs are slow, since they end otherwise if they skip their idle time")
+	case plain.hasJumped:
+		r.report = append(r.report, "not checked: the polls of long idle stretches, apart from those around work. The runs skip that time")
 	}
 	var told []string
 	for _, want := range r.all[1:] {

@@ -64,6 +64,7 @@ func (a *application) newDriver(w *simtest.World, service Service) (*serviceDriv
 	d.hasHosts = len(service.hosts())+len(w.Stores().Hosts()) > 0
 	scripts := service.scripts(a.outline, d.hasHosts)
 	d.run = w.CrashTable(d.subject(scripts))
+	d.run.SlowRestarts()
 	for i, name := range namesOf(service.Requests) {
 		d.steps = append(d.steps, d.newStep(service.Requests[i], name))
 	}
@@ -180,6 +181,8 @@ func (d *serviceDriver) Step(now crashtable.Moment) (done bool) {
 	case d.judged:
 		d.run.BeginCheckup()
 		return true
+	case d.run.IsSuspended():
+		return false
 	case !d.started.IsSet():
 		if d.hasStarted(now.Time) {
 			d.started = now
@@ -190,7 +193,19 @@ func (d *serviceDriver) Step(now crashtable.Moment) (done bool) {
 	case d.advance(now):
 		d.settle(now)
 	}
+	if d.isWaiting() {
+		d.run.SkipPolls()
+	}
 	return false
+}
+
+// isWaiting reports whether the client does nothing until more time has passed.
+func (d *serviceDriver) isWaiting() bool {
+	inSetup := d.started.IsSet() && !d.ready
+	inFlow := d.service.Flow != nil && d.begun.IsSet() && !d.flow.isOver && len(d.flow.waiting) == 0
+	isSurvey := d.probe != nil && d.probe.isSurvey
+	mustWatch := isSurvey || d.outline.isSlow || d.isSearched
+	return !d.judged && !inSetup && !inFlow && !mustWatch && !slices.ContainsFunc(d.run.Keys, d.run.IsPending)
 }
 
 // hasStarted lets the faults of the start-up end first, unless a client that tries again can meet

@@ -124,11 +124,19 @@ func (d *serviceDriver) settle(now crashtable.Moment) {
 	d.last = snapshot
 	d.listing = listing
 	switch {
-	case d.run.IsQuiet(d.idle.Time, now.Time):
+	case d.run.IsQuiet(d.idle.Time+d.lateness(), now.Time):
 		d.compare(d.run.IsQuiet(d.idle.Time+(patience-1)*d.recovery, now.Time))
 	case isRestless && d.idle == now:
 		d.compare(true, outcome.NotSettled)
 	}
+}
+
+// lateness is by how much jumps may have delayed a timer.
+func (d *serviceDriver) lateness() time.Duration {
+	if d.run.HasJumped() {
+		return d.recovery
+	}
+	return 0
 }
 
 // compare ends the run if its outcome is harmless, or if it has waited long enough.

@@ -6,12 +6,70 @@ package crashtable
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
+	"github.com/fencepost-sim/fencepost/internal/core/window"
 )
+
+const (
+	// Below minRecovery the polls cost too little to skip them.
+	minRecovery = 2 * time.Minute
+	// watchesPolls is for how long the workers must have only polled.
+	watchesPolls = 20 * time.Second
+)
+
+type jumps struct {
+	hasJumped bool
+	// jumpsUntil is a time.Duration.
+	jumpsUntil atomic.Int64
+	// pollsSince is when the last work was over, or later.
+	pollsSince Moment
+}
+
+// HasJumped reports whether the workers' timers may have been delayed.
+func (r *Run) HasJumped() bool { return r.hasJumped }
+
+// MayJump is false in a run that confirms another, once it has had its fault. Until then it needs
+// the same jumps, since a fault finds its call by counting.
+func (r *Run) MayJump() bool { return !r.Patient || (r.HasFaults && len(r.Faults) == 0) }
+
+// IsSuspended reports whether the workers have yet to run again after a jump.
+func (r *Run) IsSuspended() bool {
+	return r.hasJumped && r.Now < time.Duration(r.jumpsUntil.Load())+Tick(r.Recovery)/2
+}
+
+// SkipPolls jumps if the workers have only polled for a while. A jump is no longer than that while,
+// so a timer fires late by at most its own length. It ends before the next fault does.
+func (r *Run) SkipPolls() {
+	idle := r.Now - r.pollsSince.Time
+	if !r.SkipsIdle || r.Recovery < minRecovery || !r.MayJump() || idle < watchesPolls {
+		return
+	}
+	if !window.OnlyPolls(r.world.Journal(), r.pollsSince.Event) {
+		r.pollsSince = r.moment()
+		return
+	}
+	span := min(idle, r.Recovery/4)
+	for _, fault := range r.Faults {
+		if fault.Calm > r.Now {
+			span = min(span, fault.Calm-r.Now-2*Tick(r.Recovery))
+		}
+	}
+	if span > Tick(r.Recovery) {
+		r.Jump(span)
+	}
+}
+
+// SlowRestarts lets the delay of a restart grow while a program fails at every start.
+func (r *Run) SlowRestarts() {
+	if r.SkipsIdle {
+		r.world.MaxRestartDelay = r.Recovery / 8
+	}
+}
 
 // Jump makes the observer suspend the workers for a while. Ticks pause too.
 func (r *Run) Jump(span time.Duration) {
@@ -24,7 +82,7 @@ func (r *Run) Jump(span time.Duration) {
 	}})
 }
 
-// confirm repeats a run without its jumps, if it is the first to fail with its outcome. The
+// confirm repeats a run without the jumps after its fault, if it is the first to fail with its outcome. The
 // outcomes of that run replace its own.
 func (t *Filler) confirm(trial Trial, o *tableOutcome) error {
 	isNew := func(h Harm) bool {

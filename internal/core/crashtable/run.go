@@ -32,6 +32,8 @@ type Test struct {
 	Workload *faults.Workload
 	// Patient extends every deadline.
 	Patient bool
+	// SkipsIdle is faults.Rules.SkipIdle. HasFaults says that the plan has some.
+	SkipsIdle, HasFaults bool
 	// AsKept replays a plan that was kept before every run had a checkup, in the way that it ran
 	// then. EndsEarly, which it implies, ends the run with its workload.
 	AsKept, EndsEarly bool
@@ -86,11 +88,9 @@ type Run struct {
 	// shorterSpan is the span of a follow-up, or 0.
 	shorterSpan time.Duration
 	// next is what the observer does after its step.
-	next      []action
-	hasJumped bool
-	// jumpsUntil is a time.Duration.
-	jumpsUntil atomic.Int64
-	hurries    atomic.Bool
+	next []action
+	jumps
+	hurries atomic.Bool
 }
 
 // Staging says that a stall is no fault of its own, since it only puts the workload in an order.

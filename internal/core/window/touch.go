@@ -1,9 +1,11 @@
 package window
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 )
 
@@ -34,4 +36,26 @@ func Touches(j *journal.Journal) map[int]Touch {
 		touches[s.issued] = Touch{Object: object, Writes: s.changes || s.Has(operation.Writes), Changes: s.changes, Reply: s.result}
 	}
 	return touches
+}
+
+// OnlyPolls reports whether nothing has happened after an event but calls that have succeeded, and
+// have changed nothing. A heartbeat is a change.
+func OnlyPolls(j *journal.Journal, after int) bool {
+	recent := &journal.Journal{Processes: j.Processes, Events: j.Events[after+1:]}
+	for _, event := range recent.Events {
+		switch event.Data.(type) {
+		case *journal.Fault, *journal.Life, *journal.End:
+			return false
+		}
+	}
+	t := &Trace{}
+	t.read(recent)
+	t.discountPolls()
+	return !slices.ContainsFunc(t.steps, func(s *step) bool {
+		changes := s.changes
+		if s.Backend == faultspec.Postgres { // whose commits count even if they are empty
+			changes = s.Has(operation.Writes) && s.documents > 0
+		}
+		return !s.isReport() && (changes || s.failure != "")
+	})
 }

@@ -39,6 +39,8 @@ type step struct {
 	changes bool
 	// fetches says that it has brought records from a broker.
 	fetches bool
+	// documents counts the rows that it has read or written.
+	documents int64
 }
 
 func (s *step) isReport() bool { return s.Point == "" }
@@ -137,6 +139,7 @@ func (s *step) replied(kind journal.Kind, reply *journal.Reply, event int) {
 		s.failure = fmt.Sprint("status ", reply.Documents)
 	default:
 		s.applied = event
+		s.documents = reply.Documents
 		s.fetches = s.Backend == faultspec.Kafka && s.Has(operation.Reads) && reply.Documents > 0
 		s.changes = s.changes || s.mayChange()
 	}

@@ -34,11 +34,12 @@ type Process struct {
 	frozen           int           // number of active freezes
 	thawed           time.Duration // when it thawed last
 	tasks            []*Task
-	parked           []*Task    // ready, but frozen
-	restart          *timer     // after its death
-	history          digest.Sum // what its tasks have seen
-	spawned          int        // tasks of this incarnation
-	partitions       int        // number of active partitions
+	parked           []*Task       // ready, but frozen
+	restart          *timer        // after its death
+	backoff          time.Duration // the last delay after a failure of its own
+	history          digest.Sum    // what its tasks have seen
+	spawned          int           // tasks of this incarnation
+	partitions       int           // number of active partitions
 	partitionedUntil time.Duration
 	priority         int // shared by its tasks under PCT with user code
 	clock            clock
@@ -164,12 +165,23 @@ func (p *Process) start() {
 // fail kills a process that failed by itself, and schedules its restart. With tasks only, the kill
 // waits until no task is ready. In a bubble it is immediate, or user code would keep running.
 func (p *Process) fail(reason string) {
+	delay := p.nextBackoff()
 	if p.world.bubble != nil {
-		p.Kill(reason, restartDelay)
+		p.Kill(reason, delay)
 		return
 	}
 	// Keep the run open until the restart.
-	p.world.HoldRun(0, func() { p.Kill(reason, restartDelay) })
+	p.world.HoldRun(0, func() { p.Kill(reason, delay) })
+}
+
+// nextBackoff doubles the delay of a restart, unless the process has lived for longer than the most.
+func (p *Process) nextBackoff() time.Duration {
+	most := p.world.MaxRestartDelay
+	if p.world.now-p.started > most {
+		p.backoff = 0
+	}
+	p.backoff = max(restartDelay, min(2*p.backoff, most))
+	return p.backoff
 }
 
 // Kill ends the process at once. Its tasks unwind and run their deferred functions, but none of

@@ -79,6 +79,9 @@ const (
 
 // World is a simulated world. Add processes, then Run it once.
 type World struct {
+	// MaxRestartDelay lets the delay grow up to it while a process keeps failing by itself.
+	MaxRestartDelay time.Duration
+
 	Hooks  Hooks
 	Checks Checks
 	config Config

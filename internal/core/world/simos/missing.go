@@ -42,13 +42,10 @@ func (k *Kernel) noSuchHost(name string) error {
 	for _, e := range k.endpoints {
 		known = append(known, net.JoinHostPort(e.name, fmt.Sprint(e.address.Port)))
 	}
-	described := name
 	for _, host := range k.ServedHosts() {
-		if known = append(known, host+" (for net/http)"); strings.EqualFold(host, name) {
-			described += " (World.Serve answers only dials by name, not look-ups)"
-		}
+		known = append(known, host+" (for net/http)")
 	}
-	k.addUnknown(described)
+	k.addUnknown(name)
 	problem := "no such host in the simulated network, which has: " + strings.Join(known, ", ")
 	return &net.DNSError{Err: problem, Name: name, IsNotFound: true}
 }

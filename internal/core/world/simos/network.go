@@ -161,6 +161,10 @@ func (p *Process) Lookup(name string) (net.IP, error) {
 	if ip := p.kernel.storeIP(name); ip != nil {
 		return ip, nil
 	}
+	_, isProcess := p.kernel.hostNamed(name)
+	if h := p.kernel.handlers[p.kernel.ServedName(name)]; h != nil && !isProcess {
+		return h.ip, nil
+	}
 	host, err := p.kernel.resolve(name)
 	return ipOf(host), err
 }
@@ -237,6 +241,7 @@ func (p *Process) dial(ctx context.Context, network, address string) (*conn, err
 	}
 	name, _, _ := net.SplitHostPort(address)
 	_, isProcess := k.hostNamed(name)
+	name = k.ServedName(name)
 	served := k.handlers[name] != nil && !isProcess
 	if served {
 		address = k.HandlerAddress(name)

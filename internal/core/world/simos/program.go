@@ -4,6 +4,7 @@ package simos
 
 import (
 	"fmt"
+	"os"
 	"reflect"
 	"runtime"
 	"slices"
@@ -126,11 +127,17 @@ func declarationOf(function func()) string {
 
 // Exec is Boot for a whole program. Its output goes to the timeline, its files to its disk, and
 // SIGTERM ends it unless it handles the signal.
-func (p *Process) Exec(image *Image, args, env []string) {
+func (p *Process) Exec(image *Image, args, env []string, folder string) error {
 	p.program, p.state.Program, p.state.Confined = true, true, simdisk.Supported
 	p.setZone(env)
 	p.files.Confine()
+	if folder != "" {
+		if err := os.Chdir(folder); err != nil {
+			return err
+		}
+	}
 	p.Boot(image, args, env)
+	return nil
 }
 
 // setZone makes time.Local follow TZ. As in Go, an unknown zone is UTC.
