@@ -83,7 +83,7 @@ func TestEachBugIsAnOutcome(t *testing.T) {
 		{"TestShop", "lost-mail", faults.SetClock, "POST mail.example/send is missing when: failed call to mail.example"},
 		{"TestOrders", "cancel-race", faults.Stall, "POST /orders/*/cancel is accepted when: no fault"},
 		{"TestOrders", "coupon-race", faults.Stall, "POST /users/ada/coupon is accepted twice when: no fault"},
-		{"TestOrders", "lost-reminder", faults.Crash, "POST mail.example/reminders is missing when: crash"},
+		{"TestOrders", "lost-reminder", faults.Crash, "POST mail.example/reminders is missing when: failed call to mail.example, crash"},
 	} {
 		t.Run(c.bug, func(t *testing.T) {
 			var options simtest.Options // one column is enough, and the whole table takes minutes

@@ -195,11 +195,11 @@ func withFile(t *testing.T, text string) string {
 
 func TestLineWithoutACauseIsNarrowedInItsPlace(t *testing.T) {
 	path := withFile(t, "# Why.\napprove "+repeatedMail+" # so\nignore redis:order:*\n")
-	mustContain(t, printed(t, only(faults.Crash), mailsFirst), "passed: ", "These lines are narrower:\napprove "+repeatedMail+" when: no fault, crash\n", "FENCEPOST_APPROVE=1 writes them")
+	mustContain(t, printed(t, only(faults.Crash), mailsFirst), "passed: ", "These lines are narrower:\napprove "+repeatedMail+" when: no fault, unknown result of api, crash\n", "FENCEPOST_APPROVE=1 writes them")
 	t.Setenv("FENCEPOST_APPROVE", "1")
 	printed(t, only(faults.Crash), mailsFirst)
 	got, err := os.ReadFile(path)
-	if want := "# Why.\napprove " + repeatedMail + " when: no fault, crash # so\nignore redis:order:*\n"; string(got) != want {
+	if want := "# Why.\napprove " + repeatedMail + " when: no fault, unknown result of api, crash # so\nignore redis:order:*\n"; string(got) != want {
 		t.Errorf("got %q, want %q: %v", got, want, err)
 	}
 }

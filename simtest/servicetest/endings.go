@@ -27,6 +27,7 @@ func (d *serviceDriver) judge(o outcome.Outcome, old []released.Difference) []*o
 }
 
 // workloadCauses names the hosts that have declined a call, first those that the outcome is about.
+// A client that has hung up does not know its result.
 func (d *serviceDriver) workloadCauses(o outcome.Outcome) []outcome.Cause {
 	var named, others []outcome.Cause
 	for _, name := range slices.Sorted(maps.Keys(d.declinedAt)) {
@@ -37,7 +38,12 @@ func (d *serviceDriver) workloadCauses(o outcome.Outcome) []outcome.Cause {
 			others = append(others, cause)
 		}
 	}
-	if len(d.declinedAt) == 0 {
+	for _, s := range d.steps {
+		if slices.ContainsFunc(s.deliveries, func(sent *delivery) bool { return sent.givesUp }) {
+			others = append(others, outcome.CauseOf(injection.UnknownResult, s.role))
+		}
+	}
+	if len(named)+len(others) == 0 {
 		return []outcome.Cause{outcome.NoFault}
 	}
 	return append(named, others...)

@@ -190,7 +190,7 @@ func TestClientHangsUpAtEachCall(t *testing.T) {
 			}
 			return s
 		}
-	}, "redis:invoice lacks its element when: no fault")
+	}, "redis:invoice lacks its element when: unknown result of api")
 }
 
 func TestCallThatIsSlowButSucceedsOutlastsALease(t *testing.T) {
@@ -277,6 +277,7 @@ func TestStepRacesWithTheWorkOfTheLastOne(t *testing.T) {
 		if cell.Runs == 0 || cell.Broken() != (c.scene != "") || !strings.Contains(cell.FullPlan, c.scene) {
 			t.Errorf("%+v: %s", c, report.CrashTable)
 		}
+		mustContain(t, report.CrashTable.String(), "the order matters: if POST /cancel comes before the work of POST /order, ")
 		if c.scene != "" && !strings.HasSuffix(cell.Ending, "when: no fault") {
 			t.Errorf("%+v: %s", c, cell.Ending)
 		}

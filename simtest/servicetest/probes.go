@@ -34,7 +34,7 @@ type variation struct {
 type gapTime int
 
 const (
-	noGap gapTime = iota
+	_ gapTime = iota
 	// gapAtStart may keep a Setup from finding the rows that it has made.
 	gapAtStart
 	gapAtRequests

@@ -1,6 +1,7 @@
 package servicetest_test
 
-// What real products need: sweepers that wait for long, a working directory, and names that resolve.
+// What real products need: sweepers that wait for long, a working directory, and names that
+// resolve.
 
 import (
 	"context"

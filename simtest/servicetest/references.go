@@ -207,7 +207,8 @@ func (r *references) describe(service Service, o outline) {
 		r.report = append(r.report, "  "+line)
 	}
 	for _, name := range names {
-		if !slices.Contains(done, name+" "+accepted) {
+		isFinal := func(status int) bool { return slices.Contains(done, fmt.Sprint(name, " is refused with ", status)) }
+		if !slices.Contains(done, name+" "+accepted) && !slices.ContainsFunc(service.Final, isFinal) {
 			r.warnings = []string{name + " is not accepted even without a fault; the timeline of the plan \"scene in-order\" shows its answers"}
 		}
 	}
@@ -229,15 +230,25 @@ func (r *references) describe(service Service, o outline) {
 	case plain.hasJumped:
 		r.report = append(r.report, "not checked: the polls of long idle stretches, apart from those around work. The runs skip that time")
 	}
+	r.describeOrders(names, o)
+}
+
+// describeOrders says how the other orders end. They count as correct, so only a reader can find a
+// bug in one.
+func (r *references) describeOrders(names []string, o outline) {
 	var told []string
 	for _, want := range r.all[1:] {
-		if want.rival > 0 {
+		usual := r.all[slices.IndexFunc(r.all, func(other reference) bool { return other.rival == want.rival })]
+		other := r.form.Compare(usual.before, usual.Ends[0], want.Ends[0])
+		if len(other) == 0 || slices.Contains(told, other.Line()) {
 			continue
 		}
-		if other := r.form.Compare(first.before, first.Ends[0], want.Ends[0]); len(other) > 0 && !slices.Contains(told, other.Line()) {
-			told = append(told, other.Line())
-			r.report = append(r.report, fmt.Sprintf("the order matters: after %s, %s", want.sequence(names), other.Headline()))
+		told = append(told, other.Line())
+		when := "after " + want.sequence(names)
+		if want.rival > 0 {
+			when = fmt.Sprintf("if %s comes before the work of %s", o.steps[want.rival].name, o.steps[want.rival-1].name)
 		}
+		r.report = append(r.report, fmt.Sprintf("the order matters: %s, %s", when, other.Headline()))
 	}
 }
 

@@ -324,7 +324,7 @@ func TestOutcomeFailsUntilItsFileApprovesIt(t *testing.T) {
 	}
 	t.Setenv("FENCEPOST_KEEP", "1")
 	t.Setenv("FENCEPOST_APPROVE", "0")
-	expect("\napprove " + repeatedMail + " when: no fault, crash\n")
+	expect("\napprove " + repeatedMail + " when: no fault, unknown result of api, crash\n")
 	os.RemoveAll("testdata")
 	expect("Copy each line into " + path)
 	expect("fails again: " + servicetest.OutcomesAreApproved)

@@ -3,6 +3,7 @@ package crashtable
 // Why a run of an application has ended as it has.
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
@@ -18,7 +19,7 @@ import (
 // EndingOf gives an outcome its causes. workload has those that need no fault. No fault is to blame
 // for an outcome that the run has without it too.
 func (r *Run) EndingOf(o outcome.Outcome, workload []outcome.Cause) outcome.Ending {
-	ending := outcome.Ending{Outcome: o, Causes: r.causesOfFaults()}
+	ending := outcome.Ending{Outcome: o, Causes: append(r.causesOfFaults(), r.longHolds()...)}
 	if len(ending.Causes) == 0 {
 		ending.Causes = workload
 		return ending
@@ -51,6 +52,19 @@ func (r *Run) causesOfFaults() (causes []outcome.Cause) {
 	return slices.Compact(causes)
 }
 
+// longHolds returns a slow call for each hold of a race that may have outlasted a lease. If such a
+// call alone has an outcome, the race needs no line of its own, which would cover far more.
+func (r *Run) longHolds() (causes []outcome.Cause) {
+	j := r.world.Journal()
+	for i := range j.Events {
+		if fault, fired := search.FaultOf(&j.Events[i]); fired && r.Staging == ForRival && fault.Span >= operation.MinLease {
+			op, _ := callAt(j, i, fault.Point)
+			causes = append(causes, outcome.CauseOf(injection.SlowCall, r.Subject.ReplicasOf(cmp.Or(op.Peer, "network"))[0]))
+		}
+	}
+	return causes
+}
+
 // causeOf narrows the cause in a fault's definition by what has become of its call. at is the index
 // of the fault's event.
 func (r *Run) causeOf(fault faults.Fault, kind injection.Cause, at int) outcome.Cause {
@@ -74,8 +88,9 @@ func (r *Run) causeOf(fault faults.Fault, kind injection.Cause, at int) outcome.
 	gaveUp := failed || (isPacket && fault.Span >= r.Recovery)
 	switch {
 	case kind != injection.SlowCall:
-	case r.Staging == ForHangUp:
-		kind = injection.NoFault
+	case r.Staging == ForHangUp: // the client cannot know what has become of its request
+		kind = injection.UnknownResult
+		peer = process
 	case gaveUp:
 		kind = injection.UnknownResult
 	case r.Staging == ForRival, fault.Span <= history.BriefStall: // it only lets a rival overtake

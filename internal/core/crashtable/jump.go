@@ -53,7 +53,7 @@ func (r *Run) SkipPolls() {
 		r.pollsSince = r.moment()
 		return
 	}
-	span := min(idle, r.Recovery/4)
+	span := min(idle, r.Recovery/2)
 	for _, fault := range r.Faults {
 		if fault.Calm > r.Now {
 			span = min(span, fault.Calm-r.Now-2*Tick(r.Recovery))
@@ -82,8 +82,8 @@ func (r *Run) Jump(span time.Duration) {
 	}})
 }
 
-// confirm repeats a run without the jumps after its fault, if it is the first to fail with its outcome. The
-// outcomes of that run replace its own.
+// confirm repeats a run without the jumps after its fault, if it is the first to fail with its
+// outcome. The outcomes of that run replace its own.
 func (t *Filler) confirm(trial Trial, o *tableOutcome) error {
 	isNew := func(h Harm) bool {
 		_, known := t.confirmed.Load(h.Subject)

@@ -174,7 +174,8 @@ func (p *Process) fail(reason string) {
 	p.world.HoldRun(0, func() { p.Kill(reason, delay) })
 }
 
-// nextBackoff doubles the delay of a restart, unless the process has lived for longer than the most.
+// nextBackoff doubles the delay of a restart, unless the process has lived for longer than the
+// most.
 func (p *Process) nextBackoff() time.Duration {
 	most := p.world.MaxRestartDelay
 	if p.world.now-p.started > most {

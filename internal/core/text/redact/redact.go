@@ -11,6 +11,9 @@ import (
 // Mask stands in for a secret. It is valid in a URI, and needs no quoting in a shell.
 const Mask = "xxxxx"
 
+// betweenFields ends a string of compact JSON, which has no white space.
+const betweenFields = `","`
+
 const secretOption = `(?i)([?&;]\w*(?:password|secret|token|authMechanismProperties)=)`
 
 var (
@@ -47,7 +50,11 @@ func Text(text string, known ...string) string {
 	for _, uri := range known {
 		text = strings.ReplaceAll(text, uri, URI(uri))
 	}
-	return embedded.ReplaceAllStringFunc(text, URI)
+	fields := strings.Split(text, betweenFields)
+	for i, field := range fields {
+		fields[i] = embedded.ReplaceAllStringFunc(field, URI)
+	}
+	return strings.Join(fields, betweenFields)
 }
 
 // Log is Text for the output of a program that was given uri, and may print the password alone.

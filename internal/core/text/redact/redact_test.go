@@ -1,6 +1,7 @@
 package redact
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -32,6 +33,13 @@ func TestSecretsAreMaskedAndTheRestIsKept(t *testing.T) {
 
 func TestALoggedPasswordIsMasked(t *testing.T) {
 	if got := Log("tried p@ss, p%40ss", "mongodb://me:p%40ss@a"); got != "tried xxxxx, xxxxx" {
+		t.Error(got)
+	}
+}
+
+func TestAURLEndsWithItsFieldOfJSON(t *testing.T) {
+	const text = `{"link":"http://api:8080/r","to":"ada@x.org","db":"redis://u:%s@db"}`
+	if got := Text(fmt.Sprintf(text, "secret")); got != fmt.Sprintf(text, Mask) {
 		t.Error(got)
 	}
 }
