@@ -85,7 +85,7 @@ func (w *World) Exec(name string, program Program) {
 		}
 		args := append([]string{commandName(image.Path)}, expand(program.Args...)...)
 		env := append([]string{"HOSTNAME=" + name}, expand(program.Env...)...)
-		if err := simos.Current().Exec(image, args, env, folder); err != nil {
+		if err := simos.Current().ExecIn(folder, image, args, env); err != nil {
 			return err
 		}
 		main()

@@ -195,6 +195,8 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 	outcome = &finding.Outcome{Seed: seed, Plan: plan, Journal: w.core.Journal(), Deviations: w.core.Deviations(), Unstruck: w.core.Unstruck()}
 	outcome.MetAccepted = len(w.accepted.met) > 0
 	outcome.Repeats = w.repeats
+	outcome.StoreTimers = len(w.stores.relays) > 0 && w.stores.RunsTimers()
+	outcome.ChecksUp = w.table.run != nil && !w.table.run.AsKept
 	// The user's invariants first: the rest may follow from them.
 	outcome.Violations = slices.Concat(w.violations, judgeEngine(outcome), w.races)
 	if w.table.run != nil {

@@ -79,6 +79,7 @@ func (a *application) learn(service Service, play crashtable.Player) error {
 		return err
 	}
 	r.describe(service, a.outline)
+	r.report = append(r.report, service.otherVersions()...)
 	if !service.SendsOnce {
 		r.acceptsRepeat, err = a.probeRepeats(play)
 	}

@@ -25,7 +25,7 @@ var layers = [][]string{
 	{"engine", "internal/protocol", "internal/opsformat", "internal/mongosession", "internal/calltimeout", "internal/samplecodec"},
 	{"internal/core/page", "internal/core/stress"},
 	{"internal/core/runner", "internal/core/crashtable", "internal/core/diagnose", "internal/core/watchdog"},
-	{"internal/core/timeline", "internal/core/finding", "internal/core/history", "internal/core/outcome", "internal/core/window", "internal/core/diskstate"},
+	{"internal/core/timeline", "internal/core/finding", "internal/core/history", "internal/core/outcome", "internal/core/window", "internal/core/diskstate", "internal/core/shipped"},
 	{"internal/core/search"},
 	{"internal/core/world"},
 	{"internal/core/journal", "internal/core/runtime", "internal/core/plan", "faults"},

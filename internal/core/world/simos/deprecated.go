@@ -23,3 +23,10 @@ func (c *conn) SetKeepAlive(on bool) error {
 	c.keepAlive = on
 	return nil
 }
+
+// OnOperation calls reached before every Operation.
+//
+// Deprecated: Use [Process.WatchOperations].
+func (p *Process) OnOperation(reached func(Operation)) {
+	p.WatchOperations(func(at Operation) func() { return func() { reached(at) } })
+}

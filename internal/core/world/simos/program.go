@@ -127,7 +127,12 @@ func declarationOf(function func()) string {
 
 // Exec is Boot for a whole program. Its output goes to the timeline, its files to its disk, and
 // SIGTERM ends it unless it handles the signal.
-func (p *Process) Exec(image *Image, args, env []string, folder string) error {
+func (p *Process) Exec(image *Image, args, env []string) {
+	_ = p.ExecIn("", image, args, env) // only a folder can fail
+}
+
+// ExecIn is Exec with a working directory, or "" for the default one.
+func (p *Process) ExecIn(folder string, image *Image, args, env []string) error {
 	p.program, p.state.Program, p.state.Confined = true, true, simdisk.Supported
 	p.setZone(env)
 	p.files.Confine()

@@ -1,0 +1,94 @@
+// Package shipped compares the dependencies with which a test builds a program to those of the
+// program's own go.mod. They can differ if the test is in a module of its own.
+package shipped
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+)
+
+type module struct {
+	Path, Version, GoMod string
+	Main                 bool
+	Replace              *module
+}
+
+// built is what a module stands for once it is replaced. Folders are taken to be equal.
+func (m module) built() string {
+	switch {
+	case m.Replace == nil:
+		return m.Version
+	case m.Replace.Version == "":
+		return "a folder"
+	}
+	return m.Replace.Path + " " + m.Replace.Version
+}
+
+type goMod struct {
+	Require []module
+	Replace []struct{ Old, New module }
+}
+
+// Differences has an entry for each dependency of some main packages that the go command in a
+// folder builds in another version than their own module does.
+func Differences(folder string, programs []string) (all []string, err error) {
+	for _, program := range programs {
+		var listed []struct{ Module *module }
+		listed, err = run[struct{ Module *module }](folder, "list", "-deps", "-json=Module", "--", program)
+		if err != nil {
+			return nil, err
+		}
+		own := listed[len(listed)-1].Module // a package follows its dependencies
+		if own == nil || own.Main || own.GoMod == "" {
+			continue
+		}
+		files, err := run[goMod](folder, "mod", "edit", "-json", own.GoMod)
+		if err != nil {
+			return nil, err
+		}
+		for _, pkg := range listed {
+			if shipped, ok := files[0].selects(pkg.Module); ok && shipped.built() != pkg.Module.built() {
+				all = append(all, fmt.Sprintf("%s (%s, not %s)", shipped.Path, pkg.Module.built(), shipped.built()))
+			}
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all), nil
+}
+
+// selects returns the file's version of a module, which is nil for the standard library.
+func (f goMod) selects(m *module) (_ module, required bool) {
+	i := slices.IndexFunc(f.Require, func(r module) bool { return m != nil && r.Path == m.Path })
+	if i < 0 {
+		return module{}, false
+	}
+	selected := f.Require[i]
+	for _, r := range f.Replace {
+		if r.Old.Path == selected.Path && (r.Old.Version == "" || r.Old.Version == selected.Version) {
+			selected.Replace = &r.New
+		}
+	}
+	return selected, true
+}
+
+// run returns the one or more values that a go command prints.
+func run[T any](folder string, arguments ...string) (values []T, err error) {
+	var problem bytes.Buffer
+	command := exec.Command("go", arguments...)
+	command.Dir = folder
+	command.Stderr = &problem
+	out, err := command.Output()
+	for decoder := json.NewDecoder(bytes.NewReader(out)); err == nil && (len(values) == 0 || decoder.More()); {
+		var value T
+		err = decoder.Decode(&value)
+		values = append(values, value)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("go %s: %w: %s", arguments[0], err, strings.TrimSpace(problem.String()))
+	}
+	return values, nil
+}
