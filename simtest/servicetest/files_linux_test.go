@@ -33,3 +33,18 @@ func TestWrittenFilesAreNamedAsNotChecked(t *testing.T) {
 	mustContain(t, fmt.Sprint(report.CrashTable.Reference), "cannot be listed: api:shop.db (database/sql has no SQLite driver), "+
 		"api:/tmp/*, api:audit.log, api:receipt-*.pdf, and more files of api")
 }
+
+func TestManyWritesToAFileAreNoSpin(t *testing.T) {
+	wantOutcomes(t, only(), func(w *simtest.World) servicetest.Service {
+		path := w.Disk("api").Path("export")
+		s := api(func(*simtest.Process, http.ResponseWriter, *http.Request) error {
+			file, err := os.Create(path)
+			for range 2000 {
+				_, _ = file.WriteString("a line\n")
+			}
+			return errors.Join(err, file.Close())
+		}, "/export")
+		s.WellBehaved = true
+		return s
+	})
+}

@@ -234,3 +234,17 @@ func TestShutdownHasTheWindowOfWorkThatWaitsInMemory(t *testing.T) {
 		(from {accepted}) SETNX order 1 done
 		POST mail.example/send … never sent`)
 }
+
+func TestWindowHasTheHostThatTheCauseNames(t *testing.T) {
+	open := changed(onRedis(func(*redis.Client, *http.Request) error {
+		response, err := http.Post("http://bank.example/charge", "", nil)
+		if err != nil || response.Body.Close() != nil || response.StatusCode != http.StatusOK {
+			return errors.New("not charged")
+		}
+		_ = mail("7")
+		return nil
+	}, "/pay"), func(s *servicetest.Service) { s.Hosts = append(s.Hosts, "bank.example") })
+	mustShow(t, printed(t, only(), open), `NOT APPROVED: POST mail.example/send is missing
+		when: failed call to mail.example
+		POST mail.example/send … fails: status 503`)
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
 )
 
 // journalReader is what a run has learned from the events so far.
@@ -132,6 +133,9 @@ func (r *Run) countStreak(by Actor, point string, at Moment) {
 	last := r.calledAt[by]
 	if gap := at.Time - last; gap > throttledPause || (gap > pause && !r.hasThrottled(last, at)) {
 		clear(r.streaks[by])
+		return
+	}
+	if point == simdisk.PointWrite { // a large file takes many
 		return
 	}
 	if r.streaks[by] == nil {

@@ -67,7 +67,7 @@ func (t *Table) trace(finder *window.Finder, cell *Cell, failures []finding.Fail
 	case cell.Outcome == history.Twice:
 		crash = run.Repeated(failure.Violation.What)
 	default:
-		crash = run.Declined()
+		crash = run.Declined(failure.Violation.What)
 	}
 	return &failure, crash
 }

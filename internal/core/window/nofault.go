@@ -68,9 +68,12 @@ func (t *Trace) actsAlike(stale, read, write *step) *step {
 	return acts
 }
 
-// Declined returns what a service does after the first call that an outside host has declined.
-func (t *Trace) Declined() Window {
-	declined := first(t.steps, func(s *step) bool { return s.failure == "status 503" || s.failure == backend.Declined })
+// Declined returns what a service does after the first call that an outside host has declined. harm
+// is the text of the violation. If it names such a host, that one's call counts.
+func (t *Trace) Declined(harm string) Window {
+	calls := filter(t.steps, func(s *step) bool { return s.failure == "status 503" || s.failure == backend.Declined })
+	named := first(calls, func(s *step) bool { return strings.Contains(harm, "failed call to "+s.Peer) })
+	declined := cmp.Or(named, first(calls, func(*step) bool { return true }))
 	if declined == nil {
 		return Window{}
 	}
