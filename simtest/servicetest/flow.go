@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -40,6 +41,8 @@ type flowState struct {
 	names []string
 	// heard is when the flow last got an answer, or began.
 	heard time.Duration
+	// looksAt is when the driver next reads the state, while a request waits for a recovery.
+	looksAt time.Duration
 	// pauses has those that are over.
 	pauses []pause
 	isOver bool
@@ -49,6 +52,9 @@ type flowState struct {
 }
 
 var errFlowHangs = errors.New("it neither sends a request nor returns")
+
+// firstWords tells one assertion from another, and leaves out its line and its values.
+var firstWords = regexp.MustCompile(`^(?:\S+:\d+: )?([A-Za-z][a-z]{0,14}(?: [a-z]{1,14}\b){1,5})`)
 
 // runFlow runs on a goroutine of the client's process.
 func (d *serviceDriver) runFlow(ctx context.Context) {
@@ -91,14 +97,16 @@ func (f *flowState) difference() []outcome.Difference {
 	if f.failure == nil {
 		return nil
 	}
+	why := clip.To(timeline.Printable(redact.Text(clip.FirstLine(f.failure.Error()))), 200)
 	line := "the flow fails"
 	if errors.Is(f.failure, errFlowHangs) {
 		line = "the flow does not end"
+	} else if words := firstWords.FindStringSubmatch(why); words != nil {
+		line += ` with "` + words[1] + `"`
 	}
 	if f.failedAfter != "" {
 		line += " after " + f.failedAfter
 	}
-	why := clip.To(timeline.Printable(redact.Text(clip.FirstLine(f.failure.Error()))), 200)
 	return []outcome.Difference{{Class: outcome.Failed, Line: line, Diff: []string{"  " + why}}}
 }
 

@@ -123,7 +123,7 @@ func TestFlowUsesEarlierAnswersAndItsErrorIsAnOutcome(t *testing.T) {
 	if err != nil || len(report.Failures) != 1 {
 		t.Fatal(report, err)
 	}
-	mustContain(t, report.Failures[0].Violation.What, "the flow fails after GET /*\nwhen: failed call to redis\n", "it is not paid")
+	mustContain(t, report.Failures[0].Violation.What, "the flow fails with \"it is not paid\" after GET /*\nwhen: failed call to redis\n")
 }
 
 func TestInvalidFlowIsNamed(t *testing.T) {

@@ -95,6 +95,8 @@ type probe struct {
 	// before is the state when the first request is sent, and after the one at the end. That has no
 	// Records if a violation has ended the run.
 	before, after outcome.Listing
+	// between has the state at a flow's last request after so many steps.
+	between map[int]outcome.Listing
 	// replies has what the client was told, if the Service has Caches.
 	replies []state.Record
 	// refusal is the last error of the first request, unless some request has a final answer.
@@ -116,7 +118,7 @@ func (a *application) probeAll(s script, variations []variation, play crashtable
 	defer func() { a.probe = nil }()
 	probes := known
 	for _, v := range variations {
-		p := &probe{variation: v, script: s}
+		p := &probe{variation: v, script: s, between: map[int]outcome.Listing{}}
 		a.probe = p
 		if err := play(v.Variation); err != nil {
 			return nil, err
@@ -169,6 +171,16 @@ func (d *serviceDriver) beginProbe() {
 	d.probe.before, _ = d.read() // the reading at the end reports an error
 	d.leaveGap(gapAtRequests)
 	d.leaveGap(releasedGap)
+}
+
+// noteBetween is called before each request of a flow.
+func (d *serviceDriver) noteBetween() {
+	if d.probe == nil || d.probe.axis != outcome.Plain || d.script.rival > 0 || d.service.Flow == nil {
+		return
+	}
+	if listing, err := d.read(); err == nil {
+		d.probe.between[len(d.sentSteps())] = listing
+	}
 }
 
 // endProbe waits for a fixed time, since it cannot yet tell work from heartbeats.

@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/window"
 )
 
 // race is between the step with the index rival, and the one before it.
@@ -27,6 +28,7 @@ func (o outline) races(ofFlow bool) (all []race) {
 		r := race{rival: rival, withBackground: touchedBy(first.background).conflicts(touchedBy(second.handling))}
 		if !ofFlow || !o.needsAnswer(rival) {
 			r.withHandling = touchedBy(first.handling).conflicts(touchedBy(second.handling, second.background))
+			delete(r.withHandling, window.Files) // no hold comes before its first read
 		}
 		isAfterPause := slices.ContainsFunc(o.pauses, func(p pause) bool { return p.steps == rival })
 		if len(r.withHandling)+len(r.withBackground) > 0 && !isAfterPause {
@@ -99,7 +101,7 @@ func (a *application) probeRace(r race, play crashtable.Player) ([][]*probe, err
 	if len(r.withHandling) > 0 {
 		overtakable = append(overtakable, func(s stepOutline) []crashtable.Deed { return s.handling })
 	}
-	if len(a.outline.steps[r.rival-1].background) > 0 {
+	if len(a.outline.steps[r.rival-1].background) > 0 && !r.withBackground.has(window.Files) {
 		overtakable = append(overtakable, func(s stepOutline) []crashtable.Deed { return s.background })
 	}
 	for _, callsOf := range overtakable {
@@ -111,7 +113,14 @@ func (a *application) probeRace(r race, play crashtable.Player) ([][]*probe, err
 			orders = append(orders, overtaken)
 		}
 	}
-	return orders, nil
+	if !r.withBackground.has(window.Files) {
+		return orders, nil
+	}
+	early, err := a.probeAll(r.earlyScript(), fewVariations, play) // the work may read before its first call
+	if len(early) > 0 {
+		orders = append(orders, early)
+	}
+	return orders, err
 }
 
 // heldAtFirst returns the variations of some probes, each with a hold before the first of some

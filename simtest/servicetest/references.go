@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/internal/core/window"
 )
 
 // order is one in which the work may be done, one piece after the other.
@@ -30,6 +31,8 @@ type reference struct {
 	outcome.Reference
 	order
 	before *outcome.Snapshot
+	// between is probe.between.
+	between map[int]*outcome.Snapshot
 	// released is set if an approval names no cause.
 	released released.Snapshot
 }
@@ -125,7 +128,11 @@ func (a *application) referencesOf(orders []order) *references {
 	r.form, learned = outcome.Learn(samples, &a.approvals.Ignored)
 	for i, o := range orders {
 		o.probes = o.probes[:1:1]
-		r.all = append(r.all, reference{Reference: learned[i], order: o, before: r.form.Apply(o.probes[0].before)})
+		between := map[int]*outcome.Snapshot{}
+		for steps, listing := range o.probes[0].between {
+			between[steps] = r.form.Apply(listing)
+		}
+		r.all = append(r.all, reference{Reference: learned[i], order: o, before: r.form.Apply(o.probes[0].before), between: between})
 	}
 	return r
 }
@@ -230,6 +237,9 @@ func (r *references) describe(service Service, o outline) {
 		r.report = append(r.report, "the runs are slow, since they end otherwise if they skip their idle time")
 	case plain.hasJumped:
 		r.report = append(r.report, "not checked: the polls of long idle stretches, apart from those around work. The runs skip that time")
+	}
+	if slices.ContainsFunc(o.steps, func(s stepOutline) bool { return touchedBy(s.handling, s.background).has(window.Files) }) {
+		r.report = append(r.report, "not checked: races between two operations on files, such as statements of SQLite. Only calls to outside hosts are held")
 	}
 	r.describeOrders(names, o)
 }

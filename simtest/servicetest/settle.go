@@ -146,6 +146,9 @@ func (d *serviceDriver) compare(final bool, also ...outcome.Difference) {
 		d.giveUp("the run of that order of requests fails without any fault, so there is no reference")
 		return
 	}
+	if want := d.usualState(); want != nil && d.flow.failure != nil && d.script.rival == 0 && len(d.sentSteps()) < len(d.outline.steps) {
+		o = d.references.form.Compare(d.references.all[0].before, want, d.last) // the later steps are missing anyway
+	}
 	for _, warning := range d.references.warnings {
 		d.run.Warn(warning)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
@@ -117,6 +118,8 @@ func (d *serviceDriver) advance(now crashtable.Moment) (over bool) {
 // prepareRelease takes the index of a step, or -1 for a read.
 func (d *serviceDriver) prepareRelease(index int) {
 	d.latest = index
+	d.flow.looksAt = 0
+	d.noteBetween()
 	if d.script.isCold {
 		d.evictCaches()
 	}
@@ -141,7 +144,27 @@ func (d *serviceDriver) gap() time.Duration {
 func (d *serviceDriver) isRecovering(now time.Duration) bool {
 	since := d.lastDecline()
 	isDisturbed := since > 0 || (len(d.run.Faults) > 0 && d.script.rival == 0)
-	return d.service.Flow != nil && isDisturbed && !d.run.IsQuiet(since, now)
+	return d.service.Flow != nil && isDisturbed && !d.run.IsQuiet(since, now) && !d.hasCaughtUp(now)
+}
+
+// hasCaughtUp reports whether the flow has a request to send, and the state is as it usually is by
+// then. To wait any longer could let a token or a reservation expire.
+func (d *serviceDriver) hasCaughtUp(now time.Duration) bool {
+	want := d.usualState()
+	if want == nil || len(d.flow.waiting) == 0 || now < d.flow.looksAt {
+		return false
+	}
+	d.flow.looksAt = now + d.recovery/8
+	listing, err := d.read()
+	return err == nil && len(d.references.form.Compare(nil, want, d.references.form.Apply(listing))) == 0
+}
+
+// usualState returns that of the reference after as many steps as this run has sent, or nil.
+func (d *serviceDriver) usualState() *outcome.Snapshot {
+	if d.references == nil || len(d.references.all) == 0 {
+		return nil
+	}
+	return d.references.all[0].between[len(d.sentSteps())]
 }
 
 func (d *serviceDriver) lastDecline() (at time.Duration) {

@@ -53,7 +53,10 @@ func (r *Run) Watch(ctx context.Context, by Actor, driver Driver) error {
 			r.Report(by, a.text, func(Moment) { a.apply() }) // invariants are checked after a report
 		}
 	}
-	r.Inspect(func(Moment) { r.Finished = true })
+	r.Inspect(func(Moment) {
+		r.Finished = true
+		r.world.RestartsNoMore = r.Subject.compares() // its outcome has shown that, and may be approved
+	})
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/window"
 )
 
 // maxTurns bounds how often one line of one step gets faults, as in a loop. A commit of SQLite
@@ -124,7 +125,8 @@ func (p *Planner) atDeed(deed Deed, slow []time.Duration, isBeforeFile bool) {
 		}
 	case span.Shape == Starting: // its calls have had their faults
 	case span.Effort == Held:
-		if deed.Object != "" && span.Touches(deed.Object) {
+		followsRead := deed.IsToHost() && span.Touches(window.Files) // a read of a file is no call
+		if followsRead || (deed.Object != "" && span.Touches(deed.Object)) {
 			p.hold(deed, span.Hold)
 		}
 	case isPacket && (span.Repeats || span.Effort == HangUps):

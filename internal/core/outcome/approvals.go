@@ -103,7 +103,7 @@ var (
 	sourceName = regexp.MustCompile(`^([A-Z*]+ )?[^ ;,"]+$`)
 	whenPart   = regexp.MustCompile(`(?i)\swhen\s?:`)
 	// clause matches the end of anything that a run can have.
-	clause = regexp.MustCompile(`^the run does not settle$|^the setup fails$|^the flow (fails|does not end)( after .+)?$|\S (` + strings.Join([]string{
+	clause = regexp.MustCompile(`^the run does not settle$|^the setup fails$|^the flow (fails( with ".+")?|does not end)( after .+)?$|\S (` + strings.Join([]string{
 		`is (missing( once| several times)?|repeated|set|not set|higher|lower|later|earlier|in another order)`,
 		`is (accepted|accepted twice|not accepted|not called|not sent|refused with \d+|refused for long)`,
 		`is (".*"|true|false), not (".*"|true|false)`,

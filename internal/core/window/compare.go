@@ -202,7 +202,7 @@ func (f *fork) followOthers(usual *Trace, twin *step) {
 	}
 	lost := first(usual.steps, func(s *step) bool {
 		isRare := wanted[s.site()] < minPolls
-		return s.issued > twin.issued && isWork(s) && isRare && had[s.site()] < wanted[s.site()]
+		return s.issued > twin.issued && isWork(s) && isRare && had[s.site()] < wanted[s.site()] && !usual.servesLaterRequest(s, twin)
 	})
 	isOwn := lost != nil && lost.Process == twin.Process && lost.mayGoWith(twin)
 	if lost == nil || isOwn || (f.missing != nil && f.missing.issued < lost.issued) {
@@ -219,6 +219,18 @@ func (f *fork) followOthers(usual *Trace, twin *step) {
 	if prior := last(usual.steps, isDone); prior != nil {
 		f.done = first(f.steps, func(s *step) bool { return isWork(s) && s.site() == prior.site() })
 	}
+}
+
+// servesLaterRequest reports whether a step is for a request that another process has begun after a
+// call. If that is lost, it is because the client has not gone on.
+func (t *Trace) servesLaterRequest(s, call *step) bool {
+	between := filter(t.steps, func(other *step) bool {
+		return other.Backend == faultspec.Network && call.issued < other.issued && other.issued < s.issued
+	})
+	dial := last(between, func(d *step) bool { return d.Verb == "dial" && d.Peer == s.Process && d.Process != call.Process })
+	return dial != nil && !slices.ContainsFunc(between, func(answer *step) bool {
+		return answer.issued > dial.issued && answer.Process == s.Process && answer.Peer == dial.Process
+	})
 }
 
 // failedCall returns the first call after the fault that has an error, before any further effect.

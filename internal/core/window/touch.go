@@ -9,8 +9,9 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 )
 
-// AnyObject is the Touch.Object of a script, which may touch any key.
-const AnyObject = "(any)"
+// AnyObject is the Touch.Object of a script, which may touch any key. Files is that of every
+// operation on a file.
+const AnyObject, Files = "(any)", "(files)"
 
 // Touch is what a call has done to the data.
 type Touch struct {
@@ -30,7 +31,10 @@ func Touches(j *journal.Journal) map[int]Touch {
 	touches := map[int]Touch{}
 	for _, s := range t.steps {
 		object := s.object
-		if strings.HasPrefix(s.Verb, "eval") {
+		switch {
+		case s.Backend == faultspec.Files:
+			object = Files
+		case strings.HasPrefix(s.Verb, "eval"):
 			object = AnyObject
 		}
 		touches[s.issued] = Touch{Object: object, Writes: s.changes || s.Has(operation.Writes), Changes: s.changes, Reply: s.result}

@@ -198,7 +198,7 @@ func (p *Process) Kill(reason string, restart time.Duration) {
 	w.Record(journal.Event{Kind: journal.ProcessDied, Process: p.index, Data: end})
 	p.unwind()
 	w.config.Plugin.ProcessDied(p)
-	if restart > 0 && !p.retired {
+	if restart > 0 && !p.retired && !w.RestartsNoMore {
 		p.restart = w.HoldRun(restart, p.start)
 	}
 }
