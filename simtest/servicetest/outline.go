@@ -23,6 +23,9 @@ type outline struct {
 	pauses []pause
 	// isSlow says that the runs must be as slow as the survey, or they would end otherwise.
 	isSlow bool
+	// maxWait is the longest wait between two steps that is known to let nothing expire. It is 0 if
+	// the flow tolerates any.
+	maxWait time.Duration
 }
 
 // stepOutline is a step of a run without faults.
@@ -34,6 +37,35 @@ type stepOutline struct {
 	handling, background []crashtable.Deed
 	// lag is how long the background may take, with the poll that starts it.
 	lag time.Duration
+}
+
+// survey gives each step Recovery for its work, or less if the flow fails then. It returns no probe
+// if a violation ends the run.
+func (a *application) survey(recovery time.Duration, play crashtable.Player) (slow []*probe, err error) {
+	v := fewVariations[0]
+	v.isSurvey = true
+	for _, v.waits = range []time.Duration{recovery, recovery / 4, recovery / 16} {
+		slow, err = a.probeAll(script{isPaced: true}, []variation{v}, play)
+		if len(slow) == 0 || slow[0].flowErr == nil {
+			return slow, err
+		}
+	}
+	return nil, invalid(fmt.Errorf("Service.Flow fails without any fault: %w", slow[0].flowErr))
+}
+
+// learnMaxWait lets a flow wait for as long as a long outage and its recovery take.
+func (a *application) learnMaxWait(slow *probe, recovery time.Duration, play crashtable.Player) error {
+	a.outline.maxWait = slow.waits
+	if slow.waits < recovery {
+		return nil
+	}
+	v := fewVariations[0]
+	v.waits = max(5*recovery, 150*time.Second+2*recovery)
+	alike, err := a.probeAll(script{isPaced: true}, []variation{v}, play, slow)
+	if len(alike) > 1 {
+		a.outline.maxWait = 0
+	}
+	return err
 }
 
 // outlineOf reads a probe that is over. Its last stretch was idle.

@@ -27,6 +27,8 @@ type variation struct {
 	numbers gapTime
 	// isSurvey marks the slow run that shows the outline.
 	isSurvey bool
+	// waits is the time between two steps, unless it is 0.
+	waits time.Duration
 	// usualReplies are those of the same variation without its holds.
 	usualReplies []history.Reply
 }
@@ -127,8 +129,6 @@ func (a *application) probeAll(s script, variations []variation, play crashtable
 		switch {
 		case p.setupErr != nil && v.numbers != gapAtStart:
 			return nil, invalid(fmt.Errorf("Service.Setup fails without any fault: %w", p.setupErr))
-		case p.flowErr != nil && v.isSurvey:
-			return nil, invalid(fmt.Errorf("Service.Flow fails without any fault: %w", p.flowErr))
 		case isPlain && p.after.Records == nil:
 			return nil, nil
 		case isPlain && p.refusal != nil:

@@ -59,9 +59,7 @@ func (a *application) learn(service Service, play crashtable.Player) error {
 	if err := a.addLines(service); err != nil {
 		return invalid(err)
 	}
-	survey := fewVariations[0]
-	survey.isSurvey = true
-	slow, err := a.probeAll(script{isPaced: true}, []variation{survey}, play)
+	slow, err := a.survey(service.Recovery, play)
 	if err != nil {
 		return err
 	}
@@ -72,6 +70,11 @@ func (a *application) learn(service Service, play crashtable.Player) error {
 	}
 	if len(slow) > 0 {
 		a.outline = slow[0].outline
+	}
+	if len(slow) > 0 && service.Flow != nil {
+		if err := a.learnMaxWait(slow[0], service.Recovery, play); err != nil {
+			return err
+		}
 	}
 	r, err := a.learnAtPace(service, play)
 	if err == nil && len(slow) > 0 && len(r.all) > 0 && (service.Flow != nil || r.all[0].probes[0].hasJumped) && !r.has(slow[0].after) {
@@ -237,6 +240,9 @@ func (r *references) describe(service Service, o outline) {
 		r.report = append(r.report, "the runs are slow, since they end otherwise if they skip their idle time")
 	case plain.hasJumped:
 		r.report = append(r.report, "not checked: the polls of long idle stretches, apart from those around work. The runs skip that time")
+	}
+	if o.maxWait > 0 {
+		r.report = append(r.report, fmt.Sprintf("the client waits at most %v for a recovery, since the flow ends otherwise if it waits for long", o.maxWait))
 	}
 	if slices.ContainsFunc(o.steps, func(s stepOutline) bool { return touchedBy(s.handling, s.background).has(window.Files) }) {
 		r.report = append(r.report, "not checked: races between two operations on files, such as statements of SQLite. Only calls to outside hosts are held")

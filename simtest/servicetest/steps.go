@@ -130,25 +130,31 @@ func (d *serviceDriver) prepareRelease(index int) {
 
 // gap is the time that the last step gets for its work in the background.
 func (d *serviceDriver) gap() time.Duration {
+	longest := cmp.Or(d.outline.maxWait, d.recovery)
 	switch {
 	case !d.begun.IsSet(), d.latest < 0, d.service.Flow == nil && !d.script.isPaced:
 		return gap
+	case d.probe != nil && d.probe.waits > 0:
+		return gap + d.probe.waits
 	case d.latest >= len(d.outline.steps) || d.outline.isSlow:
-		return gap + d.recovery
+		return gap + longest
 	}
-	return gap + d.outline.steps[d.latest].lag
+	return gap + min(longest, d.outline.steps[d.latest].lag)
 }
 
 // isRecovering keeps a fault from changing the order of a flow's steps and their work. Its
 // assertions then hold, and only the scenes with a rival mix the two.
 func (d *serviceDriver) isRecovering(now time.Duration) bool {
+	if sent := d.sentSteps(); d.outline.maxWait > 0 && len(sent) > 0 && now > sent[len(sent)-1].sent().Time+d.outline.maxWait {
+		return false
+	}
 	since := d.lastDecline()
 	isDisturbed := since > 0 || (len(d.run.Faults) > 0 && d.script.rival == 0)
 	return d.service.Flow != nil && isDisturbed && !d.run.IsQuiet(since, now) && !d.hasCaughtUp(now)
 }
 
 // hasCaughtUp reports whether the flow has a request to send, and the state is as it usually is by
-// then. To wait any longer could let a token or a reservation expire.
+// then. To wait any longer would only cost time.
 func (d *serviceDriver) hasCaughtUp(now time.Duration) bool {
 	want := d.usualState()
 	if want == nil || len(d.flow.waiting) == 0 || now < d.flow.looksAt {

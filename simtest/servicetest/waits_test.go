@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -19,18 +20,28 @@ import (
 )
 
 func TestClientDoesNotLetAReservationExpire(t *testing.T) {
-	open := flowing{
-		serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
-			if path == "/hold" {
-				return db.Set(ctx, "hold", 1, 15*time.Second).Result()
-			}
-			return db.Eval(ctx, `return redis.call('SET', 'confirmed', redis.call('EXISTS', 'hold'))`, nil).Text()
-		},
-		flow: posting("/hold", "/confirm"),
-	}.open
-	plan := "scene in-order\nstall process=api point=redis.set position=before span=12s"
-	if report, err := servicetest.Explore(simtest.Options{Plan: plan}, open); err != nil || len(report.Failures) > 0 {
-		t.Error(report, err)
+	for _, lasts := range []time.Duration{12500 * time.Millisecond, 6 * time.Second} { // Recovery is between
+		open := flowing{
+			serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
+				if path == "/hold" {
+					db.Set(ctx, "log", 1, 0) // its loss keeps the state from becoming as usual
+					return db.Set(ctx, "hold", 1, lasts).Result()
+				}
+				return db.Get(ctx, "hold").Val(), nil
+			},
+			flow: func(ask asker) error {
+				ask("POST", "/hold")
+				if held, _ := ask("POST", "/confirm"); held == "" {
+					return errors.New("it has expired")
+				}
+				return nil
+			},
+		}.open
+		plan := "scene in-order\nlose-request process=api point=redis.set\nstall process=api point=redis.set position=unanswered occurrence=2 span=3s"
+		report, err := servicetest.Explore(simtest.Options{Plan: plan}, open)
+		if err != nil || len(report.Failures) != 1 || !strings.HasPrefix(report.Failures[0].Violation.What, "redis:log lacks its element\n") {
+			t.Error(lasts, report, err)
+		}
 	}
 }
 
