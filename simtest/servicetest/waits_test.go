@@ -20,7 +20,7 @@ import (
 )
 
 func TestClientDoesNotLetAReservationExpire(t *testing.T) {
-	for _, lasts := range []time.Duration{12500 * time.Millisecond, 6 * time.Second} { // Recovery is between
+	for _, lasts := range []time.Duration{12500 * time.Millisecond, 9 * time.Second} { // Recovery is between
 		open := flowing{
 			serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
 				if path == "/hold" {
