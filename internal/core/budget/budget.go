@@ -115,6 +115,13 @@ func (b *Budget) IsCutOff() bool {
 
 func (b *Budget) isCutOff() bool { return !b.cutOff.IsZero() && time.Now().After(b.cutOff) }
 
+// MayExplain reports whether a finding may still be traced. That gets half of the report's time.
+func (b *Budget) MayExplain() bool {
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	return b.cutOff.IsZero() || time.Until(b.TestEnds) > b.TestEnds.Sub(b.cutOff)/2
+}
+
 // Left is the part of the budget that the search has not used.
 func (b *Budget) Left() time.Duration {
 	b.mutex.Lock()

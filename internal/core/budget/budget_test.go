@@ -45,3 +45,18 @@ func TestOnlyTheTimeoutEndsAnExhaustiveStage(t *testing.T) {
 		}
 	})
 }
+
+func TestFindingsAreExplainedAfterTheCutOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &Budget{TestEnds: time.Now().Add(10 * time.Minute)}
+		b.ReserveForReport()
+		time.Sleep(10*time.Minute - 20*time.Second)
+		if !b.IsCutOff() || !b.MayExplain() {
+			t.Error("20 s before the timeout, the runs must end and their findings be explained")
+		}
+		time.Sleep(10 * time.Second)
+		if b.MayExplain() {
+			t.Error("no time is left to print")
+		}
+	})
+}

@@ -23,7 +23,7 @@ func (t *Table) Trace(failures []finding.Failure, time *budget.Budget) (told []f
 	windows := make([]window.Window, len(examples))
 	var finder window.Finder
 	_ = search.Each(len(examples), func(i int) error { // it returns no error
-		if !time.IsCutOff() {
+		if time.MayExplain() {
 			traced[i], windows[i] = t.trace(&finder, &examples[i], failures)
 		}
 		return nil
