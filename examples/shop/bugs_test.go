@@ -12,6 +12,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 )
@@ -72,6 +73,7 @@ func (r *recorder) Error(values ...any) { fmt.Fprintln(&r.text, values...) }
 func (r *recorder) Log(values ...any)   { r.Error(values...) }
 
 func TestEachBugIsAnOutcome(t *testing.T) {
+	long.Only(t, "run")
 	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
 	for _, c := range []struct {
 		test, bug string
@@ -109,6 +111,7 @@ func TestEachBugIsAnOutcome(t *testing.T) {
 }
 
 func TestApprovalsHoldAtOtherSeeds(t *testing.T) {
+	long.Only(t, "run")
 	all := []simtest.Options{{Seed: 2, Shard: "0/16"}}
 	for seed := range *seeds {
 		all = append(all, simtest.Options{Seed: seed + 1})

@@ -34,8 +34,8 @@ func TestAnAddressThatTheWorldLacksIsNamed(t *testing.T) {
 		"mail.example,":   byAddress("mail.example:25"),
 		"localhost:8125,": byAddress("localhost:8125"),
 		"cache:6380 (cache listens on port 6379)": byAddress("cache:6380"),
-		"bank.example (World.Serve answers only":  func(*simtest.Process) { net.LookupHost("bank.example") },
-		"shop.example,":                           func(p *simtest.Process) { p.HTTPClient().Get("http://shop.example:81") },
+		"post.example,": func(*simtest.Process) { net.LookupHost("post.example") },
+		"shop.example,": func(p *simtest.Process) { p.HTTPClient().Get("http://shop.example:81") },
 		"pager.example,": func(p *simtest.Process) {
 			if p.Life() > 1 { // only in recovery
 				http.Get("http://pager.example")
