@@ -98,8 +98,13 @@ func (u *Usuals) Learn(need *NeedsUsual, simulate Simulate, lease time.Duration,
 // single plan plays it here.
 func (u *Usuals) For(trial search.Trial, simulate Simulate) *history.Usual {
 	dependsOnWorkload := u.compares || Test{Scene: trial.Plan.Scene}.IsScripted()
-	if u.general == nil || !dependsOnWorkload || len(trial.Plan.Faults) == 0 {
+	if u.general == nil || !dependsOnWorkload {
 		return u.general
+	}
+	if len(trial.Plan.Faults) == 0 { // it is the run that shows this
+		usual := *u.general
+		usual.Unfair = false
+		return &usual
 	}
 	workload := TrialOf(trial.Plan).WithoutFaults()
 	key := workloadRun{workload.Key(), trial.Seed}
