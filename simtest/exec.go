@@ -46,9 +46,9 @@ type Program struct {
 	// Env is the environment, as KEY=VALUE. Nothing is inherited from the test. Under World.Exec,
 	// [MongoURI] in a value or in Args stands for the address of the world's MongoDB.
 	Env []string
-	// Dir is a folder of your machine, such as "..", in which a program of World.Exec starts. It can
-	// read its templates and migrations there, and a write changes only its own copy. By default it
-	// starts in an empty folder. Dir needs Linux.
+	// Dir is a folder of your machine, such as "..", in which a program of World.Exec starts. It
+	// can read its templates and migrations there, and a write changes only its own copy. By
+	// default it starts in an empty folder. Dir needs Linux.
 	Dir string
 }
 
