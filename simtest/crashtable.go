@@ -102,7 +102,7 @@ func (w *World) tableTest() crashtable.Test {
 		MayStop:      w.table.options.mayStop,
 		HasOwnChecks: func() bool { return len(w.always)+len(w.finalChecks)+w.otherInvariants > 1 }, // the table is one
 		HasOwnEnd:    func() bool { return w.hasUntil || len(w.returned) > 1 || len(w.tallies) > 0 },
-		Stores:       w.stores.all, Warn: w.warn, Refuse: w.stores.Fail,
+		Stores:       w.stores.all, Storage: w.storage, Warn: w.warn, Refuse: w.stores.Fail,
 		ServedTask: func() int {
 			if call := w.servedNow(); call != nil {
 				return call.began.Task

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/diskstate"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/text/notes"
@@ -26,9 +25,7 @@ type stores struct {
 	failovers []faults.Kind
 	addresses []string
 	listed    []state.Store
-	// disks has the store of the files, once the state has been read.
-	disks []state.Store
-	hosts []*store.Host
+	hosts     []*store.Host
 	// lacksTimers says that the plan runs without faults.Rules.StoreTimers.
 	lacksTimers bool
 	// attaching, if set, sees each store first, and returns what to attach in its place.
@@ -119,10 +116,7 @@ func (s *stores) Hosts() []*store.Host     { return s.hosts }
 func (s *stores) Go(run func())            { s.kernel.Go(run) }
 
 func (s *stores) all() []state.Store {
-	if s.disks == nil && s.kernel != nil {
-		s.disks = []state.Store{diskstate.Store(s.kernel.Storage())}
-	}
-	return slices.Concat([]state.Store{{Name: "MongoDB", List: s.world.listDocuments}}, s.listed, s.disks)
+	return slices.Concat([]state.Store{{Name: "MongoDB", List: s.world.listDocuments}}, s.listed)
 }
 
 func (s *stores) Seed() uint64           { return s.seed }

@@ -40,7 +40,7 @@ func (d *serviceDriver) withoutCaches(records []state.Record) []state.Record {
 }
 
 func (d *serviceDriver) evictCaches() {
-	for _, store := range d.run.Stores() {
+	for _, store := range d.stores() {
 		if store.Evict != nil {
 			store.Evict(d.caches.MatchString)
 		}

@@ -154,7 +154,7 @@ func (d *serviceDriver) leaveGap(now gapTime) {
 	if d.probe == nil || d.probe.numbers != now {
 		return
 	}
-	for _, store := range d.run.Stores() {
+	for _, store := range d.stores() {
 		switch {
 		case now == releasedGap && store.SkipNumbers != nil:
 			store.SkipNumbers()
@@ -208,7 +208,7 @@ func (d *serviceDriver) endProbe(now time.Duration) {
 		p.rivalTakes = d.holdFor(d.outline.steps[d.script.rival].lag)
 	}
 	p.refusal = d.refusal()
-	for _, store := range d.run.Stores() {
+	for _, store := range d.stores() {
 		if store.Unlisted != nil {
 			p.unlisted = append(p.unlisted, store.Unlisted()...)
 		}

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/diskstate"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
@@ -26,6 +27,7 @@ const (
 )
 
 type settling struct {
+	disks state.Store
 	// last is the state since traffic.idle. listing is its latest reading, at readAt.
 	last    *outcome.Snapshot
 	listing outcome.Listing
@@ -33,6 +35,14 @@ type settling struct {
 	// judged says that the run has its verdicts, or cannot get them.
 	judged   bool
 	verdicts []*outcome.Verdict
+}
+
+// stores adds the disks here, so that package simtest does not link database/sql.
+func (d *serviceDriver) stores() []state.Store {
+	if d.disks.List == nil {
+		d.disks = diskstate.Store(d.run.Storage)
+	}
+	return append(d.run.Stores(), d.disks)
 }
 
 // read returns the state, or an error for a store that cannot be read now.
@@ -45,7 +55,7 @@ func (d *serviceDriver) read() (outcome.Listing, error) {
 			records = append(records, answer)
 		}
 	}
-	for _, store := range d.run.Stores() {
+	for _, store := range d.stores() {
 		more, err := store.List()
 		if err != nil {
 			return outcome.Listing{}, fmt.Errorf("%s cannot be read: %w", store.Name, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
@@ -46,6 +47,8 @@ type Test struct {
 	ServedTask func() int
 	// Stores lists the servers of the world.
 	Stores func() []state.Store
+	// Storage has its disks.
+	Storage *simdisk.Storage
 	// Warn says what a pass does not vouch for. Refuse ends the test with an error that is no
 	// finding.
 	Warn   func(string)
