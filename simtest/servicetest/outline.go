@@ -71,7 +71,7 @@ func (a *application) learnMaxWait(slow *probe, recovery time.Duration, play cra
 // outlineOf reads a probe that is over. Its last stretch was idle.
 func (d *serviceDriver) outlineOf() (o outline) {
 	deeds := slices.DeleteFunc(d.run.Deeds(d.run.Now-2*d.recovery), func(deed crashtable.Deed) bool { return deed.IsIdle })
-	sent := slices.DeleteFunc(slices.Clone(d.steps), func(s *step) bool { return !s.isSent() })
+	sent := d.sentSteps()
 	for i, s := range sent {
 		end := s.answered().Time + gap + d.recovery
 		if i+1 < len(sent) {
