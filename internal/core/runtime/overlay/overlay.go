@@ -159,6 +159,7 @@ func (b *build) addOverlay(tested string, progress io.Writer) error {
 	if b.isCold {
 		notice := fmt.Sprintf("fencepost: compiling the standard library of %s with the deterministic runtime, "+
 			"and then your tests. The first build can take a few minutes; Go caches it.\n", b.GOVERSION)
+		notice += b.flagRemarks()
 		if testing.Testing() && progress == os.Stderr {
 			tellUser(notice)
 		} else {
