@@ -361,6 +361,15 @@ func TestOutcomeThatOnlyAJumpCausesDoesNotCount(t *testing.T) {
 		t.Fatal("the jump has no effect:", err)
 	}
 	wantOutcomes(t, only(faults.LoseCall), open)
+	if report, err := servicetest.Explore(simtest.Options{Plan: plan, Runs: 1}, open); err != nil || len(report.Failures) > 0 {
+		t.Error("the general search confirms no jump, so it must make none:", report, err)
+	}
+}
+
+func TestFlowThatLeavesNothingIsToldToAssert(t *testing.T) {
+	serve := func(context.Context, *redis.Client, string) (string, error) { return "", nil }
+	report := wantOutcomes(t, only(), flowing{serve: serve, flow: posting("/order")}.open)
+	mustContain(t, report.Warning, "lost work would not show; let the flow read it back")
 }
 
 func TestShardsAddUpToTheWholeTable(t *testing.T) {

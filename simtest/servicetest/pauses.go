@@ -60,7 +60,7 @@ func (d *serviceDriver) awaitFlow(now time.Duration) {
 		d.flow.isOver = true
 		return
 	}
-	if usual == nil || silent <= longSleep*d.recovery || d.outline.isSlow || !d.run.MayJump() {
+	if usual == nil || silent <= longSleep*d.recovery || !d.maySkipTime() {
 		return
 	}
 	start := d.run.Start()

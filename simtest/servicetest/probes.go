@@ -27,6 +27,8 @@ type variation struct {
 	numbers gapTime
 	// isSurvey marks the slow run that shows the outline.
 	isSurvey bool
+	// notesBetween fills probe.between.
+	notesBetween bool
 	// waits is the time between two steps, unless it is 0.
 	waits time.Duration
 	// usualReplies are those of the same variation without its holds.
@@ -175,7 +177,7 @@ func (d *serviceDriver) beginProbe() {
 
 // noteBetween is called before each request of a flow.
 func (d *serviceDriver) noteBetween() {
-	if d.probe == nil || d.probe.axis != outcome.Plain || d.script.rival > 0 || d.service.Flow == nil {
+	if d.probe == nil || !d.probe.notesBetween || d.service.Flow == nil {
 		return
 	}
 	if listing, err := d.read(); err == nil {

@@ -99,6 +99,7 @@ func (a *application) learn(service Service, play crashtable.Player) error {
 func (a *application) learnAtPace(service Service, play crashtable.Player) (*references, error) {
 	var all []order
 	variations := allVariations(service.roles())
+	variations[0].notesBetween = true // see usualState
 	for _, requests := range orders(len(service.Requests)) {
 		probes, err := a.probeAll(script{ops: each(requests, afterLast)}, variations, play)
 		if err != nil {
@@ -224,7 +225,11 @@ func (r *references) describe(service Service, o outline) {
 		}
 	}
 	if len(done) <= max(len(names), len(o.steps)) && len(r.warnings) == 0 {
-		r.warnings = []string{"the requests leave nothing lasting in a store, and call no outside host, so lost work would not show; Service.Effects can count it"}
+		remedy := "Service.Effects can count it"
+		if service.Flow != nil {
+			remedy = "let the flow read it back, and assert it"
+		}
+		r.warnings = []string{"the requests leave nothing lasting in a store, and call no outside host, so lost work would not show; " + remedy}
 	}
 	r.warnings = append(r.warnings, plain.warnings...)
 	for _, warning := range r.warnings {

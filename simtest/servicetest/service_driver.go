@@ -203,9 +203,13 @@ func (d *serviceDriver) Step(now crashtable.Moment) (done bool) {
 func (d *serviceDriver) isWaiting() bool {
 	inSetup := d.started.IsSet() && !d.ready
 	inFlow := d.service.Flow != nil && d.begun.IsSet() && !d.flow.isOver && len(d.flow.waiting) == 0
+	return !d.judged && !inSetup && !inFlow && d.maySkipTime() && !slices.ContainsFunc(d.run.Keys, d.run.IsPending)
+}
+
+// maySkipTime is false if the run must show every poll, or if nothing would confirm its outcome.
+func (d *serviceDriver) maySkipTime() bool {
 	isSurvey := d.probe != nil && d.probe.isSurvey
-	mustWatch := isSurvey || d.outline.isSlow || d.isSearched
-	return !d.judged && !inSetup && !inFlow && !mustWatch && !slices.ContainsFunc(d.run.Keys, d.run.IsPending)
+	return !isSurvey && !d.outline.isSlow && !d.isSearched && d.run.MayJump()
 }
 
 // hasStarted lets the faults of the start-up end first, unless a client that tries again can meet
