@@ -75,7 +75,7 @@ func (w *World) CrashTable(subject crashtable.Subject) *crashtable.Run {
 		w.refuse(errors.New("a crash table needs the deterministic runtime. " + notSimulated()))
 	}
 	if w.table.usual == nil { // an application knows its scenes only afterwards
-		w.refuse(&crashtable.NeedsUsual{Learn: subject.Learn})
+		w.refuse(&crashtable.NeedsUsual{Learn: subject.Learn, StartOf: subject.StartOf})
 	}
 	if names := subject.SceneNames(); w.table.scene != "" && !slices.Contains(names, w.table.scene) {
 		w.refuse(fmt.Errorf("the plan has the scene %q, but this adapter and its claims have %q", w.table.scene, names))

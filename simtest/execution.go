@@ -43,6 +43,7 @@ type execution struct {
 
 func (s subject) executionOf(request runner.Request) execution {
 	usual := s.seen.usual.For(request.Trial, s.run)
+	s = s.startingAs(s.seen.usual.StartOf(request.Plan.Scene))
 	s.options.KeepGoing = s.options.KeepGoing || request.KeepGoing
 	if request.Patient && s.options.Limit < defaultLimit {
 		s.options.Limit = 0 // the user's would cut the extra time short
@@ -157,7 +158,7 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 	w.narrated = s.Rerun || s.options.Plan != "" || isFaultFree(plan)
 	w.beginWorkloads(plan.Workload, seed)
 	defer kernel.OnSDK(w.calledSDK)()
-	if w.populate(s.build); w.misuse != nil {
+	if w.populate(s.options.prepared.restoring(s.build)); w.misuse != nil {
 		return nil, w.misuse
 	}
 	if plan.Scene != "" && w.table.run == nil {

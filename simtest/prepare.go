@@ -3,6 +3,7 @@ package simtest
 // Options.Prepare: one fault-free run, whose disks and stores every other run starts from.
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/diagnose"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
@@ -26,10 +28,14 @@ import (
 // No search uses it, or else a run would generate the same random IDs as the preparation.
 const preparationSeed = 0xfe9ce9057fe9ce90
 
-// preparation is what Options.Prepare has left. After its run it is read-only.
+// preparation is what Options.Prepare or an application's first start has left. After its run it is
+// read-only.
 type preparation struct {
 	once sync.Once
 	err  error
+	// name is for errors. unsaved is that of saving.
+	name    string
+	unsaved error
 
 	end       time.Time
 	disks     map[string]*simdisk.Image // by process
@@ -41,9 +47,13 @@ type preparation struct {
 // sharingPreparation returns options whose copies all use one run of Prepare.
 func (o Options) sharingPreparation() Options {
 	if o.Prepare != nil && o.prepared == nil {
-		o.prepared = &preparation{stores: map[string]store.Restore{}}
+		o.prepared = newPreparation("Options.Prepare")
 	}
 	return o
+}
+
+func newPreparation(name string) *preparation {
+	return &preparation{name: name, stores: map[string]store.Restore{}}
 }
 
 // start returns the wall clock at the beginning of a run.
@@ -66,7 +76,7 @@ func startOf(j *journal.Journal) time.Time {
 // prepared runs Options.Prepare unless that is done, and returns the subject that starts from it.
 func (s subject) prepared() (subject, error) {
 	s.options = s.options.sharingPreparation()
-	p, build := s.options.prepared, s.build
+	p := s.options.prepared
 	if p == nil {
 		return s, nil
 	}
@@ -75,12 +85,54 @@ func (s subject) prepared() (subject, error) {
 			p.err = fmt.Errorf("%w: Options.Prepare: %s", ErrInvalid, strings.TrimPrefix(err.Error(), ErrInvalid.Error()+": "))
 		}
 	})
-	s.build = func(w *World) {
+	return s, p.err
+}
+
+// startingAs returns the subject of one run of an application, which may save its first start, or
+// begin from that.
+func (s subject) startingAs(start crashtable.Start) subject {
+	switch start {
+	case crashtable.Saving:
+		s.seen.firstStart = newPreparation("the first start")
+		s.build = s.seen.firstStart.saving(s.build)
+	case crashtable.Resumed:
+		s.options.prepared = s.seen.firstStart
+	}
+	return s
+}
+
+// restoring returns a build function that begins with what was saved. p may be nil.
+func (p *preparation) restoring(build func(*World)) func(*World) {
+	if p == nil {
+		return build
+	}
+	return func(w *World) {
+		if p.unsaved != nil {
+			w.refuse(fmt.Errorf("%s: %w", p.name, p.unsaved))
+		}
 		p.restore(w)
 		build(w)
 		p.checkClaimed(w)
 	}
-	return s, p.err
+}
+
+// saving returns a build function whose world is saved at its end.
+func (p *preparation) saving(build func(*World)) func(*World) {
+	return func(w *World) {
+		p.unsaved = errors.New("it does not come to its end")
+		restore := w.stores.attaching
+		w.stores.attaching = func(server store.Store, address string) store.Store {
+			if restore != nil {
+				server = restore(server, address)
+			}
+			return closing{server, func() { p.unsaved = errors.Join(p.unsaved, p.saveStore(server, address)) }}
+		}
+		build(w)
+		w.Finally("the preparation can be saved", func() error {
+			p.unsaved = p.save(w)
+			return nil
+		})
+	}
 }
 
 func (p *preparation) run(o Options) error {
@@ -90,20 +142,10 @@ func (p *preparation) run(o Options) error {
 	}
 	plain := unsupervisedSubject(options, o.Prepare).replaying(nil)
 	saving := plain
-	var unsaved error
-	saving.build = func(w *World) {
-		w.stores.attaching = func(server store.Store, address string) store.Store {
-			return closing{server, func() { unsaved = errors.Join(unsaved, p.saveStore(server, address)) }}
-		}
-		o.Prepare(w)
-		w.Finally("the preparation can be saved", func() error {
-			unsaved = p.save(w)
-			return nil
-		})
-	}
+	saving.build = p.saving(o.Prepare)
 	outcome, err := saving.Run(faults.Plan{}, preparationSeed, world.Hooks{})
 	if err != nil || len(outcome.Violations) == 0 {
-		return errors.Join(err, unsaved)
+		return cmp.Or(err, p.unsaved)
 	}
 	var text strings.Builder
 	_ = writeFailureTimeline(&text, &finding.Failure{Subject: plain, Outcome: outcome, Violation: outcome.Violations[0]}, maxLines) // cannot fail
@@ -162,12 +204,12 @@ func (p *preparation) restore(w *World) {
 		load()
 	}
 	if err != nil {
-		w.refuse(fmt.Errorf("Options.Prepare: %w", err))
+		w.refuse(fmt.Errorf("%s: %w", p.name, err))
 	}
 	w.stores.attaching = func(server store.Store, address string) store.Store {
 		if restore := p.stores[address]; restore != nil {
 			if simos.Detached(func() { err = restore(server) }); err != nil {
-				w.refuse(fmt.Errorf("Options.Prepare: the store at %s: %w", address, err))
+				w.refuse(fmt.Errorf("%s: the store at %s: %w", p.name, address, err))
 			}
 		}
 		return server
@@ -178,13 +220,13 @@ func (p *preparation) restore(w *World) {
 func (p *preparation) checkClaimed(w *World) {
 	for _, host := range slices.Sorted(maps.Keys(p.disks)) {
 		if file, names := p.disks[host].LastingFile(), w.core.Journal().Processes; file != "" && !slices.Contains(names, host) {
-			w.refuse(fmt.Errorf("Options.Prepare leaves %s on the disk of %q, but the world has only %q; "+
-				"use the same name, or put what no run needs into /tmp", file, host, names))
+			w.refuse(fmt.Errorf("%s leaves %s on the disk of %q, but the world has only %q; "+
+				"use the same name, or put what no run needs into /tmp", p.name, file, host, names))
 		}
 	}
 	for _, address := range slices.Sorted(maps.Keys(p.stores)) {
 		if !slices.Contains(w.stores.addresses, address) {
-			w.refuse(fmt.Errorf("Options.Prepare has a store at %s, but the world adds none at that address", address))
+			w.refuse(fmt.Errorf("%s has a store at %s, but the world adds none at that address", p.name, address))
 		}
 	}
 }

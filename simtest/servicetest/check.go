@@ -61,6 +61,8 @@ type application struct {
 	probe      *probe
 	references *references
 	outline    outline
+	// saved is set if runs begin with what the first start has left.
+	saved *savedStart
 	// isSearched says that the general search follows the table. It confirms no jumps.
 	isSearched bool
 }

@@ -27,6 +27,8 @@ type variation struct {
 	numbers gapTime
 	// isSurvey marks the slow run that shows the outline.
 	isSurvey bool
+	// start is Fresh, but for the runs of Service.SetupOnce.
+	start crashtable.Start
 	// notesBetween fills probe.between.
 	notesBetween bool
 	// waits is the time between two steps, unless it is 0.

@@ -86,6 +86,9 @@ func (a *application) learn(service Service, play crashtable.Player) error {
 	}
 	r.describe(service, a.outline)
 	r.report = append(r.report, service.otherVersions()...)
+	if service.SetupOnce && len(r.all) > 0 {
+		r.report = append(r.report, a.learnFirstStart(r, play))
+	}
 	if !service.SendsOnce {
 		r.acceptsRepeat, err = a.probeRepeats(play)
 	}

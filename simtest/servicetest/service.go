@@ -32,6 +32,14 @@ type Service struct {
 	// state through the API. The requests get the cookies of its client. After an error it runs
 	// again, since the programs may still be starting.
 	Setup func(ctx context.Context, client *http.Client) error
+	// SetupOnce saves the time of migrations and of Setup. Only the references and the row "at
+	// start-up" repeat them. The other runs begin with the stores and disks that they have left, as
+	// after a restart. There Setup gets its recorded answers, so it still sets its cookies and
+	// variables. Declare those inside the function that returns the Service.
+	//
+	// If such a run ends otherwise than the reference, as with sessions in a program's memory, every
+	// run repeats the first start after all, and the result says why.
+	SetupOnce bool
 	// Flow is what a client does, as in an end-to-end test. Each request of its client to a program
 	// is a step, and may use earlier answers. The flow may sleep for up to 31 days, and needs no
 	// request at all. It may have 50 steps, and 200 further requests by GET or HEAD.

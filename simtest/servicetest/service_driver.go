@@ -38,6 +38,8 @@ type serviceDriver struct {
 	ready   bool
 	// setupErr is that of the last try of the setup.
 	setupErr, firstSetupErr error
+	// resumes is what the run has begun with, or nil.
+	resumes *savedStart
 	// calls are those to outside hosts.
 	calls    []state.Record
 	hasHosts bool
@@ -65,6 +67,7 @@ func (a *application) newDriver(w *simtest.World, service Service) (*serviceDriv
 	scripts := service.scripts(a.outline, d.hasHosts)
 	d.run = w.CrashTable(d.subject(scripts))
 	d.run.SlowRestarts()
+	d.resume()
 	for i, name := range namesOf(service.Requests) {
 		d.steps = append(d.steps, d.newStep(service.Requests[i], name))
 	}
@@ -119,6 +122,7 @@ func (d *serviceDriver) subject(scripts []script) crashtable.Subject {
 	subject.Unreached = "a place in Service.Programs or Service.Funcs"
 	subject.Approvals = &d.approvals
 	subject.Learn = func(play crashtable.Player) error { return d.learn(s, play) }
+	subject.StartOf = d.application.startOf
 	if d.references != nil {
 		subject.Reference = d.references.report
 		subject.Vacuous = d.references.refusal
@@ -138,7 +142,7 @@ func (d *serviceDriver) runClient(ctx context.Context, p *simtest.Process) error
 			done = d.trySetup(ctx)
 		}
 	}
-	if d.service.Flow != nil {
+	if d.service.Flow != nil && !d.isSaving() {
 		go d.runFlow(ctx)
 	}
 	return d.sendAll(ctx, p)
@@ -152,7 +156,7 @@ func (d *serviceDriver) trySetup(ctx context.Context) (over bool) {
 		if len(d.service.Replicas) > 0 {
 			transport.DialContext = d.dialLive
 		}
-		err = d.service.Setup(ctx, &http.Client{Jar: d.jar, Timeout: d.timeout(), Transport: transport})
+		err = d.service.Setup(ctx, &http.Client{Jar: d.jar, Timeout: d.timeout(), Transport: d.setupTransport(transport)})
 	}
 	d.run.Inspect(func(now crashtable.Moment) {
 		over = err == nil || d.run.IsQuiet(d.started.Time, now.Time)
@@ -190,6 +194,8 @@ func (d *serviceDriver) Step(now crashtable.Moment) (done bool) {
 	case !d.ready:
 	case d.setupErr != nil:
 		d.failSetup()
+	case d.isSaving():
+		d.endFirstStart(now.Time)
 	case d.advance(now):
 		d.settle(now)
 	}

@@ -94,7 +94,11 @@ func (s Service) scripts(o outline, hasHosts bool) []script {
 	for _, role := range s.roles() {
 		all[0].Windows = append(all[0].Windows, "in "+role)
 	}
-	all[0].Windows = append(all[0].Windows, atStartUp)
+	if s.SetupOnce {
+		all = append(all, script{ops: inSequence(steps)}.named(firstStart, atStartUp))
+	} else {
+		all[0].Windows = append(all[0].Windows, atStartUp)
+	}
 	if s.Flow == nil {
 		all = append(all, s.mixturesOfRequests()...)
 	} else if !s.SendsOnce {

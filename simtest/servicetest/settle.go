@@ -63,6 +63,10 @@ func (d *serviceDriver) read() (outcome.Listing, error) {
 		records = append(records, more...)
 	}
 	listing := outcome.Listing{Records: d.service.anonymous(d.withoutCaches(records)), Start: d.run.Start(), Lasted: d.run.Now}
+	if d.resumes != nil { // the stores have times from then on
+		listing.Start = d.resumes.began
+		listing.Lasted += d.run.Start().Sub(d.resumes.began)
+	}
 	for _, fault := range d.run.Faults {
 		if fault.Is(history.Corrupts) { // it may have moved a clock
 			listing.Lasted += fault.Span

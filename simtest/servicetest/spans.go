@@ -16,6 +16,10 @@ func (d *serviceDriver) spans() []crashtable.Span {
 	switch s := d.script; {
 	case !d.begun.IsSet() || s.isCold:
 		return spans
+	case s.Name == firstStart:
+		return append(spans, d.startSpans()...)
+	case s.Name == inOrder && d.service.SetupOnce:
+		return slices.Concat(spans, d.wholeSpans(), d.stepSpans())
 	case s.Name == inOrder:
 		return slices.Concat(spans, d.wholeSpans(), d.startSpans(), d.stepSpans())
 	case s.rival > 0:

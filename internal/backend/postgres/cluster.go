@@ -31,6 +31,7 @@ type Cluster struct {
 	remove func() error
 	roles  []string
 	files  map[string]fs.FileInfo // of the template's data directory
+	origin *Cluster               // the one of NewCluster, if this is derived
 
 	unreplayed         *regexp.Regexp // matches the functions that do not replay
 	unreplayedInSchema []string

@@ -25,7 +25,7 @@ func (s *store) Save() (_ backend.Restore, err error) {
 	s.server = nil
 	return func(to backend.Store) error {
 		next, is := to.(*store)
-		if !is || next.cluster != s.cluster {
+		if !is || next.cluster != prepared.origin {
 			return errors.New("the prepared server is a PostgreSQL, and the run must add the same simpostgres.Server")
 		}
 		next.cluster = prepared
@@ -42,7 +42,7 @@ func (c *Cluster) derive(s *server) (_ *Cluster, err error) {
 		return nil, err
 	}
 	// With the same salt, a run could repeat the random keys that are in the data.
-	next := &Cluster{installation: c.installation, salt: c.salt + "+"}
+	next := &Cluster{installation: c.installation, salt: c.salt + "+", origin: cmp.Or(c.origin, c)}
 	if next.dir, next.remove, err = child.TempDir("fencepost-pg"); err != nil {
 		return nil, err
 	}

@@ -41,6 +41,8 @@ type Subject struct {
 	// Reference describes them from then on.
 	Learn     func(Player) error
 	Reference []string
+	// StartOf, if set, is asked before each run, also before those that Learn plays.
+	StartOf func(scene string) Start
 	// Approvals are the user's lines about the outcomes of those comparisons.
 	Approvals *outcome.Approvals
 	// MayIdle is for how long the workload may wait, on top of the usual limit of a run.

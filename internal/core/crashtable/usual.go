@@ -20,8 +20,9 @@ const usualSeed = 1
 
 // NeedsUsual ends the first run of a search, once its world turns out to be that of a table.
 type NeedsUsual struct {
-	// Learn is that of the Subject.
-	Learn func(Player) error
+	// Learn and StartOf are those of the Subject.
+	Learn   func(Player) error
+	StartOf func(scene string) Start
 }
 
 func (*NeedsUsual) Error() string { return "the crash table has yet to see a run without faults" }
@@ -32,6 +33,7 @@ type Usuals struct {
 	general *history.Usual
 	// compares says that the subject has learned its references.
 	compares bool
+	startOf  func(scene string) Start
 	// workloads has the *history.Usual of each workloadRun.
 	workloads sync.Map
 }
@@ -73,6 +75,7 @@ func (v Variation) request() runner.Request {
 // those that the commands of a run show.
 func (u *Usuals) Learn(need *NeedsUsual, simulate Simulate, lease time.Duration, leasesOf func(*journal.Journal) []time.Duration) error {
 	u.general = &history.Usual{}
+	u.startOf = need.StartOf
 	if need.Learn != nil {
 		err := need.Learn(func(v Variation) error {
 			_, err := simulate(v.request())

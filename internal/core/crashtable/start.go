@@ -1,0 +1,24 @@
+package crashtable
+
+// Which runs repeat an application's first start, and which begin with what it has left.
+
+// Start says how a run begins.
+type Start int
+
+// The starts.
+const (
+	// Fresh runs begin with the stores as the test has filled them.
+	Fresh Start = iota
+	// Saving is Fresh for the run whose stores, disks and clock are saved at its end.
+	Saving
+	// Resumed runs begin with those. They fail with an error if that run could not be saved.
+	Resumed
+)
+
+// StartOf returns the start of the next run of a scene.
+func (u *Usuals) StartOf(scene string) Start {
+	if u.startOf == nil {
+		return Fresh
+	}
+	return u.startOf(scene)
+}
