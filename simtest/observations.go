@@ -41,7 +41,6 @@ type observations struct {
 	likelyCause     atomic.Pointer[string] // of nondeterminism
 	scope           atomic.Pointer[scope]  // of a fault-free run
 	limits          notes.Set              // of all runs
-	firstStart      *preparation           // of an application; it is set while no other run is under way
 	excused         excuses
 	accepted        acceptedTotals
 	sdk             sdkTotals

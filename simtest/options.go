@@ -117,6 +117,7 @@ type Options struct {
 	log           func(line string) // see logging
 	testEnds      time.Time         // by go test -timeout
 	prepared      *preparation      // see sharingPreparation
+	firstStart    *preparation      // of an application
 	kept          bool              // Plan is a kept one, for which Accept holds as in a search
 	rules         *faults.Rules     // those that Plan states, which also hold for the runs that explain it
 	defaultBudget bool              // neither Budget nor its variable is set

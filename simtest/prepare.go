@@ -44,16 +44,19 @@ type preparation struct {
 	limits    []notes.Note
 }
 
-// sharingPreparation returns options whose copies all use one run of Prepare.
+// sharingPreparation returns options whose copies all use one run of Prepare, and one first start.
 func (o Options) sharingPreparation() Options {
 	if o.Prepare != nil && o.prepared == nil {
 		o.prepared = newPreparation("Options.Prepare")
+	}
+	if o.firstStart == nil {
+		o.firstStart = newPreparation("the first start")
 	}
 	return o
 }
 
 func newPreparation(name string) *preparation {
-	return &preparation{name: name, stores: map[string]store.Restore{}}
+	return &preparation{name: name, unsaved: errors.New("it has not come to its end"), stores: map[string]store.Restore{}}
 }
 
 // start returns the wall clock at the beginning of a run.
@@ -93,10 +96,9 @@ func (s subject) prepared() (subject, error) {
 func (s subject) startingAs(start crashtable.Start) subject {
 	switch start {
 	case crashtable.Saving:
-		s.seen.firstStart = newPreparation("the first start")
-		s.build = s.seen.firstStart.saving(s.build)
+		s.build = s.options.firstStart.saving(s.build)
 	case crashtable.Resumed:
-		s.options.prepared = s.seen.firstStart
+		s.options.prepared = s.options.firstStart
 	}
 	return s
 }
@@ -119,7 +121,6 @@ func (p *preparation) restoring(build func(*World)) func(*World) {
 // saving returns a build function whose world is saved at its end.
 func (p *preparation) saving(build func(*World)) func(*World) {
 	return func(w *World) {
-		p.unsaved = errors.New("it does not come to its end")
 		restore := w.stores.attaching
 		w.stores.attaching = func(server store.Store, address string) store.Store {
 			if restore != nil {

@@ -81,6 +81,7 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 		return
 	}
 	defer gcpolicy.Borrow()()
+	options = options.sharingPreparation()
 	if worker.Replaying() {
 		check.answerReplays(t, func() (runner.Replayable, error) {
 			options, err := options.resolved()
@@ -91,7 +92,7 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 		})
 		return
 	}
-	s := &worldSearch{t: t, check: check, options: options.withReplay().sharingPreparation(), build: build}
+	s := &worldSearch{t: t, check: check, options: options.withReplay(), build: build}
 	s.print(s.runner().Run())
 }
 

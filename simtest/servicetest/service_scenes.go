@@ -94,9 +94,7 @@ func (s Service) scripts(o outline, hasHosts bool) []script {
 	for _, role := range s.roles() {
 		all[0].Windows = append(all[0].Windows, "in "+role)
 	}
-	if s.SetupOnce {
-		all = append(all, script{ops: inSequence(steps)}.named(firstStart, atStartUp))
-	} else {
+	if !s.SetupOnce {
 		all[0].Windows = append(all[0].Windows, atStartUp)
 	}
 	if s.Flow == nil {
@@ -124,6 +122,9 @@ func (s Service) scripts(o outline, hasHosts bool) []script {
 		cold := s.coldScript(steps).named("cold-cache", withColdCache)
 		cold.isCold = true
 		all = append(all, cold)
+	}
+	if s.SetupOnce { // last, since its runs are the slowest
+		all = append(all, script{ops: inSequence(steps)}.named(firstStart, atStartUp))
 	}
 	return all
 }

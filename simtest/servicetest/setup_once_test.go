@@ -92,6 +92,17 @@ func TestSetupIsPaidOnceAndFindsTheSame(t *testing.T) {
 	}
 }
 
+// Check replays its findings in other searches, and in another process.
+func TestFindingReplaysFromTheFirstStart(t *testing.T) {
+	r := &recorder{TB: t}
+	servicetest.Check(r, only(faults.Crash), loggingIn(false, ada, new(atomic.Int64)))
+	text := r.text.String()
+	mustContain(t, text, "NOT APPROVED: "+lostMail, "if api stops between")
+	if strings.Contains(text, "replay") {
+		t.Error(text)
+	}
+}
+
 func TestSetupIsRepeatedIfTheStoresAreNotEnough(t *testing.T) {
 	for why, open := range map[string]opener{
 		"POST /pay is not accepted":                loggingIn(true, ada, new(atomic.Int64)),
