@@ -228,9 +228,10 @@ func migrateCommand() {
 // The guide has this line. The migrations are not atomic, so a crash in them would be an outcome.
 func TestCommandMigratesBeforeTheProgramsStart(t *testing.T) {
 	server := twins.Postgres(t, simpostgres.Options{})
-	migrate := func(url string) simtest.Program { return simtest.Program{Main: migrateCommand, Args: []string{url}} }
 	options := only(faults.Crash)
-	options.Prepare = func(w *simtest.World) { w.Exec("api", migrate(server.In(w).URL())) }
+	options.Prepare = func(w *simtest.World) {
+		w.Exec("api", simtest.Program{Main: migrateCommand, Args: []string{server.In(w).URL()}})
+	}
 	for _, once := range []bool{false, true} {
 		open := changed(product{migrations: 2}.open(server), func(s *servicetest.Service) { s.SetupOnce = once })
 		table := wantOutcomes(t, options, open).CrashTable.String()

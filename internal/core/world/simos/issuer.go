@@ -2,7 +2,7 @@ package simos
 
 import (
 	"regexp"
-	"runtime/debug"
+	"runtime"
 	"strconv"
 	"strings"
 )
@@ -16,7 +16,7 @@ var (
 // Issuer takes the stack of the calling goroutine, which sends a command. It returns the number and
 // the stack of the goroutine whose command that is. Issuer is costly.
 func Issuer(stack []uintptr) (goroutine uint64, _ []uintptr) {
-	dump := string(debug.Stack())
+	dump := ownDump()
 	number := parentNumber.FindStringSubmatch(dump[max(0, strings.LastIndex(dump, "created by ")):])
 	if p := Current(); number != nil && p != nil {
 		stack = p.waitingFor(stack)
@@ -25,4 +25,15 @@ func Issuer(stack []uintptr) (goroutine uint64, _ []uintptr) {
 	}
 	goroutine, _ = strconv.ParseUint(number[1], 10, 64) // it has only digits
 	return goroutine, stack
+}
+
+// ownDump is debug.Stack with a buffer that fits a driver's deep stack. That function starts with a
+// small one, and walks the stack again each time that it has doubled it.
+func ownDump() string {
+	for size := 16 << 10; ; size *= 2 {
+		buffer := make([]byte, size)
+		if n := runtime.Stack(buffer, false); n < size {
+			return string(buffer[:n])
+		}
+	}
 }
