@@ -25,6 +25,8 @@ type hotSpot struct {
 	host    string
 	samples int
 	lines   map[string]int
+	// hashing counts the samples in a password's hash, which is a long loop, but no spin.
+	hashing int
 }
 
 // Add counts one tick. A sample without a host is time that belongs to no process of the user's.
@@ -42,6 +44,9 @@ func (p *Profile) Add(sample simos.Sample) {
 	p.goroutines[sample.Goroutine()] = spot
 	spot.samples++
 	spot.lines[sample.Line()]++
+	if sample.HashesPassword() {
+		spot.hashing++
+	}
 }
 
 // Costliest describes the goroutine that has most of the samples, if they cover a good part of the
@@ -52,6 +57,10 @@ func (p *Profile) Costliest(budget, tick time.Duration) string {
 	for name, spot := range p.goroutines {
 		if 2*spot.samples <= p.samples || time.Duration(spot.samples)*tick < max(budget/4, time.Second) {
 			continue
+		}
+		if 2*spot.hashing > spot.samples {
+			return fmt.Sprintf("slow runs have spent %d%% of their time hashing passwords in %s. "+
+				"Lower the cost of the hash, or store a user whose hash has the lowest", 100*spot.hashing/p.samples, spot.host)
 		}
 		line := slices.MaxFunc(slices.Sorted(maps.Keys(spot.lines)), func(a, b string) int { return spot.lines[a] - spot.lines[b] })
 		if line == (simos.Sample{}).Line() { // such as the engine's work, which the user cannot change

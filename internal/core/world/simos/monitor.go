@@ -63,6 +63,24 @@ func (s Sample) Line() string { return callSite(s.stack) }
 // Stack returns a line for each of its frames.
 func (s Sample) Stack() string { return formatStack(s.stack) }
 
+// passwordHashes are slow on purpose.
+var passwordHashes = []string{
+	"golang.org/x/crypto/bcrypt.", "golang.org/x/crypto/scrypt.", "golang.org/x/crypto/argon2.",
+	"golang.org/x/crypto/pbkdf2.", "crypto/pbkdf2.",
+}
+
+// HashesPassword reports whether the goroutine is in one of them.
+func (s Sample) HashesPassword() bool {
+	for frames, more := runtime.CallersFrames(s.stack), len(s.stack) > 0; more; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		if hasPrefix(frame.Function, passwordHashes) {
+			return true
+		}
+	}
+	return false
+}
+
 // Sample stops the test binary for a moment.
 func (m Monitor) Sample() (s Sample) {
 	hooks.Runtime.Interrupt(m.bubble, func(p *hooks.SimProcess, stack []uintptr) bool {

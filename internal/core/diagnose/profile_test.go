@@ -1,0 +1,17 @@
+package diagnose
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestPasswordHashIsNotTakenForASpin(t *testing.T) {
+	for hashing, want := range map[int]string{80: "80% of their time hashing passwords in api", 10: "mostly at block.go:133. If that is a loop"} {
+		spot := &hotSpot{host: "api", samples: 90, hashing: hashing, lines: map[string]int{"block.go:133": 90}}
+		p := &Profile{samples: 100, goroutines: map[string]*hotSpot{"its handler": spot}}
+		if got := p.Costliest(time.Second, time.Second); !strings.Contains(got, want) {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
