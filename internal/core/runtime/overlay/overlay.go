@@ -47,17 +47,18 @@ type toolchain struct {
 // build is a go command in preparation.
 type build struct {
 	toolchain
-	cache    cache
-	program  string
-	own      overlayIndex // the user's
-	given    []string     // the user's flags, GOFLAGS first
-	flags    []string
-	env      []string
-	files    map[string]string // of the overlay: contents by path
-	fallback string
-	isCold   bool     // the standard library has to be compiled, and the user was told so
-	inputs   []string // folders and files of linked programs
-	replaced []string // edits of go.mod, for the downloaded modules that the overlay changes
+	cache     cache
+	program   string
+	own       overlayIndex // the user's
+	given     []string     // the user's flags, GOFLAGS first
+	flags     []string
+	env       []string
+	files     map[string]string // of the overlay: contents by path
+	fallback  string
+	isCold    bool     // the standard library has to be compiled, and the user was told so
+	inputs    []string // folders and files of linked programs
+	replaced  []string // edits of go.mod, for the downloaded modules that the overlay changes
+	revisions []*oldVersion
 }
 
 // Test returns the command "go test ARGUMENTS" with the overlay, for the module in the current
@@ -166,7 +167,10 @@ func (b *build) addOverlay(tested string, progress io.Writer) error {
 			fmt.Fprint(progress, notice)
 		}
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return b.importRevisions()
 }
 
 // compilesStd asks Go's build cache, which may lack what an earlier build with this overlay made.

@@ -45,8 +45,10 @@ func (b *build) find(pattern string) (found []listed) {
 func (b *build) linkPrograms(tested string) error {
 	tests, renamed := b.find(tested), map[string]listed{}
 	linked := make([][]string, len(tests))
+	names := make([][]string, len(tests))
 	for i, test := range tests {
-		for _, name := range b.programNames(test) {
+		names[i] = b.programNames(test)
+		for _, name := range names[i] {
 			for _, program := range b.find(name) {
 				if program.Name == "main" && program.ImportPath != test.ImportPath {
 					renamed[program.ImportPath], linked[i] = program, append(linked[i], program.ImportPath)
@@ -63,8 +65,9 @@ func (b *build) linkPrograms(tested string) error {
 		if _, is := renamed[test.ImportPath]; is {
 			test.Name = linkedMain
 		}
+		old := b.addRevisions(test, names[i])
 		if len(linked[i]) > 0 {
-			if err := b.link(test, linked[i]); err != nil {
+			if err := b.link(test, linked[i], old); err != nil {
 				return err
 			}
 		}
@@ -77,11 +80,7 @@ var importPath = regexp.MustCompile(`^[a-z0-9-]+(\.[a-z0-9-]+)+(/[\w~-][\w.~-]*)
 // programNames returns the string literals of the package's tests that may be import paths, if the
 // tests mention Program and its field Package.
 func (b *build) programNames(p listed) (names []string) {
-	var texts [][]byte
-	for _, name := range slices.Concat(p.TestGoFiles, p.XTestGoFiles) {
-		text, _ := os.ReadFile(b.source(p.Dir, name)) // the compiler reports what is wrong
-		texts = append(texts, text)
-	}
+	texts := b.testFiles(p)
 	if all := bytes.Join(texts, nil); !bytes.Contains(all, []byte("Program")) || !bytes.Contains(all, []byte("Package")) {
 		return nil
 	}
@@ -99,6 +98,14 @@ func (b *build) programNames(p listed) (names []string) {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+func (b *build) testFiles(p listed) (texts [][]byte) {
+	for _, name := range slices.Concat(p.TestGoFiles, p.XTestGoFiles) {
+		text, _ := os.ReadFile(b.source(p.Dir, name)) // the compiler reports what is wrong
+		texts = append(texts, text)
+	}
+	return texts
 }
 
 // localModules returns the modules of the workspace, and those that a module replaces. Only these
@@ -166,17 +173,28 @@ func (b *build) rename(p listed) error {
 				text = slices.Insert(text, t.offset, []byte("main ")...) // an external test keeps its name for it
 			}
 		}
-		// The go command allows //go:debug only in package main. The line directive is for errors.
-		source := strings.ReplaceAll(strings.TrimPrefix(string(text), "\ufeff"), "//go:debug ", "// go:debug ")
-		b.files[filepath.Join(folder, name)] = fmt.Sprintf("//line %s:1:1\n%s", filepath.Join(p.Dir, name), source)
+		b.files[filepath.Join(folder, name)] = linkable(filepath.Join(p.Dir, name), text)
 	}
 	return nil
 }
 
+// linkable returns the edited text of a file as the overlay has it. The go command allows
+// //go:debug only in package main. The line directive is for errors.
+func linkable(file string, text []byte) string {
+	source := strings.ReplaceAll(strings.TrimPrefix(string(text), "\ufeff"), "//go:debug ", "// go:debug ")
+	return fmt.Sprintf("//line %s:1:1\n%s", file, source)
+}
+
 // link adds the test file that imports the programs. It also tells the runtime which packages of
-// the module only they need.
-func (b *build) link(test listed, programs []string) error {
-	const ownPackages = `-f={{if and .Module .Module.Main}}{{.ImportPath}}{{end}}`
+// their modules only they need. That includes the old ones of a revision.
+func (b *build) link(test listed, programs, old []string) error {
+	isOwn := ".Module.Main"
+	for _, program := range programs {
+		if module := b.find(program)[0].Module; !b.downloaded(module.Dir) {
+			isOwn += fmt.Sprintf(" (eq .Module.Path %q)", module.Path)
+		}
+	}
+	ownPackages := "-f={{if and .Module (or " + isOwn + ")}}{{.ImportPath}}{{end}}"
 	needed, err := b.list("-deps", "-test", ownPackages, test.ImportPath)
 	if err != nil {
 		return err
@@ -192,7 +210,7 @@ func (b *build) link(test listed, programs []string) error {
 	}
 	b.inputs = append(append(b.inputs, b.GOMOD), strings.Split(string(inputs), "\n")...)
 	imported := strings.Fields(string(needed))
-	only := slices.DeleteFunc(append(strings.Fields(string(added)), programs...), func(path string) bool {
+	only := slices.DeleteFunc(slices.Concat(strings.Fields(string(added)), programs, old), func(path string) bool {
 		return slices.Contains(imported, path)
 	})
 	var text strings.Builder

@@ -138,7 +138,7 @@ func rebuildAndRun() (status int, err error) {
 	test.Stdin, test.Stdout, test.Stderr = os.Stdin, os.Stdout, os.Stderr
 	if status, err = run(test); err == nil && status == 0 {
 		log, _ := lastValue(os.Args[1:], "test.testlogfile") // the flags may not be parsed yet
-		if err := logInputs(log, b.inputs); err != nil {
+		if err := logInputs(log, b.inputs, b.hasUnloggableInputs()); err != nil {
 			fmt.Fprintln(os.Stderr, "fencepost:", err)
 			return 1, nil
 		}
@@ -146,11 +146,22 @@ func rebuildAndRun() (status int, err error) {
 	return status, err
 }
 
+// hasUnloggableInputs reports whether the result depends on a branch of git, or on sources outside
+// the test's module, which go test never checks again.
+func (b *build) hasUnloggableInputs() bool {
+	isOutside := func(input string) bool {
+		relative, err := filepath.Rel(filepath.Dir(b.GOMOD), input)
+		return input != "" && !b.downloaded(input) && (err != nil || !filepath.IsLocal(relative))
+	}
+	return len(b.revisions) > 0 || slices.ContainsFunc(b.inputs, isOutside)
+}
+
 // logInputs adds paths to the log by which go test decides whether a cached pass still holds. The
 // binary that go test has built does not contain the linked programs, so it stays the same when
-// they are edited.
-func logInputs(log string, paths []string) error {
-	if log == "" || len(paths) == 0 {
+// they are edited. With uncached it adds a line that go test does not know, which then caches
+// nothing.
+func logInputs(log string, paths []string, uncached bool) error {
+	if log == "" || (len(paths) == 0 && !uncached) {
 		return nil
 	}
 	file, err := os.OpenFile(log, os.O_WRONLY|os.O_APPEND, 0)
@@ -162,6 +173,9 @@ func logInputs(log string, paths []string) error {
 	var text strings.Builder
 	for _, path := range slices.DeleteFunc(paths, func(path string) bool { return path == "" }) {
 		fmt.Fprintf(&text, "open %s\n", path)
+	}
+	if uncached {
+		text.WriteString("uncached by fencepost\n")
 	}
 	_, err = file.WriteString(text.String())
 	return errors.Join(err, file.Close())
