@@ -114,6 +114,8 @@ const (
 	TruncateFile   Kind = "truncate-file"    // kills the process, and cuts one of its files off
 	MapOrder       Kind = "map-order"        // gives each range over a map its own order
 
+	Deploy Kind = "deploy" // begins the rollout or the rollback of a scene of package servicetest
+
 	// LoseRequest is another name for LoseCall, which matches its spelling in plans.
 	LoseRequest = LoseCall
 )
@@ -317,6 +319,7 @@ var UserCode = []Entry{
 	{Kind: TruncateFile, What: "crash, and cut a file off; count selects the place",
 		Positions: Positions, Span: "restarts in", Shrinks: "remove; shorter span"},
 	{Kind: DropMessages, What: "drop messages of Pub/Sub and NOTIFY", Stream: true, Shrinks: "remove"},
+	{Kind: Deploy, What: "begin to replace the programs by their other version", Positions: Positions, Shrinks: "remove"},
 }
 
 // Lookup returns the entry of a kind.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
@@ -77,7 +78,7 @@ func (w *World) CrashTable(subject crashtable.Subject) *crashtable.Run {
 	if w.table.usual == nil { // an application knows its scenes only afterwards
 		w.refuse(&crashtable.NeedsUsual{Learn: subject.Learn, StartOf: subject.StartOf})
 	}
-	if names := subject.SceneNames(); w.table.scene != "" && !slices.Contains(names, w.table.scene) {
+	if names := subject.SceneNames(); w.table.scene != "" && !slices.Contains(names, strings.TrimSuffix(w.table.scene, crashtable.ControlSuffix)) {
 		w.refuse(fmt.Errorf("the plan has the scene %q, but this adapter and its claims have %q", w.table.scene, names))
 	}
 	test := w.tableTest()
@@ -102,7 +103,7 @@ func (w *World) tableTest() crashtable.Test {
 		MayStop:      w.table.options.mayStop,
 		HasOwnChecks: func() bool { return len(w.always)+len(w.finalChecks)+w.otherInvariants > 1 }, // the table is one
 		HasOwnEnd:    func() bool { return w.hasUntil || len(w.returned) > 1 || len(w.tallies) > 0 },
-		Stores:       w.stores.all, Storage: w.storage, Warn: w.warn, Refuse: w.stores.Fail,
+		Stores:       w.stores.all, Storage: w.storage, Warn: w.warn, Refuse: w.stores.Fail, Exec: w.execOneOf,
 		ServedTask: func() int {
 			if call := w.servedNow(); call != nil {
 				return call.began.Task
@@ -157,14 +158,14 @@ func (w *World) checkTable() {
 }
 
 // endTable tells the table's run of every violation, accepted ones too. It removes those from the
-// outcome that a hung call explains.
+// outcome that a hung call explains, or the mere restart of a deploy.
 func (w *World) endTable(outcome *finding.Outcome) {
 	violations := outcome.Violations
 	for _, entry := range slices.Sorted(maps.Keys(w.accepted.met)) {
 		violations = slices.Concat(violations, w.accepted.met[entry])
 	}
 	hangs := w.table.run.HangsWithoutTimeout() && w.table.run.Subject.Learn == nil
-	excused := func(v finding.Violation) bool { return hangs && mayNeedProgress(v) }
+	excused := func(v finding.Violation) bool { return (hangs && mayNeedProgress(v)) || w.table.run.IsOfRestart(v) }
 	for _, v := range violations {
 		w.table.run.AddForeign(crashtable.Claim(!excused(v), v.PlainName()), v.Headline())
 	}

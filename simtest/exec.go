@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/revision"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -63,19 +65,41 @@ type Program struct {
 //
 // Exec needs the deterministic runtime; see [Main].
 func (w *World) Exec(name string, program Program) {
+	w.execOneOf(name, []crashtable.Program{crashtable.Program(program)}, func() int { return 0 })
+}
+
+// execOneOf implements crashtable.Test.Exec.
+func (w *World) execOneOf(name string, programs []crashtable.Program, pick func() int) {
+	var starts []func(*Process) error
+	for i, program := range programs {
+		start, main := w.starter(name, Program(program))
+		starts = append(starts, start)
+		if i == 0 {
+			w.addReplica(name, reflect.ValueOf(main))
+		}
+	}
+	w.ordinary, w.programs = true, append(w.programs, name)
+	w.addProcess(name, func(_ context.Context, p *Process) error {
+		if i := pick(); i >= 0 {
+			return starts[i](p)
+		}
+		return nil
+	})
+}
+
+// starter returns the function that runs a program in a process, and the program's main function.
+func (w *World) starter(name string, program Program) (start func(*Process) error, main func()) {
 	image, err := program.image()
 	folder, folderErr := program.folder()
 	if err = cmp.Or(err, folderErr); err != nil {
 		w.refuse(fmt.Errorf("World.Exec(%q): %w", name, err))
 	}
-	main := program.Main
+	main = program.Main
 	if main == nil {
 		main = image.Main
 	}
-	w.addReplica(name, reflect.ValueOf(main))
-	w.ordinary, w.programs = true, append(w.programs, name)
 	w.sdk.linked = w.sdk.linked || image.Asserts()
-	w.addProcess(name, func(_ context.Context, p *Process) error {
+	return func(p *Process) error {
 		expand := func(list ...string) []string {
 			list = slices.Clone(list)
 			for i, text := range list {
@@ -90,7 +114,7 @@ func (w *World) Exec(name string, program Program) {
 		}
 		main()
 		return nil
-	})
+	}, main
 }
 
 // Command lets a Go program stand for a command that processes start with os/exec, such as "git".
@@ -180,7 +204,7 @@ var majorVersion = regexp.MustCompile(`/v\d+$`)
 
 // commandName is what go build would call the executable.
 func commandName(importPath string) string {
-	return path.Base(majorVersion.ReplaceAllString(strings.TrimSuffix(importPath, "_test"), ""))
+	return path.Base(majorVersion.ReplaceAllString(strings.TrimSuffix(revision.Original(importPath), "_test"), ""))
 }
 
 // imageToIsolate returns the packages of which a main function gets its own variables. The main

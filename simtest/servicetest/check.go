@@ -7,6 +7,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/revision"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
@@ -63,6 +64,9 @@ type application struct {
 	outline    outline
 	// saved is set if runs begin with what the first start has left.
 	saved *savedStart
+	// from is the revision of Service.DeployedFrom. deploys is nil unless the table has its rows.
+	from    *revision.Linked
+	deploys *deployPlan
 	// isSearched says that the general search follows the table. It confirms no jumps.
 	isSearched bool
 }
@@ -78,6 +82,7 @@ func (a *application) build(w *simtest.World) {
 		w.Stores().Fail(fmt.Errorf("servicetest: %w", err))
 		return
 	}
+	service = d.service
 	w.Go(client, d.runClient)
 	w.Driver(client)
 	for _, role := range service.roles() {
@@ -87,6 +92,8 @@ func (a *application) build(w *simtest.World) {
 				w.Go(name, idle)
 			case isFunc:
 				w.Go(name, run)
+			case d.script.deploy != nil, isSet(service.Migrate):
+				d.exec(name, role)
 			default:
 				w.Exec(name, service.Programs[role])
 			}
@@ -99,7 +106,7 @@ func (a *application) build(w *simtest.World) {
 	for _, server := range w.Stores().Hosts() {
 		server.Decide = (&host{driver: d, name: server.Name}).decide
 	}
-	if len(service.Effects) > 0 && a.probe == nil {
+	if len(service.Effects) > 0 && a.probe == nil && d.script.deploy == nil {
 		w.Always("Service.Effects", d.recount(service.Effects))
 	}
 }

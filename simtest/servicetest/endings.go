@@ -104,7 +104,11 @@ func (r *references) races() (all []outcome.Outcome) {
 // accepted in the end. After a crash that is no outcome, since only a lease can free its key.
 func (d *serviceDriver) longWait(r *request) outcome.Outcome {
 	since := max(d.run.Calm(), d.lastDecline())
-	hasRestarted := func(worker string) bool { return d.run.Current(worker).Life > 1 || d.run.IsGone(worker) }
+	lives := 1
+	if d.needsMigration() {
+		lives++
+	}
+	hasRestarted := func(worker string) bool { return d.run.Current(worker).Life > lives || d.run.IsGone(worker) }
 	isAboutProcess := d.run.Has(history.Kills|history.Suspends|history.Corrupts) || slices.ContainsFunc(slices.Concat(d.service.workers()...), hasRestarted)
 	if since == 0 || isAboutProcess || r.finalAnswer() != accepted {
 		return nil

@@ -72,7 +72,8 @@ func (d *serviceDriver) runFlow(ctx context.Context) {
 
 // failFlow ignores what happens once the workload is over, since that only cuts the flow short.
 func (d *serviceDriver) failFlow(err error) {
-	if err == nil || d.flow.failure != nil || d.flow.isOver || d.judged || d.script.rival > 0 {
+	isPastCut := d.script.isCut && len(d.steps) >= d.script.steps()
+	if err == nil || d.flow.failure != nil || d.flow.isOver || d.judged || d.script.rival > 0 || isPastCut {
 		return
 	}
 	d.flow.failure = err
@@ -196,7 +197,7 @@ func (d *serviceDriver) addToFlow(r Request, isRead bool) (*step, error) {
 		d.flow.reads = append(d.flow.reads, s)
 		return s, nil
 	}
-	if len(d.steps) >= d.script.steps() && d.script.rival == 0 {
+	if len(d.steps) >= d.script.steps() && !d.script.endsEarly() {
 		d.ops = append(d.ops, each([]int{len(d.steps)}, afterLast)...)
 	}
 	d.steps = append(d.steps, s)

@@ -33,6 +33,8 @@ type stepOutline struct {
 	name, role string
 	asked      Request
 	reply      history.Reply
+	// answer is request.finalAnswer.
+	answer string
 	// handling has the calls that its answer waits for, and background those that follow from it.
 	handling, background []crashtable.Deed
 	// lag is how long the background may take, with the poll that starts it.
@@ -93,7 +95,7 @@ func (d *serviceDriver) outlineOf() (o outline) {
 }
 
 func (d *serviceDriver) outlineOfStep(s *step, deeds []crashtable.Deed) stepOutline {
-	o := stepOutline{name: s.Name, role: s.role, asked: s.asked, reply: s.reply}
+	o := stepOutline{name: s.Name, role: s.role, asked: s.asked, reply: s.reply, answer: s.finalAnswer()}
 	answered := s.answered()
 	serving := []string{s.role}
 	for _, deed := range deeds {

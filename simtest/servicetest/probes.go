@@ -108,8 +108,10 @@ type probe struct {
 	// refusal is the last error of the first request, unless some request has a final answer.
 	refusal           error
 	setupErr, flowErr error
-	outline           outline
-	hasJumped         bool
+	// stageErr says that the migration fails, or that a program cannot start.
+	stageErr  error
+	outline   outline
+	hasJumped bool
 	// acceptedTwice has the indexes of such steps.
 	acceptedTwice []int
 	// rivalTakes is for how long a call must be held for the rival of its script.
@@ -121,18 +123,18 @@ type probe struct {
 // probeAll plays a workload in several variations, and returns the probes that have ended with the
 // same answers as the first. A request may name an ID or a time that a variation has changed.
 func (a *application) probeAll(s script, variations []variation, play crashtable.Player, known ...*probe) ([]*probe, error) {
-	defer func() { a.probe = nil }()
 	probes := known
 	for _, v := range variations {
-		p := &probe{variation: v, script: s, between: map[int]outcome.Listing{}}
-		a.probe = p
-		if err := play(v.Variation); err != nil {
+		p, err := a.probeOnce(s, v, play)
+		if err != nil {
 			return nil, err
 		}
 		isPlain := len(probes) == 0
 		switch {
-		case p.setupErr != nil && v.numbers != gapAtStart:
+		case p.setupErr != nil && v.numbers != gapAtStart && s.deploy == nil:
 			return nil, invalid(fmt.Errorf("Service.Setup fails without any fault: %w", p.setupErr))
+		case p.stageErr != nil && s.deploy == nil:
+			return nil, invalid(fmt.Errorf("without any fault, %w", p.stageErr))
 		case isPlain && p.after.Records == nil:
 			return nil, nil
 		case isPlain && p.refusal != nil:
@@ -142,6 +144,12 @@ func (a *application) probeAll(s script, variations []variation, play crashtable
 		}
 	}
 	return probes, nil
+}
+
+func (a *application) probeOnce(s script, v variation, play crashtable.Player) (*probe, error) {
+	defer func() { a.probe = nil }()
+	a.probe = &probe{variation: v, script: s, between: map[int]outcome.Listing{}}
+	return a.probe, play(v.Variation)
 }
 
 func answersOf(listing outcome.Listing) (text string) {

@@ -59,6 +59,12 @@ func (a *application) learn(service Service, play crashtable.Player) error {
 	if err := a.addLines(service); err != nil {
 		return invalid(err)
 	}
+	if service.DeployedFrom != "" {
+		var err error
+		if a.from, err = service.oldRevision(); err != nil {
+			return invalid(fmt.Errorf("Service.DeployedFrom: %w", err))
+		}
+	}
 	slow, err := a.survey(service.Recovery, play)
 	if err != nil {
 		return err
@@ -92,7 +98,7 @@ func (a *application) learn(service Service, play crashtable.Player) error {
 	if !service.SendsOnce {
 		r.acceptsRepeat, err = a.probeRepeats(play)
 	}
-	if err = cmp.Or(err, a.learnReleased(r, play), a.learnCache(r, service, play)); err == nil {
+	if err = cmp.Or(err, a.learnReleased(r, play), a.learnCache(r, service, play), a.learnDeploys(r, service, play)); err == nil {
 		a.references = r
 	}
 	return err

@@ -28,6 +28,19 @@ type Service struct {
 	// The references run only the first.
 	Replicas map[string]int
 
+	// Migrate is a command that must exit with 0 before the programs start, and again in a deploy
+	// before their new version does. It runs on the host of the first program, by name, that is to
+	// start.
+	Migrate simtest.Program
+	// DeployedFrom names the git revision that is in production, such as "origin/main". The table then
+	// has rows in which today's programs replace that revision's, and are rolled back. Write it as a
+	// string literal, since the build has to find it. FENCEPOST_DEPLOYED_FROM overrides it.
+	DeployedFrom string
+	// OldPrograms has the programs of that revision that have been removed since, or that have
+	// another package, other arguments or another environment. The key "Migrate" stands for that
+	// field.
+	OldPrograms map[string]simtest.Program
+
 	// Setup runs before the requests, while no fault is active. It can log in, or create a prior
 	// state through the API. The requests get the cookies of its client. After an error it runs
 	// again, since the programs may still be starting.
@@ -148,7 +161,7 @@ func (s Service) check() error {
 			return err
 		}
 	}
-	return cmp.Or(s.claims().check(), s.checkNames(), counters(s.Effects).check())
+	return cmp.Or(s.claims().check(), s.checkNames(), s.checkDeploys(), counters(s.Effects).check())
 }
 
 func (s Service) checkNames() error {

@@ -10,6 +10,7 @@ import (
 	"net/http/cookiejar"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
@@ -51,6 +52,7 @@ type serviceDriver struct {
 	caches  *regexp.Regexp
 	replies []state.Record
 	settling
+	deploying
 }
 
 func (a *application) newDriver(w *simtest.World, service Service) (*serviceDriver, error) {
@@ -64,7 +66,7 @@ func (a *application) newDriver(w *simtest.World, service Service) (*serviceDriv
 	d.isFinal = d.isFinalError
 	d.jar, _ = cookiejar.New(nil) // it has no error without options
 	d.hasHosts = len(service.hosts())+len(w.Stores().Hosts()) > 0
-	scripts := service.scripts(a.outline, d.hasHosts)
+	scripts := append(service.scripts(a.outline, d.hasHosts), a.deploys.scripts()...)
 	d.run = w.CrashTable(d.subject(scripts))
 	d.run.SlowRestarts()
 	d.resume()
@@ -75,13 +77,16 @@ func (a *application) newDriver(w *simtest.World, service Service) (*serviceDriv
 		d.run.TakesAssertion = d.takesAssertion
 	}
 	d.leaveGap(gapAtStart)
-	return d, d.chooseScript(scripts)
+	err := d.chooseScript(scripts)
+	d.prepareStages()
+	return d, err
 }
 
 // chooseScript takes that of the probe or of the plan's scene, or else the plan's own ops.
 func (d *serviceDriver) chooseScript(scripts []script) error {
 	ops, err := d.run.GeneratedOps()
-	i := slices.IndexFunc(scripts, func(s script) bool { return s.Name == d.run.Scene })
+	scene, isControl := strings.CutSuffix(d.run.Scene, crashtable.ControlSuffix)
+	i := slices.IndexFunc(scripts, func(s script) bool { return s.Name == scene })
 	switch {
 	case d.probe != nil:
 		d.script = d.probe.script
@@ -90,9 +95,17 @@ func (d *serviceDriver) chooseScript(scripts []script) error {
 	case d.service.Flow == nil:
 		d.script.ops = ops
 	}
+	if d.script.deploy != nil {
+		if isControl {
+			d.script.deploy = d.script.deploy.control()
+		}
+		d.service = d.script.deploy.adapted(d.service)
+		d.run.Subject.Workers = d.service.workers()
+		d.run.Effects = nil // the old version may have others
+	}
 	d.run.Staging = d.script.staging
 	d.ops = slices.Clone(d.script.ops)
-	if d.service.Flow == nil && d.script.rival == 0 {
+	if d.service.Flow == nil && !d.script.endsEarly() {
 		d.ops = d.service.complete(d.ops)
 	}
 	return err
@@ -187,6 +200,9 @@ func (d *serviceDriver) Step(now crashtable.Moment) (done bool) {
 		return true
 	case d.run.IsSuspended():
 		return false
+	case d.isDeploying():
+		d.handOver()
+		d.stepStage()
 	case !d.started.IsSet():
 		if d.hasStarted(now.Time) {
 			d.started = now
@@ -209,7 +225,7 @@ func (d *serviceDriver) Step(now crashtable.Moment) (done bool) {
 func (d *serviceDriver) isWaiting() bool {
 	inSetup := d.started.IsSet() && !d.ready
 	inFlow := d.service.Flow != nil && d.begun.IsSet() && !d.flow.isOver && len(d.flow.waiting) == 0
-	return !d.judged && !inSetup && !inFlow && d.maySkipTime() && !slices.ContainsFunc(d.run.Keys, d.run.IsPending)
+	return !d.judged && !inSetup && !inFlow && !d.isDeploying() && d.maySkipTime() && !slices.ContainsFunc(d.run.Keys, d.run.IsPending)
 }
 
 // maySkipTime is false if the run must show every poll, or if nothing would confirm its outcome.

@@ -32,7 +32,14 @@ type script struct {
 	isPaced bool
 	isCold  bool
 	staging crashtable.Staging
+	// deploy is nil in the rows that have only today's version. isCut leaves out the steps that have
+	// no op.
+	deploy *deploy
+	isCut  bool
 }
+
+// endsEarly reports whether the run is over before the flow is.
+func (s script) endsEarly() bool { return s.rival > 0 || s.isCut }
 
 // steps counts those that have ops.
 func (s script) steps() (count int) {

@@ -131,7 +131,11 @@ func (d *serviceDriver) settle(now crashtable.Moment) {
 		}
 		return
 	}
-	snapshot := d.references.form.Apply(listing)
+	form := d.references.form
+	if d.script.deploy != nil {
+		form = d.deploys.form
+	}
+	snapshot := form.Apply(listing)
 	if d.last == nil || !snapshot.Equal(d.last) {
 		d.idle = now
 	}
@@ -155,6 +159,10 @@ func (d *serviceDriver) lateness() time.Duration {
 
 // compare ends the run if its outcome is harmless, or if it has waited long enough.
 func (d *serviceDriver) compare(final bool, also ...outcome.Difference) {
+	if d.script.deploy != nil {
+		d.compareDeploy(final, also)
+		return
+	}
 	o, ok := d.references.compare(d.last, d.isPossible)
 	if !ok {
 		d.giveUp("the run of that order of requests fails without any fault, so there is no reference")

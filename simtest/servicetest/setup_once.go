@@ -42,7 +42,7 @@ func (a *application) startOf(scene string) crashtable.Start {
 	switch {
 	case a.probe != nil:
 		return a.probe.start
-	case a.saved == nil, scene == firstStart:
+	case a.saved == nil, scene == firstStart, crashtable.HasDeploy(scene):
 		return crashtable.Fresh
 	}
 	return crashtable.Resumed

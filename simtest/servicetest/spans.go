@@ -16,6 +16,8 @@ func (d *serviceDriver) spans() []crashtable.Span {
 	switch s := d.script; {
 	case !d.begun.IsSet() || s.isCold:
 		return spans
+	case s.deploy != nil:
+		return append(spans, d.deploySpans()...)
 	case s.Name == firstStart:
 		return append(spans, d.startSpans()...)
 	case s.Name == inOrder && d.service.SetupOnce:

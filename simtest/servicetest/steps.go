@@ -75,11 +75,7 @@ func (d *serviceDriver) deliveryOf(s *step) *delivery {
 	if !slices.Contains(d.requests, s.request) {
 		d.requests = append(d.requests, s.request)
 	}
-	replicas := d.service.replicasOf(s.role)
-	if d.probe != nil {
-		replicas = replicas[:1]
-	}
-	return &delivery{request: s.request, replicas: replicas, hangsUp: d.script.staging == crashtable.ForHangUp}
+	return &delivery{request: s.request, replicas: d.replicasOf(s.role), hangsUp: d.script.staging == crashtable.ForHangUp}
 }
 
 // advance takes the workload one step on, and reports whether it is over.
@@ -98,10 +94,12 @@ func (d *serviceDriver) advance(now crashtable.Moment) (over bool) {
 	}
 	isKnown := len(d.ops) > 0 && d.ops[0]["request"] < len(d.steps)
 	switch {
-	case len(d.ops) == 0 && (d.service.Flow == nil || d.flow.isOver || d.script.rival > 0):
+	case d.isWorkloadOver() && !d.isStageDue():
 		d.run.Hurry(false)
 		return true
 	case d.isRecovering(now.Time):
+	case d.isStageDue():
+		d.deployBetweenSteps()
 	case isKnown:
 		d.prepareRelease(d.ops[0]["request"])
 		d.ops = d.releaseOps(d.ops, func(op crashtable.Op) *delivery { return d.deliveryOf(d.steps[op["request"]]) })
@@ -113,6 +111,10 @@ func (d *serviceDriver) advance(now crashtable.Moment) (over bool) {
 		d.awaitFlow(now.Time)
 	}
 	return false
+}
+
+func (d *serviceDriver) isWorkloadOver() bool {
+	return len(d.ops) == 0 && (d.service.Flow == nil || d.flow.isOver || d.script.endsEarly())
 }
 
 // prepareRelease takes the index of a step, or -1 for a read.
@@ -139,7 +141,11 @@ func (d *serviceDriver) gap() time.Duration {
 	case d.latest >= len(d.outline.steps) || d.outline.isSlow:
 		return gap + longest
 	}
-	return gap + min(longest, d.outline.steps[d.latest].lag)
+	lag := d.outline.steps[d.latest].lag
+	if d.script.deploy != nil && d.deploys != nil && d.latest < len(d.deploys.outline.steps) {
+		lag = max(lag, d.deploys.outline.steps[d.latest].lag)
+	}
+	return gap + min(longest, lag)
 }
 
 // isRecovering keeps a fault from changing the order of a flow's steps and their work. Its
@@ -150,7 +156,7 @@ func (d *serviceDriver) isRecovering(now time.Duration) bool {
 	}
 	since := d.lastDecline()
 	isDisturbed := since > 0 || (len(d.run.Faults) > 0 && d.script.rival == 0)
-	return d.service.Flow != nil && isDisturbed && !d.run.IsQuiet(since, now) && !d.hasCaughtUp(now)
+	return (d.service.Flow != nil || d.script.deploy != nil) && isDisturbed && !d.run.IsQuiet(since, now) && !d.hasCaughtUp(now)
 }
 
 // hasCaughtUp reports whether the flow has a request to send, and the state is as it usually is by
@@ -167,7 +173,7 @@ func (d *serviceDriver) hasCaughtUp(now time.Duration) bool {
 
 // usualState returns that of the reference after as many steps as this run has sent, or nil.
 func (d *serviceDriver) usualState() *outcome.Snapshot {
-	if d.references == nil || len(d.references.all) == 0 {
+	if d.references == nil || len(d.references.all) == 0 || d.script.deploy != nil {
 		return nil
 	}
 	return d.references.all[0].between[len(d.sentSteps())]

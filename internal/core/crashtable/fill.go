@@ -255,7 +255,7 @@ func (t *Filler) runAll(name string, shard search.Shard, plans []Plan) {
 }
 
 func (t *Filler) play(trial search.Trial, hooks search.Hooks) (o tableOutcome, err error) {
-	outcome, err := t.Simulate(runner.Request{Trial: trial, Hooks: hooks})
+	outcome, err := t.simulate(runner.Request{Trial: trial, Hooks: hooks})
 	if err != nil {
 		return o, err
 	}

@@ -45,6 +45,9 @@ type Test struct {
 	HasOwnChecks, HasOwnEnd func() bool
 	// ServedTask returns the task whose call the current goroutine serves, or 0.
 	ServedTask func() int
+	// Exec adds a process that runs one of some programs. pick returns its index at each start, or
+	// -1 to let the process exit at once.
+	Exec func(name string, programs []Program, pick func() int)
 	// Stores lists the servers of the world.
 	Stores func() []state.Store
 	// Storage has its disks.
@@ -73,6 +76,8 @@ type Run struct {
 	Unjudged bool
 	// Replies is what a driver wants to know of this run in those with faults.
 	Replies []history.Reply
+	// Restart is set by the control run of a deploy.
+	Restart history.Restart
 	// Staging says what a stall of the scene is for.
 	Staging Staging
 	// TakesAssertion, if set, reports whether a failed assertion of a process is an outcome, and

@@ -77,6 +77,9 @@ const (
 	Held
 	// HangUps spans have each call held while the client hangs up.
 	HangUps
+	// Deploys spans have a deploy begin at each call. KillingDeploys also crash the caller there.
+	Deploys
+	KillingDeploys
 )
 
 const (

@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 	"github.com/fencepost-sim/fencepost/internal/core/window"
 )
 
@@ -119,6 +120,11 @@ func (p *Planner) atDeed(deed Deed, slow []time.Duration, isBeforeFile bool) {
 	c, span := deed.call, p.span
 	isPacket := c.Of(faultspec.Network)
 	switch {
+	case span.Effort == Deploys, span.Effort == KillingDeploys:
+		isInCommit := isBeforeFile && c.Of(faultspec.Files)
+		if !timeline.IsHandshake(c.Point) && c.Verb != "dial" && !isInCommit {
+			p.deployAt(deed, span.Effort == KillingDeploys)
+		}
 	case c.Of(faultspec.Files):
 		if !span.Repeats && span.Effort != Held && span.Effort != HangUps {
 			p.atFile(c, isBeforeFile)

@@ -61,6 +61,9 @@ func (t *Table) trace(finder *window.Finder, cell *Cell, failures []finding.Fail
 	run.Outcome.Took = failure.Outcome.Took // tracing is slower
 	failure.Outcome = run.Outcome
 	failure.Shrunk = failure.Outcome.Plan.Workload == nil // the other plans of a table are minimal
+	if HasDeploy(failure.Outcome.Plan.Scene) {
+		return &failure, run.BetweenVersions()
+	}
 	crash := finder.Find(&failure, run)
 	switch {
 	case !crash.IsZero() || len(failure.Outcome.Plan.Faults) > 0:

@@ -104,6 +104,9 @@ func (u *Usuals) For(trial search.Trial, simulate Simulate) *history.Usual {
 	if u.general == nil || !dependsOnWorkload {
 		return u.general
 	}
+	if HasDeploy(trial.Plan.Scene) {
+		return u.control(trial, simulate)
+	}
 	if len(trial.Plan.Faults) == 0 { // it is the run that shows this
 		usual := *u.general
 		usual.Unfair = false

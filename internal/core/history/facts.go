@@ -63,6 +63,16 @@ type Usual struct {
 	Endings []outcome.Ending
 	// Replies has the answer to each step of that workload.
 	Replies []Reply
+	// Restart is what the control run of a deploy has shown.
+	Restart Restart
+}
+
+// Restart is what a deploy does even if it changes no version.
+type Restart struct {
+	// Fields have other values because of it. Clauses are its remaining differences.
+	Fields, Clauses []string
+	// Violated names invariants.
+	Violated []string
 }
 
 // Reply is an answer by HTTP. Its Status is 0 if there is none.

@@ -103,13 +103,13 @@ var (
 	sourceName = regexp.MustCompile(`^([A-Z*]+ )?[^ ;,"]+$`)
 	whenPart   = regexp.MustCompile(`(?i)\swhen\s?:`)
 	// clause matches the end of anything that a run can have.
-	clause = regexp.MustCompile(`^the run does not settle$|^the setup fails$|^the flow (fails( with ".+")?|does not end)( after .+)?$|\S (` + strings.Join([]string{
+	clause = regexp.MustCompile(`^the run does not settle$|^the (setup|migration) fails$|^the flow (fails( with ".+")?|does not end)( after .+)?$|\S (` + strings.Join([]string{
 		`is (missing( once| several times)?|repeated|set|not set|higher|lower|later|earlier|in another order)`,
 		`is (accepted|accepted twice|not accepted|not called|not sent|refused with \d+|refused for long)`,
 		`is (".*"|true|false), not (".*"|true|false)`,
 		`has another value|and more|refers to another record|(does not match|matches) .+`,
 		`(lacks|repeats|has another|has lost)( [a-z]+){0,3} (item|` + state.Kinds + `)s?( with .*("|true|false))?`,
-		`reuses its key with another body|gets another answer without the cache`,
+		`reuses its key with another body|gets another answer without the cache|cannot start`,
 	}, "|") + `)$`)
 )
 

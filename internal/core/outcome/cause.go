@@ -26,6 +26,8 @@ var causeWords = []struct {
 	name, before string
 }{
 	{injection.NoFault, "no fault", ""},
+	{injection.Rollout, "rollout", ""},
+	{injection.Rollback, "rollback", ""},
 	{injection.Shutdown, "shutdown", ""},
 	{injection.SlowCall, "slow call", "to"},
 	{injection.FailedCall, "failed call", "to"},

@@ -39,6 +39,8 @@ type Form struct {
 	unchecked map[column]bool
 	// shuffled has the columns whose words have no order. One without a path is a list of Redis.
 	shuffled map[column]bool
+	// uncommon has the names of the columns that a [Common] leaves out.
+	uncommon set
 	// known has records that every run leaves, by rawText. Most of a large state is of that kind.
 	known map[string]*shaped
 }
@@ -178,7 +180,7 @@ func (n normalizer) ignores(path string) bool {
 	if known {
 		return ignored
 	}
-	ignored = n.ignored.matches(c.String())
+	ignored = n.uncommon[c.String()] || n.ignored.matches(c.String())
 	if n.leftOut != nil {
 		n.leftOut[c] = ignored
 	}

@@ -204,22 +204,24 @@ func (t *Trace) addCallers(callers map[int]world.Caller) {
 // from a line that has a result at other times, or that repeats them word for word.
 func (t *Trace) discountPolls() {
 	const minPolls = 4
-	isEmpty := func(s *step) bool {
-		result, _, _ := strings.Cut(s.result, " ")
-		return slices.Contains([]string{"nil", "0", "[]", `""`}, result)
-	}
 	commands := filter(t.steps, func(s *step) bool { return s.Backend == faultspec.Redis && s.changes })
 	fruitful, repeats := map[string]bool{}, map[string]int{}
 	for _, s := range commands {
 		repeats[s.text]++
-		if !isEmpty(s) {
+		if !s.isEmpty() {
 			fruitful[s.site()] = true
 		}
 	}
 	for _, s := range commands {
-		isPoll := isEmpty(s) && (repeats[s.text] >= minPolls || fruitful[s.site()])
+		isPoll := s.isEmpty() && (repeats[s.text] >= minPolls || fruitful[s.site()])
 		s.changes = !isPoll && s.result != "QUEUED"
 	}
+}
+
+// isEmpty is for a command of Redis.
+func (s *step) isEmpty() bool {
+	result, _, _ := strings.Cut(s.result, " ")
+	return slices.Contains([]string{"nil", "0", "[]", `""`}, result)
 }
 
 // nameCommits describes each commit by the writes of its transaction.

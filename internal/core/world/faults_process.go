@@ -110,6 +110,13 @@ func init() {
 		},
 	}, func(t *Task, f faults.Fault) { t.process.terminate(f.Position, f.Span) })
 
+	// Only a crash table knows the other version, and so where to try it.
+	define(definition{Kind: faults.Deploy, Cause: in.Rollout, Traits: in.Graceful, Needs: theRuntime}, func(t *Task, _ faults.Fault) {
+		if deploy := t.process.world.Deploy; deploy != nil {
+			deploy()
+		}
+	})
+
 	aClock := func(s site, x *setting) bool { return simos.Available() || x.Uses("", faultspec.Engine) }
 	define(definition{
 		Kind: faults.SetClock, Cause: in.ClockSkew, Traits: in.Corrupts,

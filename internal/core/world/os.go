@@ -215,6 +215,12 @@ func (p *Process) Revive() {
 	}
 }
 
+// Start starts a process again that is gone, whatever has ended it.
+func (p *Process) Start() {
+	p.retired = true
+	p.Revive()
+}
+
 // updateOS publishes the process's clock offset and frozen state to its user goroutines.
 func (p *Process) updateOS() { p.instance.os.Set(p.clock.offset, p.frozen > 0) }
 

@@ -277,6 +277,9 @@ func (c *relayConn) Reply(reply backend.Reply) {
 		w.DigestWrite(c.owner.process.index)
 		w.RecordTask(journal.Remarked, r.call.Task, &journal.Remark{Text: cmp.Or(reply.Error, reply.Text)})
 	case reply.Error != "" && r.Text != "":
+		if w.Hooks.Calling != nil {
+			w.Hooks.Calling(len(w.journal.Events), r.caller)
+		}
 		w.RecordTask(journal.Remarked, r.call.Task, &journal.Remark{Text: r.Text + " → " + reply.Error})
 	}
 }

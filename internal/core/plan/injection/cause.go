@@ -8,6 +8,9 @@ type Cause int
 const (
 	// NoFault is a repeated request, a rival, a second replica, or merely another schedule.
 	NoFault Cause = iota + 1
+	// Rollout and Rollback are a change of version, where a restart in its place does no harm.
+	Rollout
+	Rollback
 	// Shutdown is an orderly one, as in every deploy.
 	Shutdown
 	// SlowCall succeeds in the end. If its caller gives up first, the cause is UnknownResult.

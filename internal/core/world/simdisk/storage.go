@@ -90,6 +90,18 @@ func (d *Disk) Path(name string) (string, error) {
 	return filepath.Join(d.root, filepath.Clean(name)), nil
 }
 
+// Move takes what was written below one folder to another, as a volume is mounted elsewhere. No
+// process of the host may be alive.
+func (d *Disk) Move(from, to string) error {
+	if _, err := os.Lstat(d.root + from); d.root == "" || err != nil {
+		return nil
+	}
+	if err := os.MkdirAll(filepath.Dir(d.root+to), 0o755); err != nil {
+		return err
+	}
+	return errors.Join(os.RemoveAll(d.root+to), os.Rename(d.root+from, d.root+to))
+}
+
 // A disk's folder has a unique prefix. On a process's goroutine os.MkdirTemp uses that process's
 // seeded random numbers, so a retry after a collision with a parallel run would shift them.
 var (

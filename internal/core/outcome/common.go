@@ -1,0 +1,176 @@
+package outcome
+
+// Comparing a run in which two versions of an application have shared the work. Where the versions
+// differ, that is intended, and the run may have any mixture of them.
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+)
+
+// Common is the part of a state on which some references agree: the fields that have the same
+// values in all, and the range of each source's number of records.
+type Common struct {
+	form *Form
+	// altered has the stores' sources to which the versions write different records. A run may have
+	// those of both, as when each version seeds its own settings.
+	altered set
+	// differing names what is left out.
+	differing []string
+}
+
+// census counts the records of each source, and the values of each column.
+type census struct {
+	records map[string]int
+	values  map[column]map[string]int
+	kinds   map[string]state.Kind
+}
+
+func censusOf(s *Snapshot) census {
+	c := census{map[string]int{}, map[column]map[string]int{}, map[string]state.Kind{}}
+	for _, class := range s.classes {
+		c.records[class.source] += class.count
+		c.kinds[class.source] = class.kind
+		c.add(class, class.thing)
+	}
+	return c
+}
+
+func (c census) add(of *class, t *thing) {
+	count := func(path, text string) {
+		at := column{of.source, path}
+		if c.values[at] == nil {
+			c.values[at] = map[string]int{}
+		}
+		c.values[at][text] += of.count
+	}
+	for path, text := range t.fields {
+		count(path, text)
+	}
+	for path, items := range t.lists {
+		count(path, strconv.Itoa(len(items)))
+		for _, item := range items {
+			c.add(of, item)
+		}
+	}
+}
+
+// CommonTo takes at least one reference. It also leaves out some fields; see [Common.Fields].
+func (f *Form) CommonTo(fields []string, references ...Listing) *Common {
+	form := *f
+	form.uncommon = set{}
+	form.known = maps.Clone(f.known)
+	for _, name := range fields {
+		form.uncommon[name] = true
+	}
+	c := &Common{form: &form, altered: set{}}
+	c.forget()
+	first := censusOf(form.Apply(references[0]))
+	var others []census
+	for _, other := range references[1:] {
+		others = append(others, censusOf(form.Apply(other)))
+	}
+	for _, other := range others {
+		c.leaveOut(first, other)
+	}
+	c.forget()
+	for _, other := range references[1:] { // a time or a reference may have another meaning
+		for _, change := range form.changesBetween(form.Apply(references[0]), form.Apply(other)) {
+			if change.path != "" && (change.isOfMark || change.isOrder) {
+				form.uncommon[change.column.String()] = true
+				c.differing = append(c.differing, change.column.String())
+			}
+		}
+	}
+	c.forget()
+	return c
+}
+
+func (c *Common) leaveOut(a, b census) {
+	for _, at := range slices.Concat(slices.Collect(maps.Keys(a.values)), slices.Collect(maps.Keys(b.values))) {
+		if maps.Equal(a.values[at], b.values[at]) {
+			continue
+		}
+		name := at.String()
+		c.form.uncommon[name] = true
+		isResized := a.records[at.source] != b.records[at.source]
+		if isResized {
+			name = at.source
+		}
+		kind := cmp.Or(a.kinds[at.source], b.kinds[at.source])
+		isSent := kind == state.Call || kind == state.Message
+		if !isSent && (isResized || (a.values[at] != nil && b.values[at] != nil)) {
+			c.altered[at.source] = true
+		}
+		c.differing = append(c.differing, name)
+	}
+}
+
+// forget drops the canonical records that may have a field which is now left out.
+func (c *Common) forget() {
+	isAffected := map[string]bool{}
+	maps.DeleteFunc(c.form.known, func(_ string, record *shaped) bool {
+		if record == nil {
+			return false
+		}
+		if _, ok := isAffected[record.source]; !ok {
+			isAffected[record.source] = slices.ContainsFunc(c.Fields(), func(name string) bool { return strings.HasPrefix(name, record.source) })
+		}
+		return isAffected[record.source]
+	})
+}
+
+// Fields lists all that are left out.
+func (c *Common) Fields() []string { return slices.Sorted(maps.Keys(c.form.uncommon)) }
+
+// Differing names the sources and the fields whose values are not compared.
+func (c *Common) Differing() []string {
+	return slices.Compact(slices.Sorted(slices.Values(c.differing)))
+}
+
+// Apply returns the snapshot of that part of a state.
+func (c *Common) Apply(listing Listing) *Snapshot { return c.form.Apply(listing) }
+
+// Compare returns, for each source, the difference from the reference that is nearest in it. All
+// snapshots are results of Apply.
+func (c *Common) Compare(before *Snapshot, wants []*Snapshot, got *Snapshot) Outcome {
+	var outcomes []Outcome
+	var sizes []map[string]int
+	for _, want := range wants {
+		outcomes = append(outcomes, c.form.Compare(before, want, got))
+		sizes = append(sizes, censusOf(want).records)
+	}
+	size := censusOf(got).records
+	var all []Difference
+	for _, d := range outcomes[0] {
+		var counts []int
+		var bySource []Outcome
+		for i, o := range outcomes {
+			counts = append(counts, sizes[i][d.Source])
+			bySource = append(bySource, slices.DeleteFunc(slices.Clone(o), func(other Difference) bool { return other.Source != d.Source }))
+		}
+		fewest, most := slices.Min(counts), slices.Max(counts)
+		switch count := size[d.Source]; {
+		case count > most && c.altered[d.Source]:
+		case fewest == most:
+			all = append(all, slices.MinFunc(bySource, nearer)...)
+		case count < fewest:
+			all = append(all, bySource[slices.Index(counts, fewest)]...)
+		case count > most:
+			all = append(all, bySource[slices.Index(counts, most)]...)
+		}
+	}
+	return Of(all...)
+}
+
+func nearer(a, b Outcome) int {
+	if len(a) != len(b) {
+		return len(a) - len(b)
+	}
+	return strings.Compare(a.Line(), b.Line())
+}
