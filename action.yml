@@ -13,8 +13,11 @@ inputs:
   budget:
     description: With "stress", the time for the search
     default: 1m
+  deployed-from:
+    description: The commit in production, for tests that set DeployedFrom. With "" they keep their own.
+    default: ${{ github.event.pull_request.base.sha }}
   directory:
-    description: With "stress", the folder of the module, from the root of the workspace
+    description: The folder of the module, from the root of the workspace
     default: .
   report:
     description: The folder for the reports
@@ -28,7 +31,7 @@ runs:
     - uses: actions/setup-go@v6
       with:
         # Stress needs the Go release of Fencepost, however old the module's own go line is.
-        go-version-file: ${{ inputs.stress != '' && format('{0}/go.mod', github.action_path) || 'go.mod' }}
+        go-version-file: ${{ inputs.stress != '' && format('{0}/go.mod', github.action_path) || format('{0}/go.mod', inputs.directory) }}
     - name: Stress
       if: inputs.stress != ''
       shell: bash
@@ -76,8 +79,30 @@ runs:
       shell: bash
       env:
         FILE: ${{ inputs.file }}
+        DEPLOYED_FROM: ${{ inputs.deployed-from }}
+        BASE_SHA: ${{ github.event.pull_request.base.sha }}
+        DIRECTORY: ${{ inputs.directory }}
         REPORT: ${{ inputs.report }}
-      run: go run github.com/fencepost-sim/fencepost/cmd/simrun gate "$FILE" --report "$REPORT"
+      run: |
+        mkdir -p "$REPORT"
+        REPORT=$(cd "$REPORT" && pwd)
+        cd "$DIRECTORY"
+        if [ -n "$DEPLOYED_FROM" ] && git grep --quiet DeployedFrom -- ':/*_test.go' 2> /dev/null; then
+          # As above, the first parent of the merge differs from it by the pull request alone.
+          if [[ $DEPLOYED_FROM == "$BASE_SHA" && ${GITHUB_REF:-} == refs/pull/*/merge && $(git rev-parse HEAD) == "${GITHUB_SHA:-}" ]]; then
+            DEPLOYED_FROM=$(git cat-file commit HEAD | awk '$1 == "parent" && !found++ { print $2 }')
+          fi
+          limit=()
+          if [ "$(git rev-parse --is-shallow-repository)" = true ]; then limit=(--depth=1); fi
+          # If the fetch fails, the test says what to do.
+          if ! git rev-parse --verify --quiet --end-of-options "$DEPLOYED_FROM^{commit}" > /dev/null &&
+            git fetch --no-tags --no-recurse-submodules "${limit[@]}" --end-of-options origin "${DEPLOYED_FROM#origin/}"; then
+            DEPLOYED_FROM=$(git rev-parse FETCH_HEAD)
+          fi
+          # The simrun of an earlier release has no such flag, and ignores the variable.
+          export FENCEPOST_DEPLOYED_FROM=$DEPLOYED_FROM
+        fi
+        go run github.com/fencepost-sim/fencepost/cmd/simrun gate "$FILE" --report "$REPORT"
     - name: Summary
       if: always()
       shell: bash

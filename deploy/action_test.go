@@ -10,8 +10,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// stressScript returns the commands of the action's step "Stress".
-func stressScript(t *testing.T) string {
+// script returns the commands of a step of the action.
+func script(t *testing.T, name string) string {
 	var action struct {
 		Runs struct{ Steps []struct{ Name, Run string } }
 	}
@@ -20,11 +20,11 @@ func stressScript(t *testing.T) string {
 		t.Fatal("action.yml cannot be read:", err)
 	}
 	for _, step := range action.Runs.Steps {
-		if step.Name == "Stress" {
+		if step.Name == name {
 			return step.Run
 		}
 	}
-	t.Fatal("the action has no step Stress")
+	t.Fatal("the action has no step", name)
 	return ""
 }
 
@@ -46,7 +46,7 @@ func TestTheActionStressesAPullRequestOfAnOldModule(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	command := exec.CommandContext(t.Context(), "bash", "-e", "-o", "pipefail", "-c", pullRequest+stressScript(t))
+	command := exec.CommandContext(t.Context(), "bash", "-e", "-o", "pipefail", "-c", pullRequest+script(t, "Stress"))
 	command.Dir = t.TempDir()
 	command.Env = append(command.Environ(), "GITHUB_ACTION_PATH="+root, "RUNNER_TEMP="+t.TempDir(), "CGO_ENABLED=0",
 		"PACKAGES=./...", "AGAINST=origin/main", "BUDGET=5s", "DIRECTORY=pool", "REPORT=report")
@@ -80,12 +80,30 @@ func TestTheActionFindsTheRightBaseInAShallowCheckoutOfAMerge(t *testing.T) {
 	for against, want := range map[string]string{
 		"base.sha": "parent", "origin/main": "parent", "main": "parent", "HEAD^": "parent", "HEAD~3": "release", "v1": "release",
 	} {
-		command := exec.CommandContext(t.Context(), "bash", "-e", "-o", "pipefail", "-c", mergedPullRequest+stressScript(t))
+		command := exec.CommandContext(t.Context(), "bash", "-e", "-o", "pipefail", "-c", mergedPullRequest+script(t, "Stress"))
 		command.Dir = t.TempDir()
 		command.Env = append(command.Environ(), "RUNNER_TEMP="+t.TempDir(), "GITHUB_REF=refs/pull/1/merge", "GITHUB_BASE_REF=main",
 			"PACKAGES=./...", "AGAINST="+against, "BUDGET=5s", "DIRECTORY=src", "REPORT=report")
 		if out, err := command.CombinedOutput(); err != nil || !strings.Contains(string(out), "against "+want+"\n") {
 			t.Errorf("%s: want the commit %q, got %v:\n%s", against, want, err, out)
+		}
+	}
+}
+
+func TestTheActionGivesTheBaseOnlyToTestsThatDeploy(t *testing.T) {
+	const withTest = `
+echo "$TEXT" > src/a_test.go && git -C src add .
+DEPLOYED_FROM=${DEPLOYED_FROM/base.sha/$BASE_SHA}
+go() { echo "from $(git log -1 --format=%s "${FENCEPOST_DEPLOYED_FROM:-HEAD}")"; }
+`
+	for _, c := range []struct{ text, from, want string }{
+		{"DeployedFrom", "base.sha", "parent"}, {"DeployedFrom", "v1", "release"}, {"DeployedFrom", "", "merge"}, {"", "base.sha", "merge"},
+	} {
+		command := exec.CommandContext(t.Context(), "bash", "-e", "-o", "pipefail", "-c", mergedPullRequest+withTest+script(t, "Check"))
+		command.Dir = t.TempDir()
+		command.Env = append(command.Environ(), "GITHUB_REF=refs/pull/1/merge", "DEPLOYED_FROM="+c.from, "TEXT="+c.text, "DIRECTORY=src", "REPORT=report")
+		if out, err := command.CombinedOutput(); err != nil || !strings.Contains(string(out), "from "+c.want+"\n") {
+			t.Errorf("%+v: %v:\n%s", c, err, out)
 		}
 	}
 }

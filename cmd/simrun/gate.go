@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/chaosrun"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/gate"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/revision"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 )
 
@@ -48,11 +50,14 @@ type gateOptions struct {
 	init   bool
 	strict bool
 	report string
+	// deployedFrom replaces servicetest.Service.DeployedFrom.
+	deployedFrom string
 }
 
 func (o *gateOptions) define(f *flagSet) {
 	f.toggle(&o.init, "init", "write a commented gate file")
 	f.toggle(&o.strict, "strict", "fail on anything incomplete or skipped")
+	f.text(&o.deployedFrom, "deployed-from", "revision", "the commit in production, for tests that set DeployedFrom")
 	f.report(&o.report)
 }
 
@@ -70,6 +75,11 @@ func (o *gateOptions) run(ctx context.Context, c *call) error {
 		return err
 	}
 	g.Report, g.Strict = cmp.Or(o.report, g.Report), o.strict || g.Strict
+	if o.deployedFrom != "" { // both the build and the tests read it
+		if err := os.Setenv(revision.Variable, o.deployedFrom); err != nil {
+			return err
+		}
+	}
 	return verdict(g.Run(ctx, c.out, c.stderr))
 }
 
