@@ -1,0 +1,147 @@
+// Package deploys tests servicetest.Service.DeployedFrom as a user meets it: in a git repository,
+// with the test in a module of its own. The application and its tests are in testdata/shop.
+package deploys
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/backend/postgres"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
+)
+
+// mistake is a change that each version survives alone. The releases with the suffixes -1 and -2
+// make it in two safe steps.
+type mistake struct {
+	store, release string
+	outcomes       []string
+	// window has the lines of the write and of the call that meets it.
+	window string
+}
+
+const lostMail = "POST mail.example/send is missing when: rollout, rollback"
+
+var mistakes = []mistake{
+	{"PostgreSQL", "field", []string{lostMail},
+		`api/main.go:\d+ .* insert into jobs .* by the new version\n worker/main.go:\d+ .* select n, payload from jobs .* by the old version`},
+	{"PostgreSQL", "column", []string{"POST /order is not accepted when: rollout, rollback", "POST /pay is not accepted when: rollout, rollback"},
+		`migrate/main.go:\d+ .* rename customer to buyer by the new version\n api/main.go:\d+ .* insert into orders .* by the old version, fails: 42703`},
+	{"PostgreSQL", "not-null", []string{"POST /order is not accepted when: rollout, rollback", "the migration fails when: rollout"},
+		`api/main.go:\d+ .* by the old version\n migrate/main.go:\d+ .* add currency text not null by the new version, fails: 23502`},
+	{"PostgreSQL", "key", []string{`orders has another row with customer "ada", id "book" when: rollout, rollback`},
+		`api/main.go:\d+ .* by the old version\n api/main.go:\d+ .* by the new version`},
+	{"PostgreSQL", "status", []string{"POST /pay is not accepted when: rollback"},
+		`insert into orders .*"placed" by the new version\n api/main.go:\d+ .* select customer, status .* by the old version`},
+	{"MongoDB", "field", []string{lostMail}, `engine/main.go:\d+ .* by the new version\n orionjs.pulse.events .* by the old version of worker`},
+	{"MongoDB", "key", []string{"charges repeats its document when: rollout, rollback"},
+		`engine/main.go:\d+ .* orders update .* by the old version\n engine/main.go:\d+ .* orders update .* by the new version`},
+	{"MongoDB", "status", []string{"POST /pay is not accepted when: rollback"},
+		`"placed".* by the new version\n engine/main.go:\d+ .* orders findAndModify .* by the old version`},
+}
+
+// shop is the test binary of the fixture.
+type shop struct {
+	*repository
+	binary string
+}
+
+func newShop(t *testing.T) shop {
+	if err := postgres.Installed(); err != nil && os.Getenv("CI") != "true" {
+		t.Skip(err)
+	}
+	r := newRepository(t)
+	return shop{r, r.compile()}
+}
+
+var toApprove = regexp.MustCompile(`(?m)^ approve (.*)`)
+
+func (s shop) change(store, from, to string) (output string, passed bool) {
+	return s.test([]string{"STORE=" + store, "FROM=" + from, "TO=" + to}, s.binary, "-test.v", "-test.run=^TestChange$")
+}
+
+func (s shop) finds(t *testing.T, m mistake) {
+	t.Run(m.store+"/"+m.release, func(t *testing.T) {
+		output, passed := s.change(m.store, "", m.release)
+		var outcomes []string
+		for _, match := range toApprove.FindAllStringSubmatch(output, -1) {
+			outcomes = append(outcomes, match[1])
+		}
+		slices.Sort(outcomes)
+		if passed || !slices.Equal(outcomes, m.outcomes) {
+			t.Errorf("the outcomes are %q, want %q:\n%s", outcomes, m.outcomes, output)
+		}
+		mustMatch(t, output, m.window)
+	})
+}
+
+func (s shop) passes(t *testing.T, store, from, to string) {
+	t.Run(store+"/"+to, func(t *testing.T) {
+		output, passed := s.change(store, from, to)
+		if !passed || strings.Contains(output, "in part") {
+			t.Error(output)
+		}
+		mustMatch(t, output, `deploy at once ok ok`, `deploy side by side ok ok`, `rollback ok ok`)
+	})
+}
+
+// holds runs a test of the fixture.
+func (s shop) holds(t *testing.T, tests ...string) {
+	for _, name := range tests {
+		t.Run(name, func(t *testing.T) {
+			if output, passed := s.test(nil, s.binary, "-test.v", "-test.run=^Test"+name+"$"); !passed || !strings.Contains(output, "--- PASS") {
+				t.Error(output)
+			}
+		})
+	}
+}
+
+func TestFirstTwins(t *testing.T) {
+	long.Only(t, "run")
+	s := newShop(t)
+	s.finds(t, mistakes[0])
+	s.passes(t, "PostgreSQL", "not-null-1", "not-null-2")
+	s.holds(t, "StepThatOnlyTheNewVersionHasIsLeftOut", "RevisionThatTheBuildCannotSeeIsRefused", "EachVersionHasItsFolderAndTheFilesOfTheOther")
+	if status := s.git("status", "--porcelain"); status != " D cmd/mailer/main.go\n M internal/release/side.txt\n" {
+		t.Errorf("the test has changed the repository:\n%s", status)
+	}
+}
+
+func TestAllTwins(t *testing.T) {
+	long.Only(t, "deploys")
+	s := newShop(t)
+	for _, m := range mistakes {
+		s.finds(t, m)
+		s.passes(t, m.store, "", m.release+"-1")
+		s.passes(t, m.store, m.release+"-1", m.release+"-2")
+	}
+	s.holds(t, "ProgramThatCannotStart", "ChangeOfBehaviourIsIntended", "HarmOfAnyRestartIsNoRollout", "RenamedProgramAndApprovalOfOneDirection")
+}
+
+func TestRevisionThatCannotBeLinkedFailsWithItsRemedy(t *testing.T) {
+	long.Only(t, "run")
+	r := newRepository(t)
+	refuses := func(revision string, patterns ...string) {
+		t.Helper()
+		output, passed := r.test([]string{"FENCEPOST_DEPLOYED_FROM=" + revision, "STORE=MongoDB"}, r.launcher, "-run=^TestChange$")
+		if passed {
+			t.Errorf("%s passes", revision)
+		}
+		mustMatch(t, output, append(patterns, "--- FAIL: TestChange")...)
+	}
+	refuses("--v0", `has no revision "--v0". Run "git fetch --tags"`)
+
+	r.write("internal/release/dropped.go", "package release\n\nimport _ \"dropped.example/module\"\n")
+	r.commit("broken")
+	must(t, os.Remove(filepath.Join(r.root, "internal/release/dropped.go")))
+	refuses("broken", `broken \(\w{7}\) does not build with today's dependencies`, "blank import", "dropped.example/module")
+
+	r.commit("v2")
+	shallow := t.TempDir()
+	r.git("clone", "--depth=1", "file://"+filepath.ToSlash(r.root), shallow)
+	r.root = shallow
+	refuses("v1", `the shallow clone in .* has no revision "v1"`, "fetch-depth: 0")
+}
