@@ -225,7 +225,7 @@ func migrateCommand() {
 	}
 }
 
-// The guide has this line. The migrations are not atomic, so a crash in them would be an outcome.
+// The migrations are not atomic, so a crash in them would be an outcome.
 func TestCommandMigratesBeforeTheProgramsStart(t *testing.T) {
 	server := twins.Postgres(t, simpostgres.Options{})
 	options := only(faults.Crash)
