@@ -150,6 +150,8 @@ func (d *serviceDriver) awaitExits() {
 // awaitMigration waits for a process that has exited with 0. After a failure it runs again.
 func (d *serviceDriver) awaitMigration() {
 	switch host := d.stage.starts[0]; {
+	case d.run.IsGone(host) && d.run.WasKilled(host): // by a crash without a restart
+		d.launch(d.jobs[host], []string{host})
 	case len(d.live(d.stage.starts)) == 0:
 		d.launchPrograms()
 	case d.isStageOverdue():

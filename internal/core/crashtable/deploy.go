@@ -121,6 +121,12 @@ func (r *Run) Uptime(worker string) time.Duration {
 	return r.world.Process(worker).Uptime()
 }
 
+// WasKilled reports whether a fault has ended the last incarnation of a worker that is dead.
+func (r *Run) WasKilled(worker string) bool {
+	kills := func(i history.Interval) bool { return i.Is(history.Kills) && i.Actor == r.Current(worker) }
+	return slices.ContainsFunc(r.Faults, kills)
+}
+
 // LastWords returns the last error of a worker, and the last line that it has printed.
 func (r *Run) LastWords(worker string) string {
 	return strings.TrimPrefix(diagnose.LastWords(r.world.Journal(), r.world.Process(worker).Index()), "; ")

@@ -207,3 +207,20 @@ func TestEachVersionHasItsFolderAndTheFilesOfTheOther(t *testing.T) {
 		t.Error(report.Warning, report.CrashTable)
 	}
 }
+
+// The migration is one transaction, so no fault at the start may change the outcome.
+func TestMigrationGetsTheFaultsOfTheStart(t *testing.T) {
+	report, text := wantOutcomes(t, only(faults.Crash, faults.LoseCall), changed(onPostgres(t, "", ""), func(s *servicetest.Service) {
+		s.DeployedFrom = ""
+		s.Flow = posting("/order")
+		s.Replicas = map[string]int{"api": 2}
+	}))
+	for _, column := range []string{"crash", "no restart", "lost request"} {
+		if cell := report.CrashTable.Cell("at start-up", column); cell.Runs == 0 || cell.Outcome != "" {
+			t.Errorf("%+v", cell)
+		}
+	}
+	if strings.Contains(text, "deploy") {
+		t.Error("a test without the option has deploys:", text)
+	}
+}
