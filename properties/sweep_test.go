@@ -10,6 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/mutation/commands"
 	"github.com/fencepost-sim/fencepost/internal/sweep"
 	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -18,12 +19,18 @@ import (
 // sweepSeed is opt-in: go test ./properties -run TheSweep -sweep-seed 2
 var sweepSeed = flag.Uint64("sweep-seed", sweep.Usual, "the seed of the sweep; mutants are judged only at the default")
 
-// TestTheSweepKeepsEveryInvariant checks the engine, and with the same runs checks itself: they
-// must kill the mutants of the engine's commands.
+// huntsMutants reports whether the sweep checks itself. That finds no bug of the engine, so it is
+// left to .ci/run, unless a flag needs it.
+func huntsMutants() bool {
+	return *sweepSeed == sweep.Usual && (long.Asked("run") || *huntListed || *golden.Update)
+}
+
+// TestTheSweepKeepsEveryInvariant checks the engine. With LONG_TESTS=run it also checks itself: the
+// same runs must kill the mutants of the engine's commands.
 func TestTheSweepKeepsEveryInvariant(t *testing.T) {
 	t.Parallel()
 	mutants := newLedger(t)
-	mutants.closed = *sweepSeed != sweep.Usual
+	mutants.closed = !huntsMutants()
 
 	// Small rounds settle most mutants early, which spares the probes of all later runs.
 	for cases := range slices.Chunk(knownCases(t), 8) {
@@ -45,6 +52,7 @@ func TestTheSweepKeepsEveryInvariant(t *testing.T) {
 	}
 	t.Logf("the sweep has %d runs", runs)
 	if mutants.closed {
+		t.Log("no mutant was hunted: that takes LONG_TESTS=run, and the default seed")
 		return
 	}
 	mutants.judge(t)
@@ -53,7 +61,7 @@ func TestTheSweepKeepsEveryInvariant(t *testing.T) {
 	}
 }
 
-// A round is a list of cases that run concurrently, each with a probe.
+// A round is a list of cases that run concurrently, each with a probe if mutants are hunted.
 type round struct {
 	mutants  *ledger
 	probed   []probedRun
@@ -71,7 +79,11 @@ func newRound(cases []explore.Case, mutants *ledger) *round {
 func (r *round) run(i int) (*journal.Journal, error) {
 	c := &r.probed[i]
 	probe := commands.NewProbe(r.mutants.isOpen)
-	run, err := c.Run(scenarios.Bug{Decorate: probe.Wrap, Arriving: probe.Arriving})
+	var watcher scenarios.Bug
+	if !r.mutants.closed {
+		watcher = scenarios.Bug{Decorate: probe.Wrap, Arriving: probe.Arriving}
+	}
+	run, err := c.Run(watcher)
 	if err != nil {
 		return nil, err
 	}

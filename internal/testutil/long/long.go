@@ -13,11 +13,16 @@ import (
 // variable names the job whose tests run too, or is "all".
 const variable = "LONG_TESTS"
 
-// Only skips the test unless the job asks for it. Every job asks for the tests of "run" too.
+// Asked reports whether the job's slow work is to be done. Every job asks for that of "run" too.
+func Asked(job string) bool {
+	asked := os.Getenv(variable)
+	return asked == job || asked == "all" || (asked != "" && job == "run")
+}
+
+// Only skips the test unless the job asks for it.
 func Only(t testing.TB, job string) {
 	t.Helper()
-	asked := os.Getenv(variable)
-	if asked == job || asked == "all" || (asked != "" && job == "run") {
+	if Asked(job) {
 		return
 	}
 	command := ".ci/long " + job
