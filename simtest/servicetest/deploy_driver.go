@@ -213,7 +213,7 @@ func (d *serviceDriver) failStage() {
 	stuck := outcome.Outcome{*d.stuck}
 	switch {
 	case d.probe != nil:
-		d.probe.stageErr = errors.New(strings.Join(append(stuck.Clauses(), stuck.Diff()...), ":"))
+		d.probe.stageErr = errors.New(strings.TrimSuffix(stuck.Line()+": "+strings.TrimSpace(strings.Join(stuck.Diff(), "")), ": "))
 	case d.script.deploy != nil:
 		d.judgeDeploy(stuck, true)
 	default:

@@ -72,7 +72,7 @@ func (a *application) learnDeploys(r *references, service Service, play crashtab
 	}
 	r.list("not checked in deploys, since a restart changes them", p.volatile)
 	differing := p.form.CommonTo(p.volatile, p.ends[deployRun{alone: old}], p.ends[deployRun{alone: current}]).Differing()
-	r.list("not checked in deploys, apart from the number of records, since the versions differ in them", differing)
+	r.list(crashtable.Differing, differing)
 	return err
 }
 
@@ -267,7 +267,12 @@ func (d *serviceDriver) judgeDeploy(o outcome.Outcome, final bool) {
 	isOfRestart := func(one outcome.Difference) bool { return slices.Contains(d.run.Usual.Restart.Clauses, one.Line) }
 	own := slices.DeleteFunc(slices.Clone(o), isOfRestart)
 	if len(own) == 0 && len(o) > 0 && !d.run.HasFaults && o[0].Class == outcome.Failed {
-		d.run.Warn(fmt.Sprintf("not checked: a part of the row %q, since even without a change of version %s", d.script.deploy.window, o[0].Line))
+		why := "after any restart"
+		if len(d.stages) > 0 && d.script.deploy.tested() > 0 {
+			why = "in the rollout before it"
+		}
+		d.run.Warn(fmt.Sprintf("not checked: a part of the row %q, since %s %s", d.script.deploy.window, why, o[0].Line))
+		d.run.Unjudged = true
 	}
 	var verdicts []*outcome.Verdict
 	if len(own) > 0 {

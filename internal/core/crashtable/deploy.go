@@ -28,6 +28,18 @@ const (
 // HasDeploy reports whether a scene is one with a deploy, or its control.
 func HasDeploy(scene string) bool { return strings.HasPrefix(scene, DeployScene) }
 
+// Differing begins the line of the reference that names what the versions differ in.
+const Differing = "not checked in deploys, apart from the number of records, since the versions differ in them"
+
+func (t *Table) differing() string {
+	for _, line := range t.Reference {
+		if names, ok := strings.CutPrefix(line, Differing+":"); ok {
+			return names
+		}
+	}
+	return ""
+}
+
 // Program is simtest.Program.
 type Program struct {
 	Main    func()
@@ -118,7 +130,7 @@ func (r *Run) Uptime(worker string) time.Duration {
 	if !r.IsAlive(r.Current(worker)) {
 		return 0
 	}
-	return r.world.Process(worker).Uptime()
+	return r.Now - r.startedAt[worker]
 }
 
 // WasKilled reports whether a fault has ended the last incarnation of a worker that is dead.

@@ -16,8 +16,10 @@ import (
 
 // journalReader is what a run has learned from the events so far.
 type journalReader struct {
-	read       int            // events
-	lives      map[string]int // by process
+	read  int            // events
+	lives map[string]int // by process
+	// startedAt has when each process has last started.
+	startedAt  map[string]time.Duration
 	injections []history.Injection
 	// healed is when the observer has ended all faults, or 0.
 	healed time.Duration
@@ -36,7 +38,7 @@ type journalReader struct {
 
 func newJournalReader() journalReader {
 	return journalReader{
-		lives: map[string]int{}, calling: map[string]bool{}, calledAt: map[Actor]time.Duration{},
+		lives: map[string]int{}, startedAt: map[string]time.Duration{}, calling: map[string]bool{}, calledAt: map[Actor]time.Duration{},
 		streaks: map[Actor]map[string]int{}, staleWrites: map[Actor]int{},
 	}
 }
@@ -70,6 +72,7 @@ func (r *Run) actorOf(event *journal.Event) Actor {
 
 func (r *Run) restarted(process string, now time.Duration) {
 	r.lives[process]++
+	r.startedAt[process] = now
 	for i := range r.injections {
 		if in := &r.injections[i]; in.Actor.Process == process && in.Ended == 0 {
 			in.Ended = now

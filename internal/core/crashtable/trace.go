@@ -62,7 +62,7 @@ func (t *Table) trace(finder *window.Finder, cell *Cell, failures []finding.Fail
 	failure.Outcome = run.Outcome
 	failure.Shrunk = failure.Outcome.Plan.Workload == nil // the other plans of a table are minimal
 	if HasDeploy(failure.Outcome.Plan.Scene) {
-		return &failure, run.BetweenVersions()
+		return &failure, run.BetweenVersions(t.differing())
 	}
 	crash := finder.Find(&failure, run)
 	switch {

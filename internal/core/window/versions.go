@@ -32,8 +32,9 @@ type versions struct {
 	counts map[string]int
 }
 
-// BetweenVersions returns the window of a run with a deploy.
-func (t *Trace) BetweenVersions() Window {
+// BetweenVersions returns the window of a run with a deploy. It prefers the tables that a text
+// names, which has those in which the versions differ.
+func (t *Trace) BetweenVersions(differing string) Window {
 	v := versions{Trace: t, isOld: map[incarnation]bool{}, counts: map[string]int{}}
 	for _, s := range t.steps {
 		if slices.ContainsFunc(s.lines, func(line finding.Source) bool { return revision.IsOld(line.Package) }) {
@@ -51,8 +52,15 @@ func (t *Trace) BetweenVersions() Window {
 		}
 	}
 	write, meets := v.latestPair(v.isBrokenBy)
+	named := strings.FieldsFunc(differing, func(r rune) bool { return r == ' ' || r == ',' })
 	if write == nil {
-		write, meets = v.latestPair(func(write, s *step) bool { return write.object != "" && s.object == write.object && s.hasData() })
+		write, meets = v.latestPair(func(write, s *step) bool {
+			isNamed := slices.ContainsFunc(named, func(name string) bool { return strings.HasPrefix(name+".", write.object+".") })
+			return isNamed && s.uses(write.object)
+		})
+	}
+	if write == nil {
+		write, meets = v.latestPair(func(write, s *step) bool { return s.uses(write.object) })
 	}
 	if write == nil { // it may have looked under another key
 		write, meets = v.latestPair(func(write, s *step) bool { return s.Point == write.Point })
@@ -60,7 +68,19 @@ func (t *Trace) BetweenVersions() Window {
 	if write == nil {
 		return Window{}
 	}
-	return v.tell(write, meets)
+	for { // work that is done twice has gone wrong at its first write, which should have been refused
+		before, beforeMeets := v.writeBefore(write), v.writeBefore(meets)
+		if write.Point != meets.Point || before == nil || beforeMeets == nil || before.Point != beforeMeets.Point {
+			return v.tell(write, meets)
+		}
+		write = before
+		meets = beforeMeets
+	}
+}
+
+// writeBefore returns the last one of a call's goroutine, or nil.
+func (v versions) writeBefore(call *step) *step {
+	return last(v.calls, func(s *step) bool { return s.issued < call.issued && s.goroutine == call.goroutine && s.writesData() })
 }
 
 func (v versions) nameOf(s *step) string {
@@ -118,6 +138,12 @@ func (v versions) isBrokenBy(write, s *step) bool {
 		return false
 	}
 	return slices.ContainsFunc(v.calls, func(other *step) bool { return other != s && other.problem() == s.problem() })
+}
+
+// uses reports whether a call finds data in a table, or changes its definition.
+func (s *step) uses(table string) bool {
+	match := definition.FindStringSubmatch(s.text)
+	return table != "" && ((s.object == table && s.hasData()) || (match != nil && match[1] == table))
 }
 
 func (s *step) hasData() bool {

@@ -33,7 +33,7 @@ var mistakes = []mistake{
 	{"PostgreSQL", "not-null", []string{"POST /order is not accepted when: rollout, rollback", "the migration fails when: rollout"},
 		`api/main.go:\d+ .* by the old version\n migrate/main.go:\d+ .* add currency text not null by the new version, fails: 23502`},
 	{"PostgreSQL", "key", []string{`orders repeats its row with customer "ada", id "book" when: rollout, rollback`},
-		`api/main.go:\d+ .* by the old version\n api/main.go:\d+ .* by the new version`},
+		`api/main.go:\d+ .* into requests .* by the old version\n api/main.go:\d+ .* into requests .*"v2:book".* by the new version`},
 	{"PostgreSQL", "status", []string{"POST /pay is not accepted when: rollback"},
 		`insert into orders .*"placed" by the new version\n api/main.go:\d+ .* select customer, status .* by the old version`},
 	{"MongoDB", "field", []string{lostMail}, `engine/main.go:\d+ .* by the new version\n orionjs.pulse.events .* by the old version of worker`},
@@ -105,7 +105,7 @@ func TestFirstTwins(t *testing.T) {
 	s.finds(t, mistakes[0])
 	s.passes(t, "PostgreSQL", "not-null-1", "not-null-2")
 	s.holds(t, "StepThatOnlyTheNewVersionHasIsLeftOut", "RevisionThatTheBuildCannotSeeIsRefused", "EachVersionHasItsFolderAndTheFilesOfTheOther",
-		"MigrationGetsTheFaultsOfTheStart")
+		"MigrationGetsTheFaultsOfTheStart", "ProgramThatMakesNoCallHasStarted")
 	if status := s.git("status", "--porcelain"); status != " D cmd/mailer/main.go\n M internal/release/side.txt\n" {
 		t.Errorf("the test has changed the repository:\n%s", status)
 	}
@@ -145,4 +145,17 @@ func TestRevisionThatCannotBeLinkedFailsWithItsRemedy(t *testing.T) {
 	r.git("clone", "--depth=1", "file://"+filepath.ToSlash(r.root), shallow)
 	r.root = shallow
 	refuses("v1", `the shallow clone in .* has no revision "v1"`, "fetch-depth: 0")
+}
+
+func TestModuleMayHaveBeenRenamed(t *testing.T) {
+	long.Only(t, "deploys")
+	r := newRepository(t)
+	rename := strings.NewReplacer(`"shop/`, `"shop/v2/`, "module shop\n", "module shop/v2\n")
+	for name := range strings.FieldsSeq(r.git("ls-files", "*.go", "go.mod")) {
+		if text, err := os.ReadFile(filepath.Join(r.root, name)); err == nil {
+			r.write(name, rename.Replace(string(text)))
+		}
+	}
+	r.run(filepath.Join(r.root, "simulation"), "go", "mod", "edit", "-droprequire=shop", "-dropreplace=shop", "-require=shop/v2@v2.0.0", "-replace=shop/v2=..")
+	shop{r, r.compile()}.holds(t, "EachVersionHasItsFolderAndTheFilesOfTheOther")
 }

@@ -97,25 +97,29 @@ type oldPackage struct {
 // find reports false for a package that is not of the repository, or that the revision lacks.
 func (r *relocation) find(importPath string) (p oldPackage, ok bool) {
 	for _, t := range r.trees {
-		rest, isWithin := strings.CutPrefix(importPath+"/", t.oldPath+"/")
-		if !isWithin {
-			rest, isWithin = strings.CutPrefix(importPath+"/", t.path+"/")
-		}
-		p = oldPackage{
-			path:   path.Join(t.path, revision.Element(r.Commit), rest),
-			folder: filepath.Join(t.oldFolder, rest),
-			target: filepath.Join(t.folder, revision.Element(r.Commit), rest),
-		}
-		if !isWithin || isInOtherModule(p.folder, t.oldFolder) {
-			continue
-		}
-		isOther := func(file string) bool { return filepath.Ext(file) != ".go" || strings.HasSuffix(file, "_test.go") }
-		p.goFiles = slices.DeleteFunc(r.filesIn(p.folder), isOther)
-		if len(p.goFiles) > 0 {
-			return p, true
+		for _, root := range []string{t.oldPath, t.path} { // the module may have been renamed
+			if p := r.packageOf(t, root, importPath); len(p.goFiles) > 0 {
+				return p, true
+			}
 		}
 	}
 	return oldPackage{}, false
+}
+
+// packageOf takes root for the import path of a tree.
+func (r *relocation) packageOf(t tree, root, importPath string) oldPackage {
+	rest, isWithin := strings.CutPrefix(importPath+"/", root+"/")
+	folder := filepath.Join(t.oldFolder, rest)
+	if !isWithin || isInOtherModule(folder, t.oldFolder) {
+		return oldPackage{}
+	}
+	isOther := func(file string) bool { return filepath.Ext(file) != ".go" || strings.HasSuffix(file, "_test.go") }
+	return oldPackage{
+		path:    path.Join(t.path, revision.Element(r.Commit), rest),
+		folder:  folder,
+		target:  filepath.Join(t.folder, revision.Element(r.Commit), rest),
+		goFiles: slices.DeleteFunc(r.filesIn(folder), isOther),
+	}
 }
 
 func isInOtherModule(folder, root string) bool {

@@ -224,3 +224,13 @@ func TestMigrationGetsTheFaultsOfTheStart(t *testing.T) {
 		t.Error("a test without the option has deploys:", text)
 	}
 }
+
+func TestProgramThatMakesNoCallHasStarted(t *testing.T) {
+	report, _ := wantOutcomes(t, only(), changed(onPostgres(t, "", ""), func(s *servicetest.Service) {
+		delete(s.Programs, "worker")
+		s.Flow = posting("/order")
+	}))
+	if cell := report.CrashTable.Cell("deploy at once", "no fault"); cell.Runs == 0 || report.Warning != "" {
+		t.Error(report.Warning, report.CrashTable)
+	}
+}
