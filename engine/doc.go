@@ -63,17 +63,33 @@
 // batches, and a success waits up to 25 ms to be recorded with others. An ordered topic prefetches
 // up to 32 events, without leasing them.
 //
-// Events are ordered by their stamp, which is MongoDB's cluster time at their publication. An event
-// with a key, or in a transaction, can become visible long after its stamp, when discovery has
-// already moved past it. If it is over five seconds late, it can therefore get a new stamp. In an
-// unordered topic, that puts it behind all undiscovered events. If its publisher also dies and its
-// notification is lost, it can wait four lock timeouts in a quiet topic. An event with a new stamp
-// can be delivered once more if all replicas of the group stop just after its delivery, and stay
-// down until that has expired under HistoryRetention.
-//
 // A cross-shard transaction that waits for a primary stalls the topics it publishes to. A write
 // that a dead process has left out can wait many polls in a long backlog; see
 // [Options.ReconcileBatch].
+//
+// # Late events
+//
+// Events are ordered by their stamp, which is MongoDB's cluster time at their publication. An event
+// with a key, or in a transaction, can become visible long after its stamp, when discovery has
+// already moved past it. If it is over five seconds late, it can therefore get a new stamp. In an
+// unordered topic, that puts it behind all undiscovered events. An event with a new stamp can be
+// delivered once more if all replicas of the group stop just after its delivery, and stay down
+// until that has expired under HistoryRetention.
+//
+// Any other late event gets its new stamp from its publisher, or through its notification. If both
+// fail, an audit finds it, which checks that each event behind the cursor has a delivery. That
+// takes up to three minutes from its stamp, plus a poll and the ten seconds for which an idle
+// cluster's time can stand still. In a quiet topic it can take four lock timeouts more. The audit
+// has these limits, beyond which such an event can be stored and never delivered, though never
+// after Publish has returned nil:
+//
+//   - The event must become visible within two minutes of its stamp.
+//   - HistoryRetention must be an hour or more, and part of the group's stored policy. The audit
+//     must run before the event is half that old, by its stamp and by its CreatedAt.
+//   - It covers no event that precedes one which the group has omitted at its start: see Latest
+//     and Replaces.
+//   - After a new Version of the policy, and in a subscription that an earlier release has stored,
+//     it covers the events from its next poll on.
 //
 // # Sharing a group with Pulse
 //
@@ -133,6 +149,7 @@
 //	skipped*                 events after the cursor that the group omits: see Latest, Replaces
 //	dueDates*                events after the cursor, each with its notBefore in the replaced group
 //	movedPlace*, movedAt*    up to which first stamp restamped events had deliveries, and when
+//	auditSequence*, auditEventId*, auditVersion*   how far the audit is, under which configVersion
 //	discoveredAt*            when the group last scanned
 //	undiscovered*            from, until, foundBy: see UndiscoveredError
 //	discoveryLockOwner, discoveryLockToken, discoveryLockedUntil   the discovery lease

@@ -19,7 +19,8 @@ import (
 const KeepForever time.Duration = -1
 
 // ChangeStreams says whether change streams wake the workers. They only shorten the wait: polling
-// guarantees progress without them.
+// guarantees progress without them. It finds a slow write whose publisher has died only after up to
+// three minutes, and within the limits under "Late events" in the package's documentation.
 type ChangeStreams string
 
 const (
@@ -55,7 +56,8 @@ type Options struct {
 	EventRetention time.Duration
 	// HistoryRetention is how long a delivery and its attempts are kept after it has ended. It must
 	// exceed the longest publication: if a publisher gets its reply later than that, its event is
-	// delivered again. Default 7 days; KeepForever turns expiry off.
+	// delivered again. Below an hour, polling cannot find the late event of a dead publisher.
+	// Default 7 days; KeepForever turns expiry off.
 	HistoryRetention time.Duration
 	// PollInterval is how often a process scans for work and runs recovery without a notification.
 	// Default 3 s, at least 1 ms, at most 24 h.

@@ -37,6 +37,10 @@ type PublishOptions struct {
 // If the outcome of the write is unknown, as after a lost connection, Publish resends the event
 // under the same ID, which cannot store it twice. If it still fails, the event may or may not be
 // stored. Publishing again then creates a second event, unless it has a PublishOptions.Key.
+//
+// A stored event is delivered even if Publish has failed or its process has died. If the write was
+// slow and its notification is lost too, that takes up to three minutes and a poll, and the write
+// must have taken less than two. See "Late events" in the package's documentation.
 func (t Topic[T]) Publish(ctx context.Context, e *Engine, data T, options ...PublishOptions) (id string, err error) {
 	if err := t.validate(); err != nil {
 		return "", err

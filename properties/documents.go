@@ -29,6 +29,8 @@ type Event struct {
 	First            Position // before any restamp
 	Stored           time.Duration
 	visible          time.Duration // Stored, by cluster time
+	lateBy           time.Duration // the longest that one of its stamps took to become visible
+	created          time.Duration // by its publisher's clock
 	Expires          bson.DateTime
 	keptUntil        bson.DateTime // Expires, as retries have extended it
 	delay, notBefore time.Duration
@@ -64,6 +66,7 @@ type Subscription struct {
 	pauseChanged   time.Duration // when it was last paused or resumed
 	gone           bool          // deleted by an operator, and not yet recreated
 	recreated      recreation
+	audit          audit
 	successor      string        // the group that replaces this one
 	predecessor    *Subscription // that this one has replaced
 }
@@ -226,6 +229,7 @@ func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 		stored.Expires, _ = document.Get(write.Document, "expiresAt").(bson.DateTime)
 		headers, _ := document.Get(write.Document, "headers").(bson.D)
 		stored.key = document.Text(headers, protocol.KeyHeader)
+		stored.created = s.virtual(document.Get(write.Document, "createdAt"))
 		stored.delay, stored.notBefore = s.delayOf(write.Document)
 		s.events[write.Key] = stored
 		s.Events = append(s.Events, stored)
@@ -236,6 +240,9 @@ func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 		stored.publishing = event.Time
 	}
 	stored.keptUntil, _ = document.Get(write.Document, "expiresAt").(bson.DateTime)
+	if stamp, ok := document.Get(write.Document, "sequence").(bson.Timestamp); ok && stamp != stored.Position.Sequence {
+		stored.lateBy = max(stored.lateBy, max(event.Time, s.jumpedTo)-s.stampedAt(stamp))
+	}
 	stored.Position.EventID = write.Key // it may have been restamped
 	if stored.Position.Sequence, _ = document.Get(write.Document, "sequence").(bson.Timestamp); stored.Position.Legacy() {
 		stored.Position.CreatedAt, _ = document.Get(write.Document, "createdAt").(bson.DateTime)
@@ -281,6 +288,7 @@ func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
 		now.former, now.replaced, now.Policy = now.Policy, event.Time, policy
 	}
 	now.version = integer(write.Document, "configVersion")
+	now.audit = s.auditOf(s.Subscription, write.Document)
 	now.Cursors, now.Skipped = cursorsOf(write.Document), skippedBy(write.Document)
 	now.Order = Lease{document.Text(write.Document, "orderedLockToken"), s.virtual(document.Get(write.Document, "orderedLockedUntil"))}
 	now.Discovery = Lease{

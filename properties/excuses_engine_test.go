@@ -224,6 +224,9 @@ func orderBounds(t *testing.T) []bound {
 		{"I7", "legacy scan", overtaken(recorded(t, w, scenarios.Bug{})), "wait for the earlier",
 			edits{tornScan(published, protocol.DiscoveryLegacy)},
 			edits{tornScan(published-tick, protocol.DiscoveryLegacy), tornScan(published, protocol.ReconcileScan)}},
+		{"I1", "late event", forgotten, "saw no delivery by then",
+			edits{retimed(ghost, published+protocol.AuditWindow)},
+			edits{retimed(ghost, late), retimed(ghost, published+protocol.AuditWindow-tick)}},
 		{"I8", "late event", forgotten, "saw it pending", edits{retimed(ghost, late)}, edits{unedited}},
 	}
 }

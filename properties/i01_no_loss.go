@@ -1,19 +1,30 @@
 package properties
 
-import "github.com/fencepost-sim/fencepost/sim/journal"
+import (
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
 
 // A paused topic must deliver only after it is resumed. A group that replaces another must deliver
-// what that has not finished.
+// what that has not finished. An unacknowledged event must get its delivery within the audit's
+// bound. No other event than a late one of those may need the audit.
 var noLoss = Property{
 	ID: "I1", Name: "no-loss",
-	Statement: "Every acknowledged event is stored, and its delivery completes in every " +
-		"subscribed group, unless the topic stays paused.",
+	Statement: "Every acknowledged event is stored. Every stored event, acknowledged or not, is delivered to every " +
+		"subscribed group, unless the topic stays paused. An unacknowledged one must have become visible " +
+		"within the limits of the audit.",
 	New: func() Checker { return &noLossChecker{open: map[int]bool{}} },
 }
 
 type noLossChecker struct {
 	open   map[int]bool // processes that are in service: neither they nor the run have begun to close
 	closed int          // step at which the last one began to close, or to close its last engine; or 0
+
+	closedAt   time.Duration // the time of that step
+	subscribed time.Duration // when a process last subscribed
 }
 
 func (l *noLossChecker) Observe(s *State, event *journal.Event) {
@@ -22,7 +33,13 @@ func (l *noLossChecker) Observe(s *State, event *journal.Event) {
 			"saw an acknowledgement, but no event",
 			s.Journal.ProcessName(event.Process))
 	}
+	if c := s.Delivery; c != nil && c.Before == nil {
+		checkNotMissed(s, c.After)
+	}
 	switch event.Kind {
+	case journal.Subscribed:
+		l.subscribed = event.Time
+		return
 	case journal.ProcessStarted:
 		l.open[event.Process] = !event.Data.(*journal.Life).InShutdown
 	case journal.ProcessDied, journal.ProcessClosing:
@@ -39,6 +56,21 @@ func (l *noLossChecker) Observe(s *State, event *journal.Event) {
 	}
 	if l.closed == 0 {
 		l.closed = event.Step
+		l.closedAt = event.Time
+	}
+}
+
+// checkNotMissed judges a new delivery. The audit would hide a cursor that loses events, though it
+// has limits, and delivers late and out of order.
+func checkNotMissed(s *State, delivery *Delivery) {
+	event, subscription := s.EventOf(delivery.EventID), s.SubscriptionOf(delivery.Group, delivery.Topic)
+	if event == nil || subscription == nil || event.Position.Legacy() || s.orphaned(event) {
+		return
+	}
+	audited := max(s.Now, s.jumpedTo)-s.stampedAt(event.Position.Sequence) >= protocol.AuditWindow
+	if audited && subscription.Cursors.passed(event.Position) && firstDelivery(s, delivery.Group, event.ID) == delivery {
+		s.Violate("expected event %s to get its delivery before the cursor of group %s passed it; saw only the audit find it",
+			event.ID, delivery.Group)
 	}
 }
 
@@ -46,11 +78,15 @@ func (l *noLossChecker) Observe(s *State, event *journal.Event) {
 // in service. No engine is given the time to deliver a later one.
 func (l *noLossChecker) Finish(s *State) {
 	for _, event := range s.Events {
-		if !event.Acknowledged || l.closed > 0 && event.step > l.closed {
+		if l.closed > 0 && event.step > l.closed {
 			continue
 		}
 		for _, subscription := range s.Subscriptions {
 			if !s.Deserves(subscription, event) || subscription.paused {
+				continue
+			}
+			if !event.Acknowledged {
+				l.checkUnacknowledged(s, subscription, event)
 				continue
 			}
 			s.checked()
@@ -60,6 +96,38 @@ func (l *noLossChecker) Finish(s *State) {
 			}
 		}
 	}
+}
+
+// checkUnacknowledged requires only the creation of the delivery. Nobody waits for such an event,
+// so a run may end at any time.
+func (l *noLossChecker) checkUnacknowledged(s *State, subscription *Subscription, event *Event) {
+	since := max(event.Stored, s.LastFault, s.lastAction, s.jumpedTo, l.subscribed)
+	bound := s.auditDelay() + s.stallTime(allProcesses, since, s.Now)
+	if s.excused(byLateEvent, s.orphaned(event) && !s.auditCovers(subscription, event, since+bound)) {
+		return
+	}
+	waited := s.Now
+	if l.closed > 0 {
+		waited = l.closedAt
+	}
+	delivery := firstDelivery(s, subscription.Group, event.ID)
+	if delivery != nil {
+		waited = delivery.Created
+		s.checked()
+	}
+	if waited > since+bound {
+		s.Violate("expected stored event %s to reach group %s within %v of the last fault; saw no delivery by then",
+			event.ID, subscription.Group, bound)
+	}
+}
+
+// firstDelivery returns nil if the event has never had a delivery in the group.
+func firstDelivery(s *State, group, event string) *Delivery {
+	i := slices.IndexFunc(s.Deliveries, func(d *Delivery) bool { return d.Group == group && d.EventID == event })
+	if i < 0 {
+		return nil
+	}
+	return s.Deliveries[i]
 }
 
 func delivered(s *State, group, event string) bool {

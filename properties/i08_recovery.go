@@ -241,8 +241,8 @@ func (b *recoveryChecker) Finish(s *State) {
 	}
 }
 
-// undiscoverable reports whether the engine cannot know of an event: Publish failed, the event
-// became visible after cursors had passed its stamp, and no change stream delivered it.
+// undiscoverable reports whether only the audit can find an event, which I1 judges: Publish failed,
+// the event became visible after cursors had passed its stamp, and no change stream delivered it.
 func (b *recoveryChecker) undiscoverable(s *State, event *Event) bool {
 	return !event.Acknowledged && s.late(event) && !b.notified[event.ID]
 }

@@ -10,6 +10,13 @@ const (
 	// time. It exceeds a transaction's default lifetime, since older releases do not check against
 	// it.
 	StuckWindow = 2 * time.Minute
+	// AuditWindow is how late an event may become visible, for polling to find it although its
+	// publisher has died. The audit stays that far behind cluster time.
+	AuditWindow = 2 * time.Minute
+	// AuditInterval is how much further the audit may fall behind.
+	AuditInterval = time.Minute
+	// MinAuditedRetention is the shortest retention of history with which a group has an audit.
+	MinAuditedRetention = time.Hour
 	// MaxDiscoveryDelay is how long a replica may leave a new event to the others.
 	MaxDiscoveryDelay = 250 * time.Millisecond
 	// MaxSuccessDelay is how long a handler's success may wait to be recorded in a batch.

@@ -107,6 +107,23 @@ var ofEvents = []Mutant{
 		}},
 	},
 	{
+		Name: "no-audit", What: "only its notification finds a late event whose publisher has died", Caught: "I1",
+		Workload: scenarios.Workload{
+			Replicas: 2, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}},
+		},
+		Source: []Rewrite{{`p.audit(topics, full)`, ``}, ignoreLateNotices},
+		Faults: []faults.Fault{
+			{
+				Kind: faults.VisibilityGap, Process: "publisher", Point: string(protocol.Publish), Position: faults.Before,
+				Occurrence: 1, Span: 20 * time.Second,
+			},
+			{
+				Kind: faults.Crash, Process: "publisher", Point: string(protocol.EventRestamp), Position: faults.Before,
+				Occurrence: 1, Span: time.Second,
+			},
+		},
+	},
+	{
 		Name: "one-new-stamp", What: "an event that became visible late is restamped, and the new stamp is not checked",
 		Caught: "I1",
 		Workload: scenarios.Workload{

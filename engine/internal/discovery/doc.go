@@ -15,6 +15,9 @@
 //  3. An event that takes longer than the window to become visible gets a new stamp. Its publisher
 //     checks that. If it cannot, as in a transaction, the event is marked, and discovery checks.
 //
+// If the publisher dies before its check, the change stream marks the event. If that fails too, the
+// invariant is broken, and the audit of package poller repairs it.
+//
 // While cluster time is stuck, the window is measured in elapsed time instead: see [Clock].
 //
 // # Terms

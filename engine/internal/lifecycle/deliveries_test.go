@@ -116,7 +116,7 @@ func TestQueriesOfDeliveries(t *testing.T) {
 			hits: []doc{{}}, beyond: []doc{{"_id": "c", "eventId": "f"}}, misses: append([]doc{{"eventId": "d"}}, notPending...)},
 		{name: "among", command: commands.PendingAmong([]string{"d"}), base: open, hits: []doc{{}}, misses: append(otherID, notPending[0])},
 		{name: "of events", command: commands.DeliveriesOfEvents([]string{"e"}), base: open, hits: []doc{{}},
-			misses: []doc{{"eventId": "other"}, elsewhere[0]}, fields: []string{"_id", "eventId"}},
+			misses: []doc{{"eventId": "other"}, elsewhere[0]}, fields: []string{"eventId"}},
 		{name: "of reaped", command: commands.DeliveryOfReaped(twoIDs[0]), base: open, hits: []doc{{}}, misses: otherID},
 		{name: "of overdue", command: commands.DeliveriesOfOverdue(twoIDs), base: open, hits: []doc{{}}, misses: otherID},
 		{name: "of Pulse 4.5", command: commands.NewerPulseDeliveries("topic"), base: open.with(doc{"status": "v2-pending"}),

@@ -13,13 +13,15 @@ import (
 
 // CreateSubscription inserts the group's subscription.
 func (c *Commands) CreateSubscription(topic string, s Subscription, now bson.DateTime) store.Command {
-	return c.insertSubscription(topic, s, now, cursorFields(true, s.LegacyCursor), cursorFields(false, s.Cursor))
+	return c.insertSubscription(topic, s, now,
+		cursorFields(true, s.LegacyCursor), cursorFields(false, s.Cursor), auditFields(s.Audited, s.Policy.Version))
 }
 
 // RestoreSubscription inserts a deleted subscription again, with the progress that a process knows.
 func (c *Commands) RestoreSubscription(topic string, s Subscription, now bson.DateTime) store.Command {
 	return c.insertSubscription(topic, s, now,
-		cursorFields(false, s.Cursor), cursorFields(true, s.LegacyCursor), movedFields(s.Moved))
+		cursorFields(false, s.Cursor), cursorFields(true, s.LegacyCursor), movedFields(s.Moved),
+		auditFields(s.Audited, s.Policy.Version))
 }
 
 func (c *Commands) insertSubscription(topic string, s Subscription, now bson.DateTime, progress ...bson.D) store.Command {

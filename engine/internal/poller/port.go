@@ -25,7 +25,8 @@ type port struct {
 	feed     *discovery.Feed
 	fastPath bool
 	held     *lease.Lease
-	granted  bson.DateTime // when held was granted, by the database's clock
+	granted  bson.DateTime          // when held was granted, by the database's clock
+	leased   lifecycle.Subscription // as it was then
 }
 
 // discover runs discovery on the result of a scan's i-th topic. It reports whether there may be
@@ -86,6 +87,7 @@ func (p *port) Acquire() (*discovery.Lease, error) {
 	}
 	p.held, p.granted = held, lifecycle.After(held.Ends, -held.Span)
 	stored := lifecycle.DecodeSubscription(found)
+	p.leased = stored
 	p.topic.Follow(stored)
 	p.feed.SetCursor(stored.CursorOf(p.feed))
 	if slices.ContainsFunc(stored.Skipped, func(event lifecycle.Position) bool { return !p.topic.Knows(event) }) {

@@ -40,6 +40,7 @@ func (r *Registry) agree(ctx context.Context, topic string, wanted lifecycle.Pol
 		}
 		if reply, err := r.Run(ctx, r.Commands.ReplacePolicy(stored, wanted)); err != nil || reply.Matched > 0 {
 			stored.Policy = wanted
+			stored.Audited = lifecycle.Position{}
 			return stored, err
 		}
 	}
@@ -68,6 +69,7 @@ func (r *Registry) findOrCreate(ctx context.Context, topic string, wanted lifecy
 			return created, err
 		}
 	}
+	created.Audited = created.AuditStart(r.ClusterTime)
 	if _, err := r.Run(ctx, r.Commands.CreateSubscription(topic, created, now)); err != nil && !store.IsDuplicateKey(err) {
 		return created, err
 	}

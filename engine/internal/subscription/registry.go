@@ -121,6 +121,7 @@ func (r *Registry) warnOfRisks(topic string, stored lifecycle.Subscription) {
 func (r *Registry) activate(topic *Topic, stored lifecycle.Subscription) {
 	topic.ID, topic.Policy, topic.Paused = stored.ID, stored.Policy, stored.Paused
 	topic.Predecessors, topic.DueDates = stored.Predecessors, stored.DueDates
+	topic.Audited = stored.Audited
 	for _, feed := range []*discovery.Feed{&topic.Stamped, &topic.Legacy} {
 		feed.Config = discovery.Config{
 			Ordered: !topic.Unordered, Page: r.DiscoveryBatch, IndexPage: indexPages * r.DiscoveryBatch,
@@ -182,7 +183,7 @@ func (r *Registry) RestoreIfDeleted(ctx context.Context, topic *Topic) error {
 	known := lifecycle.Subscription{
 		ID: r.Host.NewID(), Policy: topic.Policy, Cursor: topic.Stamped.Cursor, LegacyCursor: topic.Legacy.Cursor,
 		Moved: topic.Stamped.Moved, Skipped: topic.skipped, DueDates: topic.DueDates,
-		Predecessors: topic.Predecessors, PollInterval: r.PollInterval,
+		Predecessors: topic.Predecessors, PollInterval: r.PollInterval, Audited: topic.Audited,
 	}
 	_, err = r.Run(ctx, r.Commands.RestoreSubscription(topic.Name, known, bson.NewDateTimeFromTime(r.Host.Now())))
 	if err != nil && !store.IsDuplicateKey(err) {

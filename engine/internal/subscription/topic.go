@@ -32,6 +32,7 @@ type Topic struct {
 	Paused       bool
 	Predecessors []lifecycle.Predecessor
 	DueDates     lifecycle.DueDates
+	Audited      lifecycle.Position
 
 	Stamped, Legacy discovery.Feed
 	Running         int      // slots of MaxConcurrency that are taken
@@ -59,6 +60,7 @@ type Hints struct {
 	QuietUntil    time.Duration  // the topic is only probed until this time
 	LegacyScanned bool           // legacy events were scanned since Subscribe
 	LegacyBlocked bool           // a legacy scan found the discovery lease taken
+	Auditing      bool           // the audit's last page was full
 }
 
 // Timers pace periodic work on a topic.
@@ -93,6 +95,7 @@ func (t *Topic) Knows(event lifecycle.Position) bool { return t.FeedOf(event).Kn
 func (t *Topic) Learn(stored lifecycle.Policy) {
 	if stored.Version > t.Policy.Version && stored.Compatible(t.Policy) {
 		t.Policy = stored
+		t.Audited = lifecycle.Position{}
 	}
 }
 
