@@ -63,7 +63,8 @@ type SubscribeOptions struct {
 	// MaxRetries is how many attempts may follow the first. Default 3, at most 1,000,000; NoRetries
 	// for none. Always none with AtMostOnce.
 	MaxRetries int
-	// RetryDelay is the wait before the second attempt. Default 1 s; NoDelay for none.
+	// RetryDelay is the wait before the second attempt. Default 1 s; NoDelay for none. It is
+	// rounded down to milliseconds, but never to zero.
 	RetryDelay time.Duration
 	// RetryMultiplier multiplies the wait before each further attempt. Default 2. The longest wait
 	// may not exceed 100 years. If a retry loses its worker, the next waits up to a LockTimeout
@@ -189,10 +190,19 @@ func (o SubscribeOptions) policy(retention time.Duration) lifecycle.Policy {
 		MaxDelay:    o.MaxRetryDelay.Milliseconds(),
 		Retention:   max(1, retention.Milliseconds()), // zero marks a legacy Pulse policy
 	}
+	if o.hasTinyRetryDelay() {
+		p.RetryDelay = 1
+	}
 	if retention == KeepForever {
 		p.Retention = lifecycle.KeepForever
 	}
 	return p
+}
+
+// hasTinyRetryDelay reports whether rounding down would leave the multiplier nothing to grow. Only
+// such a delay is rounded up, since earlier releases refuse a policy that differs from their own.
+func (o SubscribeOptions) hasTinyRetryDelay() bool {
+	return 0 < o.RetryDelay && o.RetryDelay < time.Millisecond
 }
 
 // adopt copies the stored policy into the options.

@@ -2,7 +2,6 @@ package idempotency
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
@@ -29,18 +28,6 @@ type Outcome struct {
 type Codec[T any] interface {
 	Encode(value T) ([]byte, error)
 	Decode(stored []byte) (T, error)
-}
-
-// JSON returns a Codec that uses encoding/json.
-func JSON[T any]() Codec[T] { return jsonCodec[T]{} }
-
-type jsonCodec[T any] struct{}
-
-func (jsonCodec[T]) Encode(value T) ([]byte, error) { return json.Marshal(value) }
-
-func (jsonCodec[T]) Decode(stored []byte) (value T, err error) {
-	err = json.Unmarshal(stored, &value)
-	return value, err
 }
 
 // noResultCodec is the codec of functions that return only an error.

@@ -45,7 +45,7 @@ const (
 	Compensate = idempotency.Compensate
 )
 
-// JSON stores results with encoding/json.
+// JSON stores results with encoding/json. See [idempotency.JSON] for what a replay keeps.
 func JSON[T any]() Codec[T] { return idempotency.JSON[T]() }
 
 // Do runs the function, or replays the stored result of its key. See [idempotency.Do].

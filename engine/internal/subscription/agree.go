@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -17,14 +18,16 @@ const maxAgreeTries = 10
 
 // agree returns the group's subscription. The policy with the higher version wins. Equal versions
 // that differ are refused.
-func (r *Registry) agree(ctx context.Context, topic string, wanted lifecycle.Policy, replaces string) (
-	stored lifecycle.Subscription, err error) {
+func (r *Registry) agree(ctx context.Context, topic string, request Request) (stored lifecycle.Subscription, err error) {
+	wanted := request.Policy
+	truncated := wanted
+	truncated.RetryDelay = 0
 	refuse := func(remedy string) error {
 		return r.Invalid("SubscribeOptions for topic "+topic, wanted.String(),
 			"what consumer group "+r.Group+" has stored: "+stored.Policy.String()+"; "+remedy)
 	}
 	for range maxAgreeTries {
-		stored, err = r.findOrCreate(ctx, topic, wanted, replaces)
+		stored, err = r.findOrCreate(ctx, topic, wanted, request.Replaces)
 		if err == nil && stored.Policy.Retention == 0 { // the legacy Pulse library stored it
 			err = r.refuseNewerPulse(ctx, topic)
 		}
@@ -34,6 +37,10 @@ func (r *Registry) agree(ctx context.Context, topic string, wanted lifecycle.Pol
 		case !stored.Policy.Compatible(wanted):
 			return stored, refuse("ordered and delivery can only change with another consumer group: see SubscribeOptions.Replaces")
 		case wanted.Version < stored.Policy.Version, stored.Policy.Matches(wanted):
+			return stored, nil
+		case request.TinyRetryDelay && stored.Policy.Matches(truncated):
+			r.Log(slog.LevelWarn, "fencepost: the group retries without a delay, since an earlier release has rounded "+
+				"RetryDelay down to zero; raise SubscribeOptions.Version to make it 1ms", slog.String("topic", topic))
 			return stored, nil
 		case wanted.Version == stored.Policy.Version:
 			return stored, refuse("to replace that, use a higher SubscribeOptions.Version")

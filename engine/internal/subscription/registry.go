@@ -68,6 +68,8 @@ type Request struct {
 	MaxConcurrency int
 	Timeout        time.Duration
 	Handler        Handler
+	// TinyRetryDelay says that Policy.RetryDelay was rounded up, and that earlier releases store 0.
+	TinyRetryDelay bool
 }
 
 // Subscribe agrees on the policy with the group, and makes the topic available to workers.
@@ -89,7 +91,7 @@ func (r *Registry) Subscribe(ctx context.Context, name string, request Request) 
 		topic.subscribing = false
 		r.EndTask()
 	}()
-	stored, err := r.agree(ctx, name, request.Policy, request.Replaces)
+	stored, err := r.agree(ctx, name, request)
 	if err == nil {
 		err = r.recordPollInterval(ctx, &stored)
 	}
