@@ -1,3 +1,5 @@
+//go:build whitebox
+
 package properties
 
 import (

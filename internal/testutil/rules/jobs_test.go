@@ -61,6 +61,8 @@ func TestTestsThatNoJobRunsAreReported(t *testing.T) {
 		{"module", plain, "(cd module && A=b \"$simrun\" test ./...)", ""},
 		{"a", "//go:build race\n" + plain, "go test ./a", "no job runs all of it"},
 		{"a", "//go:build race\n" + plain, "go test -race ./a", ""},
+		{"a", "//go:build b\n" + plain, "go test -tags c ./a", "no job runs all of it"},
+		{"a", "//go:build b\n" + plain, "go test -tags b ./a", ""},
 		{"a", flagged, "go test ./a", "it needs -all"},
 		{"a", flagged, "go test ./a -all", ""},
 		{"a", server, "go test ./a", "it needs FENCEPOST_MONGODB="},
@@ -156,16 +158,16 @@ func moduleOf(repository fs.FS, folder string) string {
 // declaredTest is a test function, with what a command must have for it not to skip.
 type declaredTest struct {
 	file, name string
-	builds     map[bool]bool // whether Linux builds its file, by -race
-	needs      []string      // a flag, a variable's assignment or its start, or "go test"
+	source     []byte   // of its file
+	needs      []string // a flag, a variable's assignment or its start, or "go test"
 }
 
 func (d declaredTest) problem(repository fs.FS, commands []testCommand) string {
 	commands = slices.DeleteFunc(slices.Clone(commands), func(c testCommand) bool {
 		_, compiles := c.flags["c"]
-		_, race := c.flags["race"]
 		whole, _ := matchLevels(c.flags["skip"], d.name)
-		return compiles || whole || !d.builds[race] || !c.includes(repository, path.Dir(d.file)) || !c.selects(d.name)
+		return compiles || whole || !c.includes(repository, path.Dir(d.file)) || !c.selects(d.name) ||
+			!linuxBuilds(d.file, d.source, c.buildTags()...)
 	})
 	// Two commands may divide the subtests: one skips what the other runs.
 	runsAll := func(c testCommand) bool {
@@ -188,6 +190,14 @@ func (d declaredTest) problem(repository fs.FS, commands []testCommand) string {
 		}
 	}
 	return ""
+}
+
+func (c testCommand) buildTags() []string {
+	tags := strings.Split(c.flags["tags"], ",")
+	if _, race := c.flags["race"]; race {
+		tags = append(tags, "race")
+	}
+	return tags
 }
 
 // sets reports whether the command has the assignment. One that ends in "=" may have any value.
@@ -251,13 +261,12 @@ func testsIn(repository fs.FS, folder string) (tests []declaredTest, err error) 
 		for _, match := range flagVariable.FindAllSubmatch(text, -1) {
 			p.flags[string(match[1])] = "-" + string(match[2])
 		}
-		builds := map[bool]bool{false: linuxBuilds(file, text), true: linuxBuilds(file, text, "race")}
 		for _, declaration := range parsed.Decls {
 			if function, is := declaration.(*ast.FuncDecl); is {
 				name := function.Name.Name
 				p.functions[name] = append(p.functions[name], function)
 				if function.Recv == nil && name != "TestMain" && testName.MatchString(name) {
-					tests = append(tests, declaredTest{file: file, name: name, builds: builds})
+					tests = append(tests, declaredTest{file: file, name: name, source: text})
 				}
 			}
 		}

@@ -75,7 +75,7 @@ var (
 
 	selectors = []string{"run", "skip", "bench", "fuzz"}
 	// commonFlags belong to "go test" and to rapid.
-	commonFlags = append(strings.Fields("benchtime c count fuzztime ldflags modfile o p parallel race rapid.checks timeout v vet"), selectors...)
+	commonFlags = append(strings.Fields("benchtime c count fuzztime ldflags modfile o p parallel race rapid.checks tags timeout v vet"), selectors...)
 )
 
 func commandProblems(repository fs.FS, file, text string) (problems []string) {
