@@ -324,7 +324,7 @@ var UserCode = []Entry{
 
 // Lookup returns the entry of a kind.
 func Lookup(kind Kind) (Entry, bool) {
-	for _, table := range [][]Entry{Catalogue, UserCode} {
+	for _, table := range [][]Entry{Catalogue, UserCode, Actions} {
 		if i := slices.IndexFunc(table, func(e Entry) bool { return e.Kind == kind }); i >= 0 {
 			return table[i], true
 		}
@@ -453,7 +453,7 @@ func (f Fault) validatePeers(entry Entry) error {
 
 func kinds() string {
 	var names []string
-	for _, entry := range slices.Concat(Catalogue, UserCode) {
+	for _, entry := range slices.Concat(Catalogue, UserCode, Actions) {
 		names = append(names, string(entry.Kind))
 	}
 	return strings.Join(names, ", ")

@@ -25,9 +25,9 @@ var apiResults = Property{
 
 // apiResultsChecker tracks what Publish and Subscribe have returned to each process.
 type apiResultsChecker struct {
-	subscribed []subscriber
-	closed     []int
-	upToDate   []int // tasks that have queried a subscription since the last policy change
+	subscribed      []subscriber
+	closing, closed []int
+	upToDate        []int // tasks that have queried a subscription since the last policy change
 	// By task: when its current Subscribe call began.
 	calls map[int]time.Duration
 	// When the call that created the subscription began.
@@ -68,9 +68,12 @@ func (a *apiResultsChecker) Observe(s *State, event *journal.Event) {
 				a.calls[event.Task] = event.Time
 			}
 		}
+	case journal.ProcessClosing:
+		a.closing = append(a.closing, event.Process)
 	case journal.ProcessClosed:
 		a.closed = append(a.closed, event.Process)
 	case journal.ProcessDied:
+		a.closing = slices.DeleteFunc(a.closing, func(process int) bool { return process == event.Process })
 		a.closed = slices.DeleteFunc(a.closed, func(process int) bool { return process == event.Process })
 		a.subscribed = slices.DeleteFunc(a.subscribed, func(known subscriber) bool { return known.process == event.Process })
 	case journal.Unsubscribed:
@@ -89,6 +92,8 @@ func (a *apiResultsChecker) Observe(s *State, event *journal.Event) {
 			// The caller's context was cancelled: by a guard, by its timeout, or by Close.
 		case publication.Error == "", publication.InTransaction, slices.Contains(a.closed, event.Process):
 		case causeClosed.in(publication.Error) && s.closedAnEngine(event.Process):
+		case causeClosed.in(publication.Error) && slices.Contains(a.closing, event.Process) && s.Running(event) == nil:
+			// Only a running handler may publish once Close has begun.
 		case s.excused(byFault, s.recentlyFaulted(event.Process, event.Time)):
 		case s.excused(byInexactTime, !s.exact()): // real publishers give up, too
 		case s.excused(byStall, s.stallMayCauseError(event.Process)):

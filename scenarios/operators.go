@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
+
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/engine/store"
@@ -71,6 +73,44 @@ func resume(scope operate.Scope) step {
 	}
 }
 
+func pause(scope operate.Scope) step {
+	return func(ctx context.Context, client *operate.Client) error {
+		return acceptRefusal(client.Pause(ctx, scope, onCall))
+	}
+}
+
+func retry(scope operate.Scope, state operate.State) step {
+	return func(ctx context.Context, client *operate.Client) error {
+		return acceptRefusal(client.RetryAll(ctx, operate.Filter{Scope: scope, State: state}, onCall))
+	}
+}
+
+func (w Workload) skipLast(scope operate.Scope) step {
+	return func(ctx context.Context, client *operate.Client) error {
+		for _, event := range slices.Backward(w.actions.documents(cmp.Or(w.Prefix, defaultPrefix) + ".events")) {
+			if document.Text(event, "topic") == scope.Topic {
+				return acceptRefusal(client.Skip(ctx, operate.Ref{Group: scope.Group, EventID: document.Text(event, "_id")}, onCall))
+			}
+		}
+		return nil
+	}
+}
+
+var errNoFailure = errors.New("no delivery has failed yet")
+
+// awaitFailure fails, and so is repeated, until a delivery has failed or a virtual time has come.
+func (w Workload) awaitFailure(scope operate.Scope, until time.Duration) step {
+	hasFailed := func(delivery bson.D) bool {
+		return document.Text(delivery, "consumerGroup") == scope.Group && document.Text(delivery, "status") == "error"
+	}
+	return func(context.Context, *operate.Client) error {
+		if w.actions.world.Now() < until && !slices.ContainsFunc(w.actions.documents(cmp.Or(w.Prefix, defaultPrefix)+".deliveries"), hasFailed) {
+			return errNoFailure
+		}
+		return nil
+	}
+}
+
 // operate skips an event in the first group. Then, in the group that has the topic in the end, it
 // pauses, resumes, and retries what was skipped or has failed.
 func (w Workload) operate(ctx context.Context, p *sim.Process) error {
@@ -81,25 +121,10 @@ func (w Workload) operate(ctx context.Context, p *sim.Process) error {
 		}
 	}
 	sleep := func(ctx context.Context, _ *operate.Client) error { return p.Sleep(ctx, 4*time.Second) }
-	retry := func(state operate.State) step {
-		return func(ctx context.Context, client *operate.Client) error {
-			return acceptRefusal(client.RetryAll(ctx, operate.Filter{Scope: scope, State: state}, onCall))
-		}
-	}
-	skip := func(ctx context.Context, client *operate.Client) error {
-		for _, event := range slices.Backward(p.World().Documents(cmp.Or(w.Prefix, defaultPrefix) + ".events")) {
-			if document.Text(event, "topic") == scope.Topic {
-				return acceptRefusal(client.Skip(ctx, operate.Ref{Group: groupNames[0], EventID: document.Text(event, "_id")}, onCall))
-			}
-		}
-		return nil
-	}
-	pause := func(ctx context.Context, client *operate.Client) error {
-		return acceptRefusal(client.Pause(ctx, scope, onCall))
-	}
 	err := w.follow(ctx, p, &w.operators.actions, []step{
-		subscribed(groupNames[0]), skip, subscribed(scope.Group), pause, sleep, resume(scope), sleep,
-		retry(operate.Skipped), retry(operate.Failed),
+		subscribed(groupNames[0]), w.skipLast(operate.Scope{Group: groupNames[0], Topic: scope.Topic}),
+		subscribed(scope.Group), pause(scope), sleep, resume(scope), sleep,
+		retry(scope, operate.Skipped), retry(scope, operate.Failed),
 	})
 	w.operators.busy = err != nil
 	return err

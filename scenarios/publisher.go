@@ -43,6 +43,7 @@ func (w Workload) publish(ctx context.Context, p *sim.Process, clients *mongodri
 	if err != nil {
 		return err
 	}
+	w.actions.join(p, &member{engine: eng, publisher: progress})
 	if err := await(ctx, p, w.PublishAt, func() bool { return w.Aftermath == "" || w.operators.retired }); err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ const (
 // finalGroup returns the group that has the first group's topics in the end.
 func (w Workload) finalGroup() string {
 	switch {
-	case w.ReplaceAt == 0:
+	case w.ReplaceAt == 0 && !w.actions.hasTakenOver:
 		return groupNames[0]
 	case w.ReplaceTwice:
 		return thirdGroup
@@ -71,7 +71,7 @@ func (r replica) takeOver(ctx context.Context, p *sim.Process, options engine.Op
 		return err
 	}
 	r.Topics, r.Partial, r.Upgrade, r.running = topics, false, false, map[string]int{}
-	_, err = r.subscribe(ctx, p, eng, guarded)
+	err = r.join(p, eng, guarded).enter(ctx)
 	if errors.Is(err, engine.ErrClosed) { // the run ended while the takeover waited
 		return nil
 	}
@@ -108,7 +108,9 @@ func (w Workload) allSubscribed(world *sim.World, ended *sim.Ended, group string
 
 // isReplaced reports whether the delivery is one that a later group takes over.
 func (w Workload) isReplaced(delivery bson.D) bool {
-	group := document.Text(delivery, "consumerGroup")
-	return (group == groupNames[0] || group == successorGroup) && group != w.finalGroup() &&
-		document.Text(delivery, "status") == "pending"
+	return w.isReplacedGroup(document.Text(delivery, "consumerGroup")) && document.Text(delivery, "status") == "pending"
+}
+
+func (w Workload) isReplacedGroup(group string) bool {
+	return (group == groupNames[0] || group == successorGroup) && group != w.finalGroup()
 }

@@ -150,7 +150,8 @@ func (s *surge) handle(eng *engine.Engine, usual task) task {
 			return usual(ctx, event, perform)
 		}
 		ctx = context.WithoutCancel(ctx) // the topic's Timeout must not free the slot
-		if s.wave != nil && s.wave.id == id {
+		// A replica of a replaced group may take an event before it learns that it is paused.
+		if s.wave != nil && s.wave.id == id && !s.workload.isReplacedGroup(eng.Options().ConsumerGroup) {
 			if err := s.holdSlot(ctx, s.wave, eng.Options()); err != nil {
 				return err
 			}

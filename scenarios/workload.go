@@ -13,6 +13,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
+	coreworld "github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim"
 	"github.com/fencepost-sim/fencepost/sim/mongodriver"
@@ -148,6 +149,9 @@ type Workload struct {
 	// faults have ended, the first publisher stores as many events as each topic can run at once.
 	// Their handlers wait for each other, and I8 is violated if they wait in vain.
 	Surge bool
+	// Trickle makes a publisher store two more events in the first topic whenever a process crashes,
+	// or an action of the plan closes, unsubscribes or takes over.
+	Trickle bool
 	// StayFor is how long the processes keep running after everything is delivered. Default 0.
 	StayFor time.Duration
 	// CloseAt is when the processes close, even if handlers are running. Default: when everything
@@ -160,6 +164,7 @@ type Workload struct {
 
 	bug       Bug
 	operators *operators
+	actions   *actions
 	surge     *surge         // nil without Surge
 	numbers   map[string]int // order number by event ID, once Publish has returned
 }
@@ -211,6 +216,7 @@ func (w Workload) withDefaults() Workload {
 func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 	w = w.withDefaults()
 	w.numbers, w.operators = map[string]int{}, &operators{}
+	w.actions = &actions{world: coreworld.Of(world), documents: world.Documents, idle: map[string]func(context.Context) error{}}
 	if w.Surge {
 		w.surge = &surge{workload: w, world: world}
 	}
@@ -227,7 +233,7 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 	}
 	if w.ReplaceAt > 0 {
 		for i := range 2 {
-			world.Add(fmt.Sprintf("successor-%d", i+1), replica{Workload: w, number: i}.succeed)
+			world.Add(successorName(i), replica{Workload: w, number: i}.succeed)
 		}
 		if w.ReplaceTwice {
 			world.Add("successor-3", replica{Workload: w}.succeedAgain)
@@ -249,6 +255,7 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 		publishers[i].legacy, publishers[i].first = i < w.LegacyPublishers, i == 0
 		world.Add(name, func(ctx context.Context, p *sim.Process) error { return w.publish(ctx, p, clients, &publishers[i]) })
 	}
+	w.addActions(world)
 	ended := &sim.Ended{}
 	deliveredAt := time.Duration(-1)
 	world.Outlives(func() uint64 {
@@ -265,6 +272,9 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 		if w.Aftermath != "" {
 			sum = sum.Numbers(int64(w.operators.retirement))
 		}
+		if a := w.actions; a.extra+len(a.steps) > 0 || a.hasTakenOver {
+			sum = sum.Numbers(int64(a.extra), int64(a.next), int64(len(a.steps))).Flags(a.hasTakenOver)
+		}
 		if w.Surge {
 			sum = sum.Numbers(int64(w.surge.passed), int64(w.surge.read))
 		}
@@ -272,7 +282,7 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 	})
 	delivered := func() bool {
 		busy := slices.ContainsFunc(publishers, func(p progress) bool { return !p.finished })
-		return !busy && !w.operators.busy && w.delivered(world, ended)
+		return !busy && !w.operators.busy && !w.actions.isBusy() && w.delivered(world, ended)
 	}
 	if w.Surge {
 		w.surge.delivered = delivered
@@ -380,8 +390,10 @@ func (r replica) consume(ctx context.Context, p *sim.Process) error {
 		return err
 	}
 	r.running = map[string]int{}
-	subscriptions, err := r.subscribe(ctx, p, eng, guarded)
-	if err != nil {
+	m := r.join(p, eng, guarded)
+	if err := m.enter(ctx); m.isClosing {
+		return nil
+	} else if err != nil {
 		return err
 	}
 	if r.Audit {
@@ -393,7 +405,10 @@ func (r replica) consume(ctx context.Context, p *sim.Process) error {
 		return nil
 	}
 	if r.LeaveAt > 0 {
-		if err := r.leave(ctx, p, eng, subscriptions, guarded); err != nil {
+		if err := p.Sleep(ctx, r.LeaveAt-p.World().Now()); err != nil {
+			return err
+		}
+		if err := m.leave(ctx, eng.Options().LockTimeout); err != nil {
 			return err
 		}
 	}
@@ -450,23 +465,10 @@ func (r replica) subscribe(
 	return subscriptions, nil
 }
 
-// leave unsubscribes, and subscribes again after a while.
-func (r replica) leave(
-	ctx context.Context, p *sim.Process, eng *engine.Engine, subscriptions []*engine.Subscription, guarded guardFunc,
-) error {
-	if err := p.Sleep(ctx, r.LeaveAt-p.World().Now()); err != nil {
-		return err
-	}
-	for _, subscription := range subscriptions {
-		subscription.Unsubscribe()
-	}
-	if err := p.Sleep(ctx, eng.Options().LockTimeout); err != nil {
-		return err
-	}
-	if _, err := r.subscribe(ctx, p, eng, guarded); err != nil && !errors.Is(err, engine.ErrClosed) {
-		return err
-	}
-	return nil
+// join lets the actions of the plan reach a replica.
+func (r replica) join(p *sim.Process, eng *engine.Engine, guarded guardFunc) *member {
+	subscribe := func(ctx context.Context) ([]*engine.Subscription, error) { return r.subscribe(ctx, p, eng, guarded) }
+	return r.actions.join(p, &member{engine: eng, subscribe: subscribe})
 }
 
 // delivered reports whether every event has completed in every group, with its expiry set if there
@@ -478,7 +480,7 @@ func (w Workload) delivered(world *sim.World, ended *sim.Ended) bool {
 			return false
 		}
 	}
-	if w.ReplaceAt > 0 && !w.allSubscribed(world, ended, w.finalGroup()) {
+	if w.finalGroup() != groupNames[0] && !w.allSubscribed(world, ended, w.finalGroup()) {
 		return false
 	}
 	for _, event := range world.Documents(prefix + ".events") {

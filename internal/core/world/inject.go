@@ -88,6 +88,10 @@ func (w *World) Inject(t *Task, due dueFaults, position faults.Position, support
 		if p.Done || p.Fault.Position != position || slices.Contains(serverFaults, kind) && !slices.Contains(supported, kind) {
 			continue
 		}
+		if kind.IsAction() {
+			p.Done = w.act(t, p.Fault)
+			continue
+		}
 		p.Done, t.fired = true, append(t.fired, p.Fault)
 		w.recordFault(t, p.Fault)
 		if apply := effects[kind]; apply != nil {
@@ -103,6 +107,9 @@ func (w *World) Inject(t *Task, due dueFaults, position faults.Position, support
 func (w *World) recordFault(t *Task, fault faults.Fault) {
 	w.DigestFault(fault)
 	w.RecordTask(journal.FaultStruck, t, &journal.Fault{Fault: fault})
+	if w.Fired != nil {
+		w.Fired(t.process, fault)
+	}
 }
 
 // Injected returns the fault of a kind that has fired at the task's current call. t may be nil.

@@ -81,6 +81,8 @@ const (
 type World struct {
 	// MaxRestartDelay lets the delay grow up to it while a process keeps failing by itself.
 	MaxRestartDelay time.Duration
+	// Fired, if set, sees each fault before its effect. It also performs the faults.Actions.
+	Fired func(*Process, faults.Fault)
 	// Deploy is the effect of faults.Deploy, or nil.
 	Deploy func()
 	// RestartsNoMore lets a run end although a process fails at every start.
