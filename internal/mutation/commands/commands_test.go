@@ -31,6 +31,8 @@ func TestEveryFilterOfACommandHasMutants(t *testing.T) {
 		"end update history {_id}: without _id",
 		"end updateMany history {$lockedUntil}: without $lockedUntil",
 		"end update history {_id}: skipped",
+		"end update history {_id}: another Multi",
+		"end update history {_id}: another Unordered",
 		"poll match deliveries {status}: without status",
 		"poll match events {topic}: without topic",
 		"poll match events {unsettled}: without unsettled",

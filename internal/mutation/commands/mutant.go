@@ -1,5 +1,6 @@
 // Package commands derives mutants from the commands that the engine sends: one without each
-// condition of each filter, one that skips each write, and one that loses each error.
+// condition of each filter, one that changes each flag or option, one that skips each write, and
+// one that loses each error.
 //
 // Nobody lists them, so a new condition has its mutant as soon as a run sends it. They wrap the
 // store and need no build, so hundreds of them fit into a test.
@@ -22,6 +23,7 @@ type Kind string
 // The kinds of mutant.
 const (
 	DropsCondition Kind = "without"
+	ChangesOption  Kind = "another"
 	SkipsWrite     Kind = "skipped"
 	LosesError     Kind = "error lost"
 )
@@ -31,7 +33,8 @@ type Mutant struct {
 	Kind  Kind
 	Point store.Point
 	// Target is the filter that loses a condition, the write, or the step with its sender.
-	Target    string
+	Target string
+	// Condition is the one that it drops, or the option that it changes.
 	Condition string
 	// OfWrite says that the mutant skips a write, or drops one of its conditions.
 	OfWrite bool
@@ -65,6 +68,11 @@ func Of(c store.Command) (all []Mutant) {
 	if c.Kind.Writes() {
 		add(Mutant{Kind: SkipsWrite, Point: c.Point, Target: writeName(c)})
 	}
+	for _, o := range options {
+		if o.applies(c) {
+			all = append(all, Mutant{Kind: ChangesOption, Point: c.Point, Target: writeName(c), Condition: o.name})
+		}
+	}
 	return all
 }
 
@@ -77,8 +85,14 @@ func writeName(c store.Command) string {
 	return strings.TrimSuffix(filterName(string(c.Point), place(c.Kind, part.Multi, c.Collection), part.Filter), " {}")
 }
 
-// withoutCondition returns the command as a mutant that drops a condition sends it.
-func (m Mutant) withoutCondition(c store.Command) store.Command {
+// changed returns the command as a mutant sends it that drops a condition or changes an option.
+func (m Mutant) changed(c store.Command) store.Command {
+	if m.Kind == ChangesOption {
+		if o := optionNamed(m.Condition); writeName(c) == m.Target && o.applies(c) {
+			return o.change(c)
+		}
+		return c
+	}
 	return changeFilters(c, func(f filter) bson.D {
 		if f.name != m.Target {
 			return f.conditions
@@ -125,7 +139,9 @@ func (m Mutant) Plant(_ string, inner store.Store) store.Store { return mutated{
 
 // FakesReply reports whether the mutant makes up a reply. A check of the store's replies would
 // notice that, but not the same bug in the engine's source.
-func (m Mutant) FakesReply() bool { return m.Kind != DropsCondition }
+func (m Mutant) FakesReply() bool {
+	return m.Kind == SkipsWrite || m.Kind == LosesError || m.Condition == "ReturnBefore"
+}
 
 type mutated struct {
 	store.Store
@@ -138,8 +154,8 @@ func (s mutated) Run(ctx context.Context, c store.Command) (store.Reply, error) 
 		return s.Store.Run(ctx, c)
 	}
 	switch {
-	case m.Kind == DropsCondition:
-		c = m.withoutCondition(c)
+	case m.Kind == DropsCondition, m.Kind == ChangesOption:
+		c = m.changed(c)
 	case m.Kind == SkipsWrite && writeName(c) == m.Target:
 		return store.Reply{}, nil
 	}

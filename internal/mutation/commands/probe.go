@@ -77,10 +77,13 @@ func (m Mutant) isDecisive(c *store.Command, selected [][]bson.D, query Query) b
 	if m.Kind == SkipsWrite {
 		return c.Kind == store.Insert || isUpsert(c) || len(slices.Concat(selected...)) > 0
 	}
-	if m.setsField && slices.ContainsFunc(selected, func(part []bson.D) bool { return len(part) == 0 }) {
+	if m.setsField && hasEmptyPart(selected) {
 		return true
 	}
-	return !reflect.DeepEqual(selected, selectionOf(m.withoutCondition(*c), query))
+	if m.Kind == ChangesOption && optionNamed(m.Condition).decides != nil {
+		return optionNamed(m.Condition).decides(selected)
+	}
+	return !reflect.DeepEqual(selected, selectionOf(m.changed(*c), query))
 }
 
 func isUpsert(c *store.Command) bool {

@@ -9,8 +9,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
-// A shape is a hash of a command's filters without their values. Commands of one shape have the
-// same mutants, and listing those for each command would take a tenth of a run.
+// A shape is a hash of a command's filters without their values, and of its options. Commands of
+// one shape have the same mutants, and listing those for each command would take a tenth of a run.
 type shape uint64
 
 var shapeSeed = maphash.MakeSeed()
@@ -21,6 +21,11 @@ func shapeOf(c *store.Command) shape {
 	h.WriteString(string(c.Point))
 	h.WriteString(place(c.Kind, c.Multi, c.Collection))
 	hashDocument(&h, c.Filter)
+	for _, o := range options {
+		if o.applies(*c) {
+			h.WriteString(o.name)
+		}
+	}
 	for _, s := range c.Statements {
 		h.WriteString(place(c.Kind, s.Multi, c.Collection))
 		hashDocument(&h, s.Filter)
