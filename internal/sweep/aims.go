@@ -1,11 +1,10 @@
 package sweep
 
 import (
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -20,6 +19,10 @@ type aim struct {
 	// landing is the write after which a delay ends. It is empty for the longest delay, and for
 	// faults that are no delay.
 	landing string
+	// position is that of an action.
+	position faults.Position
+	// burst counts the faults of one, apart from its first. The other fields are then empty.
+	burst int
 }
 
 // longestDelay is how late a command can arrive.
@@ -29,6 +32,14 @@ const longestDelay = time.Minute
 // its delay or as a shorter streak, and a further fault at each site that its parent did not visit.
 func (n *node) successors(j *journal.Journal) (all []*node) {
 	writes := writesIn(j)
+	visits := beforeSurge(visitsIn(j, writes), j)
+	parent := &finished{node: n, visited: map[site]bool{}, steps: j.Steps()}
+	if next := parent.burst(visits); next != nil {
+		all = append(all, next)
+	}
+	if n.aim.burst > 0 {
+		return all
+	}
 	if n.aim.landing == "" && isDelay(n.aim.kind) && !n.load.extreme {
 		for _, l := range n.visit.landings(writes) {
 			landed := *n
@@ -38,15 +49,21 @@ func (n *node) successors(j *journal.Journal) (all []*node) {
 			all = append(all, &landed)
 		}
 	}
-	visits := beforeSurge(visitsIn(j, writes), j)
 	if short, ok := n.shortened(visits); ok {
 		all = append(all, short)
 	}
-	parent := &finished{node: n, visited: map[site]bool{}, steps: j.Steps()}
-	for _, v := range onePerSite(visits, n.load.aimsAtLastVisit) {
+	for _, v := range visits {
 		parent.visited[v.site] = true
-		if n.parent == nil || !n.parent.visited[v.site] {
+	}
+	if n.fault.Kind.IsAction() { // an earlier fault would move it
+		visits = visits[slices.IndexFunc(visits, n.firesAt)+1:]
+	}
+	for _, v := range onePerSite(visits, n.load.aimsAtLastVisit) {
+		if n.isRoot() || !n.parent.visited[v.site] {
 			all = append(all, parent.children(v, writes)...)
+		}
+		if n.parent == nil {
+			all = append(all, parent.actions(v)...)
 		}
 	}
 	return all
@@ -74,7 +91,7 @@ func (l *load) faultsAt(v *visit) (list []streak) {
 		list = append(list, l.streaksOf(fault)...)
 	}
 	if v.Point == protocol.Effect {
-		add(faults.Crash, faults.After, lease/2)
+		add(faults.Crash, faults.After, l.downtime())
 		add(faults.Freeze, faults.Before, longestDelay)
 		add(faults.Partition, faults.Before, longestDelay)
 		if !l.atMostOnce() { // which an unlock breaks by itself
@@ -82,7 +99,7 @@ func (l *load) faultsAt(v *visit) (list []streak) {
 		}
 		return list
 	}
-	if !v.Call || !v.Of(faultspec.Engine) || strings.HasPrefix(v.Point, "startup.") {
+	if !v.isStep() {
 		return nil
 	}
 	add(faults.LoseCall, faults.Before, 0)
@@ -92,7 +109,7 @@ func (l *load) faultsAt(v *visit) (list []streak) {
 	}
 	if writes && v.site.matched {
 		add(faults.LoseReply, faults.Unanswered, 0)
-		add(faults.Crash, faults.After, lease/2)
+		add(faults.Crash, faults.After, l.downtime())
 		add(faults.Refuse, faults.Before, lease*3/2)
 		add(faults.Freeze, faults.Before, longestDelay)
 	}

@@ -22,15 +22,21 @@ const (
 	triesAtError = 3
 	// For a short streak, and for the other faults of extreme loads.
 	triesAtExtreme = 2
+	// An action that races with its step needs the right schedule too.
+	triesOfAction, triesOfRace = 1, 3
 )
 
 func (n *node) tries() int {
 	switch {
+	case n.aim.position == faults.After:
+		return triesOfRace
+	case n.aim.position != "":
+		return triesOfAction
 	case n.aim.landing != "":
 		return triesAtLanding
 	case n.aim.step.point == protocol.Effect:
 		return triesInHandler
-	case n.parent.parent != nil:
+	case !n.parent.isRoot():
 		return n.aim.firstTries() + triesInRecovery
 	}
 	return n.aim.firstTries()
@@ -52,6 +58,7 @@ func (a aim) firstTries() int {
 type context struct {
 	site             site
 	alone, unordered bool
+	restartsLate     bool
 	earlierFault     faults.Kind
 }
 
@@ -60,6 +67,7 @@ func (n *node) context() context {
 		site:         n.visit.site,
 		alone:        n.load.Workload.Replicas <= 1,
 		unordered:    n.load.unordered(),
+		restartsLate: n.load.restartsLate && n.fault.Kind == faults.Crash,
 		earlierFault: n.parent.fault.Kind,
 	}
 }
@@ -96,7 +104,7 @@ func (c *coverage) worth(candidate *node) float64 {
 	if added == 0 && len(c.contexts) >= candidate.tries() {
 		return 0
 	}
-	added += bits.OnesCount64(uint64(candidate.load.traits &^ c.traits))
+	added += bits.OnesCount64(uint64(candidate.traits() &^ c.traits))
 	if !slices.Contains(c.contexts, candidate.context()) {
 		added += contextWorth
 	}
@@ -112,7 +120,7 @@ func (c *coverage) pick(candidates []*node) (picked []*node) {
 			return picked
 		}
 		c.contexts = append(c.contexts, best.context())
-		c.traits |= best.load.traits
+		c.traits |= best.traits()
 		c.landings = append(c.landings, c.newLandings(best)...)
 		picked = append(picked, best)
 	}
@@ -123,6 +131,10 @@ func (s *Sweep) choose(candidates []*node) (chosen []*node) {
 	var aims []aim // in a fixed order
 	byAim := map[aim][]*node{}
 	for _, n := range candidates {
+		if n.aim.burst > 0 {
+			chosen = append(chosen, n)
+			continue
+		}
 		if byAim[n.aim] == nil {
 			aims = append(aims, n.aim)
 		}

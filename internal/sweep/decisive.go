@@ -40,6 +40,19 @@ var failsOnce = scenarios.TopicLoad{Name: "fails", Options: options{Unordered: t
 
 var decisiveRuns = []decisiveRun{
 	{
+		why:      "a group that begins with the latest event joins long after several",
+		workload: scenarios.Workload{Latest: true, JoinAt: 30 * time.Second, StayFor: time.Minute, Topics: topics{{Events: 3, Pause: time.Second}}},
+	},
+	{
+		why:      "an unlocked attempt succeeds elsewhere while its first worker repeats a lost outcome",
+		workload: scenarios.Workload{Replicas: 2, Topics: topics{{Options: options{Unordered: true}}}},
+		faults: []string{
+			"unlock process=any point=attempt.succeed position=before",
+			"lose-request process=any point=attempt.succeed position=before",
+			"stall process=any point=attempt.succeed position=before occurrence=2 span=8s",
+		},
+	},
+	{
 		why:      "the first prefetched event is not due",
 		workload: scenarios.Workload{JoinAt: 9500 * time.Millisecond, Topics: staggered},
 	},

@@ -29,7 +29,6 @@ var minimums = []setting{
 	feature(4, func(l *load) { l.topic().Options.MaxRetries = engine.NoRetries }),
 	{{4, nil}, {1, func(l *load) { l.topic().Options.RetryDelay = engine.NoDelay }}, {1, shortestBackoff}},
 	feature(10, func(l *load) { l.topic().Options.Timeout = time.Millisecond }),
-	feature(2, func(l *load) { l.Workload.Patience = min(l.Workload.Patience, time.Millisecond) }),
 	feature(2, func(l *load) { l.Workload.HistoryRetention = min(l.Workload.HistoryRetention, time.Millisecond) }),
 	feature(3, func(l *load) { l.Workload.LegacyWindow = time.Second }),
 }
@@ -55,7 +54,8 @@ func extremeLoads(seed uint64) (all []*load) {
 	for _, l := range all {
 		l.extreme = true
 		l.Workload.Surge = true
-		l.aimsAtLastVisit = false // a streak needs visits to follow
+		l.Workload.Trickle = false // the surge has the later events
+		l.aimsAtLastVisit = false  // a streak needs visits to follow
 		if l.Workload.LegacyPublishers > 0 && l.Workload.LegacyWindow == 0 {
 			l.Workload.HistoryRetention = engine.KeepForever // each wave would wait for the window
 		}

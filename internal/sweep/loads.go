@@ -30,11 +30,20 @@ type load struct {
 	// aimsAtLastVisit puts faults at the last visit of each site, instead of the first.
 	aimsAtLastVisit bool
 	extreme         bool // see extremes.go
+	// restartsLate keeps a crashed process down until its leases have expired, and cursors have moved.
+	restartsLate bool
 }
 
 const defaultLease = 30 * time.Second // of engine.Options
 
 func (l *load) lease() time.Duration { return cmp.Or(l.Workload.LockTimeout, defaultLease) }
+
+func (l *load) downtime() time.Duration {
+	if l.restartsLate {
+		return lease * 3 / 2
+	}
+	return lease / 2
+}
 
 func (l *load) topic() *scenarios.TopicLoad { return &l.Workload.Topics[0] }
 
@@ -94,6 +103,7 @@ var enumerated = []setting{
 var drawn = []setting{
 	feature(3, func(l *load) { l.Workload.Workers = 1 }),
 	feature(2, func(l *load) { l.aimsAtLastVisit = true }),
+	feature(2, func(l *load) { l.restartsLate = true }),
 	feature(2, singleOut),
 	feature(4, func(l *load) { l.topic().Do.Later = 10 * time.Millisecond }),
 	feature(4, func(l *load) { l.topic().Options.MaxRetries = 3 }),
@@ -122,17 +132,9 @@ var drawn = []setting{
 		{1, func(l *load) { l.Workload.Keyed = true }},
 		{1, lateVisibility},
 	},
-	{ // what people do to the group
-		{13, nil},
-		{9, operate},
-		{2, deploy},
-		{1, func(l *load) { l.Workload.LeaveAt = time.Second }},
-		{1, upgrade},
-		{1, takeOver},
-		{1, takeOverEarly},
-		{1, takeOverWithGuard},
-		{1, rollBack},
-	},
+	// A guard makes workers record which group's key they pass on after a takeover.
+	feature(16, func(l *load) { l.Workload.Guard = scenarios.Redis }),
+	{{28, nil}, {1, upgrade}, {1, rollBack}}, // deploys that take longer than an action
 }
 
 // combinations counts those of the enumerated settings.
@@ -169,7 +171,7 @@ func drawLoad(random *rand.Rand, combination int, others []setting) *load {
 	l.Seed = 1 + random.Uint64N(1<<32)
 	l.Plan.Schedule = faults.Seeded
 	l.Workload = scenarios.Workload{
-		Replicas: 1, Workers: 3, LockTimeout: lease, PollInterval: poll, CloseAt: closeAt,
+		Replicas: 1, Workers: 3, LockTimeout: lease, PollInterval: poll, CloseAt: closeAt, Trickle: true,
 		Topics: []scenarios.TopicLoad{{
 			Name: "orders", Events: 1, Options: engine.SubscribeOptions{MaxRetries: 1, RetryDelay: time.Second},
 		}},
@@ -268,49 +270,18 @@ func lateVisibility(l *load) {
 	})
 }
 
-// keepHistory is for what reads old attempts: an operator's retry, and a takeover.
-func keepHistory(l *load) { l.Workload.HistoryRetention = min(l.Workload.HistoryRetention, 0) }
-
-func operate(l *load) {
-	keepHistory(l)
-	l.Workload.OperateAt = 2 * time.Second
-}
-
-func deploy(l *load) {
-	l.Workload.Replicas = 2
-	l.Workload.Partial = false // each topic needs a consumer that stays
-	l.Workload.RollAt = 2 * time.Second
-	l.Workload.Patience = time.Second
-}
-
 func upgrade(l *load) {
 	l.Workload.Replicas = 2
 	l.Workload.Upgrade = true
 	l.Workload.UpgradeAt = 2 * time.Second
 }
 
-// takeOver comes when the cursor has passed events that still wait, so the successor copies them.
-func takeOver(l *load) {
-	keepHistory(l)
+// rollBack comes when the cursor has passed events that still wait, so the successor copies them.
+func rollBack(l *load) {
+	l.Workload.HistoryRetention = min(l.Workload.HistoryRetention, 0) // a takeover reads old attempts
 	l.Workload.ReplaceAt = 15 * time.Second
 	for i := range l.Workload.Topics {
 		l.Workload.Topics[i].Delay = 25 * time.Second
 	}
-}
-
-// takeOverEarly comes while the first handlers run.
-func takeOverEarly(l *load) {
-	keepHistory(l)
-	l.Workload.ReplaceAt = 2 * time.Second
-}
-
-// takeOverWithGuard makes workers record which group's key their guard passes on.
-func takeOverWithGuard(l *load) {
-	takeOverEarly(l)
-	l.Workload.Guard = scenarios.Redis
-}
-
-func rollBack(l *load) {
-	takeOver(l)
 	l.Workload.RollBackFor = 65 * time.Second // the commands of the stopped deploy can arrive for a minute
 }

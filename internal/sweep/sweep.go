@@ -2,10 +2,11 @@
 // a rare path at the moment that matters, so a sweep aims its faults by what earlier runs did.
 //
 // It works in rounds. The first runs small workloads, each with its own subset of the engine's
-// features (loads.go). Each later round adds a fault to runs of the round before, at a step that is
-// new in them, or ends their delay just after another write (aims.go). Of the many runs that could
-// try one fault at one step, it takes the few that differ most (choice.go). Half of the
-// workloads have the smallest limits, and their faults repeat (extremes.go).
+// features (loads.go). The second calls the API at each of their steps (actions.go). Each later
+// round adds a fault to runs of the round before, at a step that is new in them, or ends their
+// delay just after another write (aims.go). Of the many runs that could try one fault at one step,
+// it takes the few that differ most (choice.go). Half of the workloads have the smallest limits,
+// and their faults repeat (extremes.go). Some runs get several faults close together (bursts.go).
 package sweep
 
 import (
@@ -22,6 +23,8 @@ const Usual = 1
 type Sweep struct {
 	next  []*node
 	tried map[aim]*coverage
+	// waiting has the faults in the loads, which compete with those in the runs with an action.
+	waiting []*node
 }
 
 // A node is one run of a sweep: a load, or another node with one more fault.
@@ -83,6 +86,17 @@ func (s *Sweep) Round(run func(i int) (*journal.Journal, error)) error {
 		j.Recycle()
 		return nil
 	})
-	s.next = s.choose(slices.Concat(candidates...))
+	s.next = s.choose(s.due(slices.Concat(candidates...)))
 	return err
+}
+
+// due holds the other candidates back while there are actions to aim.
+func (s *Sweep) due(candidates []*node) []*node {
+	all := slices.Concat(s.waiting, candidates)
+	s.waiting = nil
+	if !slices.ContainsFunc(all, (*node).isRoot) {
+		return all
+	}
+	s.waiting = slices.DeleteFunc(slices.Clone(all), (*node).isRoot)
+	return slices.DeleteFunc(all, func(n *node) bool { return !n.isRoot() })
 }

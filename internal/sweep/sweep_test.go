@@ -1,8 +1,10 @@
 package sweep
 
 import (
+	"fmt"
 	"math/bits"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -27,7 +29,7 @@ func TestEveryOptionIsATraitOfSomeLoad(t *testing.T) {
 	for _, l := range loadsOf(Usual) {
 		all |= l.traits
 	}
-	if got := bits.OnesCount64(uint64(all)); got != options {
+	if got := bits.OnesCount64(uint64(all)); got != options || options+len(faults.Actions) > 64 {
 		t.Errorf("the loads have %d traits, want one for each of %d options", got, options)
 	}
 }
@@ -139,5 +141,45 @@ func TestHeartbeatsFailInALongStreakAndThenInAShortOne(t *testing.T) {
 	}
 	if len(fired) != 3 || fired[1] <= shortStreak || fired[2] != shortStreak {
 		t.Errorf("the rounds lose %v heartbeats, want none, a long streak and a short one", fired)
+	}
+}
+
+func TestEachActionStandsAtEachStepAndFaultsFollowIt(t *testing.T) {
+	w := scenarios.Workload{LockTimeout: lease, CloseAt: closeAt, Topics: topics{{Do: scenarios.Work{FailFirst: 1, Permanent: true}}}}
+	plans, third := sweepOf(t, w, 2)
+	for _, entry := range faults.Actions {
+		for _, point := range []string{string(protocol.DeliveryCreate), string(protocol.OrderClaim), string(protocol.AttemptFail)} {
+			line := fmt.Sprintf("fault %s process=worker-1 point=%s position=before", entry.Kind, point)
+			if !slices.ContainsFunc(plans, func(plan string) bool { return strings.HasPrefix(plan, line) }) {
+				t.Errorf("no plan begins with %q", line)
+			}
+		}
+	}
+	if !slices.ContainsFunc(third, func(c explore.Case) bool {
+		all := c.Plan.Faults
+		return len(all) == 2 && all[0].Kind == faults.TakeOver && all[1].Kind == faults.Crash && all[1].Process == "successor-1"
+	}) {
+		t.Error("no successor crashes in the third round")
+	}
+}
+
+func TestSomeRunsHaveABurst(t *testing.T) {
+	s := &Sweep{tried: map[aim]*coverage{}, next: []*node{{load: &load{Case: explore.Case{Workload: retriedByAnOperator, Seed: 1}}}}}
+	longest := 0
+	for len(s.next) > 0 {
+		cases := s.Cases()
+		for _, n := range s.next {
+			longest = max(longest, n.aim.burst)
+		}
+		err := s.Round(func(i int) (*journal.Journal, error) {
+			run, err := cases[i].Run(scenarios.Bug{})
+			return run.Journal, err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if longest != longestBurst {
+		t.Errorf("the longest burst has %d further faults", longest)
 	}
 }
