@@ -156,6 +156,7 @@ func TestModuleMayHaveBeenRenamed(t *testing.T) {
 			r.write(name, rename.Replace(string(text)))
 		}
 	}
-	r.run(filepath.Join(r.root, "simulation"), "go", "mod", "edit", "-droprequire=shop", "-dropreplace=shop", "-require=shop/v2@v2.0.0", "-replace=shop/v2=..")
+	r.run(filepath.Join(r.root, "simulation"), "go", "mod", "edit", "-module=shop/v2/simulation",
+		"-droprequire=shop", "-dropreplace=shop", "-require=shop/v2@v2.0.0", "-replace=shop/v2=..")
 	shop{r, r.compile()}.holds(t, "EachVersionHasItsFolderAndTheFilesOfTheOther")
 }
