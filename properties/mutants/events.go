@@ -111,7 +111,11 @@ var ofEvents = []Mutant{
 		Workload: scenarios.Workload{
 			Replicas: 2, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}},
 		},
-		Source: []Rewrite{{`p.audit(topics, full)`, ``}, ignoreLateNotices},
+		// It opens no change stream, which saves the third fault that would drop the notification.
+		Source: []Rewrite{
+			{`p.audit(topics, full)`, ``},
+			{`var progressed time.Duration`, `var progressed time.Duration; if true { return }`},
+		},
 		Faults: []faults.Fault{
 			{
 				Kind: faults.VisibilityGap, Process: "publisher", Point: string(protocol.Publish), Position: faults.Before,
