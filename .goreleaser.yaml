@@ -14,7 +14,6 @@ builds:
     main: ./cmd/simrun
     env: [CGO_ENABLED=0]
     flags: [-trimpath, -modfile=.ci/newest.mod] # go.mod has the lowest versions
-    tags: [testcontainers] # "chaos --mongodb container" then needs neither Go nor the source
     goos: [linux, darwin]
     goarch: [amd64, arm64]
     mod_timestamp: "{{ .CommitTimestamp }}" # the same source gives the same bytes

@@ -150,8 +150,7 @@ func (s *surge) handle(eng *engine.Engine, usual task) task {
 			return usual(ctx, event, perform)
 		}
 		ctx = context.WithoutCancel(ctx) // the topic's Timeout must not free the slot
-		// A replica of a replaced group may take an event before it learns that it is paused.
-		if s.wave != nil && s.wave.id == id && !s.workload.isReplacedGroup(eng.Options().ConsumerGroup) {
+		if s.wave != nil && s.wave.id == id {
 			if err := s.holdSlot(ctx, s.wave, eng.Options()); err != nil {
 				return err
 			}
@@ -169,7 +168,8 @@ func (s *surge) holdSlot(ctx context.Context, w *wave, options engine.Options) e
 	for {
 		s.catchUp()
 		free := w.free[group]
-		if free <= 0 || w.disturbed {
+		// A group that is being replaced is paused, and fills no further slot.
+		if free <= 0 || w.disturbed || s.workload.isReplacedGroup(group) {
 			return nil
 		}
 		if s.idleTime() > deadline {

@@ -2,17 +2,19 @@
 package realmongo
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
 	"go.uber.org/goleak"
 
-	"github.com/fencepost-sim/fencepost/internal/backend/container/helper"
 	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
 )
@@ -69,19 +71,30 @@ func prepare() (remove func() error, err error) {
 	return startContainer(image)
 }
 
-// startContainer links no Docker client. A user's go mod tidy loads what our tests import, and that
-// would bring dozens of modules and a recent OpenTelemetry.
+// startContainer runs the program in serve. A user's go mod tidy loads what our tests import, and
+// Docker's client would bring dozens of modules and a recent OpenTelemetry.
 func startContainer(image string) (remove func() error, err error) {
 	none := func() error { return nil }
-	uri, remove, err := helper.Start(context.Background(), image)
-	if reason, ok := errors.AsType[helper.NoDockerError](err); ok {
-		skipReason = reason.Error()
-		return none, nil
-	}
-	if err != nil {
+	command := exec.Command("go", "run", "github.com/fencepost-sim/fencepost/internal/testutil/realmongo/serve", image)
+	command.Stderr = os.Stderr
+	input, errInput := command.StdinPipe()
+	output, errOutput := command.StdoutPipe()
+	if err := errors.Join(errInput, errOutput); err != nil {
 		return none, err
 	}
-	return remove, os.Setenv(localmongo.URIVariable, uri)
+	if err := command.Start(); err != nil {
+		return none, err
+	}
+	remove = func() error { return errors.Join(input.Close(), command.Wait()) }
+	line, err := bufio.NewReader(output).ReadString('\n')
+	if err != nil {
+		return none, fmt.Errorf("the container did not start: %w", cmp.Or(command.Wait(), err))
+	}
+	if line = strings.TrimSpace(line); !strings.HasPrefix(line, "mongodb://") {
+		skipReason = line
+		return none, command.Wait()
+	}
+	return remove, os.Setenv(localmongo.URIVariable, line)
 }
 
 // URI returns the connection string of the test server. If there is none, it skips the test with

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/chaos"
+	"github.com/fencepost-sim/fencepost/internal/backend/container"
 	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
@@ -42,7 +43,7 @@ func openDatabase(ctx context.Context, spec, simrun string) (d database, err err
 		d.uri, d.close, err = chaos.Serve(simrun, "model", "--listen", "127.0.0.1:0", "--members", "3")
 	case "container":
 		d.description = "MongoDB in a container"
-		d.uri, d.close, err = startContainer(ctx, argument)
+		d.uri, d.close, err = container.Start(ctx, cmp.Or(argument, container.Image))
 	case "local":
 		return openLocal(ctx, spec)
 	case "env":
