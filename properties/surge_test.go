@@ -1,8 +1,8 @@
 package properties_test
 
 import (
-	"os"
 	"context"
+	"os"
 	"strings"
 	"testing"
 	"time"
