@@ -149,8 +149,8 @@ type Workload struct {
 	// faults have ended, the first publisher stores as many events as each topic can run at once.
 	// Their handlers wait for each other, and I8 is violated if they wait in vain.
 	Surge bool
-	// Trickle makes a publisher store two more events in the first topic whenever a process crashes,
-	// or an action of the plan closes, unsubscribes or takes over.
+	// Trickle makes a publisher store two more events in the first topic whenever a process
+	// crashes, or an action of the plan closes, unsubscribes or takes over.
 	Trickle bool
 	// StayFor is how long the processes keep running after everything is delivered. Default 0.
 	StayFor time.Duration

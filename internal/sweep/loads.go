@@ -30,7 +30,7 @@ type load struct {
 	// aimsAtLastVisit puts faults at the last visit of each site, instead of the first.
 	aimsAtLastVisit bool
 	extreme         bool // see extremes.go
-	// restartsLate keeps a crashed process down until its leases have expired, and cursors have moved.
+	// restartsLate keeps a crashed process down until its leases expire and cursors have moved.
 	restartsLate bool
 }
 

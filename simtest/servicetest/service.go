@@ -32,9 +32,9 @@ type Service struct {
 	// before their new version does. It runs on the host of the first program, by name, that is to
 	// start.
 	Migrate simtest.Program
-	// DeployedFrom names the git revision that is in production, such as "origin/main". The table then
-	// has rows in which today's programs replace that revision's, and are rolled back. Write it as a
-	// string literal, since the build has to find it. FENCEPOST_DEPLOYED_FROM overrides it.
+	// DeployedFrom names the git revision that is in production, such as "origin/main". The table
+	// then has rows in which today's programs replace that revision's, and are rolled back. Write
+	// it as a string literal, since the build has to find it. FENCEPOST_DEPLOYED_FROM overrides it.
 	DeployedFrom string
 	// OldPrograms has the programs of that revision that have been removed since, or that have
 	// another package, other arguments or another environment. The key "Migrate" stands for that
@@ -50,8 +50,8 @@ type Service struct {
 	// after a restart. There Setup gets its recorded answers, so it still sets its cookies and
 	// variables. Declare those inside the function that returns the Service.
 	//
-	// If such a run ends otherwise than the reference, as with sessions in a program's memory, every
-	// run repeats the first start after all, and the result says why.
+	// If such a run ends otherwise than the reference, as with sessions in a program's memory,
+	// every run repeats the first start after all, and the result says why.
 	SetupOnce bool
 	// Flow is what a client does, as in an end-to-end test. Each request of its client to a program
 	// is a step, and may use earlier answers. The flow may sleep for up to 31 days, and needs no

@@ -32,8 +32,8 @@ type script struct {
 	isPaced bool
 	isCold  bool
 	staging crashtable.Staging
-	// deploy is nil in the rows that have only today's version. isCut leaves out the steps that have
-	// no op.
+	// deploy is nil in the rows that have only today's version. isCut leaves out the steps that
+	// have no op.
 	deploy *deploy
 	isCut  bool
 }
