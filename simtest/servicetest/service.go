@@ -45,7 +45,7 @@ type Service struct {
 	// state through the API. The requests get the cookies of its client. After an error it runs
 	// again, since the programs may still be starting.
 	Setup func(ctx context.Context, client *http.Client) error
-	// SetupOnce saves the time of migrations and of Setup. Only the references and the row "at
+	// SetupOnce saves the time of migrations and of Setup. Only references, deploys and "at
 	// start-up" repeat them. The other runs begin with the stores and disks that they have left, as
 	// after a restart. There Setup gets its recorded answers, so it still sets its cookies and
 	// variables. Declare those inside the function that returns the Service.
