@@ -17,7 +17,10 @@ inputs:
     description: The commit in production, for tests that set DeployedFrom. With "" they keep their own.
     default: ${{ github.event.pull_request.base.sha }}
   directory:
-    description: The folder of the module, from the root of the workspace
+    description: With "stress", the folder of the module, from the root of the workspace
+    default: .
+  gate-directory:
+    description: Without "stress", the folder of the module that has "file", from the root of the workspace
     default: .
   report:
     description: The folder for the reports
@@ -31,7 +34,7 @@ runs:
     - uses: actions/setup-go@v6
       with:
         # Stress needs the Go release of Fencepost, however old the module's own go line is.
-        go-version-file: ${{ inputs.stress != '' && format('{0}/go.mod', github.action_path) || format('{0}/go.mod', inputs.directory) }}
+        go-version-file: ${{ inputs.stress != '' && format('{0}/go.mod', github.action_path) || format('{0}/go.mod', inputs.gate-directory) }}
     - name: Stress
       if: inputs.stress != ''
       shell: bash
@@ -81,7 +84,7 @@ runs:
         FILE: ${{ inputs.file }}
         DEPLOYED_FROM: ${{ inputs.deployed-from }}
         BASE_SHA: ${{ github.event.pull_request.base.sha }}
-        DIRECTORY: ${{ inputs.directory }}
+        DIRECTORY: ${{ inputs.gate-directory }}
         REPORT: ${{ inputs.report }}
       run: |
         mkdir -p "$REPORT"

@@ -106,6 +106,24 @@ func (r *auditRig) expectOnce(events ...string) {
 // restOfBound is what is left of three minutes and a few polls after missOne.
 const restOfBound = 85 * time.Second
 
+func TestAReplicaThatOutlivesItsRemovedGroupRepeatsNoEvent(t *testing.T) {
+	withAuditRig(t, faults.Plan{}, func(r *auditRig) {
+		eng := r.join(engine.Options{OnError: func(error) {}}, engine.SubscribeOptions{})
+		r.wait(20 * time.Second)
+		r.publish(eng, 1)
+		r.wait(time.Minute)
+		for _, collection := range []string{"history", "deliveries", "subscriptions"} {
+			_, err := r.p.Store().Run(r.ctx, store.Command{
+				Kind: store.Delete, Collection: "orionjs.pulse." + collection, Filter: bson.D{}, Multi: true,
+			})
+			r.must(err)
+		}
+		r.publish(eng, 2)
+		r.wait(10 * time.Minute)
+		r.expectOnce("billing 1", "billing 2")
+	})
+}
+
 func TestPollingFindsALateEventOfADeadPublisher(t *testing.T) {
 	for name, policy := range map[string]engine.SubscribeOptions{
 		"ordered":      {},

@@ -88,8 +88,10 @@
 //     must run before the event is half that old, by its stamp and by its CreatedAt.
 //   - It covers no event that precedes one which the group has omitted at its start: see Latest
 //     and Replaces.
-//   - After a new Version of the policy, and in a subscription that an earlier release has stored,
-//     it covers the events from its next poll on.
+//   - After a new Version of the policy, and in a subscription that an earlier release has stored
+//     or that a replica has restored, it covers the events from its next poll on.
+//   - It recreates a delivery that it has yet to pass, if you delete that by hand, or if a replica
+//     of Pulse expires it under a much shorter retention.
 //
 // # Sharing a group with Pulse
 //

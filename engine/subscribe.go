@@ -42,7 +42,7 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 		s.topic, err = e.topics.Subscribe(ctx, t.name, subscription.Request{
 			Policy: options.policy(e.options.HistoryRetention), Replaces: options.Replaces,
 			MaxConcurrency: options.MaxConcurrency, Timeout: options.Timeout, Handler: untyped(e, handler),
-			TinyRetryDelay: options.hasTinyRetryDelay(),
+			Truncated: options.truncatedPolicy(e.options.HistoryRetention),
 		})
 		if err == nil {
 			s.options.adopt(s.topic.Policy)

@@ -64,7 +64,8 @@ type SubscribeOptions struct {
 	// for none. Always none with AtMostOnce.
 	MaxRetries int
 	// RetryDelay is the wait before the second attempt. Default 1 s; NoDelay for none. It is
-	// rounded down to milliseconds, but never to zero.
+	// rounded down to milliseconds. One below 1 ms counts as 1 ms, and the backoff is then capped
+	// at the longest wait that these options ask for.
 	RetryDelay time.Duration
 	// RetryMultiplier multiplies the wait before each further attempt. Default 2. The longest wait
 	// may not exceed 100 years. If a retry loses its worker, the next waits up to a LockTimeout
@@ -170,15 +171,34 @@ func (o *SubscribeOptions) validateLongestDelay() error {
 		return nil
 	}
 	exponent := o.MaxRetries - 1
-	wait := float64(o.RetryDelay) * math.Pow(o.RetryMultiplier, float64(exponent))
-	if o.MaxRetries > 0 && o.RetryDelay > 0 && !(wait <= float64(century)) {
+	if o.MaxRetries > 0 && o.RetryDelay > 0 && !(o.longestBackoff() <= float64(century)) {
 		return &ConfigurationError{"SubscribeOptions.RetryDelay and RetryMultiplier",
 			fmt.Sprintf("%v × %v^%d", o.RetryDelay, o.RetryMultiplier, exponent), "at most 100 years, unless MaxRetryDelay caps it"}
 	}
 	return nil
 }
 
+// policy rounds up a delay that would otherwise leave the multiplier nothing to grow. It rounds up
+// no other, since earlier releases refuse a policy that differs from their own.
 func (o SubscribeOptions) policy(retention time.Duration) lifecycle.Policy {
+	p := o.truncatedPolicy(retention)
+	if o.RetryDelay <= 0 || p.RetryDelay > 0 {
+		return p
+	}
+	// Without a cap, the multiplier would grow the rounding too.
+	longest := min(o.longestBackoff(), float64(cmp.Or(o.MaxRetryDelay.Truncate(time.Millisecond), century)))
+	p.RetryDelay = 1
+	p.MaxDelay = max(1, int64(math.Ceil(longest/float64(time.Millisecond))))
+	return p
+}
+
+// longestBackoff returns the wait before the last retry in nanoseconds, without MaxRetryDelay.
+func (o SubscribeOptions) longestBackoff() float64 {
+	return float64(o.RetryDelay) * math.Pow(o.RetryMultiplier, float64(o.MaxRetries-1))
+}
+
+// truncatedPolicy rounds each duration down to milliseconds.
+func (o SubscribeOptions) truncatedPolicy(retention time.Duration) lifecycle.Policy {
 	p := lifecycle.Policy{
 		Version:     int64(o.Version),
 		Ordered:     !o.Unordered,
@@ -190,19 +210,10 @@ func (o SubscribeOptions) policy(retention time.Duration) lifecycle.Policy {
 		MaxDelay:    o.MaxRetryDelay.Milliseconds(),
 		Retention:   max(1, retention.Milliseconds()), // zero marks a legacy Pulse policy
 	}
-	if o.hasTinyRetryDelay() {
-		p.RetryDelay = 1
-	}
 	if retention == KeepForever {
 		p.Retention = lifecycle.KeepForever
 	}
 	return p
-}
-
-// hasTinyRetryDelay reports whether rounding down would leave the multiplier nothing to grow. Only
-// such a delay is rounded up, since earlier releases refuse a policy that differs from their own.
-func (o SubscribeOptions) hasTinyRetryDelay() bool {
-	return 0 < o.RetryDelay && o.RetryDelay < time.Millisecond
 }
 
 // adopt copies the stored policy into the options.

@@ -33,11 +33,38 @@ func TestABackoffFromLessThanAMillisecondGrows(t *testing.T) {
 		for i := 1; i < len(starts); i++ {
 			waits = append(waits, starts[i]-starts[i-1])
 		}
-		want := []time.Duration{time.Millisecond, 10 * time.Millisecond, 100 * time.Millisecond, time.Second}
+		want := []time.Duration{time.Millisecond, 10 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond}
 		if !slices.EqualFunc(waits, want, func(wait, least time.Duration) bool { return wait >= least }) {
 			t.Errorf("the retries waited %v, want at least %v", waits, want)
 		}
 	})
+}
+
+func TestRoundingATinyDelayUpMakesNoWaitLongerThanTheLongestAskedFor(t *testing.T) {
+	for _, c := range []struct {
+		retries    int
+		limit, cap time.Duration
+	}{
+		{retries: 3, cap: time.Millisecond},
+		{retries: 30, cap: 537 * time.Millisecond}, // 2^29 ns
+		{retries: 30, limit: time.Hour, cap: 537 * time.Millisecond},
+		{retries: 100_000, limit: time.Second, cap: time.Second},
+	} {
+		inside(t, func(ctx context.Context, p *sim.Process) {
+			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			options := engine.SubscribeOptions{RetryDelay: time.Nanosecond, MaxRetries: c.retries, MaxRetryDelay: c.limit}
+			subscription, err := orders.Subscribe(ctx, eng, options, handle)
+			if err != nil {
+				t.Error(err)
+			} else if got := subscription.Options().MaxRetryDelay; got != c.cap {
+				t.Errorf("%+v: the cap is %v", c, got)
+			}
+		})
+	}
 }
 
 // An earlier release stores for the tiny delay what this one stores for NoDelay.

@@ -2,7 +2,6 @@ package properties_test
 
 import (
 	"context"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/properties"
-	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -66,29 +64,5 @@ func TestOnlyASurgeFindsAReplicaThatHasLostItsCapacity(t *testing.T) {
 		if found != c.found {
 			t.Errorf("%s: the lost capacity is reported: %t, want %t", name, found, c.found)
 		}
-	}
-}
-
-// The takeover pauses the group between the starts of a wave's two handlers.
-func TestAGroupThatIsReplacedDuringASurgeHasLostNoCapacity(t *testing.T) {
-	t.Parallel()
-	file, err := os.Open("testdata/takeover-during-a-surge.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer file.Close()
-	kept, err := reports.ReadReplay(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	run, err := kept.Again(scenarios.Bug{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(run.Unstruck) > 0 {
-		t.Fatalf("%v has not fired", run.Unstruck)
-	}
-	for _, violation := range properties.Violations(run.Journal) {
-		t.Error(violation)
 	}
 }

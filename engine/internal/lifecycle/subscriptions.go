@@ -18,10 +18,10 @@ func (c *Commands) CreateSubscription(topic string, s Subscription, now bson.Dat
 }
 
 // RestoreSubscription inserts a deleted subscription again, with the progress that a process knows.
+// Its audit starts anew, since the deliveries may have been deleted too.
 func (c *Commands) RestoreSubscription(topic string, s Subscription, now bson.DateTime) store.Command {
 	return c.insertSubscription(topic, s, now,
-		cursorFields(false, s.Cursor), cursorFields(true, s.LegacyCursor), movedFields(s.Moved),
-		auditFields(s.Audited, s.Policy.Version))
+		cursorFields(false, s.Cursor), cursorFields(true, s.LegacyCursor), movedFields(s.Moved))
 }
 
 func (c *Commands) insertSubscription(topic string, s Subscription, now bson.DateTime, progress ...bson.D) store.Command {

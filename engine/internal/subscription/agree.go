@@ -20,8 +20,6 @@ const maxAgreeTries = 10
 // that differ are refused.
 func (r *Registry) agree(ctx context.Context, topic string, request Request) (stored lifecycle.Subscription, err error) {
 	wanted := request.Policy
-	truncated := wanted
-	truncated.RetryDelay = 0
 	refuse := func(remedy string) error {
 		return r.Invalid("SubscribeOptions for topic "+topic, wanted.String(),
 			"what consumer group "+r.Group+" has stored: "+stored.Policy.String()+"; "+remedy)
@@ -38,7 +36,7 @@ func (r *Registry) agree(ctx context.Context, topic string, request Request) (st
 			return stored, refuse("ordered and delivery can only change with another consumer group: see SubscribeOptions.Replaces")
 		case wanted.Version < stored.Policy.Version, stored.Policy.Matches(wanted):
 			return stored, nil
-		case request.TinyRetryDelay && stored.Policy.Matches(truncated):
+		case stored.Policy.Matches(request.Truncated):
 			r.Log(slog.LevelWarn, "fencepost: the group retries without a delay, since an earlier release has rounded "+
 				"RetryDelay down to zero; raise SubscribeOptions.Version to make it 1ms", slog.String("topic", topic))
 			return stored, nil

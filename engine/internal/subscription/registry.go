@@ -68,8 +68,8 @@ type Request struct {
 	MaxConcurrency int
 	Timeout        time.Duration
 	Handler        Handler
-	// TinyRetryDelay says that Policy.RetryDelay was rounded up, and that earlier releases store 0.
-	TinyRetryDelay bool
+	// Truncated is what earlier releases store in place of Policy. They round a tiny delay to 0.
+	Truncated lifecycle.Policy
 }
 
 // Subscribe agrees on the policy with the group, and makes the topic available to workers.
@@ -185,7 +185,7 @@ func (r *Registry) RestoreIfDeleted(ctx context.Context, topic *Topic) error {
 	known := lifecycle.Subscription{
 		ID: r.Host.NewID(), Policy: topic.Policy, Cursor: topic.Stamped.Cursor, LegacyCursor: topic.Legacy.Cursor,
 		Moved: topic.Stamped.Moved, Skipped: topic.skipped, DueDates: topic.DueDates,
-		Predecessors: topic.Predecessors, PollInterval: r.PollInterval, Audited: topic.Audited,
+		Predecessors: topic.Predecessors, PollInterval: r.PollInterval,
 	}
 	_, err = r.Run(ctx, r.Commands.RestoreSubscription(topic.Name, known, bson.NewDateTimeFromTime(r.Host.Now())))
 	if err != nil && !store.IsDuplicateKey(err) {
