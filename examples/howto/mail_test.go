@@ -55,7 +55,7 @@ func TestAnAcceptedFindingDoesNotFailTheTest(t *testing.T) {
 
 func TestExcludedFaultsAreNotTried(t *testing.T) {
 	options := simtest.Options{Exclude: []simtest.Exclusion{
-		{Peer: "mail.example"}, // a process, a host of w.Serve, "mongodb", "postgres", "redis", "kafka" or "smtp"
+		{Peer: "mail.example"},
 		{Process: "mailer", Kinds: []faults.Kind{faults.Freeze}},
 		{Kinds: []faults.Kind{faults.SetClock}},
 	}}
