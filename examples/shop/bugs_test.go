@@ -100,10 +100,8 @@ func TestEachBugIsAnOutcome(t *testing.T) {
 				t.Errorf("%s: want %q in:\n%s", c.bug, c.want, text)
 			}
 			for _, page := range []string{"../../README.md", "../../docs/guide/applications.md"} {
-				for _, block := range documented.Blocks(t, page) {
-					if c.bug == "no-transaction" && strings.Contains(block.Text, "NOT APPROVED") {
-						block.ExpectIn(t, printed.text.String())
-					}
+				if c.bug == "no-transaction" {
+					documented.BlockWith(t, page, "NOT APPROVED: POST mail.example").ExpectIn(t, printed.text.String())
 				}
 			}
 		})
