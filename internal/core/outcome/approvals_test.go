@@ -91,7 +91,7 @@ func TestBadLineIsNamed(t *testing.T) {
 		"approve":                            "needs something",
 		"approve t.n is higher (2, not 1)":   "is no difference",
 		"ignore orders.tries, orders.error":  "one table or field",
-		"known x is missing when: SIGTERM":   `"SIGTERM" is no cause; the causes are: no fault, shutdown, slow call to PEER`,
+		"known x is missing when: SIGTERM":   `"SIGTERM" is no cause; the causes are: no fault, rollout, rollback, shutdown, slow call to PEER`,
 		"approve x is missing when:":         `"" is no cause`,
 		"approve x is missing when: crash x": "is no cause",
 	} {

@@ -110,7 +110,7 @@ func enterApp(t *testing.T) {
 		must(t, os.MkdirAll(filepath.Dir(filepath.Join(folder, name)), 0o700))
 		must(t, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600))
 	}
-	for _, name := range []string{"internal/core/runtime/overlay", "internal/core/runtime/antithesis", "simtest/connect"} {
+	for _, name := range []string{"internal/core/runtime/overlay", "internal/core/runtime/antithesis", "internal/core/runtime/revision", "simtest/connect"} {
 		must(t, os.CopyFS(filepath.Join(folder, "fencepost", name), os.DirFS("../../../../"+name)))
 	}
 	sums, err := os.ReadFile("../../../../go.sum")
