@@ -158,7 +158,8 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 	w.narrated = s.Rerun || s.options.Plan != "" || isFaultFree(plan)
 	w.beginWorkloads(plan.Workload, seed)
 	defer kernel.OnSDK(w.calledSDK)()
-	if w.populate(s.options.prepared.restoring(s.build)); w.misuse != nil {
+	w.populate(s.options.prepared.restoring(s.build))
+	if w.misuse != nil {
 		return nil, w.misuse
 	}
 	if plan.Scene != "" && w.table.run == nil {

@@ -15,7 +15,7 @@ import (
 const (
 	// One run with a fault in burstOdds begins a burst, which has up to longestBurst further ones.
 	burstOdds, longestBurst = 16, 3
-	// burstSteps is among how many steps the next fault is drawn.
+	// The next fault of a burst hits one of the burstSteps steps that follow the last.
 	burstSteps = 6
 )
 
@@ -73,7 +73,11 @@ func (n *node) firesAt(v visit) bool {
 // mayAdd keeps a takeover apart from an operator, whose commands name one group.
 func (n *node) mayAdd(kind faults.Kind) bool {
 	ofOperator := []faults.Kind{faults.PauseTopic, faults.SkipEvent, faults.RetryEvents}
-	return !slices.ContainsFunc(n.asCase().Plan.Faults, func(f faults.Fault) bool {
-		return (kind == faults.TakeOver && slices.Contains(ofOperator, f.Kind)) || (f.Kind == faults.TakeOver && slices.Contains(ofOperator, kind))
-	})
+	var clashes []faults.Kind
+	if kind == faults.TakeOver {
+		clashes = ofOperator
+	} else if slices.Contains(ofOperator, kind) {
+		clashes = []faults.Kind{faults.TakeOver}
+	}
+	return !slices.ContainsFunc(n.asCase().Plan.Faults, func(f faults.Fault) bool { return slices.Contains(clashes, f.Kind) })
 }

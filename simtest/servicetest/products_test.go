@@ -138,3 +138,19 @@ func TestProgramStartsInItsFolder(t *testing.T) {
 	mustContain(t, fmt.Sprint(in("")), "no request is accepted")
 	mustContain(t, fmt.Sprint(in("missing")), "Program.Dir", "no such file")
 }
+
+func TestPasswordInAURLIsSentAndNotPrinted(t *testing.T) {
+	guarded := onRedis(func(db *redis.Client, r *http.Request) error {
+		if user, password, _ := r.BasicAuth(); user != "ada" || password != "hunter2" {
+			return errors.New("unauthorized")
+		}
+		return db.Incr(r.Context(), "count").Err()
+	}, "/count")
+	text := printed(t, only(faults.Crash), changed(guarded, func(s *servicetest.Service) {
+		s.Requests = []servicetest.Request{servicetest.Post("http://ada:hunter2@api/count", "")}
+	}))
+	mustContain(t, text, "POST /count is accepted", "NOT APPROVED: redis:count")
+	if strings.Contains(text, "hunter2") {
+		t.Errorf("the password is printed:\n%s", text)
+	}
+}

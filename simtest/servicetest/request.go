@@ -21,7 +21,8 @@ import (
 type Request struct {
 	// Name stands for it in outcomes. The default is its method and its path.
 	Name string
-	// URL has the name of a program as its host, as in http://api:8080/orders.
+	// URL has the name of a program as its host, as in http://api:8080/orders. A user and a
+	// password in it are sent by basic authentication.
 	Method, URL, Body string
 	Header            http.Header
 	// Prepare is called before each try. It can add a signature, or what Service.Setup has learned.
@@ -101,6 +102,10 @@ func (r Request) send(ctx context.Context, p *simtest.Process, replica string, j
 	}
 	for name, values := range r.Header {
 		request.Header[http.CanonicalHeaderKey(name)] = slices.Clone(values)
+	}
+	if user := request.URL.User; user != nil && request.Header.Get("Authorization") == "" { // as http.Client does
+		password, _ := user.Password()
+		request.SetBasicAuth(user.Username(), password)
 	}
 	if jar != nil {
 		for _, cookie := range jar.Cookies(request.URL) {

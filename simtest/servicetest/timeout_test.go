@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,6 +41,37 @@ func TestATableFailsBeforeTheTimeoutWhateverItsBudget(t *testing.T) {
 	for _, want := range []string{"some outcomes may be missing, since the test's -timeout was near", "crash table of the service", "not run", "\nfailed: "} {
 		mustContain(t, r.text.String(), want)
 	}
+}
+
+// limited is a test with a -timeout.
+type limited struct {
+	*recorder
+	ends time.Time
+}
+
+func (l limited) Deadline() (time.Time, bool) { return l.ends, true }
+
+func TestTableThatIsCutStillHasItsWindows(t *testing.T) {
+	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
+	whole, err := servicetest.Explore(simtest.Options{}, twoWrites)
+	if err != nil {
+		t.Fatal(err)
+	}
+	// The last three seconds belong to the report. The later runs wait for those.
+	r := limited{&recorder{TB: t}, time.Now().Add(9 * time.Second)}
+	cut := make(chan struct{})
+	time.AfterFunc(time.Until(r.ends)-3*time.Second+10*time.Millisecond, func() { close(cut) })
+	var runs atomic.Int64
+	servicetest.Check(r, simtest.Options{}, changed(twoWrites, func(*servicetest.Service) {
+		if runs.Add(1) > int64(whole.Runs/2) {
+			<-cut
+		}
+	}))
+	mustContain(t, r.text.String(), "since the test's -timeout was near", "not run")
+	mustShow(t, r.text.String(), `NOT APPROVED: redis:order lacks its element
+		if api stops between
+		{record}… SETNX seen 1 done
+		{effect} SET order … never sent`)
 }
 
 func TestAGivenPlanReachesTheFinalShutdown(t *testing.T) {
