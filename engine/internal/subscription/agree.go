@@ -38,7 +38,7 @@ func (r *Registry) agree(ctx context.Context, topic string, request Request) (st
 			return stored, nil
 		case stored.Policy.Matches(request.Truncated):
 			r.Log(slog.LevelWarn, "fencepost: the group retries without a delay, since an earlier release has rounded "+
-				"RetryDelay down to zero; raise SubscribeOptions.Version to make it 1ms", slog.String("topic", topic))
+				"RetryDelay down to zero; raise SubscribeOptions.Version to round it up", slog.String("topic", topic))
 			return stored, nil
 		case wanted.Version == stored.Policy.Version:
 			return stored, refuse("to replace that, use a higher SubscribeOptions.Version")

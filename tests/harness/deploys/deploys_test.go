@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/postgres"
+	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
@@ -75,6 +76,9 @@ func (s shop) finds(t *testing.T, m mistake) {
 			t.Errorf("the outcomes are %q, want %q:\n%s", outcomes, m.outcomes, output)
 		}
 		mustMatch(t, output, m.window)
+		if m.release == "column" {
+			documented.BlockWith(t, "../../../docs/guide/applications.md", "when: rollout").ExpectIn(t, output)
+		}
 	})
 }
 
