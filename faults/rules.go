@@ -8,7 +8,7 @@ import (
 
 // Rules is the part of a plan that says how package simtest runs it:
 //
-//	rules wait-for-jobs checkup store-timers skip-idle
+//	rules wait-for-jobs checkup store-timers skip-idle join-approvals
 //	rules none
 //
 // A release that changes how runs go adds a rule. A plan that states its rules runs under those
@@ -24,6 +24,9 @@ type Rules struct {
 	// SkipIdle lets the runs of an application skip idle polls, and restarts a program that fails
 	// at every start with a growing delay.
 	SkipIdle bool `json:",omitempty"`
+	// JoinApprovals lets approvals without a cause cover a run that has several of their outcomes
+	// at once, as approvals with a cause always do.
+	JoinApprovals bool `json:",omitempty"`
 }
 
 // rule is the name of a field of Rules in a plan.
@@ -38,6 +41,7 @@ func (r *Rules) all() []rule {
 		{"checkup", &r.Checkup},
 		{"store-timers", &r.StoreTimers},
 		{"skip-idle", &r.SkipIdle},
+		{"join-approvals", &r.JoinApprovals},
 	}
 }
 

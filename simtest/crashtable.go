@@ -59,14 +59,12 @@ const failsWithoutFaults = "there is no crash table, since the %s fails without 
 
 // tableRun is the part of a World that belongs to a crash table.
 type tableRun struct {
-	run      *crashtable.Run // nil in any other world
-	scene    string          // of the plan
-	options  Options
-	patient  bool
-	checksUp bool // see faults.Rules
-	// skipsIdle is faults.Rules.SkipIdle.
-	skipsIdle bool
-	usual     *history.Usual
+	run     *crashtable.Run // nil in any other world
+	scene   string          // of the plan
+	options Options
+	patient bool
+	rules   faults.Rules
+	usual   *history.Usual
 }
 
 // CrashTable is where packages queuetest and locktest attach. Tests cannot call it, since its
@@ -94,10 +92,10 @@ func (w *World) CrashTable(subject crashtable.Subject) *crashtable.Run {
 }
 
 func (w *World) tableTest() crashtable.Test {
-	asKept := !w.table.checksUp && w.table.scene != crashtable.Generated
+	asKept := !w.table.rules.Checkup && w.table.scene != crashtable.Generated
 	return crashtable.Test{
 		Scene: w.table.scene, Workload: w.given, Patient: w.table.patient, AsKept: asKept,
-		SkipsIdle: w.table.skipsIdle, HasFaults: len(w.faults) > 0,
+		SkipsIdle: w.table.rules.SkipIdle, JoinsApprovals: w.table.rules.JoinApprovals, HasFaults: len(w.faults) > 0,
 		// A limit that fits the fixed workload may leave no time for a checkup.
 		EndsEarly:    asKept || (0 < w.explicitLimit && w.explicitLimit < defaultLimit),
 		MayStop:      w.table.options.mayStop,

@@ -122,8 +122,7 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 	w.table.patient = s.Patient
 	w.table.scene = plan.Scene
 	w.table.options = s.options
-	w.table.checksUp = s.rules.Checkup
-	w.table.skipsIdle = s.rules.SkipIdle
+	w.table.rules = s.rules
 	w.table.usual = s.usual
 	if plan.Scene != "" && w.explicitLimit < defaultLimit {
 		w.explicitLimit = 0 // it was chosen for another workload, and the observer ends a scene

@@ -48,6 +48,9 @@ func DocumentsIn[T any](w *World, database, collection string) []T {
 // Insert seeds a collection in [Process.Database] before the run, without faults. It panics if a
 // document cannot be inserted.
 func (w *World) Insert(collection string, documents ...any) {
+	if w.stores.isSeeded {
+		return
+	}
 	for _, one := range documents {
 		var document bson.D
 		raw, err := bson.Marshal(one)

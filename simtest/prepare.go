@@ -99,8 +99,24 @@ func (s subject) startingAs(start crashtable.Start) subject {
 		s.build = s.options.firstStart.saving(s.build)
 	case crashtable.Resumed:
 		s.options.prepared = s.options.firstStart
+		s.build = withoutSeeding(s.build)
 	}
 	return s
+}
+
+// withoutSeeding returns a build function for stores that have its prior state already. Only the
+// calls that return nothing can be left out, so another one may still fail on a duplicate.
+func withoutSeeding(build func(*World)) func(*World) {
+	return func(w *World) {
+		w.stores.isSeeded = true
+		defer func() {
+			w.stores.isSeeded = false
+			if failure := recover(); failure != nil {
+				w.refuse(fmt.Errorf("the world cannot be built on its own prior state: %v", failure))
+			}
+		}()
+		build(w)
+	}
 }
 
 // restoring returns a build function that begins with what was saved. p may be nil.

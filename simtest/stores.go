@@ -28,6 +28,8 @@ type stores struct {
 	hosts     []*store.Host
 	// lacksTimers says that the plan runs without faults.Rules.StoreTimers.
 	lacksTimers bool
+	// isSeeded is the result of IsSeeded.
+	isSeeded bool
 	// attaching, if set, sees each store first, and returns what to attach in its place.
 	attaching func(server store.Store, address string) store.Store
 }
@@ -88,6 +90,7 @@ func (s *stores) NotSimulated(key, text string) {
 }
 
 func (s *stores) RunsTimers() bool { return !s.lacksTimers }
+func (s *stores) IsSeeded() bool   { return s.isSeeded }
 
 // sessionKeepers returns the kinds of the stores that keep dead sessions.
 func (s *stores) sessionKeepers() (kinds []faultspec.Backend) {

@@ -15,15 +15,20 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 )
 
-// longRefusal is longer than a retry with backoff takes, or a circuit breaker.
-const longRefusal = time.Minute
+// longRefusal is longer than a retry with backoff takes, or a circuit breaker. It also outlasts the
+// locks of a transaction whose end MongoDB has not heard, which no program can free.
+const longRefusal = 90 * time.Second
 
 // judge returns no verdict for an empty outcome.
 func (d *serviceDriver) judge(o outcome.Outcome, old []released.Difference) []*outcome.Verdict {
 	if len(o) == 0 {
 		return nil
 	}
-	return []*outcome.Verdict{d.approvals.Judge(d.run.EndingOf(o, d.workloadCauses(o)), old)}
+	verdict := d.approvals.Judge(d.run.EndingOf(o, d.workloadCauses(o)), old)
+	if !d.run.JoinsApprovals {
+		verdict.Unjoin()
+	}
+	return []*outcome.Verdict{verdict}
 }
 
 // workloadCauses names the hosts that have declined a call, first those that the outcome is about.
@@ -127,6 +132,7 @@ func (d *serviceDriver) failSetup() {
 	d.judged = true
 	if d.probe != nil {
 		d.probe.setupErr = d.setupError()
+		d.probe.clues = d.clues()
 		return
 	}
 	d.verdicts = d.judge(outcome.Outcome{{Class: outcome.Changed, Line: "the setup fails"}}, nil)

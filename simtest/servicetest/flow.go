@@ -37,8 +37,9 @@ type flowState struct {
 	reads []*step
 	// waiting has the requests whose answers the flow has yet to get.
 	waiting []*step
-	// names has those of all its requests so far.
-	names []string
+	// names has those of all its requests so far, and answered the requests that are over.
+	names    []string
+	answered []*step
 	// heard is when the flow last got an answer, or began.
 	heard time.Duration
 	// looksAt is when the driver next reads the state, while a request waits for a recovery.
@@ -77,6 +78,9 @@ func (d *serviceDriver) failFlow(err error) {
 		return
 	}
 	d.flow.failure = err
+	if d.probe != nil {
+		d.probe.clues = d.clues()
+	}
 	if count := len(d.flow.names); count > 0 {
 		d.flow.failedAfter, _, _ = strings.Cut(d.flow.names[count-1], "(") // polls may shift its number
 	}
@@ -220,6 +224,7 @@ func (d *serviceDriver) handOver() {
 		}
 		if s.isHanded {
 			d.flow.heard = d.run.Now
+			d.flow.answered = append(d.flow.answered, s)
 		}
 	}
 	d.flow.waiting = slices.DeleteFunc(d.flow.waiting, func(s *step) bool { return s.isHanded })

@@ -140,6 +140,23 @@ func TestInvalidFlowIsNamed(t *testing.T) {
 	}
 }
 
+func TestFlowThatFailsWithoutAFaultShowsAnswersAndOutput(t *testing.T) {
+	_, err := servicetest.Explore(only(), flowing{
+		serve: func(context.Context, *redis.Client, string) (string, error) {
+			fmt.Println("cannot reach postgres://ada:hunter2@db")
+			return "", errors.New("no database")
+		},
+		flow: func(ask asker) error {
+			ask("POST", "/order")
+			return errors.New("no order")
+		},
+	}.open)
+	mustContain(t, fmt.Sprint(err), "the last answers:\n  POST /order: ", "500", "no database", "the last output:\n  api: cannot reach postgres://")
+	if strings.Contains(fmt.Sprint(err), "hunter2") {
+		t.Errorf("the password is printed: %v", err)
+	}
+}
+
 func TestSecondRequestOfOneLineGetsItsFaults(t *testing.T) {
 	open := onRedis(func(db *redis.Client, r *http.Request) error {
 		if fresh, err := db.SetNX(r.Context(), "seen:"+r.URL.Path, 1, time.Hour).Result(); !fresh {

@@ -52,7 +52,7 @@ func (a *application) survey(recovery time.Duration, play crashtable.Player) (sl
 			return slow, err
 		}
 	}
-	return nil, invalid(fmt.Errorf("Service.Flow fails without any fault: %w", slow[0].flowErr))
+	return nil, invalid(fmt.Errorf("Service.Flow fails without any fault: %w%s", slow[0].flowErr, slow[0].clues))
 }
 
 // learnMaxWait lets a flow wait for as long as a long outage and its recovery take.

@@ -108,6 +108,8 @@ type probe struct {
 	// refusal is the last error of the first request, unless some request has a final answer.
 	refusal           error
 	setupErr, flowErr error
+	// clues has what led up to either.
+	clues string
 	// stageErr says that the migration fails, or that a program cannot start.
 	stageErr  error
 	outline   outline
@@ -132,7 +134,7 @@ func (a *application) probeAll(s script, variations []variation, play crashtable
 		isPlain := len(probes) == 0
 		switch {
 		case p.setupErr != nil && v.numbers != gapAtStart && s.deploy == nil:
-			return nil, invalid(fmt.Errorf("Service.Setup fails without any fault: %w", p.setupErr))
+			return nil, invalid(fmt.Errorf("Service.Setup fails without any fault: %w%s", p.setupErr, p.clues))
 		case p.stageErr != nil && s.deploy == nil:
 			return nil, invalid(fmt.Errorf("without any fault, %w", p.stageErr))
 		case isPlain && p.after.Records == nil:

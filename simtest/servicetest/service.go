@@ -48,7 +48,8 @@ type Service struct {
 	// SetupOnce saves the time of migrations and of Setup. Only references, deploys and "at
 	// start-up" repeat them. The other runs begin with the stores and disks that they have left, as
 	// after a restart. There Setup gets its recorded answers, so it still sets its cookies and
-	// variables. Declare those inside the function that returns the Service.
+	// variables. Declare those inside the function that returns the Service. World.Insert and
+	// simpostgres's Exec do nothing there in such a run, since the stores have their data.
 	//
 	// If such a run ends otherwise than the reference, as with sessions in a program's memory,
 	// every run repeats the first start after all, and the result says why.

@@ -147,41 +147,42 @@ func (p product) migrate(ctx context.Context, db *pgxpool.Pool) error {
 }
 
 func (p product) open(server *simpostgres.Server) opener {
-	return func(w *simtest.World) servicetest.Service {
-		url := server.In(w).URL()
-		var db *pgxpool.Pool
-		s := api(func(_ *simtest.Process, w http.ResponseWriter, r *http.Request) error {
-			if r.URL.Path == "/login" {
-				token := rand.Text()
-				_, err := db.Exec(r.Context(), "insert into sessions values ($1)", token)
-				if err == nil {
-					fmt.Fprint(w, token)
-				}
-				return err
+	return func(w *simtest.World) servicetest.Service { return p.serviceAt(server.In(w).URL()) }
+}
+
+func (p product) serviceAt(url string) servicetest.Service {
+	var db *pgxpool.Pool
+	s := api(func(_ *simtest.Process, w http.ResponseWriter, r *http.Request) error {
+		if r.URL.Path == "/login" {
+			token := rand.Text()
+			_, err := db.Exec(r.Context(), "insert into sessions values ($1)", token)
+			if err == nil {
+				fmt.Fprint(w, token)
 			}
-			const order = "insert into outbox select 'order', 'new' from sessions where token = $1 on conflict do nothing"
-			_, err := db.Exec(r.Context(), order, r.Header.Get("Token"))
 			return err
-		}, "/pay")
-		serve := s.Funcs["api"]
-		s.Funcs["api"] = func(ctx context.Context, process *simtest.Process) (err error) {
-			if db, err = pgxpool.New(ctx, url); err != nil {
-				return err
-			}
-			if err := p.migrate(ctx, db); err != nil {
-				return err
-			}
-			return serve(ctx, process)
 		}
-		s.Funcs["worker"] = func(ctx context.Context, _ *simtest.Process) error {
-			for ; ctx.Err() == nil; time.Sleep(2 * time.Second) {
-				pollOutbox(ctx, url)
-			}
-			return nil
+		const order = "insert into outbox select 'order', 'new' from sessions where token = $1 on conflict do nothing"
+		_, err := db.Exec(r.Context(), order, r.Header.Get("Token"))
+		return err
+	}, "/pay")
+	serve := s.Funcs["api"]
+	s.Funcs["api"] = func(ctx context.Context, process *simtest.Process) (err error) {
+		if db, err = pgxpool.New(ctx, url); err != nil {
+			return err
 		}
-		s.IdempotencyKeys = map[string]string{"mail.example": "Idempotency-Key"}
-		return withLogin(s, ada)
+		if err := p.migrate(ctx, db); err != nil {
+			return err
+		}
+		return serve(ctx, process)
 	}
+	s.Funcs["worker"] = func(ctx context.Context, _ *simtest.Process) error {
+		for ; ctx.Err() == nil; time.Sleep(2 * time.Second) {
+			pollOutbox(ctx, url)
+		}
+		return nil
+	}
+	s.IdempotencyKeys = map[string]string{"mail.example": "Idempotency-Key"}
+	return withLogin(s, ada)
 }
 
 // pollOutbox leaves each error to the next poll.
@@ -210,6 +211,23 @@ func TestStartUpRowStillMigrates(t *testing.T) {
 		if cell := table.Cell("at start-up", "crash"); cell.Runs == 0 || cell.Broken() == isAtomic {
 			t.Errorf("atomic: %t, with the %s", isAtomic, table)
 		}
+	}
+}
+
+func TestPriorStateIsNotSeededTwice(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{Schema: "create table users (name text primary key)"})
+	const insert = "insert into users values ('ada') returning name"
+	for want, seed := range map[string]func(*simpostgres.Database){
+		"The runs begin as after a restart": func(db *simpostgres.Database) { db.Exec(insert) },
+		"on its own prior state":            func(db *simpostgres.Database) { simpostgres.Values[string](db, insert) },
+	} {
+		report := wantOutcomes(t, only(), func(w *simtest.World) servicetest.Service {
+			db := server.In(w)
+			seed(db)
+			w.Insert("users", map[string]string{"_id": "ada"})
+			return product{}.serviceAt(db.URL())
+		})
+		mustContain(t, strings.Join(report.CrashTable.Reference, "\n"), want)
 	}
 }
 

@@ -27,6 +27,9 @@ func Values[T any](db *Database, sql string, args ...any) []T {
 
 // Exec runs SQL without faults, to seed one world. It panics on an error.
 func (db *Database) Exec(sql string, args ...any) {
+	if db.isSeeded() {
+		return
+	}
 	db.use(sql, func(ctx context.Context) error {
 		_, err := db.conn.Exec(ctx, sql, args...)
 		return err

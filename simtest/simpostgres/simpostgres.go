@@ -116,6 +116,8 @@ type Database struct {
 	conn   *pgx.Conn // of Exec, Rows and Values
 	// isFirst says that its world has had no other PostgreSQL before it.
 	isFirst bool
+	// isSeeded is backend.World.IsSeeded.
+	isSeeded func() bool
 }
 
 // In adds the database to a world. Call it in the function that builds the world.
@@ -127,6 +129,7 @@ func (s *Server) In(w *simtest.World) *Database {
 		panic(err) // simtest reports the failure instead
 	}
 	db := &Database{server: s, dial: attached.Dial, pids: attached.PIDs, seed: w.Stores().Seed()}
+	db.isSeeded = w.Stores().IsSeeded
 	earlier := w.Stores().Lists(db.store())
 	db.isFirst = !slices.ContainsFunc(earlier, func(name string) bool { return strings.HasPrefix(name, storeName) })
 	return db

@@ -144,6 +144,19 @@ func (r *Run) LastWords(worker string) string {
 	return strings.TrimPrefix(diagnose.LastWords(r.world.Journal(), r.world.Process(worker).Index()), "; ")
 }
 
+// Output returns the lines that the processes have printed, each after the name of its process.
+func (r *Run) Output() (lines []string) {
+	j := r.world.Journal()
+	for _, output := range j.Output {
+		for line := range strings.Lines(output.Text) {
+			if line = strings.TrimSpace(line); line != "" && !output.Note {
+				lines = append(lines, j.ProcessName(output.Process)+": "+line)
+			}
+		}
+	}
+	return lines
+}
+
 // deployAt begins a deploy when a call has had its effect, and also before one that others can see.
 // With kills, the process does not get to finish what it has begun, as when its grace period runs
 // out.

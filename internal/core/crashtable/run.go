@@ -33,8 +33,8 @@ type Test struct {
 	Workload *faults.Workload
 	// Patient extends every deadline.
 	Patient bool
-	// SkipsIdle is faults.Rules.SkipIdle. HasFaults says that the plan has some.
-	SkipsIdle, HasFaults bool
+	// SkipsIdle and JoinsApprovals are the plan's faults.Rules. HasFaults says that it has some.
+	SkipsIdle, JoinsApprovals, HasFaults bool
 	// AsKept replays a plan that was kept before every run had a checkup, in the way that it ran
 	// then. EndsEarly, which it implies, ends the run with its workload.
 	AsKept, EndsEarly bool

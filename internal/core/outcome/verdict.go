@@ -78,6 +78,16 @@ func (a *Approvals) Judge(e Ending, old []released.Difference) *Verdict {
 	return v
 }
 
+// Unjoin leaves a verdict only one line without a cause. Release 2dcb4231 joined none, so it may have
+// kept a plan for having two approved outcomes at once.
+func (v *Verdict) Unjoin() {
+	if first := slices.IndexFunc(v.uses, use.isBroad); first >= 0 {
+		kept := v.uses[first]
+		v.uses = append(slices.DeleteFunc(v.uses, use.isBroad), kept)
+		v.Status = statusOf(v.Outcome, v.uses)
+	}
+}
+
 // largest drops a use that is only a part of another, so that its line gains no cause by it.
 func largest(uses []use) []use {
 	return slices.DeleteFunc(slices.Clone(uses), func(u use) bool {

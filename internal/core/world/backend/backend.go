@@ -117,6 +117,8 @@ type World interface {
 	NotSimulated(key, text string)
 	// RunsTimers is false for a plan that was kept while no timer ended a connection to a store.
 	RunsTimers() bool
+	// IsSeeded is true while a world is built whose stores have been saved with its seeds in them.
+	IsSeeded() bool
 	// Servers counts the attached stores whose failover of this kind is searched.
 	Servers(failover faults.Kind) int
 	// Lists makes the data of a store part of an outcome. It returns the names of those before it.
