@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 )
 
@@ -37,6 +38,9 @@ func (d *serviceDriver) workloadCauses(o outcome.Outcome) []outcome.Cause {
 	var named, others []outcome.Cause
 	for _, name := range slices.Sorted(maps.Keys(d.declinedAt)) {
 		cause := outcome.CauseOf(injection.FailedCall, name)
+		if !slices.Contains(d.service.hosts(), name) { // a mail server, as its other causes name it
+			cause.Peer = string(faultspec.SMTP)
+		}
 		if strings.Contains(o.Line(), " "+name) {
 			named = append(named, cause)
 		} else {

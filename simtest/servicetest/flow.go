@@ -103,16 +103,18 @@ func (f *flowState) difference() []outcome.Difference {
 		return nil
 	}
 	why := clip.To(timeline.Printable(redact.Text(clip.FirstLine(f.failure.Error()))), 200)
-	line := "the flow fails"
+	brief := "the flow fails"
+	assertion := ""
 	if errors.Is(f.failure, errFlowHangs) {
-		line = "the flow does not end"
+		brief = "the flow does not end"
 	} else if words := firstWords.FindStringSubmatch(why); words != nil {
-		line += ` with "` + words[1] + `"`
+		assertion = ` with "` + words[1] + `"`
 	}
+	line := brief + assertion
 	if f.failedAfter != "" {
 		line += " after " + f.failedAfter
 	}
-	return []outcome.Difference{{Class: outcome.Failed, Line: line, Diff: []string{"  " + why}}}
+	return []outcome.Difference{{Class: outcome.Failed, Line: line, Brief: brief, Diff: []string{"  " + why}}}
 }
 
 func (d *serviceDriver) waitUntil(ctx context.Context, holds func() bool) error {

@@ -353,6 +353,44 @@ func TestNightlyJobGetsFaultsWhileTheFlowSleeps(t *testing.T) {
 	mustContain(t, report.CrashTable.String(), "when: crash", "The runs skip that time")
 }
 
+// A run that begins with a saved start begins later, and so does the period of a ticker.
+func TestJumpSparesTheTickerOfARunThatBeginsLater(t *testing.T) {
+	var ticks []time.Duration
+	open := changed(flowing{
+		serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {
+			return db.Set(ctx, "order", 1, 0).Result()
+		},
+		flow: func(ask asker) error {
+			for range 6 { // the first run takes its time for these, so its sleep begins later too
+				ask("POST", "/order")
+			}
+			time.Sleep(150 * time.Minute)
+			return nil
+		},
+	}.open, func(s *servicetest.Service) {
+		s.SetupOnce = true
+		s.Setup = func(context.Context, *http.Client) error { return nil }
+		s.Recovery = 2 * time.Second
+		s.Funcs["worker"] = func(ctx context.Context, _ *simtest.Process) error {
+			ticks = nil
+			for began := time.Now(); ; mail("") {
+				select {
+				case <-ctx.Done():
+					return nil
+				case <-time.After(time.Hour):
+					ticks = append(ticks, time.Since(began).Round(time.Minute))
+				}
+			}
+		}
+	})
+	if _, err := servicetest.Explore(simtest.Options{Plan: "scene in-order"}, open); err != nil {
+		t.Fatal(err)
+	}
+	if want := []time.Duration{time.Hour, 2 * time.Hour}; !slices.Equal(ticks, want) {
+		t.Errorf("the worker ticks after %v, want %v", ticks, want)
+	}
+}
+
 func TestOutcomeThatOnlyAJumpCausesDoesNotCount(t *testing.T) {
 	open := flowing{
 		serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {

@@ -13,6 +13,8 @@ type pause struct {
 	// steps counts those before it.
 	steps        int
 	begins, ends time.Time
+	// runBegins is when the programs have started.
+	runBegins time.Time
 	// work has when a process has changed something, apart from its heartbeats.
 	work []time.Time
 }
@@ -24,7 +26,8 @@ const longSleep = 4
 func (d *serviceDriver) endPause() {
 	if len(d.flow.waiting) == 0 && d.run.Now-d.flow.heard > longSleep*d.recovery {
 		start := d.run.Start()
-		d.flow.pauses = append(d.flow.pauses, pause{steps: len(d.steps), begins: start.Add(d.flow.heard), ends: start.Add(d.run.Now)})
+		over := pause{steps: len(d.steps), begins: start.Add(d.flow.heard), ends: start.Add(d.run.Now), runBegins: start}
+		d.flow.pauses = append(d.flow.pauses, over)
 	}
 	d.flow.heard = d.run.Now
 }
@@ -64,19 +67,19 @@ func (d *serviceDriver) awaitFlow(now time.Duration) {
 		return
 	}
 	start := d.run.Start()
-	if idle := usual.idleAfter(start.Add(d.flow.heard), start.Add(now), d.recovery); idle > d.recovery {
+	if idle := usual.idleAfter(start, start.Add(d.flow.heard), start.Add(now), d.recovery); idle > d.recovery {
 		d.run.Jump(idle)
 	}
 }
 
-// idleAfter returns for how long nothing is expected to happen, in a run whose pause has its own
-// beginning. Work may follow from that beginning or from the wall clock, so both times count.
-// Around them, the programs get time to take their leases again.
-func (p *pause) idleAfter(begun, now time.Time, recovery time.Duration) time.Duration {
-	delay := begun.Sub(p.begins)
+// idleAfter returns for how long nothing is expected to happen, in a run that has begun at another
+// time, as has its pause. Work may follow from either beginning or from the wall clock, so all three
+// times count. Around them, the programs get time to take their leases again.
+func (p *pause) idleAfter(runBegun, begun, now time.Time, recovery time.Duration) time.Duration {
+	delays := []time.Duration{0, runBegun.Sub(p.runBegins), begun.Sub(p.begins)}
 	for _, at := range append(slices.Clip(p.work), p.ends) {
-		wakes := at.Add(min(0, delay) - 2*recovery)
-		rests := at.Add(max(0, delay) + 2*recovery)
+		wakes := at.Add(slices.Min(delays) - 2*recovery)
+		rests := at.Add(slices.Max(delays) + 2*recovery)
 		if now.Before(rests) {
 			return wakes.Sub(now)
 		}

@@ -131,6 +131,7 @@ func (d *serviceDriver) subject(scripts []script) crashtable.Subject {
 	}
 	if s.Flow != nil {
 		subject.MayIdle = maxSleep + maxSteps*patience*s.Recovery
+		subject.RacesFirst = true // a released test, which has Requests, may have no time for them
 	}
 	subject.Unreached = "a place in Service.Programs or Service.Funcs"
 	subject.Approvals = &d.approvals

@@ -168,8 +168,13 @@ func (d *serviceDriver) compare(final bool, also ...outcome.Difference) {
 		d.giveUp("the run of that order of requests fails without any fault, so there is no reference")
 		return
 	}
-	if want := d.usualState(); want != nil && d.flow.failure != nil && d.script.rival == 0 && len(d.sentSteps()) < len(d.outline.steps) {
+	sent := len(d.sentSteps())
+	isPart := sent < len(d.outline.steps)
+	if want := d.usualState(); want != nil && d.flow.failure != nil && d.script.rival == 0 && isPart {
 		o = d.references.form.Compare(d.references.all[0].before, want, d.last) // the later steps are missing anyway
+	}
+	if isPart && d.service.Flow != nil && len(o) > 0 {
+		o[0].Diff = slices.Insert(o[0].Diff, 0, fmt.Sprintf("  against the reference after %d of its %d steps:", sent, len(d.outline.steps)))
 	}
 	for _, warning := range d.references.warnings {
 		d.run.Warn(warning)

@@ -120,6 +120,11 @@ func (t *Filler) Fill() {
 	table, plans := t.planner.Table, slices.Clone(t.planner.Plans)
 	t.Table = table
 	single := slices.DeleteFunc(slices.Clone(plans), table.IsLarge)
+	var races []Plan
+	if t.Subject.RacesFirst {
+		races = t.planner.Races()
+		t.runAll("races", t.Shard, races)
+	}
 	t.runAll("plans of the crash table", t.Shard, single)
 	shorter := t.followUps(table, single)
 	t.runAll("shorter faults", search.Shard{}, shorter)
@@ -134,7 +139,7 @@ func (t *Filler) Fill() {
 		t.TimedOut = t.hasTimedOut(plans)
 		thorough := t.planner.Thorough() // last, so that a test which these push past its -timeout passes in part
 		t.runAll("further calls and races", t.Shard, thorough)
-		plans = append(plans, thorough...)
+		plans = slices.Concat(plans, races, thorough)
 	}
 	table.Claims = append(table.Claims, t.planner.Unreached()...)
 	t.Err = cmp.Or(t.Err, t.fill(table, plans))

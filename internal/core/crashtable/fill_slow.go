@@ -4,7 +4,6 @@ package crashtable
 // panic of -timeout would lose them.
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -39,7 +38,8 @@ const newsAfter = 5 * time.Second
 type tableNews struct {
 	began time.Time
 	known []Harm
-	held  []string
+	// told has the findings so far, and held the lines that are yet to be printed.
+	told, held []string
 }
 
 // add takes the verdict of a run that has failed.
@@ -49,8 +49,14 @@ func (n *tableNews) add(v *Verdict, seed uint64) {
 	}
 	n.known = append(n.known, v.Harm)
 	flags := append([]string{fmt.Sprint("-simtest.seed=", seed)}, runner.PlanFlags(v.Plan())...)
-	what := cmp.Or(v.Harm.endingLine(), clip.FirstLine(v.Harm.What))
-	n.held = append(n.held, clip.ToTerminal("found: "+timeline.Printable(what)), "  "+shell.Join(flags...))
+	line := clip.ToTerminal("found: " + timeline.Printable(clip.FirstLine(v.Harm.What)))
+	if ending := v.Harm.ending; ending != nil {
+		line += " when: " + ending.Cause().String()
+	}
+	if !slices.Contains(n.told, line) { // two outcomes may differ only in what is clipped
+		n.told = append(n.told, line)
+		n.held = append(n.held, line, "  "+shell.Join(flags...))
+	}
 }
 
 // due returns the lines to print now.

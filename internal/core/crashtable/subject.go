@@ -47,6 +47,9 @@ type Subject struct {
 	Approvals *outcome.Approvals
 	// MayIdle is for how long the workload may wait, on top of the usual limit of a run.
 	MayIdle time.Duration
+	// RacesFirst runs the races before the faults. Their outcomes need no fault, so they are the
+	// worst ones for a -timeout to cut.
+	RacesFirst bool
 	// Vacuous, if set, says why no table of the subject could find anything.
 	Vacuous error
 	// TableDespiteFailure asks for a table even if the run without a scene fails without any fault.

@@ -37,15 +37,26 @@ func (p *Planner) Thorough() []Plan {
 	if !p.subject.compares() {
 		p.inEveryWindow()
 	}
+	p.inEveryScene(func(s Span) bool { return s.Later })
+	p.Table.Claims = append(p.Table.Claims, p.unfaulted()...)
+	return p.Plans[known:]
+}
+
+// Races adds the part of Thorough that holds a call for a rival, and returns it.
+func (p *Planner) Races() []Plan {
+	known := len(p.Plans)
+	p.inEveryScene(func(s Span) bool { return s.Later && s.Effort == Held })
+	return p.Plans[known:]
+}
+
+func (p *Planner) inEveryScene(selects func(Span) bool) {
 	for i := range p.baselines {
 		p.baseline = &p.baselines[i]
 		p.trial = Trial{Scene: p.baseline.Name}
-		if slices.ContainsFunc(p.baseline.Spans, func(s Span) bool { return s.Later }) {
-			p.inLaterSpans()
+		if slices.ContainsFunc(p.baseline.Spans, selects) {
+			p.inSpans(selects)
 		}
 	}
-	p.Table.Claims = append(p.Table.Claims, p.unfaulted()...)
-	return p.Plans[known:]
 }
 
 // inEveryWindow gives the skipped calls their large faults.
@@ -62,12 +73,12 @@ func (p *Planner) inEveryWindow() {
 	}
 }
 
-func (p *Planner) inLaterSpans() {
+func (p *Planner) inSpans(selects func(Span) bool) {
 	idle := p.baseline.Spans[slices.IndexFunc(p.baseline.Spans, func(s Span) bool { return s.Shape == Idle })]
 	deeds := deedsOf(p.baseline.Journal, p.baseline.Sites, idle)
 	slow := p.slowSpans(deeds)
 	for _, span := range p.baseline.Spans {
-		if !span.Later {
+		if !selects(span) {
 			continue
 		}
 		p.span = span

@@ -34,6 +34,8 @@ type Difference struct {
 	// Line identifies it. Diff has the values, which may vary with the fault.
 	Line string
 	Diff []string
+	// Brief, if set, stands for Line in a headline that would be too long.
+	Brief string
 }
 
 // Outcome is all differences of a run, in order. It is empty for the reference itself.
@@ -65,21 +67,45 @@ const maxHeadline, maxDiffLines = 160, 8
 
 // Headline is Line, with as many clauses as fit into 160 characters.
 func (o Outcome) Headline() string {
-	line := o.Line()
-	for kept := len(o) - 1; kept > 0 && utf8.RuneCountInString(line) > maxHeadline; kept-- {
-		line = fmt.Sprintf("%s; and %d more", o[:kept].Line(), len(o)-kept)
-	}
-	return clip.To(line, maxHeadline-1)
+	line, _ := o.headline()
+	return line
 }
 
-// Diff has the first values that differ: those of the reference behind "-", and the run's behind
-// "+".
-func (o Outcome) Diff() (lines []string) {
-	for _, d := range o {
-		lines = append(lines, d.Diff...)
+// headline also returns how many clauses it has.
+func (o Outcome) headline() (line string, kept int) {
+	fits := func() bool { return utf8.RuneCountInString(line) <= maxHeadline }
+	if line = o.Line(); fits() {
+		return line, len(o)
 	}
+	var clauses []string
+	for _, d := range o {
+		clauses = append(clauses, cmp.Or(d.Brief, d.Line))
+	}
+	line = strings.Join(clauses, "; ")
+	for kept = len(o); kept > 1 && !fits(); {
+		kept--
+		line = fmt.Sprintf("%s; and %d more", strings.Join(clauses[:kept], "; "), len(o)-kept)
+	}
+	return clip.To(line, maxHeadline-1), kept
+}
+
+// Diff has the clauses that the headline leaves out, and the first values that differ: those of the
+// reference behind "-", and the run's behind "+".
+func (o Outcome) Diff() []string {
+	_, kept := o.headline()
+	var clauses, values []string
+	for i, d := range o {
+		if i >= kept {
+			clauses = append(clauses, "and "+clip.To(d.Line, maxHeadline))
+		}
+		values = append(values, d.Diff...)
+	}
+	return append(firstLines(clauses), firstLines(values)...)
+}
+
+func firstLines(lines []string) []string {
 	if len(lines) > maxDiffLines {
-		lines = append(lines[:maxDiffLines], "…")
+		return append(lines[:maxDiffLines], "…")
 	}
 	return lines
 }

@@ -209,6 +209,19 @@ func TestHeadlineFitsOneLine(t *testing.T) {
 	}
 }
 
+func TestLongHeadlineHidesNoClause(t *testing.T) {
+	failed := Difference{Class: Failed, Line: "the flow fails with " + strings.Repeat("x", 100), Brief: "the flow fails"}
+	lost := Difference{Class: Missing, Line: "POST mail.example/" + strings.Repeat("y", 100) + " is missing"}
+	stuck := Difference{Class: Changed, Line: `jobs.status is "running", not "done"`, Diff: []string{"- jobs.sent: 5"}}
+	o := Of(failed, lost, stuck)
+	if got, want := o.Headline(), "the flow fails; "+lost.Line+"; and 1 more"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if got, want := o.Diff(), []string{"and " + stuck.Line, "- jobs.sent: 5"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestGeneralNamesHaveNoIDsOrTokens(t *testing.T) {
 	for name, want := range map[string]string{
 		"/v2/orders/17/pay": "/v2/orders/*/pay",
