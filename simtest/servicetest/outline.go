@@ -52,7 +52,8 @@ func (a *application) survey(recovery time.Duration, play crashtable.Player) (sl
 			return slow, err
 		}
 	}
-	return nil, invalid(fmt.Errorf("Service.Flow fails without any fault: %w%s", slow[0].flowErr, slow[0].clues))
+	return nil, invalid(fmt.Errorf("Service.Flow fails without any fault: %w%s\n"+
+		"If the flow is right, this is a bug that needs no fault. No table runs until it is gone", slow[0].flowErr, slow[0].clues))
 }
 
 // learnMaxWait lets a flow wait for as long as a long outage and its recovery take.

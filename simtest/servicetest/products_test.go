@@ -139,6 +139,37 @@ func TestProgramStartsInItsFolder(t *testing.T) {
 	mustContain(t, fmt.Sprint(in("missing")), "Program.Dir", "no such file")
 }
 
+// reloadsItsFile refuses to serve if the file seems to have changed since the start.
+func reloadsItsFile() {
+	started := time.Now()
+	_ = http.ListenAndServe(":80", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		for _, flags := range []int{os.O_RDONLY, os.O_RDWR} { // the second gets a copy
+			file, _ := os.OpenFile("config", flags, 0)
+			byPath, _ := os.Stat("config")
+			if opened, err := file.Stat(); err != nil || opened.ModTime().After(started) || !opened.ModTime().Equal(byPath.ModTime()) {
+				w.WriteHeader(http.StatusForbidden)
+			}
+		}
+	}))
+}
+
+func TestFilesOfTheFolderAreOlderThanTheProgram(t *testing.T) {
+	folder := t.TempDir()
+	if err := os.WriteFile(folder+"/config", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, err := servicetest.Explore(only(), func(*simtest.World) servicetest.Service {
+		return servicetest.Service{
+			Programs: map[string]simtest.Program{"api": {Main: reloadsItsFile, Dir: folder}},
+			Requests: []servicetest.Request{servicetest.Post("http://api/", "")},
+			Recovery: 5 * time.Second,
+		}
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}
+
 func TestPasswordInAURLIsSentAndNotPrinted(t *testing.T) {
 	guarded := onRedis(func(db *redis.Client, r *http.Request) error {
 		if user, password, _ := r.BasicAuth(); user != "ada" || password != "hunter2" {

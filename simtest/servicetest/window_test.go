@@ -100,6 +100,22 @@ func TestErrorShowsWhatComesInPlaceOfTheCall(t *testing.T) {
 	}
 }
 
+func TestWindowBlamesNoErrorThatTheReferenceHasToo(t *testing.T) {
+	open := onRedis(func(db *redis.Client, _ *http.Request) error {
+		began := time.Now()
+		do(db, "set", "order", "text") // at: slow
+		do(db, "incr", "order")        // fails in every run
+		if time.Since(began) > time.Second {
+			return nil
+		}
+		return do(db, "set", "paid", 1).Err() // at: skipped
+	}, "/pay")
+	text, _, _ := strings.Cut(printed(t, simtest.Options{Plan: "stall process=api point=redis.set position=unanswered span=2s"}, open), "Options{")
+	mustShow(t, text, `if a call of api is held up
+		{slow} … done, but the reply is late
+		{skipped} … never sent`)
+}
+
 func TestRaceShowsTheCallBetween(t *testing.T) {
 	open := changed(onRedis(func(db *redis.Client, r *http.Request) error {
 		if r.URL.Path == "/second" {

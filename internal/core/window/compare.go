@@ -124,7 +124,7 @@ func compare(failing, usual *Trace, kind faults.Kind, at int) Window {
 			return race
 		}
 	}
-	if failed := f.failedCall(); failed != nil {
+	if failed := f.failedCall(wanted); failed != nil {
 		if kind == faults.Refuse && f.failsElsewhere(failed) {
 			return Window{}
 		}
@@ -234,9 +234,14 @@ func (t *Trace) servesLaterRequest(s, call *step) bool {
 }
 
 // failedCall returns the first call after the fault that has an error, before any further effect.
-func (f *fork) failedCall() *step {
-	s := first(f.after, func(s *step) bool { return s.failure != "" || (s != f.pivot && s.changes && !s.isReport()) })
-	if s == nil || s.failure == "" {
+// An error that the goroutine has in the usual run too is not the fault's.
+func (f *fork) failedCall(usual []*step) *step {
+	fails := func(s *step) bool {
+		isAlike := func(other *step) bool { return other.failure == s.failure && other.site() == s.site() }
+		return s.failure != "" && !slices.ContainsFunc(usual, isAlike)
+	}
+	s := first(f.after, func(s *step) bool { return fails(s) || (s != f.pivot && s.changes && !s.isReport()) })
+	if s == nil || !fails(s) {
 		return nil
 	}
 	return s

@@ -11,11 +11,24 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+	"time"
 )
 
 // isKernels selects the folders whose files are no data, and cannot be copied.
 func isKernels(seen string) bool {
 	return within(seen, "/proc") || within(seen, "/sys") || within(seen, "/dev") && !within(seen, "/dev/shm")
+}
+
+// deployed is the date of a machine's file whose own lies in the simulated future, as that of any
+// fresh checkout does. A program would take it for a change, and runs would differ between machines.
+var deployed = time.Date(2025, 12, 1, 0, 0, 0, 0, time.UTC)
+
+// isOfMachine takes a call of stat or fstat, whose path has been resolved.
+func (p *Process) isOfMachine(c *call) bool {
+	if c.Trap == syscall.SYS_FSTAT || c.Text(1) == "" {
+		return !p.mayChange(c.Int(0))
+	}
+	return p.seen(c.Text(1)) == c.Text(1)
 }
 
 // locate returns the machine's path for a resolved one of a confined process.
@@ -107,8 +120,12 @@ func (p *Process) copyUp(seen string) error {
 		if data, err = os.ReadFile(seen); err == nil {
 			err = os.WriteFile(real, data, info.Mode().Perm())
 		}
+		modified := info.ModTime()
+		if modified.Unix() > now.Unix() {
+			modified = deployed
+		}
 		if err == nil {
-			err = redate(real, info.ModTime())
+			err = redate(real, modified)
 		}
 	}
 	if err != nil {

@@ -190,6 +190,9 @@ func (p *Process) stat(c *call, buffer int) result {
 			if f := p.known[fileID{status.Dev, status.Ino}]; f != nil && f.mapper != nil {
 				status.Mtim = now
 			}
+			if status.Mtim.Sec > now.Sec && p.isOfMachine(c) {
+				status.Mtim = syscall.NsecToTimespec(deployed.UnixNano())
+			}
 			if status.Ctim = status.Mtim; status.Atim.Sec > now.Sec {
 				status.Atim = status.Mtim
 			}
