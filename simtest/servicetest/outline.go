@@ -56,19 +56,28 @@ func (a *application) survey(recovery time.Duration, play crashtable.Player) (sl
 		"If the flow is right, this is a bug that needs no fault. No table runs until it is gone", slow[0].flowErr, slow[0].clues))
 }
 
-// learnMaxWait lets a flow wait for as long as a long outage and its recovery take.
+// learnMaxWait lets a flow wait for as long as a long outage takes, or even a backoff of that length
+// after it, unless the flow then ends otherwise.
 func (a *application) learnMaxWait(slow *probe, recovery time.Duration, play crashtable.Player) error {
 	a.outline.maxWait = slow.waits
 	if slow.waits < recovery {
 		return nil
 	}
-	v := fewVariations[0]
-	v.waits = max(5*recovery, 150*time.Second+2*recovery)
-	alike, err := a.probeAll(script{isPaced: true}, []variation{v}, play, slow)
-	if len(alike) > 1 {
-		a.outline.maxWait = 0
+	outage := crashtable.LongOutage(recovery)
+	once := outage + 2*recovery
+	for _, try := range []struct{ waits, maxWait time.Duration }{{once + outage, 0}, {once, once}} {
+		v := fewVariations[0]
+		v.waits = try.waits
+		alike, err := a.probeAll(script{isPaced: true}, []variation{v}, play, slow)
+		if err != nil {
+			return err
+		}
+		if len(alike) > 1 {
+			a.outline.maxWait = try.maxWait
+			break
+		}
 	}
-	return err
+	return nil
 }
 
 // outlineOf reads a probe that is over. Its last stretch was idle.

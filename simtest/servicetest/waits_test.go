@@ -20,11 +20,17 @@ import (
 )
 
 func TestClientDoesNotLetAReservationExpire(t *testing.T) {
-	for _, lasts := range []time.Duration{12500 * time.Millisecond, 9 * time.Second} { // Recovery is between
+	const brief = "stall process=api point=redis.set position=unanswered occurrence=2 span=3s"
+	// Recovery is between the first two. The third outlasts a long outage, but not a backoff after it.
+	for lasts, delay := range map[time.Duration]string{
+		12500 * time.Millisecond: brief, 9 * time.Second: brief,
+		5 * time.Minute: "refuse-commands process=api point=redis.exists span=150s",
+	} {
 		open := flowing{
 			serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
 				if path == "/hold" {
 					db.Set(ctx, "log", 1, 0) // its loss keeps the state from becoming as usual
+					defer db.Exists(ctx, "hold")
 					return db.Set(ctx, "hold", 1, lasts).Result()
 				}
 				return db.Get(ctx, "hold").Val(), nil
@@ -37,7 +43,7 @@ func TestClientDoesNotLetAReservationExpire(t *testing.T) {
 				return nil
 			},
 		}.open
-		plan := "scene in-order\nlose-request process=api point=redis.set\nstall process=api point=redis.set position=unanswered occurrence=2 span=3s"
+		plan := "scene in-order\nlose-request process=api point=redis.set\n" + delay
 		report, err := servicetest.Explore(simtest.Options{Plan: plan}, open)
 		if err != nil || len(report.Failures) != 1 || !strings.HasPrefix(report.Failures[0].Violation.What, "redis:log lacks its element\n") {
 			t.Error(lasts, report, err)

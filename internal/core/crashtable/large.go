@@ -17,8 +17,10 @@ import (
 // burstLength is more tries than the usual drivers make by themselves.
 const burstLength = 5
 
-// longOutage also outlasts the two minutes for which some clients try to reconnect.
-func (s *Subject) longOutage() time.Duration { return max(3*s.Rules.Recovery, 150*time.Second) }
+// LongOutage also outlasts the two minutes for which some clients try to reconnect.
+func LongOutage(recovery time.Duration) time.Duration { return max(3*recovery, 150*time.Second) }
+
+func (s *Subject) longOutage() time.Duration { return LongOutage(s.Rules.Recovery) }
 
 // IsLarge reports whether a plan belongs to one of the columns of this file.
 func (t *Table) IsLarge(plan Plan) bool { return t.Cells[plan.Cell].isLarge() }
