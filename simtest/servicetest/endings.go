@@ -139,7 +139,7 @@ func (d *serviceDriver) failSetup() {
 		d.probe.clues = d.clues()
 		return
 	}
-	d.verdicts = d.judge(outcome.Outcome{{Class: outcome.Changed, Line: "the setup fails"}}, nil)
+	d.verdicts = d.judge(outcome.Outcome{{Class: outcome.Changed, Line: "the setup fails", Diff: []string{"  " + firstLineOf(d.setupErr)}}}, nil)
 }
 
 // setupError has the first error too. A later try often fails only because the first was half done.

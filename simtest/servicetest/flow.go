@@ -102,7 +102,7 @@ func (f *flowState) difference() []outcome.Difference {
 	if f.failure == nil {
 		return nil
 	}
-	why := clip.To(timeline.Printable(redact.Text(clip.FirstLine(f.failure.Error()))), 200)
+	why := firstLineOf(f.failure)
 	brief := "the flow fails"
 	assertion := ""
 	if errors.Is(f.failure, errFlowHangs) {
@@ -115,6 +115,10 @@ func (f *flowState) difference() []outcome.Difference {
 		line += " after " + f.failedAfter
 	}
 	return []outcome.Difference{{Class: outcome.Failed, Line: line, Brief: brief, Diff: []string{"  " + why}}}
+}
+
+func firstLineOf(err error) string {
+	return clip.To(timeline.Printable(redact.Text(clip.FirstLine(err.Error()))), 200)
 }
 
 func (d *serviceDriver) waitUntil(ctx context.Context, holds func() bool) error {

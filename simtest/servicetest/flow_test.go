@@ -391,6 +391,28 @@ func TestJumpSparesTheTickerOfARunThatBeginsLater(t *testing.T) {
 	}
 }
 
+func TestJumpSparesAJobThatFindsNothingToDo(t *testing.T) {
+	var swept time.Duration
+	open := flowing{
+		serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {
+			return db.Set(ctx, "order", 1, 0).Result()
+		},
+		poll: func(ctx context.Context, db *redis.Client) {
+			db.Del(ctx, "expired")
+			swept = time.Since(time.Now().Truncate(24 * time.Hour))
+		},
+		every: time.Hour,
+		flow: func(ask asker) error {
+			ask("POST", "/order")
+			time.Sleep(90 * time.Minute)
+			return nil
+		},
+	}.open
+	if _, err := servicetest.Explore(simtest.Options{Plan: "scene in-order"}, open); err != nil || swept.Round(time.Minute) != time.Hour {
+		t.Errorf("the job of one o'clock runs at %v: %v", swept, err)
+	}
+}
+
 func TestOutcomeThatOnlyAJumpCausesDoesNotCount(t *testing.T) {
 	open := flowing{
 		serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {

@@ -96,7 +96,7 @@ func (d *serviceDriver) outlineOf() (o outline) {
 	for i, p := range o.pauses {
 		for _, deed := range deeds {
 			at := d.run.Start().Add(deed.Time)
-			if deed.Changes && !deed.Of(faultspec.Network) && at.After(p.begins) && at.Before(p.ends) {
+			if (deed.Writes || deed.Changes) && !deed.Of(faultspec.Network) && at.After(p.begins) && at.Before(p.ends) {
 				o.pauses[i].work = append(o.pauses[i].work, at)
 			}
 		}

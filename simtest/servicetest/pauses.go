@@ -15,7 +15,8 @@ type pause struct {
 	begins, ends time.Time
 	// runBegins is when the programs have started.
 	runBegins time.Time
-	// work has when a process has changed something, apart from its heartbeats.
+	// work has when a process has written, apart from its heartbeats. A write that has found nothing
+	// to change counts too, since it may find something if it comes late.
 	work []time.Time
 }
 

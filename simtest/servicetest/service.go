@@ -55,8 +55,9 @@ type Service struct {
 	// every run repeats the first start after all, and the result says why.
 	SetupOnce bool
 	// Flow is what a client does, as in an end-to-end test. Each request of its client to a program
-	// is a step, and may use earlier answers. The flow may sleep for up to 31 days, and needs no
-	// request at all. It may have 50 steps, and 200 further requests by GET or HEAD.
+	// may use earlier answers, and is a step unless it is a GET or a HEAD. Only steps are repeated
+	// and raced. The flow may have 50 steps and 200 other requests, or none at all. It may sleep
+	// for up to 31 days, and the runs then skip the time in which no program writes.
 	//
 	// The client sends one step at a time, once the work of the last one is done. It tries again
 	// after no answer, a status of 500 or more, 408, 409, 425 or 429, until Recovery has passed. It

@@ -133,6 +133,9 @@ func (d *serviceDriver) subject(scripts []script) crashtable.Subject {
 		subject.MayIdle = maxSleep + maxSteps*patience*s.Recovery
 		subject.RacesFirst = true // a released test, which has Requests, may have no time for them
 	}
+	if s.SetupOnce {
+		subject.SlowScene = firstStart
+	}
 	subject.Unreached = "a place in Service.Programs or Service.Funcs"
 	subject.Approvals = &d.approvals
 	subject.Learn = func(play crashtable.Player) error { return d.learn(s, play) }

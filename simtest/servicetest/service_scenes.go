@@ -130,7 +130,7 @@ func (s Service) scripts(o outline, hasHosts bool) []script {
 		cold.isCold = true
 		all = append(all, cold)
 	}
-	if s.SetupOnce { // last, since its runs are the slowest
+	if s.SetupOnce {
 		all = append(all, script{ops: inSequence(steps)}.named(firstStart, atStartUp))
 	}
 	return all

@@ -208,6 +208,7 @@ func TestStartUpRowStillMigrates(t *testing.T) {
 		table := report.CrashTable
 		mustContain(t, table.String(), "The runs begin as after a restart")
 		mustContain(t, table.Cell("in api", "crash").Label(), "ok")
+		mustContain(t, fmt.Sprint(report.Stages[len(report.Stages)-1]), "in the first start")
 		if cell := table.Cell("at start-up", "crash"); cell.Runs == 0 || cell.Broken() == isAtomic {
 			t.Errorf("atomic: %t, with the %s", isAtomic, table)
 		}

@@ -117,8 +117,9 @@ func (t *Filler) Fill() {
 	if t.Err != nil {
 		return
 	}
-	table, plans := t.planner.Table, slices.Clone(t.planner.Plans)
+	table := t.planner.Table
 	t.Table = table
+	plans, slow := t.withoutSlow(t.planner.Plans)
 	single := slices.DeleteFunc(slices.Clone(plans), table.IsLarge)
 	var races []Plan
 	if t.Subject.RacesFirst {
@@ -137,9 +138,10 @@ func (t *Filler) Fill() {
 	}
 	if t.isFull() {
 		t.TimedOut = t.hasTimedOut(plans)
-		thorough := t.planner.Thorough() // last, so that a test which these push past its -timeout passes in part
+		// These come last, so that a test which they push past its -timeout passes in part.
+		thorough, slowToo := t.withoutSlow(t.planner.Thorough())
 		t.runAll("further calls and races", t.Shard, thorough)
-		plans = slices.Concat(plans, races, thorough)
+		plans = slices.Concat(plans, races, thorough, t.runSlow(slices.Concat(slow, slowToo)))
 	}
 	table.Claims = append(table.Claims, t.planner.Unreached()...)
 	t.Err = cmp.Or(t.Err, t.fill(table, plans))

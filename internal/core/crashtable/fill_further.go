@@ -19,7 +19,8 @@ func (t *Filler) runFurther(table *Table) []Plan {
 	if !t.isFull() {
 		defer t.borrowBudget()()
 	}
-	large := slices.DeleteFunc(slices.Clone(t.planner.Plans), func(plan Plan) bool { return !table.IsLarge(plan) })
+	quick, _ := t.withoutSlow(t.planner.Plans)
+	large := slices.DeleteFunc(quick, func(plan Plan) bool { return !table.IsLarge(plan) })
 	t.runAll("large faults", t.Shard, large)
 	workloads := t.planner.Workloads()
 	// A shard goes on from its own runs. The shards of an application must add up to its whole
@@ -34,6 +35,26 @@ func (t *Filler) runFurther(table *Table) []Plan {
 	followUps := t.followUps(table, large)
 	t.runAll("shorter large faults", search.Shard{}, followUps)
 	return slices.Concat(workloads, extended, followUps)
+}
+
+// withoutSlow sets apart the faults of Subject.SlowScene.
+func (t *Filler) withoutSlow(plans []Plan) (quick, slow []Plan) {
+	for _, plan := range plans {
+		if t.Subject.SlowScene != "" && plan.Scene == t.Subject.SlowScene && len(plan.Faults) > 0 {
+			slow = append(slow, plan)
+		} else {
+			quick = append(quick, plan)
+		}
+	}
+	return quick, slow
+}
+
+// runSlow returns its plans with those that follow from them.
+func (t *Filler) runSlow(plans []Plan) []Plan {
+	t.runAll("faults in the first start", t.Shard, plans)
+	shorter := t.followUps(t.Table, plans)
+	t.runAll("shorter faults in the first start", search.Shard{}, shorter)
+	return slices.Concat(plans, shorter)
 }
 
 // borrowBudget gives the next stages half of the search's time. If they need more, the search

@@ -50,6 +50,8 @@ type Subject struct {
 	// RacesFirst runs the races before the faults. Their outcomes need no fault, so they are the
 	// worst ones for a -timeout to cut.
 	RacesFirst bool
+	// SlowScene, if set, names a scene whose runs cost so much more that they come last.
+	SlowScene string
 	// Vacuous, if set, says why no table of the subject could find anything.
 	Vacuous error
 	// TableDespiteFailure asks for a table even if the run without a scene fails without any fault.

@@ -132,6 +132,9 @@ func TestDifferencesAreToldInTheUsersWords(t *testing.T) {
 			t.Errorf("%q is printed", diff)
 		}
 	}
+	if diff := l.expect(t, changed(`"error": ""`), "t.error is not set").Diff(); !slices.Equal(diff, []string{"- t.error: null", `+ t.error: ""`}) {
+		t.Errorf("an empty text is shown as %q", diff)
+	}
 }
 
 func TestLosingSomeRecordsIsNotLosingAll(t *testing.T) {

@@ -65,8 +65,12 @@ func (f *Form) changes(source string, pair [2]*thing, always bool) (all []change
 	for _, path := range keysOf(want.fields, got.fields) {
 		wanted, isWanted := want.fields[path]
 		have, isSet := got.fields[path]
-		if wanted != have || isWanted != isSet {
-			all = append(all, f.changed(column{source, path}, wanted, have))
+		c := column{source, path}
+		switch {
+		case wanted != have:
+			all = append(all, f.changed(c, wanted, have))
+		case isWanted != isSet:
+			all = append(all, emptied(c, isSet))
 		}
 	}
 	for _, path := range keysOf(want.lists, got.lists) {
@@ -120,6 +124,15 @@ func (f *Form) changed(c column, want, got string) change {
 		result.diff = []string{"- " + c.String() + ": " + shown(want), "+ " + c.String() + ": " + shown(got)}
 	}
 	return result
+}
+
+// emptied is the change from null to an empty text, or else the reverse.
+func emptied(c column, toText bool) change {
+	want, got := `""`, "null"
+	if toText {
+		want, got = got, want
+	}
+	return change{column: c, class: Changed, says: "is not set", diff: []string{"- " + c.String() + ": " + want, "+ " + c.String() + ": " + got}}
 }
 
 // aroundDifference drops the start that two long texts share.
