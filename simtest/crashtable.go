@@ -63,8 +63,10 @@ type tableRun struct {
 	scene   string          // of the plan
 	options Options
 	patient bool
-	rules   faults.Rules
-	usual   *history.Usual
+	// withoutJumps is that of crashtable.Test.
+	withoutJumps bool
+	rules        faults.Rules
+	usual        *history.Usual
 }
 
 // CrashTable is where packages queuetest and locktest attach. Tests cannot call it, since its
@@ -94,7 +96,7 @@ func (w *World) CrashTable(subject crashtable.Subject) *crashtable.Run {
 func (w *World) tableTest() crashtable.Test {
 	asKept := !w.table.rules.Checkup && w.table.scene != crashtable.Generated
 	return crashtable.Test{
-		Scene: w.table.scene, Workload: w.given, Patient: w.table.patient, AsKept: asKept,
+		Scene: w.table.scene, Workload: w.given, Patient: w.table.patient, WithoutJumps: w.table.withoutJumps, AsKept: asKept,
 		SkipsIdle: w.table.rules.SkipIdle, JoinsApprovals: w.table.rules.JoinApprovals, HasFaults: len(w.faults) > 0,
 		// A limit that fits the fixed workload may leave no time for a checkup.
 		EndsEarly:    asKept || (0 < w.explicitLimit && w.explicitLimit < defaultLimit),

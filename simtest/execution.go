@@ -120,6 +120,7 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 	w.redeploys = s.redeploys
 	w.paused = stress.TotalPause(plan)
 	w.table.patient = s.Patient
+	w.table.withoutJumps = s.Patient || s.WithoutJumps
 	w.table.scene = plan.Scene
 	w.table.options = s.options
 	w.table.rules = s.rules

@@ -23,7 +23,7 @@ import (
 // classifyRepeats sets the Window of each repeated job, if the options tell windows apart.
 func (e execution) classifyRepeats(outcome *finding.Outcome) {
 	wanted := e.options.KeepGoing || slices.ContainsFunc(e.options.Accept, func(f Finding) bool { return f.Window != "" })
-	if !wanted || e.Patient || len(outcome.Plan.Faults) == 0 {
+	if !wanted || e.Patient || e.WithoutJumps || len(outcome.Plan.Faults) == 0 {
 		return
 	}
 	for i, v := range outcome.Violations {

@@ -443,6 +443,31 @@ func TestOutcomeThatOnlyAJumpCausesDoesNotCount(t *testing.T) {
 	}
 }
 
+// The answer to a repeat changes after ten minutes, by which time the client has long given up.
+func TestRunThatConfirmsAJumpRetriesNoLonger(t *testing.T) {
+	open := flowing{
+		serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {
+			fresh, err := db.SetNX(ctx, "order", 1, 0).Result()
+			switch {
+			case fresh:
+				return "", nil
+			case time.Now().Minute() >= 10:
+				return "", errRefused
+			}
+			return "", errors.Join(err, errors.New("it is there already"))
+		},
+		flow: func(ask asker) error {
+			ask("POST", "/order")
+			time.Sleep(time.Hour)
+			return nil
+		},
+	}.open
+	want := []string{"POST /order is not accepted when: unknown result of redis"}
+	if lines := linesOf(t, only(faults.LoseReply), open); !slices.Equal(lines, want) {
+		t.Errorf("got %q, want %q", lines, want)
+	}
+}
+
 func TestFlowThatLeavesNothingIsToldToAssert(t *testing.T) {
 	serve := func(context.Context, *redis.Client, string) (string, error) { return "", nil }
 	report := wantOutcomes(t, only(), flowing{serve: serve, flow: posting("/order")}.open)

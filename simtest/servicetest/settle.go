@@ -173,8 +173,9 @@ func (d *serviceDriver) compare(final bool, also ...outcome.Difference) {
 	if want := d.usualState(); want != nil && d.flow.failure != nil && d.script.rival == 0 && isPart {
 		o = d.references.form.Compare(d.references.all[0].before, want, d.last) // the later steps are missing anyway
 	}
-	if isPart && d.service.Flow != nil && len(o) > 0 {
-		o[0].Diff = slices.Insert(o[0].Diff, 0, fmt.Sprintf("  against the reference after %d of its %d steps:", sent, len(d.outline.steps)))
+	hasValues := func(one outcome.Difference) bool { return len(one.Diff) > 0 }
+	if i := slices.IndexFunc(o, hasValues); i >= 0 && isPart && d.service.Flow != nil {
+		o[i].Diff = slices.Insert(o[i].Diff, 0, fmt.Sprintf("  against the reference after %d of its %d steps:", sent, len(d.outline.steps)))
 	}
 	for _, warning := range d.references.warnings {
 		d.run.Warn(warning)

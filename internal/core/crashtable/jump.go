@@ -35,7 +35,7 @@ func (r *Run) HasJumped() bool { return r.hasJumped }
 
 // MayJump is false in a run that confirms another, once it has had its fault. Until then it needs
 // the same jumps, since a fault finds its call by counting.
-func (r *Run) MayJump() bool { return !r.Patient || (r.HasFaults && len(r.Faults) == 0) }
+func (r *Run) MayJump() bool { return !r.WithoutJumps || (r.HasFaults && len(r.Faults) == 0) }
 
 // IsSuspended reports whether the workers have yet to run again after a jump.
 func (r *Run) IsSuspended() bool {
@@ -93,7 +93,7 @@ func (t *Filler) confirm(trial Trial, o *tableOutcome) error {
 		return nil
 	}
 	request := runner.Aside(trial.Plan(), t.Seed)
-	request.Patient = true
+	request.WithoutJumps = true
 	slow, err := t.Simulate(request)
 	if err != nil || slow.Abandoned != "" {
 		return err

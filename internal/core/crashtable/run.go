@@ -31,8 +31,8 @@ type Test struct {
 	Scene string
 	// Workload has the operations of the scene Generated.
 	Workload *faults.Workload
-	// Patient extends every deadline.
-	Patient bool
+	// Patient extends every deadline. WithoutJumps skips no idle time after the fault.
+	Patient, WithoutJumps bool
 	// SkipsIdle and JoinsApprovals are the plan's faults.Rules. HasFaults says that it has some.
 	SkipsIdle, JoinsApprovals, HasFaults bool
 	// AsKept replays a plan that was kept before every run had a checkup, in the way that it ran

@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // clients are the packages that only pass on the commands of their callers.
@@ -29,7 +31,7 @@ func (c *Callers) Library(event int) (Line, bool) {
 		if _, own := fileOf(frame); own {
 			break
 		}
-		if !isLibrary(frame.Function) {
+		if !isLibrary(frame) {
 			continue
 		}
 		function := path.Base(frame.Function)
@@ -42,9 +44,13 @@ func (c *Callers) Library(event int) (Line, bool) {
 	return Line{}, false
 }
 
-func isLibrary(function string) bool {
+// isLibrary also holds for an application whose test has a module of its own. Its path may lack a
+// dot, as those of the standard library do.
+func isLibrary(frame runtime.Frame) bool {
+	function := frame.Function
 	host, _, nested := strings.Cut(function, "/")
-	if !nested || !strings.Contains(host, ".") { // the standard library
+	isStandard := !strings.Contains(host, ".") && !simos.OfUser(function, frame.File)
+	if !nested || isStandard {
 		return false
 	}
 	within := func(root string) bool {

@@ -25,6 +25,8 @@ type Request struct {
 	StopAt    *finding.Violation
 	// Patient extends the deadlines of the checks, to tell what is late from what is lost.
 	Patient bool
+	// WithoutJumps lets an application skip no idle time after its fault, as Patient does too.
+	WithoutJumps bool
 	// Limit replaces the limit of the options, unless it is zero.
 	Limit time.Duration
 	// Shift moves the wall clock of the whole world ahead.
