@@ -198,8 +198,11 @@ func (p *preparation) save(w *World) (err error) {
 		return errors.New("it opens an engine or a guard, whose invariants must see their whole history; open them in the runs")
 	}
 	if w.until == nil && w.Now() >= w.limit() { // with Until, that is a violation
-		return fmt.Errorf("a main function had not succeeded after %v, and no World.Until says when the work is done%s",
-			w.limit(), diagnose.LastError(j))
+		clues := diagnose.LastError(j)
+		if count := len(j.Output); count > 0 {
+			clues += diagnose.LastOutput(j, j.Output[count-1].Process)
+		}
+		return fmt.Errorf("a main function had not succeeded after %v, and no World.Until says when the work is done%s", w.limit(), clues)
 	}
 	p.end, p.limits, p.documents = time.Now(), w.limits, w.saveDocuments()
 	p.disks, err = w.storage.Images()

@@ -261,6 +261,15 @@ func TestCommandMigratesBeforeTheProgramsStart(t *testing.T) {
 	}
 }
 
+func TestMigrationThatFailsInPrepareShowsItsOutput(t *testing.T) {
+	options := only()
+	options.Prepare = func(w *simtest.World) {
+		w.Exec("migrate", simtest.Program{Main: migrateCommand, Args: []string{"postgres://db:port"}})
+	}
+	_, err := servicetest.Explore(options, mailsFirst)
+	mustContain(t, fmt.Sprint(err), "exit status 1", "cannot parse")
+}
+
 // BenchmarkProduct runs a whole table.
 func BenchmarkProduct(b *testing.B) {
 	for _, once := range []bool{false, true} {

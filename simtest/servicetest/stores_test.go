@@ -132,6 +132,13 @@ func TestInvalidIndexIsListedAndDropped(t *testing.T) {
 	}
 }
 
+// PostgreSQL refuses that command once its transaction has written, also in a trigger of ours.
+func TestIndexIsDroppedConcurrentlyAndRestored(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{Schema: "create table orders (ref int); create index by_ref on orders (ref)"})
+	report := wantOutcomes(t, only(), onPostgres(server, nil, "drop index concurrently if exists by_ref"))
+	mustContain(t, fmt.Sprint(report.CrashTable.Reference), "POST /pay is accepted", "schema")
+}
+
 func TestMaterializedViewIsPartOfTheState(t *testing.T) {
 	server := twins.Postgres(t, simpostgres.Options{Schema: `create table orders (ref int unique);
 		create materialized view shown as table orders; create materialized view unfilled as table orders with no data`})

@@ -42,6 +42,13 @@ end $$;
 -- in the user's transactions.
 create sequence fencepost.schema_changed minvalue 0;
 
+-- The same number, but it also counts a command with CONCURRENTLY that has failed. That leaves an
+-- invalid index, and reaches no trigger. One at its start could not tell, since it must not write.
+create function fencepost.schema_change() returns bigint language plpgsql set search_path = pg_catalog as $$
+begin
+	return greatest((select last_value from fencepost.schema_changed), exists (select from pg_index where not indisvalid)::int);
+end $$;
+
 -- Returns false if the server has to be restarted. Unlike DELETE, TRUNCATE also resets the order of
 -- rows and the planner's estimates.
 create function fencepost.reset(everything boolean) returns boolean language plpgsql
@@ -49,7 +56,7 @@ set session_replication_role = replica set search_path = pg_catalog as $$
 declare
 	command text;
 begin
-	if not everything and not (fencepost.same_globals() and case (select last_value from fencepost.schema_changed)
+	if not everything and not (fencepost.same_globals() and case fencepost.schema_change()
 		when 0 then true when 1 then fencepost.restore_schema() else false end
 	) then
 		return false;
@@ -78,14 +85,6 @@ begin
 	end if;
 end $$;
 
--- With CONCURRENTLY, a command that fails leaves an invalid index, and never reaches its end.
-create function fencepost.note_index() returns event_trigger language plpgsql security definer as $$
-begin
-	perform setval('fencepost.schema_changed', greatest(last_value, 1)) from fencepost.schema_changed;
-end $$;
-
-create event trigger fencepost_index on ddl_command_start when tag in ('CREATE INDEX', 'DROP INDEX')
-execute function fencepost.note_index();
 create event trigger fencepost_create on ddl_command_end execute function fencepost.note_ddl();
 create event trigger fencepost_drop on sql_drop execute function fencepost.note_ddl();
 reset search_path;

@@ -64,5 +64,5 @@ func (c *Cluster) derive(s *server) (_ *Cluster, err error) {
 
 // forgetInitialSQL undoes reset.sql, state.sql and schema.sql, so that they can run again.
 const forgetInitialSQL = `drop event trigger fencepost_create; drop event trigger fencepost_drop;
-	drop event trigger fencepost_index; drop event trigger fencepost_sequence;
+	drop event trigger fencepost_sequence;
 	drop schema fencepost cascade; create sequence information_schema.fencepost_uuids`

@@ -26,7 +26,7 @@ create table fencepost.initial_definitions (definition text);
 create function fencepost.definitions() returns setof text language plpgsql
 set search_path = pg_catalog, public as $$
 begin
-	if (select last_value from fencepost.schema_changed) = 0 then
+	if fencepost.schema_change() = 0 then
 		return query table fencepost.initial_definitions;
 	else
 		return query table fencepost.current_definitions;
