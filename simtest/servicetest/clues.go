@@ -1,7 +1,7 @@
 package servicetest
 
-// A setup or a flow that fails without a fault has no table and no timeline. Its error says what the
-// programs have answered and printed instead.
+// A setup or a flow that fails without a fault has no table and no timeline. Its error says what
+// the programs have answered and printed instead.
 
 import (
 	"fmt"

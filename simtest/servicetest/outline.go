@@ -56,8 +56,8 @@ func (a *application) survey(recovery time.Duration, play crashtable.Player) (sl
 		"If the flow is right, this is a bug that needs no fault. No table runs until it is gone", slow[0].flowErr, slow[0].clues))
 }
 
-// learnMaxWait lets a flow wait for as long as a long outage takes, or even a backoff of that length
-// after it, unless the flow then ends otherwise.
+// learnMaxWait lets a flow wait for as long as a long outage takes, or even a backoff of that
+// length after it, unless the flow then ends otherwise.
 func (a *application) learnMaxWait(slow *probe, recovery time.Duration, play crashtable.Player) error {
 	a.outline.maxWait = slow.waits
 	if slow.waits < recovery {

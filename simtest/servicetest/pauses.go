@@ -15,8 +15,8 @@ type pause struct {
 	begins, ends time.Time
 	// runBegins is when the programs have started.
 	runBegins time.Time
-	// work has when a process has written, apart from its heartbeats. A write that has found nothing
-	// to change counts too, since it may find something if it comes late.
+	// work has when a process has written, apart from its heartbeats. A write that has found
+	// nothing to change counts too, since it may find something if it comes late.
 	work []time.Time
 }
 
@@ -74,8 +74,8 @@ func (d *serviceDriver) awaitFlow(now time.Duration) {
 }
 
 // idleAfter returns for how long nothing is expected to happen, in a run that has begun at another
-// time, as has its pause. Work may follow from either beginning or from the wall clock, so all three
-// times count. Around them, the programs get time to take their leases again.
+// time, as has its pause. Work may follow from either beginning or from the wall clock, so all
+// three times count. Around them, the programs get time to take their leases again.
 func (p *pause) idleAfter(runBegun, begun, now time.Time, recovery time.Duration) time.Duration {
 	delays := []time.Duration{0, runBegun.Sub(p.runBegins), begun.Sub(p.begins)}
 	for _, at := range append(slices.Clip(p.work), p.ends) {

@@ -21,7 +21,8 @@ import (
 
 func TestClientDoesNotLetAReservationExpire(t *testing.T) {
 	const brief = "stall process=api point=redis.set position=unanswered occurrence=2 span=3s"
-	// Recovery is between the first two. The third outlasts a long outage, but not a backoff after it.
+	// Recovery is between the first two. The third outlasts a long outage, but not a backoff after
+	// it.
 	for lasts, delay := range map[time.Duration]string{
 		12500 * time.Millisecond: brief, 9 * time.Second: brief,
 		5 * time.Minute: "refuse-commands process=api point=redis.exists span=150s",

@@ -42,8 +42,8 @@ end $$;
 -- in the user's transactions.
 create sequence fencepost.schema_changed minvalue 0;
 
--- The same number, but it also counts a command with CONCURRENTLY that has failed. That leaves an
--- invalid index, and reaches no trigger. One at its start could not tell, since it must not write.
+-- The same number, but it also counts a command with CONCURRENTLY that has failed, and so left an
+-- invalid index. No trigger can note that: it never ends, and a write at its start is refused.
 create function fencepost.schema_change() returns bigint language plpgsql set search_path = pg_catalog as $$
 begin
 	return greatest((select last_value from fencepost.schema_changed), exists (select from pg_index where not indisvalid)::int);

@@ -78,8 +78,8 @@ func (a *Approvals) Judge(e Ending, old []released.Difference) *Verdict {
 	return v
 }
 
-// Unjoin leaves a verdict only one line without a cause. Release 2dcb4231 joined none, so it may have
-// kept a plan for having two approved outcomes at once.
+// Unjoin leaves a verdict only one line without a cause. Release 2dcb4231 joined none, so it may
+// have kept a plan for having two approved outcomes at once.
 func (v *Verdict) Unjoin() {
 	if first := slices.IndexFunc(v.uses, use.isBroad); first >= 0 {
 		kept := v.uses[first]

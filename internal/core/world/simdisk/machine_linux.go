@@ -20,7 +20,8 @@ func isKernels(seen string) bool {
 }
 
 // deployed is the date of a machine's file whose own lies in the simulated future, as that of any
-// fresh checkout does. A program would take it for a change, and runs would differ between machines.
+// fresh checkout does. A program would take it for a change, and runs would differ between
+// machines.
 var deployed = time.Date(2025, 12, 1, 0, 0, 0, 0, time.UTC)
 
 // isOfMachine takes a call of stat or fstat, whose path has been resolved.
