@@ -139,7 +139,7 @@ func TestRecordsAndMailsArePartOfAnOutcome(t *testing.T) {
 	}
 	slices.Sort(got)
 	want := []string{
-		mail + " is missing when: failed call to mail.example",
+		mail + " is missing when: failed call to smtp",
 		mail + " is repeated when: crash",
 		"kafka:sent lacks its record when: crash",
 	}
