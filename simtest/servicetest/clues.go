@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
-	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 )
 
@@ -32,7 +30,7 @@ func lastOf(title string, lines []string, count int) (text string) {
 		return ""
 	}
 	for _, line := range lines[max(0, len(lines)-count):] {
-		text += "\n  " + clip.To(timeline.Printable(redact.Text(line)), 300)
+		text += "\n  " + timeline.Printable(line)
 	}
 	return "\n" + title + ":" + text
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
-	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 )
 
@@ -118,7 +117,7 @@ func (f *flowState) difference() []outcome.Difference {
 }
 
 func firstLineOf(err error) string {
-	return clip.To(timeline.Printable(redact.Text(clip.FirstLine(err.Error()))), 200)
+	return clip.To(timeline.Printable(clip.FirstLine(err.Error())), 200)
 }
 
 func (d *serviceDriver) waitUntil(ctx context.Context, holds func() bool) error {
