@@ -22,7 +22,7 @@ var recovery = Property{
 	New: func() Checker {
 		return &recoveryChecker{
 			dropped: map[string]bool{}, notified: map[string]bool{}, servedSince: map[subscriptionKey]time.Duration{},
-			failedAt: map[string]time.Duration{}, createdAt: map[string]time.Duration{},
+			failedAt: map[string]time.Duration{}, createdAt: map[string]time.Duration{}, storedBefore: map[int]int{},
 		}
 	},
 }
@@ -37,6 +37,8 @@ type recoveryChecker struct {
 	createdAt   map[string]time.Duration // by delivery: when it was created, until it has an attempt
 	subscribers []subscriber
 	servedSince map[subscriptionKey]time.Duration // since when a group has had a subscriber for the topic
+
+	storedBefore map[int]int // by process: how many events there were when it first subscribed
 
 	deliveries map[groupEvent][]*Delivery // built by Finish
 }
@@ -56,6 +58,7 @@ func (b *recoveryChecker) Observe(s *State, event *journal.Event) {
 		b.postponed += max(0, c.After.Due-s.earliest(s.Now))
 	}
 	b.observeSubscribers(event)
+	b.observeStreams(s, event)
 	b.observeFailures(s)
 	b.observeFirstAttempts(s)
 	switch event.Kind {
@@ -76,6 +79,21 @@ func (b *recoveryChecker) Observe(s *State, event *journal.Event) {
 	}
 	if event.Kind == journal.RunEnded && s.Ended == sim.EndedStepLimit && event.Step > idleSteps(s) {
 		s.Violate("expected the run to become idle; saw a busy loop")
+	}
+}
+
+// observeStreams allows a poll for an event that came too late for a subscriber's first scan, and
+// too early for its change stream.
+func (b *recoveryChecker) observeStreams(s *State, event *journal.Event) {
+	switch event.Kind {
+	case journal.Subscribed:
+		if _, ok := b.storedBefore[event.Process]; !ok {
+			b.storedBefore[event.Process] = len(s.Events)
+		}
+	case journal.StreamOpened:
+		if stored, ok := b.storedBefore[event.Process]; ok && len(s.Events) > stored {
+			b.needsPoll = true
+		}
 	}
 }
 
