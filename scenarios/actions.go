@@ -133,6 +133,9 @@ func (a *actions) start(m *member, run func(context.Context) error) {
 // fired is called for each fault and each action.
 func (w Workload) fired(at *coreworld.Process, f faults.Fault) {
 	a := w.actions
+	if w.Surge && f.Kind.IsAction() { // an event that is skipped, for example, fills no slot
+		w.surge.disturb()
+	}
 	replica := a.find(at.Name(), (*member).isReplica)
 	switch f.Kind {
 	case faults.Publish:

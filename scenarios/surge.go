@@ -43,7 +43,8 @@ type subscriber struct {
 type wave struct {
 	id   string
 	free map[string]int // by group: the slots in which no handler of the wave has started
-	// disturbed says that a fault has fired, or a replica has come or gone. The wave is repeated.
+	// disturbed says that a fault or an action has fired, or a replica has come or gone. The wave
+	// is repeated.
 	disturbed bool
 }
 
@@ -53,9 +54,15 @@ func (s *surge) finished() bool { return s.passed == len(s.workload.Topics) }
 func (s *surge) catchUp() {
 	for events := s.world.Journal().Events; s.read < len(events); s.read++ {
 		disturbs := s.observe(&events[s.read])
-		if disturbs && s.wave != nil {
-			s.wave.disturbed = true
+		if disturbs {
+			s.disturb()
 		}
+	}
+}
+
+func (s *surge) disturb() {
+	if s.wave != nil {
+		s.wave.disturbed = true
 	}
 }
 
