@@ -70,8 +70,9 @@ type Options struct {
 	// ChangeStreams defaults to ChangeStreamsAuto.
 	ChangeStreams ChangeStreams
 	// LegacyWindow is the largest clock skew between publishers that use the legacy Pulse library
-	// before 4.4, whose events are ordered by their own clocks. Without such publishers it has no
-	// effect. Default 10 minutes, at least 1 s, at most 24 h.
+	// before 4.4, whose events are ordered by their own clocks. Add the longest time that one may
+	// take to store an event: one that arrives later can be missed. Without such publishers it has
+	// no effect. Default 10 minutes, at least 1 s, at most 24 h.
 	LegacyWindow time.Duration
 	// DiscoveryBatch is how many events one scan turns into deliveries. Default 100, at most
 	// 10,000.

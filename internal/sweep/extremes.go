@@ -113,10 +113,20 @@ func (l *load) streaksOf(fault faults.Fault) []streak {
 	case faults.PartialBatch, faults.Unlock:
 		return []streak{{fault, 1}}
 	case faults.Freeze, faults.Partition:
-		fault.Span = l.lease() * 3 / 2
+		fault.Span = l.outageOf(fault.Process)
 		return []streak{{fault, 1}}
 	}
 	return nil
+}
+
+// outageOf outlasts a lease. A legacy publisher's stays within LegacyWindow, since an event that it
+// stores any later may be missed by design.
+func (l *load) outageOf(process string) time.Duration {
+	outage := l.lease() * 3 / 2
+	if process == "publisher" && l.Workload.LegacyPublishers > 0 && l.Workload.LegacyWindow > 0 {
+		return min(outage, l.Workload.LegacyWindow/2)
+	}
+	return outage
 }
 
 // shortened returns the node with a short streak, unless that would repeat the node's own run.
