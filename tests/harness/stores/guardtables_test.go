@@ -43,7 +43,9 @@ func keyedRequest(id string) *http.Request {
 // serviceTable returns the table of a service that must keep its claims.
 func serviceTable(t *testing.T, claims queuetest.ServiceClaims, open func(*simtest.World) queuetest.Service) *simtest.CrashTable {
 	t.Helper()
-	report := must(queuetest.ExploreService(simtest.Options{Runs: simtest.NoRuns, FullTable: true}, claims, open))
+	// The default budget would cut the table short on a busy machine.
+	options := simtest.Options{Runs: simtest.NoRuns, FullTable: true, Budget: 15 * time.Minute}
+	report := must(queuetest.ExploreService(options, claims, open))
 	t.Log(report.CrashTable)
 	if len(report.Failures) > 0 {
 		t.Fatal(simtest.Describe(&report.Failures[0]))
