@@ -76,9 +76,9 @@ func (d *serviceDriver) startSpans() (spans []crashtable.Span) {
 	for _, role := range d.service.roles() {
 		start := span(atStartUp, crashtable.Starting, role, crashtable.Moment{}, d.started)
 		start.Effort = crashtable.EveryStep
-		ofFiles := start
-		ofFiles.Later = true
-		spans = append(spans, start, ofFiles)
+		ofFilesAndLoops := start
+		ofFilesAndLoops.Later = true
+		spans = append(spans, start, ofFilesAndLoops)
 	}
 	return spans
 }

@@ -120,7 +120,7 @@ func (p *Planner) workOf(span Span, deeds []Deed) (work []Deed) {
 		case deed.IsIdle:
 		case turns[deed.key] < limit || isLast:
 			work = append(work, deed)
-		case isThorough:
+		case isThorough, span.Effort == EveryStep && deed.MayChange():
 			p.laterTurns = append(p.laterTurns, deed.call)
 		}
 	}
@@ -140,7 +140,11 @@ func (p *Planner) atDeed(deed Deed, slow []time.Duration, isBeforeFile bool) {
 		if !span.Repeats && span.Effort != Held && span.Effort != HangUps {
 			p.atFile(c, isBeforeFile)
 		}
-	case span.Shape == Starting: // its calls have had their faults
+	case span.Shape == Starting:
+		// Each line has had its faults, but each turn of its loop may be another migration.
+		if c.MayChange() {
+			p.add(crash, c.Site, faults.Crash, faults.Unanswered, restartDelay)
+		}
 	case span.Effort == Held:
 		followsRead := deed.IsToHost() && span.Touches(window.Files) // a read of a file is no call
 		if followsRead || (deed.Object != "" && span.Touches(deed.Object)) {
@@ -225,6 +229,6 @@ func (p *Planner) unfaulted() (claims []TableClaim) {
 		}
 	}
 	add(slices.DeleteFunc(p.polls, func(c call) bool { return p.faulted[c.key] }), "the polls", "a step that gives them work")
-	add(p.laterTurns, "the middle of a long loop", fmt.Sprintf("at most %d turns in one step", maxTurns))
+	add(p.laterTurns, "the middle of a long loop", fmt.Sprintf("at most %d turns in one step or start", maxTurns))
 	return claims
 }
