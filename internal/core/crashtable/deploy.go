@@ -29,7 +29,7 @@ const (
 func HasDeploy(scene string) bool { return strings.HasPrefix(scene, DeployScene) }
 
 // Differing begins the line of the reference that names what the versions differ in.
-const Differing = "not checked in deploys, apart from the number of records, since the versions differ in them"
+const Differing = "not checked in deploys, apart from missing records, since the versions differ in them"
 
 func (t *Table) differing() string {
 	for _, line := range t.Reference {
