@@ -48,11 +48,11 @@ func (p *Process) Run(run func(context.Context) error) {
 }
 
 // Replace starts the process again a second from now, as after a deploy. Its engines must be
-// closed.
+// closed. If it dies meanwhile and awaits a restart, that is its only start.
 func (p *Process) Replace() {
 	inst := p.instance
 	p.world.HoldRun(restartDelay, func() {
-		if p.instance == inst && !p.world.closing {
+		if p.instance == inst && p.restart == nil && !p.world.closing {
 			p.Kill(DiedByExit, 0)
 			p.Start()
 		}
