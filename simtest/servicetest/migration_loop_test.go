@@ -28,6 +28,11 @@ func TestStartCrashesAtLaterTurnsOfAMigrationLoop(t *testing.T) {
 	// A restart takes this table for a sign that all is done, and skips the index.
 	faulty := append(migrations(3), "create table orders (ref text)", "create index by_ref on orders (ref)")
 	wantOutcomes(t, only(faults.Crash), onPostgres(server, faulty, order), `schema lacks its definition with index "by_ref"`)
+
+	// An index is another command, and so gets its own crashes. Here only the turn differs.
+	faulty = append(migrations(3), "create table orders (ref text)", "create table refunds (ref text)")
+	faulty = append(faulty, migrations(2)...)
+	wantOutcomes(t, only(faults.Crash), onPostgres(server, faulty, order), `schema lacks its definition with column "refunds.ref", nullable true`)
 }
 
 func TestMigrationsWithoutACrashAreSaid(t *testing.T) {
