@@ -1,7 +1,7 @@
 // Command apicheck compares the exported API with that of each release, using apidiff.
 //
 // releases/NAME.api holds a release's types. releases/NAME.accepted, if present, lists the
-// incompatible changes that CHANGELOG.md explains. Any other one fails the check.
+// incompatible changes that docs/upgrading.md explains. Any other one fails the check.
 package main
 
 import (
