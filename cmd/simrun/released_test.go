@@ -72,13 +72,15 @@ func hasField(value json.RawMessage, path []string) bool {
 }
 
 func TestReleasedFieldsOfResults(t *testing.T) {
-	text, err := textfile.Read("testdata/released/2dcb4231/results-json.txt", textfile.Plan)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, field := range textfile.Lines(text) {
-		if !encodesField(reflect.TypeFor[reports.Result](), strings.Split(field, ".")[1:]) {
-			t.Errorf("the field %s is gone", field)
+	for _, release := range []string{"2dcb4231", "87a66d5b"} {
+		text, err := textfile.Read(filepath.Join("testdata/released", release, "results-json.txt"), textfile.Plan)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, field := range textfile.Lines(text) {
+			if !encodesField(reflect.TypeFor[reports.Result](), strings.Split(field, ".")[1:]) {
+				t.Errorf("the field %s of %s is gone", field, release)
+			}
 		}
 	}
 }
@@ -101,7 +103,7 @@ func encodesField(of reflect.Type, path []string) bool {
 }
 
 func TestReleasedFaultAndPointNames(t *testing.T) {
-	for _, kind := range releasedLines(t, "faults.txt") {
+	for _, kind := range releasedLines(t, "faults.txt", "87a66d5b") {
 		if _, known := faults.Lookup(faults.Kind(kind)); !known {
 			t.Errorf("fault %s is gone", kind)
 		}
@@ -118,7 +120,7 @@ func TestReleasedFaultAndPointNames(t *testing.T) {
 }
 
 func TestReleasedFlags(t *testing.T) {
-	for _, line := range releasedLines(t, "flags.txt", "70830611") {
+	for _, line := range releasedLines(t, "flags.txt", "70830611", "87a66d5b") {
 		name, flags, _ := strings.Cut(line, ":")
 		defined := findCommand(strings.Fields(name)[1:]).newCall().flags
 		for _, flag := range strings.Fields(flags) {

@@ -15,12 +15,16 @@ import (
 // However outcomes are worded today, a user's file must keep its test passing.
 func TestApprovedShop(t *testing.T) {
 	servicetest.Check(t, tableOnly, openShop)
+	wantReleasedFile(t, "83d4bdfc")
+}
 
-	text, err := os.ReadFile("testdata/simtest/TestApprovedShop/approved")
+func wantReleasedFile(t *testing.T, checksum string) {
+	t.Helper()
+	text, err := os.ReadFile("testdata/simtest/" + t.Name() + "/approved")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if sum := fmt.Sprintf("%.4x", sha256.Sum256(text)); sum != "83d4bdfc" {
+	if sum := fmt.Sprintf("%.4x", sha256.Sum256(text)); sum != checksum {
 		t.Errorf("the file is no longer the release's: its checksum is %s", sum)
 	}
 }

@@ -103,6 +103,7 @@ var corrected = map[string]struct{ inFirstRun, inSecondRun []string }{
 	"8bad2db9": {inSecondRun: append([]string{restoredTTL}, joined...)},
 	"70830611": {},
 	"2dcb4231": {},
+	"87a66d5b": {},
 }
 
 func TestAnApplicationSeesTheSameInEveryRelease(t *testing.T) {
