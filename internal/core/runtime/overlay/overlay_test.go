@@ -163,6 +163,25 @@ func TestUsersBuildsGetTheOverlay(t *testing.T) {
 	expect(t, plain(), "dialer: true runtime: false", "without the runtime overlay", "PASS")
 }
 
+const nestedTest = `package app
+
+import (
+	"os/exec"
+	"testing"
+)
+
+func TestNested(t *testing.T) {
+	out, err := exec.Command("go", "test", "-vet=off", "-v", "-tags=sim", "-run=TestBuild").CombinedOutput()
+	t.Logf("%v: %s", err, out)
+}
+`
+
+func TestAGoTestThatARebuiltTestStartsGetsTheOverlay(t *testing.T) {
+	enterApp(t)
+	must(t, os.WriteFile("nested_test.go", []byte(nestedTest), 0o600))
+	expect(t, exec.Command("go", "test", "-vet=off", "-v", "-tags=sim", "-run=TestNested"), "runtime: true")
+}
+
 func TestAProductionBinaryWithTheOverlayRefusesToStart(t *testing.T) {
 	enterApp(t)
 	b, err := prepare(nil, ".", io.Discard)

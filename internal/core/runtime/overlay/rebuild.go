@@ -23,6 +23,17 @@ import (
 // Rebuilds tells whether the test has called Rebuild, and so works with plain go test.
 var Rebuilds bool
 
+// overlayIgnored is the reason that a rebuilt test is given in case it still lacks the runtime.
+const overlayIgnored = "the go command ignored it"
+
+// A rebuilt test that has the runtime drops that reason. Otherwise a go test that it starts would
+// inherit the variable, and not rebuild itself. TestMain may start one before it calls Rebuild.
+func init() {
+	if hooks.Runtime != nil && os.Getenv(fallbackVariable) == overlayIgnored {
+		_ = os.Unsetenv(fallbackVariable) // the name is valid
+	}
+}
+
 // Rebuild builds the running test again with the overlay, runs it with the same arguments, and
 // exits with its status. It returns if the caller is to run the tests itself: it has the overlay
 // already, or cannot get it.
@@ -134,7 +145,7 @@ func rebuildAndRun() (status int, err error) {
 	}
 	test := exec.Command(program, os.Args[1:]...)
 	// Never empty, so that the new test cannot rebuild itself again.
-	test.Env = append(os.Environ(), fallbackVariable+"="+cmp.Or(b.fallback, "the go command ignored it"))
+	test.Env = append(os.Environ(), fallbackVariable+"="+cmp.Or(b.fallback, overlayIgnored))
 	test.Stdin, test.Stdout, test.Stderr = os.Stdin, os.Stdout, os.Stderr
 	if status, err = run(test); err == nil && status == 0 {
 		log, _ := lastValue(os.Args[1:], "test.testlogfile") // the flags may not be parsed yet
