@@ -1,9 +1,16 @@
 name: ci
 on:
   push:
+    branches: [main]
   pull_request:
   schedule:
-    - cron: "17 3 * * 1"
+    - cron: "17 3 * * *"
+  workflow_dispatch:
+
+# A new push cancels the run of the previous one, but not the nightly run.
+concurrency:
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: true
 
 permissions:
   contents: read
@@ -12,7 +19,9 @@ jobs:
   # What every change must pass, as developers run it locally.
   run:
     runs-on: ubuntu-latest
-    timeout-minutes: 45
+    # Above the sum of the timeouts of its go test commands, so that a test that hangs prints its
+    # stacks, and the later steps still run.
+    timeout-minutes: 150
     container: golang:1.26
     steps:
       - uses: actions/checkout@v6
@@ -37,6 +46,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/vulnerabilities
 
+  # A change gets the main jobs of .ci/long. The nightly run and a manual one get all.
   list:
     runs-on: ubuntu-latest
     outputs:
@@ -44,12 +54,18 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - id: list
-        run: echo "jobs=$(.ci/long | cut -d ' ' -f 1 | jq -Rnc '[inputs]')" >> "$GITHUB_OUTPUT"
+        shell: bash
+        run: |
+          case $GITHUB_EVENT_NAME in
+          push | pull_request) jobs='["simrun", "engine", "harness", "applications"]' ;;
+          *) jobs=$(.ci/long | grep -v '^ ' | jq -Rnc '[inputs]') ;;
+          esac
+          echo "jobs=$jobs" >> "$GITHUB_OUTPUT"
 
   long:
     needs: list
     runs-on: ubuntu-latest
-    timeout-minutes: 45
+    timeout-minutes: 300 # likewise, for the job with the largest sum
     container:
       image: golang:1.26
       options: --privileged # the tests start containers of their own
