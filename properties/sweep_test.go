@@ -20,13 +20,13 @@ import (
 var sweepSeed = flag.Uint64("sweep-seed", sweep.Usual, "the seed of the sweep; mutants are judged only at the default")
 
 // huntsMutants reports whether the sweep checks itself. That finds no bug of the engine, so it is
-// left to .ci/run, unless a flag needs it.
+// left to .ci/long, unless a flag needs it.
 func huntsMutants() bool {
-	return *sweepSeed == sweep.Usual && (long.Asked("run") || *huntListed || *golden.Update)
+	return *sweepSeed == sweep.Usual && (long.Asked("mutants") || *huntListed || *golden.Update)
 }
 
-// TestTheSweepKeepsEveryInvariant checks the engine. With LONG_TESTS=run it also checks itself: the
-// same runs must kill the mutants of the engine's commands.
+// TestTheSweepKeepsEveryInvariant checks the engine. With LONG_TESTS=mutants it also checks itself:
+// the same runs must kill the mutants of the engine's commands.
 func TestTheSweepKeepsEveryInvariant(t *testing.T) {
 	t.Parallel()
 	mutants := newLedger(t)
@@ -52,7 +52,7 @@ func TestTheSweepKeepsEveryInvariant(t *testing.T) {
 	}
 	t.Logf("the sweep has %d runs", runs)
 	if mutants.closed {
-		t.Log("no mutant was hunted: that takes LONG_TESTS=run, and the default seed")
+		t.Log("no mutant was hunted: that takes LONG_TESTS=mutants, and the default seed")
 		return
 	}
 	mutants.judge(t)

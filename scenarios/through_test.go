@@ -11,6 +11,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -21,8 +22,6 @@ import (
 //
 //	go test ./scenarios -run Driver -through-plans 1000
 var plans = flag.Int("through-plans", 5, "random plans to run straight to the model and through the driver")
-
-var allVariants = flag.Bool("all", false, "run every variant of each scenario through the driver, instead of two")
 
 // wireFaults are the faults that the driver sees and handles.
 var wireFaults = []faults.Kind{
@@ -80,7 +79,7 @@ func TestScenariosThroughTheDriverMatchTheModel(t *testing.T) {
 		scenario.Workload.ClientTimeout = 0 // the driver has none in virtual time
 		for j, variant := range variants {
 			opposite := len(variants) - 1 - j
-			if i%len(variants) != j && i%len(variants) != opposite && !*allVariants {
+			if i%len(variants) != j && i%len(variants) != opposite && !long.Asked("seeds") {
 				continue
 			}
 			plan := scenario.Plan(variant, schedules[bits.OnesCount(uint(j))%2])

@@ -16,6 +16,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/mongotest"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -31,7 +32,7 @@ func TestRealProcessesRecoverFromEveryCrashWindow(t *testing.T) {
 		if s.Row == nil {
 			continue
 		}
-		if rows++; rows > 1 && !*allCases {
+		if rows++; rows > 1 && !long.Asked("commands") {
 			continue
 		}
 		runs.Go(func() {
@@ -48,7 +49,7 @@ func TestRealProcessesRecoverFromEveryCrashWindow(t *testing.T) {
 
 func TestRandomFaultsInRealProcessesKillAMutant(t *testing.T) {
 	t.Parallel()
-	if *allCases {
+	if long.Asked("commands") {
 		exit, out, stderr := simrun("chaos", "--duration", "1s", "--workers", "3")
 		if exit != exitHolds || !strings.Contains(out, "IT HOLDS") {
 			t.Errorf("exit %d, %s\n%s", exit, stderr, out)

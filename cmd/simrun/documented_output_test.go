@@ -107,7 +107,7 @@ func TestTheCrashTableOfTheREADMEMatchesItsScenarios(t *testing.T) {
 // TestProgramsOfThePageFailAsDocumented builds the packages that a reader copies from the page, and
 // runs their tests.
 func TestProgramsOfThePageFailAsDocumented(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "commands")
 	t.Parallel()
 	folder := t.TempDir()
 	program := map[string]string{} // the overlay: virtual path to real path
@@ -117,9 +117,7 @@ func TestProgramsOfThePageFailAsDocumented(t *testing.T) {
 		case strings.HasPrefix(b.Text, "package "):
 			addSource(t, program, b.Text)
 		case b.Language == "text":
-			if shown == 0 || *allCases {
-				b.ExpectIn(t, runFailingTests(t, folder, program))
-			}
+			b.ExpectIn(t, runFailingTests(t, folder, program))
 			program = map[string]string{}
 			shown++
 		}

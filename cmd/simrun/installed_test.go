@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/scenarios/museum"
 )
 
@@ -43,9 +44,7 @@ func install(t *testing.T) {
 var reproduceLine = regexp.MustCompile(`(?m)(?:^\s*reproduce|Again:) (.*)$`)
 
 func TestPrintedCommandsFailInTheSameWayWhenInstalled(t *testing.T) {
-	if !*allCases {
-		t.Skip("with -all it installs simrun and builds a user's module")
-	}
+	long.Only(t, "commands")
 	install(t)
 	const bug = " --mutant publish-stores-nothing"
 	const edited = `printf 'fencepost-replay 3\nscenario heartbeat-stall\nvariant at-least-once,ordered,3\nseed 7'`

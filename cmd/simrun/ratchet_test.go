@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/ratchet"
 )
 
@@ -25,9 +26,7 @@ var ratchetModes = map[string][]string{
 }
 
 func TestStressStillFailsWhatItsReleasesFailed(t *testing.T) {
-	if !*allCases {
-		t.Skip("with -all it needs the Git history, and takes minutes")
-	}
+	long.Only(t, "ratchet")
 	folders := map[string]string{} // by Git's name of the tree
 	var seen []string
 	for _, line := range ratchet.Released(t, ratchet.Stress) {

@@ -181,7 +181,7 @@ func TestAPlanOfAFixedBugGivesAFailureOfFixedFiguresNoWeight(t *testing.T) {
 }
 
 func TestAKeptPlanFailsWhereverTheFiguresGo(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "verdicts")
 	const tests = `package m
 import ("runtime"; "testing")
 var stats runtime.MemStats

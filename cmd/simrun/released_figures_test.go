@@ -20,7 +20,7 @@ func logHeap(t *testing.T) { var m runtime.MemStats; runtime.ReadMemStats(&m); t
 `
 
 func TestAChangedNumberOfProcessorsCastsDoubtOnATestThatMeasures(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "verdicts")
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
 func TestCounted(t *testing.T) {
 	procs := 0
@@ -78,7 +78,7 @@ func TestDeep(t *testing.T) {
 }
 
 func TestAFatalErrorBesideASubtestThatMeasuresIsAFailure(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "verdicts")
 	inRepositoryOf(t, tree{"m.go": flakyCode, "small_test.go": smallStacks, "m_test.go": measuringTests + `
 func TestFaulty(t *testing.T) {
 	t.Run("memory", func(t *testing.T) { logHeap(t) })
@@ -133,7 +133,7 @@ func TestCount(t *testing.T) { if Count(true) != 1 { t.Error("lost") } }`})
 }
 
 func TestACheckOfSpeedInSomeRunsOfATestThatMeasuresIsDoubtful(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "verdicts")
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests, "speed_test.go": `package m
 import ("math/rand/v2"; "testing"; "time")
 func isInstant() bool { began := time.Now(); for range 100000 { one() }; return time.Since(began) < 10*time.Microsecond }
@@ -259,9 +259,7 @@ func TestBoth(t *testing.T) {
 }
 
 func TestADataRaceThatAFigureMayCauseIsDoubtful(t *testing.T) {
-	if !*allCases {
-		t.Skip("with -all it builds the standard library with -race")
-	}
+	long.Only(t, "race-simulated")
 	inRepositoryOf(t, tree{"m_test.go": measuringTests + `
 func race() { n := 0; var g sync.WaitGroup; g.Go(func() { n++ }); g.Go(func() { n++ }); g.Wait() }
 func TestSound(t *testing.T) { if testing.AllocsPerRun(1, one) == 0 { race() } }

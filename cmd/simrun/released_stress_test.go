@@ -132,9 +132,7 @@ func mergeReleasedShards(t *testing.T, release string) {
 }
 
 func TestReleasedPlanOfADataRaceFindsIt(t *testing.T) {
-	if !*allCases {
-		t.Skip("with -all it builds the standard library with -race")
-	}
+	long.Only(t, "race-simulated")
 	inReleasedModule(t, "1858921c")
 	results, _ := stressResults(t, exitViolated, "-race", "--no-real-runs", "-run", "DataRace")
 	wantBugInFirstRun(t, results, "TestDataRace", "kept_test.go:143 races with kept_test.go:153")

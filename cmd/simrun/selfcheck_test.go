@@ -92,7 +92,7 @@ func injectLeak(name string) {
 func TestSelfcheckFindsInjectedNondeterminism(t *testing.T) {
 	long.Only(t, "run")
 	for name := range leaks {
-		if !*allCases && name != "the wall clock" && name != "the order of a map" {
+		if !long.Asked("commands") && name != "the wall clock" && name != "the order of a map" {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {

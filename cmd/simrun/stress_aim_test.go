@@ -113,7 +113,7 @@ func TestALongerSleepIsNoFix(t *testing.T) {
 }
 
 func TestAFixIsNotProvenByARevisionThatLacksTheFailure(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "comparisons")
 	inFlakyExample(t)
 	editFile(t, "pool.go", faultyOrder, rightOrder)
 	commit(t)
@@ -211,9 +211,7 @@ func TestTheGateKnowsWhichTestsRunAFunctionThatDoesNotSynchronize(t *testing.T) 
 }
 
 func TestTheGateFindsARemovedLockWhateverItsBudgetIs(t *testing.T) {
-	if !*allCases {
-		t.Skip("with -all it builds the standard library with -race")
-	}
+	long.Only(t, "race-simulated")
 	inMeterModule(t)
 	out := stressOutputOf(t, exitViolated, "--no-race=false", "--against", "HEAD", "--no-real-runs", "--budget=10ms", "./...")
 	wantParts(t, out, "new: example.com/flaky/meter TestCount", "races with")

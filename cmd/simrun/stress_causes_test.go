@@ -42,10 +42,10 @@ func readFile(t *testing.T, path string) string {
 	return string(content)
 }
 
-// secondTestOfTheMeter names a test that has the cause of TestPaced. TestBusy needs -all: it fails
+// secondTestOfTheMeter names a test that has the cause of TestPaced. TestBusy is slow: it fails
 // in its second run, but the search for further failures then takes 100 s of CPU.
 func secondTestOfTheMeter(t *testing.T) string {
-	if *allCases {
+	if long.Asked("commands") {
 		return "TestBusy"
 	}
 	const source = `package causes
@@ -149,7 +149,7 @@ func TestStressFindsABugBehindATickerAtEverySeed(t *testing.T) {
 }
 
 func TestStressStatesWhereAGoroutineWasHeld(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "verdicts")
 	inModule(t, "testdata/causes")
 	_, output := stressResults(t, exitViolated, "--no-real-runs", "-run", "TestRelay|TestBranch|TestBlockedCallback", ".")
 	wantParts(t, output["TestRelay"], "verdict   code or test: a goroutine was held in the ")
@@ -159,7 +159,7 @@ func TestStressStatesWhereAGoroutineWasHeld(t *testing.T) {
 }
 
 func TestStressKeepsThePanicsOfSynctest(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "verdicts")
 	inModule(t, "testdata/causes")
 	results, output := stressResults(t, exitViolated, "--no-real-runs", "-run", "Synctest", ".")
 	wantClass(t, results, "TestSynctestPanicsAsUsual", stress.Passes, "")

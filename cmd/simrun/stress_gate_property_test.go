@@ -180,14 +180,14 @@ var (
 )
 
 func TestTheGateAgreesWithTheStockGoTest(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t, "pull-requests")
 	// With this seed the change moves a row that panics, fixes a row and breaks its neighbour, and
 	// rewords the message of a table in which it breaks a second row.
-	first, last := uint64(270), uint64(270)
-	if *allCases {
-		first, last = 0, 29
+	seeds := []uint64{270}
+	for seed := range uint64(30) {
+		seeds = append(seeds, seed)
 	}
-	for seed := first; seed <= last; seed++ {
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkRandomChange(t, rand.New(rand.NewPCG(seed, 1))) })
 	}
 }

@@ -82,7 +82,7 @@ func TestStillOld(t *testing.T) {
 `
 
 func TestAnOldFailureExcusesNoOtherSubtestOrMessageOfItsLine(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "comparisons")
 	inRepositoryOf(t, tree{"m_test.go": tableTests, "m.go": `package m; func isBad(name string) bool { return name == "1" || name == "one" }`})
 	tree{"m.go": "package m; func isBad(string) bool { return true }", "m_test.go": "", "moved_test.go": "\n" + tableTests}.write(t)
 	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=1ms")
@@ -92,7 +92,7 @@ func TestAnOldFailureExcusesNoOtherSubtestOrMessageOfItsLine(t *testing.T) {
 }
 
 func TestARevisionThatFailsBeforeTheLineIsNoEvidence(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "comparisons")
 	const test = "package m\n\nimport \"testing\"\n\nfunc TestLate(t *testing.T) {\n\tif !ready {\n\t\tt.Fatal(\"not ready\")\n\t}\n\tt.Error(\"late\")\n}\n"
 	inRepositoryOf(t, tree{"m_test.go": test, "m.go": "package m; const ready = false"})
 	tree{"m.go": "package m; const ready = true", "fencepost.yaml": "stress:\n  - {packages: [.], against: HEAD, budget: 1ms, no-race: true}\n"}.write(t)
@@ -113,7 +113,7 @@ func TestAFailureIsNotOldIfTheCopyLacksItsInput(t *testing.T) {
 }
 
 func TestATestWithoutASimulatedVerdictIsJudgedOrListed(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "comparisons")
 	const tests = `package m
 
 import ("fmt"; "os"; "os/exec"; "testing")
@@ -167,9 +167,7 @@ func TestAFixCanBringItsOwnTest(t *testing.T) {
 }
 
 func TestAnOldRaceExcusesNoRemovedLock(t *testing.T) {
-	if !*allCases {
-		t.Skip("with -all it builds the standard library with -race")
-	}
+	long.Only(t, "race-simulated")
 	const code = `package m
 
 import "sync"
@@ -194,7 +192,7 @@ func Add() {
 }
 
 func TestAFailureIsKnownByTheTestsCallAndNotByItsHelperOrItsRowsNumber(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "comparisons")
 	const before = `package m
 
 import "testing"
@@ -246,9 +244,7 @@ func TestFinds(t *testing.T) { check(t, left == 0) }
 }
 
 func TestTheGateFindsARaceUnderAReadLockWhateverItsBudgetIs(t *testing.T) {
-	if !*allCases {
-		t.Skip("with -all it builds the standard library with -race")
-	}
+	long.Only(t, "race-simulated")
 	const code = `package m
 
 import "sync"
@@ -280,9 +276,7 @@ func TestMany(t *testing.T) {
 }
 
 func TestTheGateFailsWhatOnlyTheRaceBuildFailsAfterAChangeOfNoFunction(t *testing.T) {
-	if !*allCases {
-		t.Skip("with -all it builds the standard library with -race")
-	}
+	long.Only(t, "race-simulated")
 	const tests = `package m
 
 import ("sync"; "testing")
@@ -432,7 +426,7 @@ func TestNumbered(t *testing.T) {
 }
 
 func TestAnEditedTestsFailureIsSimilarUnlessTheCodeHasCausedIt(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "comparisons")
 	const tests = `package m
 
 import ("os"; "testing")

@@ -26,7 +26,7 @@ func TestTheAimWidensAsFarAsTheUserLetsIt(t *testing.T) {
 }
 
 func TestALogsMessageMayHaveChangedButNotThatOfTheFlag(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "comparisons")
 	inModule(t, "testdata/aimed")
 	out := fromLog(t, exitViolated, "TestTwoMessages", 50, "nothing is written", "--budget=10m")
 	wantInOrder(t, out, "reproduced in run ", "aimed_test.go:50: nothing is written\n")
@@ -39,7 +39,7 @@ func TestALogsMessageMayHaveChangedButNotThatOfTheFlag(t *testing.T) {
 }
 
 func TestARealFailureIsPrintedBeforeTheSearchAndNoneIsHidden(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "comparisons")
 	inModule(t, "testdata/aimed")
 	out := stressOutputOf(t, exitViolated, "--failure=it is broken", "-run=TestOnlyForReal")
 	wantInOrder(t, out, "reproduced by the stock go test in 1 run; searching for its story", "aimed_test.go:87", "not simulated")
@@ -54,7 +54,7 @@ func TestARealFailureIsPrintedBeforeTheSearchAndNoneIsHidden(t *testing.T) {
 }
 
 func TestALateLogPanicsIfNoLaterTestIsSelected(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "comparisons")
 	inModule(t, "testdata/aimed")
 	flags := []string{"--no-real-runs", "--budget=10m"}
 	wantParts(t, stressOutputOf(t, exitViolated, append(flags, "-run=TestLogsLate")...), "Log in goroutine after TestLogsLate has completed")
@@ -62,7 +62,7 @@ func TestALateLogPanicsIfNoLaterTestIsSelected(t *testing.T) {
 }
 
 func TestATimeoutCountsOnlyIfItsEventIsLate(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "comparisons")
 	inModule(t, "testdata/aimed")
 	flags := []string{"--failure=it has timed out", "--no-real-runs"}
 	out := stressOutputOf(t, exitHolds, append(flags, "-run=TestHasItsEvent", "--budget=2s")...)
@@ -71,7 +71,7 @@ func TestATimeoutCountsOnlyIfItsEventIsLate(t *testing.T) {
 }
 
 func TestAStoryBetweenTwoLinesOfALibraryNamesTheUsersLine(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "comparisons")
 	inModule(t, "testdata/aimed")
 	for test, want := range map[string]string{
 		"TestMutex": "it was started from limiter.go:12, slots.go:15",

@@ -13,7 +13,7 @@ import (
 )
 
 func TestOneFailureHidesNoOther(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "verdicts")
 	inModule(t, "testdata/causes")
 	results, output := stressResults(t, exitViolated, "./hiding")
 	wantParts(t, output["TestKnownAndNew"], "a new bug", "accepted finding: ")
@@ -70,9 +70,7 @@ func TestAFailureIsStreamedAndAnInterruptionLosesNothing(t *testing.T) {
 }
 
 func TestGotestsumReadsTheEventsOfStress(t *testing.T) {
-	if !*allCases {
-		t.Skip("with -all it builds gotestsum")
-	}
+	long.Only(t, "commands")
 	gotestsum, err := exec.Command("go", "-C", "../..", "tool", "-modfile=.ci/newest.mod", "-n", "gotestsum").Output()
 	if err != nil {
 		t.Fatal(err)

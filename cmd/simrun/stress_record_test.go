@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 // recordedCause matches a row of the track record of stress: a module, a test and a line.
@@ -15,9 +17,7 @@ var firstIsConfirmed = regexp.MustCompile(`\n 1\. (in the code|code or test), co
 
 // The modules stay in the module cache, so this also confirms findings in a dependency.
 func TestStressFindsAndConfirmsItsTrackRecord(t *testing.T) {
-	if !*allCases {
-		t.Skip("with -all it downloads public modules")
-	}
+	long.Only(t, "stress-record")
 	record, err := os.ReadFile("../../tests/thirdparty/README.md")
 	rows := recordedCause.FindAllStringSubmatch(string(record), -1)
 	if len(rows) == 0 {

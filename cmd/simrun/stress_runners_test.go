@@ -4,13 +4,13 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 // The real libraries write the logs, and then run in the simulation.
 func TestTheLogsAndFailuresOfCommonRunnersAreUnderstood(t *testing.T) {
-	if !*allCases {
-		t.Skip("with -all it builds Ginkgo, Gomega, testify, gomock and goleak twice")
-	}
+	long.Only(t, "commands")
 	inModule(t, "testdata/runners")
 	for name, want := range map[string][]string{
 		"specs":    {"failure of TestSpecs", "specs_test.go:22: Expected <int>: 0 to equal <int>: 1", "-ginkgo.focus="},
@@ -41,9 +41,7 @@ func TestTheLogsAndFailuresOfCommonRunnersAreUnderstood(t *testing.T) {
 }
 
 func TestASpecThatNeedsAnEarlierOneCanBeFixed(t *testing.T) {
-	if !*allCases {
-		t.Skip("with -all it builds Ginkgo and Gomega twice")
-	}
+	long.Only(t, "commands")
 	inModule(t, "testdata/runners")
 	command := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "./ordered")
 	command.Env = append(command.Environ(), "LATE=1")

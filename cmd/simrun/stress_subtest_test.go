@@ -98,7 +98,7 @@ func TestAFailureOfALogIsNotGoneAfterHalfAFix(t *testing.T) {
 }
 
 func TestThePlanOfALogsSubtestIsKeptWhereASearchFindsIt(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "comparisons")
 	inSiblingsRepository(t)
 	fromLost(t, exitViolated, "TestRenamed/without_a_wait", 12, "--no-real-runs", "--keep")
 	if plans, _ := filepath.Glob("testdata/simtest/TestRenamed/*.txt"); len(plans) != 1 {

@@ -142,7 +142,7 @@ func TestTheGateKeepsAndAcceptsFindingsOfStress(t *testing.T) {
 }
 
 func TestStressKeepsPlansOnlyInTheUsersModule(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "verdicts")
 	inStressModule(t)
 	folder, _ := os.Getwd()
 	t.Chdir(t.TempDir())
@@ -163,9 +163,7 @@ func TestStressKeepsPlansOnlyInTheUsersModule(t *testing.T) {
 }
 
 func TestStressFindsDataRaces(t *testing.T) {
-	if !*allCases {
-		t.Skip("with -all it builds the standard library with -race")
-	}
+	long.Only(t, "race-simulated")
 	inStressModule(t)
 	results, _ := stressResults(t, exitViolated, "-race", "-run", "Race|Subtests|Synctest|Server")
 	wantClass(t, results, "TestRace", stress.Fails, "races with")
@@ -183,7 +181,7 @@ func TestStressFindsDataRaces(t *testing.T) {
 }
 
 func TestStressPausesInsideATestedStandardPackage(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "verdicts")
 	inStressModule(t)
 	// An aimed search ends soon after its match. A complete one would take minutes, on one core.
 	results, _ := stressResults(t, exitViolated, "--failure=sql_test.go", "--no-real-runs", "-run", "^TestIssue20575$", "database/sql")

@@ -109,7 +109,7 @@ func TestEachBugIsAnOutcome(t *testing.T) {
 }
 
 func TestApprovalsHoldAtOtherSeeds(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "replays")
 	all := []simtest.Options{{Seed: 2, Shard: "0/16"}}
 	for seed := range *seeds {
 		all = append(all, simtest.Options{Seed: seed + 1})

@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/mutation"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -19,6 +20,7 @@ import (
 // The search is that of "simrun explore --runs 20000". To be quick, the test runs only the cases
 // that have the fault which the mutant needs.
 func TestTheRandomSearchKillsMutantsOfBatches(t *testing.T) {
+	long.Only(t, "mutants")
 	program, err := built()
 	if err != nil {
 		t.Fatal(err)
@@ -55,6 +57,7 @@ func holdsWithoutMutant(t *testing.T, trial trials.Trial) {
 // The search is that of "simrun explore". To be quick, the test runs only the cases that have the
 // features which the mutant needs.
 func TestTheRandomSearchKillsMutantsWhereFeaturesMeet(t *testing.T) {
+	long.Only(t, "mutants")
 	program, err := built()
 	if err != nil {
 		t.Fatal(err)

@@ -24,6 +24,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/reports/internal/sample"
@@ -248,13 +249,9 @@ func TestViolationPageShowsStory(t *testing.T) {
 	}
 }
 
-var longRuns = flag.Bool("all", false, "look at the page of a run of twenty thousand steps too")
-
 // The time to move the slider depends on the machine, but must hardly depend on the run's length.
 func TestSliderStaysResponsiveInLongRun(t *testing.T) {
-	if !*longRuns {
-		t.Skip("with -all it loads the page of a long run, as CI does")
-	}
+	long.Only(t, "reports")
 	load := scenarios.Workload{
 		Replicas: 3, Topics: []scenarios.TopicLoad{{
 			Events: 420, Pause: time.Second, Options: engine.SubscribeOptions{Unordered: true},

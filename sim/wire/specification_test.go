@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	_ "go.mongodb.org/mongo-driver/mongo/integration/unified"
 	"maps"
@@ -23,6 +22,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
@@ -31,10 +31,8 @@ import (
 // SPECIFICATIONS.md records the results per folder. The test fails if the run differs from that
 // table.
 //
-// go test ./sim/wire -run Specifications -update rewrites the table. Without -all or -update, only
-// folders that break no connection run, and the table is not compared.
-
-var allSuites = flag.Bool("all", false, "run all of MongoDB's specification tests, and compare them with SPECIFICATIONS.md")
+// go test ./sim/wire -run Specifications -update rewrites the table. Without LONG_TESTS=seeds or
+// -update, only folders that break no connection run, and the table is not compared.
 
 const (
 	specificationModule = "go.mongodb.org/mongo-driver"
@@ -104,7 +102,7 @@ var unmodelled = []struct{ cases, reason string }{
 
 func TestSpecificationsOfMongoDBMatchTheTable(t *testing.T) {
 	module := goTool(t, "list", "-m", "-f", "{{.Dir}}", specificationModule)
-	if !*allSuites && !*golden.Update {
+	if !long.Asked("seeds") && !*golden.Update {
 		results := runSuites(t, module, []suite{{pkg: suites[0].pkg, run: quickFolders}})
 		for _, name := range casesOf(results) {
 			_, file, below := strings.Cut(name, "/")
@@ -304,7 +302,7 @@ func writeTable(t *testing.T, table *strings.Builder, testdata string, results m
 The tests and runners of %s run unchanged against the
 model, as a standalone and as a replica set of three.
 
-    go test ./sim/wire -run Specifications -all    # -update rewrites this page
+    LONG_TESTS=seeds go test ./sim/wire -run Specifications    # -update rewrites this page
 
 %d cases; %d apply, of which %d pass and %d fail.
 

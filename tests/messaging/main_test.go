@@ -5,7 +5,6 @@ package messaging
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,8 +15,6 @@ import (
 )
 
 func TestMain(m *testing.M) { simtest.Main(m) }
-
-var all = flag.Bool("all", false, "run every column of the consumers' tables")
 
 type mainFunc = func(context.Context, *simtest.Process) error
 

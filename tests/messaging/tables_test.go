@@ -17,6 +17,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 	"github.com/fencepost-sim/fencepost/simtest/simkafka"
@@ -99,7 +100,7 @@ func mustReplay(t *testing.T, options simtest.Options, open func(*simtest.World)
 
 func TestAConsumerThatCommitsLastPasses(t *testing.T) {
 	options := only(faults.Crash, faults.Freeze)
-	if *all {
+	if long.Asked("services") {
 		options = tableOnly
 	}
 	for _, c := range clients {

@@ -1,8 +1,7 @@
-// Package long lets a slow test say which job of CI runs it, so that plain go test ends within its
-// default timeout.
+// Package long lets a slow test say where CI runs it. Plain go test skips such a test.
 //
-// Leave a test to a job of .ci/long if a cheaper test of its feature stays in .ci/run, and the
-// ratchet needs none of its notes. Any other slow test names the job "run", which is .ci/run.
+// A test names a step of a job of .ci/long if a cheaper test of its feature stays in .ci/run. Any
+// other slow test names "run", which stands for every step, and so for .ci/run too.
 package long
 
 import (
@@ -10,24 +9,24 @@ import (
 	"testing"
 )
 
-// variable names the job whose tests run too, or is "all".
+// variable names the step whose slow tests run too, or is "all". Each step sets it to its own name.
 const variable = "LONG_TESTS"
 
-// Asked reports whether the job's slow work is to be done. Every job asks for that of "run" too.
-func Asked(job string) bool {
+// Asked reports whether the step's slow work is to be done.
+func Asked(step string) bool {
 	asked := os.Getenv(variable)
-	return asked == job || asked == "all" || (asked != "" && job == "run")
+	return asked == step || asked == "all" || (asked != "" && step == "run")
 }
 
-// Only skips the test unless the job asks for it.
-func Only(t testing.TB, job string) {
+// Only skips the test unless the step asks for it.
+func Only(t testing.TB, step string) {
 	t.Helper()
-	if Asked(job) {
+	if Asked(step) {
 		return
 	}
-	command := ".ci/long " + job
-	if job == "run" {
+	command := ".ci/long " + step
+	if step == "run" {
 		command = ".ci/run"
 	}
-	t.Skipf("slow: run it with %s, or put %s=%s before go test", command, variable, job)
+	t.Skipf("slow: run it with %s, or put %s=%s before go test", command, variable, step)
 }

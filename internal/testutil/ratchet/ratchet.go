@@ -3,7 +3,8 @@
 // released/NAME.txt lists the failures of a release, one a line. Add a file for each release, and
 // never edit one. A test that sees such a failure notes it, and the lists are compared with the
 // notes afterwards. So a twin or a plan cannot drop out because its test is weakened, renamed or
-// deleted. exceptions.txt has those that may be missing, each with its reason.
+// deleted. exceptions.txt has those that may be missing, each with its reason. owners.txt says
+// which step of CI must see which lines.
 package ratchet
 
 import (
@@ -121,7 +122,11 @@ func read(t testing.TB, file string, kinds []Kind) (lines []string) {
 // Require fails the test unless each released line of the given kinds was seen, or is excepted.
 func Require(t testing.TB, seen []string, kinds ...Kind) {
 	t.Helper()
-	released, exceptions := Released(t, kinds...), read(t, "exceptions.txt", kinds)
+	require(t, Released(t, kinds...), seen, read(t, "exceptions.txt", kinds))
+}
+
+func require(t testing.TB, released, seen, exceptions []string) {
+	t.Helper()
 	for _, problem := range compare(released, seen, exceptions) {
 		t.Error(problem)
 	}

@@ -1,21 +1,63 @@
 package ratchet
 
 import (
+	_ "embed"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// .ci/run runs this after all other tests. RATCHET_SEEN names the file of their notes.
-func TestTheFailuresOfReleasesRemain(t *testing.T) {
-	if os.Getenv("RATCHET_SEEN") == "" {
-		t.Skip("needs the notes of the other tests")
+// noted are the kinds that tests leave notes of. The test of the kind Stress calls Require itself.
+var noted = []Kind{Twin, Plan, Mutant}
+
+//go:embed owners.txt
+var owners string
+
+// ownerOf returns the step of CI that must see a released failure, or "" if none must.
+func ownerOf(line string) string {
+	for row := range strings.Lines(owners) {
+		step, prefix, ok := strings.Cut(row, " ")
+		if ok && step != "#" && strings.HasPrefix(line, strings.TrimSpace(prefix)) {
+			return step
+		}
 	}
-	notes, err := os.ReadFile(os.Getenv("RATCHET_SEEN"))
+	return ""
+}
+
+// .ci/common runs this at the end of each step that owners.txt names.
+func TestTheFailuresOfReleasesRemain(t *testing.T) {
+	if os.Getenv("RATCHET_STEP") == "" {
+		t.Skip("needs the notes of a step's tests")
+	}
+	notes, err := os.ReadFile(os.Getenv("RATCHET_NOTES"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	Require(t, strings.Split(string(notes), "\n"), Twin, Plan, Mutant)
+	step := os.Getenv("RATCHET_STEP")
+	ofOtherStep := func(line string) bool { return ownerOf(line) != step }
+	released := slices.DeleteFunc(Released(t, noted...), ofOtherStep)
+	if len(released) == 0 {
+		t.Fatalf("owners.txt gives the step %s no line", step)
+	}
+	exceptions := slices.DeleteFunc(read(t, "exceptions.txt", noted), ofOtherStep)
+	require(t, released, strings.Split(string(notes), "\n"), exceptions)
+}
+
+func TestAStepOfCIOwnsEachLine(t *testing.T) {
+	var scripts string
+	for _, name := range []string{"run", "long"} {
+		text, err := os.ReadFile("../../../.ci/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		scripts += string(text)
+	}
+	for _, line := range Released(t, noted...) {
+		if step := ownerOf(line); !strings.Contains(scripts, "\nstep_"+step+"() {") {
+			t.Errorf("%s: its owner %q is not a step", line, step)
+		}
+	}
 }
 
 func TestOnlyAnExceptionWithAReasonCoversAMissingFailure(t *testing.T) {

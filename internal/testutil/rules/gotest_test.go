@@ -15,7 +15,7 @@ type testCommand struct {
 	packages []string          // relative to the repository; may end in "..."
 	except   []string          // packages that all_but leaves out
 	flags    map[string]string // by name, without "-" or "-test."
-	// variables are those that the command's line sets, as NAME=VALUE.
+	// variables are those that the command's step and its line set, as NAME=VALUE.
 	variables string
 }
 
@@ -27,6 +27,7 @@ var (
 	shellWord  = regexp.MustCompile(`'[^']*'|"[^"]*"|[^\s'"()]+`)
 	allBut     = regexp.MustCompile(`\$\(all_but ([^)]*)\)`)
 	marked     = regexp.MustCompile(`\$\(marked (\S+) ([^)]*)\)`)
+	stepStart  = regexp.MustCompile(`(?m)^step_(\S+)\(\)`)
 	braces     = regexp.MustCompile(`^(.*)\{(.*)\}$`)
 )
 
@@ -42,7 +43,8 @@ func testCommands(repository fs.FS, file, text string) (commands []testCommand) 
 		text = strings.ReplaceAll(text, call[0], markedTests(repository, call[1], call[2]))
 	}
 	var compiled []string
-	for _, match := range commandLine.FindAllStringSubmatch(text, -1) {
+	positions := commandLine.FindAllStringIndex(text, -1)
+	for i, match := range commandLine.FindAllStringSubmatch(text, -1) {
 		folder, here := match[1]+match[3], path.Dir(file)
 		if strings.Contains(folder, "$") { // a module that the script has written
 			continue
@@ -53,6 +55,9 @@ func testCommands(repository fs.FS, file, text string) (commands []testCommand) 
 		}
 		command := parseArguments(allBut.ReplaceAllString(match[5], "./..."), folder, here)
 		command.text, command.variables = strings.TrimSpace(match[0]), match[2]
+		if steps := captures(stepStart, text[:positions[i][0]]); len(steps) > 0 {
+			command.variables = "LONG_TESTS=" + steps[len(steps)-1] + " " + command.variables
+		}
 		if except := allBut.FindStringSubmatch(match[5]); except != nil {
 			command.except = parseArguments(except[1], folder, here).packages
 		}

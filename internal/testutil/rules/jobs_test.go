@@ -21,7 +21,7 @@ import (
 )
 
 // jobScripts are the scripts whose commands count. The first two call the others.
-var jobScripts = []string{".ci/run", ".ci/long", ".ci/mongodb", ".ci/toolchain"}
+var jobScripts = []string{".ci/run", ".ci/long", ".ci/common", ".ci/mongodb", ".ci/toolchain"}
 
 func TestEveryTestRunsAndEveryModuleIsLintedInSomeJob(t *testing.T) {
 	problems, tests := jobProblems(t, os.DirFS("../../.."))
@@ -55,6 +55,9 @@ func TestTestsThatNoJobRunsAreReported(t *testing.T) {
 		{"a", slow, "LONG_TESTS=slower go test ./a", "it needs LONG_TESTS=slow"},
 		{"a", slow, "LONG_TESTS=slow go test ./a -run Two\ngo test ./a", "it needs LONG_TESTS=slow"},
 		{"a", slow, `LONG_TESTS=slow go test ./a -run "$(marked slow a)"`, ""},
+		{"a", slow, "step_slow() {\ngo test ./a\n}", ""},
+		{"a", slow, "step_slow() {\n:\n}\nstep_other() {\ngo test ./a\n}", "it needs LONG_TESTS=slow"},
+		{"a", slow, "step_slow() {\nLONG_TESTS='' go test ./a\n}", "it needs LONG_TESTS=slow"},
 		{"a", slowRow, `LONG_TESTS=slow go test ./a -run "$(marked slow a)"`, "no job runs all of it"},
 		{"a", slowRow, "LONG_TESTS=slow go test ./a", ""},
 		{"module", plain, "go test ./...", "no job runs all of it"},
@@ -107,6 +110,7 @@ func jobProblems(t *testing.T, repository fs.FS) (problems []string, tests int) 
 	for i, script := range jobScripts {
 		data, _ := fs.ReadFile(repository, script) // without it, its tests are reported
 		text := shellComment.ReplaceAllString(string(data), "")
+		text = strings.ReplaceAll(text, "\\\n", " ")
 		exports := captures(exportLine, text)
 		if i < 2 {
 			callers += text
@@ -116,7 +120,7 @@ func jobProblems(t *testing.T, repository fs.FS) (problems []string, tests int) 
 		}
 		linted = append(linted, strings.Fields(strings.Join(captures(lintLine, text), " "))...)
 		for _, command := range testCommands(repository, script, text) {
-			command.variables += strings.Join(exports, " ")
+			command.variables = strings.Join(exports, " ") + " " + command.variables
 			commands = append(commands, command)
 		}
 	}
@@ -202,12 +206,13 @@ func (c testCommand) buildTags() []string {
 
 // sets reports whether the command has the assignment. One that ends in "=" may have any value.
 func (c testCommand) sets(assignment string) bool {
-	return slices.ContainsFunc(strings.Fields(c.variables), func(set string) bool {
-		if strings.HasSuffix(assignment, "=") {
-			return strings.HasPrefix(set, assignment)
+	name, want, _ := strings.Cut(assignment, "=")
+	for _, set := range slices.Backward(strings.Fields(c.variables)) { // the last one counts
+		if value, ok := strings.CutPrefix(set, name+"="); ok {
+			return value == want || (want == "" && value != "''")
 		}
-		return set == assignment
-	})
+	}
+	return false
 }
 
 func (c testCommand) includes(repository fs.FS, folder string) bool {
@@ -314,8 +319,11 @@ func (p testPackage) needs(name string, seen map[string]bool) (all []string) {
 					all = append(all, p.lifts(conditionOf(stack))...)
 				}
 				if types.ExprString(node.Fun) == "long.Only" {
-					job := strings.Trim(types.ExprString(node.Args[1]), `"`)
-					all = append(all, "LONG_TESTS="+job)
+					step := strings.Trim(types.ExprString(node.Args[1]), `"`)
+					if step == "run" {
+						step = "" // any step asks for it
+					}
+					all = append(all, "LONG_TESTS="+step)
 				}
 			}
 			return true

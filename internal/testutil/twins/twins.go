@@ -15,6 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/ratchet"
 	"github.com/fencepost-sim/fencepost/internal/testutil/searchbench"
 	"github.com/fencepost-sim/fencepost/simtest"
@@ -40,11 +41,26 @@ func NeedRuntime(t testing.TB) {
 	}
 }
 
-// Check is Fails for the faulty twin, and Passes for the fixed one.
+// Check is Fails for the faulty twin, and Passes for the fixed one. The search of a correct
+// program never ends early, so it is left to ".ci/long replays". Elsewhere the fixed twin must
+// survive the plan that the faulty one fails under, and is searched only if there is no such plan.
 func Check(t *testing.T, invariant string, faulty, fixed func(*simtest.World)) {
 	t.Helper()
-	t.Run("faulty", func(t *testing.T) { Fails(t, invariant, faulty) })
-	t.Run("fixed", func(t *testing.T) { Passes(t, fixed) })
+	var replay simtest.Options
+	t.Run("faulty", func(t *testing.T) { _, replay = find(t, invariant, faulty) })
+	t.Run("fixed", func(t *testing.T) {
+		if long.Asked("replays") || replay.Plan == "" {
+			Passes(t, fixed)
+			return
+		}
+		report, err := simtest.Explore(replay, fixed)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(report.Failures) > 0 {
+			t.Fatal(simtest.Describe(&report.Failures[0]))
+		}
+	})
 }
 
 // Needs is Check, and requires that the search misses the bug without these kinds of fault.
@@ -52,6 +68,7 @@ func Needs(t *testing.T, invariant string, world func(fixed bool) func(*simtest.
 	t.Helper()
 	Check(t, invariant, world(false), world(true))
 	t.Run("without", func(t *testing.T) {
+		long.Only(t, "replays")
 		NeedRuntime(t)
 		report, err := simtest.Explore(simtest.Options{Without: kinds, Budget: time.Hour}, world(false))
 		if err != nil {
@@ -94,6 +111,13 @@ func Passes(t *testing.T, build func(*simtest.World)) *simtest.Report {
 // printed plan gives the same journal in every replay. It returns the failure's description.
 // without leaves out other faults that lead to the bug.
 func Fails(t *testing.T, invariant string, build func(*simtest.World), without ...faults.Kind) string {
+	t.Helper()
+	description, _ := find(t, invariant, build, without...)
+	return description
+}
+
+// find is Fails, and also returns the options that replay the failure.
+func find(t *testing.T, invariant string, build func(*simtest.World), without ...faults.Kind) (string, simtest.Options) {
 	searchbench.Measure(t, simtest.Options{}, build)
 	t.Helper()
 	report := search(t, build, without...)
@@ -120,5 +144,5 @@ func Fails(t *testing.T, invariant string, build func(*simtest.World), without .
 	ratchet.SawTwin(t)
 	KeptPlanFails(t, invariant, build)
 	t.Logf("found in run %d; journal %s, seed %d%s", report.FirstFailure, hash[:16], printed.Seed, printed.Plan)
-	return description
+	return description, printed
 }

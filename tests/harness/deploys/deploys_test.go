@@ -127,7 +127,7 @@ func TestAllTwins(t *testing.T) {
 }
 
 func TestRevisionThatCannotBeLinkedFailsWithItsRemedy(t *testing.T) {
-	long.Only(t, "run")
+	long.Only(t, "deploys")
 	r := newRepository(t)
 	refuses := func(revision string, patterns ...string) {
 		t.Helper()

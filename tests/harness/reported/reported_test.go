@@ -1,17 +1,15 @@
 package reported
 
 import (
-	"flag"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
-
-var firstTry = flag.Bool("first-try", false, "search each twin once with default options, and log a table")
 
 func TestMain(m *testing.M) {
 	twins.SilenceRedis()
@@ -105,9 +103,7 @@ func TestKeptPlans(t *testing.T) {
 
 // A miss is a measurement, and does not fail this test. An error or an accused fixed twin does.
 func TestFirstTry(t *testing.T) {
-	if !*firstTry {
-		t.Skip("needs -first-try")
-	}
+	long.Only(t, "search")
 	twins.NeedRuntime(t)
 	var rows []string
 	found, accused := 0, 0

@@ -2,7 +2,6 @@ package mutate
 
 import (
 	"encoding/json"
-	"flag"
 	"io"
 	"maps"
 	"os"
@@ -17,9 +16,8 @@ import (
 	"github.com/fencepost-sim/fencepost/explore/trials"
 	"github.com/fencepost-sim/fencepost/internal/mutation"
 	"github.com/fencepost-sim/fencepost/internal/mutation/rewrite"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
-
-var allCases = flag.Bool("all", false, "also mutate the engine")
 
 // mutate returns the result of each mutant, by name.
 func mutate(t *testing.T, options Options) map[string]mutantResult {
@@ -39,10 +37,8 @@ func mutate(t *testing.T, options Options) map[string]mutantResult {
 }
 
 func TestMutantsInTheEngineAreKilledByCoveringRuns(t *testing.T) {
+	long.Only(t, "commands")
 	t.Parallel()
-	if !*allCases {
-		t.Skip("with -all it compiles the engine with mutants, and all that is built on it, as CI does")
-	}
 	allTrials = func(drawn int) (some []trials.Trial) {
 		for i, trial := range trials.All(drawn) {
 			if i%40 == 0 {

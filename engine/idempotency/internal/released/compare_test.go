@@ -2,7 +2,6 @@ package released
 
 import (
 	"context"
-	"flag"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -13,10 +12,9 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
 )
-
-var compare = flag.Bool("compare", false, "build testdata/observer with earlier releases, which needs the Git history")
 
 const (
 	checkout = "checkout"
@@ -107,9 +105,7 @@ var corrected = map[string]struct{ inFirstRun, inSecondRun []string }{
 }
 
 func TestAnApplicationSeesTheSameInEveryRelease(t *testing.T) {
-	if !*compare {
-		t.Skip("needs -compare")
-	}
+	long.Only(t, "mongodb")
 	uri := localmongo.URI(t)
 	programs := map[string]string{checkout: buildObserver(t, checkout)}
 	deploys := [][2]string{{checkout, checkout}}
