@@ -8,6 +8,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim"
 )
@@ -15,6 +16,7 @@ import (
 // The coverage gate: every fault of the catalogue fires alone at every declared point, and no
 // invariant is violated.
 func TestEveryFaultFiresAtEveryDeclaredPoint(t *testing.T) {
+	long.Only(t, "seeds")
 	r, err := explore.Places{Seed: 1}.Run()
 	if err != nil || !r.Complete {
 		t.Fatal(err)

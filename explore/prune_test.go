@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -32,6 +33,7 @@ func crashEverywhere(t *testing.T, f *statePruner, base Base) (early int, err er
 }
 
 func TestRunsFromTheSameStateContinueIdentically(t *testing.T) {
+	long.Only(t, "seeds")
 	for _, base := range []Base{Bases()[0], Bases()[5], Bases()[11]} {
 		f := newStatePruner()
 		f.verifyEvery = 1 // every run continues, and is compared

@@ -318,6 +318,7 @@ func Measure(*testing.T) { runtime.ReadMemStats(new(runtime.MemStats)) }`
 }
 
 func TestABugInASubtestThatMeasuresIsFoundInTheWholeTest(t *testing.T) {
+	long.Only(t, "verdicts")
 	const tests = `package m
 import ("runtime"; "testing")
 func TestBoth(t *testing.T) {

@@ -102,6 +102,7 @@ func TestWhatTheSimulationMissesIsTriedWithTheStockGoTest(t *testing.T) {
 }
 
 func TestALongerSleepIsNoFix(t *testing.T) {
+	long.Only(t, "comparisons")
 	inFlakyExample(t)
 	editFile(t, "pool.go", "\tp.running.Wait()\n", "\tp.running.Wait()\n\ttime.Sleep(time.Minute)\n")
 	editFile(t, "pool.go", `"sync/atomic"`, `"sync/atomic"; "time"`)
@@ -199,6 +200,7 @@ func (m *Meter) Count() int {
 const meterLock = "\tm.mutex.Lock()\n\tdefer m.mutex.Unlock()\n"
 
 func TestTheGateKnowsWhichTestsRunAFunctionThatDoesNotSynchronize(t *testing.T) {
+	long.Only(t, "comparisons")
 	inMeterModule(t)
 	folder, err := os.Getwd()
 	link := filepath.Join(t.TempDir(), "link") // git and the go command spell its paths differently
@@ -303,6 +305,7 @@ func TestAFailureOfEveryRunIsNewOnlyOnceAndANewPackageIsCompared(t *testing.T) {
 }
 
 func TestTheGateCallsNoFailureNewIfTheRevisionDoesNotBuild(t *testing.T) {
+	long.Only(t, "comparisons")
 	inFlakyExample(t)
 	editFile(t, "pool.go", "// Go starts a job.", "var _ = generated")
 	commit(t)

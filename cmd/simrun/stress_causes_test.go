@@ -64,6 +64,7 @@ func TestBrisk(t *testing.T) { addPaced(t, 10, 410*time.Microsecond) }
 }
 
 func TestStressConfirmsOneSwitchInABusyTest(t *testing.T) {
+	long.Only(t, "verdicts")
 	inModule(t, "testdata/causes")
 	_, output := stressResults(t, exitViolated, "-failfast", "-run", "TestBusy", ".")
 	wantParts(t, output["TestBusy"], "m.mutex.Lock() // to read", "m.mutex.Lock() // to clear",

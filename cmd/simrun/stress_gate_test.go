@@ -148,6 +148,7 @@ func Example() {
 }
 
 func TestAChangeThatDoesNotCompileFailsTheGateWithoutAnyTest(t *testing.T) {
+	long.Only(t, "comparisons")
 	inRepositoryOf(t, tree{"m.go": "package m"})
 	tree{"m.go": "package m; var _ = typo"}.write(t)
 	wantParts(t, stressOutputOf(t, exitUsage, "--against=HEAD"), "--- FAIL: m [build]", "undefined: typo")

@@ -88,6 +88,9 @@ func TestEachBugIsAnOutcome(t *testing.T) {
 		{"TestOrders", "lost-reminder", faults.Crash, "POST mail.example/reminders is missing when: failed call to mail.example, crash"},
 	} {
 		t.Run(c.bug, func(t *testing.T) {
+			if c.bug != "no-transaction" { // the manual shows that one
+				long.Only(t, "replays")
+			}
 			var options simtest.Options // one column is enough, and the whole table takes minutes
 			for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
 				if entry.Kind != c.kind {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/locktest"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
@@ -157,6 +158,7 @@ func exploreGated(t *testing.T, options simtest.Options, claims locktest.Claims,
 }
 
 func TestCorrectSharedLockKeepsAndExercisesEveryClaim(t *testing.T) {
+	long.Only(t, "replays")
 	report := exploreGated(t, simtest.Options{Runs: 5, FullTable: true}, sharedClaims, none)
 	for _, failure := range report.Failures[:min(1, len(report.Failures))] {
 		t.Fatal(simtest.Describe(&failure))

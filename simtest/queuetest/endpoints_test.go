@@ -19,6 +19,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/queuetest"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
@@ -130,6 +131,7 @@ func TestSmallWorkloadsFindADoubleChargeWithoutAFault(t *testing.T) {
 }
 
 func TestOtherStylesOfEndpointAreNotAccused(t *testing.T) {
+	long.Only(t, "replays")
 	claims := dedupClaims
 	claims.WellBehaved = true
 	for _, style := range []bug{hasShortTimeout, compresses, asksForAQuote, replaysErrors} {

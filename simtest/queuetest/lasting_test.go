@@ -15,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/queuetest"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
@@ -185,6 +186,7 @@ func TestEachGeneralMechanismFindsItsBug(t *testing.T) {
 }
 
 func TestWellBehavedQueuePassesTheTableAndTheSearch(t *testing.T) {
+	long.Only(t, "replays")
 	report := explore(t, simtest.Options{Runs: 5, Shard: "0/4"}, leasedClaims, openLeased(none))
 	mustPass(t, report)
 	mustContain(t, strings.Join(report.Stages, ", "), "small workloads", "generated workloads", "faults in those workloads")

@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/queuetest"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
@@ -103,6 +104,7 @@ func reap(ctx context.Context, db *redis.Client, b bug) {
 }
 
 func TestCorrectReaperPassesTheRowOfRecovery(t *testing.T) {
+	long.Only(t, "replays")
 	report := explore(t, tableOnly, reapedClaims, openReaped(none))
 	mustPass(t, report)
 	for _, column := range []string{"crash", "no restart", "SIGTERM", "freeze", "stalled call", "partition", "lost request", "lost reply"} {

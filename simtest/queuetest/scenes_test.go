@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/queuetest"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
@@ -46,6 +47,7 @@ func checking(kind faults.Kind) simtest.Options {
 }
 
 func TestCorrectPoolKeepsAndExercisesEveryClaim(t *testing.T) {
+	long.Only(t, "replays")
 	report := explore(t, tableOnly, poolClaims, openPool(none))
 	mustPass(t, report)
 	if notes := report.CrashTable.Notes(); report.Status != simtest.Passed || len(notes) > 0 || len(report.CrashTable.Claims) != 11 {
@@ -54,6 +56,7 @@ func TestCorrectPoolKeepsAndExercisesEveryClaim(t *testing.T) {
 }
 
 func TestOtherDesignsAreNotAccused(t *testing.T) {
+	long.Only(t, "replays")
 	withSlots := with(func(c *queuetest.Claims) { c.Slots = poolSlots })
 	for design, claims := range map[bug]queuetest.Claims{standsBy: withSlots, prefetches: withSlots, batches: basicClaims} {
 		t.Run(string(design), func(t *testing.T) {

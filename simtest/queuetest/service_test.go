@@ -21,6 +21,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/queuetest"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
@@ -274,6 +275,7 @@ func exploreService(t *testing.T, options simtest.Options, claims queuetest.Serv
 var searchRuns = flag.Int("runs", simtest.NoRuns, "Options.Runs for the correct services, whose general search is slow")
 
 func TestCorrectServicesPass(t *testing.T) {
+	long.Only(t, "replays")
 	for name, c := range map[string]struct {
 		claims     queuetest.ServiceClaims
 		open       func(*simtest.World) queuetest.Service

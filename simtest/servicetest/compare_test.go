@@ -18,6 +18,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 )
@@ -95,6 +96,7 @@ func TestValueThatOnlyTheScheduleChangesIsARace(t *testing.T) {
 }
 
 func TestCorrectProgramHasTheSameLinesAtTenSeeds(t *testing.T) {
+	long.Only(t, "replays")
 	open := onRedis(func(db *redis.Client, r *http.Request) error {
 		code := strings.Map(func(letter rune) rune { return 'a' + letter%26 }, rand.Text()[:6])
 		var items []map[string]int

@@ -22,6 +22,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 )
@@ -141,6 +142,7 @@ func withOtherNumbers(text string) string {
 }
 
 func TestMutantOfASettledStateIsNoticedOrNamed(t *testing.T) {
+	long.Only(t, "replays")
 	for name, open := range map[string]opener{"shop": shopExample, "orders": ordersExample, "invoices": invoices} {
 		t.Run(name, func(t *testing.T) {
 			settled, form, report, err := servicetest.Settled(open)

@@ -7,11 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 )
 
 // The test in testdata/exporter passes at release 1858921c, in a module of OpenTelemetry.
 func TestModuleOfTheInfrastructureStaysExemptUnderCheck(t *testing.T) {
+	long.Only(t, "replays")
 	twins.NeedRuntime(t)
 	const module = "github.com/fencepost-sim/fencepost"
 	root, err := filepath.Abs("../../..")

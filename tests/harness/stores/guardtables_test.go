@@ -83,6 +83,7 @@ func guardedEndpoint(open guardOpener) queuetest.Service {
 }
 
 func TestClaimGuardsRepeatAnEffectOnlyAsDocumented(t *testing.T) {
+	long.Only(t, "replays")
 	for name, open := range map[string]func(*simtest.World) queuetest.Service{
 		"Redis": func(w *simtest.World) queuetest.Service {
 			addr := simredis.New(w, simredis.Options{}).Addr()

@@ -23,6 +23,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/mongoclaims"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisstore"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
@@ -257,6 +258,7 @@ func engineApp(w *simtest.World) patientApp {
 }
 
 func TestNoCallToAStoreHangsItsCaller(t *testing.T) {
+	long.Only(t, "replays")
 	twins.NeedRuntime(t)
 	twins.SilenceRedis()
 	t.Run("engine", func(t *testing.T) { hangEachCall(t, engineApp) })

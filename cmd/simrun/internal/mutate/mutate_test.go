@@ -146,6 +146,7 @@ func TestMutantsInOtherModulesAreKilledByTheirTests(t *testing.T) {
 }
 
 func TestATestThatCallsSimtestMainKillsMutants(t *testing.T) {
+	long.Only(t, "commands")
 	root, _ := filepath.Abs("../../../..")
 	folder := t.TempDir()
 	if err := os.CopyFS(folder, os.DirFS("testdata/simulated")); err != nil {
