@@ -38,6 +38,15 @@ func bug() string {
 	return ""
 }
 
+// skipUnlessAsked leaves a whole table, which takes minutes, to a long job of CI. A reader of the
+// guide gets it by naming the test or a bug.
+func skipUnlessAsked(t *testing.T) {
+	t.Helper()
+	if flag.Lookup("test.run").Value.String() == "" && bug() == "" {
+		long.Only(t, "replays")
+	}
+}
+
 // approved sets one bug, and approves what the file of a test does.
 func approved(t *testing.T, test, withBug string) func(*simtest.World) servicetest.Service {
 	file, err := os.ReadFile(filepath.Join("testdata", "simtest", test, "approved"))

@@ -13,7 +13,10 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 )
 
-func TestOrders(t *testing.T) { servicetest.Check(t, simtest.Options{}, openOrders) }
+func TestOrders(t *testing.T) {
+	skipUnlessAsked(t)
+	servicetest.Check(t, simtest.Options{}, openOrders)
+}
 
 func openOrders(*simtest.World) servicetest.Service {
 	env := []string{"MONGODB_URI=" + simtest.MongoURI, "BUG=" + bug()}

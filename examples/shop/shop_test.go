@@ -10,7 +10,10 @@ import (
 
 func TestMain(m *testing.M) { simtest.Main(m) }
 
-func TestShop(t *testing.T) { servicetest.Check(t, simtest.Options{}, open) }
+func TestShop(t *testing.T) {
+	skipUnlessAsked(t)
+	servicetest.Check(t, simtest.Options{}, open)
+}
 
 func open(*simtest.World) servicetest.Service {
 	env := []string{"MONGODB_URI=" + simtest.MongoURI, "BUG=" + bug()}
