@@ -38,7 +38,7 @@ type Clients struct {
 	hello    bson.D // fetched up front, because processes connect concurrently
 	helloErr error
 	changed  atomic.Pointer[func()] // wakes the world's waiting commands
-	hosts    []string               // handed out by URI
+	hosts    []host                 // handed out by URI
 }
 
 // In returns the clients of a world.

@@ -15,6 +15,8 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/x/mongo/driver/topology"
 
+	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
@@ -26,9 +28,27 @@ import (
 const domain = ".fencepost.sock"
 
 var (
-	hosts    sync.Map // name → *client
+	hosts sync.Map // host → *client
+	// lastHost numbers the hosts of the worlds that have no kernel.
 	lastHost atomic.Int64
 )
+
+// host is a name in a connection string. Drivers quote it in their errors, so it must not depend on
+// other runs. Without the deterministic runtime a dial cannot tell its world, so the kernel is nil
+// and the name is unique in the program.
+type host struct {
+	kernel *simos.Kernel
+	name   string
+}
+
+func (c *Clients) nextHost() host {
+	kernel := world.Of(c.world).Kernel()
+	number := int64(len(c.hosts) + 1)
+	if kernel == nil {
+		number = lastHost.Add(1)
+	}
+	return host{kernel, fmt.Sprintf("p%d%s", number, domain)}
+}
 
 // For code that creates its own client; see package simtest/connect.
 func init() { topology.DefaultDialer = Dialer{topology.DefaultDialer} }
@@ -36,18 +56,18 @@ func init() { topology.DefaultDialer = Dialer{topology.DefaultDialer} }
 // URI returns a connection string by which ordinary code in the process's current incarnation
 // reaches the world's database.
 func (c *Clients) URI(p *sim.Process) string {
-	host := fmt.Sprintf("p%d%s", lastHost.Add(1), domain)
+	host := c.nextHost()
 	connected := &client{world: c.world, connection: connect(p), server: c.server, dialed: new(atomic.Bool)}
 	c.bindChanged(connected.connection)
 	hosts.Store(host, connected)
 	c.hosts = append(c.hosts, host)
-	return "mongodb://" + host + "/" + sim.Database + "?directConnection=true&serverMonitoringMode=poll&heartbeatFrequencyMS=60000"
+	return "mongodb://" + host.name + "/" + sim.Database + "?directConnection=true&serverMonitoringMode=poll&heartbeatFrequencyMS=60000"
 }
 
 // Unheard reports whether some URI was handed out but never dialed.
 func (c *Clients) Unheard() bool {
-	return slices.ContainsFunc(c.hosts, func(host string) bool {
-		known, _ := hosts.Load(host)
+	return slices.ContainsFunc(c.hosts, func(h host) bool {
+		known, _ := hosts.Load(h)
 		return !known.(*client).dialed.Load()
 	})
 }
@@ -64,12 +84,12 @@ type Dialer struct{ Next topology.Dialer }
 
 // DialContext implements the drivers' ContextDialer.
 func (d Dialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
-	host, _, _ := strings.Cut(address, ":")
-	known, ours := hosts.Load(host)
+	name, _, _ := strings.Cut(address, ":")
+	known, ours := hosts.Load(host{simos.CurrentKernel(), name})
 	switch {
 	case ours:
-	case strings.HasSuffix(host, domain):
-		return nil, opError("dial", fmt.Errorf("%s: the simulated world is over", host))
+	case strings.HasSuffix(name, domain):
+		return nil, opError("dial", fmt.Errorf("%s: the simulated world is over", name))
 	default:
 		return d.Next.DialContext(ctx, network, address)
 	}

@@ -1,5 +1,7 @@
 package world
 
+import "github.com/fencepost-sim/fencepost/internal/core/world/simos"
+
 // Plugin is a backend that runs inside the world, on its tasks and timers. It takes calls through a
 // [Peer], and defines its own faults.
 type Plugin interface {
@@ -45,3 +47,6 @@ func (w *World) Handle() Handle { return Handle{w} }
 
 // Of returns the world of a type that embeds a Handle.
 func Of(wrapper interface{ unwrap() *World }) *World { return wrapper.unwrap() }
+
+// Kernel is nil without the deterministic runtime.
+func (w *World) Kernel() *simos.Kernel { return w.config.Kernel }

@@ -69,6 +69,14 @@ func Current() *Process {
 	return nil
 }
 
+// CurrentKernel returns the kernel of the calling goroutine's process, or nil.
+func CurrentKernel() *Kernel {
+	if p := Current(); p != nil {
+		return p.kernel
+	}
+	return nil
+}
+
 // Host returns the name of the process.
 func (p *Process) Host() string { return p.state.Host }
 
