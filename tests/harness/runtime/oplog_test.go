@@ -13,6 +13,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
@@ -87,5 +88,8 @@ func TestOplogLoss(t *testing.T) {
 	t.Run("faulty", func(t *testing.T) {
 		contains(t, twins.Fails(t, "each item is mirrored", oplogWorld(false)), `Kinds: []faults.Kind{"lose-history"}`)
 	})
-	t.Run("fixed", func(t *testing.T) { twins.Passes(t, oplogWorld(true)) })
+	t.Run("fixed", func(t *testing.T) {
+		long.Only(t, "replays")
+		twins.Passes(t, oplogWorld(true))
+	})
 }
