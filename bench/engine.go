@@ -3,17 +3,24 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
 )
 
-var topic = engine.NewTopic[job]("jobs")
+func newTopics(count int) (topics []engine.Topic[job]) {
+	for i := range count {
+		topics = append(topics, engine.NewTopic[job](fmt.Sprint("jobs-", i)))
+	}
+	return topics
+}
 
 // engineQueue is the engine with its default options.
 type engineQueue struct {
 	database
 	unordered bool
+	topics    []engine.Topic[job] // publications take them in turn
 	publisher *engine.Engine
 }
 
@@ -32,6 +39,7 @@ func (q *engineQueue) publish(ctx context.Context, jobs []job) error {
 	for i := range jobs {
 		messages[i].Data = jobs[i]
 	}
+	topic := q.topics[jobs[0].Number%len(q.topics)]
 	_, err := topic.PublishAll(ctx, q.publisher, messages)
 	return err
 }
@@ -40,11 +48,16 @@ func (q *engineQueue) consumer(ctx context.Context, workers int, handle func(job
 	eng, err := q.open(ctx, engine.Options{Workers: workers})
 	return func() error {
 		options := engine.SubscribeOptions{Unordered: q.unordered, OffsetReset: engine.Earliest}
-		_, err := topic.Subscribe(ctx, eng, options, func(_ context.Context, event engine.Event[job]) error {
-			handle(event.Data)
-			return nil
-		})
-		return err
+		for _, topic := range q.topics {
+			_, err := topic.Subscribe(ctx, eng, options, func(_ context.Context, event engine.Event[job]) error {
+				handle(event.Data)
+				return nil
+			})
+			if err != nil {
+				return err
+			}
+		}
+		return nil
 	}, err
 }
 

@@ -16,12 +16,13 @@ import (
 )
 
 var (
-	queues   = flag.String("queues", "unordered,ordered,bare,river", "queues to measure")
+	queues   = flag.String("queues", "unordered,ordered,bare,river", "queues to measure; there is also 100-topics")
 	fleets   = flag.String("fleets", "1x4,1x64,4x16", "fleets to measure, as PROCESSESxWORKERS")
 	jobs     = flag.Int("jobs", 3000, "size of the backlog; an ordered topic gets a tenth, and slow handlers at most 50 each")
 	isolated = flag.Int("isolated", 50, "isolated jobs to time in each round")
 	rounds   = flag.Int("rounds", 3, "rounds; the table shows the median throughput")
 	work     = flag.String("work", "0,50ms", "mean times that a handler sleeps, uniform up to twice that")
+	steady   = flag.Duration("steady", 6*time.Minute, "how long the queue 100-topics gets jobs in each round")
 	baseline = flag.String("baseline", "", "this program built on another engine, for paired runs")
 	consumer = flag.String("consumer", "", "internal: run as a consumer process")
 )
@@ -61,6 +62,9 @@ func plan() (rows []*row, err error) {
 	if *jobs < 10 || *isolated < 1 || *rounds < 1 {
 		return nil, errors.New("-jobs must be at least 10, -isolated and -rounds at least 1")
 	}
+	if *steady < warmUp+time.Second {
+		return nil, fmt.Errorf("-steady must exceed the warm-up of %v", warmUp)
+	}
 	for text := range strings.SplitSeq(*work, ",") {
 		mean, err := time.ParseDuration(text)
 		if err != nil || mean < 0 {
@@ -86,7 +90,7 @@ func rowsFor(work time.Duration) (rows []*row, err error) {
 		for queue := range strings.SplitSeq(*queues, ",") {
 			current := row{label: queue, program: self, queue: queue, processes: processes, workers: workers, work: work}
 			rows = append(rows, &current)
-			if old := current; *baseline != "" && strings.HasSuffix(queue, "ordered") {
+			if old := current; *baseline != "" && (strings.HasSuffix(queue, "ordered") || queue == manyTopics) {
 				old.label, old.program = queue+" (baseline)", *baseline
 				rows = append(rows, &old)
 			}
@@ -102,7 +106,13 @@ func compare(ctx context.Context) error {
 		return err
 	}
 	for range *rounds {
+		if err := measureSteady(ctx, rows); err != nil {
+			return fmt.Errorf("%s: %w", manyTopics, err)
+		}
 		for _, r := range rows {
+			if r.queue == manyTopics {
+				continue
+			}
 			if err := r.measure(ctx); err != nil {
 				return fmt.Errorf("%s, %dx%d: %w", r.label, r.processes, r.workers, err)
 			}

@@ -39,14 +39,17 @@ func open(ctx context.Context, kind, namespace string) (queue, error) {
 	switch kind {
 	case "unordered", "ordered":
 		db, err := openMongo(namespace)
-		return &engineQueue{database: db, unordered: kind == "unordered"}, err
+		return &engineQueue{database: db, unordered: kind == "unordered", topics: newTopics(1)}, err
+	case manyTopics:
+		db, err := openMongo(namespace)
+		return &engineQueue{database: db, unordered: true, topics: newTopics(100)}, err
 	case "bare":
 		db, err := openMongo(namespace)
 		return bareQueue{db}, err
 	case "river":
 		return openRiver(ctx, namespace)
 	}
-	return nil, fmt.Errorf("unknown queue %q; must be unordered, ordered, bare or river", kind)
+	return nil, fmt.Errorf("unknown queue %q; must be unordered, ordered, 100-topics, bare or river", kind)
 }
 
 type database struct{ *mongo.Database }
