@@ -185,6 +185,36 @@ func TestTheAuditStartsInASubscriptionOfAnEarlierRelease(t *testing.T) {
 	})
 }
 
+func TestTheAuditStartsAtThePollAfterASubscriptionWasRestored(t *testing.T) {
+	withAuditRig(t, faults.Plan{}, func(r *auditRig) {
+		eng := r.join(engine.Options{OnError: func(error) {}}, engine.SubscribeOptions{})
+		r.publish(eng, 8)
+		r.wait(130 * time.Second) // the next audit is not due for most of a minute
+		_, err := r.p.Store().Run(r.ctx, store.Command{
+			Kind: store.Delete, Collection: "orionjs.pulse.subscriptions", Filter: bson.D{},
+		})
+		r.must(err)
+		r.publish(eng, 9)
+		r.missOne(eng)
+		r.wait(restOfBound)
+		r.expectOnce("billing 8", "billing 9", "billing 1", "billing 2")
+	})
+}
+
+func TestTheAuditFindsAnEventWhoseSecondStampIsLateToo(t *testing.T) {
+	withAuditRig(t, faults.Plan{}, func(r *auditRig) {
+		eng := r.join(engine.Options{}, engine.SubscribeOptions{})
+		r.wait(time.Minute)
+		first := r.stampOfAge(10 * time.Second)
+		r.publish(eng, 9)
+		r.wait(4 * time.Minute) // the audit passes the first stamp
+		r.missOne(eng)
+		r.set("events", bson.D{{Key: "_id", Value: "late-2"}}, bson.E{Key: "firstSequence", Value: first})
+		r.wait(restOfBound)
+		r.expectOnce("billing 9", "billing 1", "billing 2")
+	})
+}
+
 func TestTheAuditLeavesOutWhatANewGroupOmits(t *testing.T) {
 	withAuditRig(t, faults.Plan{}, func(r *auditRig) {
 		eng := r.join(engine.Options{}, engine.SubscribeOptions{})
@@ -240,14 +270,17 @@ func TestTheAuditRepeatsNoEventWhoseDeliveryHasExpired(t *testing.T) {
 			r.expectOnce("billing 1")
 		})
 	})
-	t.Run("while cluster time was ahead", func(t *testing.T) {
+	t.Run("in an earlier release, while cluster time was ahead", func(t *testing.T) {
 		jump := faults.Fault{
 			Kind: faults.ClusterTimeJump, Process: "process", Point: string(protocol.Publish),
 			Position: faults.Before, Occurrence: 1, Span: 2 * time.Hour,
 		}
 		withAuditRig(t, faults.Plan{Faults: []faults.Fault{jump}}, func(r *auditRig) {
 			r.publish(r.join(hour, engine.SubscribeOptions{}), 1)
-			expire(r, 2*time.Hour+time.Minute)
+			r.wait(10 * time.Minute)
+			afterWindow := r.p.World().ServerNow().Add(110*time.Minute + protocol.VisibilitySeconds*time.Second)
+			r.set("deliveries", bson.D{}, bson.E{Key: "expiresAt", Value: bson.NewDateTimeFromTime(afterWindow)})
+			expire(r, 111*time.Minute)
 			r.wait(10 * time.Minute)
 			r.expectOnce("billing 1")
 		})

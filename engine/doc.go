@@ -52,7 +52,8 @@
 //
 //   - Each process rescans the events that it has not yet watched for two minutes.
 //   - New events and their history do not expire, and the backlog's age reads too low. A process
-//     that ran during the jump keeps its events longer by that much, until it restarts.
+//     that ran during the jump keeps its events longer by that much, until it restarts. With an
+//     audit (see Late events), their history is kept for half of HistoryRetention after the wait.
 //   - A new Latest group skips only the newest 10,000 events since the jump.
 //   - Legacy events can be missed if the jump exceeds LegacyWindow.
 //
@@ -79,19 +80,22 @@
 // Any other late event gets its new stamp from its publisher, or through its notification. If both
 // fail, an audit finds it, which checks that each event behind the cursor has a delivery. That
 // takes up to three minutes from its stamp, plus a poll and the ten seconds for which an idle
-// cluster's time can stand still. In a quiet topic it can take four lock timeouts more. The audit
-// has these limits, beyond which such an event can be stored and never delivered, though never
-// after Publish has returned nil:
+// cluster's time can stand still. In a quiet topic it can take four lock timeouts more.
+//
+// The audit runs beside other work, and delivers an event only if it can prove that the group has
+// never had a delivery of it. Beyond these limits a late event can therefore be stored and never
+// delivered, though never after Publish has returned nil:
 //
 //   - The event must become visible within two minutes of its stamp.
 //   - HistoryRetention must be an hour or more, and part of the group's stored policy. The audit
-//     must run before the event is half that old, by its stamp and by its CreatedAt.
-//   - It covers no event that precedes one which the group has omitted at its start: see Latest
-//     and Replaces.
-//   - After a new Version of the policy, and in a subscription that an earlier release has stored
-//     or that a replica has restored, it covers the events from its next poll on.
-//   - It recreates a delivery that it has yet to pass, if you delete that by hand, or if a replica
-//     of Pulse expires it under a much shorter retention.
+//     must run before the event is half that old, by its first stamp and by its CreatedAt.
+//   - Its first stamp must follow the audit's start. That is after the events which a new group
+//     omits (see Latest and Replaces), or at the next poll of a replica that finds a new Version of
+//     the policy, a restored subscription, or one that an earlier release has stored.
+//
+// The proof assumes that no delivery is removed before its event is that old. You break it if you
+// delete one by hand. So does a replica of Pulse with a much shorter retention, and one of a
+// release up to 87a66d5b while cluster time and the publisher are both half a retention ahead.
 //
 // # Sharing a group with Pulse
 //
@@ -152,6 +156,7 @@
 //	dueDates*                events after the cursor, each with its notBefore in the replaced group
 //	movedPlace*, movedAt*    up to which first stamp restamped events had deliveries, and when
 //	auditSequence*, auditEventId*, auditVersion*   how far the audit is, under which configVersion
+//	auditFrom*, auditFromVersion*                  where it has started, likewise
 //	discoveredAt*            when the group last scanned
 //	undiscovered*            from, until, foundBy: see UndiscoveredError
 //	discoveryLockOwner, discoveryLockToken, discoveryLockedUntil   the discovery lease

@@ -28,11 +28,11 @@ func (s *State) auditOf(c *Change[Subscription], stored bson.D) audit {
 		kept:    time.Duration(integer(stored, "historyRetentionMs")) * time.Millisecond,
 	}
 	switch {
+	case c.Before != nil && c.Before.audit != (audit{}) && c.Before.audit.version == c.After.version:
+		return c.Before.audit // only a new policy ends the guarantee
 	case !started || now.version != c.After.version || (now.kept >= 0 && now.kept < protocol.MinAuditedRetention):
 		return audit{}
 	case c.Before == nil:
-	case c.Before.audit != (audit{}) && c.Before.audit.version == now.version:
-		return c.Before.audit
 	default: // replicas may start it concurrently, each at its own time
 		now.after = bson.Timestamp{T: uint32(s.start.Add(max(s.latest(s.Now), s.jumpedTo)).Unix()) + 1}
 	}
@@ -58,6 +58,12 @@ func (s *State) auditCovers(subscription *Subscription, event *Event, by time.Du
 	}
 	age := by - min(s.stampedAt(event.First.Sequence), event.created)
 	return s.latest(event.lateBy) < protocol.AuditWindow && (a.kept < 0 || age < a.kept/2)
+}
+
+// isAuditDeadline reports whether the date is the one until which an audit may deliver the event.
+func isAuditDeadline(date bson.DateTime, event *Event, kept time.Duration) bool {
+	return event != nil && kept >= protocol.MinAuditedRetention &&
+		int64(date) == int64(event.First.Sequence.T)*1000+kept.Milliseconds()/2
 }
 
 // idleClusterTime is how long the cluster time of an idle replica set can stand still.

@@ -11,8 +11,9 @@ import (
 )
 
 // A completed delivery and its attempts soon get one expiry: completion plus retention, or the end
-// of the event's visibility window if that is later. An event's retention may count from cluster
-// time. A subscription lists the events that it skips only until its cursor has passed them.
+// of the event's visibility window or of the audit's reach, if that is later. An event's retention
+// may count from cluster time.
+// A subscription lists the events that it skips only until its cursor has passed them.
 // A retry removes the expiry: from the delivery at once, from its attempts before the next one.
 // An event's retention begins after its delay, and it is kept until each attempt is due.
 var retention = Property{
@@ -92,6 +93,8 @@ func checkExpiry(s *State, before, after *Delivery) {
 	case after.Expires == 0:
 	case !after.Terminal():
 		s.Violate("expected no expiry on a pending delivery; saw one on delivery %s", after.ID)
+	case after.EndedAt == 0:
+		s.Violate("expected the retention of delivery %s to count from its end; saw no date for that", after.ID)
 	default:
 		s.checked()
 		kept := time.Duration(after.Expires-after.EndedAt) * time.Millisecond
@@ -99,7 +102,8 @@ func checkExpiry(s *State, before, after *Delivery) {
 		inWindow := event != nil &&
 			after.Expires <= bson.DateTime(event.Position.Sequence.T+protocol.VisibilitySeconds)*1000
 		configured := func(e *Engine) bool {
-			return kept == e.Retention || inWindow && e.Retention > 0 && kept > e.Retention
+			extended := inWindow || isAuditDeadline(after.Expires, event, e.Retention)
+			return kept == e.Retention || (extended && e.Retention > 0 && kept > e.Retention)
 		}
 		if !slices.ContainsFunc(s.Engines, configured) {
 			s.Violate("expected delivery %s to be kept for the configured retention; saw %v",

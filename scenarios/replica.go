@@ -72,6 +72,9 @@ func (r replica) consume(ctx context.Context, p *sim.Process) error {
 		}
 	}
 	options := r.options(r.group)
+	if r.upgraded() && r.UpgradeRetention != 0 {
+		options.HistoryRetention = r.UpgradeRetention
+	}
 	if r.Mixed && r.number%2 == 1 {
 		options.LockTimeout /= 3
 	}

@@ -139,6 +139,8 @@ type Workload struct {
 	// delay. UpgradeAt is when it starts. Default: with the others.
 	Upgrade   bool
 	UpgradeAt time.Duration
+	// UpgradeRetention is the HistoryRetention of the newer policy. Default: that of the others.
+	UpgradeRetention time.Duration
 	// Audit makes every replica check Health, History and Backlog after it subscribes, and try
 	// subscriptions that must be refused: a duplicate, and one after Close.
 	Audit bool
@@ -153,6 +155,8 @@ type Workload struct {
 	Trickle bool
 	// StayFor is how long the processes keep running after everything is delivered. Default 0.
 	StayFor time.Duration
+	// RunUntil is the earliest time at which a run ends because everything is delivered. Default 0.
+	RunUntil time.Duration
 	// CloseAt is when the processes close, even if handlers are running. Default: when everything
 	// is delivered.
 	CloseAt time.Duration
@@ -287,7 +291,7 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 		w.surge.delivered = delivered
 	}
 	return func(world *sim.World) bool {
-		if (w.Surge && !w.surge.finished()) || !delivered() {
+		if world.Now() < w.RunUntil || (w.Surge && !w.surge.finished()) || !delivered() {
 			return false
 		}
 		if deliveredAt < 0 {
@@ -342,5 +346,6 @@ func (w Workload) delivered(world *sim.World, ended *sim.Ended) bool {
 
 func (w Workload) settled(delivery bson.D) bool {
 	hasExpiry := slices.ContainsFunc(delivery, func(field bson.E) bool { return field.Key == "expiresAt" })
-	return document.Text(delivery, "status") != "pending" && (hasExpiry || w.HistoryRetention == engine.KeepForever)
+	keptForever := w.HistoryRetention == engine.KeepForever || (w.Upgrade && w.UpgradeRetention == engine.KeepForever)
+	return document.Text(delivery, "status") != "pending" && (hasExpiry || keptForever)
 }

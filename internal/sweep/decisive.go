@@ -216,6 +216,24 @@ var decisiveRuns = []decisiveRun{
 			Do: scenarios.Work{SnoozeUntil: 2 * time.Minute, Only: 1},
 		}}},
 	},
+	{
+		why: "an audit's position under the old policy arrives after an event was missed under the new one",
+		workload: scenarios.Workload{
+			Replicas: 2, Publishers: 2, Upgrade: true, UpgradeAt: 80 * time.Second, Topics: topics{{Events: 8, Pause: 15 * time.Second}},
+		},
+		faults: []string{
+			"late-command process=worker-1 point=discovery.mark position=before occurrence=2 span=1m",
+			"visibility-gap process=publisher point=event.publish position=before occurrence=7 span=40s",
+			"crash process=publisher point=event.restamp position=before span=1s",
+			"drop-notifications process=worker-1 count=15",
+			"drop-notifications process=worker-2 count=3",
+		},
+	},
+	{
+		why:      "only polls find an event, with pages that the event at the cursor would fill",
+		workload: scenarios.Workload{DiscoveryBatch: 1, Topics: topics{{Events: 3, Pause: 30 * time.Second}}},
+		faults:   []string{"drop-notifications process=worker-1 count=2"},
+	},
 }
 
 // Decisive returns the runs that were written for single conditions. They belong to no round.

@@ -46,10 +46,21 @@ var ofDiscovery = []Mutant{
 		Source: []Rewrite{{`lifecycle.FastPathDeadline(delivery.EventPosition().Sequence)`, `0`}},
 	},
 	{
+		Name: "expired-before-audit", What: "a delivery expires while the audit can still create it", Caught: "I5",
+		Workload: scenarios.Workload{
+			HistoryRetention: time.Hour, PollInterval: 20 * time.Second, RunUntil: 66 * time.Minute, CloseAt: 2 * time.Hour,
+			Topics: []scenarios.TopicLoad{{Options: single, Events: 2}},
+		},
+		Faults: []faults.Fault{
+			inject(faults.SetClock, protocol.Publish, 1, time.Hour), inject(faults.ClusterTimeJump, protocol.Publish, 2, time.Hour),
+		},
+		Source: []Rewrite{{`topic.Policy.AuditDeadline(delivery.OrderKey)`, `0`}},
+	},
+	{
 		Name: "discovery-not-renewed", What: "a slow discovery pass does not renew its lease", Caught: "I19",
 		Workload: scenarios.Workload{TransactionFor: 5 * time.Second, Topics: []scenarios.TopicLoad{{Events: 40, Together: 2}}},
 		Faults:   []faults.Fault{inject(faults.SlowDatabase, protocol.ReconcileScan, 1, time.Second)},
-		Source:   []Rewrite{{`if p.held.Deadline-sent > p.held.Span/2 {`, `if true {`}},
+		Source:   []Rewrite{{`if p.held.Deadline-p.Now() > p.held.Span/2 {`, `if true {`}},
 	},
 	{
 		Name: "pulse-head-unordered", What: "a delivery of Pulse runs first because its order key was not filled in", Caught: "I7",

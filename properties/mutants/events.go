@@ -113,7 +113,7 @@ var ofEvents = []Mutant{
 		},
 		// It opens no change stream, which saves the third fault that would drop the notification.
 		Source: []Rewrite{
-			{`p.audit(topics, full)`, ``},
+			{`p.queueAudits(topics)`, ``},
 			{`var progressed time.Duration`, `var progressed time.Duration; if true { return }`},
 		},
 		Faults: []faults.Fault{

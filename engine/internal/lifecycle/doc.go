@@ -68,7 +68,7 @@
 //	AdvanceCursor         token              nothing
 //	SwapCursor            expired, the cursor read   nothing
 //	RecordPollInterval    none               nothing
-//	RecordAudit           none               nothing
+//	RecordAudit           the version read   nothing
 //	RecordScan            none               nothing
 //
 // A group that replaces another (handover.go), before its CreateSubscription:

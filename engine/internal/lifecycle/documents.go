@@ -96,13 +96,15 @@ type Subscription struct {
 	Skipped      []Position // events after the cursors that predate the group, or that its predecessor has finished
 	DueDates     DueDates
 	Moved        discovery.Moved
-	Audited      Position // how far the audit has come; zero if it has yet to start under this policy
+	Audited      Position       // how far the audit has come; zero if it has yet to start under this policy
+	AuditedFrom  bson.Timestamp // where it has started under this policy, or a later stamp
 }
 
 // DecodeSubscription decodes a document of the subscriptions collection.
 func DecodeSubscription(stored bson.D) Subscription {
 	s := Subscription{Policy: decodePolicy(stored)}
 	s.Audited = decodeAudited(stored, s.Policy.Version)
+	s.AuditedFrom = cmp.Or(decodeAuditedFrom(stored, s.Policy.Version), s.Audited.Sequence)
 	for _, field := range stored {
 		switch field.Key {
 		case "_id":

@@ -61,11 +61,15 @@ func (r *Retention) keepsForever(topic *subscription.Topic) bool {
 	return !expires
 }
 
-// expiryOf returns the delivery's expiry, which is never before the fast path's deadline. That
-// deadline can be far in the future if cluster time is ahead of the primary's clock.
+// expiryOf returns the delivery's expiry, which is never before the deadlines of the fast path and
+// of the audit. Those can be far in the future if cluster time is ahead of the primary's clock.
 func (r *Retention) expiryOf(delivery lifecycle.Delivery) lifecycle.Expiry {
-	kept, _ := r.of(r.topics.Find(delivery.Topic))
+	topic := r.topics.Find(delivery.Topic)
+	kept, _ := r.of(topic)
 	at := max(delivery.Ended()+bson.DateTime(kept), lifecycle.FastPathDeadline(delivery.EventPosition().Sequence))
+	if topic.Policy.Audits() && !delivery.Legacy {
+		at = max(at, topic.Policy.AuditDeadline(delivery.OrderKey))
+	}
 	return lifecycle.Expiry{Delivery: delivery.ID, RetriedAfter: delivery.RetriedAfter, At: at}
 }
 

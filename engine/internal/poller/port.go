@@ -25,8 +25,7 @@ type port struct {
 	feed     *discovery.Feed
 	fastPath bool
 	held     *lease.Lease
-	granted  bson.DateTime          // when held was granted, by the database's clock
-	leased   lifecycle.Subscription // as it was then
+	granted  bson.DateTime // when held was granted, by the database's clock
 }
 
 // discover runs discovery on the result of a scan's i-th topic. It reports whether there may be
@@ -85,15 +84,19 @@ func (p *port) Acquire() (*discovery.Lease, error) {
 	if held == nil {
 		return nil, p.backOff()
 	}
-	p.held, p.granted = held, lifecycle.After(held.Ends, -held.Span)
+	p.hold(held)
 	stored := lifecycle.DecodeSubscription(found)
-	p.leased = stored
 	p.topic.Follow(stored)
 	p.feed.SetCursor(stored.CursorOf(p.feed))
 	if slices.ContainsFunc(stored.Skipped, func(event lifecycle.Position) bool { return !p.topic.Knows(event) }) {
 		p.topic.Skip(stored.Skipped) // or every scan would find them again
 	}
 	return &discovery.Lease{Cursor: p.feed.Cursor, Moved: stored.Moved, Skipped: stored.Skipped}, nil
+}
+
+func (p *port) hold(held *lease.Lease) {
+	p.held = held
+	p.granted = lifecycle.After(held.Ends, -held.Span)
 }
 
 // backOff leaves the topic to the holder of the lease, which may create work for this process. No
@@ -124,17 +127,23 @@ func (p *port) runUnderLease(command store.Command) (store.Reply, error) {
 // renewIfHalfOver renews the discovery lease once half of it has elapsed. It doubles the span each
 // time, so a pass can take any number of commands.
 func (p *port) renewIfHalfOver() error {
-	sent, span := p.Now(), min(2*p.held.Span, p.LockTimeout)
-	if p.held.Deadline-sent > p.held.Span/2 {
+	if p.held.Deadline-p.Now() > p.held.Span/2 {
 		return nil
 	}
+	_, err := p.renew()
+	return err
+}
+
+// renew returns the subscription in its reply.
+func (p *port) renew() (store.Reply, error) {
+	sent, span := p.Now(), min(2*p.held.Span, p.LockTimeout)
 	reply, err := p.Run(p.Context, p.Commands.RenewLease(lifecycle.DiscoveryLease, p.topic.ID, p.held.Token, span))
 	if reply.Document == nil {
-		return cmp.Or(err, p.leaseLost())
+		return reply, cmp.Or(err, p.leaseLost())
 	}
 	p.held.Span, p.held.Deadline = span, lease.Deadline(sent, span)
 	p.held.Ends = lifecycle.DiscoveryLease.EndIn(reply.Document)
-	return nil
+	return reply, nil
 }
 
 func (p *port) leaseLost() error {

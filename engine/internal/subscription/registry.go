@@ -174,7 +174,9 @@ func (r *Registry) RestoreIfDeleted(ctx context.Context, topic *Topic) error {
 	topic.nextCheck = now + r.PollInterval
 	found, err := r.FindOne(ctx, r.Commands.FindSubscription(topic.Name))
 	if found != nil {
-		topic.ID = lifecycle.DecodeSubscription(found).ID // another replica may have restored it
+		stored := lifecycle.DecodeSubscription(found) // another replica may have restored it
+		topic.ID = stored.ID
+		topic.Audited = stored.Audited
 	}
 	if found != nil || err != nil {
 		return err
@@ -182,6 +184,7 @@ func (r *Registry) RestoreIfDeleted(ctx context.Context, topic *Topic) error {
 	if err := r.Indexes.Check(ctx, r.Commands.Subscriptions); err != nil {
 		return err
 	}
+	topic.Audited = lifecycle.Position{}
 	known := lifecycle.Subscription{
 		ID: r.Host.NewID(), Policy: topic.Policy, Cursor: topic.Stamped.Cursor, LegacyCursor: topic.Legacy.Cursor,
 		Moved: topic.Stamped.Moved, Skipped: topic.skipped, DueDates: topic.DueDates,

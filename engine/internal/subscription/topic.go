@@ -60,7 +60,7 @@ type Hints struct {
 	QuietUntil    time.Duration  // the topic is only probed until this time
 	LegacyScanned bool           // legacy events were scanned since Subscribe
 	LegacyBlocked bool           // a legacy scan found the discovery lease taken
-	Auditing      bool           // the audit's last page was full
+	Auditing      bool           // the topic is queued for the audit
 }
 
 // Timers pace periodic work on a topic.
@@ -95,13 +95,13 @@ func (t *Topic) Knows(event lifecycle.Position) bool { return t.FeedOf(event).Kn
 func (t *Topic) Learn(stored lifecycle.Policy) {
 	if stored.Version > t.Policy.Version && stored.Compatible(t.Policy) {
 		t.Policy = stored
-		t.Audited = lifecycle.Position{}
 	}
 }
 
 // Follow adopts what other processes may have changed in the subscription.
 func (t *Topic) Follow(stored lifecycle.Subscription) {
 	t.Learn(stored.Policy)
+	t.Audited = stored.Audited
 	t.DueDates = stored.DueDates
 	if stored.Predecessors != nil {
 		t.Predecessors = stored.Predecessors
