@@ -45,12 +45,14 @@ func TestTheSweepKeepsEveryInvariant(t *testing.T) {
 	}
 
 	runs := 0
-	for s := sweep.New(*sweepSeed); len(s.Cases()) > 0; {
+	s := sweep.New(*sweepSeed)
+	for len(s.Cases()) > 0 {
 		r := newRound(s.Cases(), mutants)
 		r.finish(t, s.Round(r.run))
 		runs += len(r.probed)
 	}
 	t.Logf("the sweep has %d runs", runs)
+	checkReach(t, s)
 	if mutants.closed {
 		t.Log("no mutant was hunted: that takes LONG_TESTS=mutants, and the default seed")
 		return

@@ -54,7 +54,7 @@ func (l *load) suits(kind faults.Kind) bool {
 
 // actionsAt lists the actions to try at a visit.
 func (l *load) actionsAt(v *visit) (list []faults.Fault) {
-	if !l.takesActions() || !v.isStep() || v.Time > lastAction {
+	if !l.takesActions() || !l.triesAllAt(v) || v.Time > l.Workload.RunUntil+lastAction {
 		return nil
 	}
 	for _, entry := range faults.Actions {
@@ -76,14 +76,16 @@ func (l *load) actionsAt(v *visit) (list []faults.Fault) {
 
 // isStep holds for a handler's effect, and for the engine's commands once it has started.
 func (v *visit) isStep() bool {
-	return v.Point == protocol.Effect || (v.Call && v.Of(faultspec.Engine) && !strings.HasPrefix(v.Point, "startup."))
+	return v.Point == protocol.Effect || (v.isCommand() && !strings.HasPrefix(v.Point, "startup."))
 }
+
+func (v *visit) isCommand() bool { return v.Call && v.Of(faultspec.Engine) }
 
 // actions returns a candidate for each action at a visit of a load's run.
 func (f *finished) actions(v visit) (all []*node) {
 	for _, action := range f.load.actionsAt(&v) {
 		child := &node{load: f.load, parent: f, fault: streak{action, 1}, visit: &v}
-		child.aim = aim{step: v.site.step, kind: action.Kind, position: action.Position}
+		child.aim = aim{step: v.site.step, kind: action.Kind, position: action.Position, lasting: f.load.lasting}
 		all = append(all, child)
 	}
 	return all

@@ -12,10 +12,10 @@ import (
 
 // An aim is what a run is for: one kind of fault at one step.
 type aim struct {
-	step    step
-	kind    faults.Kind
-	streak  int  // its length
-	extreme bool // the load is
+	step             step
+	kind             faults.Kind
+	streak           int  // its length
+	extreme, lasting bool // the load is
 	// landing is the write after which a delay ends. It is empty for the longest delay, and for
 	// faults that are no delay.
 	landing string
@@ -58,6 +58,7 @@ func (n *node) successors(j *journal.Journal) (all []*node) {
 	if n.fault.Kind.IsAction() { // an earlier fault would move it
 		visits = visits[slices.IndexFunc(visits, n.firesAt)+1:]
 	}
+	visits = slices.DeleteFunc(visits, n.load.leavesToOthers)
 	for _, v := range onePerSite(visits, n.load.aimsAtLastVisit) {
 		if n.isRoot() || !n.parent.visited[v.site] {
 			all = append(all, parent.children(v, writes)...)
@@ -74,7 +75,7 @@ func (f *finished) children(v visit, writes []write) (all []*node) {
 	landings := v.landings(writes)
 	for _, fault := range f.load.faultsAt(&v) {
 		child := &node{load: f.load, parent: f, fault: fault, visit: &v}
-		child.aim = aim{step: v.site.step, kind: fault.Kind, streak: fault.length, extreme: f.load.extreme}
+		child.aim = aim{step: v.site.step, kind: fault.Kind, streak: fault.length, extreme: f.load.extreme, lasting: f.load.lasting}
 		if fault.Kind == faults.LateCommand && v.site.matched {
 			child.expected = landings
 		}
@@ -90,6 +91,12 @@ func (l *load) faultsAt(v *visit) (list []streak) {
 		fault.Span = span
 		list = append(list, l.streaksOf(fault)...)
 	}
+	if !l.triesAllAt(v) {
+		if v.isCommand() {
+			add(faults.LoseCall, faults.Before, 0)
+		}
+		return list
+	}
 	if v.Point == protocol.Effect {
 		add(faults.Crash, faults.After, l.downtime())
 		add(faults.Freeze, faults.Before, longestDelay)
@@ -98,9 +105,6 @@ func (l *load) faultsAt(v *visit) (list []streak) {
 			add(faults.Unlock, faults.Before, 0)
 		}
 		return list
-	}
-	if !v.isStep() {
-		return nil
 	}
 	add(faults.LoseCall, faults.Before, 0)
 	writes := v.Has(operation.Writes)

@@ -58,7 +58,7 @@ func (n *node) near(visits []visit) (near []visit) {
 	for _, v := range visits[at+1:] {
 		isAbout := func(subject string) bool { return slices.Contains(v.subjects, subject) }
 		isRelated := len(v.subjects) == 0 || len(n.visit.subjects) == 0 || slices.ContainsFunc(n.visit.subjects, isAbout)
-		if v.isStep() && (v.site.matched || !v.Call) && isRelated && len(near) < burstSteps {
+		if n.load.triesAllAt(&v) && (v.site.matched || !v.Call) && isRelated && len(near) < burstSteps {
 			near = append(near, v)
 		}
 	}

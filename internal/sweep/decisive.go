@@ -230,9 +230,11 @@ var decisiveRuns = []decisiveRun{
 		},
 	},
 	{
-		why:      "only polls find an event, with pages that the event at the cursor would fill",
-		workload: scenarios.Workload{DiscoveryBatch: 1, Topics: topics{{Events: 3, Pause: 30 * time.Second}}},
-		faults:   []string{"drop-notifications process=worker-1 count=2"},
+		why: "only polls find an event, with pages that the event at the cursor would fill",
+		workload: scenarios.Workload{
+			DiscoveryBatch: 1, Workers: 3, TransactionFor: 7 * time.Second, Topics: topics{{Events: 2, Pause: 30 * time.Second}},
+		},
+		faults: []string{"drop-notifications process=worker-1 count=2"},
 	},
 }
 

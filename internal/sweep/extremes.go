@@ -41,7 +41,7 @@ func shortestBackoff(l *load) {
 // extremeLoads returns a load for each combination of the enumerated settings, with features of its
 // own and some of the minimums.
 func extremeLoads(seed uint64) (all []*load) {
-	for number := range combinations() {
+	for number := range combinations(enumerated) {
 		random := rand.New(rand.NewPCG(^seed, uint64(number)))
 		l := drawLoad(random, number, slices.Concat(drawn, minimums))
 		if do := &l.topic().Do; do.Time > lease {

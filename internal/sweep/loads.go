@@ -30,6 +30,7 @@ type load struct {
 	// aimsAtLastVisit puts faults at the last visit of each site, instead of the first.
 	aimsAtLastVisit bool
 	extreme         bool // see extremes.go
+	lasting         bool // see lasting.go
 	// restartsLate keeps a crashed process down until its leases expire and cursors have moved.
 	restartsLate bool
 }
@@ -137,10 +138,10 @@ var drawn = []setting{
 	{{28, nil}, {1, upgrade}, {1, rollBack}}, // deploys that take longer than an action
 }
 
-// combinations counts those of the enumerated settings.
-func combinations() int {
+// combinations counts those of the settings.
+func combinations(settings []setting) int {
 	count := 1
-	for _, s := range enumerated {
+	for _, s := range settings {
 		count *= len(s.lots())
 	}
 	return count
@@ -148,10 +149,10 @@ func combinations() int {
 
 // loadsOf returns the loads of a seed.
 func loadsOf(seed uint64) (all []*load) {
-	for number := range combinations() {
+	for number := range combinations(enumerated) {
 		all = append(all, drawLoad(rand.New(rand.NewPCG(seed, uint64(number))), number, drawn))
 	}
-	return slices.Concat(all, fixedLoads(seed), extremeLoads(seed))
+	return slices.Concat(all, fixedLoads(seed), extremeLoads(seed), lastingLoads(seed))
 }
 
 // fixedLoads reach the rarest steps.
@@ -167,6 +168,12 @@ func fixedLoads(seed uint64) (all []*load) {
 
 // drawLoad returns the load with a combination of the enumerated settings, and draws the others.
 func drawLoad(random *rand.Rand, combination int, others []setting) *load {
+	l := newLoad(random)
+	l.configure(random, enumerated, combination, others)
+	return l
+}
+
+func newLoad(random *rand.Rand) *load {
 	l := &load{}
 	l.Seed = 1 + random.Uint64N(1<<32)
 	l.Plan.Schedule = faults.Seeded
@@ -176,6 +183,11 @@ func drawLoad(random *rand.Rand, combination int, others []setting) *load {
 			Name: "orders", Events: 1, Options: engine.SubscribeOptions{MaxRetries: 1, RetryDelay: time.Second},
 		}},
 	}
+	return l
+}
+
+// configure applies one combination of the combined settings, and draws the others.
+func (l *load) configure(random *rand.Rand, combined []setting, combination int, others []setting) {
 	trait := traits(1)
 	choose := func(s setting, lot int) {
 		chosen := s.lots()[lot]
@@ -190,14 +202,13 @@ func drawLoad(random *rand.Rand, combination int, others []setting) *load {
 			trait <<= 1
 		}
 	}
-	for _, s := range enumerated {
+	for _, s := range combined {
 		choose(s, combination%len(s.lots()))
 		combination /= len(s.lots())
 	}
 	for _, s := range others {
 		choose(s, random.IntN(len(s.lots())))
 	}
-	return l
 }
 
 func inARow(l *load) {

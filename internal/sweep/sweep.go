@@ -7,6 +7,7 @@
 // delay just after another write (aims.go). Of the many runs that could try one fault at one step,
 // it takes the few that differ most (choice.go). Half of the workloads have the smallest limits,
 // and their faults repeat (extremes.go). Some runs get several faults close together (bursts.go).
+// Some workloads last until the engine's periodic work is due (lasting.go).
 package sweep
 
 import (
