@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"math/big"
 	"reflect"
-	"regexp"
 	"strconv"
 )
 
@@ -16,24 +15,44 @@ import (
 //
 // A number in an interface is replayed as a float64, unless that would change its value, as with a
 // large ID. It is then an int64, a uint64 or a [json.Number], whichever is the first to hold it.
+// What a MarshalJSON method writes without a fraction or an exponent counts as an integer.
 func JSON[T any]() Codec[T] { return jsonCodec[T]{} }
 
 type jsonCodec[T any] struct{}
 
 func (jsonCodec[T]) Encode(value T) ([]byte, error) {
 	encoded, err := json.Marshal(value)
-	if err != nil || !longNumber.Match(encoded) {
+	if err != nil || !hasLongNumber(encoded) {
 		return encoded, err
 	}
 	return markIntegers(reflect.ValueOf(&value).Elem(), encoded)
 }
 
-// longNumber matches every number with more digits, or a larger exponent, than a float64 is sure to
-// keep.
-var longNumber = regexp.MustCompile(`[0-9.]{16}|[0-9][eE][-+]?[0-9]{3}`)
+// hasLongNumber reports whether the JSON may have a number with more digits, or a larger exponent,
+// than a float64 is sure to keep. Every result passes through it, and a regular expression would
+// take longer than the encoding.
+func hasLongNumber(text []byte) bool {
+	const longMantissa, longExponent = 16, 3
+	needed := longMantissa
+	for _, c := range text {
+		switch {
+		case ('0' <= c && c <= '9') || c == '.':
+			needed--
+		case (c == 'e' || c == 'E') && needed < longMantissa:
+			needed = longExponent
+		case (c == '+' || c == '-') && needed == longExponent:
+		default:
+			needed = longMantissa
+		}
+		if needed == 0 {
+			return true
+		}
+	}
+	return false
+}
 
 func (jsonCodec[T]) Decode(stored []byte) (value T, err error) {
-	if !longNumber.Match(stored) || !json.Valid(stored) {
+	if !hasLongNumber(stored) || !json.Valid(stored) {
 		err = json.Unmarshal(stored, &value)
 		return value, err
 	}
