@@ -17,7 +17,7 @@ import (
 
 const (
 	slowPoll = 20 * time.Second
-	// lastsFor is longer than the audit of every event, and than the wait for a check of the indexes.
+	// lastsFor includes the audit of every event, and a check of the indexes.
 	lastsFor = 5*time.Minute + 2*slowPoll
 )
 
