@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
@@ -76,10 +75,10 @@ func (w *World) CrashTable(subject crashtable.Subject) *crashtable.Run {
 		w.refuse(errors.New("a crash table needs the deterministic runtime. " + notSimulated()))
 	}
 	if w.table.usual == nil { // an application knows its scenes only afterwards
-		w.refuse(&crashtable.NeedsUsual{Learn: subject.Learn, StartOf: subject.StartOf})
+		w.refuse(&crashtable.NeedsUsual{Learn: subject.Learn, SceneOf: subject.SceneOf})
 	}
-	if names := subject.SceneNames(); w.table.scene != "" && !slices.Contains(names, strings.TrimSuffix(w.table.scene, crashtable.ControlSuffix)) {
-		w.refuse(fmt.Errorf("the plan has the scene %q, but this adapter and its claims have %q", w.table.scene, names))
+	if w.table.scene != "" && !subject.HasScene(w.table.scene) {
+		w.refuse(fmt.Errorf("the plan has the scene %q, but this adapter and its claims have %q", w.table.scene, subject.SceneNames()))
 	}
 	test := w.tableTest()
 	if test.Scene == crashtable.Generated {

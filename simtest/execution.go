@@ -43,7 +43,7 @@ type execution struct {
 
 func (s subject) executionOf(request runner.Request) execution {
 	usual := s.seen.usual.For(request.Trial, s.run)
-	s = s.startingAs(s.seen.usual.StartOf(request.Plan.Scene))
+	s = s.startingAs(s.seen.usual.SceneOf(request.Plan.Scene).Start)
 	s.options.KeepGoing = s.options.KeepGoing || request.KeepGoing
 	if request.Patient && s.options.Limit < defaultLimit {
 		s.options.Limit = 0 // the user's would cut the extra time short

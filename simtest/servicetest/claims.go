@@ -6,6 +6,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
 )
 
 // What a test may claim of its service.
@@ -72,7 +73,7 @@ func (c Claims) guarantees() crashtable.Guarantees {
 // subject returns what all tables of a service have in common.
 func (c Claims) subject(workers [][]string, effects []history.NamedEffect) crashtable.Subject {
 	return crashtable.Subject{
-		Title: "service", Guarantees: c.guarantees(), Workers: workers, Helpers: []string{client, observer}, TableDespiteFailure: true,
+		Title: "service", Guarantees: c.guarantees(), Workers: workers, Helpers: []string{traffic.Client, traffic.Observer}, TableDespiteFailure: true,
 		Rules: history.Rules{
 			Recovery: c.Recovery, CallTimeout: c.CallTimeout,
 			Effects: effects, Deduplicates: c.Deduplicates, NeverRepeats: c.NeverRepeats,

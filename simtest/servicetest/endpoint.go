@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
 )
 
 // Endpoint adapts an endpoint, a webhook receiver, an outbox or a consumer: anything that turns a
@@ -124,5 +125,5 @@ func (e Endpoint) check() error {
 	case e.Port < 0 || e.Port > 65535:
 		return fmt.Errorf("servicetest: Endpoint.Port is %d, but must be from 1 to 65535, or 0 for the default of 80", e.Port)
 	}
-	return counters(e.Effects).check()
+	return traffic.Counters(e.Effects).Check()
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
 )
 
 // The rows of an endpoint's table.
@@ -15,11 +16,11 @@ const (
 	beforeEffect = "before the effect"
 	atEffect     = "at the effect"
 	afterEffect  = "after the effect"
-	atStartUp    = "at start-up"
+	atStartUp    = rows.AtStartUp
 	inWorkers    = "in other processes"
-	sentAgain    = "sent again"
-	twoAtOnce    = "two at once"
-	afterFailure = "after a failure"
+	sentAgain    = rows.SentAgain
+	twoAtOnce    = rows.TwoAtOnce
+	afterFailure = rows.AfterFailure
 	amongOthers  = "among others"
 )
 
@@ -35,16 +36,16 @@ const (
 	sendSeveral     // three new requests at once, two of them to the same replica
 )
 
-type scene struct {
+type endpointScene struct {
 	crashtable.Scene
 	acts  []act
 	spans func(*endpointDriver) []crashtable.Span
 }
 
-func endpointScenes(claims Claims, endpoint Endpoint) []scene {
-	var scenes []scene
+func endpointScenes(claims Claims, endpoint Endpoint) []endpointScene {
+	var scenes []endpointScene
 	add := func(name string, spans func(*endpointDriver) []crashtable.Span, windows []string, acts ...act) {
-		scenes = append(scenes, scene{crashtable.Scene{Name: name, Windows: windows}, acts, spans})
+		scenes = append(scenes, endpointScene{crashtable.Scene{Name: name, Windows: windows}, acts, spans})
 	}
 	windows := []string{beforeEffect, atEffect, afterEffect}
 	if len(endpoint.Workers) > 0 {
@@ -68,11 +69,11 @@ func endpointScenes(claims Claims, endpoint Endpoint) []scene {
 }
 
 // sceneOf returns the scene of a plan.
-func sceneOf(scenes []scene, name string) scene {
-	if i := slices.IndexFunc(scenes, func(s scene) bool { return s.Name == name }); i >= 0 {
+func sceneOf(scenes []endpointScene, name string) endpointScene {
+	if i := slices.IndexFunc(scenes, func(s endpointScene) bool { return s.Name == name }); i >= 0 {
 		return scenes[i]
 	}
-	var all scene
+	var all endpointScene
 	for _, s := range scenes[1:] {
 		all.acts = append(all.acts, s.acts...)
 	}
@@ -83,7 +84,7 @@ func sceneOf(scenes []scene, name string) scene {
 }
 
 func (d *endpointDriver) spans() []crashtable.Span {
-	return append(d.scene.spans(d), span("", crashtable.Idle, "", d.idle, d.run.FirstCheckup))
+	return append(d.scene.spans(d), span("", crashtable.Idle, "", d.Idle, d.Run.FirstCheckup))
 }
 
 func span(window string, shape crashtable.Shape, process string, from, to crashtable.Moment) crashtable.Span {
@@ -94,7 +95,7 @@ func span(window string, shape crashtable.Shape, process string, from, to crasht
 func (d *endpointDriver) waySpans() []crashtable.Span {
 	spans := d.requestSpans()
 	for _, worker := range slices.Concat(d.endpoint.Workers...) {
-		spans = append(spans, span(inWorkers, crashtable.Working, worker, d.requests[0].deliveries[0].Submitted, d.idle))
+		spans = append(spans, span(inWorkers, crashtable.Working, worker, d.Requests[0].Deliveries[0].Submitted, d.Idle))
 	}
 	return spans
 }
@@ -102,11 +103,11 @@ func (d *endpointDriver) waySpans() []crashtable.Span {
 // requestSpans divides a request at the call that has its effect. If that comes after the answer,
 // a relay or a consumer has first had to fetch the request.
 func (d *endpointDriver) requestSpans() []crashtable.Span {
-	r := d.requests[0]
+	r := d.Requests[0]
 	if len(r.Effects) == 0 || len(r.Effects[0].Causes) == 0 { // its loss is accepted, or no call has caused it
-		return d.serving(beforeEffect, r.deliveries[0].Submitted)
+		return d.serving(beforeEffect, r.Deliveries[0].Submitted)
 	}
-	first, call := r.deliveries[0], r.Effects[0].Causes[0]
+	first, call := r.Deliveries[0], r.Effects[0].Causes[0]
 	justBefore := crashtable.Moment{Event: call.At.Event - 1, Time: call.At.Time}
 	spans := []crashtable.Span{span(beforeEffect, crashtable.Serving, replicas[0], first.Submitted, justBefore)}
 	if first.Answered.Event < call.At.Event {
@@ -120,15 +121,15 @@ func (d *endpointDriver) requestSpans() []crashtable.Span {
 	answered := crashtable.Moment{Event: call.At.Event, Time: call.Answered}
 	return append(spans,
 		span(atEffect, crashtable.Serving, call.Process, justBefore, call.At),
-		span(afterEffect, crashtable.Trailing, call.Process, answered, d.idle))
+		span(afterEffect, crashtable.Trailing, call.Process, answered, d.Idle))
 }
 
 func (d *endpointDriver) againSpans() []crashtable.Span {
-	return d.serving(sentAgain, d.requests[0].deliveries[1].Submitted)
+	return d.serving(sentAgain, d.Requests[0].Deliveries[1].Submitted)
 }
 
 func (d *endpointDriver) twiceSpans() []crashtable.Span {
-	spans := d.serving(twoAtOnce, d.requests[0].deliveries[0].Submitted)
+	spans := d.serving(twoAtOnce, d.Requests[0].Deliveries[0].Submitted)
 	for i := range spans {
 		spans[i].Effort = crashtable.Racing
 	}
@@ -136,17 +137,17 @@ func (d *endpointDriver) twiceSpans() []crashtable.Span {
 }
 
 func (d *endpointDriver) failureSpans() []crashtable.Span {
-	return d.serving(afterFailure, d.requests[0].declined)
+	return d.serving(afterFailure, d.Requests[0].Declined)
 }
 
 // severalSpans covers the first request until its answer, and the work in the background from the
 // first effect to the last. The calls before and after those are as for a single request.
 func (d *endpointDriver) severalSpans() []crashtable.Span {
-	first := d.requests[0].deliveries[0]
+	first := d.Requests[0].Deliveries[0]
 	spans := []crashtable.Span{span(amongOthers, crashtable.Serving, replicas[0], first.Submitted, first.Answered)}
 	var calls []*history.Call
-	for _, r := range d.requests {
-		if !r.checks && r.hasBackgroundEffect() && len(r.Effects[0].Causes) > 0 {
+	for _, r := range d.Requests {
+		if !r.Checks && hasBackgroundEffect(r) && len(r.Effects[0].Causes) > 0 {
 			calls = append(calls, r.Effects[0].Causes[0])
 		}
 	}
@@ -160,7 +161,7 @@ func (d *endpointDriver) severalSpans() []crashtable.Span {
 
 // serving returns a span for each replica, until the end of the scene.
 func (d *endpointDriver) serving(window string, from crashtable.Moment) []crashtable.Span {
-	first := span(window, crashtable.Serving, replicas[0], from, d.idle)
+	first := span(window, crashtable.Serving, replicas[0], from, d.Idle)
 	second := first
 	second.Process = replicas[1]
 	return []crashtable.Span{first, second}
@@ -168,8 +169,8 @@ func (d *endpointDriver) serving(window string, from crashtable.Moment) []crasht
 
 func (d *endpointDriver) startSpans() []crashtable.Span {
 	var spans []crashtable.Span
-	for _, group := range d.run.Subject.Workers {
-		spans = append(spans, span(atStartUp, crashtable.Starting, group[0], crashtable.Moment{}, d.idle))
+	for _, group := range d.Run.Subject.Workers {
+		spans = append(spans, span(atStartUp, crashtable.Starting, group[0], crashtable.Moment{}, d.Idle))
 	}
 	return spans
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
 )
 
 var replicas = []string{"replica-1", "replica-2"}
@@ -28,8 +29,8 @@ func buildEndpoint(claims Claims, open func(*simtest.World) Endpoint) func(*simt
 			w.Stores().Fail(err)
 			return
 		}
-		w.Go(client, d.sendAll)
-		w.Driver(client)
+		w.Go(traffic.Client, d.SendAll)
+		w.Driver(traffic.Client)
 		for _, name := range replicas {
 			switch {
 			case endpoint.hasProgram():
@@ -40,7 +41,7 @@ func buildEndpoint(claims Claims, open func(*simtest.World) Endpoint) func(*simt
 				w.Go(name, endpoint.Run)
 			}
 		}
-		w.Client(observer, func(ctx context.Context, p *simtest.Process) error { return d.run.Watch(ctx, actorOf(p), d) })
+		w.Client(traffic.Observer, func(ctx context.Context, p *simtest.Process) error { return d.Run.Watch(ctx, traffic.ActorOf(p), d) })
 		if endpoint.Host != "" {
 			w.Serve(endpoint.Host, d)
 		}
@@ -50,9 +51,9 @@ func buildEndpoint(claims Claims, open func(*simtest.World) Endpoint) func(*simt
 			}
 		}
 		if all := endpoint.counters(); len(all) > 0 {
-			w.Always("Service.Count", d.recount(all))
+			w.Always("Service.Count", d.Recount(all))
 		}
-		if err := d.run.CheckWorkers(); err != nil {
+		if err := d.Run.CheckWorkers(); err != nil {
 			w.Stores().Fail(fmt.Errorf("servicetest: Workers: %w", err))
 		}
 	}
@@ -62,33 +63,33 @@ func newEndpointDriver(w *simtest.World, claims Claims, endpoint Endpoint) (*end
 	if err := endpoint.check(); err != nil {
 		return nil, err
 	}
-	d := &endpointDriver{claims: claims, endpoint: endpoint, numbered: map[int]*request{}}
-	d.recovery = claims.Recovery
-	d.isFinal = func(_ *delivery, err error) bool { return hasStatus(err, endpoint.Final) }
+	d := &endpointDriver{claims: claims, endpoint: endpoint, numbered: map[int]*traffic.Request{}}
+	d.Recovery = claims.Recovery
+	d.IsFinal = func(_ *traffic.Delivery, err error) bool { return traffic.HasStatus(err, endpoint.Final) }
 	subject := claims.subject(append([][]string{replicas}, endpoint.Workers...), endpoint.effects())
 	subject.Guarantees.AddAlone("replica")
 	subject.Spans = d.spans
 	subject.OutageIn = atEffect
 	subject.Unreached = "its name in the adapter's Workers"
-	subject.Grammar = grammar(1, len(replicas), endpoint.Host != "")
+	subject.Grammar = traffic.Grammar(1, len(replicas), endpoint.Host != "")
 	if claims.deduplicates() {
-		subject.Grammar = grammar(3, len(replicas), endpoint.Host != "")
+		subject.Grammar = traffic.Grammar(3, len(replicas), endpoint.Host != "")
 	}
 	scenes := endpointScenes(claims, endpoint)
 	for _, s := range scenes {
 		subject.Scenes = append(subject.Scenes, s.Scene)
 	}
-	d.run = w.CrashTable(subject)
-	if d.run.Scene != crashtable.Generated {
-		d.scene = sceneOf(scenes, d.run.Scene)
+	d.Run = w.CrashTable(subject)
+	if d.Run.Scene != crashtable.Generated {
+		d.scene = sceneOf(scenes, d.Run.Scene)
 	}
 	var err error
-	d.ops, err = d.run.GeneratedOps()
+	d.ops, err = traffic.Generated(d.Run)
 	return d, err
 }
 
-func (e Endpoint) counters() counters {
-	all := counters{}
+func (e Endpoint) counters() traffic.Counters {
+	all := traffic.Counters{}
 	maps.Copy(all, e.Effects)
 	if e.Count != nil {
 		all[""] = e.Count
@@ -101,7 +102,7 @@ func (e Endpoint) effects() []history.NamedEffect {
 	if e.Count == nil && e.Host != "" {
 		all = append(all, history.NamedEffect{Hint: fmt.Sprintf("no request to %s, other than a GET, has had its ID", e.Host)})
 	}
-	for _, name := range e.counters().names() {
+	for _, name := range e.counters().Names() {
 		all = append(all, history.NamedEffect{Name: name})
 	}
 	return all
@@ -140,40 +141,41 @@ func (e Endpoint) send(ctx context.Context, p *simtest.Process, replica, id stri
 	request.RequestURI = ""
 	request.URL.Scheme = "http"
 	request.URL.Host = net.JoinHostPort(replica, fmt.Sprint(e.port()))
-	return roundTrip(request)
+	_, err := traffic.Exchange(request)
+	return err
 }
 
 // ServeHTTP is Endpoint.Host.
 func (d *endpointDriver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	head, _ := httputil.DumpRequest(r, false) // only a body can fail
-	text := append(head, bodyOf(r)...)
+	text := append(head, traffic.BodyOf(r)...)
 	isEffect := d.endpoint.isEffect(r)
 	var decision backend.Decision
-	d.run.Serve(func(causes []*history.Call) {
+	d.Run.Serve(func(causes []*history.Call) {
 		if isEffect {
 			decision = d.receive(string(text), causes)
 		}
 	})
 	if decision.Declined {
-		decline(w)
+		traffic.Decline(w)
 	} else {
-		reply(d.endpoint.Reply, w, r)
+		traffic.Reply(d.endpoint.Reply, w, r)
 	}
 	if decision.Takes > 0 {
-		d.run.DelayReply(decision.Takes)
+		d.Run.DelayReply(decision.Takes)
 	}
 }
 
 // decide is ServeHTTP for a backend.Host.
 func (d *endpointDriver) decide(effect backend.Effect) (decision backend.Decision) {
-	d.run.ServeOp(effect.Op, func(causes []*history.Call) { decision = d.receive(effect.Text, causes) })
+	d.Run.ServeOp(effect.Op, func(causes []*history.Call) { decision = d.receive(effect.Text, causes) })
 	return decision
 }
 
 // receive takes a call as the effect of each request whose ID it has.
 func (d *endpointDriver) receive(text string, causes []*history.Call) (decision backend.Decision) {
-	for _, request := range d.requests {
-		if strings.Contains(text, request.id) {
+	for _, request := range d.Requests {
+		if strings.Contains(text, request.ID) {
 			decision.Takes = history.EffectTakes
 			decision.Declined = d.reachesHost(request, causes) || decision.Declined
 		}
@@ -183,21 +185,21 @@ func (d *endpointDriver) receive(text string, causes []*history.Call) (decision 
 
 func (e Endpoint) isEffect(r *http.Request) bool {
 	if e.IsEffect == nil {
-		return !isRead(r)
+		return !traffic.IsRead(r)
 	}
 	return e.IsEffect(r.Method, r.URL.Path)
 }
 
 // reachesHost reports whether the host declines a request's effect.
-func (d *endpointDriver) reachesHost(r *request, causes []*history.Call) (declined bool) {
-	if r.fails && !r.declined.IsSet() {
-		r.declined = d.run.Advance()
-		d.run.Record(history.Entry{Kind: history.Decline})
-		d.active = d.run.Now
+func (d *endpointDriver) reachesHost(r *traffic.Request, causes []*history.Call) (declined bool) {
+	if r.Fails && !r.Declined.IsSet() {
+		r.Declined = d.Run.Advance()
+		d.Run.Record(history.Entry{Kind: history.Decline})
+		d.Active = d.Run.Now
 		return true
 	}
 	if d.endpoint.Count == nil {
-		d.happened(r, "", causes)
+		d.Happened(r, "", causes)
 	}
 	return false
 }

@@ -1,19 +1,10 @@
 package servicetest
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
-	"net"
 	"net/http"
-	"net/url"
-	"slices"
-	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/core/history"
-	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
@@ -50,71 +41,4 @@ func (r Request) With(header, value string) Request {
 	}
 	r.Header.Set(header, value)
 	return r
-}
-
-// check quotes no URL, which may have a secret.
-func (r Request) check(roles []string) error {
-	if (r.URL == "") == (r.Send == nil) {
-		return errors.New("a Request needs exactly one of URL and Send")
-	}
-	if r.Send == nil && (r.parsed().Scheme != "http" || !slices.Contains(roles, r.parsed().Hostname())) {
-		return fmt.Errorf("the URL of a Request must begin with http:// and one of the names %q", roles)
-	}
-	return nil
-}
-
-func (r Request) parsed() *url.URL {
-	parsed, err := url.Parse(r.URL)
-	if err != nil {
-		return &url.URL{}
-	}
-	return parsed
-}
-
-// namesOf numbers the requests that would have one name.
-func namesOf(requests []Request) (names []string) {
-	for _, r := range requests {
-		names = append(names, r.nameAfter(names))
-	}
-	return names
-}
-
-func (r Request) nameAfter(earlier []string) string {
-	name := state.Safe(r.Name)
-	if name == "" && r.Send == nil {
-		name = cmp.Or(r.Method, http.MethodGet) + " " + state.General(r.parsed().Path)
-	}
-	name = cmp.Or(name, "request")
-	if slices.Contains(earlier, name) {
-		return fmt.Sprintf("%s(%d)", name, len(earlier)+1)
-	}
-	return name
-}
-
-// send makes one try. jar may be nil.
-func (r Request) send(ctx context.Context, p *simtest.Process, replica string, jar http.CookieJar) (history.Reply, error) {
-	if r.Send != nil {
-		return history.Reply{}, r.Send(ctx, p)
-	}
-	request, err := http.NewRequestWithContext(ctx, r.Method, r.URL, strings.NewReader(r.Body))
-	if err != nil {
-		return history.Reply{}, err
-	}
-	for name, values := range r.Header {
-		request.Header[http.CanonicalHeaderKey(name)] = slices.Clone(values)
-	}
-	if user := request.URL.User; user != nil && request.Header.Get("Authorization") == "" { // as http.Client does
-		password, _ := user.Password()
-		request.SetBasicAuth(user.Username(), password)
-	}
-	if jar != nil {
-		for _, cookie := range jar.Cookies(request.URL) {
-			request.AddCookie(cookie)
-		}
-	}
-	if r.Prepare != nil {
-		r.Prepare(request)
-	}
-	request.URL.Host = net.JoinHostPort(replica, cmp.Or(request.URL.Port(), "80"))
-	return exchange(request)
 }

@@ -3,17 +3,16 @@ package servicetest
 // What a test says about its application.
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/table"
 )
 
 // Service is an application, with what a client asks of it. It needs Recovery, Programs or
@@ -113,79 +112,36 @@ type Service struct {
 // that the user has approved.
 const OutcomesAreApproved = "every outcome is approved"
 
-const maxRequests, maxReplicas = 4, 5
-
 func (s Service) claims() Claims {
 	return Claims{Recovery: s.Recovery, CallTimeout: s.CallTimeout, Deduplicates: s.Deduplicates, NeverRepeats: s.NeverRepeats, WellBehaved: s.WellBehaved}
 }
 
-// roles lists the names of the programs and functions.
-func (s Service) roles() []string {
-	names := slices.AppendSeq(slices.Collect(maps.Keys(s.Programs)), maps.Keys(s.Funcs))
-	slices.Sort(names)
-	return names
-}
-
-func (s Service) replicasOf(role string) []string {
-	names := []string{role}
-	for n := 2; n <= s.Replicas[role]; n++ {
-		names = append(names, fmt.Sprint(role, "-", n))
-	}
-	return names
-}
-
-func (s Service) workers() (groups [][]string) {
-	for _, role := range s.roles() {
-		groups = append(groups, s.replicasOf(role))
-	}
-	return groups
-}
-
-func (s Service) hosts() []string {
-	names := slices.AppendSeq(slices.Clone(s.Hosts), maps.Keys(s.Replies))
-	slices.Sort(names)
-	return slices.Compact(names)
-}
-
-func (s Service) check() error {
-	switch {
-	case len(s.roles()) == 0:
-		return errors.New("the Service needs Programs or Funcs")
-	case s.Flow != nil && len(s.Requests)+len(s.Effects) > 0:
-		return errors.New("a Service with a Flow can have neither Requests nor Effects; let the flow send and assert")
-	case s.Flow == nil && (len(s.Requests) == 0 || len(s.Requests) > maxRequests):
-		return fmt.Errorf("the Service has %d Requests, but needs from 1 to %d, since each order is run; a Flow can have more", len(s.Requests), maxRequests)
-	case s.claims().deduplicates() && len(s.Effects) == 0:
-		return errors.New("Service.Deduplicates and NeverRepeats need Effects; without them, any repeat is an outcome")
+// application returns the part of the Service that is played.
+func (s Service) application() player.Application {
+	hosts := slices.AppendSeq(slices.Clone(s.Hosts), maps.Keys(s.Replies))
+	slices.Sort(hosts)
+	app := player.Application{
+		Programs: s.Programs, Funcs: s.Funcs, Replicas: s.Replicas, Migrate: s.Migrate, OldPrograms: s.OldPrograms,
+		Setup: s.Setup, Flow: s.Flow, Final: s.Final, SendsOnce: s.SendsOnce,
+		Hosts: slices.Compact(hosts), Replies: s.Replies, IdempotencyKeys: s.IdempotencyKeys,
+		Recovery: s.Recovery, Effects: s.Effects, Caches: s.Caches,
 	}
 	for _, r := range s.Requests {
-		if err := r.check(s.roles()); err != nil {
-			return err
-		}
+		app.Requests = append(app.Requests, player.Request(r))
 	}
-	return cmp.Or(s.claims().check(), s.checkNames(), s.checkDeploys(), counters(s.Effects).check())
+	return app
 }
 
-func (s Service) checkNames() error {
-	for role, count := range s.Replicas {
-		if !slices.Contains(s.roles(), role) || count < 1 || count > maxReplicas {
-			return fmt.Errorf("Service.Replicas has %d for %q, but needs from 1 to %d for one of %q", count, role, maxReplicas, s.roles())
-		}
+// test validates the Service, and returns it as package table takes it.
+func (s Service) test() (table.Test, error) {
+	app := s.application()
+	if err := s.check(app); err != nil {
+		return table.Test{}, err
 	}
-	for host := range s.IdempotencyKeys {
-		if !slices.Contains(s.hosts(), host) {
-			return fmt.Errorf("Service.IdempotencyKeys has the host %q, but the hosts are %q", host, s.hosts())
-		}
-	}
-	taken := []string{client, observer}
-	for _, name := range append(slices.Concat(s.workers()...), s.hosts()...) {
-		if name == "" || strings.ContainsAny(name, ":/ ") {
-			return errors.New("a process or an outside host must be a bare host name, without a scheme, a port or a path")
-		}
-		if slices.Contains(taken, name) {
-			return fmt.Errorf("the name %q is taken", name)
-		}
-		taken = append(taken, name)
-	}
-	return nil
+	subject := s.claims().subject(app.Workers(), nil)
+	subject.Invariants[history.EndsAlike] = OutcomesAreApproved
+	return table.Test{
+		App: app, Subject: subject, DeployedFrom: s.DeployedFrom, SetupOnce: s.SetupOnce,
+		Ignore: s.Ignore, Approved: s.Approved, Known: s.Known,
+	}, nil
 }

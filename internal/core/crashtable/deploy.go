@@ -18,28 +18,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
-const (
-	// DeployScene begins the name of each scene with a deploy.
-	DeployScene = "deploy"
-	// ControlSuffix turns that name into the one of its control run.
-	ControlSuffix = "-unchanged"
-)
-
-// HasDeploy reports whether a scene is one with a deploy, or its control.
-func HasDeploy(scene string) bool { return strings.HasPrefix(scene, DeployScene) }
-
-// Differing begins the line of the reference that names what the versions differ in.
-const Differing = "not checked in deploys, apart from missing records, since the versions differ in them"
-
-func (t *Table) differing() string {
-	for _, line := range t.Reference {
-		if names, ok := strings.CutPrefix(line, Differing+":"); ok {
-			return names
-		}
-	}
-	return ""
-}
-
 // Program is simtest.Program.
 type Program struct {
 	Main    func()
@@ -50,19 +28,16 @@ type Program struct {
 }
 
 // controlOf returns the plan of a trial's control run, and its key.
-func controlOf(trial search.Trial) (faults.Plan, workloadRun) {
+func (u *Usuals) controlOf(trial search.Trial) (faults.Plan, workloadRun) {
 	plan := trial.Plan
-	plan.Scene += ControlSuffix
+	plan.Scene = u.SceneOf(plan.Scene).Control
 	return plan, workloadRun{TrialOf(plan).Key(), trial.Seed}
 }
 
 // control returns what the control run of a trial has shown.
 func (u *Usuals) control(trial search.Trial, simulate Simulate) *history.Usual {
 	usual := *u.general
-	if strings.HasSuffix(trial.Plan.Scene, ControlSuffix) {
-		return &usual
-	}
-	plan, key := controlOf(trial)
+	plan, key := u.controlOf(trial)
 	if known, ok := u.workloads.Load(key); ok {
 		return known.(*history.Usual)
 	}
@@ -79,10 +54,10 @@ func (u *Usuals) control(trial search.Trial, simulate Simulate) *history.Usual {
 // simulate spares a deploy its control run if it does no harm at all, as most do. A control run can
 // only excuse harm.
 func (t *Filler) simulate(request runner.Request) (Result, error) {
-	if !HasDeploy(request.Plan.Scene) {
+	if t.Usuals.SceneOf(request.Plan.Scene).Control == "" {
 		return t.Simulate(request)
 	}
-	_, key := controlOf(request.Trial)
+	_, key := t.Usuals.controlOf(request.Trial)
 	t.Usuals.workloads.Store(key, t.Usuals.general)
 	result, err := t.Simulate(request)
 	if err != nil || len(result.Violations)+len(result.Run.Harms) == 0 {

@@ -115,7 +115,8 @@ type Planner struct {
 // NewPlanner plans the rows of the scenes.
 func NewPlanner(subject *Subject, scope Scope, baselines []Baseline, recovery Recovery) *Planner {
 	p := &Planner{
-		Scope: scope, subject: subject, processes: baselines[0].Journal.Processes, Table: &Table{Title: subject.Title, Reference: subject.Reference},
+		Scope: scope, subject: subject, processes: baselines[0].Journal.Processes,
+		Table:      &Table{Title: subject.Title, Reference: subject.Reference, scenes: subject.Scenes, differing: subject.Differing},
 		usualCalls: map[callKey]bool{}, usualStates: map[history.State]bool{},
 		begun: map[string]bool{}, enlarged: map[callKey]bool{}, reached: map[string]bool{}, named: map[string]bool{},
 		faulted: map[callKey]bool{}, baselines: baselines,

@@ -15,10 +15,10 @@ const (
 	Resumed
 )
 
-// StartOf returns the start of the next run of a scene.
-func (u *Usuals) StartOf(scene string) Start {
-	if u.startOf == nil {
-		return Fresh
+// SceneOf describes the next run of a scene. It is zero unless the subject has a SceneOf.
+func (u *Usuals) SceneOf(name string) Scene {
+	if u.sceneOf == nil {
+		return Scene{}
 	}
-	return u.startOf(scene)
+	return u.sceneOf(name)
 }

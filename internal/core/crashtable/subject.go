@@ -41,8 +41,10 @@ type Subject struct {
 	// Reference describes them from then on.
 	Learn     func(Player) error
 	Reference []string
-	// StartOf, if set, is asked before each run, also before those that Learn plays.
-	StartOf func(scene string) Start
+	// Differing names the sources and fields that two versions write differently.
+	Differing []string
+	// SceneOf, if set, is asked before each run, also before those that Learn plays.
+	SceneOf func(name string) Scene
 	// Approvals are the user's lines about the outcomes of those comparisons.
 	Approvals *outcome.Approvals
 	// MayIdle is for how long the workload may wait, on top of the usual limit of a run.
@@ -66,6 +68,11 @@ type Scene struct {
 	// Windows names the rows that show what the scene does without a fault. Its spans may also
 	// be in the rows of earlier scenes.
 	Windows []string
+	Start   Start
+	// Control is set for a scene with a deploy. It names the scene of its control run, which has
+	// IsControl, and is in no row.
+	Control   string
+	IsControl bool
 }
 
 // windows lists the rows.
@@ -94,6 +101,11 @@ func (s *Subject) SceneNames() []string {
 		names = append(names, scene.Name)
 	}
 	return append(names, Generated)
+}
+
+// HasScene reports whether a plan may name a scene.
+func (s *Subject) HasScene(name string) bool {
+	return name == Generated || slices.ContainsFunc(s.Scenes, func(scene Scene) bool { return scene.Name == name || scene.Control == name })
 }
 
 // compares reports whether runs are compared with references. The workload is then all that the

@@ -42,6 +42,9 @@ type Table struct {
 	// does.
 	Key string `json:"key,omitempty"`
 
+	// scenes and differing are those of the Subject.
+	scenes    []Scene
+	differing []string
 	// review is set if every run of an application has its verdict.
 	review *outcome.Review
 }

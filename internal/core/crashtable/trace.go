@@ -61,16 +61,21 @@ func (t *Table) trace(finder *window.Finder, cell *Cell, failures []finding.Fail
 	run.Outcome.Took = failure.Outcome.Took // tracing is slower
 	failure.Outcome = run.Outcome
 	failure.Shrunk = failure.Outcome.Plan.Workload == nil // the other plans of a table are minimal
-	if HasDeploy(failure.Outcome.Plan.Scene) {
-		return &failure, run.BetweenVersions(t.differing())
+	isDeploy := func(s Scene) bool { return s.Name == failure.Outcome.Plan.Scene && s.Control != "" }
+	if slices.ContainsFunc(t.scenes, isDeploy) {
+		return &failure, run.BetweenVersions(t.differing)
+	}
+	harm := window.Harm{Subjects: []string{failure.Violation.What}} // which names the effect of an endpoint
+	if ending != nil {
+		harm = window.Harm{Subjects: ending.verdict.Outcome.Subjects(), Peer: ending.verdict.Cause().Peer}
 	}
 	crash := finder.Find(&failure, run)
 	switch {
 	case !crash.IsZero() || len(failure.Outcome.Plan.Faults) > 0:
 	case cell.Outcome == history.Twice:
-		crash = run.Repeated(failure.Violation.What)
+		crash = run.Repeated(harm)
 	default:
-		crash = run.Declined(failure.Violation.What)
+		crash = run.Declined(harm)
 	}
 	return &failure, crash
 }

@@ -20,9 +20,9 @@ const usualSeed = 1
 
 // NeedsUsual ends the first run of a search, once its world turns out to be that of a table.
 type NeedsUsual struct {
-	// Learn and StartOf are those of the Subject.
+	// Learn and SceneOf are those of the Subject.
 	Learn   func(Player) error
-	StartOf func(scene string) Start
+	SceneOf func(name string) Scene
 }
 
 func (*NeedsUsual) Error() string { return "the crash table has yet to see a run without faults" }
@@ -33,7 +33,7 @@ type Usuals struct {
 	general *history.Usual
 	// compares says that the subject has learned its references.
 	compares bool
-	startOf  func(scene string) Start
+	sceneOf  func(name string) Scene
 	// workloads has the *history.Usual of each workloadRun.
 	workloads sync.Map
 }
@@ -75,7 +75,7 @@ func (v Variation) request() runner.Request {
 // those that the commands of a run show.
 func (u *Usuals) Learn(need *NeedsUsual, simulate Simulate, lease time.Duration, leasesOf func(*journal.Journal) []time.Duration) error {
 	u.general = &history.Usual{}
-	u.startOf = need.StartOf
+	u.sceneOf = need.SceneOf
 	if need.Learn != nil {
 		err := need.Learn(func(v Variation) error {
 			_, err := simulate(v.request())
@@ -104,7 +104,10 @@ func (u *Usuals) For(trial search.Trial, simulate Simulate) *history.Usual {
 	if u.general == nil || !dependsOnWorkload {
 		return u.general
 	}
-	if HasDeploy(trial.Plan.Scene) {
+	switch scene := u.SceneOf(trial.Plan.Scene); {
+	case scene.IsControl:
+		return u.general
+	case scene.Control != "":
 		return u.control(trial, simulate)
 	}
 	if len(trial.Plan.Faults) == 0 { // it is the run that shows this

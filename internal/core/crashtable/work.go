@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/window"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
 )
 
@@ -87,4 +88,12 @@ func (r *Run) Deeds(idleSince time.Duration) []Deed {
 	from, _ := slices.BinarySearchFunc(j.Events, idleSince, func(e journal.Event, at time.Duration) int { return int(e.Time - at) })
 	idle := Span{Shape: Idle, From: Moment{Event: from}, To: r.moment()}
 	return slices.DeleteFunc(deedsOf(j, search.Sites(j), idle), func(d Deed) bool { return !r.Subject.isWorker(d.Process) })
+}
+
+// TraceCalls makes the run record the stack of each call, which is costly. The result returns the
+// user's lines behind the call at an index of the journal, from the innermost.
+func (r *Run) TraceCalls() (linesOf func(event int) []finding.Source) {
+	stacks := map[int][]uintptr{}
+	r.world.Hooks.Calling = func(event int, by world.Caller) { stacks[event] = by.Stack }
+	return func(event int) []finding.Source { return finding.UserLines(stacks[event]) }
 }

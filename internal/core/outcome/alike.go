@@ -65,12 +65,12 @@ func (c *comparison) timeChange(s spot, want, got []replaced) (_ change, differs
 		if by.Abs() <= max(c.want.lasted, c.got.lasted)+time.Second { // a time may be cut to seconds
 			continue
 		}
-		says := "is later"
+		kind := Later
 		if by < 0 {
-			says = "is earlier"
+			kind = Earlier
 		}
-		diff := fmt.Sprintf("  %s %s by %v", s.column, says, by.Abs().Round(time.Minute))
-		return change{column: s.column, class: Changed, says: says, diff: []string{diff}, isOfMark: true}, true
+		diff := fmt.Sprintf("  %s %s by %v", s.column, kind.says(), by.Abs().Round(time.Minute))
+		return change{column: s.column, kind: kind, diff: []string{diff}, isOfMark: true}, true
 	}
 	return change{}, false
 }
@@ -123,12 +123,14 @@ func compareSpots(a, b spot) int {
 }
 
 func referenceChange(s spot, want, got []spot) change {
-	found := change{column: s.column, class: Changed, says: "refers to another record", isOfMark: true}
+	found := change{column: s.column, kind: OtherTarget, isOfMark: true}
 	switch {
 	case len(got) < len(want):
-		found.says = "does not match " + want[0].column.String()
+		found.kind = DoesNotMatch
+		found.details = []string{want[0].column.String()}
 	case len(got) > len(want):
-		found.says = "matches " + got[0].column.String()
+		found.kind = Matches
+		found.details = []string{got[0].column.String()}
 	}
 	return found
 }
@@ -140,7 +142,7 @@ func (c *comparison) orderChanges() (all []change) {
 		want := slices.DeleteFunc(slices.Clone(c.want.lists[key]), isUncommon)
 		got := slices.DeleteFunc(slices.Clone(c.got.lists[key]), isUncommon)
 		if !slices.Equal(want, got) {
-			all = append(all, change{column: column{source: key.source}, class: Changed, says: "is in another order", isOrder: true})
+			all = append(all, change{column: column{source: key.source}, kind: OtherOrder, isOrder: true})
 		}
 	}
 	return all

@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
 
@@ -102,22 +101,13 @@ const when = " when: "
 var (
 	sourceName = regexp.MustCompile(`^([A-Z*]+ )?[^ ;,"]+$`)
 	whenPart   = regexp.MustCompile(`(?i)\swhen\s?:`)
-	// clause matches the end of anything that a run can have.
-	clause = regexp.MustCompile(`^the run does not settle$|^the (setup|migration) fails$|^the flow (fails( with ".+")?|does not end)( after .+)?$|\S (` + strings.Join([]string{
-		`is (missing( once| several times)?|repeated|set|not set|higher|lower|later|earlier|in another order)`,
-		`is (accepted|accepted twice|not accepted|not called|not sent|refused with \d+|refused for long)`,
-		`is (".*"|true|false), not (".*"|true|false)`,
-		`has another value|and more|refers to another record|(does not match|matches) .+`,
-		`(lacks|repeats|has another|has lost)( [a-z]+){0,3} (item|` + state.Kinds + `)s?( with .*("|true|false))?`,
-		`reuses its key with another body|gets another answer without the cache|cannot start`,
-	}, "|") + `)$`)
 )
 
 func (a *Approvals) addRules(l *line) error {
 	parts := whenPart.Split(l.rest, 2)
 	clauses := keysOfClauses(strings.Split(parts[0], ";"))
 	for _, text := range clauses {
-		if !clause.MatchString(text) {
+		if parseKind(text) == 0 {
 			return fmt.Errorf("%.80q is no difference that a run can have; copy the line that begins with approve from the test's output", text)
 		}
 	}

@@ -49,8 +49,8 @@ func TestApprovalCoversOnlyItsOutcomeAndItsCauses(t *testing.T) {
 		{ending(Cause{injection.FailedCall, "postgres"}, repeated), NotApproved},
 		{ending(crash, lost, told, repeated), Approved},
 		{ending(declined, lost, told, repeated), NotApproved},
-		{ending(crash, repeated, NotSettled), Known},
-		{ending(Cause{injection.UnknownResult, "redis"}, NotSettled), Known},
+		{ending(crash, repeated, NotSettled.Of("")), Known},
+		{ending(Cause{injection.UnknownResult, "redis"}, NotSettled.Of("")), Known},
 		{afterDecline, NotApproved},
 		{alsoWithoutFault, Approved},
 	} {

@@ -4,19 +4,12 @@ package outcome
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
-
-// AnswerField is the one field of an answer. Its value is a phrase such as "is accepted".
-const AnswerField = "answer"
-
-// NotSent ends the line of a request that a run has not come to.
-const NotSent = " is not sent"
 
 // comparison is that of a run with its reference. before is the state that the workload began with.
 type comparison struct {
@@ -62,10 +55,10 @@ func (c *comparison) ofSource(lacking, surplus []*thing) (all []Difference) {
 	example := slices.Concat(lacking, surplus)[0].text
 	of := cmp.Or(c.want.classes[example], c.got.classes[example]).shaped
 	if of.kind == state.Answer && len(surplus) > 0 {
-		return []Difference{{Class: Changed, Source: of.source, Line: of.source + " " + surplus[0].fields[AnswerField]}}
+		return []Difference{of.difference(OtherAnswer, surplus[0].fields[answerField])}
 	}
 	if of.kind == state.Answer {
-		return []Difference{{Class: Changed, Source: of.source, Line: of.source + NotSent}}
+		return []Difference{of.difference(NotSent)}
 	}
 	var extra []*thing
 	if of.kind == state.Call { // a second copy of one call is no other call that has gone wrong
@@ -86,10 +79,17 @@ func (c *comparison) ofSource(lacking, surplus []*thing) (all []Difference) {
 	return all
 }
 
+// difference returns one about records of this source.
+func (s *shaped) difference(kind Kind, details ...string) Difference {
+	d := kind.Of(s.source, details...)
+	d.Source = s.source
+	d.IsCall = s.kind == state.Call
+	return d
+}
+
 // missing tells losing all that the workload has made from losing a part, which is how a missing
 // transaction shows. It names no exact number, or each step of a loop would be an outcome.
-func (c *comparison) missing(of *shaped, lost []*thing) Difference {
-	d := Difference{Class: Missing, Source: of.source, IsCall: of.kind == state.Call, Diff: c.diffOfRecords("-", of.source, lost)}
+func (c *comparison) missing(of *shaped, lost []*thing) (d Difference) {
 	made := 0
 	for text, class := range c.want.classes {
 		if class.source == of.source {
@@ -97,49 +97,49 @@ func (c *comparison) missing(of *shaped, lost []*thing) Difference {
 		}
 	}
 	isOld := func(t *thing) bool { return c.got.count(t.text) < c.before.count(t.text) }
+	noun := string(of.kind)
 	words := c.wordsOf(of.source, lost...)
 	switch {
 	case of.kind == state.Read: // a cache may have saved it
-		d.Class = Changed
-		d.Line = "is not called"
+		d = of.difference(NotCalled)
 	case of.kind == state.Call && len(lost) >= made:
-		d.Line = "is missing"
+		d = of.difference(CallMissing)
 	case of.kind == state.Call && len(lost) == 1:
-		d.Line = "is missing once"
+		d = of.difference(CallMissing, " once")
 	case of.kind == state.Call:
-		d.Line = "is missing several times"
+		d = of.difference(CallMissing, " several times")
 	case of.kind == state.Definition: // a migration makes it before the workload
-		d.Line = fmt.Sprintf("lacks its %s%s", plural(of.kind, len(lost)), words)
+		d = of.difference(Lacks, "its ", plural(of.kind, len(lost)), words)
 	case slices.ContainsFunc(lost, isOld):
-		d.Line = fmt.Sprintf("has lost an earlier %s%s", of.kind, words)
+		d = of.difference(HasLost, "an earlier ", noun, words)
 	case made == 1:
-		d.Line = fmt.Sprintf("lacks its %s%s", of.kind, words)
+		d = of.difference(Lacks, "its ", noun, words)
 	case len(lost) >= made:
-		d.Line = fmt.Sprintf("lacks all its %ss%s", of.kind, words)
+		d = of.difference(Lacks, "all its ", noun+"s", words)
 	case len(lost) == 1:
-		d.Line = fmt.Sprintf("lacks one of its %ss%s", of.kind, words)
+		d = of.difference(Lacks, "one of its ", noun+"s", words)
 	default:
-		d.Line = fmt.Sprintf("lacks several of its %ss%s", of.kind, words)
+		d = of.difference(Lacks, "several of its ", noun+"s", words)
 	}
-	d.Line = of.source + " " + d.Line
+	d.Diff = c.diffOfRecords("-", of.source, lost)
 	return d
 }
 
-func (c *comparison) extra(of *shaped, t *thing) Difference {
-	d := Difference{Class: Doubled, Source: of.source, IsCall: of.kind == state.Call, Diff: c.diffOfRecords("+", of.source, []*thing{t})}
+func (c *comparison) extra(of *shaped, t *thing) (d Difference) {
 	switch {
 	case c.want.count(t.text) == 0:
-		if !d.IsCall {
-			d.Class = Changed
-		}
-		d.Line = fmt.Sprintf("%s has another %s%s", of.source, of.kind, c.wordsOf(of.source, t))
-		if of.kind == state.Element { // the reference may have the same key, with an expiry
-			d.Diff = append(d.Diff, "  it never expires")
-		}
+		d = of.difference(HasAnother, "", string(of.kind), c.wordsOf(of.source, t))
 	case of.kind == state.Call:
-		d.Line = of.source + " is repeated"
+		d = of.difference(CallRepeated)
 	default:
-		d.Line = fmt.Sprintf("%s repeats its %s%s", of.source, of.kind, c.wordsOf(of.source, t))
+		d = of.difference(Repeats, "its ", string(of.kind), c.wordsOf(of.source, t))
+	}
+	if d.IsCall {
+		d.Class = Doubled
+	}
+	d.Diff = c.diffOfRecords("+", of.source, []*thing{t})
+	if d.Kind == HasAnother && of.kind == state.Element { // the reference may have the same key, with an expiry
+		return d.Because("it never expires")
 	}
 	return d
 }
@@ -167,18 +167,19 @@ func (f *Form) wordsOf(source string, things ...*thing) string {
 // clauseOf joins the changes of one record.
 func clauseOf(changes ...change) Difference {
 	slices.SortStableFunc(changes, func(a, b change) int {
-		return cmp.Or(cmp.Compare(a.rank(), b.rank()), strings.Compare(a.path, b.path), strings.Compare(a.says, b.says))
+		return cmp.Or(cmp.Compare(a.rank(), b.rank()), strings.Compare(a.path, b.path), strings.Compare(a.says(), b.says()))
 	})
-	changes = slices.CompactFunc(changes, func(a, b change) bool { return a.column == b.column && a.says == b.says })
+	changes = slices.CompactFunc(changes, func(a, b change) bool { return a.column == b.column && a.says() == b.says() })
 	first := changes[0]
-	d := Difference{Class: first.class, Source: first.source, Line: first.name() + " " + first.says}
+	d := first.kind.Of(first.name(), first.details...)
+	d.Source = first.source
 	for i, c := range changes {
 		d.Diff = append(d.Diff, c.diff...)
 		switch {
 		case i == maxChanges:
-			d.Line += " and more"
+			d.Line += " " + MoreFields.says()
 		case 0 < i && i < maxChanges:
-			d.Line += " and " + strings.TrimSuffix(c.path, anyItems) + " " + c.says
+			d.Line += " and " + strings.TrimSuffix(c.path, anyItems) + " " + c.says()
 		}
 	}
 	return d

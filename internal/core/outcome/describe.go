@@ -39,7 +39,7 @@ func (f *Form) describeSource(of *shaped, paired pairing) (lines []string) {
 	counts := map[string]int{}
 	for _, t := range paired.extra {
 		if of.kind == state.Answer {
-			return []string{of.source + " " + t.fields[AnswerField]}
+			return []string{of.source + " " + t.fields[answerField]}
 		}
 		counts[f.wordsOf(of.source, t)]++
 	}

@@ -27,11 +27,15 @@ const (
 
 // Difference is one way in which a run has ended otherwise than its reference.
 type Difference struct {
+	Kind  Kind
 	Class Class
-	// Source is that of the records. IsCall says that they are calls to an outside host.
+	// Subject is the source, the field, the request or the program that it is about.
+	Subject string
+	// Source is that of the records, or "" if no record shows the difference. IsCall says that the
+	// records are calls to an outside host.
 	Source string
 	IsCall bool
-	// Line identifies it. Diff has the values, which may vary with the fault.
+	// Line is its clause, as [Kind.Of] has printed it. Diff has the values, which may vary with the fault.
 	Line string
 	Diff []string
 	// Brief, if set, stands for Line in a headline that would be too long.
@@ -41,8 +45,11 @@ type Difference struct {
 // Outcome is all differences of a run, in order. It is empty for the reference itself.
 type Outcome []Difference
 
-// NotSettled is the difference of a run whose state goes on changing.
-var NotSettled = Difference{Class: Unsettled, Line: "the run does not settle"}
+// Because returns the difference with one more line that explains it.
+func (d Difference) Because(why string) Difference {
+	d.Diff = append(slices.Clip(d.Diff), "  "+why)
+	return d
+}
 
 // Of puts differences in order, each once.
 func Of(all ...Difference) Outcome {
@@ -58,6 +65,14 @@ func (o Outcome) Clauses() (lines []string) {
 		lines = append(lines, d.Line)
 	}
 	return lines
+}
+
+// Subjects lists what the differences are about: their sources, if they have any.
+func (o Outcome) Subjects() (names []string) {
+	for _, d := range o {
+		names = append(names, cmp.Or(d.Source, d.Subject))
+	}
+	return names
 }
 
 // Line identifies the outcome, as the file of approved ones has it.

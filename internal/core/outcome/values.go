@@ -4,7 +4,6 @@ package outcome
 // since anything else may be a secret, or may change with each retry.
 
 import (
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -18,24 +17,26 @@ import (
 // change is a field or a list that differs.
 type change struct {
 	column
-	class Class
-	// says continues the name of the column. It is the same for one more retry.
-	says string
-	diff []string
-	// hasWords says that it names the values.
-	hasWords bool
+	// kind and details are the same for one more retry.
+	kind    Kind
+	details []string
+	diff    []string
 	// isOrder says that only an order differs, and isOfMark that only an ID or a time does.
 	isOrder, isOfMark bool
 }
 
 func (c change) name() string { return strings.TrimSuffix(c.column.String(), anyItems) }
 
+// says continues the name of the column.
+func (c change) says() string { return c.kind.says(c.details...) }
+
 // rank puts first what says most.
 func (c change) rank() int {
-	if c.class == Changed && !c.hasWords {
+	class := wordings[c.kind].class
+	if class == Changed && c.kind != OtherWord {
 		return int(Changed) + 1
 	}
-	return int(c.class)
+	return int(class)
 }
 
 var (
@@ -81,17 +82,17 @@ func (f *Form) changes(source string, pair [2]*thing, always bool) (all []change
 		}
 		c := column{source, path + anyItems}
 		if len(paired.missing) > 0 {
-			says := "lacks an item"
+			details := []string{"an ", "item"}
 			if len(paired.missing) == len(wanted) && len(wanted) > 1 {
-				says = "lacks all its items"
+				details = []string{"all its ", "items"}
 			}
-			all = append(all, change{column: c, class: Missing, says: says, diff: f.diffOfRecords("-", source, paired.missing)})
+			all = append(all, change{column: c, kind: Lacks, details: details, diff: f.diffOfRecords("-", source, paired.missing)})
 		}
 		for _, item := range paired.extra {
-			extra := change{column: c, class: Changed, says: "has another item", diff: f.diffOfRecords("+", source, []*thing{item})}
+			extra := change{column: c, kind: HasAnother, details: []string{"", "item"}, diff: f.diffOfRecords("+", source, []*thing{item})}
 			if slices.ContainsFunc(wanted, func(other *thing) bool { return isSame(item, other) }) {
-				extra.class = Doubled
-				extra.says = "repeats an item"
+				extra.kind = Repeats
+				extra.details = []string{"an ", "item"}
 			}
 			all = append(all, extra)
 		}
@@ -100,24 +101,24 @@ func (f *Form) changes(source string, pair [2]*thing, always bool) (all []change
 }
 
 func (f *Form) changed(c column, want, got string) change {
-	result := change{column: c, class: Changed, isOrder: want != "" && sortedWords(want) == sortedWords(got)}
+	result := change{column: c, isOrder: want != "" && sortedWords(want) == sortedWords(got)}
 	wanted, wantErr := strconv.ParseFloat(want, 64)
 	have, gotErr := strconv.ParseFloat(got, 64)
 	switch {
 	case isUnset(got):
-		result.says = "is not set"
+		result.kind = NotSet
 	case f.isSayable(c, got) && f.isSayable(c, want):
-		result.says = fmt.Sprintf("is %s, not %s", literal(got), literal(want))
-		result.hasWords = true
+		result.kind = OtherWord
+		result.details = []string{literal(got), literal(want)}
 		return result
 	case isUnset(want):
-		result.says = "is set"
+		result.kind = IsSet
 	case wantErr == nil && gotErr == nil && have > wanted:
-		result.says = "is higher"
+		result.kind = Higher
 	case wantErr == nil && gotErr == nil && have < wanted:
-		result.says = "is lower"
+		result.kind = Lower
 	default:
-		result.says = "has another value"
+		result.kind = OtherValue
 	}
 	if !c.isSecret() {
 		want, got = aroundDifference(redact.Text(want), redact.Text(got))
@@ -132,7 +133,7 @@ func emptied(c column, toText bool) change {
 	if toText {
 		want, got = got, want
 	}
-	return change{column: c, class: Changed, says: "is not set", diff: []string{"- " + c.String() + ": " + want, "+ " + c.String() + ": " + got}}
+	return change{column: c, kind: NotSet, diff: []string{"- " + c.String() + ": " + want, "+ " + c.String() + ": " + got}}
 }
 
 // aroundDifference drops the start that two long texts share.

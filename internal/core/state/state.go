@@ -125,3 +125,10 @@ func General(text string) string {
 
 // Safe returns the name of a table as one word.
 func Safe(text string) string { return unsafe.ReplaceAllString(text, "_") }
+
+// HostOf returns the outside host in the Source of a call, or "" for any other source.
+func HostOf(source string) string {
+	_, address, _ := strings.Cut(source, " ")
+	host, _, _ := strings.Cut(address, "/")
+	return host
+}

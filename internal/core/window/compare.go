@@ -61,7 +61,8 @@ func (finder *Finder) Find(f *finding.Failure, failing *Trace) Window {
 	if err != nil || slices.ContainsFunc(usual.Outcome.Violations, same) {
 		return Window{}
 	}
-	return compare(failing, usual, fault.Kind, at)
+	j := failing.Outcome.Journal
+	return compare(failing, usual, hit{kind: fault.Kind, event: at, task: j.Events[at].Task, process: j.ProcessName(j.Events[at].Process)})
 }
 
 func (finder *Finder) trace(subject finding.Subject, plan faults.Plan, seed uint64) (*Trace, error) {
@@ -95,8 +96,15 @@ type fork struct {
 	done, missing *step
 }
 
-func compare(failing, usual *Trace, kind faults.Kind, at int) Window {
-	traits := injection.TraitsOf(kind)
+// hit is where a fault has fired. task is 0 if it has hit no call.
+type hit struct {
+	kind        faults.Kind
+	event, task int
+	process     string
+}
+
+func compare(failing, usual *Trace, at hit) Window {
+	traits := injection.TraitsOf(at.kind)
 	stopped := traits.Has(injection.Kills)
 	held := traits.Has(injection.Holds)
 	pivot := failing.hitAt(at)
@@ -120,12 +128,12 @@ func compare(failing, usual *Trace, kind faults.Kind, at int) Window {
 		return f.stop()
 	}
 	if held {
-		if race := f.race(at); !race.IsZero() {
+		if race := f.race(at.event); !race.IsZero() {
 			return race
 		}
 	}
 	if failed := f.failedCall(wanted); failed != nil {
-		if kind == faults.Refuse && f.failsElsewhere(failed) {
+		if at.kind == faults.Refuse && f.failsElsewhere(failed) {
 			return Window{}
 		}
 		return f.afterError(failed)
@@ -136,15 +144,14 @@ func compare(failing, usual *Trace, kind faults.Kind, at int) Window {
 	return Window{}
 }
 
-func (t *Trace) hitAt(at int) *step {
-	task := t.Outcome.Journal.Events[at].Task
-	return last(t.steps, func(s *step) bool { return task != 0 && s.task == task && s.issued < at && !s.isReport() })
+func (t *Trace) hitAt(at hit) *step {
+	return last(t.steps, func(s *step) bool { return at.task != 0 && s.task == at.task && s.issued < at.event && !s.isReport() })
 }
 
-func (t *Trace) effectBefore(at int) *step {
-	j := t.Outcome.Journal
-	process := j.ProcessName(j.Events[at].Process)
-	return last(t.steps, func(s *step) bool { return s.Process == process && s.changes && s.applied < at && !s.isReport() })
+func (t *Trace) effectBefore(at hit) *step {
+	return last(t.steps, func(s *step) bool {
+		return s.Process == at.process && s.changes && s.applied < at.event && !s.isReport()
+	})
 }
 
 // around returns the steps of a call's goroutine, with the reports of its process.

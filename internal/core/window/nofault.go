@@ -9,7 +9,6 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
-	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
 
 // checkThenAct finds two goroutines that both read something before one of them writes it, and that
@@ -68,11 +67,11 @@ func (t *Trace) actsAlike(stale, read, write *step) *step {
 	return acts
 }
 
-// Declined returns what a service does after the first call that an outside host has declined. harm
-// is the text of the violation. If it names such a host, that one's call counts.
-func (t *Trace) Declined(harm string) Window {
-	calls := filter(t.steps, func(s *step) bool { return s.failure == "status 503" || s.failure == backend.Declined })
-	named := first(calls, func(s *step) bool { return strings.Contains(harm, "failed call to "+s.Peer) })
+// Declined returns what a service does after the first call that an outside host has declined. If
+// the harm's peer is such a host, that one's call counts.
+func (t *Trace) Declined(harm Harm) Window {
+	calls := filter(t.steps, func(s *step) bool { return s.isDeclined })
+	named := first(calls, func(s *step) bool { return s.Peer == harm.Peer })
 	declined := cmp.Or(named, first(calls, func(*step) bool { return true }))
 	if declined == nil {
 		return Window{}
@@ -83,8 +82,8 @@ func (t *Trace) Declined(harm string) Window {
 	return f.afterError(declined)
 }
 
-// Repeated returns the effect that a service has had twice. harm is the text of the violation.
-func (t *Trace) Repeated(harm string) Window {
+// Repeated returns the effect that a service has had twice.
+func (t *Trace) Repeated(harm Harm) Window {
 	effects := filter(t.steps, func(s *step) bool {
 		if s.isDelegated() {
 			return s.changes
@@ -97,7 +96,7 @@ func (t *Trace) Repeated(harm string) Window {
 		})
 	}
 	isNamed := func(s *step) bool {
-		return strings.Contains(harm, cmp.Or(s.object, s.Peer)) && s.Backend != faultspec.Network
+		return harm.isAbout(s) && s.Backend != faultspec.Network
 	}
 	again := cmp.Or(
 		first(effects, func(s *step) bool { return isNamed(s) && earlier(s, strings.TrimSpace) != nil }),

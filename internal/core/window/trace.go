@@ -18,6 +18,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
 
 // step is a call, or a report such as "has done job-1". A report has no point and no goroutine.
@@ -35,6 +36,8 @@ type step struct {
 	// issued and applied are indexes of the journal. applied is 0 if no server has run the call.
 	issued, applied int
 	result, failure string
+	// isDeclined says that an outside host has refused the call, as the scene intends.
+	isDeclined bool
 	// changes says that it has had an effect which others can see.
 	changes bool
 	// fetches says that it has brought records from a broker.
@@ -134,9 +137,11 @@ func (s *step) replied(kind journal.Kind, reply *journal.Reply, event int) {
 	switch {
 	case reply.Error != "":
 		s.failure = reply.Error
+		s.isDeclined = reply.Error == backend.Declined
 	case kind != journal.Applied:
 	case s.Backend == faultspec.HTTP && reply.Documents >= http.StatusBadRequest:
 		s.failure = fmt.Sprint("status ", reply.Documents)
+		s.isDeclined = reply.Documents == http.StatusServiceUnavailable
 	default:
 		s.applied = event
 		s.documents = reply.Documents
@@ -228,11 +233,11 @@ func (s *step) isEmpty() bool {
 func (t *Trace) nameCommits() {
 	pending := map[uint64][]*step{} // by goroutine
 	for _, s := range t.steps {
-		switch s.Verb {
-		case "commit", "commitTransaction", "exec":
+		switch {
+		case s.isCommit():
 			s.commits(pending[s.goroutine])
 			delete(pending, s.goroutine)
-		case "begin", "rollback", "abortTransaction", "multi":
+		case slices.Contains([]string{"begin", "rollback", "abortTransaction", "multi"}, s.Verb):
 			delete(pending, s.goroutine)
 		default:
 			if !s.changes && (s.Has(operation.Writes) || s.result == "QUEUED") {
@@ -240,6 +245,10 @@ func (t *Trace) nameCommits() {
 			}
 		}
 	}
+}
+
+func (s *step) isCommit() bool {
+	return slices.Contains([]string{"commit", "commitTransaction", "exec"}, s.Verb)
 }
 
 func (s *step) commits(writes []*step) {

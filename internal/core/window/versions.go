@@ -32,9 +32,9 @@ type versions struct {
 	counts map[string]int
 }
 
-// BetweenVersions returns the window of a run with a deploy. It prefers the tables that a text
-// names, which has those in which the versions differ.
-func (t *Trace) BetweenVersions(differing string) Window {
+// BetweenVersions returns the window of a run with a deploy. It prefers the tables in which the
+// versions differ.
+func (t *Trace) BetweenVersions(differing []string) Window {
 	v := versions{Trace: t, isOld: map[incarnation]bool{}, counts: map[string]int{}}
 	for _, s := range t.steps {
 		if slices.ContainsFunc(s.lines, func(line finding.Source) bool { return revision.IsOld(line.Package) }) {
@@ -52,10 +52,9 @@ func (t *Trace) BetweenVersions(differing string) Window {
 		}
 	}
 	write, meets := v.latestPair(v.isBrokenBy)
-	named := strings.FieldsFunc(differing, func(r rune) bool { return r == ' ' || r == ',' })
 	if write == nil {
 		write, meets = v.latestPair(func(write, s *step) bool {
-			isNamed := slices.ContainsFunc(named, func(name string) bool { return strings.HasPrefix(name+".", write.object+".") })
+			isNamed := slices.ContainsFunc(differing, func(name string) bool { return strings.HasPrefix(name+".", write.object+".") })
 			return isNamed && s.uses(write.object)
 		})
 	}
@@ -109,8 +108,7 @@ func (v versions) latestPair(meets func(write, later *step) bool) (write, later 
 
 // writesData holds for each write of a transaction, and not for its commit.
 func (s *step) writesData() bool {
-	isCommit := strings.HasPrefix(s.text, "commit")
-	return s.applied > 0 && s.problem() == "" && !s.IsToHost() && !isCommit && (s.changes || s.Has(operation.Writes) || definition.MatchString(s.text))
+	return s.applied > 0 && s.problem() == "" && !s.IsToHost() && !s.isCommit() && (s.changes || s.Has(operation.Writes) || definition.MatchString(s.text))
 }
 
 var (

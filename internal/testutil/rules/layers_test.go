@@ -41,6 +41,9 @@ var upward = map[string][]string{
 
 // separate lists, for a folder, the folders that it must not import, directly or not.
 var separate = map[string][]string{
+	"simtest/servicetest/internal/judge":  {"internal/core/world", "internal/core/journal"},
+	"simtest/servicetest/internal/player": {"simtest/servicetest/internal/judge", "simtest/servicetest/internal/rows"},
+
 	"internal/backend/redis":    {"internal/backend/postgres"},
 	"internal/backend/postgres": {"internal/backend/redis"},
 	"sim/mongosim":              {"sim/wire", "sim/journal", "faults"},

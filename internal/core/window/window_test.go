@@ -1,0 +1,90 @@
+package window
+
+// Windows of written traces. No test here runs a program.
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
+)
+
+// traceOf takes calls of the process api, as in "1 set order": a goroutine, a verb and a key. A
+// fourth word is the call's error. Call number n has the task n, and the events from 10n on.
+func traceOf(calls ...string) *Trace {
+	t := &Trace{}
+	visits := map[string]int{}
+	for i, call := range calls {
+		words := strings.Fields(call)
+		point := "redis." + words[1]
+		visits[point]++
+		s := &step{
+			Visit: search.Visit{Process: "api", Point: point, Occurrence: visits[point]}, Op: operation.At(point),
+			task: i + 1, goroutine: uint64(words[0][0]), issued: 10 * (i + 1), text: words[1] + " " + words[2], object: words[2],
+			lines: []finding.Source{{Path: words[1] + "_" + words[2] + ".go", Line: 1}},
+		}
+		if len(words) > 3 {
+			s.failure = words[3]
+		} else {
+			s.applied = s.issued + 2
+			s.changes = s.mayChange()
+		}
+		t.steps = append(t.steps, s)
+	}
+	return t
+}
+
+// after returns a fault that fires once a call has had its effect.
+func after(call int, kind faults.Kind) hit {
+	return hit{kind: kind, event: 10*call + 5, task: call, process: "api"}
+}
+
+func wantWindow(t *testing.T, w Window, want ...string) {
+	t.Helper()
+	var got []string
+	if !w.IsZero() {
+		got = append(got, w.Title)
+	}
+	for _, c := range w.Calls {
+		got = append(got, c.Text+": "+c.Fate)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+var twoWrites = traceOf("1 set order", "1 get price", "1 set parcel")
+
+func TestCrashesBetweenTheSameWritesShareTheirWindow(t *testing.T) {
+	early := compare(traceOf("1 set order"), twoWrites, after(1, faults.Crash))
+	late := compare(traceOf("1 set order", "1 get price"), twoWrites, after(2, faults.Crash))
+	wantWindow(t, early, "if api stops between", "set order: done", "set parcel: never sent")
+	if early.Key != late.Key {
+		t.Errorf("the keys are %q and %q", early.Key, late.Key)
+	}
+	wantWindow(t, compare(twoWrites, twoWrites, after(3, faults.Crash)))
+}
+
+func TestFailedCallShowsWhatItHasPrevented(t *testing.T) {
+	wantWindow(t, compare(traceOf("1 set order", "1 get price EOF"), twoWrites, after(2, faults.LoseCall)),
+		"if a call of api fails", "set order: done", "get price: fails: EOF", "set parcel: never sent")
+}
+
+func TestRaceShowsTheWriteInBetween(t *testing.T) {
+	inTurn := traceOf("1 get count", "1 set count", "2 get count", "2 set count")
+	raced := traceOf("1 get count", "2 get count", "2 set count", "1 set count")
+	want := []string{"if another goroutine comes between two steps of api", "get count: done", "set count: by another goroutine", "set count: goes ahead"}
+	wantWindow(t, compare(raced, inTurn, after(1, faults.Stall)), want...)
+	wantWindow(t, raced.checkThenAct(), want...)
+	wantWindow(t, inTurn.checkThenAct())
+}
+
+func TestRepeatIsTheCallThatTheHarmIsAbout(t *testing.T) {
+	twice := traceOf("1 set seen", "1 incr credit", "2 set seen", "2 incr credit")
+	wantWindow(t, twice.Repeated(Harm{Subjects: []string{"redis:credit"}}),
+		"without any fault, this call is made twice", "incr credit: done", "incr credit: sent again")
+}

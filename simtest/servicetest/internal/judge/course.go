@@ -1,0 +1,91 @@
+package judge
+
+// What has gone wrong on the way, although the final state may be the usual one.
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
+)
+
+// longRefusal is longer than a retry with backoff takes, or a circuit breaker. It also outlasts the
+// locks of a transaction whose end MongoDB has not heard, which no program can free.
+const longRefusal = 90 * time.Second
+
+func (l *Library) course(got *observed.Observation, want scene.References) []outcome.Outcome {
+	all := append(l.acceptedTwice(got, want.Repeats), l.otherReplies(got, want.Replies))
+	for _, source := range got.ReusedKeys {
+		all = append(all, outcome.Of(outcome.ReusesKey.Of(source)))
+	}
+	for _, s := range got.Steps {
+		all = append(all, longWait(s, got.Disturbance))
+	}
+	if !got.Disturbance.HasFault {
+		all = append(all, l.otherSchedules(want.Schedules)...)
+	}
+	return slices.DeleteFunc(all, func(o outcome.Outcome) bool { return len(o) == 0 })
+}
+
+// acceptedTwice finds two copies that overlap and are both accepted, although the second of two in
+// a row is refused. Their rows may well be those of one.
+func (l *Library) acceptedTwice(got *observed.Observation, repeats []scene.ID) (all []outcome.Outcome) {
+	if got.Disturbance.IsRealFault {
+		return nil
+	}
+	for i, s := range got.Steps[:min(len(got.Steps), len(repeats))] {
+		inRow := l.Usual(repeats[i])
+		if s.IsAcceptedTwice() && inRow != nil && i < len(inRow.Plain.Steps) && !inRow.Plain.Steps[i].IsAcceptedTwice() {
+			all = append(all, outcome.Of(outcome.AcceptedTwice.Of(s.Name).Because("one after the other, the second is refused")))
+		}
+	}
+	return all
+}
+
+// otherReplies returns the requests whose answers differ from those with working caches.
+func (l *Library) otherReplies(got *observed.Observation, id scene.ID) (o outcome.Outcome) {
+	warm := l.Usual(id)
+	if warm == nil {
+		return nil
+	}
+	replies := got.State
+	replies.Records = got.Replies
+	for _, found := range warm.nearestEnd(warm.Form.Apply(replies)) {
+		d := outcome.NeedsCache.Of(found.Source)
+		d.Diff = found.Diff
+		o = append(o, d)
+	}
+	return outcome.Of(o...)
+}
+
+// longWait finds a request that is refused long after a call has gone wrong, although it is
+// accepted in the end. After a crash that is no outcome, since only a lease can free its key.
+func longWait(s observed.Step, after observed.Disturbance) outcome.Outcome {
+	if after.Over == 0 || after.HitsProcess {
+		return nil
+	}
+	for _, sent := range s.Copies {
+		if waited := sent.RefusedAt - max(after.Over, sent.Released.Time); sent.IsAccepted && waited > longRefusal {
+			how := fmt.Sprintf("for %v after the call had gone wrong, last with status %d", waited.Round(time.Second), sent.RefusedWith)
+			return outcome.Of(outcome.RefusedForLong.Of(s.Name).Because(how))
+		}
+	}
+	return nil
+}
+
+// otherSchedules returns the outcomes that another order of goroutines has given a reference.
+func (l *Library) otherSchedules(id scene.ID) (all []outcome.Outcome) {
+	usual := l.Usual(id)
+	if usual == nil {
+		return nil
+	}
+	for _, race := range usual.Races {
+		o := slices.Clone(race)
+		o[0] = o[0].Because("in another run without faults, as by a race between goroutines")
+		all = append(all, o)
+	}
+	return all
+}

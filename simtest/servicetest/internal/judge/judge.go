@@ -1,0 +1,108 @@
+// Package judge says how an observation differs from the references of its scene. It is a pure
+// function of that data, and imports no world. Whether a difference is harmless is not its business:
+// only the user's file of approved outcomes says that.
+package judge
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
+)
+
+// Judgement has the differences of one run.
+type Judgement struct {
+	// End is how the run has ended otherwise than its nearest reference. Released is the same in the
+	// words of release 2dcb4231, if the library has masks.
+	End      outcome.Outcome
+	Released []released.Difference
+	// Course has what the final state does not show. Each is an outcome of its own, so that they do
+	// not multiply the lines to approve.
+	Course []outcome.Outcome
+	// Excused has the differences of a deploy that its control run has too. End lacks them.
+	Excused outcome.Outcome
+	// Restart is what a control run has shown. Such a run has no differences of its own.
+	Restart history.Restart
+	// Unjudged says why the run could not be compared, or is nil.
+	Unjudged error
+}
+
+var errNoReference = errors.New("the run of that order of requests fails without any fault, so there is no reference")
+
+// Judge compares a run with its references. control is what its control run has shown, if it has
+// one.
+func (l *Library) Judge(got *observed.Observation, want scene.References, control history.Restart) Judgement {
+	var j Judgement
+	switch {
+	case got.Unreadable != nil:
+		return Judgement{Unjudged: got.Unreadable}
+	case got.Setup != nil:
+		return Judgement{End: outcome.Of(DifferenceOf(got.Setup))}
+	case got.Stage != nil:
+		j.End = outcome.Of(DifferenceOf(got.Stage))
+	case len(got.Deploy.Pending) > 0: // the plan has no fault that begins the deploy
+	case want.Mixture != nil:
+		j.End, j.Restart.Fields = l.againstMixture(got, want.Mixture, control.Fields)
+	case len(l.possibleOrders(got, want.AnyOf)) == 0:
+		return Judgement{Unjudged: errNoReference}
+	default:
+		j.End = l.againstOrders(got, want.AnyOf)
+		j.Course = l.course(got, want)
+		if len(j.End) > 0 {
+			j.Released = l.asReleased(got, want.AnyOf)
+		}
+	}
+	if want.Mixture != nil && want.Mixture.IsControl {
+		j.Restart.Clauses = j.End.Clauses()
+		return Judgement{Restart: j.Restart}
+	}
+	j.excuse(control.Clauses)
+	return j
+}
+
+func (j *Judgement) excuse(clauses []string) {
+	all := j.End
+	j.End = nil
+	for _, d := range all {
+		if slices.Contains(clauses, d.Line) {
+			j.Excused = append(j.Excused, d)
+		} else {
+			j.End = append(j.End, d)
+		}
+	}
+}
+
+// firstWords tells one assertion of the user's from another, and leaves out its line and its values.
+var firstWords = regexp.MustCompile(`^(?:\S+:\d+: )?([A-Za-z][a-z]{0,14}(?: [a-z]{1,14}\b){1,5})`)
+
+// DifferenceOf returns the one that a failure is.
+func DifferenceOf(f *observed.Failure) (d outcome.Difference) {
+	switch words := firstWords.FindStringSubmatch(f.Text); {
+	case f.Kind == outcome.FlowFails && words != nil:
+		d = outcome.FlowFailure(f.Kind, words[1], f.Subject)
+	case f.Kind == outcome.FlowFails, f.Kind == outcome.FlowHangs:
+		d = outcome.FlowFailure(f.Kind, "", f.Subject)
+	default:
+		d = f.Kind.Of(f.Subject)
+	}
+	if f.Text == "" {
+		return d
+	}
+	return d.Because(f.Text)
+}
+
+// unrecorded returns the differences at the end of a run that no record shows.
+func unrecorded(got *observed.Observation) (all outcome.Outcome) {
+	if got.IsRestless {
+		all = append(all, outcome.NotSettled.Of(""))
+	}
+	if got.Flow != nil {
+		all = append(all, DifferenceOf(got.Flow))
+	}
+	return all
+}

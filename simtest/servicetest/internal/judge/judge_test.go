@@ -1,0 +1,136 @@
+package judge
+
+// The judge on written observations. No test here runs a program.
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
+)
+
+const inOrder scene.ID = "in order"
+
+// run returns an observation whose steps were accepted one after the other. A row is written as its
+// table, a space, and its JSON.
+func run(steps []string, rows ...string) *observed.Observation {
+	o := &observed.Observation{}
+	for i, name := range steps {
+		sent := observed.Copy{Submitted: history.Moment{Event: 10 * i}, Answered: history.Moment{Event: 10*i + 5}, IsDone: true, IsAccepted: true}
+		step := observed.Step{Name: name, Copies: []observed.Copy{sent}, Answer: outcome.Answer{IsAccepted: true}}
+		o.Steps = append(o.Steps, step)
+		o.State.Records = append(o.State.Records, step.Answer.Record(name))
+	}
+	for _, row := range rows {
+		table, values, _ := strings.Cut(row, " ")
+		o.State.Records = append(o.State.Records, state.Record{Kind: state.Row, Source: table, Values: []state.Value{{Text: values}}})
+	}
+	return o
+}
+
+func reference(id scene.ID, plain *observed.Observation, order ...int) *Reference {
+	return &Reference{ID: id, Order: order, Plain: plain, Samples: []outcome.Sample{{Listing: plain.State}}}
+}
+
+func libraryOf(references ...*Reference) *Library {
+	l := &Library{}
+	l.Form = l.Learn(nil, references...)
+	l.VersionsForm = l.Form
+	return l
+}
+
+func wantKinds(t *testing.T, got outcome.Outcome, want ...outcome.Kind) {
+	t.Helper()
+	if !slices.EqualFunc(got, want, func(d outcome.Difference, kind outcome.Kind) bool { return d.Kind == kind }) {
+		t.Errorf("got %q, want the kinds %v", got.Line(), want)
+	}
+}
+
+var (
+	pay       = []string{"pay"}
+	payCancel = []string{"pay", "cancel"}
+	anyOrder  = scene.References{AnyOf: inOrder}
+)
+
+const paid, cancelled, parcel = `orders {"id": 1, "status": "paid"}`, `orders {"id": 1, "status": "cancelled"}`, `parcels {"id": 1}`
+
+func TestStateIsComparedWithItsReference(t *testing.T) {
+	l := libraryOf(reference(inOrder, run(pay, paid, parcel)))
+	end := func(rows ...string) outcome.Outcome {
+		return l.Judge(run(pay, rows...), anyOrder, history.Restart{}).End
+	}
+	wantKinds(t, end(parcel, paid))
+	wantKinds(t, end(paid), outcome.Lacks)
+	wantKinds(t, end(cancelled, parcel, parcel), outcome.Repeats, outcome.OtherWord)
+}
+
+func TestAnotherOrderCountsOnlyIfTheStepsOverlap(t *testing.T) {
+	l := libraryOf(reference(inOrder, run(payCancel, cancelled), 0, 1), reference(inOrder, run(payCancel, paid), 1, 0))
+	got := run(payCancel, paid)
+	wantKinds(t, l.Judge(got, anyOrder, history.Restart{}).End, outcome.OtherWord)
+	got.Steps[0].Copies[0].Answered.Event = 20
+	wantKinds(t, l.Judge(got, anyOrder, history.Restart{}).End)
+}
+
+func TestFailedFlowDoesNotLackTheWorkOfLaterSteps(t *testing.T) {
+	whole := run(payCancel, cancelled, parcel)
+	whole.Between = map[int]outcome.Listing{1: run(pay, paid).State}
+	l := libraryOf(reference(inOrder, whole))
+	l.FlowSteps = 2
+	got := run(pay, paid)
+	got.Flow = &observed.Failure{Kind: outcome.FlowFails, Subject: "pay", Text: "flow_test.go:7: wrong balance 12"}
+	if line := l.Judge(got, anyOrder, history.Restart{}).End.Line(); line != `the flow fails with "wrong balance" after pay` {
+		t.Error(line)
+	}
+}
+
+func TestRunWithoutReferenceOrStateIsNotJudged(t *testing.T) {
+	unreadable := &observed.Observation{Unreadable: state.ErrTooLarge}
+	for want, got := range map[error]*observed.Observation{errNoReference: run(pay), state.ErrTooLarge: unreadable} {
+		if j := libraryOf().Judge(got, anyOrder, history.Restart{}); !errors.Is(j.Unjudged, want) {
+			t.Errorf("got %+v, want %v", j, want)
+		}
+	}
+}
+
+func TestCourseShowsWhatTheStateDoesNot(t *testing.T) {
+	l := libraryOf(reference(inOrder, run(pay, paid)), reference("twice", run(pay, paid)))
+	want := scene.References{AnyOf: inOrder, Repeats: []scene.ID{"twice"}}
+	got := run(pay, paid)
+	got.Steps[0].Copies = append(got.Steps[0].Copies, observed.Copy{IsAccepted: true, RefusedAt: 2 * time.Minute})
+	got.ReusedKeys = []string{"POST bank.example/charge"}
+	course := func(after observed.Disturbance) outcome.Outcome {
+		got.Disturbance = after
+		return slices.Concat(l.Judge(got, want, history.Restart{}).Course...)
+	}
+	wantKinds(t, course(observed.Disturbance{}), outcome.AcceptedTwice, outcome.ReusesKey)
+	wantKinds(t, course(observed.Disturbance{IsRealFault: true, Over: time.Second}), outcome.ReusesKey, outcome.RefusedForLong)
+	wantKinds(t, course(observed.Disturbance{IsRealFault: true, Over: time.Second, HitsProcess: true}), outcome.ReusesKey)
+}
+
+func TestDeployIsBlamedOnlyForWhatItsControlLacks(t *testing.T) {
+	l := libraryOf(reference("old", run(pay, paid, parcel)), reference("new", run(pay, cancelled, parcel)))
+	mixture := scene.Mixture{Alone: []scene.ID{"old", "new"}, Unchanged: "old"}
+	deploy := scene.References{Mixture: new(mixture)}
+	mixture.IsControl = true
+	judge := func(got, control *observed.Observation) Judgement {
+		return l.Judge(got, deploy, l.Judge(control, scene.References{Mixture: &mixture}, history.Restart{}).Restart)
+	}
+	whole, lossy := run(pay, paid, parcel), run(pay, paid)
+	wantKinds(t, judge(run(pay, cancelled, parcel), whole).End)
+	wantKinds(t, judge(lossy, whole).End, outcome.Lacks)
+	wantKinds(t, judge(lossy, lossy).End)
+	wantKinds(t, judge(lossy, lossy).Excused, outcome.Lacks)
+
+	refused := run(pay)
+	refused.Steps[0].Answer = outcome.Answer{Refusal: 400}
+	refused.Steps[0].Error = "status 400"
+	wantKinds(t, judge(refused, whole).End, outcome.OtherAnswer)
+}

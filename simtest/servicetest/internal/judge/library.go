@@ -1,0 +1,119 @@
+package judge
+
+// What the runs without faults have left, with which all others are compared.
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
+)
+
+// Library has the references of one test. It is read-only once they are learned.
+type Library struct {
+	// Form is that of today's version. VersionsForm is learned from both versions, so that the rows
+	// without a deploy are the same with and without one.
+	Form, VersionsForm *outcome.Form
+	// Volatile has the fields that a restart changes.
+	Volatile []string
+	// FlowSteps counts those of the whole flow. It is 0 if there is no flow.
+	FlowSteps int
+	// Masks is set if an approval names no cause, and so may be in the words of release 2dcb4231.
+	Masks *released.Masks
+
+	references map[scene.ID][]*Reference
+}
+
+// Reference is what one sequential order of a scene leaves. Only ID and Plain are always set.
+type Reference struct {
+	ID scene.ID
+	// Order has the indexes of independent steps, as they were sent.
+	Order []int
+	// Plain is the run that varies nothing. Samples has its state first, and then that of each
+	// variation.
+	Plain   *observed.Observation
+	Samples []outcome.Sample
+
+	// Learn sets these from the samples.
+	Form *outcome.Form
+	outcome.Reference
+	Before  *outcome.Snapshot
+	Between map[int]*outcome.Snapshot
+
+	// Released goes with Library.Masks.
+	Released released.Snapshot
+}
+
+// Learn finds the form in which the samples of each reference are equal, and adds the references.
+func (l *Library) Learn(ignored *outcome.Ignored, all ...*Reference) *outcome.Form {
+	var samples [][]outcome.Sample
+	for _, r := range all {
+		samples = append(samples, r.Samples)
+	}
+	form, learned := outcome.Learn(samples, ignored)
+	for i, r := range all {
+		r.Form = form
+		r.Reference = learned[i]
+		r.Samples = nil // they are large
+		r.Before = form.Apply(r.Plain.Before)
+		r.Between = map[int]*outcome.Snapshot{}
+		for steps, listing := range r.Plain.Between {
+			r.Between[steps] = form.Apply(listing)
+		}
+		l.Add(r)
+	}
+	return form
+}
+
+// Add adds a reference from which no form is learned.
+func (l *Library) Add(r *Reference) {
+	if l.references == nil {
+		l.references = map[scene.ID][]*Reference{}
+	}
+	l.references[r.ID] = append(l.references[r.ID], r)
+}
+
+// Usual returns the first order of a scene. It is nil if none has come to its end.
+func (l *Library) Usual(id scene.ID) *Reference {
+	if all := l.references[id]; len(all) > 0 {
+		return all[0]
+	}
+	return nil
+}
+
+// FormOf returns the form in which a scene is compared.
+func (l *Library) FormOf(want scene.References) *outcome.Form {
+	if want.Mixture != nil {
+		return l.VersionsForm
+	}
+	return l.Form
+}
+
+// MayLeave reports whether the reference can end with a state.
+func (r *Reference) MayLeave(listing outcome.Listing) bool {
+	return len(r.nearestEnd(r.Form.Apply(listing))) == 0
+}
+
+// nearestEnd returns the smallest difference from the states that the reference can end with.
+func (r *Reference) nearestEnd(got *outcome.Snapshot) outcome.Outcome {
+	var all []outcome.Outcome
+	for _, end := range r.Ends {
+		all = append(all, r.Form.Compare(r.Before, end, got))
+	}
+	return smallest(all)
+}
+
+func smallest[D ~[]E, E outcome.Difference | released.Difference](all []D) D {
+	return slices.MinFunc(all, func(a, b D) int { return len(a) - len(b) })
+}
+
+// UsualAfter returns a test for the state that the reference has after so many steps, or nil.
+func (r *Reference) UsualAfter(steps int) func(outcome.Listing) bool {
+	want := r.Between[steps]
+	if want == nil {
+		return nil
+	}
+	return func(got outcome.Listing) bool { return len(r.Form.Compare(nil, want, r.Form.Apply(got))) == 0 }
+}

@@ -1,0 +1,82 @@
+package judge
+
+// A run of one version must end as some sequential order of its work does.
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
+)
+
+// possibleOrders leaves out those that put a step before one which had its answer by the time that
+// the step was first sent.
+func (l *Library) possibleOrders(got *observed.Observation, id scene.ID) []*Reference {
+	return slices.DeleteFunc(slices.Clone(l.references[id]), func(r *Reference) bool { return !r.isPossible(got) })
+}
+
+func (r *Reference) isPossible(got *observed.Observation) bool {
+	for i, earlier := range r.Order {
+		sent := got.Steps[earlier].Copies[0].Submitted
+		wasOver := func(c observed.Copy) bool { return c.IsDone && c.Answered.Event < sent.Event }
+		for _, later := range r.Order[i+1:] {
+			if slices.ContainsFunc(got.Steps[later].Copies, wasOver) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func (l *Library) againstOrders(got *observed.Observation, id scene.ID) outcome.Outcome {
+	snapshot := l.Form.Apply(got.State)
+	o := l.nearest(got, snapshot, id)
+	hasValues := func(d outcome.Difference) bool { return len(d.Diff) > 0 }
+	if i, sent := slices.IndexFunc(o, hasValues), len(got.Sent()); i >= 0 && sent < l.FlowSteps {
+		o[i].Diff = slices.Insert(o[i].Diff, 0, fmt.Sprintf("  against the reference after %d of its %d steps:", sent, l.FlowSteps))
+	}
+	if got.Flow != nil {
+		o = slices.DeleteFunc(o, func(d outcome.Difference) bool { return d.Kind == outcome.NotSent })
+	}
+	o = outcome.Of(append(o, unrecorded(got)...)...)
+	isOtherOrder := func(r *Reference) bool { return r.Ends[0].Equal(snapshot) && !r.isPossible(got) }
+	if len(o) > 0 && slices.ContainsFunc(l.references[id], isOtherOrder) {
+		o[0] = o[0].Because("as if the requests had come in another order")
+	}
+	return o
+}
+
+// nearest compares a flow that has failed with the state after as many steps, since the work of its
+// later steps is missing anyway.
+func (l *Library) nearest(got *observed.Observation, snapshot *outcome.Snapshot, id scene.ID) outcome.Outcome {
+	usual := l.Usual(id)
+	sent := len(got.Sent())
+	if want := usual.Between[sent]; want != nil && got.Flow != nil && sent < l.FlowSteps {
+		return l.Form.Compare(usual.Before, want, snapshot)
+	}
+	var all []outcome.Outcome
+	for _, r := range l.possibleOrders(got, id) {
+		all = append(all, r.nearestEnd(snapshot))
+	}
+	return smallest(all)
+}
+
+// asReleased is againstOrders for the approvals that name no cause. It is nil if there are none.
+func (l *Library) asReleased(got *observed.Observation, id scene.ID) []released.Difference {
+	if l.Masks == nil {
+		return nil
+	}
+	snapshot := l.Masks.Apply(got.State.Records)
+	var all [][]released.Difference
+	for _, r := range l.possibleOrders(got, id) {
+		all = append(all, released.Compare(r.Released, snapshot))
+	}
+	nearest := smallest(all)
+	for _, d := range unrecorded(got) {
+		nearest = append(nearest, released.Difference{Line: d.Line})
+	}
+	return nearest
+}

@@ -1,0 +1,119 @@
+// Package observed has what playing a scene has shown: the answers, the state and the calls. An
+// observation is plain data without any verdict, so a test can write one by hand.
+package observed
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+)
+
+// Observation is one run of a scene. It is zero if a violation has ended the run.
+type Observation struct {
+	// Steps has those that the client has come to, and Reads the flow's requests by GET or HEAD.
+	Steps, Reads []Step
+	// State is what the run has left. It has no Records if the run has not come to its end.
+	State outcome.Listing
+	// IsRestless says that the state had not stopped changing.
+	IsRestless bool
+	// Replies has each answer with its body, if the application has caches.
+	Replies []state.Record
+	// ReusedKeys has the sources of the calls that have repeated a key with another body.
+	ReusedKeys []string
+	// Calls is set if the player was asked for them.
+	Calls []Call
+	// Pauses are the long sleeps of the flow.
+	Pauses []Pause
+
+	// Setup, Flow and Stage are nil unless that part has failed.
+	Setup, Flow, Stage *Failure
+	// Unreadable says why there is no State, if a store cannot be listed.
+	Unreadable error
+
+	// Started is when the start-up was over, Begun when the workload began, and Idle when the state
+	// last changed.
+	Started, Begun, Idle history.Moment
+	Disturbance          Disturbance
+	Deploy               Deploy
+	// HasJumped says that the run has skipped idle time.
+	HasJumped bool
+
+	// The other fields are set only in a reference.
+
+	// Before is the state when the workload began. Between has the state at the last request after
+	// each number of steps, if the player was asked for that.
+	Before  outcome.Listing
+	Between map[int]outcome.Listing
+	// Unlisted names what the stores hold but cannot list. Leases has those of the stores.
+	Unlisted []string
+	Leases   []Lease
+}
+
+// IsComplete reports whether the run has come to its end.
+func (o *Observation) IsComplete() bool { return o.State.Records != nil }
+
+// Sent leaves out the steps that were never sent.
+func (o *Observation) Sent() []Step {
+	return slices.DeleteFunc(slices.Clone(o.Steps), func(s Step) bool { return !s.IsSent() })
+}
+
+// HasAnswersOf reports whether two runs have the same final answer to each step.
+func (o *Observation) HasAnswersOf(other *Observation) bool {
+	return slices.EqualFunc(o.Sent(), other.Sent(), func(a, b Step) bool { return a.Answer == b.Answer })
+}
+
+// Failure is an error of the setup, of the flow, or of a program's start.
+type Failure struct {
+	Kind outcome.Kind
+	// Subject is the program that cannot start, or the flow's last request.
+	Subject string
+	// Text is one line, without secrets.
+	Text string
+	// Err is the whole error of the setup or the flow, and Clues what has led up to it.
+	Err   error
+	Clues string
+}
+
+// Disturbance sums up what has gone wrong on purpose.
+type Disturbance struct {
+	// HasFault says that a fault has fired. IsRealFault says that one has done more than to choose
+	// an order.
+	HasFault, IsRealFault bool
+	// HitsProcess says that a process has died or stood still, or that its clock has moved.
+	HitsProcess bool
+	// Declined names the outside hosts that have declined a call.
+	Declined []string
+	// Over is when the last of all that has ended, or 0.
+	Over time.Duration
+}
+
+// Deploy is how far a run has come with the stages of its scene.
+type Deploy struct {
+	// Cause is that of the latest stage, and Pending lists those of the stages that have not begun.
+	Cause   injection.Cause
+	Pending []injection.Cause
+	// InFlight counts the steps that were sent when a fault has begun a stage.
+	InFlight int
+}
+
+// Pause is a long sleep of a flow, by the wall clock.
+type Pause struct {
+	// Steps counts those before it.
+	Steps        int
+	Begins, Ends time.Time
+	// RunBegins is when the programs have started.
+	RunBegins time.Time
+	// Work has when a process has written, apart from its heartbeats. A write that has found
+	// nothing to change counts too, since it may find something if it comes late.
+	Work []time.Time
+}
+
+// Lease is a setting by which a store lets a dead client keep its work.
+type Lease struct {
+	Name   string
+	Length time.Duration
+}

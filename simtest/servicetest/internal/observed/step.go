@@ -1,0 +1,89 @@
+package observed
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+)
+
+// Step is a request with what has come of it.
+type Step struct {
+	// Name is unique in its run. Route is Name without the position that a repeated name gets.
+	Name, Route string
+	// Role names the processes that get it.
+	Role    string
+	Request Request
+	Copies  []Copy
+	Answer  outcome.Answer
+	// Reply is the answer that accepts it, or else the last one. Error is "" in the first case.
+	Reply history.Reply
+	Error string
+}
+
+// Request is what a step sends. Target is the part of its URL after the host.
+type Request struct {
+	URL, Target, Body string
+	Header            map[string][]string
+}
+
+// Copy is one sender's tries at a step.
+type Copy struct {
+	// Number counts the copies of all requests in a run, from 1.
+	Number int
+	// Released is when the scene has asked for it, Submitted when its first try began, and Answered
+	// when its last try ended.
+	Released, Submitted, Answered history.Moment
+	Tries                         int
+	// IsDone says that the sender has left it at its last answer.
+	IsDone, IsAccepted bool
+	// GivesUp says that the scene has cut its first try short.
+	GivesUp bool
+	// Error is the last one that says something about the request. Status is that error's, or 0.
+	Error  string
+	Status int
+	// RefusedAt is when it has last got a status that does not accept it.
+	RefusedAt   time.Duration
+	RefusedWith int
+}
+
+// IsSent reports whether the step has a copy.
+func (s Step) IsSent() bool { return len(s.Copies) > 0 }
+
+// Released returns that moment of its first copy.
+func (s Step) Released() history.Moment { return s.Copies[0].Released }
+
+// Answered returns that moment of its first copy.
+func (s Step) Answered() history.Moment { return s.Copies[0].Answered }
+
+// IsAcceptedTwice reports whether several of its copies were accepted.
+func (s Step) IsAcceptedTwice() bool {
+	return len(slices.DeleteFunc(slices.Clone(s.Copies), func(c Copy) bool { return !c.IsAccepted })) > 1
+}
+
+// Call is a call of a program, other than one that it also makes while it is idle.
+type Call struct {
+	injection.Visit
+	operation.Op
+	history.Moment
+	// Object is the table, the collection or the key, or "".
+	Object string
+	// Writes says that it is a write, and Changes that others can see an effect of it.
+	Writes, Changes bool
+	// IsHandshake says that it only looks after its connection.
+	IsHandshake bool
+	// Period is the time between two such calls of the idle application, or 0.
+	Period time.Duration
+	// Lines are those of the user's code, from the innermost. Stacks are costly, so they are set
+	// only if the player was asked for them.
+	Lines []Line
+}
+
+// Line is a line of source code.
+type Line struct {
+	Path   string
+	Number int
+}

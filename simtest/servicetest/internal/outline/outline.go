@@ -1,0 +1,92 @@
+// Package outline reads what one slow run shows about a workload: its steps, the data that each
+// touches, and how long its work in the background takes. The other runs are paced and aimed by that.
+package outline
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/window"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
+)
+
+// Outline is that of one version. The zero value has no steps.
+type Outline struct {
+	Steps  []Step
+	Pauses []observed.Pause
+}
+
+// Step is one of a run without faults.
+type Step struct {
+	observed.Step
+	// Handling has the calls that its answer waits for, and Background those that follow from it.
+	Handling, Background []observed.Call
+	// Lag is how long the background may take, with the poll that starts it.
+	Lag time.Duration
+}
+
+// Of reads an observation that has its calls.
+func Of(run *observed.Observation, recovery time.Duration) (o Outline) {
+	if !run.IsComplete() {
+		return o
+	}
+	sent := run.Sent()
+	for i, s := range sent {
+		end := s.Answered().Time + traffic.Gap + recovery
+		if i+1 < len(sent) {
+			end = min(end, sent[i+1].Released().Time)
+		}
+		isOther := func(c observed.Call) bool { return c.Event < s.Released().Event || c.Time >= end }
+		o.Steps = append(o.Steps, stepOf(s, slices.DeleteFunc(slices.Clone(run.Calls), isOther), recovery))
+	}
+	for _, pause := range run.Pauses {
+		for _, c := range run.Calls {
+			at := pause.RunBegins.Add(c.Time)
+			if (c.Writes || c.Changes) && c.Backend != faultspec.Network && at.After(pause.Begins) && at.Before(pause.Ends) {
+				pause.Work = append(pause.Work, at)
+			}
+		}
+		o.Pauses = append(o.Pauses, pause)
+	}
+	return o
+}
+
+func stepOf(sent observed.Step, calls []observed.Call, recovery time.Duration) Step {
+	s := Step{Step: sent}
+	answered := s.Answered()
+	serving := []string{s.Role}
+	for _, c := range calls {
+		handles := c.Event < answered.Event && slices.Contains(serving, c.Process)
+		isPacket := c.Backend == faultspec.Network
+		switch {
+		case isPacket && handles:
+			serving = append(serving, c.Peer)
+		case isPacket, c.IsHandshake:
+		case handles:
+			s.Handling = append(s.Handling, c)
+		default:
+			s.Background = append(s.Background, c)
+		}
+	}
+	var period time.Duration
+	for _, c := range s.Background {
+		period = max(period, c.Period)
+		if c.Changes {
+			s.Lag = min(recovery, max(0, c.Time-answered.Time)+period)
+		}
+	}
+	return s
+}
+
+// SleepsAfter reports whether the flow pauses after so many steps.
+func (o Outline) SleepsAfter(steps int) bool {
+	return slices.ContainsFunc(o.Pauses, func(p observed.Pause) bool { return p.Steps == steps })
+}
+
+// WritesFiles reports whether a program keeps data on its disk, which a second replica would lack.
+func (o Outline) WritesFiles(role string) bool {
+	writes := func(c observed.Call) bool { return c.Process == role && c.Object == window.Files && c.Writes }
+	return slices.ContainsFunc(o.Steps, func(s Step) bool { return slices.ContainsFunc(slices.Concat(s.Handling, s.Background), writes) })
+}

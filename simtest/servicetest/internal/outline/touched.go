@@ -1,0 +1,40 @@
+package outline
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/window"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+)
+
+// Touched has whether some calls write each object that they touch.
+type Touched map[string]bool
+
+// TouchedBy returns the objects of some calls.
+func TouchedBy(lists ...[]observed.Call) Touched {
+	objects := Touched{}
+	for _, call := range slices.Concat(lists...) {
+		if call.Object != "" {
+			objects[call.Object] = objects[call.Object] || call.Writes
+		}
+	}
+	return objects
+}
+
+// Conflicts returns the objects that both touch, and that one of them writes.
+func (t Touched) Conflicts(other Touched) Touched {
+	shared := Touched{}
+	for object, writes := range t {
+		for otherObject, otherWrites := range other {
+			mayBeSame := object == otherObject || object == window.AnyObject || otherObject == window.AnyObject
+			if mayBeSame && (writes || otherWrites) {
+				shared[object] = true
+				shared[otherObject] = true
+			}
+		}
+	}
+	return shared
+}
+
+// Has reports whether an object is written, or is one of a conflict.
+func (t Touched) Has(object string) bool { return t[object] }

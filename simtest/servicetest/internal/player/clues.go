@@ -1,0 +1,41 @@
+package player
+
+// A setup or a flow that fails without a fault has no table and no timeline. Its error says what
+// the programs have answered and printed instead.
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
+	"github.com/fencepost-sim/fencepost/internal/core/timeline"
+)
+
+const shownAnswers, shownOutput = 3, 10
+
+// clues returns lines to add to an error.
+func (p *Player) clues() string {
+	var answers []string
+	for _, s := range p.flow.answered {
+		answer := fmt.Sprint(s.reply.Status) // the body of a success may have a token
+		if s.err != nil {
+			answer = strings.Join(strings.Fields(s.err.Error()), " ")
+		}
+		answers = append(answers, s.Name+": "+answer)
+	}
+	return lastOf("the last answers", answers, shownAnswers) + lastOf("the last output", p.Run.Output(), shownOutput)
+}
+
+func lastOf(title string, lines []string, count int) (text string) {
+	if len(lines) == 0 {
+		return ""
+	}
+	for _, line := range lines[max(0, len(lines)-count):] {
+		text += "\n  " + timeline.Printable(line)
+	}
+	return "\n" + title + ":" + text
+}
+
+func firstLineOf(err error) string {
+	return clip.To(timeline.Printable(clip.FirstLine(err.Error())), 200)
+}

@@ -1,0 +1,176 @@
+package player
+
+// The client of a flow. Each of its requests waits until the workload has sent it, as often as the
+// scene asks, and has its final answer.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
+)
+
+const (
+	// MaxSteps bounds the table, whose runs grow with the steps.
+	MaxSteps = 50
+	// MaxSleep is the longest pause of a flow.
+	MaxSleep = 31 * 24 * time.Hour
+	// maxReads ends a flow that polls in vain.
+	maxReads = 200
+)
+
+type flow struct {
+	player *Player
+	// requests has all so far. Those by GET or HEAD are no steps: a flow may poll, so their number
+	// varies.
+	requests, reads, unsentReads []*step
+	// waiting has the requests whose answers the flow has yet to get, and answered the others.
+	waiting, answered []*step
+	// heard is when the flow last got an answer, or began.
+	heard time.Duration
+	// pauses has those that are over.
+	pauses []observed.Pause
+	// isOver is set from the start if the application has no flow.
+	isOver bool
+}
+
+var errFlowHangs = errors.New("it neither sends a request nor returns")
+
+// run is a goroutine of the client's process.
+func (f *flow) run(ctx context.Context) {
+	p := f.player
+	if p.waitUntil(ctx, func() bool { return p.seen.Begun.IsSet() }) != nil {
+		return
+	}
+	var err error
+	defer p.Run.Inspect(func(crashtable.Moment) { // also after t.Fatal
+		f.endPause()
+		f.fail(err)
+		f.isOver = true
+	})
+	err = p.app.Flow(ctx, &http.Client{Jar: p.setup.jar, Transport: flowTransport{p, ctx}})
+}
+
+// fail keeps the first error. It ignores what happens once the workload is over, since that only
+// cuts the flow short.
+func (f *flow) fail(err error) {
+	p := f.player
+	if err == nil || p.seen.Flow != nil || f.isOver || p.isDone || p.workload.hasCutFlow() {
+		return
+	}
+	failure := &observed.Failure{Kind: outcome.FlowFails, Text: firstLineOf(err), Err: err, Clues: p.clues()}
+	if errors.Is(err, errFlowHangs) {
+		failure.Kind = outcome.FlowHangs
+	}
+	if count := len(f.requests); count > 0 {
+		failure.Subject, _, _ = strings.Cut(f.requests[count-1].Name, "(") // polls may shift its position
+	}
+	p.seen.Flow = failure
+}
+
+// takesAssertion implements crashtable.Run.TakesAssertion.
+func (f *flow) takesAssertion(process, message string) (taken bool) {
+	f.player.Run.Inspect(func(crashtable.Moment) {
+		taken = process == traffic.Client && f.player.seen.Begun.IsSet()
+		if taken {
+			f.fail(errors.New(message))
+		}
+	})
+	return taken
+}
+
+// flowTransport has the context of the client's process, which replaces that of each request.
+type flowTransport struct {
+	player *Player
+	ctx    context.Context
+}
+
+func (t flowTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	p := t.player
+	if !slices.Contains(p.app.Roles(), r.URL.Hostname()) {
+		return http.DefaultTransport.RoundTrip(r)
+	}
+	asked, err := requestOf(r)
+	if err = cmp.Or(err, asked.Check(p.app.Roles())); err != nil {
+		return nil, err
+	}
+	var s *step
+	p.Run.Inspect(func(crashtable.Moment) { s, err = p.flow.add(asked, traffic.IsRead(r)) })
+	if err != nil {
+		return nil, err
+	}
+	var reply history.Reply
+	var failure error
+	err = p.waitUntil(t.ctx, func() bool {
+		reply = s.reply
+		failure = s.err
+		if s.early != nil {
+			reply = *s.early
+		}
+		return s.isHanded || s.early != nil
+	})
+	if err != nil || reply.Status == 0 {
+		return nil, cmp.Or(err, failure)
+	}
+	return responseOf(r, reply), nil
+}
+
+func (f *flow) add(r Request, isRead bool) (s *step, err error) {
+	p := f.player
+	f.endPause()
+	switch {
+	case isRead && len(f.reads) >= maxReads:
+		return nil, fmt.Errorf("the flow has made %d requests by GET or HEAD, which is the limit", maxReads)
+	case isRead:
+		s = p.newStep(r, f.requests)
+		f.reads = append(f.reads, s)
+		f.unsentReads = append(f.unsentReads, s)
+	case len(p.steps) >= MaxSteps:
+		return nil, fmt.Errorf("the flow has %d steps, which is the limit; move its first ones to Setup, or divide it", MaxSteps)
+	default:
+		s = p.newStep(r, p.steps)
+		p.workload.add(len(p.steps))
+		p.steps = append(p.steps, s)
+	}
+	f.requests = append(f.requests, s)
+	f.waiting = append(f.waiting, s)
+	return s, nil
+}
+
+// handOver gives the flow the answers that are final.
+func (f *flow) handOver() {
+	f.answerEarly()
+	for _, s := range f.waiting {
+		if s.isSent() && !f.player.Run.IsPending(s.Key) {
+			s.isHanded = true
+			f.heard = f.player.Run.Now
+			f.answered = append(f.answered, s)
+		}
+	}
+	f.waiting = slices.DeleteFunc(f.waiting, func(s *step) bool { return s.isHanded })
+}
+
+// answerEarly lets the flow go on to a step that overtakes the held one. The flow gets the answer
+// of the run without that hold, of which the next step uses nothing.
+func (f *flow) answerEarly() {
+	p := f.player
+	next := p.workload.overtaking()
+	if next == nil || next.NeedsAnswer || next.Step > len(p.options.UsualReplies) {
+		return
+	}
+	held := p.steps[next.Step-1]
+	if i := slices.Index(f.waiting, held); i >= 0 {
+		f.waiting = slices.Delete(f.waiting, i, i+1)
+		held.early = &p.options.UsualReplies[next.Step-1]
+	}
+}

@@ -1,0 +1,126 @@
+package player
+
+// Turning the state of a run into an observation.
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
+	"github.com/fencepost-sim/fencepost/internal/core/timeline"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
+)
+
+// read returns the state, or an error for a store that cannot be read now.
+func (p *Player) read() (outcome.Listing, error) {
+	stored, err := p.stores.list()
+	if err != nil {
+		return outcome.Listing{}, err
+	}
+	records := append([]state.Record{}, p.outside.calls...)
+	for _, s := range p.sentSteps() {
+		records = append(records, s.answer().Record(s.Name))
+	}
+	listing := outcome.Listing{Records: p.app.anonymous(append(records, stored...)), Start: p.Run.Start(), Lasted: p.Run.Now}
+	if saved := p.options.Resumes; saved != nil { // the stores have times from then on
+		listing.Start = saved.began
+		listing.Lasted += p.Run.Start().Sub(saved.began)
+	}
+	for _, fault := range p.Run.Faults {
+		if fault.Is(history.Corrupts) { // it may have moved a clock
+			listing.Lasted += fault.Span
+		}
+	}
+	return listing, nil
+}
+
+func (p *Player) observe() *observed.Observation {
+	o := p.seen
+	for _, s := range p.steps {
+		o.Steps = append(o.Steps, s.observe())
+	}
+	for _, s := range p.flow.reads {
+		o.Reads = append(o.Reads, s.observe())
+	}
+	o.ReusedKeys = slices.Sorted(maps.Keys(p.outside.reusedKeys))
+	o.Pauses = slices.Clone(p.flow.pauses)
+	o.Idle = p.Idle
+	o.Disturbance = p.disturbance()
+	o.HasJumped = p.Run.HasJumped()
+	o.Deploy.Cause = p.stages.latest.Cause
+	for _, action := range p.workload.actions {
+		if action.Kind == scene.Deploy {
+			o.Deploy.Pending = append(o.Deploy.Pending, action.Stage.Cause)
+		}
+	}
+	if p.options.Records.Calls {
+		o.Calls = p.calls(p.Run.Now - 2*p.Recovery)
+	}
+	return &o
+}
+
+func (s *step) observe() observed.Step {
+	o := observed.Step{
+		Name: s.Name, Route: s.asked.route(), Role: s.role, Reply: s.reply, Error: textOf(s.err),
+		Request: observed.Request{URL: s.asked.URL, Target: s.asked.parsed().RequestURI(), Body: s.asked.Body, Header: s.asked.Header},
+	}
+	if s.isSent() {
+		o.Answer = s.answer()
+	}
+	for _, d := range s.Deliveries {
+		o.Copies = append(o.Copies, observed.Copy{
+			Number: d.ID, Released: d.Offer.At, Submitted: d.Submitted, Answered: d.Answered, Tries: d.Tries,
+			IsDone: d.IsDone(), IsAccepted: d.Result == history.Succeeded, GivesUp: d.GivesUp,
+			Error: textOf(d.Failure), Status: traffic.StatusOf(d.Failure), RefusedAt: d.RefusedAt, RefusedWith: d.RefusedWith,
+		})
+	}
+	return o
+}
+
+func textOf(err error) string {
+	if err == nil {
+		return ""
+	}
+	return redact.Text(err.Error())
+}
+
+func (p *Player) disturbance() observed.Disturbance {
+	lives := 1
+	if p.stages.needsMigration() {
+		lives++
+	}
+	hasRestarted := func(worker string) bool { return p.Run.Current(worker).Life > lives || p.Run.IsGone(worker) }
+	isHit := p.Run.Has(history.Kills | history.Suspends | history.Corrupts)
+	return observed.Disturbance{
+		HasFault: len(p.Run.Faults) > 0, IsRealFault: !p.Run.IsUndisturbed(),
+		HitsProcess: isHit || slices.ContainsFunc(slices.Concat(p.app.Workers()...), hasRestarted),
+		Declined:    slices.Sorted(maps.Keys(p.outside.declinedAt)),
+		Over:        max(p.Run.Calm(), p.outside.lastDecline()),
+	}
+}
+
+// calls takes the time since which the application has been idle.
+func (p *Player) calls(idleSince time.Duration) (all []observed.Call) {
+	for _, deed := range p.Run.Deeds(idleSince) {
+		if deed.IsIdle {
+			continue
+		}
+		call := observed.Call{
+			Visit: deed.Visit, Op: deed.Op, Moment: history.Moment{Event: deed.Event, Time: deed.Time},
+			Object: deed.Object, Writes: deed.Writes, Changes: deed.Changes, IsHandshake: timeline.IsHandshake(deed.Point), Period: deed.Period,
+		}
+		if p.linesOf != nil && (call.Writes || call.Changes) {
+			for _, line := range p.linesOf(deed.Event) {
+				call.Lines = append(call.Lines, observed.Line{Path: line.Path, Number: line.Line})
+			}
+		}
+		all = append(all, call)
+	}
+	return all
+}

@@ -1,0 +1,60 @@
+package player
+
+import (
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+)
+
+// Options says how a scene is played, and what is to be observed. Only Until and Done are required.
+type Options struct {
+	// Until decides when the run is over, and Done then gets its observation.
+	Until Until
+	Done  func(*observed.Observation)
+	Pace  Pace
+	// Slower is added to the time that an outside host takes.
+	Slower time.Duration
+	Gap    Gap
+	// Saves is filled by the run whose stores are saved. Resumes is set in those that begin with
+	// them.
+	Saves, Resumes *SavedStart
+	// UsualReplies are those of the same scene without its fault. They let a flow go on to the step
+	// that overtakes a held one.
+	UsualReplies []history.Reply
+	Records      Records
+}
+
+// Records asks for the costly parts of an observation, by the names of their fields.
+type Records struct{ Before, Between, Calls, Lines bool }
+
+// Pace says for how long the client waits.
+type Pace struct {
+	// Idles is for how long the programs run before the setup, on top of their start-up.
+	Idles time.Duration
+	// AwaitsCalm lets the faults of the start-up end before the setup.
+	AwaitsCalm bool
+	// Work has the time that each step gets for its work in the background. Any further step gets
+	// FurtherWork.
+	Work        []time.Duration
+	FurtherWork time.Duration
+	// MaxWait bounds the wait for a recovery, unless it is 0.
+	MaxWait time.Duration
+	// UsualAfter may end that wait early. It returns a test for the state that the application
+	// usually has after so many steps, or nil. It may be nil itself.
+	UsualAfter func(steps int) func(outcome.Listing) bool
+	// Pauses are the known sleeps of the flow. MaySleep is how long any other sleep may last.
+	Pauses   []observed.Pause
+	MaySleep time.Duration
+	// SkipsIdle allows the run to jump over the time in which the programs only poll.
+	SkipsIdle bool
+}
+
+// SavedStart is what the player keeps of a first start. Package simtest keeps the stores.
+type SavedStart struct {
+	began time.Time
+	// outside has the calls up to the shutdown.
+	outside *outside
+	setup   recording
+}

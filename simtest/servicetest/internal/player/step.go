@@ -1,0 +1,91 @@
+package player
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
+)
+
+// step is a request with what has come of it.
+type step struct {
+	*traffic.Request
+	// asked is what the client sends, and role names the processes that get it.
+	asked Request
+	role  string
+	// reply and err are the answer that accepts it, or else the last one.
+	reply history.Reply
+	err   error
+	// isHanded says that the flow has got that answer. early is one that it has got in its place.
+	isHanded bool
+	early    *history.Reply
+}
+
+func (s *step) isSent() bool { return len(s.Deliveries) > 0 }
+
+// answer is for a step that is sent.
+func (s *step) answer() outcome.Answer {
+	if slices.ContainsFunc(s.Ops, func(op *history.Op) bool { return op.Result == history.Succeeded }) {
+		return outcome.Answer{IsAccepted: true}
+	}
+	if status := traffic.StatusOf(s.Deliveries[0].Failure); status < http.StatusInternalServerError {
+		return outcome.Answer{Refusal: status}
+	}
+	return outcome.Answer{}
+}
+
+// newStep gives the request a name that none of the earlier ones has.
+func (p *Player) newStep(r Request, earlier []*step) *step {
+	s := &step{asked: r, role: cmp.Or(r.Host(), p.app.Roles()[0])} // for Request.Send any will do
+	// The client of a flow adds the cookies, and follows redirects.
+	isOfFlow := p.app.Flow != nil
+	jar := p.setup.jar
+	if isOfFlow {
+		jar = nil
+	}
+	send := func(ctx context.Context, client *simtest.Process, replica string) error {
+		reply, err := r.send(ctx, client, replica, jar)
+		if isOfFlow && reply.Status/100 == 3 {
+			err = nil
+		}
+		p.Run.Inspect(func(crashtable.Moment) { p.noteAnswer(s, reply, err) })
+		return err
+	}
+	name := r.nameAfter(earlier)
+	s.Request = &traffic.Request{Key: p.Run.Key(name), ID: cmp.Or(r.Name, name), Send: send}
+	return s
+}
+
+func (p *Player) noteAnswer(s *step, reply history.Reply, err error) {
+	if s.reply.Status == 0 || s.err != nil {
+		s.reply = reply
+		s.err = err
+	}
+	if len(p.app.Caches) > 0 && reply.Status != 0 {
+		record := state.New(state.Message, s.Name)
+		record.Set("id", strconv.Itoa(len(p.seen.Replies)+1))
+		record.Set("status", strconv.Itoa(reply.Status))
+		record.Set("body", reply.Body)
+		p.seen.Replies = append(p.seen.Replies, record)
+	}
+}
+
+// isFinalError reports whether the client leaves it at an error.
+func (p *Player) isFinalError(sent *traffic.Delivery, err error) bool {
+	passing := []int{http.StatusRequestTimeout, http.StatusConflict, http.StatusTooEarly, http.StatusTooManyRequests}
+	status := traffic.StatusOf(err)
+	isForFlow := p.app.Flow != nil && status != 0 && status < http.StatusInternalServerError && !slices.Contains(passing, status)
+	return p.app.SendsOnce || traffic.HasStatus(err, p.app.Final) || isForFlow || p.Run.IsOverdue(sent.Offer.At.Time, sent.Tried())
+}
+
+func (p *Player) sentSteps() []*step {
+	return slices.DeleteFunc(slices.Clone(p.steps), func(s *step) bool { return !s.isSent() })
+}

@@ -1,0 +1,227 @@
+package player
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
+)
+
+// workload takes the actions of a scene, each when it is due.
+type workload struct {
+	player *Player
+	scene  scene.Scene
+	// actions has those that are left.
+	actions scene.Actions
+	// latest is the index of the step whose work the client waits for. It is -1 after a read.
+	latest int
+	// looksAt is when the state is next read, while a request waits for a recovery.
+	looksAt time.Duration
+}
+
+// advance takes the workload one step on, and reports whether it is over.
+func (w *workload) advance(now crashtable.Moment) (over bool) {
+	p := w.player
+	p.flow.handOver()
+	if w.overtaking() == nil && (p.IsBusy() || now.Time < p.Active+traffic.Gap+w.timeForWork()) {
+		return false
+	}
+	if !p.seen.Begun.IsSet() {
+		w.begin(now)
+	}
+	if p.flow.isOver { // it will not come to the other steps
+		w.actions = slices.DeleteFunc(w.actions, func(a scene.Action) bool { return a.Kind == scene.Send && a.Step >= len(p.steps) })
+	}
+	next := w.actions.Index(scene.Send)
+	switch {
+	case w.hasSentAll() && !w.isStageDue():
+		p.Run.Hurry(false)
+		return true
+	case w.isRecovering(now.Time):
+	case w.isStageDue():
+		p.stages.beginBetweenSteps(w.takeStage())
+	case next >= 0 && w.actions[next].Step < len(p.steps):
+		w.send(next)
+	case len(p.flow.unsentReads) > 0:
+		w.prepare(-1)
+		p.Release(w.deliveryOf(p.flow.unsentReads[0]))
+		p.flow.unsentReads = p.flow.unsentReads[1:]
+	default:
+		p.flow.await(now.Time)
+	}
+	return false
+}
+
+func (w *workload) begin(now crashtable.Moment) {
+	p := w.player
+	p.seen.Begun = now
+	p.flow.heard = now.Time
+	if p.options.Records.Before {
+		p.seen.Before, _ = p.read() // the reading at the end reports an error
+	}
+	if gap := p.options.Gap; gap == GapAtRequests || gap == ReleasedGap {
+		p.stores.leave(gap)
+	}
+}
+
+func (w *workload) hasSentAll() bool {
+	return !w.actions.Has(scene.Send) && (w.player.flow.isOver || w.actions.Has(scene.End))
+}
+
+// send takes the index of an action.
+func (w *workload) send(next int) {
+	p := w.player
+	w.prepare(w.actions[next].Step)
+	count := p.ReleaseNext(w.actions[next:], func(step int) *traffic.Delivery { return w.deliveryOf(p.steps[step]) })
+	w.actions = slices.Delete(w.actions, next, next+count)
+	if w.isNext(scene.Evict) {
+		w.actions = w.actions[1:]
+	}
+	if w.isNext(scene.Send) && w.actions[0].Overtakes() {
+		p.Run.Hurry(true)
+	}
+}
+
+func (w *workload) isNext(kind scene.Kind) bool { return w.actions.Index(kind) == 0 }
+
+// prepare comes before each request. It takes the index of a step, or -1 for a read.
+func (w *workload) prepare(step int) {
+	p := w.player
+	w.latest = step
+	w.looksAt = 0
+	if p.options.Records.Between {
+		if listing, err := p.read(); err == nil {
+			p.seen.Between[len(p.sentSteps())] = listing
+		}
+	}
+	if w.isNext(scene.Evict) {
+		p.stores.evictCaches()
+	}
+}
+
+func (w *workload) deliveryOf(s *step) *traffic.Delivery {
+	p := w.player
+	if !slices.Contains(p.Requests, s.Request) {
+		p.Requests = append(p.Requests, s.Request)
+	}
+	return &traffic.Delivery{Request: s.Request, Replicas: p.app.serving(s.role), HangsUp: w.scene.Client.HangsUp}
+}
+
+// add gives a new step of the flow its Send, unless the scene has one, or ends before it.
+func (w *workload) add(step int) {
+	if step >= w.scene.Actions.Steps() && !w.actions.Has(scene.End) {
+		w.actions = append(w.actions, scene.Action{Step: step})
+	}
+}
+
+// hasCutFlow reports whether an error of the flow would be due to the scene's End.
+func (w *workload) hasCutFlow() bool {
+	end := w.actions.Index(scene.End)
+	return end >= 0 && len(w.player.steps) >= w.actions[end].Step
+}
+
+// declines returns how many calls each outside host is to have declined by now.
+func (w *workload) declines() (count int) {
+	p := w.player
+	if w.isNext(scene.Decline) && len(p.steps) == 0 && p.seen.Begun.IsSet() {
+		return 1
+	}
+	for _, r := range p.Requests {
+		if r.Fails {
+			count++
+		}
+	}
+	return count
+}
+
+// overtaking returns the next action if it is due before the work of the last step is done, or nil.
+func (w *workload) overtaking() *scene.Action {
+	if !w.isNext(scene.Send) || !w.actions[0].Overtakes() {
+		return nil
+	}
+	p := w.player
+	next := &w.actions[0]
+	last := p.steps[next.Step-1]
+	isDue := len(p.Run.Faults) > 0
+	if next.When == scene.AtAnswer {
+		isDue = !p.Run.IsPending(last.Key)
+	}
+	isReading := slices.ContainsFunc(p.flow.waiting, func(s *step) bool { return s != last && s.isSent() })
+	if !isDue || isReading {
+		return nil
+	}
+	return next
+}
+
+// isStageDue is asked when the last step has had the time for its work.
+func (w *workload) isStageDue() bool {
+	next := w.actions.Index(scene.Deploy)
+	switch {
+	case next < 0, w.actions[next].When == scene.AtFault:
+		return false
+	case w.actions[next].When == scene.AtEnd:
+		return w.hasSentAll()
+	}
+	return !w.actions[:next].Has(scene.Send)
+}
+
+func (w *workload) takeStage() scene.Stage {
+	next := w.actions.Index(scene.Deploy)
+	stage := w.actions[next].Stage
+	w.actions = slices.Delete(w.actions, next, next+1)
+	return stage
+}
+
+// deployAtFault is the effect of faults.Deploy.
+func (w *workload) deployAtFault() {
+	p := w.player
+	next := w.actions.Index(scene.Deploy)
+	if next >= 0 && w.actions[next].When == scene.AtFault && !p.stages.isUnderWay() {
+		p.seen.Deploy.InFlight = len(p.sentSteps())
+		p.stages.begin(w.takeStage())
+		p.stages.stopProcesses()
+	}
+}
+
+// timeForWork is what the last step gets for its work in the background.
+func (w *workload) timeForWork() time.Duration {
+	pace := w.player.options.Pace
+	switch {
+	case !w.player.seen.Begun.IsSet(), w.latest < 0, !w.scene.Client.IsPaced:
+		return 0
+	case w.latest < len(pace.Work):
+		return pace.Work[w.latest]
+	}
+	return pace.FurtherWork
+}
+
+// isRecovering keeps a fault from changing the order of a flow's steps and their work. Its
+// assertions then hold, and only a step that overtakes mixes the two.
+func (w *workload) isRecovering(now time.Duration) bool {
+	p := w.player
+	maxWait := p.options.Pace.MaxWait
+	if sent := p.sentSteps(); maxWait > 0 && len(sent) > 0 && now > sent[len(sent)-1].Deliveries[0].Offer.At.Time+maxWait {
+		return false
+	}
+	since := p.outside.lastDecline()
+	isDisturbed := since > 0 || len(p.Run.Faults) > 0
+	return w.scene.Client.AwaitsRecovery && isDisturbed && !p.Run.IsQuiet(since, now) && !w.hasCaughtUp(now)
+}
+
+// hasCaughtUp reports whether the flow has a request to send, and the state is as it usually is by
+// then. To wait any longer would only cost time.
+func (w *workload) hasCaughtUp(now time.Duration) bool {
+	p := w.player
+	if p.options.Pace.UsualAfter == nil || len(p.flow.waiting) == 0 || now < w.looksAt {
+		return false
+	}
+	isUsual := p.options.Pace.UsualAfter(len(p.sentSteps()))
+	if isUsual == nil {
+		return false
+	}
+	w.looksAt = now + p.Recovery/8
+	listing, err := p.read()
+	return err == nil && isUsual(listing)
+}

@@ -1,0 +1,36 @@
+package scene
+
+// ID names a scene that is played without faults, so that others can be compared with it.
+type ID string
+
+// References says what a scene should leave behind. A field that is empty asks for nothing.
+type References struct {
+	// AnyOf does the same work in each sequential order. A run must end as one of those that its
+	// client has not ruled out by waiting for an answer.
+	AnyOf ID
+	// Mixture takes the place of AnyOf in a scene with a deploy.
+	Mixture *Mixture
+	// Schedules is a scene whose runs must all end alike, whatever their goroutines' order.
+	Schedules ID
+	// Replies is a scene whose client must be told the same.
+	Replies ID
+	// Repeats has, for each step, the scene that sends it twice in a row. If that refuses the
+	// second copy, two copies that overlap must not both be accepted.
+	Repeats []ID
+}
+
+// Mixture has the references of a deploy. Where they agree, a run must end as they do.
+type Mixture struct {
+	// Alone has each version without a deploy, the old one first. Unchanged is the one of those
+	// that the control run should end as.
+	Alone     []ID
+	Unchanged ID
+	// InFlight replaces those for a deploy that a fault begins. For each number of steps that were
+	// sent by then, it has the deploys between steps just before and just after.
+	InFlight [][]Controlled
+	// IsControl says that the scene is the control run, whose deploy changes no version.
+	IsControl bool
+}
+
+// Controlled is a scene with a deploy, and its control.
+type Controlled struct{ Deploy, Control ID }

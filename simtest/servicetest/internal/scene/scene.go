@@ -1,0 +1,137 @@
+// Package scene describes what happens to an application in one run, apart from its faults. A scene
+// is plain data: package rows writes it, package player plays its actions, and package judge
+// compares the result with its references.
+package scene
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+)
+
+// Scene is a list of actions, with the scenes whose results it should have.
+type Scene struct {
+	Actions Actions
+	Client  Client
+	// Versions is nil if only today's programs run.
+	Versions   *Versions
+	References References
+}
+
+// Client is how all requests of a scene are sent.
+type Client struct {
+	// IsPaced gives each step the time for its work in the background.
+	IsPaced bool
+	// AwaitsRecovery holds the next request back until the application has recovered from a fault.
+	AwaitsRecovery bool
+	// HangsUp ends a try as soon as a fault holds it up.
+	HangsUp bool
+}
+
+// Kind says what an action does.
+type Kind int
+
+// The kinds.
+const (
+	// Send sends one copy of Step, and tries again until it has a final answer. A step of a flow
+	// that has no Send gets one when the flow comes to it.
+	Send Kind = iota
+	// Evict empties the caches before the next Send, and before each read of the flow until then.
+	Evict
+	// Decline makes each outside host decline one call before the flow has a step.
+	Decline
+	// Deploy takes the programs through Stage.
+	Deploy
+	// End ends the workload, although the flow has further steps. Once the flow has come to Step
+	// steps, its errors are due to that, and do not count.
+	End
+)
+
+// Timing says when an action is due.
+type Timing int
+
+// The timings.
+const (
+	// InTurn waits until the earlier requests have their answers, and time for their work.
+	InTurn Timing = iota
+	// WithLast and DuringLast overlap the last Send: from its start, or an instant later.
+	WithLast
+	DuringLast
+	// AfterLease waits until any lease of the last request is over.
+	AfterLease
+	// AtAnswer follows the answer to the last Send, before a poll can find that step's work.
+	AtAnswer
+	// AtFault waits for the plan's fault. Without one, a Send comes in its turn, and a Deploy never.
+	AtFault
+	// AtEnd waits until the flow is over.
+	AtEnd
+)
+
+// Action is one entry of a scene.
+type Action struct {
+	Kind Kind
+	When Timing
+	// Step and Replica are indexes. Replica is the one that a Send tries first.
+	Step, Replica int
+	// GivesUp hangs up on the first try. IsDeclined makes each outside host decline one call.
+	GivesUp, IsDeclined bool
+	// NeedsAnswer says that the step uses the answer to the one before it.
+	NeedsAnswer bool
+	Stage       Stage
+}
+
+// Overtakes reports whether the action sends a step before the work of the last one is done.
+func (a Action) Overtakes() bool { return a.Kind == Send && (a.When == AtAnswer || a.When == AtFault) }
+
+// Actions is a list of them.
+type Actions []Action
+
+// Index returns that of the first action of a kind, or -1.
+func (all Actions) Index(kind Kind) int {
+	return slices.IndexFunc(all, func(a Action) bool { return a.Kind == kind })
+}
+
+// Has reports whether there is an action of a kind.
+func (all Actions) Has(kind Kind) bool { return all.Index(kind) >= 0 }
+
+// Steps counts the steps up to the last one that has a Send.
+func (all Actions) Steps() (count int) {
+	for _, a := range all {
+		if a.Kind == Send {
+			count = max(count, a.Step+1)
+		}
+	}
+	return count
+}
+
+// Version selects the working tree or the deployed revision.
+type Version int
+
+// The versions.
+const (
+	Current Version = iota
+	Old
+)
+
+func (v Version) String() string {
+	if v == Old {
+		return "the old version"
+	}
+	return "the new version"
+}
+
+// Versions is the start of a scene in which both versions may run.
+type Versions struct {
+	First Version
+	// Surge lists the programs of which a stage starts a second replica.
+	Surge []string
+}
+
+// Stage stops some processes, waits for them and for the migration, and then starts some.
+type Stage struct {
+	Stops, Starts []string
+	To            Version
+	Migrates      bool
+	// Cause is that of the outcomes from then on. It is 0 for the first start.
+	Cause injection.Cause
+}

@@ -1,0 +1,208 @@
+package table
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
+)
+
+// learner plays the runs without faults, and fills its table with what they show.
+type learner struct {
+	*Table
+	test Test
+	play crashtable.Player
+	// orders has each sequential order of today's version: those of all steps, and then those of
+	// each race.
+	orders []order
+}
+
+type order struct {
+	*judge.Reference
+	// race is nil for an order of all steps.
+	race *outline.Race
+}
+
+// learn implements crashtable.Subject.Learn.
+func (l *learner) learn(workload rows.Workload) error {
+	if l.entries != nil {
+		return nil
+	}
+	l.learned = learned{workload: workload}
+	if err := l.addLines(); err != nil {
+		return invalid(err)
+	}
+	if err := l.linkRevision(); err != nil {
+		return invalid(fmt.Errorf("Service.DeployedFrom: %w", err))
+	}
+	slow, err := l.survey()
+	if err != nil {
+		return err
+	}
+	l.vacuous = l.refusal(slow)
+	if l.vacuous != nil {
+		l.Library.Form = l.Library.Learn(&l.Approvals.Ignored, referenceOf(rows.InAnyOrder, []*probe{slow}))
+		l.entries = l.workload.Entries()
+		return nil
+	}
+	if err := l.learnPace(slow); err != nil {
+		return err
+	}
+	l.describe()
+	l.Report = append(l.Report, otherVersions(l.test.App)...)
+	l.learnFirstStart()
+	if err := cmp.Or(l.learnRepeats(), l.learnReleased(), l.learnCache()); err != nil {
+		return err
+	}
+	deploys, err := l.learnDeploys()
+	if err == nil {
+		l.entries = append(l.workload.Entries(), deploys...)
+	}
+	return err
+}
+
+func (l *learner) addLines() error {
+	var problems []error
+	add := func(verb string, entries []string) {
+		for _, entry := range entries {
+			problems = append(problems, l.Approvals.Add(verb, entry))
+		}
+	}
+	add(outcome.Ignore, l.test.Ignore)
+	add(outcome.Approve, l.test.Approved)
+	add(outcome.Know, l.test.Known)
+	return errors.Join(problems...)
+}
+
+// usual returns the reference of the steps in their own order, or nil.
+func (l *learner) usual() *judge.Reference { return l.Library.Usual(rows.InAnyOrder) }
+
+// survey gives each step Recovery for its work, or less if the flow fails then.
+func (l *learner) survey() (slow *probe, err error) {
+	recovery := l.test.App.Recovery
+	for _, waits := range []time.Duration{recovery, recovery / 4, recovery / 16} {
+		slow, err = l.probeOnce(l.workload.Paced(nil), survey(waits))
+		if err != nil || slow.Flow == nil {
+			return slow, cmp.Or(err, slow.startError())
+		}
+	}
+	return nil, invalid(fmt.Errorf("Service.Flow fails without any fault: %w%s\n"+
+		"If the flow is right, this is a bug that needs no fault. No table runs until it is gone", slow.Flow.Err, slow.Flow.Clues))
+}
+
+// learnPace plays the sequential orders as fast as they still end like the survey.
+func (l *learner) learnPace(slow *probe) error {
+	if !slow.IsComplete() { // the table's own runs report the violation that has ended it
+		return l.learnOrders()
+	}
+	l.workload.Outline = outline.Of(slow.Observation, l.test.App.Recovery)
+	hasFlow := l.test.App.Flow != nil
+	if hasFlow {
+		if err := l.learnMaxWait(slow); err != nil {
+			return err
+		}
+	}
+	if err := l.learnOrders(); err != nil || l.usual() == nil {
+		return err
+	}
+	l.isSlow = (hasFlow || l.usual().Plain.HasJumped) && !l.usual().MayLeave(slow.State)
+	if l.isSlow {
+		return l.learnOrders()
+	}
+	return nil
+}
+
+// learnMaxWait lets a flow wait for as long as a long outage takes, or even a backoff of that
+// length after it, unless the flow then ends otherwise.
+func (l *learner) learnMaxWait(slow *probe) error {
+	recovery := l.test.App.Recovery
+	l.maxWait = slow.waits
+	if slow.waits < recovery {
+		return nil
+	}
+	outage := crashtable.LongOutage(recovery)
+	once := outage + 2*recovery
+	for _, try := range []struct{ waits, maxWait time.Duration }{{once + outage, 0}, {once, once}} {
+		v := plain
+		v.waits = try.waits
+		alike, err := l.probeAll(slow.scene, []variation{v}, slow)
+		if err != nil {
+			return err
+		}
+		if len(alike) > 1 {
+			l.maxWait = try.maxWait
+			break
+		}
+	}
+	return nil
+}
+
+// learnRepeats plays each step twice in a row.
+func (l *learner) learnRepeats() error {
+	if l.test.App.SendsOnce {
+		return nil
+	}
+	for step := range l.workload.Outline.Steps {
+		id, s := l.workload.Repeat(step)
+		probes, err := l.probeAll(s, []variation{plain})
+		if err != nil {
+			return err
+		}
+		if len(probes) > 0 {
+			l.Library.Add(referenceOf(id, probes))
+		}
+	}
+	return nil
+}
+
+// learnReleased prepares the frozen comparison of release 2dcb4231, if a line may need it.
+func (l *learner) learnReleased() error {
+	if !l.Approvals.HasBroad() {
+		return nil
+	}
+	masks := released.NewMasks(l.Approvals.Ignored.Names())
+	for _, o := range l.orders {
+		if o.race != nil {
+			continue
+		}
+		probes, err := l.probeAll(l.workload.Scene(rows.Each(o.Order)), releasedVariations, &probe{Observation: o.Plain})
+		if err != nil {
+			return err
+		}
+		var states [][]state.Record
+		for _, p := range probes {
+			states = append(states, p.State.Records)
+		}
+		masks.Learn(states)
+	}
+	for _, o := range l.orders {
+		o.Released = masks.Apply(o.Plain.State.Records)
+	}
+	l.Library.Masks = masks
+	return nil
+}
+
+// learnCache learns what the client is told while the caches work.
+func (l *learner) learnCache() error {
+	if len(l.test.App.Caches) == 0 {
+		return nil
+	}
+	probes, err := l.probeAll(l.workload.WarmCache(), allVariations(l.test.App.Roles()))
+	if err != nil || len(probes) == 0 {
+		return err
+	}
+	warm := referenceOf(rows.WithCaches, probes)
+	for i, p := range probes {
+		warm.Samples[i].Records = p.Replies
+	}
+	l.Library.Learn(nil, warm)
+	return nil
+}

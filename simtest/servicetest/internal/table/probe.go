@@ -1,0 +1,125 @@
+package table
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
+)
+
+// probe is one run without faults.
+type probe struct {
+	variation
+	scene scene.Scene
+	*observed.Observation
+}
+
+func (p *probe) options(t *Table, run *crashtable.Run) player.Options {
+	options := player.Options{
+		Until: player.FixedWait{}, Pace: t.paceOf(p.scene), Slower: p.slower, Gap: p.numbers, UsualReplies: p.usualReplies, Records: p.records,
+		Done: func(seen *observed.Observation) {
+			p.Observation = seen
+			if seen.Unreadable != nil {
+				run.Refuse(fmt.Errorf("servicetest: %w", seen.Unreadable))
+			}
+		},
+	}
+	options.Records.Before = p.axis == outcome.Plain
+	if p.sleepsOut {
+		options.Pace = player.Pace{MaxWait: t.maxWait, MaySleep: player.MaxSleep}
+	}
+	if p.waits > 0 {
+		options.Pace.Work = nil
+		options.Pace.FurtherWork = p.waits
+	}
+	options.Pace.Idles = time.Duration(p.idles) * t.workload.App.Recovery
+	switch p.start {
+	case crashtable.Saving:
+		options.Saves = t.saved
+	case crashtable.Resumed:
+		options.Resumes = t.saved
+	}
+	return options
+}
+
+func (l *learner) probeOnce(s scene.Scene, v variation) (*probe, error) {
+	p := &probe{variation: v, scene: s, Observation: &observed.Observation{}}
+	l.probe = p
+	defer func() { l.probe = nil }()
+	return p, l.play(v.Variation)
+}
+
+// probeAll plays a scene in several variations, and returns the probes that have ended with the
+// same answers as the first. A request may name an ID or a time that a variation has changed.
+func (l *learner) probeAll(s scene.Scene, variations []variation, known ...*probe) ([]*probe, error) {
+	probes := known
+	for _, v := range variations {
+		p, err := l.probeOnce(s, v)
+		if err == nil && s.Versions == nil { // in a deploy, that is the outcome of its scene
+			err = p.startError()
+		}
+		if err != nil {
+			return nil, err
+		}
+		isPlain := len(probes) == 0
+		switch {
+		case isPlain && !p.IsComplete():
+			return nil, nil
+		case isPlain && l.refusal(p) != nil:
+			return []*probe{p}, nil
+		case isPlain, p.IsComplete() && p.Flow == nil && p.HasAnswersOf(probes[0].Observation):
+			probes = append(probes, p)
+		}
+	}
+	return probes, nil
+}
+
+func (p *probe) startError() error {
+	switch {
+	case p.Setup != nil && p.numbers != player.GapAtStart:
+		return invalid(fmt.Errorf("Service.Setup fails without any fault: %w%s", p.Setup.Err, p.Setup.Clues))
+	case p.Stage != nil:
+		return invalid(fmt.Errorf("without any fault, %w", p.stageError()))
+	}
+	return nil
+}
+
+func (p *probe) stageError() error {
+	what := judge.DifferenceOf(p.Stage).Line
+	if p.Stage.Text == "" {
+		return errors.New(what)
+	}
+	return fmt.Errorf("%s: %s", what, strings.TrimSpace(p.Stage.Text))
+}
+
+// refusal returns nil if some request was accepted, or has got a status of Service.Final.
+func (l *learner) refusal(p *probe) error {
+	sent := slices.DeleteFunc(slices.Concat(p.Steps, p.Reads), func(s observed.Step) bool { return !s.IsSent() })
+	isAnswered := func(s observed.Step) bool {
+		return s.Answer.IsAccepted || slices.Contains(l.test.App.Final, s.Copies[0].Status)
+	}
+	if len(sent) == 0 || slices.ContainsFunc(sent, isAnswered) {
+		return nil
+	}
+	first := slices.MinFunc(sent, func(a, b observed.Step) int { return a.Copies[0].Number - b.Copies[0].Number })
+	return fmt.Errorf("%w: no request is accepted even without a fault. The last answer to %s: %s\n"+
+		"If that is the right answer, list its status in Service.Final", simtest.ErrNothingHappens, first.Name, first.Copies[0].Error)
+}
+
+// referenceOf takes at least the plain probe.
+func referenceOf(id scene.ID, probes []*probe) *judge.Reference {
+	r := &judge.Reference{ID: id, Plain: probes[0].Observation}
+	for _, p := range probes {
+		r.Samples = append(r.Samples, outcome.Sample{Listing: p.State, Axis: p.axis})
+	}
+	return r
+}

@@ -1,0 +1,112 @@
+package table
+
+// What the result says about the references.
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+)
+
+func (l *learner) say(lines ...string) { l.Report = append(l.Report, lines...) }
+
+func (l *learner) list(title string, names []string) {
+	if len(names) > 0 {
+		l.say(title + ": " + strings.Join(names, ", "))
+	}
+}
+
+func (l *learner) describe() {
+	usual := l.usual()
+	if usual == nil {
+		return
+	}
+	done := usual.Form.Describe(usual.Before, usual.Ends[0])
+	l.say("without a fault:")
+	for _, line := range done {
+		l.say("  " + line)
+	}
+	l.warnOfWorkload(usual.Plain, len(done))
+	for _, warning := range l.warnings {
+		l.say("  but " + warning)
+	}
+	ids, times, unchecked := usual.Form.Normalized()
+	l.list("random IDs, compared by what they refer to", ids)
+	l.list("times, which may move by the length of a run", times)
+	l.list("not checked, since they differ even without a fault", unchecked)
+	l.list("not checked, since they cannot be listed", usual.Plain.Unlisted)
+	switch {
+	case l.isSlow:
+		l.say("the runs are slow, since they end otherwise if they skip their idle time")
+	case usual.Plain.HasJumped:
+		l.say("not checked: the polls of long idle stretches, apart from those around work. The runs skip that time")
+	}
+	if l.maxWait > 0 {
+		l.say(fmt.Sprintf("the client waits at most %v for a recovery, since the flow ends otherwise if it waits for long", l.maxWait))
+	}
+	if slices.ContainsFunc(l.test.App.Roles(), l.workload.Outline.WritesFiles) {
+		l.say("not checked: races between two operations on files, such as statements of SQLite. Only calls to outside hosts are held")
+	}
+	l.describeOrders()
+}
+
+// warnOfWorkload takes the number of changes that the plain run has made. Each answer is one.
+func (l *learner) warnOfWorkload(run *observed.Observation, changes int) {
+	app := l.test.App
+	for _, s := range run.Steps[:len(app.Requests)] {
+		if !s.Answer.IsAccepted && !slices.Contains(app.Final, s.Answer.Refusal) {
+			l.warnings = []string{s.Name + " is not accepted even without a fault; the timeline of the plan \"scene in-order\" shows its answers"}
+		}
+	}
+	if changes <= len(run.Steps) && len(l.warnings) == 0 {
+		remedy := "Service.Effects can count it"
+		if app.Flow != nil {
+			remedy = "let the flow read it back, and assert it"
+		}
+		l.warnings = []string{"the requests leave nothing lasting in a store, and call no outside host, so lost work would not show; " + remedy}
+	}
+	for _, lease := range run.Leases {
+		if lease.Length > app.Recovery {
+			l.warnings = append(l.warnings, fmt.Sprintf("Service.Recovery is %v, but %s is %v, so work that is only late may look lost",
+				app.Recovery, lease.Name, lease.Length))
+		}
+	}
+}
+
+// describeOrders says how the other orders end. They count as correct, so only a reader can find a
+// bug in one.
+func (l *learner) describeOrders() {
+	var told []string
+	for _, o := range l.orders[1:] {
+		usual := l.Library.Usual(o.ID)
+		other := usual.Form.Compare(usual.Before, usual.Ends[0], o.Ends[0])
+		if len(other) > 0 && !slices.Contains(told, other.Line()) {
+			told = append(told, other.Line())
+			l.say(fmt.Sprintf("the order matters: %s, %s", l.sequenceOf(o), other.Headline()))
+		}
+	}
+}
+
+func (l *learner) sequenceOf(o order) string {
+	if steps := l.workload.Outline.Steps; o.race != nil {
+		return fmt.Sprintf("if %s comes before the work of %s", steps[o.race.Rival].Name, steps[o.race.Rival-1].Name)
+	}
+	var names []string
+	for _, step := range o.Order {
+		names = append(names, o.Plain.Steps[step].Name)
+	}
+	return "after " + strings.Join(names, " and then ")
+}
+
+func (l *learner) describeDeploys() {
+	d := l.deploys
+	l.say(fmt.Sprintf("deployed from %s: %s", d.App.From, strings.Join(d.App.DeployedRoles(), ", ")))
+	l.say(d.App.From.Notes...)
+	if d.IsCut {
+		l.say(fmt.Sprintf("not checked in deploys: the flow after %d of its %d steps, since the old version fails it there", d.Steps, len(d.Outline.Steps)))
+	}
+	l.list("not checked in deploys, since a restart changes them", l.Library.Volatile)
+	l.list("not checked in deploys, apart from missing records, since the versions differ in them", l.differing)
+}

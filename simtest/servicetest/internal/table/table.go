@@ -1,0 +1,184 @@
+// Package table puts an application into a crash table. It first plays the scenes without faults,
+// which become the references. For each later run it lets package player play a scene of package
+// rows, lets package judge compare the result, and asks the user's lines for the verdict.
+package table
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
+)
+
+// Test is a valid servicetest.Service, which documents its fields.
+type Test struct {
+	App player.Application
+	// Subject has the claims.
+	Subject                 crashtable.Subject
+	DeployedFrom            string
+	SetupOnce               bool
+	Ignore, Approved, Known []string
+}
+
+// Table is what all runs of a test share. It changes only while it learns, when no other run is
+// under way.
+type Table struct {
+	// Open is called once for every run.
+	Open func(*simtest.World) (Test, error)
+	// IsSearched says that the general search follows the table. That confirms no jumps.
+	IsSearched bool
+	Approvals  outcome.Approvals
+
+	learned
+	// probe is the run without faults that is under way, or nil.
+	probe *probe
+}
+
+// learned is what the runs without faults have shown.
+type learned struct {
+	Library judge.Library
+	// Report describes the references, and warnings say why a pass would mean little.
+	Report, warnings []string
+	// vacuous says that no request is accepted.
+	vacuous error
+
+	workload rows.Workload
+	// deploys is zero unless the table has their rows. differing is that of crashtable.Subject.
+	deploys   rows.Deploys
+	differing []string
+	// entries is nil until all is learned.
+	entries []rows.Entry
+
+	// isSlow says that the runs must be as slow as the survey, or they would end otherwise.
+	isSlow bool
+	// maxWait is the longest wait between two steps that is known to let nothing expire. It is 0 if
+	// the flow tolerates any.
+	maxWait time.Duration
+	// saved is set if runs begin with what the first start has left.
+	saved *player.SavedStart
+}
+
+// Build adds the processes of one run to its world.
+func (t *Table) Build(w *simtest.World) {
+	if err := t.build(w); err != nil {
+		w.Stores().Fail(fmt.Errorf("servicetest: %w", err))
+	}
+}
+
+func (t *Table) build(w *simtest.World) error {
+	test, err := t.Open(w)
+	if err != nil {
+		return err
+	}
+	test.App.From = t.workload.App.From
+	workload := rows.Workload{App: test.App, HasHosts: len(test.App.Hosts)+len(w.Stores().Hosts()) > 0, SetupOnce: test.SetupOnce}
+	run := w.CrashTable(t.subject(test, workload))
+	if t.probe != nil {
+		play(w, run, test.App.AsReference(), t.probe.scene, t.probe.options(t, run))
+		return nil
+	}
+	actions, err := traffic.Generated(run)
+	if err != nil {
+		return err
+	}
+	r := &trial{Table: t, run: run, entry: t.entryOf(run.Scene, actions), seen: &observed.Observation{}}
+	run.Staging = r.entry.Staging
+	run.Subject.Liveness = append(run.Subject.Liveness, r.harms)
+	run.Subject.Spans = func() []crashtable.Span { return t.workload.Spans(r.entry, r.seen, run.FirstCheckup) }
+	play(w, run, test.App, r.entry.Scene, r.options())
+	return nil
+}
+
+func play(w *simtest.World, run *crashtable.Run, app player.Application, s scene.Scene, options player.Options) *player.Player {
+	app = app.In(s)
+	run.Subject.Workers = app.Workers()
+	for _, name := range app.Effects.Names() {
+		run.Effects = append(run.Effects, history.NamedEffect{Name: name})
+	}
+	return player.Play(w, run, app, s, options)
+}
+
+// entryOf returns the scene of a plan. If the plan names none of the table, that has its actions.
+func (t *Table) entryOf(name string, actions scene.Actions) rows.Entry {
+	if i := slices.IndexFunc(t.entries, func(e rows.Entry) bool { return e.Listed.Name == name }); i >= 0 {
+		return t.entries[i]
+	}
+	return t.workload.Generated(actions)
+}
+
+// sceneOf implements crashtable.Subject.SceneOf.
+func (t *Table) sceneOf(name string) crashtable.Scene {
+	if t.probe != nil {
+		return crashtable.Scene{Start: t.probe.start}
+	}
+	listed := t.entryOf(name, nil).Listed
+	if t.saved == nil {
+		listed.Start = crashtable.Fresh
+	}
+	return listed
+}
+
+func (t *Table) subject(test Test, workload rows.Workload) crashtable.Subject {
+	s := test.Subject
+	s.Rules.NeverGivesUp = true // an effect that may be lost is approved, and not named
+	s.Grammar = workload.Grammar()
+	s.OutageIn = rows.RowOf(test.App.Roles()[0])
+	if steps := t.workload.Outline.Steps; len(steps) > 0 {
+		s.OutageIn = rows.RowOf(steps[0].Role)
+	}
+	if test.App.Flow != nil {
+		s.MayIdle = player.MaxSleep + player.MaxSteps*player.Patience*test.App.Recovery
+		s.RacesFirst = true // a released test, which has Requests, may have no time for them
+	}
+	if test.SetupOnce {
+		s.SlowScene = rows.FirstStart
+	}
+	s.Unreached = "a place in Service.Programs or Service.Funcs"
+	s.Approvals = &t.Approvals
+	s.Learn = func(play crashtable.Player) error {
+		return (&learner{Table: t, test: test, play: play}).learn(workload)
+	}
+	s.SceneOf = t.sceneOf
+	s.Reference = t.Report
+	s.Differing = t.differing
+	s.Vacuous = t.vacuous
+	for _, e := range t.entries {
+		if !e.Listed.IsControl {
+			s.Scenes = append(s.Scenes, e.Listed)
+		}
+	}
+	return s
+}
+
+// paceOf gives each step as long as its work has taken, in whichever version the scene may run.
+func (t *Table) paceOf(s scene.Scene) player.Pace {
+	longest := cmp.Or(t.maxWait, t.workload.App.Recovery)
+	pace := player.Pace{FurtherWork: longest, MaxWait: t.maxWait, Pauses: t.workload.Outline.Pauses}
+	if t.isSlow {
+		return pace
+	}
+	pace.SkipsIdle = !t.IsSearched
+	for i, step := range t.workload.Outline.Steps {
+		lag := step.Lag
+		if old := t.deploys.Old.Steps; s.Versions != nil && i < len(old) {
+			lag = max(lag, old[i].Lag)
+		}
+		pace.Work = append(pace.Work, min(longest, lag))
+	}
+	return pace
+}
+
+func invalid(problem error) error {
+	return fmt.Errorf("%w: servicetest: %w", simtest.ErrInvalid, problem)
+}

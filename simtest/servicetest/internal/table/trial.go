@@ -1,0 +1,173 @@
+package table
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
+)
+
+// trial is a run that gets a verdict: its differences with their causes, and what the user has said
+// of those.
+type trial struct {
+	*Table
+	run   *crashtable.Run
+	entry rows.Entry
+	// seen is the latest observation, which has the judgement and the verdicts of its End.
+	seen      *observed.Observation
+	judgement judge.Judgement
+	ofEnd     []*outcome.Verdict
+	// verdicts is set once the run is over.
+	verdicts []*outcome.Verdict
+}
+
+func (r *trial) options() player.Options {
+	options := player.Options{
+		Until: &player.Settled{Form: r.Library.FormOf(r.entry.References), IsEnough: r.isEnough},
+		Done:  r.conclude, Pace: r.paceOf(r.entry.Scene), UsualReplies: r.run.Usual.Replies,
+	}
+	// Only a client that tries again can meet the faults of the start-up. A setup that is done by
+	// half would look like an outcome.
+	options.Pace.AwaitsCalm = r.workload.App.Setup != nil || r.workload.App.SendsOnce
+	if usual := r.Library.Usual(r.entry.References.AnyOf); usual != nil {
+		options.Pace.UsualAfter = usual.UsualAfter
+	}
+	if r.entry.Listed.Start == crashtable.Resumed {
+		options.Resumes = r.saved
+	}
+	return options
+}
+
+func (r *trial) judge(got *observed.Observation) {
+	if got == r.seen {
+		return
+	}
+	r.seen = got
+	r.judgement = r.Library.Judge(got, r.entry.References, r.run.Usual.Restart)
+	r.ofEnd = r.verdictsOf(r.judgement.End, r.judgement.Released)
+}
+
+// isEnough reports whether the run has nothing that a longer wait might take back.
+func (r *trial) isEnough(got *observed.Observation) bool {
+	r.judge(got)
+	fails := func(v *outcome.Verdict) bool { return v.Status == outcome.NotApproved }
+	restart := r.judgement.Restart
+	return !slices.ContainsFunc(r.ofEnd, fails) && len(restart.Clauses)+len(restart.Fields) == 0
+}
+
+func (r *trial) conclude(got *observed.Observation) {
+	r.judge(got)
+	r.verdicts = r.ofEnd
+	for _, o := range r.judgement.Course {
+		r.verdicts = append(r.verdicts, r.verdictsOf(o, nil)...)
+	}
+	r.run.Restart = r.judgement.Restart
+	r.run.Replies = repliesOf(got)
+	for _, warning := range r.warnings {
+		r.run.Warn(warning)
+	}
+	if what := r.unchecked(); what != "" {
+		r.run.Warn("not checked: " + what)
+		r.run.Unjudged = true
+	}
+}
+
+func repliesOf(run *observed.Observation) (all []history.Reply) {
+	for _, s := range run.Steps {
+		all = append(all, s.Reply)
+	}
+	return all
+}
+
+// unchecked says what the run has no verdict for, or returns "".
+func (r *trial) unchecked() string {
+	j := r.judgement
+	if j.Unjudged != nil {
+		return "the outcome of some runs, since " + j.Unjudged.Error()
+	}
+	failsAnyway := len(j.End) == 0 && len(j.Excused) > 0 && j.Excused[0].Class == outcome.Failed
+	if !failsAnyway || r.run.HasFaults {
+		return ""
+	}
+	why := "after any restart"
+	if slices.Contains(r.seen.Deploy.Pending, injection.Rollback) {
+		why = "in the rollout before it"
+	}
+	return fmt.Sprintf("a part of the row %q, since %s %s", r.entry.Listed.Windows[0], why, j.Excused[0].Line)
+}
+
+// verdictsOf returns none for an empty outcome.
+func (r *trial) verdictsOf(o outcome.Outcome, old []released.Difference) []*outcome.Verdict {
+	if len(o) == 0 {
+		return nil
+	}
+	verdict := r.Approvals.Judge(r.endingOf(o), old)
+	if !r.run.JoinsApprovals {
+		verdict.Unjoin()
+	}
+	return []*outcome.Verdict{verdict}
+}
+
+// endingOf blames a deploy alone, since its control run has had the same faults.
+func (r *trial) endingOf(o outcome.Outcome) outcome.Ending {
+	if deploy := r.seen.Deploy.Cause; deploy != 0 {
+		return outcome.Ending{Outcome: o, Causes: []outcome.Cause{{Kind: deploy}}}
+	}
+	return r.run.EndingOf(o, r.workloadCauses(o))
+}
+
+// workloadCauses names the hosts that have declined a call, first those that the outcome is about.
+// A client that has hung up does not know its result.
+func (r *trial) workloadCauses(o outcome.Outcome) []outcome.Cause {
+	var named, others []outcome.Cause
+	for _, host := range r.seen.Disturbance.Declined {
+		cause := outcome.CauseOf(injection.FailedCall, host)
+		if !slices.Contains(r.workload.App.Hosts, host) { // a mail server, as its other causes name it
+			cause.Peer = string(faultspec.SMTP)
+		}
+		if slices.ContainsFunc(o.Subjects(), func(source string) bool { return state.HostOf(source) == host }) {
+			named = append(named, cause)
+		} else {
+			others = append(others, cause)
+		}
+	}
+	for _, s := range r.seen.Steps {
+		if slices.ContainsFunc(s.Copies, func(sent observed.Copy) bool { return sent.GivesUp }) {
+			others = append(others, outcome.CauseOf(injection.UnknownResult, s.Role))
+		}
+	}
+	if len(named)+len(others) == 0 {
+		return []outcome.Cause{outcome.NoFault}
+	}
+	return append(named, others...)
+}
+
+var words = map[outcome.Class]string{
+	outcome.Failed: history.Differs, outcome.Missing: history.Missing, outcome.Doubled: history.Twice,
+	outcome.Unsettled: history.Restless, outcome.Changed: history.Differs,
+}
+
+// harms is a history.Checker.
+func (r *trial) harms(f *history.Facts) (harms []history.Harm) {
+	for _, v := range r.verdicts {
+		harm := history.Harm{Outcome: words[v.Outcome[0].Class], Subject: v.Outcome.Line(), What: v.Outcome.Headline(), Ending: v}
+		if v.Status != outcome.Approved {
+			harm.Breaks = history.EndsAlike
+		}
+		for _, op := range f.Ops {
+			harm.Evidence = append(harm.Evidence, op.Submitted, op.Answered)
+		}
+		harms = append(harms, harm)
+	}
+	return harms
+}

@@ -1,0 +1,91 @@
+package table
+
+// Each run without faults varies one thing, to show which values depend on it.
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
+)
+
+// variation is how such a run differs from the plain one.
+type variation struct {
+	crashtable.Variation
+	axis outcome.Axis
+	// idles is for how many times Recovery the processes run before the requests.
+	idles int
+	// slower is added to the time that a host takes.
+	slower time.Duration
+	// numbers is when the stores' sequences leave a gap.
+	numbers player.Gap
+	// start is Fresh, but for the runs of Service.SetupOnce.
+	start crashtable.Start
+	// waits is the time between two steps, unless it is 0.
+	waits time.Duration
+	// sleepsOut shows every poll, and lets the flow sleep for as long as it may.
+	sleepsOut bool
+	records   player.Records
+	// usualReplies are those of the same variation without its holds.
+	usualReplies []history.Reply
+}
+
+var plain = varied(outcome.Plain, 1, 1)
+
+// survey returns the slow run that shows the outline.
+func survey(waits time.Duration) variation {
+	v := plain
+	v.waits = waits
+	v.sleepsOut = true
+	v.records = player.Records{Calls: true, Lines: true}
+	return v
+}
+
+const firstShift, secondShift = 97_300 * time.Millisecond, 211_700 * time.Millisecond
+
+func varied(axis outcome.Axis, seed, schedule uint64) variation {
+	return variation{Variation: crashtable.Variation{Seed: seed, Schedule: schedule}, axis: axis}
+}
+
+func (v variation) later(shift time.Duration, idles int, slower time.Duration) variation {
+	v.Shift = shift
+	v.idles = idles
+	v.slower = slower
+	return v
+}
+
+func (v variation) withGap(at player.Gap) variation {
+	v.numbers = at
+	return v
+}
+
+// fewVariations are enough for a workload that is like one which has had them all.
+var fewVariations = []variation{
+	plain,
+	varied(outcome.Random, 2, 1).withGap(player.GapAtRequests),
+	varied(outcome.Clock, 1, 1).later(firstShift, 1, 23*time.Millisecond),
+}
+
+func allVariations(processes []string) []variation {
+	all := append(slices.Clone(fewVariations),
+		varied(outcome.Clock, 1, 1).later(secondShift, 3, 59*time.Millisecond),
+		varied(outcome.Random, 3, 1),
+		varied(outcome.Random, 4, 1).withGap(player.GapAtStart),
+	)
+	for schedule := range uint64(3) {
+		v := varied(outcome.Schedule, 1, 2+schedule)
+		v.ShuffledMaps = processes
+		all = append(all, v)
+	}
+	return all
+}
+
+// releasedVariations follow the plain run for package released.
+var releasedVariations = []variation{
+	varied(outcome.Random, 2, 2).later(firstShift, 1, 23*time.Millisecond),
+	varied(outcome.Random, 3, 3).later(secondShift, 3, 59*time.Millisecond),
+	varied(outcome.Random, 4, 4).withGap(player.ReleasedGap),
+}

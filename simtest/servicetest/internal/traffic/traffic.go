@@ -1,0 +1,262 @@
+// Package traffic is the client of every table of a service. It sends each request until that has
+// its final answer, and records the effects that the test has named.
+package traffic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+const (
+	// Client and Observer name the processes that a table adds.
+	Client   = "client"
+	Observer = crashtable.Observer
+
+	// StartUp is when the first request is released.
+	StartUp = 5 * time.Second
+	// Gap separates two requests, so that the calls which finish one are not taken for those of the
+	// next.
+	Gap = 3 * time.Second
+	// instant is short enough for three copies, or a client's timeout, to fall into one effect.
+	instant = 100 * time.Millisecond
+)
+
+// Traffic is the part of a driver that sends. See crashtable.Run for who may touch it.
+type Traffic struct {
+	Run      *crashtable.Run
+	Recovery time.Duration
+	// IsFinal reports whether the client leaves it at an error.
+	IsFinal func(*Delivery, error) bool
+	// MayBeRejected says that such an answer needs no reason, since it is part of the outcome.
+	MayBeRejected bool
+	Requests      []*Request
+	// due has the deliveries that the client has yet to begin.
+	due []*Delivery
+	// Active is when a request last made progress.
+	Active time.Duration
+	// Idle is when the workload had been over for a gap.
+	Idle crashtable.Moment
+}
+
+// Request is what has one key, however often it is sent.
+type Request struct {
+	*history.Key
+	// ID is what the adapter knows it by.
+	ID         string
+	Send       func(ctx context.Context, p *simtest.Process, replica string) error
+	Deliveries []*Delivery
+	// Fails says that its effect is to fail once, and Declined is when it has.
+	Fails    bool
+	Declined crashtable.Moment
+	// Checks marks a request of the checkup.
+	Checks bool
+}
+
+// Delivery is one sender's tries at a request.
+type Delivery struct {
+	*history.Op
+	Request *Request
+	// Replicas lists those that it tries in turn.
+	Replicas []string
+	// wait delays its first try, and GivesUp cuts that short.
+	wait    time.Duration
+	GivesUp bool
+	// HangsUp ends a try as soon as a fault holds it up.
+	HangsUp bool
+	// Failure is the last error that says something about the request.
+	Failure error
+	// RefusedAt is when it has last got a status that does not accept it.
+	RefusedAt   time.Duration
+	RefusedWith int
+}
+
+// Release hands a delivery to the client.
+func (t *Traffic) Release(d *Delivery) {
+	r := d.Request
+	offer := history.Entry{Key: r.Name, Actor: crashtable.Actor{Process: d.Replicas[0]}, Text: r.ID}
+	if r.Checks {
+		offer.Number = 1
+	}
+	if r.Fails || d.GivesUp || t.MayBeRejected {
+		offer.Result = history.Failed
+	}
+	d.Op = t.Run.Offer(offer)
+	r.Deliveries = append(r.Deliveries, d)
+	t.due = append(t.due, d)
+	t.Active = t.Run.Now
+}
+
+// Timeout is that of one try. It is shorter than an outage, so that another replica gets the request
+// meanwhile.
+func Timeout(recovery time.Duration) time.Duration { return max(5*time.Second, recovery/2) }
+
+func (t *Traffic) retryDelay() time.Duration { return max(time.Second, t.Recovery/16) }
+
+// ActorOf returns the current incarnation of a process.
+func ActorOf(p *simtest.Process) crashtable.Actor {
+	return crashtable.Actor{Process: p.Name(), Life: p.Life()}
+}
+
+// SendAll starts a goroutine for each delivery that the driver has released.
+func (t *Traffic) SendAll(ctx context.Context, p *simtest.Process) error {
+	for crashtable.Sleep(ctx, t.Run.Tick()) == nil {
+		var due []*Delivery
+		t.Run.Inspect(func(crashtable.Moment) {
+			due = t.due
+			t.due = nil
+		})
+		for _, d := range due {
+			go t.deliver(ctx, p, d)
+		}
+	}
+	return nil
+}
+
+var errGaveUp = errors.New("the client has hung up")
+
+func (t *Traffic) deliver(ctx context.Context, p *simtest.Process, d *Delivery) {
+	if d.wait > 0 && crashtable.Sleep(ctx, d.wait) != nil {
+		return
+	}
+	for try, goOn := 0, true; goOn; try++ {
+		replica := d.Replicas[try%len(d.Replicas)]
+		text := fmt.Sprintf("▶ sends %s to %s", d.Request.Name, replica)
+		t.Run.Report(ActorOf(p), text, func(crashtable.Moment) {
+			t.Run.Record(history.Entry{Kind: history.Submit, Op: d.ID, Actor: ActorOf(p)})
+		})
+		err := t.try(ctx, p, d, replica, d.GivesUp && try == 0)
+		text = fmt.Sprintf("■ %s has accepted %s", replica, d.Request.Name)
+		if err != nil {
+			text = fmt.Sprintf("■ %s has not accepted %s: %v", replica, d.Request.Name, err)
+		}
+		t.Run.Report(ActorOf(p), text, func(crashtable.Moment) { goOn = t.answered(d, replica, err) })
+		goOn = goOn && crashtable.Sleep(ctx, t.retryDelay()) == nil
+	}
+}
+
+func (t *Traffic) try(ctx context.Context, p *simtest.Process, d *Delivery, replica string, givesUp bool) error {
+	timeout := Timeout(t.Recovery)
+	if givesUp {
+		timeout = instant * 3 / 2
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if d.HangsUp {
+		go t.hangUpAtFault(ctx, cancel)
+	}
+	err := d.Request.Send(ctx, p, replica)
+	if err != nil && ((d.HangsUp && ctx.Err() == context.Canceled) || (givesUp && ctx.Err() != nil)) {
+		return errGaveUp
+	}
+	return err
+}
+
+// hangUpAtFault ends a try while the run's first fault holds a call.
+func (t *Traffic) hangUpAtFault(ctx context.Context, cancel func()) {
+	hasFired := func() (fired bool) {
+		t.Run.Inspect(func(crashtable.Moment) {
+			fired = len(t.Run.Faults) > 0 && t.Run.Now-t.Run.Faults[0].From.Time < history.BriefStall
+		})
+		return fired
+	}
+	for crashtable.Sleep(ctx, instant) == nil {
+		if hasFired() {
+			cancel()
+		}
+	}
+}
+
+// answered records the result of a try, and reports whether another is to follow.
+func (t *Traffic) answered(d *Delivery, replica string, err error) (again bool) {
+	answer := history.Entry{Kind: history.Answer, Op: d.ID, Result: history.Succeeded}
+	if err != nil {
+		answer.Result = t.resultOf(d, replica, err)
+		answer.Text = err.Error()
+	}
+	if answer.Result != history.Cancelled {
+		d.Failure = err
+	}
+	if refusal, ok := errors.AsType[*statusError](err); ok {
+		d.RefusedAt = t.Run.Now
+		d.RefusedWith = refusal.status
+	}
+	t.Run.Record(answer)
+	if !d.IsDone() {
+		return d.Request.Abandoned == history.Open && !t.Run.Closing
+	}
+	for _, replica := range t.Run.Subject.ReplicasOf(replica) { // a late release of any may remove the record
+		t.Run.Succeeded(replica)
+	}
+	t.Active = max(t.Active, t.Run.Now)
+	return false
+}
+
+func (t *Traffic) resultOf(d *Delivery, replica string, err error) history.Result {
+	live := t.Live(t.Run.Subject.ReplicasOf(replica))
+	switch {
+	case len(live) > 0 && !slices.Contains(live, replica): // another can serve the request
+		return history.Cancelled
+	case t.IsFinal(d, err):
+		return history.Rejected
+	case errors.Is(err, errGaveUp):
+		return history.Cancelled
+	}
+	return history.Failed
+}
+
+// IsBusy reports whether a request waits for its answer, or for a named effect.
+func (t *Traffic) IsBusy() bool { return slices.ContainsFunc(t.Run.Keys, t.Run.IsPending) }
+
+// Live leaves out the processes that are gone for good.
+func (t *Traffic) Live(processes []string) []string {
+	return slices.DeleteFunc(slices.Clone(processes), t.Run.IsGone)
+}
+
+// statusError is an answer that does not accept its request.
+type statusError struct {
+	status int
+	body   string
+}
+
+func (e *statusError) Error() string { return fmt.Sprintf("status %d %q", e.status, e.body) }
+
+// StatusOf returns the status of an answer that does not accept its request, or 0 for any other
+// error.
+func StatusOf(err error) int {
+	if answer, ok := errors.AsType[*statusError](err); ok {
+		return answer.status
+	}
+	return 0
+}
+
+// HasStatus reports whether an error is an answer with one of the statuses.
+func HasStatus(err error, statuses []int) bool {
+	return StatusOf(err) != 0 && slices.Contains(statuses, StatusOf(err))
+}
+
+// Exchange makes one try. Each has its own connection, or net/http might repeat a request by
+// itself. See Other is how a form says that it is done.
+func Exchange(request *http.Request) (history.Reply, error) {
+	received, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+	if err != nil {
+		return history.Reply{}, err
+	}
+	defer received.Body.Close()
+	body, err := io.ReadAll(received.Body)
+	answer := history.Reply{Status: received.StatusCode, Header: received.Header, Body: string(body)}
+	if answer.Status/100 != 2 && answer.Status != http.StatusSeeOther {
+		return answer, &statusError{answer.Status, clip.To(strings.TrimSpace(answer.Body), 80)}
+	}
+	return answer, err
+}
