@@ -21,6 +21,8 @@ var libraries = []library{
 	{module: driverV2, file: dialerFile, edits: useDefaultDialer, dialer: true},
 	{module: driverV1, file: "bson/primitive/objectid.go", edits: ownObjectIDs},
 	{module: driverV2, file: "bson/objectid.go", edits: ownObjectIDs},
+	{module: driverV1, file: connectionFile, edits: ownConnectionIDs},
+	{module: driverV2, file: connectionFile, edits: ownConnectionIDs},
 	{module: driverV2, file: "internal/randutil/jitter.go", edits: []edit{
 		importRuntime,
 		prologue("JitterDuration", "if simrt.SimOn() && d > 0 { return time.Duration(simrt.SimRand() % uint64(d)) }"),
@@ -52,4 +54,12 @@ var ownObjectIDs = []edit{
 	replace("copy(b[4:9], processUnique[:])", `if own := simrt.SimVariable("ObjectID"); own != nil { `+
 		"if *own == 0 { *own = int64(simrt.SimRand()) }; *own++; "+
 		"binary.BigEndian.PutUint64(b[4:], uint64(*own)); return b }; §"),
+}
+
+const connectionFile = "x/mongo/driver/topology/connection.go"
+
+// ownConnectionIDs matters because the driver's errors quote the number of their connection.
+var ownConnectionIDs = []edit{
+	importRuntime,
+	prologue("nextConnectionID", `if own := simrt.SimVariable("connection"); own != nil { return uint64(atomic.AddInt64(own, 1)) }`),
 }
