@@ -8,7 +8,7 @@ import (
 
 // Rules is the part of a plan that says how package simtest runs it:
 //
-//	rules wait-for-jobs checkup store-timers skip-idle join-approvals
+//	rules wait-for-jobs checkup store-timers skip-idle join-approvals blame-repeats
 //	rules none
 //
 // A release that changes how runs go adds a rule. A plan that states its rules runs under those
@@ -27,6 +27,9 @@ type Rules struct {
 	// JoinApprovals lets approvals without a cause cover a run that has several of their outcomes
 	// at once, as approvals with a cause always do.
 	JoinApprovals bool `json:",omitempty"`
+	// BlameRepeats gives an outcome the cause "no fault" if the fault has only made the client send a
+	// step again, and that step has the same outcome whenever it is sent twice.
+	BlameRepeats bool `json:",omitempty"`
 }
 
 // rule is the name of a field of Rules in a plan.
@@ -42,6 +45,7 @@ func (r *Rules) all() []rule {
 		{"store-timers", &r.StoreTimers},
 		{"skip-idle", &r.SkipIdle},
 		{"join-approvals", &r.JoinApprovals},
+		{"blame-repeats", &r.BlameRepeats},
 	}
 }
 

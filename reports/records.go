@@ -22,7 +22,7 @@ func ViolationOf(record runner.Record, headline, story string) Violation {
 		Test: record.TestName, Invariant: v.Property, Message: redact.Text(v.What), Step: v.Step, Time: v.Time,
 		Seed: &record.Seed, Plan: strings.FieldsFunc(record.Plan, func(r rune) bool { return r == '\n' }),
 		Locations: foldersToRoot().locationsOf(record.Locations()), Window: windowCalls(record),
-		found: &record.Cause, isWorded: true,
+		Finding: record.Finding, found: &record.Cause, isWorded: true,
 	}
 }
 
@@ -84,8 +84,8 @@ func byCause(r *Result) [][]*Violation {
 	}
 	return finding.ByCause(all, func(v *Violation) finding.Cause {
 		cause := *v.found
-		// The invariants that one run violates have one cause.
-		cause.Keys = append(slices.Clip(cause.Keys), v.Test+"\n"+v.Reproduce+"\n"+strings.Join(v.Plan, "\n"))
+		// The invariants that one run violates have one cause, unless they are known to have several.
+		cause.Keys = append(slices.Clip(cause.Keys), v.Test+"\n"+v.Reproduce+"\n"+strings.Join(v.Plan, "\n")+v.Finding)
 		return cause
 	})
 }

@@ -72,6 +72,9 @@ type Violation struct {
 	Invariant string  `json:"invariant,omitempty"`
 	Message   string  `json:"message,omitempty"`
 	Seed      *uint64 `json:"seed,omitempty"`
+	// Finding names the bug, if the violation is an outcome of an application. The name outlasts
+	// edits of the code.
+	Finding string `json:"finding,omitempty"`
 	// Locations lists the lines to look at, the most telling first.
 	Locations []Location `json:"locations,omitempty"`
 	// Window has the calls of the crash window, in their order.

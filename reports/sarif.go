@@ -169,7 +169,8 @@ func sarifResultOf(r *Result, check *Check, v *Violation, rule int, folders sear
 		lines = []explore.Line{{File: "go.mod", Line: 1}}
 	}
 	// The fingerprint omits the step, so the same failure matches across runs.
-	sum := sha256.Sum256([]byte(r.Kind + "\x00" + r.Name + "\x00" + check.Title() + "\x00" + lines[0].File + "\x00" + lines[0].Function))
+	place := cmp.Or(v.Finding, lines[0].File+"\x00"+lines[0].Function)
+	sum := sha256.Sum256([]byte(r.Kind + "\x00" + r.Name + "\x00" + check.Title() + "\x00" + place))
 	result := sarifResult{
 		RuleID: check.rule(), RuleIndex: rule, Level: "error", Message: messageOf(text),
 		Locations:    []sarifLocation{sarifLocationOf(*cmp.Or(v.location(folders), new(folders.locationOf(lines[0]))))},

@@ -39,7 +39,7 @@ type worldSearch struct {
 
 func (s *worldSearch) runner() *runner.Runner {
 	fresh := s.check.fresh(s.t)
-	if resolved, _ := s.options.resolved(); resolved.approves { // Find reports an error
+	if resolved, _ := s.options.resolved(); resolved.records != "" { // Find reports an error
 		fresh = nil // it would read the file that this test has changed
 	}
 	if fresh != nil {

@@ -25,6 +25,7 @@ type (
 	//	Found     []CrashCell   // what only the search after the table has found
 	//	Reference []string      // what an application does without faults
 	//	Endings   []CrashEnding // how else it has ended
+	//	Findings  []CrashFinding // the bugs behind those, each once
 	//	Page      string        // the file of its HTML page, if one was written
 	CrashTable = crashtable.Table
 	// CrashCell is one cell of a [CrashTable]. Label is its text, and Broken reports whether it
@@ -50,6 +51,16 @@ type (
 	//	Approved, Known   bool   // with neither, it fails the test
 	//	Plan              string // the smallest that leads to it
 	CrashEnding = crashtable.Ending
+	// CrashFinding is an entry of a [CrashTable]'s Findings: one bug of an application, with all the
+	// outcomes that it has. Its main fields are:
+	//
+	//	Name, Headline string   // its origin, and the same in at most 100 characters
+	//	Harms, Causes  []string // the differences of its worst run, and the causes of all its runs
+	//	Known          string   // records it as a bug, in Service.Known or the file
+	//	Approved       []string // say that it is harmless, in Service.Approved or the file
+	//	IsKnown        bool     // without it, the finding fails the test
+	//	FullPlan       string   // the plainest plan that shows it
+	CrashFinding = crashtable.Finding
 )
 
 const failsWithoutFaults = "there is no crash table, since the %s fails without any fault. " +
@@ -96,7 +107,8 @@ func (w *World) tableTest() crashtable.Test {
 	asKept := !w.table.rules.Checkup && w.table.scene != crashtable.Generated
 	return crashtable.Test{
 		Scene: w.table.scene, Workload: w.given, Patient: w.table.patient, WithoutJumps: w.table.withoutJumps, AsKept: asKept,
-		SkipsIdle: w.table.rules.SkipIdle, JoinsApprovals: w.table.rules.JoinApprovals, HasFaults: len(w.faults) > 0,
+		SkipsIdle: w.table.rules.SkipIdle, JoinsApprovals: w.table.rules.JoinApprovals, BlamesRepeats: w.table.rules.BlameRepeats,
+		HasFaults: len(w.faults) > 0,
 		// A limit that fits the fixed workload may leave no time for a checkup.
 		EndsEarly:    asKept || (0 < w.explicitLimit && w.explicitLimit < defaultLimit),
 		MayStop:      w.table.options.mayStop,

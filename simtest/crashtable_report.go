@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/core/attribute"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
@@ -77,6 +78,31 @@ func (s *worldSearch) writeTablePages(table *CrashTable) error {
 	return nil
 }
 
+// isBrief reports whether the findings of an application stand for its table. KeepGoing prints each
+// failure instead of those.
+func (r *Report) isBrief() bool {
+	isVerbose := !testing.Testing() || testing.Verbose() || *listUntried
+	return r.CrashTable.IsOfApplication() && !isVerbose && !r.searched.options.KeepGoing
+}
+
+// tableText also writes the file of approved outcomes, if that was asked for.
+func (s *worldSearch) tableText() string {
+	table, folder := s.report.CrashTable, runner.FolderOf(s.t.Name())
+	var lines string
+	switch verb := s.report.searched.options.records; {
+	case verb != "":
+		lines = crashtable.Record(table, folder, verb)
+	case s.report.isBrief():
+		lines = crashtable.Advice(table, folder)
+	default:
+		lines = table.HowToApprove(folder, false)
+	}
+	if s.report.isBrief() {
+		return table.Summary(s.report.Runs) + lines
+	}
+	return table.Text(lines)
+}
+
 // printTable comes last, so that the table is what a terminal still shows. Like a part of a pass,
 // it is shown without -v too.
 func (s *worldSearch) printTable() {
@@ -85,7 +111,7 @@ func (s *worldSearch) printTable() {
 	if table == nil {
 		return
 	}
-	text := table.Text(table.HowToApprove(runner.FolderOf(s.t.Name()), s.report.searched.options.approves))
+	text := s.tableText()
 	if table.Page != "" {
 		text += "\npage      " + s.check.pagePath("crash table")
 	}
@@ -117,32 +143,58 @@ func (s *worldSearch) printFindings(records []runner.Explained) []runner.Explain
 		return records
 	}
 	check := s.check
+	counts := map[string]int{} // by invariant
+	told := 0
 	for i := range table.Findings {
-		found, record := &table.Findings[i], &records[i]
+		found := &table.Findings[i]
+		failure, isTraced := crashtable.FailureOf(found)
+		if failure == nil {
+			continue
+		}
+		record := &runner.Explained{Failure: failure}
+		record.Record = runner.Record{Violation: failure.Violation, Seed: failure.Outcome.Seed, Plan: found.FullPlan}
+		if isTraced {
+			record = &records[0]
+			records = records[1:]
+		}
+		told++
+		counts[found.Invariant]++
+		check.finding = counts[found.Invariant]
 		record.Window = found.Crash
-		check.finding = 1 + len(slices.DeleteFunc(slices.Clone(records[:i]), func(r runner.Explained) bool {
-			return r.Violation.Property != record.Violation.Property
-		}))
-		text := tellFinding(found, record, i < findingsWithTimeline) + check.replayLine(record)
+		var text string
+		if found.Name != "" {
+			record.Finding = found.Name
+			record.Cause = finding.Cause{Title: found.Headline, Keys: []string{s.t.Name() + "\n" + found.Name}, Place: record.Cause.Place}
+			text = fmt.Sprintf("finding %d: %s", told, found.Story()) + record.Replay.Note() + check.replayLine(record) + found.Choices()
+			text += timelineForReport(record.Failure)
+		} else {
+			text = tellFinding(found, record, told <= findingsWithTimeline) + check.replayLine(record)
+		}
 		text += check.writeReport(record, table) + keptLine(s.t, *record)
 		record.Text = strings.ReplaceAll(text, "\n\n", "\n")
 		failWith(s.t, withIssuers(*record))
 	}
-	return records[len(table.Findings):]
+	return records
+}
+
+// timelineForReport returns "" unless the gate runs the test, whose report has room for a timeline.
+func timelineForReport(failure *finding.Failure) string {
+	var text strings.Builder
+	if attribute.WantsRecords() && failure.Outcome.Journal != nil {
+		_ = writeFailureTimeline(&text, failure, maxLines) // a strings.Builder does not fail
+	}
+	return text.String()
 }
 
 func tellFinding(found *crashtable.Finding, record *runner.Explained, isEarly bool) string {
 	failure := record.Failure
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s: %s\n%s%s\n", found.Word(), record.Violation.What, found.Crash, found.Extent())
-	if found.Others > 0 {
-		fmt.Fprintf(&text, "also      the window of %d of the outcomes below the table\n", found.Others)
-	}
 	fmt.Fprintf(&text, "violated: %s\n", record.Violation.PlainName())
 	switch {
-	case attribute.WantsRecords(): // a report has room
-		_ = writeFailureTimeline(&text, failure, maxLines) // a strings.Builder does not fail
-	case found.Crash.IsZero() && found.Ending == "" && isEarly:
+	case attribute.WantsRecords():
+		text.WriteString(timelineForReport(failure))
+	case found.Crash.IsZero() && isEarly:
 		_ = writeFailureTimeline(&text, failure, linesOfFinding)
 	}
 	if !breaksOwnGuarantee(failure) {

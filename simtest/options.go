@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
@@ -121,7 +122,7 @@ type Options struct {
 	kept          bool              // Plan is a kept one, for which Accept holds as in a search
 	rules         *faults.Rules     // those that Plan states, which also hold for the runs that explain it
 	defaultBudget bool              // neither Budget nor its variable is set
-	approves      bool              // new outcomes are added to the file of the approved ones
+	records       string            // the verb under which findings are added to the file of approved outcomes
 }
 
 // logging makes a search report its progress to a test. Without -v the test's log is held back
@@ -204,6 +205,17 @@ func fromEnvironment[T comparable](field *T, name, expected string, parse func(s
 	return nil
 }
 
+// parseVerb reads FENCEPOST_APPROVE.
+func parseVerb(text string) (string, error) {
+	if strings.EqualFold(text, outcome.Know) {
+		return outcome.Know, nil
+	}
+	if approves, err := strconv.ParseBool(text); !approves {
+		return "", err
+	}
+	return outcome.Approve, nil
+}
+
 // resolved validates the options and fills in their defaults.
 func (o Options) resolved() (Options, error) {
 	if o.Plan != "" {
@@ -219,7 +231,7 @@ func (o Options) resolved() (Options, error) {
 		fromEnvironment(&o.Budget, "FENCEPOST_BUDGET", "a duration, such as 10m", time.ParseDuration),
 		fromEnvironment(&o.Long, "FENCEPOST_LONG", "true or false", strconv.ParseBool),
 		fromEnvironment(&o.KeepGoing, "FENCEPOST_KEEP_GOING", "true or false", strconv.ParseBool),
-		fromEnvironment(&o.approves, "FENCEPOST_APPROVE", "true or false", strconv.ParseBool),
+		fromEnvironment(&o.records, "FENCEPOST_APPROVE", "true, false or known", parseVerb),
 	)
 	err = cmp.Or(err, o.check())
 	if wrong := worker.CheckSettings(); wrong != nil && err == nil {

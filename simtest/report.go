@@ -159,7 +159,7 @@ func (h *searcher) notTried() map[faults.Kind]string {
 
 func (r *Report) log(t testing.TB, options Options) {
 	t.Helper()
-	if text := r.faultSummary(); text != "" {
+	if text := r.faultSummary(); text != "" && !r.isBrief() {
 		t.Log(text)
 	}
 	if r.shortened != "" {
@@ -194,7 +194,9 @@ func (r *Report) log(t testing.TB, options Options) {
 	if r.Status == Passed && searched && r.concurrent && simos.Available() && !simos.WatchesRaces() {
 		t.Log("the search was complete, so there is time for -race, which also finds data races; -cover shows what no run reached")
 	}
-	t.Log(string(r.Status) + ": " + r.summary(options))
+	if !r.isBrief() || r.Status != Failed {
+		t.Log(string(r.Status) + ": " + r.summary(options))
+	}
 }
 
 // logAccepted keeps accepted findings in view. One that is gone is among the reasons.

@@ -168,11 +168,16 @@ func TestAStalledCallIsSlowOnlyIfItSucceeds(t *testing.T) {
 func TestOutcomesAreListedByCause(t *testing.T) {
 	var kinds []string
 	lines := linesOf(t, simtest.Options{}, onRedis(func(db *redis.Client, r *http.Request) error {
-		err := errors.Join(db.Set(r.Context(), "lease", 1, 2*time.Second).Err(), mail("7"))
-		if err == nil && db.Exists(r.Context(), "lease").Val() == 0 {
+		if done, err := db.Exists(r.Context(), "done").Result(); done == 1 || err != nil {
+			return err
+		}
+		if err := errors.Join(db.Set(r.Context(), "lease", 1, 2*time.Second).Err(), mail("7")); err != nil {
+			return err
+		}
+		if db.Exists(r.Context(), "lease").Val() == 0 {
 			return errors.New("the lease has ended")
 		}
-		return err
+		return db.Set(r.Context(), "done", 1, 0).Err()
 	}, "/pay"))
 	for _, line := range lines {
 		_, cause, _ := strings.Cut(line, " when: ")
@@ -191,7 +196,7 @@ func TestKnownBugPassesUntilItIsGone(t *testing.T) {
 		})
 	}
 	report := wantOutcomes(t, only(faults.Crash), knowing(recordsFirst))
-	mustContain(t, report.CrashTable.String(), "known bug: "+lostMail+" when: failed call to mail.example, crash")
+	mustContain(t, report.CrashTable.String(), "known bug: POST /pay loses POST mail.example/send when: failed call or rarer")
 	if label := report.CrashTable.Cell("in api", "crash").Label(); report.Status != simtest.Passed || label != "missing*" {
 		t.Errorf("%s, with the cell %s", report.Status, label)
 	}
@@ -216,19 +221,19 @@ func withFile(t *testing.T, text string) string {
 
 func TestLineWithoutACauseIsNarrowedInItsPlace(t *testing.T) {
 	path := withFile(t, "# Why.\napprove "+repeatedMail+" # so\nignore redis:order:*\n")
-	mustContain(t, printed(t, only(faults.Crash), mailsFirst), "passed: ", "These lines are narrower:\napprove "+repeatedMail+" when: no fault, unknown result of api, crash\n", "FENCEPOST_APPROVE=1 writes them")
+	mustContain(t, printed(t, only(faults.Crash), mailsFirst), "passed: ", "These lines are narrower:\napprove "+repeatedMail+" when: no fault\n", "FENCEPOST_APPROVE=1 writes them")
 	t.Setenv("FENCEPOST_APPROVE", "1")
 	printed(t, only(faults.Crash), mailsFirst)
 	got, err := os.ReadFile(path)
-	if want := "# Why.\napprove " + repeatedMail + " when: no fault, unknown result of api, crash # so\nignore redis:order:*\n"; string(got) != want {
+	if want := "# Why.\napprove " + repeatedMail + " when: no fault # so\nignore redis:order:*\n"; string(got) != want {
 		t.Errorf("got %q, want %q: %v", got, want, err)
 	}
 }
 
 func TestLineThatMatchesNothingIsNamed(t *testing.T) {
-	withFile(t, "approve POST mail.example/* is repeated when: crash\nignore POST mail.example/Send\napprove "+repeatedMail+" when: no fault, shutdown\n")
-	mustShow(t, printed(t, only(faults.Crash), mailsFirst), `matches no outcome: line 1 of the file approved: approve POST mail.example/* is repeated when: crash
-		the nearest outcome: `+repeatedMail+` when: crash
+	withFile(t, "approve POST mail.example/* is repeated when: no fault\nignore POST mail.example/Send\napprove "+repeatedMail+" when: no fault, shutdown\n")
+	mustShow(t, printed(t, only(faults.Crash), mailsFirst), `matches no outcome: line 1 of the file approved: approve POST mail.example/* is repeated when: no fault
+		the nearest outcome: `+repeatedMail+` when: no fault
 		matches no outcome: "shutdown" in line 3 …
 		matches no table or field: line 2 of the file approved: ignore POST mail.example/Send`)
 }
@@ -258,7 +263,7 @@ func TestOutcomeThatDoesNotReplaySaysSo(t *testing.T) {
 		time.Sleep(time.Second)
 		return nil
 	}, "/pay")
-	mustContain(t, printed(t, only(), open), "NOT APPROVED: redis:left:", "It does not replay", "crash table of the service")
+	mustContain(t, printed(t, only(), open), "finding 1: a repeat of POST /pay affects redis:left:", "It does not replay", " runs. -v prints the table")
 }
 
 func TestRefusedRequestStopsTheTestAtOnce(t *testing.T) {

@@ -35,15 +35,10 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	for _, outcome := range report.CrashTable.Endings {
-		fmt.Println(outcome.Line)
+	for _, finding := range report.CrashTable.Findings {
+		fmt.Println(finding.Known)
 	}
 	// Output:
-	// POST mail.example/welcome is repeated when: no fault
-	// POST mail.example/welcome is repeated when: shutdown
-	// POST mail.example/welcome is repeated when: slow call to mail.example
-	// POST mail.example/welcome is missing when: failed call to mail.example
-	// POST mail.example/welcome is repeated when: unknown result of api
-	// POST mail.example/welcome is repeated when: unknown result of mail.example
-	// POST mail.example/welcome is repeated when: crash
+	// POST /users loses POST mail.example/welcome when: failed call or rarer
+	// a repeat of POST /users affects POST mail.example/welcome when: no fault or rarer
 }

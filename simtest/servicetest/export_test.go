@@ -3,6 +3,7 @@ package servicetest
 import (
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/origin"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
 )
 
@@ -14,4 +15,12 @@ func Settled(open func(*simtest.World) Service) (outcome.Listing, *outcome.Form,
 		return outcome.Listing{}, nil, nil, err
 	}
 	return runs.Library.Usual(rows.InAnyOrder).Plain.State, runs.Library.Usual(rows.InAnyOrder).Form, runs.Report, nil
+}
+
+// Traced runs a table, and passes on what the origins of each outcome are derived from.
+func Traced(open func(*simtest.World) Service, visit func(origin.Work, origin.Run, outcome.Ending)) error {
+	runs := newTable(simtest.Options{}, open)
+	runs.Tracing = visit
+	_, err := simtest.Explore(tableOnly(simtest.Options{}), runs.Build)
+	return err
 }

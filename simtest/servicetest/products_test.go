@@ -177,7 +177,7 @@ func TestPasswordInAURLIsSentAndNotPrinted(t *testing.T) {
 		}
 		return db.Incr(r.Context(), "count").Err()
 	}, "/count")
-	text := printed(t, only(faults.Crash), changed(guarded, func(s *servicetest.Service) {
+	text := printedWithV(t, only(faults.Crash), changed(guarded, func(s *servicetest.Service) {
 		s.Requests = []servicetest.Request{servicetest.Post("http://ada:hunter2@api/count", "")}
 	}))
 	mustContain(t, text, "POST /count is accepted", "NOT APPROVED: redis:count")

@@ -324,9 +324,9 @@ func TestOutcomeFailsUntilItsFileApprovesIt(t *testing.T) {
 	}
 	t.Setenv("FENCEPOST_KEEP", "1")
 	t.Setenv("FENCEPOST_APPROVE", "0")
-	expect("\napprove " + repeatedMail + " when: no fault, unknown result of api, crash\n")
+	expect("approve " + repeatedMail + " in: POST /pay when: no fault\n")
 	os.RemoveAll("testdata")
-	expect("Copy each line into " + path)
+	expect("its approve lines into " + path)
 	expect("fails again: " + servicetest.OutcomesAreApproved)
 	os.RemoveAll("testdata")
 	t.Setenv("FENCEPOST_APPROVE", "1")
@@ -344,7 +344,7 @@ func TestOutcomesArePrintedBeforeTheTimeout(t *testing.T) {
 	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
 	r := &recorder{TB: t}
 	servicetest.Check(hurried{r}, simtest.Options{}, mailsFirst)
-	mustContain(t, r.text.String(), "NOT APPROVED: "+repeatedMail)
+	mustContain(t, r.text.String(), "harm      "+repeatedMail)
 	mustContain(t, r.text.String(), "came close to -timeout, so it was not replayed")
 	mustContain(t, r.text.String(), "some outcomes may be missing, since the test's -timeout was near")
 }

@@ -97,7 +97,7 @@ func TestFindingReplaysFromTheFirstStart(t *testing.T) {
 	r := &recorder{TB: t}
 	servicetest.Check(r, only(faults.Crash), loggingIn(false, ada, new(atomic.Int64)))
 	text := r.text.String()
-	mustContain(t, text, "NOT APPROVED: "+lostMail, "if api stops between")
+	mustContain(t, text, "harm      "+lostMail, "if a call of api fails")
 	if strings.Contains(text, "replay") {
 		t.Error(text)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 )
@@ -58,6 +59,7 @@ func TestTableThatIsCutStillHasItsWindows(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The last three seconds belong to the report. The later runs wait for those.
+	documented.Verbose(t, false)
 	r := limited{&recorder{TB: t}, time.Now().Add(9 * time.Second)}
 	cut := make(chan struct{})
 	time.AfterFunc(time.Until(r.ends)-3*time.Second+10*time.Millisecond, func() { close(cut) })
@@ -67,8 +69,8 @@ func TestTableThatIsCutStillHasItsWindows(t *testing.T) {
 			<-cut
 		}
 	}))
-	mustContain(t, r.text.String(), "since the test's -timeout was near", "not run")
-	mustShow(t, r.text.String(), `NOT APPROVED: redis:order lacks its element
+	mustContain(t, r.text.String(), "since the test's -timeout was near", " planned runs")
+	mustShow(t, r.text.String(), `finding 1: POST /pay stops between its writes to redis
 		if api stops between
 		{record}… SETNX seen 1 done
 		{effect} SET order … never sent`)

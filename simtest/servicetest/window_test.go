@@ -3,6 +3,7 @@ package servicetest_test
 // The crash windows of failures. A comment such as "at: record" names a line for the assertions.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -41,6 +42,16 @@ func mustShow(t *testing.T, output, want string) {
 }
 
 func printed(t *testing.T, options simtest.Options, open opener) string {
+	documented.Verbose(t, false)
+	return outputOf(t, options, open)
+}
+
+func printedWithV(t *testing.T, options simtest.Options, open opener) string {
+	documented.Verbose(t, true)
+	return outputOf(t, options, open)
+}
+
+func outputOf(t *testing.T, options simtest.Options, open opener) string {
 	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
 	r := &recorder{TB: t}
 	servicetest.Check(r, options, open)
@@ -56,33 +67,36 @@ var twoWrites = onRedis(func(db *redis.Client, _ *http.Request) error {
 	return generatedSet(db, "order") // at: effect
 }, "/pay")
 
-func TestEachCauseHasItsOwnWindowAndCommand(t *testing.T) {
+func TestOneBugIsToldOnceWithItsCauses(t *testing.T) {
 	folder := t.TempDir()
 	defer flag.Set("simtest.report", flag.Lookup("simtest.report").Value.String())
 	flag.Set("simtest.report", folder)
 	text := printed(t, only(faults.Crash, faults.LoseCall), twoWrites)
-	mustShow(t, text, `NOT APPROVED: redis:order lacks its element
-		when: failed call to redis
-		if a call of api fails
-		cells: in api × lost request…
-		reproduce … 'fault lose-request …
-		NOT APPROVED: redis:order lacks its element
-		when: crash
+	mustShow(t, text, `finding 1: POST /pay stops between its writes to redis
 		if api stops between
 		{record}… SETNX seen 1 done
 		{effect} SET order … never sent
-		cell: in api × crash…
-		reproduce … 'fault crash …
-		columns without a run: …SIGTERM…(off)…`)
-	if strings.Count(text, "reproduce") != 2 || strings.Count(text, "\n") > 55 {
-		t.Errorf("want two short findings:\n%s", text)
+		harm redis:order lacks its element
+		when failed call to redis, outage of redis, crash
+		usual fix one transaction: …
+		known POST /pay stops between its writes to redis when: failed call or rarer
+		1 finding in …
+		not checked: 9 fault types. …`)
+	if strings.Count(text, "SET order") != 1 || strings.Count(text, "\n") > 20 {
+		t.Errorf("want one short finding:\n%s", text)
 	}
+	mustShow(t, printedWithV(t, only(faults.Crash, faults.LoseCall), twoWrites), `columns without a run: …SIGTERM…(off)…
+		when: failed call to redis, …
+		… 'fault lose-request …
+		when: crash, …
+		… 'fault crash …`)
 	pages, _ := filepath.Glob(filepath.Join(folder, "*table.html"))
-	html, err := os.ReadFile(strings.Join(pages, ""))
+	html, err := os.ReadFile(cmp.Or(pages...))
 	if err != nil || strings.Contains(string(html), "<b>paid") {
 		t.Fatal("the page is missing, or has a value as markup:", err)
 	}
-	mustShow(t, string(html), `<mark> return generatedSet(db, …← never sent…`)
+	mustShow(t, string(html), `<a href="#finding-0">POST /pay stops between …
+		<mark> return generatedSet(db, …← never sent…`)
 }
 
 func TestErrorShowsWhatComesInPlaceOfTheCall(t *testing.T) {
@@ -136,13 +150,13 @@ func TestWorkloadTakesThePlaceOfAFault(t *testing.T) {
 		_ = mail("") // at: mail
 		return nil
 	}, "/pay")
-	mustShow(t, printed(t, only(), open), repeatedMail+`
-		when: no fault
+	mustShow(t, printed(t, only(), open), `(from {mail}) POST mail.example/send … fails: status 503
+		`+lostMail+`
+		when failed call to mail.example
 		without any fault, this call is made twice
 		(from {mail}) POST mail.example/send … sent again
-		`+lostMail+`
-		when: failed call to mail.example
-		(from {mail}) POST mail.example/send … fails: status 503`)
+		`+repeatedMail+`
+		when no fault`)
 }
 
 func TestAnyCheckHasAWindowOnlyIfItsFaultMatters(t *testing.T) {
@@ -230,10 +244,10 @@ func TestWindowFollowsTheGoroutinesThatAHandlerWaitsFor(t *testing.T) {
 		do(db, "set", "cache", 1, "ex", 60)
 		return err
 	}, "/pay")
-	mustShow(t, printed(t, only(faults.Crash), open), `when: crash
-		if api stops between
+	mustShow(t, printed(t, only(faults.Crash), open), `if api stops between
 		(from {order}) SETNX order 1 done
-		{stock} SET stock 1 never sent`)
+		{stock} SET stock 1 never sent
+		when crash`)
 }
 
 func TestShutdownHasTheWindowOfWorkThatWaitsInMemory(t *testing.T) {
@@ -244,11 +258,11 @@ func TestShutdownHasTheWindowOfWorkThatWaitsInMemory(t *testing.T) {
 		}
 		return err
 	}, "/pay")
-	mustShow(t, printed(t, only(faults.Terminate), open), lostMail+`
-		when: shutdown
-		if api stops between
+	mustShow(t, printed(t, only(faults.Terminate), open), `if api stops between
 		(from {accepted}) SETNX order 1 done
-		POST mail.example/send … never sent`)
+		POST mail.example/send … never sent
+		`+lostMail+`
+		when shutdown, …`)
 }
 
 func TestWindowHasTheHostThatTheCauseNames(t *testing.T) {
@@ -260,7 +274,7 @@ func TestWindowHasTheHostThatTheCauseNames(t *testing.T) {
 		_ = mail("7")
 		return nil
 	}, "/pay"), func(s *servicetest.Service) { s.Hosts = append(s.Hosts, "bank.example") })
-	mustShow(t, printed(t, only(), open), `NOT APPROVED: POST mail.example/send is missing
-		when: failed call to mail.example
-		POST mail.example/send … fails: status 503`)
+	mustShow(t, printed(t, only(), open), `POST mail.example/send … fails: status 503
+		harm POST mail.example/send is missing
+		when failed call to mail.example`)
 }

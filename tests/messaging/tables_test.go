@@ -242,11 +242,11 @@ func TestTheWindowOfARecordThatIsRepeatedOrLost(t *testing.T) {
 		service.SendsOnce = false
 		return service
 	})
-	const want = `NOT APPROVED: kafka:sent repeats its record
+	const want = `Produce sent/0 … fails: the request was lost
+		harm kafka:sent lacks its record
 		Produce sent/0 … done
 		Produce sent/0 … sent again
-		NOT APPROVED: kafka:sent lacks its record
-		Produce sent/0 … fails: the request was lost`
+		harm kafka:sent repeats its record`
 	documented.Block{Page: t.Name(), Text: want}.ExpectIn(t, r.text.String())
 	if regexp.MustCompile(`started +done`).MatchString(r.text.String()) {
 		t.Errorf("a window begins at the start-up:\n%s", &r.text)

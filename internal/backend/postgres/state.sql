@@ -54,16 +54,19 @@ begin
 	end if;
 end $$;
 
--- The order is that of the names, since OIDs depend on earlier runs.
+-- The order is that of the names, since OIDs depend on earlier runs. A round comes again because
+-- the program may have set a sequence. That spares the short sequences, which would run out.
 create function fencepost.vary_numbers(round int) returns void language plpgsql
 set search_path = pg_catalog as $$
 declare
 	sequence regclass;
+	comes_again boolean = round = (select last_value from fencepost.gap_round);
 begin
 	perform setval('fencepost.gap_round', round);
 	for sequence in
-		select oid from pg_class
-		where relkind = 'S' and relpersistence <> 't' and relnamespace <> 'fencepost'::regnamespace
+		select oid from pg_class join pg_sequence on seqrelid = oid
+		where relpersistence <> 't' and relnamespace <> 'fencepost'::regnamespace
+			and (not comes_again or seqmax::numeric - seqmin > 1e9)
 		order by oid::regclass::text
 	loop
 		perform fencepost.leave_gap(sequence);

@@ -34,37 +34,63 @@ func (t *Filler) reviewApprovals(byCell [][]Verdict) {
 	t.Warnings = append(t.Warnings, review.Gone...)
 }
 
+// missingLines returns the lines with a verb that would cover every finding.
+func (t *Table) missingLines(verb string) (lines []string) {
+	for _, f := range t.Findings {
+		if f.Name != "" && !f.IsKnown {
+			lines = append(lines, f.linesFor(verb)...)
+		}
+	}
+	return lines
+}
+
 // HowToApprove returns the end of a table's text, or "" if the test's lines are as they should be.
 // With writes, it changes the test's file.
 func (t *Table) HowToApprove(folder runner.Folder, writes bool) string {
-	missing := t.linesOf(outcome.Approve, Ending.fails)
+	if writes {
+		return Record(t, folder, outcome.Approve)
+	}
+	text := Advice(t, folder)
+	if missing := t.missingLines(outcome.Approve); len(missing) > 0 {
+		text += "\nThese lines approve every finding:\n" + strings.Join(missing, "\n")
+	}
+	return text
+}
+
+// Advice says where the lines of the findings belong, and which of the test's lines are too broad.
+func Advice(t *Table, folder runner.Folder) string {
+	text := cmp.Or(t.review, &outcome.Review{}).Narrower()
+	if text != "" {
+		text += "\nFENCEPOST_APPROVE=1 writes them."
+	}
+	if len(t.missingLines(outcome.Know)) > 0 {
+		path, _, _ := folder.ReadBeside(runner.ApprovedFile) // the test has reported an error
+		text += "\nTo pass with a finding, copy its known line or its approve lines into " + path + "." +
+			"\nFENCEPOST_APPROVE=known writes all the known lines there, and FENCEPOST_APPROVE=1 all the approve lines."
+	}
+	return text
+}
+
+// Record adds the findings to the test's file under a verb, and says what it has done.
+func Record(t *Table, folder runner.Folder, verb string) string {
+	missing := t.missingLines(verb)
 	review := cmp.Or(t.review, &outcome.Review{})
-	if len(missing) == 0 && review.Narrower() == "" {
+	text := review.Narrower()
+	if len(missing) == 0 && text == "" {
 		return ""
 	}
 	path, file, err := folder.ReadBeside(runner.ApprovedFile)
-	text := review.Narrower()
-	lines := "\n" + strings.Join(missing, "\n")
-	if !writes {
-		if text != "" {
-			text += "\nFENCEPOST_APPROVE=1 writes them."
-		}
-		if len(missing) > 0 {
-			text += "\n\nCopy each line into " + path + ", without the causes that are harmful. For a bug that you fix later, write known in place of approve:" + lines
-		}
-		return text
-	}
 	if err == nil {
 		err = folder.WriteBeside(runner.ApprovedFile, outcome.Appended(review.Narrowed(file), missing))
 	}
 	if err != nil {
-		return "\n\nThe outcomes could not be approved: " + err.Error()
+		return "\n\nThe findings could not be recorded: " + err.Error()
 	}
 	if text != "" {
 		text += "\nThey are now in " + path + "."
 	}
 	if len(missing) > 0 {
-		text += "\n\nThese lines were added to " + path + ". Delete each cause that is harmful, or move it to a line that begins with known:" + lines
+		text += "\n\nThese lines were added to " + path + ". Review them, and commit the file:\n" + strings.Join(missing, "\n")
 	}
 	return text
 }

@@ -87,6 +87,8 @@ func (r *Run) causeOf(fault faults.Fault, kind injection.Cause, at int) outcome.
 	// The journal does not show whether anyone still waits for a packet.
 	gaveUp := failed || (isPacket && fault.Span >= r.Recovery)
 	switch {
+	case kind == injection.FailedCall && (fault.Kind == faults.Refuse || fault.Count > 1 || fault.Count == faults.All):
+		kind = injection.Outage
 	case kind != injection.SlowCall:
 	case r.Staging == ForHangUp: // the client cannot know what has become of its request
 		kind = injection.UnknownResult

@@ -95,7 +95,7 @@ type recording struct {
 
 func record(scene string, windows ...string) *recording {
 	j := &journal.Journal{Processes: []string{"worker"}, Events: []journal.Event{{}}}
-	return &recording{Baseline{Scene: Scene{scene, windows}, Journal: j}, map[string]int{}}
+	return &recording{Baseline{Scene: Scene{Name: scene, Windows: windows}, Journal: j}, map[string]int{}}
 }
 
 func (r *recording) at(now time.Duration) Moment {

@@ -35,20 +35,21 @@ type Ending struct {
 	// DoesNotReplay says that a second run of Plan has ended in another way.
 	DoesNotReplay bool `json:"does_not_replay,omitempty"`
 
-	invariant string
-	verdict   *outcome.Verdict
+	verdict *outcome.Verdict
 }
 
 func (e Ending) fails() bool { return !e.Approved && !e.Known }
 
+// example is an outcome of one run, with the index of its cell.
+type example struct {
+	Harm
+	trial Trial
+	cell  int
+}
+
 // AddEndings takes the verdicts of each cell. It lists the most ordinary cause first, and within a
 // cause the missing and doubled effects.
 func (t *Table) AddEndings(byCell [][]Verdict) {
-	type example struct {
-		Harm
-		trial Trial
-		cell  int
-	}
 	var examples []example
 	for cell, verdicts := range byCell {
 		for _, v := range verdicts {
@@ -64,6 +65,7 @@ func (t *Table) AddEndings(byCell [][]Verdict) {
 		return cmp.Or(len(a.ending.Outcome)-len(b.ending.Outcome), cmp.Compare(b.ending.Status, a.ending.Status),
 			len(a.trial.Faults)-len(b.trial.Faults), len(OwnOps(a.trial.Workload))-len(OwnOps(b.trial.Workload)), a.cell%columns-b.cell%columns)
 	})
+	t.addFindings(examples)
 	var list outcome.List
 	for _, e := range examples {
 		if known := t.ending(e.ending.Line()); known != nil {
@@ -93,16 +95,15 @@ func newEnding(harm Harm, trial Trial, cell Cell) Ending {
 		Line: v.Line(), Difference: v.Outcome.Line(), Cause: v.Cause().String(),
 		What: harm.What, Diff: strings.Join(v.Outcome.Diff(), "\n"), Outcome: harm.Outcome,
 		Approved: v.Status == outcome.Approved, Known: v.Status == outcome.Known, Runs: 1,
-		Plan: trial.Key(), Window: cell.Window, Fault: cell.Fault, invariant: harm.Invariant, verdict: v,
+		Plan: trial.Key(), Window: cell.Window, Fault: cell.Fault, verdict: v,
 	}
 }
 
-// endingNotes lists the known and the approved ones last, and leaves out those that a finding has
-// told.
+// endingNotes lists the known and the approved ones last.
 func (t *Table) endingNotes() []string {
 	var notes []string
 	for _, e := range t.Endings {
-		if !e.fails() || slices.ContainsFunc(t.Findings, func(f Finding) bool { return f.Ending == e.Line }) {
+		if !e.fails() {
 			continue
 		}
 		notes = append(notes, "NOT APPROVED: "+e.What, fmt.Sprintf("  when: %s, in %d of the runs, such as: %s, %s", e.Cause, e.Runs, e.Window, e.Fault))
@@ -110,7 +111,7 @@ func (t *Table) endingNotes() []string {
 			notes = append(notes, "  "+strings.TrimSuffix(line, "\n"))
 		}
 		if e.DoesNotReplay {
-			notes = append(notes, "  It does not replay: a second run of its plan has ended otherwise. Runs may share a package variable.")
+			notes = append(notes, "  "+doesNotReplay)
 		}
 		if e.Reproduce != "" {
 			notes = append(notes, "  "+e.Reproduce)
@@ -118,11 +119,6 @@ func (t *Table) endingNotes() []string {
 	}
 	approved := t.linesOf("approved:", func(e Ending) bool { return e.Approved })
 	return slices.Concat(t.Reference, notes, t.KnownBugs(), approved, t.Remarks)
-}
-
-// KnownBugs has a line for each known outcome that a run has had.
-func (t *Table) KnownBugs() []string {
-	return t.linesOf("known bug:", func(e Ending) bool { return e.Known })
 }
 
 // linesOf joins the causes of each outcome. It goes by the text, which is all that a table from

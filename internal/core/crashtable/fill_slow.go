@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
@@ -38,24 +39,42 @@ const newsAfter = 5 * time.Second
 type tableNews struct {
 	began time.Time
 	known []Harm
+	// places has those of an application's findings.
+	places []outcome.Origin
 	// told has the findings so far, and held the lines that are yet to be printed.
 	told, held []string
 }
 
 // add takes the verdict of a run that has failed.
 func (n *tableNews) add(v *Verdict, seed uint64) {
+	if v.Harm.ending != nil {
+		n.addOrigins(v.Harm.ending)
+		return
+	}
 	if v.Harm.Outcome == "" || slices.ContainsFunc(n.known, v.Harm.IsLike) {
 		return
 	}
 	n.known = append(n.known, v.Harm)
 	flags := append([]string{fmt.Sprint("-simtest.seed=", seed)}, runner.PlanFlags(v.Plan())...)
 	line := clip.ToTerminal("found: " + timeline.Printable(clip.FirstLine(v.Harm.What)))
-	if ending := v.Harm.ending; ending != nil {
-		line += " when: " + ending.Cause().String()
-	}
 	if !slices.Contains(n.told, line) { // two outcomes may differ only in what is clipped
 		n.told = append(n.told, line)
 		n.held = append(n.held, line, "  "+shell.Join(flags...))
+	}
+}
+
+// addOrigins names each bug of an application once, with a line of its code.
+func (n *tableNews) addOrigins(v *outcome.Verdict) {
+	for i, s := range v.Symptoms {
+		if v.StatusOf(i) != outcome.NotApproved || slices.Contains(n.places, s.Origin.Place()) {
+			continue
+		}
+		n.places = append(n.places, s.Origin.Place())
+		line := "found: " + headlineOf([]outcome.Origin{s.Origin})
+		if write := writeOf([]outcome.Symptom{s}); !write.IsZero() {
+			line += ", at " + write.Calls[0].Place
+		}
+		n.held = append(n.held, line)
 	}
 }
 

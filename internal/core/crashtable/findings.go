@@ -1,38 +1,68 @@
 package crashtable
 
-// One bug breaks many cells. Those that share a crash window are told once.
+// One bug breaks many cells, and is told once.
 
 import (
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/window"
 )
 
-// Finding is the broken cells, or the outcomes, that break one claim in one crash window. Without a
-// window it is those that break one claim in one way.
+// Finding is one bug. For the outcomes of an application, it has the runs whose differences have
+// the same origin. Any other has the cells that break one claim in one crash window, or without a
+// window in one way.
 type Finding struct {
 	// Cell is the one with the plainest fault.
 	Cell
-	Crash window.Window
+	Crash window.Window `json:"-"`
 	// Cells lists them all, and Others counts the further outcomes of an application.
-	Cells  []Cell
-	Others int
+	Cells  []Cell `json:"-"`
+	Others int    `json:"-"`
+
+	// The other fields are those of an application's outcomes.
+
+	// Name has the origins, and Headline is Name in at most 100 characters.
+	Name     string `json:"name,omitempty"`
+	Headline string `json:"headline,omitempty"`
+	// IsKnown says that the user has recorded the bug, so that it does not fail the test.
+	IsKnown bool `json:"is_known,omitempty"`
+	// Harms has the clauses of the worst run, and Diff the values that differ in it.
+	Harms []string `json:"harms,omitempty"`
+	Diff  []string `json:"diff,omitempty"`
+	// Causes has the most ordinary one first.
+	Causes []string `json:"causes,omitempty"`
+	// Fix names the usual one, and FixURL is its place in the manual. Both may be empty.
+	Fix    string `json:"fix,omitempty"`
+	FixURL string `json:"fix_url,omitempty"`
+	// Known records the bug, and Approved says that its harms are harmless. Both are for the fields
+	// of servicetest.Service with those names, or follow the verb in the file.
+	Known    string   `json:"known,omitempty"`
+	Approved []string `json:"approved,omitempty"`
+	// Note says what is special about it, or is empty.
+	Note string `json:"note,omitempty"`
+
+	// example is the verdict of the Cell's run, and harm the finding's part of that.
+	example *outcome.Verdict
+	harm    window.Harm
+	// failure is that run's, once the table is traced. isTraced says that it has its journal.
+	failure  *finding.Failure
+	isTraced bool
+	// hasDiverged says that its replay has ended otherwise.
+	hasDiverged bool
 }
 
-// Examples returns a cell for each outcome that is not approved, and then the other broken cells,
-// the plainest fault first.
+// FailureOf returns nil for a finding that does not fail the test. isTraced says that Trace has
+// returned the failure.
+func FailureOf(f *Finding) (_ *finding.Failure, isTraced bool) { return f.failure, f.isTraced }
+
+// Examples returns the broken cells that show no outcome of an application, the plainest fault first.
 func (t *Table) Examples() []Cell {
 	var examples []Cell
-	for _, e := range t.Endings {
-		if e.fails() {
-			examples = append(examples, Cell{
-				Window: e.Window, Fault: e.Fault, Outcome: e.Outcome, Invariant: e.invariant, What: e.What, Ending: e.Line, FullPlan: e.Plan,
-			})
-		}
-	}
 	rows := t.Rows()
 	for column := range rows[0] {
 		for _, row := range rows {
@@ -47,45 +77,28 @@ func (t *Table) Examples() []Cell {
 // AddExample takes the examples in their order, and reports whether this one is a new finding.
 func (t *Table) AddExample(example Cell, crash window.Window) bool {
 	alike := func(f Finding) bool {
-		return f.Invariant == example.Invariant && f.Outcome == example.Outcome && f.Ending == example.Ending
+		return f.Invariant == example.Invariant && f.Outcome == example.Outcome
 	}
 	i := slices.IndexFunc(t.Findings, func(f Finding) bool {
 		if f.Crash.IsZero() { // harm that needs neither a fault nor an overlap is no race
 			return alike(f) && (crash.IsZero() || example.Fault == noFault)
 		}
-		if f.Ending != example.Ending && (f.Crash.Title != crash.Title || !t.shareCause(f.Ending, example.Ending)) {
-			return false
-		}
 		return !crash.IsZero() && f.Crash.Key == crash.Key && f.Invariant == example.Invariant
 	})
-	cells := []Cell{example}
-	for _, cell := range t.Cells {
-		if example.Ending != "" && cell.Ending == example.Ending {
-			cells = append(cells, cell)
-		}
-	}
 	if i < 0 {
-		t.Findings = append(t.Findings, Finding{Cell: example, Crash: crash, Cells: cells})
+		t.Findings = append(t.Findings, Finding{Cell: example, Crash: crash, Cells: []Cell{example}})
 		return true
 	}
-	known := &t.Findings[i]
-	known.Cells = append(known.Cells, cells...)
-	if example.Ending != "" {
-		known.Others++
-	}
+	t.Findings[i].Cells = append(t.Findings[i].Cells, example)
 	return false
-}
-
-// shareCause takes the lines of two endings. Each cause has its own window, since the user may
-// approve one and not the other.
-func (t *Table) shareCause(a, b string) bool {
-	first, second := t.ending(a), t.ending(b)
-	return first != nil && second != nil && first.Cause == second.Cause
 }
 
 // Word is the outcome, in capitals.
 func (f Finding) Word() string {
-	if f.Ending != "" {
+	switch {
+	case f.IsKnown:
+		return "KNOWN"
+	case f.Name != "":
 		return "NOT APPROVED"
 	}
 	return strings.ToUpper(f.Outcome)
@@ -116,7 +129,7 @@ func (f Finding) Extent() string {
 
 // Tells reports whether a finding is about an invariant. The table may be nil.
 func (t *Table) Tells(invariant string) bool {
-	return t != nil && slices.ContainsFunc(t.Findings, func(f Finding) bool { return f.Invariant == invariant })
+	return t != nil && slices.ContainsFunc(t.Findings, func(f Finding) bool { return f.failure != nil && f.Invariant == invariant })
 }
 
 // HasTold reports whether a cell is part of a finding.

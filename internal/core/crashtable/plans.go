@@ -116,7 +116,7 @@ type Planner struct {
 func NewPlanner(subject *Subject, scope Scope, baselines []Baseline, recovery Recovery) *Planner {
 	p := &Planner{
 		Scope: scope, subject: subject, processes: baselines[0].Journal.Processes,
-		Table:      &Table{Title: subject.Title, Reference: subject.Reference, scenes: subject.Scenes, differing: subject.Differing},
+		Table:      &Table{Title: subject.Title, Reference: subject.Reference, scenes: subject.Scenes, differing: subject.Differing, unchecked: subject.Unchecked},
 		usualCalls: map[callKey]bool{}, usualStates: map[history.State]bool{},
 		begun: map[string]bool{}, enlarged: map[callKey]bool{}, reached: map[string]bool{}, named: map[string]bool{},
 		faulted: map[callKey]bool{}, baselines: baselines,

@@ -64,6 +64,11 @@ func (t *Table) Parts() (parts []Table) {
 		ending.Diff = clip.To(ending.Diff, 500)
 		parts = append(parts, Table{Title: t.Title, Endings: []Ending{ending}})
 	}
+	for _, found := range t.Findings {
+		if found.Name != "" {
+			parts = append(parts, found.parts(t.Title)...)
+		}
+	}
 	for _, remark := range t.Remarks {
 		parts = append(parts, Table{Title: t.Title, Remarks: []string{clip.To(remark, 1000)}})
 	}
@@ -71,6 +76,31 @@ func (t *Table) Parts() (parts []Table) {
 		parts = append(parts, Table{Title: t.Title, Claims: []TableClaim{claim}})
 	}
 	return parts
+}
+
+// parts gives each approval a part of its own, which has a finding without a name.
+func (f Finding) parts(title string) []Table {
+	approved := f.Approved
+	f.Approved = nil
+	f.Ending = clip.To(f.Ending, 200)
+	f.Harms = firstOf(f.Harms, maxHarms, "differences")
+	f.Diff = firstOf(f.Diff, maxValues, "values")
+	parts := []Table{{Title: title, Findings: []Finding{f}}}
+	for _, line := range approved {
+		parts = append(parts, Table{Title: title, Findings: []Finding{{Approved: []string{line}}}})
+	}
+	return parts
+}
+
+// JoinFindings adds those of a result of Parts to a table.
+func JoinFindings(t *Table, part Table) {
+	for _, f := range part.Findings {
+		if f.Name != "" {
+			t.Findings = append(t.Findings, f)
+		} else if last := len(t.Findings) - 1; last >= 0 {
+			t.Findings[last].Approved = append(t.Findings[last].Approved, f.Approved...)
+		}
+	}
 }
 
 // PlanOf parses the plan of a cell.

@@ -33,8 +33,9 @@ type Test struct {
 	Workload *faults.Workload
 	// Patient extends every deadline. WithoutJumps skips no idle time after the fault.
 	Patient, WithoutJumps bool
-	// SkipsIdle and JoinsApprovals are the plan's faults.Rules. HasFaults says that it has some.
-	SkipsIdle, JoinsApprovals, HasFaults bool
+	// SkipsIdle, JoinsApprovals and BlamesRepeats are the plan's faults.Rules. HasFaults says that
+	// it has some faults.
+	SkipsIdle, JoinsApprovals, BlamesRepeats, HasFaults bool
 	// AsKept replays a plan that was kept before every run had a checkup, in the way that it ran
 	// then. EndsEarly, which it implies, ends the run with its workload.
 	AsKept, EndsEarly bool

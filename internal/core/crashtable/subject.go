@@ -41,6 +41,7 @@ type Subject struct {
 	// Reference describes them from then on.
 	Learn     func(Player) error
 	Reference []string
+	Unchecked Unchecked
 	// Differing names the sources and fields that two versions write differently.
 	Differing []string
 	// SceneOf, if set, is asked before each run, also before those that Learn plays.

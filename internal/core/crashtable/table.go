@@ -36,15 +36,17 @@ type Table struct {
 	Endings   []Ending `json:"endings,omitempty"`
 	// Remarks names the user's lines about those that match nothing.
 	Remarks []string `json:"remarks,omitempty"`
-	// Findings is set only while a Check reports. Other reports have a violation for each.
-	Findings []Finding `json:"-"`
+	// Findings has each bug behind the Endings once. Those behind other cells follow only while a
+	// Check reports.
+	Findings []Finding `json:"findings,omitempty"`
 	// Key replaces the legend of a table whose cells have their own Text, as that of the engine
 	// does.
 	Key string `json:"key,omitempty"`
 
-	// scenes and differing are those of the Subject.
+	// scenes, differing and unchecked are those of the Subject.
 	scenes    []Scene
 	differing []string
+	unchecked Unchecked
 	// review is set if every run of an application has its verdict.
 	review *outcome.Review
 }

@@ -228,7 +228,7 @@ func (p *Planner) unfaulted() (claims []TableClaim) {
 			claims = append(claims, TableClaim{Name: what + " (" + strings.Join(names, ", ") + ")", Unchecked: needs})
 		}
 	}
-	add(slices.DeleteFunc(p.polls, func(c call) bool { return p.faulted[c.key] }), "the polls", "a step that gives them work")
+	add(slices.DeleteFunc(p.polls, func(c call) bool { return p.faulted[c.key] || timeline.IsHandshake(c.Point) }), "the polls", "a step that gives them work")
 	add(p.laterTurns, "the middle of a long loop", fmt.Sprintf("at most %d turns in one step or start", maxTurns))
 	return claims
 }

@@ -1,6 +1,6 @@
 package crashtable
 
-// Finding the crash window of each broken cell. Only a Check that fails does that.
+// Finding the crash window of each finding. Only a Check that fails does that.
 
 import (
 	"slices"
@@ -12,70 +12,98 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/window"
 )
 
-// Trace sets the table's Findings, and returns one of the failures for each, in the same order. The
-// table may be nil. It leaves out the cells for which no time is left.
+// Trace completes the table's Findings, and returns the failures of those that it has replayed, in
+// the same order. The table may be nil. A broken cell for which no time is left gets no finding.
 func (t *Table) Trace(failures []finding.Failure, time *budget.Budget) (told []finding.Failure) {
 	if t == nil || len(failures) == 0 {
 		return nil
 	}
-	examples := t.Examples()
-	traced := make([]*finding.Failure, len(examples))
-	windows := make([]window.Window, len(examples))
+	all := t.Findings
+	for _, cell := range t.Examples() {
+		all = append(all, Finding{Cell: cell})
+	}
 	var finder window.Finder
-	_ = search.Each(len(examples), func(i int) error { // it returns no error
-		if time.MayExplain() {
-			traced[i], windows[i] = t.trace(&finder, &examples[i], failures)
+	_ = search.Each(len(all), func(i int) error { // it returns no error
+		all[i].findFailure(failures)
+		switch {
+		case all[i].failure == nil:
+		case time.MayExplain():
+			t.trace(&finder, &all[i])
+		default:
+			all[i].Note = "The test came close to -timeout, so it was not replayed."
 		}
 		return nil
 	})
-	for i, example := range examples {
-		if traced[i] != nil && t.AddExample(example, windows[i]) {
-			told = append(told, *traced[i])
+	t.Findings = nil
+	for _, f := range all {
+		switch {
+		case f.example != nil:
+			t.Findings = append(t.Findings, f)
+		case f.isTraced && t.AddExample(f.Cell, f.Crash):
+			f.Cells = []Cell{f.Cell}
+			t.Findings[len(t.Findings)-1] = f
+		default:
+			continue
+		}
+		if f.isTraced {
+			told = append(told, *f.failure)
+		} else if ending := t.ending(f.Ending); ending != nil && f.hasDiverged {
+			ending.DoesNotReplay = true
 		}
 	}
 	return told
 }
 
-// trace returns nil if the failure of a cell does not repeat. It is then reported like
-// any other.
-func (t *Table) trace(finder *window.Finder, cell *Cell, failures []finding.Failure) (*finding.Failure, window.Window) {
-	ending := t.ending(cell.Ending)
-	isOfCell := func(v finding.Violation) bool {
-		return v.PlainName() == cell.Invariant && (ending == nil || v.Subject == ending.Difference)
+const doesNotReplay = "It does not replay: a second run of its plan has ended otherwise. Runs may share a package variable."
+
+func (f *Finding) shows(v finding.Violation) bool {
+	return v.PlainName() == f.Invariant && (f.example == nil || v.Subject == f.example.Outcome.Line())
+}
+
+func (f *Finding) findFailure(failures []finding.Failure) {
+	i := slices.IndexFunc(failures, func(one finding.Failure) bool {
+		return f.shows(one.Violation) && one.Outcome.Plan.String() == f.FullPlan
+	})
+	if i >= 0 && !f.IsKnown {
+		f.failure = new(failures[i])
 	}
-	i := slices.IndexFunc(failures, func(f finding.Failure) bool { return isOfCell(f.Violation) && f.Outcome.Plan.String() == cell.FullPlan })
-	if i < 0 {
-		return nil, window.Window{}
-	}
-	failure := failures[i]
+}
+
+// trace replays the failure of a finding with the stack of each call.
+func (t *Table) trace(finder *window.Finder, f *Finding) {
+	failure := f.failure
 	run, err := window.TraceOf(failure.Subject, failure.Outcome.Plan, failure.Outcome.Seed)
 	if err != nil {
-		return nil, window.Window{}
+		return
 	}
-	if !slices.ContainsFunc(run.Outcome.Violations, isOfCell) {
-		if ending != nil {
-			ending.DoesNotReplay = true
-		}
-		return nil, window.Window{}
+	if !slices.ContainsFunc(run.Outcome.Violations, f.shows) {
+		f.Note = doesNotReplay
+		f.hasDiverged = true
+		return
 	}
 	run.Outcome.Took = failure.Outcome.Took // tracing is slower
 	failure.Outcome = run.Outcome
 	failure.Shrunk = failure.Outcome.Plan.Workload == nil // the other plans of a table are minimal
-	isDeploy := func(s Scene) bool { return s.Name == failure.Outcome.Plan.Scene && s.Control != "" }
-	if slices.ContainsFunc(t.scenes, isDeploy) {
-		return &failure, run.BetweenVersions(t.differing)
+	f.isTraced = true
+	if crash := t.windowOf(finder, f, run); !crash.IsZero() {
+		f.Crash = crash
 	}
-	harm := window.Harm{Subjects: []string{failure.Violation.What}} // which names the effect of an endpoint
-	if ending != nil {
-		harm = window.Harm{Subjects: ending.verdict.Outcome.Subjects(), Peer: ending.verdict.Cause().Peer}
+}
+
+func (t *Table) windowOf(finder *window.Finder, f *Finding, run *window.Trace) window.Window {
+	plan := run.Outcome.Plan
+	if slices.ContainsFunc(t.scenes, func(s Scene) bool { return s.Name == plan.Scene && s.Control != "" }) {
+		return run.BetweenVersions(t.differing)
 	}
-	crash := finder.Find(&failure, run)
-	switch {
-	case !crash.IsZero() || len(failure.Outcome.Plan.Faults) > 0:
-	case cell.Outcome == history.Twice:
-		crash = run.Repeated(harm)
-	default:
-		crash = run.Declined(harm)
+	harm := f.harm
+	if f.example == nil { // the text names the effect of an endpoint
+		harm.Subjects = []string{f.failure.Violation.What}
 	}
-	return &failure, crash
+	switch crash := finder.Find(f.failure, run, harm); {
+	case !crash.IsZero() || len(plan.Faults) > 0:
+		return crash
+	case f.Outcome == history.Twice && !harm.IsLoss, f.example != nil && harm.Peer == "":
+		return run.Repeated(harm)
+	}
+	return run.Declined(harm)
 }

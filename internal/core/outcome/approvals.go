@@ -3,8 +3,8 @@ package outcome
 // The file of approved outcomes:
 //
 //	# Nobody can know whether the mail had gone out.
-//	approve POST mail.example/send is repeated when: crash, unknown result of mail.example
-//	known POST bank.example/refund is missing when: crash
+//	approve POST mail.example/send is repeated in: POST /pay when: crash, unknown result of mail.example
+//	known POST /cancel loses POST bank.example/refund when: failed call or rarer
 //	ignore audit_log
 
 import (
@@ -55,17 +55,6 @@ func (l *line) String() string {
 	return fmt.Sprintf("line %d of the file approved: %s %s", l.number, l.verb, l.rest)
 }
 
-// rule is one cause of a line. A line without causes has one rule, which covers any.
-type rule struct {
-	// clauses are the result of keysOfClauses.
-	clauses []string
-	cause   Cause
-	status  Status
-	line    *line
-}
-
-func (r *rule) isBroad() bool { return r.cause == Cause{} }
-
 // Parse adds the lines of a file. An error names the line.
 func (a *Approvals) Parse(text string) error {
 	for number, content := range textfile.Lines(text) {
@@ -96,50 +85,18 @@ func (a *Approvals) add(l *line) error {
 	return nil
 }
 
-const when = " when: "
-
-var (
-	sourceName = regexp.MustCompile(`^([A-Z*]+ )?[^ ;,"]+$`)
-	whenPart   = regexp.MustCompile(`(?i)\swhen\s?:`)
-)
-
-func (a *Approvals) addRules(l *line) error {
-	parts := whenPart.Split(l.rest, 2)
-	clauses := keysOfClauses(strings.Split(parts[0], ";"))
-	for _, text := range clauses {
-		if parseKind(text) == 0 {
-			return fmt.Errorf("%.80q is no difference that a run can have; copy the line that begins with approve from the test's output", text)
-		}
-	}
-	causes := []Cause{{}}
-	if len(parts) > 1 {
-		causes = nil
-		for text := range strings.SplitSeq(strings.TrimRight(parts[1], ",; "), ",") {
-			cause, err := parseCause(text)
-			if err != nil {
-				return err
-			}
-			causes = append(causes, cause)
-		}
-	}
-	status := Approved
-	if l.verb == Know {
-		status = Known
-	}
-	for _, cause := range causes {
-		a.rules = append(a.rules, &rule{clauses, cause, status, l})
-	}
-	return nil
-}
+var sourceName = regexp.MustCompile(`^([A-Z*]+ )?[^ ;,"]+$`)
 
 // typography undoes what an editor does to quotes. A name may have such quotes too, so it applies
 // to both sides of a match.
 var typography = strings.NewReplacer("“", `"`, "”", `"`, "„", `"`)
 
+func keyOf(text string) string { return strings.Join(strings.Fields(typography.Replace(text)), " ") }
+
 // keysOfClauses returns the same for an outcome however it is typed.
 func keysOfClauses(clauses []string) (keys []string) {
 	for _, text := range clauses {
-		if key := strings.Join(strings.Fields(typography.Replace(text)), " "); key != "" {
+		if key := keyOf(text); key != "" {
 			keys = append(keys, key)
 		}
 	}

@@ -32,6 +32,7 @@ var causeWords = []struct {
 	{injection.SlowCall, "slow call", "to"},
 	{injection.FailedCall, "failed call", "to"},
 	{injection.UnknownResult, "unknown result", "of"},
+	{injection.Outage, "outage", "of"},
 	{injection.LostNotification, "lost notification", ""},
 	{injection.ClockSkew, "clock skew", ""},
 	{injection.Crash, "crash", ""},
@@ -65,8 +66,26 @@ func (c Cause) Compare(other Cause) int {
 	return cmp.Or(cmp.Compare(c.Kind, other.Kind), strings.Compare(c.Peer, other.Peer))
 }
 
+// covers takes an outage for a failed call too: harm that is acceptable after one failed call is
+// so after many. The lines of release 87a66d5b, which had one cause for both, rely on that.
 func (c Cause) covers(other Cause) bool {
-	return cmp.Or(c.Kind, other.Kind) == other.Kind && strings.EqualFold(cmp.Or(c.Peer, other.Peer), other.Peer)
+	isOfKind := cmp.Or(c.Kind, other.Kind) == other.Kind || (c.Kind == injection.FailedCall && other.Kind == injection.Outage)
+	return isOfKind && strings.EqualFold(cmp.Or(c.Peer, other.Peer), other.Peer)
+}
+
+// IsDeploy reports whether the cause is a change of version.
+func (c Cause) IsDeploy() bool { return c.Kind == injection.Rollout || c.Kind == injection.Rollback }
+
+// isAsRareAs does not compare a deploy with a fault.
+func (c Cause) isAsRareAs(other Cause) bool {
+	return c.Kind >= other.Kind && c.IsDeploy() == other.IsDeploy()
+}
+
+func namesOf(causes []Cause) (names []string) {
+	for _, cause := range causes {
+		names = append(names, cause.String())
+	}
+	return names
 }
 
 func parseCause(text string) (Cause, error) {

@@ -4,6 +4,7 @@ package outcome
 
 import (
 	"cmp"
+	"hash/fnv"
 	"maps"
 	"slices"
 	"strings"
@@ -28,7 +29,7 @@ func (f *Form) Compare(before, want, got *Snapshot) Outcome {
 		all = append(all, c.ofSource(lacking[source], surplus[source])...)
 	}
 	for _, change := range c.amongAlike() {
-		all = append(all, clauseOf(change))
+		all = append(all, changeOf(Record{}, change))
 	}
 	return Of(all...)
 }
@@ -68,7 +69,7 @@ func (c *comparison) ofSource(lacking, surplus []*thing) (all []Difference) {
 	paired := pairer{}.pair(lacking, surplus)
 	for _, pair := range paired.changed {
 		c.was[pair[1].text] = pair[0].text
-		all = append(all, clauseOf(c.changes(of.source, pair, false)...))
+		all = append(all, changeOf(Record{Noun: of.kind, Was: pair[0].sum(), Is: pair[1].sum()}, c.changes(of.source, pair, false)...))
 	}
 	if len(paired.missing) > 0 {
 		all = append(all, c.missing(of, paired.missing))
@@ -97,32 +98,49 @@ func (c *comparison) missing(of *shaped, lost []*thing) (d Difference) {
 		}
 	}
 	isOld := func(t *thing) bool { return c.got.count(t.text) < c.before.count(t.text) }
-	noun := string(of.kind)
 	words := c.wordsOf(of.source, lost...)
 	switch {
 	case of.kind == state.Read: // a cache may have saved it
 		d = of.difference(NotCalled)
-	case of.kind == state.Call && len(lost) >= made:
-		d = of.difference(CallMissing)
-	case of.kind == state.Call && len(lost) == 1:
-		d = of.difference(CallMissing, " once")
-	case of.kind == state.Call:
-		d = of.difference(CallMissing, " several times")
 	case of.kind == state.Definition: // a migration makes it before the workload
 		d = of.difference(Lacks, "its ", plural(of.kind, len(lost)), words)
-	case slices.ContainsFunc(lost, isOld):
-		d = of.difference(HasLost, "an earlier ", noun, words)
-	case made == 1:
-		d = of.difference(Lacks, "its ", noun, words)
-	case len(lost) >= made:
-		d = of.difference(Lacks, "all its ", noun+"s", words)
-	case len(lost) == 1:
-		d = of.difference(Lacks, "one of its ", noun+"s", words)
+	case of.kind != state.Call && slices.ContainsFunc(lost, isOld):
+		d = of.difference(HasLost, "an earlier ", string(of.kind), words)
 	default:
-		d = of.difference(Lacks, "several of its ", noun+"s", words)
+		d = Loss(of.source, of.kind, len(lost), made, words)
 	}
 	d.Diff = c.diffOfRecords("-", of.source, lost)
+	for _, t := range lost {
+		d.Records = append(d.Records, Record{Noun: of.kind, Was: t.sum(), Words: c.allWordsOf(of.source, t)})
+	}
 	return d
+}
+
+// Loss returns the difference of losing some of the records that were made. words may be empty.
+func Loss(source string, noun state.Kind, lost, made int, words string) Difference {
+	of := shaped{source: source, kind: noun}
+	switch {
+	case noun == state.Call && lost >= made:
+		return of.difference(CallMissing)
+	case noun == state.Call && lost == 1:
+		return of.difference(CallMissing, " once")
+	case noun == state.Call:
+		return of.difference(CallMissing, " several times")
+	case made == 1:
+		return of.difference(Lacks, "its ", string(noun), words)
+	case lost >= made:
+		return of.difference(Lacks, "all its ", plural(noun, made), words)
+	case lost == 1:
+		return of.difference(Lacks, "one of its ", plural(noun, made), words)
+	}
+	return of.difference(Lacks, "several of its ", plural(noun, made), words)
+}
+
+// sum identifies a thing in canonical form. It is never 0.
+func (t *thing) sum() uint64 {
+	hash := fnv.New64a()
+	hash.Write([]byte(t.text))
+	return hash.Sum64() | 1
 }
 
 func (c *comparison) extra(of *shaped, t *thing) (d Difference) {
@@ -138,6 +156,7 @@ func (c *comparison) extra(of *shaped, t *thing) (d Difference) {
 		d.Class = Doubled
 	}
 	d.Diff = c.diffOfRecords("+", of.source, []*thing{t})
+	d.Records = []Record{{Noun: of.kind, Is: t.sum(), Words: c.allWordsOf(of.source, t)}}
 	if d.Kind == HasAnother && of.kind == state.Element { // the reference may have the same key, with an expiry
 		return d.Because("it never expires")
 	}
@@ -149,19 +168,41 @@ const maxWords, maxChanges = 2, 3
 
 // wordsOf tells a failed attempt from a second success, by words that the things share.
 func (f *Form) wordsOf(source string, things ...*thing) string {
-	var words []string
+	return withWords(f.allWordsOf(source, things...))
+}
+
+func (f *Form) allWordsOf(source string, things ...*thing) (words []string) {
 	for _, path := range slices.Sorted(maps.Keys(things[0].fields)) {
 		value := things[0].fields[path]
 		differs := func(t *thing) bool { return t.fields[path] != value }
 		isPlain := !strings.Contains(path, ".") && f.isSayable(column{source, path}, value)
-		if isPlain && len(words) < maxWords && !slices.ContainsFunc(things, differs) {
+		if isPlain && !slices.ContainsFunc(things, differs) {
 			words = append(words, path+" "+literal(value))
 		}
 	}
+	return words
+}
+
+func withWords(words []string) string {
 	if len(words) == 0 {
 		return ""
 	}
-	return " with " + strings.Join(words, ", ")
+	return " with " + strings.Join(words[:min(len(words), maxWords)], ", ")
+}
+
+// changeOf is clauseOf with the record.
+func changeOf(r Record, changes ...change) Difference {
+	telling := slices.Clone(changes)
+	if slices.ContainsFunc(changes, func(c change) bool { return c.kind == OtherWord }) {
+		telling = slices.DeleteFunc(telling, func(c change) bool { return c.setsTime })
+	}
+	r.Clause = clauseOf(telling...).Line
+	for _, c := range changes {
+		r.Fields = withOnce(r.Fields, c.path)
+	}
+	d := clauseOf(changes...)
+	d.Records = []Record{r}
+	return d
 }
 
 // clauseOf joins the changes of one record.

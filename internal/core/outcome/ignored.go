@@ -36,6 +36,9 @@ func (i *Ignored) Names() (names []string) {
 	return names
 }
 
+// Has reports whether a whole source is ignored.
+func (i *Ignored) Has(source string) bool { return i.matches(source) }
+
 func (i *Ignored) matches(name string) (found bool) {
 	if i == nil {
 		return false

@@ -75,11 +75,12 @@ type wording struct {
 
 const (
 	valuePattern = `(".*"|true|false)`
+	wordsPattern = `( with .*("|true|false))?`
 	afterPattern = `( after .+)?`
 )
 
 // recordDetails are an amount, a noun and some values, as in `one of its rows with kind "fee"`.
-var recordDetails = []string{`([a-z]+ ){0,3}`, `(item|` + state.Kinds + `)s?`, `( with .*("|true|false))?`}
+var recordDetails = []string{`([a-z]+ ){0,3}`, `(item|` + state.Kinds + `)s?`, wordsPattern}
 
 var wordings = [...]wording{
 	NotSettled:     {class: Unsettled, subject: "the run", format: "does not settle"},
@@ -95,8 +96,8 @@ var wordings = [...]wording{
 	RefusedForLong: {class: Changed, format: "is refused for long"},
 	NeedsCache:     {class: Changed, format: "gets another answer without the cache"},
 
-	CallMissing:  {class: Missing, format: "is missing%s", details: []string{`( once| several times)?`}},
-	CallRepeated: {class: Doubled, format: "is repeated"},
+	CallMissing:  {class: Missing, format: "is missing%s%s", details: []string{`( once| several times)?`, wordsPattern}},
+	CallRepeated: {class: Doubled, format: "is repeated%s", details: []string{wordsPattern}},
 	NotCalled:    {class: Changed, format: "is not called"},
 	ReusesKey:    {class: Changed, format: "reuses its key with another body"},
 

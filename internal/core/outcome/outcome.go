@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 )
 
@@ -40,7 +41,29 @@ type Difference struct {
 	Diff []string
 	// Brief, if set, stands for Line in a headline that would be too long.
 	Brief string
+	// Records has those that differ.
+	Records []Record
 }
+
+// Record is one that differs.
+type Record struct {
+	Noun state.Kind
+	// Was and Is identify it in the reference and in the run. Was is 0 if the record is extra, and
+	// Is if it is missing. Both are 0 if only a time, an ID or an order differs.
+	Was, Is uint64
+	// Fields are those that differ, unless the record is missing or extra.
+	Fields []string
+	// Clause describes those fields. It leaves out the times that go with a change of status.
+	Clause string
+	// Words are those of a record that is missing or extra, such as `status "failed"`.
+	Words []string
+}
+
+// IsMissing reports whether only the reference has the record.
+func (r Record) IsMissing() bool { return r.Was != 0 && r.Is == 0 }
+
+// IsExtra reports whether the run has the record more often than the reference.
+func (r Record) IsExtra() bool { return r.Was == 0 && r.Is != 0 }
 
 // Outcome is all differences of a run, in order. It is empty for the reference itself.
 type Outcome []Difference
@@ -56,7 +79,16 @@ func Of(all ...Difference) Outcome {
 	slices.SortFunc(all, func(a, b Difference) int {
 		return cmp.Or(cmp.Compare(a.Class, b.Class), strings.Compare(a.Line, b.Line), slices.Compare(a.Diff, b.Diff))
 	})
-	return slices.CompactFunc(all, func(a, b Difference) bool { return a.Line == b.Line })
+	var o Outcome
+	for _, d := range all {
+		if last := len(o) - 1; last >= 0 && o[last].Line == d.Line {
+			o[last].Records = append(o[last].Records, d.Records...)
+			continue
+		}
+		d.Records = slices.Clip(d.Records)
+		o = append(o, d)
+	}
+	return o
 }
 
 // Clauses has the Line of each difference.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 )
 
 // Review is the result of holding the user's lines against all verdicts of a table.
@@ -20,26 +22,27 @@ type Review struct {
 
 // Review takes every verdict of a table.
 func (a *Approvals) Review(verdicts []*Verdict) Review {
-	uses := map[*rule][]use{}
+	uses := map[*rule][]Ending{}
 	for _, v := range verdicts {
 		for _, u := range v.uses {
-			uses[u.rule] = append(uses[u.rule], u)
+			// A known bug that a wider approval covers too must not become approved by a narrower line.
+			isOverruled := !slices.ContainsFunc(u.symptoms, func(i int) bool { return v.StatusOf(i) == u.status })
+			if !isOverruled || (u.status == Known && !u.namesOrigin) {
+				uses[u.rule] = append(uses[u.rule], Ending{Outcome: v.outcomeOf(u.symptoms), Causes: []Cause{u.cause}})
+			}
 		}
 	}
 	review := Review{narrower: map[*line][]string{}}
 	for _, r := range a.rules {
 		if r.isBroad() && len(uses[r]) > 0 {
-			var endings []Ending
-			for _, u := range uses[r] {
-				endings = append(endings, Ending{Outcome: u.outcome, Causes: []Cause{u.cause}})
-			}
 			review.broad = append(review.broad, r.line)
-			review.narrower[r.line] = Lines(r.line.verb, endings)
+			review.narrower[r.line] = Lines(r.line.verb, uses[r])
 		}
 	}
 	for _, rules := range a.byLine() {
 		unused := slices.DeleteFunc(slices.Clone(rules), func(r *rule) bool { return len(uses[r]) > 0 })
 		review.addUnused(rules, unused, verdicts)
+		review.addRarer(rules, uses)
 	}
 	for _, entry := range a.Ignored.entries {
 		if !entry.matched.Load() {
@@ -59,27 +62,45 @@ func (a *Approvals) byLine() (lines [][]*rule) {
 	return lines
 }
 
-// addUnused takes the rules of one line.
+// addUnused takes the rules of one line. A bug with several origins is gone only once all are.
 func (r *Review) addUnused(rules, unused []*rule, verdicts []*Verdict) {
 	if len(unused) == 0 {
 		return
 	}
 	l := rules[0].line
 	subject := l.String()
-	if len(unused) < len(rules) {
-		var causes []string
+	isPart := len(unused) < len(rules)
+	if isPart {
+		var parts []string
 		for _, one := range unused {
-			causes = append(causes, one.cause.String())
+			part := one.cause.String()
+			if one.namesOrigin {
+				part = one.clauses[0] + when + part
+			}
+			parts = append(parts, part)
 		}
-		subject = fmt.Sprintf("%q in %s", strings.Join(causes, ", "), l)
-	} else if near := nearestTo(l.rest, verdicts); near != "" {
+		subject = fmt.Sprintf("%q in %s", strings.Join(parts, ", "), l)
+	} else if near := nearestTo(l.rest, verdicts); near != "" && !rules[0].namesOrigin {
 		subject += "\n  the nearest outcome: " + near
 	}
-	if l.verb == Know {
-		r.Gone = append(r.Gone, "a known bug is gone, so remove "+subject)
+	if l.verb != Know || (isPart && rules[0].namesOrigin) {
+		r.Unmatched = append(r.Unmatched, "matches no outcome: "+subject)
 		return
 	}
-	r.Unmatched = append(r.Unmatched, "matches no outcome: "+subject)
+	r.Gone = append(r.Gone, "a known bug is gone, so remove "+subject)
+}
+
+// addRarer notices a bug that a fix has made rarer. Its line would hide the bug's return.
+func (r *Review) addRarer(rules []*rule, uses map[*rule][]Ending) {
+	var kinds []injection.Cause
+	for _, one := range rules {
+		for _, e := range uses[one] {
+			kinds = append(kinds, e.Cause().Kind)
+		}
+	}
+	if first := rules[0]; first.orRarer && len(kinds) > 0 && slices.Min(kinds) > first.cause.Kind {
+		r.Unmatched = append(r.Unmatched, fmt.Sprintf("now needs a rarer cause, so write %q in %s", Cause{Kind: slices.Min(kinds)}.String()+orRarer, first.line))
+	}
 }
 
 // nearestTo returns the line of the verdict that shares most of its words with a text, if any
@@ -120,10 +141,7 @@ func Lines(verb string, endings []Ending) (lines []string) {
 	}
 	for _, text := range outcomes {
 		slices.SortFunc(causes[text], Cause.Compare)
-		var names []string
-		for _, cause := range slices.Compact(causes[text]) {
-			names = append(names, cause.String())
-		}
+		names := namesOf(slices.Compact(causes[text]))
 		lines = append(lines, verb+" "+text+when+strings.Join(names, ", "))
 	}
 	return lines

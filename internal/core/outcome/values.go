@@ -23,6 +23,8 @@ type change struct {
 	diff    []string
 	// isOrder says that only an order differs, and isOfMark that only an ID or a time does.
 	isOrder, isOfMark bool
+	// setsTime says that one run has a time there, and the other has nothing.
+	setsTime bool
 }
 
 func (c change) name() string { return strings.TrimSuffix(c.column.String(), anyItems) }
@@ -102,6 +104,7 @@ func (f *Form) changes(source string, pair [2]*thing, always bool) (all []change
 
 func (f *Form) changed(c column, want, got string) change {
 	result := change{column: c, isOrder: want != "" && sortedWords(want) == sortedWords(got)}
+	result.setsTime = (want == aTime && isUnset(got)) || (got == aTime && isUnset(want))
 	wanted, wantErr := strconv.ParseFloat(want, 64)
 	have, gotErr := strconv.ParseFloat(got, 64)
 	switch {

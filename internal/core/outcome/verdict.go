@@ -11,6 +11,8 @@ import (
 // Ending is an outcome with its causes.
 type Ending struct {
 	Outcome Outcome
+	// Symptoms has at least one for each difference. Judge adds those that are missing.
+	Symptoms []Symptom
 	// Causes are those of the run's faults, or else those of its workload. An approval may name
 	// any, and a report names the first.
 	Causes []Cause
@@ -22,60 +24,126 @@ type Ending struct {
 // Cause is the one that a report names.
 func (e Ending) Cause() Cause { return e.Causes[0] }
 
-// Line identifies the ending, as the file of approved outcomes has it.
+// Line identifies the ending, as the file of approved outcomes may have it.
 func (e Ending) Line() string { return e.Outcome.Line() + when + e.Cause().String() }
 
-// causeUnder returns the cause by which a rule applies to the ending. It applies only if all its
-// clauses do: a missing row may be harmless only because the client was told of an error.
-func (e Ending) causeUnder(r *rule) (_ Cause, applies bool) {
-	if !isSubset(r.clauses, keysOfClauses(e.Outcome.Clauses())) {
-		return Cause{}, false
+// CausesOf is Causes for some of the symptoms. What the workload or a repeat does by itself is no
+// fault's doing.
+func (e Ending) CausesOf(symptoms ...int) []Cause {
+	areUsual, areOfRepeat := true, true
+	for _, i := range symptoms {
+		s := e.Symptoms[i]
+		areUsual = areUsual && slices.Contains(e.Usual, e.Outcome[s.Of].Line)
+		areOfRepeat = areOfRepeat && s.IsOfRepeat
 	}
 	causes := e.Causes
-	if isSubset(r.clauses, keysOfClauses(e.Usual)) {
+	if areUsual {
 		causes = slices.Concat(e.UsualCauses, causes)
 	}
-	i := slices.IndexFunc(causes, r.cause.covers)
-	if i < 0 {
-		return Cause{}, false
+	if areOfRepeat {
+		causes = slices.Concat([]Cause{NoFault}, causes)
 	}
-	return causes[i], true
+	return causes
 }
 
-func isSubset(some, all []string) bool {
-	return len(some) > 0 && !slices.ContainsFunc(some, func(one string) bool { return !slices.Contains(all, one) })
+// selected returns the indexes of the symptoms that a rule names. It names none unless all its
+// clauses apply: a missing row may be harmless only because the client was told of an error.
+func (e Ending) selected(r *rule) (symptoms []int) {
+	names := func(s Symptom, clause string) bool {
+		switch {
+		case r.namesOrigin:
+			return keyOf(s.Origin.Name()) == clause
+		case r.step != "":
+			return keyOf(s.Origin.Step) == r.step && s.has(clause)
+		}
+		return keyOf(e.Outcome[s.Of].Line) == clause
+	}
+	for _, clause := range r.clauses {
+		known := len(symptoms)
+		for i, s := range e.Symptoms {
+			if names(s, clause) {
+				symptoms = append(symptoms, i)
+			}
+		}
+		if len(symptoms) == known {
+			return nil
+		}
+	}
+	return symptoms
+}
+
+func isSubset[T comparable](some, all []T) bool {
+	return len(some) > 0 && !slices.ContainsFunc(some, func(one T) bool { return !slices.Contains(all, one) })
 }
 
 // Verdict is an ending with what the user has said of it.
 type Verdict struct {
 	Ending
+	// Status is the worst of its symptoms.
 	Status Status
 	uses   []use
 }
 
-// use is a rule that applies to a run, with the clauses and the cause that it has there.
+// use is a rule that applies to a run, with the symptoms and the cause that it has there.
 type use struct {
 	*rule
-	outcome Outcome
-	cause   Cause
+	symptoms []int
+	cause    Cause
 }
 
-// Judge approves an ending if the lines that apply to it have all its clauses between them. old has
+// Judge approves an ending if the lines that apply to it have all its symptoms between them. old has
 // the run's differences as release 2dcb4231 saw them, for the lines that name no cause.
 func (a *Approvals) Judge(e Ending, old []released.Difference) *Verdict {
+	for i, d := range e.Outcome {
+		if !slices.ContainsFunc(e.Symptoms, func(s Symptom) bool { return s.Of == i }) {
+			e.Symptoms = append(slices.Clip(e.Symptoms), Symptom{Origin: Origin{Shape: Unrecorded, Effect: d.Line}, Of: i, Harm: d.Line})
+		}
+	}
 	v := &Verdict{Ending: e}
 	for _, r := range a.rules {
 		applied := r
 		if r.isBroad() && len(old) > 0 {
 			applied = r.inNewWords(e.Outcome, old)
 		}
-		if cause, applies := e.causeUnder(applied); applies {
-			v.uses = append(v.uses, use{r, e.Outcome.only(applied.clauses), cause})
-		}
+		v.apply(r, e.selected(applied))
 	}
 	v.uses = largest(v.uses)
-	v.Status = statusOf(e.Outcome, v.uses)
+	v.conclude()
 	return v
+}
+
+// apply takes the symptoms that a rule names.
+func (v *Verdict) apply(r *rule, symptoms []int) {
+	causes := v.CausesOf(symptoms...)
+	if i := slices.IndexFunc(causes, r.covers); i >= 0 && len(symptoms) > 0 {
+		v.uses = append(v.uses, use{r, symptoms, causes[i]})
+	}
+}
+
+func (v *Verdict) conclude() {
+	v.Status = Approved
+	for i := range v.Symptoms {
+		v.Status = max(v.Status, v.StatusOf(i))
+	}
+}
+
+// StatusOf returns that of one symptom.
+func (v *Verdict) StatusOf(symptom int) Status {
+	if decisive := v.ruleOf(symptom); decisive != nil {
+		return decisive.status
+	}
+	return NotApproved
+}
+
+// ruleOf returns the rule with the narrowest cause among those that cover a symptom, or nil. If an
+// approval and a known line are equally narrow, the symptom is a known bug.
+func (v *Verdict) ruleOf(symptom int) (decisive *rule) {
+	for _, u := range v.uses {
+		if slices.Contains(u.symptoms, symptom) && (decisive == nil || u.overrides(decisive)) {
+			decisive = u.rule
+		}
+	}
+	return decisive
 }
 
 // Unjoin leaves a verdict only one line without a cause. Release 2dcb4231 joined none, so it may
@@ -84,36 +152,28 @@ func (v *Verdict) Unjoin() {
 	if first := slices.IndexFunc(v.uses, use.isBroad); first >= 0 {
 		kept := v.uses[first]
 		v.uses = append(slices.DeleteFunc(v.uses, use.isBroad), kept)
-		v.Status = statusOf(v.Outcome, v.uses)
+		v.conclude()
 	}
 }
 
-// largest drops a use that is only a part of another, so that its line gains no cause by it.
+// largest drops the use of a harm that is only a part of another, so that its line gains no cause
+// by it.
 func largest(uses []use) []use {
 	return slices.DeleteFunc(slices.Clone(uses), func(u use) bool {
-		return slices.ContainsFunc(uses, func(other use) bool {
-			return other.status <= u.status && len(other.outcome) > len(u.outcome) && isSubset(u.outcome.Clauses(), other.outcome.Clauses())
+		return !u.namesOrigin && slices.ContainsFunc(uses, func(other use) bool {
+			return other.status <= u.status && len(other.symptoms) > len(u.symptoms) && isSubset(u.symptoms, other.symptoms)
 		})
 	})
 }
 
-func statusOf(o Outcome, uses []use) Status {
-	worst := Approved
-	for _, d := range o {
-		best := NotApproved
-		for _, u := range uses {
-			if slices.Contains(u.outcome.Clauses(), d.Line) {
-				best = min(best, u.status)
-			}
+// outcomeOf returns the differences of some symptoms.
+func (e Ending) outcomeOf(symptoms []int) (o Outcome) {
+	for i, d := range e.Outcome {
+		if slices.ContainsFunc(symptoms, func(s int) bool { return e.Symptoms[s].Of == i }) {
+			o = append(o, d)
 		}
-		worst = max(worst, best)
 	}
-	return worst
-}
-
-// only takes the result of keysOfClauses.
-func (o Outcome) only(keys []string) Outcome {
-	return slices.DeleteFunc(slices.Clone(o), func(d Difference) bool { return !isSubset(keysOfClauses([]string{d.Line}), keys) })
+	return o
 }
 
 // inNewWords returns a rule that has today's clauses for the sources which it approved in the old
@@ -149,9 +209,10 @@ func (l *List) Add(v *Verdict) bool {
 }
 
 func isCovered(v *Verdict) bool {
-	var clauses []string
-	for _, u := range v.uses {
-		clauses = append(clauses, u.outcome.Clauses()...)
+	for i := range v.Symptoms {
+		if v.ruleOf(i) == nil {
+			return false
+		}
 	}
-	return isSubset(v.Outcome.Clauses(), clauses)
+	return true
 }

@@ -26,6 +26,8 @@ type Record struct {
 	Story  finding.Story `json:",omitzero"`
 	Cause  finding.Cause `json:",omitzero"`
 	Replay Replay        `json:",omitzero"`
+	// Finding names the bug, if the failure is an outcome of an application.
+	Finding string `json:",omitempty"`
 	// Window is the crash window, if the failure has one.
 	Window window.Window `json:",omitzero"`
 	// Issuers are the lines that have made the call behind the failure, from the innermost.

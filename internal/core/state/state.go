@@ -19,7 +19,7 @@ type Store struct {
 	Unlisted func() []string
 	// VaryNumbers makes the store's sequences and other counters yield other numbers from now on,
 	// as rollbacks do. That includes those that are created later. Each round, from 1, has numbers
-	// of its own, and so has each counter.
+	// of its own, and so has each counter. A round may come again, since a program may set a counter.
 	VaryNumbers func(round int)
 	// SkipNumbers advances the existing sequences by 50. Only package outcome/released needs it.
 	SkipNumbers func()
@@ -126,9 +126,28 @@ func General(text string) string {
 // Safe returns the name of a table as one word.
 func Safe(text string) string { return unsafe.ReplaceAllString(text, "_") }
 
+var callSource = regexp.MustCompile(`^[A-Z]+ ([^/ ]+)`)
+
 // HostOf returns the outside host in the Source of a call, or "" for any other source.
 func HostOf(source string) string {
-	_, address, _ := strings.Cut(source, " ")
-	host, _, _ := strings.Cut(address, "/")
-	return host
+	if match := callSource.FindStringSubmatch(source); match != nil {
+		return match[1]
+	}
+	return ""
+}
+
+// AnyMail is the target of a call that sends a mail, whose subject the journal does not show.
+const AnyMail = "MAIL"
+
+// IsTarget reports whether a source is the one that a call has written to. The call may leave out
+// the database or the schema, or name one that the source leaves out.
+func IsTarget(source, target string) bool {
+	if target == AnyMail {
+		return strings.HasPrefix(source, AnyMail+" ")
+	}
+	isQualified := func(long, short string) bool {
+		return strings.HasSuffix(long, "/"+short) || strings.HasSuffix(long, "."+short)
+	}
+	areTables := !strings.Contains(source+target, " ")
+	return strings.EqualFold(source, target) || (areTables && (isQualified(source, target) || isQualified(target, source)))
 }

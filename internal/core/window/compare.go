@@ -40,11 +40,11 @@ func Of(f *finding.Failure) Window {
 	if err != nil || !failing.Outcome.Violates(f.Violation.Property) {
 		return Window{}
 	}
-	return new(Finder).Find(f, failing)
+	return new(Finder).Find(f, failing, Harm{})
 }
 
 // Find returns the window of a failure, given its trace. Of several faults, the last one counts.
-func (finder *Finder) Find(f *finding.Failure, failing *Trace) Window {
+func (finder *Finder) Find(f *finding.Failure, failing *Trace, harm Harm) Window {
 	fault, at, ok := lastFault(failing.Outcome.Journal, f.Violation.Step)
 	if !ok {
 		if len(f.Violation.Lines()) > 0 || f.Violation.Overdue { // it has a better line, or no race
@@ -62,7 +62,7 @@ func (finder *Finder) Find(f *finding.Failure, failing *Trace) Window {
 		return Window{}
 	}
 	j := failing.Outcome.Journal
-	return compare(failing, usual, hit{kind: fault.Kind, event: at, task: j.Events[at].Task, process: j.ProcessName(j.Events[at].Process)})
+	return compare(failing, usual, harm, hit{kind: fault.Kind, event: at, task: j.Events[at].Task, process: j.ProcessName(j.Events[at].Process)})
 }
 
 func (finder *Finder) trace(subject finding.Subject, plan faults.Plan, seed uint64) (*Trace, error) {
@@ -94,6 +94,10 @@ type fork struct {
 	// done is the last effect that both runs have. missing is the next one of the run without the
 	// fault. Either may be nil.
 	done, missing *step
+	// matters reports whether the loss of an effect can have led to the harm.
+	matters func(*step) bool
+	// exits says that the process has ended by itself because of the fault.
+	exits bool
 }
 
 // hit is where a fault has fired. task is 0 if it has hit no call.
@@ -103,7 +107,7 @@ type hit struct {
 	process     string
 }
 
-func compare(failing, usual *Trace, at hit) Window {
+func compare(failing, usual *Trace, harm Harm, at hit) Window {
 	traits := injection.TraitsOf(at.kind)
 	stopped := traits.Has(injection.Kills)
 	held := traits.Has(injection.Holds)
@@ -119,7 +123,8 @@ func compare(failing, usual *Trace, at hit) Window {
 	if twin == nil {
 		return Window{}
 	}
-	f := &fork{Trace: failing, pivot: pivot}
+	f := &fork{Trace: failing, pivot: pivot, matters: func(s *step) bool { return harm.needs(s, usual) }}
+	f.exits = !stopped && failing.lives[pivot.Process] > usual.lives[pivot.Process]
 	f.before, f.after = failing.around(pivot)
 	_, wanted := usual.around(twin)
 	f.follow(filter(wanted, changes))
@@ -187,7 +192,7 @@ func (f *fork) follow(wanted []*step) {
 			f.done = had[i-1]
 		}
 		if next := i + 1; next >= len(had) || had[next].site() != want.site() { // or it is only late
-			f.missing = want
+			f.missing = cmp.Or(first(wanted[i:], f.matters), want)
 		}
 		return
 	}
@@ -209,10 +214,10 @@ func (f *fork) followOthers(usual *Trace, twin *step) {
 	}
 	lost := first(usual.steps, func(s *step) bool {
 		isRare := wanted[s.site()] < minPolls
-		return s.issued > twin.issued && isWork(s) && isRare && had[s.site()] < wanted[s.site()] && !usual.servesLaterRequest(s, twin)
+		return s.issued > twin.issued && isWork(s) && isRare && had[s.site()] < wanted[s.site()] && f.matters(s) && !usual.servesLaterRequest(s, twin)
 	})
 	isOwn := lost != nil && lost.Process == twin.Process && lost.mayGoWith(twin)
-	if lost == nil || isOwn || (f.missing != nil && f.missing.issued < lost.issued) {
+	if lost == nil || isOwn || (f.missing != nil && f.missing.issued < lost.issued && f.matters(f.missing)) {
 		return
 	}
 	if f.missing != nil && f.missing.isReport() { // a handler's end says more than what follows from it
@@ -221,7 +226,8 @@ func (f *fork) followOthers(usual *Trace, twin *step) {
 	f.missing = lost
 	f.done = nil
 	isDone := func(s *step) bool {
-		return s.issued < lost.issued && isWork(s) && wanted[s.site()] < minPolls && had[s.site()] > 0
+		isOnTheWay := s.issued <= twin.issued || s.mayGoWith(twin) || f.matters(s)
+		return s.issued < lost.issued && isWork(s) && wanted[s.site()] < minPolls && had[s.site()] > 0 && isOnTheWay
 	}
 	if prior := last(usual.steps, isDone); prior != nil {
 		f.done = first(f.steps, func(s *step) bool { return isWork(s) && s.site() == prior.site() })

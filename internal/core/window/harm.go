@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
 // Harm is what a window has to explain. The zero value says nothing about it.
@@ -12,8 +14,24 @@ type Harm struct {
 	Subjects []string
 	// Peer is the other end of the call that is its cause, or "".
 	Peer string
+	// IsLoss says that work is missing.
+	IsLoss bool
 }
 
 func (h Harm) isAbout(s *step) bool {
-	return slices.ContainsFunc(h.Subjects, func(subject string) bool { return strings.Contains(subject, cmp.Or(s.object, s.Peer)) })
+	return slices.ContainsFunc(h.Subjects, func(subject string) bool {
+		return state.IsTarget(subject, s.target()) || strings.Contains(subject, cmp.Or(s.object, s.Peer))
+	})
+}
+
+// needs reports whether the loss of a write can have led to the harm: the write is missing itself,
+// or it hands work on to another goroutine. usual is the run that has the write.
+func (h Harm) needs(write *step, usual *Trace) bool {
+	if !h.IsLoss || write.target() == "" || write.isCommit() || h.isAbout(write) {
+		return true
+	}
+	return slices.ContainsFunc(usual.steps, func(s *step) bool {
+		mayRead := s.Peer == write.Peer && (s.object == write.object || s.fetches || strings.HasPrefix(s.Verb, "eval"))
+		return mayRead && s.issued > write.issued && s.goroutine != write.goroutine
+	})
 }

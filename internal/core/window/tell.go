@@ -61,6 +61,9 @@ func (f *fork) afterError(failed *step) Window {
 // turnedAway shows a call that has gone wrong, and what the goroutine has done in place of its
 // next.
 func (f *fork) turnedAway(title string, wrong entry) Window {
+	if f.exits {
+		title += ", and " + f.pivot.Process + " exits"
+	}
 	var entries []entry
 	if f.done != nil && f.done.issued < wrong.issued {
 		entries = append(entries, done(f.done))

@@ -19,6 +19,10 @@ type Touch struct {
 	Object string
 	// Writes says that it is a write, and Changes that others can see an effect of it.
 	Writes, Changes bool
+	// Target is Object as the state names it, or the outside call. IsDurable says that the call has
+	// changed that, and that its transaction has committed.
+	Target    string
+	IsDurable bool
 	// Reply is a store's own short text of it.
 	Reply string
 }
@@ -27,6 +31,7 @@ type Touch struct {
 func Touches(j *journal.Journal) map[int]Touch {
 	t := &Trace{}
 	t.read(j)
+	durable := t.durableWrites(j.Statements)
 	t.discountPolls()
 	touches := map[int]Touch{}
 	for _, s := range t.steps {
@@ -37,7 +42,10 @@ func Touches(j *journal.Journal) map[int]Touch {
 		case strings.HasPrefix(s.Verb, "eval"):
 			object = AnyObject
 		}
-		touches[s.issued] = Touch{Object: object, Writes: s.changes || s.Has(operation.Writes), Changes: s.changes, Reply: s.result}
+		touches[s.issued] = Touch{
+			Object: object, Writes: s.changes || s.Has(operation.Writes), Changes: s.changes,
+			Target: s.target(), IsDurable: durable[s], Reply: s.result,
+		}
 	}
 	return touches
 }

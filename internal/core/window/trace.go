@@ -69,6 +69,8 @@ var status = regexp.MustCompile(`HTTP/1\.[01] \d+`)
 type Trace struct {
 	Outcome *finding.Outcome
 	steps   []*step
+	// lives counts the incarnations of each process.
+	lives map[string]int
 }
 
 // TraceOf runs a plan.
@@ -89,13 +91,13 @@ func TraceOf(subject finding.Subject, plan faults.Plan, seed uint64) (*Trace, er
 }
 
 func (t *Trace) read(j *journal.Journal) {
-	lives := map[int]int{}
+	t.lives = map[string]int{}
 	visits := map[search.Visit]int{}
 	open := map[int]*step{} // by task
 	for i := range j.Events {
 		event := &j.Events[i]
 		add := func(point, text string) *step {
-			s := &step{life: lives[event.Process], task: event.Task, text: text, issued: i}
+			s := &step{life: t.lives[j.ProcessName(event.Process)], task: event.Task, text: text, issued: i}
 			s.Visit = search.Visit{Process: j.ProcessName(event.Process), Point: point}
 			visits[s.Visit]++
 			s.Occurrence = visits[s.Visit]
@@ -105,7 +107,7 @@ func (t *Trace) read(j *journal.Journal) {
 		call := open[event.Task]
 		switch data := event.Data.(type) {
 		case *journal.Life:
-			lives[event.Process] = data.Number
+			t.lives[j.ProcessName(event.Process)] = data.Number
 		case *journal.Command:
 			if data.Point != "" {
 				call = add(data.Point, timeline.Command(data))
@@ -237,7 +239,7 @@ func (t *Trace) nameCommits() {
 		case s.isCommit():
 			s.commits(pending[s.goroutine])
 			delete(pending, s.goroutine)
-		case slices.Contains([]string{"begin", "rollback", "abortTransaction", "multi"}, s.Verb):
+		case s.dropsWrites():
 			delete(pending, s.goroutine)
 		default:
 			if !s.changes && (s.Has(operation.Writes) || s.result == "QUEUED") {
@@ -249,6 +251,11 @@ func (t *Trace) nameCommits() {
 
 func (s *step) isCommit() bool {
 	return slices.Contains([]string{"commit", "commitTransaction", "exec"}, s.Verb)
+}
+
+// dropsWrites reports whether the session has no uncommitted write after the call.
+func (s *step) dropsWrites() bool {
+	return slices.Contains([]string{"begin", "rollback", "abortTransaction", "multi"}, s.Verb)
 }
 
 func (s *step) commits(writes []*step) {

@@ -60,17 +60,17 @@ func wantWindow(t *testing.T, w Window, want ...string) {
 var twoWrites = traceOf("1 set order", "1 get price", "1 set parcel")
 
 func TestCrashesBetweenTheSameWritesShareTheirWindow(t *testing.T) {
-	early := compare(traceOf("1 set order"), twoWrites, after(1, faults.Crash))
-	late := compare(traceOf("1 set order", "1 get price"), twoWrites, after(2, faults.Crash))
+	early := compare(traceOf("1 set order"), twoWrites, Harm{}, after(1, faults.Crash))
+	late := compare(traceOf("1 set order", "1 get price"), twoWrites, Harm{}, after(2, faults.Crash))
 	wantWindow(t, early, "if api stops between", "set order: done", "set parcel: never sent")
 	if early.Key != late.Key {
 		t.Errorf("the keys are %q and %q", early.Key, late.Key)
 	}
-	wantWindow(t, compare(twoWrites, twoWrites, after(3, faults.Crash)))
+	wantWindow(t, compare(twoWrites, twoWrites, Harm{}, after(3, faults.Crash)))
 }
 
 func TestFailedCallShowsWhatItHasPrevented(t *testing.T) {
-	wantWindow(t, compare(traceOf("1 set order", "1 get price EOF"), twoWrites, after(2, faults.LoseCall)),
+	wantWindow(t, compare(traceOf("1 set order", "1 get price EOF"), twoWrites, Harm{}, after(2, faults.LoseCall)),
 		"if a call of api fails", "set order: done", "get price: fails: EOF", "set parcel: never sent")
 }
 
@@ -78,7 +78,7 @@ func TestRaceShowsTheWriteInBetween(t *testing.T) {
 	inTurn := traceOf("1 get count", "1 set count", "2 get count", "2 set count")
 	raced := traceOf("1 get count", "2 get count", "2 set count", "1 set count")
 	want := []string{"if another goroutine comes between two steps of api", "get count: done", "set count: by another goroutine", "set count: goes ahead"}
-	wantWindow(t, compare(raced, inTurn, after(1, faults.Stall)), want...)
+	wantWindow(t, compare(raced, inTurn, Harm{}, after(1, faults.Stall)), want...)
 	wantWindow(t, raced.checkThenAct(), want...)
 	wantWindow(t, inTurn.checkThenAct())
 }
@@ -87,4 +87,12 @@ func TestRepeatIsTheCallThatTheHarmIsAbout(t *testing.T) {
 	twice := traceOf("1 set seen", "1 incr credit", "2 set seen", "2 incr credit")
 	wantWindow(t, twice.Repeated(Harm{Subjects: []string{"redis:credit"}}),
 		"without any fault, this call is made twice", "incr credit: done", "incr credit: sent again")
+}
+
+func TestWindowSkipsAWriteThatLeadsNowhereAndSaysThatTheProcessExits(t *testing.T) {
+	usual := traceOf("1 set note", "2 exists muted", "3 set cache", "2 set notice")
+	failing := traceOf("1 set note", "2 exists muted EOF")
+	failing.lives = map[string]int{"api": 1}
+	wantWindow(t, compare(failing, usual, Harm{Subjects: []string{"redis:notice"}, IsLoss: true}, after(2, faults.LoseCall)),
+		"if a call of api fails, and api exits", "exists muted: fails: EOF", "set notice: never sent")
 }

@@ -3,6 +3,7 @@ package gate
 import (
 	"encoding/json"
 
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
@@ -21,6 +22,7 @@ func tablesOf(test string, attributes []string) []reports.TestTable {
 				last.Claims = append(last.Claims, part.Claims...)
 				last.Found = append(last.Found, part.Found...)
 				last.Endings = append(last.Endings, part.Endings...)
+				crashtable.JoinFindings(last, part)
 				last.Remarks = append(last.Remarks, part.Remarks...)
 				last.Reference = append(last.Reference, part.Reference...)
 			}

@@ -19,6 +19,8 @@ const (
 	FailedCall
 	// UnknownResult is a call that may have had its effect.
 	UnknownResult
+	// Outage is a call that fails again and again, so that a few retries do not help.
+	Outage
 	LostNotification
 	ClockSkew
 	// Crash includes a process that stands still for longer than its leases, since the others

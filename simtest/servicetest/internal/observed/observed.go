@@ -89,7 +89,12 @@ type Disturbance struct {
 	Declined []string
 	// Over is when the last of all that has ended, or 0.
 	Over time.Duration
+	// Periods has when each fault was active, and when each call was declined.
+	Periods []Period
 }
+
+// Period includes both its ends.
+type Period struct{ From, To time.Duration }
 
 // Deploy is how far a run has come with the stages of its scene.
 type Deploy struct {

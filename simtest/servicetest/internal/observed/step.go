@@ -73,17 +73,15 @@ type Call struct {
 	Object string
 	// Writes says that it is a write, and Changes that others can see an effect of it.
 	Writes, Changes bool
+	// Target is Object as the state names it, or the outside call. IsDurable says that the call has
+	// changed that, and that its transaction has committed.
+	Target    string
+	IsDurable bool
 	// IsHandshake says that it only looks after its connection.
 	IsHandshake bool
 	// Period is the time between two such calls of the idle application, or 0.
 	Period time.Duration
 	// Lines are those of the user's code, from the innermost. Stacks are costly, so they are set
 	// only if the player was asked for them.
-	Lines []Line
-}
-
-// Line is a line of source code.
-type Line struct {
-	Path   string
-	Number int
+	Lines []outcome.Line
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
 )
 
@@ -23,6 +24,8 @@ type outside struct {
 	calls []state.Record
 	// declinedAt has when each host has last declined a call.
 	declinedAt map[string]time.Duration
+	// declined has the moment of each such call.
+	declined []observed.Period
 	// reusedKeys has the sources of the calls that have repeated a key with another body.
 	reusedKeys map[string]bool
 }
@@ -39,8 +42,8 @@ type host struct {
 	*outside
 	player *Player
 	name   string
-	// declined counts the calls that it has declined.
-	declined int
+	// count is that of the calls that it has declined.
+	count int
 	// answers has those to replay, by their idempotency keys.
 	answers map[string]keptAnswer
 }
@@ -82,10 +85,11 @@ func (h *host) takes() time.Duration { return history.EffectTakes + h.player.opt
 
 // declines is true once for each request that asks for a failure.
 func (h *host) declines() bool {
-	if h.declined >= h.player.workload.declines() {
+	if h.count >= h.player.workload.declines() {
 		return false
 	}
-	h.declined++
+	h.count++
+	h.declined = append(h.declined, observed.Period{From: h.player.Run.Now, To: h.player.Run.Now})
 	h.declinedAt[h.name] = h.player.Run.Now
 	h.player.Run.Record(history.Entry{Kind: history.Decline})
 	return true

@@ -60,7 +60,7 @@ func (p *Player) observe() *observed.Observation {
 		}
 	}
 	if p.options.Records.Calls {
-		o.Calls = p.calls(p.Run.Now - 2*p.Recovery)
+		o.Calls = p.Calls(p.Run.Now - 2*p.Recovery)
 	}
 	return &o
 }
@@ -97,7 +97,12 @@ func (p *Player) disturbance() observed.Disturbance {
 	}
 	hasRestarted := func(worker string) bool { return p.Run.Current(worker).Life > lives || p.Run.IsGone(worker) }
 	isHit := p.Run.Has(history.Kills | history.Suspends | history.Corrupts)
+	periods := slices.Clone(p.outside.declined)
+	for _, fault := range p.Run.Faults {
+		periods = append(periods, observed.Period{From: fault.From.Time, To: fault.To})
+	}
 	return observed.Disturbance{
+		Periods:  periods,
 		HasFault: len(p.Run.Faults) > 0, IsRealFault: !p.Run.IsUndisturbed(),
 		HitsProcess: isHit || slices.ContainsFunc(slices.Concat(p.app.Workers()...), hasRestarted),
 		Declined:    slices.Sorted(maps.Keys(p.outside.declinedAt)),
@@ -105,8 +110,9 @@ func (p *Player) disturbance() observed.Disturbance {
 	}
 }
 
-// calls takes the time since which the application has been idle.
-func (p *Player) calls(idleSince time.Duration) (all []observed.Call) {
+// Calls is for an observation that turns out to need them. It takes the time since which the
+// application has been idle.
+func (p *Player) Calls(idleSince time.Duration) (all []observed.Call) {
 	for _, deed := range p.Run.Deeds(idleSince) {
 		if deed.IsIdle {
 			continue
@@ -114,10 +120,11 @@ func (p *Player) calls(idleSince time.Duration) (all []observed.Call) {
 		call := observed.Call{
 			Visit: deed.Visit, Op: deed.Op, Moment: history.Moment{Event: deed.Event, Time: deed.Time},
 			Object: deed.Object, Writes: deed.Writes, Changes: deed.Changes, IsHandshake: timeline.IsHandshake(deed.Point), Period: deed.Period,
+			Target: deed.Target, IsDurable: deed.IsDurable,
 		}
-		if p.linesOf != nil && (call.Writes || call.Changes) {
+		if p.linesOf != nil && call.IsDurable {
 			for _, line := range p.linesOf(deed.Event) {
-				call.Lines = append(call.Lines, observed.Line{Path: line.Path, Number: line.Line})
+				call.Lines = append(call.Lines, outcome.Line{Path: line.Path, Number: line.Line})
 			}
 		}
 		all = append(all, call)

@@ -96,6 +96,9 @@ func (w *workload) prepare(step int) {
 			p.seen.Between[len(p.sentSteps())] = listing
 		}
 	}
+	if p.options.Gap == GapAtRequests && step > 0 { // an earlier step may have set a sequence
+		p.stores.leave(GapAtRequests)
+	}
 	if w.isNext(scene.Evict) {
 		p.stores.evictCaches()
 	}

@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/origin"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
 )
@@ -57,11 +59,13 @@ func (l *learner) learn(workload rows.Workload) error {
 		return err
 	}
 	l.describe()
-	l.Report = append(l.Report, otherVersions(l.test.App)...)
+	l.unchecked.Versions = otherVersions(l.test.App)
+	l.say(l.unchecked.Versions...)
 	l.learnFirstStart()
 	if err := cmp.Or(l.learnRepeats(), l.learnReleased(), l.learnCache()); err != nil {
 		return err
 	}
+	l.learnWork(slow)
 	deploys, err := l.learnDeploys()
 	if err == nil {
 		l.entries = append(l.workload.Entries(), deploys...)
@@ -161,6 +165,20 @@ func (l *learner) learnRepeats() error {
 		}
 	}
 	return nil
+}
+
+// learnWork reads from the survey what each step does, and from the repeats what it does twice.
+func (l *learner) learnWork(slow *probe) {
+	if !slow.IsComplete() || l.usual() == nil {
+		return
+	}
+	l.work = origin.WorkOf(slow.Observation, l.workload.Outline, l.Library.Form, &l.Approvals.Ignored)
+	for step := range l.work.Steps {
+		id, s := l.workload.Repeat(step)
+		if twice := l.Library.Usual(id); twice != nil {
+			l.work.Steps[step].Twice = l.Library.Judge(twice.Plain, s.References, history.Restart{}).End
+		}
+	}
 }
 
 // learnReleased prepares the frozen comparison of release 2dcb4231, if a line may need it.

@@ -33,7 +33,7 @@ func (l *learner) learnFirstStart() {
 		l.say("Service.SetupOnce saves no time, since after a restart from the stores of the first start " + reason)
 		return
 	}
-	l.say("not checked: faults while the programs still have the first start and Setup in memory, except at start-up. The runs begin as after a restart")
+	l.skip("not checked: faults while the programs still have the first start and Setup in memory, except at start-up. The runs begin as after a restart")
 }
 
 func (l *learner) saveAndResume(usual *judge.Reference) error {

@@ -12,7 +12,27 @@ import (
 
 func (l *learner) say(lines ...string) { l.Report = append(l.Report, lines...) }
 
+// skip reports a kind of run or of call that the table lacks.
+func (l *learner) skip(line string) {
+	l.unchecked.Parts++
+	l.say(line)
+}
+
+// namesInLine fits a screen.
+const namesInLine = 8
+
+// skipValues names every one, since a bug there would pass.
+func (l *learner) skipValues(title string, names []string) {
+	l.unchecked.Values += len(names)
+	for some := range slices.Chunk(names, namesInLine) {
+		l.list(title, some)
+	}
+}
+
 func (l *learner) list(title string, names []string) {
+	if len(names) > namesInLine {
+		names = append(names[:namesInLine:namesInLine], fmt.Sprintf("and %d more", len(names)-namesInLine))
+	}
 	if len(names) > 0 {
 		l.say(title + ": " + strings.Join(names, ", "))
 	}
@@ -35,19 +55,19 @@ func (l *learner) describe() {
 	ids, times, unchecked := usual.Form.Normalized()
 	l.list("random IDs, compared by what they refer to", ids)
 	l.list("times, which may move by the length of a run", times)
-	l.list("not checked, since they differ even without a fault", unchecked)
-	l.list("not checked, since they cannot be listed", usual.Plain.Unlisted)
+	l.skipValues("not checked, since they differ even without a fault", unchecked)
+	l.skipValues("not checked, since they cannot be listed", usual.Plain.Unlisted)
 	switch {
 	case l.isSlow:
 		l.say("the runs are slow, since they end otherwise if they skip their idle time")
 	case usual.Plain.HasJumped:
-		l.say("not checked: the polls of long idle stretches, apart from those around work. The runs skip that time")
+		l.skip("not checked: the polls of long idle stretches, apart from those around work. The runs skip that time")
 	}
 	if l.maxWait > 0 {
 		l.say(fmt.Sprintf("the client waits at most %v for a recovery, since the flow ends otherwise if it waits for long", l.maxWait))
 	}
 	if slices.ContainsFunc(l.test.App.Roles(), l.workload.Outline.WritesFiles) {
-		l.say("not checked: races between two operations on files, such as statements of SQLite. Only calls to outside hosts are held")
+		l.skip("not checked: races between two operations on files, such as statements of SQLite. Only calls to outside hosts are held")
 	}
 	l.describeOrders()
 }
@@ -105,8 +125,8 @@ func (l *learner) describeDeploys() {
 	l.say(fmt.Sprintf("deployed from %s: %s", d.App.From, strings.Join(d.App.DeployedRoles(), ", ")))
 	l.say(d.App.From.Notes...)
 	if d.IsCut {
-		l.say(fmt.Sprintf("not checked in deploys: the flow after %d of its %d steps, since the old version fails it there", d.Steps, len(d.Outline.Steps)))
+		l.skip(fmt.Sprintf("not checked in deploys: the flow after %d of its %d steps, since the old version fails it there", d.Steps, len(d.Outline.Steps)))
 	}
-	l.list("not checked in deploys, since a restart changes them", l.Library.Volatile)
-	l.list("not checked in deploys, apart from missing records, since the versions differ in them", l.differing)
+	l.skipValues("not checked in deploys, since a restart changes them", l.Library.Volatile)
+	l.skipValues("not checked in deploys, apart from missing records, since the versions differ in them", l.differing)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/origin"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
@@ -39,6 +40,8 @@ type Table struct {
 	// IsSearched says that the general search follows the table. That confirms no jumps.
 	IsSearched bool
 	Approvals  outcome.Approvals
+	// Tracing, if set, gets all that origins are derived from. The yardstick keeps that.
+	Tracing func(origin.Work, origin.Run, outcome.Ending)
 
 	learned
 	// probe is the run without faults that is under way, or nil.
@@ -50,6 +53,10 @@ type learned struct {
 	Library judge.Library
 	// Report describes the references, and warnings say why a pass would mean little.
 	Report, warnings []string
+	// unchecked counts what the report names as not checked.
+	unchecked crashtable.Unchecked
+	// work says what each step does, so that a difference can be traced to one.
+	work origin.Work
 	// vacuous says that no request is accepted.
 	vacuous error
 
@@ -96,7 +103,7 @@ func (t *Table) build(w *simtest.World) error {
 	run.Staging = r.entry.Staging
 	run.Subject.Liveness = append(run.Subject.Liveness, r.harms)
 	run.Subject.Spans = func() []crashtable.Span { return t.workload.Spans(r.entry, r.seen, run.FirstCheckup) }
-	play(w, run, test.App, r.entry.Scene, r.options())
+	r.player = play(w, run, test.App, r.entry.Scene, r.options())
 	return nil
 }
 
@@ -151,6 +158,7 @@ func (t *Table) subject(test Test, workload rows.Workload) crashtable.Subject {
 	}
 	s.SceneOf = t.sceneOf
 	s.Reference = t.Report
+	s.Unchecked = t.unchecked
 	s.Differing = t.differing
 	s.Vacuous = t.vacuous
 	for _, e := range t.entries {

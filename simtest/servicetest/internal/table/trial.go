@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/origin"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
 )
@@ -21,8 +22,12 @@ import (
 // of those.
 type trial struct {
 	*Table
-	run   *crashtable.Run
-	entry rows.Entry
+	run    *crashtable.Run
+	entry  rows.Entry
+	player *player.Player
+	// calls are those of the run, up to when its state last changed at callsUntil.
+	calls      []observed.Call
+	callsUntil history.Moment
 	// seen is the latest observation, which has the judgement and the verdicts of its End.
 	seen      *observed.Observation
 	judgement judge.Judgement
@@ -76,7 +81,7 @@ func (r *trial) conclude(got *observed.Observation) {
 	for _, warning := range r.warnings {
 		r.run.Warn(warning)
 	}
-	if what := r.unchecked(); what != "" {
+	if what := r.unjudged(); what != "" {
 		r.run.Warn("not checked: " + what)
 		r.run.Unjudged = true
 	}
@@ -89,8 +94,8 @@ func repliesOf(run *observed.Observation) (all []history.Reply) {
 	return all
 }
 
-// unchecked says what the run has no verdict for, or returns "".
-func (r *trial) unchecked() string {
+// unjudged says what the run has no verdict for, or returns "".
+func (r *trial) unjudged() string {
 	j := r.judgement
 	if j.Unjudged != nil {
 		return "the outcome of some runs, since " + j.Unjudged.Error()
@@ -111,11 +116,34 @@ func (r *trial) verdictsOf(o outcome.Outcome, old []released.Difference) []*outc
 	if len(o) == 0 {
 		return nil
 	}
-	verdict := r.Approvals.Judge(r.endingOf(o), old)
+	verdict := r.Approvals.Judge(r.traced(r.endingOf(o)), old)
 	if !r.run.JoinsApprovals {
 		verdict.Unjoin()
 	}
 	return []*outcome.Verdict{verdict}
+}
+
+// traced gives each difference its origin. A run that ends as a mere repeat does is no fault's doing.
+func (r *trial) traced(e outcome.Ending) outcome.Ending {
+	if r.callsUntil != r.seen.Idle {
+		r.calls = r.player.Calls(r.seen.Idle.Time)
+		r.callsUntil = r.seen.Idle
+	}
+	run := origin.RunOf(r.seen, r.calls, r.entry.Scene, r.run.Subject.Workers)
+	if r.Tracing != nil {
+		r.Tracing(r.work, run, e)
+	}
+	e.Symptoms = r.work.Trace(run, e)
+	isOfRepeat := true
+	for i := range e.Symptoms {
+		s := &e.Symptoms[i]
+		s.IsOfRepeat = s.IsOfRepeat && r.run.BlamesRepeats
+		isOfRepeat = isOfRepeat && s.IsOfRepeat
+	}
+	if isOfRepeat && e.Cause() != outcome.NoFault {
+		e.Causes = append([]outcome.Cause{outcome.NoFault}, e.Causes...)
+	}
+	return e
 }
 
 // endingOf blames a deploy alone, since its control run has had the same faults.

@@ -40,7 +40,7 @@ func survey(waits time.Duration) variation {
 	v := plain
 	v.waits = waits
 	v.sleepsOut = true
-	v.records = player.Records{Calls: true, Lines: true}
+	v.records = player.Records{Between: true, Calls: true, Lines: true}
 	return v
 }
 

@@ -1,0 +1,132 @@
+package crashtable
+
+// What the test of an application prints in place of its table.
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+)
+
+// Unchecked sums up the lines of a Subject's Reference that say what a pass does not vouch for.
+type Unchecked struct {
+	// Values counts the tables and fields that are not compared, and Parts the kinds of run or of
+	// call that the table lacks.
+	Values, Parts int
+	// Versions has whole lines about dependencies that are not built as they are shipped.
+	Versions []string
+}
+
+const maxHarms, maxValues, maxApprovals = 4, 4, 3
+
+// labelled indents lines by the width of a label, which the first one has.
+func labelled(label string, lines ...string) (text string) {
+	for _, line := range lines {
+		text += fmt.Sprintf("%-10s%s\n", label, line)
+		label = ""
+	}
+	return text
+}
+
+func firstOf(lines []string, count int, what string) []string {
+	if len(lines) > count+1 {
+		return append(lines[:count:count], fmt.Sprintf("and %d more %s", len(lines)-count, what))
+	}
+	return lines
+}
+
+// Story tells a finding of an application, up to its command.
+func (f Finding) Story() string {
+	text := f.Headline + "\n" + f.Crash.String()
+	text += labelled("harm", firstOf(f.Harms, maxHarms, "differences")...)
+	text += labelled("", firstOf(f.Diff, maxValues, "values")...)
+	text += labelled("when", strings.Join(f.Causes, ", "))
+	if f.Fix != "" {
+		text += labelled("usual fix", f.Fix+": "+f.FixURL)
+	}
+	if f.Note != "" {
+		text += labelled("note", f.Note)
+	}
+	return text
+}
+
+// Choices has the lines that would let the test pass with the finding.
+func (f Finding) Choices() string {
+	approvals := firstOf(f.linesFor(outcome.Approve), maxApprovals, "lines, which -v shows")
+	return labelled("a bug?", f.linesFor(outcome.Know)...) + labelled("harmless?", approvals...)
+}
+
+func (f Finding) linesFor(verb string) (lines []string) {
+	if verb == outcome.Know {
+		return []string{verb + " " + f.Known}
+	}
+	for _, line := range f.Approved {
+		lines = append(lines, verb+" "+line)
+	}
+	return lines
+}
+
+// IsOfApplication reports whether the table compares runs with references.
+func (t *Table) IsOfApplication() bool { return t != nil && len(t.Reference) > 0 }
+
+// KnownBugs has a line for each known finding that a run has had.
+func (t *Table) KnownBugs() (lines []string) {
+	for _, f := range t.Findings {
+		if f.IsKnown {
+			lines = append(lines, "known bug: "+f.Known)
+		}
+	}
+	if len(t.Findings) == 0 { // the results of earlier releases have none
+		return t.linesOf("known bug:", func(e Ending) bool { return e.Known })
+	}
+	return lines
+}
+
+func counted(count int, noun string) string {
+	if count == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", count, noun)
+}
+
+// Summary takes the number of all runs.
+func (t *Table) Summary(runs int) string {
+	known := t.KnownBugs()
+	head := fmt.Sprintf("%s in %s", counted(len(t.Findings)-len(known), "finding"), counted(runs, "run"))
+	if len(known) > 0 {
+		head += ", and " + counted(len(known), "known bug")
+	}
+	lines := slices.Concat([]string{head + ". -v prints the table, and what the flow does without a fault."}, known, t.Remarks, t.unchecked.Versions)
+	if unchecked := t.uncheckedParts(); len(unchecked) > 0 {
+		lines = append(lines, "not checked: "+strings.Join(unchecked, ", ")+". -v names them.")
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (t *Table) uncheckedParts() (parts []string) {
+	plans, others := 0, t.unchecked.Parts
+	excluded := map[string]bool{}
+	for _, cell := range t.Cells {
+		plans += max(0, cell.Plans-cell.Runs)
+		if cell.Excluded {
+			excluded[cell.Fault] = true
+		}
+	}
+	for _, claim := range t.Claims {
+		if claim.Unchecked != "" {
+			others++
+		}
+	}
+	add := func(count int, noun string) {
+		if count > 0 {
+			parts = append(parts, counted(count, noun))
+		}
+	}
+	add(plans, "planned run")
+	add(len(excluded), "fault type")
+	add(t.unchecked.Values, "stored value")
+	add(others, "other item")
+	return parts
+}

@@ -1,0 +1,195 @@
+package outcome
+
+// Grouping the symptoms of many runs by what one fix removes. Each run has its verdict by then, so a
+// wrong group can mislead, but cannot pass a bug.
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Finding has symptoms that are all known, or all not approved.
+type Finding struct {
+	Status Status
+	// Origins has the worst shape first.
+	Origins []Origin
+	// Causes has the most ordinary one first.
+	Causes    []Cause
+	Sightings []Sighting
+}
+
+// Sighting is the part of one verdict that belongs to a finding.
+type Sighting struct {
+	// Index is that of the verdict in the argument of Group.
+	Index    int
+	verdict  *Verdict
+	symptoms []int
+}
+
+// Cause is the one that a report names.
+func (s Sighting) Cause() Cause { return s.verdict.CausesOf(s.symptoms...)[0] }
+
+// Outcome has the differences.
+func (s Sighting) Outcome() Outcome { return s.verdict.outcomeOf(s.symptoms) }
+
+// Others counts the symptoms of the run that do not belong to the finding.
+func (s Sighting) Others() int { return len(s.verdict.Symptoms) - len(s.symptoms) }
+
+// Symptoms has those that do.
+func (s Sighting) Symptoms() (all []Symptom) {
+	for _, i := range s.symptoms {
+		all = append(all, s.verdict.Symptoms[i])
+	}
+	return all
+}
+
+// Harms lists the clauses of the symptoms, each once.
+func (s Sighting) Harms() (clauses []string) {
+	for _, symptom := range s.Symptoms() {
+		clauses = withOnce(clauses, symptom.Clause())
+	}
+	return clauses
+}
+
+func withOnce[T comparable](all []T, one T) []T {
+	if slices.Contains(all, one) {
+		return all
+	}
+	return append(all, one)
+}
+
+// Group returns the findings of some verdicts: those that fail first, and among them lost work first.
+func Group(verdicts []*Verdict) (all []*Finding) {
+	type key struct {
+		place  Origin
+		status Status
+	}
+	placeOf := joinedPlaces(verdicts)
+	findings := map[key]*Finding{}
+	for index, v := range verdicts {
+		for i, s := range v.Symptoms {
+			at := key{placeOf(s.Origin), v.StatusOf(i)}
+			if at.status == Approved {
+				continue
+			}
+			if findings[at] == nil {
+				findings[at] = &Finding{Status: at.status}
+				all = append(all, findings[at])
+			}
+			findings[at].add(index, v, i)
+		}
+	}
+	for _, f := range all {
+		f.finish()
+	}
+	slices.SortFunc(all, func(a, b *Finding) int {
+		return cmp.Or(cmp.Compare(b.Status, a.Status), compareOrigins(a.Origins[0], b.Origins[0]))
+	})
+	return all
+}
+
+// joinedPlaces is Origin.Place, but gives one place to steps that go wrong in the same way at the
+// same stack, as the jobs of one worker do.
+func joinedPlaces(verdicts []*Verdict) func(Origin) Origin {
+	joined := map[Origin]Origin{}
+	placeOf := func(o Origin) Origin {
+		place := o.Place()
+		for joined[place] != (Origin{}) {
+			place = joined[place]
+		}
+		return place
+	}
+	firstAt := map[string]Origin{}
+	for _, v := range verdicts {
+		for _, s := range v.Symptoms {
+			if s.Origin.Worker == "" || len(s.Code) == 0 {
+				continue
+			}
+			code := fmt.Sprint(s.Origin.Place().Shape, s.Code)
+			firstAt[code] = cmp.Or(firstAt[code], s.Origin)
+			if first, own := placeOf(firstAt[code]), placeOf(s.Origin); first != own {
+				joined[own] = first
+			}
+		}
+	}
+	return placeOf
+}
+
+func compareOrigins(a, b Origin) int {
+	return cmp.Or(cmp.Compare(a.Shape, b.Shape), strings.Compare(a.Name(), b.Name()))
+}
+
+func (f *Finding) add(index int, v *Verdict, symptom int) {
+	f.Origins = withOnce(f.Origins, v.Symptoms[symptom].Origin)
+	if len(f.Sightings) == 0 || f.Sightings[len(f.Sightings)-1].Index != index {
+		f.Sightings = append(f.Sightings, Sighting{Index: index, verdict: v})
+	}
+	last := &f.Sightings[len(f.Sightings)-1]
+	last.symptoms = append(last.symptoms, symptom)
+}
+
+func (f *Finding) finish() {
+	slices.SortFunc(f.Origins, compareOrigins)
+	for _, s := range f.Sightings {
+		f.Causes = withOnce(f.Causes, s.Cause())
+	}
+	slices.SortFunc(f.Causes, Cause.Compare)
+}
+
+// KnownLine records the finding as a bug. It lacks the verb.
+func (f *Finding) KnownLine() string {
+	var causes []Cause
+	for _, cause := range f.Causes {
+		if !slices.ContainsFunc(causes, cause.isAsRareAs) {
+			causes = append(causes, Cause{Kind: cause.Kind})
+		}
+	}
+	return NameOf(f.Origins) + when + strings.Join(namesOf(causes), orRarer+", ") + orRarer
+}
+
+// ApproveLines say that each of the finding's harms is harmless. They lack the verb. A run that has
+// two of those harms at once needs no third line.
+func (f *Finding) ApproveLines() (lines []string) {
+	var sightings []Sighting
+	for _, s := range f.Sightings {
+		sightings = append(sightings, s.bySteps()...)
+	}
+	slices.SortStableFunc(sightings, func(a, b Sighting) int { return cmp.Or(len(a.Harms())-len(b.Harms()), a.Cause().Compare(b.Cause())) })
+	var approvals Approvals
+	causes := map[string][]Cause{}
+	for _, s := range sightings {
+		judged := approvals.Judge(s.verdict.Ending, nil)
+		if !slices.ContainsFunc(s.symptoms, func(i int) bool { return judged.StatusOf(i) != Approved }) {
+			continue
+		}
+		step := s.Symptoms()[0].Origin.Step
+		approvals.rules = append(approvals.rules, &rule{clauses: keysOfClauses(s.Harms()), step: keyOf(step), cause: s.Cause()})
+		harm := strings.Join(s.Harms(), "; ")
+		if step != "" {
+			harm += inStep + step
+		}
+		lines = withOnce(lines, harm)
+		causes[harm] = withOnce(causes[harm], s.Cause())
+	}
+	for i, harm := range lines {
+		lines[i] += when + strings.Join(namesOf(causes[harm]), ", ")
+	}
+	return lines
+}
+
+// bySteps divides a sighting, since an approval names one step.
+func (s Sighting) bySteps() (parts []Sighting) {
+	var steps []string
+	for _, i := range s.symptoms {
+		step := s.verdict.Symptoms[i].Origin.Step
+		if !slices.Contains(steps, step) {
+			steps = append(steps, step)
+			parts = append(parts, Sighting{Index: s.Index, verdict: s.verdict})
+		}
+		part := &parts[slices.Index(steps, step)]
+		part.symptoms = append(part.symptoms, i)
+	}
+	return parts
+}

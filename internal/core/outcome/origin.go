@@ -1,0 +1,155 @@
+package outcome
+
+// Where a difference comes from. A known line names a bug by that, so the words have no source line,
+// no function, no column and no value.
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+)
+
+// Shape says what has become of a step's work. An earlier shape does more harm.
+type Shape int
+
+// The shapes.
+const (
+	// Stops has made some of its writes to the store Effect, and not the others.
+	Stops Shape = iota + 1
+	// Loses has lost Effect, and perhaps what would have followed it.
+	Loses
+	// MeetsVersion differs in Effect because of a deploy.
+	MeetsVersion
+	// Races differs in Effect because Rival has overlapped the step.
+	Races
+	// Duplicates has had Effect more than once.
+	Duplicates
+	// Resent differs in Effect merely because the client has sent the step again.
+	Resent
+	// Alters has left other values in Effect.
+	Alters
+	// Unrecorded is a difference that no record shows, such as a refusal. Effect is its clause.
+	Unrecorded
+)
+
+// Origin is the step whose work has gone wrong, and the effect that was lost, repeated or overtaken.
+type Origin struct {
+	Shape Shape
+	// Step is the route of a request, or stands for work that no request has asked for.
+	Step string
+	// Worker is the program that does the work in the background, or "" if the answer waits for it.
+	Worker string
+	Rival  string
+	Effect string
+}
+
+// subject returns the start of the name, which the effect follows.
+func (o Origin) subject() string {
+	who := o.Step
+	if o.Worker != "" {
+		who += " in " + o.Worker
+	}
+	switch o.Shape {
+	case Stops:
+		return who + " stops between its writes to "
+	case Loses:
+		return who + " loses "
+	case MeetsVersion:
+		return who + " meets the other version at "
+	case Races:
+		return who + " races with " + o.Rival + " on "
+	case Duplicates:
+		return who + " repeats "
+	case Resent:
+		return "a repeat of " + who + " affects "
+	case Alters:
+		return who + " changes "
+	}
+	return ""
+}
+
+// originName matches the words of subject, and captures the effects after them.
+var originName = regexp.MustCompile(`^(.+? (?:stops between its writes to|loses|meets the other version at|races with .+? on|repeats|affects|changes) )(.+)$`)
+
+// Name identifies the origin in a known line.
+func (o Origin) Name() string { return o.subject() + o.Effect }
+
+// NameOf returns one text for several origins. Those that differ only in their effect share the
+// rest of their words.
+func NameOf(origins []Origin) string {
+	var subjects, names []string
+	for _, o := range origins {
+		if i := slices.Index(subjects, o.subject()); i >= 0 && o.Shape != Unrecorded {
+			names[i] += ", " + o.Effect
+			continue
+		}
+		subjects = append(subjects, o.subject())
+		names = append(names, o.Name())
+	}
+	return strings.Join(names, "; ")
+}
+
+// parseOrigins is the inverse of NameOf for the text between two semicolons. It returns nil if that
+// names no origin.
+func parseOrigins(text string) (names []string) {
+	if parseKind(text) != 0 {
+		return []string{text}
+	}
+	match := originName.FindStringSubmatch(text)
+	if match == nil {
+		return nil
+	}
+	for effect := range strings.SplitSeq(match[2], ", ") {
+		names = append(names, match[1]+effect)
+	}
+	return names
+}
+
+// Place is the same for the origins that one fix usually removes. Each outside call needs a key of
+// its own, whereas one transaction covers all the records of a piece of work.
+func (o Origin) Place() Origin {
+	switch o.Shape {
+	case MeetsVersion, Races, Resent:
+		o.Effect = ""
+	case Duplicates, Alters:
+		o.Shape = Duplicates
+		if state.HostOf(o.Effect) == "" {
+			o.Effect = ""
+		}
+	}
+	return o
+}
+
+// Symptom is one record of a difference, or a difference that no record shows, with its origin.
+type Symptom struct {
+	Origin Origin
+	// Of is the index of its difference in the outcome.
+	Of int
+	// Harm is its clause in an approval that names a step. Unlike the difference's own clause, it
+	// does not depend on what other steps do. Words tell its record from others of that step.
+	Harm  string
+	Words []string
+	// IsOfRepeat says that the step has it without any fault, if it is sent twice.
+	IsOfRepeat bool
+	// Code is where a run without faults has the origin's effect, from the innermost line.
+	Code []Line
+}
+
+// Line is a line of source code.
+type Line struct {
+	Path   string
+	Number int
+}
+
+// Clause is Harm with the first few Words.
+func (s Symptom) Clause() string { return s.Harm + withWords(s.Words) }
+
+// has reports whether a clause describes the symptom. It may quote any of the words, so a new column
+// does not change that.
+func (s Symptom) has(clause string) bool {
+	rest, found := strings.CutPrefix(clause, keyOf(s.Harm))
+	words, hasWords := strings.CutPrefix(rest, " with ")
+	return found && (rest == "" || (hasWords && isSubset(strings.Split(words, ", "), keysOfClauses(s.Words))))
+}

@@ -1,0 +1,146 @@
+package origin
+
+// Which writes of a step a run lacks.
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+)
+
+// surplus returns how much more often the run has a write than the reference. Unless the steps were
+// paced, their work is mixed, so all of it counts.
+func (t *tracer) surplus(step int, w Write) (count int) {
+	if w.IsInferred {
+		return 0
+	}
+	for other := start; other < len(t.run.Steps); other++ {
+		if other != step && (t.run.IsPaced || other == start) {
+			continue
+		}
+		count -= countOf(t.task(other).Writes, w.Effect)
+		for _, effect := range t.run.step(other).Effects {
+			if effect == w.Effect {
+				count++
+			}
+		}
+	}
+	return count
+}
+
+func countOf(writes []Write, effect Effect) (count int) {
+	for _, w := range writes {
+		if w.Effect == effect {
+			count++
+		}
+	}
+	return count
+}
+
+// loss is what one step lacks.
+type loss struct {
+	// sources has those that lack some of its work, in the order of their writes.
+	sources []string
+	// isLost says for each of its writes whether the run lacks it.
+	isLost []bool
+}
+
+// lossOf compares a step that the client has sent again with the run that sends it twice, if the
+// repeat has had an effect. Its first try may then have stopped halfway.
+func (t *tracer) lossOf(step int, group []*item) (l loss) {
+	task := t.task(step)
+	own := filter(group, func(it *item) bool { return it.step == step && it.record != nil })
+	differs := func(source string) bool {
+		return slices.ContainsFunc(t.ending.Outcome, func(d outcome.Difference) bool { return d.Source == source })
+	}
+	var doubled []string
+	isOfRepeat := func(it *item) bool {
+		return !it.record.IsMissing() && slices.Contains(task.Twice.Subjects(), it.source())
+	}
+	if s := t.run.step(step); s.IsBroken && s.Tries > 1 && slices.ContainsFunc(own, isOfRepeat) {
+		doubled = task.Twice.Subjects()
+	}
+	for i, w := range task.Writes {
+		isTarget := func(source string) bool { return state.IsTarget(source, w.Target) }
+		lacking := -t.surplus(step, w)
+		twice := slices.IndexFunc(doubled, isTarget)
+		if twice >= 0 && !w.IsInferred {
+			lacking += countOf(task.Writes, w.Effect)
+		}
+		isLost := lacking >= countOf(task.Writes[i:], w.Effect) // of equal writes, the last ones are lost
+		if twice >= 0 && !differs(doubled[twice]) {
+			isLost = true
+			l.sources = append(l.sources, doubled[twice])
+		}
+		for _, it := range own {
+			if isTarget(it.source()) && (isLost || (t.positionOf(it) == i && task.lacks(it))) {
+				isLost = true
+				l.sources = append(l.sources, it.source())
+			}
+		}
+		l.isLost = append(l.isLost, isLost)
+	}
+	for _, it := range filter(own, task.lacks) {
+		l.sources = append(l.sources, it.source())
+	}
+	return l
+}
+
+// lacks reports whether a record is missing, or still is as the step has found it.
+func (t Task) lacks(it *item) bool {
+	isAsBefore := func(r outcome.Record) bool { return r.Is != 0 && r.Is == it.record.Is }
+	isMissing := it.record.IsMissing() || it.difference.Class == outcome.Missing
+	return isMissing || (it.difference.Class != outcome.Doubled && t.count(it.source(), isAsBefore) > 0)
+}
+
+// nameLoss gives a whole group one origin. It reports false if the step has lost nothing.
+func (t *tracer) nameLoss(step int, group []*item) bool {
+	l := t.lossOf(step, group)
+	if len(l.sources) == 0 {
+		return false
+	}
+	s := t.run.step(step)
+	writes := t.task(step).Writes
+	var first Write
+	if i := slices.Index(l.isLost, true); i >= 0 {
+		first = writes[i]
+	}
+	origin := t.at(step, first, outcome.Loses, l.sources[0])
+	code := first.Code
+	answer := slices.IndexFunc(group, func(it *item) bool { return it.step == step && it.difference.Kind == outcome.OtherAnswer })
+	if done, ok := l.halfDone(writes, first, s.IsBroken); ok {
+		origin = t.at(step, first, outcome.Stops, done.Store)
+		code = done.Code
+	} else if answer >= 0 && !s.IsAccepted && !slices.Contains(l.isLost, false) { // it has not even begun
+		origin = t.unrecorded(step, group[answer])
+	}
+	for _, it := range group {
+		it.Origin = origin
+		it.Code = code
+	}
+	return true
+}
+
+// halfDone looks at the piece of work that has lost a write. It returns its first write to a store
+// that has got only some of them. The work must have broken off, and not just have skipped a write: a
+// handler shows that by its answer, and a worker by the loss of its last write.
+func (l loss) halfDone(writes []Write, lost Write, isBroken bool) (done Write, ok bool) {
+	isOfPiece := func(w Write) bool { return w.worker() == lost.worker() && w.IsTimed == lost.IsTimed }
+	lacks := map[string]bool{} // by store
+	for i, w := range writes {
+		switch {
+		case !isOfPiece(w) || w.Store == "":
+		case !lost.InBackground:
+			lacks[w.Store] = lacks[w.Store] || (isBroken && l.isLost[i])
+		case !w.IsIgnored:
+			lacks[w.Store] = l.isLost[i]
+		}
+	}
+	for i, w := range writes {
+		if isOfPiece(w) && lacks[w.Store] && !l.isLost[i] {
+			return w, true
+		}
+	}
+	return Write{}, false
+}

@@ -1,0 +1,205 @@
+// Package origin traces each difference of a run to the step whose work it is, and to the effect
+// that was lost, repeated or overtaken. It has four rules:
+//
+//  1. What a step does whenever it is sent twice is due to the repeat, whichever fault has caused that.
+//  2. A record belongs to a step that writes it, and of several to one that was disturbed.
+//  3. What differs in a later step that was not disturbed itself is a consequence.
+//  4. If a step has lost work, all else in it follows from that. Otherwise each effect that differs
+//     is an origin of its own, since each may need a fix of its own.
+//
+// The rules are a pure function of plain data. Before you change one, run the yardstick in this
+// package's tests, which has the failing runs of six applications, each labelled with its bug.
+package origin
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+)
+
+// item is a symptom whose origin is being traced.
+type item struct {
+	outcome.Symptom
+	difference outcome.Difference
+	// record is nil if no record shows the difference.
+	record *outcome.Record
+	// step is the index of the step whose work it is.
+	step int
+}
+
+func (it *item) source() string { return it.difference.Source }
+
+// tracer has one run.
+type tracer struct {
+	work   Work
+	run    Run
+	ending outcome.Ending
+}
+
+func (t *tracer) task(step int) Task {
+	switch {
+	case step == start:
+		return t.work.Start
+	case step < len(t.work.Steps):
+		return t.work.Steps[step]
+	}
+	return Task{} // the flow has taken another way
+}
+
+// Trace returns the symptoms of an ending, in the order of its differences.
+func (w Work) Trace(run Run, e outcome.Ending) (symptoms []outcome.Symptom) {
+	t := &tracer{w, run, e}
+	items := t.items()
+	for _, group := range t.bySteps(t.withoutRepeats(items)) {
+		t.name(group)
+	}
+	t.describe(items)
+	for _, it := range items {
+		isSame := func(s outcome.Symptom) bool {
+			return s.Of == it.Of && s.Origin == it.Origin && s.Harm == it.Harm && slices.Equal(s.Words, it.Words)
+		}
+		if !slices.ContainsFunc(symptoms, isSame) {
+			symptoms = append(symptoms, it.Symptom)
+		}
+	}
+	return symptoms
+}
+
+func (t *tracer) items() (all []*item) {
+	for i, d := range t.ending.Outcome {
+		for k := range max(1, len(d.Records)) {
+			it := &item{Symptom: outcome.Symptom{Of: i}, difference: d}
+			if k < len(d.Records) {
+				it.record = &d.Records[k]
+			}
+			it.step = t.stepOf(it)
+			all = append(all, it)
+		}
+	}
+	return all
+}
+
+// withoutRepeats applies rule 1, and returns the other items.
+func (t *tracer) withoutRepeats(items []*item) []*item {
+	if t.ending.Cause().IsDeploy() { // its references have the repeat too
+		return items
+	}
+	clauses := t.ending.Outcome.Clauses()
+	for step, s := range t.run.Steps {
+		twice := t.task(step).Twice.Clauses()
+		if s.Tries < 2 || s.trouble() == 0 || slices.ContainsFunc(twice, func(c string) bool { return !slices.Contains(clauses, c) }) {
+			continue
+		}
+		ofRepeat := filter(items, func(it *item) bool {
+			return !it.IsOfRepeat && slices.Contains(twice, it.difference.Line) && t.mayRepeat(step, it)
+		})
+		for _, it := range ofRepeat {
+			it.IsOfRepeat = true
+		}
+		t.nameEach(step, ofRepeat, t.resent)
+	}
+	return filter(items, func(it *item) bool { return !it.IsOfRepeat })
+}
+
+// mayRepeat does not hold for the record of another step that was disturbed too.
+func (t *tracer) mayRepeat(step int, it *item) bool {
+	return it.step == step || t.run.step(it.step).trouble() == 0
+}
+
+// stepOf applies rule 2.
+func (t *tracer) stepOf(it *item) int {
+	d := it.difference
+	if named := slices.IndexFunc(t.run.Steps, func(s Step) bool { return s.Name == d.Subject }); named >= 0 && it.record == nil {
+		return named
+	}
+	if d.Kind == outcome.FlowFails || d.Kind == outcome.FlowHangs || d.Kind == outcome.NotSent {
+		return len(t.run.Steps) - 1
+	}
+	var writers []int
+	best := 0
+	for step := start; step < len(t.run.Steps); step++ {
+		fit := t.task(step).fit(it)
+		if fit > best {
+			best = fit
+			writers = nil
+		}
+		if fit == best {
+			writers = append(writers, step)
+		}
+	}
+	worst := slices.MaxFunc(writers, func(a, b int) int { return t.run.step(a).trouble() - t.run.step(b).trouble() })
+	if t.run.step(worst).trouble() > 0 {
+		return worst
+	}
+	disturbed := slices.IndexFunc(t.run.Steps, func(s Step) bool { return s.trouble() > 0 })
+	if i := slices.IndexFunc(writers, func(step int) bool { return step > disturbed }); i >= 0 {
+		return writers[i]
+	}
+	return writers[len(writers)-1]
+}
+
+// fit says how surely an item is the work of a task, from 0 to 3.
+func (t Task) fit(it *item) int {
+	source := cmp.Or(it.source(), it.difference.Subject)
+	r := cmp.Or(it.record, &outcome.Record{})
+	makesIt := func(own outcome.Record) bool {
+		return own.IsMissing() && (r.IsMissing() || r.IsExtra()) && own.Was == max(r.Was, r.Is)
+	}
+	writesItsFields := func(own outcome.Record) bool {
+		return len(own.Fields) == 0 || slices.ContainsFunc(own.Fields, func(field string) bool { return slices.Contains(r.Fields, field) })
+	}
+	switch {
+	case t.count(source, makesIt) > 0:
+		return 3
+	case t.count(source, writesItsFields) > 0:
+		return 2
+	}
+	return min(1, len(t.writesTo(source)))
+}
+
+// bySteps applies rule 3. Each group begins with the items of its own step, records first.
+func (t *tracer) bySteps(items []*item) (groups [][]*item) {
+	slices.SortStableFunc(items, func(a, b *item) int { return cmp.Or(a.step-b.step, t.positionOf(a)-t.positionOf(b)) })
+	for _, it := range items {
+		last := len(groups) - 1
+		s := t.run.step(it.step)
+		isOwn := last < 0 || (it.step != groups[last][0].step && s.trouble() > 0 && it.record != nil && !t.ending.Cause().IsDeploy())
+		if isOwn {
+			groups = append(groups, nil)
+			last++
+		}
+		groups[last] = append(groups[last], it)
+	}
+	return groups
+}
+
+// positionOf returns the index of the write behind an item: the first that makes a record, or the
+// last that changes one. An item without a write comes after those, and the flow's failure last.
+func (t *tracer) positionOf(it *item) int {
+	task := t.task(it.step)
+	writes := task.writesTo(it.source())
+	switch {
+	case it.record == nil && it.difference.Subject == "":
+		return len(task.Writes) + 2
+	case it.record == nil:
+		return len(task.Writes) + 1
+	case len(writes) == 0:
+		return len(task.Writes)
+	case it.record.IsMissing(), it.difference.Class == outcome.Doubled:
+		return writes[0]
+	}
+	return writes[len(writes)-1]
+}
+
+// writeOf returns the write at positionOf, or else the zero value.
+func (t *tracer) writeOf(it *item) Write {
+	if writes, i := t.task(it.step).Writes, t.positionOf(it); i < len(writes) {
+		return writes[i]
+	}
+	return Write{}
+}
+
+func filter(items []*item, keeps func(*item) bool) []*item {
+	return slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return !keeps(it) })
+}

@@ -1,0 +1,145 @@
+package origin
+
+// What has happened to each step of one run.
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
+)
+
+// Run is plain data, like Work.
+type Run struct {
+	Start Step
+	// Steps has those that were sent.
+	Steps []Step
+	// IsPaced says that each step's work was over before the next step began.
+	IsPaced bool
+	// Replicated lists the programs that have several replicas.
+	Replicated []string
+}
+
+// Step is one of a run.
+type Step struct {
+	Name, Route string
+	// IsHit says that a fault was active in its time, or that a host has declined a call.
+	IsHit bool
+	// Tries counts those of all its copies. IsResent says that a copy has followed a final answer.
+	Copies, Tries int
+	IsResent      bool
+	// IsBroken says that some try has not been accepted.
+	IsBroken, IsAccepted bool
+	// Rivals has the indexes of the other steps that have overlapped it.
+	Rivals []int
+	// Effects has the durable writes in its time.
+	Effects []Effect
+}
+
+// start is the index that stands for Run.Start and Work.Start.
+const start = -1
+
+// RunOf sums up an observation. workers has the replicas of each program.
+func RunOf(got *observed.Observation, calls []observed.Call, s scene.Scene, workers [][]string) Run {
+	r := Run{Start: Step{Route: "the start"}, IsPaced: s.Client.AwaitsRecovery}
+	roles := map[string]string{}
+	for _, replicas := range workers {
+		for _, process := range replicas {
+			roles[process] = replicas[0]
+		}
+		if len(replicas) > 1 {
+			r.Replicated = append(r.Replicated, replicas[0])
+		}
+	}
+	sent := got.Sent()
+	for i := range sent {
+		r.Steps = append(r.Steps, stepOf(sent, i))
+	}
+	for _, a := range s.Actions {
+		if a.Overtakes() && a.Step < len(r.Steps) {
+			r.Steps[a.Step].Rivals = []int{a.Step - 1}
+			r.Steps[a.Step-1].Rivals = []int{a.Step}
+		}
+	}
+	turns := turnsOf(sent)
+	for _, t := range turns {
+		overlaps := func(p observed.Period) bool { return p.From < t.to && t.from <= p.To }
+		r.step(t.step).IsHit = r.step(t.step).IsHit || slices.ContainsFunc(got.Disturbance.Periods, overlaps)
+	}
+	for _, c := range calls {
+		if c.IsDurable {
+			during := turns[slices.IndexFunc(turns, func(t turn) bool { return t.from <= c.Time && c.Time < t.to })]
+			step := r.step(during.step)
+			step.Effects = append(step.Effects, Effect{roles[c.Process], c.Point, c.Target})
+		}
+	}
+	return r
+}
+
+func (r *Run) step(index int) *Step {
+	if index == start {
+		return &r.Start
+	}
+	return &r.Steps[index]
+}
+
+func stepOf(all []observed.Step, index int) Step {
+	own := all[index]
+	s := Step{Name: own.Name, Route: own.Route, IsAccepted: own.Answer.IsAccepted, Copies: len(own.Copies)}
+	for _, c := range own.Copies {
+		s.Tries += c.Tries
+		s.IsHit = s.IsHit || c.GivesUp
+		s.IsBroken = s.IsBroken || c.Tries > 1 || !c.IsAccepted
+		s.IsResent = s.IsResent || c.Submitted.Event > own.Answered().Event
+		overlaps := func(d observed.Copy) bool {
+			return d.Submitted.Event < c.Answered.Event && c.Submitted.Event < d.Answered.Event
+		}
+		for i, other := range all {
+			if i != index && slices.ContainsFunc(other.Copies, overlaps) {
+				s.Rivals = append(s.Rivals, i)
+			}
+		}
+	}
+	return s
+}
+
+// turn is the time from the release of a step's copy to the next release.
+type turn struct {
+	step     int
+	from, to time.Duration
+}
+
+func turnsOf(steps []observed.Step) []turn {
+	turns := []turn{{step: start}}
+	for i, s := range steps {
+		for _, c := range s.Copies {
+			turns = append(turns, turn{step: i, from: c.Released.Time})
+		}
+	}
+	for i := range turns {
+		t := &turns[i]
+		t.to = math.MaxInt64
+		for _, later := range turns {
+			if later.from > t.from {
+				t.to = min(t.to, later.from)
+			}
+		}
+	}
+	return turns
+}
+
+// trouble ranks the steps by how likely they are to have gone wrong. It is 0 for a step that has
+// been left alone.
+func (s Step) trouble() int {
+	switch {
+	case s.IsHit && s.IsBroken:
+		return 3
+	case s.IsHit:
+		return 2
+	case s.Copies > 1, len(s.Rivals) > 0:
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,138 @@
+package origin
+
+// What has become of the work of one step.
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+)
+
+// name applies rule 4 to a group of bySteps.
+func (t *tracer) name(group []*item) {
+	first := group[0]
+	step := first.step
+	s := t.run.step(step)
+	// Replicas can race in the background by themselves, whatever the client does.
+	isOfClient := t.hasNoFault(first) && !slices.Contains(t.run.Replicated, t.writeOf(first).worker())
+	resent := slices.IndexFunc(t.run.Steps, func(s Step) bool { return s.IsResent })
+	switch {
+	case t.ending.Cause().IsDeploy():
+		t.nameEach(step, group, t.deployed)
+	case isOfClient && len(s.Rivals) > 0:
+		t.nameEach(step, group, t.raced)
+	case isOfClient && s.IsResent:
+		t.nameEach(step, group, t.resent)
+	case isOfClient && resent >= 0 && s.trouble() == 0:
+		t.nameEach(resent, group, t.resent)
+	case !t.nameLoss(step, group):
+		t.nameEach(step, group, t.duplicated)
+	}
+}
+
+func (t *tracer) hasNoFault(it *item) bool {
+	if slices.Contains(t.ending.Usual, it.difference.Line) {
+		return t.ending.UsualCauses[0] == outcome.NoFault
+	}
+	return t.ending.Cause() == outcome.NoFault
+}
+
+// nameEach gives each record of a step its own origin. The other items follow from the first.
+func (t *tracer) nameEach(step int, group []*item, originOf func(step int, it *item) outcome.Origin) {
+	isOwn := func(it *item) bool { return it.step == step && it.record != nil }
+	own := filter(group, isOwn)
+	if len(own) == 0 {
+		own = group[:min(1, len(group))]
+	}
+	for _, it := range own {
+		it.Origin = originOf(step, it)
+		it.Code = t.writeOf(it).Code
+	}
+	for _, it := range group {
+		if !isOwn(it) {
+			it.Origin = own[0].Origin
+			it.Code = own[0].Code
+		}
+	}
+}
+
+// effectOf names what differs, for a shape that any difference can have.
+func effectOf(it *item) string {
+	if it.record == nil {
+		return "the answer"
+	}
+	return it.source()
+}
+
+func (t *tracer) resent(step int, it *item) outcome.Origin {
+	if it.record == nil && it.difference.Kind != outcome.OtherAnswer && it.difference.Kind != outcome.FlowFails {
+		return t.unrecorded(step, it)
+	}
+	return outcome.Origin{Shape: outcome.Resent, Step: t.run.step(step).Route, Effect: effectOf(it)}
+}
+
+func (t *tracer) deployed(step int, it *item) outcome.Origin {
+	if it.record == nil {
+		return t.unrecorded(step, it)
+	}
+	return outcome.Origin{Shape: outcome.MeetsVersion, Step: t.run.step(step).Route, Effect: it.source()}
+}
+
+// rivalsOf adds the steps that one slow call has outlasted. Its handler was still running, although
+// the client had given up on it.
+func (t *tracer) rivalsOf(step int) []int {
+	own := t.run.step(step)
+	rivals := slices.Clone(own.Rivals)
+	for i, s := range t.run.Steps {
+		if i != step && step != start && own.IsHit && s.IsHit && t.ending.Cause().Kind == injection.SlowCall {
+			rivals = append(rivals, i)
+		}
+	}
+	return rivals
+}
+
+// raced names the earlier step first. Of several rivals it takes one that writes the same source.
+func (t *tracer) raced(step int, it *item) outcome.Origin {
+	rival := slices.MaxFunc(t.rivalsOf(step), func(a, b int) int { return t.task(a).fit(it) - t.task(b).fit(it) })
+	o := outcome.Origin{Shape: outcome.Races, Step: t.run.Steps[min(step, rival)].Route, Rival: t.run.Steps[max(step, rival)].Route, Effect: effectOf(it)}
+	if o.Rival == o.Step {
+		o.Rival = "itself"
+	}
+	return o
+}
+
+func (t *tracer) unrecorded(step int, it *item) outcome.Origin {
+	return outcome.Origin{Shape: outcome.Unrecorded, Step: t.run.step(step).Route, Effect: t.clauseOf(it.difference)}
+}
+
+// duplicated is for a step that has lost nothing.
+func (t *tracer) duplicated(step int, it *item) outcome.Origin {
+	s := t.run.step(step)
+	task := t.task(step)
+	if it.difference.Kind == outcome.AcceptedTwice {
+		return outcome.Origin{Shape: outcome.Duplicates, Step: s.Route, Effect: "a success"}
+	}
+	if it.record == nil {
+		return t.unrecorded(step, it)
+	}
+	isWrittenAgain := slices.ContainsFunc(task.writesTo(it.source()), func(i int) bool { return t.surplus(step, task.Writes[i]) > 0 })
+	switch {
+	case s.Tries > 1 && slices.Contains(task.Twice.Subjects(), it.source()) && !t.writeOf(it).InBackground:
+		return t.resent(step, it)
+	case it.difference.Class == outcome.Doubled, isWrittenAgain:
+		return t.at(step, t.writeOf(it), outcome.Duplicates, it.source())
+	case len(t.rivalsOf(step)) > 0:
+		return t.raced(step, it)
+	}
+	return t.at(step, t.writeOf(it), outcome.Alters, it.source())
+}
+
+// at returns an origin in the piece of work that makes a write.
+func (t *tracer) at(step int, w Write, shape outcome.Shape, effect string) outcome.Origin {
+	o := outcome.Origin{Shape: shape, Step: t.run.step(step).Route, Worker: w.worker(), Effect: effect}
+	if w.IsTimed { // it would belong to whichever step is the last before the sleep
+		o.Step = "a timed job"
+	}
+	return o
+}

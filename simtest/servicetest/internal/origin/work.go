@@ -1,0 +1,170 @@
+package origin
+
+// What each step does without faults.
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
+)
+
+// Work is plain data. The zero value knows of no step.
+type Work struct {
+	// Start is all that comes before the first step.
+	Start Task
+	Steps []Task
+}
+
+// Task is the work of one step.
+type Task struct {
+	// Writes has those that the answer waits for, and then the others.
+	Writes []Write
+	// Undone is how the state would differ without the step. So a record that the step makes is
+	// missing in it.
+	Undone outcome.Outcome
+	// Twice is the outcome of sending the step twice in a row.
+	Twice outcome.Outcome
+}
+
+// Effect is what the writes that do the same thing have in common.
+type Effect struct{ Role, Point, Target string }
+
+// Write is a durable call of a step.
+type Write struct {
+	Effect
+	// Store is "" for a call to an outside host.
+	Store string
+	// InBackground says that the answer does not wait for it. IsTimed says that it comes in a long
+	// sleep of the flow.
+	InBackground, IsTimed bool
+	// IsIgnored says that the user does not compare its target.
+	IsIgnored bool
+	// IsInferred says that only the state shows its target, as with a script or a file of SQLite.
+	IsInferred bool
+	Code       []outcome.Line
+}
+
+// WorkOf reads the survey, which has the state between its steps, and its calls with their lines.
+func WorkOf(survey *observed.Observation, o outline.Outline, form *outcome.Form, ignored *outcome.Ignored) (w Work) {
+	writesIn := func(from, to int, describe func(observed.Call, *Write)) (all []Write) {
+		for _, c := range survey.Calls {
+			if c.IsDurable && from <= c.Event && c.Event < to {
+				write := writeOf(c, ignored)
+				describe(c, &write)
+				all = append(all, write)
+			}
+		}
+		return all
+	}
+	end := math.MaxInt
+	after := form.Apply(survey.State)
+	w.Steps = make([]Task, len(o.Steps))
+	for i, step := range slices.Backward(o.Steps) {
+		before := form.Apply(survey.Between[i])
+		task := &w.Steps[i]
+		task.Undone = slices.DeleteFunc(form.Compare(nil, after, before), func(d outcome.Difference) bool { return len(d.Records) == 0 })
+		task.Writes = writesIn(step.Released().Event, end, func(c observed.Call, write *Write) {
+			isThis := func(other observed.Call) bool { return other.Event == c.Event }
+			write.InBackground = !slices.ContainsFunc(step.Handling, isThis)
+			write.IsTimed = write.InBackground && o.SleepsAfter(i+1) && !slices.ContainsFunc(step.Background, isThis)
+		})
+		task.refine()
+		after = before
+		end = step.Released().Event
+	}
+	w.Start.Writes = writesIn(0, end, func(c observed.Call, write *Write) {
+		write.InBackground = true
+		write.IsTimed = c.Event > survey.Begun.Event
+	})
+	return w
+}
+
+func writeOf(c observed.Call, ignored *outcome.Ignored) Write {
+	write := Write{Effect: Effect{c.Process, c.Point, c.Target}, IsIgnored: c.Target != "" && ignored.Has(c.Target), Code: c.Lines}
+	if !c.IsToHost() {
+		write.Store = cmp.Or(c.Peer, "disk")
+	}
+	return write
+}
+
+// refine adds the writes that only the state shows, and drops those that lead nowhere: the pages of
+// a file, and a key of Redis that is neither compared nor handed on, such as that of a cache.
+func (t *Task) refine() {
+	calls := t.Writes
+	t.Writes = nil
+	var unexplained []string
+	for _, d := range t.Undone {
+		isWritten := slices.ContainsFunc(calls, func(w Write) bool { return state.IsTarget(d.Source, w.Target) })
+		if !isWritten && d.Kind != outcome.NotCalled && !slices.Contains(unexplained, d.Source) {
+			unexplained = append(unexplained, d.Source)
+		}
+	}
+	slices.Sort(unexplained)
+	opaque := max(0, slices.IndexFunc(calls, func(w Write) bool { return w.Target == "" }))
+	for i, w := range calls {
+		if t.leadsSomewhere(w, calls) {
+			t.Writes = append(t.Writes, w)
+		}
+		for _, source := range unexplained {
+			if i == opaque {
+				w.Target = source
+				w.IsInferred = true
+				t.Writes = append(t.Writes, w)
+			}
+		}
+	}
+	handling := slices.DeleteFunc(slices.Clone(t.Writes), func(w Write) bool { return w.InBackground })
+	background := slices.DeleteFunc(t.Writes, func(w Write) bool { return !w.InBackground })
+	t.Writes = append(handling, background...)
+}
+
+func (t *Task) leadsSomewhere(w Write, all []Write) bool {
+	switch faultspec.BackendOf(w.Point) {
+	case faultspec.Files:
+		return false
+	case faultspec.Redis:
+		isCompared := slices.ContainsFunc(t.Undone, func(d outcome.Difference) bool { return state.IsTarget(d.Source, w.Target) })
+		isTaken := slices.ContainsFunc(all, func(other Write) bool { return other.Target == w.Target && other.Effect != w.Effect })
+		return w.Target == "" || isCompared || isTaken
+	}
+	return true
+}
+
+// worker is outcome.Origin.Worker.
+func (w Write) worker() string {
+	if w.InBackground {
+		return w.Role
+	}
+	return ""
+}
+
+// made counts the records that the step adds to a source.
+func (t Task) made(source string) int { return t.count(source, outcome.Record.IsMissing) }
+
+// count counts some of the records that the step changes in a source.
+func (t Task) count(source string, selects func(outcome.Record) bool) (count int) {
+	for _, d := range t.Undone {
+		for _, r := range d.Records {
+			if d.Source == source && selects(r) {
+				count++
+			}
+		}
+	}
+	return count
+}
+
+// writesTo returns the indexes of the writes to a source.
+func (t Task) writesTo(source string) (indexes []int) {
+	for i, w := range t.Writes {
+		if state.IsTarget(source, w.Target) {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
+}
