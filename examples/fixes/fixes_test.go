@@ -52,7 +52,7 @@ func TestEachBugLinksToTheFixThatRemovesIt(t *testing.T) {
 				t.Errorf("want one finding with this fix, got %d", len(before))
 			}
 			for _, f := range before {
-				t.Log("before the fix:", f.Story())
+				t.Log("before the fix:", f.Story(), f.FullPlan)
 			}
 			for _, f := range findingsOf(t, c.after) {
 				t.Error("after the fix:", f.Story())

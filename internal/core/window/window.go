@@ -60,7 +60,7 @@ func (w Window) String() string {
 	var text strings.Builder
 	out := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	for _, c := range w.Calls {
-		fmt.Fprintf(out, "  %s\t%s\t%s\n", c.Place, shortened(c.Text), c.Fate)
+		fmt.Fprintln(out, strings.TrimSuffix("  "+c.Place+"\t"+shortened(c.Text)+"\t"+c.Fate, "\t"))
 	}
 	_ = out.Flush() // a strings.Builder does not fail
 	return w.Title + "\n" + text.String()

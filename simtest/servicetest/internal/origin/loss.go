@@ -9,21 +9,34 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
-// surplus returns how much more often the run has a write than the reference. Unless the steps were
-// paced, their work is mixed, so all of it counts.
-func (t *tracer) surplus(step int, w Write) (count int) {
+// surplus returns how much more often the run has a write than the reference, in which the step may
+// be sent twice. Unless the steps were paced, their work is mixed, so all of it counts.
+func (t *tracer) surplus(step int, w Write, asTwice bool) (count int) {
 	if w.IsInferred {
 		return 0
 	}
 	for other := start; other < len(t.run.Steps); other++ {
-		if other != step && (t.run.IsPaced || other == start) {
+		isMixed := !t.run.IsPaced
+		if other == start { // a poll that a fault has held since then may take the step's job
+			isMixed = t.run.Start.IsHit && t.run.step(step).IsHit
+		}
+		if other != step && !isMixed {
 			continue
 		}
-		count -= countOf(t.task(other).Writes, w.Effect)
-		for _, effect := range t.run.step(other).Effects {
-			if effect == w.Effect {
-				count++
-			}
+		task, s := t.task(other), t.run.step(other)
+		usual := countOf(task.Writes, w.Effect)
+		if s.IsResent || (asTwice && other == step) {
+			usual = max(usual, w.timesIn(task.TwiceEffects))
+		}
+		count += w.timesIn(s.Effects) - usual
+	}
+	return count
+}
+
+func (e Effect) timesIn(all []Effect) (count int) {
+	for _, one := range all {
+		if one == e {
+			count++
 		}
 	}
 	return count
@@ -63,11 +76,8 @@ func (t *tracer) lossOf(step int, group []*item) (l loss) {
 	}
 	for i, w := range task.Writes {
 		isTarget := func(source string) bool { return state.IsTarget(source, w.Target) }
-		lacking := -t.surplus(step, w)
 		twice := slices.IndexFunc(doubled, isTarget)
-		if twice >= 0 && !w.IsInferred {
-			lacking += countOf(task.Writes, w.Effect)
-		}
+		lacking := -t.surplus(step, w, twice >= 0)
 		isLost := lacking >= countOf(task.Writes[i:], w.Effect) // of equal writes, the last ones are lost
 		if twice >= 0 && !differs(doubled[twice]) {
 			isLost = true

@@ -116,7 +116,7 @@ func (t *tracer) duplicated(step int, it *item) outcome.Origin {
 	if it.record == nil {
 		return t.unrecorded(step, it)
 	}
-	isWrittenAgain := slices.ContainsFunc(task.writesTo(it.source()), func(i int) bool { return t.surplus(step, task.Writes[i]) > 0 })
+	isWrittenAgain := slices.ContainsFunc(task.writesTo(it.source()), func(i int) bool { return t.surplus(step, task.Writes[i], false) > 0 })
 	switch {
 	case s.Tries > 1 && slices.Contains(task.Twice.Subjects(), it.source()) && !t.writeOf(it).InBackground:
 		return t.resent(step, it)

@@ -28,8 +28,10 @@ type Task struct {
 	// Undone is how the state would differ without the step. So a record that the step makes is
 	// missing in it.
 	Undone outcome.Outcome
-	// Twice is the outcome of sending the step twice in a row.
-	Twice outcome.Outcome
+	// Twice is the outcome of sending the step twice in a row, and TwiceEffects has the writes of both
+	// copies.
+	Twice        outcome.Outcome
+	TwiceEffects []Effect
 }
 
 // Effect is what the writes that do the same thing have in common.

@@ -154,9 +154,11 @@ func (l *learner) learnRepeats() error {
 	if l.test.App.SendsOnce {
 		return nil
 	}
+	withCalls := plain
+	withCalls.records.Calls = true
 	for step := range l.workload.Outline.Steps {
 		id, s := l.workload.Repeat(step)
-		probes, err := l.probeAll(s, []variation{plain})
+		probes, err := l.probeAll(s, []variation{withCalls})
 		if err != nil {
 			return err
 		}
@@ -175,7 +177,8 @@ func (l *learner) learnWork(slow *probe) {
 	l.work = origin.WorkOf(slow.Observation, l.workload.Outline, l.Library.Form, &l.Approvals.Ignored)
 	for step := range l.work.Steps {
 		id, s := l.workload.Repeat(step)
-		if twice := l.Library.Usual(id); twice != nil {
+		if twice := l.Library.Usual(id); twice != nil && step < len(twice.Plain.Sent()) {
+			l.work.Steps[step].TwiceEffects = origin.RunOf(twice.Plain, twice.Plain.Calls, s, l.test.App.Workers()).Steps[step].Effects
 			l.work.Steps[step].Twice = l.Library.Judge(twice.Plain, s.References, history.Restart{}).End
 		}
 	}
