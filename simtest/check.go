@@ -161,6 +161,7 @@ func (s *worldSearch) print(result runner.Result, err error) {
 		t.Log(causes)
 	}
 	s.printTable()
+	s.printAnswer()
 }
 
 // printGivenPlan fails the test if Options.Plan has not done what it says.

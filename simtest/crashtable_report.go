@@ -165,16 +165,30 @@ func (s *worldSearch) printFindings(records []runner.Explained) []runner.Explain
 		if found.Name != "" {
 			record.Finding = found.Name
 			record.Cause = finding.Cause{Title: found.Headline, Keys: []string{s.t.Name() + "\n" + found.Name}, Place: record.Cause.Place}
-			text = fmt.Sprintf("finding %d: %s", told, found.Story()) + record.Replay.Note() + check.replayLine(record) + found.Choices()
+			text = fmt.Sprintf("finding %d: %s", told, found.Story()) + record.Replay.Note() + check.commandsOf(found, record) + found.Choices()
 			text += timelineForReport(record.Failure)
 		} else {
 			text = tellFinding(found, record, told <= findingsWithTimeline) + check.replayLine(record)
 		}
 		text += check.writeReport(record, table) + keptLine(s.t, *record)
 		record.Text = strings.ReplaceAll(text, "\n\n", "\n")
-		failWith(s.t, withIssuers(*record))
+		if watcher := s.report.searched.options.watcher; watcher.isInterrupted.Load() {
+			watcher.print(record.Text) // go test may drop the output of an interrupted package
+		} else {
+			failWith(s.t, withIssuers(*record))
+		}
 	}
 	return records
+}
+
+// commandsOf returns the command that checks the finding of an application. That one prints the
+// longer command of a single run.
+func (c checkID) commandsOf(found *crashtable.Finding, record *runner.Explained) string {
+	record.Reproduce, record.Flags = c.replayCommand(record.Failure, record.Failure.Outcome.Plan)
+	if *focusFinding != "" {
+		return "\ntimeline  " + record.Reproduce + "\n" + omittedFlags()
+	}
+	return "\nreproduce " + c.focusCommand(crashtable.FocusOn(found), record.Seed) + "\n" + omittedFlags()
 }
 
 // timelineForReport returns "" unless the gate runs the test, whose report has room for a timeline.

@@ -24,6 +24,7 @@ import (
 type observations struct {
 	invariants      atomic.Bool                   // it has some
 	isTable         atomic.Bool                   // it is that of a crash table
+	isApplication   atomic.Bool                   // that is the table of an application
 	linksAssertions atomic.Bool                   // a program of World.Exec has some of the SDK's
 	sharing         atomic.Int64                  // the processes of World.Go
 	concurrent      atomic.Bool                   // a process started a goroutine
@@ -59,6 +60,7 @@ type observations struct {
 func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) {
 	o.invariants.Store(len(w.always)+len(w.finalChecks)+w.otherInvariants+len(w.scripts) > 0)
 	o.isTable.Store(w.table.run != nil)
+	o.isApplication.Store(w.table.run != nil && w.table.run.Subject.Learn != nil)
 	o.linksAssertions.Store(w.sdk.linked)
 	o.warnings.Add(w.warnings...)
 	for _, invariant := range w.guarantees {

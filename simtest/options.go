@@ -37,6 +37,10 @@ type Options struct {
 	// application is always full, as is one with the claim WellBehaved. A Budget that you set still
 	// bounds any table but that of an application.
 	FullTable bool
+	// Quick runs only the likely part of an application's table: repeats, races, and a crash, a
+	// shutdown, a failed call and a lost reply at each write. The test then passes only in part.
+	// Default FENCEPOST_QUICK.
+	Quick bool
 	// Pairs tries a hundred times as many pairs of faults. With an engine it also injects a second
 	// crash after each first one, which takes minutes.
 	//
@@ -116,6 +120,7 @@ type Options struct {
 	IsolateAll bool
 
 	log           func(line string) // see logging
+	watcher       *watcher          // of a Check
 	testEnds      time.Time         // by go test -timeout
 	prepared      *preparation      // see sharingPreparation
 	firstStart    *preparation      // of an application
@@ -138,6 +143,7 @@ func (o Options) logging(t testing.TB) Options {
 			fmt.Fprintln(t.Output(), line) // t.Log would name a line of this package
 		}
 	}
+	o.watcher = &watcher{test: t.Name(), log: o.log, logged: time.Now()}
 	return o
 }
 
@@ -229,6 +235,7 @@ func (o Options) resolved() (Options, error) {
 	err := cmp.Or(
 		fromEnvironment(&o.Seed, "FENCEPOST_SEED", "a positive number", parseSeed),
 		fromEnvironment(&o.Budget, "FENCEPOST_BUDGET", "a duration, such as 10m", time.ParseDuration),
+		fromEnvironment(&o.Quick, "FENCEPOST_QUICK", "true or false", strconv.ParseBool),
 		fromEnvironment(&o.Long, "FENCEPOST_LONG", "true or false", strconv.ParseBool),
 		fromEnvironment(&o.KeepGoing, "FENCEPOST_KEEP_GOING", "true or false", strconv.ParseBool),
 		fromEnvironment(&o.records, "FENCEPOST_APPROVE", "true, false or known", parseVerb),

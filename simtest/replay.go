@@ -3,6 +3,7 @@ package simtest
 // Replaying a failure from the command line, without editing the test.
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -39,7 +40,10 @@ func init() {
 
 // withReplay applies the -simtest.seed and -simtest.plan flags.
 func (o Options) withReplay() Options {
-	if *replaySeed != 0 || replayPlan != "" {
+	if *focusFinding != "" && replayPlan == "" {
+		o.Seed = cmp.Or(*replaySeed, o.Seed)
+		o.Shard = "0/1" // another shard may have the run with the bug
+	} else if *replaySeed != 0 || replayPlan != "" {
 		o.Seed, o.Plan = *replaySeed, replayPlan+"\n"
 	}
 	o.KeepGoing = o.KeepGoing || *replayGoesOn
@@ -140,6 +144,15 @@ func isOwnFlag(f *flag.Flag) bool {
 // replayCommand runs only a form of the failure's plan, with this test's build flags. It also
 // returns the command's flags, without -run.
 func (c checkID) replayCommand(failure *finding.Failure, plan faults.Plan) (command string, flags []string) {
+	run := []string{fmt.Sprint("-simtest.seed=", failure.Outcome.Seed), fmt.Sprint("-simtest.check=", c.number)}
+	if followsAnother(failure) {
+		run = append(run, "-simtest.keepgoing")
+	}
+	return c.command(append(run, runner.PlanFlags(plan)...))
+}
+
+// command runs this test with some flags.
+func (c checkID) command(run []string) (command string, flags []string) {
 	tested := "."
 	var build []string
 	if info, known := debug.ReadBuildInfo(); known {
@@ -152,11 +165,7 @@ func (c checkID) replayCommand(failure *finding.Failure, plan faults.Plan) (comm
 			}
 		}
 	}
-	run := []string{fmt.Sprint("-simtest.seed=", failure.Outcome.Seed), fmt.Sprint("-simtest.check=", c.number)}
-	if followsAnother(failure) {
-		run = append(run, "-simtest.keepgoing")
-	}
-	run = slices.Concat(run, runner.PlanFlags(plan), ownSwitches())
+	run = slices.Concat(run, ownSwitches())
 	words := slices.Concat([]string{"test", tested}, build, []string{"-run", shell.RunPattern(c.test)}, run)
 	switch {
 	case os.Getenv(shell.LauncherVariable) != "": // any other command would need another build

@@ -16,6 +16,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/attribute"
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
@@ -101,6 +102,8 @@ type Report struct {
 	// timedOut says that the table lacks runs that a pass needs, since the test's -timeout was
 	// near.
 	timedOut bool
+	// answer is that to -simtest.finding.
+	answer crashtable.Answer
 }
 
 // CutShort is the prefix of the log line that reports an incomplete search. go test shows that line

@@ -117,7 +117,13 @@ func (h *searcher) fillTable() (afterSearch func()) {
 		Full:       s.options.FullTable,
 		Further:    s.options.Runs >= defaultRuns,
 	}
+	detach := func() {}
+	if h.table.Learn != nil {
+		filler.Focus.IsQuick = s.options.Quick
+		detach = s.options.watcher.attach(filler)
+	}
 	filler.Fill()
+	report.answer = filler.Answer
 	report.CrashTable = filler.Table
 	report.Runs += filler.Baselines
 	report.Cut = filler.Lacks
@@ -129,6 +135,7 @@ func (h *searcher) fillTable() (afterSearch func()) {
 	}
 	restore := filler.PrepareSearch(h.failsInWorkload)
 	return func() {
+		detach()
 		restore()
 		filler.AnnounceIfCutOff()
 	}

@@ -226,10 +226,14 @@ func (s subject) runPlan() (*Report, error) {
 	for _, fault := range search.Injected(j) {
 		tried[fault.Kind]++
 	}
-	return &Report{
+	report := &Report{
 		Runs: 1, failures: s.failures("the plan", outcome), Journal: (*Journal)(j), Tried: tried,
 		NotTriggered: pending, Unstruck: pending, Ineffective: ineffective,
-	}, nil
+	}
+	if s.seen.isApplication.Load() && len(report.failures) == 0 && !s.options.kept {
+		report.warn(s.doubtPlan(plan))
+	}
+	return report, nil
 }
 
 // showAccepted lets a given plan fail with an accepted finding, if it has no other: that is how a

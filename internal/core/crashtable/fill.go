@@ -32,6 +32,10 @@ type Filler struct {
 	Record     func([]finding.Failure) bool
 	// Print shows a line while the table runs.
 	Print func(string)
+	// The next three are only for an application. Status replaces its line of progress.
+	Status        func(string)
+	IsInterrupted func() bool
+	Focus         Focus
 	// Full asks for all large faults and generated workloads, and Further for those that fit into
 	// half of the budget.
 	Full, Further bool
@@ -40,8 +44,10 @@ type Filler struct {
 	planner *Planner
 	// results has an entry for the key of each trial before that runs, so concurrent runs only read
 	// the map.
-	results map[string]*tableResult
-	news    tableNews
+	results   map[string]*tableResult
+	news      tableNews
+	selection selection
+	progress  progress
 	// confirmed has the outcomes that a run without any jump has had.
 	confirmed sync.Map
 }
@@ -56,8 +62,9 @@ type Filled struct {
 	FailedInTable bool
 	// TimedOut says that runs which a pass needs are missing, since the test's -timeout was near.
 	TimedOut bool
-	// Lacks says which further plans the budget has left out.
-	Lacks string
+	// Lacks says which plans the budget or the Focus has left out.
+	Lacks  string
+	Answer Answer
 	// Warnings say what a pass does not vouch for.
 	Warnings []string
 }
@@ -71,11 +78,13 @@ type Result struct {
 	Run *Run
 }
 
-// tableResult is what came of one trial. It is zero if the trial has not run, or was abandoned.
+// tableResult is what came of one trial. It has no verdict if the trial has not run, or was abandoned.
 type tableResult struct {
-	verdict *Verdict
-	harms   []Harm
-	missed  bool // a fault has not fired
+	// isListed says that a stage has taken the trial, perhaps for another shard.
+	isListed bool
+	verdict  *Verdict
+	harms    []Harm
+	missed   bool // a fault has not fired
 	// reach is set for a generated workload without faults that gets to its checkup.
 	reach *Reach
 }
@@ -110,7 +119,8 @@ func (t *Filler) Fill() {
 	t.announceReference()
 	t.results = map[string]*tableResult{}
 	t.news.began = time.Now()
-	t.Err = cmp.Or(t.Err, t.Subject.Vacuous)
+	t.selection.Focus = t.Focus
+	t.Err = cmp.Or(t.Err, t.Subject.Vacuous, t.selection.parse())
 	if t.Err == nil {
 		t.Err = t.plan()
 	}
@@ -121,17 +131,18 @@ func (t *Filler) Fill() {
 	t.Table = table
 	plans, slow := t.withoutSlow(t.planner.Plans)
 	single := slices.DeleteFunc(slices.Clone(plans), table.IsLarge)
-	var races []Plan
-	if t.Subject.RacesFirst {
-		races = t.planner.Races()
-		t.runAll("races", t.Shard, races)
+	planThorough := sync.OnceValue(t.planner.Thorough)
+	if t.Subject.compares() {
+		planThorough()
+		t.Err = t.beginApplication()
+		t.runLikely()
 	}
 	t.runAll("plans of the crash table", t.Shard, single)
 	shorter := t.followUps(table, single)
 	t.runAll("shorter faults", search.Shard{}, shorter)
 	t.TimedOut = t.hasTimedOut(slices.Concat(single, shorter))
 	if t.isFull() || t.Further {
-		plans = slices.Concat(plans, t.runFurther(table), shorter)
+		plans = slices.Concat(plans, t.runFurther(table, plans), shorter)
 	} else {
 		t.planner.ExcludeFurther()
 		plans = slices.Concat(single, shorter)
@@ -139,14 +150,17 @@ func (t *Filler) Fill() {
 	if t.isFull() {
 		t.TimedOut = t.hasTimedOut(plans)
 		// These come last, so that a test which they push past its -timeout passes in part.
-		thorough, slowToo := t.withoutSlow(t.planner.Thorough())
+		thorough, slowToo := t.withoutSlow(planThorough())
 		t.runAll("further calls and races", t.Shard, thorough)
-		plans = slices.Concat(plans, races, thorough, t.runSlow(slices.Concat(slow, slowToo)))
+		plans = slices.Concat(plans, thorough, t.runSlow(slices.Concat(slow, slowToo)))
 	}
 	table.Claims = append(table.Claims, t.planner.Unreached()...)
 	t.Err = cmp.Or(t.Err, t.fill(table, plans))
 	t.warnOfMissed(plans)
 	t.FailedInTable = t.Failed
+	if t.Subject.compares() {
+		t.endApplication(plans)
+	}
 }
 
 // stage lifts any budget for an application, or a slow machine would list fewer outcomes.
@@ -182,7 +196,7 @@ func (t *Filler) runBaselines() ([]Baseline, error) {
 	surveys := make([]search.Survey, len(scenes))
 	outcomes := make([]tableOutcome, len(scenes))
 	for _, scene := range scenes {
-		t.results[Trial{Scene: scene.Name}.Key()] = &tableResult{}
+		t.results[Trial{Scene: scene.Name}.Key()] = &tableResult{isListed: true}
 	}
 	err := search.Each(len(scenes), func(i int) (err error) {
 		outcomes[i], err = t.runOne(Trial{Scene: scenes[i].Name}, search.Hooks{Issuing: surveys[i].Issuing})
@@ -200,6 +214,9 @@ func (t *Filler) runBaselines() ([]Baseline, error) {
 		if !baseline.Failed {
 			baseline.Sites = t.AddScene(scenes[i].Name, outcome.journal, &surveys[i])
 			baseline.Spans = outcome.run.Subject.Spans()
+			if turns := outcome.run.Subject.Turns; turns != nil {
+				baseline.Turns = turns()
+			}
 			baseline.Situations = outcome.run.Situations()
 		}
 		baselines = append(baselines, baseline)
@@ -246,6 +263,9 @@ func (t *Filler) runAll(name string, shard search.Shard, plans []Plan) {
 	for _, plan := range plans {
 		if t.results[plan.Key()] == nil {
 			t.results[plan.Key()] = &tableResult{}
+		}
+		if result := t.results[plan.Key()]; !result.isListed && t.selection.selects(plan) {
+			result.isListed = true
 			all = append(all, plan.Plan())
 		}
 	}

@@ -15,12 +15,11 @@ import (
 func (t *Filler) isFull() bool { return t.Full || t.Subject.NeedsFullTable() }
 
 // runFurther returns the plans that it adds to those of the planner.
-func (t *Filler) runFurther(table *Table) []Plan {
+func (t *Filler) runFurther(table *Table, plans []Plan) []Plan {
 	if !t.isFull() {
 		defer t.borrowBudget()()
 	}
-	quick, _ := t.withoutSlow(t.planner.Plans)
-	large := slices.DeleteFunc(quick, func(plan Plan) bool { return !table.IsLarge(plan) })
+	large := slices.DeleteFunc(slices.Clone(plans), func(plan Plan) bool { return !table.IsLarge(plan) })
 	t.runAll("large faults", t.Shard, large)
 	workloads := t.planner.Workloads()
 	// A shard goes on from its own runs. The shards of an application must add up to its whole

@@ -21,7 +21,7 @@ import (
 func (t *Filler) hasTimedOut(plans []Plan) bool {
 	return t.Budget.IsCutOff() && slices.ContainsFunc(plans, func(plan Plan) bool {
 		result := t.results[plan.Key()]
-		return result.verdict == nil && !result.missed
+		return result.isListed && result.verdict == nil && !result.missed
 	})
 }
 
@@ -33,6 +33,7 @@ func (t *Filler) announceReference() {
 }
 
 // newsAfter is the time for which a table prints no finding, since its report may follow at once.
+// That of an application never does.
 const newsAfter = 5 * time.Second
 
 // tableNews has a line for the first run with each kind of harm.
@@ -80,7 +81,7 @@ func (n *tableNews) addOrigins(v *outcome.Verdict) {
 
 // due returns the lines to print now.
 func (n *tableNews) due(now time.Time) []string {
-	if now.Sub(n.began) < newsAfter {
+	if now.Sub(n.began) < newsAfter && len(n.places) == 0 {
 		return nil
 	}
 	lines := n.held
@@ -92,9 +93,14 @@ func (n *tableNews) due(now time.Time) []string {
 // it must not refer to the run's world.
 func (t *Filler) announcing(trial Trial, failures []finding.Failure) func() bool {
 	return func() bool {
-		if verdict := t.results[trial.Key()].verdict; verdict != nil && len(failures) > 0 {
+		verdict := t.results[trial.Key()].verdict
+		if verdict != nil {
+			t.selection.note(verdict, len(failures) > 0)
+		}
+		if verdict != nil && len(failures) > 0 && t.selection.endedAt == "" { // or else the report follows now
 			t.news.add(verdict, t.Seed)
 		}
+		t.showProgress()
 		for _, line := range t.news.due(time.Now()) {
 			t.Print(line)
 		}

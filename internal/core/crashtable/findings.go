@@ -52,6 +52,8 @@ type Finding struct {
 	// failure is that run's, once the table is traced. isTraced says that it has its journal.
 	failure  *finding.Failure
 	isTraced bool
+	// step is Focus.Step for its check.
+	step string
 	// hasDiverged says that its replay has ended otherwise.
 	hasDiverged bool
 }

@@ -59,6 +59,7 @@ func (t *Table) FollowUp(plan Plan, run Verdict) (Plan, bool) {
 		plan.Cell = t.index(t.Cells[plan.Cell].Window, stall)
 	}
 	fault.Span = run.shorterSpan
+	plan.IsLikely = false
 	t.Cells[plan.Cell].Plans++
 	return plan, true
 }

@@ -31,7 +31,7 @@ func (p *Planner) Workloads() []Plan {
 	}
 	var plans []Plan
 	for _, workload := range p.subject.Grammar.Small() {
-		plans = append(plans, Plan{Trial{Scene: Generated, Workload: workload}, p.Table.index(otherWorkloads, noFault)})
+		plans = append(plans, Plan{Trial: Trial{Scene: Generated, Workload: workload}, Cell: p.Table.index(otherWorkloads, noFault)})
 	}
 	p.Table.Cell(otherWorkloads, noFault).Plans += len(plans)
 	return plans

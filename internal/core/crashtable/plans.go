@@ -68,6 +68,7 @@ type Baseline struct {
 	Journal    *journal.Journal
 	Sites      []search.Site
 	Spans      []Span
+	Turns      []Turn
 	Situations []history.Situation
 	// Failed says that a violation has ended the workload, so its faults could add nothing.
 	Failed bool
@@ -90,6 +91,7 @@ type Planner struct {
 	Scope
 	subject   *Subject
 	processes []string
+	planned   map[planID]bool
 	// usualCalls and usualStates are those of the fault-free runs.
 	usualCalls  map[callKey]bool
 	usualStates map[history.State]bool
@@ -112,6 +114,11 @@ type Planner struct {
 	trial    Trial
 }
 
+type planID struct {
+	cell int
+	key  string
+}
+
 // NewPlanner plans the rows of the scenes.
 func NewPlanner(subject *Subject, scope Scope, baselines []Baseline, recovery Recovery) *Planner {
 	p := &Planner{
@@ -119,7 +126,7 @@ func NewPlanner(subject *Subject, scope Scope, baselines []Baseline, recovery Re
 		Table:      &Table{Title: subject.Title, Reference: subject.Reference, scenes: subject.Scenes, differing: subject.Differing, unchecked: subject.Unchecked},
 		usualCalls: map[callKey]bool{}, usualStates: map[history.State]bool{},
 		begun: map[string]bool{}, enlarged: map[callKey]bool{}, reached: map[string]bool{}, named: map[string]bool{},
-		faulted: map[callKey]bool{}, baselines: baselines,
+		faulted: map[callKey]bool{}, planned: map[planID]bool{}, baselines: baselines,
 	}
 	for _, window := range subject.windows() {
 		for _, column := range subject.columns() {
@@ -183,7 +190,7 @@ func (p *Planner) Unreached() []TableClaim {
 // rows lacks a run.
 func (p *Planner) withoutFaults() {
 	for _, window := range p.baseline.Windows {
-		p.Plans = append(p.Plans, Plan{p.trial, p.Table.index(window, noFault)})
+		p.Plans = append(p.Plans, Plan{Trial: p.trial, Cell: p.Table.index(window, noFault), IsLikely: true})
 		for _, column := range p.subject.columns() {
 			if column == noFault || p.baseline.Failed {
 				p.Table.Cell(window, column).Plans++
@@ -285,7 +292,10 @@ func (p *Planner) addFault(column string, s search.Site, fault faults.Fault) {
 
 // addFaults adds one plan, whose faults are at the sites.
 func (p *Planner) addFaults(column string, sites []search.Site, all []faults.Fault) {
-	plan := Plan{p.trial.with(all...), p.Table.index(p.span.Window, column)}
+	plan := Plan{
+		Trial: p.trial.with(all...), Cell: p.Table.index(p.span.Window, column),
+		IsLikely: p.isLikely(column, sites[0], all[0]), Steps: p.stepsAt(sites[0]),
+	}
 	cell := &p.Table.Cells[plan.Cell]
 	for i, fault := range all {
 		unclaimed := column == hang && p.subject.compares() && p.subject.Rules.CallTimeout == 0
@@ -294,7 +304,8 @@ func (p *Planner) addFaults(column string, sites []search.Site, all []faults.Fau
 			return
 		}
 	}
-	if !slices.ContainsFunc(p.Plans, func(other Plan) bool { return other.Cell == plan.Cell && other.Key() == plan.Key() }) {
+	if id := (planID{plan.Cell, plan.Key()}); !p.planned[id] {
+		p.planned[id] = true
 		cell.Plans++
 		p.Plans = append(p.Plans, plan)
 	}

@@ -50,9 +50,6 @@ type Subject struct {
 	Approvals *outcome.Approvals
 	// MayIdle is for how long the workload may wait, on top of the usual limit of a run.
 	MayIdle time.Duration
-	// RacesFirst runs the races before the faults. Their outcomes need no fault, so they are the
-	// worst ones for a -timeout to cut.
-	RacesFirst bool
 	// SlowScene, if set, names a scene whose runs cost so much more that they come last.
 	SlowScene string
 	// Vacuous, if set, says why no table of the subject could find anything.
@@ -61,6 +58,8 @@ type Subject struct {
 	TableDespiteFailure bool
 	// Spans returns the windows of a scene's fault-free run, once that has ended.
 	Spans func() []Span
+	// Turns, if set, returns the steps of that run.
+	Turns func() []Turn
 }
 
 // Scene is a short workload.

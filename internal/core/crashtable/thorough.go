@@ -37,24 +37,17 @@ func (p *Planner) Thorough() []Plan {
 	if !p.subject.compares() {
 		p.inEveryWindow()
 	}
-	p.inEveryScene(func(s Span) bool { return s.Later })
+	p.inEveryScene()
 	p.Table.Claims = append(p.Table.Claims, p.unfaulted()...)
 	return p.Plans[known:]
 }
 
-// Races adds the part of Thorough that holds a call for a rival, and returns it.
-func (p *Planner) Races() []Plan {
-	known := len(p.Plans)
-	p.inEveryScene(func(s Span) bool { return s.Later && s.Effort == Held })
-	return p.Plans[known:]
-}
-
-func (p *Planner) inEveryScene(selects func(Span) bool) {
+func (p *Planner) inEveryScene() {
 	for i := range p.baselines {
 		p.baseline = &p.baselines[i]
 		p.trial = Trial{Scene: p.baseline.Name}
-		if slices.ContainsFunc(p.baseline.Spans, selects) {
-			p.inSpans(selects)
+		if slices.ContainsFunc(p.baseline.Spans, func(s Span) bool { return s.Later }) {
+			p.inSpans()
 		}
 	}
 }
@@ -73,12 +66,12 @@ func (p *Planner) inEveryWindow() {
 	}
 }
 
-func (p *Planner) inSpans(selects func(Span) bool) {
+func (p *Planner) inSpans() {
 	idle := p.baseline.Spans[slices.IndexFunc(p.baseline.Spans, func(s Span) bool { return s.Shape == Idle })]
 	deeds := deedsOf(p.baseline.Journal, p.baseline.Sites, idle)
 	slow := p.slowSpans(deeds)
 	for _, span := range p.baseline.Spans {
-		if !selects(span) {
+		if !span.Later {
 			continue
 		}
 		p.span = span

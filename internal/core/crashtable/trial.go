@@ -47,4 +47,8 @@ func (t Trial) line() string {
 type Plan struct {
 	Trial
 	Cell int
+	// IsLikely says that it is of a kind that finds most bugs of applications.
+	IsLikely bool
+	// Steps has the routes of the application's steps that are under way when its fault fires.
+	Steps []string
 }

@@ -4,6 +4,7 @@ package outcome
 // no function, no column and no value.
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -33,6 +34,9 @@ const (
 	// Unrecorded is a difference that no record shows, such as a refusal. Effect is its clause.
 	Unrecorded
 )
+
+// TheStart is the step of the work that comes before the first request.
+const TheStart = "the start"
 
 // Origin is the step whose work has gone wrong, and the effect that was lost, repeated or overtaken.
 type Origin struct {
@@ -105,6 +109,21 @@ func parseOrigins(text string) (names []string) {
 		names = append(names, match[1]+effect)
 	}
 	return names
+}
+
+// ParseName is the inverse of NameOf, and returns the name of each origin. It also takes a whole
+// known line.
+func ParseName(text string) (names []string, err error) {
+	text = strings.TrimPrefix(strings.TrimSpace(text), Know+" ")
+	text, _, _ = strings.Cut(text, " when: ")
+	for part := range strings.SplitSeq(text, "; ") {
+		some := parseOrigins(part)
+		if some == nil {
+			return nil, fmt.Errorf("%q is not the name of a finding, such as %q", part, "POST /pay loses receipts")
+		}
+		names = append(names, some...)
+	}
+	return names, nil
 }
 
 // Place is the same for the origins that one fix usually removes. Each outside call needs a key of

@@ -105,6 +105,9 @@ func (f follower) follow(attempt Attempt) (_ Attempt, moved string) {
 	return attempt, ""
 }
 
+// Shifts lists by how much a small edit moves the number of a call.
+var Shifts = []int{1, -1, 2}
+
 // tryNeighbours is for a plan that does not record its calls. It only knows its invariant.
 func (f follower) tryNeighbours(attempt Attempt) (_ Attempt, moved string) {
 	all := f.kept.Plan.Faults
@@ -112,7 +115,7 @@ func (f follower) tryNeighbours(attempt Attempt) (_ Attempt, moved string) {
 		if len(callsAt(attempt.Journal, fault)) == 0 {
 			continue
 		}
-		for _, shift := range []int{1, -1, 2} {
+		for _, shift := range Shifts {
 			shifted := slices.Clone(all)
 			shifted[i].Occurrence += shift
 			if shifted[i].Occurrence < 1 {

@@ -50,6 +50,8 @@ type Searcher struct {
 	Long bool
 	// Progress, if set, is told now and then how far the search has come.
 	Progress func(extent string)
+	// IsEnough, if set, ends the search once it reports true. That sets no Cut.
+	IsEnough func() bool
 	Deadline time.Time // zero for none
 
 	Result

@@ -157,14 +157,16 @@ func (q *sequence) choose() (chosen *source) {
 func (q *sequence) isOver() bool {
 	briefly := !q.KeepGoing && q.Failed && (q.Runs-q.FirstFailure >= runsAfterFailure || time.Since(q.failedAt) > timeAfterFailure)
 	enough := !q.exhaustive && (q.failures >= MaxFailures || briefly)
-	return q.Err != nil || enough || q.started > 0 && !q.Deadline.IsZero() && time.Now().After(q.Deadline)
+	return q.Err != nil || enough || q.isEnough() || q.started > 0 && !q.Deadline.IsZero() && time.Now().After(q.Deadline)
 }
 
 // Stopped reports whether a further sequence would do nothing.
 func (x *Searcher) Stopped() bool {
 	enough := x.Failed && (!x.KeepGoing || x.failures >= MaxFailures)
-	return x.Err != nil || x.Cut != "" || (enough && !x.exhaustive)
+	return x.Err != nil || x.Cut != "" || (enough && !x.exhaustive) || x.isEnough()
 }
+
+func (x *Searcher) isEnough() bool { return x.IsEnough != nil && x.IsEnough() }
 
 func (x *Searcher) execute(r *run) {
 	trial := x.survivable(r.generate())

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
@@ -43,7 +44,7 @@ const start = -1
 
 // RunOf sums up an observation. workers has the replicas of each program.
 func RunOf(got *observed.Observation, calls []observed.Call, s scene.Scene, workers [][]string) Run {
-	r := Run{Start: Step{Route: "the start"}, IsPaced: s.Client.AwaitsRecovery}
+	r := Run{Start: Step{Route: outcome.TheStart}, IsPaced: s.Client.AwaitsRecovery}
 	roles := map[string]string{}
 	for _, replicas := range workers {
 		for _, process := range replicas {

@@ -34,6 +34,17 @@ func (w Workload) Spans(e Entry, run *observed.Observation, end crashtable.Momen
 	return spans
 }
 
+// Turns says when each step of a run without faults was under way.
+func Turns(run *observed.Observation) (turns []crashtable.Turn) {
+	for _, s := range run.Sent() {
+		for _, sent := range s.Copies {
+			end := baseline{Observation: run}.until(sent.Released)
+			turns = append(turns, crashtable.Turn{Route: s.Route, From: sent.Released.Time, To: end.Time})
+		}
+	}
+	return turns
+}
+
 // ofWorkers returns a copy of a span for each process under test.
 func (b baseline) ofWorkers(from, to crashtable.Moment, span crashtable.Span) (spans []crashtable.Span) {
 	span.Window = b.row

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
@@ -33,12 +34,27 @@ type order struct {
 	race *outline.Race
 }
 
-// learn implements crashtable.Subject.Learn.
+// learn implements crashtable.Subject.Learn. A raised dependency can keep a correct program from
+// working, so each error names those.
 func (l *learner) learn(workload rows.Workload) error {
 	if l.entries != nil {
 		return nil
 	}
 	l.learned = learned{workload: workload}
+	l.unchecked.Versions = otherVersions(l.test.App)
+	err := l.playReferences()
+	l.vacuous = l.withVersions(l.vacuous)
+	return l.withVersions(err)
+}
+
+func (l *learner) withVersions(err error) error {
+	if err == nil || len(l.unchecked.Versions) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w\nThis may be the cause:\n%s", err, strings.Join(l.unchecked.Versions, "\n"))
+}
+
+func (l *learner) playReferences() error {
 	if err := l.addLines(); err != nil {
 		return invalid(err)
 	}
@@ -59,7 +75,6 @@ func (l *learner) learn(workload rows.Workload) error {
 		return err
 	}
 	l.describe()
-	l.unchecked.Versions = otherVersions(l.test.App)
 	l.say(l.unchecked.Versions...)
 	l.learnFirstStart()
 	if err := cmp.Or(l.learnRepeats(), l.learnReleased(), l.learnCache()); err != nil {

@@ -103,6 +103,7 @@ func (t *Table) build(w *simtest.World) error {
 	run.Staging = r.entry.Staging
 	run.Subject.Liveness = append(run.Subject.Liveness, r.harms)
 	run.Subject.Spans = func() []crashtable.Span { return t.workload.Spans(r.entry, r.seen, run.FirstCheckup) }
+	run.Subject.Turns = func() []crashtable.Turn { return rows.Turns(r.seen) }
 	r.player = play(w, run, test.App, r.entry.Scene, r.options())
 	return nil
 }
@@ -146,7 +147,6 @@ func (t *Table) subject(test Test, workload rows.Workload) crashtable.Subject {
 	}
 	if test.App.Flow != nil {
 		s.MayIdle = player.MaxSleep + player.MaxSteps*player.Patience*test.App.Recovery
-		s.RacesFirst = true // a released test, which has Requests, may have no time for them
 	}
 	if test.SetupOnce {
 		s.SlowScene = rows.FirstStart

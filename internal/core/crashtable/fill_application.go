@@ -1,0 +1,62 @@
+package crashtable
+
+// What only the table of an application does while it is filled, since that takes minutes: it says
+// how far it has come, and it can end early.
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+const statusInterval = 500 * time.Millisecond
+
+// progress counts the runs since the table was planned.
+type progress struct {
+	planned      int
+	began, shown time.Time
+}
+
+// beginApplication needs all plans of the scenes.
+func (t *Filler) beginApplication() error {
+	if err := t.selection.chooseSteps(t.planner.Plans, len(t.Subject.Grammar.Fields) > 0); err != nil {
+		return err
+	}
+	keys := map[string]bool{}
+	for _, plan := range t.planner.Plans {
+		if t.selection.selects(plan) && len(plan.Faults) > 0 {
+			keys[plan.Key()] = true
+		}
+	}
+	t.progress = progress{planned: t.Shard.Share(len(keys)), began: time.Now(), shown: time.Now()}
+	t.Progress = nil
+	t.IsEnough = func() bool { return t.selection.endedAt != "" || t.IsInterrupted() }
+	return nil
+}
+
+// showProgress can only estimate, since some plans follow from the results of others.
+func (t *Filler) showProgress() {
+	p := &t.progress
+	if p.planned == 0 || t.Runs == 0 || time.Since(p.shown) < statusInterval {
+		return
+	}
+	p.shown = time.Now()
+	planned := max(p.planned, t.Runs)
+	left := time.Since(p.began) / time.Duration(t.Runs) * time.Duration(planned-t.Runs)
+	t.Status(fmt.Sprintf("%d of about %d runs, %v left", t.Runs, planned, left.Round(time.Second)))
+}
+
+// endApplication needs the table's findings.
+func (t *Filler) endApplication(plans []Plan) {
+	t.Status("")
+	t.Table.noteSteps(plans)
+	if t.IsInterrupted() {
+		t.selection.endedAt = "the table was interrupted"
+	}
+	t.Lacks = t.selection.lacks()
+	isMissing := func(plan Plan) bool { return t.selection.selects(plan) && t.results[plan.Key()].verdict == nil }
+	hasFailed := func(b Baseline) bool { return b.Failed }
+	isComplete := !slices.ContainsFunc(plans, isMissing) && !slices.ContainsFunc(t.planner.baselines, hasFailed)
+	t.Answer = t.selection.answer(t.Table, t.Failed, isComplete)
+	t.IsEnough = func() bool { return t.Lacks != "" || t.IsInterrupted() } // for the general search
+}

@@ -1,0 +1,187 @@
+package crashtable
+
+// Running a part of an application's table, as a developer does between two edits.
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
+)
+
+// Focus says which part is wanted. The zero value asks for the whole table.
+type Focus struct {
+	// IsQuick selects the likely plans.
+	IsQuick bool
+	// FailsFast ends the table at its first finding.
+	FailsFast bool
+	// Finding is a name. It selects the faults of the steps in that name, and ends the table at the
+	// first run that shows the bug. Step selects those of one more step.
+	Finding, Step string
+}
+
+// Turn is the time from the release of a step to the next release.
+type Turn struct {
+	Route    string
+	From, To time.Duration
+}
+
+// stepsAt returns Plan.Steps. A fault that needs no call counts from the start of its span.
+func (p *Planner) stepsAt(s search.Site) (routes []string) {
+	if p.span.Window == otherWorkloads {
+		return []string{otherWorkloads}
+	}
+	at := max(s.Time, p.span.From.Time)
+	for _, turn := range p.baseline.Turns {
+		if turn.From <= at && at <= turn.To {
+			routes = append(routes, turn.Route)
+		}
+	}
+	if routes == nil {
+		return []string{outcome.TheStart}
+	}
+	return routes
+}
+
+// mentions reports whether the name of a finding has a route.
+func mentions(name, route string) bool { return strings.Contains(" "+name+" ", " "+route+" ") }
+
+// selection is a Focus that has met its table.
+type selection struct {
+	Focus
+	// origins has the names in Finding, and steps the routes that get faults, or nil for all.
+	origins, steps []string
+	// seen has the status of each symptom with one of those origins.
+	seen []outcome.Status
+	// endedAt says why the table has ended early, or is "".
+	endedAt string
+}
+
+func (s *selection) parse() (err error) {
+	if s.Finding != "" {
+		s.origins, err = outcome.ParseName(s.Finding)
+	}
+	return err
+}
+
+func (s *selection) chooseSteps(plans []Plan, hasWorkloads bool) error {
+	var all []string
+	if hasWorkloads {
+		all = append(all, otherWorkloads)
+	}
+	for _, plan := range plans {
+		all = append(all, plan.Steps...)
+	}
+	slices.Sort(all)
+	all = slices.Compact(all)
+	if s.Step != "" && !slices.Contains(all, s.Step) {
+		return fmt.Errorf("-simtest.step: no fault is injected in %q; the steps are %q", s.Step, all)
+	}
+	for _, route := range all {
+		if route == s.Step || mentions(s.Finding, route) {
+			s.steps = append(s.steps, route)
+		}
+	}
+	return nil
+}
+
+func (s *selection) selects(plan Plan) bool {
+	isOfStep := slices.ContainsFunc(plan.Steps, func(route string) bool { return slices.Contains(s.steps, route) })
+	return (plan.IsLikely || !s.IsQuick) && (isOfStep || s.steps == nil || plan.Steps == nil)
+}
+
+// note takes each run's verdict in the order of the plans.
+func (s *selection) note(v *Verdict, hasFailed bool) {
+	for _, harm := range v.harms {
+		if harm.ending == nil {
+			continue
+		}
+		for i, symptom := range harm.ending.Symptoms {
+			if slices.Contains(s.origins, symptom.Origin.Name()) {
+				s.seen = append(s.seen, harm.ending.StatusOf(i))
+			}
+		}
+	}
+	switch {
+	case s.isStillThere():
+		s.endedAt = "the table has ended at the first run with that finding"
+	case s.FailsFast && hasFailed && s.Finding == "":
+		s.endedAt = "-failfast has ended the table at its first finding"
+	}
+}
+
+func (s *selection) isStillThere() bool {
+	return slices.Contains(s.seen, outcome.NotApproved) || slices.Contains(s.seen, outcome.Known)
+}
+
+// lacks says which runs were left out, or returns "".
+func (s *selection) lacks() string {
+	what := "faults"
+	if s.IsQuick {
+		what = "likely faults"
+	}
+	switch {
+	case s.endedAt != "":
+		return s.endedAt + "."
+	case s.steps != nil:
+		return fmt.Sprintf("only the %s of %s were injected.", what, strings.Join(s.steps, " and "))
+	case s.IsQuick:
+		return "only the likely faults were injected, as Options.Quick or FENCEPOST_QUICK asks."
+	}
+	return ""
+}
+
+// Answer is what has become of Focus.Finding. Text is "" if none was asked for.
+type Answer struct {
+	Text         string
+	IsStillThere bool
+}
+
+// answer takes whether every selected plan has a verdict.
+func (s *selection) answer(t *Table, hasFailed, isComplete bool) Answer {
+	var others []string
+	for _, f := range t.Findings {
+		isNear := s.steps == nil || slices.ContainsFunc(s.steps, func(route string) bool { return mentions(f.Name, route) })
+		if isNear && !f.IsKnown {
+			others = append(others, f.Name)
+		}
+	}
+	text := "gone: " + s.Finding
+	switch {
+	case s.Finding == "":
+		return Answer{}
+	case s.isStillThere():
+		return Answer{Text: "still there: " + s.Finding, IsStillThere: true}
+	case !isComplete || s.IsQuick:
+		text = "not seen, but some of its runs are missing: " + s.Finding
+	case len(s.seen) > 0:
+		text = "only its approved harm is left: " + s.Finding
+	}
+	if len(others) > 0 {
+		text += "\nin its place, or beside it: " + strings.Join(others, "; ")
+	} else if hasFailed {
+		text += "\nThe test fails for something else."
+	}
+	return Answer{Text: text}
+}
+
+// noteSteps completes each finding whose name does not say where its example has its fault.
+func (t *Table) noteSteps(plans []Plan) {
+	steps := map[string][]string{}
+	for _, plan := range plans {
+		steps[plan.Key()] = plan.Steps
+	}
+	for i := range t.Findings {
+		f := &t.Findings[i]
+		hit := steps[f.FullPlan]
+		if len(hit) > 0 && !slices.ContainsFunc(hit, func(route string) bool { return mentions(f.Name, route) }) {
+			f.step = hit[0]
+		}
+	}
+}
+
+// FocusOn returns what checks whether a finding is fixed.
+func FocusOn(f *Finding) Focus { return Focus{Finding: f.Name, Step: f.step} }

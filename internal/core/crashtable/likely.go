@@ -1,0 +1,38 @@
+package crashtable
+
+// The order of an application's plans. It decides when a bug is found, and never whether.
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
+)
+
+// isLikely holds for a race, and for the four plain faults at a write. Longer and larger faults
+// seldom show a bug that these do not.
+func (p *Planner) isLikely(column string, s search.Site, fault faults.Fault) bool {
+	isWrite := s.Call && s.MayChange() && !s.Of(faultspec.Network)
+	switch {
+	case p.span.Effort == Held:
+		return true
+	case p.span.Effort == Racing:
+		return fault.Kind == faults.Stall && fault.Span == history.BriefStall
+	case p.span.Repeats, p.span.Window == otherWorkloads:
+		return false
+	case p.span.Shape == Starting:
+		return isWrite && column == crash
+	}
+	return isWrite && slices.Contains([]string{crash, sigterm, lostRequest, lostReply}, column)
+}
+
+// runLikely goes column by column, so that every write has had a crash early.
+func (t *Filler) runLikely() {
+	plans, _ := t.withoutSlow(t.planner.Plans)
+	plans = slices.DeleteFunc(plans, func(plan Plan) bool { return !plan.IsLikely })
+	columns := len(t.Subject.columns())
+	slices.SortStableFunc(plans, func(a, b Plan) int { return a.Cell%columns - b.Cell%columns })
+	t.runAll("likely plans", t.Shard, plans)
+}

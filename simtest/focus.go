@@ -1,0 +1,145 @@
+package simtest
+
+// Running a part of an application's table from the command line, and following it while it runs.
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
+	"github.com/fencepost-sim/fencepost/internal/core/text/live"
+)
+
+var (
+	focusFinding = flag.String("simtest.finding", "", "say whether the finding of an application with this `name` is fixed")
+	focusStep    = flag.String("simtest.step", "", "inject only the faults of the application's step with this `route`")
+)
+
+const failFastFlag = "test.failfast"
+
+// focusCommand returns the command that says whether a finding is fixed.
+func (c checkID) focusCommand(focus crashtable.Focus, seed uint64) string {
+	run := []string{"-simtest.finding", focus.Finding}
+	if focus.Step != "" {
+		run = append(run, "-simtest.step", focus.Step)
+	}
+	if seed != 1 {
+		run = append(run, fmt.Sprint("-simtest.seed=", seed))
+	}
+	if c.number != 1 {
+		run = append(run, fmt.Sprint("-simtest.check=", c.number))
+	}
+	command, _ := c.command(run)
+	return command
+}
+
+// watcher is the person who waits for a Check.
+type watcher struct {
+	test string
+	// log is Options.log, which last got a status at logged.
+	log           func(line string)
+	logged        time.Time
+	isInterrupted atomic.Bool
+}
+
+// attach lets the watcher follow and end the table of an application. Explore has no watcher.
+func (w *watcher) attach(filler *crashtable.Filler) (detach func()) {
+	if w == nil {
+		filler.Status = func(string) {}
+		filler.IsInterrupted = func() bool { return false }
+		return func() {}
+	}
+	failFast := flag.Lookup(failFastFlag)
+	filler.Focus.FailsFast = failFast != nil && failFast.Value.String() == "true"
+	filler.Focus.Finding = *focusFinding
+	filler.Focus.Step = *focusStep
+	filler.Print = w.print
+	filler.Status = w.status
+	filler.IsInterrupted = w.isInterrupted.Load
+	return w.catchInterrupt()
+}
+
+func (w *watcher) print(text string) {
+	if (testing.Testing() && testing.Verbose()) || !live.Print(w.test+": "+text) {
+		w.log(text)
+	}
+}
+
+func (w *watcher) status(line string) {
+	if line == "" {
+		live.Status("")
+	} else if !live.Status(w.test+": "+line) && time.Since(w.logged) >= live.LogInterval {
+		w.logged = time.Now()
+		w.log(line)
+	}
+}
+
+// catchInterrupt catches one Ctrl-C, so a second one ends the process as usual.
+func (w *watcher) catchInterrupt() (stop func()) {
+	if signal.Ignored(os.Interrupt) {
+		return func() {}
+	}
+	interrupts := make(chan os.Signal, 1)
+	signal.Notify(interrupts, os.Interrupt)
+	stopped := make(chan struct{})
+	go func() {
+		defer signal.Stop(interrupts)
+		select {
+		case <-interrupts:
+			w.isInterrupted.Store(true)
+			time.Sleep(time.Second) // the processes that have started this one forward it too
+		case <-stopped:
+		}
+	}()
+	return func() { close(stopped) }
+}
+
+// printAnswer ends the output of a Check.
+func (s *worldSearch) printAnswer() {
+	s.t.Helper()
+	options := s.report.searched.options
+	switch answer := s.report.answer; {
+	case options.watcher.isInterrupted.Load():
+		_ = flag.Set(failFastFlag, "true") // no other test is to start; without that flag, none would
+		s.t.Fatal("interrupted")
+	case answer.IsStillThere:
+		s.t.Error(answer.Text)
+	case answer.Text != "" && s.report.Status == Failed:
+		s.t.Log(answer.Text)
+	case answer.Text != "":
+		options.watcher.print(answer.Text)
+	}
+}
+
+// doubtPlan says why the pass of a plan does not show that an application is fixed, or returns "".
+// A test that pins a plan on a correct program must go on passing whole.
+func (s subject) doubtPlan(plan faults.Plan) string {
+	const advice = " To check a fix, use the finding's command with -simtest.finding."
+	if *replaySeed != 0 || replayPlan != "" {
+		return "a plan counts calls, so after an edit its fault may hit another call. It also passes with a known bug." + advice
+	}
+	if len(plan.Faults) != 1 {
+		return ""
+	}
+	for _, shift := range runner.Shifts {
+		moved := plan
+		moved.Faults = slices.Clone(plan.Faults)
+		moved.Faults[0].Occurrence += shift
+		if moved.Faults[0].Occurrence < 1 {
+			continue
+		}
+		result, err := s.run(runner.Aside(moved, s.options.Seed))
+		if err == nil && len(result.Violations) > 0 {
+			return fmt.Sprintf("the plan's fault may have moved to another call, since this one fails: %s.%s", moved.Faults[0], advice)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,181 @@
+package servicetest_test
+
+// From a finding to its fix: the parts of a table that a developer runs between two edits.
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/text/live"
+	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+)
+
+func setFlag(t *testing.T, name, value string) {
+	given := flag.Lookup(name).Value.String()
+	t.Cleanup(func() { flag.Set(name, given) })
+	if err := flag.Set(name, value); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// followed returns what the launcher would have shown at once.
+func followed(t *testing.T) (shown func() string) {
+	path := t.TempDir() + "/live"
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv(live.Variable, path)
+	return func() string {
+		text, _ := os.ReadFile(path) // no test expects ""
+		return string(text)
+	}
+}
+
+// paying has a correct step before the one that pay handles.
+func paying(pay func(*session)) opener {
+	return handling(func(s *session, step string) {
+		if step == "pay" {
+			pay(s)
+		} else {
+			s.create("carts", "book")
+		}
+	}, "browse", "pay")
+}
+
+const halfPaid = "POST /pay stops between its writes to mongodb"
+
+func payInTwoWrites(s *session) {
+	if s.create("orders", "book") {
+		s.create("parcels", "book")
+	}
+}
+
+func payAfterAnotherWrite(s *session) {
+	s.create("orders", "log")
+	payInTwoWrites(s)
+}
+
+func payAgainInFull(s *session) {
+	s.create("orders", "book")
+	s.create("parcels", "book")
+}
+
+func TestCommandOfAFindingSaysWhetherItIsFixed(t *testing.T) {
+	options := only(faults.Crash)
+	mustContain(t, printed(t, options, paying(payInTwoWrites)), " -simtest.finding '"+halfPaid+"'\n")
+	setFlag(t, "simtest.finding", halfPaid)
+	known := changed(paying(payInTwoWrites), func(s *servicetest.Service) { s.Known = []string{halfPaid} })
+	doubling := paying(func(s *session) { s.appendOnceIf("", "parcels", "book") })
+	for name, c := range map[string]struct {
+		open opener
+		want []string
+	}{
+		"edited":   {paying(payAfterAnotherWrite), []string{"still there: " + halfPaid, "\ntimeline ", "ended at the first run with that finding"}},
+		"known":    {known, []string{"still there: " + halfPaid}},
+		"fixed":    {paying(payAgainInFull), []string{"gone: " + halfPaid, "passed in part", "only the faults of POST /pay were injected"}},
+		"replaced": {doubling, []string{"gone: " + halfPaid, "in its place, or beside it: a repeat of POST /pay affects parcels"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			shown := followed(t)
+			mustContain(t, printed(t, options, c.open)+shown(), c.want...)
+		})
+	}
+	shown := followed(t)
+	options.Quick = true
+	mustContain(t, printed(t, options, paying(payAgainInFull))+shown(), "not seen, but some of its runs are missing")
+}
+
+func TestStepSelectsItsFaults(t *testing.T) {
+	for step, want := range map[string]string{"POST /browse": "0 findings", "POST /pay": "1 finding"} {
+		setFlag(t, "simtest.step", step)
+		mustContain(t, printed(t, only(faults.Crash), paying(payInTwoWrites)), want, "only the faults of "+step)
+	}
+}
+
+// fatal is a recorder for a Check that ends its test.
+type fatal struct{ *recorder }
+
+func (f fatal) Fatal(values ...any) {
+	fmt.Fprintln(&f.text, values...)
+	runtime.Goexit()
+}
+
+func untilFatal(t *testing.T, open opener) string {
+	documented.Verbose(t, false)
+	f := fatal{&recorder{TB: t}}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		servicetest.Check(f, simtest.Options{}, open)
+	}()
+	<-done
+	return f.text.String()
+}
+
+func TestWrongFocusIsRefused(t *testing.T) {
+	setFlag(t, "simtest.step", "POST /buy")
+	mustContain(t, untilFatal(t, twoWrites), `no fault is injected in "POST /buy"`, `"POST /pay"`)
+	setFlag(t, "simtest.finding", "1")
+	mustContain(t, untilFatal(t, twoWrites), `"1" is not the name of a finding`)
+}
+
+func TestQuickPassFindsTheBugAndSaysWhatItLacks(t *testing.T) {
+	quick := simtest.Options{Quick: true}
+	wantFindings(t, quick, paying(payInTwoWrites), halfPaid)
+	report, err := servicetest.Explore(quick, paying(payAgainInFull))
+	if err != nil || report.Status != simtest.PassedInPart || report.Tried[faults.Freeze] > 0 || report.Tried[faults.LoseReply] == 0 {
+		t.Fatal(report, err)
+	}
+	mustContain(t, report.Cut, "only the likely faults")
+}
+
+func TestFailFastEndsAtTheFirstFinding(t *testing.T) {
+	setFlag(t, "test.failfast", "true")
+	text := printed(t, simtest.Options{}, paying(payInTwoWrites))
+	mustContain(t, text, "finding 1: "+halfPaid, "if api stops between", "-failfast has ended the table")
+	if !regexp.MustCompile(`not checked: \d\d+ planned runs`).MatchString(text) {
+		t.Error(text)
+	}
+}
+
+func TestInterruptReportsWhatWasFound(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("a process cannot interrupt itself")
+	}
+	setFlag(t, "test.failfast", "false")
+	shown := followed(t)
+	own, _ := os.FindProcess(os.Getpid()) // it does not fail on Unix
+	starts := make(chan struct{})
+	defer close(starts)
+	var isSent atomic.Bool
+	go func() { // outside the simulation, while the next run waits
+		for range starts {
+			if strings.Contains(shown(), "found: "+halfPaid+", at ") && !isSent.Swap(true) {
+				own.Signal(os.Interrupt)
+				time.Sleep(200 * time.Millisecond)
+			}
+		}
+	}()
+	text := untilFatal(t, changed(paying(payInTwoWrites), func(*servicetest.Service) { starts <- struct{}{} }))
+	mustContain(t, text, "the table was interrupted", " planned runs")
+	mustContain(t, shown(), "finding 1: "+halfPaid, "if api stops between")
+}
+
+func TestPlanWhoseCallHasMovedPassesOnlyInPart(t *testing.T) {
+	plan := simtest.Options{Plan: wantFindings(t, only(faults.Crash), paying(payInTwoWrites), halfPaid)[0].FullPlan}
+	for want, pay := range map[simtest.Status]func(*session){simtest.PassedInPart: payAfterAnotherWrite, simtest.Passed: payAgainInFull} {
+		if report, err := servicetest.Explore(plan, paying(pay)); err != nil || report.Status != want {
+			t.Errorf("want %s, got %v, %v", want, report, err)
+		}
+	}
+}
