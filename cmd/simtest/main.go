@@ -6,16 +6,25 @@
 //
 // Plain go test builds a simulation test twice, and "simrun test" first has to build all of simrun.
 // This command needs only a part of the standard library, so it is the quickest to a first result.
+//
+// With the word "module", it creates the module for an application's tests in the folder
+// "simulation", or brings that up to date. It takes the application's folder, by default the current
+// one:
+//
+//	go run github.com/fencepost-sim/fencepost/cmd/simtest@latest module
 package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 
 	"github.com/fencepost-sim/fencepost/cmd/internal/gotest"
+	"github.com/fencepost-sim/fencepost/cmd/internal/testmodule"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 )
 
@@ -25,10 +34,22 @@ func run() (status int) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	os.Setenv(shell.LauncherVariable, "1")
-	status, err := gotest.Run(ctx, os.Args[1:], os.Stdout, os.Stderr)
+	status, err := dispatch(ctx, os.Args[1:])
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "simtest:", err)
 		return 2
 	}
 	return status
+}
+
+func dispatch(ctx context.Context, arguments []string) (status int, err error) {
+	switch {
+	case len(arguments) == 0 || arguments[0] != "module":
+		return gotest.Run(ctx, arguments, os.Stdout, os.Stderr)
+	case len(arguments) == 1:
+		return 0, testmodule.Write(ctx, ".", os.Stdout)
+	case len(arguments) == 2 && !strings.HasPrefix(arguments[1], "-"):
+		return 0, testmodule.Write(ctx, arguments[1], os.Stdout)
+	}
+	return 0, errors.New("usage: simtest module [FOLDER OF THE APPLICATION]")
 }

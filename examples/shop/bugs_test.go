@@ -81,8 +81,22 @@ type recorder struct {
 func (r *recorder) Error(values ...any) { fmt.Fprintln(&r.text, values...) }
 func (r *recorder) Log(values ...any)   { r.Error(values...) }
 
-func TestEachBugIsAnOutcome(t *testing.T) {
+func TestTheManualShowsTheFinding(t *testing.T) {
 	long.Only(t, "run")
+	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
+	defer flag.Set("test.failfast", flag.Lookup("test.failfast").Value.String())
+	flag.Set("test.failfast", "true")
+	documented.Verbose(t, true)
+	printed := &recorder{TB: t}
+	servicetest.Check(printed, simtest.Options{}, approved(t, "TestShop", "no-transaction"))
+	const tutorial = "../../docs/guide/applications.md"
+	documented.BlockWith(t, "../../README.md", "finding 1:").ExpectIn(t, printed.text.String())
+	documented.BlockWith(t, tutorial, "finding 1:").ExpectIn(t, printed.text.String())
+	documented.BlockWith(t, tutorial, "without a fault:").ExpectIn(t, printed.text.String())
+}
+
+func TestEachBugIsAnOutcome(t *testing.T) {
+	long.Only(t, "replays")
 	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
 	for _, c := range []struct {
 		test, bug string
@@ -97,23 +111,24 @@ func TestEachBugIsAnOutcome(t *testing.T) {
 		{"TestOrders", "lost-reminder", faults.Crash, "POST mail.example/reminders is missing when: failed call to mail.example, crash"},
 	} {
 		t.Run(c.bug, func(t *testing.T) {
-			if c.bug != "no-transaction" { // the manual shows that one
-				long.Only(t, "replays")
-			}
 			var options simtest.Options // one column is enough, and the whole table takes minutes
 			for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
 				if entry.Kind != c.kind {
 					options.Without = append(options.Without, entry.Kind)
 				}
 			}
-			printed := &recorder{TB: t}
-			servicetest.Check(printed, options, approved(t, c.test, c.bug))
-			if text := printed.text.String(); !strings.Contains(text, "\napprove "+c.want) {
-				t.Errorf("%s: want %q in:\n%s", c.bug, c.want, text)
+			report, err := servicetest.Explore(options, approved(t, c.test, c.bug))
+			if err != nil {
+				t.Fatal(err)
 			}
-			for _, page := range []string{"../../README.md", "../../docs/guide/applications.md"} {
-				if c.bug == "no-transaction" {
-					documented.BlockWith(t, page, "NOT APPROVED: POST mail.example").ExpectIn(t, printed.text.String())
+			for _, f := range report.CrashTable.Findings {
+				t.Log(f.Known)
+			}
+			harm, causes, _ := strings.Cut(c.want, " when: ")
+			for cause := range strings.SplitSeq(causes, ", ") {
+				isWanted := func(e simtest.CrashEnding) bool { return e.Difference == harm && e.Cause == cause && !e.Approved }
+				if !slices.ContainsFunc(report.CrashTable.Endings, isWanted) {
+					t.Errorf("want %q in the %s", c.want, report.CrashTable)
 				}
 			}
 		})

@@ -9,10 +9,10 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/table"
 )
 
-// Check runs the crash table of an application, and fails the test for each outcome that is not
-// approved in the file testdata/simtest/TESTNAME/approved. Its output has the line that approves
-// one under its causes. With FENCEPOST_APPROVE=1 it adds those lines to the file, for you to
-// review.
+// Check runs the crash table of an application, and fails the test for each finding that the file
+// testdata/simtest/TESTNAME/approved does not cover. A finding prints the lines that record it as a
+// known bug, or approve it as harmless. FENCEPOST_APPROVE=known adds the former to the file, and
+// FENCEPOST_APPROVE=1 the latter. The flag -simtest.finding NAME checks whether one is fixed.
 //
 // open is called once for every run. It adds the application's stores to the world, with their
 // prior state. The names client and observer are taken.
@@ -36,8 +36,8 @@ func Check(t testing.TB, options simtest.Options, open func(w *simtest.World) Se
 	simtest.Check(t, tableOnly(options), runs.Build)
 }
 
-// Explore is [simtest.Explore] for an application. The outcomes are in Report.CrashTable.Endings.
-// It reads no file, so approve outcomes in Service.Approved.
+// Explore is [simtest.Explore] for an application. Report.CrashTable has the bugs in Findings, and
+// each outcome in Endings. It reads no file, so use Service.Known and Service.Approved.
 func Explore(options simtest.Options, open func(w *simtest.World) Service) (*simtest.Report, error) {
 	if open == nil {
 		return nil, invalid(errNoAdapter)

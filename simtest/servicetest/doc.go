@@ -30,8 +30,11 @@
 // # Outcomes
 //
 // An outcome is how a settled run differs from its reference, and the cause of that: no fault, a
-// shutdown, a slow call, a failed call, a call whose result is unknown, a lost notification, clock
-// skew or a crash. The state has the rows and the schema of PostgreSQL and SQLite, the documents of
+// shutdown, a slow call, a failed call, a call whose result is unknown, an outage, a lost
+// notification, clock skew or a crash. A finding groups the outcomes of one bug, and is named after
+// the step and the effect with which they begin.
+//
+// The state has the rows and the schema of PostgreSQL and SQLite, the documents of
 // MongoDB, the Redis keys that do not expire, the records of Kafka, the mails, the calls to outside
 // hosts, and whether each request was accepted. Memory, headers and the bodies of answers are not
 // part of it.

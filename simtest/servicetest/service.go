@@ -101,10 +101,12 @@ type Service struct {
 	Caches []string
 
 	// Ignore lists tables and fields that are no part of an outcome, such as "audit_log" or
-	// "jobs.attempts". A * matches anything. Approved lists harmless outcomes with their causes, as
-	// in "POST mail.example/send is repeated when: crash". Both add to the file that [Check] reads.
+	// "jobs.attempts". A * matches anything. Approved lists acceptable harms with their step and
+	// causes, as in "POST mail.example/send is repeated in: POST /pay when: crash". Both add to the
+	// file that [Check] reads.
 	Ignore, Approved []string
-	// Known lists the outcomes that are bugs, but are not fixed yet. They do not fail the test.
+	// Known lists the findings that are bugs, but are not fixed yet, as in
+	// "POST /pay loses receipts when: crash or rarer". They do not fail the test.
 	Known []string
 }
 

@@ -24,6 +24,8 @@ func (m module) built() string {
 		return m.Version
 	case m.Replace.Version == "":
 		return "a folder"
+	case m.Replace.Path == m.Path:
+		return m.Replace.Version
 	}
 	return m.Replace.Path + " " + m.Replace.Version
 }
@@ -33,9 +35,24 @@ type goMod struct {
 	Replace []struct{ Old, New module }
 }
 
-// Differences has an entry for each dependency of some main packages that the go command in a
-// folder builds in another version than their own module does.
+// Difference is a dependency that a test builds in another version than the program ships.
+type Difference struct{ Path, Built, Shipped string }
+
+func (d Difference) String() string {
+	return fmt.Sprintf("%s (%s, not %s)", d.Path, d.Built, d.Shipped)
+}
+
+// Differences is Compare in words.
 func Differences(folder string, programs []string) (all []string, err error) {
+	differences, err := Compare(folder, programs)
+	for _, d := range differences {
+		all = append(all, d.String())
+	}
+	return all, err
+}
+
+// Compare looks at the dependencies of some main packages, as the go command in a folder builds them.
+func Compare(folder string, programs []string) (all []Difference, err error) {
 	for _, program := range programs {
 		var listed []struct{ Module *module }
 		listed, err = run[struct{ Module *module }](folder, "list", "-deps", "-json=Module", "--", program)
@@ -52,11 +69,11 @@ func Differences(folder string, programs []string) (all []string, err error) {
 		}
 		for _, pkg := range listed {
 			if shipped, ok := files[0].selects(pkg.Module); ok && shipped.built() != pkg.Module.built() {
-				all = append(all, fmt.Sprintf("%s (%s, not %s)", shipped.Path, pkg.Module.built(), shipped.built()))
+				all = append(all, Difference{shipped.Path, pkg.Module.built(), shipped.built()})
 			}
 		}
 	}
-	slices.Sort(all)
+	slices.SortFunc(all, func(a, b Difference) int { return strings.Compare(a.String(), b.String()) })
 	return slices.Compact(all), nil
 }
 

@@ -77,7 +77,7 @@ func (s shop) finds(t *testing.T, m mistake) {
 		}
 		mustMatch(t, output, m.window)
 		if m.release == "column" {
-			documented.BlockWith(t, "../../../docs/guide/applications.md", "when: rollout").ExpectIn(t, output)
+			documented.BlockWith(t, "../../../docs/rollouts.md", "rollout, rollback").ExpectIn(t, output)
 		}
 	})
 }

@@ -25,7 +25,7 @@ func otherVersions(app player.Application) []string {
 	case err != nil:
 		return []string{"not checked: whether the test builds the versions that the application ships: " + redact.Text(clip.FirstLine(err.Error()))}
 	case len(differences) > 0:
-		return []string{"built in another version than the application ships: " + strings.Join(differences, ", ")}
+		return []string{"built in another version than the application ships: " + strings.Join(differences, ", ") + `; "go tool simtest module" tries to hold them`}
 	}
 	return nil
 }

@@ -1,0 +1,143 @@
+package testmodule
+
+// What the go command knows about the application.
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
+)
+
+// goIn returns the output of a go command.
+func goIn(ctx context.Context, folder string, arguments ...string) (string, error) {
+	var problem bytes.Buffer
+	command := exec.CommandContext(ctx, "go", arguments...)
+	command.Dir = folder
+	command.Stderr = &problem
+	out, err := command.Output()
+	if err != nil {
+		return "", fmt.Errorf("go %s: %w\n%s", strings.Join(arguments[:2], " "), err, redact.Text(strings.TrimSpace(problem.String())))
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+type version struct{ Path, Version string }
+
+// replacement has an absolute path if New is a folder.
+type replacement struct{ Old, New version }
+
+// modFile is a go.mod or a go.work.
+type modFile struct {
+	Module  version
+	Tool    []version
+	Use     []struct{ DiskPath string }
+	Replace []replacement
+}
+
+// readFile takes "mod" or "work" for the kind.
+func readFile(ctx context.Context, kind, path string) (file modFile, err error) {
+	folder := filepath.Dir(path)
+	text, err := goIn(ctx, folder, kind, "edit", "-json", path)
+	if err != nil {
+		return file, err
+	}
+	err = json.Unmarshal([]byte(text), &file)
+	for i, r := range file.Replace {
+		if r.New.Version == "" {
+			file.Replace[i].New.Path = absolute(folder, r.New.Path)
+		}
+	}
+	return file, err
+}
+
+func absolute(folder, path string) string {
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(folder, path)
+}
+
+type application struct {
+	path, root string
+	// programs has the main packages that the go command can load.
+	programs []string
+	// replacements has the module itself, its workspace and its directives. Of two for one module,
+	// the first holds.
+	replacements              []replacement
+	usesMongoDB, hasWorkspace bool
+}
+
+// findRoot takes a folder of the application or of its test module.
+func findRoot(ctx context.Context, folder string) (string, error) {
+	goMod, err := goIn(ctx, folder, "env", "GOMOD")
+	if err != nil {
+		return "", err
+	}
+	if goMod == "" || goMod == os.DevNull {
+		return "", fmt.Errorf("%s is in no Go module; run this in your application's", folder)
+	}
+	root := filepath.Dir(goMod)
+	if _, err := os.Stat(filepath.Join(root, "..", "go.mod")); err == nil && filepath.Base(root) == Folder {
+		return filepath.Dir(root), nil
+	}
+	return root, nil
+}
+
+func readApplication(ctx context.Context, root string) (*application, error) {
+	file, err := readFile(ctx, "mod", filepath.Join(root, "go.mod"))
+	if err != nil {
+		return nil, err
+	}
+	a := &application{path: file.Module.Path, root: root}
+	if err := a.addWorkspace(ctx); err != nil {
+		return nil, err
+	}
+	a.addModule(file, root)
+	const format = `-f={{if and (eq .Name "main") .GoFiles (not .Incomplete)}}{{.ImportPath}} {{.Deps}}{{end}}`
+	listed, err := goIn(ctx, root, "list", "-e", format, "./...")
+	for line := range strings.Lines(listed) {
+		program, imports, _ := strings.Cut(line, " ")
+		a.programs = append(a.programs, program)
+		a.usesMongoDB = a.usesMongoDB || strings.Contains(imports, "go.mongodb.org/")
+	}
+	if err == nil && len(a.programs) == 0 {
+		err = fmt.Errorf("%s has no main package that the go command can load; see \"go build ./...\"", a.path)
+	}
+	return a, err
+}
+
+func (a *application) addModule(file modFile, root string) {
+	a.replacements = append(a.replacements, replacement{version{Path: file.Module.Path}, version{Path: root}})
+	a.replacements = append(a.replacements, file.Replace...)
+}
+
+func (a *application) addWorkspace(ctx context.Context) error {
+	path, err := goIn(ctx, a.root, "env", "GOWORK")
+	if err != nil || path == "" {
+		return err
+	}
+	work, err := readFile(ctx, "work", path)
+	if err != nil {
+		return err
+	}
+	a.hasWorkspace = true
+	a.replacements = work.Replace
+	for _, use := range work.Use {
+		root := absolute(filepath.Dir(path), use.DiskPath)
+		file, err := readFile(ctx, "mod", filepath.Join(root, "go.mod"))
+		if err != nil {
+			return err
+		}
+		if root != filepath.Join(a.root, Folder) {
+			a.addModule(file, root)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,242 @@
+// Package testmodule gives an application a module for its simulation tests, which builds the
+// dependencies in the versions that the application ships. Go would raise them to Fencepost's, and a
+// test would then judge a program that nobody runs.
+package testmodule
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/shipped"
+)
+
+const (
+	// Folder is that of the test module, in the application's.
+	Folder    = "simulation"
+	fencepost = "github.com/fencepost-sim/fencepost"
+	// mark ends each directive that an update writes anew. All others are the user's.
+	mark = " // as shipped"
+)
+
+var marked = regexp.MustCompile(`(?m)^.*=>.*` + mark + `\r?\n`)
+
+const firstTest = `package simulation
+
+import (
+	"testing"
+
+	"` + fencepost + `/simtest"
+	_ "` + fencepost + `/simtest/servicetest" // so that go.mod has what your first test needs
+	_ "` + fencepost + `/simtest/simpostgres"
+)
+
+func TestMain(m *testing.M) { simtest.Main(m) }
+`
+
+type module struct {
+	*application
+	folder string
+	out    io.Writer
+}
+
+// Write creates the test module of the application in a folder, or brings it up to date. After an
+// error, its files are as they were. It changes GOWORK for this process.
+func Write(ctx context.Context, folder string, out io.Writer) error {
+	if os.Getenv("GOWORK") == "off" { // that is meant for the test module
+		os.Unsetenv("GOWORK")
+	}
+	root, err := findRoot(ctx, folder)
+	if err != nil {
+		return err
+	}
+	app, err := readApplication(ctx, root)
+	if err != nil {
+		return err
+	}
+	os.Setenv("GOWORK", "off")
+	m := module{app, filepath.Join(root, Folder), out}
+	if err := m.checkFolder(); err != nil {
+		return err
+	}
+	if err := m.atomically(ctx, m.update); err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "%s is ready. Run your tests there with: go tool simtest\n", m.folder)
+	if app.hasWorkspace {
+		fmt.Fprintln(out, "Set GOWORK=off there, since the module is no part of your workspace.")
+	}
+	return nil
+}
+
+func (m module) file(name string) string { return filepath.Join(m.folder, name) }
+
+// checkFolder keeps a package of the application from being cut out of its module.
+func (m module) checkFolder() error {
+	entries, _ := os.ReadDir(m.folder) // it may not exist
+	text, _ := os.ReadFile(m.file("go.mod"))
+	if len(entries) > 0 && !strings.Contains(string(text), fencepost) {
+		return fmt.Errorf("%s exists, and is no module that uses Fencepost; move it away first", m.folder)
+	}
+	return os.MkdirAll(m.folder, 0o777)
+}
+
+// atomically takes back a change that fails.
+func (m module) atomically(ctx context.Context, change func(context.Context) error) error {
+	saved := map[string][]byte{}
+	for _, name := range []string{"go.mod", "go.sum", "main_test.go"} {
+		text, err := os.ReadFile(m.file(name))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		saved[m.file(name)] = text
+	}
+	err := change(ctx)
+	if err == nil {
+		return nil
+	}
+	for path, text := range saved {
+		if text == nil {
+			err = errors.Join(err, os.RemoveAll(path))
+		} else {
+			err = errors.Join(err, os.WriteFile(path, text, 0o666))
+		}
+	}
+	return err
+}
+
+func (m module) update(ctx context.Context) error {
+	text, err := os.ReadFile(m.file("go.mod"))
+	if errors.Is(err, fs.ErrNotExist) {
+		text = fmt.Appendf(nil, "module %s/%s\n\ngo 1.26.0\n\n%s\n", m.path, Folder, ownSource())
+		err = os.WriteFile(m.file("main_test.go"), []byte(firstTest), 0o666)
+	}
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(m.file("go.mod"), marked.ReplaceAll(text, nil), 0o666); err != nil {
+		return err
+	}
+	if err := m.setTools(ctx); err != nil {
+		return err
+	}
+	if err := m.replace(ctx, m.replacements); err != nil {
+		return err
+	}
+	return m.holdVersions(ctx)
+}
+
+// ownSource returns the directive that selects the Fencepost from which this command was built.
+func ownSource() string {
+	if info, known := debug.ReadBuildInfo(); known && info.Main.Sum != "" {
+		return "require " + fencepost + " " + info.Main.Version
+	}
+	_, file, _, _ := runtime.Caller(0)
+	if !filepath.IsAbs(file) { // with -trimpath, go mod tidy takes the latest version
+		return ""
+	}
+	return fmt.Sprintf("replace %s => %q", fencepost, filepath.ToSlash(filepath.Join(file, "../../../..")))
+}
+
+// setTools lists the programs, so that go mod tidy keeps their dependencies.
+func (m module) setTools(ctx context.Context) error {
+	file, err := readFile(ctx, "mod", m.file("go.mod"))
+	if err != nil {
+		return err
+	}
+	edit := []string{"mod", "edit", "-tool=" + fencepost + "/cmd/simtest"}
+	for _, tool := range file.Tool {
+		folder, isOwn := strings.CutPrefix(tool.Path, m.path+"/")
+		if _, err := os.Stat(filepath.Join(m.root, folder)); isOwn && err != nil {
+			edit = append(edit, "-droptool="+tool.Path)
+		}
+	}
+	for _, program := range m.programs {
+		edit = append(edit, "-tool="+program)
+	}
+	_, err = goIn(ctx, m.folder, edit...)
+	return err
+}
+
+// replace adds directives for the modules that have none yet, and tidies the file.
+func (m module) replace(ctx context.Context, all []replacement) error {
+	file, err := readFile(ctx, "mod", m.file("go.mod"))
+	if err != nil {
+		return err
+	}
+	text, err := os.ReadFile(m.file("go.mod"))
+	if err != nil {
+		return err
+	}
+	for _, r := range all {
+		if slices.ContainsFunc(file.Replace, func(other replacement) bool { return other.Old == r.Old }) {
+			continue
+		}
+		file.Replace = append(file.Replace, r)
+		if relative, err := filepath.Rel(m.folder, r.New.Path); err == nil {
+			r.New.Path = filepath.ToSlash(relative)
+		}
+		text = fmt.Appendf(text, "\nreplace %s %s => %q %s%s\n", r.Old.Path, r.Old.Version, r.New.Path, r.New.Version, mark)
+	}
+	if err := os.WriteFile(m.file("go.mod"), text, 0o666); err != nil {
+		return err
+	}
+	_, err = goIn(ctx, m.folder, "mod", "tidy")
+	return err
+}
+
+// holdVersions takes back what Go has raised, and names what must stay raised.
+func (m module) holdVersions(ctx context.Context) error {
+	raised, err := shipped.Compare(m.folder, m.programs)
+	if err != nil || len(raised) == 0 {
+		return err
+	}
+	fmt.Fprintf(m.out, "Go has raised %d of your dependencies. Checking that Fencepost builds with your versions.\n", len(raised))
+	m.hold(ctx, raised)
+	left, err := shipped.Compare(m.folder, m.programs)
+	for _, d := range left {
+		fmt.Fprintln(m.out, "built in another version than the application ships:", d)
+	}
+	return errors.Join(err, ctx.Err())
+}
+
+// hold bisects the dependencies, since one that cannot be held should not cost the others.
+func (m module) hold(ctx context.Context, raised []shipped.Difference) {
+	var held []replacement
+	for _, d := range raised {
+		held = append(held, replacement{version{Path: d.Path}, version{d.Path, d.Shipped}})
+	}
+	err := m.atomically(ctx, func(ctx context.Context) error {
+		if err := m.replace(ctx, held); err != nil {
+			return err
+		}
+		return m.build(ctx)
+	})
+	if half := len(raised) / 2; err != nil && half > 0 {
+		m.hold(ctx, raised[:half])
+		m.hold(ctx, raised[half:])
+	}
+}
+
+// build compiles the tests and the programs. As go tool simtest does, it leaves out the engine and its
+// dependencies if it can.
+func (m module) build(ctx context.Context) error {
+	list := []string{"list", "-export"}
+	if !m.usesMongoDB {
+		list = append(list, "-tags=fencepost_core")
+	}
+	if _, err := goIn(ctx, m.folder, slices.Concat(list, []string{"-test", "./..."})...); err != nil {
+		return err
+	}
+	_, err := goIn(ctx, m.folder, slices.Concat(list, m.programs)...)
+	return err
+}

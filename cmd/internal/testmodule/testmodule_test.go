@@ -1,0 +1,94 @@
+package testmodule
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/core/shipped"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
+)
+
+func withFiles(t *testing.T, files map[string]string) (root string) {
+	t.Setenv("GOWORK", "")
+	root = t.TempDir()
+	for name, text := range files {
+		path := filepath.Join(root, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return root
+}
+
+func mustGo(t *testing.T, folder string, arguments ...string) string {
+	t.Helper()
+	out, err := goIn(t.Context(), folder, arguments...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+func TestModuleFollowsTheVersionsOfItsApplication(t *testing.T) {
+	long.Only(t, "run")
+	const uuid = "github.com/google/uuid"
+	root := withFiles(t, map[string]string{
+		"go.mod":          "module example.com/shop/v2\n\ngo 1.24\n\nreplace example.com/tax => ./tax\n",
+		"cmd/api/main.go": "package main\n\nimport _ \"example.com/tax\"\nimport _ \"" + uuid + "\"\n\nfunc main() {}\n",
+		"tax/go.mod":      "module example.com/tax\n",
+		"tax/tax.go":      "package tax\n",
+	})
+	own := filepath.Join(root, Folder)
+	for _, c := range []struct{ from, version string }{{root, "v1.5.0"}, {own, "v1.6.0"}} {
+		mustGo(t, root, "mod", "edit", "-require="+uuid+"@"+c.version)
+		mustGo(t, root, "mod", "tidy")
+		if err := Write(t.Context(), c.from, io.Discard); err != nil {
+			t.Fatal(err)
+		}
+		built := mustGo(t, own, "list", "-f={{.Dir}}", uuid)
+		differences, err := shipped.Compare(own, []string{"example.com/shop/v2/cmd/api"})
+		if !strings.HasSuffix(built, c.version) || len(differences) > 0 || err != nil {
+			t.Errorf("want %s, got %s, %v, %v", c.version, built, differences, err)
+		}
+	}
+}
+
+const emptyMain = "package main\n\nfunc main() {}\n"
+
+func TestModulesOfAWorkspaceAreReplaced(t *testing.T) {
+	root := withFiles(t, map[string]string{
+		"go.work": "go 1.24\n\nuse ./shop\nuse ./tax\n", "shop/go.mod": "module shop\n", "shop/main.go": emptyMain, "tax/go.mod": "module tax\n",
+	})
+	app, err := readApplication(t.Context(), filepath.Join(root, "shop"))
+	isOfTax := func(r replacement) bool { return r.Old.Path == "tax" && filepath.Base(r.New.Path) == "tax" }
+	if err != nil || !slices.ContainsFunc(app.replacements, isOfTax) {
+		t.Error(app, err)
+	}
+}
+
+func TestNothingIsLostAfterAnError(t *testing.T) {
+	const broken = "module shop/simulation\n\nreplace shop => .. // as shipped\nrequire " + fencepost + "\n"
+	for want, files := range map[string]map[string]string{
+		"is in no Go module":  {},
+		"has no main package": {"go.mod": "module shop\n"},
+		"move it away first":  {"go.mod": "module shop\n", "main.go": emptyMain, "simulation/main_test.go": "package simulation\n"},
+		"usage: require":      {"go.mod": "module shop\n", "main.go": emptyMain, "simulation/go.mod": broken},
+	} {
+		root := withFiles(t, files)
+		if err := Write(t.Context(), root, io.Discard); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("want %q, got %v", want, err)
+		}
+		for name, before := range files {
+			if after, _ := os.ReadFile(filepath.Join(root, name)); string(after) != before {
+				t.Errorf("%s is now %q", name, after)
+			}
+		}
+	}
+}
