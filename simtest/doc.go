@@ -87,6 +87,8 @@
 //	-simtest.seed N, -simtest.plan LINE   run one plan, and show what it prints; LINE may repeat
 //	-simtest.keepgoing                    go on after a violation, to reach a later one
 //	-simtest.check N                      run only the test's Nth Check
+//	-simtest.finding NAME                 say whether that finding of an application is fixed
+//	-simtest.step ROUTE                   inject only the faults of that step of an application
 //	-simtest.break STEP                   stop a debugger before that step of the plan's run
 //	-simtest.report DIR                   write a page for each failure
 //	-simtest.untried                      with -v, say why each kind of fault was not tried

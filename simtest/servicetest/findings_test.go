@@ -103,26 +103,38 @@ func TestLinesSurviveOrdinaryChanges(t *testing.T) {
 			s.set("orders", "book", bson.M{"status": "paid", "paid_at": time.Now()})
 		}
 	}, "browse", "pay")
-	old := wantFindings(t, only(faults.Crash), before, "POST /pay stops between its writes to mongodb")
+	old := wantFindings(t, only(faults.Crash), before, "POST /pay stops halfway and loses jobs, orders")
 	wantFindings(t, only(faults.Crash), knowing(old, after))
 	wantFindings(t, only(faults.Crash), approving(old, after))
 }
 
-func TestWorseHarmAtTheSamePlaceIsKnownButNotApproved(t *testing.T) {
-	writing := func(collections ...string) opener {
-		return handling(func(s *session, _ string) {
-			if s.create("orders", "book") {
-				for _, collection := range collections {
-					s.create(collection, "book")
-				}
+func TestKnownLineCoversWhatFollowsButNoFurtherWindow(t *testing.T) {
+	shipping := func(in string) opener {
+		return handling(func(s *session, step string) {
+			isDue := step == "ship" && s.read("log", "book") != document{}
+			if step == "pay" && s.create("orders", "book") {
+				s.create("log", "book")
+				isDue = true
 			}
-		}, "pay")
+			if isDue && step == in {
+				s.create("parcels", "book")
+			}
+		}, "pay", "ship")
 	}
-	old := findingsOf(t, only(faults.Crash), writing("log"))
-	wantFindings(t, only(faults.Crash), knowing(old, writing("log", "parcels")))
-	wantFindings(t, only(faults.Crash), approving(old, writing("log", "parcels")), old[0].Name)
+	old := findingsOf(t, only(faults.Crash), shipping(""))
+	wantFindings(t, only(faults.Crash), knowing(old, shipping("ship")))
+	wantFindings(t, only(faults.Crash), approving(old, shipping("ship")), old[0].Name)
+	wantFindings(t, only(faults.Crash), knowing(old, shipping("pay")), "POST /pay stops halfway and loses parcels")
 }
 
+func TestRenamedRouteIsNoFixedBug(t *testing.T) {
+	withFile(t, "  a bug?    known POST /old stops halfway and loses redis:order when: crash or rarer\n")
+	text := printed(t, only(faults.Crash), twoWrites)
+	mustContain(t, text, "finding 1: POST /pay", "matches no outcome: line 1")
+	if strings.Contains(text, "is gone") {
+		t.Error(text)
+	}
+}
 func TestOutageIsRarerThanOneFailedCall(t *testing.T) {
 	trying := func(tries int) opener {
 		return onRedis(func(db *redis.Client, r *http.Request) error {
@@ -158,7 +170,7 @@ func TestRepeatIsOneFindingAndWhatElseIsMissingAnother(t *testing.T) {
 		t.Errorf("want one outcome, without a fault: %q", lines)
 	}
 	both := appending("debits", "credits")
-	found := wantFindings(t, only(faults.Crash), both, "POST /transfer stops between its writes to mongodb", "a repeat of POST /transfer affects credits, debits")
+	found := wantFindings(t, only(faults.Crash), both, "POST /transfer stops halfway and loses credits", "a repeat of POST /transfer affects credits, debits")
 	wantFindings(t, only(faults.Crash), approving(found[1:], both), found[0].Name)
 	wantFindings(t, only(faults.Crash), knowing(found[1:], both), found[0].Name)
 }

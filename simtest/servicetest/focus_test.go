@@ -52,7 +52,7 @@ func paying(pay func(*session)) opener {
 	}, "browse", "pay")
 }
 
-const halfPaid = "POST /pay stops between its writes to mongodb"
+const halfPaid = "POST /pay stops halfway and loses parcels"
 
 func payInTwoWrites(s *session) {
 	if s.create("orders", "book") {

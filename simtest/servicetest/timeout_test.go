@@ -70,7 +70,7 @@ func TestTableThatIsCutStillHasItsWindows(t *testing.T) {
 		}
 	}))
 	mustContain(t, r.text.String(), "since the test's -timeout was near", " planned runs")
-	mustShow(t, r.text.String(), `finding 1: POST /pay stops between its writes to redis
+	mustShow(t, r.text.String(), `finding 1: POST /pay stops halfway and loses redis:order
 		if api stops between
 		{record}… SETNX seen 1 done
 		{effect} SET order … never sent`)

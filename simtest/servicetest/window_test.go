@@ -72,14 +72,14 @@ func TestOneBugIsToldOnceWithItsCauses(t *testing.T) {
 	defer flag.Set("simtest.report", flag.Lookup("simtest.report").Value.String())
 	flag.Set("simtest.report", folder)
 	text := printed(t, only(faults.Crash, faults.LoseCall), twoWrites)
-	mustShow(t, text, `finding 1: POST /pay stops between its writes to redis
+	mustShow(t, text, `finding 1: POST /pay stops halfway and loses redis:order
 		if api stops between
 		{record}… SETNX seen 1 done
 		{effect} SET order … never sent
 		harm redis:order lacks its element
 		when failed call to redis, outage of redis, crash
 		usual fix one transaction: …
-		known POST /pay stops between its writes to redis when: failed call or rarer
+		known POST /pay stops halfway and loses redis:order when: failed call or rarer
 		1 finding in …
 		not checked: 9 fault types. …`)
 	if strings.Count(text, "SET order") != 1 || strings.Count(text, "\n") > 20 {
@@ -95,7 +95,7 @@ func TestOneBugIsToldOnceWithItsCauses(t *testing.T) {
 	if err != nil || strings.Contains(string(html), "<b>paid") {
 		t.Fatal("the page is missing, or has a value as markup:", err)
 	}
-	mustShow(t, string(html), `<a href="#finding-0">POST /pay stops between …
+	mustShow(t, string(html), `<a href="#finding-0">POST /pay stops halfway …
 		<mark> return generatedSet(db, …← never sent…`)
 }
 

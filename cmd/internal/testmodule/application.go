@@ -107,9 +107,6 @@ func readApplication(ctx context.Context, root string) (*application, error) {
 		a.programs = append(a.programs, program)
 		a.usesMongoDB = a.usesMongoDB || strings.Contains(imports, "go.mongodb.org/")
 	}
-	if err == nil && len(a.programs) == 0 {
-		err = fmt.Errorf("%s has no main package that the go command can load; see \"go build ./...\"", a.path)
-	}
 	return a, err
 }
 

@@ -72,6 +72,9 @@ func Write(ctx context.Context, folder string, out io.Writer) error {
 		return err
 	}
 	fmt.Fprintf(out, "%s is ready. Run your tests there with: go tool simtest\n", m.folder)
+	if len(app.programs) == 0 {
+		fmt.Fprintf(out, "No version is held, since %s has no main package that \"go build ./...\" can load.\n", app.path)
+	}
 	if app.hasWorkspace {
 		fmt.Fprintln(out, "Set GOWORK=off there, since the module is no part of your workspace.")
 	}

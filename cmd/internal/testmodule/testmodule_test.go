@@ -76,10 +76,9 @@ func TestModulesOfAWorkspaceAreReplaced(t *testing.T) {
 func TestNothingIsLostAfterAnError(t *testing.T) {
 	const broken = "module shop/simulation\n\nreplace shop => .. // as shipped\nrequire " + fencepost + "\n"
 	for want, files := range map[string]map[string]string{
-		"is in no Go module":  {},
-		"has no main package": {"go.mod": "module shop\n"},
-		"move it away first":  {"go.mod": "module shop\n", "main.go": emptyMain, "simulation/main_test.go": "package simulation\n"},
-		"usage: require":      {"go.mod": "module shop\n", "main.go": emptyMain, "simulation/go.mod": broken},
+		"is in no Go module": {},
+		"move it away first": {"go.mod": "module shop\n", "main.go": emptyMain, "simulation/main_test.go": "package simulation\n"},
+		"usage: require":     {"go.mod": "module shop\n", "main.go": emptyMain, "simulation/go.mod": broken},
 	} {
 		root := withFiles(t, files)
 		if err := Write(t.Context(), root, io.Discard); err == nil || !strings.Contains(err.Error(), want) {

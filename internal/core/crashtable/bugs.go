@@ -49,13 +49,19 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 			What: run.What, Ending: run.ending.Line(), FullPlan: run.trial.Key(),
 		},
 		Crash: writeOf(plainest.Symptoms()), Name: outcome.NameOf(group.Origins), IsKnown: group.Status == outcome.Known,
-		Harms: worst.Harms(), Known: group.KnownLine(), Approved: group.ApproveLines(),
+		Harms: plainest.Harms(), Known: group.KnownLine(), Approved: group.ApproveLines(),
 		example: run.ending,
 		harm:    window.Harm{Subjects: plainest.Outcome().Subjects(), Peer: plainest.Cause().Peer, IsLoss: shape == outcome.Stops || shape == outcome.Loses},
 	}
 	f.Headline = headlineOf(group.Origins)
 	f.Fix, f.FixURL = usualFix(group)
-	for _, d := range worst.Outcome() {
+	if extentOf(worst) > extentOf(plainest) {
+		f.Worst = worst.Harms()
+	}
+	for _, call := range f.Crash.Calls {
+		f.harm.Code = append(f.harm.Code, call.At)
+	}
+	for _, d := range plainest.Outcome() {
 		f.Diff = append(f.Diff, d.Diff...)
 	}
 	for _, cause := range group.Causes {
@@ -142,7 +148,7 @@ func usualFix(f *outcome.Finding) (fix, url string) {
 	case o.Shape == outcome.Loses && isOutside:
 		return "an outbox that tries until the call succeeds", fixesPage + "a-write-and-an-outside-call"
 	case o.Shape == outcome.Duplicates && isOutside:
-		return "an idempotency key for the call", fixesPage + "a-write-and-an-outside-call"
+		return "an idempotency key that is the same in every attempt", fixesPage + "a-write-and-an-outside-call"
 	}
 	return "", ""
 }

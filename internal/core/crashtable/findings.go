@@ -31,7 +31,9 @@ type Finding struct {
 	Headline string `json:"headline,omitempty"`
 	// IsKnown says that the user has recorded the bug, so that it does not fail the test.
 	IsKnown bool `json:"is_known,omitempty"`
-	// Harms has the clauses of the worst run, and Diff the values that differ in it.
+	// Harms has the clauses of the run in the window, and Diff the values that differ in it. Worst has
+	// those of the run that does most harm, if that is another.
+	Worst []string `json:"worst,omitempty"`
 	Harms []string `json:"harms,omitempty"`
 	Diff  []string `json:"diff,omitempty"`
 	// Causes has the most ordinary one first.

@@ -42,6 +42,7 @@ func (f Finding) Story() string {
 	text := f.Headline + "\n" + f.Crash.String()
 	text += labelled("harm", firstOf(f.Harms, maxHarms, "differences")...)
 	text += labelled("", firstOf(f.Diff, maxValues, "values")...)
+	text += labelled("at worst", firstOf(f.Worst, maxHarms, "differences")...)
 	text += labelled("when", strings.Join(f.Causes, ", "))
 	if f.Fix != "" {
 		text += labelled("usual fix", f.Fix+": "+f.FixURL)
@@ -55,7 +56,7 @@ func (f Finding) Story() string {
 // Choices has the lines that would let the test pass with the finding.
 func (f Finding) Choices() string {
 	approvals := firstOf(f.linesFor(outcome.Approve), maxApprovals, "lines, which -v shows")
-	return labelled("a bug?", f.linesFor(outcome.Know)...) + labelled("harmless?", approvals...)
+	return labelled(outcome.KnowLabel, f.linesFor(outcome.Know)...) + labelled(outcome.ApproveLabel, approvals...)
 }
 
 func (f Finding) linesFor(verb string) (lines []string) {

@@ -35,6 +35,9 @@ const (
 	Ignore  = "ignore"
 )
 
+// The labels that a finding prints before its lines. A user may copy those too.
+const KnowLabel, ApproveLabel = "a bug?", "harmless?"
+
 // Approvals is what the user has said of a test's outcomes. The zero value approves nothing.
 type Approvals struct {
 	Ignored Ignored
@@ -59,7 +62,11 @@ func (l *line) String() string {
 func (a *Approvals) Parse(text string) error {
 	for number, content := range textfile.Lines(text) {
 		content, _, _ = strings.Cut(content, "#")
-		verb, rest, _ := strings.Cut(strings.Join(strings.Fields(content), " "), " ")
+		content = strings.Join(strings.Fields(content), " ")
+		for _, label := range []string{KnowLabel, ApproveLabel} {
+			content = strings.TrimPrefix(content, label+" ")
+		}
+		verb, rest, _ := strings.Cut(content, " ")
 		if err := a.add(&line{number, strings.ToLower(verb), rest}); err != nil {
 			return fmt.Errorf("line %d: %w", number, err)
 		}

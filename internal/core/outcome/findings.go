@@ -118,7 +118,7 @@ func joinedPlaces(verdicts []*Verdict) func(Origin) Origin {
 }
 
 func compareOrigins(a, b Origin) int {
-	return cmp.Or(cmp.Compare(a.Shape, b.Shape), strings.Compare(a.Name(), b.Name()))
+	return cmp.Or(cmp.Compare(a.Shape, b.Shape), strings.Compare(strings.ToLower(a.Name()), strings.ToLower(b.Name())))
 }
 
 func (f *Finding) add(index int, v *Verdict, symptom int) {

@@ -17,7 +17,7 @@ type Shape int
 
 // The shapes.
 const (
-	// Stops has made some of its writes to the store Effect, and not the others.
+	// Stops has made only some of its writes to one store. Effect is the first that it has lost.
 	Stops Shape = iota + 1
 	// Loses has lost Effect, and perhaps what would have followed it.
 	Loses
@@ -57,7 +57,7 @@ func (o Origin) subject() string {
 	}
 	switch o.Shape {
 	case Stops:
-		return who + " stops between its writes to "
+		return who + " stops halfway and loses "
 	case Loses:
 		return who + " loses "
 	case MeetsVersion:
@@ -75,7 +75,7 @@ func (o Origin) subject() string {
 }
 
 // originName matches the words of subject, and captures the effects after them.
-var originName = regexp.MustCompile(`^(.+? (?:stops between its writes to|loses|meets the other version at|races with .+? on|repeats|affects|changes) )(.+)$`)
+var originName = regexp.MustCompile(`^(.+? (?:stops halfway and loses|loses|meets the other version at|races with .+? on|repeats|affects|changes) )(.+)$`)
 
 // Name identifies the origin in a known line.
 func (o Origin) Name() string { return o.subject() + o.Effect }
@@ -130,10 +130,9 @@ func ParseName(text string) (names []string, err error) {
 // its own, whereas one transaction covers all the records of a piece of work.
 func (o Origin) Place() Origin {
 	switch o.Shape {
-	case MeetsVersion, Races, Resent:
+	case Stops, MeetsVersion, Races, Resent:
 		o.Effect = ""
-	case Duplicates, Alters:
-		o.Shape = Duplicates
+	case Duplicates:
 		if state.HostOf(o.Effect) == "" {
 			o.Effect = ""
 		}

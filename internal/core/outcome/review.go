@@ -83,7 +83,9 @@ func (r *Review) addUnused(rules, unused []*rule, verdicts []*Verdict) {
 	} else if near := nearestTo(l.rest, verdicts); near != "" && !rules[0].namesOrigin {
 		subject += "\n  the nearest outcome: " + near
 	}
-	if l.verb != Know || (isPart && rules[0].namesOrigin) {
+	// A new finding may be the known bug under another name, as after the change of a route.
+	hasNew := slices.ContainsFunc(verdicts, func(v *Verdict) bool { return v.Status == NotApproved })
+	if l.verb != Know || hasNew || (isPart && rules[0].namesOrigin) {
 		r.Unmatched = append(r.Unmatched, "matches no outcome: "+subject)
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
@@ -16,6 +17,13 @@ type Harm struct {
 	Peer string
 	// IsLoss says that work is missing.
 	IsLoss bool
+	// Code has the innermost lines from which a run without faults has the first effect that differs.
+	Code []finding.Source
+}
+
+func (h Harm) beginsAt(s *step) bool {
+	isSame := func(a, b finding.Source) bool { return a.Path == b.Path && a.Line == b.Line }
+	return len(h.Code) > 0 && slices.EqualFunc(h.Code, s.lines[:min(len(h.Code), len(s.lines))], isSame)
 }
 
 func (h Harm) isAbout(s *step) bool {

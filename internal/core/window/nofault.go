@@ -72,7 +72,7 @@ func (t *Trace) actsAlike(stale, read, write *step) *step {
 func (t *Trace) Declined(harm Harm) Window {
 	calls := filter(t.steps, func(s *step) bool { return s.isDeclined })
 	named := first(calls, func(s *step) bool { return s.Peer == harm.Peer })
-	declined := cmp.Or(named, first(calls, func(*step) bool { return true }))
+	declined := cmp.Or(first(calls, harm.beginsAt), named, first(calls, func(*step) bool { return true }))
 	if declined == nil {
 		return Window{}
 	}
@@ -98,7 +98,10 @@ func (t *Trace) Repeated(harm Harm) Window {
 	isNamed := func(s *step) bool {
 		return harm.isAbout(s) && s.Backend != faultspec.Network
 	}
+	anyText := func(string) string { return "" }
 	again := cmp.Or(
+		first(effects, func(s *step) bool { return harm.beginsAt(s) && earlier(s, strings.TrimSpace) != nil }),
+		first(effects, func(s *step) bool { return harm.beginsAt(s) && earlier(s, anyText) != nil }),
 		first(effects, func(s *step) bool { return isNamed(s) && earlier(s, strings.TrimSpace) != nil }),
 		first(effects, func(s *step) bool { return isNamed(s) && earlier(s, finding.Pattern) != nil }),
 		first(effects, func(s *step) bool { return s.IsToHost() && earlier(s, strings.TrimSpace) != nil }),
@@ -106,6 +109,6 @@ func (t *Trace) Repeated(harm Harm) Window {
 	if again == nil {
 		return Window{}
 	}
-	once := cmp.Or(earlier(again, strings.TrimSpace), earlier(again, finding.Pattern))
+	once := cmp.Or(earlier(again, strings.TrimSpace), earlier(again, finding.Pattern), earlier(again, anyText))
 	return t.window("without any fault, this call is made twice", once, again, done(once), entry{again, "sent again"})
 }

@@ -117,25 +117,32 @@ func (t *tracer) nameLoss(step int, group []*item) bool {
 		first = writes[i]
 	}
 	origin := t.at(step, first, outcome.Loses, l.sources[0])
-	code := first.Code
 	answer := slices.IndexFunc(group, func(it *item) bool { return it.step == step && it.difference.Kind == outcome.OtherAnswer })
-	if done, ok := l.halfDone(writes, first, s.IsBroken); ok {
-		origin = t.at(step, first, outcome.Stops, done.Store)
-		code = done.Code
-	} else if answer >= 0 && !s.IsAccepted && !slices.Contains(l.isLost, false) { // it has not even begun
+	if l.isHalfDone(writes, first, s.IsBroken) {
+		origin.Shape = outcome.Stops
+	} else if answer >= 0 && !s.IsAccepted && !l.hasBegun(writes) {
 		origin = t.unrecorded(step, group[answer])
 	}
 	for _, it := range group {
 		it.Origin = origin
-		it.Code = code
+		it.Code = first.Code
 	}
 	return true
 }
 
-// halfDone looks at the piece of work that has lost a write. It returns its first write to a store
-// that has got only some of them. The work must have broken off, and not just have skipped a write: a
+func (l loss) hasBegun(writes []Write) bool {
+	for i, w := range writes {
+		if !l.isLost[i] && !w.IsIgnored {
+			return true
+		}
+	}
+	return false
+}
+
+// isHalfDone looks at the piece of work that has lost a write. It reports whether a store has got
+// only some of its writes. The work must have broken off, and not just have skipped a write: a
 // handler shows that by its answer, and a worker by the loss of its last write.
-func (l loss) halfDone(writes []Write, lost Write, isBroken bool) (done Write, ok bool) {
+func (l loss) isHalfDone(writes []Write, lost Write, isBroken bool) bool {
 	isOfPiece := func(w Write) bool { return w.worker() == lost.worker() && w.IsTimed == lost.IsTimed }
 	lacks := map[string]bool{} // by store
 	for i, w := range writes {
@@ -149,8 +156,8 @@ func (l loss) halfDone(writes []Write, lost Write, isBroken bool) (done Write, o
 	}
 	for i, w := range writes {
 		if isOfPiece(w) && lacks[w.Store] && !l.isLost[i] {
-			return w, true
+			return true
 		}
 	}
-	return Write{}, false
+	return false
 }

@@ -108,7 +108,13 @@ func (t *Task) refine() {
 		}
 	}
 	slices.Sort(unexplained)
-	opaque := max(0, slices.IndexFunc(calls, func(w Write) bool { return w.Target == "" }))
+	opaque := slices.IndexFunc(calls, func(w Write) bool { return w.Target == "" })
+	for i, w := range slices.Backward(calls) {
+		// Any statement may have a trigger. As the last write, its table gives no other loss its name.
+		if opaque < 0 && w.Store != "" {
+			opaque = i
+		}
+	}
 	for i, w := range calls {
 		if t.leadsSomewhere(w, calls) {
 			t.Writes = append(t.Writes, w)
