@@ -50,6 +50,7 @@ func (s *worldSearch) runner() *runner.Runner {
 	r := &runner.Runner{
 		Search:       s,
 		Given:        s.options.Plan != "",
+		SkipKept:     *focusFinding != "", // that of another bug would fail before there is an answer
 		Plans:        runner.FolderOf(s.t.Name()),
 		ShrinkBudget: s.shrinkBudget,
 		Shrinking:    s.announceShrinking,

@@ -191,7 +191,7 @@ func TestKnownBugIsListedBesideAWiderApproval(t *testing.T) {
 		s.Approved = []string{lostMail}
 		s.Known = []string{lostMail + " when: crash"}
 	}))
-	mustContain(t, text, "known bug: POST /pay loses POST mail.example/send when: crash", "approve "+lostMail+" when: failed call to mail.example\n")
+	mustContain(t, text, "known bug: "+lostMail+" when: crash", "approve "+lostMail+" when: failed call to mail.example\n")
 }
 
 func TestAllFindingsCanBeRecordedAsKnown(t *testing.T) {

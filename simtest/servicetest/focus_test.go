@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/signal"
 	"regexp"
 	"runtime"
 	"strings"
@@ -95,6 +96,15 @@ func TestCommandOfAFindingSaysWhetherItIsFixed(t *testing.T) {
 	mustContain(t, printed(t, options, paying(payAgainInFull))+shown(), "not seen, but some of its runs are missing")
 }
 
+func TestKnownBugIsCheckedInEveryStepAndByItsHarm(t *testing.T) {
+	withFile(t, "known parcels lacks its document when: crash\nknown "+halfPaid)
+	setFlag(t, "simtest.finding", "known parcels lacks its document when: crash")
+	mustContain(t, printed(t, only(faults.Crash), paying(payInTwoWrites)), "still there")
+	setFlag(t, "simtest.finding", halfPaid)
+	shown := followed(t)
+	mustContain(t, printed(t, only(faults.Crash), paying(payAgainInFull))+shown(), "gone: "+halfPaid, "a known bug is gone")
+}
+
 func TestStepSelectsItsFaults(t *testing.T) {
 	for step, want := range map[string]string{"POST /browse": "0 findings", "POST /pay": "1 finding"} {
 		setFlag(t, "simtest.step", step)
@@ -154,6 +164,9 @@ func TestInterruptReportsWhatWasFound(t *testing.T) {
 	}
 	setFlag(t, "test.failfast", "false")
 	shown := followed(t)
+	heeded := make(chan os.Signal, 1)
+	signal.Notify(heeded, os.Interrupt) // a job in the background would ignore it
+	defer signal.Stop(heeded)
 	own, _ := os.FindProcess(os.Getpid()) // it does not fail on Unix
 	starts := make(chan struct{})
 	defer close(starts)

@@ -35,10 +35,10 @@ type replacement struct{ Old, New version }
 
 // modFile is a go.mod or a go.work.
 type modFile struct {
-	Module  version
-	Tool    []version
-	Use     []struct{ DiskPath string }
-	Replace []replacement
+	Module        version
+	Require, Tool []version
+	Use           []struct{ DiskPath string }
+	Replace       []replacement
 }
 
 // readFile takes "mod" or "work" for the kind.

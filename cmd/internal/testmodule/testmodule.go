@@ -159,7 +159,8 @@ func (m module) setTools(ctx context.Context) error {
 	edit := []string{"mod", "edit", "-tool=" + fencepost + "/cmd/simtest"}
 	for _, tool := range file.Tool {
 		folder, isOwn := strings.CutPrefix(tool.Path, m.path+"/")
-		if _, err := os.Stat(filepath.Join(m.root, folder)); isOwn && err != nil {
+		provides := func(r version) bool { return r.Path != m.path && strings.HasPrefix(tool.Path+"/", r.Path+"/") }
+		if _, err := os.Stat(filepath.Join(m.root, folder)); isOwn && err != nil && !slices.ContainsFunc(file.Require, provides) {
 			edit = append(edit, "-droptool="+tool.Path)
 		}
 	}

@@ -50,8 +50,8 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 		},
 		Crash: writeOf(plainest.Symptoms()), Name: outcome.NameOf(group.Origins), IsKnown: group.Status == outcome.Known,
 		Harms: plainest.Harms(), Known: group.KnownLine(), Approved: group.ApproveLines(),
-		example: run.ending,
-		harm:    window.Harm{Subjects: plainest.Outcome().Subjects(), Peer: plainest.Cause().Peer, IsLoss: shape == outcome.Stops || shape == outcome.Loses},
+		example: run.ending, recordedAs: group.RecordedAs(),
+		harm: window.Harm{Subjects: plainest.Outcome().Subjects(), Peer: plainest.Cause().Peer, IsLoss: shape == outcome.Stops || shape == outcome.Loses},
 	}
 	f.Headline = headlineOf(group.Origins)
 	f.Fix, f.FixURL = usualFix(group)

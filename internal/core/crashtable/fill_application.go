@@ -19,7 +19,7 @@ type progress struct {
 
 // beginApplication needs all plans of the scenes.
 func (t *Filler) beginApplication() error {
-	if err := t.selection.chooseSteps(t.planner.Plans, len(t.Subject.Grammar.Fields) > 0); err != nil {
+	if err := t.selection.chooseSteps(t.planner.Plans, t.Subject); err != nil {
 		return err
 	}
 	keys := map[string]bool{}

@@ -54,6 +54,8 @@ type Finding struct {
 	// failure is that run's, once the table is traced. isTraced says that it has its journal.
 	failure  *finding.Failure
 	isTraced bool
+	// recordedAs has the user's lines for a known one.
+	recordedAs []string
 	// step is Focus.Step for its check.
 	step string
 	// hasDiverged says that its replay has ended otherwise.

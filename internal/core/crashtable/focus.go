@@ -67,9 +67,13 @@ func (s *selection) parse() (err error) {
 	return err
 }
 
-func (s *selection) chooseSteps(plans []Plan, hasWorkloads bool) error {
+func (s *selection) chooseSteps(plans []Plan, subject *Subject) error {
+	// A known bug prints no command, which would say if its fault lies in another step.
+	if s.Step == "" && slices.ContainsFunc(s.origins, subject.Approvals.Knows) {
+		return nil
+	}
 	var all []string
-	if hasWorkloads {
+	if len(subject.Grammar.Fields) > 0 {
 		all = append(all, otherWorkloads)
 	}
 	for _, plan := range plans {
@@ -99,8 +103,8 @@ func (s *selection) note(v *Verdict, hasFailed bool) {
 		if harm.ending == nil {
 			continue
 		}
-		for i, symptom := range harm.ending.Symptoms {
-			if slices.Contains(s.origins, symptom.Origin.Name()) {
+		for i := range harm.ending.Symptoms {
+			if slices.ContainsFunc(s.origins, func(name string) bool { return harm.ending.IsCalled(i, name) }) {
 				s.seen = append(s.seen, harm.ending.StatusOf(i))
 			}
 		}
@@ -145,7 +149,7 @@ func (s *selection) answer(t *Table, hasFailed, isComplete bool) Answer {
 	var others []string
 	for _, f := range t.Findings {
 		isNear := s.steps == nil || slices.ContainsFunc(s.steps, func(route string) bool { return mentions(f.Name, route) })
-		if isNear && !f.IsKnown {
+		if isNear {
 			others = append(others, f.Name)
 		}
 	}

@@ -3,6 +3,7 @@ package crashtable
 // What the test of an application prints in place of its table.
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -75,8 +76,8 @@ func (t *Table) IsOfApplication() bool { return t != nil && len(t.Reference) > 0
 // KnownBugs has a line for each known finding that a run has had.
 func (t *Table) KnownBugs() (lines []string) {
 	for _, f := range t.Findings {
-		if f.IsKnown {
-			lines = append(lines, "known bug: "+f.Known)
+		if f.IsKnown { // a table from JSON lacks the user's own words
+			lines = append(lines, "known bug: "+cmp.Or(strings.Join(f.recordedAs, "; "), f.Known))
 		}
 	}
 	if len(t.Findings) == 0 { // the results of earlier releases have none

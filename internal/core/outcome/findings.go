@@ -149,6 +149,18 @@ func (f *Finding) KnownLine() string {
 	return NameOf(f.Origins) + when + strings.Join(namesOf(causes), orRarer+", ") + orRarer
 }
 
+// RecordedAs returns the user's known lines that cover the finding, without their verb.
+func (f *Finding) RecordedAs() (lines []string) {
+	for _, s := range f.Sightings {
+		for _, u := range s.verdict.uses {
+			if u.status == Known && slices.ContainsFunc(u.symptoms, func(i int) bool { return slices.Contains(s.symptoms, i) }) {
+				lines = withOnce(lines, u.line.rest)
+			}
+		}
+	}
+	return lines
+}
+
 // ApproveLines say that each of the finding's harms is harmless. They lack the verb. A run that has
 // two of those harms at once needs no third line.
 func (f *Finding) ApproveLines() (lines []string) {

@@ -112,10 +112,11 @@ func parseOrigins(text string) (names []string) {
 }
 
 // ParseName is the inverse of NameOf, and returns the name of each origin. It also takes a whole
-// known line.
+// known line, which may have the clauses of a harm instead.
 func ParseName(text string) (names []string, err error) {
 	text = strings.TrimPrefix(strings.TrimSpace(text), Know+" ")
-	text, _, _ = strings.Cut(text, " when: ")
+	text, _, _ = strings.Cut(text, when)
+	text, _, _ = strings.Cut(text, " in: ")
 	for part := range strings.SplitSeq(text, "; ") {
 		some := parseOrigins(part)
 		if some == nil {
@@ -124,6 +125,18 @@ func ParseName(text string) (names []string, err error) {
 		names = append(names, some...)
 	}
 	return names, nil
+}
+
+// IsCalled reports whether a result of ParseName means the symptom with an index.
+func (v *Verdict) IsCalled(symptom int, name string) bool {
+	s, key := v.Symptoms[symptom], keyOf(name)
+	isNamed := func(u use) bool { return slices.Contains(u.symptoms, symptom) && slices.Contains(u.clauses, key) }
+	return key == keyOf(s.Origin.Name()) || key == keyOf(v.Outcome[s.Of].Line) || s.has(key) || slices.ContainsFunc(v.uses, isNamed)
+}
+
+// Knows reports whether a known line has a result of ParseName.
+func (a *Approvals) Knows(name string) bool {
+	return slices.ContainsFunc(a.rules, func(r *rule) bool { return r.status == Known && slices.Contains(r.clauses, keyOf(name)) })
 }
 
 // Place is the same for the origins that one fix usually removes. Each outside call needs a key of

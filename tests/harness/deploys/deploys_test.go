@@ -58,7 +58,8 @@ func newShop(t *testing.T) shop {
 	return shop{r, r.compile()}
 }
 
-var toApprove = regexp.MustCompile(`(?m)^ approve (.*)`)
+// toApprove leaves out the step of a line.
+var toApprove = regexp.MustCompile(`(?m)^ approve (.*?)(?: in: .*)?( when: .*)`)
 
 func (s shop) change(store, from, to string) (output string, passed bool) {
 	return s.test([]string{"STORE=" + store, "FROM=" + from, "TO=" + to}, s.binary, "-test.v", "-test.run=^TestChange$")
@@ -69,9 +70,10 @@ func (s shop) finds(t *testing.T, m mistake) {
 		output, passed := s.change(m.store, "", m.release)
 		var outcomes []string
 		for _, match := range toApprove.FindAllStringSubmatch(output, -1) {
-			outcomes = append(outcomes, match[1])
+			outcomes = append(outcomes, match[1]+match[2])
 		}
 		slices.Sort(outcomes)
+		outcomes = slices.Compact(outcomes)
 		if passed || !slices.Equal(outcomes, m.outcomes) {
 			t.Errorf("the outcomes are %q, want %q:\n%s", outcomes, m.outcomes, output)
 		}
