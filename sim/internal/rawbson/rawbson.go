@@ -10,9 +10,16 @@ import (
 // MaxDepth is MongoDB's nesting limit.
 const MaxDepth = 200
 
-// Decode checks the depth first, since the driver's decoder would exhaust the stack. The result
-// shares no memory with raw.
+// Decode returns what the driver would. The result shares no memory with raw.
 func Decode(raw bson.Raw) (bson.D, error) {
+	if document, ok := plainDocument(raw, 0); ok {
+		return document, nil
+	}
+	return byDriver(raw)
+}
+
+// byDriver checks the depth first, since the driver's decoder would exhaust the stack.
+func byDriver(raw bson.Raw) (bson.D, error) {
 	if err := validate(raw, 0); err != nil {
 		return nil, err
 	}
