@@ -27,8 +27,8 @@ type Rules struct {
 	// JoinApprovals lets approvals without a cause cover a run that has several of their outcomes
 	// at once, as approvals with a cause always do.
 	JoinApprovals bool `json:",omitempty"`
-	// BlameRepeats gives an outcome the cause "no fault" if the fault has only made the client send a
-	// step again, and that step has the same outcome whenever it is sent twice.
+	// BlameRepeats gives an outcome the cause "no fault" if the fault has only made the client send
+	// a step again, and that step has the same outcome whenever it is sent twice.
 	BlameRepeats bool `json:",omitempty"`
 }
 

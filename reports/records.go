@@ -84,7 +84,8 @@ func byCause(r *Result) [][]*Violation {
 	}
 	return finding.ByCause(all, func(v *Violation) finding.Cause {
 		cause := *v.found
-		// The invariants that one run violates have one cause, unless they are known to have several.
+		// The invariants that one run violates have one cause, unless they are known to have
+		// several.
 		cause.Keys = append(slices.Clip(cause.Keys), v.Test+"\n"+v.Reproduce+"\n"+strings.Join(v.Plan, "\n")+v.Finding)
 		return cause
 	})

@@ -44,7 +44,10 @@ func (s *worldSearch) runner() *runner.Runner {
 	}
 	if fresh != nil {
 		fresh.Limit = func(runs int) time.Duration { return s.report.searched.replayLimit(runs) }
-		fresh.OutOfTime = func() bool { return s.report.searched.budget.IsCutOff() }
+		fresh.OutOfTime = func() bool {
+			searched := s.report.searched
+			return searched.budget.IsCutOff() || searched.options.watcher.hasInterrupted()
+		}
 		fresh.Passing = s.passing
 	}
 	r := &runner.Runner{

@@ -51,8 +51,8 @@ type (
 	//	Approved, Known   bool   // with neither, it fails the test
 	//	Plan              string // the smallest that leads to it
 	CrashEnding = crashtable.Ending
-	// CrashFinding is an entry of a [CrashTable]'s Findings: one bug of an application, with all the
-	// outcomes that it has. Its main fields are:
+	// CrashFinding is an entry of a [CrashTable]'s Findings: one bug of an application, with all
+	// the outcomes that it has. Its main fields are:
 	//
 	//	Name, Headline string   // its origin, and the same in at most 100 characters
 	//	Harms, Causes  []string // the differences of its plainest run, and the causes of all its runs

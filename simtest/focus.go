@@ -52,9 +52,9 @@ type watcher struct {
 
 // attach lets the watcher follow and end the table of an application. Explore has no watcher.
 func (w *watcher) attach(filler *crashtable.Filler) (detach func()) {
+	filler.IsInterrupted = w.hasInterrupted
 	if w == nil {
 		filler.Status = func(string) {}
-		filler.IsInterrupted = func() bool { return false }
 		return func() {}
 	}
 	failFast := flag.Lookup(failFastFlag)
@@ -63,9 +63,10 @@ func (w *watcher) attach(filler *crashtable.Filler) (detach func()) {
 	filler.Focus.Step = *focusStep
 	filler.Print = w.print
 	filler.Status = w.status
-	filler.IsInterrupted = w.isInterrupted.Load
 	return w.catchInterrupt()
 }
+
+func (w *watcher) hasInterrupted() bool { return w != nil && w.isInterrupted.Load() }
 
 func (w *watcher) print(text string) {
 	if (testing.Testing() && testing.Verbose()) || !live.Print(w.test+": "+text) {
@@ -107,7 +108,7 @@ func (s *worldSearch) printAnswer() {
 	s.t.Helper()
 	options := s.report.searched.options
 	switch answer := s.report.answer; {
-	case options.watcher.isInterrupted.Load():
+	case options.watcher.hasInterrupted():
 		_ = flag.Set(failFastFlag, "true") // no other test is to start; without that flag, none would
 		s.t.Fatal("interrupted")
 	case answer.IsStillThere:

@@ -289,6 +289,8 @@ func (r *Report) summary(o Options) string {
 		return fmt.Sprintf("stopped at the limit of %d causes, after %d runs (%s tried)", search.MaxFailures, r.Runs, tried)
 	case o.KeepGoing && tried != "":
 		return fmt.Sprintf("went on after each failure, for %d runs: %s tried", r.Runs, tried)
+	case r.CrashTable.IsOfApplication() && r.Cut != "":
+		return fmt.Sprintf("only a part of the crash table was filled, in %d runs", r.Runs)
 	case r.failedInTable:
 		return fmt.Sprintf("the crash table went on after each failure, for %d runs: %s tried", r.Runs, tried)
 	case tried == "" && r.Failures[0].Violation.Property == stress.NoFatal:

@@ -8,8 +8,8 @@
 // This command needs only a part of the standard library, so it is the quickest to a first result.
 //
 // With the word "module", it creates the module for an application's tests in the folder
-// "simulation", or brings that up to date. It takes the application's folder, by default the current
-// one:
+// "simulation", or brings that up to date. It takes the application's folder, by default the
+// current one:
 //
 //	go run github.com/fencepost-sim/fencepost/cmd/simtest@latest module
 package main

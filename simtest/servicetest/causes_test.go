@@ -196,7 +196,7 @@ func TestKnownBugPassesUntilItIsGone(t *testing.T) {
 		})
 	}
 	report := wantOutcomes(t, only(faults.Crash), knowing(recordsFirst))
-	mustContain(t, report.CrashTable.String(), "known bug: "+lostMail)
+	mustContain(t, report.CrashTable.String(), "known bug: "+lostMail+" when: crash, failed call to mail.example")
 	if label := report.CrashTable.Cell("in api", "crash").Label(); report.Status != simtest.Passed || label != "missing*" {
 		t.Errorf("%s, with the cell %s", report.Status, label)
 	}

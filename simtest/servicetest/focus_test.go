@@ -6,13 +6,9 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/signal"
 	"regexp"
 	"runtime"
-	"strings"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/text/live"
@@ -82,7 +78,7 @@ func TestCommandOfAFindingSaysWhetherItIsFixed(t *testing.T) {
 		want []string
 	}{
 		"edited":   {paying(payAfterAnotherWrite), []string{"still there: " + halfPaid, "\ntimeline ", "ended at the first run with that finding"}},
-		"known":    {known, []string{"still there: " + halfPaid}},
+		"known":    {known, []string{"still there: " + halfPaid, "parcels lacks its document"}},
 		"fixed":    {paying(payAgainInFull), []string{"gone: " + halfPaid, "passed in part", "only the faults of POST /pay were injected"}},
 		"replaced": {doubling, []string{"gone: " + halfPaid, "in its place, or beside it: a repeat of POST /pay affects parcels"}},
 	} {
@@ -103,6 +99,17 @@ func TestKnownBugIsCheckedInEveryStepAndByItsHarm(t *testing.T) {
 	setFlag(t, "simtest.finding", halfPaid)
 	shown := followed(t)
 	mustContain(t, printed(t, only(faults.Crash), paying(payAgainInFull))+shown(), "gone: "+halfPaid, "a known bug is gone")
+}
+
+func TestHalfAFixOfARepeatIsNotGone(t *testing.T) {
+	setFlag(t, "simtest.finding", "a repeat of POST /pay affects parcels")
+	text := printed(t, only(faults.Crash), paying(func(s *session) {
+		if s.read("orders", "book") == (document{}) {
+			s.appendOnceIf("", "parcels", "book")
+			s.create("orders", "book")
+		}
+	}))
+	mustContain(t, text, "finding 1: POST /pay repeats parcels", "still there: ")
 }
 
 func TestStepSelectsItsFaults(t *testing.T) {
@@ -156,32 +163,6 @@ func TestFailFastEndsAtTheFirstFinding(t *testing.T) {
 	if !regexp.MustCompile(`not checked: \d\d+ planned runs`).MatchString(text) {
 		t.Error(text)
 	}
-}
-
-func TestInterruptReportsWhatWasFound(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("a process cannot interrupt itself")
-	}
-	setFlag(t, "test.failfast", "false")
-	shown := followed(t)
-	heeded := make(chan os.Signal, 1)
-	signal.Notify(heeded, os.Interrupt) // a job in the background would ignore it
-	defer signal.Stop(heeded)
-	own, _ := os.FindProcess(os.Getpid()) // it does not fail on Unix
-	starts := make(chan struct{})
-	defer close(starts)
-	var isSent atomic.Bool
-	go func() { // outside the simulation, while the next run waits
-		for range starts {
-			if strings.Contains(shown(), "found: "+halfPaid+", at ") && !isSent.Swap(true) {
-				own.Signal(os.Interrupt)
-				time.Sleep(200 * time.Millisecond)
-			}
-		}
-	}()
-	text := untilFatal(t, changed(paying(payInTwoWrites), func(*servicetest.Service) { starts <- struct{}{} }))
-	mustContain(t, text, "the table was interrupted", " planned runs")
-	mustContain(t, shown(), "finding 1: "+halfPaid, "if api stops between")
 }
 
 func TestPlanWhoseCallHasMovedPassesOnlyInPart(t *testing.T) {

@@ -58,8 +58,8 @@ func Run(ctx context.Context, arguments []string, stdout, stderr io.Writer) (sta
 // gracePeriod is the time that tests get to report after Ctrl-C.
 const gracePeriod = 30 * time.Second
 
-// endGracefully says how go test ends once its context is cancelled. Ctrl-C reaches it and its tests
-// directly. They then report and remove their files, which SIGTERM would prevent.
+// endGracefully says how go test ends once its context is cancelled. Ctrl-C reaches it and its
+// tests directly. They then report and remove their files, which SIGTERM would prevent.
 func endGracefully(child *exec.Cmd) (stop func()) {
 	interrupts := make(chan os.Signal, 2)
 	signal.Notify(interrupts, os.Interrupt)

@@ -1,6 +1,6 @@
 // Package testmodule gives an application a module for its simulation tests, which builds the
-// dependencies in the versions that the application ships. Go would raise them to Fencepost's, and a
-// test would then judge a program that nobody runs.
+// dependencies in the versions that the application ships. Go would raise them to Fencepost's, and
+// a test would then judge a program that nobody runs.
 package testmodule
 
 import (
@@ -204,9 +204,10 @@ func (m module) holdVersions(ctx context.Context) error {
 	if err != nil || len(raised) == 0 {
 		return err
 	}
-	fmt.Fprintf(m.out, "Go has raised %d of your dependencies. Checking that Fencepost builds with your versions.\n", len(raised))
+	fmt.Fprintf(m.out, "%d dependencies differ from yours. Compiling with your versions, which can take minutes.\n", len(raised))
 	m.hold(ctx, raised)
 	left, err := shipped.Compare(m.folder, m.programs)
+	fmt.Fprintf(m.out, "%d of them are now built as you ship them.\n", max(0, len(raised)-len(left)))
 	for _, d := range left {
 		fmt.Fprintln(m.out, "built in another version than the application ships:", d)
 	}
@@ -231,8 +232,8 @@ func (m module) hold(ctx context.Context, raised []shipped.Difference) {
 	}
 }
 
-// build compiles the tests and the programs. As go tool simtest does, it leaves out the engine and its
-// dependencies if it can.
+// build compiles the tests and the programs. As go tool simtest does, it leaves out the engine and
+// its dependencies if it can.
 func (m module) build(ctx context.Context) error {
 	list := []string{"list", "-export"}
 	if !m.usesMongoDB {

@@ -149,6 +149,8 @@ func usualFix(f *outcome.Finding) (fix, url string) {
 		return "an outbox that tries until the call succeeds", fixesPage + "a-write-and-an-outside-call"
 	case o.Shape == outcome.Duplicates && isOutside:
 		return "an idempotency key that is the same in every attempt", fixesPage + "a-write-and-an-outside-call"
+	case o.Shape == outcome.Duplicates:
+		return "a unique key for the record", fixesPage + "a-repeated-request"
 	}
 	return "", ""
 }

@@ -78,7 +78,8 @@ type Result struct {
 	Run *Run
 }
 
-// tableResult is what came of one trial. It has no verdict if the trial has not run, or was abandoned.
+// tableResult is what came of one trial. It has no verdict if the trial has not run, or was
+// abandoned.
 type tableResult struct {
 	// isListed says that a stage has taken the trial, perhaps for another shard.
 	isListed bool

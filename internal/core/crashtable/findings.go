@@ -31,8 +31,8 @@ type Finding struct {
 	Headline string `json:"headline,omitempty"`
 	// IsKnown says that the user has recorded the bug, so that it does not fail the test.
 	IsKnown bool `json:"is_known,omitempty"`
-	// Harms has the clauses of the run in the window, and Diff the values that differ in it. Worst has
-	// those of the run that does most harm, if that is another.
+	// Harms has the clauses of the run in the window, and Diff the values that differ in it. Worst
+	// has those of the run that does most harm, if that is another.
 	Worst []string `json:"worst,omitempty"`
 	Harms []string `json:"harms,omitempty"`
 	Diff  []string `json:"diff,omitempty"`
@@ -66,7 +66,8 @@ type Finding struct {
 // returned the failure.
 func FailureOf(f *Finding) (_ *finding.Failure, isTraced bool) { return f.failure, f.isTraced }
 
-// Examples returns the broken cells that show no outcome of an application, the plainest fault first.
+// Examples returns the broken cells that show no outcome of an application, the plainest fault
+// first.
 func (t *Table) Examples() []Cell {
 	var examples []Cell
 	rows := t.Rows()

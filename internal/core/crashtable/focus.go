@@ -54,8 +54,9 @@ type selection struct {
 	Focus
 	// origins has the names in Finding, and steps the routes that get faults, or nil for all.
 	origins, steps []string
-	// seen has the status of each symptom with one of those origins.
-	seen []outcome.Status
+	// seen has the status of each symptom with one of those origins, and seenAs its name today.
+	seen   []outcome.Status
+	seenAs []string
 	// endedAt says why the table has ended early, or is "".
 	endedAt string
 }
@@ -106,6 +107,7 @@ func (s *selection) note(v *Verdict, hasFailed bool) {
 		for i := range harm.ending.Symptoms {
 			if slices.ContainsFunc(s.origins, func(name string) bool { return harm.ending.IsCalled(i, name) }) {
 				s.seen = append(s.seen, harm.ending.StatusOf(i))
+				s.seenAs = append(s.seenAs, harm.ending.Symptoms[i].Origin.Name())
 			}
 		}
 	}
@@ -149,8 +151,10 @@ func (s *selection) answer(t *Table, hasFailed, isComplete bool) Answer {
 	var others []string
 	for _, f := range t.Findings {
 		isNear := s.steps == nil || slices.ContainsFunc(s.steps, func(route string) bool { return mentions(f.Name, route) })
-		if isNear {
-			others = append(others, f.Name)
+		if isNear && f.IsKnown {
+			others = append(others, "still known: "+f.Name)
+		} else if isNear {
+			others = append(others, "in its place, or beside it: "+f.Name)
 		}
 	}
 	text := "gone: " + s.Finding
@@ -158,18 +162,30 @@ func (s *selection) answer(t *Table, hasFailed, isComplete bool) Answer {
 	case s.Finding == "":
 		return Answer{}
 	case s.isStillThere():
-		return Answer{Text: "still there: " + s.Finding, IsStillThere: true}
+		return Answer{Text: s.knownStories(t) + "still there: " + s.Finding, IsStillThere: true}
 	case !isComplete || s.IsQuick:
 		text = "not seen, but some of its runs are missing: " + s.Finding
 	case len(s.seen) > 0:
 		text = "only its approved harm is left: " + s.Finding
 	}
-	if len(others) > 0 {
-		text += "\nin its place, or beside it: " + strings.Join(others, "; ")
-	} else if hasFailed {
+	for _, other := range others {
+		text += "\n" + other
+	}
+	if hasFailed && len(others) == 0 {
 		text += "\nThe test fails for something else."
 	}
 	return Answer{Text: text}
+}
+
+// knownStories tells the bug if it is a known one, of which a test prints only a line.
+func (s *selection) knownStories(t *Table) (text string) {
+	for _, f := range t.Findings {
+		names, _ := outcome.ParseName(f.Name) // without names it is not told
+		if f.IsKnown && slices.ContainsFunc(names, func(name string) bool { return slices.Contains(s.seenAs, name) }) {
+			text += f.Story()
+		}
+	}
+	return text
 }
 
 // noteSteps completes each finding whose name does not say where its example has its fault.

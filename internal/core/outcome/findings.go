@@ -1,7 +1,7 @@
 package outcome
 
-// Grouping the symptoms of many runs by what one fix removes. Each run has its verdict by then, so a
-// wrong group can mislead, but cannot pass a bug.
+// Grouping the symptoms of many runs by what one fix removes. Each run has its verdict by then, so
+// a wrong group can mislead, but cannot pass a bug.
 
 import (
 	"cmp"
@@ -60,7 +60,8 @@ func withOnce[T comparable](all []T, one T) []T {
 	return append(all, one)
 }
 
-// Group returns the findings of some verdicts: those that fail first, and among them lost work first.
+// Group returns the findings of some verdicts: those that fail first, and among them lost work
+// first.
 func Group(verdicts []*Verdict) (all []*Finding) {
 	type key struct {
 		place  Origin

@@ -164,8 +164,8 @@ func parseKind(clause string) Kind {
 	return 0
 }
 
-// FlowFailure returns a difference of the kind FlowFails or FlowHangs. assertion has the first words
-// of the error, and after names the last request. Either may be empty.
+// FlowFailure returns a difference of the kind FlowFails or FlowHangs. assertion has the first
+// words of the error, and after names the last request. Either may be empty.
 func FlowFailure(kind Kind, assertion, after string) Difference {
 	if assertion != "" {
 		assertion = ` with "` + assertion + `"`

@@ -1,9 +1,10 @@
 package outcome
 
-// Where a difference comes from. A known line names a bug by that, so the words have no source line,
-// no function, no column and no value.
+// Where a difference comes from. A known line names a bug by that, so the words have no source
+// line, no function, no column and no value.
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -38,7 +39,8 @@ const (
 // TheStart is the step of the work that comes before the first request.
 const TheStart = "the start"
 
-// Origin is the step whose work has gone wrong, and the effect that was lost, repeated or overtaken.
+// Origin is the step whose work has gone wrong, and the effect that was lost, repeated or
+// overtaken.
 type Origin struct {
 	Shape Shape
 	// Step is the route of a request, or stands for work that no request has asked for.
@@ -131,7 +133,16 @@ func ParseName(text string) (names []string, err error) {
 func (v *Verdict) IsCalled(symptom int, name string) bool {
 	s, key := v.Symptoms[symptom], keyOf(name)
 	isNamed := func(u use) bool { return slices.Contains(u.symptoms, symptom) && slices.Contains(u.clauses, key) }
-	return key == keyOf(s.Origin.Name()) || key == keyOf(v.Outcome[s.Of].Line) || s.has(key) || slices.ContainsFunc(v.uses, isNamed)
+	names := []string{s.Origin.Name(), s.Origin.sibling().Name(), v.Outcome[s.Of].Line}
+	return slices.ContainsFunc(names, func(own string) bool { return keyOf(own) == key }) || s.has(key) || slices.ContainsFunc(v.uses, isNamed)
+}
+
+// sibling returns the origin in which the same work does the same harm in another way. Half a fix
+// turns one into the other.
+func (o Origin) sibling() Origin {
+	siblings := map[Shape]Shape{Stops: Loses, Loses: Stops, Resent: Duplicates, Duplicates: Resent}
+	o.Shape = cmp.Or(siblings[o.Shape], o.Shape)
+	return o
 }
 
 // Knows reports whether a known line has a result of ParseName.
@@ -177,8 +188,8 @@ type Line struct {
 // Clause is Harm with the first few Words.
 func (s Symptom) Clause() string { return s.Harm + withWords(s.Words) }
 
-// has reports whether a clause describes the symptom. It may quote any of the words, so a new column
-// does not change that.
+// has reports whether a clause describes the symptom. It may quote any of the words, so a new
+// column does not change that.
 func (s Symptom) has(clause string) bool {
 	rest, found := strings.CutPrefix(clause, keyOf(s.Harm))
 	words, hasWords := strings.CutPrefix(rest, " with ")

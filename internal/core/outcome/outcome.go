@@ -36,7 +36,8 @@ type Difference struct {
 	// records are calls to an outside host.
 	Source string
 	IsCall bool
-	// Line is its clause, as [Kind.Of] has printed it. Diff has the values, which may vary with the fault.
+	// Line is its clause, as [Kind.Of] has printed it. Diff has the values, which may vary with the
+	// fault.
 	Line string
 	Diff []string
 	// Brief, if set, stands for Line in a headline that would be too long.

@@ -25,7 +25,8 @@ func (a *Approvals) Review(verdicts []*Verdict) Review {
 	uses := map[*rule][]Ending{}
 	for _, v := range verdicts {
 		for _, u := range v.uses {
-			// A known bug that a wider approval covers too must not become approved by a narrower line.
+			// A known bug that a wider approval covers too must not become approved by a narrower
+			// line.
 			isOverruled := !slices.ContainsFunc(u.symptoms, func(i int) bool { return v.StatusOf(i) == u.status })
 			if !isOverruled || (u.status == Known && !u.namesOrigin) {
 				uses[u.rule] = append(uses[u.rule], Ending{Outcome: v.outcomeOf(u.symptoms), Causes: []Cause{u.cause}})

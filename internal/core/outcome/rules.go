@@ -82,8 +82,9 @@ func (a *Approvals) addRules(l *line) error {
 	return err
 }
 
-// parseSubjects reads the part of a line before its causes. The clause of a difference that no record
-// shows is also the name of its origin, and a known line says by "or rarer" that it means the latter.
+// parseSubjects reads the part of a line before its causes. The clause of a difference that no
+// record shows is also the name of its origin, and a known line says by "or rarer" that it means
+// the latter.
 func parseSubjects(text string, isKnown, isRarer bool) (subjects []rule, err error) {
 	var step string
 	if parts := stepPart.Split(text, 2); len(parts) > 1 {

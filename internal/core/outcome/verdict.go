@@ -91,8 +91,8 @@ type use struct {
 	cause    Cause
 }
 
-// Judge approves an ending if the lines that apply to it have all its symptoms between them. old has
-// the run's differences as release 2dcb4231 saw them, for the lines that name no cause.
+// Judge approves an ending if the lines that apply to it have all its symptoms between them. old
+// has the run's differences as release 2dcb4231 saw them, for the lines that name no cause.
 func (a *Approvals) Judge(e Ending, old []released.Difference) *Verdict {
 	for i, d := range e.Outcome {
 		if !slices.ContainsFunc(e.Symptoms, func(s Symptom) bool { return s.Of == i }) {

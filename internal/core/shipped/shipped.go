@@ -51,7 +51,8 @@ func Differences(folder string, programs []string) (all []string, err error) {
 	return all, err
 }
 
-// Compare looks at the dependencies of some main packages, as the go command in a folder builds them.
+// Compare looks at the dependencies of some main packages, as the go command in a folder builds
+// them.
 func Compare(folder string, programs []string) (all []Difference, err error) {
 	for _, program := range programs {
 		var listed []struct{ Module *module }

@@ -19,7 +19,8 @@ type Store struct {
 	Unlisted func() []string
 	// VaryNumbers makes the store's sequences and other counters yield other numbers from now on,
 	// as rollbacks do. That includes those that are created later. Each round, from 1, has numbers
-	// of its own, and so has each counter. A round may come again, since a program may set a counter.
+	// of its own, and so has each counter. A round may come again, since a program may set a
+	// counter.
 	VaryNumbers func(round int)
 	// SkipNumbers advances the existing sequences by 50. Only package outcome/released needs it.
 	SkipNumbers func()

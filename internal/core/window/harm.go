@@ -17,7 +17,8 @@ type Harm struct {
 	Peer string
 	// IsLoss says that work is missing.
 	IsLoss bool
-	// Code has the innermost lines from which a run without faults has the first effect that differs.
+	// Code has the innermost lines from which a run without faults has the first effect that
+	// differs.
 	Code []finding.Source
 }
 

@@ -1,6 +1,6 @@
 // Package judge says how an observation differs from the references of its scene. It is a pure
-// function of that data, and imports no world. Whether a difference is harmless is not its business:
-// only the user's file of approved outcomes says that.
+// function of that data, and imports no world. Whether a difference is harmless is not its
+// business: only the user's file of approved outcomes says that.
 package judge
 
 import (
@@ -17,8 +17,8 @@ import (
 
 // Judgement has the differences of one run.
 type Judgement struct {
-	// End is how the run has ended otherwise than its nearest reference. Released is the same in the
-	// words of release 2dcb4231, if the library has masks.
+	// End is how the run has ended otherwise than its nearest reference. Released is the same in
+	// the words of release 2dcb4231, if the library has masks.
 	End      outcome.Outcome
 	Released []released.Difference
 	// Course has what the final state does not show. Each is an outcome of its own, so that they do
@@ -77,7 +77,8 @@ func (j *Judgement) excuse(clauses []string) {
 	}
 }
 
-// firstWords tells one assertion of the user's from another, and leaves out its line and its values.
+// firstWords tells one assertion of the user's from another, and leaves out its line and its
+// values.
 var firstWords = regexp.MustCompile(`^(?:\S+:\d+: )?([A-Za-z][a-z]{0,14}(?: [a-z]{1,14}\b){1,5})`)
 
 // DifferenceOf returns the one that a failure is.

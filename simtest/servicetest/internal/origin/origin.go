@@ -1,7 +1,8 @@
 // Package origin traces each difference of a run to the step whose work it is, and to the effect
 // that was lost, repeated or overtaken. It has four rules:
 //
-//  1. What a step does whenever it is sent twice is due to the repeat, whichever fault has caused that.
+//  1. What a step does whenever it is sent twice is due to the repeat, whichever fault has caused
+//     that.
 //  2. A record belongs to a step that writes it, and of several to one that was disturbed.
 //  3. What differs in a later step that was not disturbed itself is a consequence.
 //  4. If a step has lost work, all else in it follows from that. Otherwise each effect that differs

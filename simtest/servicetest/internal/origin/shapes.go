@@ -40,7 +40,13 @@ func (t *tracer) hasNoFault(it *item) bool {
 
 // nameEach gives each record of a step its own origin. The other items follow from the first.
 func (t *tracer) nameEach(step int, group []*item, originOf func(step int, it *item) outcome.Origin) {
-	isOwn := func(it *item) bool { return it.step == step && it.record != nil }
+	isRecord := func(it *item) bool { return it.step == step && it.record != nil }
+	// A worker that gets a second job from the handler is right to run it.
+	handsOnMore := slices.ContainsFunc(group, func(it *item) bool {
+		w := t.writeOf(it)
+		return isRecord(it) && it.record.IsExtra() && w.Store != "" && !w.InBackground && t.task(step).isHandedOn(w)
+	})
+	isOwn := func(it *item) bool { return isRecord(it) && !(handsOnMore && t.writeOf(it).InBackground) }
 	own := filter(group, isOwn)
 	if len(own) == 0 {
 		own = group[:min(1, len(group))]

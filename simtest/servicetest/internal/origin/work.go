@@ -28,8 +28,8 @@ type Task struct {
 	// Undone is how the state would differ without the step. So a record that the step makes is
 	// missing in it.
 	Undone outcome.Outcome
-	// Twice is the outcome of sending the step twice in a row, and TwiceEffects has the writes of both
-	// copies.
+	// Twice is the outcome of sending the step twice in a row, and TwiceEffects has the writes of
+	// both copies.
 	Twice        outcome.Outcome
 	TwiceEffects []Effect
 }
@@ -110,7 +110,8 @@ func (t *Task) refine() {
 	slices.Sort(unexplained)
 	opaque := slices.IndexFunc(calls, func(w Write) bool { return w.Target == "" })
 	for i, w := range slices.Backward(calls) {
-		// Any statement may have a trigger. As the last write, its table gives no other loss its name.
+		// Any statement may have a trigger. As the last write, its table gives no other loss its
+		// name.
 		if opaque < 0 && w.Store != "" {
 			opaque = i
 		}
@@ -142,6 +143,11 @@ func (t *Task) leadsSomewhere(w Write, all []Write) bool {
 		return w.Target == "" || isCompared || isTaken
 	}
 	return true
+}
+
+// isHandedOn reports whether work in the background goes on with the target of a write.
+func (t Task) isHandedOn(w Write) bool {
+	return slices.ContainsFunc(t.Writes, func(later Write) bool { return later.InBackground && later.Target == w.Target })
 }
 
 // worker is outcome.Origin.Worker.

@@ -1,5 +1,6 @@
 // Package outline reads what one slow run shows about a workload: its steps, the data that each
-// touches, and how long its work in the background takes. The other runs are paced and aimed by that.
+// touches, and how long its work in the background takes. The other runs are paced and aimed by
+// that.
 package outline
 
 import (

@@ -14,7 +14,8 @@ type Race struct {
 	Rival int
 	// WithHandling and WithBackground have the objects over which the rival meets those calls.
 	WithHandling, WithBackground Touched
-	// NeedsAnswer says that the rival uses the other's answer, so no client could send both at once.
+	// NeedsAnswer says that the rival uses the other's answer, so no client could send both at
+	// once.
 	NeedsAnswer bool
 }
 

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// Patience is for how many times Recovery a state must stand before it is reported, or becomes a
-	// reference.
+	// Patience is for how many times Recovery a state must stand before it is reported, or becomes
+	// a reference.
 	Patience = 3
 	// restless is after how many times Recovery a state that still changes is reported as such.
 	restless = 20

@@ -44,8 +44,8 @@ type Position struct {
 	steps, repeated int
 }
 
-// BetweenSteps lists the positions at which no work is in flight. The index of each is the number of
-// steps before it. One more follows if the flow ends with a long sleep.
+// BetweenSteps lists the positions at which no work is in flight. The index of each is the number
+// of steps before it. One more follows if the flow ends with a long sleep.
 func (d Deploys) BetweenSteps() []Position {
 	all := []Position{{name: "-before-the-flow"}}
 	for steps := 1; steps <= d.Steps; steps++ {

@@ -97,7 +97,8 @@ func secondCopy(step int) target {
 	}
 }
 
-// heldCopies holds one copy of a step until the other has finished, with its work in the background.
+// heldCopies holds one copy of a step until the other has finished, with its work in the
+// background.
 func heldCopies(b baseline) (spans []crashtable.Span) {
 	for i, s := range b.Sent() {
 		if len(s.Copies) < 2 || i >= len(b.Outline.Steps) {

@@ -61,7 +61,8 @@ const (
 	AfterLease
 	// AtAnswer follows the answer to the last Send, before a poll can find that step's work.
 	AtAnswer
-	// AtFault waits for the plan's fault. Without one, a Send comes in its turn, and a Deploy never.
+	// AtFault waits for the plan's fault. Without one, a Send comes in its turn, and a Deploy
+	// never.
 	AtFault
 	// AtEnd waits until the flow is over.
 	AtEnd

@@ -51,7 +51,7 @@ func (l *learner) withVersions(err error) error {
 	if err == nil || len(l.unchecked.Versions) == 0 {
 		return err
 	}
-	return fmt.Errorf("%w\nThis may be the cause:\n%s", err, strings.Join(l.unchecked.Versions, "\n"))
+	return fmt.Errorf("%w\nIf the application works outside this test, look at its dependencies:\n%s", err, strings.Join(l.unchecked.Versions, "\n"))
 }
 
 func (l *learner) playReferences() error {

@@ -123,7 +123,8 @@ func (r *trial) verdictsOf(o outcome.Outcome, old []released.Difference) []*outc
 	return []*outcome.Verdict{verdict}
 }
 
-// traced gives each difference its origin. A run that ends as a mere repeat does is no fault's doing.
+// traced gives each difference its origin. A run that ends as a mere repeat does is no fault's
+// doing.
 func (r *trial) traced(e outcome.Ending) outcome.Ending {
 	if r.callsUntil != r.seen.Idle {
 		r.calls = r.player.Calls(r.seen.Idle.Time)

@@ -97,8 +97,8 @@ func (t *Traffic) Release(d *Delivery) {
 	t.Active = t.Run.Now
 }
 
-// Timeout is that of one try. It is shorter than an outage, so that another replica gets the request
-// meanwhile.
+// Timeout is that of one try. It is shorter than an outage, so that another replica gets the
+// request meanwhile.
 func Timeout(recovery time.Duration) time.Duration { return max(5*time.Second, recovery/2) }
 
 func (t *Traffic) retryDelay() time.Duration { return max(time.Second, t.Recovery/16) }
