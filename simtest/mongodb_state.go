@@ -22,7 +22,7 @@ func (w *World) listDocuments() (records []state.Record, err error) {
 				source = database + "/" + collection
 			}
 			for _, document := range w.committed(database, collection) {
-				text, err := bson.MarshalExtJSON(document, false, false)
+				text, err := bson.MarshalExtJSON(withoutAuditStart(document), false, false)
 				if err != nil {
 					return nil, err
 				}
@@ -37,6 +37,16 @@ func (w *World) listDocuments() (records []state.Record, err error) {
 		}
 	}
 	return records, nil
+}
+
+// withoutAuditStart drops two fields of the engine's subscriptions. The engine writes them at its
+// first audit, so they only say how long a run has lasted.
+func withoutAuditStart(document bson.D) bson.D {
+	isVersion := func(field bson.E) bool { return field.Key == "auditFromVersion" }
+	if !slices.ContainsFunc(document, isVersion) {
+		return document
+	}
+	return slices.DeleteFunc(slices.Clone(document), func(field bson.E) bool { return isVersion(field) || field.Key == "auditFrom" })
 }
 
 // listIndexes includes those that are still being built, since the server finishes them without

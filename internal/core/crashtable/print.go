@@ -84,6 +84,7 @@ func (f Finding) parts(title string) []Table {
 	f.Approved = nil
 	f.Ending = clip.To(f.Ending, 200)
 	f.Harms = firstOf(f.Harms, maxHarms, "differences")
+	f.Worst = firstOf(f.Worst, maxHarms, "differences")
 	f.Diff = firstOf(f.Diff, maxValues, "values")
 	parts := []Table{{Title: title, Findings: []Finding{f}}}
 	for _, line := range approved {

@@ -33,7 +33,7 @@ var mistakes = []mistake{
 		`migrate/main.go:\d+ .* rename customer to buyer by the new version\n api/main.go:\d+ .* insert into orders .* by the old version, fails: 42703`},
 	{"PostgreSQL", "not-null", []string{"POST /order is not accepted when: rollout, rollback", "the migration fails when: rollout"},
 		`api/main.go:\d+ .* by the old version\n migrate/main.go:\d+ .* add currency text not null by the new version, fails: 23502`},
-	{"PostgreSQL", "key", []string{`orders repeats its row with customer "ada", id "book" when: rollout, rollback`},
+	{"PostgreSQL", "key", []string{"orders repeats its row when: rollout, rollback"},
 		`api/main.go:\d+ .* into requests .* by the old version\n api/main.go:\d+ .* into requests .*"v2:book".* by the new version`},
 	{"PostgreSQL", "status", []string{"POST /pay is not accepted when: rollback"},
 		`insert into orders .*"placed" by the new version\n api/main.go:\d+ .* select customer, status .* by the old version`},

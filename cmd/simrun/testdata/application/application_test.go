@@ -1,0 +1,37 @@
+// Package application has one bug in each of two steps. Both show in one run and in one line.
+package application
+
+import (
+	"context"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+)
+
+func TestMain(m *testing.M) { simtest.Main(m) }
+
+func serve(context.Context, *simtest.Process) error {
+	return http.ListenAndServe(":80", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if answer, err := http.Post("http://mail.example"+r.URL.Path, "", nil); err == nil {
+			answer.Body.Close()
+		}
+	}))
+}
+
+func TestMails(t *testing.T) {
+	servicetest.Check(t, simtest.Options{Quick: true}, func(*simtest.World) servicetest.Service {
+		return servicetest.Service{
+			Funcs:    map[string]func(context.Context, *simtest.Process) error{"api": serve},
+			Requests: []servicetest.Request{servicetest.Post("http://api/welcome", ""), servicetest.Post("http://api/invoice", "")},
+			Hosts:    []string{"mail.example"},
+			Recovery: 5 * time.Second,
+			Known: []string{
+				"a repeat of POST /welcome affects POST mail.example/welcome",
+				"a repeat of POST /invoice affects POST mail.example/invoice",
+			},
+		}
+	})
+}
