@@ -4,6 +4,7 @@ package servicetest_test
 
 import (
 	"context"
+	"errors"
 	"log"
 	"net/http"
 	"os"
@@ -125,6 +126,16 @@ func TestKnownLineCoversWhatFollowsButNoFurtherWindow(t *testing.T) {
 	wantFindings(t, only(faults.Crash), knowing(old, shipping("ship")))
 	wantFindings(t, only(faults.Crash), approving(old, shipping("ship")), old[0].Name)
 	wantFindings(t, only(faults.Crash), knowing(old, shipping("pay")), "POST /pay stops halfway and loses parcels")
+}
+
+func TestWrongValueAndItsCopiesAreOneFinding(t *testing.T) {
+	wantFindings(t, only(faults.LoseCall), onRedis(func(db *redis.Client, r *http.Request) error {
+		plan := "paid"
+		if db.Exists(r.Context(), "trial").Err() != nil {
+			plan = "free"
+		}
+		return errors.Join(db.Set(r.Context(), "plan", plan, 0).Err(), db.Set(r.Context(), "badge", plan, 0).Err())
+	}, "/join"), "POST /join changes redis:plan")
 }
 
 func TestRenamedRouteIsNoFixedBug(t *testing.T) {

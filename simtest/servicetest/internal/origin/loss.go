@@ -120,7 +120,7 @@ func (t *tracer) nameLoss(step int, group []*item) bool {
 	answer := slices.IndexFunc(group, func(it *item) bool { return it.step == step && it.difference.Kind == outcome.OtherAnswer })
 	if l.isHalfDone(writes, first, s.IsBroken) {
 		origin.Shape = outcome.Stops
-	} else if answer >= 0 && !s.IsAccepted && !l.hasBegun(writes) {
+	} else if answer >= 0 && !s.IsAccepted && !l.hasBegun(t.task(step)) {
 		origin = t.unrecorded(step, group[answer])
 	}
 	for _, it := range group {
@@ -130,9 +130,10 @@ func (t *tracer) nameLoss(step int, group []*item) bool {
 	return true
 }
 
-func (l loss) hasBegun(writes []Write) bool {
-	for i, w := range writes {
-		if !l.isLost[i] && !w.IsIgnored {
+// hasBegun does not count a write that leaves nothing to compare, such as the last use of a token.
+func (l loss) hasBegun(task Task) bool {
+	for i, w := range task.Writes {
+		if !l.isLost[i] && task.shows(w) {
 			return true
 		}
 	}

@@ -5,8 +5,9 @@
 //     that.
 //  2. A record belongs to a step that writes it, and of several to one that was disturbed.
 //  3. What differs in a later step that was not disturbed itself is a consequence.
-//  4. If a step has lost work, all else in it follows from that. Otherwise each effect that differs
-//     is an origin of its own, since each may need a fix of its own.
+//  4. If a step has lost work, all else in it follows from that. Otherwise each effect that it has
+//     repeated is an origin of its own, since each may need a fix of its own. So is the first that
+//     it has changed.
 //
 // The rules are a pure function of plain data. Before you change one, run the yardstick in this
 // package's tests, which has the failing runs of six applications, each labelled with its bug.

@@ -55,6 +55,12 @@ func (t *tracer) nameEach(step int, group []*item, originOf func(step int, it *i
 		it.Origin = originOf(step, it)
 		it.Code = t.writeOf(it).Code
 	}
+	// A value that has gone wrong spreads to what is written after it.
+	altered := filter(own, func(it *item) bool { return it.Origin.Shape == outcome.Alters })
+	for _, it := range altered {
+		it.Origin = altered[0].Origin
+		it.Code = altered[0].Code
+	}
 	for _, it := range group {
 		if !isOwn(it) {
 			it.Origin = own[0].Origin

@@ -138,11 +138,15 @@ func (t *Task) leadsSomewhere(w Write, all []Write) bool {
 	case faultspec.Files:
 		return false
 	case faultspec.Redis:
-		isCompared := slices.ContainsFunc(t.Undone, func(d outcome.Difference) bool { return state.IsTarget(d.Source, w.Target) })
 		isTaken := slices.ContainsFunc(all, func(other Write) bool { return other.Target == w.Target && other.Effect != w.Effect })
-		return w.Target == "" || isCompared || isTaken
+		return w.Target == "" || t.shows(w) || isTaken
 	}
 	return true
+}
+
+// shows reports whether the step makes a difference to the target of a write.
+func (t Task) shows(w Write) bool {
+	return slices.ContainsFunc(t.Undone, func(d outcome.Difference) bool { return state.IsTarget(d.Source, w.Target) })
 }
 
 // isHandedOn reports whether work in the background goes on with the target of a write.
