@@ -124,6 +124,7 @@ func (l *learner) describeDeploys() {
 	d := l.deploys
 	l.say(fmt.Sprintf("deployed from %s: %s", d.App.From, strings.Join(d.App.DeployedRoles(), ", ")))
 	l.say(d.App.From.Notes...)
+	l.skip("not checked in deploys: requests to a new replica while an old one of the same program is running")
 	if d.IsCut {
 		l.skip(fmt.Sprintf("not checked in deploys: the flow after %d of its %d steps, since the old version fails it there", d.Steps, len(d.Outline.Steps)))
 	}
