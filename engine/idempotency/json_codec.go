@@ -16,6 +16,9 @@ import (
 // A number in an interface is replayed as a float64, unless that would change its value, as with a
 // large ID. It is then an int64, a uint64 or a [json.Number], whichever is the first to hold it.
 // What a MarshalJSON method writes without a fraction or an exponent counts as an integer.
+//
+// A type with an UnmarshalJSON method decides about its own numbers, and that of bson.D rounds
+// them. Hold a type such as big.Int by pointer, or encoding/json does not see its MarshalJSON.
 func JSON[T any]() Codec[T] { return jsonCodec[T]{} }
 
 type jsonCodec[T any] struct{}
