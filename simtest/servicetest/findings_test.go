@@ -248,9 +248,9 @@ func TestLongListsOfFieldsFitAScreen(t *testing.T) {
 }
 
 func TestNeitherASetSequenceNorAPingIsReported(t *testing.T) {
-	server := twins.Postgres(t, simpostgres.Options{Schema: "create sequence numbers; create table invoices (id bigint, buyer text unique)"})
+	server := twins.Postgres(t, simpostgres.Options{Schema: "create table invoices (id bigint, buyer text unique)"})
 	statements := map[string]string{
-		"/open":    "select setval('numbers', (select count(*) + 1 from invoices), false)",
+		"/open":    "create sequence if not exists numbers; select setval('numbers', (select count(*) + 1 from invoices), false)",
 		"/invoice": "insert into invoices values (nextval('numbers'), 'ada') on conflict do nothing",
 	}
 	report := wantOutcomes(t, only(faults.LoseCall), func(w *simtest.World) servicetest.Service {

@@ -19,12 +19,15 @@ type workload struct {
 	latest int
 	// looksAt is when the state is next read, while a request waits for a recovery.
 	looksAt time.Duration
+	// answered counts the steps that renewGap has seen with their answer.
+	answered int
 }
 
 // advance takes the workload one step on, and reports whether it is over.
 func (w *workload) advance(now crashtable.Moment) (over bool) {
 	p := w.player
 	p.flow.handOver()
+	w.renewGap()
 	if w.overtaking() == nil && (p.IsBusy() || now.Time < p.Active+traffic.Gap+w.timeForWork()) {
 		return false
 	}
@@ -66,6 +69,24 @@ func (w *workload) begin(now crashtable.Moment) {
 	}
 }
 
+// renewGap follows each answer, since that step may have set a sequence and so closed its gap.
+func (w *workload) renewGap() {
+	p := w.player
+	if p.options.Gap != GapAtRequests {
+		return
+	}
+	answered := 0
+	for _, s := range p.steps {
+		if s.isSent() && s.Deliveries[0].IsDone() {
+			answered++
+		}
+	}
+	if answered > w.answered {
+		w.answered = answered
+		p.stores.leave(GapAtRequests)
+	}
+}
+
 func (w *workload) hasSentAll() bool {
 	return !w.actions.Has(scene.Send) && (w.player.flow.isOver || w.actions.Has(scene.End))
 }
@@ -95,9 +116,6 @@ func (w *workload) prepare(step int) {
 		if listing, err := p.read(); err == nil {
 			p.seen.Between[len(p.sentSteps())] = listing
 		}
-	}
-	if p.options.Gap == GapAtRequests && step > 0 { // an earlier step may have set a sequence
-		p.stores.leave(GapAtRequests)
 	}
 	if w.isNext(scene.Evict) {
 		p.stores.evictCaches()
