@@ -3,7 +3,7 @@ package outcome
 // The file of approved outcomes:
 //
 //	# Nobody can know whether the mail had gone out.
-//	approve POST mail.example/send is repeated in: POST /pay when: crash, unknown result of mail.example
+//	approve POST mail.example/send is repeated in: POST /pay when: crash
 //	known POST /cancel loses POST bank.example/refund when: failed call or rarer
 //	ignore audit_log
 
