@@ -185,7 +185,7 @@ func (d *endpointDriver) receive(text string, causes []*history.Call) (decision 
 
 func (e Endpoint) isEffect(r *http.Request) bool {
 	if e.IsEffect == nil {
-		return !traffic.IsRead(r)
+		return !traffic.IsRead(r.Method)
 	}
 	return e.IsEffect(r.Method, r.URL.Path)
 }

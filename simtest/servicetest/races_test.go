@@ -1,6 +1,6 @@
 package servicetest_test
 
-// Races between any two requests of a flow, and its requests on several replicas.
+// Races between any two requests of a flow.
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -236,32 +235,6 @@ func TestWriteOfAReadIsNamedAfterThatRead(t *testing.T) {
 	mustContain(t, printed(t, only(faults.Crash), open), "still there: "+name)
 }
 
-func TestWebhookComesAsSoonAsItsHostHasIssuedTheID(t *testing.T) {
-	checkout := func(fixed bool, webhook string) opener {
-		return func(w *simtest.World) servicetest.Service {
-			s := flowing{
-				serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
-					switch {
-					case path == "/pay":
-						return "tr_1", errors.Join(mail("7"), db.SetNX(ctx, "payment", "open", 0).Err())
-					case !db.SetXX(ctx, "payment", "paid", 0).Val() && fixed: // its sender tries again
-						return "", errRefused
-					}
-					return "", nil
-				},
-				flow: script("POST /pay", "POST "+webhook),
-			}.open(w)
-			issue := func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"id": "tr_1"}`) }
-			s.Replies = map[string]http.Handler{"mail.example": http.HandlerFunc(issue)}
-			return s
-		}
-	}
-	wantRace(t, func(fixed bool) opener { return checkout(fixed, "/webhook?id=tr_1") }, "POST /pay races with POST /webhook on redis:payment")
-	if names, table := withoutFault(t, checkout(false, "/payments/tr_1/capture")); len(names) > 0 {
-		t.Errorf("only the client would send that, which needs the answer: %s", table)
-	}
-}
-
 // The last write wins, in keys that are not compared. The flow's assertion is for its own order.
 func TestFlowDoesNotGoOnAfterARaceIfAnotherOrderFailsIt(t *testing.T) {
 	names, table := withoutFault(t, sendingOnce(flowing{
@@ -279,32 +252,50 @@ func TestFlowDoesNotGoOnAfterARaceIfAnotherOrderFailsIt(t *testing.T) {
 	mustContain(t, table.String(), "not checked: the later requests after these races", "POST /dark during POST /light")
 }
 
-func TestRacesThatAreLeftOutAreNamed(t *testing.T) {
-	open := wallet("POST /pay/a", "POST /pay/b", "POST /pay/c", "POST /pay/d", "POST /pay/e", "POST /pay/f")(true)
-	_, _, report, err := servicetest.Settled(open)
-	mustContain(t, fmt.Sprint(report, err), "not raced, since a flow gets only 16 races", "POST /pay/f during POST /pay/a")
+// Only /last can lose an update, and its race with /a is the least promising of 25.
+func TestRaceThatIsLeftOutIsNamedAndCanBeAskedFor(t *testing.T) {
+	open := sendingOnce(flowing{
+		flow: posting("/a", "/b", "/c", "/d", "/e", "/last"),
+		serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
+			sum, _ := db.HGet(ctx, "counts", "/a").Int()
+			if path == "/last" {
+				return "", db.HSet(ctx, "counts", "/a", sum+1).Err()
+			}
+			return "", db.HIncrBy(ctx, "counts", path, 1).Err()
+		},
+	})
+	names, table := withoutFault(t, open)
+	if len(names) > 0 {
+		t.Fatal(table)
+	}
+	mustContain(t, table.String(), "not raced unless -simtest.step", "POST /a during POST /last")
+
+	const name = "POST /a races with POST /last on redis:counts"
+	const plan = "scene step-1-overtakes-in-step-6\nstall process=api point=redis.hset position=before span=1s"
+	if replay, err := servicetest.Explore(simtest.Options{Plan: plan}, open); err != nil || replay.Status != simtest.Failed {
+		t.Error("its plan does not replay:", replay, err)
+	}
+	t.Run("by its step", func(t *testing.T) {
+		setFlag(t, "simtest.step", "POST /last")
+		mustContain(t, printed(t, only(faults.Stall), open), name)
+	})
+	setFlag(t, "simtest.finding", name)
+	mustContain(t, printed(t, only(faults.Stall), open), "still there: "+name)
 }
 
-func TestEachReplicaServesEachStep(t *testing.T) {
-	wantOnlyInFaulty(t, only(), func(fixed bool) opener {
-		return func(w *simtest.World) servicetest.Service {
-			cached := map[string]string{} // by replica
-			s := sendingOnce(flowing{
-				serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
-					replica, _ := os.Hostname()
-					if path != "/text" {
-						delete(cached, replica)
-						return db.Set(ctx, "text", path[1:], 0).Result()
-					}
-					if fixed || cached[replica] == "" {
-						cached[replica] = db.Get(ctx, "text").Val()
-					}
-					return cached[replica], nil
-				},
-				flow: script("POST /draft", "GET /text draft", "POST /final", "GET /text final"),
-			})(w)
-			s.Replicas = map[string]int{"api": 2}
-			return s
-		}
-	}, `the flow fails with "wrong answer" after GET /text when: no fault`)
+// Each step answers with the count that it has seen, so a race changes the answer of the first.
+func TestFlowThatGotAWrongAnswerInAdvanceIsSaidToStop(t *testing.T) {
+	names, table := withoutFault(t, sendingOnce(flowing{
+		flow: script("POST /a", "POST /b", "GET /count"),
+		serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
+			if count := db.Get(ctx, "count").Val(); path == "/count" {
+				return count, nil
+			}
+			return strings.Repeat("x", int(db.Incr(ctx, "count").Val())), nil
+		},
+	}))
+	if len(names) > 0 {
+		t.Error(table)
+	}
+	mustContain(t, table.String(), "another answer in advance: POST /b during POST /a")
 }

@@ -24,8 +24,15 @@ type Service struct {
 	Funcs map[string]func(ctx context.Context, p *simtest.Process) error
 	// Replicas says how many processes run under a name, from 1 to 5. The default is 1. Those of
 	// "api" are api, api-2 and so on. The client tries them in turn, and programs reach the first.
-	// In some run each serves each step. The references run only the first.
+	// The references run only the first.
 	Replicas map[string]int
+	// Balanced says that any request of a flow may go to any replica, as behind a load balancer
+	// without sticky sessions. In some run each step then goes to another replica than the rest of
+	// the flow, and with DeployedFrom to the other version.
+	Balanced bool
+	// SharesSQLite says that several connections may want the same lock of SQLite, as those of a
+	// sql.DB without SetMaxOpenConns(1) do. The table then injects the fault sqlite-busy.
+	SharesSQLite bool
 
 	// Migrate is a command that must exit with 0 before the programs start, and again in a deploy
 	// before their new version does. It runs on the host of the first program, by name, that is to
@@ -88,6 +95,10 @@ type Service struct {
 	// repeat. The host then replays its answer, and the call does not count. A repeat with another
 	// body is an outcome, since a real host may refuse it.
 	IdempotencyKeys map[string]string
+	// Webhooks names the steps that the flow sends on behalf of a host, such as "POST /webhook". If
+	// one has an ID from an answer in Replies, it races with the step that has got that answer,
+	// from the moment at which the host has issued the ID.
+	Webhooks []string
 
 	// Recovery is the longest that work may stand still while no fault is active. It must cover a
 	// lease, a poll and the longest delay of a retry. Faults last a quarter longer.
@@ -130,9 +141,9 @@ func (s Service) application() player.Application {
 	hosts := slices.AppendSeq(slices.Clone(s.Hosts), maps.Keys(s.Replies))
 	slices.Sort(hosts)
 	app := player.Application{
-		Programs: s.Programs, Funcs: s.Funcs, Replicas: s.Replicas, Migrate: s.Migrate, OldPrograms: s.OldPrograms,
+		Programs: s.Programs, Funcs: s.Funcs, Replicas: s.Replicas, Balanced: s.Balanced, Migrate: s.Migrate, OldPrograms: s.OldPrograms,
 		Setup: s.Setup, Flow: s.Flow, Final: s.Final, SendsOnce: s.SendsOnce, GraphQL: s.GraphQL,
-		Hosts: slices.Compact(hosts), Replies: s.Replies, IdempotencyKeys: s.IdempotencyKeys,
+		Hosts: slices.Compact(hosts), Replies: s.Replies, IdempotencyKeys: s.IdempotencyKeys, Webhooks: s.Webhooks,
 		Recovery: s.Recovery, Effects: s.Effects, Caches: s.Caches,
 	}
 	for _, r := range s.Requests {
@@ -151,6 +162,7 @@ func (s Service) test() (table.Test, error) {
 	}
 	subject := s.claims().subject(app.Workers(), nil)
 	subject.Invariants[history.EndsAlike] = OutcomesAreApproved
+	subject.SharesSQLite = s.SharesSQLite
 	return table.Test{
 		App: app, Subject: subject, DeployedFrom: s.DeployedFrom, SetupOnce: s.SetupOnce,
 		Ignore: s.Ignore, Approved: s.Approved, Known: s.Known,

@@ -22,6 +22,9 @@ func (p *Planner) aborts(work, all []Deed) {
 		return
 	}
 	locks := p.locksBefore(all)
+	if len(locks) > 0 && !p.subject.SharesSQLite {
+		p.Table.note("not checked: SQLite's busy error. If your program can have several connections, set Service.SharesSQLite")
+	}
 	for _, deed := range work {
 		if deed.Has(operation.Abortable) {
 			p.add(abort, deed.Site, faults.SerializationFailure, faults.Before, 0)

@@ -48,6 +48,8 @@ type Filler struct {
 	news      tableNews
 	selection selection
 	progress  progress
+	// omitted has the races that are left out, wholly or in part.
+	omitted []Omission
 	// confirmed has the outcomes that a run without any jump has had.
 	confirmed sync.Map
 }
@@ -86,6 +88,7 @@ type tableResult struct {
 	verdict  *Verdict
 	harms    []Harm
 	missed   bool // a fault has not fired
+	omitted  Omission
 	// reach is set for a generated workload without faults that gets to its checkup.
 	reach *Reach
 }
@@ -330,6 +333,7 @@ func (t *Filler) runOne(trial Trial, hooks search.Hooks) (tableOutcome, error) {
 		result.missed = true
 	default:
 		result.harms = o.run.Harms
+		result.omitted = o.run.Omitted
 		result.verdict = new(o.run.Verdict(trial, o.violated(), usual))
 	}
 	return o, nil

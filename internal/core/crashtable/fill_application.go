@@ -50,6 +50,10 @@ func (t *Filler) showProgress() {
 func (t *Filler) endApplication(plans []Plan) {
 	t.Status("")
 	t.Table.noteSteps(plans)
+	for _, plan := range plans {
+		t.omitted = append(t.omitted, t.results[plan.Key()].omitted)
+	}
+	t.Table.listOmissions(t.omitted)
 	if t.IsInterrupted() {
 		t.selection.endedAt = "the table was interrupted"
 	}

@@ -4,6 +4,7 @@ package crashtable
 // so they delay neither the first finding nor the replay of another scene.
 
 import (
+	"maps"
 	"slices"
 	"strings"
 )
@@ -12,16 +13,25 @@ import (
 type Prepared struct {
 	// Report continues Subject.Reference.
 	Report []string
-	// Omitted, if set, is the title of a line that says what is not checked. Name belongs into it.
-	Omitted, Name string
+	// Omitted, if set, is the Title of an Omission.
+	Omitted string
 	// IsUnplayable says that the scene has no reference, and so gets no run.
 	IsUnplayable bool
 }
+
+// Omission says what is not checked of a race, and why. The zero value says nothing.
+type Omission struct{ Title, Race string }
+
+const spareTitle = "not raced unless -simtest.step names one of the two, since the flow has too many races"
 
 // runDeferred returns the plans that it adds to those of the planner.
 func (t *Filler) runDeferred() (all []Plan) {
 	for _, scene := range t.Subject.Scenes {
 		if !scene.IsDeferred || !t.selection.selects(Plan{Steps: scene.Routes}) {
+			continue
+		}
+		if scene.IsSpare && !t.selection.asksFor(scene) {
+			t.omitted = append(t.omitted, Omission{spareTitle, scene.Race})
 			continue
 		}
 		if t.Err != nil || t.IsEnough() {
@@ -41,7 +51,11 @@ func (t *Filler) runDeferred() (all []Plan) {
 
 func (t *Filler) planDeferred(scene Scene) ([]Plan, error) {
 	prepared, err := t.Subject.Prepare(scene.Name, t.Simulate.play)
-	t.Table.describe(prepared)
+	t.Table.describe(prepared.Report)
+	t.omitted = append(t.omitted, Omission{prepared.Omitted, scene.Race})
+	if prepared.IsUnplayable && t.selection.asksFor(scene) {
+		t.selection.unplayed = append(t.selection.unplayed, prepared.Omitted+": "+scene.Race)
+	}
 	if err != nil || prepared.IsUnplayable {
 		return nil, err
 	}
@@ -70,19 +84,29 @@ func (p *Planner) addDeferred(baseline Baseline) []Plan {
 }
 
 // describe adds nothing twice, since the scenes of one race have the same references.
-func (t *Table) describe(p Prepared) {
+func (t *Table) describe(lines []string) {
 	t.Reference = slices.Clone(t.Reference) // the subject has it too
-	for _, line := range p.Report {
+	for _, line := range lines {
 		if !slices.Contains(t.Reference, line) {
 			t.Reference = append(t.Reference, line)
 		}
 	}
-	switch i := slices.IndexFunc(t.Reference, func(line string) bool { return strings.HasPrefix(line, p.Omitted) }); {
-	case p.Omitted == "":
-	case i < 0:
-		t.Reference = append(t.Reference, p.Omitted+": "+p.Name)
-		t.unchecked.Parts++
-	case !strings.HasSuffix(t.Reference[i], p.Name):
-		t.Reference[i] += ", " + p.Name
+}
+
+func (t *Table) listOmissions(all []Omission) {
+	const racesInLine = 8
+	races := map[string][]string{}
+	for _, o := range all {
+		if o.Title != "" && !slices.Contains(races[o.Title], o.Race) {
+			races[o.Title] = append(races[o.Title], o.Race)
+		}
 	}
+	var lines []string
+	for _, title := range slices.Sorted(maps.Keys(races)) {
+		for some := range slices.Chunk(races[title], racesInLine) {
+			lines = append(lines, title+": "+strings.Join(some, ", "))
+		}
+	}
+	t.describe(lines)
+	t.unchecked.Parts += len(races)
 }

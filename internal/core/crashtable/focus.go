@@ -57,6 +57,8 @@ type selection struct {
 	// seen has the status of each symptom with one of those origins, and seenAs its name today.
 	seen   []outcome.Status
 	seenAs []string
+	// unplayed has a line for each race that was asked for, but has no reference.
+	unplayed []string
 	// endedAt says why the table has ended early, or is "".
 	endedAt string
 }
@@ -101,6 +103,14 @@ func (s *selection) chooseSteps(plans []Plan, subject *Subject) error {
 }
 
 func (s *selection) isOfRace() bool { return strings.Contains(s.Finding, outcome.RacesWith) }
+
+// asksFor reports whether a scene has the race of the finding, or else one of the step.
+func (s *selection) asksFor(scene Scene) bool {
+	if s.Finding == "" {
+		return slices.Contains(scene.Routes, s.Step)
+	}
+	return s.isOfRace() && !slices.ContainsFunc(scene.Routes, func(route string) bool { return !mentions(s.Finding, route) })
+}
 
 func (s *selection) selects(plan Plan) bool {
 	isOfStep := slices.ContainsFunc(plan.Steps, func(route string) bool { return slices.Contains(s.steps, route) })
@@ -177,7 +187,7 @@ func (s *selection) answer(t *Table, hasFailed, isComplete bool) Answer {
 	case len(s.seen) > 0:
 		text = "only its approved harm is left: " + s.Finding
 	}
-	for _, other := range others {
+	for _, other := range slices.Concat(slices.Compact(s.unplayed), others) {
 		text += "\n" + other
 	}
 	if hasFailed && len(others) == 0 {

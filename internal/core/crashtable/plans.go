@@ -299,8 +299,7 @@ func (p *Planner) addFaults(column string, sites []search.Site, all []faults.Fau
 	}
 	cell := &p.Table.Cells[plan.Cell]
 	for i, fault := range all {
-		unclaimed := column == hang && p.subject.compares() && p.subject.Rules.CallTimeout == 0
-		if unclaimed || !p.Permits(fault, sites[i]) {
+		if p.isUnclaimed(column, fault) || !p.Permits(fault, sites[i]) {
 			cell.Excluded = true
 			return
 		}
@@ -310,6 +309,14 @@ func (p *Planner) addFaults(column string, sites []search.Site, all []faults.Fau
 		cell.Plans++
 		p.Plans = append(p.Plans, plan)
 	}
+}
+
+// isUnclaimed reports whether a correct application may rely on never meeting a fault.
+func (p *Planner) isUnclaimed(column string, fault faults.Fault) bool {
+	if fault.Kind == faults.SQLiteBusy {
+		return !p.subject.SharesSQLite
+	}
+	return column == hang && p.subject.compares() && p.subject.Rules.CallTimeout == 0
 }
 
 // ofProcess adds the faults that hit a whole process.

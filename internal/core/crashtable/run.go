@@ -75,6 +75,8 @@ type Run struct {
 	Closing, Finished bool
 	// Unjudged says that something has kept the run from getting a verdict.
 	Unjudged bool
+	// Omitted is set if the run has left out a part of its scene.
+	Omitted Omission
 	// Replies is what a driver wants to know of this run in those with faults.
 	Replies history.Replies
 	// Restart is set by the control run of a deploy.

@@ -50,6 +50,8 @@ type Subject struct {
 	Prepare func(scene string, play Player) (Prepared, error)
 	// Approvals are the user's lines about the outcomes of those comparisons.
 	Approvals *outcome.Approvals
+	// SharesSQLite says that another connection may hold a lock of SQLite.
+	SharesSQLite bool
 	// MayIdle is for how long the workload may wait, on top of the usual limit of a run.
 	MayIdle time.Duration
 	// SlowScene, if set, names a scene whose runs cost so much more that they come last.
@@ -78,9 +80,12 @@ type Scene struct {
 	Control   string
 	IsControl bool
 	// IsDeferred says that the scene needs Subject.Prepare, and has only spans with Later. Routes
-	// has the steps that get its faults.
+	// has the steps that get its faults, and Race names the two.
 	IsDeferred bool
 	Routes     []string
+	Race       string
+	// IsSpare says that a deferred scene runs only if a Focus or a plan asks for it.
+	IsSpare bool
 	// RepliesOf, if set, names the scene whose replies the run without faults gets as the usual
 	// ones.
 	RepliesOf string

@@ -22,6 +22,14 @@ type Unchecked struct {
 	Notes []string
 }
 
+// note adds a line that every result shows, once.
+func (t *Table) note(line string) {
+	if !slices.Contains(t.unchecked.Notes, line) {
+		t.unchecked.Notes = append(slices.Clip(t.unchecked.Notes), line)
+		t.describe([]string{line})
+	}
+}
+
 const maxHarms, maxValues, maxApprovals = 4, 4, 3
 
 // labelled indents lines by the width of a label, which the first one has.

@@ -119,7 +119,8 @@ func TestFirstTwins(t *testing.T) {
 	s.finds(t, mistakes[0])
 	s.passes(t, "PostgreSQL", "not-null-1", "not-null-2")
 	s.holds(t, "StepThatOnlyTheNewVersionHasIsLeftOut", "RevisionThatTheBuildCannotSeeIsRefused", "EachVersionHasItsFolderAndTheFilesOfTheOther",
-		"MigrationGetsTheFaultsOfTheStart", "ProgramThatMakesNoCallHasStarted", "VersionsSideBySideTakeEachOthersWork")
+		"MigrationGetsTheFaultsOfTheStart", "ProgramThatMakesNoCallHasStarted", "VersionsSideBySideTakeEachOthersWork",
+		"StickyClientStaysWithItsVersion")
 	if status := s.git("status", "--porcelain"); status != " D cmd/mailer/main.go\n M internal/release/side.txt\n" {
 		t.Errorf("the test has changed the repository:\n%s", status)
 	}

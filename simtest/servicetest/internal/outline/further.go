@@ -10,31 +10,37 @@ import (
 )
 
 // FurtherRaces lists those that Races lacks, the most promising first. A race without Meetings
-// cannot be played.
-func (o Outline) FurtherRaces() (all []Race) {
-	requests := o.requests()
-	needs := dependenciesOf(requests)
-	for i, earlier := range requests {
-		if !mayRace(earlier) {
-			continue
-		}
-		if earlier.Place.IsRead() { // a step has a row for its copies
-			twice := raceOf(earlier, earlier, false)
+// cannot be played. webhooks has routes.
+func (o Outline) FurtherRaces(webhooks []string) (all []Race) {
+	for _, read := range o.Reads { // a step has a row for its copies
+		if mayRace(read) {
+			twice := raceOf(read, read, false)
 			twice.Meetings = []Meeting{AtEarlier}
 			all = append(all, twice)
 		}
-		for k := i + 1; k < len(requests); k++ {
-			if mayRace(requests[k]) {
-				all = append(all, pair{o, needs, earlier, requests[k], requests[i+1 : k]}.races()...)
-			}
-		}
+	}
+	for _, p := range o.pairs() {
+		all = append(all, p.races(webhooks)...)
 	}
 	for i, r := range all {
 		if !hasWindow(r.Held) {
 			all[i].WithHandling = nil
 		}
 	}
-	return ranked(slices.DeleteFunc(all, func(r Race) bool { return !r.conflicts() }), requests)
+	return ranked(slices.DeleteFunc(all, func(r Race) bool { return !r.conflicts() }), o.requests())
+}
+
+func (o Outline) pairs() (all []pair) {
+	requests := o.requests()
+	needs := dependenciesOf(requests)
+	for i, earlier := range requests {
+		for k := i + 1; k < len(requests); k++ {
+			if mayRace(earlier) && mayRace(requests[k]) {
+				all = append(all, pair{o, needs, earlier, requests[k], requests[i+1 : k]})
+			}
+		}
+	}
+	return all
 }
 
 // mayRace holds for a step, and for a read that writes, as one that fills a cache does.
@@ -61,19 +67,24 @@ type pair struct {
 	between        []Step
 }
 
-func (p pair) races() (all []Race) {
-	if webhook, ok := p.asWebhook(); ok {
-		return []Race{webhook}
+func (p pair) races(webhooks []string) (all []Race) {
+	if slices.Contains(webhooks, p.later.Route) {
+		if early, ok := p.asWebhook(); ok {
+			return []Race{early}
+		}
 	}
-	needsAnswer := p.needs(p.later, []Step{p.earlier}, nil)
+	// A flow may take a host's ID from its own handler, where a real client is told it later.
+	_, hasIssuedID := p.issue()
+	needsAnswer := hasIssuedID || p.needs(p.later, []Step{p.earlier}, nil)
 	if !p.isInRaces(needsAnswer) {
 		all = append(all, raceOf(p.earlier, p.later, needsAnswer))
 	}
 	if !needsAnswer {
 		all = append(all, raceOf(p.later, p.earlier, false))
 	}
+	meetings := p.meetings()
 	for i := range all {
-		all[i].Meetings = p.meetings()
+		all[i].Meetings = meetings
 	}
 	return all
 }
@@ -83,18 +94,6 @@ func (p pair) races() (all []Race) {
 func (p pair) isInRaces(needsAnswer bool) bool {
 	areNeighbours := len(p.between) == 0 && !p.earlier.Place.IsRead() && !p.later.Place.IsRead()
 	return areNeighbours && !p.sleeps() && (needsAnswer || !p.needsAnswer(p.later.Place.Step))
-}
-
-func (p pair) asWebhook() (Race, bool) {
-	issue, ok := IssueOf(p.hostReplies, p.earlier.Step, p.later.Step)
-	isOfAnother := slices.ContainsFunc(p.between, func(s Step) bool { return s.Released().Event < issue.At.Event })
-	if !ok || isOfAnother || p.sleeps() || p.needs(p.later, append([]Step{p.earlier}, p.between...), issue.values) {
-		return Race{}, false
-	}
-	r := raceOf(p.earlier, p.later, false)
-	r.IsWebhook = true
-	r.Meetings = []Meeting{AtEarlier}
-	return r, true
 }
 
 func (p pair) sleeps() bool {

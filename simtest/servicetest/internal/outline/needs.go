@@ -5,13 +5,11 @@ package outline
 
 import (
 	"fmt"
-	"net/http"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
-	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 )
 
@@ -85,43 +83,4 @@ func (d dependencies) needs(user Step, tellers []Step, given []string) bool {
 	return slices.ContainsFunc(tellers, func(teller Step) bool {
 		return slices.ContainsFunc(d[[2]history.Place{user.Place, teller.Place}], func(text string) bool { return !slices.Contains(given, text) })
 	})
-}
-
-// Issue is the answer of an outside host that has made a webhook possible.
-type Issue struct {
-	At history.Moment
-	// values has all that the host knows by then.
-	values []string
-}
-
-// IssueOf reports whether a request is a webhook about the work of a step: a POST to a fixed path,
-// without the client's credentials, with an ID that a host has made up since that step was sent.
-func IssueOf(replies []observed.HostReply, step, webhook observed.Step) (Issue, bool) {
-	r := webhook.Request
-	authorization := r.Header["Authorization"]
-	if r.Method != http.MethodPost || (authorization != nil && slices.Equal(authorization, step.Request.Header["Authorization"])) {
-		return Issue{}, false
-	}
-	path, query, _ := strings.Cut(r.Target, "?")
-	carried := wordsOf(query + " " + r.Body)
-	for _, reply := range replies {
-		asked, answered := wordsOf(reply.Asked), wordsOf(reply.Body)
-		isIssued := func(word string) bool {
-			isNew := !slices.Contains(asked, word) && !strings.Contains(path, word)
-			return isID(word) && isNew && slices.Contains(carried, word)
-		}
-		if slices.ContainsFunc(answered, isIssued) {
-			isOfStep := step.Released().Event < reply.At.Event && reply.At.Event < webhook.Released().Event
-			return Issue{reply.At, append(asked, answered...)}, isOfStep
-		}
-	}
-	return Issue{}, false
-}
-
-func isID(word string) bool {
-	const minDigits = 6 // a shorter number is more likely an amount
-	if isNumber(word) {
-		return len(word) >= minDigits
-	}
-	return strings.Contains(state.General(word), "*") && !observed.Timestamp.MatchString(word)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/window"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 )
 
 // Race is between two pieces of work that conflict. Held is sent first, and Rival overtakes it.
@@ -44,7 +45,10 @@ func (r Race) InOrder() (earlier, later Step) {
 	return r.Held, r.Rival
 }
 
-func (r Race) String() string { return r.Rival.Name + " during " + r.Held.Name }
+func (r Race) String() string { return RaceName(r.Held.Step, r.Rival.Step) }
+
+// RaceName stands for a race in the list of what is not checked.
+func RaceName(held, rival observed.Step) string { return rival.Name + " during " + held.Name }
 
 func (r Race) conflicts() bool { return len(r.WithHandling)+len(r.WithBackground) > 0 }
 

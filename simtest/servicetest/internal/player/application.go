@@ -19,6 +19,7 @@ type Application struct {
 	Programs    map[string]simtest.Program
 	Funcs       map[string]func(context.Context, *simtest.Process) error
 	Replicas    map[string]int
+	Balanced    bool
 	Migrate     simtest.Program
 	OldPrograms map[string]simtest.Program
 	// From is the deployed revision, or nil.
@@ -34,6 +35,7 @@ type Application struct {
 	Hosts           []string
 	Replies         map[string]http.Handler
 	IdempotencyKeys map[string]string
+	Webhooks        []string
 
 	Recovery time.Duration
 	Effects  traffic.Counters

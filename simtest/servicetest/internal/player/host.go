@@ -98,13 +98,13 @@ func (h *host) declines() bool {
 
 // knownAnswer returns the answer to a call that has no effect, or nil.
 func (h *host) knownAnswer(r *http.Request, call state.Record, key string) *httptest.ResponseRecorder {
-	if !traffic.IsRead(r) && h.declines() {
+	if !traffic.IsRead(r.Method) && h.declines() {
 		answer := httptest.NewRecorder()
 		traffic.Decline(answer)
 		return answer
 	}
 	kept, isRepeat := h.answers[r.URL.Path+" "+key]
-	if isRepeat && !traffic.IsRead(r) && !outcome.SameContent(kept.call, call) {
+	if isRepeat && !traffic.IsRead(r.Method) && !outcome.SameContent(kept.call, call) {
 		h.reusedKeys[call.Source] = true
 	}
 	return kept.answer
@@ -112,13 +112,13 @@ func (h *host) knownAnswer(r *http.Request, call state.Record, key string) *http
 
 func (h *host) answered(r *http.Request, call state.Record, key string, answer *httptest.ResponseRecorder) {
 	known := func(other state.Record) bool { return other.Source == call.Source }
-	if answer.Code >= http.StatusBadRequest || (traffic.IsRead(r) && slices.ContainsFunc(h.calls, known)) {
+	if answer.Code >= http.StatusBadRequest || (traffic.IsRead(r.Method) && slices.ContainsFunc(h.calls, known)) {
 		return
 	}
 	h.calls = append(h.calls, call)
 	reply := observed.HostReply{At: h.player.Run.Advance(), Asked: fmt.Sprint(r.URL, call.Values), Body: answer.Body.String()}
 	h.player.seen.HostReplies = append(h.player.seen.HostReplies, reply)
-	if key == "" || traffic.IsRead(r) {
+	if key == "" || traffic.IsRead(r.Method) {
 		return
 	}
 	if h.answers == nil {
@@ -129,7 +129,7 @@ func (h *host) answered(r *http.Request, call state.Record, key string, answer *
 
 func (h *host) recordOf(r *http.Request) state.Record {
 	call := state.New(state.Call, r.Method+" "+h.name+state.General(r.URL.Path))
-	if traffic.IsRead(r) {
+	if traffic.IsRead(r.Method) {
 		call.Kind = state.Read
 		return call
 	}

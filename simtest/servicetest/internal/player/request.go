@@ -51,7 +51,7 @@ func (r Request) isRead() bool {
 	if r.call != nil {
 		return r.call.IsRead
 	}
-	return r.Method == http.MethodGet || r.Method == http.MethodHead
+	return traffic.IsRead(r.Method)
 }
 
 // withMeaning recognizes an operation of GraphQL, if the test asks for that.

@@ -2,7 +2,7 @@ package rows
 
 // The scenes in which a load balancer spreads a flow over the replicas. Each sends one step, or
 // else all reads, to another replica than the rest. Every request thus meets what each other
-// request has written elsewhere.
+// request has written elsewhere. Sticky sessions rule that out, so the test has to ask for it.
 
 import (
 	"fmt"
@@ -11,35 +11,42 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
 
-// detour is the part of a flow that goes to another replica than the first.
+// detour is the part of a flow that goes to a certain replica. The rest goes to the first.
 type detour struct {
-	// step is an index, or allReads.
+	// step is an index, allReads or wholeFlow.
 	step, replica int
 }
 
-const allReads = -1
+const allReads, wholeFlow = -1, -2
 
 func (d detour) name() string {
-	if d.step == allReads {
+	switch d.step {
+	case allReads:
 		return fmt.Sprint("reads-on-replica-", d.replica+1)
+	case wholeFlow:
+		return fmt.Sprint("flow-on-replica-", d.replica+1)
 	}
 	return nameOf(d.step, fmt.Sprint("on-replica-", d.replica+1))
 }
 
+func (d detour) takes(step int) bool { return d.step == step || d.step == wholeFlow }
+
 func (d detour) apply(s *scene.Scene) {
-	if d.step == allReads {
+	if d.takes(allReads) {
 		s.Client.ReadsAt = d.replica
 	}
 	for i, a := range s.Actions {
-		if a.Kind == scene.Send && a.Step == d.step {
+		if a.Kind == scene.Send && d.takes(a.Step) {
 			s.Actions[i].Replica = d.replica
 		}
 	}
 }
 
-// acrossReplicas leaves out a program with files, whose replicas cannot stand in for each other.
-func (w Workload) acrossReplicas() (all []Entry) {
-	var detours []detour
+// HasReplicasToBalance reports whether several replicas could serve some request of a flow.
+func (w Workload) HasReplicasToBalance() bool { return w.hasFlow() && len(w.detours()) > 0 }
+
+// detours leaves out a program with files, whose replicas cannot stand in for each other.
+func (w Workload) detours() (detours []detour) {
 	add := func(step int, role string) {
 		for replica := 1; replica < w.App.Replicas[role] && !w.Outline.WritesFiles(role); replica++ {
 			if d := (detour{step, replica}); !slices.Contains(detours, d) {
@@ -53,7 +60,11 @@ func (w Workload) acrossReplicas() (all []Entry) {
 	for _, read := range w.Outline.Reads {
 		add(allReads, read.Role)
 	}
-	for _, d := range detours {
+	return detours
+}
+
+func (w Workload) acrossReplicas() (all []Entry) {
+	for _, d := range w.detours() {
 		e := entry(d.name(), "across replicas", w.Scene(inSequence(w.steps())))
 		e.Listed.Note = "The requests have gone to different replicas."
 		d.apply(&e.Scene)
@@ -63,12 +74,22 @@ func (w Workload) acrossReplicas() (all []Entry) {
 }
 
 // acrossVersions lists the positions of a strategy that starts a new replica beside each old one.
+// Even with sticky sessions, either version may serve a whole flow.
 func (d Deploys) acrossVersions() (all []Position) {
-	for step := allReads; step < d.Steps; step++ {
-		toNew := detour{step: step, replica: 1}
-		all = append(all, Position{name: "-with-" + toNew.name(), detour: &toNew})
+	const oldReplica, newReplica = 0, 1
+	detours := []detour{{wholeFlow, oldReplica}, {wholeFlow, newReplica}}
+	for step := allReads; step < d.Steps && d.App.Balanced; step++ {
+		detours = append(detours, detour{step, newReplica})
+	}
+	for _, part := range detours {
+		all = append(all, Position{name: "-with-" + part.name(), detour: &part})
 	}
 	return all
+}
+
+// HasVersionsToBalance reports whether both versions can run side by side.
+func (d Deploys) HasVersionsToBalance() bool {
+	return slices.ContainsFunc(d.Strategies(), func(s Strategy) bool { return len(s.surge) > 0 })
 }
 
 // handWorkOver gives the work of each step to the version that has not served it. The phase of the

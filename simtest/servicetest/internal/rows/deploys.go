@@ -42,7 +42,7 @@ type Position struct {
 	// steps counts the requests before it. repeated is the step that is sent on both sides of it,
 	// counted from 1, or 0.
 	steps, repeated int
-	// detour is nil if the old replicas get all requests.
+	// detour is set if the versions take each other's work.
 	detour *detour
 }
 

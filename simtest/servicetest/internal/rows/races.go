@@ -87,6 +87,7 @@ func (r Race) entry(verb string, when scene.Timing, holds func(b baseline, held,
 		e.Listed.Name += fmt.Sprint("-in-", r.Held.Place)
 		e.Listed.IsDeferred = true
 		e.Listed.Routes = []string{r.Held.Route, r.Rival.Route}
+		e.Listed.Race = r.String()
 		e.Listed.RepliesOf = inOrder
 	}
 	return e

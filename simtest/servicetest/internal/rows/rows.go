@@ -132,7 +132,7 @@ func (w Workload) Entries() []Entry {
 	for _, race := range w.Races() {
 		all = append(all, w.Meet(race).Entries()...)
 	}
-	if w.hasFlow() {
+	if w.hasFlow() && w.App.Balanced {
 		all = append(all, w.acrossReplicas()...)
 	}
 	if len(w.App.Caches) > 0 {

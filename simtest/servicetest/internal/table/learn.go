@@ -74,6 +74,9 @@ func (l *learner) playReferences() error {
 	l.describe()
 	l.describeClient(slow.Observation)
 	l.say(l.unchecked.Versions...)
+	if err := l.checkWebhooks(); err != nil {
+		return err
+	}
 	l.learnFirstStart()
 	ended, err := l.learnGoingOn()
 	l.skipSome(endsAtRace, ended)

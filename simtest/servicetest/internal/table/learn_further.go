@@ -10,13 +10,14 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
 )
 
-// maxFurtherRaces keeps the number of runs linear in the steps.
+// maxFurtherRaces keeps the number of runs linear in the steps. The other races are spare scenes.
 const maxFurtherRaces = 16
 
 // furtherRace has only the field Race until it is prepared.
@@ -34,26 +35,48 @@ func (l *learner) listFurtherRaces() (entries []rows.Entry) {
 	}
 	l.inOrder = l.orders[0].probes
 	l.further = map[string]*furtherRace{}
-	var apart, surplus []string
-	count := 0
-	for _, r := range l.workload.Outline.FurtherRaces() {
-		switch {
-		case len(r.Meetings) == 0:
+	var apart []string
+	playable := 0
+	for _, r := range l.workload.Outline.FurtherRaces(l.test.App.Webhooks) {
+		if len(r.Meetings) == 0 {
 			apart = append(apart, r.String())
-		case count == maxFurtherRaces:
-			surplus = append(surplus, r.String())
-		default:
-			count++
-			race := &furtherRace{Race: l.workload.Meet(r)}
-			for _, e := range race.Entries() {
-				l.further[e.Listed.Name] = race
-				entries = append(entries, e)
-			}
+			continue
+		}
+		playable++
+		race := &furtherRace{Race: l.workload.Meet(r)}
+		for _, e := range race.Entries() {
+			e.Listed.IsSpare = playable > maxFurtherRaces
+			l.further[e.Listed.Name] = race
+			entries = append(entries, e)
 		}
 	}
 	l.skipSome("not raced, since the flow sleeps between the two, or needs an answer from there", apart)
-	l.skipSome(fmt.Sprintf("not raced, since a flow gets only %d races besides those of neighbours", maxFurtherRaces), surplus)
 	return entries
+}
+
+// checkWebhooks compares what the test has declared with what the flow sends.
+func (l *learner) checkWebhooks() error {
+	if l.test.App.Flow == nil || l.usual() == nil {
+		return nil
+	}
+	declared := l.test.App.Webhooks
+	routes := l.workload.Outline.Routes()
+	possible := l.workload.Outline.PossibleWebhooks()
+	for _, route := range declared {
+		if !slices.Contains(routes, route) {
+			return invalid(fmt.Errorf("Service.Webhooks has %q, but the flow sends only %q", redact.Text(route), routes))
+		}
+		if !slices.Contains(possible, route) {
+			l.note("not checked: that " + route + " comes early. It must have an ID from an answer in Service.Replies, " +
+				"follow that answer without a long sleep, and need no value that only the client is told")
+		}
+	}
+	for _, route := range possible {
+		if !slices.Contains(declared, route) {
+			l.note("not checked: that " + route + " comes as soon as a host has issued its ID. If it is a webhook, list it in Service.Webhooks")
+		}
+	}
+	return nil
 }
 
 // prepare implements crashtable.Subject.Prepare.
@@ -63,7 +86,6 @@ func (l *learner) prepare(name string) (crashtable.Prepared, error) {
 		race.library = &judge.Library{Form: l.Library.Form, FlowSteps: l.Library.FlowSteps}
 		race.err = l.learnFurther(race)
 		race.prepared.Report = l.lines
-		race.prepared.Name = race.String()
 	}
 	return race.prepared, race.err
 }

@@ -34,11 +34,14 @@ func (l *learner) note(line string) {
 	l.say(line)
 }
 
-// describeClient says what the flow does that makes no step, or no step of its own name.
+// describeClient says what the test would have to declare about its requests.
 func (l *learner) describeClient(survey *observed.Observation) {
 	if l.test.App.Flow != nil && len(survey.Bypassed) > 0 {
 		l.note("not checked: the flow reaches " + strings.Join(survey.Bypassed, " and ") +
 			" without its client, so those calls are not retried, repeated or raced. For gRPC, use package grpcflow")
+	}
+	if !l.test.App.Balanced && l.workload.HasReplicasToBalance() {
+		l.note("not checked: a flow whose requests go to different replicas. Unless your sessions are sticky, set Service.Balanced")
 	}
 	isGraphQL := func(s observed.Step) bool { return protocol.GraphQL(s.Request.Body) != nil }
 	if !l.test.App.GraphQL && slices.ContainsFunc(survey.Steps, isGraphQL) {
@@ -49,18 +52,22 @@ func (l *learner) describeClient(survey *observed.Observation) {
 // namesInLine fits a screen.
 const namesInLine = 8
 
-// skipValues names every one, since a bug there would pass.
 func (l *learner) skipValues(title string, names []string) {
 	l.unchecked.Values += len(names)
-	for some := range slices.Chunk(names, namesInLine) {
-		l.list(title, some)
-	}
+	l.listAll(title, names)
 }
 
 // skipSome is skip for a list, which may be empty.
 func (l *learner) skipSome(title string, names []string) {
 	l.unchecked.Parts += min(1, len(names))
-	l.list(title, names)
+	l.listAll(title, names)
+}
+
+// listAll is for what is not checked, since a bug there would pass.
+func (l *learner) listAll(title string, names []string) {
+	for some := range slices.Chunk(names, namesInLine) {
+		l.list(title, some)
+	}
 }
 
 func (l *learner) list(title string, names []string) {
@@ -157,7 +164,12 @@ func (l *learner) sequenceOf(o order) string {
 func (l *learner) describeDeploys() {
 	d := l.deploys
 	l.say(fmt.Sprintf("deployed from %s: %s", d.App.From, strings.Join(d.App.DeployedRoles(), ", ")))
-	l.say(d.App.From.Notes...)
+	for _, line := range d.App.From.Notes {
+		l.note(line)
+	}
+	if !d.App.Balanced && d.HasVersionsToBalance() {
+		l.note("not checked: a client whose requests alternate between the versions. Unless your sessions are sticky, set Service.Balanced")
+	}
 	if d.App.From.IsWorkingTree {
 		l.note(fmt.Sprintf("not checked: a change of version, since the working tree is the same as %s", d.App.From))
 	}

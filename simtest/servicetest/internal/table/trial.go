@@ -14,6 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/origin"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
@@ -65,7 +66,14 @@ func (r *trial) goOn(got *observed.Observation) player.Until {
 	r.judge(got)
 	isHarmless := r.judgement.Unjudged == nil && len(r.judgement.End)+len(r.manners(nil)) == 0
 	isMereRace := got.Disturbance.HasFault && !got.Disturbance.IsRealFault
-	if !isHarmless || !isMereRace || got.Race.HasMisledFlow || !r.library.MayGoOn(got, r.entry.References.AnyOf) {
+	if !isHarmless || !isMereRace || !r.library.MayGoOn(got, r.entry.References.AnyOf) {
+		return nil
+	}
+	if got.Race.HasMisledFlow {
+		r.run.Omitted = crashtable.Omission{
+			Title: "not checked: the later requests after some runs of these races, since the flow was given another answer in advance",
+			Race:  outline.RaceName(got.Race.Held, got.Race.Rival),
+		}
 		return nil
 	}
 	r.library = &r.Library

@@ -107,7 +107,7 @@ func BodyOf(r *http.Request) []byte {
 }
 
 // IsRead reports whether a request is meant to change nothing.
-func IsRead(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
+func IsRead(method string) bool { return method == http.MethodGet || method == http.MethodHead }
 
 // Reply answers as the test's handler does, or else with an empty object.
 func Reply(handler http.Handler, w http.ResponseWriter, r *http.Request) {

@@ -51,7 +51,7 @@ func service(api, worker simtest.Program) servicetest.Service {
 	return servicetest.Service{
 		Programs: map[string]simtest.Program{"api": api, "worker": worker},
 		Flow:     posting("/order", "/pay"), Hosts: []string{"mail.example"}, Recovery: 10 * time.Second,
-		DeployedFrom: "v1",
+		DeployedFrom: "v1", Balanced: true,
 	}
 }
 
@@ -248,5 +248,15 @@ func TestVersionsSideBySideTakeEachOthersWork(t *testing.T) {
 	const lost = "POST mail.example/send is missing when: "
 	wantOutcomes(t, only(), changed(onPostgres(t, "field-1", "field"), func(s *servicetest.Service) {
 		s.Approved = []string{lost + "rollout of worker first"}
+		s.Balanced = false
 	}), lost+"rollout side by side")
+}
+
+// The old version cannot pay an order of the new one. With sticky sessions only a rollback asks that.
+func TestStickyClientStaysWithItsVersion(t *testing.T) {
+	const refused = "POST /pay is not accepted when: "
+	balanced := changed(onPostgres(t, "", "status"), func(s *servicetest.Service) { s.Approved = []string{refused + "rollback"} })
+	wantOutcomes(t, only(), balanced, refused+"rollout side by side")
+	_, text := wantOutcomes(t, only(), changed(balanced, func(s *servicetest.Service) { s.Balanced = false }))
+	mustContain(t, text, "set Service.Balanced")
 }
