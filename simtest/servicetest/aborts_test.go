@@ -62,6 +62,7 @@ func TestRetriedTransactionKeepsTheStateOfItsFirstTry(t *testing.T) {
 	faulty := wantOutcomes(t, options, open(pgx.Serializable, false), `cleanups repeats its row with unit "front"`)
 	mustContain(t, faulty.CrashTable.Endings[0].Cause, "failed call")
 
+	options.Quick = true // which leaves out no abort
 	for level, places := range map[pgx.TxIsoLevel]int{pgx.Serializable: 3, pgx.RepeatableRead: 1, pgx.ReadCommitted: 0} {
 		// At the lower levels, nothing can fail once the list is filled.
 		table := wantOutcomes(t, options, open(level, level == pgx.Serializable)).CrashTable

@@ -131,9 +131,9 @@ func TestLateCopyIsSaidToBeLate(t *testing.T) {
 
 func TestKeptPlanOfARaceThatAFixHasRemovedIsObsolete(t *testing.T) {
 	twin := func(serve func(ctx context.Context, db *redis.Client) error) opener {
-		return sendingOnce(flowing{flow: script("GET /views"), serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {
+		return flowing{flow: script("GET /views"), serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {
 			return "", serve(ctx, db)
-		}})
+		}}.open
 	}
 	faulty := twin(func(ctx context.Context, db *redis.Client) error {
 		return db.Set(ctx, "views", db.Get(ctx, "views").Val()+"x", 0).Err()
@@ -196,14 +196,25 @@ func TestReadThatFillsACacheRaces(t *testing.T) {
 }
 
 func TestReadThatWritesRacesWithItself(t *testing.T) {
-	wantRace(t, func(fixed bool) opener {
+	twin := func(fixed bool) opener {
 		return flowing{flow: script("GET /verify"), serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {
 			if db.Exists(ctx, "used").Val() == 1 || (!db.SetNX(ctx, "used", 1, 0).Val() && fixed) {
 				return "", errRefused
 			}
 			return "", nil
 		}}.open
-	}, "GET /verify races with itself on the answer")
+	}
+	wantRace(t, twin, "GET /verify races with itself on the answer")
+	if names, table := withoutFault(t, changed(twin(false), func(s *servicetest.Service) { s.SendsOnce = true })); len(names) > 0 {
+		t.Errorf("that sender sends no copy: %s", table)
+	}
+}
+
+func TestRaceBelongsToBothOfItsSteps(t *testing.T) {
+	for _, step := range []string{"POST /pay", "POST /refund"} {
+		setFlag(t, "simtest.step", step)
+		mustContain(t, printed(t, only(faults.Stall), wallet("POST /pay", "POST /refund")(false)), "POST /pay races with POST /refund")
+	}
 }
 
 // The count is in a key that is not compared, so only the last download shows a lost update.
@@ -277,7 +288,7 @@ func TestRaceThatIsLeftOutIsNamedAndCanBeAskedFor(t *testing.T) {
 	}
 	t.Run("by its step", func(t *testing.T) {
 		setFlag(t, "simtest.step", "POST /last")
-		mustContain(t, printed(t, only(faults.Stall), open), name)
+		mustContain(t, printed(t, only(faults.Stall), open), name, "-simtest.step 'POST /last'")
 	})
 	setFlag(t, "simtest.finding", name)
 	mustContain(t, printed(t, only(faults.Stall), open), "still there: "+name)

@@ -4,7 +4,6 @@ package servicetest_test
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"testing"
 
@@ -59,6 +58,6 @@ func TestStickySessionIsNotAccused(t *testing.T) {
 	balanced := changed(sticky, func(s *servicetest.Service) { s.Balanced = true })
 	mustContain(t, printed(t, only(), balanced), "POST /save is refused with 403")
 
-	_, err := servicetest.Explore(only(), changed(balanced, func(s *servicetest.Service) { s.Replicas = nil }))
-	mustContain(t, fmt.Sprint(err), "Service.Balanced needs Replicas")
+	single := changed(balanced, func(s *servicetest.Service) { s.Replicas = nil })
+	mustContain(t, printed(t, only(), single), "Service.Balanced needs")
 }

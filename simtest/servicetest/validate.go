@@ -25,8 +25,6 @@ func (s Service) check(app player.Application) error {
 		return fmt.Errorf("the Service has %d Requests, but needs from 1 to %d, since each order is run; a Flow can have more", len(s.Requests), maxRequests)
 	case s.Flow == nil && len(s.Webhooks) > 0:
 		return errors.New("Service.Webhooks needs a Flow; Requests come in any order anyway")
-	case s.Balanced && len(s.Replicas) == 0 && s.DeployedFrom == "":
-		return errors.New("Service.Balanced needs Replicas or DeployedFrom")
 	case s.claims().deduplicates() && len(s.Effects) == 0:
 		return errors.New("Service.Deduplicates and NeverRepeats need Effects; without them, any repeat is an outcome")
 	}

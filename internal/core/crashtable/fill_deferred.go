@@ -76,11 +76,7 @@ func (p *Planner) addDeferred(baseline Baseline) []Plan {
 	if !baseline.Failed {
 		p.inSpans()
 	}
-	added := p.Plans[known:]
-	for i := range added {
-		added[i].Steps = baseline.Routes
-	}
-	return added
+	return p.Plans[known:]
 }
 
 // describe adds nothing twice, since the scenes of one race have the same references.

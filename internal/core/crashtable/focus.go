@@ -34,6 +34,9 @@ func (p *Planner) stepsAt(s search.Site) (routes []string) {
 	if p.span.Window == otherWorkloads {
 		return []string{otherWorkloads}
 	}
+	if p.baseline.Routes != nil {
+		return p.baseline.Routes
+	}
 	at := max(s.Time, p.span.From.Time)
 	for _, turn := range p.baseline.Turns {
 		if turn.From <= at && at <= turn.To {
@@ -104,12 +107,10 @@ func (s *selection) chooseSteps(plans []Plan, subject *Subject) error {
 
 func (s *selection) isOfRace() bool { return strings.Contains(s.Finding, outcome.RacesWith) }
 
-// asksFor reports whether a scene has the race of the finding, or else one of the step.
+// asksFor reports whether a scene has a race of the step, or that of the finding.
 func (s *selection) asksFor(scene Scene) bool {
-	if s.Finding == "" {
-		return slices.Contains(scene.Routes, s.Step)
-	}
-	return s.isOfRace() && !slices.ContainsFunc(scene.Routes, func(route string) bool { return !mentions(s.Finding, route) })
+	isUnnamed := func(route string) bool { return !mentions(s.Finding, route) }
+	return slices.Contains(scene.Routes, s.Step) || (s.isOfRace() && !slices.ContainsFunc(scene.Routes, isUnnamed))
 }
 
 func (s *selection) selects(plan Plan) bool {
@@ -207,17 +208,19 @@ func (s *selection) knownStories(t *Table) (text string) {
 	return text
 }
 
-// noteSteps completes each finding whose name does not say where its example has its fault.
+// noteSteps completes each finding whose name alone would not select its example.
 func (t *Table) noteSteps(plans []Plan) {
-	steps := map[string][]string{}
+	byKey := map[string]Plan{}
 	for _, plan := range plans {
-		steps[plan.Key()] = plan.Steps
+		byKey[plan.Key()] = plan
 	}
 	for i := range t.Findings {
 		f := &t.Findings[i]
-		hit := steps[f.FullPlan]
-		if len(hit) > 0 && !slices.ContainsFunc(hit, func(route string) bool { return mentions(f.Name, route) }) {
-			f.step = hit[0]
+		example := byKey[f.FullPlan]
+		isNamed := slices.ContainsFunc(example.Steps, func(route string) bool { return mentions(f.Name, route) })
+		isSpare := slices.ContainsFunc(t.scenes, func(s Scene) bool { return s.Name == example.Scene && s.IsSpare })
+		if len(example.Steps) > 0 && (!isNamed || isSpare) {
+			f.step = example.Steps[0]
 		}
 	}
 }

@@ -11,12 +11,12 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
-// isLikely holds for a race, and for the five plain faults at a write. Longer and larger faults
-// seldom show a bug that these do not.
+// isLikely holds for a race, an abort, and the four plain faults at a write. Longer and larger
+// faults seldom show a bug that these do not.
 func (p *Planner) isLikely(column string, s search.Site, fault faults.Fault) bool {
 	isWrite := s.Call && s.MayChange() && !s.Of(faultspec.Network)
 	switch {
-	case p.span.Effort == Held:
+	case p.span.Effort == Held, column == abort:
 		return true
 	case p.span.Effort == Racing:
 		return fault.Kind == faults.Stall && fault.Span == history.BriefStall
@@ -25,7 +25,7 @@ func (p *Planner) isLikely(column string, s search.Site, fault faults.Fault) boo
 	case p.span.Shape == Starting:
 		return isWrite && column == crash
 	}
-	return isWrite && slices.Contains([]string{crash, sigterm, lostRequest, lostReply, abort}, column)
+	return isWrite && slices.Contains([]string{crash, sigterm, lostRequest, lostReply}, column)
 }
 
 // runLikely goes column by column, so that every write has had a crash early.

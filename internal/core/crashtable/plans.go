@@ -191,7 +191,7 @@ func (p *Planner) Unreached() []TableClaim {
 // rows lacks a run.
 func (p *Planner) withoutFaults() {
 	for _, window := range p.baseline.Windows {
-		p.Plans = append(p.Plans, Plan{Trial: p.trial, Cell: p.Table.index(window, noFault), IsLikely: true})
+		p.Plans = append(p.Plans, Plan{Trial: p.trial, Cell: p.Table.index(window, noFault), IsLikely: true, Steps: p.baseline.Routes})
 		for _, column := range p.subject.columns() {
 			if column == noFault || p.baseline.Failed {
 				p.Table.Cell(window, column).Plans++

@@ -79,11 +79,11 @@ type Scene struct {
 	// IsControl, and is in no row.
 	Control   string
 	IsControl bool
-	// IsDeferred says that the scene needs Subject.Prepare, and has only spans with Later. Routes
-	// has the steps that get its faults, and Race names the two.
+	// Race, if set, names the race of the scene, and Routes has its two requests.
+	Race   string
+	Routes []string
+	// IsDeferred says that the scene needs Subject.Prepare, and has only spans with Later.
 	IsDeferred bool
-	Routes     []string
-	Race       string
 	// IsSpare says that a deferred scene runs only if a Focus or a plan asks for it.
 	IsSpare bool
 	// RepliesOf, if set, names the scene whose replies the run without faults gets as the usual

@@ -68,6 +68,7 @@ func operationsOf(document string) (all []operation) {
 var graphQLStatuses = map[string]int{
 	"GRAPHQL_PARSE_FAILED":      http.StatusBadRequest,
 	"GRAPHQL_VALIDATION_FAILED": http.StatusBadRequest,
+	"PERSISTED_QUERY_NOT_FOUND": http.StatusBadRequest,
 	"BAD_USER_INPUT":            http.StatusBadRequest,
 	"BAD_REQUEST":               http.StatusBadRequest,
 	"UNAUTHENTICATED":           http.StatusUnauthorized,

@@ -39,6 +39,8 @@ func TestGraphQLAnswerWithoutDataIsNoSuccess(t *testing.T) {
 		`{"data": {"add": null}, "errors": [{}]}`:             500,
 		`{"errors": [{"extensions": {"code": 7}}]}`:           500,
 		`{"errors": [{"extensions": {"code": "FORBIDDEN"}}]}`: 403,
+
+		`{"errors": [{"extensions": {"code": "PERSISTED_QUERY_NOT_FOUND"}}]}`: 400,
 	} {
 		if got, _ := graphQLStatus(history.Reply{Body: body}); got != want {
 			t.Errorf("%s has %d, want %d", body, got, want)

@@ -87,9 +87,12 @@ func (d Deploys) acrossVersions() (all []Position) {
 	return all
 }
 
-// HasVersionsToBalance reports whether both versions can run side by side.
-func (d Deploys) HasVersionsToBalance() bool {
-	return slices.ContainsFunc(d.Strategies(), func(s Strategy) bool { return len(s.surge) > 0 })
+// WithoutSurge lists the deployed programs that never run beside their old version.
+func (d Deploys) WithoutSurge() []string {
+	strategies := d.Strategies()
+	return slices.DeleteFunc(d.App.DeployedRoles(), func(role string) bool {
+		return slices.ContainsFunc(strategies, func(s Strategy) bool { return slices.Contains(s.surge, role) })
+	})
 }
 
 // handWorkOver gives the work of each step to the version that has not served it. The phase of the

@@ -79,6 +79,8 @@ func (r Race) entry(verb string, when scene.Timing, holds func(b baseline, held,
 		return holds(b, b.Race.Held, b.Race.Rival)
 	})
 	e.Staging = crashtable.ForRival
+	e.Listed.Routes = []string{r.Held.Route, r.Rival.Route}
+	e.Listed.Race = r.String()
 	if r.IsWebhook {
 		e.Listed.Note = r.Rival.Route + " was sent as a webhook, as soon as an outside host had issued its ID."
 	}
@@ -86,8 +88,6 @@ func (r Race) entry(verb string, when scene.Timing, holds func(b baseline, held,
 		e.References.NeedsRace = true
 		e.Listed.Name += fmt.Sprint("-in-", r.Held.Place)
 		e.Listed.IsDeferred = true
-		e.Listed.Routes = []string{r.Held.Route, r.Rival.Route}
-		e.Listed.Race = r.String()
 		e.Listed.RepliesOf = inOrder
 	}
 	return e

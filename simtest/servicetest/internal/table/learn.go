@@ -86,6 +86,7 @@ func (l *learner) playReferences() error {
 	l.learnWork(slow)
 	deploys, err := l.learnDeploys()
 	if err == nil {
+		l.describeBalance(deploys)
 		l.entries = slices.Concat(l.workload.Entries(), l.listFurtherRaces(), deploys)
 	}
 	return err

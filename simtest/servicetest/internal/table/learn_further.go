@@ -38,6 +38,9 @@ func (l *learner) listFurtherRaces() (entries []rows.Entry) {
 	var apart []string
 	playable := 0
 	for _, r := range l.workload.Outline.FurtherRaces(l.test.App.Webhooks) {
+		if l.test.App.SendsOnce && r.Held.Place == r.Rival.Place {
+			continue
+		}
 		if len(r.Meetings) == 0 {
 			apart = append(apart, r.String())
 			continue

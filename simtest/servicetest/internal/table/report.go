@@ -11,6 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/protocol"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
 )
 
 // report describes some references.
@@ -40,12 +41,22 @@ func (l *learner) describeClient(survey *observed.Observation) {
 		l.note("not checked: the flow reaches " + strings.Join(survey.Bypassed, " and ") +
 			" without its client, so those calls are not retried, repeated or raced. For gRPC, use package grpcflow")
 	}
-	if !l.test.App.Balanced && l.workload.HasReplicasToBalance() {
-		l.note("not checked: a flow whose requests go to different replicas. Unless your sessions are sticky, set Service.Balanced")
-	}
 	isGraphQL := func(s observed.Step) bool { return protocol.GraphQL(s.Request.Body) != nil }
 	if !l.test.App.GraphQL && slices.ContainsFunc(survey.Steps, isGraphQL) {
 		l.note("not checked: the errors in GraphQL's answers. Service.GraphQL reads those, and names each step after its operation")
+	}
+}
+
+// describeBalance takes the scenes with a deploy.
+func (l *learner) describeBalance(deploys []rows.Entry) {
+	isSideBySide := func(e rows.Entry) bool { return len(e.Versions.Surge) > 0 }
+	isPossible := l.workload.HasReplicasToBalance() || slices.ContainsFunc(deploys, isSideBySide)
+	const what = "not checked: a client whose requests go to different replicas. "
+	switch {
+	case isPossible && !l.test.App.Balanced:
+		l.note(what + "Unless your sessions are sticky, set Service.Balanced")
+	case !isPossible && l.test.App.Balanced:
+		l.note(what + "Service.Balanced needs a Flow, to a program that has Replicas or DeployedFrom and writes no files")
 	}
 }
 
@@ -167,12 +178,10 @@ func (l *learner) describeDeploys() {
 	for _, line := range d.App.From.Notes {
 		l.note(line)
 	}
-	if !d.App.Balanced && d.HasVersionsToBalance() {
-		l.note("not checked: a client whose requests alternate between the versions. Unless your sessions are sticky, set Service.Balanced")
-	}
 	if d.App.From.IsWorkingTree {
 		l.note(fmt.Sprintf("not checked: a change of version, since the working tree is the same as %s", d.App.From))
 	}
+	l.skipSome("not deployed side by side, since a second replica or the migration would lack the files of a program", d.WithoutSurge())
 	if d.IsCut {
 		l.skip(fmt.Sprintf("not checked in deploys: the flow after %d of its %d steps, since the old version fails it there", d.Steps, len(d.Outline.Steps)))
 	}

@@ -205,12 +205,13 @@ func TestRevisionThatTheBuildCannotSeeIsRefused(t *testing.T) {
 }
 
 func TestEachVersionHasItsFolderAndTheFilesOfTheOther(t *testing.T) {
-	report, _ := wantOutcomes(t, only(), func(*simtest.World) servicetest.Service {
+	report, text := wantOutcomes(t, only(), func(*simtest.World) servicetest.Service {
 		notes := simtest.Program{Package: "github.com/fencepost-sim/fencepost/tests/harness/deploys/testdata/shop/cmd/notes", Dir: ".."}
 		return servicetest.Service{
 			Programs: map[string]simtest.Program{"api": notes}, Flow: posting("/write", "/remove"), Recovery: 5 * time.Second, DeployedFrom: "v1",
 		}
 	})
+	mustContain(t, text, "not deployed side by side")
 	if report.CrashTable.Cell("rollback", "no fault").Runs == 0 || strings.Contains(report.Warning, "not checked") {
 		t.Error(report.Warning, report.CrashTable)
 	}
