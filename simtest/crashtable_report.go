@@ -218,7 +218,7 @@ func tellFinding(found *crashtable.Finding, record *runner.Explained, isEarly bo
 		text.WriteString(lateNote(failure))
 	}
 	if record.Violation.Property == noPanic {
-		text.WriteString("note      If your program panics in order to be restarted, set Options.AllowPanics.\n")
+		text.WriteString("note      If your program panics in order to be restarted, or to fail a request, set Options.AllowPanics.\n")
 	}
 	if isEarly {
 		text.WriteString(isolationNote(failure))

@@ -1,14 +1,17 @@
 package servicetest_test
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 )
@@ -47,4 +50,35 @@ func TestManyWritesToAFileAreNoSpin(t *testing.T) {
 		s.WellBehaved = true
 		return s
 	})
+}
+
+// A start that has died between the two files fails ever after.
+func TestCrashAtAFileShowsItsLineAndWhyTheProgramCannotStart(t *testing.T) {
+	text := printed(t, only(faults.Crash), func(w *simtest.World) servicetest.Service {
+		schema, version := w.Disk("api").Path("schema"), w.Disk("api").Path("version")
+		s := api(func(*simtest.Process, http.ResponseWriter, *http.Request) error { return nil }, "/pay")
+		serve := s.Funcs["api"]
+		s.Funcs["api"] = func(ctx context.Context, p *simtest.Process) error {
+			if _, err := os.Stat(version); err == nil {
+				return serve(ctx, p)
+			}
+			if err := os.Mkdir(schema, 0o700); err != nil {
+				fmt.Println("the schema exists in postgres://app:hunter2@db")
+				return err
+			}
+			if err := os.WriteFile(version, nil, 0o600); err != nil {
+				return err
+			}
+			return serve(ctx, p)
+		}
+		s.Setup = func(_ context.Context, client *http.Client) error {
+			_, err := client.Head(s.Requests[0].URL)
+			return err
+		}
+		return s
+	})
+	mustContain(t, text, "the setup fails", "if api stops at", "  files_linux_test.go:", "the last output, of api: the schema exists")
+	if strings.Contains(text, "hunter2") {
+		t.Error("the password is printed:", text)
+	}
 }

@@ -52,7 +52,7 @@ func (t *Table) HowToApprove(folder runner.Folder, writes bool) string {
 	}
 	text := Advice(t, folder)
 	if missing := t.missingLines(outcome.Approve); len(missing) > 0 {
-		text += "\nThese lines approve every finding:\n" + strings.Join(missing, "\n")
+		text += "\nThese lines approve every finding that has a name:\n" + strings.Join(missing, "\n")
 	}
 	return text
 }

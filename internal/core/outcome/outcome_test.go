@@ -135,6 +135,9 @@ func TestDifferencesAreToldInTheUsersWords(t *testing.T) {
 	if diff := l.expect(t, changed(`"error": ""`), "t.error is not set").Diff(); !slices.Equal(diff, []string{"- t.error: null", `+ t.error: ""`}) {
 		t.Errorf("an empty text is shown as %q", diff)
 	}
+	if diff := l.expect(t, changed(`"status": ""`), "t.status is not set").Diff(); !slices.Contains(diff, `+ t.status: ""`) {
+		t.Errorf("a text that has become empty is shown as %q", diff)
+	}
 }
 
 func TestLosingSomeRecordsIsNotLosingAll(t *testing.T) {

@@ -71,7 +71,7 @@ func (f *Form) changes(source string, pair [2]*thing, always bool) (all []change
 		c := column{source, path}
 		switch {
 		case wanted != have:
-			all = append(all, f.changed(c, wanted, have))
+			all = append(all, f.changed(c, wanted, have, !isWanted || !isSet))
 		case isWanted != isSet:
 			all = append(all, emptied(c, isSet))
 		}
@@ -102,7 +102,8 @@ func (f *Form) changes(source string, pair [2]*thing, always bool) (all []change
 	return all
 }
 
-func (f *Form) changed(c column, want, got string) change {
+// changed takes whether an empty text stands for null.
+func (f *Form) changed(c column, want, got string, hasNull bool) change {
 	result := change{column: c, isOrder: want != "" && sortedWords(want) == sortedWords(got)}
 	result.setsTime = (want == aTime && isUnset(got)) || (got == aTime && isUnset(want))
 	wanted, wantErr := strconv.ParseFloat(want, 64)
@@ -125,7 +126,7 @@ func (f *Form) changed(c column, want, got string) change {
 	}
 	if !c.isSecret() {
 		want, got = aroundDifference(redact.Text(want), redact.Text(got))
-		result.diff = []string{"- " + c.String() + ": " + shown(want), "+ " + c.String() + ": " + shown(got)}
+		result.diff = []string{"- " + c.String() + ": " + shown(want, hasNull), "+ " + c.String() + ": " + shown(got, hasNull)}
 	}
 	return result
 }
@@ -162,8 +163,8 @@ func literal(text string) string {
 	return strconv.Quote(text)
 }
 
-func shown(text string) string {
-	if text == "" {
+func shown(text string, mayBeNull bool) string {
+	if text == "" && mayBeNull {
 		return "null"
 	}
 	return literal(clip.To(text, 70))
@@ -178,7 +179,7 @@ func (f *Form) diffOfRecords(sign, source string, things []*thing) (lines []stri
 			value := t.fields[path]
 			isMark := strings.HasPrefix(value, markBegin) && bare.MatchString(value)
 			if !isUnset(value) && !isMark && !(column{source, path}).isSecret() {
-				fields = append(fields, path+" "+shown(redact.Text(value)))
+				fields = append(fields, path+" "+shown(redact.Text(value), false))
 			}
 		}
 		if len(fields) > 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	in "github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // file selects the changes of files.
@@ -100,6 +101,9 @@ func (l *link) File(op simdisk.Operation, apply func(fail bool) simdisk.Applied)
 		time.Sleep(p.diskLatencies.latency(p.maxDiskLatency))
 	}
 	command := w.journal.Command(journal.Command{Point: op.Point, Name: op.Verb, Detail: op.Detail})
+	if w.Hooks.Calling != nil { // the goroutine would cost too much for so many operations
+		w.Hooks.Calling(len(w.journal.Events), Caller{Stack: simos.Callers(0)})
+	}
 	l.recordNow(journal.Issued, command)
 	due := w.countHitOf(p, op.Point)
 	planned := func(matches func(faults.Fault) bool) bool {

@@ -95,10 +95,13 @@ func DifferenceOf(f *observed.Failure) (d outcome.Difference) {
 	default:
 		d = f.Kind.Of(f.Subject)
 	}
-	if f.Text == "" {
-		return d
+	if f.Text != "" {
+		d = d.Because(f.Text)
 	}
-	return d.Because(f.Text)
+	if f.Output != "" {
+		d = d.Because("the last output, of " + f.Output)
+	}
+	return d
 }
 
 // unrecorded returns the differences at the end of a run that no record shows.

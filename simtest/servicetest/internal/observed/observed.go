@@ -103,6 +103,8 @@ type Failure struct {
 	Subject string
 	// Text is one line, without secrets.
 	Text string
+	// Output is the last line that a program has printed, if that may explain the failure.
+	Output string
 	// Err is the whole error of the setup or the flow, and Clues what has led up to it.
 	Err   error
 	Clues string

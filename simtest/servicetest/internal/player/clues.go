@@ -26,6 +26,15 @@ func (p *Player) clues() string {
 	return lastOf("the last answers", answers, shownAnswers) + lastOf("the last output", p.Run.Output(), shownOutput)
 }
 
+// lastOutput often says why a program exits at each start.
+func (p *Player) lastOutput() string {
+	lines := p.Run.Output()
+	if len(lines) == 0 {
+		return ""
+	}
+	return timeline.Printable(lines[len(lines)-1])
+}
+
 func lastOf(title string, lines []string, count int) (text string) {
 	if len(lines) == 0 {
 		return ""

@@ -109,5 +109,5 @@ func (s *setup) failure() *observed.Failure {
 	if s.firstErr.Error() != err.Error() {
 		err = fmt.Errorf("%w\nits first try: %w", err, s.firstErr)
 	}
-	return &observed.Failure{Kind: outcome.SetupFails, Text: firstLineOf(s.err), Err: err, Clues: s.player.clues()}
+	return &observed.Failure{Kind: outcome.SetupFails, Text: firstLineOf(s.err), Output: s.player.lastOutput(), Err: err, Clues: s.player.clues()}
 }
