@@ -8,7 +8,7 @@ import (
 
 // Rules is the part of a plan that says how package simtest runs it:
 //
-//	rules wait-for-jobs checkup store-timers skip-idle join-approvals blame-repeats
+//	rules wait-for-jobs checkup store-timers skip-idle join-approvals blame-repeats decline-once
 //	rules none
 //
 // A release that changes how runs go adds a rule. A plan that states its rules runs under those
@@ -30,6 +30,9 @@ type Rules struct {
 	// BlameRepeats gives an outcome the cause "no fault" if the fault has only made the client send
 	// a step again, and that step has the same outcome whenever it is sent twice.
 	BlameRepeats bool `json:",omitempty"`
+	// DeclineOnce lets an outside host decline one call in each step of a flow. Without it the host
+	// also declines one for each earlier step that has not called it.
+	DeclineOnce bool `json:",omitempty"`
 }
 
 // rule is the name of a field of Rules in a plan.
@@ -46,6 +49,7 @@ func (r *Rules) all() []rule {
 		{"skip-idle", &r.SkipIdle},
 		{"join-approvals", &r.JoinApprovals},
 		{"blame-repeats", &r.BlameRepeats},
+		{"decline-once", &r.DeclineOnce},
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 )
@@ -78,5 +80,19 @@ func TestRequestThatMakesNoStepIsNamed(t *testing.T) {
 	mustContain(t, summary(func(client *http.Client) error { return errors.Join(readAll(client), readAll(&http.Client{})) }), note)
 	if text := summary(readAll); strings.Contains(text, note) {
 		t.Error(text)
+	}
+}
+
+func TestHostDeclinesOnceHoweverManyStepsHaveNotCalledIt(t *testing.T) {
+	open := sendingOnce(flowing{flow: posting("/a", "/b", "/pay"), serve: func(_ context.Context, _ *redis.Client, path string) (string, error) {
+		if path != "/pay" || mail("7") == nil {
+			return "", nil
+		}
+		return "", mail("7")
+	}})
+	wantOutcomes(t, only(), open)
+	const released = "rules wait-for-jobs checkup store-timers skip-idle join-approvals\nscene host-fails"
+	if report, err := servicetest.Explore(simtest.Options{Plan: released}, open); err != nil || report.Status != simtest.Failed {
+		t.Error("a kept plan no longer finds its bug:", report, err)
 	}
 }

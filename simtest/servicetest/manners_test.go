@@ -94,3 +94,23 @@ func TestDeadlocksAndLeaksOfPostgreSQLAreListed(t *testing.T) {
 	const atRepeat, always = "select pg_try_advisory_lock(7) from seats where taken", "select pg_try_advisory_lock(7)"
 	wantManners(t, twin(routes{"/a": {atRepeat, first}}, routes{"/a": {always, first}}), "an idle connection still has an advisory lock")
 }
+
+func TestBrokenClaimIsNotBlamedOnSharedVariablesAndCanBeAccepted(t *testing.T) {
+	open := changed(flowing{flow: posting("/join", "/invite"), serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {
+		if db.Exists(ctx, "member").Val() == 0 && !db.SetNX(ctx, "member", 1, 0).Val() {
+			return "", errors.New("duplicate key")
+		}
+		return "", nil
+	}}.open, func(s *servicetest.Service) { s.WellBehaved = true })
+	options := only(faults.Stall)
+	options.KeepGoing = true
+	text := printed(t, options, open)
+	mustContain(t, text, `Invariant: "processes are well behaved"`)
+	if strings.Contains(text, "Isolate") {
+		t.Error(text)
+	}
+	options.Accept = []simtest.Finding{{Invariant: "processes are well behaved", Subject: "errs", Reason: "a known race"}}
+	if report, err := servicetest.Explore(options, open); err != nil || report.Status == simtest.Failed {
+		t.Error(report, err)
+	}
+}

@@ -15,11 +15,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 )
 
 // withoutFault returns the findings that need no fault, and the table.
@@ -260,7 +263,7 @@ func TestFlowDoesNotGoOnAfterARaceIfAnotherOrderFailsIt(t *testing.T) {
 	if len(names) > 0 {
 		t.Error(table)
 	}
-	mustContain(t, table.String(), "not checked: the later requests after these races", "POST /dark during POST /light")
+	mustContain(t, table.String(), "not checked: the later requests after these races", "POST /dark during POST /light", "redis:mode (it expires)")
 }
 
 // Only /last can lose an update, and its race with /a is the least promising of 25.
@@ -309,4 +312,54 @@ func TestFlowThatGotAWrongAnswerInAdvanceIsSaidToStop(t *testing.T) {
 		t.Error(table)
 	}
 	mustContain(t, table.String(), "another answer in advance: POST /b during POST /a")
+}
+
+// Every first row has the ID 1. An edit repeats it in its answer, and a copy answers with its own.
+func TestAnswerThatRepeatsASerialIDDoesNotPreventARace(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{Schema: "create table notes (id serial, edits int); create table copies (id serial)"})
+	twin := func(second string) func(bool) opener {
+		return func(fixed bool) opener {
+			return func(w *simtest.World) servicetest.Service {
+				url := server.In(w).URL()
+				serve := func(ctx context.Context, _ *redis.Client, path string) (id string, err error) {
+					conn, err := pgx.Connect(ctx, url)
+					if err != nil {
+						return "", err
+					}
+					defer conn.Close(ctx)
+					if path == "/new" {
+						err = conn.QueryRow(ctx, "insert into notes (edits) values (0) returning id::text").Scan(&id)
+						return id, err
+					}
+					var edits string
+					if err := conn.QueryRow(ctx, "select id::text, edits::text from notes").Scan(&id, &edits); err != nil {
+						return "", err
+					}
+					if fixed {
+						edits = "edits"
+					}
+					_, err = conn.Exec(ctx, "update notes set edits = 1 + "+edits)
+					if path == "/copy" && err == nil {
+						err = conn.QueryRow(ctx, "insert into copies default values returning id::text").Scan(&id)
+					}
+					return id, err
+				}
+				return sendingOnce(flowing{serve: serve, flow: func(ask asker) (err error) {
+					var id string
+					for _, target := range []string{"/new", second + "?note=", "/tag?ids="} {
+						if id, err = ask("POST", target+id); err != nil {
+							return err
+						}
+					}
+					return nil
+				}})(w)
+			}
+		}
+	}
+	wantRace(t, twin("/edit"), "POST /edit races with POST /tag on notes")
+	names, table := withoutFault(t, twin("/copy")(false))
+	if len(names) > 0 {
+		t.Errorf("no client has that ID yet: %s", table)
+	}
+	mustContain(t, table.String(), "seems to use an answer", "POST /copy and POST /tag")
 }

@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 )
@@ -18,6 +20,7 @@ import (
 // provided has a host that issues the ID of a customer, and then that of a payment. The faulty twin
 // ignores the last request if the payment is not stored yet.
 func provided(fixed bool, last string, webhooks ...string) opener {
+	_, payment, _ := strings.Cut(last, "id=")
 	return func(w *simtest.World) servicetest.Service {
 		s := flowing{
 			serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
@@ -25,7 +28,7 @@ func provided(fixed bool, last string, webhooks ...string) opener {
 				case path == "/join":
 					return "cus_1", mail("customer")
 				case path == "/pay":
-					return "tr_1", errors.Join(mail("payment"), db.SetNX(ctx, "payment", "open", 0).Err())
+					return payment, errors.Join(mail("payment"), db.SetNX(ctx, "payment", "open", 0).Err())
 				case !db.SetXX(ctx, "payment", "paid", 0).Val() && fixed: // its sender tries again
 					return "", errRefused
 				}
@@ -36,7 +39,7 @@ func provided(fixed bool, last string, webhooks ...string) opener {
 		id := "cus_1"
 		s.Replies = map[string]http.Handler{"mail.example": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprintf(w, `{"id": %q}`, id)
-			id = "tr_1"
+			id = payment
 		})}
 		s.Webhooks = webhooks
 		return s
@@ -44,10 +47,13 @@ func provided(fixed bool, last string, webhooks ...string) opener {
 }
 
 func TestWebhookComesAsSoonAsItsHostHasIssuedTheID(t *testing.T) {
-	for _, target := range []string{"/webhook?id=tr_1", "/webhook?customer=cus_1&id=tr_1"} {
+	for _, target := range []string{"/webhook?id=pi_test", "/webhook?id=17", "/webhook?customer=cus_1&id=tr_1"} {
 		twin := func(fixed bool) opener { return provided(fixed, target, "POST /webhook") }
 		wantRace(t, twin, "POST /pay races with POST /webhook on redis:payment")
 	}
+	quick := only(faults.Stall)
+	quick.Quick = true
+	mustContain(t, printed(t, quick, provided(false, "/webhook?id=tr_1", "POST /webhook")), "POST /pay races with POST /webhook")
 }
 
 func TestClientThatUsesTheIDOfAHostIsNoWebhook(t *testing.T) {

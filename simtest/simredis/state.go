@@ -39,17 +39,34 @@ func (l *lister) eachKey(visit func(key string)) {
 	}
 }
 
-func (r *Instance) list() ([]state.Record, error) {
-	l := &lister{server: r}
+// keyspace is the state of a server.
+type keyspace struct {
+	server *Instance
+	// expiring has the keys that some listing has left out.
+	expiring map[string]bool
+}
+
+func (k keyspace) list() ([]state.Record, error) {
+	l := &lister{server: k.server}
 	l.eachKey(func(key string) {
 		if slices.Equal(l.do("PTTL", key), []string{"-1"}) {
 			l.addKey(key)
+		} else {
+			k.expiring[key] = true
 		}
 	})
 	if len(l.records) > state.MaxRecords {
 		return nil, state.ErrTooLarge
 	}
 	return l.records, l.err
+}
+
+func (k keyspace) unlisted() (names []string) {
+	for key := range k.expiring {
+		names = append(names, "redis:"+state.General(key)+" (it expires)")
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // evict ignores an error, which the listing at the end of the run reports.

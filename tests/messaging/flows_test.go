@@ -141,6 +141,40 @@ func TestCallsOfGRPCAreSteps(t *testing.T) {
 	wantOnlyRace(t, serveGRPC, servicetest.Service{Flow: flowByGRPC}, "Club/Join")
 }
 
+// Closing an order between the two writes that open it would lose the closing. But no client has
+// its number by then.
+func TestCallOfGRPCWaitsForTheNumberThatItUses(t *testing.T) {
+	serve := func(c *club) error {
+		listener, err := net.Listen("tcp", ":9090")
+		if err != nil {
+			return err
+		}
+		return grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
+			ctx := stream.Context()
+			if method, _ := grpc.Method(ctx); method == "/Orders/Open" {
+				c.db.HSet(ctx, "order", "id", 7)
+				c.db.HSet(ctx, "order", "status", "open")
+			} else if c.db.Exists(ctx, "order").Val() == 1 {
+				c.db.HSet(ctx, "order", "status", "closed", "paid", true)
+			}
+			return stream.SendMsg(wrapperspb.Int64(7))
+		})).Serve(listener)
+	}
+	flow := func(ctx context.Context, _ *http.Client) error {
+		conn, err := grpc.NewClient("api:9090", grpcflow.DialOptions(ctx)...)
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		var id wrapperspb.Int64Value
+		return errors.Join(conn.Invoke(ctx, "/Orders/Open", &id, &id), conn.Invoke(ctx, "/Orders/Close", &id, &id))
+	}
+	text := exploreClub(t, only(faults.Stall), true, serve, servicetest.Service{Flow: flow, SendsOnce: true}).String()
+	if strings.Contains(text, "when: no fault") || !strings.Contains(text, "Orders/Open and Orders/Close") {
+		t.Error(text)
+	}
+}
+
 func TestPlainConnectionOfGRPCIsNamed(t *testing.T) {
 	plain := func(context.Context, *http.Client) error { return flowByGRPC(context.Background(), nil) }
 	if text := exploreClub(t, only(), true, serveGRPC, servicetest.Service{Flow: plain}).Summary(0); !strings.Contains(text, "use package grpcflow") {

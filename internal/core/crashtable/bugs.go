@@ -54,6 +54,7 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 		example: run.ending, recordedAs: group.RecordedAs(),
 		harm: window.Harm{Subjects: plainest.Outcome().Subjects(), Peer: plainest.Cause().Peer, IsLoss: shape == outcome.Stops || shape == outcome.Loses},
 	}
+	f.harm.IsUnrecorded = shape == outcome.Unrecorded
 	f.Headline = headlineOf(group.Origins)
 	f.Fix, f.FixURL = usualFix(group)
 	if extentOf(worst) > extentOf(plainest) {
@@ -65,6 +66,10 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 	isOtherWinner := func(s outcome.Sighting) bool { return shape == outcome.Races && !slices.Equal(s.Harms(), f.Harms) }
 	if i := slices.IndexFunc(group.Sightings, isOtherWinner); i >= 0 && f.Worst == nil {
 		f.Note = clip.To("In another run of this race, "+strings.Join(group.Sightings[i].Harms(), "; ")+".", 2*maxHeadline)
+	}
+	isSlow := func(c outcome.Cause) bool { return c.Kind == injection.SlowCall }
+	if shape == outcome.Races && plainest.Cause() == outcome.NoFault && slices.ContainsFunc(run.ending.Causes, isSlow) {
+		f.Note = strings.TrimSpace(f.Note + " To stage the race, a call was held for seconds. A lease that has expired meanwhile may be the cause.")
 	}
 	for _, call := range f.Crash.Calls {
 		f.harm.Code = append(f.harm.Code, call.At)
@@ -121,7 +126,7 @@ func (t *Table) plainer(a, b outcome.Sighting, runs []example) int {
 // writeOf shows where a run without faults has the effect. A crash window takes its place, if the
 // finding is traced and has one.
 func writeOf(symptoms []outcome.Symptom) (w window.Window) {
-	i := slices.IndexFunc(symptoms, func(s outcome.Symptom) bool { return len(s.Code) > 0 })
+	i := slices.IndexFunc(symptoms, func(s outcome.Symptom) bool { return len(s.Code) > 0 && s.Origin.Shape != outcome.Unrecorded })
 	if i < 0 {
 		return w
 	}

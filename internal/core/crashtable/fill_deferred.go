@@ -27,7 +27,7 @@ const spareTitle = "not raced unless -simtest.step names one of the two, since t
 // runDeferred returns the plans that it adds to those of the planner.
 func (t *Filler) runDeferred() (all []Plan) {
 	for _, scene := range t.Subject.Scenes {
-		if !scene.IsDeferred || !t.selection.selects(Plan{Steps: scene.Routes}) {
+		if !scene.IsDeferred || !t.selection.selects(Plan{Steps: scene.Routes, IsLikely: scene.IsLikely}) {
 			continue
 		}
 		if scene.IsSpare && !t.selection.asksFor(scene) {

@@ -60,7 +60,7 @@ type selection struct {
 	// seen has the status of each symptom with one of those origins, and seenAs its name today.
 	seen   []outcome.Status
 	seenAs []string
-	// unplayed has a line for each race that was asked for, but has no reference.
+	// unplayed has lines about scenes that were asked for, but could not be run.
 	unplayed []string
 	// endedAt says why the table has ended early, or is "".
 	endedAt string

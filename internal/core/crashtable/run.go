@@ -33,9 +33,10 @@ type Test struct {
 	Workload *faults.Workload
 	// Patient extends every deadline. WithoutJumps skips no idle time after the fault.
 	Patient, WithoutJumps bool
-	// SkipsIdle, JoinsApprovals and BlamesRepeats are the plan's faults.Rules. HasFaults says that
-	// it has some faults.
-	SkipsIdle, JoinsApprovals, BlamesRepeats, HasFaults bool
+	// These are the plan's faults.Rules.
+	SkipsIdle, JoinsApprovals, BlamesRepeats, DeclinesOnce bool
+	// HasFaults says that the plan has some.
+	HasFaults bool
 	// AsKept replays a plan that was kept before every run had a checkup, in the way that it ran
 	// then. EndsEarly, which it implies, ends the run with its workload.
 	AsKept, EndsEarly bool

@@ -84,8 +84,9 @@ type Scene struct {
 	Routes []string
 	// IsDeferred says that the scene needs Subject.Prepare, and has only spans with Later.
 	IsDeferred bool
-	// IsSpare says that a deferred scene runs only if a Focus or a plan asks for it.
-	IsSpare bool
+	// IsSpare says that a deferred scene runs only if a Focus or a plan asks for it, and IsLikely
+	// that it runs in a quick table too.
+	IsSpare, IsLikely bool
 	// RepliesOf, if set, names the scene whose replies the run without faults gets as the usual
 	// ones.
 	RepliesOf string

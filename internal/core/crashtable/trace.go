@@ -106,7 +106,7 @@ func (t *Table) windowOf(finder *window.Finder, f *Finding, run *window.Trace) w
 	switch crash := finder.Find(f.failure, run, harm); {
 	case !crash.IsZero() || len(plan.Faults) > 0:
 		return crash
-	case f.Outcome == history.Twice && !harm.IsLoss, f.example != nil && harm.Peer == "":
+	case f.Outcome == history.Twice && !harm.IsLoss, f.example != nil && harm.Peer == "" && !harm.IsUnrecorded:
 		return run.Repeated(harm)
 	}
 	return run.Declined(harm)

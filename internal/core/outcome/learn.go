@@ -57,7 +57,7 @@ type run struct {
 func Learn(samples [][]Sample, ignored *Ignored) (*Form, []Reference) {
 	f := &Form{
 		layout:  layout{sources: newNames(), keys: map[column]*names{}, opaque: map[column]bool{}},
-		ignored: ignored, fixed: map[column]set{}, slots: map[place]*slot{},
+		ignored: ignored, fixed: map[column]set{}, drawn: map[column]set{}, slots: map[place]*slot{},
 		varying: map[column]bool{}, worded: map[column]bool{}, unchecked: map[column]bool{}, shuffled: map[column]bool{},
 	}
 	var workloads []*workload
@@ -118,6 +118,9 @@ func (f *Form) eachValue(records []state.Record, visit func(c column, text strin
 }
 
 func (f *Form) fix(c column, text string) {
+	if f.drawn[c][text] {
+		return
+	}
 	if f.fixed[c] == nil {
 		f.fixed[c] = set{}
 	}
@@ -154,6 +157,21 @@ func (f *Form) learnValues(w *workload) {
 		}
 	}
 	f.learnDomains(w)
+	f.eachValue(w.runs[0].Records, f.noteIDs)
+}
+
+func (f *Form) noteIDs(c column, text string) {
+	_, words := f.value(c, text)
+	for _, word := range words {
+		if word.mark != anID {
+			continue
+		}
+		if f.drawn[c] == nil {
+			f.drawn[c] = set{}
+		}
+		f.drawn[c][text] = true
+		f.drawn[c][word.prefix+word.id+word.suffix] = true
+	}
 }
 
 func (f *Form) fixCommon(c column, runs []set) {

@@ -262,3 +262,16 @@ func TestLostCallIsMoreUrgentThanASavedRead(t *testing.T) {
 		t.Error(call, row, read)
 	}
 }
+
+// Only the first workload has a run in which the row of the first start gets another number.
+func TestIDStaysOneInAWorkloadWithFewerVariations(t *testing.T) {
+	sample := func(axis Axis, id string) Sample {
+		return Sample{Listing: Listing{Records: rows(`{"id": ` + id + `}`)}, Axis: axis}
+	}
+	few := []Sample{sample(Plain, "1"), sample(Random, "1")}
+	all := append(slices.Clone(few), sample(Random, "1001"))
+	form, references := Learn([][]Sample{all, few}, nil)
+	if ids, _, unchecked := form.Normalized(); len(ids) != 1 || len(unchecked) > 0 || len(references[0].Races) > 0 {
+		t.Error(ids, unchecked, references[0].Races)
+	}
+}

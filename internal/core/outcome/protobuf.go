@@ -5,6 +5,8 @@ package outcome
 import (
 	"encoding/binary"
 	"strconv"
+	"strings"
+	"unicode"
 
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
@@ -19,6 +21,22 @@ const (
 
 // maxFieldNumber is far above those of real messages, and rules out much that is none.
 const maxFieldNumber = 1 << 11
+
+// ProtobufValues lists the texts and the numbers of a message, with those of its nested ones.
+func ProtobufValues(message string) (values []string) {
+	fields, ok := protobufFields(message)
+	if !ok {
+		return []string{message}
+	}
+	for _, field := range fields {
+		if strings.ContainsFunc(field.Text, unicode.IsControl) {
+			values = append(values, ProtobufValues(field.Text)...)
+		} else {
+			values = append(values, field.Text)
+		}
+	}
+	return values
+}
 
 // protobufFields names each field by its number. It reports false for anything but a whole message.
 func protobufFields(message string) (fields []state.Value, ok bool) {

@@ -242,7 +242,7 @@ func (t *Trace) servesLaterRequest(s, call *step) bool {
 	})
 	dial := last(between, func(d *step) bool { return d.Verb == "dial" && d.Peer == s.Process && d.Process != call.Process })
 	return dial != nil && !slices.ContainsFunc(between, func(answer *step) bool {
-		return answer.issued > dial.issued && answer.Process == s.Process && answer.Peer == dial.Process
+		return answer.issued > dial.issued && answer.Process == s.Process && answer.Peer == dial.Process && !answer.isControlFrame()
 	})
 }
 

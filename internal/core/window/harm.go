@@ -17,6 +17,8 @@ type Harm struct {
 	Peer string
 	// IsLoss says that work is missing.
 	IsLoss bool
+	// IsUnrecorded says that it begins with an answer, and not with a write.
+	IsUnrecorded bool
 	// Code has the innermost lines from which a run without faults has the first effect that
 	// differs.
 	Code []finding.Source

@@ -8,8 +8,10 @@ import (
 	"math"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 )
 
@@ -20,9 +22,12 @@ func (t *Trace) HitsFile() bool {
 }
 
 func (t *Trace) lastHit() (faults.Fault, *step) {
-	fault, _, ok := lastFault(t.Outcome.Journal, math.MaxInt)
+	fault, at, ok := lastFault(t.Outcome.Journal, math.MaxInt)
 	if !ok || fault.Point == "" {
 		return fault, nil
+	}
+	if fault.Kind == faults.SQLiteBusy { // a lock is no event, unless it fails
+		return fault, &step{Visit: injection.VisitOf(fault), Op: operation.At(fault.Point), lines: finding.UserLines(t.callers[at].Stack)}
 	}
 	return fault, first(t.steps, func(s *step) bool { return s.Visit == injection.VisitOf(fault) })
 }

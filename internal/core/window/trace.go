@@ -71,6 +71,8 @@ type Trace struct {
 	steps   []*step
 	// lives counts the incarnations of each process.
 	lives map[string]int
+	// callers has that of each call, by the index of its event.
+	callers map[int]world.Caller
 }
 
 // TraceOf runs a plan.
@@ -80,11 +82,12 @@ func TraceOf(subject finding.Subject, plan faults.Plan, seed uint64) (*Trace, er
 	if err != nil {
 		return nil, err
 	}
-	t := &Trace{Outcome: outcome}
+	t := &Trace{Outcome: outcome, callers: callers}
 	if outcome.Journal != nil {
 		t.read(outcome.Journal)
-		t.addCallers(callers)
+		t.addCallers()
 		t.discountPolls()
+		t.discountControlFrames()
 		t.nameCommits()
 	}
 	return t, nil
@@ -191,10 +194,10 @@ func objectOf(command *journal.Command) string {
 	return command.Collection
 }
 
-func (t *Trace) addCallers(callers map[int]world.Caller) {
+func (t *Trace) addCallers() {
 	known := map[digest.Sum][]finding.Source{} // most calls share their stack
 	for _, s := range t.steps {
-		by := callers[s.issued]
+		by := t.callers[s.issued]
 		var sum digest.Sum
 		for _, pc := range by.Stack {
 			sum = sum.Numbers(int64(pc))
@@ -223,6 +226,17 @@ func (t *Trace) discountPolls() {
 		isPoll := s.isEmpty() && (repeats[s.text] >= minPolls || fruitful[s.site()])
 		s.changes = !isPoll && s.result != "QUEUED"
 	}
+}
+
+// discountControlFrames keeps a connection's own packets from being taken for an answer.
+func (t *Trace) discountControlFrames() {
+	for _, s := range t.steps {
+		s.changes = s.changes && !s.isControlFrame()
+	}
+}
+
+func (s *step) isControlFrame() bool {
+	return s.Backend == faultspec.Network && strings.Contains(s.text, faultspec.ControlFrames)
 }
 
 // isEmpty is for a command of Redis.

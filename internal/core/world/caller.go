@@ -21,3 +21,10 @@ func (h *Hooks) caller() (c Caller) {
 	}
 	return c
 }
+
+// callingFile leaves out the goroutine, which would cost too much for so many operations.
+func (h *Hooks) callingFile(event int) {
+	if h.Calling != nil {
+		h.Calling(event, Caller{Stack: simos.Callers(1)})
+	}
+}

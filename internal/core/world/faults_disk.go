@@ -12,7 +12,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	in "github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
-	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // file selects the changes of files.
@@ -101,9 +100,7 @@ func (l *link) File(op simdisk.Operation, apply func(fail bool) simdisk.Applied)
 		time.Sleep(p.diskLatencies.latency(p.maxDiskLatency))
 	}
 	command := w.journal.Command(journal.Command{Point: op.Point, Name: op.Verb, Detail: op.Detail})
-	if w.Hooks.Calling != nil { // the goroutine would cost too much for so many operations
-		w.Hooks.Calling(len(w.journal.Events), Caller{Stack: simos.Callers(0)})
-	}
+	w.Hooks.callingFile(len(w.journal.Events))
 	l.recordNow(journal.Issued, command)
 	due := w.countHitOf(p, op.Point)
 	planned := func(matches func(faults.Fault) bool) bool {
@@ -153,9 +150,11 @@ func (l *link) FileFails(op simdisk.Operation, callSite func() string) bool {
 
 func (l *link) lockFails(op simdisk.Operation) bool {
 	j := l.process.world.journal
-	j.Locks = append(j.Locks, journal.Lock{Process: l.process.index, Before: len(j.Events)})
+	next := len(j.Events)
+	j.Locks = append(j.Locks, journal.Lock{Process: l.process.index, Before: next})
 	fails := l.firesAt(op.Point, faults.SQLiteBusy)
 	if fails {
+		l.process.world.Hooks.callingFile(next)
 		l.recordNow(journal.Remarked, &journal.Remark{Text: "✗ another connection holds a lock on", Detail: op.Detail})
 	}
 	return fails

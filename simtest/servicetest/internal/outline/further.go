@@ -23,7 +23,8 @@ func (o Outline) FurtherRaces(webhooks []string) (all []Race) {
 		all = append(all, p.races(webhooks)...)
 	}
 	for i, r := range all {
-		if !hasWindow(r.Held) {
+		isUnplayedPair := r.Meetings == nil && hasWindow(r.Rival)
+		if !hasWindow(r.Held) && !isUnplayedPair {
 			all[i].WithHandling = nil
 		}
 	}
@@ -32,7 +33,7 @@ func (o Outline) FurtherRaces(webhooks []string) (all []Race) {
 
 func (o Outline) pairs() (all []pair) {
 	requests := o.requests()
-	needs := dependenciesOf(requests)
+	needs := o.dependencies()
 	for i, earlier := range requests {
 		for k := i + 1; k < len(requests); k++ {
 			if mayRace(earlier) && mayRace(requests[k]) {
@@ -74,8 +75,8 @@ func (p pair) races(webhooks []string) (all []Race) {
 		}
 	}
 	// A flow may take a host's ID from its own handler, where a real client is told it later.
-	_, hasIssuedID := p.issue()
-	needsAnswer := hasIssuedID || p.needs(p.later, []Step{p.earlier}, nil)
+	issue, isIssued := p.issue()
+	needsAnswer := (isIssued && issue.isOfID) || p.needs(p.later, []Step{p.earlier}, nil)
 	if !p.isInRaces(needsAnswer) {
 		all = append(all, raceOf(p.earlier, p.later, needsAnswer))
 	}
@@ -85,6 +86,11 @@ func (p pair) races(webhooks []string) (all []Race) {
 	meetings := p.meetings()
 	for i := range all {
 		all[i].Meetings = meetings
+	}
+	if needsAnswer { // that is a guess, so the result has to name the race
+		unplayed := raceOf(p.earlier, p.later, false)
+		unplayed.WithBackground = nil
+		all = append(all, unplayed)
 	}
 	return all
 }

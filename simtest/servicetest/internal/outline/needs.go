@@ -5,6 +5,7 @@ package outline
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -28,11 +29,16 @@ var (
 
 func isNumber(text string) bool { return strings.Trim(text, "0123456789") == "" }
 
-func valuesOf(r observed.Request) (all []value) {
+func askedIn(r observed.Request) []string {
+	return valuePattern.FindAllString(fmt.Sprintln(r.Target, r.Body, r.Header), -1)
+}
+
+// valuesOf takes the numbers that may stand for several things.
+func valuesOf(r observed.Request, ambiguous map[string]bool) (all []value) {
 	last := ""
-	for _, text := range valuePattern.FindAllString(fmt.Sprintln(r.Target, r.Body, r.Header), -1) {
+	for _, text := range askedIn(r) {
 		v := value{text: text}
-		if isNumber(text) {
+		if ambiguous[text] {
 			v.after = last
 		}
 		all = append(all, v)
@@ -48,10 +54,33 @@ func wordsOf(answer string) []string {
 // dependencies has, for each request of a flow, the values that it takes from each earlier answer.
 type dependencies map[[2]history.Place][]string
 
-func dependenciesOf(requests []Step) dependencies {
+// dependencies drops those that are due to chance. In a plain run every first row has the ID 1, so
+// an answer that merely repeats an ID looks like one that tells a new one.
+func (o Outline) dependencies() dependencies {
+	requests := o.requests()
+	numbers := map[string]bool{}
+	for _, s := range requests {
+		for _, text := range askedIn(s.Request) {
+			numbers[text] = isNumber(text)
+		}
+	}
+	d := dependenciesOf(requests, numbers)
+	if len(o.renumbered) == len(requests) {
+		confirmed := dependenciesOf(o.renumbered, numbers)
+		maps.DeleteFunc(d, func(pair [2]history.Place, _ []string) bool { return confirmed[pair] == nil })
+	}
+	return d
+}
+
+// AddRenumbered takes a run of the same flow in which each sequence has numbers of its own.
+func (o *Outline) AddRenumbered(run *observed.Observation) {
+	o.renumbered = Of(run, 0).requests()
+}
+
+func dependenciesOf(requests []Step, ambiguous map[string]bool) dependencies {
 	used := make([][]value, len(requests))
 	for i, s := range requests {
-		used[i] = valuesOf(s.Request)
+		used[i] = valuesOf(s.Request, ambiguous)
 	}
 	d := dependencies{}
 	known := map[value]bool{}

@@ -18,6 +18,8 @@ type Outline struct {
 	Steps, Reads []Step
 	Pauses       []observed.Pause
 	hostReplies  []observed.HostReply
+	// renumbered has the requests of AddRenumbered.
+	renumbered []Step
 }
 
 // Step is one of a run without faults.

@@ -17,9 +17,11 @@ type Issue struct {
 	At history.Moment
 	// values has all that the hosts know by then.
 	values []string
+	// isOfID says that the issued word looks like an ID, unlike "paid" or 17.
+	isOfID bool
 }
 
-// IssueOf reports whether a request has an ID that a host has made up for the work of a step.
+// IssueOf reports whether a request has a word that a host has made up for the work of a step.
 func IssueOf(replies []observed.HostReply, step, webhook observed.Step) (Issue, bool) {
 	carried := wordsOf(webhook.Request.Target + " " + webhook.Request.Body)
 	var latest Issue
@@ -27,13 +29,13 @@ func IssueOf(replies []observed.HostReply, step, webhook observed.Step) (Issue, 
 	for _, reply := range replies {
 		known = append(known, wordsOf(reply.Asked)...)
 		answered := wordsOf(reply.Body)
-		isIssued := func(word string) bool {
-			return isID(word) && !slices.Contains(known, word) && slices.Contains(carried, word)
-		}
-		issues := reply.At.Event < webhook.Released().Event && slices.ContainsFunc(answered, isIssued)
+		issued := slices.DeleteFunc(slices.Clone(answered), func(word string) bool {
+			return slices.Contains(known, word) || !slices.Contains(carried, word)
+		})
 		known = append(known, answered...)
-		if issues { // a webhook with the IDs of a customer and of a payment needs both
-			latest = Issue{reply.At, known}
+		// A webhook with the IDs of a customer and of a payment needs both.
+		if len(issued) > 0 && reply.At.Event < webhook.Released().Event {
+			latest = Issue{reply.At, known, slices.ContainsFunc(issued, isID)}
 		}
 	}
 	return latest, step.Released().Event < latest.At.Event
@@ -65,14 +67,19 @@ func (p pair) asWebhook() (Race, bool) {
 	return r, true
 }
 
-// PossibleWebhooks lists the routes that could come early if they were webhooks.
-func (o Outline) PossibleWebhooks() (routes []string) {
+// PossibleWebhooks lists the routes that could come early if they were webhooks. likely has those
+// with a word that looks like an ID.
+func (o Outline) PossibleWebhooks() (possible, likely []string) {
 	for _, p := range o.pairs() {
-		if _, ok := p.asWebhook(); ok && !slices.Contains(routes, p.later.Route) {
-			routes = append(routes, p.later.Route)
+		if _, ok := p.asWebhook(); !ok || slices.Contains(possible, p.later.Route) {
+			continue
+		}
+		possible = append(possible, p.later.Route)
+		if issue, _ := p.issue(); issue.isOfID {
+			likely = append(likely, p.later.Route)
 		}
 	}
-	return routes
+	return possible, likely
 }
 
 // Routes lists those of the steps and the reads.

@@ -43,7 +43,7 @@ type host struct {
 	*outside
 	player *Player
 	name   string
-	// count is that of the calls that it has declined.
+	// count is that of the requests for a failure that it has dealt with.
 	count int
 	// answers has those to replay, by their idempotency keys.
 	answers map[string]keptAnswer
@@ -86,10 +86,14 @@ func (h *host) takes() time.Duration { return history.EffectTakes + h.player.opt
 
 // declines is true once for each request that asks for a failure.
 func (h *host) declines() bool {
-	if h.count >= h.player.workload.declines() {
+	due := h.player.workload.declines()
+	if h.count >= due {
 		return false
 	}
 	h.count++
+	if h.player.app.Flow != nil && h.player.Run.DeclinesOnce { // the work of its earlier steps is over
+		h.count = due
+	}
 	h.declined = append(h.declined, observed.Period{From: h.player.Run.Now, To: h.player.Run.Now})
 	h.declinedAt[h.name] = h.player.Run.Now
 	h.player.Run.Record(history.Entry{Kind: history.Decline})

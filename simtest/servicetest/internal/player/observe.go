@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
@@ -80,6 +81,12 @@ func (s *step) observe() observed.Step {
 	o := observed.Step{
 		Name: s.Name, Route: s.asked.route(), Place: s.place, Role: s.role, Reply: s.reply, Error: textOf(s.err),
 		Request: observed.Request{Method: s.asked.Method, URL: s.asked.URL, Target: s.asked.parsed().RequestURI(), Body: s.asked.Body, Header: s.asked.Header},
+	}
+	if call := s.asked.call; call != nil && call.Values != nil {
+		// The fields have no names, so only the method says what a number stands for.
+		label := " " + call.Name + " "
+		o.Request.Body = label + strings.Join(call.Values(s.asked.Body), label)
+		o.Reply.Body = strings.Join(call.Values(s.reply.Body), " ")
 	}
 	if s.isSent() {
 		o.Answer = s.answer()

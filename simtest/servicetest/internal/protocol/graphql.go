@@ -87,6 +87,7 @@ func graphQLStatus(reply history.Reply) (status int, text string) {
 	}
 	_ = json.Unmarshal([]byte(reply.Body), &answer) // a code that is no string counts as none
 	maps.DeleteFunc(answer.Data, func(_ string, value json.RawMessage) bool { return string(value) == "null" })
+	delete(answer.Data, "__typename") // which some clients add to every operation
 	if len(answer.Data) > 0 || len(answer.Errors) == 0 {
 		return http.StatusOK, ""
 	}

@@ -2,11 +2,13 @@ package protocol
 
 import (
 	"cmp"
+	"encoding/binary"
 	"net/http"
 	"regexp"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
@@ -17,7 +19,19 @@ func GRPC(path string) *Call {
 	name := strings.TrimPrefix(path, "/")
 	name = name[strings.LastIndexByte(name, '.')+1:]
 	isRead := grpcRead.MatchString(name) && !strings.Contains(name, "OrCreate")
-	return &Call{Name: state.Safe(name), IsRead: isRead, Status: grpcStatus}
+	return &Call{Name: state.Safe(name), IsRead: isRead, Status: grpcStatus, Values: grpcValues}
+}
+
+// grpcValues reads each message, which follows a flag and its length.
+func grpcValues(body string) (values []string) {
+	const headerSize = 5
+	for len(body) >= headerSize {
+		length := uint64(binary.BigEndian.Uint32([]byte(body[1:headerSize])))
+		end := min(headerSize+length, uint64(len(body)))
+		values = append(values, outcome.ProtobufValues(body[headerSize:end])...)
+		body = body[end:]
+	}
+	return values
 }
 
 // grpcStatuses has the status that google.rpc.Code gives each code. The others have 500.

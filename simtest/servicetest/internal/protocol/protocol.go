@@ -15,4 +15,6 @@ type Call struct {
 	// Status returns the one that an answer with the status 200 stands for, with the text of its
 	// error.
 	Status func(history.Reply) (status int, text string)
+	// Values, if set, lists those in a body that is no text.
+	Values func(body string) []string
 }

@@ -41,6 +41,7 @@ func TestGraphQLAnswerWithoutDataIsNoSuccess(t *testing.T) {
 		`{"errors": [{"extensions": {"code": "FORBIDDEN"}}]}`: 403,
 
 		`{"errors": [{"extensions": {"code": "PERSISTED_QUERY_NOT_FOUND"}}]}`: 400,
+		`{"data": {"add": null, "__typename": "Mutation"}, "errors": [{}]}`:   500,
 	} {
 		if got, _ := graphQLStatus(history.Reply{Body: body}); got != want {
 			t.Errorf("%s has %d, want %d", body, got, want)
@@ -55,6 +56,15 @@ func TestGRPCMethodIsNamed(t *testing.T) {
 	} {
 		if got := describe(GRPC(path)); got != want {
 			t.Errorf("%s is %q, want %q", path, got, want)
+		}
+	}
+}
+
+func TestGRPCBodyHasItsValues(t *testing.T) {
+	const order = "\x00\x00\x00\x00\x0b" + "\x0a\x04ord7" + "\x32\x03\x08\xe9\x07"
+	for body, want := range map[string]string{order: "[ord7 1001]", order + order: "[ord7 1001 ord7 1001]", order[:11]: "[ord7]", "\x00": "[]"} {
+		if got := fmt.Sprint(grpcValues(body)); got != want {
+			t.Errorf("%q has %s, want %s", body, got, want)
 		}
 	}
 }

@@ -82,6 +82,7 @@ func (r Race) entry(verb string, when scene.Timing, holds func(b baseline, held,
 	e.Listed.Routes = []string{r.Held.Route, r.Rival.Route}
 	e.Listed.Race = r.String()
 	if r.IsWebhook {
+		e.Listed.IsLikely = true
 		e.Listed.Note = r.Rival.Route + " was sent as a webhook, as soon as an outside host had issued its ID."
 	}
 	if r.Meeting != outline.AsNeighbours {

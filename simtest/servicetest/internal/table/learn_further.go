@@ -42,7 +42,8 @@ func (l *learner) listFurtherRaces() (entries []rows.Entry) {
 			continue
 		}
 		if len(r.Meetings) == 0 {
-			apart = append(apart, r.String())
+			earlier, later := r.InOrder()
+			apart = append(apart, earlier.Name+" and "+later.Name)
 			continue
 		}
 		playable++
@@ -53,7 +54,9 @@ func (l *learner) listFurtherRaces() (entries []rows.Entry) {
 			entries = append(entries, e)
 		}
 	}
-	l.skipSome("not raced, since the flow sleeps between the two, or needs an answer from there", apart)
+	slices.Sort(apart)
+	apart = slices.Compact(apart)
+	l.skipSome("not raced, since the later request seems to use an answer that it would not have yet, or follows a long sleep", apart)
 	return entries
 }
 
@@ -64,17 +67,17 @@ func (l *learner) checkWebhooks() error {
 	}
 	declared := l.test.App.Webhooks
 	routes := l.workload.Outline.Routes()
-	possible := l.workload.Outline.PossibleWebhooks()
+	possible, likely := l.workload.Outline.PossibleWebhooks()
 	for _, route := range declared {
 		if !slices.Contains(routes, route) {
 			return invalid(fmt.Errorf("Service.Webhooks has %q, but the flow sends only %q", redact.Text(route), routes))
 		}
 		if !slices.Contains(possible, route) {
-			l.note("not checked: that " + route + " comes early. It must have an ID from an answer in Service.Replies, " +
+			l.note("not checked: that " + route + " comes early. It must have an ID that first appears in an answer of Service.Replies, " +
 				"follow that answer without a long sleep, and need no value that only the client is told")
 		}
 	}
-	for _, route := range possible {
+	for _, route := range likely {
 		if !slices.Contains(declared, route) {
 			l.note("not checked: that " + route + " comes as soon as a host has issued its ID. If it is a webhook, list it in Service.Webhooks")
 		}

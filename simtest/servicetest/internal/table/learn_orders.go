@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
@@ -25,6 +26,9 @@ func (l *learner) learnOrders() error {
 			return err
 		}
 		if len(probes) > 0 {
+			if i := slices.IndexFunc(probes, func(p *probe) bool { return p.numbers == player.GapAtRequests }); i >= 0 {
+				l.workload.Outline.AddRenumbered(probes[i].Observation)
+			}
 			variations = fewVariations
 			o := orderOf(rows.InAnyOrder, probes)
 			o.Order = steps

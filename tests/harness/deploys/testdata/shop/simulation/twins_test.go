@@ -253,7 +253,8 @@ func TestVersionsSideBySideTakeEachOthersWork(t *testing.T) {
 	}), lost+"rollout side by side")
 }
 
-// The old version cannot pay an order of the new one. With sticky sessions only a rollback asks that.
+// The old version cannot pay an order of the new one. A sticky client tries that only in a
+// rollback.
 func TestStickyClientStaysWithItsVersion(t *testing.T) {
 	const refused = "POST /pay is not accepted when: "
 	balanced := changed(onPostgres(t, "", "status"), func(s *servicetest.Service) { s.Approved = []string{refused + "rollback"} })
