@@ -71,7 +71,11 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 			o.operations.Store(name, true)
 		}
 	}
-	o.sharing.Store(int64(len(w.core.Journal().Processes) - len(w.programs)))
+	sharing := len(w.core.Journal().Processes) - len(w.programs)
+	if o.isApplication.Load() { // its client and its observer are not under test
+		sharing -= len(w.table.run.Subject.Helpers)
+	}
+	o.sharing.Store(int64(sharing))
 	o.concurrent.Store(kernel.Concurrent())
 	o.optIns.Store(new(slices.Concat(w.stores.failovers, w.optIns)))
 	o.sessionKeepers.Store(new(w.stores.sessionKeepers()))

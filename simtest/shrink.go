@@ -56,14 +56,8 @@ func isolationNote(failure *finding.Failure) string {
 	if restarted := slices.ContainsFunc(j.Events, isRestart); !restarted && s.seen.sharing.Load() == 1 {
 		return ""
 	}
-	s.seen = &observations{}
+	s.options.Isolate, s.seen = true, &observations{}
 	s.budget = &budget.Budget{} // so that no run is abandoned
-	control, err := s.Run(failure.Outcome.Plan, failure.Outcome.Seed, world.Hooks{})
-	if err != nil || !control.Violates(failure.Violation.Property) { // it needs what its table has learned
-		return ""
-	}
-	s.options.Isolate = true
-	s.seen = &observations{}
 	// Isolation shifts the schedule, on which the failure may depend.
 	const seeds = 3
 	for seed := range uint64(seeds) {

@@ -38,6 +38,9 @@ func (h Harm) isAbout(s *step) bool {
 // needs reports whether the loss of a write can have led to the harm: the write is missing itself,
 // or it hands work on to another goroutine. usual is the run that has the write.
 func (h Harm) needs(write *step, usual *Trace) bool {
+	if h.IsUnrecorded {
+		return false
+	}
 	if !h.IsLoss || write.target() == "" || write.isCommit() || h.isAbout(write) {
 		return true
 	}
