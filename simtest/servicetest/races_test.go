@@ -317,7 +317,7 @@ func TestFlowThatGotAWrongAnswerInAdvanceIsSaidToStop(t *testing.T) {
 // Every first row has the ID 1. An edit repeats it in its answer, and a copy answers with its own.
 func TestAnswerThatRepeatsASerialIDDoesNotPreventARace(t *testing.T) {
 	server := twins.Postgres(t, simpostgres.Options{Schema: "create table notes (id serial, edits int); create table copies (id serial)"})
-	twin := func(second string) func(bool) opener {
+	twin := func(second, key string) func(bool) opener {
 		return func(fixed bool) opener {
 			return func(w *simtest.World) servicetest.Service {
 				url := server.In(w).URL()
@@ -346,7 +346,7 @@ func TestAnswerThatRepeatsASerialIDDoesNotPreventARace(t *testing.T) {
 				}
 				return sendingOnce(flowing{serve: serve, flow: func(ask asker) (err error) {
 					var id string
-					for _, target := range []string{"/new", second + "?note=", "/tag?ids="} {
+					for _, target := range []string{"/new", second + "?note=", "/tag?" + key + "="} {
 						if id, err = ask("POST", target+id); err != nil {
 							return err
 						}
@@ -356,10 +356,12 @@ func TestAnswerThatRepeatsASerialIDDoesNotPreventARace(t *testing.T) {
 			}
 		}
 	}
-	wantRace(t, twin("/edit"), "POST /edit races with POST /tag on notes")
-	names, table := withoutFault(t, twin("/copy")(false))
-	if len(names) > 0 {
-		t.Errorf("no client has that ID yet: %s", table)
+	wantRace(t, twin("/edit", "ids"), "POST /edit races with POST /tag on notes")
+	for _, key := range []string{"ids", "note"} {
+		names, table := withoutFault(t, twin("/copy", key)(false))
+		if len(names) > 0 {
+			t.Errorf("no client has that ID yet: %s", table)
+		}
+		mustContain(t, table.String(), "seems to use an answer", "POST /copy and POST /tag")
 	}
-	mustContain(t, table.String(), "seems to use an answer", "POST /copy and POST /tag")
 }

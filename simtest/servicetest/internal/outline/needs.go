@@ -5,7 +5,6 @@ package outline
 
 import (
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -54,7 +53,7 @@ func wordsOf(answer string) []string {
 // dependencies has, for each request of a flow, the values that it takes from each earlier answer.
 type dependencies map[[2]history.Place][]string
 
-// dependencies drops those that are due to chance. In a plain run every first row has the ID 1, so
+// dependencies prefers those of the renumbered run. In a plain run every first row has the ID 1, so
 // an answer that merely repeats an ID looks like one that tells a new one.
 func (o Outline) dependencies() dependencies {
 	requests := o.requests()
@@ -64,10 +63,15 @@ func (o Outline) dependencies() dependencies {
 			numbers[text] = isNumber(text)
 		}
 	}
-	d := dependenciesOf(requests, numbers)
-	if len(o.renumbered) == len(requests) {
-		confirmed := dependenciesOf(o.renumbered, numbers)
-		maps.DeleteFunc(d, func(pair [2]history.Place, _ []string) bool { return confirmed[pair] == nil })
+	plain := dependenciesOf(requests, numbers)
+	if len(o.renumbered) != len(requests) {
+		return plain
+	}
+	d := dependenciesOf(o.renumbered, numbers)
+	for pair := range d {
+		if values := plain[pair]; values != nil { // those are the ones that hostReplies has
+			d[pair] = values
+		}
 	}
 	return d
 }
