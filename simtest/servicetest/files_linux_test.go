@@ -10,6 +10,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
@@ -81,4 +84,31 @@ func TestCrashAtAFileShowsItsLineAndWhyTheProgramCannotStart(t *testing.T) {
 	if strings.Contains(text, "hunter2") {
 		t.Error("the password is printed:", text)
 	}
+}
+
+// The edit may come before or after the download, and either result is right. Which one the
+// reference of their race has depends on the clock.
+func TestFlowDoesNotGoOnAfterAnOrderWithSeveralEnds(t *testing.T) {
+	names, table := withoutFault(t, func(w *simtest.World) servicetest.Service {
+		path := w.Disk("api").Path("log")
+		return sendingOnce(flowing{flow: posting("/download", "/edit", "/close"), serve: func(_ context.Context, db *redis.Client, verb string) (string, error) {
+			save := func() error {
+				own := redis.NewClient(&redis.Options{Addr: db.Options().Addr, DisableIdentity: true})
+				defer own.Close()
+				return errors.Join(os.WriteFile(path, nil, 0o600), own.Set(context.Background(), "title", verb[1:], 0).Err())
+			}
+			switch verb {
+			case "/download":
+				takes := 20*time.Millisecond + time.Duration(min(1, time.Now().Minute()))*2*time.Second
+				time.AfterFunc(takes, func() { _ = save() })
+			case "/edit":
+				return "", save()
+			}
+			return "", nil
+		}})(w)
+	})
+	if len(names) > 0 {
+		t.Error(names, table)
+	}
+	mustContain(t, table.String(), "not checked: the later requests after these races")
 }

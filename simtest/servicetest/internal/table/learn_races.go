@@ -105,6 +105,8 @@ func (l *learner) endsAsUsual(o order) (bool, error) {
 		return false, nil
 	case len(first.Sent()) <= later.Place.Step: // the scene skips a step
 		return false, nil
+	case len(o.Ends) > 1: // one run could vouch only for the first of them
+		return false, nil
 	case isTheFlow:
 		return true, nil
 	}
