@@ -22,9 +22,6 @@ func (p *Planner) aborts(work, all []Deed) {
 		return
 	}
 	locks := p.locksBefore(all)
-	if len(locks) > 0 && !p.subject.SharesSQLite {
-		p.Table.note("not checked: SQLite's busy error. If your program can have several connections, set Service.SharesSQLite")
-	}
 	for _, deed := range work {
 		if deed.Has(operation.Abortable) {
 			p.add(abort, deed.Site, faults.SerializationFailure, faults.Before, 0)
@@ -33,6 +30,9 @@ func (p *Planner) aborts(work, all []Deed) {
 			site := injection.SiteAt(visit, deed.Time)
 			site.Call = true
 			p.add(abort, site, faults.SQLiteBusy, faults.Before, 0)
+			if !p.subject.SharesSQLite && p.Permits(site.Fault(faults.SQLiteBusy, faults.Before), site) {
+				p.Table.note("not checked: SQLite's busy error. If your program can have several connections, set Service.SharesSQLite")
+			}
 		}
 	}
 }
