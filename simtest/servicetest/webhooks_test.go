@@ -3,6 +3,7 @@ package servicetest_test
 // Requests that have an ID from an outside host.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ import (
 // ignores the last request if the payment is not stored yet.
 func provided(fixed bool, last string, webhooks ...string) opener {
 	_, payment, _ := strings.Cut(last, "id=")
+	payment = cmp.Or(payment, "tr_1")
 	return func(w *simtest.World) servicetest.Service {
 		s := flowing{
 			serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
@@ -62,6 +64,9 @@ func TestClientThatUsesTheIDOfAHostIsNoWebhook(t *testing.T) {
 		t.Error(table)
 	}
 	mustContain(t, table.Summary(0), "that POST /confirm comes as soon as", "Service.Webhooks")
+	if names, table := withoutFault(t, provided(false, "/payments/tr_1/capture")); len(names) > 0 {
+		t.Errorf("only the client would send that, which needs the answer: %s", table)
+	}
 }
 
 func TestWebhookThatCannotComeEarlyIsNamed(t *testing.T) {

@@ -62,11 +62,11 @@ func (t *Filler) endApplication(plans []Plan) {
 		result := t.results[plan.Key()]
 		return t.selection.selects(plan) && result.verdict == nil && !result.missed
 	}
-	hasFailed := func(b Baseline) bool { return b.Failed }
-	isComplete := t.selection.endedAt == "" && !slices.ContainsFunc(plans, isMissing) && !slices.ContainsFunc(t.planner.baselines, hasFailed)
-	if i := slices.IndexFunc(t.planner.baselines, hasFailed); i >= 0 && t.selection.endedAt == "" {
+	failed := slices.IndexFunc(t.planner.baselines, func(b Baseline) bool { return b.Failed })
+	isComplete := t.selection.endedAt == "" && !slices.ContainsFunc(plans, isMissing) && failed < 0
+	if failed >= 0 && t.selection.endedAt == "" {
 		const why = "The scene %s has not come to its end without a fault, as after a panic, so it got no faults."
-		t.selection.unplayed = append(t.selection.unplayed, fmt.Sprintf(why, t.planner.baselines[i].Name))
+		t.selection.unplayed = append(t.selection.unplayed, fmt.Sprintf(why, t.planner.baselines[failed].Name))
 	}
 	t.Answer = t.selection.answer(t.Table, t.Failed, isComplete)
 	t.IsEnough = func() bool { return t.Lacks != "" || t.IsInterrupted() } // for the general search

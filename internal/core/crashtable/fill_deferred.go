@@ -6,7 +6,6 @@ package crashtable
 import (
 	"maps"
 	"slices"
-	"strings"
 )
 
 // Prepared is what the references of a deferred scene have shown.
@@ -90,19 +89,14 @@ func (t *Table) describe(lines []string) {
 }
 
 func (t *Table) listOmissions(all []Omission) {
-	const racesInLine = 8
 	races := map[string][]string{}
 	for _, o := range all {
 		if o.Title != "" && !slices.Contains(races[o.Title], o.Race) {
 			races[o.Title] = append(races[o.Title], o.Race)
 		}
 	}
-	var lines []string
 	for _, title := range slices.Sorted(maps.Keys(races)) {
-		for some := range slices.Chunk(races[title], racesInLine) {
-			lines = append(lines, title+": "+strings.Join(some, ", "))
-		}
+		t.describe(ListAll(title, races[title]))
 	}
-	t.describe(lines)
 	t.unchecked.Parts += len(races)
 }

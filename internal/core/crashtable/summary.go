@@ -22,6 +22,17 @@ type Unchecked struct {
 	Notes []string
 }
 
+// NamesInLine fits a screen.
+const NamesInLine = 8
+
+// ListAll names all that is not checked, since a bug there would pass. Each line has the title.
+func ListAll(title string, names []string) (lines []string) {
+	for some := range slices.Chunk(names, NamesInLine) {
+		lines = append(lines, title+": "+strings.Join(some, ", "))
+	}
+	return lines
+}
+
 // note adds a line that every result shows, once.
 func (t *Table) note(line string) {
 	if !slices.Contains(t.unchecked.Notes, line) {

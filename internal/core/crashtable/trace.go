@@ -88,8 +88,10 @@ func (t *Table) trace(finder *window.Finder, f *Finding) {
 	if crash := t.windowOf(finder, f, run); !crash.IsZero() {
 		f.Crash = crash
 	}
-	isOfFault := f.example != nil && !f.example.Cause().IsDeploy()
-	if hit := run.Hit(); isOfFault && !hit.IsZero() && (f.Crash.IsZero() || run.HitsFile()) {
+	if f.example == nil || f.example.Cause().IsDeploy() {
+		return
+	}
+	if hit := run.Hit(); !hit.IsZero() && (f.Crash.IsZero() || run.HitsFile()) {
 		f.Crash = hit
 	}
 }

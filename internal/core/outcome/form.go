@@ -31,9 +31,9 @@ type Form struct {
 	// fixed has the values and the words that are in every run. So the rows of a prior state keep
 	// their IDs.
 	fixed map[column]set
-	// drawn has the values and the words that some workload has shown to be IDs. Another workload,
+	// ids has the values and the words that some workload has shown to be IDs. Another workload,
 	// with fewer variations, may have them in all its runs.
-	drawn map[column]set
+	ids   map[column]set
 	slots map[place]*slot
 	// varying has the columns with a slot, and worded those with a value such as "paid".
 	varying, worded map[column]bool

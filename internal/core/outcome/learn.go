@@ -57,7 +57,7 @@ type run struct {
 func Learn(samples [][]Sample, ignored *Ignored) (*Form, []Reference) {
 	f := &Form{
 		layout:  layout{sources: newNames(), keys: map[column]*names{}, opaque: map[column]bool{}},
-		ignored: ignored, fixed: map[column]set{}, drawn: map[column]set{}, slots: map[place]*slot{},
+		ignored: ignored, fixed: map[column]set{}, ids: map[column]set{}, slots: map[place]*slot{},
 		varying: map[column]bool{}, worded: map[column]bool{}, unchecked: map[column]bool{}, shuffled: map[column]bool{},
 	}
 	var workloads []*workload
@@ -118,7 +118,7 @@ func (f *Form) eachValue(records []state.Record, visit func(c column, text strin
 }
 
 func (f *Form) fix(c column, text string) {
-	if f.drawn[c][text] {
+	if f.ids[c][text] {
 		return
 	}
 	if f.fixed[c] == nil {
@@ -166,11 +166,11 @@ func (f *Form) noteIDs(c column, text string) {
 		if word.mark != anID {
 			continue
 		}
-		if f.drawn[c] == nil {
-			f.drawn[c] = set{}
+		if f.ids[c] == nil {
+			f.ids[c] = set{}
 		}
-		f.drawn[c][text] = true
-		f.drawn[c][word.prefix+word.id+word.suffix] = true
+		f.ids[c][text] = true
+		f.ids[c][word.prefix+word.id+word.suffix] = true
 	}
 }
 

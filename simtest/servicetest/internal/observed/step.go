@@ -29,8 +29,8 @@ type Step struct {
 
 // Request is what a step sends. Target is the part of its URL after the host.
 type Request struct {
-	Method, URL, Target, Body string
-	Header                    map[string][]string
+	URL, Target, Body string
+	Header            map[string][]string
 }
 
 // Copy is one sender's tries at a step.

@@ -80,7 +80,7 @@ func (p *Player) observe() *observed.Observation {
 func (s *step) observe() observed.Step {
 	o := observed.Step{
 		Name: s.Name, Route: s.asked.route(), Place: s.place, Role: s.role, Reply: s.reply, Error: textOf(s.err),
-		Request: observed.Request{Method: s.asked.Method, URL: s.asked.URL, Target: s.asked.parsed().RequestURI(), Body: s.asked.Body, Header: s.asked.Header},
+		Request: observed.Request{URL: s.asked.URL, Target: s.asked.parsed().RequestURI(), Body: s.asked.Body, Header: s.asked.Header},
 	}
 	if call := s.asked.call; call != nil && call.Values != nil {
 		// The fields have no names, so only the method says what a number stands for.

@@ -60,30 +60,21 @@ func (l *learner) describeBalance(deploys []rows.Entry) {
 	}
 }
 
-// namesInLine fits a screen.
-const namesInLine = 8
-
 func (l *learner) skipValues(title string, names []string) {
 	l.unchecked.Values += len(names)
-	l.listAll(title, names)
+	l.say(crashtable.ListAll(title, names)...)
 }
 
 // skipSome is skip for a list, which may be empty.
 func (l *learner) skipSome(title string, names []string) {
 	l.unchecked.Parts += min(1, len(names))
-	l.listAll(title, names)
-}
-
-// listAll is for what is not checked, since a bug there would pass.
-func (l *learner) listAll(title string, names []string) {
-	for some := range slices.Chunk(names, namesInLine) {
-		l.list(title, some)
-	}
+	l.say(crashtable.ListAll(title, names)...)
 }
 
 func (l *learner) list(title string, names []string) {
-	if len(names) > namesInLine {
-		names = append(names[:namesInLine:namesInLine], fmt.Sprintf("and %d more", len(names)-namesInLine))
+	const most = crashtable.NamesInLine
+	if len(names) > most {
+		names = append(names[:most:most], fmt.Sprintf("and %d more", len(names)-most))
 	}
 	if len(names) > 0 {
 		l.say(title + ": " + strings.Join(names, ", "))
