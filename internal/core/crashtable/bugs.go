@@ -69,7 +69,7 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 	}
 	isSlow := func(c outcome.Cause) bool { return c.Kind == injection.SlowCall }
 	if shape == outcome.Races && plainest.Cause() == outcome.NoFault && slices.ContainsFunc(run.ending.Causes, isSlow) {
-		f.Note = strings.TrimSpace(f.Note + " To stage the race, a call was held for seconds. A lease that has expired meanwhile may be the cause.")
+		f.Note = strings.TrimSpace(f.Note + " A call was held for seconds, so the rival may have found a lock expired.")
 	}
 	for _, call := range f.Crash.Calls {
 		f.harm.Code = append(f.harm.Code, call.At)

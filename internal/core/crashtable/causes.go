@@ -24,6 +24,9 @@ func (r *Run) EndingOf(o outcome.Outcome, workload []outcome.Cause) outcome.Endi
 		ending.Causes = workload
 		return ending
 	}
+	if r.NeedsNoRival(o) && r.IsUndisturbed() { // an approval may still name no fault
+		ending.Causes = append(r.longHolds(), outcome.NoFault)
+	}
 	for _, usual := range r.Usual.Endings {
 		if usual.Outcome.Line() == o.Line() {
 			return outcome.Ending{Outcome: o, Causes: usual.Causes}

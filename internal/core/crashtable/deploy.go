@@ -14,7 +14,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/diagnose"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
-	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
@@ -25,46 +24,6 @@ type Program struct {
 	Args    []string
 	Env     []string
 	Dir     string
-}
-
-// controlOf returns the plan of a trial's control run, and its key.
-func (u *Usuals) controlOf(trial search.Trial) (faults.Plan, workloadRun) {
-	plan := trial.Plan
-	plan.Scene = u.SceneOf(plan.Scene).Control
-	return plan, workloadRun{TrialOf(plan).Key(), trial.Seed}
-}
-
-// control returns what the control run of a trial has shown.
-func (u *Usuals) control(trial search.Trial, simulate Simulate) *history.Usual {
-	usual := *u.general
-	plan, key := u.controlOf(trial)
-	if known, ok := u.workloads.Load(key); ok {
-		return known.(*history.Usual)
-	}
-	if result, err := simulate(runner.Aside(plan, trial.Seed)); err == nil { // the plan's own run reports an error
-		usual.Restart = result.Run.Restart
-		for _, violation := range result.Violations {
-			usual.Restart.Violated = append(usual.Restart.Violated, violation.Property)
-		}
-	}
-	u.workloads.Store(key, &usual)
-	return &usual
-}
-
-// simulate spares a deploy its control run if it does no harm at all, as most do. A control run can
-// only excuse harm.
-func (t *Filler) simulate(request runner.Request) (Result, error) {
-	if t.Usuals.SceneOf(request.Plan.Scene).Control == "" {
-		return t.Simulate(request)
-	}
-	_, key := t.Usuals.controlOf(request.Trial)
-	t.Usuals.workloads.Store(key, t.Usuals.general)
-	result, err := t.Simulate(request)
-	if err != nil || len(result.Violations)+len(result.Run.Harms) == 0 {
-		return result, err
-	}
-	t.Usuals.workloads.Delete(key)
-	return t.Simulate(runner.Request{Trial: request.Trial, Uncounted: true})
 }
 
 // IsOfRestart reports whether the control run has a violation too.

@@ -79,6 +79,9 @@ type Scene struct {
 	// IsControl, and is in no row.
 	Control   string
 	IsControl bool
+	// Apart is set for a scene that holds a call while a rival runs. It names the scene of its
+	// control run, in which the rival waits.
+	Apart string
 	// Race, if set, names the race of the scene, and Routes has its two requests.
 	Race   string
 	Routes []string
@@ -122,7 +125,8 @@ func (s *Subject) SceneNames() []string {
 
 // HasScene reports whether a plan may name a scene.
 func (s *Subject) HasScene(name string) bool {
-	return name == Generated || slices.ContainsFunc(s.Scenes, func(scene Scene) bool { return scene.Name == name || scene.Control == name })
+	hasName := func(scene Scene) bool { return scene.Name == name || scene.Control == name || scene.Apart == name }
+	return name == Generated || slices.ContainsFunc(s.Scenes, hasName)
 }
 
 // compares reports whether runs are compared with references. The workload is then all that the

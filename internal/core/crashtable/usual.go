@@ -38,9 +38,11 @@ type Usuals struct {
 	prepare  func(scene string, play Player) (Prepared, error)
 	// workloads has the *history.Usual of each workloadRun.
 	workloads sync.Map
+	// controls has the history.Control of each run that needs one.
+	controls sync.Map
 }
 
-// workloadRun names the fault-free run of a workload.
+// workloadRun names a run, such as the fault-free one of a workload.
 type workloadRun struct {
 	trial string
 	seed  uint64
@@ -110,12 +112,18 @@ func (u *Usuals) For(trial search.Trial, simulate Simulate) *history.Usual {
 	if u.general == nil || !dependsOnWorkload {
 		return u.general
 	}
+	usual := *u.withoutFaults(trial, simulate)
+	if u.controlScene(trial) != "" {
+		usual.Control = u.control(trial, simulate)
+	}
+	return &usual
+}
+
+func (u *Usuals) withoutFaults(trial search.Trial, simulate Simulate) *history.Usual {
 	scene := u.SceneOf(trial.Plan.Scene)
 	switch {
-	case scene.IsControl:
+	case scene.IsControl, scene.Control != "":
 		return u.general
-	case scene.Control != "":
-		return u.control(trial, simulate)
 	case scene.IsDeferred:
 		_, _ = u.prepare(scene.Name, simulate.play) // the plan's own run reports an error
 	}

@@ -63,8 +63,19 @@ type Usual struct {
 	Endings []outcome.Ending
 	// Replies has the answers in that workload.
 	Replies Replies
-	// Restart is what the control run of a deploy has shown.
+	Control
+}
+
+// Control is what the control run of a deploy or of a race has shown.
+type Control struct {
 	Restart Restart
+	// OfHold has the differences that the held call of a race causes even if the rival waits.
+	OfHold []string
+}
+
+// IsEmpty reports whether the control run explains nothing.
+func (c Control) IsEmpty() bool {
+	return len(c.OfHold)+len(c.Restart.Fields)+len(c.Restart.Clauses)+len(c.Restart.Violated) == 0
 }
 
 // Restart is what a deploy does even if it changes no version.

@@ -20,6 +20,8 @@ type Run struct {
 	// Race has the routes of two requests to which any harm without a fault is due. It is nil
 	// if Step.Rivals tells that.
 	Race []string `json:",omitempty"`
+	// IsStaged says that a call was held for a rival, and does not do the harm alone.
+	IsStaged bool `json:",omitempty"`
 	// IsPaced says that each step's work was over before the next step began.
 	IsPaced bool
 	// Replicated lists the programs that have several replicas.
@@ -38,6 +40,8 @@ type Step struct {
 	IsBroken, IsAccepted bool
 	// Rivals has the indexes of the other steps that have overlapped it.
 	Rivals []int
+	// Overtakes says that it was sent while a call of another step was held.
+	Overtakes bool `json:",omitempty"`
 	// Effects has the durable writes in its time.
 	Effects []Effect
 }
@@ -66,6 +70,7 @@ func RunOf(got *observed.Observation, calls []observed.Call, s scene.Scene, work
 	}
 	if got.Race != nil {
 		r.noteRace(got.Race, s)
+		r.IsStaged = got.Disturbance.HasFault
 	}
 	turns := turnsOf(sent)
 	for _, t := range turns {
@@ -87,6 +92,7 @@ func (r *Run) noteRace(race *observed.Race, s scene.Scene) {
 	if !held.IsRead() && !rival.IsRead() {
 		r.Steps[held.Step].Rivals = []int{rival.Step}
 		r.Steps[rival.Step].Rivals = []int{held.Step}
+		r.Steps[rival.Step].Overtakes = slices.ContainsFunc(s.Actions, func(a scene.Action) bool { return a.When == scene.AtFault })
 	}
 	if race.HasGoneOn || s.References.NeedsRace {
 		r.Race = []string{race.Held.Route, race.Rival.Route}
@@ -97,6 +103,17 @@ func (r *Run) noteRace(race *observed.Race, s scene.Scene) {
 	}
 	if isRivalFirst {
 		slices.Reverse(r.Race)
+	}
+}
+
+// ForgetRivals is for a race whose control run has the same harm.
+func (r *Run) ForgetRivals() {
+	r.Race = nil
+	r.IsStaged = false
+	for i := range r.Steps {
+		s := &r.Steps[i]
+		s.IsHit = s.IsHit && !s.Overtakes
+		s.Rivals = nil
 	}
 }
 

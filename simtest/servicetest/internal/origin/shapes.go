@@ -14,8 +14,7 @@ func (t *tracer) name(group []*item) {
 	first := group[0]
 	step := first.step
 	s := t.run.step(step)
-	// Replicas can race in the background by themselves, whatever the client does.
-	isOfClient := t.hasNoFault(first) && !slices.Contains(t.run.Replicated, t.writeOf(first).worker())
+	isOfClient := t.hasNoFault(first) && !t.mayBeOfReplicas(first)
 	resent := slices.IndexFunc(t.run.Steps, func(s Step) bool { return s.IsResent })
 	switch {
 	case t.ending.Cause().IsDeploy():
@@ -29,6 +28,13 @@ func (t *tracer) name(group []*item) {
 	case !t.nameLoss(step, group):
 		t.nameEach(step, group, t.duplicated)
 	}
+}
+
+// mayBeOfReplicas reports whether replicas may have raced in the background, whatever the client
+// has done. A control run rules that out, except for a job that two have taken by chance.
+func (t *tracer) mayBeOfReplicas(it *item) bool {
+	isRuledOut := t.run.IsStaged && it.difference.Class != outcome.Doubled
+	return !isRuledOut && slices.Contains(t.run.Replicated, t.writeOf(it).worker())
 }
 
 func (t *tracer) hasNoFault(it *item) bool {

@@ -32,8 +32,8 @@ func (r *race) take(send scene.Action) *step {
 		r.copies = append(r.copies, s)
 	}
 	actions := p.workload.scene.Actions
-	switch rival := slices.IndexFunc(actions, scene.Action.Overtakes); {
-	case send.Overtakes():
+	switch rival := slices.IndexFunc(actions, scene.Action.IsRival); {
+	case send.IsRival():
 		r.rival = s
 	case rival > 0 && actions[rival-1].Place() == s.place:
 		r.held = s
@@ -44,11 +44,11 @@ func (r *race) take(send scene.Action) *step {
 // overtaking returns the next action if it is due before the work of the last one is done, or nil.
 func (r *race) overtaking() *scene.Action {
 	p := r.player
-	if r.held == nil || !p.workload.isNext(scene.Send) || !p.workload.actions[0].Overtakes() {
+	if r.held == nil || !p.workload.isNext(scene.Send) || !p.workload.actions[0].IsRival() {
 		return nil
 	}
 	next := &p.workload.actions[0]
-	isDue := len(p.Run.Faults) > 0
+	isDue := next.When == scene.AtFault && len(p.Run.Faults) > 0
 	if next.When == scene.AtAnswer {
 		isDue = !p.Run.IsPending(r.held.Key)
 	}

@@ -28,7 +28,7 @@ func (w *workload) advance(now crashtable.Moment) (over bool) {
 	p := w.player
 	p.flow.handOver()
 	w.renewGap()
-	if p.race.overtaking() == nil && (p.IsBusy() || now.Time < p.Active+traffic.Gap+w.timeForWork()) {
+	if p.race.overtaking() == nil && (p.IsBusy() || now.Time < w.nextTurn()) {
 		return false
 	}
 	if !p.seen.Begun.IsSet() {
@@ -53,6 +53,15 @@ func (w *workload) advance(now crashtable.Moment) (over bool) {
 		p.flow.await(now.Time)
 	}
 	return false
+}
+
+// nextTurn returns when the last request has had the time for its work.
+func (w *workload) nextTurn() time.Duration {
+	since := w.player.Active
+	if w.isNext(scene.Send) && w.actions[0].When == scene.AfterFault {
+		since = max(since, w.player.Run.Calm())
+	}
+	return since + traffic.Gap + w.timeForWork()
 }
 
 func (w *workload) begin(now crashtable.Moment) {
@@ -103,7 +112,7 @@ func (w *workload) send(next int) {
 	if w.isNext(scene.Evict) {
 		w.actions = w.actions[1:]
 	}
-	if w.isNext(scene.Send) && w.actions[0].Overtakes() {
+	if w.isNext(scene.Send) && w.actions[0].IsRival() {
 		p.Run.Hurry(true)
 	}
 }

@@ -5,6 +5,7 @@ package rows
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
@@ -91,6 +92,16 @@ func (r Race) entry(verb string, when scene.Timing, holds func(b baseline, held,
 		e.Listed.IsDeferred = true
 		e.Listed.RepliesOf = inOrder
 	}
+	e.Listed.Apart = e.Listed.Name + "-apart"
+	return e
+}
+
+// Apart returns the control of a race's entry, in which the rival waits for the held call.
+func (e Entry) Apart() Entry {
+	e.Listed.Name = e.Listed.Apart
+	e.Listed.Apart = ""
+	e.Actions = slices.Clone(e.Actions)
+	e.Actions[slices.IndexFunc(e.Actions, scene.Action.IsRival)].When = scene.AfterFault
 	return e
 }
 

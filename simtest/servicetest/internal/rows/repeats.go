@@ -82,6 +82,7 @@ func (w Workload) copiesOfSteps() (all []Entry) {
 	for step := range steps {
 		twice := entry(nameOf(step, "twice-at-once"), TwoAtOnce, w.overlapping(withCopy(steps, step, scene.WithLast)), heldCopies)
 		twice.Staging = crashtable.ForRival
+		twice.Listed.Apart = nameOf(step, "again")
 		all = append(all, twice)
 	}
 	return all

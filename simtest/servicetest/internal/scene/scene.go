@@ -78,6 +78,9 @@ const (
 	// AtFault waits for the plan's fault. Without one, a Send comes in its turn, and a Deploy
 	// never.
 	AtFault
+	// AfterFault is InTurn, but counts from the end of the plan's fault. A rival that waits so long
+	// overlaps nothing.
+	AfterFault
 	// AtEnd waits until the flow is over.
 	AtEnd
 )
@@ -110,8 +113,10 @@ func SendOf(p history.Place) Action { return Action{Step: p.Step, Read: p.Read} 
 // Place returns the request of a Send.
 func (a Action) Place() history.Place { return history.Place{Step: a.Step, Read: a.Read} }
 
-// Overtakes reports whether the action sends a step before the work of the last one is done.
-func (a Action) Overtakes() bool { return a.Kind == Send && (a.When == AtAnswer || a.When == AtFault) }
+// IsRival reports whether the action sends the second request of a race, or of its control run.
+func (a Action) IsRival() bool {
+	return a.Kind == Send && (a.When == AtAnswer || a.When == AtFault || a.When == AfterFault)
+}
 
 // Actions is a list of them.
 type Actions []Action

@@ -51,6 +51,7 @@ func (l *learner) listFurtherRaces() (entries []rows.Entry) {
 		for _, e := range race.Entries() {
 			e.Listed.IsSpare = playable > maxFurtherRaces
 			l.further[e.Listed.Name] = race
+			l.further[e.Listed.Apart] = race
 			entries = append(entries, e)
 		}
 	}

@@ -139,6 +139,9 @@ func (t *Table) entryOf(name string, actions scene.Actions) rows.Entry {
 	if i := slices.IndexFunc(entries, func(e rows.Entry) bool { return e.Listed.Name == name }); i >= 0 {
 		return entries[i]
 	}
+	if i := slices.IndexFunc(entries, func(e rows.Entry) bool { return e.Listed.Apart == name }); i >= 0 && name != "" {
+		return entries[i].Apart()
+	}
 	return t.workload.Generated(actions)
 }
 

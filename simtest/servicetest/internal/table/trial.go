@@ -36,6 +36,8 @@ type trial struct {
 	seen      *observed.Observation
 	judgement judge.Judgement
 	ofEnd     []*outcome.Verdict
+	// ofHold has the differences that excuseHold has taken from that End.
+	ofHold outcome.Outcome
 	// verdicts is set once the run is over.
 	verdicts []*outcome.Verdict
 }
@@ -87,7 +89,22 @@ func (r *trial) judge(got *observed.Observation) {
 	}
 	r.seen = got
 	r.judgement = r.library.Judge(got, r.entry.References, r.run.Usual.Restart)
+	if r.entry.Listed.IsDeferred {
+		r.excuseHold()
+	}
 	r.ofEnd = r.verdictsOf(r.judgement.End, r.judgement.Released)
+}
+
+// excuseHold is for a race that reorders the flow. What a slow call does is judged in the flow's
+// own order, for which the user has approved it.
+func (r *trial) excuseHold() {
+	r.ofHold = nil
+	for _, d := range r.judgement.End {
+		if r.run.IsOfHold(d) {
+			r.ofHold = append(r.ofHold, d)
+		}
+	}
+	r.judgement.End = slices.DeleteFunc(r.judgement.End, r.run.IsOfHold)
 }
 
 // isEnough reports whether the run has nothing that a longer wait might take back.
@@ -103,6 +120,12 @@ func (r *trial) conclude(got *observed.Observation) {
 	r.verdicts = r.ofEnd
 	for _, o := range r.judgement.Course {
 		r.verdicts = append(r.verdicts, r.verdictsOf(o, nil)...)
+	}
+	if len(r.ofHold) > 0 {
+		r.run.Omitted = crashtable.Omission{
+			Title: "not checked: these differences in races, since holding the call causes them even if the rival waits",
+			Race:  fmt.Sprintf("%s (%s)", r.entry.Listed.Race, r.ofHold.Line()),
+		}
 	}
 	r.run.Restart = r.judgement.Restart
 	r.run.Replies = got.Told
@@ -152,6 +175,9 @@ func (r *trial) traced(e outcome.Ending) outcome.Ending {
 		r.callsUntil = r.seen.Idle
 	}
 	run := origin.RunOf(r.seen, r.calls, r.entry.Scene, r.run.Subject.Workers)
+	if r.run.NeedsNoRival(e.Outcome) {
+		run.ForgetRivals()
+	}
 	if r.Tracing != nil {
 		r.Tracing(r.work, run, e)
 	}
