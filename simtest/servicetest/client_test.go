@@ -96,3 +96,23 @@ func TestHostDeclinesOnceHoweverManyStepsHaveNotCalledIt(t *testing.T) {
 		t.Error("a kept plan no longer finds its bug:", report, err)
 	}
 }
+
+// An offer expires sooner than the client would give up on the copy, which gets the status 500.
+func TestCopyThatIsRefusedForGoodLetsNoDeadlinePass(t *testing.T) {
+	twin := func(countsFirst bool) opener {
+		return flowing{flow: script("POST /offer", "POST /accept open"), serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
+			if path == "/accept" {
+				return db.Get(ctx, "offer").Val(), nil
+			}
+			if countsFirst {
+				db.Incr(ctx, "offers")
+			}
+			if !db.SetNX(ctx, "order", 1, 0).Val() {
+				return "", errors.New("duplicate key")
+			}
+			return "", db.Set(ctx, "offer", "open", 12*time.Second).Err()
+		}}.open
+	}
+	wantFindings(t, only(), twin(false))
+	wantFindings(t, only(), twin(true), "a repeat of POST /offer affects redis:offers")
+}

@@ -65,6 +65,8 @@ func TestHoldOfAReorderedFlowIsNamedAndIsNoFinding(t *testing.T) {
 	if replay, err := servicetest.Explore(simtest.Options{Plan: plan}, open); err != nil || replay.Status != simtest.Passed {
 		t.Error("a replay has another verdict:", replay, err)
 	}
+	control := strings.Replace(plan, "step-2", "step-2-apart", 1)
+	mustContain(t, printed(t, simtest.Options{Plan: control}, open), "redis:slow")
 }
 
 func TestHoldHidesNoLostUpdate(t *testing.T) {

@@ -145,6 +145,44 @@ func TestRaceShowsTheCallBetween(t *testing.T) {
 		{write} SET count 1 goes ahead`)
 }
 
+func TestRaceShowsTheCallsOnTheHarmedData(t *testing.T) {
+	open := sendingOnce(flowing{flow: posting("/a", "/b"), serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {
+		count, _ := db.Get(ctx, "count").Int() // at: count
+		db.Set(ctx, "active", 1, 0)
+		return "", db.Set(ctx, "count", count+1, 0).Err() // at: recount
+	}})
+	mustShow(t, printed(t, only(faults.Stall), open), `if another goroutine comes between two steps of api
+		{count} GET count done
+		{recount} SET count 1 by another goroutine
+		{recount} SET count 1 goes ahead`)
+}
+
+// Both steps write from one line, and only the second does harm when it is repeated.
+func TestRepeatShowsTheCallsOfItsOwnStep(t *testing.T) {
+	open := flowing{flow: posting("/a", "/b"), serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
+		size := db.LLen(ctx, "log").Val()
+		if path == "/a" && size > 0 {
+			return "", nil
+		}
+		return "", db.RPush(ctx, "log", fmt.Sprint(path, size)).Err()
+	}}.open
+	mustShow(t, printed(t, only(), open), `without any fault, this call is made twice
+		… RPUSH log /b1 done
+		… RPUSH log /b2 sent again`)
+}
+
+func TestDeferredCallOfAHelperNamesItsCaller(t *testing.T) {
+	open := onRedis(func(db *redis.Client, _ *http.Request) error {
+		saveAtEnd(db) // at: helped
+		return nil
+	}, "/pay")
+	mustShow(t, printed(t, only(faults.LoseCall), open), `… (from {helped}) SET order 1 never sent`)
+}
+
+func saveAtEnd(db *redis.Client) {
+	defer func() { db.Set(context.Background(), "order", 1, 0) }()
+}
+
 func TestWorkloadTakesThePlaceOfAFault(t *testing.T) {
 	open := onRedis(func(*redis.Client, *http.Request) error {
 		_ = mail("") // at: mail

@@ -55,6 +55,8 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 		harm: window.Harm{Subjects: plainest.Outcome().Subjects(), Peer: plainest.Cause().Peer, IsLoss: shape == outcome.Stops || shape == outcome.Loses},
 	}
 	f.harm.IsUnrecorded = shape == outcome.Unrecorded
+	f.harm.IsRace = shape == outcome.Races
+	f.harm.During = plainest.Symptoms()[0].During
 	f.Headline = headlineOf(group.Origins)
 	f.Fix, f.FixURL = usualFix(group)
 	if extentOf(worst) > extentOf(plainest) {

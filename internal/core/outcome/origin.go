@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
@@ -180,7 +181,12 @@ type Symptom struct {
 	IsOfRepeat bool
 	// Code is where a run without faults has the origin's effect, from the innermost line.
 	Code []Line
+	// During has the times of the origin's step in this run. It is nil if the steps' work is mixed.
+	During []Period `json:"-"`
 }
+
+// Period is a stretch of a run's time.
+type Period struct{ From, To time.Duration }
 
 // Line is a line of source code.
 type Line struct {

@@ -133,7 +133,7 @@ func compare(failing, usual *Trace, harm Harm, at hit) Window {
 		return f.stop()
 	}
 	if held {
-		if race := f.race(at.event); !race.IsZero() {
+		if race := f.race(at.event, harm); !race.IsZero() {
 			return race
 		}
 	}

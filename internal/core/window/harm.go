@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
@@ -19,6 +21,10 @@ type Harm struct {
 	IsLoss bool
 	// IsUnrecorded says that it begins with an answer, and not with a write.
 	IsUnrecorded bool
+	// IsRace says that a rival has come between two calls.
+	IsRace bool
+	// During, if set, has the times in which the step that is to blame has worked.
+	During []outcome.Period
 	// Code has the innermost lines from which a run without faults has the first effect that
 	// differs.
 	Code []finding.Source
@@ -27,6 +33,10 @@ type Harm struct {
 func (h Harm) beginsAt(s *step) bool {
 	isSame := func(a, b finding.Source) bool { return a.Path == b.Path && a.Line == b.Line }
 	return len(h.Code) > 0 && slices.EqualFunc(h.Code, s.lines[:min(len(h.Code), len(s.lines))], isSame)
+}
+
+func (h Harm) mayBeAt(at time.Duration) bool {
+	return h.During == nil || slices.ContainsFunc(h.During, func(p outcome.Period) bool { return p.From <= at && at < p.To })
 }
 
 func (h Harm) isAbout(s *step) bool {

@@ -39,7 +39,11 @@ func (t *Trace) place(s *step, common string) (finding.Source, string) {
 	case i == 0, len(lines) == 1:
 		return lines[0], t.name(lines[0])
 	}
-	return lines[0], t.name(lines[0]) + " (from " + t.name(lines[1]) + ")"
+	caller := lines[1]
+	if len(lines) > 2 && strings.HasPrefix(lines[0].Function, caller.Function+".func") { // as a helper's deferred commit
+		caller = lines[2]
+	}
+	return lines[0], t.name(lines[0]) + " (from " + t.name(caller) + ")"
 }
 
 // name adds the folder if the run has another file of that name.

@@ -11,15 +11,26 @@ import (
 )
 
 // race looks at the time for which a fault at an index of the journal has held the goroutine up.
-func (f *fork) race(at int) Window {
+// The calls that touch the harmed data say more than those next to the fault, such as a BEGIN.
+func (f *fork) race(at int, harm Harm) Window {
 	own := filter(slices.Concat(f.before, f.after), func(s *step) bool { return s.applied > 0 && !timeline.IsHandshake(s.Point) })
+	if harm.IsRace {
+		touches := func(s *step) bool { return s.object != "" && harm.isAbout(s) }
+		if w := f.raceAmong(filter(own, touches), at); !w.IsZero() {
+			return w
+		}
+	}
+	return f.raceAmong(own, at)
+}
+
+func (f *fork) raceAmong(own []*step, at int) Window {
 	opens := last(own, func(s *step) bool { return s.applied < at && !s.isReport() })
 	closes := first(own, func(s *step) bool { return s.applied > at && (s.changes || s == f.pivot) })
 	if opens == nil || closes == nil {
 		return Window{}
 	}
 	between := filter(f.steps, func(s *step) bool {
-		return at < s.applied && s.applied < closes.applied && s.changes && !slices.Contains(own, s) && s.Backend != faultspec.Network
+		return at < s.applied && s.applied < closes.applied && s.changes && !slices.Contains(f.after, s) && !slices.Contains(f.before, s) && s.Backend != faultspec.Network
 	})
 	rival := cmp.Or(
 		first(between, func(s *step) bool { return s.text == closes.text }),

@@ -126,6 +126,7 @@ func (t *tracer) nameLoss(step int, group []*item) bool {
 	for _, it := range group {
 		it.Origin = origin
 		it.Code = first.Code
+		it.During = s.during
 	}
 	return true
 }

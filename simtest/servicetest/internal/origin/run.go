@@ -44,6 +44,8 @@ type Step struct {
 	Overtakes bool `json:",omitempty"`
 	// Effects has the durable writes in its time.
 	Effects []Effect
+	// during is that of outcome.Symptom.
+	during []outcome.Period
 }
 
 // start is the index that stands for Run.Start and Work.Start.
@@ -76,6 +78,9 @@ func RunOf(got *observed.Observation, calls []observed.Call, s scene.Scene, work
 	for _, t := range turns {
 		overlaps := func(p observed.Period) bool { return p.From < t.to && t.from <= p.To }
 		r.step(t.step).IsHit = r.step(t.step).IsHit || slices.ContainsFunc(got.Disturbance.Periods, overlaps)
+		if r.IsPaced {
+			r.step(t.step).during = append(r.step(t.step).during, outcome.Period{From: t.from, To: t.to})
+		}
 	}
 	for _, c := range calls {
 		if c.IsDurable {

@@ -68,6 +68,7 @@ func (t *tracer) nameEach(step int, group []*item, originOf func(step int, it *i
 		it.Code = altered[0].Code
 	}
 	for _, it := range group {
+		it.During = t.run.step(step).during
 		if !isOwn(it) {
 			it.Origin = own[0].Origin
 			it.Code = own[0].Code

@@ -101,7 +101,14 @@ func (p *Player) isFinalError(sent *traffic.Delivery, err error) bool {
 	passing := []int{http.StatusRequestTimeout, http.StatusConflict, http.StatusTooEarly, http.StatusTooManyRequests}
 	status := traffic.StatusOf(err)
 	isForFlow := p.app.Flow != nil && !sent.Insists && status != 0 && status < http.StatusInternalServerError && !slices.Contains(passing, status)
-	return p.app.SendsOnce || traffic.HasStatus(err, p.app.Final) || isForFlow || p.Run.IsOverdue(sent.Offer.At.Time, sent.Tried())
+	isFinal := traffic.HasStatus(err, p.app.Final) || isForFlow || p.refusesCopy(sent, status)
+	return p.app.SendsOnce || isFinal || p.Run.IsOverdue(sent.Offer.At.Time, sent.Tried())
+}
+
+func (p *Player) refusesCopy(sent *traffic.Delivery, status int) bool {
+	index := slices.IndexFunc(p.steps, func(s *step) bool { return s.Request == sent.Request })
+	refusal, isKnown := p.options.Pace.CopyRefusals[index]
+	return isKnown && status == refusal && p.steps[index].answer().IsAccepted
 }
 
 func (p *Player) sentSteps() []*step {

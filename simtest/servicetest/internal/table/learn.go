@@ -36,7 +36,7 @@ func (l *learner) learn(workload rows.Workload) error {
 	if l.entries != nil {
 		return nil
 	}
-	l.learned = learned{workload: workload}
+	l.learned = learned{workload: workload, copyRefusals: map[int]int{}}
 	l.unchecked.Versions = otherVersions(l.test.App)
 	err := l.playReferences()
 	l.described = l.report
@@ -178,6 +178,9 @@ func (l *learner) learnRepeats() error {
 	for step := range l.workload.Outline.Steps {
 		id, s := l.workload.Repeat(step)
 		probes, err := l.probeAll(s, []variation{withCalls})
+		if len(probes) > 0 && l.learnRefusal(probes[0], step) {
+			probes, err = l.probeAll(s, []variation{withCalls})
+		}
 		if err != nil {
 			return err
 		}
@@ -187,6 +190,23 @@ func (l *learner) learnRepeats() error {
 	}
 	return nil
 }
+
+// learnRefusal reports whether the client has retried the copy of a step in vain, for longer than
+// the flow can wait. It will not do so again.
+func (l *learner) learnRefusal(twice *probe, step int) bool {
+	if !l.cannotWait() || step >= len(twice.Steps) || len(twice.Steps[step].Copies) < 2 {
+		return false
+	}
+	second := twice.Steps[step].Copies[1]
+	isInVain := !second.IsAccepted && second.Status != 0 && second.Tries > 1
+	if isInVain {
+		l.copyRefusals[step] = second.Status
+	}
+	return isInVain
+}
+
+// cannotWait reports whether a wait of more than Recovery may let something of the flow expire.
+func (l *learner) cannotWait() bool { return 0 < l.maxWait && l.maxWait <= l.test.App.Recovery }
 
 // learnWork reads from the survey what each step does, and from the repeats what it does twice.
 func (l *learner) learnWork(slow *probe) {

@@ -101,7 +101,7 @@ func (l *learner) endsAsUsual(o order) (bool, error) {
 	_, later := o.race.InOrder()
 	isTheFlow := o.race.Meeting == outline.AsNeighbours && l.Library.Usual(o.ID) == o.Reference
 	switch {
-	case 0 < l.maxWait && l.maxWait <= l.test.App.Recovery: // it cannot wait until the race has settled
+	case l.cannotWait(): // until the race has settled
 		return false, nil
 	case len(first.Sent()) <= later.Place.Step: // the scene skips a step
 		return false, nil

@@ -75,6 +75,8 @@ type learned struct {
 	// maxWait is the longest wait between two steps that is known to let nothing expire. It is 0 if
 	// the flow tolerates any.
 	maxWait time.Duration
+	// copyRefusals is that of player.Pace. Only a flow that cannot wait has any.
+	copyRefusals map[int]int
 	// saved is set if runs begin with what the first start has left.
 	saved *player.SavedStart
 }
@@ -195,7 +197,7 @@ func (t *Table) subject(test Test, workload rows.Workload) crashtable.Subject {
 // paceOf gives each step as long as its work has taken, in whichever version the scene may run.
 func (t *Table) paceOf(s scene.Scene) player.Pace {
 	longest := cmp.Or(t.maxWait, t.workload.App.Recovery)
-	pace := player.Pace{FurtherWork: longest, MaxWait: t.maxWait, Pauses: t.workload.Outline.Pauses}
+	pace := player.Pace{FurtherWork: longest, MaxWait: t.maxWait, CopyRefusals: t.copyRefusals, Pauses: t.workload.Outline.Pauses}
 	if t.isSlow {
 		return pace
 	}
