@@ -4,15 +4,15 @@ package simredis
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
-// databases is how many a server has by default.
-const databases = 16
+// usedDatabase matches the line of INFO about a database that has keys.
+var usedDatabase = regexp.MustCompile(`db(\d+):keys`)
 
 // lister reads a server, and keeps its first error.
 type lister struct {
@@ -31,8 +31,10 @@ func (l *lister) do(command string, args ...string) []string {
 
 // eachKey visits the keys of all databases, each while its own is selected.
 func (l *lister) eachKey(visit func(key string)) {
-	for n := databases - 1; n >= 0 && l.err == nil; n-- { // which leaves the default one selected
-		l.do("SELECT", strconv.Itoa(n))
+	defer l.do("SELECT", "0")
+	info := strings.Join(l.do("INFO", "keyspace"), "")
+	for _, match := range slices.Backward(usedDatabase.FindAllStringSubmatch(info, -1)) {
+		l.do("SELECT", match[1])
 		for _, key := range l.do("KEYS", "*") {
 			visit(key)
 		}

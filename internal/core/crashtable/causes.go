@@ -47,7 +47,10 @@ func (r *Run) causesOfFaults() (causes []outcome.Cause) {
 	j := r.world.Journal()
 	for i := range j.Events {
 		fault, fired := search.FaultOf(&j.Events[i])
-		if definition, _ := injection.Lookup(fault.Kind); fired && !definition.Harmless {
+		if !fired {
+			continue
+		}
+		if definition, _ := injection.Lookup(fault.Kind); !definition.Harmless {
 			causes = append(causes, r.causeOf(fault, definition.Cause, i))
 		}
 	}
