@@ -43,6 +43,7 @@ func raceEdits() map[string][]edit {
 		"runtime/checkptr.go": { // -race turns these checks on, and they slow reflect down
 			prologue("checkptrAlignment", "if simTrustsPointer() { return }"),
 			prologue("checkptrArithmetic", "if simTrustsPointer() { return }"),
+			replace(`throw("checkptr: pointer arithmetic result`, "if simIsPlainVariable(base) { return }; §"),
 		},
 		"runtime/time.go": { // what a timer does happens after it was set
 			replace("gp.sim.process = t.simProcess", "§; simRaceTimer(gp, t)"),

@@ -67,6 +67,23 @@ func simGlobal(index uint32, write bool) unsafe.Pointer {
 	return nil
 }
 
+// simIsPlainVariable reports whether a heap object has the caller's copy of a variable without
+// pointers. Go's checkptr accepts any pointer into the original, which code that is translated from
+// C relies on.
+func simIsPlainVariable(base uintptr) bool {
+	p := getg().sim.process
+	span := spanOfHeap(base)
+	if p == nil || span == nil || !span.spanclass.noscan() {
+		return false
+	}
+	for _, variable := range p.Globals {
+		if uintptr(variable)-base < span.elemsize { // a tiny one may not begin its object
+			return true
+		}
+	}
+	return false
+}
+
 // simProgramsOnly lists, each between spaces, the packages that a test links only to run them as
 // programs. A generated file defines it. Their initialization may need a program's arguments and
 // environment, so it does not run when the test binary starts.
