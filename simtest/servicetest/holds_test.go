@@ -4,6 +4,7 @@ package servicetest_test
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 )
@@ -90,5 +92,23 @@ func TestHoldInTheOrderOfTheFlowIsASlowCall(t *testing.T) {
 		if replay, err := servicetest.Explore(simtest.Options{Plan: found[0].FullPlan}, approved); err != nil || replay.Status != simtest.Passed {
 			t.Error(line, replay, err)
 		}
+	}
+}
+
+// The client gives up on the first try of /name, whose write then comes after that of /mail.
+func TestLateWriteOfASlowStepIsTheSameRace(t *testing.T) {
+	open := flowing{flow: posting("/name", "/mail"), serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
+		user := map[string]string{"name": "old", "mail": "old"}
+		maps.Copy(user, db.HGetAll(ctx, "user").Val())
+		user[path[1:]] = "new"
+		return "", db.HSet(ctx, "user", "name", user["name"], "mail", user["mail"]).Err()
+	}}.open
+	withUser := changed(open, func(s *servicetest.Service) {
+		s.Setup = flowOf(posting("/create"))
+		s.Recovery = 30 * time.Second
+	})
+	found := wantFindings(t, only(faults.Stall), withUser, "POST /name races with POST /mail on redis:user")
+	if !slices.Contains(found[0].Causes, "slow call to redis") {
+		t.Error(found[0].Causes)
 	}
 }

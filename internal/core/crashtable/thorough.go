@@ -171,7 +171,7 @@ func (p *Planner) atFile(c call, isBeforeFile bool) {
 // hold stops a call's goroutine after it has read, and on both sides of a write.
 func (p *Planner) hold(deed Deed, length time.Duration) {
 	p.add(stall, deed.Site, faults.Stall, faults.Unanswered, length)
-	if deed.Writes {
+	if deed.MayWrite {
 		p.add(stall, deed.Site, faults.Stall, faults.Before, length)
 	}
 }

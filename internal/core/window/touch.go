@@ -2,16 +2,11 @@ package window
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 )
-
-// AnyObject is the Touch.Object of a script, which may touch any key. Files is that of every
-// operation on a file.
-const AnyObject, Files = "(any)", "(files)"
 
 // Touch is what a call has done to the data.
 type Touch struct {
@@ -19,6 +14,9 @@ type Touch struct {
 	Object string
 	// Writes says that it is a write, and Changes that others can see an effect of it.
 	Writes, Changes bool
+	// MayWrite also holds for a call whose reply shows no effect, such as an HSET of a field that
+	// exists, or a procedure in a transaction.
+	MayWrite bool
 	// Target is Object as the state names it, or the outside call. IsDurable says that the call has
 	// changed that, and that its transaction has committed.
 	Target    string
@@ -35,15 +33,8 @@ func Touches(j *journal.Journal) map[int]Touch {
 	t.discountPolls()
 	touches := map[int]Touch{}
 	for _, s := range t.steps {
-		object := s.object
-		switch {
-		case s.Backend == faultspec.Files:
-			object = Files
-		case strings.HasPrefix(s.Verb, "eval"):
-			object = AnyObject
-		}
 		touches[s.issued] = Touch{
-			Object: object, Writes: s.changes || s.Has(operation.Writes), Changes: s.changes,
+			Object: s.contested(), Writes: s.changes || s.Has(operation.Writes), Changes: s.changes, MayWrite: s.mayWrite(),
 			Target: s.target(), IsDurable: durable[s], Reply: s.result,
 		}
 	}

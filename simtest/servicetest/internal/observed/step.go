@@ -83,6 +83,8 @@ type Call struct {
 	Object string
 	// Writes says that it is a write, and Changes that others can see an effect of it.
 	Writes, Changes bool
+	// MayWrite also holds if its reply does not tell.
+	MayWrite bool
 	// Target is Object as the state names it, or the outside call. IsDurable says that the call has
 	// changed that, and that its transaction has committed.
 	Target    string

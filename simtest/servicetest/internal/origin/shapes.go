@@ -19,7 +19,7 @@ func (t *tracer) name(group []*item) {
 	switch {
 	case t.ending.Cause().IsDeploy():
 		t.nameEach(step, group, t.deployed)
-	case isOfClient && (len(s.Rivals) > 0 || t.run.Race != nil):
+	case isOfClient && (len(s.Rivals) > 0 || t.run.Race != nil), t.isOverwritten(first):
 		t.nameEach(step, group, t.raced)
 	case isOfClient && s.IsResent:
 		t.nameEach(step, group, t.resent)
@@ -109,6 +109,17 @@ func (t *tracer) rivalsOf(step int) []int {
 		}
 	}
 	return rivals
+}
+
+// isOverwritten reports whether a try of an earlier step, on which the client had given up, may
+// have changed the record of an item.
+func (t *tracer) isOverwritten(it *item) bool {
+	isChanged := it.record != nil && it.difference.Class == outcome.Changed
+	isLate := func(rival int) bool {
+		return rival < it.step && t.run.Steps[rival].Tries > 1 && t.task(rival).fit(it) > 0
+	}
+	isSlow := t.ending.Cause().Kind == injection.SlowCall
+	return isChanged && isSlow && t.run.step(it.step).Tries == 1 && slices.ContainsFunc(t.rivalsOf(it.step), isLate)
 }
 
 // raced names the earlier step first. Of several rivals it takes one that writes the same source.

@@ -16,7 +16,7 @@ func TouchedBy(lists ...[]observed.Call) Touched {
 	objects := Touched{}
 	for _, call := range slices.Concat(lists...) {
 		if call.Object != "" {
-			objects[call.Object] = objects[call.Object] || call.Writes
+			objects[call.Object] = objects[call.Object] || call.MayWrite
 		}
 	}
 	return objects
