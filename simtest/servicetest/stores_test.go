@@ -4,6 +4,7 @@ package servicetest_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/redis/go-redis/v9"
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 
@@ -19,6 +21,7 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
+	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
 
 // execute stops at the first statement that fails. It takes an error with "already" for success.
@@ -144,6 +147,19 @@ func TestMaterializedViewIsPartOfTheState(t *testing.T) {
 		create materialized view shown as table orders; create materialized view unfilled as table orders with no data`})
 	const insert = "do $$ begin insert into orders values (1); exception when unique_violation then raise 'already'; end $$"
 	wantOutcomes(t, only(faults.Crash), onPostgres(server, nil, insert, "refresh materialized view shown"), "shown lacks its row")
+}
+
+func TestEachDatabaseOfARealRedisIsPartOfTheState(t *testing.T) {
+	server := twins.Redis(t, simredis.Options{})
+	wantFindings(t, only(), func(w *simtest.World) servicetest.Service {
+		addr := server.In(w).Addr()
+		return api(func(_ *simtest.Process, _ http.ResponseWriter, r *http.Request) error {
+			first, last := redis.NewClient(&redis.Options{Addr: addr}), redis.NewClient(&redis.Options{Addr: addr, DB: 15})
+			defer first.Close()
+			defer last.Close()
+			return errors.Join(first.Incr(r.Context(), "first").Err(), last.Incr(r.Context(), "last").Err())
+		}, "/pay")
+	}, "a repeat of POST /pay affects redis:first, redis:last")
 }
 
 func TestIndexOfMongoDBIsPartOfTheState(t *testing.T) {

@@ -85,7 +85,7 @@ func (t *Trace) Declined(harm Harm) Window {
 // Repeated returns the effect that a service has had twice.
 func (t *Trace) Repeated(harm Harm) Window {
 	effects := filter(t.steps, func(s *step) bool {
-		if !harm.mayBeAt(t.Outcome.Journal.Events[s.issued].Time) { // another step may make the same call
+		if !harm.mayBeAt(s.issuedAt) { // another step may make the same call
 			return false
 		}
 		if s.isDelegated() {

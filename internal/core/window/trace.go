@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
@@ -35,6 +36,7 @@ type step struct {
 	object string
 	// issued and applied are indexes of the journal. applied is 0 if no server has run the call.
 	issued, applied int
+	issuedAt        time.Duration
 	result, failure string
 	// isDeclined says that an outside host has refused the call, as the scene intends.
 	isDeclined bool
@@ -100,7 +102,7 @@ func (t *Trace) read(j *journal.Journal) {
 	for i := range j.Events {
 		event := &j.Events[i]
 		add := func(point, text string) *step {
-			s := &step{life: t.lives[j.ProcessName(event.Process)], task: event.Task, text: text, issued: i}
+			s := &step{life: t.lives[j.ProcessName(event.Process)], task: event.Task, text: text, issued: i, issuedAt: event.Time}
 			s.Visit = search.Visit{Process: j.ProcessName(event.Process), Point: point}
 			visits[s.Visit]++
 			s.Occurrence = visits[s.Visit]
