@@ -108,6 +108,9 @@ func TestCopyThatIsRefusedForGoodLetsNoDeadlinePass(t *testing.T) {
 				db.Incr(ctx, "offers")
 			}
 			if !db.SetNX(ctx, "order", 1, 0).Val() {
+				if db.Exists(ctx, "offer").Val() == 0 { // so the last status is not the first
+					return "", errRefused
+				}
 				return "", errors.New("duplicate key")
 			}
 			return "", db.Set(ctx, "offer", "open", 12*time.Second).Err()

@@ -47,9 +47,9 @@ type Pace struct {
 	// UsualAfter may end that wait early. It returns a test for the state that the application
 	// usually has after so many steps, or nil. It may be nil itself.
 	UsualAfter func(steps int) func(outcome.Listing) bool
-	// CopyRefusals has, by step, the status that its second copy gets however long that is retried.
-	// The client takes it for final, so that the flow need not wait.
-	CopyRefusals map[int]int
+	// CopyRefusals has the steps whose second copy is refused however long it is retried. The
+	// client takes the first refusal for final, so that the flow need not wait.
+	CopyRefusals map[int]bool
 	// Pauses are the known sleeps of the flow. MaySleep is how long any other sleep may last.
 	Pauses   []observed.Pause
 	MaySleep time.Duration

@@ -107,8 +107,7 @@ func (p *Player) isFinalError(sent *traffic.Delivery, err error) bool {
 
 func (p *Player) refusesCopy(sent *traffic.Delivery, status int) bool {
 	index := slices.IndexFunc(p.steps, func(s *step) bool { return s.Request == sent.Request })
-	refusal, isKnown := p.options.Pace.CopyRefusals[index]
-	return isKnown && status == refusal && p.steps[index].answer().IsAccepted
+	return p.options.Pace.CopyRefusals[index] && status != 0 && p.steps[index].answer().IsAccepted
 }
 
 func (p *Player) sentSteps() []*step {

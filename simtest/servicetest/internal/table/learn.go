@@ -36,7 +36,7 @@ func (l *learner) learn(workload rows.Workload) error {
 	if l.entries != nil {
 		return nil
 	}
-	l.learned = learned{workload: workload, copyRefusals: map[int]int{}}
+	l.learned = learned{workload: workload, copyRefusals: map[int]bool{}}
 	l.unchecked.Versions = otherVersions(l.test.App)
 	err := l.playReferences()
 	l.described = l.report
@@ -199,9 +199,7 @@ func (l *learner) learnRefusal(twice *probe, step int) bool {
 	}
 	second := twice.Steps[step].Copies[1]
 	isInVain := !second.IsAccepted && second.Status != 0 && second.Tries > 1
-	if isInVain {
-		l.copyRefusals[step] = second.Status
-	}
+	l.copyRefusals[step] = isInVain
 	return isInVain
 }
 

@@ -76,7 +76,7 @@ type learned struct {
 	// the flow tolerates any.
 	maxWait time.Duration
 	// copyRefusals is that of player.Pace. Only a flow that cannot wait has any.
-	copyRefusals map[int]int
+	copyRefusals map[int]bool
 	// saved is set if runs begin with what the first start has left.
 	saved *player.SavedStart
 }
