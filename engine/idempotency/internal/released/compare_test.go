@@ -102,6 +102,7 @@ var corrected = map[string]struct{ inFirstRun, inSecondRun []string }{
 	"70830611": {},
 	"2dcb4231": {},
 	"87a66d5b": {},
+	"c1d4c9e5": {},
 }
 
 func TestAnApplicationSeesTheSameInEveryRelease(t *testing.T) {
