@@ -173,7 +173,7 @@ func (s *worldSearch) printFindings(records []runner.Explained) []runner.Explain
 		text += check.writeReport(record, table) + keptLine(s.t, *record)
 		record.Text = strings.ReplaceAll(text, "\n\n", "\n")
 		if watcher := s.report.searched.options.watcher; watcher.hasInterrupted() {
-			watcher.print(record.Text) // go test may drop the output of an interrupted package
+			watcher.rescue(record.Text)
 		} else {
 			failWith(s.t, withIssuers(*record))
 		}

@@ -76,6 +76,13 @@ func (w *watcher) print(text string) {
 	}
 }
 
+// rescue prints a text that go test must not drop, although it was interrupted.
+func (w *watcher) rescue(text string) {
+	if !live.Rescue(w.test + ": " + text) {
+		w.log(text)
+	}
+}
+
 func (w *watcher) status(line string) {
 	if line == "" {
 		live.Status("")

@@ -58,6 +58,10 @@ func Run(ctx context.Context, arguments []string, stdout, stderr io.Writer) (sta
 // gracePeriod is the time that tests get to report after Ctrl-C.
 const gracePeriod = 30 * time.Second
 
+// echoPeriod is the time in which a further interrupt is the same Ctrl-C. The terminal sends it to
+// each process of the job, and go tool also forwards its own copy.
+const echoPeriod = time.Second
+
 // endGracefully says how go test ends once its context is cancelled. Ctrl-C reaches it and its
 // tests directly. They then report and remove their files, which SIGTERM would prevent.
 func endGracefully(child *exec.Cmd) (stop func()) {
@@ -76,6 +80,8 @@ func endGracefully(child *exec.Cmd) (stop func()) {
 	child.Cancel = func() error {
 		go func() {
 			if awaitInterrupt(100 * time.Millisecond) { // the context may have heard of it first
+				for echoesEnd := time.Now().Add(echoPeriod); awaitInterrupt(time.Until(echoesEnd)); {
+				}
 				awaitInterrupt(gracePeriod)
 			}
 			_ = child.Process.Signal(syscall.SIGTERM) // it may have ended already

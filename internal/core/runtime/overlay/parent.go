@@ -111,3 +111,14 @@ func tellUser(text string) {
 	}
 	fmt.Fprint(to, text)
 }
+
+// parentConsole returns the file through which a test reaches the user of go test, or "".
+func parentConsole() string {
+	if runtime.GOOS != "linux" {
+		return "/dev/tty"
+	}
+	if _, isGoTest := parentArguments(); isGoTest {
+		return parentFile("fd/2")
+	}
+	return ""
+}

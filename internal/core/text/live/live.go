@@ -28,3 +28,25 @@ func Print(text string) bool {
 
 // Status replaces the line of progress, which only a terminal shows. An empty one removes it.
 func Status(line string) bool { return Print(statusMark + line) }
+
+// ConsoleVariable names the standard error of a plain go test, which no command follows.
+const ConsoleVariable = "FENCEPOST_CONSOLE"
+
+// Rescue shows some lines after Ctrl-C, when go test may drop the output that it has held back. It
+// reports false if the test has to print them too.
+func Rescue(text string) bool {
+	if Print(text) {
+		return true
+	}
+	name, _ := syscall.Getenv(ConsoleVariable)
+	console, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND|syscall.O_NONBLOCK|syscall.O_NOCTTY, 0)
+	if err != nil {
+		return false
+	}
+	defer console.Close()
+	if _, err := console.WriteString(text + "\n"); err != nil {
+		return false
+	}
+	info, err := console.Stat()
+	return err == nil && !info.Mode().IsRegular() // in a file, the output of go test may overwrite them
+}
