@@ -83,6 +83,10 @@ func TestSerializationFailureIsWhatARivalCauses(t *testing.T) {
 		stale + "!delete from x",
 		stale + "savepoint s; !select from x for share; rollback to s; table y",
 		stale + "!select bump()",
+		stale + "savepoint s; !update x set n = 2; rollback to s; update x set n = 2; rollback to s; delete from y; commit",
+		stale + "!update x set n = 2; rollback; begin RR; update x set n = 2; commit",
+		skew + "b: commit; savepoint s; !update y set n = 1; rollback to s; update y set n = 1",
+		"begin RR; select; b: insert into x values (2); !insert into x values (2) on conflict do nothing",
 		stale + "!insert into x values (1) on conflict (id) do update set n = 2",
 		"begin RR; select; b: delete from x; !insert into child values (1)",
 	} {

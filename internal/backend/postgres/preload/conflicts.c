@@ -3,7 +3,7 @@
 //
 // It reads each plan as text, since the layout of plans differs between releases.
 
-struct query { int operation; void *plan; }; // the start of a QueryDesc
+struct query { int operation; void *plan; const char *text; }; // the start of a QueryDesc
 typedef void executor_start(struct query *, int flags);
 
 extern executor_start *ExecutorStart_hook __attribute__((weak));
@@ -38,18 +38,27 @@ static struct {
 	bool has_read, has_written;
 	int count;
 	uint32_t locked[MAX_TABLES]; // those in which it may have locked or written rows
+	char *aborted;               // the text of the statement that has failed, or NULL
+	enum conflict aborted_by;
 } transaction;
 
-// may_fail marks a place. It does not return if the turn asks for an abort.
-static void may_fail(enum conflict kind) {
-	conflict = kind;
-	if (!turn.abort) return;
-	turn.abort = false;
+static void fail_to_serialize(enum conflict kind) {
 	errstart(ERROR, NULL);
 	errcode(SQLSTATE_40001);
 	errmsg("could not serialize access due to %s",
 		kind == OF_ROWS ? "concurrent update" : "read/write dependencies among transactions");
 	errfinish("conflicts.c", 0, __func__);
+}
+
+// may_fail marks a place. It does not return if the turn asks for an abort. text may be NULL.
+static void may_fail(enum conflict kind, const char *text) {
+	conflict = kind;
+	if (!turn.abort) return;
+	turn.abort = false;
+	free(transaction.aborted);
+	transaction.aborted = text ? strdup(text) : NULL;
+	transaction.aborted_by = kind;
+	fail_to_serialize(kind);
 }
 
 // next_field moves behind the next field of a name, and returns its number, or else -1.
@@ -76,9 +85,9 @@ static bool note_locked(uint32_t table) {
 
 // note_plan returns the conflict that a statement can meet.
 static enum conflict note_plan(char *plan) {
-	// These are UPDATE, DELETE and MERGE, and ON CONFLICT DO UPDATE.
+	// These are UPDATE, DELETE and MERGE, and ON CONFLICT with either action.
 	bool changes = strstr(plan, " :operation 2 ") || strstr(plan, " :operation 4 ") || strstr(plan, " :operation 5 ");
-	bool upserts = strstr(plan, " :onConflictAction 2 ");
+	bool upserts = strstr(plan, " :onConflictAction 1 ") || strstr(plan, " :onConflictAction 2 ");
 	bool touches = false, contends = false;
 	for (long long table; (table = next_field(&plan, " :relid ")) >= 0;) {
 		if (!is_shared_table(table)) continue;
@@ -99,17 +108,22 @@ static enum conflict note_plan(char *plan) {
 static void start_statement(struct query *query, int flags) {
 	next_start(query, flags);
 	if (XactIsoLevel < REPEATABLE_READ || (XactReadOnly && XactDeferrable) || (flags & EXPLAIN_ONLY)) return;
+	// ROLLBACK TO SAVEPOINT keeps the snapshot, so the same statement meets the same conflict.
+	if (transaction.aborted && query->text && !strcmp(transaction.aborted, query->text)) fail_to_serialize(transaction.aborted_by);
 	char *plan = nodeToString(query->plan);
 	enum conflict kind = note_plan(plan);
 	pfree(plan);
-	if (kind != NO_CONFLICT) may_fail(kind);
+	if (kind != NO_CONFLICT) may_fail(kind, query->text);
 }
 
 // A commit fails only for a pivot, which has both read and written.
 static void end_transaction(int event, void *unused) {
-	if (event == XACT_EVENT_COMMIT || event == XACT_EVENT_ABORT) memset(&transaction, 0, sizeof transaction);
+	if (event == XACT_EVENT_COMMIT || event == XACT_EVENT_ABORT) {
+		free(transaction.aborted);
+		memset(&transaction, 0, sizeof transaction);
+	}
 	if (event != XACT_EVENT_PRE_COMMIT || XactIsoLevel != SERIALIZABLE) return;
-	if (transaction.has_read && transaction.has_written && GetTopTransactionIdIfAny()) may_fail(OF_DEPENDENCIES);
+	if (transaction.has_read && transaction.has_written && GetTopTransactionIdIfAny()) may_fail(OF_DEPENDENCIES, NULL);
 }
 
 static void watch_conflicts(void) {

@@ -59,8 +59,8 @@ func (p *Process) fcntl(c *call, d *descriptor) result {
 		return syscalls.Of(0, err)
 	}
 	waits := command == syscall.F_SETLKW || command == awaitOFDLock
-	if !waits && isSQLiteWrite(d.name, lock) && p.host.Fails(Operation{PointLock, "lock", d.name}) {
-		return syscalls.Fail(syscall.EAGAIN)
+	if !waits && isSQLiteWrite(d.name, lock) {
+		return p.lockForSQLite(number, d, lock)
 	}
 	return p.lock(waits, func() error {
 		return syscall.FcntlFlock(uintptr(number), setOFDLock, &lock)

@@ -33,3 +33,6 @@ func (*Process) Exit() {}
 
 // HasSQLiteWriter is false, since locks are not simulated here.
 func HasSQLiteWriter(string) bool { return false }
+
+// SQLiteWrites is 0 for the same reason.
+func (*Storage) SQLiteWrites(string) int { return 0 }

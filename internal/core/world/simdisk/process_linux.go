@@ -29,7 +29,8 @@ type kernelState struct {
 	descriptors map[int]*descriptor
 	known       map[fileID]*file
 	mappings    []mapping
-	handles     []*os.File // the storage's own
+	handles     []*os.File     // the storage's own
+	writeLocks  map[fileID]int // how often SQLite has got one
 }
 
 // descriptor is a regular file or a folder that a process has opened.
