@@ -83,8 +83,12 @@ type Service struct {
 	SendsOnce bool
 	// GraphQL names each request that has an operation in JSON after that, as in "mutation Pay",
 	// and makes a query a read. An answer with errors and no data counts as the status 500, unless
-	// its first error has a well-known code such as BAD_USER_INPUT.
+	// its first error has a well-known code such as BAD_USER_INPUT. An answer with partial data is
+	// retried if it has an error that no run without faults has.
 	GraphQL bool
+	// Connect names each call of a Connect client after its method, as in "Orders/Pay", and makes
+	// a method that begins with Get, List or Search a read. Its errors are recognized either way.
+	Connect bool
 
 	// Hosts names outside HTTP services, such as "bank.example". Each answers with the status 200
 	// and an empty object, unless it has a handler in Replies. Calls that get a status below 400
@@ -142,7 +146,7 @@ func (s Service) application() player.Application {
 	slices.Sort(hosts)
 	app := player.Application{
 		Programs: s.Programs, Funcs: s.Funcs, Replicas: s.Replicas, Balanced: s.Balanced, Migrate: s.Migrate, OldPrograms: s.OldPrograms,
-		Setup: s.Setup, Flow: s.Flow, Final: s.Final, SendsOnce: s.SendsOnce, GraphQL: s.GraphQL,
+		Setup: s.Setup, Flow: s.Flow, Final: s.Final, SendsOnce: s.SendsOnce, GraphQL: s.GraphQL, Connect: s.Connect,
 		Hosts: slices.Compact(hosts), Replies: s.Replies, IdempotencyKeys: s.IdempotencyKeys, Webhooks: s.Webhooks,
 		Recovery: s.Recovery, Effects: s.Effects, Caches: s.Caches,
 	}

@@ -47,6 +47,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/postgres"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
@@ -112,7 +113,8 @@ type Database struct {
 	server *Server
 	dial   func() net.Conn
 	pids   func() []uint32
-	held   func() []string
+	held   func() []state.Hold
+	waits  func() []string
 	seed   uint64
 	conn   *pgx.Conn // of Exec, Rows and Values
 	schema schema
@@ -130,7 +132,7 @@ func (s *Server) In(w *simtest.World) *Database {
 		w.Stores().Fail(err)
 		panic(err) // simtest reports the failure instead
 	}
-	db := &Database{server: s, dial: attached.Dial, pids: attached.PIDs, held: attached.Held, seed: w.Stores().Seed()}
+	db := &Database{server: s, dial: attached.Dial, pids: attached.PIDs, held: attached.Held, waits: attached.Waits, seed: w.Stores().Seed()}
 	db.isSeeded = w.Stores().IsSeeded
 	earlier := w.Stores().Lists(db.store())
 	db.isFirst = !slices.ContainsFunc(earlier, func(name string) bool { return strings.HasPrefix(name, storeName) })

@@ -23,7 +23,7 @@ const storeName = "PostgreSQL at "
 
 func (db *Database) store() state.Store {
 	return state.Store{
-		Name: storeName + db.server.address, List: db.list, Held: db.held,
+		Name: storeName + db.server.address, List: db.list, Held: db.held, Waits: db.waits,
 		SkipNumbers: db.skipNumbers, VaryNumbers: db.varyNumbers,
 	}
 }

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math/rand/v2"
 	"regexp"
@@ -39,6 +40,12 @@ type session struct {
 	status        byte // of the transaction, as ReadyForQuery has it
 	skipped       ping
 	mentionsLocks bool // a statement has had the word, so it may hold advisory locks
+
+	lastText     string // of its latest statement
+	transactions int    // how many have ended
+	// locks has the advisory locks that store.held has seen, each with the value of transactions at
+	// that time.
+	locks map[string]int
 }
 
 func (c *session) run(b *batch, refused bool) {
@@ -51,6 +58,10 @@ func (c *session) run(b *batch, refused bool) {
 	case c.skipsPing(b):
 		c.random.Uint64() // or the later requests would get other seeds
 	default:
+		if len(c.locks) > 0 { // the last statement may have released a lock that this one takes again
+			c.store.trackLocks(c)
+		}
+		c.lastText = cmp.Or(b.text, c.lastText)
 		c.running, c.synced, c.process.committed = b, false, false
 		c.mentionsLocks = c.mentionsLocks || strings.Contains(strings.ToLower(b.text), "lock")
 		c.store.readsPID = c.store.readsPID || readsPID(b.text)
@@ -136,6 +147,9 @@ func (c *session) inspect(m message) message {
 	switch b := c.running; {
 	case m[0] == 'Z':
 		c.synced, c.status = true, m.body()[0]
+		if c.status == 'I' {
+			c.transactions++
+		}
 	case m[0] == 'A':
 		binary.BigEndian.PutUint32(m.body(), c.store.ids[binary.BigEndian.Uint32(m.body())])
 	case m[0] == 'C' && irreversible.Match(m.body()):

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
 
@@ -30,8 +31,9 @@ type Attached struct {
 	Dial func() net.Conn
 	// PIDs returns the real process IDs that the run may have stored so far.
 	PIDs func() []uint32
-	// Held implements state.Store.Held.
-	Held func() []string
+	// Held and Waits implement the fields of state.Store.
+	Held  func() []state.Hold
+	Waits func() []string
 }
 
 // Attach adds a server with the initial data to a world.
@@ -46,7 +48,7 @@ func (c *Cluster) Attach(w backend.World, address string, keepDeadSessions bool)
 	s.takesLocks = s.cluster.takesLocks
 	s.sendsPings = s.cluster.readsActivity
 	s.reportUnreplayed(s.cluster.unreplayedInSchema)
-	return Attached{Dial: dial, PIDs: s.exposedPIDs, Held: s.held}, err
+	return Attached{Dial: dial, PIDs: s.exposedPIDs, Held: s.held, Waits: s.waits}, err
 }
 
 func (s *store) Open(client backend.Client) backend.Session {

@@ -5,6 +5,7 @@ package crashtable
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -137,4 +138,24 @@ func (t *Table) linesOf(verb string, selects func(Ending) bool) (lines []string)
 		}
 	}
 	return lines
+}
+
+// listTolerated names the differences that pass although no line approves them.
+func (t *Table) listTolerated(verdicts []Verdict) {
+	sources := map[string][]string{} // by reason
+	for _, v := range verdicts {
+		for _, harm := range v.harms {
+			if harm.ending == nil {
+				continue
+			}
+			for _, d := range harm.ending.Outcome {
+				if d.Tolerated != "" && !slices.Contains(sources[d.Tolerated], d.Source) {
+					sources[d.Tolerated] = append(sources[d.Tolerated], d.Source)
+				}
+			}
+		}
+	}
+	for _, reason := range slices.Sorted(maps.Keys(sources)) {
+		t.Remarks = append(t.Remarks, ListAll("no finding, but "+reason, sources[reason])...)
+	}
 }

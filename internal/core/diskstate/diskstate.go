@@ -29,11 +29,12 @@ func Store(storage *simdisk.Storage) state.Store {
 	return state.Store{Name: "the disks", List: s.list, Unlisted: s.unlisted, Held: s.held}
 }
 
-func (s *store) held() (held []string) {
+func (s *store) held() (held []state.Hold) {
 	hooks.Runtime.Outside(func() {
 		for _, file := range s.storage.List() {
 			if file.OnDisk && simdisk.HasSQLiteWriter(file.Path) {
-				held = append(held, state.OpenTransaction)
+				id := fmt.Sprintln(file.Path, s.storage.SQLiteWrites(file.Path))
+				held = append(held, state.Hold{What: state.OpenTransaction, ID: id})
 			}
 		}
 	})

@@ -229,3 +229,34 @@ func nearer(a, b Outcome) int {
 	}
 	return strings.Compare(a.Line(), b.Line())
 }
+
+// Upgrade has the state before a new version starts, and once it has had the time to migrate.
+type Upgrade struct{ Before, After Listing }
+
+// TolerateMigrated marks each extra record of an outcome that an upgrade has added. No reference
+// can have it, since each version alone migrates a store without the workload's records. A second
+// copy of a record is still harm.
+func (c *Common) TolerateMigrated(o Outcome, upgrades []Upgrade) {
+	if !slices.ContainsFunc(o, func(d Difference) bool { return d.Kind == HasAnother }) {
+		return
+	}
+	added := map[uint64]bool{}
+	for _, u := range upgrades {
+		for _, form := range []*Form{c.form, c.strict} {
+			for _, d := range form.Compare(nil, form.Apply(u.Before), form.Apply(u.After)) {
+				for _, r := range d.Records {
+					added[r.Is] = added[r.Is] || r.IsExtra()
+				}
+			}
+		}
+	}
+	isOther := func(r Record) bool {
+		isStored := r.Noun == state.Row || r.Noun == state.Document || r.Noun == state.Element
+		return !isStored || !r.IsExtra() || !added[r.Is]
+	}
+	for i, d := range o {
+		if d.Kind == HasAnother && !slices.ContainsFunc(d.Records, isOther) {
+			o[i].Tolerated = "the migration of existing data adds records to"
+		}
+	}
+}

@@ -61,6 +61,9 @@ const (
 	Matches
 	DoesNotMatch
 	MoreFields
+
+	// Recorded runs have the numbers of the kinds, so further kinds go here.
+	NoAnswer
 )
 
 // wording is a row of the table.
@@ -91,6 +94,7 @@ var wordings = [...]wording{
 	FlowHangs:      {class: Failed, subject: "the flow", format: "does not end%s", details: []string{afterPattern}},
 
 	OtherAnswer:    {class: Changed, format: "%s", details: []string{`is (accepted|not accepted|refused with \d+)`}},
+	NoAnswer:       {class: Failed, format: "never gets an answer"},
 	NotSent:        {class: Changed, format: "is not sent"},
 	AcceptedTwice:  {class: Doubled, format: "is accepted twice"},
 	RefusedForLong: {class: Changed, format: "is refused for long"},

@@ -44,6 +44,9 @@ type Difference struct {
 	Brief string
 	// Records has those that differ.
 	Records []Record
+	// Tolerated, if set, says why the difference needs no approval. It stays in its outcome, since
+	// an approval that names it with others applies only to a run that has them all.
+	Tolerated string `json:",omitempty"`
 }
 
 // Record is one that differs.

@@ -132,6 +132,9 @@ func (v *Verdict) StatusOf(symptom int) Status {
 	if decisive := v.ruleOf(symptom); decisive != nil {
 		return decisive.status
 	}
+	if v.Outcome[v.Symptoms[symptom].Of].Tolerated != "" {
+		return Approved
+	}
 	return NotApproved
 }
 

@@ -30,11 +30,21 @@ type Store struct {
 	// name of that setting. It is 0 if there is none.
 	Lease func() (time.Duration, string)
 	// Held has an entry for each lock or transaction that an idle connection of a live program
-	// holds now: AdvisoryLock or OpenTransaction. Calling it does not change the run.
-	Held func() []string
+	// holds now. Calling it does not change the run.
+	Held func() []Hold
+	// Waits has a sentence for each call that waits for another client's lock now.
+	Waits func() []string
 }
 
-// The entries of Store.Held.
+// Hold is a lock or a transaction.
+type Hold struct {
+	// What is AdvisoryLock or OpenTransaction.
+	What string
+	// ID changes if it is released and taken again, as by a job that runs in rounds.
+	ID string
+}
+
+// The values of Hold.What.
 const (
 	AdvisoryLock    = "an advisory lock"
 	OpenTransaction = "an open transaction"

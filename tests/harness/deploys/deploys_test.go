@@ -120,7 +120,7 @@ func TestFirstTwins(t *testing.T) {
 	s.passes(t, "PostgreSQL", "not-null-1", "not-null-2")
 	s.holds(t, "StepThatOnlyTheNewVersionHasIsLeftOut", "RevisionThatTheBuildCannotSeeIsRefused", "EachVersionHasItsFolderAndTheFilesOfTheOther",
 		"MigrationGetsTheFaultsOfTheStart", "ProgramThatMakesNoCallHasStarted", "VersionsSideBySideTakeEachOthersWork",
-		"StickyClientStaysWithItsVersion")
+		"StickyClientStaysWithItsVersion", "MigrationMayAddRecordsButNoCopies")
 	if status := s.git("status", "--porcelain"); status != " D cmd/mailer/main.go\n M internal/release/side.txt\n" {
 		t.Errorf("the test has changed the repository:\n%s", status)
 	}

@@ -47,7 +47,9 @@ func TestHeldListsOnlyIdleSessionsOfLivePrograms(t *testing.T) {
 				w.Go("b", func(context.Context, *simtest.Process) error {
 					sleep(2)
 					if asks {
-						held = server.Held()
+						for _, hold := range server.Held() {
+							held = append(held, hold.What)
+						}
 					}
 					return nil
 				})

@@ -57,6 +57,7 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 	default:
 		j.End = l.againstOrders(got, want.AnyOf)
 		j.Course = l.course(got, want)
+		l.addHang(&j, got, want)
 		if len(j.End) > 0 {
 			j.Released = l.asReleased(got, want.AnyOf)
 		}

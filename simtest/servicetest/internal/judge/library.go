@@ -22,8 +22,11 @@ type Library struct {
 	FlowSteps int
 	// Masks is set if an approval names no cause, and so may be in the words of release 2dcb4231.
 	Masks *released.Masks
+	Hangs Hangs
 
 	references map[scene.ID][]*Reference
+	// lessons has the arguments of each call of Learn that has ignored something.
+	lessons [][]*Reference
 }
 
 // Reference is what one sequential order of a scene leaves. Only ID and Plain are always set.
@@ -60,7 +63,45 @@ func (l *Library) Learn(ignored *outcome.Ignored, all ...*Reference) *outcome.Fo
 		r.Reference = learned[i]
 		l.addIn(form, r)
 	}
+	if ignored != nil && len(ignored.Names()) > 0 {
+		l.lessons = append(l.lessons, all)
+		return form
+	}
+	for _, r := range all {
+		r.Samples = nil // they are large
+	}
 	return form
+}
+
+// Ignoring learns the library again with a shorter list. form is for a library that has not learned
+// its own.
+func (l *Library) Ignoring(ignored *outcome.Ignored, form *outcome.Form) *Library {
+	other := &Library{Form: form, Volatile: l.Volatile, FlowSteps: l.FlowSteps}
+	for _, lesson := range l.lessons {
+		var copies []*Reference
+		for _, r := range lesson {
+			copies = append(copies, new(*r))
+		}
+		learned := other.Learn(ignored, copies...)
+		if lesson[0].Form == l.Form {
+			other.Form = learned
+		} else {
+			other.VersionsForm = learned
+		}
+	}
+	isLearned := slices.Concat(l.lessons...)
+	for _, orders := range l.references {
+		for _, r := range orders {
+			switch {
+			case slices.Contains(isLearned, r):
+			case r.Form == l.Form:
+				other.AddKnown(new(*r))
+			default:
+				other.Add(r)
+			}
+		}
+	}
+	return other
 }
 
 // Knows reports whether the form has been learned from each record of a plain run.
@@ -84,7 +125,6 @@ func (l *Library) AddKnown(r *Reference) {
 
 func (l *Library) addIn(form *outcome.Form, r *Reference) {
 	r.Form = form
-	r.Samples = nil // they are large
 	r.Before = form.Apply(r.Plain.Before)
 	r.Between = map[int]*outcome.Snapshot{}
 	for steps, listing := range r.Plain.Between {
@@ -107,6 +147,16 @@ func (l *Library) Usual(id scene.ID) *Reference {
 		return all[0]
 	}
 	return nil
+}
+
+// HasPartialError reports whether some reference has got an error together with data.
+func (l *Library) HasPartialError(id string) bool {
+	for _, orders := range l.references {
+		if slices.ContainsFunc(orders, func(r *Reference) bool { return slices.Contains(r.Plain.PartialErrors, id) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // FormOf returns the form in which a scene is compared.

@@ -31,6 +31,7 @@ func (l *Library) againstMixture(got *observed.Observation, m *scene.Mixture, le
 	case got.Flow == nil:
 		common := l.VersionsForm.CommonTo(slices.Concat(l.Volatile, leftOut, changed), deploys...)
 		o = common.Compare(old.Before, references, got.State)
+		common.TolerateMigrated(o, got.Deploy.Upgrades)
 	}
 	for _, source := range got.ReusedKeys {
 		if !slices.Contains(l.Usual(m.Alone[1]).Plain.ReusedKeys, source) { // or else other rows tell it

@@ -34,6 +34,11 @@ func (r *Reference) isPossible(got *observed.Observation) bool {
 func (l *Library) againstOrders(got *observed.Observation, id scene.ID) outcome.Outcome {
 	snapshot := l.Form.Apply(got.State)
 	o := l.nearest(got, snapshot, id)
+	if len(o) > 0 && l.isInterleaving(snapshot, l.possibleOrders(got, id)) {
+		for i := range o {
+			o[i].Tolerated = "a race can interleave the records that its requests append to"
+		}
+	}
 	hasValues := func(d outcome.Difference) bool { return len(d.Diff) > 0 }
 	if i, sent := slices.IndexFunc(o, hasValues), len(got.Sent()); i >= 0 && sent < l.FlowSteps {
 		o[i].Diff = slices.Insert(o[i].Diff, 0, fmt.Sprintf("  against the reference after %d of its %d steps:", sent, l.FlowSteps))
@@ -47,6 +52,33 @@ func (l *Library) againstOrders(got *observed.Observation, id scene.ID) outcome.
 		o[0] = o[0].Because("as if the requests had come in another order")
 	}
 	return o
+}
+
+// isInterleaving reports whether a state is that of some sequential order, apart from the order of
+// appended records. A column counts as such an order only if the sequential orders permute it too.
+func (l *Library) isInterleaving(got *outcome.Snapshot, orders []*Reference) bool {
+	var logs []string
+	for _, r := range orders[1:] {
+		logs = append(logs, l.Form.Reordered(r.Before, orders[0].Ends[0], r.Ends[0])...)
+	}
+	if len(logs) == 0 {
+		return false
+	}
+	fitsOne := false
+	for _, r := range orders {
+		differing := l.Form.Compare(r.Before, r.Ends[0], got).Subjects()
+		fits := containsAll(logs, differing) && containsAll(l.Form.Reordered(r.Before, r.Ends[0], got), differing)
+		hasItsLogs := !slices.ContainsFunc(differing, func(source string) bool { return slices.Contains(logs, source) })
+		if hasItsLogs && !fits { // as when a status contradicts the last entry of its history
+			return false
+		}
+		fitsOne = fitsOne || fits
+	}
+	return fitsOne
+}
+
+func containsAll(all, some []string) bool {
+	return !slices.ContainsFunc(some, func(one string) bool { return !slices.Contains(all, one) })
 }
 
 // nearest compares a flow that has failed with the state after as many steps, since the work of its

@@ -19,6 +19,8 @@ type Observation struct {
 	Race *Race
 	// Told has the answers that the flow has got, and those of independent requests.
 	Told history.Replies
+	// PartialErrors identifies each error that has come together with data.
+	PartialErrors []string
 	// HostReplies has those of the outside hosts, in their order.
 	HostReplies []HostReply
 	// State is what the run has left. It has no Records if the run has not come to its end.
@@ -33,6 +35,8 @@ type Observation struct {
 	Held map[string]int
 	// Deadlock is the first statement that has ended in one, or nil.
 	Deadlock *history.Call
+	// Hang is nil unless the client has given up on a request that got no answer.
+	Hang *Hang
 	// Calls is set if the player was asked for them.
 	Calls []Call
 	// Pauses are the long sleeps of the flow.
@@ -89,6 +93,16 @@ type Race struct {
 	HasGoneOn bool
 }
 
+// Hang has the requests whose last try has timed out.
+type Hang struct {
+	Requests []string
+	// Waits says who waits for what. It is empty if nothing is stuck, as in a long poll.
+	Waits []string
+}
+
+// IsStuck reports whether the run has a Hang that a more patient client would meet too.
+func (o *Observation) IsStuck() bool { return o.Hang != nil && len(o.Hang.Waits) > 0 }
+
 // HostReply is a call that an outside host has accepted.
 type HostReply struct {
 	At history.Moment
@@ -137,6 +151,8 @@ type Deploy struct {
 	Pending []outcome.Cause
 	// InFlight counts the steps that were sent when a fault has begun a stage.
 	InFlight int
+	// Upgrades has the state around each start of the new version that has met no work in flight.
+	Upgrades []outcome.Upgrade
 }
 
 // Pause is a long sleep of a flow, by the wall clock.

@@ -10,6 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/protocol"
 )
 
 // Step is a request with what has come of it.
@@ -100,7 +101,7 @@ type Call struct {
 
 // ContentOf returns the parts of an answer that a client may use in its later requests.
 func ContentOf(r history.Reply) string {
-	return strings.Join(slices.Concat([]string{r.Body}, r.Header["Location"], r.Header["Set-Cookie"], r.Header["Etag"]), "\n")
+	return strings.Join(slices.Concat([]string{protocol.Decompressed(r.Header, r.Body)}, r.Header["Location"], r.Header["Set-Cookie"], r.Header["Etag"]), "\n")
 }
 
 // Timestamp matches a time in the format of RFC 3339, or of SQL.

@@ -17,6 +17,8 @@ func (t *tracer) name(group []*item) {
 	isOfClient := t.hasNoFault(first) && !t.mayBeOfReplicas(first)
 	resent := slices.IndexFunc(t.run.Steps, func(s Step) bool { return s.IsResent })
 	switch {
+	case first.difference.Kind == outcome.NoAnswer:
+		t.nameEach(step, group, t.unrecorded)
 	case t.ending.Cause().IsDeploy():
 		t.nameEach(step, group, t.deployed)
 	case isOfClient && (len(s.Rivals) > 0 || t.run.Race != nil), t.isOverwritten(first):

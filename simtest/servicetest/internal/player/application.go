@@ -30,6 +30,7 @@ type Application struct {
 	Final       []int
 	SendsOnce   bool
 	GraphQL     bool
+	Connect     bool
 
 	// Hosts is sorted, and includes those of Replies.
 	Hosts           []string

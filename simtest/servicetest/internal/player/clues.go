@@ -4,11 +4,13 @@ package player
 // the programs have answered and printed instead.
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 )
 
 const shownAnswers, shownOutput = 3, 10
@@ -23,7 +25,9 @@ func (p *Player) clues() string {
 		}
 		answers = append(answers, s.Name+": "+answer)
 	}
-	return lastOf("the last answers", answers, shownAnswers) + lastOf("the last output", p.Run.Output(), shownOutput)
+	waits := cmp.Or(p.hang(), &observed.Hang{}).Waits
+	return lastOf("the last answers", answers, shownAnswers) + lastOf("who waits for what", waits, len(waits)) +
+		lastOf("the last output", p.Run.Output(), shownOutput)
 }
 
 // lastOutput often says why a program exits at each start.

@@ -16,6 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/protocol"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
 )
@@ -59,6 +60,7 @@ func (p *Player) observe() *observed.Observation {
 	o.ReusedKeys = slices.Sorted(maps.Keys(p.outside.reusedKeys))
 	o.Pauses = slices.Clone(p.flow.pauses)
 	o.Deadlock = p.Run.Deadlock()
+	o.Hang = p.hang()
 	o.Idle = p.Idle
 	o.Disturbance = p.disturbance()
 	o.HasJumped = p.Run.HasJumped()
@@ -80,13 +82,15 @@ func (p *Player) observe() *observed.Observation {
 func (s *step) observe() observed.Step {
 	o := observed.Step{
 		Name: s.Name, Route: s.asked.route(), Place: s.place, Role: s.role, Reply: s.reply, Error: textOf(s.err),
-		Request: observed.Request{URL: s.asked.URL, Target: s.asked.parsed().RequestURI(), Body: s.asked.Body, Header: s.asked.Header},
+		Request: observed.Request{URL: s.asked.URL, Target: s.asked.parsed().RequestURI(), Header: s.asked.Header},
 	}
+	o.Request.Body = protocol.Decompressed(s.asked.Header, s.asked.Body)
+	o.Reply.Body = protocol.Decompressed(s.reply.Header, s.reply.Body)
 	if call := s.asked.call; call != nil && call.Values != nil {
 		// The fields have no names, so only the method says what a number stands for.
 		label := " " + call.Name + " "
-		o.Request.Body = label + strings.Join(call.Values(s.asked.Body), label)
-		o.Reply.Body = strings.Join(call.Values(s.reply.Body), " ")
+		o.Request.Body = label + strings.Join(call.Values(o.Request.Body), label)
+		o.Reply.Body = strings.Join(call.Values(o.Reply.Body), " ")
 	}
 	if s.isSent() {
 		o.Answer = s.answer()
@@ -99,6 +103,30 @@ func (s *step) observe() observed.Step {
 		})
 	}
 	return o
+}
+
+// hang prefers the waits that are still there. Those at a timeout may have ended because the client
+// has hung up, and count only if it has tried again in vain.
+func (p *Player) hang() *observed.Hang {
+	var hang observed.Hang
+	for _, s := range slices.Concat(p.steps, p.flow.reads, p.race.copies) {
+		for _, d := range s.Deliveries {
+			if !d.HasTimedOut || !d.IsDone() {
+				continue
+			}
+			hang.Requests = append(hang.Requests, s.Name)
+			if d.Tries > 1 && hang.Waits == nil {
+				hang.Waits = d.Waits
+			}
+		}
+	}
+	if hang.Requests == nil {
+		return nil
+	}
+	if waits := p.Run.Waits(traffic.Timeout(p.Recovery)); waits != nil {
+		hang.Waits = waits
+	}
+	return &hang
 }
 
 func textOf(err error) string {

@@ -27,6 +27,9 @@ type Options struct {
 	// to the request that overtakes a held one.
 	UsualReplies history.Replies
 	Records      Records
+	// IsNewError reports whether the references lack one of Observation.PartialErrors. It is nil in
+	// a reference.
+	IsNewError func(string) bool
 }
 
 // Records asks for the costly parts of an observation, by the names of their fields.

@@ -28,8 +28,10 @@ type Request struct {
 	Prepare           func(r *http.Request)
 	Send              func(ctx context.Context, p *simtest.Process) error
 
-	// call is nil for plain HTTP.
-	call *protocol.Call
+	// call is nil for plain HTTP. keepsPath says that it neither names the request nor makes it a
+	// read.
+	call      *protocol.Call
+	keepsPath bool
 }
 
 // Host returns the name of the program that gets the request, or "" if it has no URL.
@@ -38,7 +40,7 @@ func (r Request) Host() string { return r.parsed().Hostname() }
 // route stands for the request in outcomes.
 func (r Request) route() string {
 	name := state.Safe(r.Name)
-	if name == "" && r.call != nil {
+	if name == "" && r.call != nil && !r.keepsPath {
 		return r.call.Name
 	}
 	if name == "" && r.Send == nil {
@@ -48,14 +50,19 @@ func (r Request) route() string {
 }
 
 func (r Request) isRead() bool {
-	if r.call != nil {
+	if r.call != nil && !r.keepsPath {
 		return r.call.IsRead
 	}
 	return traffic.IsRead(r.Method)
 }
 
-// withMeaning recognizes an operation of GraphQL, if the test asks for that.
+// withMeaning recognizes a call of Connect's clients, and an operation of GraphQL if the test asks
+// for that. New names and fewer steps would not fit a test's lines and kept plans.
 func (a Application) withMeaning(r Request) Request {
+	if r.call == nil {
+		r.call = protocol.RPC(r.parsed().Path, r.Header)
+		r.keepsPath = r.call != nil && !a.Connect
+	}
 	if a.GraphQL && r.call == nil {
 		r.call = protocol.GraphQL(r.Body)
 	}
@@ -115,21 +122,14 @@ func (r Request) send(ctx context.Context, p *simtest.Process, replica string, j
 		r.Prepare(request)
 	}
 	request.URL.Host = net.JoinHostPort(replica, cmp.Or(request.URL.Port(), "80"))
-	reply, err := traffic.Exchange(request)
-	if err != nil || r.call == nil {
-		return reply, err
-	}
-	if status, text := r.call.Status(reply); status != http.StatusOK {
-		return reply, traffic.Refusal(status, text)
-	}
-	return reply, nil
+	return traffic.Exchange(request)
 }
 
 func requestOf(r *http.Request) (Request, error) {
 	host := r.Host
 	asked := Request{Method: r.Method, URL: r.URL.String(), Header: r.Header.Clone(), Prepare: func(sent *http.Request) { sent.Host = host }}
 	if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
-		asked.call = protocol.GRPC(r.URL.Path)
+		asked.call = protocol.RPC(r.URL.Path, r.Header)
 		asked.Prepare = func(sent *http.Request) { sent.ProtoMajor = 2 }
 	}
 	if r.Body == nil {

@@ -30,6 +30,8 @@ type stages struct {
 	began  crashtable.Moment
 	// phase takes the stage one step on. It is nil between two stages.
 	phase func()
+	// unmigrated is the state before the upgrade that is under way. It has no Records otherwise.
+	unmigrated outcome.Listing
 }
 
 // init decides what the processes run when the world starts them. versions may be nil.
@@ -86,7 +88,24 @@ func (s *stages) needsMigration() bool {
 
 func (s *stages) isUnderWay() bool { return s.phase != nil }
 
+// endUpgrade is called before the client goes on, or else once the new version has had Recovery for
+// a migration in the background.
+func (s *stages) endUpgrade() {
+	if s.unmigrated.Records == nil {
+		return
+	}
+	if migrated, err := s.player.read(); err == nil {
+		deploy := &s.player.seen.Deploy
+		deploy.Upgrades = append(deploy.Upgrades, outcome.Upgrade{Before: s.unmigrated, After: migrated})
+	}
+	s.unmigrated = outcome.Listing{}
+}
+
 func (s *stages) beginBetweenSteps(stage scene.Stage) {
+	s.endUpgrade()
+	if stage.To == scene.Current {
+		s.unmigrated, _ = s.player.read() // after an error, nothing counts as migrated
+	}
 	s.begin(stage)
 	s.run.Act(fmt.Sprint("begins to deploy ", stage.To), s.stopProcesses)
 }

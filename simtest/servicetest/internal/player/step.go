@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/protocol"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
 )
 
@@ -37,10 +38,15 @@ func (s *step) answer() outcome.Answer {
 	if slices.ContainsFunc(s.Ops, func(op *history.Op) bool { return op.Result == history.Succeeded }) {
 		return outcome.Answer{IsAccepted: true}
 	}
-	if status := traffic.StatusOf(s.Deliveries[0].Failure); status < http.StatusInternalServerError {
+	if status := traffic.StatusOf(s.Deliveries[0].Failure); status < http.StatusInternalServerError && !s.isPassing(status) {
 		return outcome.Answer{Refusal: status}
 	}
 	return outcome.Answer{}
+}
+
+// isPassing reports whether the protocol has wrapped a status that is no refusal.
+func (s *step) isPassing(status int) bool {
+	return status == s.Passing && s.reply.Status != status
 }
 
 func (p *Player) addStep(r Request) *step {
@@ -75,11 +81,33 @@ func (p *Player) newStep(r Request, name string, place history.Place) *step {
 		if isOfFlow && reply.Status/100 == 3 {
 			err = nil
 		}
-		p.Run.Inspect(func(crashtable.Moment) { p.noteAnswer(s, reply, err) })
+		p.Run.Inspect(func(crashtable.Moment) {
+			if err == nil && r.call != nil && reply.Status/100 == 2 {
+				err = p.errorIn(r.call, reply)
+			}
+			p.noteAnswer(s, reply, err)
+		})
 		return err
 	}
 	s.Request = &traffic.Request{Key: p.Run.Key(name), ID: cmp.Or(r.Name, name), Send: send}
+	if r.call != nil {
+		s.Passing = r.call.Passing
+	}
 	return s
+}
+
+// errorIn returns the error in an answer whose HTTP status is a success. Partial data is one only
+// if a run without faults lacks its errors, and if the client would try again.
+func (p *Player) errorIn(call *protocol.Call, reply history.Reply) error {
+	reply.Body = protocol.Decompressed(reply.Header, reply.Body)
+	result := call.Result(reply)
+	p.seen.PartialErrors = append(p.seen.PartialErrors, result.Partial...)
+	isNew := p.options.IsNewError
+	isRetried := isNew != nil && !p.app.SendsOnce && slices.ContainsFunc(result.Partial, isNew)
+	if result.Status == http.StatusOK || (len(result.Partial) > 0 && !isRetried) {
+		return nil
+	}
+	return traffic.Refusal(result.Status, result.Text)
 }
 
 func (p *Player) noteAnswer(s *step, reply history.Reply, err error) {
@@ -98,7 +126,7 @@ func (p *Player) noteAnswer(s *step, reply history.Reply, err error) {
 
 // isFinalError reports whether the client leaves it at an error.
 func (p *Player) isFinalError(sent *traffic.Delivery, err error) bool {
-	passing := []int{http.StatusRequestTimeout, http.StatusConflict, http.StatusTooEarly, http.StatusTooManyRequests}
+	passing := []int{http.StatusRequestTimeout, http.StatusConflict, http.StatusTooEarly, http.StatusTooManyRequests, sent.Request.Passing}
 	status := traffic.StatusOf(err)
 	isForFlow := p.app.Flow != nil && !sent.Insists && status != 0 && status < http.StatusInternalServerError && !slices.Contains(passing, status)
 	isFinal := traffic.HasStatus(err, p.app.Final) || isForFlow || p.refusesCopy(sent, status)

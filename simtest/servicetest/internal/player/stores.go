@@ -66,16 +66,19 @@ func (s stores) list() (records []state.Record, err error) {
 	}), nil
 }
 
-// held counts the entries of state.Store.Held.
-func (s stores) held() map[string]int {
-	counts := map[string]int{}
+func (s stores) held() (all []state.Hold) {
 	for _, store := range s.all() {
-		if store.Held == nil {
-			continue
+		if store.Held != nil {
+			all = append(all, store.Held()...)
 		}
-		for _, what := range store.Held() {
-			counts[what]++
-		}
+	}
+	return all
+}
+
+func countByKind(holds []state.Hold) map[string]int {
+	counts := map[string]int{}
+	for _, hold := range holds {
+		counts[hold.What]++
 	}
 	return counts
 }

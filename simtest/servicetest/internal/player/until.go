@@ -3,10 +3,12 @@ package player
 // When a run is over, once all its requests have their answers.
 
 import (
+	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 )
 
@@ -37,7 +39,7 @@ func (w FixedWait) await(p *Player, now crashtable.Moment) {
 		return
 	}
 	p.seen.State, p.seen.Unreadable = p.read()
-	p.seen.Held = p.stores.held()
+	p.seen.Held = countByKind(p.stores.held())
 	p.stores.describe(&p.seen)
 	p.end(p.observe())
 }
@@ -52,6 +54,8 @@ type Settled struct {
 	// last is the latest reading, at readAt.
 	last   *outcome.Snapshot
 	readAt time.Duration
+	// retained has the holds that have lasted since the state last changed.
+	retained []state.Hold
 }
 
 func (s *Settled) await(p *Player, now crashtable.Moment) {
@@ -71,11 +75,10 @@ func (s *Settled) await(p *Player, now crashtable.Moment) {
 	held := p.stores.held()
 	if s.last == nil || !snapshot.Equal(s.last) {
 		p.Idle = now
-		p.seen.Held = held
+		s.retained = slices.Clone(held)
 	}
-	for what, count := range p.seen.Held { // a poll may have one at the moment of a reading
-		p.seen.Held[what] = min(count, held[what])
-	}
+	s.retained = slices.DeleteFunc(s.retained, func(h state.Hold) bool { return !slices.Contains(held, h) })
+	p.seen.Held = countByKind(s.retained)
 	s.last = snapshot
 	var lateness time.Duration
 	if p.Run.HasJumped() { // which may have delayed a timer

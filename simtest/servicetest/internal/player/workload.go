@@ -28,6 +28,9 @@ func (w *workload) advance(now crashtable.Moment) (over bool) {
 	p := w.player
 	p.flow.handOver()
 	w.renewGap()
+	if p.Run.IsQuiet(0, now.Time) {
+		p.stages.endUpgrade()
+	}
 	if p.race.overtaking() == nil && (p.IsBusy() || now.Time < w.nextTurn()) {
 		return false
 	}
@@ -70,7 +73,7 @@ func (w *workload) begin(now crashtable.Moment) {
 	p.flow.heard = now.Time
 	if p.options.Records.Before {
 		p.seen.Before, _ = p.read() // the reading at the end reports an error
-		p.seen.HeldBefore = p.stores.held()
+		p.seen.HeldBefore = countByKind(p.stores.held())
 	}
 	if gap := p.options.Gap; gap == GapAtRequests || gap == ReleasedGap {
 		p.stores.leave(gap)
@@ -132,6 +135,7 @@ func (w *workload) isNext(kind scene.Kind) bool { return w.actions.Index(kind) =
 // prepare comes before each request. It takes the index of a step, or -1 for a read.
 func (w *workload) prepare(step int) {
 	p := w.player
+	p.stages.endUpgrade()
 	w.latest = step
 	w.looksAt = 0
 	if p.options.Records.Between {

@@ -20,11 +20,11 @@ func GraphQL(body string) *Call {
 		return nil
 	}
 	if request.Query == "" && request.OperationName != "" { // the server has its text
-		return &Call{Name: "operation " + state.Safe(request.OperationName), Status: graphQLStatus}
+		return &Call{Name: "operation " + state.Safe(request.OperationName), Result: graphQLResult, Passing: http.StatusConflict}
 	}
 	for _, op := range operationsOf(request.Query) {
 		if request.OperationName == "" || request.OperationName == op.name {
-			return &Call{Name: op.kind + " " + cmp.Or(op.name, op.firstField), IsRead: op.kind != "mutation", Status: graphQLStatus}
+			return &Call{Name: op.kind + " " + cmp.Or(op.name, op.firstField), IsRead: op.kind != "mutation", Result: graphQLResult, Passing: http.StatusConflict}
 		}
 	}
 	return nil
@@ -64,7 +64,7 @@ func operationsOf(document string) (all []operation) {
 	})
 }
 
-// graphQLStatuses has the usual codes of the errors that a retry does not overcome.
+// graphQLStatuses has the usual codes of errors. The others have 500.
 var graphQLStatuses = map[string]int{
 	"GRAPHQL_PARSE_FAILED":      http.StatusBadRequest,
 	"GRAPHQL_VALIDATION_FAILED": http.StatusBadRequest,
@@ -74,10 +74,15 @@ var graphQLStatuses = map[string]int{
 	"UNAUTHENTICATED":           http.StatusUnauthorized,
 	"FORBIDDEN":                 http.StatusForbidden,
 	"NOT_FOUND":                 http.StatusNotFound,
+	"CONFLICT":                  http.StatusConflict,
+	"ABORTED":                   http.StatusConflict,
+	"UNAVAILABLE":               http.StatusServiceUnavailable,
+	"SERVICE_UNAVAILABLE":       http.StatusServiceUnavailable,
 }
 
-// graphQLStatus takes an answer with some data for a success, whatever its errors.
-func graphQLStatus(reply history.Reply) (status int, text string) {
+// graphQLResult goes by the first error. If the answer has data too, only the errors that a retry
+// may overcome count.
+func graphQLResult(reply history.Reply) Result {
 	var answer struct {
 		Data   map[string]json.RawMessage
 		Errors []struct {
@@ -88,9 +93,18 @@ func graphQLStatus(reply history.Reply) (status int, text string) {
 	_ = json.Unmarshal([]byte(reply.Body), &answer) // a code that is no string counts as none
 	maps.DeleteFunc(answer.Data, func(_ string, value json.RawMessage) bool { return string(value) == "null" })
 	delete(answer.Data, "__typename") // which some clients add to every operation
-	if len(answer.Data) > 0 || len(answer.Errors) == 0 {
-		return http.StatusOK, ""
+	if len(answer.Errors) == 0 {
+		return Result{Status: http.StatusOK}
 	}
-	first := answer.Errors[0]
-	return cmp.Or(graphQLStatuses[first.Extensions.Code], http.StatusInternalServerError), first.Message
+	statusOf := func(code string) int { return cmp.Or(graphQLStatuses[code], http.StatusInternalServerError) }
+	if first := answer.Errors[0]; len(answer.Data) == 0 {
+		return Result{Status: statusOf(first.Extensions.Code), Text: first.Message}
+	}
+	result := Result{Status: http.StatusOK}
+	for _, e := range slices.Backward(answer.Errors) {
+		if status := statusOf(e.Extensions.Code); status >= http.StatusConflict { // a forbidden field stays so
+			result = Result{status, e.Message, append(result.Partial, state.General(e.Message))}
+		}
+	}
+	return result
 }

@@ -1,9 +1,15 @@
-// Package protocol knows what a request means, if it is a call of gRPC or an operation of GraphQL.
-// Both send everything by POST, and report most errors with the status 200. It reads only what is
-// on the wire, so a test gains no dependency.
+// Package protocol knows what a request means, if it is a call of gRPC or Connect, or an operation
+// of GraphQL. They send everything by POST, and report many errors with the status 200. It reads
+// only what is on the wire, so a test gains no dependency.
 package protocol
 
 import (
+	"compress/gzip"
+	"compress/zlib"
+	"io"
+	"net/http"
+	"strings"
+
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 )
 
@@ -12,9 +18,41 @@ type Call struct {
 	// Name stands for it in outcomes.
 	Name   string
 	IsRead bool
-	// Status returns the one that an answer with the status 200 stands for, with the text of its
-	// error.
-	Status func(history.Reply) (status int, text string)
+	// Result reads an uncompressed answer that has the HTTP status 200.
+	Result func(history.Reply) Result
 	// Values, if set, lists those in a body that is no text.
 	Values func(body string) []string
+	// Passing is a status that the client retries, and that an outcome does not call a refusal.
+	Passing int
+}
+
+// Result has the HTTP status that an answer stands for, and the text of its error.
+type Result struct {
+	Status int
+	Text   string
+	// Partial identifies each error of an answer that has data too.
+	Partial []string
+}
+
+// Decompressed undoes a Content-Encoding. It returns any other body as it is.
+func Decompressed(header http.Header, body string) string {
+	return decompressed(header.Get("Content-Encoding"), body)
+}
+
+func decompressed(encoding, body string) string {
+	var reader io.Reader
+	var err error
+	switch strings.ToLower(encoding) {
+	case "gzip":
+		reader, err = gzip.NewReader(strings.NewReader(body))
+	case "deflate":
+		reader, err = zlib.NewReader(strings.NewReader(body))
+	default:
+		return body
+	}
+	if err != nil {
+		return body
+	}
+	plain, _ := io.ReadAll(reader) // a damaged body counts as far as it goes
+	return string(plain)
 }

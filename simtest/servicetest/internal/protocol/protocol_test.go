@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"fmt"
+	"net/http"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
@@ -32,18 +33,20 @@ func TestGraphQLOperationIsNamed(t *testing.T) {
 	}
 }
 
-func TestGraphQLAnswerWithoutDataIsNoSuccess(t *testing.T) {
+func TestGraphQLAnswerWithErrorsIsNoSuccess(t *testing.T) {
 	for body, want := range map[string]int{
 		`{"data": {"add": null}}`:                             200,
-		`{"data": {"add": {"count": null}}, "errors": [{}]}`:  200,
+		`{"data": {"add": {"count": null}}, "errors": [{}]}`:  500,
+		`{"errors": [{"extensions": {"code": "CONFLICT"}}]}`:  409,
 		`{"data": {"add": null}, "errors": [{}]}`:             500,
 		`{"errors": [{"extensions": {"code": 7}}]}`:           500,
 		`{"errors": [{"extensions": {"code": "FORBIDDEN"}}]}`: 403,
 
-		`{"errors": [{"extensions": {"code": "PERSISTED_QUERY_NOT_FOUND"}}]}`: 400,
-		`{"data": {"add": null, "__typename": "Mutation"}, "errors": [{}]}`:   500,
+		`{"data": {"a": 1}, "errors": [{"extensions": {"code": "FORBIDDEN"}}]}`: 200,
+		`{"errors": [{"extensions": {"code": "PERSISTED_QUERY_NOT_FOUND"}}]}`:   400,
+		`{"data": {"add": null, "__typename": "Mutation"}, "errors": [{}]}`:     500,
 	} {
-		if got, _ := graphQLStatus(history.Reply{Body: body}); got != want {
+		if got := graphQLResult(history.Reply{Body: body}).Status; got != want {
 			t.Errorf("%s has %d, want %d", body, got, want)
 		}
 	}
@@ -54,7 +57,7 @@ func TestGRPCMethodIsNamed(t *testing.T) {
 		"/shop.v1.Orders/Pay": "Orders/Pay false", "/Orders/GetOrder": "Orders/GetOrder true",
 		"/Orders/Listen": "Orders/Listen false", "/Orders/GetOrCreate": "Orders/GetOrCreate false",
 	} {
-		if got := describe(GRPC(path)); got != want {
+		if got := describe(RPC(path, http.Header{"Content-Type": {"application/grpc"}})); got != want {
 			t.Errorf("%s is %q, want %q", path, got, want)
 		}
 	}
@@ -63,7 +66,7 @@ func TestGRPCMethodIsNamed(t *testing.T) {
 func TestGRPCBodyHasItsValues(t *testing.T) {
 	const order = "\x00\x00\x00\x00\x0b" + "\x0a\x04ord7" + "\x32\x03\x08\xe9\x07"
 	for body, want := range map[string]string{order: "[ord7 1001]", order + order: "[ord7 1001 ord7 1001]", order[:11]: "[ord7]", "\x00": "[]"} {
-		if got := fmt.Sprint(grpcValues(body)); got != want {
+		if got := fmt.Sprint(framedValues(body)); got != want {
 			t.Errorf("%q has %s, want %s", body, got, want)
 		}
 	}

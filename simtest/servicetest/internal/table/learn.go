@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
@@ -14,6 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/origin"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
@@ -36,7 +38,7 @@ func (l *learner) learn(workload rows.Workload) error {
 	if l.entries != nil {
 		return nil
 	}
-	l.learned = learned{workload: workload, copyRefusals: map[int]bool{}}
+	l.learned = learned{Library: judge.Library{Hangs: judge.Hangs{}}, workload: workload, copyRefusals: map[int]bool{}}
 	l.unchecked.Versions = otherVersions(l.test.App)
 	err := l.playReferences()
 	l.described = l.report
@@ -206,19 +208,27 @@ func (l *learner) learnRefusal(twice *probe, step int) bool {
 // cannotWait reports whether a wait of more than Recovery may let something of the flow expire.
 func (l *learner) cannotWait() bool { return 0 < l.maxWait && l.maxWait <= l.test.App.Recovery }
 
-// learnWork reads from the survey what each step does, and from the repeats what it does twice.
 func (l *learner) learnWork(slow *probe) {
 	if !slow.IsComplete() || l.usual() == nil {
 		return
 	}
-	l.work = origin.WorkOf(slow.Observation, l.workload.Outline, l.Library.Form, &l.Approvals.Ignored)
-	for step := range l.work.Steps {
-		id, s := l.workload.Repeat(step)
-		if twice := l.Library.Usual(id); twice != nil && step < len(twice.Plain.Sent()) {
-			l.work.Steps[step].TwiceEffects = origin.RunOf(twice.Plain, twice.Plain.Calls, s, l.test.App.Workers()).Steps[step].Effects
-			l.work.Steps[step].Twice = l.Library.Judge(twice.Plain, s.References, history.Restart{}).End
+	l.work = l.workOf(slow.Observation, &l.Library, &l.Approvals.Ignored)
+	if l.Approvals.MayHaveEarlierWords() {
+		l.earlier = sync.OnceValue(func() []view { return l.earlierViews(slow.Observation) })
+	}
+}
+
+// workOf reads from the survey what each step does, and from the repeats what it does twice.
+func (t *Table) workOf(survey *observed.Observation, library *judge.Library, ignored *outcome.Ignored) origin.Work {
+	work := origin.WorkOf(survey, t.workload.Outline, library.Form, ignored)
+	for step := range work.Steps {
+		id, s := t.workload.Repeat(step)
+		if twice := library.Usual(id); twice != nil && step < len(twice.Plain.Sent()) {
+			work.Steps[step].TwiceEffects = origin.RunOf(twice.Plain, twice.Plain.Calls, s, t.workload.App.Workers()).Steps[step].Effects
+			work.Steps[step].Twice = library.Judge(twice.Plain, s.References, history.Restart{}).End
 		}
 	}
+	return work
 }
 
 // learnReleased prepares the frozen comparison of release 2dcb4231, if a line may need it.

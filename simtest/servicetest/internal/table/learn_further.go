@@ -90,7 +90,7 @@ func (l *learner) checkWebhooks() error {
 func (l *learner) prepare(name string) (crashtable.Prepared, error) {
 	race := l.further[name]
 	if race.library == nil {
-		race.library = &judge.Library{Form: l.Library.Form, FlowSteps: l.Library.FlowSteps}
+		race.library = &judge.Library{Form: l.Library.Form, FlowSteps: l.Library.FlowSteps, Hangs: l.Library.Hangs}
 		race.err = l.learnFurther(race)
 		race.prepared.Report = l.lines
 	}

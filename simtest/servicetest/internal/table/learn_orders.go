@@ -14,7 +14,7 @@ import (
 // learnOrders begins a new library.
 func (l *learner) learnOrders() error {
 	l.orders = nil
-	l.Library = judge.Library{}
+	l.Library = judge.Library{Hangs: judge.Hangs{}}
 	variations := allVariations(l.test.App.Roles())
 	if l.test.App.Flow != nil {
 		l.Library.FlowSteps = len(l.workload.Outline.Steps)

@@ -47,7 +47,8 @@ func (l *learner) ordersOf(race rows.Race, variations []variation) (all []order,
 		add(overtakes, l.heldAtFirst(usual, race, func(s outline.Step) []observed.Call { return s.Background }))
 	}
 	// A missing order would be taken for a bug, and without a variation an ID for a constant.
-	if lacksOne && overtakes.Listed.IsDeferred {
+	hangs := l.Library.Hangs[overtakes.References.AnyOf] != nil // which only a run of the scene reports
+	if lacksOne && overtakes.Listed.IsDeferred && !hangs {
 		return nil, err
 	}
 	return all, err

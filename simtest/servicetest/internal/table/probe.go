@@ -1,8 +1,10 @@
 package table
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
 )
 
 // probe is one run without faults.
@@ -75,6 +78,7 @@ func (l *learner) probeAll(s scene.Scene, variations []variation, known ...*prob
 		if err != nil {
 			return nil, err
 		}
+		l.noteHang(p)
 		isPlain := len(probes) == 0
 		switch {
 		case isPlain && !p.IsComplete():
@@ -86,6 +90,37 @@ func (l *learner) probeAll(s scene.Scene, variations []variation, known ...*prob
 		}
 	}
 	return probes, nil
+}
+
+// noteHang keeps a run in which a request gets no answer from passing for correct.
+func (l *learner) noteHang(p *probe) {
+	if p.Hang == nil || p.scene.Versions != nil {
+		return
+	}
+	l.Library.Hangs.Add(p.scene.References.AnyOf, p.Observation, p.course())
+	line := fmt.Sprintf("not checked: whether %s ever gets an answer. In a run without faults it gets none within %v, but waits for no lock",
+		p.Hang.Requests[0], traffic.Timeout(l.test.App.Recovery))
+	if !p.IsStuck() && !slices.Contains(l.lines, line) {
+		l.note(line)
+	}
+}
+
+// course says in which order the requests were sent.
+func (p *probe) course() string {
+	if p.Race != nil && len(p.Holds) > 0 {
+		return fmt.Sprintf("in which %s arrives just before %s of %s", p.Race.Rival.Name, p.Holds[0].Point, p.Race.Held.Name)
+	}
+	names := map[int]string{}
+	for _, s := range p.Steps {
+		for _, sent := range s.Copies {
+			names[sent.Number] = s.Name
+		}
+	}
+	var order []string
+	for _, number := range slices.Sorted(maps.Keys(names)) {
+		order = append(order, names[number])
+	}
+	return "of " + cmp.Or(strings.Join(order, ", then "), "the flow")
 }
 
 func (p *probe) startError() error {
@@ -116,6 +151,9 @@ func (l *learner) refusal(p *probe) error {
 		return nil
 	}
 	first := slices.MinFunc(sent, func(a, b observed.Step) int { return a.Copies[0].Number - b.Copies[0].Number })
+	if p.IsStuck() {
+		return fmt.Errorf("%w: %s never gets an answer, even without a fault:\n%s", simtest.ErrNothingHappens, p.Hang.Requests[0], strings.Join(p.Hang.Waits, "\n"))
+	}
 	return fmt.Errorf("%w: no request is accepted even without a fault. The last answer to %s: %s\n"+
 		"If that is the right answer, list its status in Service.Final", simtest.ErrNothingHappens, first.Name, first.Copies[0].Error)
 }

@@ -41,6 +41,13 @@ func (l *learner) describeClient(survey *observed.Observation) {
 		l.note("not checked: the flow reaches " + strings.Join(survey.Bypassed, " and ") +
 			" without its client, so those calls are not retried, repeated or raced. For gRPC, use package grpcflow")
 	}
+	isReadOfConnect := func(s observed.Step) bool {
+		call := protocol.RPC(s.Request.Target, s.Request.Header)
+		return call != nil && call.IsRead
+	}
+	if i := slices.IndexFunc(survey.Steps, isReadOfConnect); i >= 0 && l.test.App.Flow != nil {
+		l.note(survey.Steps[i].Route + " is repeated and raced as a step. Service.Connect makes it a read, and names each step after its method")
+	}
 	isGraphQL := func(s observed.Step) bool { return protocol.GraphQL(s.Request.Body) != nil }
 	if !l.test.App.GraphQL && slices.ContainsFunc(survey.Steps, isGraphQL) {
 		l.note("not checked: the errors in GraphQL's answers. Service.GraphQL reads those, and names each step after its operation")
@@ -145,7 +152,7 @@ func (l *learner) describeOrders(library *judge.Library) {
 	for _, o := range l.orders {
 		usual := library.Usual(o.ID)
 		other := usual.Form.Compare(usual.Before, usual.Ends[0], o.Ends[0])
-		if len(other) > 0 && !slices.Contains(told, other.Line()) {
+		if len(other) > 0 && !o.Plain.IsStuck() && !slices.Contains(told, other.Line()) {
 			told = append(told, other.Line())
 			l.say(fmt.Sprintf("the order matters: %s, %s", l.sequenceOf(o), other.Headline()))
 		}

@@ -56,6 +56,8 @@ type learned struct {
 	warnings []string
 	// work says what each step does, so that a difference can be traced to one.
 	work origin.Work
+	// earlier is nil unless the test both ignores and approves something.
+	earlier func() []view
 	// vacuous says that no request is accepted.
 	vacuous error
 

@@ -46,6 +46,7 @@ func (r *trial) options() player.Options {
 	options := player.Options{
 		Until: r.untilSettled(), GoOn: r.goOn, Done: r.conclude, Pace: r.paceOf(r.entry.Scene), UsualReplies: r.run.Usual.Replies,
 	}
+	options.IsNewError = func(id string) bool { return !r.library.HasPartialError(id) && !r.Library.HasPartialError(id) }
 	// Only a client that tries again can meet the faults of the start-up. A setup that is done by
 	// half would look like an outcome.
 	options.Pace.AwaitsCalm = r.workload.App.Setup != nil || r.workload.App.SendsOnce
@@ -117,6 +118,9 @@ func (r *trial) isEnough(got *observed.Observation) bool {
 
 func (r *trial) conclude(got *observed.Observation) {
 	r.judge(got)
+	for _, verdict := range r.ofEnd {
+		r.reconsider(verdict)
+	}
 	r.verdicts = r.ofEnd
 	for _, o := range r.judgement.Course {
 		r.verdicts = append(r.verdicts, r.verdictsOf(o, nil)...)
@@ -160,28 +164,35 @@ func (r *trial) verdictsOf(o outcome.Outcome, old []released.Difference) []*outc
 	if len(o) == 0 {
 		return nil
 	}
-	verdict := r.Approvals.Judge(r.traced(r.endingOf(o)), old)
+	run := r.stepsFor(o)
+	ending := r.endingOf(o)
+	if r.Tracing != nil {
+		r.Tracing(r.work, run, ending)
+	}
+	verdict := r.Approvals.Judge(r.traced(ending, run, r.work), old)
 	if !r.run.JoinsApprovals {
 		verdict.Unjoin()
 	}
 	return []*outcome.Verdict{verdict}
 }
 
-// traced gives each difference its origin. A run that ends as a mere repeat does is no fault's
-// doing.
-func (r *trial) traced(e outcome.Ending) outcome.Ending {
+// stepsFor says what has happened to each step, as far as that can explain an outcome.
+func (r *trial) stepsFor(o outcome.Outcome) origin.Run {
 	if r.callsUntil != r.seen.Idle {
 		r.calls = r.player.Calls(r.seen.Idle.Time)
 		r.callsUntil = r.seen.Idle
 	}
 	run := origin.RunOf(r.seen, r.calls, r.entry.Scene, r.run.Subject.Workers)
-	if r.run.NeedsNoRival(e.Outcome) {
+	if r.run.NeedsNoRival(o) {
 		run.ForgetRivals()
 	}
-	if r.Tracing != nil {
-		r.Tracing(r.work, run, e)
-	}
-	e.Symptoms = r.work.Trace(run, e)
+	return run
+}
+
+// traced gives each difference its origin. A run that ends as a mere repeat does is no fault's
+// doing.
+func (r *trial) traced(e outcome.Ending, run origin.Run, work origin.Work) outcome.Ending {
+	e.Symptoms = work.Trace(run, e)
 	isOfRepeat := true
 	for i := range e.Symptoms {
 		s := &e.Symptoms[i]

@@ -4,16 +4,14 @@ package traffic
 
 import (
 	"bytes"
-	"compress/gzip"
-	"compress/zlib"
 	"fmt"
 	"io"
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/protocol"
 )
 
 // Counters has the function that counts each effect of a request, by the effect's name.
@@ -89,21 +87,7 @@ func (t *Traffic) noteOvertaking(by *Request) {
 func BodyOf(r *http.Request) []byte {
 	raw, _ := io.ReadAll(r.Body) // it is in memory
 	r.Body = io.NopCloser(bytes.NewReader(raw))
-	var reader io.Reader
-	var err error
-	switch strings.ToLower(r.Header.Get("Content-Encoding")) {
-	case "gzip":
-		reader, err = gzip.NewReader(bytes.NewReader(raw))
-	case "deflate":
-		reader, err = zlib.NewReader(bytes.NewReader(raw))
-	default:
-		return raw
-	}
-	if err != nil {
-		return raw
-	}
-	plain, _ := io.ReadAll(reader) // a damaged body counts as far as it goes
-	return plain
+	return []byte(protocol.Decompressed(r.Header, string(raw)))
 }
 
 // IsRead reports whether a request is meant to change nothing.

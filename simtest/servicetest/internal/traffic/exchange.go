@@ -12,6 +12,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/protocol"
 )
 
 // statusError is an answer that does not accept its request.
@@ -60,7 +61,7 @@ func Exchange(request *http.Request) (history.Reply, error) {
 	body, err := io.ReadAll(received.Body)
 	answer := history.Reply{Status: received.StatusCode, Header: received.Header, Body: string(body), Trailer: received.Trailer, Cut: err}
 	if answer.Status/100 != 2 && answer.Status != http.StatusSeeOther {
-		return answer, Refusal(answer.Status, answer.Body)
+		return answer, Refusal(answer.Status, protocol.Decompressed(answer.Header, answer.Body))
 	}
 	return answer, err
 }

@@ -58,6 +58,8 @@ type Request struct {
 	Declined crashtable.Moment
 	// Checks marks a request of the checkup.
 	Checks bool
+	// Passing is that of its protocol.Call, or 0.
+	Passing int
 }
 
 // Delivery is one sender's tries at a request.
@@ -82,6 +84,10 @@ type Delivery struct {
 	RefusedWith int
 	// HasErred says that some try has got the status 500.
 	HasErred bool
+	// HasTimedOut says that its last try has got no answer in time. Waits has what the programs
+	// were waiting for then, unless a fault was active.
+	HasTimedOut bool
+	Waits       []string
 }
 
 // BeginAt makes the replica with an index the first to be tried.
@@ -188,6 +194,11 @@ func (t *Traffic) hangUpAtFault(ctx context.Context, cancel func()) {
 
 // answered records the result of a try, and reports whether another is to follow.
 func (t *Traffic) answered(d *Delivery, replica string, err error) (again bool) {
+	d.HasTimedOut = errors.Is(err, context.DeadlineExceeded)
+	d.Waits = nil
+	if timeout := Timeout(t.Recovery); d.HasTimedOut && t.Run.Now-timeout > t.Run.Calm() {
+		d.Waits = t.Run.Waits(timeout)
+	}
 	answer := history.Entry{Kind: history.Answer, Op: d.ID, Result: history.Succeeded}
 	if err != nil {
 		answer.Result = t.resultOf(d, replica, err)

@@ -262,3 +262,14 @@ func TestStickyClientStaysWithItsVersion(t *testing.T) {
 	_, text := wantOutcomes(t, only(), changed(balanced, func(s *servicetest.Service) { s.Balanced = false }))
 	mustContain(t, text, "set Service.Balanced")
 }
+
+func TestMigrationMayAddRecordsButNoCopies(t *testing.T) {
+	report, text := wantOutcomes(t, only(faults.Deploy), onPostgres(t, "", "backfill"))
+	mustPass(t, report)
+	mustContain(t, text, "no finding, but the migration of existing data adds records to: requests")
+	report, err := servicetest.Explore(only(), onPostgres(t, "", "backfill-copies"))
+	if err != nil || report.Status != simtest.Failed {
+		t.Fatal(report, err)
+	}
+	mustContain(t, report.CrashTable.String(), "NOT APPROVED: orders repeats its row")
+}

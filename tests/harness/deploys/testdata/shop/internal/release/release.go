@@ -86,6 +86,10 @@ func Own() Release {
 		r.Statuses = []string{"placed", "new"}
 	case "status-1":
 		r.Statuses = []string{"new", "placed"}
+	case "backfill":
+		migrate("insert into requests select 'backfill of ' || id from orders")
+	case "backfill-copies":
+		migrate("insert into orders (id, customer, status) select id, customer, status from orders where status <> 'new'")
 	case "format":
 		r.Format = 2
 	case "behaviour":
