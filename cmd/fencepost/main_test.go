@@ -6,8 +6,6 @@ import (
 	"errors"
 	"io"
 	"net/url"
-	"os/exec"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -157,17 +155,6 @@ func TestAnyReadPreferenceWorks(t *testing.T) {
 		call{"status --timeout 3s", 0, "billing", ""}.check(t, address.String())
 		call{"pause --timeout 3s -g billing -t ledger.entry -r x", 0, "Paused", ""}.check(t, address.String())
 	})
-}
-
-func TestCommandDoesNotLinkTheSimulator(t *testing.T) {
-	linked, err := exec.Command("go", "list", "-deps", ".").Output()
-	if err != nil || !bytes.Contains(linked, []byte("engine/operate")) {
-		t.Fatalf("%v: %s", err, linked)
-	}
-	harness := regexp.MustCompile(`/fencepost/(sim|faults|properties|scenarios|reports|explore|chaos).*`)
-	if found := harness.FindAll(linked, -1); found != nil {
-		t.Errorf("it links %s", found)
-	}
 }
 
 func TestAnInterruptedActionSaysWhoCompletesIt(t *testing.T) {

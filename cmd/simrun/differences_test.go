@@ -282,13 +282,3 @@ func TestGoProgramsBehaveAsOnMongoDB(t *testing.T) {
 		})
 	}
 }
-
-func testProgramsInNode(t *testing.T, folder, uri string) {
-	for _, d := range differences {
-		var result any
-		node(t, folder, uri, "difference", d.name, &result)
-		if got, err := json.Marshal(result); err != nil || string(got) != d.want {
-			t.Errorf("%s: got %s, %v; want %s", d.name, got, err, d.want)
-		}
-	}
-}

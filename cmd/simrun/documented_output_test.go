@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package main
 
 import (
@@ -128,7 +130,6 @@ func TestProgramsOfThePageFailAsDocumented(t *testing.T) {
 }
 
 func TestTheFirstProgramOfTheGuideChargesTwice(t *testing.T) {
-	long.Only(t, "run")
 	t.Parallel()
 	program := map[string]string{}
 	blocks := documented.Blocks(t, "../../docs/guide/concepts.md")

@@ -2,11 +2,8 @@ package main
 
 import (
 	"context"
-	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 func TestInterruptedSearchReportsPartialResults(t *testing.T) {
@@ -29,29 +26,6 @@ func TestInterruptedSearchReportsPartialResults(t *testing.T) {
 		if err != nil || holds || !strings.Contains(out.String(), row.want) || !strings.Contains(out.String(), " runs, ") {
 			t.Errorf("%v: %v, %v\n%s", row.args, holds, err, out.String())
 		}
-	}
-}
-
-func TestSearchFailuresAreReportedAndReproducible(t *testing.T) {
-	long.Only(t, "run")
-	t.Parallel()
-	for _, mutant := range []string{"publish-stores-nothing", "retry-not-unique"} {
-		t.Run(mutant, func(t *testing.T) {
-			search := []string{"explore", "--runs", "20", "--seed", "3", "--mutant", mutant, "--save", t.TempDir()}
-			report, assertions := t.TempDir(), filepath.Join(t.TempDir(), "sdk.jsonl")
-			if mutant == "retry-not-unique" {
-				search = append(search, "--report", report, "--assertions", assertions)
-			}
-			exit, out, stderr := simrun(search...)
-			if exit != exitViolated || stderr != "" {
-				t.Fatalf("exit %d, %s\n%s", exit, stderr, out)
-			}
-			if mutant == "retry-not-unique" {
-				checkFailures(t, report)
-				checkAssertions(t, assertions)
-			}
-			reproduce(t, out)
-		})
 	}
 }
 

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package main
 
 import (
@@ -5,12 +7,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
-
-	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 func TestEachFindingOfAnApplicationIsInEachReport(t *testing.T) {
-	long.Only(t, "run")
 	t.Cleanup(func() { os.RemoveAll("testdata/application/testdata") }) // the plans that the gate keeps
 	folder := t.TempDir()
 	exit, out, stderr := simrun("gate", writeGateFile(t, "tests: {packages: [./testdata/application]}"), "--report", folder)

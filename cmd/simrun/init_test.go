@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package main
 
 import (
@@ -212,7 +214,6 @@ func TestInitDoesNotMisuseALibrary(t *testing.T) {
 }
 
 func TestInitWritesATestThatFindsABug(t *testing.T) {
-	long.Only(t, "run")
 	inModuleOf(t, library)
 	expect := expecting(t)
 	expect(exitHolds, "init ./queue.Queue", "queue/queue_workload_test.go; operations: 2", "gap: Export needs a value for conn", "gap: Take may block")

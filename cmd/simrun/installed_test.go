@@ -1,8 +1,9 @@
+//go:build fencepost_integration
+
 package main
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -13,17 +14,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/scenarios/museum"
 )
-
-// sh runs a line in a shell, as if a user pasted it.
-func sh(t *testing.T, line string) (exit int, output string) {
-	t.Helper()
-	command := exec.Command("sh", "-c", line)
-	out, err := command.CombinedOutput()
-	if command.ProcessState == nil {
-		t.Fatal(err)
-	}
-	return command.ProcessState.ExitCode(), string(out)
-}
 
 // install puts simrun on the PATH, and changes into a new module that requires Fencepost.
 func install(t *testing.T) {

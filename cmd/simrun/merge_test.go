@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package main
 
 import (
@@ -11,11 +13,9 @@ import (
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
-	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 func TestMergedRandomShardsMatchASingleSearch(t *testing.T) {
-	long.Only(t, "run")
 	t.Chdir(t.TempDir())
 	for _, search := range [][]string{
 		{"--runs", "20", "--seed", "3"},
@@ -64,7 +64,6 @@ func TestMergedRandomShardsMatchASingleSearch(t *testing.T) {
 
 // As in: simrun merge <(gunzip -c 0.gz) <(gunzip -c 1.gz)
 func TestMergeReadsShardsFromPipes(t *testing.T) {
-	long.Only(t, "run")
 	if runtime.GOOS != "linux" {
 		t.Skip("it names pipes as Linux does")
 	}

@@ -1,18 +1,19 @@
+//go:build fencepost_integration
+
 package main
 
 import (
 	"context"
 	"io"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
-	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
 )
 
 func TestSearchPassesIfASourceMutantSurvives(t *testing.T) {
-	long.Only(t, "run")
 	t.Parallel()
 	exit, out, stderr := simrun("explore", "--runs", "1", "--mutant", "head-left", "--save", t.TempDir())
 	if exit != exitHolds || stderr != "" || !strings.Contains(out, "1 runs") {
@@ -38,5 +39,27 @@ func TestSourceMutantsRequireACheckout(t *testing.T) {
 	if exit, out, stderr := simrun("mutants", "--only", "publish-stores-nothing"); exit != exitHolds ||
 		!strings.Contains(out, "1 of 1 killed") {
 		t.Errorf("a mutant that changes commands: exit %d, %s", exit, stderr)
+	}
+}
+
+func TestSearchFailuresAreReportedAndReproducible(t *testing.T) {
+	t.Parallel()
+	for _, mutant := range []string{"publish-stores-nothing", "retry-not-unique"} {
+		t.Run(mutant, func(t *testing.T) {
+			search := []string{"explore", "--runs", "20", "--seed", "3", "--mutant", mutant, "--save", t.TempDir()}
+			report, assertions := t.TempDir(), filepath.Join(t.TempDir(), "sdk.jsonl")
+			if mutant == "retry-not-unique" {
+				search = append(search, "--report", report, "--assertions", assertions)
+			}
+			exit, out, stderr := simrun(search...)
+			if exit != exitViolated || stderr != "" {
+				t.Fatalf("exit %d, %s\n%s", exit, stderr, out)
+			}
+			if mutant == "retry-not-unique" {
+				checkFailures(t, report)
+				checkAssertions(t, assertions)
+			}
+			reproduce(t, out)
+		})
 	}
 }

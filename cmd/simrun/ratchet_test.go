@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package main
 
 // Each release's own test modules, taken from the Git history, run under today's stress. A line of

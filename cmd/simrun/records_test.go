@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package main
 
 // One record serves every subject, so their reports have the same fields.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package main
 
 // An expired timer and a gap of the simulation excuse only the failures that follow from them.
@@ -44,7 +46,6 @@ func inExcusesModuleWithoutPlans(t *testing.T) {
 }
 
 func TestReleasedPlansStayFailures(t *testing.T) {
-	long.Only(t, "run")
 	inExcusesModule(t)
 	plans, _ := filepath.Glob("testdata/simtest/*/*.txt") // the pattern is valid
 	var tests []string
@@ -96,7 +97,6 @@ func TestReleasedFindingsAreStillFound(t *testing.T) {
 }
 
 func TestTheStockRuntimeDecidesADoubtfulFailure(t *testing.T) {
-	long.Only(t, "run")
 	inExcusesModuleWithoutPlans(t)
 	results, output := stressResults(t, exitViolated, "-run", "DoubtfulAfterMetrics|SoundDeadline")
 	wantClass(t, results, "TestDoubtfulAfterMetrics", stress.Fails, seatTaken)
@@ -106,7 +106,6 @@ func TestTheStockRuntimeDecidesADoubtfulFailure(t *testing.T) {
 
 // What counts as a test's helper or timer must not change the verdicts of release 8bad2db9.
 func TestReleasedVerdictsOnHelpersAndTimersStay(t *testing.T) {
-	long.Only(t, "run")
 	inModule(t, "testdata/released/8bad2db9/excuses")
 	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-skip", controlled)
 	wantClass(t, results, "TestFaultyInAFileThatImportsTesting", stress.Fails, "the token has expired")

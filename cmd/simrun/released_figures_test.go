@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package main
 
 // Release 8bad2db9 did not search a test beyond its first reading of memory statistics. So nothing

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package main
 
 import (
@@ -27,7 +29,6 @@ func inReleasedModule(t *testing.T, release string) {
 }
 
 func TestReleasedPlansOfStressFindTheirBugs(t *testing.T) {
-	long.Only(t, "run")
 	inReleasedModule(t, "e135b990")
 	plans, _ := filepath.Glob("testdata/simtest/*/*.txt") // the pattern is valid
 	results, _ := stressResults(t, exitViolated, "-skip", "Accepted")
@@ -76,7 +77,6 @@ func TestReleasedPlansWithSwitchesFindTheirBugs(t *testing.T) {
 
 // Release 70830611 keeps the same plans, byte for byte.
 func TestReleasedPlansOfTheRealisticMachineFindTheirBugs(t *testing.T) {
-	long.Only(t, "run")
 	inReleasedModule(t, "8bad2db9")
 	results, _ := stressResults(t, exitViolated, "--no-real-runs", "--margin=1s", "-skip", "Alternation|DataRace|NextMonth|Sound")
 	for test, bug := range map[string]string{
@@ -152,7 +152,6 @@ func wantBugInFirstRun(t *testing.T, results map[string]searched.Result, test, b
 }
 
 func TestReleasedJSONFieldsOfStress(t *testing.T) {
-	long.Only(t, "run")
 	var fields string
 	for _, release := range []string{"1858921c", "8bad2db9", "70830611"} {
 		text, err := textfile.Read("testdata/released/"+release+"/stress-json.txt", textfile.Plan)

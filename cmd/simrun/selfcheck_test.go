@@ -90,7 +90,6 @@ func injectLeak(name string) {
 }
 
 func TestSelfcheckFindsInjectedNondeterminism(t *testing.T) {
-	long.Only(t, "run")
 	for name := range leaks {
 		if !long.Asked("commands") && name != "the wall clock" && name != "the order of a map" {
 			continue

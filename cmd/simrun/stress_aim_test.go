@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package main
 
 import (
@@ -123,7 +125,6 @@ func TestAFixIsNotProvenByARevisionThatLacksTheFailure(t *testing.T) {
 }
 
 func TestOnlyANewFailureFailsTheGateOfAPullRequest(t *testing.T) {
-	long.Only(t, "run")
 	inFlakyExample(t)
 	flags := []string{"--against", "HEAD", "--no-real-runs", "--budget=4s"}
 	editFile(t, "ci.log", "FAIL", "a file that no test reads")
@@ -220,7 +221,6 @@ func TestTheGateFindsARemovedLockWhateverItsBudgetIs(t *testing.T) {
 }
 
 func TestAReplayFollowsMovedLinesAndNeverClaimsAFix(t *testing.T) {
-	long.Only(t, "run")
 	inFlakyExample(t)
 	out := stressOutputOf(t, exitViolated, "--no-real-runs", "-failfast")
 	_, line, _ := strings.Cut(reproduceLine.FindString(out), " stress ")

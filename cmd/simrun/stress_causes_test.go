@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package main
 
 import (
@@ -11,36 +13,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
-
-func wantParts(t *testing.T, text string, parts ...string) {
-	t.Helper()
-	for _, part := range parts {
-		if !strings.Contains(text, part) {
-			t.Errorf("%q is missing from:\n%s", part, text)
-		}
-	}
-}
-
-func wantInOrder(t *testing.T, text string, parts ...string) {
-	t.Helper()
-	rest := text
-	for _, part := range parts {
-		var ok bool
-		if _, rest, ok = strings.Cut(rest, part); !ok {
-			t.Errorf("%q is missing, or out of order, in:\n%s", part, text)
-			return
-		}
-	}
-}
-
-func readFile(t *testing.T, path string) string {
-	t.Helper()
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(content)
-}
 
 // secondTestOfTheMeter names a test that has the cause of TestPaced. TestBusy is slow: it fails
 // in its second run, but the search for further failures then takes 100 s of CPU.
@@ -76,7 +48,6 @@ func TestStressConfirmsOneSwitchInABusyTest(t *testing.T) {
 }
 
 func TestStressRanksCausesAndConfirmsThemWithAPatch(t *testing.T) {
-	long.Only(t, "run")
 	inModule(t, "testdata/causes")
 	folder, _ := os.Getwd()
 	second := secondTestOfTheMeter(t)
@@ -169,7 +140,6 @@ func TestStressKeepsThePanicsOfSynctest(t *testing.T) {
 }
 
 func TestStressFindsWhatTestsDoToEachOther(t *testing.T) {
-	long.Only(t, "run")
 	inModule(t, "testdata/causes")
 	results, output := stressResults(t, exitViolated, "./late")
 	wantClass(t, results, "TestUse", stress.NotSimulated, "it needs an earlier test")
@@ -186,7 +156,6 @@ func TestStressFindsWhatTestsDoToEachOther(t *testing.T) {
 }
 
 func TestStressSelectsAndBuildsAsGoTestDoes(t *testing.T) {
-	long.Only(t, "run")
 	inModule(t, "testdata/causes")
 	results, _ := stressResults(t, exitHolds, "-run", "TestRows/(atomic|none)", ".")
 	wantClass(t, results, "TestRows", stress.Passes, "")

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package main
 
 // The stock go test is the reference of stress. Add a test to the corpus for each later miss.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package main
 
 import (
@@ -5,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
-	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 // isOfFlakyExample reports whether a block shows the output of stress for examples/flaky.
@@ -38,7 +39,6 @@ func flakySamples(t *testing.T, pages ...string) []sample {
 }
 
 func TestTheManualShowsWhatStressPrintsForTheFlakyExample(t *testing.T) {
-	long.Only(t, "run")
 	samples := flakySamples(t, "../../docs/guide/flaky-tests.md", "../../docs/guide/ci.md")
 	if len(samples) == 0 {
 		t.Fatal("the manual has no sample")

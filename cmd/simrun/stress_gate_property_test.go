@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package main
 
 // Random repositories and changes, with the stock go test as the oracle of the gate.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package main
 
 // The verdicts of simrun stress --against on small repositories.
@@ -42,15 +44,6 @@ func inRepositoryOf(t *testing.T, files tree) {
 	files.write(t)
 	git(t, "init -q")
 	commit(t)
-}
-
-func wantNone(t *testing.T, out string, parts ...string) {
-	t.Helper()
-	for _, part := range parts {
-		if strings.Contains(out, part) {
-			t.Errorf("%q is in:\n%s", part, out)
-		}
-	}
 }
 
 const tableTests = `package m
@@ -155,7 +148,6 @@ func TestAChangeThatDoesNotCompileFailsTheGateWithoutAnyTest(t *testing.T) {
 }
 
 func TestAFixCanBringItsOwnTest(t *testing.T) {
-	long.Only(t, "run")
 	inFlakyExample(t)
 	test := readFile(t, "pool_test.go")
 	tree{"pool_test.go": ""}.write(t)

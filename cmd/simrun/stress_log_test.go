@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package main
 
 // What simrun stress answers when it is given a log or a failure.
@@ -17,7 +19,6 @@ func fromLog(t *testing.T, wantExit int, test string, line int, message string, 
 }
 
 func TestTheAimWidensAsFarAsTheUserLetsIt(t *testing.T) {
-	long.Only(t, "run")
 	inModule(t, "testdata/aimed")
 	const sibling, earlier = "a sibling has overwritten the cell", "an earlier test has overwritten the cell"
 	wantParts(t, fromLog(t, exitViolated, "TestRows/reads", 29, sibling, "--budget=10m"), "reproduced in run ", "-run '^TestRows$'")

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package main
 
 import (
@@ -35,7 +37,6 @@ func TestEndless(t *testing.T) {
 }`
 
 func TestAFailureIsStreamedAndAnInterruptionLosesNothing(t *testing.T) {
-	long.Only(t, "run")
 	program, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package main
 
 // The failure of a log is that of its subtest, and of no sibling.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package main
 
 import (
@@ -64,7 +66,6 @@ func wantClass(t *testing.T, results map[string]searched.Result, test string, cl
 }
 
 func TestStressClassifiesUnchangedTests(t *testing.T) {
-	long.Only(t, "run")
 	inStressModule(t)
 	before, _ := filepath.Glob("*")
 	results, output := stressResults(t, exitViolated, "./...")
@@ -102,7 +103,6 @@ func TestStressClassifiesUnchangedTests(t *testing.T) {
 }
 
 func TestStressFindsBugsOfErrorPathsAndShortMargins(t *testing.T) {
-	long.Only(t, "run")
 	inStressModule(t)
 	results, _ := stressResults(t, exitViolated, "--faults", "--margin=100ms", "-run", "ErrorPath|Files|Slow|Generous")
 	wantClass(t, results, "TestErrorPathOfFile", stress.Fails, "code.go:58: the test is deadlocked")
@@ -113,7 +113,6 @@ func TestStressFindsBugsOfErrorPathsAndShortMargins(t *testing.T) {
 }
 
 func TestTheGateKeepsAndAcceptsFindingsOfStress(t *testing.T) {
-	long.Only(t, "run")
 	inStressModule(t)
 	write := func(path, text string) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 // Package fixes_test has the code of docs/guide/fixes.md: each usual bug, before and after its fix.
 package fixes_test
 

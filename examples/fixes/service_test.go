@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package fixes_test
 
 // The service around each example: an API with one request, and perhaps a worker.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package shop_test
 
 import (
@@ -82,7 +84,6 @@ func (r *recorder) Error(values ...any) { fmt.Fprintln(&r.text, values...) }
 func (r *recorder) Log(values ...any)   { r.Error(values...) }
 
 func TestTheManualShowsTheFinding(t *testing.T) {
-	long.Only(t, "run")
 	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
 	defer flag.Set("test.failfast", flag.Lookup("test.failfast").Value.String())
 	flag.Set("test.failfast", "true")

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package wire
 
 import (
@@ -31,8 +33,9 @@ import (
 // SPECIFICATIONS.md records the results per folder. The test fails if the run differs from that
 // table.
 //
-// go test ./sim/wire -run Specifications -update rewrites the table. Without LONG_TESTS=seeds or
-// -update, only folders that break no connection run, and the table is not compared.
+// go test -tags fencepost_integration ./sim/wire -run Specifications -update rewrites the table.
+// Without LONG_TESTS=seeds or -update, only folders that break no connection run, and the table is
+// not compared.
 
 const (
 	specificationModule = "go.mongodb.org/mongo-driver"
@@ -302,7 +305,7 @@ func writeTable(t *testing.T, table *strings.Builder, testdata string, results m
 The tests and runners of %s run unchanged against the
 model, as a standalone and as a replica set of three.
 
-    LONG_TESTS=seeds go test ./sim/wire -run Specifications    # -update rewrites this page
+    LONG_TESTS=seeds go test -tags fencepost_integration ./sim/wire -run Specifications    # -update rewrites this page
 
 %d cases; %d apply, of which %d pass and %d fail.
 

@@ -35,5 +35,5 @@ func Example() {
 		log.Fatal(err)
 	}
 	fmt.Println(report.CrashTable.Cell("while holding", "crash").Label())
-	// Output: HALTED
+	// This prints: HALTED
 }

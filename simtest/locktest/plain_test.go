@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package locktest_test
 
 // A lock of one SET NX, which neither renews nor cancels.

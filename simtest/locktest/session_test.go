@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package locktest_test
 
 // A correct lock that belongs to a session, as in etcd or ZooKeeper. A process renews its session

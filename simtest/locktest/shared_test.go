@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package locktest_test
 
 // A lock whose client is shared by the goroutines of a process, with the bugs that need that, a

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package locktest_test
 
 // A lock that clients take over themselves once its expiry has passed.

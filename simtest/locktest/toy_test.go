@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package locktest_test
 
 // A lock on Redis that keeps every claim, unless one of its bugs is selected.

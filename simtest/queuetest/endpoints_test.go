@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package queuetest_test
 
 // Services whose bugs need another workload, and correct ones that are unlike the others.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package queuetest_test
 
 // Fencepost's own engine, through the same adapter as any other queue.

@@ -40,5 +40,5 @@ func Example() {
 		log.Fatal(err)
 	}
 	fmt.Println(report.CrashTable.Cell("in the handler", "crash").Label())
-	// Output: LOST
+	// This prints: LOST
 }

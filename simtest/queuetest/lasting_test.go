@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package queuetest_test
 
 // Harm that a fault leaves behind, large faults, and the checks that fit every subject.

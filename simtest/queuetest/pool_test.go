@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package queuetest_test
 
 // A job queue on Redis whose workers run several jobs at once. It keeps every claim for production,

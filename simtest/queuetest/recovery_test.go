@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package queuetest_test
 
 // The row "during recovery", with a queue whose reaper first reads and then writes.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package queuetest_test
 
 // Plans that release 70830611 has kept, from its table and from its general search.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package queuetest_test
 
 // The scenes, the checkup and the claims for production, each with a bug that it finds.

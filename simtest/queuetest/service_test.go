@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package queuetest_test
 
 // An endpoint with a store of keys and an outbox, both correct unless a bug is selected.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package queuetest_test
 
 // A job queue on Redis that keeps every claim, unless one of its bugs is selected.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package queuetest_test
 
 // The edges of the judge: few attempts, short claims, limits and accepted findings.

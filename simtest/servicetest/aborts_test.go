@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package servicetest_test
 
 // Transactions that PostgreSQL aborts, and the code that retries them.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package servicetest_test
 
 // An approval covers only its causes, so those of a fixed program must leave its bug in sight.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package servicetest_test
 
 // What the comparison sees in whole runs. Package outcome has the cases of single values.

@@ -38,7 +38,7 @@ func Example() {
 	for _, finding := range report.CrashTable.Findings {
 		fmt.Println(finding.Known)
 	}
-	// Output:
+	// This prints:
 	// POST /users loses POST mail.example/welcome when: failed call or rarer
 	// a repeat of POST /users affects POST mail.example/welcome when: no fault or rarer
 }

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package servicetest_test
 
 // One bug is one finding, and its lines in the gate cover that bug and no other.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package servicetest_test
 
 // From a finding to its fix: the parts of a table that a developer runs between two edits.

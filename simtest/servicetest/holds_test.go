@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package servicetest_test
 
 // What a race's held call does by itself is no race.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package servicetest_test
 
 // A tool runs all migrations from one line, so their calls differ only by the turn of its loop.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package servicetest_test
 
 // Whatever becomes of one value of a settled state, the comparison notices it, or the output has

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package servicetest_test
 
 // An outbox on PostgreSQL, with a relay of its own.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package servicetest_test
 
 // What real products need: sweepers that wait for long, a working directory, and names that

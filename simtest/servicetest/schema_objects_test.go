@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package servicetest_test
 
 // A migration can lose more than columns, indexes and constraints.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package servicetest_test
 
 // A product that migrates at its first start and needs a login, with and without SetupOnce.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package servicetest_test
 
 // What the stores add to the state besides rows and documents, and which of their numbers vary.

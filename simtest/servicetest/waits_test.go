@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package servicetest_test
 
 // How long the client of a flow waits after a fault, and what a flow that ends early is accused of.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package servicetest_test
 
 // The crash windows of failures. A comment such as "at: record" names a line for the assertions.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package servicetest_test
 
 // The yardstick: six small applications with two or three bugs each. Each bug has a fix that can be

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package servicetest_test
 
 // Recording the yardstick. Package origin has the test that measures its rules on the result.

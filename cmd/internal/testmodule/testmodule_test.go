@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package testmodule
 
 import (
@@ -9,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/core/shipped"
-	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
 func withFiles(t *testing.T, files map[string]string) (root string) {
@@ -37,7 +38,6 @@ func mustGo(t *testing.T, folder string, arguments ...string) string {
 }
 
 func TestModuleFollowsTheVersionsOfItsApplication(t *testing.T) {
-	long.Only(t, "run")
 	const uuid = "github.com/google/uuid"
 	root := withFiles(t, map[string]string{
 		"go.mod":          "module example.com/shop/v2\n\ngo 1.24\n\nreplace example.com/tax => ./tax\n",

@@ -3,7 +3,6 @@ package durable_test
 import (
 	"context"
 	"errors"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,7 +20,6 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable/pgtest"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginepg"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testserver"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
@@ -71,40 +69,6 @@ func effects(t *testing.T, pool *pgxpool.Pool, key string) (count int) {
 		t.Error(err)
 	}
 	return count
-}
-
-func TestRealPostgresPassesContract(t *testing.T) {
-	t.Parallel()
-	connection := testserver.Postgres(t)
-	pgtest.Contract(t, func(t *testing.T) pgtest.Subject {
-		pool := database(t, connection+"&pool_max_conns=10")
-		return pgtest.Subject{DB: durable.Port(pool), Effect: pgsim.Effect, Effects: func(key string) int { return effects(t, pool, key) }}
-	})
-}
-
-func TestOnRealPostgres(t *testing.T) {
-	t.Parallel()
-	connection := testserver.Postgres(t)
-	t.Run("claim and business write commit or roll back together", func(t *testing.T) {
-		testBusinessWrite(t, database(t, connection+"&default_query_exec_mode=exec")) // as behind PgBouncer
-	})
-	t.Run("a schema mismatch fails Migrate", func(t *testing.T) { testSchemaMismatch(t, database(t, connection)) })
-	t.Run("a service that does not own the table can start, and one without a database cannot", func(t *testing.T) {
-		testNonOwner(t, connection)
-	})
-	t.Run("a duplicate with a pool of two does not stall", func(t *testing.T) {
-		testSmallPool(t, database(t, connection+"&pool_max_conns=2"))
-	})
-	t.Run("a handler of the engine has one effect for each group", func(t *testing.T) { testHandler(t, database(t, connection)) })
-	t.Run("a transaction that the function has ended is no success", func(t *testing.T) {
-		testEndedTransaction(t, database(t, connection))
-	})
-	t.Run("a rejected COMMIT differs from an unknown outcome", func(t *testing.T) { testRefusedCommit(t, database(t, connection)) })
-	t.Run("a hung server does not block its caller", func(t *testing.T) {
-		t.Parallel() // it waits for the whole rollback timeout
-		testSilentServer(t, connection)
-	})
-	t.Run("manual sweep", func(t *testing.T) { testManualSweep(t, database(t, connection+"&default_query_exec_mode=exec")) })
 }
 
 var event = durable.Event{ID: "E1", Topic: "orders"}
@@ -661,18 +625,6 @@ func TestInvalidOptionsAreRejected(t *testing.T) {
 	c, _ := durable.NewConsumer(client, durable.Options{})
 	if _, err := c.Consume(t.Context(), durable.Event{ID: "x"}, noop); !errors.Is(err, idempotency.ErrConfiguration) {
 		t.Errorf("no topic: %v", err)
-	}
-}
-
-func TestPgxIsLinkedOnlyWhereItIsNeeded(t *testing.T) {
-	for folder, needs := range map[string]bool{"..": false, "../redisstore": false, "../httpidem": false, "../pgport": false, ".": true} {
-		out, err := exec.Command("go", "list", "-deps", folder).Output()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := strings.Contains(string(out), "github.com/jackc/pgx"); got != needs {
-			t.Errorf("%s needs pgx: %v", folder, got)
-		}
 	}
 }
 

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"reflect"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,9 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginepg"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testserver"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
-	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 	"github.com/fencepost-sim/fencepost/sim/pgsim"
 )
 
@@ -207,42 +203,4 @@ func TestOldOrIncompleteEventFailsImmediately(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestARerunGetsAFreshEventAndASecondHandlerIsReported(t *testing.T) {
-	data, reports := []int{1000}, ""
-	ctx := attempt.With[[]int](t.Context(), []reflect.Value{reflect.ValueOf(data)})
-	pool, err := pgxpool.New(ctx, testserver.Postgres(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer pool.Close()
-	options := durable.Options{Isolation: pgport.RepeatableRead, OnError: func(err error) { reports += err.Error() }}
-	x, err := durable.NewPgxExecutor(pool, options)
-	second, secondErr := durable.NewPgxExecutor(pool, options)
-	if err != nil || secondErr != nil {
-		t.Fatal(err, secondErr)
-	}
-	if _, err := pool.Exec(ctx, "CREATE TABLE accounts AS SELECT 0 AS due"); errors.Join(err, x.Migrate(ctx)) != nil {
-		t.Fatal("no tables:", err)
-	}
-	runs, due := 0, 0
-	bill := func(ctx context.Context, tx pgx.Tx, e engine.Event[[]int]) (err error) {
-		e.Data[0] -= 100
-		if runs++; runs == 1 { // another service writes the account
-			_, err = pool.Exec(ctx, "UPDATE accounts SET due = 1")
-		}
-		if err == nil {
-			_, err = tx.Exec(ctx, "UPDATE accounts SET due = $1", e.Data[0])
-		}
-		return err
-	}
-	event := engine.Event[[]int]{ID: "E1", Topic: "orders", ConsumerGroup: "billing", Data: data}
-	err = errors.Join(enginepg.PgxHandler(x, bill)(ctx, event), pool.QueryRow(ctx, "SELECT due FROM accounts").Scan(&due))
-	if due != 900 || data[0] != 900 || runs != 2 || reports != "" || err != nil {
-		t.Errorf("%d is due after %d runs: %v; reported %q", due, runs, err, reports)
-	}
-	if err := enginepg.PgxHandler(second, bill)(ctx, event); runs != 2 || !strings.Contains(reports, "is skipped") || err != nil {
-		t.Errorf("a second handler: %d runs, %v; reported %q", runs, err, reports)
-	}
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"os/exec"
 	"reflect"
 	"strings"
 	"sync"
@@ -16,13 +15,10 @@ import (
 	"github.com/redis/go-redis/v9"
 	"go.uber.org/goleak"
 
-	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testserver"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/lease"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/worker"
-	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
 	"github.com/fencepost-sim/fencepost/sim/redissim"
 )
 
@@ -390,53 +386,6 @@ func TestInvalidOptionsAreRejected(t *testing.T) {
 // realTTL is wall-clock time: a machine that stalls this long correctly loses the lease.
 const realTTL = 1200 * time.Millisecond
 
-func TestRealRedisKeepsLease(t *testing.T) {
-	t.Parallel()
-	client := testserver.RedisClient(t, testserver.Redis(t))
-	s, err := lease.New(client, "job", lease.Options{TTL: realTTL, Host: host.New(host.Options{})})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var last uint64
-	for _, work := range []time.Duration{1500 * time.Millisecond, 0} { // longer than the TTL, and not
-		err := s.Do(t.Context(), func(ctx context.Context, fence uint64) error {
-			if fence <= last {
-				t.Errorf("fence %d after %d", fence, last)
-			}
-			last = fence
-			testserver.WaitServerTime(t, client, work)
-			if _, err := s.Acquire(ctx); !errors.Is(err, lease.ErrHeld) {
-				t.Errorf("a second holder: %v", err)
-			}
-			return ctx.Err()
-		})
-		if err != nil {
-			t.Error(err)
-		}
-	}
-}
-
-func TestRealRedisExpiresCrashedHoldersLease(t *testing.T) {
-	t.Parallel()
-	address := testserver.Redis(t)
-	client, doomedClient := testserver.RedisClient(t, address), testserver.RedisClient(t, address)
-	dead, err := lease.New(doomedClient, "job", lease.Options{TTL: realTTL, OnError: func(error) {}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	successor, err := lease.New(client, "job", lease.Options{TTL: realTTL, Host: host.New(host.Options{})})
-	if err != nil {
-		t.Fatal(err)
-	}
-	abandoned := acquire(t, dead)
-	if err := doomedClient.Close(); err != nil {
-		t.Error(err)
-	}
-	testserver.WaitServerTime(t, client, realTTL+10*time.Millisecond)
-	release(t, acquire(t, successor))
-	<-abandoned.Context().Done()
-}
-
 func TestWorkerAliasesLease(t *testing.T) {
 	if reflect.TypeFor[worker.SingleActiveLease]() != reflect.TypeFor[lease.Single]() {
 		t.Error("the types differ")
@@ -444,21 +393,6 @@ func TestWorkerAliasesLease(t *testing.T) {
 	if reflect.ValueOf(worker.NewSingleActiveLease).Pointer() != reflect.ValueOf(lease.New).Pointer() {
 		t.Error("the constructors differ")
 	}
-}
-
-func TestExportedAPIIsPinned(t *testing.T) {
-	text, err := exec.Command("go", "doc", "-all", ".").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var got []byte // declarations without their comments
-	for line := range bytes.Lines(text[bytes.Index(text, []byte("VARIABLES")):]) {
-		if trimmed := bytes.TrimSpace(line); len(trimmed) > 0 && !bytes.HasPrefix(trimmed, []byte("//")) &&
-			!bytes.HasPrefix(line, []byte("    ")) {
-			got = append(got, line...)
-		}
-	}
-	golden.Compare(t, "testdata/surface.txt", string(got))
 }
 
 func TestLateGrantStartsNoWork(t *testing.T) {

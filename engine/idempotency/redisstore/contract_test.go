@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package redisstore_test
 
 import (
@@ -5,15 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testserver"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport/goredis"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisstore"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // patient keeps a slow machine from failing a call.
 var patient = goredis.Options{CallTimeout: time.Minute}

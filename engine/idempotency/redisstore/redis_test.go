@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package redisstore_test
 
 import (

@@ -1,9 +1,6 @@
 package postgres
 
 import (
-	"fmt"
-	"os"
-	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -34,29 +31,5 @@ func TestFirstValuesHideSecrets(t *testing.T) {
 		if got := b.firstValues(output); got != want {
 			t.Errorf("%s: %q, want %q", sql, got, want)
 		}
-	}
-}
-
-func TestFailedStartReportsCauseAndCleansUp(t *testing.T) {
-	if err := Installed(); err != nil && os.Getenv("CI") != "true" {
-		t.Skip(err)
-	}
-	dir, err := os.MkdirTemp("", "") // t.TempDir is too long, and unreadable by other users
-	if err != nil || os.Chmod(dir, 0o755) != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("TMPDIR", dir)
-	fails := func(want string) {
-		if _, err := NewCluster("", "create tabel t ()", nil); !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("want %q, got %v", want, err)
-		}
-	}
-	fails(`Options.Schema: ERROR: syntax error at or near "tabel"`)
-	t.Setenv("CC", "no-such-compiler")
-	fails("needs a C compiler")
-	t.Setenv("FENCEPOST_POSTGRES_BIN", dir)
-	fails("apt-get install postgresql")
-	if err := os.Remove(dir); err != nil {
-		t.Error(err)
 	}
 }

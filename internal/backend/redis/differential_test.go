@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package redis
 
 // The embedded server gets the same commands as a real Redis 7.0, and must reply alike or refuse.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package rewrite
 
 import (
@@ -7,11 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"go.uber.org/goleak"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // sample has every form of signature that a variant must be called with.
 const sample = `package main

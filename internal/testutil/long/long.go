@@ -1,7 +1,6 @@
 // Package long lets a slow test say where CI runs it. Plain go test skips such a test.
 //
-// A test names a step of a job of .ci/long if a cheaper test of its feature stays in .ci/run. Any
-// other slow test names "run", which stands for every step, and so for .ci/run too.
+// A test names a step of a job of .ci/long if a cheaper test of its feature stays in .ci/run.
 package long
 
 import (
@@ -15,7 +14,7 @@ const variable = "LONG_TESTS"
 // Asked reports whether the step's slow work is to be done.
 func Asked(step string) bool {
 	asked := os.Getenv(variable)
-	return asked == step || asked == "all" || (asked != "" && step == "run")
+	return asked == step || asked == "all"
 }
 
 // Only skips the test unless the step asks for it.
@@ -24,11 +23,7 @@ func Only(t testing.TB, step string) {
 	if Asked(step) {
 		return
 	}
-	command := ".ci/long " + step
-	if step == "run" {
-		command = ".ci/run"
-	}
-	t.Skipf("slow: run it with %s, or put %s=%s before go test", command, variable, step)
+	t.Skipf("slow: run it with .ci/long %s, or put %s=%s before go test", step, variable, step)
 }
 
 // MostCases is Only for the case with an index in a long table. Every third case runs everywhere.

@@ -26,9 +26,6 @@ func TestOnlyItsJobRunsASlowTest(t *testing.T) {
 		{"verdicts", "seeds", ".ci/long verdicts"},
 		{"verdicts", "verdicts", ""},
 		{"verdicts", "all", ""},
-		{"run", "", ".ci/run"},
-		{"run", "run", ""},
-		{"run", "seeds", ""},
 	} {
 		t.Setenv(variable, c.asked)
 		slow := &skipRecorder{TB: t}

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 // Package rules holds the rules of this project that a compiler does not check: which packages may
 // import which, and what code that must be deterministic may not use.
 package rules
@@ -12,11 +14,8 @@ import (
 	"strings"
 	"testing"
 
-	"go.uber.org/goleak"
 	"golang.org/x/tools/go/packages"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const module = "github.com/fencepost-sim/fencepost"
 

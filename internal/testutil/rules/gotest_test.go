@@ -13,19 +13,21 @@ import (
 type testCommand struct {
 	text     string
 	packages []string          // relative to the repository; may end in "..."
-	except   []string          // packages that all_but leaves out
+	except   []string          // packages that tagged_but leaves out
 	flags    map[string]string // by name, without "-" or "-test."
 	// variables are those that the command's step and its line set, as NAME=VALUE.
 	variables string
+	// onlyTagged is set if the command may leave out the tests that lack integrationTag.
+	onlyTagged bool
 }
 
 var (
 	// "suite" is the wrapper of "go test" in .ci/mongodb. "-test.v" follows a compiled test binary.
 	commandLine = regexp.MustCompile(`(?:\(cd (\S+) && )?((?:\w+=\S+ )*)` +
-		"(?:\\bgo (?:-C (\\S+) )?test |(?:go run )?\\S*simrun\"? test |\\bsuite \"[^\"]*\" | (-test\\.v) )([^`\n]*)")
+		"(?:\\bgo (?:-C (\\S+) )?test |(?:go run )?\\S*simrun\"? test |go run \\./cmd/simtest |\\bsuite \"[^\"]*\" | (-test\\.v) )([^`\n]*)")
 	assignment = regexp.MustCompile(`(?m)^(\w+)='([^']*)'$`)
 	shellWord  = regexp.MustCompile(`'[^']*'|"[^"]*"|[^\s'"()]+`)
-	allBut     = regexp.MustCompile(`\$\(all_but ([^)]*)\)`)
+	taggedBut  = regexp.MustCompile(`\$\(tagged_but ([^)]*)\)`)
 	marked     = regexp.MustCompile(`\$\(marked (\S+) ([^)]*)\)`)
 	stepStart  = regexp.MustCompile(`(?m)^step_(\S+)\(\)`)
 	braces     = regexp.MustCompile(`^(.*)\{(.*)\}$`)
@@ -42,7 +44,7 @@ func testCommands(repository fs.FS, file, text string) (commands []testCommand) 
 	for _, call := range marked.FindAllStringSubmatch(text, -1) {
 		text = strings.ReplaceAll(text, call[0], markedTests(repository, call[1], call[2]))
 	}
-	var compiled []string
+	var compiled testCommand
 	positions := commandLine.FindAllStringIndex(text, -1)
 	for i, match := range commandLine.FindAllStringSubmatch(text, -1) {
 		folder, here := match[1]+match[3], path.Dir(file)
@@ -53,21 +55,27 @@ func testCommands(repository fs.FS, file, text string) (commands []testCommand) 
 		} else if _, err := fs.Stat(repository, path.Join(here, "go.mod")); err == nil && here != "." {
 			folder = here
 		}
-		command := parseArguments(allBut.ReplaceAllString(match[5], "./..."), folder, here)
+		command := parseArguments(taggedBut.ReplaceAllString(match[5], "./..."), folder, here)
 		command.text, command.variables = strings.TrimSpace(match[0]), match[2]
 		if steps := captures(stepStart, text[:positions[i][0]]); len(steps) > 0 {
 			command.variables = "LONG_TESTS=" + steps[len(steps)-1] + " " + command.variables
 		}
-		if except := allBut.FindStringSubmatch(match[5]); except != nil {
+		if except := taggedBut.FindStringSubmatch(match[5]); except != nil {
 			command.except = parseArguments(except[1], folder, here).packages
+			command.onlyTagged = true
+		}
+		if command.flags["run"] == "$(tagged_tests)" {
+			delete(command.flags, "run")
+			command.onlyTagged = true
 		}
 		if match[4] != "" {
-			command.packages = compiled
+			command.packages = compiled.packages
+			command.flags["tags"] = strings.Join(compiled.buildTags(), ",")
 		} else if len(command.packages) == 0 && folder != "" {
 			command.packages = []string{folder}
 		}
 		if _, ok := command.flags["c"]; ok {
-			compiled = command.packages
+			compiled = command
 		}
 		commands = append(commands, command)
 	}
@@ -77,7 +85,7 @@ func testCommands(repository fs.FS, file, text string) (commands []testCommand) 
 // markedTests returns what the function marked of .ci/common prints. Without any such test, it
 // returns a pattern that matches none, which is reported.
 func markedTests(repository fs.FS, job, folder string) string {
-	source, _ := testSource(repository, folder) // a missing folder has no marked test
+	source, _ := testSource(repository, folder, integrationTag) // a missing folder has no marked test
 	mark := regexp.QuoteMeta(`long.Only(t, "` + job + `")`)
 	names := captures(regexp.MustCompile(`(?m)^func (Test\w+)\(.*\n.*`+mark), source)
 	if len(names) == 0 {

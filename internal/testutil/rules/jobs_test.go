@@ -36,6 +36,7 @@ func TestEveryTestRunsAndEveryModuleIsLintedInSomeJob(t *testing.T) {
 func TestTestsThatNoJobRunsAreReported(t *testing.T) {
 	const (
 		plain   = `func TestOne(t *T) {}`
+		tagged  = "//go:build " + integrationTag + "\n" + plain
 		flagged = `var all = flag.Bool("all"); func TestOne(t *T) { slow(t) }; func slow(t *T) { if !*all { t.Skip() } }`
 		server  = `func TestOne(t *T) { localmongo.URI(t) }`
 		slow    = "\nfunc TestOne(t *T) {\nlong.Only(t, \"slow\") }"
@@ -45,7 +46,12 @@ func TestTestsThatNoJobRunsAreReported(t *testing.T) {
 		{"a", plain, "go test ./...", ""},
 		{"a", plain, "go test -c ./a", "no job runs all of it"},
 		{"a", plain, "# go test ./a", "no job runs all of it"},
-		{"a", plain, "go test $(all_but ./a)", "no job runs all of it"},
+		{"a", tagged, "go test ./...", "no job runs all of it"},
+		{"a", tagged, "simrun test ./a", ""},
+		{"a", tagged, `go test -tags fencepost_integration -run "$(tagged_tests)" $(tagged_but ./b)`, ""},
+		{"a", tagged, `go test -tags fencepost_integration $(tagged_but ./a)`, "no job runs all of it"},
+		{"a", plain, `go test -tags fencepost_integration -run "$(tagged_tests)" ./a`, "no job runs all of it"},
+		{"a", plain, `go test -tags fencepost_integration $(tagged_but ./b)`, "no job runs all of it"},
 		{"a", plain, "go test ./a -run Two", "no job runs all of it"},
 		{"a", plain, "go test ./a -skip One/x", "no job runs all of it"},
 		{"a", plain, "go test ./a -skip One/x\ngo test ./a -run One/x", ""},
@@ -98,7 +104,7 @@ func TestTestsThatNoJobRunsAreReported(t *testing.T) {
 var (
 	shellComment = regexp.MustCompile(`(?m)(^|\s)#.*`)
 	lintLine     = regexp.MustCompile(`(?m)^ *lint (.*)`)
-	simrunTest   = regexp.MustCompile(`simrun"? test `)
+	simrunTest   = regexp.MustCompile(`simrun"? test |cmd/simtest `)
 	exportLine   = regexp.MustCompile(`(?m)^export (.*)`)
 )
 
@@ -171,7 +177,7 @@ func (d declaredTest) problem(repository fs.FS, commands []testCommand) string {
 		_, compiles := c.flags["c"]
 		whole, _ := matchLevels(c.flags["skip"], d.name)
 		return compiles || whole || !c.includes(repository, path.Dir(d.file)) || !c.selects(d.name) ||
-			!linuxBuilds(d.file, d.source, c.buildTags()...)
+			!linuxBuilds(d.file, d.source, c.buildTags()...) || (c.onlyTagged && linuxBuilds(d.file, d.source))
 	})
 	// Two commands may divide the subtests: one skips what the other runs.
 	runsAll := func(c testCommand) bool {
@@ -200,6 +206,9 @@ func (c testCommand) buildTags() []string {
 	tags := strings.Split(c.flags["tags"], ",")
 	if _, race := c.flags["race"]; race {
 		tags = append(tags, "race")
+	}
+	if simrunTest.MatchString(c.text) {
+		tags = append(tags, integrationTag)
 	}
 	return tags
 }
@@ -320,9 +329,6 @@ func (p testPackage) needs(name string, seen map[string]bool) (all []string) {
 				}
 				if types.ExprString(node.Fun) == "long.Only" {
 					step := strings.Trim(types.ExprString(node.Args[1]), `"`)
-					if step == "run" {
-						step = "" // any step asks for it
-					}
 					all = append(all, "LONG_TESTS="+step)
 				}
 			}

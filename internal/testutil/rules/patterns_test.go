@@ -36,6 +36,7 @@ func TestDeadPatternsAreReported(t *testing.T) {
 	repository := fstest.MapFS{
 		"a/a_test.go":   {Data: []byte("func TestOne(t *T) { t.Run(\"a row\") }\n" + `flag.Bool("all")`)},
 		"a/b/b_test.go": {Data: []byte("func TestTwo(t *T) {}")},
+		"a/c_test.go":   {Data: []byte("//go:build " + integrationTag + "\n\npackage a\nfunc TestThree(t *T) {}")},
 	}
 	for script, want := range map[string]string{
 		"go test ./a/... -run 'One|Two' -all":          "",
@@ -49,6 +50,8 @@ func TestDeadPatternsAreReported(t *testing.T) {
 		"slow='One|Two'\ngo test -skip \"$slow\" ./a":  "-skip Two",
 		`go test ./a -run "$(marked slow a)"`:          "-run NoTestIsMarked",
 		"go test -c ./a\na.test -test.v -test.run Two": "-run Two",
+		"go test ./a -run Three":                       "-run Three",
+		"go run ./cmd/simtest ./a -run Three":          "",
 		"go test ./a/{b,c}":                            "no tests in a/c",
 		"go test ./a/b -all":                           "no flag -all",
 		"wrapper ./a -run One":                         "cannot be checked",
@@ -75,7 +78,7 @@ var (
 
 	selectors = []string{"run", "skip", "bench", "fuzz"}
 	// commonFlags belong to "go test" and to rapid.
-	commonFlags = append(strings.Fields("benchtime c count fuzztime ldflags modfile o p parallel race rapid.checks tags timeout v vet"), selectors...)
+	commonFlags = append(strings.Fields("benchtime c count exec failfast fuzztime ldflags modfile o p parallel race rapid.checks tags timeout v vet"), selectors...)
 )
 
 func commandProblems(repository fs.FS, file, text string) (problems []string) {
@@ -100,7 +103,7 @@ func commandProblems(repository fs.FS, file, text string) (problems []string) {
 func (c testCommand) problems(repository fs.FS) (problems []string) {
 	var source string
 	for _, name := range c.packages {
-		text, err := testSource(repository, name)
+		text, err := testSource(repository, name, c.buildTags()...)
 		if err != nil || text == "" {
 			return []string{fmt.Sprintf("no tests in %s (%v)", name, err)}
 		}
@@ -132,8 +135,9 @@ func (c testCommand) problems(repository fs.FS) (problems []string) {
 	return problems
 }
 
-// testSource concatenates the test files of a package, or of a tree if name ends in "...".
-func testSource(repository fs.FS, name string) (string, error) {
+// testSource concatenates the test files of a package, or of a tree if name ends in "...". It
+// leaves out the files that a build with the tags excludes.
+func testSource(repository fs.FS, name string, tags ...string) (string, error) {
 	folder, recursive := strings.CutSuffix(name, "...")
 	folder = path.Clean(folder)
 	var source strings.Builder
@@ -145,7 +149,9 @@ func testSource(repository fs.FS, name string) (string, error) {
 		case strings.HasSuffix(file, "_test.go"):
 			var text []byte
 			text, err = fs.ReadFile(repository, file)
-			source.WriteString(string(text) + "\n")
+			if linuxBuilds(file, text, tags...) {
+				source.WriteString(string(text) + "\n")
+			}
 		}
 		return err
 	})

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package programs
 
 // A program can neither end its test nor change the machine.

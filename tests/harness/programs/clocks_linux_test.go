@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package programs
 
 // Clocks, random numbers and statistics that do not pass through packages time and rand.

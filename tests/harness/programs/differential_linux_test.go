@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package programs
 
 // Each operation runs in a real process and as a program. Linux is right.

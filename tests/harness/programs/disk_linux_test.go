@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package programs
 
 // Twins for failed syncs, reads and closes, slow disks, torn headers, reused PIDs and map order.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package programs
 
 // What connects a simulation with the real machine.

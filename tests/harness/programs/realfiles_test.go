@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package programs
 
 // The path of systems on which files are not simulated.

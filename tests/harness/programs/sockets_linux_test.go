@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package programs
 
 // Each script runs on the kernel's loopback sockets and in a simulated process, with equal results.

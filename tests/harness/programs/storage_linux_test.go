@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package programs
 
 // Twins for the faults of storage. A server keeps notes on its disk, and a client sends it three.

@@ -1,4 +1,4 @@
-//go:build race && linux
+//go:build fencepost_integration && race && linux
 
 package races
 

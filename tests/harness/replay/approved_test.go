@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package replay
 
 // Release 2dcb4231 wrote the files of these tests. Never regenerate them.

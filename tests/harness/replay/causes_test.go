@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package replay
 
 // Release 87a66d5b wrote the files of these tests, whose lines name causes. Never regenerate them.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package replay
 
 // A club on Redis whose flow can end in many ways. Release 87a66d5b wrote the lines for its

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package replay
 
 // Release c1d4c9e5 wrote the files of these tests, whose lines name findings and steps. Never

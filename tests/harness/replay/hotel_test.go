@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package replay
 
 // A hotel on Redis with a bug for each shape of a finding's name, except that of a rollout. Release

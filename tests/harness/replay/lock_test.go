@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package replay
 
 // A lock on Redis with a choice of bugs. Release 8bad2db9 kept a plan for each: do not edit or

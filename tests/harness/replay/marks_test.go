@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package replay
 
 // Release 2dcb4231 kept these plans, whose comments select the rules of their runs.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package replay
 
 // A shop on MongoDB that can end a payment in many ways. Release 2dcb4231 approved its outcomes and

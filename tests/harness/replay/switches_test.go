@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package replay
 
 // Release 1858921c wrote the plans of these worlds. They list switches, which count the operations

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package replay
 
 // Release 8bad2db9 kept these plans, at least one for each faulty twin that queuetest and locktest

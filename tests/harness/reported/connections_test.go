@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package reported
 
 // Bugs with timeouts, retries and broken connections.

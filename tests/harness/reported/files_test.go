@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package reported
 
 // Bugs with files. Each program reports what it finds on its disk when it restarts.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package reported
 
 // Races, deadlocks and shutdown bugs within one process.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package reported
 
 // Bugs with locks, leases and queues in Redis and PostgreSQL.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package runtime
 
 // Bugs that need a fault while their process makes no call, or late in a connection.

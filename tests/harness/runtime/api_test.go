@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package runtime
 
 // Twins for the ways in which an outside API fails.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package runtime
 
 import (
@@ -71,7 +73,7 @@ func TestAFailedAssertionIsAViolation(t *testing.T) {
 		}
 		text := simtest.Describe(report.Failures[0].Shrink())
 		if !strings.HasPrefix(text, c.invariant) || !strings.Contains(text, "2 orders\n") || !strings.Contains(text, "\nfault ") ||
-			strings.Contains(text, "assertions_test.go:22") {
+			strings.Contains(text, "assertions_test.go:24") {
 			t.Errorf("want a violation of %q with a plan, and not at the helper's line: %s", c.invariant, text)
 		}
 		report, err = simtest.Explore(simtest.Options{Runs: simtest.NoRuns}, orders(bson.M{"_id": 1}, c.add))

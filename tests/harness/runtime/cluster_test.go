@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package runtime
 
 // Twins for the faults of clusters: cut links, splits, silent peers and losses that last.

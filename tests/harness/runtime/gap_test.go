@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package runtime
 
 // Writers allocate a position and then store their event. A projection that has advanced to a

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package runtime
 
 // A store creates its unique index on first use, and continues without it if that fails. The fixed

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package runtime
 
 import (
@@ -44,7 +46,7 @@ func withTimeout(buffer int) func(*simtest.World) {
 func TestATimeoutLeaksItsGoroutine(t *testing.T) {
 	t.Run("faulty", func(t *testing.T) {
 		text := twins.Fails(t, noLeaks, withTimeout(0))
-		for _, want := range []string{"1 goroutine [chan send]\n    leaks_test.go:33 ", "started at\n    leaks_test.go:28 "} {
+		for _, want := range []string{"1 goroutine [chan send]\n    leaks_test.go:35 ", "started at\n    leaks_test.go:30 "} {
 			if !strings.Contains(text, want) {
 				t.Errorf("no %q in %s", want, text)
 			}

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package runtime
 
 // A mirror is down for longer than the oplog window, and retries its stale resume token forever.

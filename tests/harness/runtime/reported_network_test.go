@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package runtime
 
 // Publicly reported bugs with half-open connections, reimplemented from their descriptions.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package runtime
 
 // Publicly reported shutdown bugs, reimplemented from their descriptions.

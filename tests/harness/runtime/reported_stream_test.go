@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package runtime
 
 // Publicly reported bugs in change data capture, reimplemented from their descriptions.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package runtime
 
 // Programs that rely on what MongoDB usually does, but does not guarantee.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package runtime
 
 // On shutdown a worker finishes its job, but deletes it with the context that has just been

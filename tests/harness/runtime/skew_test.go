@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package runtime
 
 // A leader computes its lease's expiry from its own clock, and other candidates compare it with

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package runtime
 
 // Bugs that need time to pass inside a program: between two operations of a goroutine, or in its

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package search
 
 // Verdicts on services that must have an effect once: which repeats are one cause, and how long a

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package search
 
 // A failure's first line names its cause, and its timeline the right process.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package search
 
 // One failure never hides another, and an entry of Options.Accept covers exactly one.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package search
 
 // Verdicts that need other OS processes: fatal errors, and runs that differ in a fresh process.

@@ -1,4 +1,4 @@
-//go:build linux || darwin
+//go:build fencepost_integration && (linux || darwin)
 
 package testmain
 

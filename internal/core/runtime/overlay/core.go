@@ -23,10 +23,12 @@ const (
 // beyondCore matches the packages of the engine and of MongoDB's drivers.
 var beyondCore = regexp.MustCompile(`^` + harness + `/engine\b|\b(mongo-driver|mongo-go-driver|mgo)\b`)
 
-// coreFlag adds the tag to the user's.
-func (b *build) coreFlag() string {
+func (b *build) coreFlag() string { return b.tagsWith(coreTag) }
+
+// tagsWith returns the flag -tags, with a tag added to the user's.
+func (b *build) tagsWith(tag string) string {
 	tags, _ := b.flag("tags")
-	return "-tags=" + strings.Join(append(strings.Fields(tags), coreTag), ",")
+	return "-tags=" + strings.Join(append(strings.Fields(tags), tag), ",")
 }
 
 // needsOnlyCore reports whether the tests, if they compile with the tag, do the same as without it.

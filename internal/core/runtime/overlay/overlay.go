@@ -72,6 +72,7 @@ func Test(ctx context.Context, arguments []string, progress io.Writer) (*exec.Cm
 	if root := b.otherRelease(); root != "" {
 		return b.testOfRelease(ctx, root, arguments, progress)
 	}
+	arguments = b.selectOwnTests(arguments)
 	if err := b.addOverlay(allPackages, progress); err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-//go:build unix
+//go:build fencepost_integration && unix
 
 package overlay
 

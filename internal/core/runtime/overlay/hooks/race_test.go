@@ -1,4 +1,4 @@
-//go:build race
+//go:build fencepost_integration && race
 
 package hooks_test
 
