@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 // Package deploys tests servicetest.Service.DeployedFrom as a user meets it: in a git repository,
 // with the test in a module of its own. The application and its tests are in testdata/shop.
 package deploys
@@ -114,7 +116,6 @@ func (s shop) holds(t *testing.T, tests ...string) {
 }
 
 func TestFirstTwins(t *testing.T) {
-	long.Only(t, "run")
 	s := newShop(t)
 	s.finds(t, mistakes[0])
 	s.passes(t, "PostgreSQL", "not-null-1", "not-null-2")

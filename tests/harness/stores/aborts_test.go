@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package stores
 
 // The fault serialization-failure gives only answers that a second session can cause.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package stores
 
 // A leader holds an advisory lock, and never checks that its session is alive. The fixed twin does

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package stores
 
 // However a process ends, the other end of each of its connections hears of it.

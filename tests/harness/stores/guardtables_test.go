@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package stores
 
 // The crash tables of Fencepost's own guards, through the public adapter. They must agree with

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package stores
 
 // Each call that a guard or the engine makes to its store hangs in turn, and arrives after an hour.

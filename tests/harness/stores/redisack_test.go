@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package stores
 
 // A worker moves each task to a list of active ones, and removes it from there when it is done.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package stores
 
 // A backend that the simulator and the search know nothing about. It shows all that a new store

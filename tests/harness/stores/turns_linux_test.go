@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package stores
 
 // What a program must not notice of the way in which PostgreSQL takes its turns.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package stores
 
 // A worker takes a lock in Redis and works on MongoDB. The faulty lock has no TTL, so it outlives a
