@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package servicetest_test
 
 // Correct programs that look faulty, and hangs that look correct. Each has its twin beside it.

@@ -1,3 +1,5 @@
+//go:build fencepost_integration
+
 package stress
 
 import (
