@@ -93,11 +93,12 @@ func (t Topic[T]) PublishAll(ctx context.Context, e *Engine, messages []Message[
 		}
 	}
 	e.process.Host.Enter(func() { ids, err = e.publisher.PublishAll(ctx, t.name, encoded) })
-	for _, id := range ids {
-		e.observePublication(ctx, t.name, id, nil)
-	}
+	// The call has failed if any batch has, so the observer sees the error first.
 	for range messages[len(ids):] {
 		e.observePublication(ctx, t.name, "", err)
+	}
+	for _, id := range ids {
+		e.observePublication(ctx, t.name, id, nil)
 	}
 	return ids, err
 }

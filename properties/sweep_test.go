@@ -53,6 +53,7 @@ func TestTheSweepKeepsEveryInvariant(t *testing.T) {
 	}
 	t.Logf("the sweep has %d runs", runs)
 	checkReach(t, s)
+	checkCrossings(t, s)
 	if mutants.closed {
 		t.Log("no mutant was hunted: that takes LONG_TESTS=mutants, and the default seed")
 		return

@@ -46,7 +46,7 @@ func (w Workload) open(ctx context.Context, p *sim.Process, options engine.Optio
 		}
 		options.Store = withCodec{options.Store, codec}
 	}
-	return p.Open(ctx, options)
+	return w.openSized(ctx, p, options)
 }
 
 // openPublisher is open for a process that only publishes.
@@ -58,7 +58,7 @@ func (w Workload) openPublisher(ctx context.Context, p *sim.Process, options eng
 		options.Store = p.Store()
 	}
 	options.Store = withCodec{options.Store, store.Codec{Encoder: (*bson.Encoder).NilMapAsEmpty}}
-	return p.Open(ctx, options)
+	return w.openSized(ctx, p, options)
 }
 
 type withCodec struct {

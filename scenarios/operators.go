@@ -47,7 +47,7 @@ func (w Workload) addOperators(world *sim.World) {
 
 // follow takes the steps from *next on.
 func (w Workload) follow(ctx context.Context, p *sim.Process, next *int, steps []step) error {
-	client, err := operate.New(operate.Options{Store: p.Store(), Host: p.Host(), CollectionPrefix: w.Prefix})
+	client, err := operate.New(operate.Options{Store: p.Store(), Host: w.hostOf(p), CollectionPrefix: w.Prefix})
 	for err == nil && *next < len(steps) {
 		if failed := steps[*next](ctx, client); failed == nil || errors.Is(failed, operate.ErrNotFound) {
 			*next++
@@ -138,7 +138,7 @@ func (w Workload) rollBack(ctx context.Context, p *sim.Process) error {
 	}
 	options := w.successorOptions()
 	options.Store = interrupted{p.Store()}
-	eng, err := p.Open(ctx, options)
+	eng, err := w.openSized(ctx, p, options)
 	if err != nil {
 		return err
 	}

@@ -247,6 +247,9 @@ func (w Workload) Run(plan faults.Plan, seed uint64, bug Bug) (*Run, error) {
 // World returns a world with the workload's processes, to be run once; watch may be nil (see
 // sim.Config). It returns an error if the plan is invalid.
 func (w Workload) World(plan faults.Plan, seed uint64, bug Bug, watch func(step int, ready []int)) (*sim.World, error) {
+	if err := w.checkSizes(); err != nil {
+		return nil, err
+	}
 	connect, err := w.Through.connector()
 	if err != nil {
 		return nil, err

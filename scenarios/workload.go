@@ -70,6 +70,9 @@ type Workload struct {
 	EventRetention   time.Duration
 	DiscoveryBatch   int
 	ReconcileBatch   int
+	// Sizes shrinks pages, batches and queues of the engines, as in {"audit-page": 2}. Package
+	// internal/protocol/sizes has the names. Default: the sizes of production.
+	Sizes map[string]int
 	// ClientTimeout limits each database command, unless it goes through the driver, whose timers
 	// are real. Default: none; in a Scenario, RecommendedTimeout.
 	ClientTimeout time.Duration

@@ -55,6 +55,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 var (
@@ -80,6 +81,7 @@ type Options struct {
 type Client struct {
 	store store.Store
 	host  host.Host
+	sizes *sizes.Table // nil in production
 	// readPoint is the injection point of its queries.
 	readPoint store.Point
 
@@ -97,7 +99,7 @@ func New(o Options) (*Client, error) {
 	}
 	prefix := cmp.Or(o.CollectionPrefix, "orionjs.pulse")
 	return &Client{
-		store: o.Store, host: o.Host, readPoint: protocol.OperatorRead, prefix: prefix,
+		store: o.Store, host: o.Host, sizes: sizes.OfHost(o.Host), readPoint: protocol.OperatorRead, prefix: prefix,
 		events: prefix + ".events", subscriptions: prefix + ".subscriptions",
 		deliveries: prefix + ".deliveries", history: prefix + ".history",
 	}, nil

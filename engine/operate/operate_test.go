@@ -15,10 +15,12 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 	"github.com/fencepost-sim/fencepost/internal/testutil/outage"
 )
 
@@ -265,7 +267,13 @@ func TestRemoveDeletesOneSubscriptionAndCanBeRepeated(t *testing.T) {
 		}}}))
 		s.fails(context.Canceled, "remove")(c.Remove(dying, outage.Ledger, request))
 		s.fails(operate.ErrRefused, "partly removed")(s.Client.Resume(ctx, outage.Ledger, request))
-		s.changes(1, 0)(s.Client.Remove(ctx, outage.Ledger, request))
+		laterBatches := 0
+		table := &sizes.Table{Small: map[string]int{string(sizes.RemoveBatch): 2}, OnCrossed: func(sizes.Name) { laterBatches++ }}
+		c = must(operate.New(operate.Options{Store: mongostore.New(s.database), Host: sizedHost{host.New(host.Options{}), table}}))
+		s.changes(1, 0)(c.Remove(ctx, outage.Ledger, request))
+		if laterBatches == 0 {
+			s.Errorf("the history fitted into one batch")
+		}
 		s.fails(operate.ErrNotFound, "no subscription")(s.Client.Remove(ctx, outage.Ledger, request))
 		events := must(s.collection("events").CountDocuments(ctx, bson.M{}))
 		if left := count(outage.Ledger.Topic); left != 0 || count(outage.Billing.Topic) != others || events != 2*outage.Orders {
@@ -273,6 +281,13 @@ func TestRemoveDeletesOneSubscriptionAndCanBeRepeated(t *testing.T) {
 		}
 	})
 }
+
+type sizedHost struct {
+	host.Host
+	table *sizes.Table
+}
+
+func (h sizedHost) Sizes() *sizes.Table { return h.table }
 
 // failingAt is a store that refuses the commands of one step.
 type failingAt struct {

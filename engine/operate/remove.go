@@ -11,6 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 const (
@@ -124,13 +125,15 @@ func (c *Client) remove(ctx context.Context, s subscription, request Request) er
 // deleteAll deletes by ID, and only what it read while the subscription existed. So a delayed
 // operator cannot touch a new group of the same name.
 func (c *Client) deleteAll(ctx context.Context, s subscription, collection string) error {
-	for {
+	limit := int64(c.sizes.Of(sizes.RemoveBatch, removeBatch))
+	for batches := 0; ; batches++ {
 		found, err := read[position](ctx, c, store.Command{
-			Collection: collection, Filter: s.match(), Projection: ascending("_id"), Limit: removeBatch,
+			Collection: collection, Filter: s.match(), Projection: ascending("_id"), Limit: limit,
 		})
 		if len(found) == 0 {
 			return err
 		}
+		c.sizes.CrossedIf(sizes.RemoveBatch, batches > 0)
 		exists, err := read[position](ctx, c, store.Command{Collection: c.subscriptions, Filter: doc("_id", s.ID)})
 		if len(exists) == 0 {
 			return err

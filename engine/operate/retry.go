@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 // retryBatch is how many deliveries share the commands of a bulk retry.
@@ -108,11 +109,13 @@ func (c *Client) RetryAll(ctx context.Context, f Filter, request Request) (r Res
 }
 
 func (c *Client) retryTopic(ctx context.Context, s subscription, f Filter, request Request, r *Result) error {
+	limit := c.sizes.Of(sizes.RetryBatch, retryBatch)
 	for after := (position{}); ; {
-		found, err := c.scan(ctx, s, f, after, retryBatch)
+		found, err := c.scan(ctx, s, f, after, limit)
 		if err != nil || len(found) == 0 {
 			return err
 		}
+		c.sizes.CrossedIf(sizes.RetryBatch, after.ID != "")
 		if after.ID == "" {
 			if err := c.warnOfRetry(ctx, s, r); err != nil {
 				return err
@@ -122,7 +125,7 @@ func (c *Client) retryTopic(ctx context.Context, s subscription, f Filter, reque
 		if err == nil {
 			err = c.retry(ctx, s, batch, request, r)
 		}
-		if err != nil || len(found) < retryBatch {
+		if err != nil || len(found) < limit {
 			return err
 		}
 		after = found[len(found)-1]

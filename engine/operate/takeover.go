@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 // A takeover stores the new group's subscription last. One that is interrupted leaves a pause in
@@ -114,9 +115,10 @@ func (c *Client) warnOfRollback(ctx context.Context, s subscription, r *Result) 
 
 // removeCopies deletes the deliveries of a group that has no subscription and has never run.
 func (c *Client) removeCopies(ctx context.Context, scope Scope, request Request, notFound error) (r Result, err error) {
+	limit := int64(c.sizes.Of(sizes.RemoveCopiesBatch, removeBatch))
 	for {
 		copies, err := c.query(ctx, store.Command{
-			Collection: c.deliveries, Filter: scope.match(is("status", statusPending)), Limit: removeBatch,
+			Collection: c.deliveries, Filter: scope.match(is("status", statusPending)), Limit: limit,
 		})
 		if len(copies) == 0 {
 			if err == nil && r.Changed == 0 {
@@ -130,6 +132,7 @@ func (c *Client) removeCopies(ctx context.Context, scope Scope, request Request,
 		if request.DryRun {
 			return Result{Changed: 1, OnlyCopies: true}, nil
 		}
+		c.sizes.CrossedIf(sizes.RemoveCopiesBatch, r.Changed > 0)
 		discard := c.commandsOf(scope.Group).DiscardCopies(lifecycle.DecodeDeliveries(copies))
 		discard.Point = protocol.RemoveHistory
 		if _, err := c.write(ctx, discard); err != nil {

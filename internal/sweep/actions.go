@@ -34,10 +34,10 @@ func (l *load) spanOf(action faults.Kind) time.Duration {
 	return 0
 }
 
-// takesActions is false for a load that calls the API at times of its own.
+// takesActions is false for a load that calls the API at times of its own, as small ones do.
 func (l *load) takesActions() bool {
 	w := l.Workload
-	return w.ReplaceAt+w.OperateAt+w.RollAt+w.LeaveAt == 0 && !w.Audit && l.lease() >= lease
+	return w.ReplaceAt+w.OperateAt+w.RollAt+w.LeaveAt == 0 && !w.Audit && l.lease() >= lease && !l.isSmall()
 }
 
 // suits reports whether an action has something to do in the load, and is safe there.

@@ -33,6 +33,9 @@ const longestDelay = time.Minute
 func (n *node) successors(j *journal.Journal) (all []*node) {
 	writes := writesIn(j)
 	visits := beforeSurge(visitsIn(j, writes), j)
+	if n.load.isSmall() {
+		n.crossed = markCrossings(visits, j)
+	}
 	parent := &finished{node: n, visited: map[site]bool{}, steps: j.Steps()}
 	if next := parent.burst(visits); next != nil {
 		all = append(all, next)
@@ -40,7 +43,7 @@ func (n *node) successors(j *journal.Journal) (all []*node) {
 	if n.aim.burst > 0 {
 		return all
 	}
-	if n.aim.landing == "" && isDelay(n.aim.kind) && !n.load.extreme {
+	if n.aim.landing == "" && isDelay(n.aim.kind) && !n.load.extreme && !n.load.isSmall() {
 		for _, l := range n.visit.landings(writes) {
 			landed := *n
 			landed.fault.Span = l.span

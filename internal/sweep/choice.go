@@ -24,10 +24,14 @@ const (
 	triesAtExtreme = 2
 	// An action that races with its step needs the right schedule too.
 	triesOfAction, triesOfRace = 1, 3
+	// The runs of small loads are long, and each size has several steps that can follow it.
+	triesAfterCrossing = 2
 )
 
 func (n *node) tries() int {
 	switch {
+	case n.load.isSmall():
+		return triesAfterCrossing
 	case n.aim.position == faults.After:
 		return triesOfRace
 	case n.aim.position != "":

@@ -104,6 +104,9 @@ func (s streak) faults() (list []faults.Fault) {
 // streaksOf returns what the load makes of a fault. An extreme one is about what a process does
 // after an error or a lost lease, so it leaves the other faults to the ordinary loads.
 func (l *load) streaksOf(fault faults.Fault) []streak {
+	if l.isSmall() && !slices.Contains(betweenTurns, fault.Kind) {
+		return nil
+	}
 	if !l.extreme {
 		return []streak{{fault, 1}}
 	}

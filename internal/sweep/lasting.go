@@ -68,8 +68,11 @@ func lastingLoads(seed uint64) (all []*load) {
 func (v *visit) isPeriodic() bool { return v.site.task == "audit" || v.site.task == "indexes" }
 
 // leavesToOthers divides the steps between the lasting loads and the short ones. The coordinator
-// belongs to both, since it also has timers.
+// belongs to both, since it also has timers. A small load takes only the steps after a crossing.
 func (l *load) leavesToOthers(v visit) bool {
+	if l.isSmall() {
+		return v.site.crossed == ""
+	}
 	if !l.lasting {
 		return v.site.task == "audit"
 	}

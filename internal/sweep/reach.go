@@ -5,6 +5,7 @@ package sweep
 import (
 	"slices"
 
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -20,6 +21,15 @@ func CommandsIn(j *journal.Journal) (all []Command) {
 		}
 	}
 	return all
+}
+
+// Crossings counts the runs that have crossed each size.
+func (s *Sweep) Crossings() map[sizes.Name]int {
+	runs := map[sizes.Name]int{}
+	for _, name := range s.crossed {
+		runs[name]++
+	}
+	return runs
 }
 
 // Faulted returns the commands at which some run has a fault. Actions do not count.

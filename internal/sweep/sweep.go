@@ -7,13 +7,15 @@
 // delay just after another write (aims.go). Of the many runs that could try one fault at one step,
 // it takes the few that differ most (choice.go). Half of the workloads have the smallest limits,
 // and their faults repeat (extremes.go). Some runs get several faults close together (bursts.go).
-// Some workloads last until the engine's periodic work is due (lasting.go).
+// Some workloads last until the engine's periodic work is due (lasting.go), and some have tiny
+// pages, batches and queues (small.go).
 package sweep
 
 import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -26,6 +28,11 @@ type Sweep struct {
 	tried map[aim]*coverage
 	// waiting has the faults in the loads, which compete with those in the runs with an action.
 	waiting []*node
+	// small has the small loads until the others have ended. Mutants are tried on a sample of each
+	// round, so in a shared round a change of either kind of load would shift the other's sample.
+	small []*node
+	// crossed has each size once for each run that has crossed it.
+	crossed []sizes.Name
 }
 
 // A node is one run of a sweep: a load, or another node with one more fault.
@@ -38,6 +45,8 @@ type node struct {
 	aim   aim
 	// expected has the landings in the parent's run, which a late command's will resemble.
 	expected []landing
+	// crossed lists the sizes that the node's run has crossed, once that has ended.
+	crossed []sizes.Name
 }
 
 // finished is a node with what its run has shown.
@@ -58,11 +67,19 @@ func (n *node) asCase() explore.Case {
 
 // New returns a sweep before its first round.
 func New(seed uint64) *Sweep {
-	s := &Sweep{tried: map[aim]*coverage{}}
-	for _, l := range loadsOf(seed) {
-		s.next = append(s.next, &node{load: l})
+	return &Sweep{tried: map[aim]*coverage{}, next: nodesOf(loadsOf(seed)), small: nodesOf(smallLoads(seed))}
+}
+
+// NewSmall returns only the last rounds of a sweep, which have small sizes.
+func NewSmall(seed uint64) *Sweep {
+	return &Sweep{tried: map[aim]*coverage{}, next: nodesOf(smallLoads(seed))}
+}
+
+func nodesOf(loads []*load) (all []*node) {
+	for _, l := range loads {
+		all = append(all, &node{load: l})
 	}
-	return s
+	return all
 }
 
 // Cases returns those of the next round, and none after the last.
@@ -87,7 +104,14 @@ func (s *Sweep) Round(run func(i int) (*journal.Journal, error)) error {
 		j.Recycle()
 		return nil
 	})
+	for _, n := range s.next {
+		s.crossed = append(s.crossed, n.crossed...)
+	}
 	s.next = s.choose(s.due(slices.Concat(candidates...)))
+	if len(s.next) == 0 {
+		s.next = s.small
+		s.small = nil
+	}
 	return err
 }
 

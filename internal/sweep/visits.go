@@ -13,13 +13,15 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // A step is a point of the protocol, as one kind of task reaches it.
 type step struct {
 	task, point, command string
-	batch                bool // it writes several documents
+	batch                bool       // it writes several documents
+	crossed              sizes.Name // the size that the task has just crossed, in a small load
 }
 
 // A site approximates a path through the engine's code.

@@ -76,7 +76,7 @@ var ofDiscovery = []Mutant{
 			Publishers: 2, DiscoveryBatch: 1, Topics: []scenarios.TopicLoad{{Events: 12, Options: unordered}},
 		},
 		Faults: []faults.Fault{inject(faults.VisibilityGap, protocol.Publish, 15, 2*time.Second)},
-		Source: []Rewrite{{`more = len(page) == f.IndexPage`, `more = false`}},
+		Source: []Rewrite{{`more = len(page) == pageSize`, `more = false`}},
 	},
 	{
 		Name: "refused-and-remembered", What: "the fast path remembers an event whose delivery was refused", Caught: "I1",

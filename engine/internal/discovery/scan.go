@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 // Scan is a query for the events after From and all marked events, by position, and its result.
@@ -28,7 +30,7 @@ func (s *Scan) Empty() bool { return len(s.fresh)+len(s.stragglers) == 0 }
 // BeginScan starts at the frontier, or at the cursor if a rescan may be needed and is cheap.
 func (f *Feed) BeginScan(now time.Duration, clock *Clock) Scan {
 	s := Scan{From: f.Frontier(), frontier: f.Frontier(), Began: now, AsOf: clock.Time, Horizon: clock.Horizon()}
-	if len(f.Seen) <= min(FewSeen, f.Page/2) && f.needsRescan(now, true) {
+	if len(f.Seen) <= min(f.Sizes.Of(sizes.SeenEvents, FewSeen), f.Page/2) && f.needsRescan(now, true) {
 		s.From, s.rescanned, f.noticed = f.Cursor, true, nil
 	}
 	return s

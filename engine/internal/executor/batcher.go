@@ -6,6 +6,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/internal/process"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 const (
@@ -36,7 +37,7 @@ type batch[R any] struct {
 // means that other workers may be about to join. linger, if not nil, can keep a new batch open for
 // longer.
 func (b *batcher[R]) do(p *process.Process, request R, busy bool, linger func(), send func([]R)) {
-	if joined := b.open; joined != nil && len(joined.requests) < maxBatch {
+	if joined := b.open; joined != nil && p.Sizes.HasRoom(sizes.WorkerBatch, maxBatch, len(joined.requests)) {
 		if joined.requests = append(joined.requests, request); len(joined.requests) == joined.wanted {
 			joined.full.Broadcast()
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/process"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 // completer ends the deliveries of successful attempts in batches, while workers go on with other
@@ -40,7 +41,7 @@ func (e *Executor) completeQueued() {
 		queue := e.completer.queue
 		e.completer.queue = nil
 		_ = e.Supervise(func() (failures error) {
-			for batch := range slices.Chunk(queue, maxBatch) {
+			for batch := range sizes.Chunk(e.Sizes, sizes.CompletionBatch, maxBatch, queue) {
 				failures = errors.Join(failures, e.completeBatch(batch))
 			}
 			return failures

@@ -9,6 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 // While an ordered topic has a backlog and quick handlers, its worker prefetches the next
@@ -51,7 +52,7 @@ func (x *execution) window() *prefetch { return &x.stateOf(x.topic).prefetch }
 
 // mayPrefetch is false after a slow handler, and while the completer cannot keep up.
 func (x *execution) mayPrefetch() bool {
-	return x.Now() < x.window().expires && len(x.topic.Completing) < maxBatch
+	return x.Now() < x.window().expires && x.Sizes.HasRoom(sizes.CompletionQueue, maxBatch, len(x.topic.Completing))
 }
 
 // canHandOff reports whether the worker would claim a prefetched attempt right after x succeeds.
@@ -99,7 +100,7 @@ func (e *Executor) claimPrefetched(previous *execution) (*execution, error) {
 func (e *Executor) fillWindow(topic *subscription.Topic, p *prefetch) error {
 	p.expires = e.prefetchExpiry()
 	query := e.Commands.Heads(protocol.OrderHead, topic.Name, topic.Completing)
-	query.Limit = int64(min(2*p.streak, maxPrefetch))
+	query.Limit = int64(e.Sizes.Clamp(sizes.PrefetchWindow, maxPrefetch, 2*p.streak))
 	first, err := e.Run(e.Context, query)
 	if err != nil || len(first.Documents) < 2 {
 		p.streak = 0

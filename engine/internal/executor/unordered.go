@@ -11,6 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/process"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 // Workers that are free at the same time claim together: one update leases an attempt for each of
@@ -131,7 +132,10 @@ func (e *Executor) scanCandidates(topic *subscription.Topic, q *claimQueue, batc
 	if q.contended { // buffer enough to skip past other processes
 		size, q.contended = e.Workers, false
 	}
-	reply, err := e.Run(e.Context, e.Commands.Candidates(topic.Name, min(candidateBatches*size, maxCandidates)))
+	// A worker without a candidate concludes that nothing is due, so the page covers the batch.
+	limit := max(batch, e.Sizes.Of(sizes.CandidatePage, min(candidateBatches*size, maxCandidates)))
+	reply, err := e.Run(e.Context, e.Commands.Candidates(topic.Name, limit))
+	e.Sizes.CrossedIf(sizes.CandidatePage, len(reply.Documents) == limit)
 	// A concurrent scan may have refilled the buffer, and this result may include attempts claimed
 	// since.
 	if err == nil && len(q.candidates) < batch {

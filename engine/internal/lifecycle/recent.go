@@ -1,12 +1,11 @@
 package lifecycle
 
 import (
-	"slices"
-
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 // A crash leaves a delivery incomplete right after it was created, or after one of its attempts has
@@ -17,7 +16,7 @@ const topicsPerSort = 100
 
 // RecentChanges are the queries for the newest pending deliveries, and for the attempts that have
 // failed and succeeded last. Each finds up to limit.
-func (c *Commands) RecentChanges(topics []string, limit int) []store.Command {
+func (c *Commands) RecentChanges(topics []string, limit int, table *sizes.Table) []store.Command {
 	latest := func(collection, index, by string, filter ...bson.E) store.Command {
 		return store.Command{
 			Point: protocol.ReconcileAttempts, Kind: store.Find, Collection: collection, Hint: index,
@@ -30,7 +29,7 @@ func (c *Commands) RecentChanges(topics []string, limit int) []store.Command {
 	}
 	// No index has the end of attempts, but they are claimed in the order of their due dates. Only
 	// a skipped one ends before it is due.
-	for some := range slices.Chunk(topics, topicsPerSort) {
+	for some := range sizes.Chunk(table, sizes.RecentTopics, topicsPerSort, topics) {
 		queries = append(queries,
 			latest(c.History, IndexDue, "nextAttemptAt", in("topic", some), is("status", Error), reached("nextAttemptAt")),
 			latest(c.History, IndexDue, "nextAttemptAt", in("topic", some), is("status", Success)))

@@ -52,7 +52,7 @@ func (m *Maintenance) Pass(ctx context.Context, pending []lifecycle.Delivery) (m
 	if !resumed {
 		m.round.scanned, m.round.topics = m.round.topics, len(m.topics.Subscribed())
 	}
-	found, err := m.reconcile(ctx, m.round.advance(pending, m.ReconcileBatch, m.Host.NewID))
+	found, err := m.reconcile(ctx, m.round.advance(pending, m.pageSize(), m.Host.NewID))
 	m.Report(err)
 	if found.partial = found.partial || resumed; found.partial {
 		recent, err := m.repairRecent(ctx)

@@ -5,11 +5,12 @@ import (
 	"errors"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 // reapAll reaps up to a batch of attempts. A crashed process can leave hundreds of expired leases.
 func (m *Maintenance) reapAll(ctx context.Context) (reaped bool, err error) {
-	for range m.ReconcileBatch {
+	for count := 0; m.Sizes.HasRoom(sizes.ReapBatch, m.ReconcileBatch, count); count++ {
 		more, err := m.reap(ctx)
 		if reaped = reaped || more; err != nil || !more {
 			return reaped, err
@@ -46,15 +47,17 @@ func (m *Maintenance) reap(ctx context.Context) (reaped bool, err error) {
 // one if it is paused between its read and its write. It never runs, since a worker checks the
 // delivery first. But in an ordered topic no worker would claim it, and it would stay for ever.
 func (m *Maintenance) sweepLeftovers(ctx context.Context) error {
-	reply, err := m.Run(ctx, m.Commands.OverdueAttempts(m.topics.Filter, m.sweptTo, m.ReconcileBatch))
+	limit := m.Sizes.Of(sizes.LeftoverPage, m.ReconcileBatch)
+	reply, err := m.Run(ctx, m.Commands.OverdueAttempts(m.topics.Filter, m.sweptTo, limit))
 	if err != nil {
 		return err
 	}
 	overdue := lifecycle.DecodeAttempts(reply.Documents)
+	m.Sizes.CrossedIf(sizes.LeftoverPage, m.sweptTo != "" && len(overdue) > 0)
 	if m.sweptTo = ""; len(overdue) == 0 {
 		return nil
 	}
-	if len(overdue) == m.ReconcileBatch {
+	if len(overdue) == limit {
 		m.sweptTo = overdue[len(overdue)-1].ID
 	}
 	if reply, err = m.Run(ctx, m.Commands.DeliveriesOfOverdue(overdue)); err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 // A full scan of the pending deliveries takes a poll for every few hundred, most of which only
@@ -19,11 +20,13 @@ const recentPages = 20
 func (m *Maintenance) repairRecent(ctx context.Context) (found findings, err error) {
 	var changes []lifecycle.Attempt // or deliveries, which have no DeliveryID
 	topics := lifecycle.Map(m.topics.Subscribed(), func(topic *subscription.Topic) string { return topic.Name })
-	for _, query := range m.Commands.RecentChanges(topics, recentPages*m.ReconcileBatch) {
+	limit := m.Sizes.Of(sizes.RecentChanges, recentPages*m.ReconcileBatch)
+	for _, query := range m.Commands.RecentChanges(topics, limit, m.Sizes) {
 		reply, err := m.Run(ctx, query)
 		if err != nil {
 			return found, err
 		}
+		m.Sizes.CrossedIf(sizes.RecentChanges, len(reply.Documents) == limit)
 		changes = append(changes, lifecycle.DecodeAttempts(reply.Documents)...)
 	}
 	var changed, overdue []string

@@ -11,6 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 const (
@@ -25,7 +26,7 @@ const (
 // process. Otherwise reconciliation would reach them only after the whole backlog.
 func (m *Maintenance) QueueRepair(deliveries ...string) {
 	for _, id := range deliveries {
-		if len(m.repairQueue) < maxQueuedRepairs && !slices.Contains(m.repairQueue, id) {
+		if m.Sizes.HasRoom(sizes.RepairQueue, maxQueuedRepairs, len(m.repairQueue)) && !slices.Contains(m.repairQueue, id) {
 			m.repairQueue = append(m.repairQueue, id)
 		}
 	}
@@ -33,7 +34,7 @@ func (m *Maintenance) QueueRepair(deliveries ...string) {
 
 // QueueRepairIfRoom is QueueRepair for deliveries that may not exist. It leaves room for others.
 func (m *Maintenance) QueueRepairIfRoom(deliveries ...string) {
-	if len(m.repairQueue) < maxQueuedRepairs/2 {
+	if len(m.repairQueue) < m.Sizes.Of(sizes.RepairQueue, maxQueuedRepairs)/2 {
 		m.QueueRepair(deliveries...)
 	}
 }
@@ -68,8 +69,10 @@ func (r *round) advance(page []lifecycle.Delivery, limit int, newID func() strin
 
 // NextPage selects the pending deliveries that the next Pass needs.
 func (m *Maintenance) NextPage() lifecycle.PendingPage {
-	return lifecycle.PendingPage{Topics: m.topics.Filter, After: m.round.after, Limit: m.ReconcileBatch}
+	return lifecycle.PendingPage{Topics: m.topics.Filter, After: m.round.after, Limit: m.pageSize()}
 }
+
+func (m *Maintenance) pageSize() int { return m.Sizes.Of(sizes.ReconcilePage, m.ReconcileBatch) }
 
 // findings summarizes some pending deliveries and their attempts.
 type findings struct {
@@ -98,7 +101,7 @@ func (m *Maintenance) reconcile(ctx context.Context, page []lifecycle.Delivery) 
 		if m.round.after == "" {
 			return all, err
 		}
-		if pages == pagesPerPass {
+		if !m.Sizes.HasRoom(sizes.ReconcilePass, pagesPerPass, pages) {
 			if m.round.after > m.round.until { // new events can arrive faster than the scan advances
 				m.round.after = ""
 			}
@@ -108,13 +111,14 @@ func (m *Maintenance) reconcile(ctx context.Context, page []lifecycle.Delivery) 
 		if scanErr != nil {
 			return all, errors.Join(err, scanErr)
 		}
-		page = m.round.advance(lifecycle.DecodeDeliveries(reply.Documents), m.ReconcileBatch, m.Host.NewID)
+		page = m.round.advance(lifecycle.DecodeDeliveries(reply.Documents), m.pageSize(), m.Host.NewID)
+		m.Sizes.CrossedIf(sizes.ReconcilePage, len(page) > 0)
 	}
 }
 
 // repairQueued repairs deliveries from the repair queue, at most pagesPerPass pages of them.
 func (m *Maintenance) repairQueued(ctx context.Context) (found findings, err error) {
-	ids := m.repairQueue[:min(len(m.repairQueue), pagesPerPass*m.ReconcileBatch)]
+	ids := m.repairQueue[:m.Sizes.Clamp(sizes.RepairBatch, pagesPerPass*m.ReconcileBatch, len(m.repairQueue))]
 	if len(ids) == 0 {
 		return found, nil
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/process"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 // queuedBatches bounds the queue. A delivery takes about 200 bytes, and stays queued for about 10
@@ -83,7 +84,7 @@ func (r *Retention) mayExpire(delivery lifecycle.Delivery) bool {
 func (r *Retention) enqueue(topic *subscription.Topic, delivery lifecycle.Delivery) {
 	switch {
 	case r.keepsForever(topic):
-	case len(r.queue) < queuedBatches*r.DiscoveryBatch:
+	case r.Sizes.HasRoom(sizes.ExpiryQueue, queuedBatches*r.DiscoveryBatch, len(r.queue)):
 		r.queue = append(r.queue, delivery)
 	default:
 		r.scanNeeded, r.scanWithCursor = true, true
@@ -126,13 +127,15 @@ func (r *Retention) scan(ctx context.Context, abandoned bool) (more bool, err er
 		return false, nil
 	}
 	first := r.scannedTo == ""
-	reply, err := r.Run(ctx, r.Commands.DeliveriesWithoutExpiry(subscription.FilterOf(topics), r.scannedTo, abandoned, r.ReconcileBatch))
+	limit := r.Sizes.Of(sizes.ExpiryPage, r.ReconcileBatch)
+	reply, err := r.Run(ctx, r.Commands.DeliveriesWithoutExpiry(subscription.FilterOf(topics), r.scannedTo, abandoned, limit))
 	if err != nil {
 		r.scanNeeded = true
 		return false, err
 	}
 	page := lifecycle.DecodeDeliveries(reply.Documents)
-	full := len(page) == r.ReconcileBatch
+	r.Sizes.CrossedIf(sizes.ExpiryPage, !first && len(page) > 0)
+	full := len(page) == limit
 	if r.scannedTo = ""; full {
 		r.scannedTo = page[len(page)-1].ID
 	}
@@ -169,7 +172,7 @@ func (r *Retention) expire(ctx context.Context, deliveries []lifecycle.Delivery)
 	deliveries = slices.DeleteFunc(slices.Clone(deliveries), func(delivery lifecycle.Delivery) bool {
 		return r.keepsForever(r.topics.Find(delivery.Topic))
 	})
-	for batch := range slices.Chunk(deliveries, r.DiscoveryBatch) {
+	for batch := range sizes.Chunk(r.Sizes, sizes.ExpiryBatch, r.DiscoveryBatch, deliveries) {
 		_, err := r.Run(ctx, r.Commands.ExpireAttempts(lifecycle.Map(batch, r.expiryOf)))
 		if err == nil {
 			_, err = r.Run(ctx, r.Commands.ExpireDeliveries(lifecycle.Map(batch, r.expiryOf)))

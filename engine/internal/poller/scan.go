@@ -10,6 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 // scan is one query for the new events of several topics. Its slices are parallel to query.Topics.
@@ -25,7 +26,7 @@ type scan struct {
 func (p *Poller) beginScan(topics []*subscription.Topic, legacy, fastPath bool) *scan {
 	s := &scan{topics: topics, results: make([]discovery.Scan, len(topics)), fastPath: fastPath}
 	s.query = lifecycle.Scan{
-		Legacy: legacy, Topics: make([]lifecycle.TopicScan, len(topics)), Limit: p.DiscoveryBatch,
+		Legacy: legacy, Topics: make([]lifecycle.TopicScan, len(topics)), Limit: p.topics.ScanPage(),
 		WithData: fastPath && slices.ContainsFunc(topics, func(topic *subscription.Topic) bool { return topic.Unordered }),
 	}
 	for i, topic := range topics {
@@ -62,7 +63,7 @@ func (p *Poller) endScan(s *scan, found []lifecycle.Event) (err error) {
 		if found, err = p.scanEachTopic(s.query); err != nil {
 			return err
 		}
-		limit = p.DiscoveryBatch
+		limit = p.topics.ScanPage()
 	}
 	for i, topic := range s.topics {
 		own, probe := found, s.query.Topics[i].Probe
@@ -70,7 +71,9 @@ func (p *Poller) endScan(s *scan, found []lifecycle.Event) (err error) {
 			own = slices.DeleteFunc(slices.Clone(found), func(event lifecycle.Event) bool { return event.Topic != topic.Name })
 		}
 		if !probe {
-			topic.Feed(s.query.Legacy).EndScan(&s.results[i], own, len(own) == limit)
+			feed := topic.Feed(s.query.Legacy)
+			p.Sizes.CrossedIf(sizes.ScanPage, feed.Backlog && len(feed.Seen) >= feed.Page && len(own) > 0)
+			feed.EndScan(&s.results[i], own, len(own) == limit)
 		}
 		if !s.query.Legacy {
 			p.updateQuiet(topic, s.results[i], probe, len(own) == 0)
@@ -83,8 +86,8 @@ func (p *Poller) endScan(s *scan, found []lifecycle.Event) (err error) {
 const topicsPerCommand = 50
 
 func (p *Poller) scanEachTopic(query lifecycle.Scan) (events []lifecycle.Event, err error) {
-	for topics := range slices.Chunk(query.Topics, topicsPerCommand) {
-		found, err := p.readEvents(p.Commands.ScanEachTopic(query.Legacy, topics, p.DiscoveryBatch), p.clock.Time)
+	for topics := range sizes.Chunk(p.Sizes, sizes.ScanTopics, topicsPerCommand, query.Topics) {
+		found, err := p.readEvents(p.Commands.ScanEachTopic(query.Legacy, topics, p.topics.ScanPage()), p.clock.Time)
 		if err != nil {
 			return nil, err
 		}

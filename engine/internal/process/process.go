@@ -21,6 +21,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 // Package engine exports and documents these errors.
@@ -52,6 +53,7 @@ type Config struct {
 type Process struct {
 	Config
 	Commands *lifecycle.Commands
+	Sizes    *sizes.Table // nil in production
 
 	// Context is for database calls. It is cancelled when Close stops waiting.
 	Context context.Context
@@ -80,6 +82,7 @@ func New(config Config) *Process {
 	p := &Process{
 		Config:         config,
 		Commands:       lifecycle.NewCommands(config.CollectionPrefix, config.Group, config.LockTimeout),
+		Sizes:          sizes.OfHost(config.Host),
 		taskEnded:      config.Host.NewSignal(),
 		Indexes:        noKeeper{},
 		RenamedIndexes: map[string]bool{},

@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/process"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 // Limits of one command. A server takes messages of up to 48 MB.
@@ -26,7 +27,8 @@ func (p *Publisher) PublishAll(ctx context.Context, topic string, messages []Mes
 		return nil, process.ErrClosed
 	}
 	for len(messages) > 0 {
-		count := batchLength(messages)
+		count := p.Sizes.Of(sizes.PublishBatch, batchLength(messages))
+		p.Sizes.CrossedIf(sizes.PublishBatch, len(ids) > 0)
 		stored, err := p.publishBatch(ctx, topic, messages[:count])
 		if err != nil {
 			return ids, err

@@ -15,6 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/process"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 // A group that replaces another gets exactly the events that the other has not finished. Once the
@@ -119,12 +120,14 @@ func (h *handover) discardStale(ctx context.Context) error {
 
 // eachPendingPage visits a group's pending deliveries of the topic.
 func (h *handover) eachPendingPage(ctx context.Context, of *lifecycle.Commands, visit func([]lifecycle.Delivery) error) error {
-	page := lifecycle.PendingPage{Topics: lifecycle.NewTopics([]string{h.topic}), Limit: h.DiscoveryBatch}
+	limit := h.Sizes.Of(sizes.TakeoverPendingPage, h.DiscoveryBatch)
+	page := lifecycle.PendingPage{Topics: lifecycle.NewTopics([]string{h.topic}), Limit: limit}
 	for {
 		found, err := h.read(ctx, of.PendingDeliveries(page))
 		if len(found) == 0 {
 			return err
 		}
+		h.Sizes.CrossedIf(sizes.TakeoverPendingPage, page.After != "")
 		pending := lifecycle.DecodeDeliveries(found)
 		page.After = pending[len(pending)-1].EventID
 		if err := visit(pending); err != nil || len(found) < page.Limit {
@@ -314,11 +317,13 @@ func (h *handover) store(ctx context.Context, deliveries []lifecycle.Delivery) e
 // finishedAfterCursor lists the events after a cursor that the old group has finished.
 // Discovery skips them.
 func (h *handover) finishedAfterCursor(ctx context.Context, legacy bool) (finished []lifecycle.Position, err error) {
-	for after, limit := h.cursor(legacy), indexPages*h.DiscoveryBatch; ; {
+	limit := h.Sizes.Of(sizes.TakeoverEventPage, indexPages*h.DiscoveryBatch)
+	for after := h.cursor(legacy); ; {
 		found, err := h.read(ctx, h.commands.EventsAfter(legacy, h.topic, after, limit))
 		if len(found) == 0 {
 			return finished, err
 		}
+		h.Sizes.CrossedIf(sizes.TakeoverEventPage, after != h.cursor(legacy))
 		events := lifecycle.DecodeEvents(found)
 		done, err := h.finishedAmong(ctx, lifecycle.Map(events, func(event lifecycle.Event) string { return event.ID }))
 		for _, event := range events {

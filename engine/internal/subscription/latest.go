@@ -11,6 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/publisher"
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 // A group that starts at Latest gets the events that become visible after its start. The newest
@@ -66,9 +67,11 @@ func (r *Registry) confirmStamps(ctx context.Context, topic string) (bson.Timest
 	}
 	var start *bson.Timestamp // later events are new to the group
 	var clock discovery.Clock // kept across pages, or rival subscribers would restamp for ever
+	limit := r.Sizes.Of(sizes.ConfirmPage, confirmPage)
 	for {
 		sent := r.Now()
-		reply, err := r.Run(ctx, r.Commands.EventsToConfirm(topic, start, confirmPage))
+		reply, err := r.Run(ctx, r.Commands.EventsToConfirm(topic, start, limit))
+		r.Sizes.CrossedIf(sizes.ConfirmPage, start != nil && len(reply.Documents) == limit)
 		if err == nil {
 			clock.Observe(reply.Time, sent, r.Now())
 			err = discovery.ConfirmStamps(stamper, lifecycle.DecodeEvents(reply.Documents), &clock)
@@ -76,7 +79,7 @@ func (r *Registry) confirmStamps(ctx context.Context, topic string) (bson.Timest
 		start = cmp.Or(start, &reply.Time)
 		switch {
 		case errors.Is(err, discovery.ErrRestamped): // by another process, which will confirm them
-		case err != nil || len(reply.Documents) < confirmPage:
+		case err != nil || len(reply.Documents) < limit:
 			return reply.Time, err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/process"
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 // Registry holds the topics of a process.
@@ -57,6 +58,9 @@ func (r *Registry) Rotated(rotation *Rotation) []*Topic {
 	first := int(*rotation) % len(topics)
 	return append(topics[first:len(topics):len(topics)], topics[:first]...)
 }
+
+// ScanPage is how many events a scan returns.
+func (r *Registry) ScanPage() int { return r.Sizes.Of(sizes.ScanPage, r.DiscoveryBatch) }
 
 // indexPages is how many discovery batches a rescan reads at once. It reads only index keys.
 const indexPages = 10
@@ -126,8 +130,8 @@ func (r *Registry) activate(topic *Topic, stored lifecycle.Subscription) {
 	topic.Audited = stored.Audited
 	for _, feed := range []*discovery.Feed{&topic.Stamped, &topic.Legacy} {
 		feed.Config = discovery.Config{
-			Ordered: !topic.Unordered, Page: r.DiscoveryBatch, IndexPage: indexPages * r.DiscoveryBatch,
-			Poll: r.PollInterval, LegacyWindow: r.LegacyWindow,
+			Ordered: !topic.Unordered, Page: r.ScanPage(), IndexPage: indexPages * r.DiscoveryBatch,
+			Poll: r.PollInterval, LegacyWindow: r.LegacyWindow, Sizes: r.Sizes,
 		}
 		feed.SetCursor(stored.CursorOf(feed))
 		feed.Backlog = true // until the first scan

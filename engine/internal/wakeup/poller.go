@@ -10,6 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 // maxTimers bounds how many retries have a timer. Polling finds the others.
@@ -23,6 +24,7 @@ type Poller struct {
 	Announced []Announcement
 
 	host    host.Host
+	sizes   *sizes.Table
 	signal  host.Signal
 	workers *Workers
 	timers  []timer // ascending
@@ -42,7 +44,7 @@ type timer struct {
 
 // NewPoller returns hints whose timers wake the workers. The caller holds the turn.
 func NewPoller(h host.Host, workers *Workers) *Poller {
-	return &Poller{host: h, signal: h.NewSignal(), workers: workers}
+	return &Poller{host: h, sizes: sizes.OfHost(h), signal: h.NewSignal(), workers: workers}
 }
 
 // Wait waits for a hint or an interrupt, for at most the timeout.
@@ -73,7 +75,7 @@ func (p *Poller) Flush() {
 // DropSeen drops the announcements of events that the last pass has seen. If there are many, it
 // keeps them all: another scan is cheaper than checking each.
 func (p *Poller) DropSeen() {
-	if len(p.Announced) > discovery.FewSeen {
+	if p.sizes.Exceeds(sizes.Announcements, discovery.FewSeen, len(p.Announced)) {
 		return
 	}
 	p.Announced = slices.DeleteFunc(p.Announced, func(a Announcement) bool {
@@ -87,7 +89,7 @@ func (p *Poller) RetryDueIn(delay time.Duration, topic *subscription.Topic) {
 	due := timer{p.host.Monotonic() + delay, topic}
 	at, _ := slices.BinarySearchFunc(p.timers, due, func(a, b timer) int { return cmp.Compare(a.at, b.at) })
 	p.timers = slices.Insert(p.timers, at, due)
-	p.timers = p.timers[:min(len(p.timers), maxTimers)]
+	p.timers = p.timers[:p.sizes.Clamp(sizes.RetryTimers, maxTimers, len(p.timers))]
 	if at == 0 {
 		p.signal.Broadcast()
 	}

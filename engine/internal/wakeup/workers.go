@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 const (
@@ -27,6 +28,8 @@ const (
 
 // Workers decides when an idle worker tries to claim.
 type Workers struct {
+	Sizes *sizes.Table // nil in production
+
 	signal host.Signal
 	idle   int
 	offers []*Offer
@@ -98,7 +101,8 @@ func (w *Workers) Claimable(topic *subscription.Topic, attempts int) {
 	w.wakeups += attempts
 	switch {
 	case topic.Unordered:
-		room := maxKnown - len(w.known)
+		room := w.Sizes.Of(sizes.KnownAttempts, maxKnown) - len(w.known)
+		w.Sizes.CrossedIf(sizes.KnownAttempts, attempts > room)
 		w.maybe = w.maybe || attempts > room
 		w.known = append(w.known, slices.Repeat([]*subscription.Topic{topic}, min(attempts, room))...)
 		w.signal.Broadcast()

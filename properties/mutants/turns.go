@@ -1,0 +1,62 @@
+package mutants
+
+import (
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+func sizeOfOne(names ...sizes.Name) map[string]int {
+	small := map[string]int{}
+	for _, name := range names {
+		small[string(name)] = 1
+	}
+	return small
+}
+
+// ofLaterTurns are bugs that spare the first page or batch of a loop.
+var ofLaterTurns = []Mutant{
+	{
+		Name: "later-batch-fails-silently", What: "PublishAll returns only the error of its first batch", Caught: "I18",
+		Workload: scenarios.Workload{
+			Sizes: sizeOfOne(sizes.PublishBatch), TransactionFor: time.Second,
+			Topics: []scenarios.TopicLoad{{Events: 2, Together: 2}},
+		},
+		Faults: []faults.Fault{inject(faults.LoseCall, protocol.Publish, 2, 0)},
+		Source: []Rewrite{{
+			`stored, err := p.publishBatch(ctx, topic, messages[:count])`,
+			`stored, err := p.publishBatch(ctx, topic, messages[:count]); if len(ids) > 0 { err = nil }`,
+		}},
+	},
+	{
+		Name: "later-page-runs-again", What: "a takeover skips only the first page of finished events", Caught: "I11",
+		Workload: scenarios.Workload{
+			Sizes: sizeOfOne(sizes.TakeoverEventPage), ReplaceAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 3}},
+		},
+		Source: []Rewrite{{`h.Sizes.CrossedIf(sizes.TakeoverEventPage, after != h.cursor(legacy))`, `if after != h.cursor(legacy) { return finished, nil }`}},
+	},
+	{
+		Name: "later-page-not-copied", What: "a takeover copies only the first page of pending deliveries", Caught: "I1",
+		Workload: scenarios.Workload{
+			Sizes: sizeOfOne(sizes.TakeoverPendingPage), ReplaceAt: 15 * time.Second,
+			Topics: []scenarios.TopicLoad{{Events: 3, Delay: time.Minute, DelayAll: true}},
+		},
+		Source: []Rewrite{{`h.Sizes.CrossedIf(sizes.TakeoverPendingPage, page.After != "")`, `if page.After != "" { return nil }`}},
+	},
+	{
+		Name: "later-page-not-audited", What: "the audit passes its later pages without checking them", Caught: "I1",
+		Workload: scenarios.Workload{
+			Sizes: sizeOfOne(sizes.AuditPage), Publishers: 2, PublishAt: 10 * time.Second,
+			Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}},
+		},
+		Faults: []faults.Fault{
+			inject(faults.VisibilityGap, protocol.Publish, 3, 20*time.Second),
+			inject(faults.Crash, protocol.EventRestamp, 1, time.Second),
+			{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All},
+		},
+		Source: []Rewrite{{`if complete, err := a.deliverMissed(page);`, `if isLaterPage { page = nil }; if complete, err := a.deliverMissed(page);`}},
+	},
+}

@@ -1,0 +1,66 @@
+package scenarios
+
+// How a workload's Sizes reach its engines and operators.
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/host"
+	coreworld "github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
+	"github.com/fencepost-sim/fencepost/sim"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// simulatedHost is all that an engine uses of a simulated process's host.
+type simulatedHost interface {
+	host.Host
+	observe.Observer
+	observe.Tracker
+}
+
+type sizedHost struct {
+	simulatedHost
+	table *sizes.Table
+}
+
+func (h sizedHost) Sizes() *sizes.Table { return h.table }
+
+// hostOf returns the process's host. Only a workload with Sizes has their crossings in its journal.
+func (w Workload) hostOf(p *sim.Process) host.Host {
+	if len(w.Sizes) == 0 {
+		return p.Host()
+	}
+	world := coreworld.Of(p.World())
+	record := func(name sizes.Name) {
+		if !world.InTask() {
+			return
+		}
+		world.RecordTask(journal.Remarked, world.Current(), &journal.Remark{Text: sizes.Remark, Detail: string(name)})
+	}
+	return sizedHost{p.Host().(simulatedHost), &sizes.Table{Small: w.Sizes, OnCrossed: record}}
+}
+
+// openSized is p.Open with the workload's Sizes.
+func (w Workload) openSized(ctx context.Context, p *sim.Process, options engine.Options) (*engine.Engine, error) {
+	options = p.Options(options)
+	options.Host = w.hostOf(p)
+	return engine.Open(ctx, options)
+}
+
+func (w Workload) checkSizes() error {
+	for _, name := range slices.Sorted(maps.Keys(w.Sizes)) {
+		if !slices.Contains(sizes.Names(), sizes.Name(name)) {
+			return fmt.Errorf("scenarios: workload: unknown size %q; must be one of %v", name, sizes.Names())
+		}
+		if w.Sizes[name] < 1 {
+			return fmt.Errorf("scenarios: workload: size %q is %d; it must be positive", name, w.Sizes[name])
+		}
+	}
+	return nil
+}
