@@ -22,7 +22,7 @@ func ViolationOf(record runner.Record, headline, story string) Violation {
 		Test: record.TestName, Invariant: v.Property, Message: redact.Text(v.What), Step: v.Step, Time: v.Time,
 		Seed: &record.Seed, Plan: strings.FieldsFunc(record.Plan, func(r rune) bool { return r == '\n' }),
 		Locations: foldersToRoot().locationsOf(record.Locations()), Window: windowCalls(record),
-		Finding: record.Finding, found: &record.Cause, isWorded: true,
+		Finding: record.Finding, Class: record.Class, IsMinor: record.IsMinor, found: &record.Cause, isWorded: true,
 	}
 }
 

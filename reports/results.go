@@ -75,6 +75,10 @@ type Violation struct {
 	// Finding names the bug, if the violation is an outcome of an application. The name outlasts
 	// edits of the code.
 	Finding string `json:"finding,omitempty"`
+	// Class says what that application's client was told, such as "told success". IsMinor says
+	// that findings of that class seldom need a fix. They fail the test all the same.
+	Class   string `json:"class,omitempty"`
+	IsMinor bool   `json:"is_minor,omitempty"`
 	// Locations lists the lines to look at, the most telling first.
 	Locations []Location `json:"locations,omitempty"`
 	// Window has the calls of the crash window, in their order.

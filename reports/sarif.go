@@ -176,6 +176,9 @@ func sarifResultOf(r *Result, check *Check, v *Violation, rule int, folders sear
 		Locations:    []sarifLocation{sarifLocationOf(*cmp.Or(v.location(folders), new(folders.locationOf(lines[0]))))},
 		Fingerprints: map[string]string{"fencepost/v1": hex.EncodeToString(sum[:16])},
 	}
+	if v.IsMinor {
+		result.Level = "warning"
+	}
 	if len(lines) > 1 {
 		stack := sarifStack{Message: sarifMessage{"The caller."}}
 		for _, line := range lines {

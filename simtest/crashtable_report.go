@@ -5,6 +5,7 @@ package simtest
 import (
 	"encoding/json"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -145,6 +146,11 @@ func (s *worldSearch) printFindings(records []runner.Explained) []runner.Explain
 	check := s.check
 	counts := map[string]int{} // by invariant
 	told := 0
+	if count := crashtable.CountByClass(table); count != "" {
+		s.t.Log(count)
+	}
+	// A report's page and a kept plan are named in the block.
+	isBrief := s.report.isBrief() && !attribute.WantsRecords() && *reportDir == "" && os.Getenv(keepVariable) == ""
 	for i := range table.Findings {
 		found := &table.Findings[i]
 		failure, isTraced := crashtable.FailureOf(found)
@@ -158,13 +164,18 @@ func (s *worldSearch) printFindings(records []runner.Explained) []runner.Explain
 			records = records[1:]
 		}
 		told++
+		if isBrief && !crashtable.HasBlock(table, found) {
+			continue
+		}
 		counts[found.Invariant]++
 		check.finding = counts[found.Invariant]
 		record.Window = found.Crash
 		var text string
 		if found.Name != "" {
 			record.Finding = found.Name
-			record.Cause = finding.Cause{Title: found.Headline, Keys: []string{s.t.Name() + "\n" + found.Name}, Place: record.Cause.Place}
+			record.Class = found.Class
+			record.IsMinor = found.IsMinor
+			record.Cause = finding.Cause{Title: found.Headline, Keys: []string{s.t.Name() + "\n" + found.Name}, Place: finding.CodeOrTest}
 			text = fmt.Sprintf("finding %d: %s", told, found.Story()) + record.Replay.Note() + check.commandsOf(found, record) + found.Choices()
 			text += timelineForReport(record.Failure)
 		} else {
@@ -178,7 +189,22 @@ func (s *worldSearch) printFindings(records []runner.Explained) []runner.Explain
 			failWith(s.t, withIssuers(*record))
 		}
 	}
+	if isBrief {
+		s.printInBrief(table)
+	}
 	return records
+}
+
+func (s *worldSearch) printInBrief(table *CrashTable) {
+	s.t.Helper()
+	options := s.report.searched.options
+	switch text := crashtable.InBrief(table, s.check.focusCommand(crashtable.Focus{Finding: "NAME"}, options.Seed)); {
+	case text == "":
+	case options.watcher.hasInterrupted():
+		options.watcher.rescue(text)
+	default:
+		s.t.Error(strings.TrimSuffix(text, "\n"))
+	}
 }
 
 // commandsOf returns the command that checks the finding of an application. That one prints the

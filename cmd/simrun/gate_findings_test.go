@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"testing"
 )
 
@@ -24,7 +25,15 @@ func TestEachFindingOfAnApplicationIsInEachReport(t *testing.T) {
 		}
 	}
 	fingerprints := regexp.MustCompile(`(?s)"partialFingerprints": \{.*?\}`).FindAllString(report("results.sarif"), -1)
-	if len(fingerprints) != 2 || fingerprints[0] == fingerprints[1] {
-		t.Errorf("want two alerts, got %s", fingerprints)
+	if len(fingerprints) != 3 || len(slices.Compact(fingerprints)) != 3 {
+		t.Errorf("want three alerts, got %s", fingerprints)
+	}
+	for name, order := range map[string]string{
+		"results.sarif": `"level": "error".*"level": "error".*"level": "warning"`,
+		"results.json":  `"class": "told success".*"class": "told success".*"class": "at least once",\s*"is_minor": true`,
+	} {
+		if !regexp.MustCompile("(?s)" + order).MatchString(report(name)) {
+			t.Errorf("%s lacks %s", name, order)
+		}
 	}
 }

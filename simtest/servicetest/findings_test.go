@@ -183,7 +183,10 @@ func TestRepeatIsOneFindingAndWhatElseIsMissingAnother(t *testing.T) {
 		t.Errorf("want one outcome, without a fault: %q", lines)
 	}
 	both := appending("debits", "credits")
-	found := wantFindings(t, only(faults.Crash), both, "POST /transfer stops halfway and loses credits", "a repeat of POST /transfer affects credits, debits")
+	found := wantFindings(t, only(faults.Crash), both, "POST /transfer stops halfway and leaves extra debits", "a repeat of POST /transfer affects credits, debits")
+	wantFindings(t, only(faults.Crash), changed(both, func(s *servicetest.Service) {
+		s.Known = []string{"POST /transfer stops halfway and loses credits when: crash or rarer"} // as release c1d4c9e5 wrote it
+	}), found[1].Name)
 	wantFindings(t, only(faults.Crash), approving(found[1:], both), found[0].Name)
 	wantFindings(t, only(faults.Crash), knowing(found[1:], both), found[0].Name)
 }

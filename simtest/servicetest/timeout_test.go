@@ -73,9 +73,9 @@ func TestTableThatIsCutStillHasItsWindows(t *testing.T) {
 	}))
 	mustContain(t, r.text.String(), "since the test's -timeout was near", " planned runs")
 	mustShow(t, r.text.String(), `finding 1: POST /pay stops halfway and loses redis:order
-		if api stops between
+		if a call of api fails
 		{record}… SETNX seen 1 done
-		{effect} SET order … never sent`)
+		{effect} SET order … fails: …`)
 }
 
 func TestTimeoutEndsTheRunsWithoutFaults(t *testing.T) {

@@ -170,7 +170,7 @@ func TestDeadlockOfAMutexAndARowIsNoReference(t *testing.T) {
 			t.Error(table)
 		}
 		text := printed(t, only(faults.Stall), pages(false, paths...))
-		mustContain(t, text, "POST /rename never gets an answer", "for the mutex that was locked at verdicts_test.go:",
+		mustContain(t, text, "1 finding in ", "finding 1: POST /rename never gets an answer", "for the mutex that was locked at verdicts_test.go:",
 			"`update pages set title = 'news'` waits for a lock of the session whose last statement is `begin; update pages")
 	}
 }

@@ -75,9 +75,9 @@ func TestOneBugIsToldOnceWithItsCauses(t *testing.T) {
 	flag.Set("simtest.report", folder)
 	text := printed(t, only(faults.Crash, faults.LoseCall), twoWrites)
 	mustShow(t, text, `finding 1: POST /pay stops halfway and loses redis:order
-		if api stops between
+		if a call of api fails
 		{record}… SETNX seen 1 done
-		{effect} SET order … never sent
+		{effect} SET order … fails: …
 		harm redis:order lacks its element
 		when failed call to redis, outage of redis, crash
 		usual fix one transaction: …
@@ -98,7 +98,7 @@ func TestOneBugIsToldOnceWithItsCauses(t *testing.T) {
 		t.Fatal("the page is missing, or has a value as markup:", err)
 	}
 	mustShow(t, string(html), `<a href="#finding-0">POST /pay stops halfway …
-		<mark> return generatedSet(db, …← never sent…`)
+		<mark> return generatedSet(db, …← fails: …`)
 }
 
 func TestErrorShowsWhatComesInPlaceOfTheCall(t *testing.T) {
@@ -153,10 +153,11 @@ func TestRaceShowsTheCallsOnTheHarmedData(t *testing.T) {
 		db.Set(ctx, "active", 1, 0)
 		return "", db.Set(ctx, "count", count+1, 0).Err() // at: recount
 	}})
-	mustShow(t, printed(t, only(faults.Stall), open), `if another goroutine comes between two steps of api
-		{count} GET count done
-		{recount} SET count 1 by another goroutine
-		{recount} SET count 1 goes ahead`)
+	mustShow(t, printed(t, only(faults.Stall), open), `if POST /b comes between two calls of POST /a
+		{count} GET count by POST /a
+		{count} GET count by POST /b
+		{recount} SET count 1 by POST /b
+		{recount} SET count 1 by POST /a`)
 }
 
 // Both steps write from one line, and only the second does harm when it is repeated.
@@ -168,7 +169,10 @@ func TestRepeatShowsTheCallsOfItsOwnStep(t *testing.T) {
 		}
 		return "", db.RPush(ctx, "log", fmt.Sprint(path, size)).Err()
 	}}.open
-	mustShow(t, printed(t, only(), open), `without any fault, this call is made twice
+	open = changed(open, func(s *servicetest.Service) {
+		s.Approved = []string{"redis:log repeats its element in: POST /b"} // which two copies at once do
+	})
+	mustShow(t, printedWithV(t, only(), open), `without any fault, this call is made twice
 		… RPUSH log /b1 done
 		… RPUSH log /b2 sent again`)
 }
@@ -190,7 +194,7 @@ func TestWorkloadTakesThePlaceOfAFault(t *testing.T) {
 		_ = mail("") // at: mail
 		return nil
 	}, "/pay")
-	mustShow(t, printed(t, only(), open), `(from {mail}) POST mail.example/send … fails: status 503
+	mustShow(t, printedWithV(t, only(), open), `(from {mail}) POST mail.example/send … fails: status 503
 		`+lostMail+`
 		when failed call to mail.example
 		without any fault, this call is made twice

@@ -65,7 +65,7 @@ func (k keyspace) list() ([]state.Record, error) {
 
 func (k keyspace) unlisted() (names []string) {
 	for key := range k.expiring {
-		names = append(names, "redis:"+state.General(key)+" (it expires)")
+		names = append(names, "redis:"+state.General(key)+state.Expires)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)

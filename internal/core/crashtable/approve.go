@@ -65,8 +65,8 @@ func Advice(t *Table, folder runner.Folder) string {
 	}
 	if len(t.missingLines(outcome.Know)) > 0 {
 		path, _, _ := folder.ReadBeside(runner.ApprovedFile) // the test has reported an error
-		text += "\nTo pass with a finding, copy its known line or its approve lines into " + path + "." +
-			"\nFENCEPOST_APPROVE=known writes all the known lines there, and FENCEPOST_APPROVE=1 all the approve lines."
+		text += "\nTo pass with a finding, copy its known line or its approve lines into " + path +
+			". FENCEPOST_APPROVE=known writes all the former, and FENCEPOST_APPROVE=1 all the latter."
 	}
 	return text
 }

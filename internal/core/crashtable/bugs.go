@@ -4,7 +4,7 @@ package crashtable
 // shows each group best.
 
 import (
-	"fmt"
+	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -13,7 +13,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
-	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/window"
 )
@@ -43,7 +42,8 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 	plainest := slices.MinFunc(group.Sightings, func(a, b outcome.Sighting) int { return t.plainer(a, b, runs) })
 	worst := slices.MaxFunc(append([]outcome.Sighting{plainest}, group.Sightings...), func(a, b outcome.Sighting) int { return extentOf(a) - extentOf(b) })
 	run := runs[plainest.Index]
-	shape := group.Origins[0].Shape
+	lead := plainest.Lead()
+	shape := lead.Coarse.Shape
 	f := Finding{
 		Cell: Cell{
 			Window: t.Cells[run.cell].Window, Fault: t.Cells[run.cell].Fault, Outcome: run.Outcome, Invariant: run.Invariant,
@@ -51,14 +51,16 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 		},
 		Crash: writeOf(plainest.Symptoms()), Name: outcome.NameOf(group.Origins), IsKnown: group.Status == outcome.Known,
 		Harms: plainest.Harms(), Known: group.KnownLine(), Approved: group.ApproveLines(),
+		Class: lead.Severity.String(), IsMinor: !lead.Severity.IsImportant(), lead: lead, cause: plainest.Cause(),
 		example: run.ending, recordedAs: group.RecordedAs(),
 		harm: window.Harm{Subjects: plainest.Outcome().Subjects(), Peer: plainest.Cause().Peer, IsLoss: shape == outcome.Stops || shape == outcome.Loses},
 	}
 	f.harm.IsUnrecorded = shape == outcome.Unrecorded
 	f.harm.IsRace = shape == outcome.Races
 	f.harm.During = plainest.Symptoms()[0].During
-	f.Headline = headlineOf(group.Origins)
-	f.Fix, f.FixURL = usualFix(group)
+	f.harm.Racers = run.ending.Racers
+	f.Headline, f.others = headlineOf(lead, group)
+	f.Fix, f.FixURL = usualFix(plainest)
 	if extentOf(worst) > extentOf(plainest) {
 		f.Worst = worst.Harms()
 	}
@@ -84,6 +86,7 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 	}
 	plans, outcomes := map[string]bool{}, map[string]bool{}
 	for _, s := range group.Sightings {
+		f.hasPlainRepeat = f.hasPlainRepeat || s.Lead().Weight == outcome.PlainRepeat
 		plans[runs[s.Index].trial.Key()] = true
 		outcomes[runs[s.Index].Subject] = true
 		f.Cells = append(f.Cells, t.Cells[runs[s.Index].cell])
@@ -94,16 +97,53 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 	return f
 }
 
-// headlineOf has as many origins as fit.
-func headlineOf(origins []outcome.Origin) string {
-	headline := outcome.NameOf(origins)
-	for kept := len(origins) - 1; kept > 0 && utf8.RuneCountInString(headline) > maxHeadline; kept-- {
-		headline = fmt.Sprintf("%s, and %d more", outcome.NameOf(origins[:kept]), len(origins)-kept)
+// headlineOf names the lead's origin, with as many further effects of the same kind as fit.
+func headlineOf(lead outcome.Symptom, group *outcome.Finding) (headline string, others []outcome.Origin) {
+	isAlike := map[outcome.Origin]bool{}
+	for _, sighting := range group.Sightings {
+		for _, s := range sighting.Symptoms() {
+			o := s.Origin
+			o.Effect = lead.Origin.Effect
+			isAlike[s.Origin] = isAlike[s.Origin] || (o == lead.Origin && s.IsUpdate == lead.IsUpdate && o.Shape != outcome.Unrecorded)
+		}
 	}
-	if utf8.RuneCountInString(headline) > maxHeadline {
-		return clip.To(headline, maxHeadline-1)
+	joined := lead
+	for _, o := range group.Origins {
+		switch {
+		case o == lead.Origin:
+		case isAlike[o] && utf8.RuneCountInString(sentenceOf(joined)+", "+o.Effect) <= maxHeadline:
+			joined.Origin.Effect += ", " + o.Effect
+		default:
+			others = append(others, o)
+		}
 	}
-	return headline
+	return shortened(joined), others
+}
+
+// sentenceOf is the name of an origin, but does not say that a record is lost if it only lacks a
+// change.
+func sentenceOf(s outcome.Symptom) string {
+	if s.IsUpdate {
+		s.Origin.Effect = "a write to " + s.Origin.Effect
+	}
+	return s.Origin.Name()
+}
+
+// shortened is sentenceOf in at most maxHeadline characters. The routes give way before the harm.
+func shortened(s outcome.Symptom) string {
+	const start, end = 6, 16
+	text := sentenceOf(s)
+	for _, route := range []string{s.Origin.Step, s.Origin.Rival} {
+		letters := []rune(route)
+		cut := min(utf8.RuneCountInString(text)-maxHeadline+1, len(letters)-start-end)
+		if cut > 1 {
+			text = strings.Replace(text, route, string(letters[:start])+"…"+string(letters[start+cut:]), 1)
+		}
+	}
+	if utf8.RuneCountInString(text) > maxHeadline {
+		return clip.To(text, maxHeadline-1)
+	}
+	return text
 }
 
 // extentOf counts the tables and the outside calls that a run has harmed.
@@ -111,18 +151,18 @@ func extentOf(s outcome.Sighting) int {
 	return len(slices.Compact(slices.Sorted(slices.Values(s.Outcome().Subjects()))))
 }
 
-// plainer prefers a run that shows no other bug, and that needs nothing to fail. Of the others, the
-// earlier columns have the clearer windows, as that of a crash.
+// plainer prefers the run that matters most, with its most ordinary cause. Of several it prefers
+// one that shows no other bug.
 func (t *Table) plainer(a, b outcome.Sighting, runs []example) int {
 	columns := len(t.Rows()[0])
 	rank := func(s outcome.Sighting) []int {
 		run := runs[s.Index]
 		return []int{
-			min(1, s.Others()), int(min(s.Cause().Kind, injection.SlowCall)), len(OwnOps(run.trial.Workload)), len(run.trial.Faults),
+			min(1, s.Others()), len(OwnOps(run.trial.Workload)), len(run.trial.Faults),
 			run.cell % columns, -extentOf(s), run.cell,
 		}
 	}
-	return slices.Compare(rank(a), rank(b))
+	return cmp.Or(a.Compare(b), slices.Compare(rank(a), rank(b)))
 }
 
 // writeOf shows where a run without faults has the effect. A crash window takes its place, if the
@@ -141,31 +181,4 @@ func writeOf(symptoms []outcome.Symptom) (w window.Window) {
 		text = "its caller"
 	}
 	return w
-}
-
-const fixesPage = "https://github.com/fencepost-sim/fencepost/blob/main/docs/guide/fixes.md#"
-
-// usualFix returns nothing unless the finding has a well-known shape.
-func usualFix(f *outcome.Finding) (fix, url string) {
-	o, cause := f.Origins[0], f.Causes[0]
-	isOutside := state.HostOf(o.Effect) != ""
-	switch {
-	case cause.IsDeploy():
-		return "two releases, of which the first reads both formats", fixesPage + "a-change-of-format"
-	case o.Shape == outcome.Stops && o.Worker != "":
-		return "a claim that expires, or one transaction", fixesPage + "a-claim-that-never-expires"
-	case o.Shape == outcome.Stops:
-		return "one transaction", fixesPage + "two-writes"
-	case o.Shape == outcome.Resent:
-		return "an idempotency key for the request", fixesPage + "a-repeated-request"
-	case o.Shape == outcome.Races, o.Shape == outcome.Duplicates && cause == outcome.NoFault:
-		return "check and write in one statement", fixesPage + "check-then-act"
-	case o.Shape == outcome.Loses && isOutside:
-		return "an outbox that tries until the call succeeds", fixesPage + "a-write-and-an-outside-call"
-	case o.Shape == outcome.Duplicates && isOutside:
-		return "an idempotency key that is the same in every attempt", fixesPage + "a-write-and-an-outside-call"
-	case o.Shape == outcome.Duplicates:
-		return "a unique key for the record", fixesPage + "a-repeated-request"
-	}
-	return "", ""
 }

@@ -37,6 +37,16 @@ func (r *Run) EndingOf(o outcome.Outcome, workload []outcome.Cause) outcome.Endi
 	return ending
 }
 
+// LastPoint returns the injection point of the latest fault of the plan, or "".
+func (r *Run) LastPoint() (point string) {
+	for _, in := range r.injections {
+		if in.Origin == history.Planned {
+			point = in.Fault.Point
+		}
+	}
+	return point
+}
+
 // IsUndisturbed reports whether the faults so far have only chosen an order.
 func (r *Run) IsUndisturbed() bool {
 	return !slices.ContainsFunc(r.causesOfFaults(), func(c outcome.Cause) bool { return c != outcome.NoFault })

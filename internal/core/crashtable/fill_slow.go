@@ -68,14 +68,15 @@ func flagsOf(trial Trial, seed uint64) string {
 	return shell.Join(append([]string{fmt.Sprint("-simtest.seed=", seed)}, runner.PlanFlags(trial.Plan())...)...)
 }
 
-// addOrigins names each bug of an application once, with a line of its code.
+// addOrigins names the first bug of an application and each important one, with a line of code.
 func (n *tableNews) addOrigins(v *outcome.Verdict) {
 	for i, s := range v.Symptoms {
-		if v.StatusOf(i) != outcome.NotApproved || slices.Contains(n.places, s.Origin.Place()) {
+		isNews := len(n.places) == 0 || s.IsUrgent()
+		if v.StatusOf(i) != outcome.NotApproved || !isNews || slices.Contains(n.places, s.Origin.Place()) {
 			continue
 		}
 		n.places = append(n.places, s.Origin.Place())
-		line := "found: " + headlineOf([]outcome.Origin{s.Origin})
+		line := "found: " + shortened(s)
 		if write := writeOf([]outcome.Symptom{s}); !write.IsZero() {
 			line += ", at " + write.Calls[0].Place
 		}

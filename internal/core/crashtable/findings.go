@@ -26,9 +26,13 @@ type Finding struct {
 
 	// The other fields are those of an application's outcomes.
 
-	// Name has the origins, and Headline is Name in at most 100 characters.
+	// Name has the origins, and Headline says in at most 100 characters what the main one does.
 	Name     string `json:"name,omitempty"`
 	Headline string `json:"headline,omitempty"`
+	// Class says what the client was told in the run that matters most, such as "told success".
+	// IsMinor says that findings of that class seldom need a fix.
+	Class   string `json:"class,omitempty"`
+	IsMinor bool   `json:"is_minor,omitempty"`
 	// IsKnown says that the user has recorded the bug, so that it does not fail the test.
 	IsKnown bool `json:"is_known,omitempty"`
 	// Harms has the clauses of the run in the window, and Diff the values that differ in it. Worst
@@ -51,6 +55,15 @@ type Finding struct {
 	// example is the verdict of the Cell's run, and harm the finding's part of that.
 	example *outcome.Verdict
 	harm    window.Harm
+	// lead is the symptom of that run that matters most, and cause is the run's. others has the
+	// origins that the headline leaves out.
+	lead   outcome.Symptom
+	cause  outcome.Cause
+	others []outcome.Origin
+	// hasPlainRepeat says that some of its harm is that of a plain repeat.
+	hasPlainRepeat bool
+	// isAsked says that Focus.Finding names it.
+	isAsked bool
 	// failure is that run's, once the table is traced. isTraced says that it has its journal.
 	failure  *finding.Failure
 	isTraced bool

@@ -16,7 +16,8 @@ import (
 type Focus struct {
 	// IsQuick selects the likely plans.
 	IsQuick bool
-	// FailsFast ends the table at its first finding.
+	// FailsFast ends the table at its first important finding, or with a minor one after the likely
+	// plans.
 	FailsFast bool
 	// Finding is a name. It selects the faults of the steps in that name, and ends the table at the
 	// first run that shows the bug. Step selects those of one more step.
@@ -64,6 +65,8 @@ type selection struct {
 	unplayed []string
 	// endedAt says why the table has ended early, or is "".
 	endedAt string
+	// isPastLikely says that the likely plans have run.
+	isPastLikely bool
 }
 
 func (s *selection) parse() (err error) {
@@ -120,10 +123,13 @@ func (s *selection) selects(plan Plan) bool {
 
 // note takes each run's verdict in the order of the plans.
 func (s *selection) note(v *Verdict, hasFailed bool) {
+	endsNow := s.isPastLikely
 	for _, harm := range v.harms {
 		if harm.ending == nil {
+			endsNow = endsNow || harm.Invariant != ""
 			continue
 		}
+		endsNow = endsNow || harm.ending.HasUrgent()
 		for i := range harm.ending.Symptoms {
 			if slices.ContainsFunc(s.origins, func(name string) bool { return harm.ending.IsCalled(i, name) }) {
 				s.seen = append(s.seen, harm.ending.StatusOf(i))
@@ -131,11 +137,17 @@ func (s *selection) note(v *Verdict, hasFailed bool) {
 			}
 		}
 	}
-	switch {
-	case s.isStillThere():
+	if s.isStillThere() {
 		s.endedAt = "the table has ended at the first run with that finding"
-	case s.FailsFast && hasFailed && s.Finding == "":
-		s.endedAt = "-failfast has ended the table at its first finding"
+	}
+	if hasFailed && endsNow {
+		s.failFast()
+	}
+}
+
+func (s *selection) failFast() {
+	if s.FailsFast && s.Finding == "" {
+		s.endedAt = "-failfast has ended the table"
 	}
 }
 
@@ -169,7 +181,9 @@ type Answer struct {
 // answer takes whether every selected plan has a verdict.
 func (s *selection) answer(t *Table, hasFailed, isComplete bool) Answer {
 	var others []string
-	for _, f := range t.Findings {
+	for i, f := range t.Findings {
+		names, _ := outcome.ParseName(f.Name) // without names it is not asked for
+		t.Findings[i].isAsked = slices.ContainsFunc(names, func(name string) bool { return slices.Contains(s.seenAs, name) })
 		isNear := s.steps == nil || slices.ContainsFunc(s.steps, func(route string) bool { return mentions(f.Name, route) })
 		if isNear && f.IsKnown {
 			others = append(others, "still known: "+f.Name)
@@ -200,8 +214,7 @@ func (s *selection) answer(t *Table, hasFailed, isComplete bool) Answer {
 // knownStories tells the bug if it is a known one, of which a test prints only a line.
 func (s *selection) knownStories(t *Table) (text string) {
 	for _, f := range t.Findings {
-		names, _ := outcome.ParseName(f.Name) // without names it is not told
-		if f.IsKnown && slices.ContainsFunc(names, func(name string) bool { return slices.Contains(s.seenAs, name) }) {
+		if f.IsKnown && f.isAsked {
 			text += f.Story()
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
@@ -28,11 +29,24 @@ func (p *Planner) isLikely(column string, s search.Site, fault faults.Fault) boo
 	return isWrite && slices.Contains([]string{crash, sigterm, lostRequest, lostReply}, column)
 }
 
-// runLikely goes column by column, so that every write has had a crash early.
+// likelyColumns begins with the failed call: it is an ordinary cause, and shows a swallowed error
+// and most crash windows too.
+var likelyColumns = []string{lostRequest, stall, abort, crash, lostReply, sigterm}
+
+// runLikely goes column by column. The start of a program seldom has a finding that matters.
 func (t *Filler) runLikely() {
 	plans, _ := t.withoutSlow(t.planner.Plans)
 	plans = slices.DeleteFunc(plans, func(plan Plan) bool { return !plan.IsLikely })
-	columns := len(t.Subject.columns())
-	slices.SortStableFunc(plans, func(a, b Plan) int { return a.Cell%columns - b.Cell%columns })
+	turnOf := func(plan Plan) int {
+		if slices.Contains(plan.Steps, outcome.TheStart) {
+			return len(likelyColumns)
+		}
+		return slices.Index(likelyColumns, t.Table.Cells[plan.Cell].Fault)
+	}
+	slices.SortStableFunc(plans, func(a, b Plan) int { return turnOf(a) - turnOf(b) })
 	t.runAll("likely plans", t.Shard, plans)
+	t.selection.isPastLikely = true
+	if t.Failed {
+		t.selection.failFast()
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 )
 
 // Unchecked sums up the lines of a Subject's Reference that say what a pass does not vouch for.
@@ -41,7 +42,9 @@ func (t *Table) note(line string) {
 	}
 }
 
-const maxHarms, maxValues, maxApprovals = 4, 4, 3
+const maxLine = 300
+
+const maxHarms, maxValues, maxApprovals = 3, 4, 1
 
 // labelled indents lines by the width of a label, which the first one has.
 func labelled(label string, lines ...string) (text string) {
@@ -61,18 +64,34 @@ func firstOf(lines []string, count int, what string) []string {
 
 // Story tells a finding of an application, up to its command.
 func (f Finding) Story() string {
-	text := f.Headline + "\n" + f.Crash.String()
+	text := f.Headline + "\n"
+	add := func(label, line string) {
+		if line != "" {
+			text += labelled(label, clip.To(line, maxLine))
+		}
+	}
+	add("class", f.Meaning())
+	text += f.Crash.String()
+	add("code", f.Crash.DecidingLine())
+	add("logs", f.Crash.Logged)
 	text += labelled("harm", firstOf(f.Harms, maxHarms, "differences")...)
 	text += labelled("", firstOf(f.Diff, maxValues, "values")...)
-	text += labelled("at worst", firstOf(f.Worst, maxHarms, "differences")...)
-	text += labelled("when", strings.Join(f.Causes, ", "))
+	add("at worst", strings.Join(firstOf(f.Worst, maxHarms, "differences"), "; "))
+	add("also", outcome.NameOf(f.others))
+	add("when", strings.Join(f.Causes, ", "))
 	if f.Fix != "" {
-		text += labelled("usual fix", f.Fix+": "+f.FixURL)
+		add("usual fix", f.Fix+": "+f.FixURL)
 	}
-	if f.Note != "" {
-		text += labelled("note", f.Note)
-	}
+	add("note", f.Note)
 	return text
+}
+
+// Meaning is Class with its explanation.
+func (f Finding) Meaning() string {
+	if f.example == nil { // it is from JSON
+		return f.Class
+	}
+	return f.Class + ": " + f.lead.Severity.Meaning()
 }
 
 // Choices has the lines that would let the test pass with the finding.

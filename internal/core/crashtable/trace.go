@@ -91,6 +91,7 @@ func (t *Table) trace(finder *window.Finder, f *Finding) {
 	if f.example == nil || f.example.Cause().IsDeploy() {
 		return
 	}
+	f.checkFix()
 	if hit := run.Hit(); !hit.IsZero() && (f.Crash.IsZero() || run.HitsFile()) {
 		f.Crash = hit
 	}

@@ -123,7 +123,7 @@ func compareSpots(a, b spot) int {
 }
 
 func referenceChange(s spot, want, got []spot) change {
-	found := change{column: s.column, kind: OtherTarget, isOfMark: true}
+	found := change{column: s.column, kind: OtherTarget, isOfMark: true, isLink: true}
 	switch {
 	case len(got) < len(want):
 		found.kind = DoesNotMatch

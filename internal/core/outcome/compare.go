@@ -204,6 +204,8 @@ func changeOf(r Record, changes ...change) Difference {
 	r.Clause = clauseOf(telling...).Line
 	for _, c := range changes {
 		r.Fields = withOnce(r.Fields, c.path)
+		r.Changes = withOnce(r.Changes, c.kind)
+		r.HasLink = r.HasLink || c.isLink
 	}
 	d := clauseOf(changes...)
 	d.Records = []Record{r}

@@ -5,7 +5,6 @@ package outcome
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 )
@@ -16,7 +15,8 @@ type Finding struct {
 	// Origins has the worst shape first.
 	Origins []Origin
 	// Causes has the most ordinary one first.
-	Causes    []Cause
+	Causes []Cause
+	// Sightings has the one that matters most first.
 	Sightings []Sighting
 }
 
@@ -60,8 +60,8 @@ func withOnce[T comparable](all []T, one T) []T {
 	return append(all, one)
 }
 
-// Group returns the findings of some verdicts: those that fail first, and among them lost work
-// first.
+// Group returns the findings of some verdicts: those that fail first, and among them those that
+// matter most.
 func Group(verdicts []*Verdict) (all []*Finding) {
 	type key struct {
 		place  Origin
@@ -86,13 +86,12 @@ func Group(verdicts []*Verdict) (all []*Finding) {
 		f.finish()
 	}
 	slices.SortFunc(all, func(a, b *Finding) int {
-		return cmp.Or(cmp.Compare(b.Status, a.Status), compareOrigins(a.Origins[0], b.Origins[0]))
+		return cmp.Or(cmp.Compare(b.Status, a.Status), a.Sightings[0].Compare(b.Sightings[0]), compareOrigins(a.Origins[0], b.Origins[0]))
 	})
 	return all
 }
 
-// joinedPlaces is Origin.Place, but gives one place to steps that go wrong in the same way at the
-// same stack, as the jobs of one worker do.
+// joinedPlaces is Origin.Place, but gives one place to origins that share a site.
 func joinedPlaces(verdicts []*Verdict) func(Origin) Origin {
 	joined := map[Origin]Origin{}
 	placeOf := func(o Origin) Origin {
@@ -105,13 +104,11 @@ func joinedPlaces(verdicts []*Verdict) func(Origin) Origin {
 	firstAt := map[string]Origin{}
 	for _, v := range verdicts {
 		for _, s := range v.Symptoms {
-			if s.Origin.Worker == "" || len(s.Code) == 0 {
-				continue
-			}
-			code := fmt.Sprint(s.Origin.Place().Shape, s.Code)
-			firstAt[code] = cmp.Or(firstAt[code], s.Origin)
-			if first, own := placeOf(firstAt[code]), placeOf(s.Origin); first != own {
-				joined[own] = first
+			for _, site := range s.Sites {
+				firstAt[site] = cmp.Or(firstAt[site], s.Origin)
+				if first, own := placeOf(firstAt[site]), placeOf(s.Origin); first != own {
+					joined[own] = first
+				}
 			}
 		}
 	}
@@ -133,6 +130,7 @@ func (f *Finding) add(index int, v *Verdict, symptom int) {
 
 func (f *Finding) finish() {
 	slices.SortFunc(f.Origins, compareOrigins)
+	slices.SortStableFunc(f.Sightings, Sighting.Compare)
 	for _, s := range f.Sightings {
 		f.Causes = withOnce(f.Causes, s.Cause())
 	}
@@ -169,7 +167,9 @@ func (f *Finding) ApproveLines() (lines []string) {
 	for _, s := range f.Sightings {
 		sightings = append(sightings, s.bySteps()...)
 	}
-	slices.SortStableFunc(sightings, func(a, b Sighting) int { return cmp.Or(len(a.Harms())-len(b.Harms()), a.Cause().Compare(b.Cause())) })
+	slices.SortStableFunc(sightings, func(a, b Sighting) int {
+		return cmp.Or(len(a.Harms())-len(b.Harms()), a.Cause().Compare(b.Cause()), a.Index-b.Index)
+	})
 	var approvals Approvals
 	causes := map[string][]Cause{}
 	for _, s := range sightings {

@@ -14,7 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
-// Shape says what has become of a step's work. An earlier shape does more harm.
+// Shape says what has become of a step's work.
 type Shape int
 
 // The shapes.
@@ -23,6 +23,11 @@ const (
 	Stops Shape = iota + 1
 	// Loses has lost Effect, and perhaps what would have followed it.
 	Loses
+	// StopsWithExtra and LeavesExtra are those two, if Effect has records too many and lacks none.
+	StopsWithExtra
+	LeavesExtra
+	// NeverExpires has left the key Effect without the expiry that it usually has.
+	NeverExpires
 	// MeetsVersion differs in Effect because of a deploy.
 	MeetsVersion
 	// Races differs in Effect because Rival has overlapped the step.
@@ -66,6 +71,12 @@ func (o Origin) subject() string {
 		return who + " stops halfway and loses "
 	case Loses:
 		return who + " loses "
+	case StopsWithExtra:
+		return who + " stops halfway and leaves extra "
+	case LeavesExtra:
+		return who + " leaves extra "
+	case NeverExpires:
+		return who + " sets no expiry on "
 	case MeetsVersion:
 		return who + " meets the other version at "
 	case Races:
@@ -81,7 +92,7 @@ func (o Origin) subject() string {
 }
 
 // originName matches the words of subject, and captures the effects after them.
-var originName = regexp.MustCompile(`^(.+? (?:stops halfway and loses|loses|meets the other version at|races with .+? on|repeats|affects|changes) )(.+)$`)
+var originName = regexp.MustCompile(`^(.+? (?:stops halfway and loses|loses|leaves extra|sets no expiry on|meets the other version at|races with .+? on|repeats|affects|changes) )(.+)$`)
 
 // Name identifies the origin in a known line.
 func (o Origin) Name() string { return o.subject() + o.Effect }
@@ -137,14 +148,19 @@ func ParseName(text string) (names []string, err error) {
 func (v *Verdict) IsCalled(symptom int, name string) bool {
 	s, key := v.Symptoms[symptom], keyOf(name)
 	isNamed := func(u use) bool { return slices.Contains(u.symptoms, symptom) && slices.Contains(u.clauses, key) }
-	names := []string{s.Origin.Name(), s.Origin.sibling().Name(), v.Outcome[s.Of].Line}
+	names := []string{s.Origin.Name(), v.Outcome[s.Of].Line}
+	if s.Severity != LeftBehind && s.Severity != Refused { // which is what a true fix often leaves
+		names = append(names, s.Origin.sibling().Name(), s.Coarse.Name())
+	}
 	return slices.ContainsFunc(names, func(own string) bool { return keyOf(own) == key }) || s.has(key) || slices.ContainsFunc(v.uses, isNamed)
 }
 
 // sibling returns the origin in which the same work does the same harm in another way. Half a fix
 // turns one into the other.
 func (o Origin) sibling() Origin {
-	siblings := map[Shape]Shape{Stops: Loses, Loses: Stops, Resent: Duplicates, Duplicates: Resent}
+	siblings := map[Shape]Shape{
+		Stops: Loses, Loses: Stops, StopsWithExtra: LeavesExtra, LeavesExtra: StopsWithExtra, Resent: Duplicates, Duplicates: Resent,
+	}
 	o.Shape = cmp.Or(siblings[o.Shape], o.Shape)
 	return o
 }
@@ -160,6 +176,9 @@ func (o Origin) Place() Origin {
 	switch o.Shape {
 	case Stops, MeetsVersion, Races, Resent:
 		o.Effect = ""
+	case StopsWithExtra:
+		o.Shape = Stops
+		o.Effect = ""
 	case Duplicates:
 		if state.HostOf(o.Effect) == "" {
 			o.Effect = ""
@@ -171,6 +190,18 @@ func (o Origin) Place() Origin {
 // Symptom is one record of a difference, or a difference that no record shows, with its origin.
 type Symptom struct {
 	Origin Origin
+	// Coarse is the origin by the step's writes alone, whatever the harm is. Release c1d4c9e5 has
+	// printed that, so a line may name either.
+	Coarse   Origin
+	Severity Severity
+	Weight   Weight
+	// Sites has a key for each place in the code that may be its cause. Origins that share one are
+	// one finding.
+	Sites []string
+	// IsUpdate says that the origin has lost only changes to records that exist.
+	IsUpdate bool
+	// FollowsClaim says that a worker has marked a job as its own, and has never come back to it.
+	FollowsClaim bool
 	// Of is the index of its difference in the outcome.
 	Of int
 	// Harm is its clause in an approval that names a step. Unlike the difference's own clause, it

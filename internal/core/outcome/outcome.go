@@ -47,6 +47,8 @@ type Difference struct {
 	// Tolerated, if set, says why the difference needs no approval. It stays in its outcome, since
 	// an approval that names it with others applies only to a run that has them all.
 	Tolerated string `json:",omitempty"`
+	// IsOfHang says that the run has a request that never gets an answer. Diff says why.
+	IsOfHang bool `json:",omitempty"`
 }
 
 // Record is one that differs.
@@ -59,6 +61,9 @@ type Record struct {
 	Fields []string
 	// Clause describes those fields. It leaves out the times that go with a change of status.
 	Clause string
+	// Changes has the kind of difference of each field. HasLink says that one of them is an ID.
+	Changes []Kind `json:",omitempty"`
+	HasLink bool   `json:",omitempty"`
 	// Words are those of a record that is missing or extra, such as `status "failed"`.
 	Words []string
 }

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -25,7 +26,13 @@ type rule struct {
 }
 
 // isBroad holds for the lines of release 2dcb4231, which name nothing but a harm.
-func (r *rule) isBroad() bool { return r.cause == Cause{} && r.step == "" && !r.namesOrigin }
+func (r *rule) isBroad() bool {
+	return r.cause == Cause{} && r.step == "" && !r.namesOrigin && !slices.Contains(r.clauses, PlainRepeats)
+}
+
+// PlainRepeats is the clause that stands for all that a step does if it is sent twice. It says that
+// the step has no idempotency key.
+const PlainRepeats = "plain repeats"
 
 func (r *rule) covers(c Cause) bool { return r.cause.covers(c) || (r.orRarer && c.isAsRareAs(r.cause)) }
 
@@ -94,6 +101,9 @@ func parseSubjects(text string, isKnown, isRarer bool) (subjects []rule, err err
 	clauses := keysOfClauses(strings.Split(text, ";"))
 	mayBeOrigins := isKnown && step == ""
 	areOrigins := mayBeOrigins && isRarer
+	if len(clauses) == 1 && strings.EqualFold(clauses[0], PlainRepeats) {
+		return []rule{{clauses: []string{PlainRepeats}, step: step}}, nil
+	}
 	for _, clause := range clauses {
 		names := parseOrigins(clause)
 		switch {

@@ -25,6 +25,8 @@ type change struct {
 	isOrder, isOfMark bool
 	// setsTime says that one run has a time there, and the other has nothing.
 	setsTime bool
+	// isLink says that the field refers to another record.
+	isLink bool
 }
 
 func (c change) name() string { return strings.TrimSuffix(c.column.String(), anyItems) }
@@ -106,6 +108,7 @@ func (f *Form) changes(source string, pair [2]*thing, always bool) (all []change
 func (f *Form) changed(c column, want, got string, hasNull bool) change {
 	result := change{column: c, isOrder: want != "" && sortedWords(want) == sortedWords(got)}
 	result.setsTime = (want == aTime && isUnset(got)) || (got == aTime && isUnset(want))
+	result.isLink = want == anID || got == anID
 	wanted, wantErr := strconv.ParseFloat(want, 64)
 	have, gotErr := strconv.ParseFloat(got, 64)
 	switch {

@@ -19,6 +19,8 @@ type Ending struct {
 	// Usual has the clauses that the workload has without the faults too, and UsualCauses why.
 	Usual       []string
 	UsualCauses []Cause
+	// Racers names the work that a fault has held up, and then the work that has overlapped it.
+	Racers [2]string `json:"-"`
 }
 
 // Cause is the one that a report names.
@@ -52,9 +54,13 @@ func (e Ending) selected(r *rule) (symptoms []int) {
 	names := func(s Symptom, clause string) bool {
 		switch {
 		case r.namesOrigin:
-			return keyOf(s.Origin.Name()) == clause
+			return keyOf(s.Origin.Name()) == clause || keyOf(s.Coarse.Name()) == clause
+		case r.step != "" && keyOf(s.Origin.Step) != r.step && keyOf(s.Coarse.Step) != r.step:
+			return false
+		case clause == PlainRepeats:
+			return s.Weight == PlainRepeat
 		case r.step != "":
-			return keyOf(s.Origin.Step) == r.step && s.has(clause)
+			return s.has(clause)
 		}
 		return keyOf(e.Outcome[s.Of].Line) == clause
 	}

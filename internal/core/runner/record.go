@@ -28,6 +28,9 @@ type Record struct {
 	Replay Replay        `json:",omitzero"`
 	// Finding names the bug, if the failure is an outcome of an application.
 	Finding string `json:",omitempty"`
+	// Class and IsMinor are those of that finding.
+	Class   string `json:",omitempty"`
+	IsMinor bool   `json:",omitempty"`
 	// Window is the crash window, if the failure has one.
 	Window window.Window `json:",omitzero"`
 	// Issuers are the lines that have made the call behind the failure, from the innermost.

@@ -50,6 +50,9 @@ const (
 	OpenTransaction = "an open transaction"
 )
 
+// Expires follows the source of a key that Store.Unlisted names for that reason.
+const Expires = " (it expires)"
+
 // MaxRecords bounds a state, of which each run reads several.
 const MaxRecords = 100_000
 

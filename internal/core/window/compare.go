@@ -50,7 +50,7 @@ func (finder *Finder) Find(f *finding.Failure, failing *Trace, harm Harm) Window
 		if len(f.Violation.Lines()) > 0 || f.Violation.Overdue { // it has a better line, or no race
 			return Window{}
 		}
-		return failing.checkThenAct()
+		return failing.checkThenAct(harm.Racers)
 	}
 	plan := f.Outcome.Plan
 	plan.Faults = slices.DeleteFunc(slices.Clone(plan.Faults), func(other faults.Fault) bool { return other == fault })
@@ -62,7 +62,11 @@ func (finder *Finder) Find(f *finding.Failure, failing *Trace, harm Harm) Window
 		return Window{}
 	}
 	j := failing.Outcome.Journal
-	return compare(failing, usual, harm, hit{kind: fault.Kind, event: at, task: j.Events[at].Task, process: j.ProcessName(j.Events[at].Process)})
+	w := compare(failing, usual, harm, hit{kind: fault.Kind, event: at, task: j.Events[at].Task, process: j.ProcessName(j.Events[at].Process)})
+	if !w.IsZero() && !injection.TraitsOf(fault.Kind).Has(injection.Kills) {
+		w.Logged = loggedAfter(j, at, usual.Outcome.Journal.Output)
+	}
+	return w
 }
 
 func (finder *Finder) trace(subject finding.Subject, plan faults.Plan, seed uint64) (*Trace, error) {

@@ -23,6 +23,8 @@ type Harm struct {
 	IsUnrecorded bool
 	// IsRace says that a rival has come between two calls.
 	IsRace bool
+	// Racers is that of outcome.Ending.
+	Racers [2]string
 	// During, if set, has the times in which the step that is to blame has worked.
 	During []outcome.Period
 	// Code has the innermost lines from which a run without faults has the first effect that

@@ -5,6 +5,7 @@ package window
 import (
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -25,8 +26,43 @@ func commonCaller(a, b []finding.Source) string {
 	return ""
 }
 
+// callsNext matches the usual ways in which a middleware calls its handler.
+var callsNext = regexp.MustCompile(`\b(ServeHTTP|[nN]ext|handler)\(`)
+
+// isMiddleware reports whether a function of a step's stack only passes the request on. Its line
+// would say nothing about the step.
+func isMiddleware(function string, s *step) bool {
+	i := slices.IndexFunc(s.lines, func(line finding.Source) bool { return line.Function == function })
+	return i > 0 && callsNext.MatchString(textOf(s.lines[i]))
+}
+
+// textOf returns "" if the file cannot be read, as after a build with -trimpath.
+func textOf(at finding.Source) string {
+	source, err := os.ReadFile(at.Path)
+	lines := strings.Split(string(source), "\n")
+	if err != nil || at.Line < 1 || at.Line > len(lines) {
+		return ""
+	}
+	return clip.To(timeline.Printable(lines[at.Line-1]), 120)
+}
+
+// DecidingLine returns the place and the text of the decisive call, or "".
+func (w Window) DecidingLine() string {
+	lines := w.Lines()
+	if len(lines) == 0 {
+		return ""
+	}
+	if text := textOf(lines[0]); text != "" {
+		return lines[0].String() + "  " + text
+	}
+	return ""
+}
+
 // place returns Call.At and Call.Place.
 func (t *Trace) place(s *step, common string) (finding.Source, string) {
+	if isMiddleware(common, s) {
+		common = ""
+	}
 	lines := s.lines
 	for len(lines) > 1 && lines[0].Function != common && t.isWrapper(lines[0], lines[1], s) {
 		lines = lines[1:]

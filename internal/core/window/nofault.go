@@ -5,15 +5,17 @@ package window
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 )
 
 // checkThenAct finds two goroutines that both read something before one of them writes it, and that
 // both act on what they have read.
-func (t *Trace) checkThenAct() Window {
+func (t *Trace) checkThenAct(racers [2]string) Window {
 	type reader struct {
 		goroutine uint64
 		object    string
@@ -32,7 +34,7 @@ func (t *Trace) checkThenAct() Window {
 				return reads[reader{other.goroutine, s.object}] == other && other.text == read.text && other.result == read.result
 			})
 			if acts := t.actsAlike(stale, read, s); acts != nil {
-				return t.overtaken(stale, s, acts)
+				return t.interleaving(stale, s, acts, racers)
 			}
 		}
 	}
@@ -79,7 +81,11 @@ func (t *Trace) Declined(harm Harm) Window {
 	f := &fork{Trace: t, pivot: declined}
 	f.before, f.after = t.around(declined)
 	f.done = last(f.before, changes)
-	return f.afterError(declined)
+	w := f.afterError(declined)
+	j := t.Outcome.Journal
+	isLater := func(o journal.Output) bool { return o.Before > declined.issued }
+	w.Logged = loggedAfter(j, declined.issued, slices.DeleteFunc(slices.Clone(j.Output), isLater))
+	return w
 }
 
 // Repeated returns the effect that a service has had twice.

@@ -4,6 +4,8 @@ package window
 
 import (
 	"cmp"
+	"fmt"
+	"math"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
@@ -16,14 +18,14 @@ func (f *fork) race(at int, harm Harm) Window {
 	own := filter(slices.Concat(f.before, f.after), func(s *step) bool { return s.applied > 0 && !timeline.IsHandshake(s.Point) })
 	if harm.IsRace {
 		touches := func(s *step) bool { return s.object != "" && harm.isAbout(s) }
-		if w := f.raceAmong(filter(own, touches), at); !w.IsZero() {
+		if w := f.raceAmong(filter(own, touches), at, harm); !w.IsZero() {
 			return w
 		}
 	}
-	return f.raceAmong(own, at)
+	return f.raceAmong(own, at, harm)
 }
 
-func (f *fork) raceAmong(own []*step, at int) Window {
+func (f *fork) raceAmong(own []*step, at int, harm Harm) Window {
 	opens := last(own, func(s *step) bool { return s.applied < at && !s.isReport() })
 	closes := first(own, func(s *step) bool { return s.applied > at && (s.changes || s == f.pivot) })
 	if opens == nil || closes == nil {
@@ -40,5 +42,26 @@ func (f *fork) raceAmong(own []*step, at int) Window {
 	if rival == nil {
 		return Window{}
 	}
-	return f.overtaken(opens, rival, closes)
+	return f.interleaving(opens, rival, closes, harm.Racers)
+}
+
+// interleaving is overtaken for requests with names. It adds the reads on which each has acted.
+func (t *Trace) interleaving(opens, rival, closes *step, names [2]string) Window {
+	if names[0] == "" {
+		return t.overtaken(opens, rival, closes)
+	}
+	readBefore := func(write *step) *step {
+		return last(t.steps, func(s *step) bool {
+			isContested := s.object != "" && (s.object == write.object || s.object == opens.object)
+			return s.goroutine == write.goroutine && s.applied > 0 && s.applied < write.applied && s.isRead() && isContested
+		})
+	}
+	ofHeld, ofRival := "by "+names[0], "by "+names[1]
+	entries := []entry{{opens, ofHeld}, {readBefore(closes), ofHeld}, {readBefore(rival), ofRival}, {rival, ofRival}, {closes, ofHeld}}
+	entries = slices.DeleteFunc(entries, func(e entry) bool { return e.step == nil })
+	slices.SortFunc(entries, func(a, b entry) int { return cmp.Or(a.applied, math.MaxInt) - cmp.Or(b.applied, math.MaxInt) })
+	w := t.window(fmt.Sprintf("if %s comes between two calls of %s", names[1], names[0]), opens, closes, slices.Compact(entries)...)
+	w.Key = "race " + opens.site()
+	w.ChecksThenActs = opens.isRead() || readBefore(closes) != nil
+	return w
 }

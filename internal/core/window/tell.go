@@ -92,6 +92,7 @@ func (t *Trace) overtaken(opens, rival, closes *step) Window {
 	title := fmt.Sprintf("if %s comes between two steps of %s", who, closes.Process)
 	w := t.window(title, opens, closes, done(opens), entry{rival, "by " + who}, entry{closes, "goes ahead"})
 	w.Key = "race " + opens.site()
+	w.ChecksThenActs = opens.isRead()
 	return w
 }
 

@@ -258,7 +258,7 @@ func (t *Trace) nameCommits() {
 		case s.dropsWrites():
 			delete(pending, s.goroutine)
 		default:
-			if !s.changes && (s.Has(operation.Writes) || s.result == "QUEUED") {
+			if !s.changes && (s.mayWrite() || s.result == "QUEUED") {
 				pending[s.goroutine] = append(pending[s.goroutine], s)
 			}
 		}

@@ -20,6 +20,10 @@ type Window struct {
 	Calls []Call `json:"calls"`
 	// Key is the same for all faults that come between the same two lines.
 	Key string `json:"-"`
+	// Logged is the first line that the process has printed because of the fault, or "".
+	Logged string `json:"logged,omitempty"`
+	// ChecksThenActs says that a rival has come between a read and a write.
+	ChecksThenActs bool `json:"-"`
 }
 
 // Call is a call in a window, or something that its process has reported.

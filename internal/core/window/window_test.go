@@ -79,8 +79,8 @@ func TestRaceShowsTheWriteInBetween(t *testing.T) {
 	raced := traceOf("1 get count", "2 get count", "2 set count", "1 set count")
 	want := []string{"if another goroutine comes between two steps of api", "get count: done", "set count: by another goroutine", "set count: goes ahead"}
 	wantWindow(t, compare(raced, inTurn, Harm{}, after(1, faults.Stall)), want...)
-	wantWindow(t, raced.checkThenAct(), want...)
-	wantWindow(t, inTurn.checkThenAct())
+	wantWindow(t, raced.checkThenAct([2]string{}), want...)
+	wantWindow(t, inTurn.checkThenAct([2]string{}))
 }
 
 func TestRepeatIsTheCallThatTheHarmIsAbout(t *testing.T) {

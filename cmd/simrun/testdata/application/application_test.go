@@ -1,4 +1,5 @@
 // Package application has one bug in each of two steps. Both show in one run and in one line.
+// The repeat of one step is a minor finding.
 package application
 
 import (
@@ -28,10 +29,7 @@ func TestMails(t *testing.T) {
 			Requests: []servicetest.Request{servicetest.Post("http://api/welcome", ""), servicetest.Post("http://api/invoice", "")},
 			Hosts:    []string{"mail.example"},
 			Recovery: 5 * time.Second,
-			Known: []string{
-				"a repeat of POST /welcome affects POST mail.example/welcome",
-				"a repeat of POST /invoice affects POST mail.example/invoice",
-			},
+			Known:    []string{"a repeat of POST /welcome affects POST mail.example/welcome"},
 		}
 	})
 }

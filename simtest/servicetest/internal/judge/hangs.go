@@ -28,13 +28,14 @@ func unanswered(run *observed.Observation) (o outcome.Outcome) {
 	return outcome.Of(o...)
 }
 
-// explained puts some lines before the values of an outcome.
+// explained puts the reason for a hang before the values of an outcome.
 func explained(o outcome.Outcome, lines []string) outcome.Outcome {
 	var why outcome.Difference
 	for _, line := range lines {
 		why = why.Because(line)
 	}
 	o[0].Diff = append(why.Diff, o[0].Diff...)
+	o[0].IsOfHang = true
 	return o
 }
 

@@ -131,6 +131,8 @@ type Disturbance struct {
 	HasFault, IsRealFault bool
 	// HitsProcess says that a process has died or stood still, or that its clock has moved.
 	HitsProcess bool
+	// Point is the injection point of the last fault.
+	Point string
 	// Hangs says that a call never returns.
 	Hangs bool
 	// Declined names the outside hosts that have declined a call.

@@ -125,7 +125,8 @@ func (t *tracer) nameLoss(step int, group []*item) bool {
 	}
 	for _, it := range group {
 		it.Origin = origin
-		it.Code = first.Code
+		it.owner = step
+		it.write = first
 		it.During = s.during
 	}
 	return true

@@ -9,6 +9,9 @@
 //     repeated is an origin of its own, since each may need a fix of its own. So is the first that
 //     it has changed.
 //
+// Those rules go by the writes, and users' lines depend on their result. The harm and the client's
+// answer then refine the name, and give the symptom its severity.
+//
 // The rules are a pure function of plain data. Before you change one, run the yardstick in this
 // package's tests, which has the failing runs of six applications, each labelled with its bug.
 package origin
@@ -28,6 +31,9 @@ type item struct {
 	record *outcome.Record
 	// step is the index of the step whose work it is.
 	step int
+	// owner is the index of the origin's step, and write is the write that has gone wrong there.
+	owner int
+	write Write
 }
 
 func (it *item) source() string { return it.difference.Source }
@@ -57,9 +63,10 @@ func (w Work) Trace(run Run, e outcome.Ending) (symptoms []outcome.Symptom) {
 		t.name(group)
 	}
 	t.describe(items)
+	t.refine(items)
 	for _, it := range items {
 		isSame := func(s outcome.Symptom) bool {
-			return s.Of == it.Of && s.Origin == it.Origin && s.Harm == it.Harm && slices.Equal(s.Words, it.Words)
+			return s.Of == it.Of && s.Origin == it.Origin && s.Coarse == it.Coarse && s.Harm == it.Harm && slices.Equal(s.Words, it.Words)
 		}
 		if !slices.ContainsFunc(symptoms, isSame) {
 			symptoms = append(symptoms, it.Symptom)

@@ -26,6 +26,8 @@ type Run struct {
 	IsPaced bool
 	// Replicated lists the programs that have several replicas.
 	Replicated []string
+	// Point is the injection point of the last fault, or "".
+	Point string `json:",omitempty"`
 }
 
 // Step is one of a run.
@@ -38,6 +40,8 @@ type Step struct {
 	IsResent      bool
 	// IsBroken says that some try has not been accepted.
 	IsBroken, IsAccepted bool
+	// IsRefused says that its last answer has a status below 500.
+	IsRefused bool `json:",omitempty"`
 	// Rivals has the indexes of the other steps that have overlapped it.
 	Rivals []int
 	// Overtakes says that it was sent while a call of another step was held.
@@ -53,7 +57,7 @@ const start = -1
 
 // RunOf sums up an observation. workers has the replicas of each program.
 func RunOf(got *observed.Observation, calls []observed.Call, s scene.Scene, workers [][]string) Run {
-	r := Run{Start: Step{Route: outcome.TheStart}, IsPaced: s.Client.AwaitsRecovery}
+	r := Run{Start: Step{Route: outcome.TheStart}, IsPaced: s.Client.AwaitsRecovery, Point: got.Disturbance.Point}
 	roles := map[string]string{}
 	for _, replicas := range workers {
 		for _, process := range replicas {
@@ -131,7 +135,7 @@ func (r *Run) step(index int) *Step {
 
 func stepOf(all []observed.Step, index int) Step {
 	own := all[index]
-	s := Step{Name: own.Name, Route: own.Route, IsAccepted: own.Answer.IsAccepted, Copies: len(own.Copies)}
+	s := Step{Name: own.Name, Route: own.Route, IsAccepted: own.Answer.IsAccepted, IsRefused: own.Answer.Refusal != 0, Copies: len(own.Copies)}
 	for _, c := range own.Copies {
 		s.Tries += c.Tries
 		s.IsHit = s.IsHit || c.GivesUp

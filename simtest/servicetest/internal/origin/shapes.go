@@ -61,19 +61,20 @@ func (t *tracer) nameEach(step int, group []*item, originOf func(step int, it *i
 	}
 	for _, it := range own {
 		it.Origin = originOf(step, it)
-		it.Code = t.writeOf(it).Code
+		it.write = t.writeOf(it)
 	}
 	// A value that has gone wrong spreads to what is written after it.
 	altered := filter(own, func(it *item) bool { return it.Origin.Shape == outcome.Alters })
 	for _, it := range altered {
 		it.Origin = altered[0].Origin
-		it.Code = altered[0].Code
+		it.write = altered[0].write
 	}
 	for _, it := range group {
+		it.owner = step
 		it.During = t.run.step(step).during
 		if !isOwn(it) {
 			it.Origin = own[0].Origin
-			it.Code = own[0].Code
+			it.write = own[0].write
 		}
 	}
 }

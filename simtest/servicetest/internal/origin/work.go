@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
@@ -19,6 +20,8 @@ type Work struct {
 	// Start is all that comes before the first step.
 	Start Task
 	Steps []Task
+	// Expiring has the sources of the keys that have an expiry.
+	Expiring []string `json:",omitempty"`
 }
 
 // Task is the work of one step.
@@ -66,6 +69,11 @@ func WorkOf(survey *observed.Observation, o outline.Outline, form *outcome.Form,
 			}
 		}
 		return all
+	}
+	for _, name := range survey.Unlisted {
+		if source, ok := strings.CutSuffix(name, state.Expires); ok {
+			w.Expiring = append(w.Expiring, source)
+		}
 	}
 	end := math.MaxInt
 	after := form.Apply(survey.State)

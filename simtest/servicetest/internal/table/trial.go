@@ -125,6 +125,11 @@ func (r *trial) conclude(got *observed.Observation) {
 	for _, o := range r.judgement.Course {
 		r.verdicts = append(r.verdicts, r.verdictsOf(o, nil)...)
 	}
+	for _, v := range r.verdicts {
+		if r.Tracing != nil {
+			r.Tracing(r.work, r.stepsFor(v.Outcome), r.endingOf(v.Outcome))
+		}
+	}
 	if len(r.ofHold) > 0 {
 		r.run.Omitted = crashtable.Omission{
 			Title: "not checked: these differences in races, since holding the call causes them even if the rival waits",
@@ -164,12 +169,7 @@ func (r *trial) verdictsOf(o outcome.Outcome, old []released.Difference) []*outc
 	if len(o) == 0 {
 		return nil
 	}
-	run := r.stepsFor(o)
-	ending := r.endingOf(o)
-	if r.Tracing != nil {
-		r.Tracing(r.work, run, ending)
-	}
-	verdict := r.Approvals.Judge(r.traced(ending, run, r.work), old)
+	verdict := r.Approvals.Judge(r.traced(r.endingOf(o), r.stepsFor(o), r.work), old)
 	if !r.run.JoinsApprovals {
 		verdict.Unjoin()
 	}
@@ -193,6 +193,7 @@ func (r *trial) stepsFor(o outcome.Outcome) origin.Run {
 // doing.
 func (r *trial) traced(e outcome.Ending, run origin.Run, work origin.Work) outcome.Ending {
 	e.Symptoms = work.Trace(run, e)
+	e.Racers = r.seen.Racers()
 	isOfRepeat := true
 	for i := range e.Symptoms {
 		s := &e.Symptoms[i]

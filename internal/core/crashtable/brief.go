@@ -1,0 +1,96 @@
+package crashtable
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
+)
+
+// The short form of an application's findings: a count, a few blocks, and a line for each other.
+
+// maxBlocks keeps the output on one screen.
+const maxBlocks = 3
+
+// failing returns the findings of an application that fail its test.
+func (t *Table) failing() (all []*Finding) {
+	for i := range t.Findings {
+		if f := &t.Findings[i]; f.Name != "" && f.failure != nil {
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
+// CountByClass returns "" unless there are several findings.
+func CountByClass(t *Table) string {
+	counts := map[outcome.Severity]int{}
+	for _, f := range t.failing() {
+		counts[f.lead.Severity]++
+	}
+	var parts []string
+	for _, severity := range slices.Sorted(maps.Keys(counts)) {
+		parts = append(parts, fmt.Sprint(counts[severity], " ", severity))
+	}
+	if len(t.failing()) < 2 {
+		return ""
+	}
+	return counted(len(t.failing()), "finding") + ": " + strings.Join(parts, ", ")
+}
+
+// HasBlock reports whether a finding is told in full without -v. The first one always is.
+func HasBlock(t *Table, f *Finding) bool {
+	place := slices.Index(t.failing(), f)
+	return place <= 0 || f.isAsked || (place < maxBlocks && !f.IsMinor)
+}
+
+// InBrief tells the findings that have no block. command prints the block of the finding NAME.
+func InBrief(t *Table, command string) (text string) {
+	var repeating []string
+	for i, f := range t.failing() {
+		if f.hasPlainRepeat {
+			repeating = append(repeating, f.lead.Origin.Step)
+		}
+		if !HasBlock(t, f) && f.lead.Weight != outcome.PlainRepeat {
+			text += fmt.Sprintf("finding %d: %s\n", i+1, f.inOneLine())
+		}
+	}
+	if text != "" {
+		text += "For the details of these, add -v, or run: " + command + "\n"
+	}
+	if len(repeating) > 0 {
+		line := outcome.Approve + " " + outcome.PlainRepeats
+		text += "These steps do their work again if they are sent twice: " + strings.Join(repeating, ", ") + ".\n"
+		text += labelled(outcome.ApproveLabel, fmt.Sprintf("%s in: %s  # or without \"in:\", for every step", line, repeating[0]))
+	}
+	return text
+}
+
+// inOneLine begins with a name that -simtest.finding takes.
+func (f *Finding) inOneLine() string {
+	name := f.lead.Origin.Name()
+	class := f.Class
+	if f.lead.Severity != outcome.WrongWithoutFault {
+		class += ", " + f.cause.String()
+	}
+	text := fmt.Sprintf("%s (%s)", name, class)
+	if f.lead.Origin.Shape != outcome.Unrecorded {
+		text += ": " + clip.To(f.lead.Harm, maxHeadline)
+	}
+	if lines := f.Crash.Lines(); len(lines) > 0 {
+		text += ", at " + lines[0].String()
+	}
+	var steps []string
+	for _, o := range f.others {
+		if o.Step != f.lead.Origin.Step && !slices.Contains(steps, o.Step) {
+			steps = append(steps, o.Step)
+		}
+	}
+	if len(steps) > 0 {
+		text += "; also in " + strings.Join(steps, ", ")
+	}
+	return text
+}

@@ -1,0 +1,55 @@
+package origin
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+)
+
+// Which origins have one cause in the code.
+
+// sites returns outcome.Symptom.Sites.
+func (h harm) sites() (keys []string) {
+	o, write := h.origin, h.items[0].write
+	switch o.Shape {
+	case outcome.Resent, outcome.Races, outcome.MeetsVersion:
+		return nil
+	case outcome.NeverExpires:
+		return []string{fmt.Sprintln("key", o.Effect)}
+	case outcome.Unrecorded:
+		if h.refusal() == nil || !h.step.IsRefused || h.step.Tries > 1 || h.run.Point == "" {
+			return nil
+		}
+		// One middleware refuses every route in the same way, if its call fails.
+		return []string{fmt.Sprintln("refusal", h.run.Point, strings.TrimPrefix(o.Effect, o.Step))}
+	}
+	if len(write.Code) > 0 {
+		keys = append(keys, fmt.Sprintln("write", o.Place().Shape, write.Target, h.task.windowBefore(write)))
+	}
+	dies := h.ending.Cause().Kind == injection.Crash || h.ending.Cause().Kind == injection.Shutdown
+	if o.Worker != "" && h.isLoss() && dies { // each later crash loses one effect fewer
+		keys = append(keys, fmt.Sprintln("job", o.Step, o.Worker))
+	}
+	return keys
+}
+
+// windowBefore returns the stack of a write, up to the function that also makes the write before
+// it. A fix belongs there, whichever route has called that function.
+func (t Task) windowBefore(write Write) []outcome.Line {
+	i := slices.IndexFunc(t.Writes, func(w Write) bool { return w.Effect == write.Effect && slices.Equal(w.Code, write.Code) })
+	if i < 1 {
+		return write.Code
+	}
+	own, earlier := write.Code, t.Writes[i-1].Code
+	for len(own) > 0 && len(earlier) > 0 && own[len(own)-1] == earlier[len(earlier)-1] {
+		own = own[:len(own)-1]
+		earlier = earlier[:len(earlier)-1]
+	}
+	if len(own) == 0 { // both are turns of a loop
+		return write.Code
+	}
+	return own
+}
