@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 	"github.com/fencepost-sim/fencepost/sim"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -30,7 +31,7 @@ var recovery = Property{
 type recoveryChecker struct {
 	longest     time.Duration            // handler run
 	postponed   time.Duration            // the sum of all delays and snoozes
-	needsPoll   bool                     // a process has left, or has missed a notification and must poll
+	needsPoll   bool                     // a process has left, or lacks a notification or a timer
 	dropped     map[string]bool          // events whose notification was dropped
 	notified    map[string]bool          // late events that a change stream has delivered
 	failedAt    map[string]time.Duration // by delivery: when an attempt failed that nothing has followed yet
@@ -68,6 +69,9 @@ func (b *recoveryChecker) Observe(s *State, event *journal.Event) {
 		b.needsPoll = b.needsPoll || !s.Settled()
 	case journal.EngineClosing:
 		b.needsPoll = b.needsPoll || stopsConsuming(event)
+	case journal.Remarked:
+		timerDropped := journal.Remark{Text: sizes.Remark, Detail: string(sizes.RetryTimers)}
+		b.needsPoll = b.needsPoll || *event.Data.(*journal.Remark) == timerDropped
 	}
 	switch event.Kind {
 	case journal.Withheld:
