@@ -39,7 +39,7 @@ func TestCounter(t *testing.T) {
 
 func TestStressFailsTheFaultyTwin(t *testing.T) {
 	twin := exec.Command(os.Args[0], "-test.run=^TestCounter$")
-	twin.Env = append(os.Environ(), faultyVariable+"=yes")
+	twin.Env = append(os.Environ(), faultyVariable+"=yes", "FENCEPOST_LAUNCHER=")
 	out, err := twin.CombinedOutput()
 	for _, want := range []string{"an update is lost", "switch    at stress_test.go:", "reproduce go test "} {
 		if err == nil || !strings.Contains(string(out), want) {

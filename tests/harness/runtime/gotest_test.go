@@ -39,7 +39,7 @@ func threeChecks(t *testing.T) {
 // inSubprocess runs this test binary with the arguments of a shell command line.
 func inSubprocess(arguments string) (output string, failed bool) {
 	command := exec.Command("sh", "-c", `"$0" `+arguments, os.Args[0])
-	command.Env = append(os.Environ(), subjectVariable+"=1", "FENCEPOST_KEEP=", "FENCEPOST_REPORT=", "FENCEPOST_NOTES=")
+	command.Env = append(os.Environ(), subjectVariable+"=1", "FENCEPOST_KEEP=", "FENCEPOST_REPORT=", "FENCEPOST_NOTES=", "FENCEPOST_LAUNCHER=")
 	out, err := command.CombinedOutput()
 	return string(out), err != nil
 }
@@ -51,7 +51,7 @@ func TestTheReproduceLineRunsOneCheckOnce(t *testing.T) {
 	}
 	inputs := filepath.Join(t.TempDir(), "inputs")
 	out, failed := inSubprocess("-test.run " + t.Name() + " -test.testlogfile '" + inputs + "'")
-	line := regexp.MustCompile(`reproduce go test \S+ (?:-race=true )?-(run .*)`).FindStringSubmatch(out)
+	line := regexp.MustCompile(`reproduce go test \S+ (?:-race=true )?-tags=fencepost_integration -(run .*)`).FindStringSubmatch(out)
 	if !failed || line == nil || strings.Count(out, "a second life") > 2 || strings.Count(out, "violated: ") != 1 {
 		t.Fatalf("want one failure, with a reproduce line:\n%s", out)
 	}
