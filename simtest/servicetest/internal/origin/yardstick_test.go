@@ -4,7 +4,7 @@ package origin
 // removes it. With -v, this test prints the findings. To record the runs again, run this in package
 // servicetest:
 //
-//	LONG_TESTS=all go test -run Yardstick -record-yardstick
+//	LONG_TESTS=all go test -tags fencepost_integration -run Yardstick -record-yardstick
 
 import (
 	"bytes"
