@@ -92,6 +92,19 @@ func TestLineForPlainRepeatsCoversNothingElse(t *testing.T) {
 	}
 }
 
+func TestLostUpdateOfTwoCopiesIsNoPlainRepeat(t *testing.T) {
+	wantRace(t, func(fixed bool) opener {
+		return changed(onRedisFlow(func(db *redis.Client, _ string) error {
+			do(db, "rpush", "deposits", 5)
+			if fixed {
+				return do(db, "incrby", "balance", 5).Err()
+			}
+			balance, _ := do(db, "get", "balance").Int()
+			return do(db, "set", "balance", balance+5).Err()
+		}, "/deposit"), func(s *servicetest.Service) { s.Approved = []string{"plain repeats"} })
+	}, "POST /deposit races with itself on redis:balance")
+}
+
 func TestKeyThatNeverExpiresDoesNotHideInALostJob(t *testing.T) {
 	open := func(w *simtest.World) servicetest.Service {
 		options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, DisableIdentity: true}

@@ -56,7 +56,11 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 		harm: window.Harm{Subjects: plainest.Outcome().Subjects(), Peer: plainest.Cause().Peer, IsLoss: shape == outcome.Stops || shape == outcome.Loses},
 	}
 	f.harm.IsUnrecorded = shape == outcome.Unrecorded
-	f.harm.IsRace = shape == outcome.Races
+	f.harm.IsRace = lead.Origin.Shape == outcome.Races
+	if f.harm.IsRace && !slices.Contains(f.harm.Subjects, lead.Origin.Effect) && shape != outcome.Races {
+		f.harm.Subjects = []string{lead.Origin.Effect}
+		f.Diff = []string{"  but " + lead.Origin.Effect + " has the change of only one copy"}
+	}
 	f.harm.During = plainest.Symptoms()[0].During
 	f.harm.Racers = run.ending.Racers
 	f.Headline, f.others = headlineOf(lead, group)

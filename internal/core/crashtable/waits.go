@@ -11,8 +11,8 @@ import (
 
 // Who waits for what, when a request gets no answer.
 
-// Waits has a sentence for each wait for a mutex or for a lock of a store, and for each handler that
-// is stuck. It has none for a long poll. timeout is the client's.
+// Waits has a sentence for each wait for a mutex or for a lock of a store, and for each handler
+// that is stuck. It has none for a long poll. timeout is the client's.
 func (r *Run) Waits(timeout time.Duration) (lines []string) {
 	add := func(line string) {
 		line = timeline.Printable(line)

@@ -21,8 +21,8 @@ type LongWait struct {
 // servingFunctions call the handler of one request.
 var servingFunctions = []string{".serverHandler.ServeHTTP", "serverConn).runHandler", "grpc.(*Server).handleStream"}
 
-// LongWaits lists the goroutines that have waited for a mutex for half of a client's timeout, and the
-// handlers that have outlasted the timeout in a wait that no timer ends. p may be nil.
+// LongWaits lists the goroutines that have waited for a mutex for half of a client's timeout, and
+// the handlers that have outlasted the timeout in a wait that no timer ends. p may be nil.
 func (p *Process) LongWaits(timeout time.Duration) (all []LongWait) {
 	if p == nil || p.state.Dead || p.state.Frozen {
 		return nil

@@ -73,6 +73,8 @@ func (h harm) refined() outcome.Origin {
 	switch hung := h.hungStep(); {
 	case hung != "" && h.needsNoFault():
 		return outcome.Origin{Shape: outcome.Unrecorded, Step: hung, Effect: outcome.NoAnswer.Of(hung).Line}
+	case isOfCopies && !h.step.IsResent && !h.step.IsBroken && h.lostAmount() != "":
+		return outcome.Origin{Shape: outcome.Races, Step: h.step.Route, Rival: itself, Effect: h.lostAmount()}
 	case isOfCopies && (o.Shape == outcome.Duplicates || o.Shape == outcome.Alters):
 		return outcome.Origin{Shape: outcome.Resent, Step: h.step.Route, Effect: o.Effect}
 	case !h.isLoss():
@@ -86,6 +88,17 @@ func (h harm) refined() outcome.Origin {
 		return withExtra(o, filter(h.records, isExtra)[0].source())
 	}
 	return o
+}
+
+// lostAmount returns the source of a number that two copies in a row change twice, and that this
+// run has changed only once. It is "" if there is none.
+func (h harm) lostAmount() string {
+	for _, d := range h.task.Twice {
+		if (d.Kind == outcome.Higher || d.Kind == outcome.Lower) && !slices.Contains(h.ending.Outcome.Subjects(), d.Source) {
+			return d.Source
+		}
+	}
+	return ""
 }
 
 func withExtra(o outcome.Origin, source string) outcome.Origin {

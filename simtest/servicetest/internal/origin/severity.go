@@ -70,7 +70,7 @@ func hasChange(it *item, kinds ...outcome.Kind) bool {
 func (h harm) weightOf(it *item) outcome.Weight {
 	isSequential := h.step.IsResent && h.hasNoFault(it) && it.Coarse.Shape == outcome.Resent
 	switch {
-	case h.origin.Shape == outcome.Resent && (isSequential || h.isInTwice(it)):
+	case h.origin.Shape == outcome.Resent && (isSequential || it.IsOfRepeat):
 		return outcome.PlainRepeat
 	case h.origin.Step == outcome.TheStart:
 		return outcome.Detail

@@ -125,6 +125,8 @@ func (t *tracer) isOverwritten(it *item) bool {
 	return isChanged && isSlow && t.run.step(it.step).Tries == 1 && slices.ContainsFunc(t.rivalsOf(it.step), isLate)
 }
 
+const itself = "itself"
+
 // raced names the earlier step first. Of several rivals it takes one that writes the same source.
 func (t *tracer) raced(step int, it *item) outcome.Origin {
 	routes := t.run.Race
@@ -134,7 +136,7 @@ func (t *tracer) raced(step int, it *item) outcome.Origin {
 	}
 	o := outcome.Origin{Shape: outcome.Races, Step: routes[0], Rival: routes[1], Effect: effectOf(it)}
 	if o.Rival == o.Step {
-		o.Rival = "itself"
+		o.Rival = itself
 	}
 	return o
 }
