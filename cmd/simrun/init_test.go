@@ -163,7 +163,7 @@ func inModuleOf(t *testing.T, source string) {
 	}
 	const module = "github.com/fencepost-sim/fencepost"
 	checkout, _ := filepath.Abs("../..")
-	t.Chdir(t.TempDir())
+	t.Chdir(fixtureFolder(t, t.Name()))
 	for _, command := range [][]string{
 		{"cp", checkout + "/go.mod", checkout + "/go.sum", "."},
 		{"go", "mod", "edit", "-module=example.com/user", "-require=" + module + "@v0.0.0", "-replace=" + module + "=" + checkout},

@@ -5,7 +5,6 @@ package main
 import (
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -18,14 +17,7 @@ import (
 
 // inReleasedModule changes into a copy of the module in which a release ran "simrun stress --keep".
 func inReleasedModule(t *testing.T, release string) {
-	if runtime.GOOS != "linux" {
-		t.Skip("files are simulated on Linux only")
-	}
-	folder := t.TempDir()
-	if err := os.CopyFS(folder, os.DirFS("testdata/released/"+release+"/stress")); err != nil {
-		t.Fatal(err)
-	}
-	t.Chdir(folder)
+	inModule(t, "testdata/released/"+release+"/stress")
 }
 
 func TestReleasedPlansOfStressFindTheirBugs(t *testing.T) {

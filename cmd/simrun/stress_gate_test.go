@@ -39,7 +39,7 @@ func inRepositoryOf(t *testing.T, files tree) {
 	if runtime.GOOS != "linux" {
 		t.Skip("files are simulated on Linux only")
 	}
-	t.Chdir(t.TempDir())
+	t.Chdir(fixtureFolder(t, t.Name()))
 	tree{"go.mod": "module m\n\ngo 1.26\n"}.write(t)
 	files.write(t)
 	git(t, "init -q")

@@ -24,7 +24,7 @@ func inModule(t *testing.T, source string) {
 	if runtime.GOOS != "linux" {
 		t.Skip("files are simulated on Linux only")
 	}
-	folder := t.TempDir()
+	folder := fixtureFolder(t, source)
 	if err := os.CopyFS(folder, os.DirFS(source)); err != nil {
 		t.Fatal(err)
 	}
