@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/testutil/ratchet"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
@@ -56,6 +57,30 @@ func KeptPlanFails(t *testing.T, invariant string, build func(*simtest.World)) {
 }
 
 var foundItsBug sync.Map // by path
+
+// replayKept is find without its search. It returns the zero value unless a kept plan violates the
+// invariant just as it is written: simtest.Check may have to move its faults first.
+func replayKept(t *testing.T, invariant string, build func(*simtest.World)) simtest.Options {
+	t.Helper()
+	NeedRuntime(t)
+	plans, err := runner.FolderOf(t.Name()).Read()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, kept := range plans {
+		replay := optionsOf(kept.Seed, kept.Plan)
+		report, err := simtest.Explore(replay, build)
+		if err != nil {
+			t.Fatalf("%s: %v", kept.Path, err)
+		}
+		if len(report.Failures) > 0 && strings.HasPrefix(report.Failures[0].Violation.Property, invariant) {
+			confirm(t, invariant, build, &report.Failures[0], replay)
+			t.Logf("replayed %s; .ci/long replays runs the search", kept.Path)
+			return replay
+		}
+	}
+	return simtest.Options{}
+}
 
 // KeptPlans lists the files that name the test, or lie in its folder since it was renamed.
 func KeptPlans(t testing.TB) (paths []string) {

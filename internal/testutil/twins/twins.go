@@ -41,13 +41,21 @@ func NeedRuntime(t testing.TB) {
 	}
 }
 
-// Check is Fails for the faulty twin, and Passes for the fixed one. The search of a correct
-// program never ends early, so it is left to ".ci/long replays". Elsewhere the fixed twin must
-// survive the plan that the faulty one fails under, and is searched only if there is no such plan.
+// Check is Fails for the faulty twin, and Passes for the fixed one, in ".ci/long replays".
+// Elsewhere one plan stands for both searches: the faulty twin must fail under it, and the fixed
+// twin must survive it. Only a faulty twin without a kept plan is searched for one.
 func Check(t *testing.T, invariant string, faulty, fixed func(*simtest.World)) {
 	t.Helper()
 	var replay simtest.Options
-	t.Run("faulty", func(t *testing.T) { _, replay = find(t, invariant, faulty) })
+	t.Run("faulty", func(t *testing.T) {
+		searchbench.Measure(t, simtest.Options{}, faulty)
+		if !long.Asked("replays") {
+			replay = replayKept(t, invariant, faulty)
+		}
+		if replay.Plan == "" {
+			_, replay = find(t, invariant, faulty)
+		}
+	})
 	t.Run("fixed", func(t *testing.T) {
 		if long.Asked("replays") || replay.Plan == "" {
 			Passes(t, fixed)
@@ -112,13 +120,13 @@ func Passes(t *testing.T, build func(*simtest.World)) *simtest.Report {
 // without leaves out other faults that lead to the bug.
 func Fails(t *testing.T, invariant string, build func(*simtest.World), without ...faults.Kind) string {
 	t.Helper()
+	searchbench.Measure(t, simtest.Options{}, build)
 	description, _ := find(t, invariant, build, without...)
 	return description
 }
 
 // find is Fails, and also returns the options that replay the failure.
 func find(t *testing.T, invariant string, build func(*simtest.World), without ...faults.Kind) (string, simtest.Options) {
-	searchbench.Measure(t, simtest.Options{}, build)
 	t.Helper()
 	report := search(t, build, without...)
 	if len(report.Failures) == 0 {
@@ -129,20 +137,31 @@ func find(t *testing.T, invariant string, build func(*simtest.World), without ..
 	if !strings.HasPrefix(failure.Violation.Property, invariant) || failure.Outcome.Journal == nil {
 		t.Fatalf("want a violation of %q, got %s", invariant, description)
 	}
-	printed := simtest.Options{Seed: failure.Outcome.Seed, Plan: "\n" + failure.Outcome.Plan.String()}
+	printed := optionsOf(failure.Outcome.Seed, failure.Outcome.Plan)
+	confirm(t, invariant, build, failure, printed)
+	t.Logf("found in run %d; journal %.16s, seed %d%s", report.FirstFailure, failure.Outcome.Journal.Hash(), printed.Seed, printed.Plan)
+	return description, printed
+}
+
+// optionsOf begins the plan with a line break, since an empty plan would ask for a search.
+func optionsOf(seed uint64, plan faults.Plan) simtest.Options {
+	return simtest.Options{Seed: seed, Plan: "\n" + plan.String()}
+}
+
+// confirm requires that each replay gives the failure's journal, and that the kept plans fail too.
+func confirm(t *testing.T, invariant string, build func(*simtest.World), failure *simtest.Failure, replay simtest.Options) {
+	t.Helper()
 	hash := failure.Outcome.Journal.Hash()
 	err := explore.Each(replays(t), func(i int) error {
-		again, err := simtest.Explore(printed, build)
+		again, err := simtest.Explore(replay, build)
 		if err != nil || len(again.Failures) == 0 || again.Journal.Hash() != hash {
 			return errors.Join(fmt.Errorf("replay %d differs", i), err)
 		}
 		return nil
 	})
 	if err != nil {
-		t.Fatalf("%v: %s", err, description)
+		t.Fatalf("%v: %s", err, simtest.Describe(failure))
 	}
 	ratchet.SawTwin(t)
 	KeptPlanFails(t, invariant, build)
-	t.Logf("found in run %d; journal %s, seed %d%s", report.FirstFailure, hash[:16], printed.Seed, printed.Plan)
-	return description, printed
 }
