@@ -112,6 +112,10 @@ func tellUser(text string) {
 	fmt.Fprint(to, text)
 }
 
+// consoleVariable is live.ConsoleVariable. This package cannot import live, since the simrun of
+// another release builds it from a copy of only the runtime's folder.
+const consoleVariable = "FENCEPOST_CONSOLE"
+
 // parentConsole returns the file through which a test reaches the user of go test, or "".
 func parentConsole() string {
 	if runtime.GOOS != "linux" {

@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
-	"github.com/fencepost-sim/fencepost/internal/core/text/live"
 )
 
 // Rebuilds tells whether the test has called Rebuild, and so works with plain go test.
@@ -147,7 +146,7 @@ func rebuildAndRun() (status int, err error) {
 	test := exec.Command(program, os.Args[1:]...)
 	// Never empty, so that the new test cannot rebuild itself again.
 	test.Env = append(os.Environ(), fallbackVariable+"="+cmp.Or(b.fallback, overlayIgnored))
-	test.Env = append(test.Env, live.ConsoleVariable+"="+parentConsole())
+	test.Env = append(test.Env, consoleVariable+"="+parentConsole())
 	test.Stdin, test.Stdout, test.Stderr = os.Stdin, os.Stdout, os.Stderr
 	if status, err = run(test); err == nil && status == 0 {
 		log, _ := lastValue(os.Args[1:], "test.testlogfile") // the flags may not be parsed yet
