@@ -31,6 +31,10 @@ func fixtureFolder(t *testing.T, name string) string {
 				t.Error(err)
 			}
 		})
-		return folder
+		module := filepath.Join(folder, "module") // a test may also write beside its module
+		if err := os.Mkdir(module, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		return module
 	}
 }
