@@ -72,6 +72,8 @@ func TestSuccessThatWasALieComesFirstAndDebrisGetsALine(t *testing.T) {
 	if strings.Count(text, "\nreproduce ") != 2 || strings.Count(text, "\n") > 60 || strings.Contains(text, "hunter2") {
 		t.Error(text)
 	}
+	setFlag(t, "simtest.finding", "POST /chat loses a write to redis:seen")
+	mustContain(t, printed(t, likely(faults.LoseCall), helpdesk), "still there")
 	setFlag(t, "simtest.finding", "POST /chat stops halfway and leaves extra redis:tickets")
 	mustContain(t, printed(t, likely(faults.LoseCall), helpdesk), "class     left behind", "still there")
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/redis/go-redis/v9"
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -132,6 +133,56 @@ func TestRaceMayInterleaveAppendedRecords(t *testing.T) {
 	} {
 		if names, table := withoutFault(t, open); len(names) != 1 {
 			t.Errorf("%s, but the findings are %q in the %s", bug, names, table)
+		}
+	}
+}
+
+func TestRunningBalanceMayInterleaveButMustAddUp(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{Schema: "create table ledger (amount numeric, balance numeric)"})
+	wantRace(t, func(fixed bool) opener {
+		book := func(amount string) []string {
+			read := "select set_config('my.sum', (coalesce(sum(amount), 0) + " + amount + ")::text, false) from ledger"
+			write := "insert into ledger values (" + amount + ", current_setting('my.sum')::numeric)"
+			if fixed {
+				return []string{"insert into ledger select " + amount + ", coalesce(sum(amount), 0) + " + amount + " from ledger"}
+			}
+			return []string{read, write}
+		}
+		routes := map[string][]string{"/a": append(book("100"), book("-0.3")...), "/b": book("50")}
+		return changed(postingToPostgres(server, executing(routes), "/a", "/b"), func(s *servicetest.Service) { s.SendsOnce = true })
+	}, "POST /a races with POST /b on ledger")
+}
+
+func TestDeadlockThatATimeoutEndsIsListed(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{Schema: "create table pages as select 0 as n"})
+	for size, isListed := range map[int32]bool{2: true, 3: false} {
+		report, err := servicetest.Explore(only(), func(w *simtest.World) servicetest.Service {
+			config, _ := pgxpool.ParseConfig(server.In(w).URL())
+			config.MaxConns = size
+			connect := sync.OnceValues(func() (*pgxpool.Pool, error) { return pgxpool.NewWithConfig(context.Background(), config) })
+			requests := 0
+			s := api(func(_ *simtest.Process, _ http.ResponseWriter, r *http.Request) error {
+				pool, err := connect()
+				requests++
+				if err != nil || requests > 2 {
+					return err
+				}
+				ctx, cancel := context.WithTimeout(r.Context(), 6*time.Second)
+				defer cancel()
+				return pool.AcquireFunc(ctx, func(*pgxpool.Conn) error {
+					time.Sleep(time.Second)
+					return pool.Ping(ctx) // which needs a second connection
+				})
+			})
+			s.Flow = flowOf(posting("/a"))
+			return s
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		text := report.CrashTable.Summary(0)
+		if report.Status == simtest.Failed || strings.Contains(text, "for a connection from its pool") != isListed {
+			t.Errorf("with %d connections: %s", size, text)
 		}
 	}
 }

@@ -64,14 +64,14 @@ func InBrief(t *Table, command string) (text string) {
 	if len(repeating) > 0 {
 		line := outcome.Approve + " " + outcome.PlainRepeats
 		text += "These steps do their work again if they are sent twice: " + strings.Join(repeating, ", ") + ".\n"
-		text += labelled(outcome.ApproveLabel, fmt.Sprintf("%s in: %s  # or without \"in:\", for every step", line, repeating[0]))
+		text += labelled(outcome.ApproveLabel, fmt.Sprintf("%s in: %s  # one line for each, or without \"in:\" for all", line, repeating[0]))
 	}
 	return text
 }
 
 // inOneLine begins with a name that -simtest.finding takes.
 func (f *Finding) inOneLine() string {
-	name := f.lead.Origin.Name()
+	name := sentenceOf(f.lead)
 	class := f.Class
 	if f.lead.Severity != outcome.WrongWithoutFault {
 		class += ", " + f.cause.String()
@@ -80,7 +80,7 @@ func (f *Finding) inOneLine() string {
 	if f.lead.Origin.Shape != outcome.Unrecorded {
 		text += ": " + clip.To(f.lead.Harm, maxHeadline)
 	}
-	if lines := f.Crash.Lines(); len(lines) > 0 {
+	if lines := f.Crash.Lines(); len(lines) > 0 && f.lead.Origin.Shape != outcome.Resent {
 		text += ", at " + lines[0].String()
 	}
 	var steps []string

@@ -40,7 +40,7 @@ func (t *Table) addFindings(runs []example) {
 
 func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 	plainest := slices.MinFunc(group.Sightings, func(a, b outcome.Sighting) int { return t.plainer(a, b, runs) })
-	worst := slices.MaxFunc(append([]outcome.Sighting{plainest}, group.Sightings...), func(a, b outcome.Sighting) int { return extentOf(a) - extentOf(b) })
+	worst := slices.MaxFunc(append([]outcome.Sighting{plainest}, group.Sightings...), func(a, b outcome.Sighting) int { return a.Extent() - b.Extent() })
 	run := runs[plainest.Index]
 	lead := plainest.Lead()
 	shape := lead.Coarse.Shape
@@ -65,7 +65,7 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 	f.harm.Racers = run.ending.Racers
 	f.Headline, f.others = headlineOf(lead, group)
 	f.Fix, f.FixURL = usualFix(plainest)
-	if extentOf(worst) > extentOf(plainest) {
+	if worst.Extent() > plainest.Extent() {
 		f.Worst = worst.Harms()
 	}
 	if i := slices.IndexFunc(t.scenes, func(s Scene) bool { return s.Name == run.trial.Scene }); i >= 0 {
@@ -82,8 +82,16 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 	for _, call := range f.Crash.Calls {
 		f.harm.Code = append(f.harm.Code, call.At)
 	}
-	for _, d := range plainest.Outcome() {
-		f.Diff = append(f.Diff, d.Diff...)
+	if len(f.Harms) > maxHarms+1 && !run.ending.Outcome[0].IsOfHang { // the text cuts the list
+		plainest = plainest.FromOrigin()
+		f.Harms = plainest.Harms()
+	}
+	isTold := map[int]bool{}
+	for _, s := range plainest.Symptoms() {
+		if !isTold[s.Of] {
+			f.Diff = append(f.Diff, run.ending.Outcome[s.Of].Diff...)
+		}
+		isTold[s.Of] = true
 	}
 	for _, cause := range group.Causes {
 		f.Causes = append(f.Causes, cause.String())
@@ -128,7 +136,7 @@ func headlineOf(lead outcome.Symptom, group *outcome.Finding) (headline string, 
 // change.
 func sentenceOf(s outcome.Symptom) string {
 	if s.IsUpdate {
-		s.Origin.Effect = "a write to " + s.Origin.Effect
+		s.Origin.Effect = outcome.AWriteTo + s.Origin.Effect
 	}
 	return s.Origin.Name()
 }
@@ -150,11 +158,6 @@ func shortened(s outcome.Symptom) string {
 	return text
 }
 
-// extentOf counts the tables and the outside calls that a run has harmed.
-func extentOf(s outcome.Sighting) int {
-	return len(slices.Compact(slices.Sorted(slices.Values(s.Outcome().Subjects()))))
-}
-
 // plainer prefers the run that matters most, with its most ordinary cause. Of several it prefers
 // one that shows no other bug.
 func (t *Table) plainer(a, b outcome.Sighting, runs []example) int {
@@ -163,7 +166,7 @@ func (t *Table) plainer(a, b outcome.Sighting, runs []example) int {
 		run := runs[s.Index]
 		return []int{
 			min(1, s.Others()), len(OwnOps(run.trial.Workload)), len(run.trial.Faults),
-			run.cell % columns, -extentOf(s), run.cell,
+			run.cell % columns, -s.Extent(), run.cell,
 		}
 	}
 	return cmp.Or(a.Compare(b), slices.Compare(rank(a), rank(b)))

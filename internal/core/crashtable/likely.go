@@ -30,8 +30,8 @@ func (p *Planner) isLikely(column string, s search.Site, fault faults.Fault) boo
 }
 
 // likelyColumns begins with the failed call: it is an ordinary cause, and shows a swallowed error
-// and most crash windows too.
-var likelyColumns = []string{lostRequest, stall, abort, crash, lostReply, sigterm}
+// and most crash windows too. The races follow the crashes, since a long job has hundreds of them.
+var likelyColumns = []string{lostRequest, abort, crash, stall, lostReply, sigterm}
 
 // runLikely goes column by column. The start of a program seldom has a finding that matters.
 func (t *Filler) runLikely() {

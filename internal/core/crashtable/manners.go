@@ -30,6 +30,9 @@ func (r *Run) Deadlock() *history.Call {
 // listManners names such harm if no claim forbids it. A cell shows only its worst harm, and most
 // tests do not print their table.
 func (t *Table) listManners(verdicts []Verdict, seed uint64) {
+	if i := slices.IndexFunc(verdicts, func(v Verdict) bool { return v.remark != "" }); i >= 0 {
+		t.Remarks = append(t.Remarks, verdicts[i].remark, "  for its timeline, add "+flagsOf(verdicts[i].Trial, seed))
+	}
 	for _, v := range verdicts {
 		for _, harm := range v.harms {
 			isListed := slices.Contains([]string{history.Retains, history.Deadlocks, history.Errs}, harm.Outcome)

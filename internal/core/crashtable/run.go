@@ -78,6 +78,8 @@ type Run struct {
 	Unjudged bool
 	// Omitted is set if the run has left out a part of its scene.
 	Omitted Omission
+	// Remark describes what may be a bug, but fails no test. The result has the first one.
+	Remark string
 	// Replies is what a driver wants to know of this run in those with faults.
 	Replies history.Replies
 	// Restart is set by the control run of a deploy.

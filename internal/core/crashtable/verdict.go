@@ -25,6 +25,7 @@ type Verdict struct {
 	harms       []Harm
 	exercised   map[string]bool
 	shorterSpan time.Duration
+	remark      string
 }
 
 // Verdict sums up a run that is over. violated lists the invariants that it violates, unless the
@@ -32,6 +33,7 @@ type Verdict struct {
 // for.
 func (r *Run) Verdict(trial Trial, violated []string, usual []Harm) Verdict {
 	verdict := Verdict{Trial: trial, Recovery: r.Recovered(), harms: r.Harms, exercised: r.exercised, shorterSpan: r.shorterSpan}
+	verdict.remark = r.Remark
 	var broken, added []Harm
 	for _, harm := range r.Harms {
 		switch {

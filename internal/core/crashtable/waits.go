@@ -43,6 +43,9 @@ func (r *Run) Waits(timeout time.Duration) (lines []string) {
 
 func describeWait(worker string, wait simos.LongWait) string {
 	text := worker + " waits at " + placeOf(wait.Stack)
+	if wait.IsForPool {
+		return text + " for a connection from its pool"
+	}
 	if wait.LockedAt == nil {
 		return text + ", long after its client has given up"
 	}

@@ -86,7 +86,7 @@ func Group(verdicts []*Verdict) (all []*Finding) {
 		f.finish()
 	}
 	slices.SortFunc(all, func(a, b *Finding) int {
-		return cmp.Or(cmp.Compare(b.Status, a.Status), a.Sightings[0].Compare(b.Sightings[0]), compareOrigins(a.Origins[0], b.Origins[0]))
+		return cmp.Or(cmp.Compare(b.Status, a.Status), worseFirst(a.Sightings[0], b.Sightings[0]), compareOrigins(a.Origins[0], b.Origins[0]))
 	})
 	return all
 }
@@ -115,6 +115,9 @@ func joinedPlaces(verdicts []*Verdict) func(Origin) Origin {
 	return placeOf
 }
 
+// worseFirst breaks a tie by how far the harm has spread.
+func worseFirst(a, b Sighting) int { return cmp.Or(a.Compare(b), b.Extent()-a.Extent()) }
+
 func compareOrigins(a, b Origin) int {
 	return cmp.Or(cmp.Compare(a.Shape, b.Shape), strings.Compare(strings.ToLower(a.Name()), strings.ToLower(b.Name())))
 }
@@ -130,7 +133,7 @@ func (f *Finding) add(index int, v *Verdict, symptom int) {
 
 func (f *Finding) finish() {
 	slices.SortFunc(f.Origins, compareOrigins)
-	slices.SortStableFunc(f.Sightings, Sighting.Compare)
+	slices.SortStableFunc(f.Sightings, worseFirst)
 	for _, s := range f.Sightings {
 		f.Causes = withOnce(f.Causes, s.Cause())
 	}

@@ -45,6 +45,9 @@ const (
 // RacesWith stands between the two steps in the name of a race.
 const RacesWith = " races with "
 
+// AWriteTo may come before the effects in a name, and does not change what that name covers.
+const AWriteTo = "a write to "
+
 // TheStart is the step of the work that comes before the first request.
 const TheStart = "the start"
 
@@ -122,7 +125,7 @@ func parseOrigins(text string) (names []string) {
 	if match == nil {
 		return nil
 	}
-	for effect := range strings.SplitSeq(match[2], ", ") {
+	for effect := range strings.SplitSeq(strings.TrimPrefix(match[2], AWriteTo), ", ") {
 		names = append(names, match[1]+effect)
 	}
 	return names

@@ -70,7 +70,26 @@ func (s Symptom) rank() []int {
 
 // Lead returns the symptom that matters most.
 func (s Sighting) Lead() Symptom {
-	return slices.MinFunc(s.Symptoms(), func(a, b Symptom) int { return slices.Compare(a.rank(), b.rank()) })
+	return slices.MinFunc(s.FromOrigin().Symptoms(), func(a, b Symptom) int { return slices.Compare(a.rank(), b.rank()) })
+}
+
+// FromOrigin puts the symptoms in an origin's own effect before those that follow from it.
+func (s Sighting) FromOrigin() Sighting {
+	var own, later []int
+	for _, i := range s.symptoms {
+		if symptom := s.verdict.Symptoms[i]; s.verdict.Outcome[symptom.Of].Source == symptom.Origin.Effect {
+			own = append(own, i)
+		} else {
+			later = append(later, i)
+		}
+	}
+	s.symptoms = append(own, later...)
+	return s
+}
+
+// Extent counts the tables and the outside calls that the run has harmed.
+func (s Sighting) Extent() int {
+	return len(slices.Compact(slices.Sorted(slices.Values(s.Outcome().Subjects()))))
 }
 
 // Compare puts the sighting first that matters more, or else the one with the more ordinary cause.

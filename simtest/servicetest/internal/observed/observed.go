@@ -37,6 +37,9 @@ type Observation struct {
 	Deadlock *history.Call
 	// Hang is nil unless the client has given up on a request that got no answer.
 	Hang *Hang
+	// Overcome is a request that was stuck without a fault until its timeout, and whose retry has
+	// got an answer. It may be nil.
+	Overcome *Hang `json:",omitempty"`
 	// Calls is set if the player was asked for them.
 	Calls []Call
 	// Pauses are the long sleeps of the flow.

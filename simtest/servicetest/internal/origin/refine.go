@@ -71,7 +71,7 @@ func (h harm) refined() outcome.Origin {
 	o := h.origin
 	isOfCopies := h.step.Copies > 1 && h.needsNoFault() && slices.Contains(h.task.Twice.Subjects(), o.Effect)
 	switch hung := h.hungStep(); {
-	case hung != "" && h.needsNoFault():
+	case hung != "" && (h.needsNoFault() || o.Shape == outcome.Resent):
 		return outcome.Origin{Shape: outcome.Unrecorded, Step: hung, Effect: outcome.NoAnswer.Of(hung).Line}
 	case isOfCopies && !h.step.IsResent && !h.step.IsBroken && h.lostAmount() != "":
 		return outcome.Origin{Shape: outcome.Races, Step: h.step.Route, Rival: itself, Effect: h.lostAmount()}

@@ -61,6 +61,7 @@ func (p *Player) observe() *observed.Observation {
 	o.Pauses = slices.Clone(p.flow.pauses)
 	o.Deadlock = p.Run.Deadlock()
 	o.Hang = p.hang()
+	o.Overcome = p.overcomeHang()
 	o.Idle = p.Idle
 	o.Disturbance = p.disturbance()
 	o.HasJumped = p.Run.HasJumped()
@@ -127,6 +128,17 @@ func (p *Player) hang() *observed.Hang {
 		hang.Waits = waits
 	}
 	return &hang
+}
+
+func (p *Player) overcomeHang() *observed.Hang {
+	for _, r := range p.Requests {
+		for _, d := range r.Deliveries {
+			if d.Blocked != nil && !d.HasTimedOut {
+				return &observed.Hang{Requests: []string{r.Name}, Waits: d.Blocked}
+			}
+		}
+	}
+	return nil
 }
 
 func textOf(err error) string {

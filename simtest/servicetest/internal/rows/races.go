@@ -90,6 +90,8 @@ func (r Race) entry(verb string, when scene.Timing, holds func(b baseline, held,
 		e.References.NeedsRace = true
 		e.Listed.Name += fmt.Sprint("-in-", r.Held.Place)
 		e.Listed.IsDeferred = true
+		areNeighbours := !r.Held.Place.IsRead() && r.Rival.Place == history.Place{Step: r.Held.Place.Step + 1}
+		e.Listed.IsLikely = e.Listed.IsLikely || areNeighbours
 		e.Listed.RepliesOf = inOrder
 	}
 	e.Listed.Apart = e.Listed.Name + "-apart"

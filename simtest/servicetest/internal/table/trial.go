@@ -3,6 +3,7 @@ package table
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
@@ -135,6 +136,10 @@ func (r *trial) conclude(got *observed.Observation) {
 			Title: "not checked: these differences in races, since holding the call causes them even if the rival waits",
 			Race:  fmt.Sprintf("%s (%s)", r.entry.Listed.Race, r.ofHold.Line()),
 		}
+	}
+	if hang := got.Overcome; hang != nil {
+		const what = " waits for a lock until its client times out, without any fault. That may be a deadlock:"
+		r.run.Remark = "no finding, but " + hang.Requests[0] + what + "\n  " + strings.Join(hang.Waits, "\n  ")
 	}
 	r.run.Restart = r.judgement.Restart
 	r.run.Replies = got.Told

@@ -88,6 +88,8 @@ type Delivery struct {
 	// were waiting for then, unless a fault was active.
 	HasTimedOut bool
 	Waits       []string
+	// Blocked is the first such list of any try, unless a fault can explain it.
+	Blocked []string
 }
 
 // BeginAt makes the replica with an index the first to be tried.
@@ -196,8 +198,8 @@ func (t *Traffic) hangUpAtFault(ctx context.Context, cancel func()) {
 func (t *Traffic) answered(d *Delivery, replica string, err error) (again bool) {
 	d.HasTimedOut = errors.Is(err, context.DeadlineExceeded)
 	d.Waits = nil
-	if timeout := Timeout(t.Recovery); d.HasTimedOut && t.Run.Now-timeout > t.Run.Calm() {
-		d.Waits = t.Run.Waits(timeout)
+	if d.HasTimedOut {
+		t.noteWaits(d)
 	}
 	answer := history.Entry{Kind: history.Answer, Op: d.ID, Result: history.Succeeded}
 	if err != nil {
@@ -224,6 +226,19 @@ func (t *Traffic) answered(d *Delivery, replica string, err error) (again bool) 
 	}
 	t.Active = max(t.Active, t.Run.Now)
 	return false
+}
+
+// noteWaits is called at a timeout, before the server learns that the client has hung up.
+func (t *Traffic) noteWaits(d *Delivery) {
+	timeout := Timeout(t.Recovery)
+	isMereRace := len(t.Run.Faults) == 0 || (t.Run.Staging == crashtable.ForRival && t.Run.Now > t.Run.Faults[0].To)
+	if !isMereRace && t.Run.Now-timeout <= t.Run.Calm() {
+		return
+	}
+	d.Waits = t.Run.Waits(timeout)
+	if isMereRace && d.Blocked == nil {
+		d.Blocked = d.Waits
+	}
 }
 
 func (t *Traffic) resultOf(d *Delivery, replica string, err error) history.Result {

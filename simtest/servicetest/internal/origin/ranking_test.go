@@ -1,0 +1,31 @@
+package origin
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+)
+
+// The yardstick of the ranking has the failing runs of public applications, each at a commit with a
+// bug that its maintainers have fixed since. A file has what table.Table.Tracing has got in the
+// likely runs of one flow, without the values that differ. Which harm is the bug's is
+// model-labelled, from the fix commit.
+
+func TestBugThatMaintainersHaveFixedIsAmongTheFirstThree(t *testing.T) {
+	for _, bug := range []struct{ file, fix, harm string }{
+		{"libredesk-e38facf7-widget", "2e203607", "users has another row"},
+		{"libredesk-e38facf7-attachment", "52a455f1", "media.model_id is not set"},
+	} {
+		t.Run(bug.file, func(t *testing.T) {
+			findings := findingsOf(t, load(t, "testdata/public/"+bug.file+".jsonl.gz"))
+			for i, f := range findings {
+				t.Logf("%d. %s: %s", i+1, f.Sightings[0].Lead().Severity, f.KnownLine())
+			}
+			place := slices.IndexFunc(findings, func(f *outcome.Finding) bool { return f.Sightings[0].Lead().Harm == bug.harm })
+			if place < 0 || place >= 3 || !findings[place].Sightings[0].Lead().IsUrgent() {
+				t.Errorf("the bug that %s fixes is finding %d of %d, or is minor", bug.fix, place+1, len(findings))
+			}
+		})
+	}
+}
