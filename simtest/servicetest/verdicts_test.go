@@ -167,7 +167,7 @@ func TestDeadlockThatATimeoutEndsIsListed(t *testing.T) {
 				if err != nil || requests > 2 {
 					return err
 				}
-				ctx, cancel := context.WithTimeout(r.Context(), 6*time.Second)
+				ctx, cancel := context.WithTimeout(r.Context(), 5*time.Second) // as the client hangs up
 				defer cancel()
 				return pool.AcquireFunc(ctx, func(*pgxpool.Conn) error {
 					time.Sleep(time.Second)

@@ -121,6 +121,7 @@ func (p *Player) runClient(ctx context.Context, client *simtest.Process) error {
 
 // Step implements crashtable.Driver.
 func (p *Player) Step(now crashtable.Moment) (done bool) {
+	p.NoteWaits()
 	switch {
 	case p.isDone:
 		p.Run.BeginCheckup()

@@ -90,6 +90,8 @@ type Delivery struct {
 	Waits       []string
 	// Blocked is the first such list of any try, unless a fault can explain it.
 	Blocked []string
+	// timesOutAt is 0 between two tries.
+	timesOutAt time.Duration
 }
 
 // BeginAt makes the replica with an index the first to be tried.
@@ -151,6 +153,8 @@ func (t *Traffic) deliver(ctx context.Context, p *simtest.Process, d *Delivery) 
 		text := fmt.Sprintf("▶ sends %s to %s", d.Request.Name, replica)
 		t.Run.Report(ActorOf(p), text, func(crashtable.Moment) {
 			t.Run.Record(history.Entry{Kind: history.Submit, Op: d.ID, Actor: ActorOf(p)})
+			d.timesOutAt = t.Run.Now + Timeout(t.Recovery)
+			d.Waits = nil
 		})
 		err := t.try(ctx, p, d, replica, d.GivesUp && try == 0)
 		text = fmt.Sprintf("■ %s has accepted %s", replica, d.Request.Name)
@@ -197,9 +201,9 @@ func (t *Traffic) hangUpAtFault(ctx context.Context, cancel func()) {
 // answered records the result of a try, and reports whether another is to follow.
 func (t *Traffic) answered(d *Delivery, replica string, err error) (again bool) {
 	d.HasTimedOut = errors.Is(err, context.DeadlineExceeded)
-	d.Waits = nil
-	if d.HasTimedOut {
-		t.noteWaits(d)
+	d.timesOutAt = 0
+	if d.HasTimedOut && d.Blocked == nil && t.isMereRace() {
+		d.Blocked = d.Waits
 	}
 	answer := history.Entry{Kind: history.Answer, Op: d.ID, Result: history.Succeeded}
 	if err != nil {
@@ -228,17 +232,23 @@ func (t *Traffic) answered(d *Delivery, replica string, err error) (again bool) 
 	return false
 }
 
-// noteWaits is called at a timeout, before the server learns that the client has hung up.
-func (t *Traffic) noteWaits(d *Delivery) {
+// NoteWaits is called at each tick. It looks at the programs just before a try times out, since a
+// handler may stop waiting as soon as its client hangs up.
+func (t *Traffic) NoteWaits() {
 	timeout := Timeout(t.Recovery)
-	isMereRace := len(t.Run.Faults) == 0 || (t.Run.Staging == crashtable.ForRival && t.Run.Now > t.Run.Faults[0].To)
-	if !isMereRace && t.Run.Now-timeout <= t.Run.Calm() {
-		return
+	for _, r := range t.Requests {
+		for _, d := range r.Deliveries {
+			isLastTick := t.Run.Now < d.timesOutAt && d.timesOutAt <= t.Run.Now+t.Run.Tick()
+			if isLastTick && (t.isMereRace() || d.timesOutAt-timeout > t.Run.Calm()) {
+				d.Waits = t.Run.Waits(timeout)
+			}
+		}
 	}
-	d.Waits = t.Run.Waits(timeout)
-	if isMereRace && d.Blocked == nil {
-		d.Blocked = d.Waits
-	}
+}
+
+// isMereRace reports whether the run has had no fault but the hold of a race, which is over.
+func (t *Traffic) isMereRace() bool {
+	return len(t.Run.Faults) == 0 || (t.Run.Staging == crashtable.ForRival && t.Run.Now > t.Run.Faults[0].To)
 }
 
 func (t *Traffic) resultOf(d *Delivery, replica string, err error) history.Result {
