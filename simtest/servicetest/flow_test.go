@@ -21,6 +21,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
@@ -354,6 +355,7 @@ func nightly(locks bool) opener {
 }
 
 func TestNightlyJobGetsFaultsWhileTheFlowSleeps(t *testing.T) {
+	long.Only(t, "replays")
 	wantOnlyInFaulty(t, only(faults.Crash), nightly, repeatedMail+" when: no fault")
 	report := wantOutcomes(t, only(faults.Crash), nightly(true), repeatedMail)
 	mustContain(t, report.CrashTable.String(), "when: crash", "The runs skip that time")

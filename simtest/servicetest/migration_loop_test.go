@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 )
@@ -23,6 +24,7 @@ func migrations(count int) (statements []string) {
 }
 
 func TestStartCrashesAtLaterTurnsOfAMigrationLoop(t *testing.T) {
+	long.Only(t, "replays")
 	server := twins.Postgres(t, simpostgres.Options{})
 	const order = "insert into t0 values (1) on conflict do nothing"
 	wantOutcomes(t, only(faults.Crash), onPostgres(server, migrations(4), order))

@@ -21,6 +21,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 )
@@ -50,6 +51,7 @@ func swept(after time.Duration, sweeps bool, polls *atomic.Int64) opener {
 }
 
 func TestLongRecoveryCostsFewPolls(t *testing.T) {
+	long.Only(t, "replays")
 	pollsOf := func(after time.Duration) int64 {
 		var polls atomic.Int64
 		report, err := servicetest.Explore(only(faults.Crash), swept(after, true, &polls))

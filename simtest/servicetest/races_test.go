@@ -21,6 +21,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
@@ -100,6 +101,7 @@ func wallet(lines ...string) func(bool) opener {
 }
 
 func TestAnyTwoStepsRace(t *testing.T) {
+	long.Only(t, "replays")
 	for _, c := range []struct {
 		name string
 		flow []string

@@ -22,6 +22,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
@@ -166,6 +167,7 @@ func TestLostMailIsListedOnceWithItsSmallestPlan(t *testing.T) {
 }
 
 func TestRepeatGoesWithAKeyOrAnApproval(t *testing.T) {
+	long.Only(t, "replays")
 	wantOutcomes(t, only(faults.Crash), mailsFirst, repeatedMail)
 	wantOutcomes(t, only(faults.Crash), changed(mailsFirst, func(s *servicetest.Service) { s.Approved = []string{repeatedMail} }))
 	report := wantOutcomes(t, simtest.Options{}, changed(mailsFirst, func(s *servicetest.Service) {

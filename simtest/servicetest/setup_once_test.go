@@ -24,6 +24,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
@@ -201,6 +202,7 @@ func pollOutbox(ctx context.Context, url string) {
 }
 
 func TestStartUpRowStillMigrates(t *testing.T) {
+	long.Only(t, "replays")
 	server := twins.Postgres(t, simpostgres.Options{})
 	for _, isAtomic := range []bool{true, false} {
 		report, err := servicetest.Explore(only(faults.Crash), product{migrations: 1, isAtomic: isAtomic}.open(server))
