@@ -55,7 +55,7 @@ type (
 	// the outcomes that it has. Its main fields are:
 	//
 	//	Name, Headline string   // its origin, and the same in at most 100 characters
-	//	Class          string   // what the client was told, which ranks it
+	//	Severity       string   // its class: what the client was told, which ranks it
 	//	IsMinor        bool     // findings of that class seldom need a fix
 	//	Harms, Causes  []string // the differences of its plainest run, and the causes of all runs
 	//	Known          string   // records it as a bug, in Service.Known or the file

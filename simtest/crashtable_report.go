@@ -173,7 +173,7 @@ func (s *worldSearch) printFindings(records []runner.Explained) []runner.Explain
 		var text string
 		if found.Name != "" {
 			record.Finding = found.Name
-			record.Class = found.Class
+			record.Class = found.Severity
 			record.IsMinor = found.IsMinor
 			record.Cause = finding.Cause{Title: found.Headline, Keys: []string{s.t.Name() + "\n" + found.Name}, Place: finding.CodeOrTest}
 			text = fmt.Sprintf("finding %d: %s", told, found.Story()) + record.Replay.Note() + check.commandsOf(found, record) + found.Choices()

@@ -87,7 +87,7 @@ func TestLineForPlainRepeatsCoversNothingElse(t *testing.T) {
 	options := likely(faults.LoseCall)
 	for line, repeats := range map[string]int{"plain repeats in: POST /chat": 2, "plain repeats": 0} {
 		left := findingsOf(t, options, changed(helpdesk, func(s *servicetest.Service) { s.Approved = []string{line} }))
-		others := slices.DeleteFunc(slices.Clone(left), func(f simtest.CrashFinding) bool { return f.Class == "at least once" })
+		others := slices.DeleteFunc(slices.Clone(left), func(f simtest.CrashFinding) bool { return f.Severity == "at least once" })
 		if len(others) != 3 || len(left) != 3+repeats {
 			t.Errorf("%q leaves %d findings, of which %d are no repeats", line, len(left), len(others))
 		}
@@ -177,7 +177,7 @@ func TestSecondRecordIsNotCalledALoss(t *testing.T) {
 		return nil
 	}, "/write", "/signin")
 	found := wantFindings(t, likely(faults.LoseCall), open, "POST /signin leaves extra redis:person:*")
-	mustContain(t, found[0].Class, "told success")
+	mustContain(t, found[0].Severity, "told success")
 }
 
 func TestWorkerThatGivesUpOnPurposeNeedsNoLease(t *testing.T) {

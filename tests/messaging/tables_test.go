@@ -227,6 +227,7 @@ func TestAProtobufRecordWithATimeIsCompared(t *testing.T) {
 }
 
 func TestTheWindowOfARecordThatIsRepeatedOrLost(t *testing.T) {
+	documented.Verbose(t, true) // or the repeat would get no block
 	r := &recorder{TB: t}
 	servicetest.Check(r, only(faults.LoseCall), func(w *simtest.World) servicetest.Service {
 		service := notifier(func(id string, commit func()) {

@@ -72,7 +72,7 @@ func InBrief(t *Table, command string) (text string) {
 // inOneLine begins with a name that -simtest.finding takes.
 func (f *Finding) inOneLine() string {
 	name := sentenceOf(f.lead)
-	class := f.Class
+	class := f.Severity
 	if f.lead.Severity != outcome.WrongWithoutFault {
 		class += ", " + f.cause.String()
 	}

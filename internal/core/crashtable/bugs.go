@@ -51,7 +51,7 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 		},
 		Crash: writeOf(plainest.Symptoms()), Name: outcome.NameOf(group.Origins), IsKnown: group.Status == outcome.Known,
 		Harms: plainest.Harms(), Known: group.KnownLine(), Approved: group.ApproveLines(),
-		Class: lead.Severity.String(), IsMinor: !lead.Severity.IsImportant(), lead: lead, cause: plainest.Cause(),
+		Severity: lead.Severity.String(), IsMinor: !lead.Severity.IsImportant(), lead: lead, cause: plainest.Cause(),
 		example: run.ending, recordedAs: group.RecordedAs(),
 		harm: window.Harm{Subjects: plainest.Outcome().Subjects(), Peer: plainest.Cause().Peer, IsLoss: shape == outcome.Stops || shape == outcome.Loses},
 	}

@@ -29,10 +29,10 @@ type Finding struct {
 	// Name has the origins, and Headline says in at most 100 characters what the main one does.
 	Name     string `json:"name,omitempty"`
 	Headline string `json:"headline,omitempty"`
-	// Class says what the client was told in the run that matters most, such as "told success".
+	// Severity is its class, such as "told success": what the client was told in its worst run.
 	// IsMinor says that findings of that class seldom need a fix.
-	Class   string `json:"class,omitempty"`
-	IsMinor bool   `json:"is_minor,omitempty"`
+	Severity string `json:"class,omitempty"`
+	IsMinor  bool   `json:"is_minor,omitempty"`
 	// IsKnown says that the user has recorded the bug, so that it does not fail the test.
 	IsKnown bool `json:"is_known,omitempty"`
 	// Harms has the clauses of the run in the window, and Diff the values that differ in it. Worst

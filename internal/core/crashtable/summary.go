@@ -86,12 +86,12 @@ func (f Finding) Story() string {
 	return text
 }
 
-// Meaning is Class with its explanation.
+// Meaning is Severity with its explanation.
 func (f Finding) Meaning() string {
 	if f.example == nil { // it is from JSON
-		return f.Class
+		return f.Severity
 	}
-	return f.Class + ": " + f.lead.Severity.Meaning()
+	return f.Severity + ": " + f.lead.Severity.Meaning()
 }
 
 // Choices has the lines that would let the test pass with the finding.

@@ -16,13 +16,17 @@ func TestBugThatMaintainersHaveFixedIsAmongTheFirstThree(t *testing.T) {
 	for _, bug := range []struct{ file, fix, harm string }{
 		{"libredesk-e38facf7-widget", "2e203607", "users has another row"},
 		{"libredesk-e38facf7-attachment", "52a455f1", "media.model_id is not set"},
+		{"libredesk-ae0b6ee9-rules", "e67aa28b", "conversation_tags lacks its row"},
+		{"libredesk-c659e30e-otp", "8bedb1a1", "redis:ai:otp:sends:* has another element"},
 	} {
 		t.Run(bug.file, func(t *testing.T) {
 			findings := findingsOf(t, load(t, "testdata/public/"+bug.file+".jsonl.gz"))
 			for i, f := range findings {
 				t.Logf("%d. %s: %s", i+1, f.Sightings[0].Lead().Severity, f.KnownLine())
 			}
-			place := slices.IndexFunc(findings, func(f *outcome.Finding) bool { return f.Sightings[0].Lead().Harm == bug.harm })
+			place := slices.IndexFunc(findings, func(f *outcome.Finding) bool {
+				return slices.ContainsFunc(f.Sightings[0].Symptoms(), func(s outcome.Symptom) bool { return s.Harm == bug.harm })
+			})
 			if place < 0 || place >= 3 || !findings[place].Sightings[0].Lead().IsUrgent() {
 				t.Errorf("the bug that %s fixes is finding %d of %d, or is minor", bug.fix, place+1, len(findings))
 			}
