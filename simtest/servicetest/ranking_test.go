@@ -220,3 +220,42 @@ func TestWindowHasNoLineOfAMiddleware(t *testing.T) {
 	}), route))
 	mustContain(t, text, "finding 1: POST /…", "/close loses redis:closed\n", `db.Set(context.Background(), "closed", 1, 0)`)
 }
+
+func TestRefusalDuringAnOutageIsNoCrashWindow(t *testing.T) {
+	open := onRedisFlow(func(db *redis.Client, _ string) error {
+		if do(db, "exists", "agent").Err() != nil {
+			return errRefused
+		}
+		if err := do(db, "sadd", "visits", "ada").Err(); err != nil {
+			return err
+		}
+		return do(db, "set", "reply", "hello").Err()
+	}, "/reply")
+	found := wantFindings(t, only(faults.LoseCall), open, "POST /reply is refused with 403")
+	mustContain(t, strings.Join(found[0].Causes, ", "), "outage")
+}
+
+func TestTwoCopiesDoNotTaintTheFindingOfACrash(t *testing.T) {
+	open := flowing{
+		flow: posting("/reply"), every: 2 * time.Second,
+		serve: func(_ context.Context, db *redis.Client, _ string) (string, error) {
+			used, err := do(db, "exists", "used").Int()
+			if err != nil {
+				return "", err
+			}
+			const script = "redis.call('set', 'used', 1) redis.call('rpush', 'messages', ARGV[1]) return redis.call('rpush', 'pending', 1)"
+			return "", do(db, "eval", script, 0, []string{"invoice", "none"}[used]).Err()
+		},
+		poll: func(ctx context.Context, db *redis.Client) {
+			if db.LLen(ctx, "pending").Val() > 0 && mail("") == nil {
+				do(db, "lpop", "pending")
+			}
+		},
+	}.open
+	found := findingsOf(t, likely(faults.Crash, faults.Stall), open)
+	i := slices.IndexFunc(found, func(f simtest.CrashFinding) bool { return strings.Contains(f.Name, "in worker repeats") })
+	if len(found) != 2 || i < 0 || slices.Contains(found[i].Causes, "no fault") {
+		t.Fatalf("want the repeat, and the crash of the worker: %+v", found)
+	}
+	mustContain(t, found[i].Fix, "idempotency key")
+}

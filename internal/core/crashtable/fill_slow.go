@@ -68,10 +68,11 @@ func flagsOf(trial Trial, seed uint64) string {
 	return shell.Join(append([]string{fmt.Sprint("-simtest.seed=", seed)}, runner.PlanFlags(trial.Plan())...)...)
 }
 
-// addOrigins names the first bug of an application and each important one, with a line of code.
+// addOrigins names the first bug of an application and the first important ones, with a line of
+// code. They are not ranked yet, so a long list would bury the result.
 func (n *tableNews) addOrigins(v *outcome.Verdict) {
 	for i, s := range v.Symptoms {
-		isNews := len(n.places) == 0 || s.IsUrgent()
+		isNews := len(n.places) == 0 || (s.IsUrgent() && len(n.places) < maxBlocks)
 		if v.StatusOf(i) != outcome.NotApproved || !isNews || slices.Contains(n.places, s.Origin.Place()) {
 			continue
 		}

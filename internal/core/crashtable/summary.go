@@ -75,7 +75,11 @@ func (f Finding) Story() string {
 	add("code", f.Crash.DecidingLine())
 	add("logs", f.Crash.Logged)
 	text += labelled("harm", firstOf(f.Harms, maxHarms, "differences")...)
-	text += labelled("", firstOf(f.Diff, maxValues, "values")...)
+	if len(f.Harms) <= maxHarms+1 {
+		text += labelled("", firstOf(f.Diff, maxValues, "values")...)
+	} else { // the values of the first harm are enough
+		text += labelled("", firstOf(f.Diff, maxValues/2, "values")...)
+	}
 	add("at worst", strings.Join(firstOf(f.Worst, maxHarms, "differences"), "; "))
 	add("also", outcome.NameOf(f.others))
 	add("when", strings.Join(f.Causes, ", "))

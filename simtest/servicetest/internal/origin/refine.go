@@ -69,16 +69,16 @@ func (t *tracer) usuallyExpires(source string) bool {
 
 func (h harm) refined() outcome.Origin {
 	o := h.origin
-	isOfCopies := h.step.Copies > 1 && h.needsNoFault() && slices.Contains(h.task.Twice.Subjects(), o.Effect)
+	isOfCopies := h.step.Copies > 1 && slices.Contains(h.task.Twice.Subjects(), o.Effect)
 	switch hung := h.hungStep(); {
 	case hung != "" && (h.needsNoFault() || o.Shape == outcome.Resent):
 		return outcome.Origin{Shape: outcome.Unrecorded, Step: hung, Effect: outcome.NoAnswer.Of(hung).Line}
-	case isOfCopies && !h.step.IsResent && !h.step.IsBroken && h.lostAmount() != "":
+	case isOfCopies && h.needsNoFault() && !h.step.IsResent && !h.step.IsBroken && h.lostAmount() != "":
 		return outcome.Origin{Shape: outcome.Races, Step: h.step.Route, Rival: itself, Effect: h.lostAmount()}
-	case isOfCopies && (o.Shape == outcome.Duplicates || o.Shape == outcome.Alters):
+	case isOfCopies && (o.Shape == outcome.Duplicates || o.Shape == outcome.Alters || (h.isLoss() && h.effectIsAll(h.isSurplus))):
 		return outcome.Origin{Shape: outcome.Resent, Step: h.step.Route, Effect: o.Effect}
 	case !h.isLoss():
-	case h.refusal() != nil && h.step.IsRefused && h.step.Tries == 1:
+	case h.refusal() != nil && h.step.isRefusedOutright():
 		return h.unrecorded(h.owner, h.refusal())
 	case o.Worker != "" && state.HostOf(o.Effect) != "" && !h.followsClaim() && !slices.ContainsFunc(h.ofEffect(), isExtra):
 		o.Shape = outcome.Loses // the worker may have run to its end, and given up on purpose

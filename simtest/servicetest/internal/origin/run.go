@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
@@ -42,6 +43,8 @@ type Step struct {
 	IsBroken, IsAccepted bool
 	// IsRefused says that its last answer has a status below 500.
 	IsRefused bool `json:",omitempty"`
+	// IsRefusedInFault says that this answer has followed a call to a store that was still failing.
+	IsRefusedInFault bool `json:",omitempty"`
 	// Rivals has the indexes of the other steps that have overlapped it.
 	Rivals []int
 	// Overtakes says that it was sent while a call of another step was held.
@@ -72,7 +75,9 @@ func RunOf(got *observed.Observation, calls []observed.Call, s scene.Scene, work
 		sent = sent[:len(sent)-1]
 	}
 	for i := range sent {
-		r.Steps = append(r.Steps, stepOf(sent, i))
+		step := stepOf(sent, i)
+		step.IsRefusedInFault = step.IsRefused && sent[i].IsSent() && isInFault(sent[i].Copies[0].RefusedAt, got.Disturbance, calls)
+		r.Steps = append(r.Steps, step)
 	}
 	if got.Race != nil {
 		r.noteRace(got.Race, s)
@@ -149,6 +154,21 @@ func stepOf(all []observed.Step, index int) Step {
 	}
 	return s
 }
+
+// isInFault reports whether the last call to a store before a time has met an active fault.
+func isInFault(at time.Duration, d observed.Disturbance, calls []observed.Call) bool {
+	for _, c := range slices.Backward(calls) {
+		if c.Time <= at && c.Backend != faultspec.Network {
+			isActive := func(p observed.Period) bool { return p.From <= at && c.Time <= p.To }
+			return !d.HitsProcess && c.Backend == faultspec.BackendOf(d.Point) && slices.ContainsFunc(d.Periods, isActive)
+		}
+	}
+	return false
+}
+
+// isRefusedOutright reports whether a fault itself has led to a refusal, and not what an earlier
+// try has stored.
+func (s Step) isRefusedOutright() bool { return s.IsRefused && (s.Tries == 1 || s.IsRefusedInFault) }
 
 // turn is the time from the release of a step's copy to the next release.
 type turn struct {

@@ -38,7 +38,7 @@ func (h harm) severity() outcome.Severity {
 }
 
 func (h harm) severityOfRefusal() outcome.Severity {
-	isOutright := h.origin.Shape == outcome.Unrecorded && h.step.Tries == 1
+	isOutright := h.origin.Shape == outcome.Unrecorded && (h.step.Tries == 1 || h.step.isRefusedOutright())
 	if isOutright || len(h.records) == 0 || all(h.records, h.isSurplus) {
 		return outcome.Refused
 	}

@@ -20,7 +20,7 @@ func (h harm) sites() (keys []string) {
 	case outcome.NeverExpires:
 		return []string{fmt.Sprintln("key", o.Effect)}
 	case outcome.Unrecorded:
-		if h.refusal() == nil || !h.step.IsRefused || h.step.Tries > 1 || h.run.Point == "" {
+		if h.refusal() == nil || !h.step.isRefusedOutright() || h.run.Point == "" {
 			return nil
 		}
 		// One middleware refuses every route in the same way, if its call fails.
