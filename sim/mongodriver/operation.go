@@ -19,6 +19,8 @@ var commandEffects = map[string]operation.Effect{
 	"commitTransaction": operation.Commits,
 }
 
+var boundaries = map[string]operation.Boundary{"commitTransaction": operation.Commit, "abortTransaction": operation.Rollback}
+
 // maxTTLLease is the longest expiry of a TTL index that counts as a lease, and not as retention.
 const maxTTLLease = 10 * time.Minute
 
@@ -27,6 +29,9 @@ func (e *exchange) operation() *operation.Op {
 		return e.step.op
 	}
 	op := operation.At(e.point())
+	if boundary, ok := boundaries[e.name]; ok {
+		op.Access = &operation.Access{Boundary: boundary, IsComplete: true}
+	}
 	if op.Does = commandEffects[e.name]; e.changeStream {
 		op.Does |= operation.Watches
 	}

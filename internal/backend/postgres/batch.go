@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/fencepost-sim/fencepost/internal/backend/sqltext"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
@@ -35,10 +36,6 @@ type bound struct {
 	source        *statement
 	resultFormats []int16
 	leases        []time.Duration
-}
-
-var verbEffects = map[string]operation.Effect{
-	"select": operation.Reads, "insert": operation.Writes, "update": operation.Writes, "delete": operation.Writes,
 }
 
 func (b *batch) endsTransaction() bool {
@@ -80,8 +77,12 @@ func (c *session) Parse(data []byte) (backend.Request, int, error) {
 	if b.last == 'E' {
 		b.data = append(b.data, encode(&pgproto3.Flush{})...)
 	}
-	b.op = operation.At(b.point)
-	b.op.Does, b.op.Leases = verbEffects[b.op.Verb], b.leases
+	described := sqltext.Statement{Point: b.point}
+	if b.source != nil {
+		described = b.source.described
+	}
+	b.op = described.Op()
+	b.op.Leases = b.leases
 	return backend.Request{Point: b.point, Text: b.text, Op: &b.op, Run: func(refused bool) { c.run(b, refused) }}, size, nil
 }
 

@@ -4,13 +4,12 @@ package postgres
 
 import (
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	in "github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 )
 
 func init() {
-	aStatement := in.Requirement{What: "a PostgreSQL statement", Holds: in.Of(faultspec.Postgres)}
+	aStatement := in.Requirement{What: "a PostgreSQL statement", Holds: in.Of("postgres")}
 	in.Define(in.Definition{Kind: faults.PostgresFailover, Cause: in.UnknownResult, Needs: aStatement, Tries: []in.Try{{Position: faults.After, At: in.Call}}})
 
 	autocommits := in.And(in.Doing(operation.Commits), in.Not(in.Point("postgres.commit", "postgres.end")))

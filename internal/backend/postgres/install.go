@@ -76,9 +76,12 @@ var randomSource string
 //go:embed preload/conflicts.c
 var conflictsSource string
 
+//go:embed preload/tables.c
+var tablesSource string
+
 // compilePreload needs an empty folder for its output.
 func (i installation) compilePreload(fingerprint, output string) error {
-	source := preloadSource + randomSource + conflictsSource
+	source := preloadSource + randomSource + conflictsSource + tablesSource
 	return cached(filepath.Dir(output), []string{fingerprint, os.Getenv("CC"), source}, func() error {
 		return lockstep.Compile(source, output, fmt.Sprint("-DMAJOR=", i.major))
 	})

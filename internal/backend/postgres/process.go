@@ -40,6 +40,7 @@ type process struct {
 	committed   bool          // it has committed a write during the current request
 	aborts      bool          // the current request is to fail at its first conflict
 	conflict    conflict      // of the current request
+	tables      []byte        // that the current request has opened; see preload/tables.c
 	inspect     bool          // the next report is to count the residue
 	residue     uint32
 
@@ -158,6 +159,7 @@ func (p *process) run(signal syscall.Signal) (alive bool) {
 	var last report
 	if alive {
 		last = s.shared.report
+		p.tables = append(p.tables, s.shared.tables[:s.shared.tablesSize]...)
 	}
 	p.note(last)
 	return alive
@@ -183,6 +185,7 @@ func (p *process) runnable() bool { return p.slot.hasNews(p.pid) || p.due <= p.s
 
 // query runs one of the harness's own statements, and returns its first value.
 func (p *process) query(sql string) string {
+	defer func(ofClient []byte) { p.tables = ofClient }(p.tables)
 	var row pgproto3.DataRow
 	if m := find(p.turn(encode(&pgproto3.Query{String: sql}), 0), 'D'); m != nil && row.Decode(m.body()) == nil {
 		return string(row.Values[0])

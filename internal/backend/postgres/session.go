@@ -71,6 +71,7 @@ func (c *session) run(b *batch, refused bool) {
 		}
 		_, c.process.aborts = c.client.Injected(faults.SerializationFailure)
 		c.process.conflict = noConflict
+		c.process.tables = c.process.tables[:0]
 		if b.source != nil {
 			c.store.reportUnreplayed(b.source.unreplayed)
 		}
@@ -124,6 +125,7 @@ func (c *session) turn(data []byte, signal syscall.Signal) {
 			c.running.op.Does |= operation.Abortable
 		}
 		p.aborts = false
+		c.describeAccess(reply)
 		if p.committed {
 			if c.running.op.Does |= operation.Commits; !c.running.endsTransaction() {
 				reply.Text += " (committed)"

@@ -18,10 +18,10 @@ type shared struct {
 	turn   turn
 	report report
 
-	inputSize, inputRead, outputSize, _ uint32
+	inputSize, inputRead, outputSize, tablesSize uint32
 
-	slots         [256]slot // more than max_connections
-	input, output [65536]byte
+	slots                 [256]slot // more than max_connections
+	input, output, tables [65536]byte
 }
 
 // turn is what a backend reads when its turn begins, and report what it writes at the end.
@@ -67,6 +67,7 @@ func (m *shared) fill(input []byte) {
 	m.inputSize = uint32(copy(m.input[:], input))
 	m.inputRead = 0
 	m.outputSize = 0
+	m.tablesSize = 0
 }
 
 // offer gives a new backend a slot, and its first turn.

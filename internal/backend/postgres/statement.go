@@ -11,15 +11,17 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/fencepost-sim/fencepost/internal/backend/sqltext"
 )
 
 type statement struct {
 	portal
+	described     sqltext.Statement
 	paramOIDs     []uint32
 	columns       []pgproto3.FieldDescription
 	secret        bool
@@ -31,10 +33,11 @@ type statement struct {
 	formulas    []formula
 }
 
-var (
-	literal          = regexp.MustCompile(`(?s)[eE]'(?:[^'\\]|\\.|'')*'|'[^']*'|\$[a-zA-Z_]*\$.*\$[a-zA-Z_]*\$`)
-	literalOrComment = regexp.MustCompile(`(?s)'[^']*'|--[^\n]*|/\*.*?\*/`)
-)
+var dialect = sqltext.Dialect{
+	Store: "postgres", NameQuotes: `"`,
+	Literal:          regexp.MustCompile(`(?s)[eE]'(?:[^'\\]|\\.|'')*'|'[^']*'|\$[a-zA-Z_]*\$.*\$[a-zA-Z_]*\$`),
+	LiteralOrComment: regexp.MustCompile(`(?s)'[^']*'|--[^\n]*|/\*.*?\*/`),
+}
 
 // statementOf is newStatement for a session. Each connection of each run prepares the same few
 // statements, so the server remembers what their text says.
@@ -56,50 +59,15 @@ func (s *server) statementOf(sql string, paramOIDs []uint32) *statement {
 }
 
 func newStatement(sql string) *statement {
-	if strings.Contains(sql, "--") || strings.Contains(sql, "/*") {
-		sql = literalOrComment.ReplaceAllStringFunc(sql, func(match string) string {
-			if match[0] == '\'' {
-				return match
-			}
-			return " "
-		})
-	}
-	if sql = strings.Join(strings.Fields(sql), " "); sql == "" || sql == ";" {
-		sql = "ping"
-	}
-	lower := strings.ToLower(sql)
-	secret := strings.Contains(lower, "password") || strings.Contains(lower, "secret")
-	if secret {
-		sql = literal.ReplaceAllString(sql, "'…'")
-	}
-	s := &statement{portal: portal{pointOf(lower), sql}, secret: secret}
-	s.literals = literalIntervals(sql)
+	described := dialect.Describe(sql)
+	s := &statement{portal: portal{described.Point, described.Text}, described: described, secret: described.IsSecret}
+	lower := strings.ToLower(s.text)
+	s.literals = literalIntervals(s.text)
 	s.hasInterval = strings.Contains(lower, "interval")
 	if s.hasInterval {
 		s.formulas = formulasIn(lower, computedIntervals...)
 	}
 	return s
-}
-
-// pointOf names a statement by its verb and its first table, such as postgres.update.jobs.
-func pointOf(sql string) string {
-	var words []string
-	for i, part := range strings.Split(strings.ReplaceAll(sql, `"`, ""), "'") {
-		if i%2 == 0 { // outside literals
-			words = append(words, strings.FieldsFunc(part, func(r rune) bool {
-				return r != '_' && r != '.' && !unicode.IsLetter(r) && !unicode.IsDigit(r)
-			})...)
-		}
-	}
-	if len(words) == 0 {
-		return "postgres.statement"
-	}
-	for i, word := range words[1:] {
-		if slices.Contains([]string{"from", "into", "update", "copy"}, words[i]) && word != "select" {
-			return "postgres." + words[0] + "." + word
-		}
-	}
-	return "postgres." + words[0]
 }
 
 func (s *statement) bind(bind *pgproto3.Bind) bound {

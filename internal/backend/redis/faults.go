@@ -4,7 +4,6 @@ package redis
 
 import (
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	in "github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 )
@@ -12,10 +11,10 @@ import (
 func init() {
 	in.Define(in.Definition{
 		Kind: faults.RedisFailover, Cause: in.UnknownResult, Traits: in.Corrupts,
-		Needs: in.Requirement{What: "a Redis command", Holds: in.Of(faultspec.Redis)},
+		Needs: in.Requirement{What: "a Redis command", Holds: in.Of("redis")},
 		Tries: []in.Try{{Position: faults.After, At: in.Call}}, OptIn: true,
 	})
-	aScan := in.Requirement{What: "a Redis scan", Holds: in.And(in.Of(faultspec.Redis), in.Doing(operation.Scans))}
+	aScan := in.Requirement{What: "a Redis scan", Holds: in.And(in.Of("redis"), in.Doing(operation.Scans))}
 	for _, kind := range []faults.Kind{faults.ShortScan, faults.RepeatScan} {
 		in.Define(in.Definition{Kind: kind, Cause: in.NoFault, Needs: aScan, Tries: []in.Try{{Position: faults.Before, At: in.Early}}})
 	}

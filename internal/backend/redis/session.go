@@ -19,13 +19,14 @@ type session struct {
 	store *Store
 	conn  resp.Conn // nil until the first command
 
-	command []string      // the running one
-	op      *operation.Op // of that
-	repeats bool          // it is a scan whose page is to come again
-	db      int
-	inMulti bool
-	loading bool // a refusal at MULTI lasts for the whole transaction
-	invalid bool // the client has violated the protocol, so the rest of its bytes is not read
+	command    []string      // the running one
+	op         *operation.Op // of that
+	repeats    bool          // it is a scan whose page is to come again
+	db         int
+	inMulti    bool
+	isInScript bool // the running script has run a command
+	loading    bool // a refusal at MULTI lasts for the whole transaction
+	invalid    bool // the client has violated the protocol, so the rest of its bytes is not read
 }
 
 func (c *session) Parse(data []byte) (backend.Request, int, error) {
@@ -42,6 +43,7 @@ func (c *session) Parse(data []byte) (backend.Request, int, error) {
 	command[0] = strings.ToUpper(command[0])
 	point := "redis." + strings.ToLower(command[0])
 	op := operation.At(point)
+	op.Access = accessOf(command)
 	if resp.ScanCursor(command) > 0 {
 		op.Does = operation.Reads | operation.Scans
 	}
@@ -109,6 +111,7 @@ func (c *session) Reply(data []byte) {
 	}
 	c.track(value)
 	reply := describeReply(c.command, value)
+	c.describeResult(reply.Text)
 	reply.Data = data
 	reply.Text += c.explainExpiry() + c.explainDurations(time.Now())
 	c.Client.Reply(reply)

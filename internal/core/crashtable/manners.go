@@ -4,23 +4,18 @@ package crashtable
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 )
 
-// Deadlock returns the first statement that PostgreSQL has cancelled to end a deadlock, or nil.
+// Deadlock returns the first call that a store has cancelled to end a deadlock, or nil.
 func (r *Run) Deadlock() *history.Call {
-	const deadlockDetected = "40P01 "
 	j := r.world.Journal()
-	at := slices.IndexFunc(j.Events, func(event journal.Event) bool {
-		reply, ok := event.Data.(*journal.Remark)
-		return ok && strings.HasPrefix(reply.Text, deadlockDetected)
-	})
-	for i := at - 1; i >= 0; i-- {
+	for i := range j.Events {
 		event := &j.Events[i]
-		if command, ok := event.Data.(*journal.Command); ok && event.Task == j.Events[at].Task {
+		command, ok := event.Data.(*journal.Command)
+		if ok && command.Op != nil && command.Op.Access != nil && command.Op.Access.IsDeadlock {
 			return &history.Call{Actor: r.actorOf(event), Point: command.Point, At: Moment{Event: i, Time: event.Time}}
 		}
 	}

@@ -43,7 +43,7 @@ var meanings = []Meaning{
 	{history.Unfilled, "a worker does not use all its slots"},
 	{history.Unfreed, "a released lock is handed on only when its lease ends"},
 	{history.Retains, "an idle connection keeps a lock or an open transaction"},
-	{history.Deadlocks, "overlapping work deadlocks in PostgreSQL"},
+	{history.Deadlocks, "overlapping work deadlocks in the database"},
 	{history.Errs, "a request gets the status 500 merely because other work overlaps it"},
 	{history.Spins, "a process repeats a call without a pause"},
 	{history.Leaks, "a process piles up connections"},

@@ -423,11 +423,10 @@ func (p *Planner) lateCommand(c call) {
 
 // failOver adds the failure of the server that a call goes to.
 func (p *Planner) failOver(c call) {
+	if kind := c.Backend.Store().Failover; kind != "" {
+		p.add(failover, c.Site, faults.Kind(kind), faults.After, 0)
+	}
 	switch c.Backend {
-	case faultspec.Redis:
-		p.add(failover, c.Site, faults.RedisFailover, faults.After, 0)
-	case faultspec.Postgres:
-		p.add(failover, c.Site, faults.PostgresFailover, faults.After, 0)
 	case faultspec.Mongo, faultspec.Engine:
 		p.add(failover, c.Site, faults.Failover, faults.Unanswered, electionTime)
 	case faultspec.Network:

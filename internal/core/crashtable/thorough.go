@@ -141,7 +141,8 @@ func (p *Planner) atDeed(deed Deed, slow []time.Duration, isBeforeFile bool) {
 		}
 	case span.Effort == Held:
 		followsRead := deed.IsToHost() && span.Touches(window.Files) // a read of a file is no call
-		if followsRead || (deed.Object != "" && span.Touches(deed.Object)) {
+		isContested := func(use operation.Use) bool { return span.Touches(use.Object) }
+		if followsRead || slices.ContainsFunc(deed.Uses, isContested) {
 			p.hold(deed, span.Hold)
 		}
 	case isPacket && (span.Repeats || span.Effort == HangUps):

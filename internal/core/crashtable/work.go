@@ -50,10 +50,13 @@ func deedsOf(j *journal.Journal, sites []search.Site, idle Span) []Deed {
 		}
 		touch := touches[c.Event]
 		r := result{poll: poll{c.Process, c.key}, documents: c.Documents, changes: touch.Changes}
-		if c.Of(faultspec.Redis) { // which counts no documents
+		if c.Backend.Is(faultspec.Keys) { // which counts no documents
 			r.documents = 0
 			r.reply = kindOfReply(touch.Reply)
-			touch.Object = finding.Pattern(touch.Object)
+			touch.Uses = slices.Clone(touch.Uses)
+			for i, use := range touch.Uses {
+				touch.Uses[i].Object = finding.Pattern(use.Object)
+			}
 		}
 		deeds = append(deeds, Deed{call: c, Touch: touch})
 		results = append(results, r)

@@ -105,7 +105,7 @@ func (d decoder) member(t *thing, parent, key string) (_ *thing, path string) {
 }
 
 func (d decoder) value(t *thing, path string, value state.Value) {
-	text := fromBytea(value.Text)
+	text := fromHex(value.Text)
 	trimmed := strings.TrimSpace(text)
 	isNested := strings.HasPrefix(trimmed, "{") || strings.HasPrefix(trimmed, "[")
 	if isNested && json.Valid([]byte(trimmed)) {
@@ -124,10 +124,10 @@ func (d decoder) value(t *thing, path string, value state.Value) {
 	}
 }
 
-// fromBytea undoes the way in which PostgreSQL prints bytes.
-func fromBytea(text string) string {
-	digits, isBytea := strings.CutPrefix(text, `\x`)
-	if !isBytea {
+// fromHex decodes the form in which a store lists bytes inside JSON: \x, and two digits for each.
+func fromHex(text string) string {
+	digits, isHex := strings.CutPrefix(text, `\x`)
+	if !isHex {
 		return text
 	}
 	raw, err := hex.DecodeString(digits)

@@ -8,16 +8,19 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 )
-
-var handshakes = []string{
-	"redis.hello", "redis.auth", "redis.select", "redis.ping", "postgres.connect", "postgres.ping", "postgres.cancel", "driver.ping", "net.dial",
-	"kafka.metadata", "kafka.find-coordinator", "kafka.heartbeat", "kafka.consumer-group-heartbeat", "smtp.hello", "smtp.quit",
-}
 
 // IsHandshake reports whether the calls at an injection point only look after their connection.
 func IsHandshake(point string) bool {
-	return slices.ContainsFunc(handshakes, func(h string) bool { return point == h || strings.HasPrefix(point, h+".") })
+	op := operation.At(point)
+	switch op.Backend {
+	case faultspec.Network:
+		return op.Verb == "dial"
+	case faultspec.Mongo:
+		return op.Verb == "ping"
+	}
+	return slices.Contains(op.Backend.Store().Handshakes, op.Verb)
 }
 
 // Command returns the text of a command, without its result.

@@ -77,13 +77,10 @@ func Fault(fault faults.Fault, explain bool) string {
 
 // explanation says what a fault has done, where the catalogue only says what its count would mean.
 func explanation(fault faults.Fault, entry faults.Entry) string {
-	switch {
-	case fault.Kind == faults.PostgresFailover && fault.Count == 0:
-		return "PostgreSQL fails over: every session ends, and no commit is lost"
-	case fault.Kind == faults.PostgresFailover && fault.Count > 0:
-		return fmt.Sprintf("PostgreSQL fails over: every session ends, and the last %d of its commits are lost", fault.Count)
-	case fault.Kind == faults.RedisFailover && fault.Count >= 0:
-		return fmt.Sprintf("Redis fails over to a replica that lacks the last %d of its writes", max(1, fault.Count))
+	for _, store := range faultspec.Stores() {
+		if store.Failover == string(fault.Kind) && store.ExplainFailover != nil && fault.Count >= 0 {
+			return store.ExplainFailover(fault.Count)
+		}
 	}
 	return entry.What
 }

@@ -231,7 +231,7 @@ func withHost(request, point string) string {
 // session names the connection of an SQL statement: transactions and locks belong to it.
 func (s *userView) session(task int, point string) string {
 	number := s.statements[task].Session
-	if number == 0 || faultspec.BackendOf(point) != faultspec.Postgres {
+	if number == 0 || !faultspec.BackendOf(point).Is(faultspec.Tables) {
 		return ""
 	}
 	if !slices.Contains(s.sessions, number) {

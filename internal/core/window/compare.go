@@ -274,7 +274,7 @@ func (f *fork) failsElsewhere(refused *step) bool {
 // instead returns what the goroutine has done after a call, apart from trying that again in vain.
 func (f *fork) instead(after *step) *step {
 	return first(f.after, func(s *step) bool {
-		isCleanUp := timeline.IsHandshake(s.Point) || s.Verb == "rollback" || s.Verb == "abortTransaction"
+		isCleanUp := timeline.IsHandshake(s.Point) || s.isRollback()
 		return s.issued > after.issued && s.applied > 0 && !isCleanUp
 	})
 }

@@ -43,7 +43,7 @@ func (h Harm) mayBeAt(at time.Duration) bool {
 
 func (h Harm) isAbout(s *step) bool {
 	return slices.ContainsFunc(h.Subjects, func(subject string) bool {
-		return state.IsTarget(subject, s.target()) || strings.Contains(subject, cmp.Or(s.object, s.Peer))
+		return state.IsTarget(subject, s.target()) || strings.Contains(subject, cmp.Or(s.object, s.Peer)) || slices.Contains(s.written(), subject)
 	})
 }
 
@@ -57,7 +57,7 @@ func (h Harm) needs(write *step, usual *Trace) bool {
 		return true
 	}
 	return slices.ContainsFunc(usual.steps, func(s *step) bool {
-		mayRead := s.Peer == write.Peer && (s.object == write.object || s.fetches || strings.HasPrefix(s.Verb, "eval"))
+		mayRead := s.Peer == write.Peer && (s.meets(write) || s.fetches || !s.Access.IsComplete)
 		return mayRead && s.issued > write.issued && s.goroutine != write.goroutine
 	})
 }

@@ -36,7 +36,7 @@ func (f *fork) raceAmong(own []*step, at int, harm Harm) Window {
 	})
 	rival := cmp.Or(
 		first(between, func(s *step) bool { return s.text == closes.text }),
-		first(between, func(s *step) bool { return s.object != "" && (s.object == closes.object || s.object == opens.object) }),
+		first(between, func(s *step) bool { return s.meets(closes) || s.meets(opens) }),
 		first(between, func(s *step) bool { return s.site() == closes.site() || s.site() == opens.site() }),
 	)
 	if rival == nil {
@@ -52,7 +52,7 @@ func (t *Trace) interleaving(opens, rival, closes *step, names [2]string) Window
 	}
 	readBefore := func(write *step) *step {
 		return last(t.steps, func(s *step) bool {
-			isContested := s.object != "" && (s.object == write.object || s.object == opens.object)
+			isContested := s.meets(write) || s.meets(opens)
 			return s.goroutine == write.goroutine && s.applied > 0 && s.applied < write.applied && s.isRead() && isContested
 		})
 	}

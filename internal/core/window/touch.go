@@ -10,15 +10,15 @@ import (
 
 // Touch is what a call has done to the data.
 type Touch struct {
-	// Object is the table, the collection or the key, or "".
-	Object string
+	// Uses has its tables, collections or keys.
+	Uses []operation.Use
 	// Writes says that it is a write, and Changes that others can see an effect of it.
 	Writes, Changes bool
 	// MayWrite also holds for a call whose reply shows no effect, such as an HSET of a field that
 	// exists, or a procedure in a transaction.
 	MayWrite bool
-	// Target is Object as the state names it, or the outside call. IsDurable says that the call has
-	// changed that, and that its transaction has committed.
+	// Target is the chief one as the state names it, or the outside call. IsDurable says that the
+	// call has changed that, and that its transaction has committed.
 	Target    string
 	IsDurable bool
 	// Reply is a store's own short text of it.
@@ -34,7 +34,7 @@ func Touches(j *journal.Journal) map[int]Touch {
 	touches := map[int]Touch{}
 	for _, s := range t.steps {
 		touches[s.issued] = Touch{
-			Object: s.contested(), Writes: s.changes || s.Has(operation.Writes), Changes: s.changes, MayWrite: s.mayWrite(),
+			Uses: s.contested(), Writes: s.changes || s.Has(operation.Writes), Changes: s.changes, MayWrite: s.mayWrite(),
 			Target: s.target(), IsDurable: durable[s], Reply: s.result,
 		}
 	}
@@ -56,7 +56,7 @@ func OnlyPolls(j *journal.Journal, after int) bool {
 	t.discountPolls()
 	return !slices.ContainsFunc(t.steps, func(s *step) bool {
 		changes := s.changes
-		if s.Backend == faultspec.Postgres { // whose commits count even if they are empty
+		if s.Backend.Is(faultspec.Tables) { // whose commits count even if they are empty
 			changes = s.Has(operation.Writes) && s.documents > 0
 		}
 		return !s.isReport() && (changes || s.failure != "")

@@ -104,6 +104,7 @@ func (t *Trace) read(j *journal.Journal) {
 		add := func(point, text string) *step {
 			s := &step{life: t.lives[j.ProcessName(event.Process)], task: event.Task, text: text, issued: i, issuedAt: event.Time}
 			s.Visit = search.Visit{Process: j.ProcessName(event.Process), Point: point}
+			s.Access = noAccess
 			visits[s.Visit]++
 			s.Occurrence = visits[s.Visit]
 			t.steps = append(t.steps, s)
@@ -117,7 +118,8 @@ func (t *Trace) read(j *journal.Journal) {
 			if data.Point != "" {
 				call = add(data.Point, timeline.Command(data))
 				call.Op = data.Operation()
-				call.object = objectOf(data)
+				call.Access = accessOf(data, call.Op)
+				call.object = call.Access.Subject
 				open[event.Task] = call
 			}
 		case *journal.Reply:
@@ -152,20 +154,16 @@ func (s *step) replied(kind journal.Kind, reply *journal.Reply, event int) {
 	default:
 		s.applied = event
 		s.documents = reply.Documents
-		s.fetches = s.Backend == faultspec.Kafka && s.Has(operation.Reads) && reply.Documents > 0
+		s.fetches = s.Backend.Is(faultspec.Topics) && s.Has(operation.Reads) && reply.Documents > 0
 		s.changes = s.changes || s.mayChange()
 	}
 }
 
-// redisRead matches the commands that change nothing, which that backend does not say.
-var redisRead = regexp.MustCompile(`^([hm]{0,2}get(all)?|h?exists|p?ttl|type|time|keys|info|script|watch|unwatch|multi|xread|xinfo|xpending|lindex|` +
-	`.*(len|card|count|score|rank|members?|scan)|[lxz](rev)?range.*)$`)
-
 func (s *step) isRead() bool {
-	if s.Backend == faultspec.Redis {
+	if s.Backend.Is(faultspec.Keys) {
 		return !s.mayChange()
 	}
-	return s.Has(operation.Reads) && !s.Has(operation.Writes) && !s.changes
+	return (s.Has(operation.Reads) || len(s.Access.Uses) > 0) && !s.mayWrite()
 }
 
 func (s *step) mayChange() bool {
@@ -176,24 +174,10 @@ func (s *step) mayChange() bool {
 		return false
 	case s.Backend == faultspec.HTTP:
 		return !strings.HasPrefix(s.text, http.MethodGet)
-	case s.Backend == faultspec.Redis:
-		return strings.HasPrefix(s.Verb, "zrem") || !redisRead.MatchString(s.Verb)
+	case s.Access.IsReadOnly:
+		return false
 	}
 	return s.MayChange()
-}
-
-func objectOf(command *journal.Command) string {
-	switch words := strings.Fields(command.Name); faultspec.BackendOf(command.Point) {
-	case faultspec.Redis:
-		if len(words) > 1 && !strings.HasPrefix(words[0], "EVAL") {
-			return words[1]
-		}
-	case faultspec.Postgres, faultspec.Kafka, faultspec.SMTP:
-		if parts := strings.SplitN(command.Point, ".", 3); len(parts) == 3 {
-			return parts[2]
-		}
-	}
-	return command.Collection
 }
 
 func (t *Trace) addCallers() {
@@ -212,21 +196,21 @@ func (t *Trace) addCallers() {
 	}
 }
 
-// discountPolls finds the commands of Redis that have changed nothing: those with an empty result,
+// discountPolls finds the commands on keys that have changed nothing: those with an empty result,
 // from a line that has a result at other times, or that repeats them word for word.
 func (t *Trace) discountPolls() {
 	const minPolls = 4
-	commands := filter(t.steps, func(s *step) bool { return s.Backend == faultspec.Redis && s.changes })
+	commands := filter(t.steps, func(s *step) bool { return s.Backend.Is(faultspec.Keys) && s.changes })
 	fruitful, repeats := map[string]bool{}, map[string]int{}
 	for _, s := range commands {
 		repeats[s.text]++
-		if !s.isEmpty() {
+		if !s.Access.IsEmpty {
 			fruitful[s.site()] = true
 		}
 	}
 	for _, s := range commands {
-		isPoll := s.isEmpty() && (repeats[s.text] >= minPolls || fruitful[s.site()])
-		s.changes = !isPoll && s.result != "QUEUED"
+		isPoll := s.Access.IsEmpty && (repeats[s.text] >= minPolls || fruitful[s.site()])
+		s.changes = !isPoll && !s.Access.IsQueued
 	}
 }
 
@@ -239,55 +223,6 @@ func (t *Trace) discountControlFrames() {
 
 func (s *step) isControlFrame() bool {
 	return s.Backend == faultspec.Network && strings.Contains(s.text, faultspec.ControlFrames)
-}
-
-// isEmpty is for a command of Redis.
-func (s *step) isEmpty() bool {
-	result, _, _ := strings.Cut(s.result, " ")
-	return slices.Contains([]string{"nil", "0", "[]", `""`}, result)
-}
-
-// nameCommits describes each commit by the writes of its transaction.
-func (t *Trace) nameCommits() {
-	pending := map[uint64][]*step{} // by goroutine
-	for _, s := range t.steps {
-		switch {
-		case s.isCommit():
-			s.commits(pending[s.goroutine])
-			delete(pending, s.goroutine)
-		case s.dropsWrites():
-			delete(pending, s.goroutine)
-		default:
-			if !s.changes && (s.mayWrite() || s.result == "QUEUED") {
-				pending[s.goroutine] = append(pending[s.goroutine], s)
-			}
-		}
-	}
-}
-
-func (s *step) isCommit() bool {
-	return slices.Contains([]string{"commit", "commitTransaction", "exec"}, s.Verb)
-}
-
-// dropsWrites reports whether the session has no uncommitted write after the call.
-func (s *step) dropsWrites() bool {
-	return slices.Contains([]string{"begin", "rollback", "abortTransaction", "multi"}, s.Verb)
-}
-
-func (s *step) commits(writes []*step) {
-	var objects []string
-	for _, write := range writes {
-		if !slices.Contains(objects, write.object) {
-			objects = append(objects, write.object)
-		}
-	}
-	if len(writes) > 0 {
-		s.text = "commit of " + writes[0].text
-		s.object = objects[0]
-	}
-	if len(objects) > 1 {
-		s.text = "commit to " + strings.Join(objects, ", ") + ": " + writes[0].text
-	}
 }
 
 func filter(steps []*step, keep func(*step) bool) (kept []*step) {

@@ -5,7 +5,6 @@ package window
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -43,7 +42,7 @@ func (t *Trace) BetweenVersions(differing []string) Window {
 		if statement, result, ok := strings.Cut(s.text, " → "); s.isReport() && ok { // a store has refused to prepare it
 			refused := *s
 			refused.text = statement
-			refused.result = result
+			refused.failure = result
 			v.calls = append(v.calls, &refused)
 		}
 		if !s.isReport() && s.Backend != faultspec.Network && !timeline.IsHandshake(s.Point) {
@@ -108,45 +107,25 @@ func (v versions) latestPair(meets func(write, later *step) bool) (write, later 
 
 // writesData holds for each write of a transaction, and not for its commit.
 func (s *step) writesData() bool {
-	return s.applied > 0 && s.problem() == "" && !s.IsToHost() && !s.isCommit() && (s.changes || s.Has(operation.Writes) || definition.MatchString(s.text))
-}
-
-var (
-	// definition matches a change of the schema, and the name of its table.
-	definition = regexp.MustCompile(`(?i)\b(?:alter|drop)\s+table\s+(?:if\s+exists\s+|only\s+)*(?:\S+\.)?"?(\w+)`)
-	// storeError matches the reply of PostgreSQL or Redis to a command that it refuses.
-	storeError = regexp.MustCompile(`^([0-9PX][0-9A-Z]{2}\d\d|ERR|WRONGTYPE) `)
-)
-
-func (s *step) problem() string {
-	if storeError.MatchString(s.result) {
-		return s.result
-	}
-	return s.failure
+	return s.applied > 0 && s.failure == "" && !s.IsToHost() && !s.isCommit() && (s.changes || s.Has(operation.Writes) || s.Access.Defines)
 }
 
 // isBrokenBy holds for a call about the table of a write that fails again and again, unlike one
 // that a shutdown has cut off.
 func (v versions) isBrokenBy(write, s *step) bool {
 	table := write.object
-	if match := definition.FindStringSubmatch(write.text); match != nil {
-		table = match[1]
-	}
-	if s.problem() == "" || table == "" || (s.object != table && !strings.Contains(s.text, table)) {
+	if s.failure == "" || table == "" || (s.object != table && !strings.Contains(s.text, table)) {
 		return false
 	}
-	return slices.ContainsFunc(v.calls, func(other *step) bool { return other != s && other.problem() == s.problem() })
+	return slices.ContainsFunc(v.calls, func(other *step) bool { return other != s && other.failure == s.failure })
 }
 
 // uses reports whether a call finds data in a table, or changes its definition.
-func (s *step) uses(table string) bool {
-	match := definition.FindStringSubmatch(s.text)
-	return table != "" && ((s.object == table && s.hasData()) || (match != nil && match[1] == table))
-}
+func (s *step) uses(table string) bool { return s.touches(table) && (s.hasData() || s.Access.Defines) }
 
 func (s *step) hasData() bool {
-	if s.Backend == faultspec.Redis {
-		return s.applied > 0 && !s.isEmpty()
+	if s.Backend.Is(faultspec.Keys) {
+		return s.applied > 0 && !s.Access.IsEmpty
 	}
 	return s.documents > 0 && (s.Has(operation.Reads) || s.Has(operation.Writes))
 }
@@ -158,7 +137,7 @@ func (v versions) tell(write, meets *step) Window {
 		met.fate += " of " + meets.Process
 	}
 	var next *step
-	if problem := meets.problem(); problem != "" {
+	if problem := meets.failure; problem != "" {
 		met.fate += ", fails: " + clip.To(timeline.Printable(problem), 64)
 	} else {
 		next = first(v.calls, func(s *step) bool {

@@ -3,7 +3,6 @@ package window
 // Which calls of a run have left something behind.
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
@@ -24,16 +23,12 @@ func (s *step) target() string {
 			return method + " " + s.Peer + state.General(address[slash:])
 		}
 		return ""
-	case s.Backend == faultspec.SMTP:
+	case s.Backend.Is(faultspec.Outside):
 		return state.AnyMail
-	case s.object == "", s.Backend == faultspec.Files, s.Backend == faultspec.Network:
+	case s.Backend == faultspec.Files, s.Backend == faultspec.Network:
 		return ""
-	case s.Backend == faultspec.Redis:
-		return "redis:" + state.General(strings.Trim(s.object, `"`))
-	case s.Backend == faultspec.Kafka:
-		return "kafka:" + state.Safe(s.object)
 	}
-	return state.Safe(s.object)
+	return s.Access.Target
 }
 
 // durableWrites takes the session of each task. MongoDB's calls have none, so those of one process
@@ -45,20 +40,20 @@ func (t *Trace) durableWrites(statements map[int]journal.Statement) map[*step]bo
 		number int
 	}
 	durable := map[*step]bool{}
-	pending := map[session][]*step{}
+	pending := map[session]transaction{}
 	for _, s := range t.steps {
 		in := session{incarnation{s.Process, s.life}, s.Peer, statements[s.task].Session}
 		switch {
 		case s.isReport(), s.applied == 0, s.Backend == faultspec.Network:
 		case s.isCommit():
-			for _, write := range pending[in] {
+			for _, write := range pending[in].writes() {
 				durable[write] = s.changes
 			}
 			delete(pending, in)
-		case s.dropsWrites():
-			delete(pending, in)
+		case s.Access.Boundary != 0:
+			pending[in] = pending[in].after(s)
 		case !s.hasWritten():
-		case s.changes && s.result != "QUEUED":
+		case s.changes && !s.Access.IsQueued:
 			durable[s] = true
 		default:
 			pending[in] = append(pending[in], s)
@@ -69,10 +64,10 @@ func (t *Trace) durableWrites(statements map[int]journal.Statement) map[*step]bo
 
 // hasWritten does not hold for a write that has found nothing to do.
 func (s *step) hasWritten() bool {
-	switch s.Backend {
-	case faultspec.Redis: // these commands count only the new members, or return a number of their own
-		return s.changes && (!s.isEmpty() || slices.Contains([]string{"hset", "zadd", "decr", "decrby", "incrby", "hincrby"}, s.Verb))
-	case faultspec.Postgres:
+	switch s.Backend.Store().Model {
+	case faultspec.Keys:
+		return s.changes && (!s.Access.IsEmpty || s.Access.WritesAnyway)
+	case faultspec.Tables:
 		return s.documents > 0 && (s.changes || s.Has(operation.Writes))
 	}
 	return s.changes || (s.documents > 0 && s.Has(operation.Writes))

@@ -77,7 +77,7 @@ func init() {
 	relayed := func(s site, _ *setting) bool { return faultspec.Relayed(s.Point) }
 	in.Define(definition{
 		Kind: faults.TruncateReply, Cause: in.UnknownResult, Traits: oneCall,
-		Needs: in.Requirement{What: "a command of Redis, PostgreSQL, Kafka or SMTP", Holds: relayed},
+		Needs: in.Requirement{What: "a command of a server other than MongoDB", Holds: relayed},
 		Tries: []try{{Position: unanswered, At: in.Early}},
 	})
 

@@ -13,10 +13,10 @@ import (
 // No search tries the fault, since most programs that use Pub/Sub accept such a loss. A crash table
 // brings its own plans.
 func init() {
-	ofStore := func(s site, _ *setting) bool { return s.Of(faultspec.Redis) || s.Of(faultspec.Postgres) }
+	ofStore := func(s site, _ *setting) bool { return s.Backend.Store().Notifies }
 	injection.Define(definition{
 		Kind: faults.DropMessages, Cause: injection.LostNotification, Traits: injection.Local | injection.Drops,
-		Needs: injection.Requirement{What: "Redis or PostgreSQL", Holds: ofStore},
+		Needs: injection.Requirement{What: "a store that pushes notifications", Holds: ofStore},
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
@@ -26,7 +27,7 @@ import (
 const bitRot faults.Kind = "toy-bit-rot"
 
 func init() {
-	backend.Register("toy", faults.Entry{Kind: bitRot, What: "a read returns damaged data", Positions: []faults.Position{faults.Before}})
+	backend.Register(faultspec.Store{Name: "toy", Title: "the toy", Model: faultspec.Keys}, faults.Entry{Kind: bitRot, What: "a read returns damaged data", Positions: []faults.Position{faults.Before}})
 	injection.Define(injection.Definition{
 		Cause: injection.FailedCall,
 		Kind:  bitRot,

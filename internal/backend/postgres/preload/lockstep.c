@@ -52,9 +52,9 @@ static struct {
 	volatile uint32_t adopt_pid, adopt_slot;
 	struct turn turn;
 	struct report report;
-	uint32_t input_size, input_read, output_size, padding;
+	uint32_t input_size, input_read, output_size, tables_size;
 	struct slot slots[SLOTS];
-	char input[BUFFER_SIZE], output[BUFFER_SIZE];
+	char input[BUFFER_SIZE], output[BUFFER_SIZE], tables[BUFFER_SIZE];
 } *shared;
 
 // As in linux/futex.h, which not every C library brings.
@@ -79,6 +79,7 @@ static uint64_t salt, *backends; // the count of backends is shared by all of th
 
 static void reseed(uint64_t seed); // in random.c
 static void watch_conflicts(void); // in conflicts.c
+static void watch_tables(void); // in tables.c
 
 __attribute__((constructor)) static void begin(void) {
 	const char *path = getenv("FENCEPOST_SHARED");
@@ -218,6 +219,7 @@ static void adopt(void) {
 	syscall(SYS_set_robust_list, &list, sizeof list);
 	prctl(PR_SET_PDEATHSIG, SIGKILL); // between turns it cannot notice that the server has died
 	RegisterXactCallback(before_commit, NULL);
+	watch_tables();
 	watch_conflicts(); // the later callback runs first, so an aborted commit does not count as one
 }
 

@@ -49,6 +49,9 @@ func (c *conn) callFromScript(command []string, resp3, readOnly bool) resp.Value
 	case strings.HasPrefix(command[0], "XREAD") && resp.StreamOption(command, "BLOCK") > 0:
 		return resp.Errorf("ERR %s command is not allowed with BLOCK option from scripts", command[0])
 	}
+	if watcher, ok := c.client.(resp.ScriptWatcher); ok {
+		watcher.ScriptRuns(command)
+	}
 	return c.call(command)
 }
 

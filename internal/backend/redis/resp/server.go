@@ -50,6 +50,11 @@ type Client interface {
 	Drop()
 }
 
+// ScriptWatcher is a Client that learns each command of its scripts, if the server can tell.
+type ScriptWatcher interface {
+	ScriptRuns(command []string)
+}
+
 // CutReply returns the first value in a server's output that is not a pushed message, and its
 // position. end is 0 if there is none.
 func CutReply(data []byte) (reply Value, start, end int) {

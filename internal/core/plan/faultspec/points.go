@@ -11,28 +11,20 @@ type Backend string
 
 // The backends. AddStore adds further ones.
 const (
-	Mongo    Backend = "driver"
-	HTTP     Backend = "http"
-	Network  Backend = "net"
-	Process  Backend = "process"
-	Redis    Backend = "redis"
-	Postgres Backend = "postgres"
-	Kafka    Backend = "kafka"
-	SMTP     Backend = "smtp"
-	Files    Backend = "file"
-	Time     Backend = "time"
-	Sync     Backend = "sync"
-	Engine   Backend = "" // any other name is a step of the engine's protocol
+	Mongo   Backend = "driver"
+	HTTP    Backend = "http"
+	Network Backend = "net"
+	Process Backend = "process"
+	Files   Backend = "file"
+	Time    Backend = "time"
+	Sync    Backend = "sync"
+	Engine  Backend = "" // any other name is a step of the engine's protocol
 )
 
 var (
-	local   = []Backend{Files, Process, Time, Sync}
-	remote  = []Backend{Mongo, HTTP, Network, Redis, Postgres, Kafka, SMTP}
-	relayed = []Backend{Redis, Postgres, Kafka, SMTP}
+	local  = []Backend{Files, Process, Time, Sync}
+	remote = []Backend{Mongo, HTTP, Network}
 )
-
-// AddStore adds a backend that a sim.Relay serves. Call it while the program initializes.
-func AddStore(store Backend) { remote, relayed = append(remote, store), append(relayed, store) }
 
 // Remote lists the backends that user code reaches on another machine.
 func Remote() []Backend { return remote }
@@ -86,4 +78,4 @@ func BackendOf(point string) Backend {
 }
 
 // Relayed reports whether a sim.Relay serves the point.
-func Relayed(point string) bool { return slices.Contains(relayed, BackendOf(point)) }
+func Relayed(point string) bool { return BackendOf(point).Store().Name != "" }

@@ -23,6 +23,8 @@ type Op struct {
 	// Leases are the durations that the operation shows, such as a key's expiry or the age that a
 	// query compares with. Any of them may be a lease.
 	Leases []time.Duration
+	// Access is nil if the backend does not describe the data of its calls.
+	Access *Access `json:"-"`
 }
 
 // Durations outside these bounds are not leases, but for instance the timestamp of a request or the
@@ -55,10 +57,10 @@ func (o Op) Has(effect Effect) bool { return o.Does&effect != 0 }
 
 // MayChange reports whether others may see an effect of the operation, once it has been answered.
 func (o Op) MayChange() bool {
-	switch o.Backend {
-	case faultspec.Postgres: // which tells which of its statements commit a write
+	switch model := o.Backend.Store().Model; {
+	case model == faultspec.Tables:
 		return o.Has(Commits)
-	case faultspec.Mongo, faultspec.Engine, faultspec.Kafka, faultspec.SMTP:
+	case model == faultspec.Topics, model == faultspec.Outside, o.Backend == faultspec.Mongo, o.Backend == faultspec.Engine:
 		return o.Has(Writes | Commits)
 	}
 	return !o.Has(Reads)
@@ -66,7 +68,7 @@ func (o Op) MayChange() bool {
 
 // IsToHost reports whether it asks something of an outside host.
 func (o Op) IsToHost() bool {
-	return o.Backend == faultspec.HTTP || (o.Backend == faultspec.SMTP && o.MayChange())
+	return o.Backend == faultspec.HTTP || (o.Backend.Is(faultspec.Outside) && o.MayChange())
 }
 
 // IsWith reports whether the name is that of the peer, or of its kind of store.

@@ -18,8 +18,8 @@ import (
 // Register adds a kind of store, whose injection points begin with its name and a dot, and the
 // catalogue entries of its own faults. Their definitions follow, by injection.Define. Call it while
 // the program initializes.
-func Register(name faultspec.Backend, entries ...faults.Entry) {
-	faultspec.AddStore(name)
+func Register(store faultspec.Store, entries ...faults.Entry) {
+	faultspec.AddStore(store)
 	faults.UserCode = append(faults.UserCode, entries...)
 }
 

@@ -31,7 +31,7 @@ func vetRealDial(address string) error {
 	_, port, _ := net.SplitHostPort(address)
 	if store, is := reserved.Load(port); is {
 		return fmt.Errorf("a check dials %s, which would reach a real server and not the simulated store at %s: "+
-			"use simpostgres.Rows or the Do method of simredis", address, store)
+			"use the store's own Rows or Do", address, store)
 	}
 	return nil
 }

@@ -80,14 +80,14 @@ type Call struct {
 	injection.Visit
 	operation.Op
 	history.Moment
-	// Object is the table, the collection or the key, or "".
-	Object string
+	// Uses has its tables, collections or keys.
+	Uses []operation.Use
 	// Writes says that it is a write, and Changes that others can see an effect of it.
 	Writes, Changes bool
 	// MayWrite also holds if its reply does not tell.
 	MayWrite bool
-	// Target is Object as the state names it, or the outside call. IsDurable says that the call has
-	// changed that, and that its transaction has committed.
+	// Target is the chief one as the state names it, or the outside call. IsDurable says that the
+	// call has changed that, and that its transaction has committed.
 	Target    string
 	IsDurable bool
 	// IsHandshake says that it only looks after its connection.

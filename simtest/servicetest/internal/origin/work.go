@@ -154,10 +154,10 @@ func (t *Task) refine() {
 }
 
 func (t *Task) leadsSomewhere(w Write, all []Write) bool {
-	switch faultspec.BackendOf(w.Point) {
-	case faultspec.Files:
+	switch backend := faultspec.BackendOf(w.Point); {
+	case backend == faultspec.Files:
 		return false
-	case faultspec.Redis:
+	case backend.Is(faultspec.Keys):
 		isTaken := slices.ContainsFunc(all, func(other Write) bool { return other.Target == w.Target && other.Effect != w.Effect })
 		return w.Target == "" || t.shows(w) || isTaken
 	}

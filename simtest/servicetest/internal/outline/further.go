@@ -5,7 +5,7 @@ package outline
 import (
 	"slices"
 
-	"github.com/fencepost-sim/fencepost/internal/core/window"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 )
 
@@ -46,14 +46,14 @@ func (o Outline) pairs() (all []pair) {
 
 // mayRace holds for a step, and for a read that writes, as one that fills a cache does.
 func mayRace(s Step) bool {
-	return !s.Place.IsRead() || slices.ContainsFunc(s.Handling, func(c observed.Call) bool { return c.IsDurable && c.Object != window.Files })
+	return !s.Place.IsRead() || slices.ContainsFunc(s.Handling, func(c observed.Call) bool { return c.IsDurable && c.Backend != faultspec.Files })
 }
 
 // hasWindow reports whether a rival can come between two calls of a request.
 func hasWindow(s Step) bool {
 	calls := 0
 	for _, c := range s.Handling {
-		if c.Object != "" || c.IsToHost() {
+		if len(c.Uses) > 0 || c.IsToHost() {
 			calls++
 		}
 	}

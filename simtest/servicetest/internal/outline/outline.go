@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
-	"github.com/fencepost-sim/fencepost/internal/core/window"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
 )
@@ -114,6 +113,6 @@ func (o Outline) SleepsAfter(steps int) bool {
 
 // WritesFiles reports whether a program keeps data on its disk, which a second replica would lack.
 func (o Outline) WritesFiles(role string) bool {
-	writes := func(c observed.Call) bool { return c.Process == role && c.Object == window.Files && c.Writes }
+	writes := func(c observed.Call) bool { return c.Process == role && c.Backend == faultspec.Files && c.Writes }
 	return slices.ContainsFunc(o.Steps, func(s Step) bool { return slices.ContainsFunc(slices.Concat(s.Handling, s.Background), writes) })
 }

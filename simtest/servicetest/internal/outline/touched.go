@@ -15,8 +15,8 @@ type Touched map[string]bool
 func TouchedBy(lists ...[]observed.Call) Touched {
 	objects := Touched{}
 	for _, call := range slices.Concat(lists...) {
-		if call.Object != "" {
-			objects[call.Object] = objects[call.Object] || call.MayWrite
+		for _, use := range call.Uses {
+			objects[use.Object] = objects[use.Object] || use.Writes
 		}
 	}
 	return objects
@@ -47,8 +47,10 @@ func (o Outline) InAnyRun(conflict Touched) func(object string) bool {
 	hasKey := false
 	for _, s := range o.requests() {
 		for _, c := range slices.Concat(s.Handling, s.Background) {
-			known[c.Object] = true
-			hasKey = hasKey || (c.Backend == faultspec.Redis && conflict.Has(c.Object))
+			for _, use := range c.Uses {
+				known[use.Object] = true
+				hasKey = hasKey || (c.Backend.Is(faultspec.Keys) && conflict.Has(use.Object))
+			}
 		}
 	}
 	return func(object string) bool {

@@ -177,7 +177,7 @@ func (p *Player) Calls(idleSince time.Duration) (all []observed.Call) {
 		}
 		call := observed.Call{
 			Visit: deed.Visit, Op: deed.Op, Moment: history.Moment{Event: deed.Event, Time: deed.Time},
-			Object: deed.Object, Writes: deed.Writes, Changes: deed.Changes, IsHandshake: timeline.IsHandshake(deed.Point), Period: deed.Period,
+			Uses: deed.Uses, Writes: deed.Writes, Changes: deed.Changes, IsHandshake: timeline.IsHandshake(deed.Point), Period: deed.Period,
 			MayWrite: deed.MayWrite, Target: deed.Target, IsDurable: deed.IsDurable,
 		}
 		if p.linesOf != nil && call.IsDurable {

@@ -9,7 +9,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
-	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
@@ -226,7 +225,7 @@ func (r *trial) workloadCauses(o outcome.Outcome) []outcome.Cause {
 	for _, host := range r.seen.Disturbance.Declined {
 		cause := outcome.CauseOf(injection.FailedCall, host)
 		if !slices.Contains(r.workload.App.Hosts, host) { // a mail server, as its other causes name it
-			cause.Peer = string(faultspec.SMTP)
+			cause.Peer = "smtp"
 		}
 		if slices.ContainsFunc(o.Subjects(), func(source string) bool { return state.HostOf(source) == host }) {
 			named = append(named, cause)

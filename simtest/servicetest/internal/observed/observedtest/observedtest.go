@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
-	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 )
@@ -29,15 +29,15 @@ type Request struct {
 
 // Reads returns a call that reads a table.
 func Reads(table string) []observed.Call {
-	call := observed.Call{Object: table}
-	call.Backend = faultspec.Postgres
+	call := observed.Call{Uses: []operation.Use{{Object: table}}}
+	call.Backend = "postgres"
 	return []observed.Call{call}
 }
 
 // Writes returns a call that changes a table.
 func Writes(table string) []observed.Call {
-	call := observed.Call{Object: table, Writes: true, MayWrite: true, Changes: true, IsDurable: true}
-	call.Backend = faultspec.Postgres
+	call := observed.Call{Uses: []operation.Use{{Object: table, Writes: true}}, Writes: true, MayWrite: true, Changes: true, IsDurable: true}
+	call.Backend = "postgres"
 	return []observed.Call{call}
 }
 

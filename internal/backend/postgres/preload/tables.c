@@ -1,0 +1,47 @@
+// Appended to conflicts.c. Lists the tables that a turn opens. The executor checks the permissions
+// of each plan after views are expanded, and also for COPY, functions, triggers and cascades.
+//
+// An entry is 'r' or 'w', the table's name and a zero. The entry "?" says that the list is full.
+
+// The last two parameters differ between releases, and are only passed on.
+typedef bool check_permissions(void *range_table, uintptr_t, uintptr_t);
+
+extern check_permissions *ExecutorCheckPerms_hook __attribute__((weak));
+extern char *get_rel_name(uint32_t) __attribute__((weak));
+extern bool get_rel_relispartition(uint32_t) __attribute__((weak));
+extern uint32_t get_partition_parent(uint32_t, bool even_if_detached) __attribute__((weak));
+
+static check_permissions *next_check;
+
+static void list_table(char mode, const char *name) {
+	char *end = shared->tables + shared->tables_size;
+	for (char *entry = shared->tables; entry < end; entry += strlen(entry) + 1) {
+		if (*entry == '?' || (*entry == mode && !strcmp(entry + 1, name))) return;
+	}
+	if (shared->tables_size + strlen(name) + 4 > BUFFER_SIZE) {
+		mode = '?';
+		name = "";
+	}
+	*end = mode;
+	strcpy(end + 1, name);
+	shared->tables_size += strlen(name) + 2;
+}
+
+static bool note_tables(void *range_table, uintptr_t second, uintptr_t third) {
+	char *text = nodeToString(range_table), *rest = text;
+	for (long long table; (table = next_field(&rest, " :relid ")) >= 0;) {
+		if (table < FIRST_USER_OID || get_rel_relkind(table) == 'v' || get_rel_persistence(table) == 't') continue;
+		// An insert names only the parent, so a partition counts as that.
+		while (get_rel_relispartition(table)) table = get_partition_parent(table, true);
+		char *name = get_rel_name(table);
+		list_table(next_field(&rest, " :rellockmode ") >= ROW_EXCLUSIVE_LOCK ? 'w' : 'r', name);
+		pfree(name);
+	}
+	pfree(text);
+	return !next_check || next_check(range_table, second, third);
+}
+
+static void watch_tables(void) {
+	next_check = ExecutorCheckPerms_hook;
+	ExecutorCheckPerms_hook = note_tables;
+}
