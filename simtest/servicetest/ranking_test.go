@@ -5,6 +5,7 @@ package servicetest_test
 // The bug that a maintainer would fix comes first, in few lines that are all true.
 
 import (
+	"cmp"
 	"context"
 	"log"
 	"net/http"
@@ -258,4 +259,26 @@ func TestTwoCopiesDoNotTaintTheFindingOfACrash(t *testing.T) {
 		t.Fatalf("want the repeat, and the crash of the worker: %+v", found)
 	}
 	mustContain(t, found[i].Fix, "idempotency key")
+}
+
+func TestLinkThatIsUsedUpByACrashIsNotCalledASuccess(t *testing.T) {
+	open := changed(onRedisFlow(func(db *redis.Client, _ string) error {
+		if isNew, err := do(db, "setnx", "used", 1).Bool(); !isNew {
+			return cmp.Or(err, errRefused)
+		}
+		return do(db, "set", "user", "ada").Err()
+	}), func(s *servicetest.Service) {
+		s.Flow = func(_ context.Context, client *http.Client) error {
+			answer, err := client.Get("http://api/confirm")
+			if err == nil && answer.StatusCode != http.StatusOK {
+				return errRefused
+			}
+			return err
+		}
+	})
+	text := printed(t, likely(faults.Crash), open)
+	mustShow(t, text, "finding 1: GET /confirm …loses redis:user\nclass stuck: …")
+	if strings.Contains(text, "told success") {
+		t.Error(text)
+	}
 }

@@ -14,8 +14,8 @@ type Severity int
 
 // The severities, the worst first. The table below says what each means.
 const (
-	Stuck Severity = iota
-	WrongWithoutFault
+	WrongWithoutFault Severity = iota
+	Stuck
 	WrongInDeploy
 	ToldSuccess
 	LeftBehind
@@ -70,7 +70,10 @@ func (s Symptom) rank() []int {
 
 // Lead returns the symptom that matters most.
 func (s Sighting) Lead() Symptom {
-	return slices.MinFunc(s.FromOrigin().Symptoms(), func(a, b Symptom) int { return slices.Compare(a.rank(), b.rank()) })
+	return slices.MinFunc(s.FromOrigin().Symptoms(), func(a, b Symptom) int {
+		// What a worker does often follows from what the handler has done.
+		return cmp.Or(slices.Compare(a.rank(), b.rank()), min(1, len(a.Origin.Worker))-min(1, len(b.Origin.Worker)))
+	})
 }
 
 // FromOrigin puts the symptoms in an origin's own effect before those that follow from it.

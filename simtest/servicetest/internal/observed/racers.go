@@ -25,7 +25,7 @@ func (o *Observation) Racers() (names [2]string) {
 			switch {
 			case c.Submitted.Time <= hold.From && hold.To <= c.Answered.Time:
 				held = append(held, s.Name)
-			case c.Submitted.Time <= hold.To && hold.From <= c.Answered.Time && (o.Race == nil || s.Place != o.Race.Held.Place):
+			case c.Submitted.Time <= hold.To && hold.From <= c.Answered.Time && (o.Race == nil || s.Name != o.Race.Held.Name):
 				others = append(others, s.Name)
 			case o.Race != nil:
 				others = append(others, "the work of "+s.Name)

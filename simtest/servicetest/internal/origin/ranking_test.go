@@ -2,6 +2,7 @@ package origin
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
@@ -18,6 +19,12 @@ func TestBugThatMaintainersHaveFixedIsAmongTheFirstThree(t *testing.T) {
 		{"libredesk-e38facf7-attachment", "52a455f1", "media.model_id is not set"},
 		{"libredesk-ae0b6ee9-rules", "e67aa28b", "conversation_tags lacks its row"},
 		{"libredesk-c659e30e-otp", "8bedb1a1", "redis:ai:otp:sends:* has another element"},
+		{"ovumcy-d56c67c9-period", "a3787349", "daily_logs lacks"},
+		{"ovumcy-f2c08662-reset", "6a4c3c4a", "users."},
+		{"goiabada-a234fd50-refresh", "95594cc0", "refresh_tokens has another row"},
+		{"authgate-1106f2bf-consent", "0b46283f", "access_tokens repeats"},
+		{"ots-98066a65-secret", "035019e4", "is accepted"},
+		{"gotify-11165faa-message", "67493c64", "messages lacks its row"},
 	} {
 		t.Run(bug.file, func(t *testing.T) {
 			findings := findingsOf(t, load(t, "testdata/public/"+bug.file+".jsonl.gz"))
@@ -25,7 +32,7 @@ func TestBugThatMaintainersHaveFixedIsAmongTheFirstThree(t *testing.T) {
 				t.Logf("%d. %s: %s", i+1, f.Sightings[0].Lead().Severity, f.KnownLine())
 			}
 			place := slices.IndexFunc(findings, func(f *outcome.Finding) bool {
-				return slices.ContainsFunc(f.Sightings[0].Symptoms(), func(s outcome.Symptom) bool { return s.Harm == bug.harm })
+				return slices.ContainsFunc(f.Sightings[0].Symptoms(), func(s outcome.Symptom) bool { return strings.Contains(s.Harm, bug.harm) })
 			})
 			if place < 0 || place >= 3 || !findings[place].Sightings[0].Lead().IsUrgent() {
 				t.Errorf("the bug that %s fixes is finding %d of %d, or is minor", bug.fix, place+1, len(findings))

@@ -77,6 +77,11 @@ func (h harm) refined() outcome.Origin {
 		return outcome.Origin{Shape: outcome.Races, Step: h.step.Route, Rival: itself, Effect: h.lostAmount()}
 	case isOfCopies && (o.Shape == outcome.Duplicates || o.Shape == outcome.Alters || (h.isLoss() && h.effectIsAll(h.isSurplus))):
 		return outcome.Origin{Shape: outcome.Resent, Step: h.step.Route, Effect: o.Effect}
+	case o.Step == outcome.TheStart && h.isOfFailedRead():
+		o.Step = h.run.FailedRead
+		o.Worker = ""
+	case o.Shape == outcome.Alters && h.effectIsAll(isExtra):
+		return withExtra(o, o.Effect)
 	case !h.isLoss():
 	case h.refusal() != nil && h.step.isRefusedOutright():
 		return h.unrecorded(h.owner, h.refusal())
@@ -135,6 +140,11 @@ func (h harm) refusal() *item {
 		}
 	}
 	return nil
+}
+
+// isOfFailedRead is like refusal for a request by GET that writes, such as the end of a login.
+func (h harm) isOfFailedRead() bool {
+	return h.run.FailedRead != "" && slices.ContainsFunc(h.items, func(it *item) bool { return it.difference.Kind == outcome.FlowFails })
 }
 
 // followsClaim takes a worker's first write for a claim if the worker usually writes to the same

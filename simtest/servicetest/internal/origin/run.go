@@ -29,6 +29,8 @@ type Run struct {
 	Replicated []string
 	// Point is the injection point of the last fault, or "".
 	Point string `json:",omitempty"`
+	// FailedRead is the route of a read that a fault has hit, and that was never accepted, or "".
+	FailedRead string `json:",omitempty"`
 }
 
 // Step is one of a run.
@@ -83,6 +85,7 @@ func RunOf(got *observed.Observation, calls []observed.Call, s scene.Scene, work
 		r.noteRace(got.Race, s)
 		r.IsStaged = got.Disturbance.HasFault
 	}
+	r.FailedRead = failedRead(got)
 	turns := turnsOf(sent)
 	for _, t := range turns {
 		overlaps := func(p observed.Period) bool { return p.From < t.to && t.from <= p.To }
@@ -153,6 +156,16 @@ func stepOf(all []observed.Step, index int) Step {
 		}
 	}
 	return s
+}
+
+func failedRead(got *observed.Observation) (route string) {
+	for _, read := range got.Reads {
+		beginsInIt := func(p observed.Period) bool { return read.Released().Time <= p.From && p.From <= read.Answered().Time }
+		if read.IsSent() && !read.Answer.IsAccepted && slices.ContainsFunc(got.Disturbance.Periods, beginsInIt) {
+			return read.Route
+		}
+	}
+	return ""
 }
 
 // isInFault reports whether the last call to a store before a time has met an active fault.

@@ -23,7 +23,7 @@ func (h harm) severity() outcome.Severity {
 		return outcome.WrongWithoutFault
 	case shape == outcome.NeverExpires, slices.ContainsFunc(h.items, neverEnds):
 		return outcome.Stuck
-	case h.refusal() != nil:
+	case h.refusal() != nil, h.isOfFailedRead():
 		return h.severityOfRefusal()
 	case h.items[0].difference.Kind == outcome.RefusedForLong:
 		return outcome.Refused

@@ -12,7 +12,19 @@ import (
 // Which origins have one cause in the code.
 
 // sites returns outcome.Symptom.Sites.
-func (h harm) sites() (keys []string) {
+func (h harm) sites() []string {
+	keys := h.sitesOfWrite()
+	copied := slices.IndexFunc(h.run.Steps, func(s Step) bool { return s.Copies > 1 && !s.IsResent })
+	switch severity := h.severity(); {
+	case severity == outcome.WrongWithoutFault && copied >= 0 && h.hungStep() == "":
+		return append(keys, fmt.Sprintln("two copies have passed one check", h.run.Steps[copied].Route))
+	case severity == outcome.Stuck && h.refusal() != nil && h.origin.Worker == "":
+		return append(keys, fmt.Sprintln("one early write makes it refuse each retry", h.step.Route))
+	}
+	return keys
+}
+
+func (h harm) sitesOfWrite() (keys []string) {
 	o, write := h.origin, h.items[0].write
 	switch o.Shape {
 	case outcome.Resent, outcome.Races, outcome.MeetsVersion:
