@@ -51,7 +51,7 @@ func TestEveryLinkResolves(t *testing.T) {
 }
 
 func TestTheIndexListsEveryPageOfTheManual(t *testing.T) {
-	const index = "README.md"
+	const index = "docs/README.md"
 	repository := os.DirFS("../../..")
 	text, err := fs.ReadFile(repository, index)
 	if err != nil {
