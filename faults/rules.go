@@ -33,6 +33,8 @@ type Rules struct {
 	// DeclineOnce lets an outside host decline one call in each step of a flow. Without it the host
 	// also declines one for each earlier step that has not called it.
 	DeclineOnce bool `json:",omitempty"`
+	// EmbeddedCalls makes a call of each statement of SQLite, in the runs of an application.
+	EmbeddedCalls bool `json:",omitempty"`
 }
 
 // rule is the name of a field of Rules in a plan.
@@ -50,6 +52,7 @@ func (r *Rules) all() []rule {
 		{"join-approvals", &r.JoinApprovals},
 		{"blame-repeats", &r.BlameRepeats},
 		{"decline-once", &r.DeclineOnce},
+		{"embedded-calls", &r.EmbeddedCalls},
 	}
 }
 

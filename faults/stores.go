@@ -22,6 +22,7 @@ func init() {
 		Name: "kafka", Title: "Kafka", Model: faultspec.Topics,
 		Handshakes: []string{"metadata", "find-coordinator", "heartbeat", "consumer-group-heartbeat"},
 	})
+	faultspec.AddStore(faultspec.Store{Name: "sqlite", Title: "SQLite", Model: faultspec.Tables, IsEmbedded: true})
 	faultspec.AddStore(faultspec.Store{Name: "smtp", Title: "SMTP", Model: faultspec.Outside, Handshakes: []string{"hello", "quit"}})
 }
 

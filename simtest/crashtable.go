@@ -122,7 +122,7 @@ func (w *World) tableTest() crashtable.Test {
 	return crashtable.Test{
 		Scene: w.table.scene, Workload: w.given, Patient: w.table.patient, WithoutJumps: w.table.withoutJumps, AsKept: asKept,
 		SkipsIdle: w.table.rules.SkipIdle, JoinsApprovals: w.table.rules.JoinApprovals,
-		BlamesRepeats: w.table.rules.BlameRepeats, DeclinesOnce: w.table.rules.DeclineOnce,
+		BlamesRepeats: w.table.rules.BlameRepeats, DeclinesOnce: w.table.rules.DeclineOnce, HasEmbeddedCalls: w.table.rules.EmbeddedCalls,
 		HasFaults: len(w.faults) > 0,
 		// A limit that fits the fixed workload may leave no time for a checkup.
 		EndsEarly:    asKept || (0 < w.explicitLimit && w.explicitLimit < defaultLimit),

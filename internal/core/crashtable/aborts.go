@@ -21,7 +21,7 @@ func (p *Planner) aborts(work, all []Deed) {
 	if !p.subject.compares() || p.span.Shape != Working || p.span.Effort != Thorough {
 		return
 	}
-	locks := p.locksBefore(all)
+	locks := p.locksBefore(slices.DeleteFunc(slices.Clone(all), Deed.IsEmbedded))
 	for _, deed := range work {
 		if deed.Has(operation.Abortable) {
 			p.add(abort, deed.Site, faults.SerializationFailure, faults.Before, 0)

@@ -22,7 +22,9 @@ type pendingCall struct {
 func (r *Run) followCall(event *journal.Event, at Moment) {
 	if command, ok := event.Data.(*journal.Command); ok {
 		by := r.actorOf(event)
-		r.countStreak(by, command.Point, at)
+		if !faultspec.BackendOf(command.Point).Store().IsEmbedded { // a loop of those burdens no server
+			r.countStreak(by, command.Point, at)
+		}
 		r.calling[by.Process] = true
 		r.calledAt[by] = at.Time
 		r.inFlight = append(r.inFlight, &pendingCall{history.Call{Actor: by, Point: command.Point, At: at}, command, event.Task})

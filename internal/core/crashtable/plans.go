@@ -204,7 +204,12 @@ func (p *Planner) withoutFaults() {
 func (p *Planner) inSpan(chosen, all []call) {
 	for _, c := range chosen {
 		p.reached[c.Process] = true
+		if c.IsEmbedded() {
+			p.atEmbedded(c)
+		}
 	}
+	chosen = withoutEmbedded(chosen)
+	all = withoutEmbedded(all)
 	switch {
 	case p.span.Effort == OnlyLatency:
 		p.addLatency()

@@ -34,7 +34,7 @@ type Test struct {
 	// Patient extends every deadline. WithoutJumps skips no idle time after the fault.
 	Patient, WithoutJumps bool
 	// These are the plan's faults.Rules.
-	SkipsIdle, JoinsApprovals, BlamesRepeats, DeclinesOnce bool
+	SkipsIdle, JoinsApprovals, BlamesRepeats, DeclinesOnce, HasEmbeddedCalls bool
 	// HasFaults says that the plan has some.
 	HasFaults bool
 	// AsKept replays a plan that was kept before every run had a checkup, in the way that it ran

@@ -270,7 +270,7 @@ func (c *chooser) belongs(span Span, one call) bool {
 	own := one.Process == span.Process
 	shape, known := c.shapes[one.key]
 	switch {
-	case !span.contains(one):
+	case !span.contains(one), one.IsEmbedded() && span.Shape != Working:
 		return false
 	case span.Shape == Starting, span.Shape == Working:
 		return own

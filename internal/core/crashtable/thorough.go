@@ -79,7 +79,8 @@ func (p *Planner) inSpans() {
 		work := p.workOf(span, deeds)
 		p.aborts(work, deeds)
 		for i, deed := range work {
-			isBeforeFile := i+1 < len(work) && work[i+1].Of(faultspec.Files)
+			// The end of an embedded call has its own faults.
+			isBeforeFile := deed.Has(operation.PartOfCall) || (i+1 < len(work) && work[i+1].Of(faultspec.Files))
 			p.atDeed(deed, slow, isBeforeFile)
 		}
 	}
@@ -114,7 +115,7 @@ func (p *Planner) workOf(span Span, deeds []Deed) (work []Deed) {
 		case deed.IsIdle:
 		case turns[deed.key] < limit || isLast:
 			work = append(work, deed)
-		case isThorough, span.Effort == EveryStep && deed.MayChange():
+		case isThorough, span.Effort == EveryStep && deed.MayChange() && !deed.IsEmbedded():
 			p.laterTurns = append(p.laterTurns, deed.call)
 		}
 	}
@@ -126,7 +127,7 @@ func (p *Planner) atDeed(deed Deed, slow []time.Duration, isBeforeFile bool) {
 	isPacket := c.Of(faultspec.Network)
 	switch {
 	case span.Effort == Deploys, span.Effort == KillingDeploys:
-		isInCommit := isBeforeFile && c.Of(faultspec.Files)
+		isInCommit := (isBeforeFile && c.Of(faultspec.Files)) || (c.IsEmbedded() && !deed.Changes)
 		if !timeline.IsHandshake(c.Point) && c.Verb != "dial" && !isInCommit {
 			p.deployAt(deed, span.Effort == KillingDeploys)
 		}
@@ -148,6 +149,8 @@ func (p *Planner) atDeed(deed Deed, slow []time.Duration, isBeforeFile bool) {
 	case isPacket && (span.Repeats || span.Effort == HangUps):
 	case span.Effort == HangUps:
 		p.hold(deed, history.BriefStall)
+	case c.IsEmbedded():
+		p.atEmbedded(c)
 	case span.Repeats && p.faulted[c.key]:
 		p.add(lostRequest, c.Site, faults.LoseCall, faults.Before, 0)
 	default:
@@ -171,6 +174,13 @@ func (p *Planner) atFile(c call, isBeforeFile bool) {
 
 // hold stops a call's goroutine after it has read, and on both sides of a write.
 func (p *Planner) hold(deed Deed, length time.Duration) {
+	if deed.IsEmbedded() {
+		p.holdEmbedded(deed.call, faults.Unanswered, length)
+		if deed.MayWrite || !deed.Access.IsComplete {
+			p.holdEmbedded(deed.call, faults.Before, length)
+		}
+		return
+	}
 	p.add(stall, deed.Site, faults.Stall, faults.Unanswered, length)
 	if deed.MayWrite {
 		p.add(stall, deed.Site, faults.Stall, faults.Before, length)

@@ -73,6 +73,7 @@ func deedsOf(j *journal.Journal, sites []search.Site, idle Span) []Deed {
 		deeds[i].IsIdle = idleResults[r]
 		deeds[i].Period = periods[r.poll]
 	}
+	includeEndsOfTransactions(deeds, j.Statements)
 	return deeds
 }
 

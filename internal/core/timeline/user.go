@@ -93,8 +93,8 @@ type userView struct {
 	closing bool           // the processes have been asked to exit
 	command map[int]string // by task
 	number  map[int]int64  // by task: the document count, or the HTTP status
-	// by the step of a request: the reply came at once, with no fault in between
-	prompt map[int]bool
+	// by request: the reply came at once, with no fault in between
+	prompt map[requestKey]bool
 	// by task: a Redis or PostgreSQL command, whose result follows as a remark
 	relayed map[int]*relayed
 	// by task: its last command has a line of its own, since the reply was late or lost
@@ -105,6 +105,11 @@ type userView struct {
 	sessions   []int // of PostgreSQL, in the order of their first statements
 }
 
+// requestKey needs the task, since one step can have many calls of an embedded store.
+type requestKey struct{ step, task int }
+
+func keyOf(request *journal.Event) requestKey { return requestKey{request.Step, request.Task} }
+
 type relayed struct {
 	prompt bool
 	// plain says that the moment at which the server runs it tells nothing more than its answer.
@@ -114,7 +119,7 @@ type relayed struct {
 }
 
 func newUserView(j *journal.Journal) *userView {
-	s := &userView{command: map[int]string{}, number: map[int]int64{}, prompt: map[int]bool{}, statements: j.Statements}
+	s := &userView{command: map[int]string{}, number: map[int]int64{}, prompt: map[requestKey]bool{}, statements: j.Statements}
 	s.files = fileTexts(j)
 	s.relayed, s.pending = map[int]*relayed{}, map[int]bool{}
 	s.answeredAtOnce = map[int]bool{}
@@ -131,7 +136,7 @@ func newUserView(j *journal.Journal) *userView {
 			delete(issued, event.Task)
 		case journal.Answered:
 			if request := issued[event.Task]; request != nil {
-				s.prompt[request.Step] = event.Time-request.Time < time.Millisecond
+				s.prompt[keyOf(request)] = event.Time-request.Time < time.Millisecond
 				s.answeredAtOnce[event.Task] = event.Time-applied[event.Task] < time.Millisecond
 			}
 		}
@@ -148,10 +153,10 @@ func (s *userView) sentence(event *journal.Event) string {
 	case *journal.Command:
 		s.command[event.Task] = s.session(event.Task, data.Point) + Command(data)
 		if faultspec.Relayed(data.Point) {
-			s.relayed[event.Task] = &relayed{prompt: s.prompt[event.Step], plain: !data.Operation().MayChange() && s.answeredAtOnce[event.Task]}
+			s.relayed[event.Task] = &relayed{prompt: s.prompt[keyOf(event)], plain: !data.Operation().MayChange() && s.answeredAtOnce[event.Task]}
 		}
-		s.pending[event.Task] = !s.prompt[event.Step]
-		if s.prompt[event.Step] {
+		s.pending[event.Task] = !s.prompt[keyOf(event)]
+		if s.prompt[keyOf(event)] {
 			return ""
 		}
 		return "sends: " + s.command[event.Task]

@@ -1,7 +1,7 @@
 package window
 
-// Where a fault has hit. A statement of SQLite shows only as operations on files, which do not say
-// what they store or when that is committed, so no two calls mark its window.
+// Where a fault has hit. An operation on a file does not say what it stores or when that is
+// committed, so no two calls mark its window.
 
 import (
 	"fmt"

@@ -121,6 +121,9 @@ func (t *Trace) read(j *journal.Journal) {
 				call.Access = accessOf(data, call.Op)
 				call.object = call.Access.Subject
 				open[event.Task] = call
+				if call.IsEmbedded() && call.Has(operation.Commits) { // its process may die before the reply
+					call.replied(journal.Applied, &journal.Reply{Documents: 1}, i)
+				}
 			}
 		case *journal.Reply:
 			if call != nil {
@@ -163,7 +166,7 @@ func (s *step) isRead() bool {
 	if s.Backend.Is(faultspec.Keys) {
 		return !s.mayChange()
 	}
-	return (s.Has(operation.Reads) || len(s.Access.Uses) > 0) && !s.mayWrite()
+	return (s.Has(operation.Reads) || len(s.Access.Uses) > 0) && !s.mayWrite() && s.Access.Boundary == 0
 }
 
 func (s *step) mayChange() bool {

@@ -22,6 +22,16 @@ func (h *Hooks) caller() (c Caller) {
 	return c
 }
 
+// issuing takes the index that the command will have in the journal.
+func (h *Hooks) issuing(event int, by Caller) {
+	if h.Issuing != nil {
+		h.Issuing(event, by.Stack)
+	}
+	if h.Calling != nil {
+		h.Calling(event, by)
+	}
+}
+
 // callingFile leaves out the goroutine, which would cost too much for so many operations.
 func (h *Hooks) callingFile(event int) {
 	if h.Calling != nil {

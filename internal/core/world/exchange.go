@@ -88,12 +88,7 @@ func (c Call) Exchange() (err error) {
 
 func (c Call) issue() {
 	w, t := c.world, c.Task
-	if w.Hooks.Issuing != nil {
-		w.Hooks.Issuing(len(w.journal.Events), t.caller.Stack)
-	}
-	if w.Hooks.Calling != nil {
-		w.Hooks.Calling(len(w.journal.Events), t.caller)
-	}
+	w.Hooks.issuing(len(w.journal.Events), t.caller)
 	w.RecordTask(journal.Issued, t, w.journal.Command(journal.Command{Point: c.Point, Name: c.Kind, Collection: c.Collection, Op: c.Op}))
 }
 

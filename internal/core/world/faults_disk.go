@@ -63,7 +63,7 @@ func init() {
 
 	// link.File applies it.
 	in.Define(definition{
-		Kind: faults.IOError, Cause: in.FailedCall, Needs: in.Requirement{What: "an operation on a file", Holds: file},
+		Kind: faults.IOError, Cause: in.FailedCall, Needs: in.Requirement{What: "an operation on a file", Holds: in.Or(file, in.Embedded)},
 		Tries: []try{{Position: before, At: file}}, Lasts: in.UntilRestart,
 		// Until a power loss, reads still show the writes that a failed sync has dropped.
 		FollowUps: []in.FollowUp{{
@@ -74,9 +74,11 @@ func init() {
 
 	// link.FileFails applies these. A test that leaves out a failing disk does not expect them.
 	mayFail := []try{{
-		Position: before, At: func(_ site, x *setting) bool { return x.Allows(faults.IOError) },
+		Position: before, At: func(s site, x *setting) bool { return x.Allows(faults.IOError) && !s.IsEmbedded() },
 	}}
-	in.Define(definition{Kind: faults.ReadError, Cause: in.FailedCall, Needs: in.AtPoint(simdisk.PointRead), Tries: mayFail, Lasts: in.UntilRestart})
+	aRead := in.AtPoint(simdisk.PointRead)
+	aRead.Holds = in.Or(aRead.Holds, in.Embedded)
+	in.Define(definition{Kind: faults.ReadError, Cause: in.FailedCall, Needs: aRead, Tries: mayFail, Lasts: in.UntilRestart})
 	in.Define(definition{Kind: faults.CloseError, Cause: in.FailedCall, Needs: in.AtPoint(simdisk.PointClose), Tries: mayFail, Lasts: in.UntilRestart})
 
 	// link.lockFails applies it. Only the table of an application injects it.
@@ -99,7 +101,7 @@ func (l *link) File(op simdisk.Operation, apply func(fail bool) simdisk.Applied)
 	if p.maxDiskLatency > 0 {
 		time.Sleep(p.diskLatencies.latency(p.maxDiskLatency))
 	}
-	command := w.journal.Command(journal.Command{Point: op.Point, Name: op.Verb, Detail: op.Detail})
+	command := w.journal.Command(journal.Command{Point: op.Point, Name: op.Verb, Detail: op.Detail, Op: l.embedded.visitFile(op)})
 	w.Hooks.callingFile(len(w.journal.Events))
 	l.recordNow(journal.Issued, command)
 	due := w.countHitOf(p, op.Point)
@@ -118,7 +120,7 @@ func (l *link) File(op simdisk.Operation, apply func(fail bool) simdisk.Applied)
 		})
 	}
 	inject(faults.Before)
-	applied := apply(planned(func(f faults.Fault) bool { return f.Kind == faults.IOError }))
+	applied := apply(l.embedded.failsOnFile(op.Point) || planned(func(f faults.Fault) bool { return f.Kind == faults.IOError }))
 	l.recordNow(journal.Answered, w.journal.Reply(journal.Reply{
 		Point: op.Point, Documents: int64(applied.Unsynced), Error: ErrorText(applied.Err),
 	}))
@@ -138,7 +140,7 @@ func (l *link) FileFails(op simdisk.Operation, callSite func() string) bool {
 	if op.Point == simdisk.PointClose {
 		kind = faults.CloseError
 	}
-	fails := l.firesAt(op.Point, kind)
+	fails := l.firesAt(op.Point, kind) || l.embedded.failsOnFile(op.Point)
 	if fails {
 		if site := callSite(); site != "" {
 			op.Verb += " at " + site
@@ -175,9 +177,11 @@ func (l *link) firesAt(point string, kind faults.Kind) (fires bool) {
 }
 
 // recordNow records an event that no task carries. It takes no step.
-func (l *link) recordNow(kind journal.Kind, data journal.Data) {
-	w := l.process.world
-	w.journal.Append(journal.Event{Step: w.step, Time: max(w.now, w.bubble.Now()), Kind: kind, Process: l.process.index, Data: data})
+func (l *link) recordNow(kind journal.Kind, data journal.Data) { l.recordFor(0, kind, data) }
+
+func (inst *Instance) recordFor(task int, kind journal.Kind, data journal.Data) {
+	w := inst.process.world
+	w.journal.Append(journal.Event{Step: w.step, Time: max(w.now, w.bubble.Now()), Kind: kind, Process: inst.process.index, Task: task, Data: data})
 }
 
 // losePower kills the process, and takes back what its host has not synced.

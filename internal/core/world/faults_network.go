@@ -19,7 +19,7 @@ const retransmission = 15 * time.Minute
 const oneCall = in.Local | in.OneCall
 
 var aCall = in.Requirement{
-	What: "a call", Holds: in.And(in.Not(in.Passive), in.Not(in.Of(faultspec.Process, faultspec.Sync, faultspec.Files))),
+	What: "a call", Holds: in.And(in.Not(in.Passive), in.Not(in.Embedded), in.Not(in.Of(faultspec.Process, faultspec.Sync, faultspec.Files))),
 }
 
 func init() {
@@ -74,7 +74,7 @@ func init() {
 	}, func(t *Task, f faults.Fault) { t.process.setLatency(f.Span) })
 
 	// relayConn applies it.
-	relayed := func(s site, _ *setting) bool { return faultspec.Relayed(s.Point) }
+	relayed := func(s site, _ *setting) bool { return faultspec.Relayed(s.Point) && !s.IsEmbedded() }
 	in.Define(definition{
 		Kind: faults.TruncateReply, Cause: in.UnknownResult, Traits: oneCall,
 		Needs: in.Requirement{What: "a command of a server other than MongoDB", Holds: relayed},

@@ -62,6 +62,7 @@ type Instance struct {
 
 	terminated bool // it has received SIGTERM
 	remarks    bubble.Pending[*remark]
+	embedded   *EmbeddedCall // the call that its library is running, or nil
 }
 
 // Process returns the process of the incarnation.

@@ -286,11 +286,15 @@ func (c *relayConn) Reply(reply backend.Reply) {
 
 // annotate records the session of a task's request, and the first values of its result.
 func (c *relayConn) annotate(t *Task, values string) {
-	j := c.relay.world.journal
+	c.relay.world.annotate(t.id, journal.Statement{Session: c.number, Values: values})
+}
+
+func (w *World) annotate(task int, statement journal.Statement) {
+	j := w.journal
 	if j.Statements == nil {
 		j.Statements = map[int]journal.Statement{}
 	}
-	j.Statements[t.id] = journal.Statement{Session: c.number, Values: values}
+	j.Statements[task] = statement
 }
 
 // resume wakes the task that waits for the server.

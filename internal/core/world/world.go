@@ -79,6 +79,10 @@ const (
 
 // World is a simulated world. Add processes, then Run it once.
 type World struct {
+	// Embedded belongs to the backend of a store that is a library. If it is nil, such a store
+	// shows only as operations on files.
+	Embedded any
+
 	// MaxRestartDelay lets the delay grow up to it while a process keeps failing by itself.
 	MaxRestartDelay time.Duration
 	// Fired, if set, sees each fault before its effect. It also performs the faults.Actions.

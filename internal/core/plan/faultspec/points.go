@@ -77,5 +77,5 @@ func BackendOf(point string) Backend {
 	return Engine
 }
 
-// Relayed reports whether a sim.Relay serves the point.
+// Relayed reports whether a store serves the point, through a sim.Relay unless it is embedded.
 func Relayed(point string) bool { return BackendOf(point).Store().Name != "" }

@@ -14,6 +14,8 @@ type Store struct {
 	ExplainFailover func(count int) string
 	// Notifies says that it pushes notifications, which a fault may drop.
 	Notifies bool
+	// IsEmbedded says that it is a library, which keeps its data on the caller's disk.
+	IsEmbedded bool
 }
 
 // Model says what a store holds, and so how its replies are to be read.
@@ -37,9 +39,13 @@ var (
 	noStore Store
 )
 
-// AddStore adds a backend that a sim.Relay serves. Call it while the program initializes.
+// AddStore adds the backend of a store. Call it while the program initializes.
 func AddStore(store Store) {
-	remote = append(remote, store.Name)
+	if store.IsEmbedded {
+		local = append(local, store.Name)
+	} else {
+		remote = append(remote, store.Name)
+	}
 	stores = append(stores, &store)
 }
 

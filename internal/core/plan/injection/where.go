@@ -18,7 +18,10 @@ type Where func(Site, *Setting) bool
 func Anywhere(Site, *Setting) bool { return true }
 
 // Call selects calls to another machine.
-func Call(s Site, _ *Setting) bool { return s.Call && !s.Of(faultspec.Files) }
+func Call(s Site, _ *Setting) bool { return s.Call && !s.Of(faultspec.Files) && !s.IsEmbedded() }
+
+// Embedded selects the calls of a store that is a library.
+func Embedded(s Site, _ *Setting) bool { return s.IsEmbedded() }
 
 // Request selects the calls that have a reply, which a packet has not.
 func Request(s Site, x *Setting) bool { return Call(s, x) && !s.Of(faultspec.Network) }
@@ -55,6 +58,9 @@ func And(all ...Where) Where {
 		return !slices.ContainsFunc(all, func(where Where) bool { return !where(s, x) })
 	}
 }
+
+// Or selects what either of its arguments selects.
+func Or(a, b Where) Where { return func(s Site, x *Setting) bool { return a(s, x) || b(s, x) } }
 
 // Not selects what its argument does not.
 func Not(where Where) Where { return func(s Site, x *Setting) bool { return !where(s, x) } }

@@ -35,7 +35,7 @@ const MinLease, MaxLease = 2 * time.Second, time.Hour
 const MongoDB = "mongodb"
 
 // Effect is a set of things that an operation does.
-type Effect uint16
+type Effect uint32
 
 // The effects.
 const (
@@ -50,10 +50,19 @@ const (
 	CallsGRPC             // it is a packet that begins a call to an outside gRPC API
 	Unsupported           // the model of the store refuses it, although a real server would not
 	Abortable             // a concurrent transaction could make it fail to serialize
+
+	// These are for the calls of an embedded store.
+	LockedBefore // its transaction is open before it
+	LockedAfter  // its transaction is open after it
+	BlocksOthers // its process may hold a lock for other work, or the only connection
+	PartOfCall   // it is an operation on a file that such a call makes
 )
 
 // Has reports whether the operation has the effect.
 func (o Op) Has(effect Effect) bool { return o.Does&effect != 0 }
+
+// IsEmbedded reports whether its store is a library.
+func (o Op) IsEmbedded() bool { return o.Backend.Store().IsEmbedded }
 
 // MayChange reports whether others may see an effect of the operation, once it has been answered.
 func (o Op) MayChange() bool {

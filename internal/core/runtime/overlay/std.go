@@ -33,6 +33,7 @@ func stdFiles(goroot, goVersion string) (map[string]string, error) {
 	all := stdEdits(release)
 	maps.Copy(all, systemEdits())
 	maps.Copy(all, networkEdits())
+	maps.Copy(all, statementEdits())
 	for _, more := range []map[string][]edit{mapEdits(release), guardEdits(), raceEdits(), linknameEdits(), stressEdits(), switchEdits(), machineEdits()} {
 		for name, edits := range more {
 			all[name] = slices.Concat(all[name], edits)

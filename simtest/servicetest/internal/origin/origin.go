@@ -57,13 +57,10 @@ func (t *tracer) task(step int) Task {
 
 // Trace returns the symptoms of an ending, in the order of its differences.
 func (w Work) Trace(run Run, e outcome.Ending) (symptoms []outcome.Symptom) {
-	t := &tracer{w, run, e}
-	items := t.items()
-	for _, group := range t.bySteps(t.withoutRepeats(items)) {
-		t.name(group)
+	items := w.trace(run, e)
+	if w.hasEmbedded() {
+		keepReleasedNames(items, w.WithoutEmbedded().trace(run, e))
 	}
-	t.describe(items)
-	t.refine(items)
 	for _, it := range items {
 		isSame := func(s outcome.Symptom) bool {
 			return s.Of == it.Of && s.Origin == it.Origin && s.Coarse == it.Coarse && s.Harm == it.Harm && slices.Equal(s.Words, it.Words)
@@ -73,6 +70,17 @@ func (w Work) Trace(run Run, e outcome.Ending) (symptoms []outcome.Symptom) {
 		}
 	}
 	return symptoms
+}
+
+func (w Work) trace(run Run, e outcome.Ending) []*item {
+	t := &tracer{w, run, e}
+	items := t.items()
+	for _, group := range t.bySteps(t.withoutRepeats(items)) {
+		t.name(group)
+	}
+	t.describe(items)
+	t.refine(items)
+	return items
 }
 
 func (t *tracer) items() (all []*item) {

@@ -28,6 +28,8 @@ type Work struct {
 type Task struct {
 	// Writes has those that the answer waits for, and then the others.
 	Writes []Write
+	// OfServers is what Writes would be if an embedded store had no calls.
+	OfServers []Write `json:"-"`
 	// Undone is how the state would differ without the step. So a record that the step makes is
 	// missing in it.
 	Undone outcome.Outcome
@@ -52,7 +54,7 @@ type Write struct {
 	Read string `json:",omitempty"`
 	// IsIgnored says that the user does not compare its target.
 	IsIgnored bool
-	// IsInferred says that only the state shows its target, as with a script or a file of SQLite.
+	// IsInferred says that only the state shows its target, as with a script or a trigger.
 	IsInferred bool
 	Code       []outcome.Line
 }
@@ -87,6 +89,7 @@ func WorkOf(survey *observed.Observation, o outline.Outline, form *outcome.Form,
 			write.InBackground = !slices.ContainsFunc(step.Handling, isThis)
 			write.IsTimed = write.InBackground && o.SleepsAfter(i+1) && !slices.ContainsFunc(step.Background, isThis)
 		})
+		task.OfServers = task.ofServers()
 		task.refine()
 		after = before
 		end = step.Released().Event

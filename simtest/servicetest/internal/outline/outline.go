@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
 )
@@ -114,5 +115,13 @@ func (o Outline) SleepsAfter(steps int) bool {
 // WritesFiles reports whether a program keeps data on its disk, which a second replica would lack.
 func (o Outline) WritesFiles(role string) bool {
 	writes := func(c observed.Call) bool { return c.Process == role && c.Backend == faultspec.Files && c.Writes }
+	return slices.ContainsFunc(o.Steps, func(s Step) bool { return slices.ContainsFunc(slices.Concat(s.Handling, s.Background), writes) })
+}
+
+// WritesPlainFiles reports whether a step changes a file other than by a call of an embedded store.
+func (o Outline) WritesPlainFiles() bool {
+	writes := func(c observed.Call) bool {
+		return c.Backend == faultspec.Files && c.Writes && !c.Has(operation.PartOfCall)
+	}
 	return slices.ContainsFunc(o.Steps, func(s Step) bool { return slices.ContainsFunc(slices.Concat(s.Handling, s.Background), writes) })
 }

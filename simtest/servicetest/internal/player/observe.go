@@ -195,7 +195,7 @@ func (p *Player) bypassed() (peers []string) {
 	for _, call := range p.Run.CallsOf(traffic.Client) {
 		isOfTry := func(op *history.Op) bool { return op.Submitted.Time <= call.Time && call.Time <= op.Answered.Time }
 		isToProgram := call.Verb == "send" && slices.Contains(slices.Concat(p.app.Workers()...), call.Peer)
-		isToStore := !call.Of(faultspec.Network, faultspec.HTTP, faultspec.Files) && call.Changes
+		isToStore := !call.Of(faultspec.Network, faultspec.HTTP, faultspec.Files) && !call.IsEmbedded() && call.Changes
 		if (isToProgram || isToStore) && call.Event > p.seen.Begun.Event && !slices.ContainsFunc(p.Run.Ops, isOfTry) {
 			peers = append(peers, call.Peer)
 		}

@@ -40,10 +40,11 @@ func (l *learner) ordersOf(race rows.Race, variations []variation) (all []order,
 	if len(race.WithHandling) > 0 {
 		add(overtakes, l.heldAtFirst(usual, race, func(s outline.Step) []observed.Call { return s.Handling }))
 	}
-	switch {
-	case race.WithBackground.Has(window.Files) && !race.IsWebhook: // the work may read before its first call
+	mayReadFirst := race.WithBackground.Has(window.Files) && !race.IsWebhook // a read of a file is no call
+	if mayReadFirst {
 		add(race.IsOvertaken(), variations)
-	case len(race.Held.Background) > 0:
+	}
+	if background := race.Held.Background; len(background) > 0 && (!mayReadFirst || slices.ContainsFunc(background, observed.Call.IsEmbedded)) {
 		add(overtakes, l.heldAtFirst(usual, race, func(s outline.Step) []observed.Call { return s.Background }))
 	}
 	// A missing order would be taken for a bug, and without a variation an ID for a constant.

@@ -116,8 +116,8 @@ func (l *learner) describe() {
 	if l.maxWait > 0 {
 		l.say(fmt.Sprintf("the client waits at most %v for a recovery, since the flow ends otherwise if it waits for long", l.maxWait))
 	}
-	if slices.ContainsFunc(l.test.App.Roles(), l.workload.Outline.WritesFiles) {
-		l.skip("not checked: races between two operations on files, such as statements of SQLite")
+	if l.workload.Outline.WritesPlainFiles() {
+		l.skip("not checked: races between two operations on files")
 	}
 	l.describeOrders(&l.Library)
 }

@@ -196,6 +196,9 @@ func (r *trial) stepsFor(o outcome.Outcome) origin.Run {
 // traced gives each difference its origin. A run that ends as a mere repeat does is no fault's
 // doing.
 func (r *trial) traced(e outcome.Ending, run origin.Run, work origin.Work) outcome.Ending {
+	if !r.run.HasEmbeddedCalls { // the run would seem to have lost them all
+		work = work.WithoutEmbedded()
+	}
 	e.Symptoms = work.Trace(run, e)
 	e.Racers = r.seen.Racers()
 	isOfRepeat := true

@@ -1,0 +1,5 @@
+//go:build !otherdrivers
+
+package sqlite
+
+import _ "modernc.org/sqlite"
