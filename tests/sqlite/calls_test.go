@@ -39,7 +39,7 @@ func readRaw(db *sql.DB, query string) (int, error) {
 			return err
 		}
 		defer rows.Close()
-		return rows.Next(row)
+		return rows.Next(row[:len(rows.Columns())])
 	})
 	return int(row[0].(int64)), err
 }

@@ -62,7 +62,7 @@ func TestTwins(t *testing.T) {
 				}
 				for _, seed := range seeds {
 					if fixed := tw.application(driver, true).explore(t, simtest.Options{Seed: seed}); fixed.Status != simtest.Passed {
-						t.Errorf("the fixed twin, at seed %d: %s in the %s\n%s", seed, fixed.Status, fixed.CrashTable, stories(fixed))
+						t.Errorf("the fixed twin, at seed %d: %s %q in the %s\n%s", seed, fixed.Status, fixed.Reasons, fixed.CrashTable, stories(fixed))
 					}
 				}
 			})

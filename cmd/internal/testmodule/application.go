@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
@@ -70,8 +71,8 @@ type application struct {
 	programs []string
 	// replacements has the module itself, its workspace and its directives. Of two for one module,
 	// the first holds.
-	replacements              []replacement
-	usesMongoDB, hasWorkspace bool
+	replacements                         []replacement
+	usesMongoDB, usesMattn, hasWorkspace bool
 }
 
 // findRoot takes a folder of the application or of its test module.
@@ -106,6 +107,7 @@ func readApplication(ctx context.Context, root string) (*application, error) {
 		program, imports, _ := strings.Cut(line, " ")
 		a.programs = append(a.programs, program)
 		a.usesMongoDB = a.usesMongoDB || strings.Contains(imports, "go.mongodb.org/")
+		a.usesMattn = a.usesMattn || slices.Contains(strings.Fields(strings.Trim(imports, "[]\n")), mattn)
 	}
 	return a, err
 }

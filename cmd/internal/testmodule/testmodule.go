@@ -135,6 +135,9 @@ func (m module) update(ctx context.Context) error {
 	if err := m.replace(ctx, m.replacements); err != nil {
 		return err
 	}
+	if err := m.replaceSQLite(ctx); err != nil {
+		return err
+	}
 	return m.holdVersions(ctx)
 }
 

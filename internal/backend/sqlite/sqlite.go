@@ -77,8 +77,23 @@ func open(conn driver.Conn) watchedSession {
 // drivers has the packages whose SQLite is Go code, and so uses the simulated disk.
 var drivers = []string{"modernc.org/sqlite", "github.com/glebarez/go-sqlite", "github.com/ncruces/go-sqlite3/driver"}
 
-// standIn is a connection of mattn/go-sqlite3, once "simtest module" has replaced its C code.
+// standIn is the driver of mattn/go-sqlite3, or a connection, once "simtest module" has replaced
+// its C code.
 type standIn interface{ FencepostStandIn() }
+
+// Replaced returns a line for the result if the test is built with that stand-in.
+func Replaced() []string {
+	db, err := sql.Open("sqlite3", "") // which does not connect
+	if err != nil {
+		return nil
+	}
+	defer db.Close()
+	if _, ok := db.Driver().(standIn); !ok {
+		return nil
+	}
+	return []string{"replaced: the C code of github.com/mattn/go-sqlite3, by the SQLite of modernc.org/sqlite. " +
+		"That may be another version, and lacks FTS3, FTS4 and loadable extensions"}
+}
 
 // unwrap finds SQLite's connection inside those that trace or log it, which must not see our own
 // queries. It returns nil for any other store.

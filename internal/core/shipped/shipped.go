@@ -11,6 +11,10 @@ import (
 	"strings"
 )
 
+// StandInFolder is where a test module has its translations of modules with C code. The name of
+// each ends in the version that it was made from.
+const StandInFolder = "standins"
+
 type module struct {
 	Path, Version, GoMod string
 	Main                 bool
@@ -22,6 +26,9 @@ func (m module) built() string {
 	switch {
 	case m.Replace == nil:
 		return m.Version
+	case strings.HasPrefix(m.Replace.Path, "./"+StandInFolder+"/"):
+		_, version, _ := strings.Cut(m.Replace.Path, "@")
+		return version
 	case m.Replace.Version == "":
 		return "a folder"
 	case m.Replace.Path == m.Path:

@@ -214,6 +214,11 @@ func (p *Process) resourceLimit(c *syscalls.Call, resource, set, get int) syscal
 
 // ioctl allows only queries. Other requests can change a real file or the user's terminal.
 func (p *Process) ioctl(c *syscalls.Call) syscalls.Result {
+	// Databases ask whether they are on F2FS. Any other file system gives this answer.
+	const featuresOfF2FS = 0x8004f50c
+	if uint32(c.Int(1)) == featuresOfF2FS {
+		return syscalls.Fail(syscall.ENOTTY)
+	}
 	switch request := c.Args[1]; {
 	case request == syscall.TIOCINQ:
 		return c.Real()

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/backend/sqlite"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
@@ -39,7 +40,7 @@ func (l *learner) learn(workload rows.Workload) error {
 		return nil
 	}
 	l.learned = learned{Library: judge.Library{Hangs: judge.Hangs{}}, workload: workload, copyRefusals: map[int]bool{}}
-	l.unchecked.Versions = otherVersions(l.test.App)
+	l.unchecked.Versions = append(otherVersions(l.test.App), sqlite.Replaced()...)
 	err := l.playReferences()
 	l.described = l.report
 	l.vacuous = l.withVersions(l.vacuous)
