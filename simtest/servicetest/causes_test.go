@@ -265,7 +265,7 @@ func TestOutcomeThatDoesNotReplaySaysSo(t *testing.T) {
 		time.Sleep(time.Second)
 		return nil
 	}, "/pay")
-	mustContain(t, printed(t, only(), open), "finding 1: POST /pay changes redis:left:", "It does not replay", " runs. -v prints the table")
+	mustContain(t, printed(t, only(), open), "finding 1: POST /pay leaves extra redis:left:", "It does not replay", " runs. -v prints the table")
 }
 
 func TestRefusedRequestStopsTheTestAtOnce(t *testing.T) {

@@ -282,3 +282,25 @@ func TestLinkThatIsUsedUpByACrashIsNotCalledASuccess(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestHalfADeletionIsStuckAndItsFixIsSeen(t *testing.T) {
+	account := func(deletions ...[]string) opener {
+		return onRedisFlow(func(db *redis.Client, step string) error {
+			if step == "open" {
+				return do(db, "mset", "login", 1, "profile", 1).Err()
+			}
+			for _, keys := range deletions {
+				if db.Del(context.Background(), keys...).Err() != nil {
+					return errRefused
+				}
+			}
+			return nil
+		}, "/open", "/close")
+	}
+	const bug, flaw = "POST /close stops halfway and leaves extra redis:profile", "POST /close is refused with 403"
+	faulty, fixed := account([]string{"login"}, []string{"profile"}), account([]string{"login", "profile"})
+	mustShow(t, printed(t, only(faults.LoseCall), faulty), "finding 1: "+bug+"\nclass stuck: …")
+	setFlag(t, "simtest.finding", bug+"; "+flaw)
+	mustContain(t, printed(t, only(faults.LoseCall), faulty), "still there")
+	mustContain(t, printed(t, only(faults.LoseCall), fixed), "gone: "+bug, "beside it: "+flaw)
+}

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/window"
 	"github.com/fencepost-sim/fencepost/simtest"
@@ -134,7 +133,7 @@ func TestAReleasedPlanHasNoStatements(t *testing.T) {
 func TestAReleasedLineStillCoversItsFinding(t *testing.T) {
 	a := twin{paths: oneStep, serve: order}.application("sqlite", false)
 	a.known = []string{"POST /order loses labels when: crash"}
-	report := a.explore(t, simtest.Options{Without: []faults.Kind{faults.IOError}})
+	report := a.explore(t, simtest.Options{})
 	if found := report.CrashTable.Findings; len(found) != 1 || !found[0].IsKnown || len(report.Failures) > 0 {
 		t.Errorf("want one known finding:\n%s", stories(report))
 	}

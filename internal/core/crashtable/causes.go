@@ -27,6 +27,11 @@ func (r *Run) EndingOf(o outcome.Outcome, workload []outcome.Cause) outcome.Endi
 	if r.NeedsNoRival(o) && r.IsUndisturbed() { // an approval may still name no fault
 		ending.Causes = append(r.longHolds(), outcome.NoFault)
 	}
+	// In release c1d4c9e5 only a crash could interrupt such a call, so users' lines name that
+	// cause.
+	if faultspec.BackendOf(r.LastPoint()).Store().IsEmbedded && !r.IsUndisturbed() && ending.Causes[0].Kind != injection.Crash {
+		ending.Causes = append(ending.Causes, outcome.Cause{Kind: injection.Crash})
+	}
 	for _, usual := range r.Usual.Endings {
 		if usual.Outcome.Line() == o.Line() {
 			return outcome.Ending{Outcome: o, Causes: usual.Causes}

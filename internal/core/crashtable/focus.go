@@ -131,7 +131,7 @@ func (s *selection) note(v *Verdict, hasFailed bool) {
 		}
 		endsNow = endsNow || harm.ending.HasUrgent()
 		for i := range harm.ending.Symptoms {
-			if slices.ContainsFunc(s.origins, func(name string) bool { return harm.ending.IsCalled(i, name) }) {
+			if harm.ending.IsAmong(i, s.origins) {
 				s.seen = append(s.seen, harm.ending.StatusOf(i))
 				s.seenAs = append(s.seenAs, harm.ending.Symptoms[i].Origin.Name())
 			}

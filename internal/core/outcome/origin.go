@@ -147,12 +147,23 @@ func ParseName(text string) (names []string, err error) {
 	return names, nil
 }
 
+// IsAmong is IsCalled for all names of a finding. If some of those are about records, a refusal
+// that harms none is what a true fix leaves.
+func (v *Verdict) IsAmong(symptom int, names []string) bool {
+	isAboutRecords := func(name string) bool { return parseKind(name) == 0 }
+	if s := v.Symptoms[symptom]; s.Severity == Refused && s.Origin.Shape == Unrecorded && slices.ContainsFunc(names, isAboutRecords) {
+		return false
+	}
+	return slices.ContainsFunc(names, func(name string) bool { return v.IsCalled(symptom, name) })
+}
+
 // IsCalled reports whether a result of ParseName means the symptom with an index.
 func (v *Verdict) IsCalled(symptom int, name string) bool {
 	s, key := v.Symptoms[symptom], keyOf(name)
 	isNamed := func(u use) bool { return slices.Contains(u.symptoms, symptom) && slices.Contains(u.clauses, key) }
 	names := []string{s.Origin.Name(), v.Outcome[s.Of].Line}
-	if s.Severity != LeftBehind && s.Severity != Refused { // which is what a true fix often leaves
+	isRefusal := s.Severity == Refused || (s.Severity == Stuck && s.Origin.Shape == Unrecorded)
+	if s.Severity != LeftBehind && !isRefusal { // which is what a true fix often leaves
 		names = append(names, s.Origin.sibling().Name(), s.Coarse.Name())
 	}
 	return slices.ContainsFunc(names, func(own string) bool { return keyOf(own) == key }) || s.has(key) || slices.ContainsFunc(v.uses, isNamed)

@@ -50,7 +50,8 @@ const (
 	Substantial Weight = iota
 	// Word is a field such as a status or a flag.
 	Word
-	// Detail is any other field, or the work of a program's start.
+	// Detail is any other field, a second success that leaves no record, or the work of a program's
+	// start.
 	Detail
 	// PlainRepeat is what a step does without any fault, if it is sent again after its answer.
 	PlainRepeat

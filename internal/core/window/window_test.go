@@ -27,6 +27,7 @@ func traceOf(calls ...string) *Trace {
 			task: i + 1, goroutine: uint64(words[0][0]), issued: 10 * (i + 1), text: words[1] + " " + words[2], object: words[2],
 			lines: []finding.Source{{Path: words[1] + "_" + words[2] + ".go", Line: 1}},
 		}
+		s.Access = &operation.Access{Subject: s.object, Target: "redis:" + s.object, IsComplete: true, IsReadOnly: s.Verb == "get"}
 		if len(words) > 3 {
 			s.failure = words[3]
 		} else {

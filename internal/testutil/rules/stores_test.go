@@ -16,8 +16,8 @@ import (
 var ofAStore = regexp.MustCompile(`(?i:postgres|mysql|mariadb|kafka|\bredis\b)|Redis|^redis[A-Z]|` +
 	`(?i:^"(begin|commit|savepoint|merge|multi|40P01 )"$|insert into|delete from|(alter|drop)\W.{0,4}table)`)
 
-// namesClients has the files that know the packages of client libraries, in order to read stacks.
-var namesClients = regexp.MustCompile(`/(finding/library|simos/issuer)\.go$`)
+// namesClients has the files that know the packages of client libraries.
+var namesClients = regexp.MustCompile(`/(finding/library|simos/issuer|rewriter/policy)\.go$`)
 
 // A branch for one store would leave the next without its races or its windows, silently.
 func TestTheCoreNamesNoStoreAndParsesNoSQL(t *testing.T) {

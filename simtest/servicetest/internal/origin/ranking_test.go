@@ -19,6 +19,7 @@ func TestBugThatMaintainersHaveFixedIsAmongTheFirstThree(t *testing.T) {
 		{"libredesk-e38facf7-attachment", "52a455f1", "media.model_id is not set"},
 		{"libredesk-ae0b6ee9-rules", "e67aa28b", "conversation_tags lacks its row"},
 		{"libredesk-c659e30e-otp", "8bedb1a1", "redis:ai:otp:sends:* has another element"},
+		{"cocoon-6ec2a2a5-close", "66a2e250", "repos has another row"},
 		{"ovumcy-d56c67c9-period", "a3787349", "daily_logs lacks"},
 		{"ovumcy-f2c08662-reset", "6a4c3c4a", "users."},
 		{"goiabada-a234fd50-refresh", "95594cc0", "refresh_tokens has another row"},

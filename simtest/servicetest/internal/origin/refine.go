@@ -82,6 +82,8 @@ func (h harm) refined() outcome.Origin {
 		o.Worker = ""
 	case o.Shape == outcome.Alters && h.effectIsAll(isExtra):
 		return withExtra(o, o.Effect)
+	case h.refusal() != nil && !h.needsNoFault() && o.Shape != outcome.MeetsVersion && all(h.records, h.isUndeleted) && h.hasMadeOrDeleted():
+		return outcome.Origin{Shape: outcome.StopsWithExtra, Step: h.step.Route, Effect: h.records[0].source()}
 	case !h.isLoss():
 	case h.refusal() != nil && h.step.isRefusedOutright():
 		return h.unrecorded(h.owner, h.refusal())

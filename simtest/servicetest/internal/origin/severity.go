@@ -37,12 +37,22 @@ func (h harm) severity() outcome.Severity {
 	return outcome.ToldSuccess
 }
 
+// severityOfRefusal goes by the data. A refusal is minor if all of the work is done, or none.
 func (h harm) severityOfRefusal() outcome.Severity {
-	isOutright := h.origin.Shape == outcome.Unrecorded && (h.step.Tries == 1 || h.step.isRefusedOutright())
-	if isOutright || len(h.records) == 0 || all(h.records, h.isSurplus) {
+	if len(h.records) == 0 || all(h.records, h.isSurplus) || (h.origin.Shape == outcome.Unrecorded && !h.hasMadeOrDeleted()) {
 		return outcome.Refused
 	}
 	return outcome.Stuck
+}
+
+// hasMadeOrDeleted reports whether the step has done so with any of its usual records. A mere
+// change, such as the last use of a token, does not count.
+func (h harm) hasMadeOrDeleted() bool {
+	isWhole := func(r outcome.Record) bool { return r.IsMissing() || r.IsExtra() }
+	return slices.ContainsFunc(h.task.Undone, func(d outcome.Difference) bool {
+		undone := filter(h.items, func(it *item) bool { return it.record != nil && it.source() == d.Source })
+		return len(undone) < h.task.count(d.Source, isWhole)
+	})
 }
 
 func neverEnds(it *item) bool {
@@ -54,9 +64,14 @@ func neverEnds(it *item) bool {
 // a second debit without its credit is no unused record.
 func (h harm) isSurplus(it *item) bool {
 	if it.record.IsExtra() {
-		return !h.task.lacks(it)
+		return !h.task.lacks(it) && !h.isUndeleted(it)
 	}
 	return h.isInTwice(it) && !hasChange(it, outcome.Higher, outcome.Lower)
+}
+
+// isUndeleted holds for an extra record of a source from which the step usually deletes.
+func (h harm) isUndeleted(it *item) bool {
+	return it.record.IsExtra() && h.task.count(it.source(), outcome.Record.IsExtra) > h.task.made(it.source())
 }
 
 func (h harm) isInTwice(it *item) bool {
@@ -72,7 +87,7 @@ func (h harm) weightOf(it *item) outcome.Weight {
 	switch {
 	case h.origin.Shape == outcome.Resent && (isSequential || it.IsOfRepeat):
 		return outcome.PlainRepeat
-	case h.origin.Step == outcome.TheStart:
+	case h.origin.Step == outcome.TheStart, it.difference.Kind == outcome.AcceptedTwice: // two deletions may both succeed
 		return outcome.Detail
 	case it.record == nil, !isChanged(it), it.record.HasLink, it.record.Noun == state.Call:
 		return outcome.Substantial

@@ -19,7 +19,7 @@ func (h harm) sites() []string {
 	case severity == outcome.WrongWithoutFault && copied >= 0 && h.hungStep() == "":
 		return append(keys, fmt.Sprintln("two copies have passed one check", h.run.Steps[copied].Route))
 	case severity == outcome.Stuck && h.refusal() != nil && h.origin.Worker == "":
-		return append(keys, fmt.Sprintln("one early write makes it refuse each retry", h.step.Route))
+		return append(keys, fmt.Sprintln("it is refused after an early write", h.step.Route))
 	}
 	return keys
 }

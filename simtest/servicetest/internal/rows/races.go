@@ -90,8 +90,9 @@ func (r Race) entry(verb string, when scene.Timing, holds func(b baseline, held,
 		e.References.NeedsRace = true
 		e.Listed.Name += fmt.Sprint("-in-", r.Held.Place)
 		e.Listed.IsDeferred = true
-		areNeighbours := !r.Held.Place.IsRead() && r.Rival.Place == history.Place{Step: r.Held.Place.Step + 1}
-		e.Listed.IsLikely = e.Listed.IsLikely || areNeighbours
+		earlier, later := r.InOrder()
+		areNeighbours := !earlier.Place.IsRead() && later.Place == history.Place{Step: earlier.Place.Step + 1}
+		e.Listed.IsLikely = e.Listed.IsLikely || areNeighbours || earlier.Place == later.Place
 		e.Listed.RepliesOf = inOrder
 	}
 	e.Listed.Apart = e.Listed.Name + "-apart"

@@ -168,7 +168,7 @@ func TestEachSceneAimsAtItsOwnCalls(t *testing.T) {
 		for i, call := range run.Calls {
 			selects := func(s crashtable.Span) bool {
 				isWithin := s.Process == call.Process && s.From.Event < call.Event && call.Event < s.To.Event
-				return isWithin && s.Effort == c.effort && (s.Touches == nil || s.Touches(call.Object))
+				return isWithin && s.Effort == c.effort && (s.Touches == nil || s.Touches(call.Uses[0].Object))
 			}
 			if slices.ContainsFunc(spans, selects) {
 				got = append(got, i)

@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/internal/core/window"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 )
 
@@ -38,6 +40,9 @@ func Reads(table string) []observed.Call {
 func Writes(table string) []observed.Call {
 	call := observed.Call{Uses: []operation.Use{{Object: table, Writes: true}}, Writes: true, MayWrite: true, Changes: true, IsDurable: true}
 	call.Backend = "postgres"
+	if table == window.Files {
+		call.Backend = faultspec.Files
+	}
 	return []observed.Call{call}
 }
 
