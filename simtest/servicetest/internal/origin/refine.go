@@ -85,7 +85,7 @@ func (h harm) refined() outcome.Origin {
 	case h.refusal() != nil && !h.needsNoFault() && o.Shape != outcome.MeetsVersion && all(h.records, h.isUndeleted) && h.hasMadeOrDeleted():
 		return outcome.Origin{Shape: outcome.StopsWithExtra, Step: h.step.Route, Effect: h.records[0].source()}
 	case !h.isLoss():
-	case h.refusal() != nil && h.step.isRefusedOutright():
+	case h.refusal() != nil && h.step.isRefusedOutright() && !h.failsBetweenWrites():
 		return h.unrecorded(h.owner, h.refusal())
 	case o.Worker != "" && state.HostOf(o.Effect) != "" && !h.followsClaim() && !slices.ContainsFunc(h.ofEffect(), isExtra):
 		o.Shape = outcome.Loses // the worker may have run to its end, and given up on purpose
@@ -142,6 +142,12 @@ func (h harm) refusal() *item {
 		}
 	}
 	return nil
+}
+
+// failsBetweenWrites reports whether the fault has hit a write of the step, after another has made
+// or deleted a record.
+func (h harm) failsBetweenWrites() bool {
+	return h.hasMadeOrDeleted() && slices.ContainsFunc(h.task.Writes, func(w Write) bool { return w.Point == h.run.Point })
 }
 
 // isOfFailedRead is like refusal for a request by GET that writes, such as the end of a login.

@@ -39,7 +39,8 @@ func (h harm) severity() outcome.Severity {
 
 // severityOfRefusal goes by the data. A refusal is minor if all of the work is done, or none.
 func (h harm) severityOfRefusal() outcome.Severity {
-	if len(h.records) == 0 || all(h.records, h.isSurplus) || (h.origin.Shape == outcome.Unrecorded && !h.hasMadeOrDeleted()) {
+	hasNoWindow := h.origin.Shape == outcome.Unrecorded && (h.step.isRefusedOutright() || !h.hasMadeOrDeleted())
+	if hasNoWindow || len(h.records) == 0 || all(h.records, h.isSurplus) {
 		return outcome.Refused
 	}
 	return outcome.Stuck
