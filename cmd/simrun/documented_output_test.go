@@ -56,7 +56,8 @@ func TestDocumentedOutputMatchesTheCommands(t *testing.T) {
 			case planErr == nil, servePlanErr == nil:
 			case strings.HasPrefix(b.Text, "no process has a data race"): // tested in tests/harness/races
 			case strings.Contains(b.Text, "\nduring enqueue "), strings.HasPrefix(b.Text, "LOST: job-2"): // tested in examples/jobqueue
-			case strings.HasPrefix(b.Text, "finding "), strings.HasPrefix(b.Text, "without a fault:"): // tested in examples/shop and tests/harness/deploys
+			case strings.HasPrefix(b.Text, "gone: "), strings.HasPrefix(b.Text, "without a fault:"): // tested in cmd/simtest
+			case strings.HasPrefix(b.Text, "finding "): // tested in examples/shop and tests/harness/deploys
 			case strings.Contains(b.Text, "\napprove "):
 				if err := new(outcome.Approvals).Parse(b.Text); err != nil {
 					t.Errorf("%s: %v", page, err)

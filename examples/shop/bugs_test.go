@@ -90,10 +90,7 @@ func TestTheManualShowsTheFinding(t *testing.T) {
 	documented.Verbose(t, true)
 	printed := &recorder{TB: t}
 	servicetest.Check(printed, simtest.Options{}, approved(t, "TestShop", "no-transaction"))
-	const tutorial = "../../docs/guide/applications.md"
 	documented.BlockWith(t, "../../README.md", "finding 1:").ExpectIn(t, printed.text.String())
-	documented.BlockWith(t, tutorial, "finding 1:").ExpectIn(t, printed.text.String())
-	documented.BlockWith(t, tutorial, "without a fault:").ExpectIn(t, printed.text.String())
 }
 
 func TestEachBugIsAnOutcome(t *testing.T) {
