@@ -19,6 +19,11 @@ func isScript(name string) bool {
 	return strings.HasPrefix(name, "EVAL") || strings.HasPrefix(name, "FCALL")
 }
 
+// isOfChannels holds for the commands whose order decides who gets a message. They count as writes.
+func isOfChannels(name string) bool {
+	return strings.HasSuffix(name, "PUBLISH") || strings.HasSuffix(name, "SUBSCRIBE")
+}
+
 // accessOf has all that is known before the command runs.
 func accessOf(command []string) *operation.Access {
 	name := command[0]
@@ -28,7 +33,7 @@ func accessOf(command []string) *operation.Access {
 		return a
 	}
 	u, isKnown := usageOf(command)
-	a.IsReadOnly = isKnown && !u.writes && name != "EXEC" && !strings.HasSuffix(name, "PUBLISH")
+	a.IsReadOnly = isKnown && !u.writes && name != "EXEC" && !isOfChannels(name)
 	if len(a.Uses) > 0 {
 		a.Subject = a.Uses[0].Object
 	}
@@ -43,9 +48,10 @@ func accessOf(command []string) *operation.Access {
 func addKeys(a *operation.Access, command []string) (isComplete bool) {
 	// Addressing a large command key by key would cost more than the races that it saves.
 	const maxKeys = 100
-	if strings.HasSuffix(command[0], "PUBLISH") && len(command) > 1 { // the order of messages matters
+	if name := command[0]; isOfChannels(name) && len(command) > 1 {
 		a.Add(command[1], true)
-		return true
+		hasPatterns := name == "PSUBSCRIBE" || name == "PUNSUBSCRIBE"
+		return strings.HasSuffix(name, "PUBLISH") || (len(command) == 2 && !hasPatterns)
 	}
 	u, isKnown := usageOf(command)
 	for _, spec := range u.specs {

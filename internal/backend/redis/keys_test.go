@@ -77,7 +77,11 @@ func TestKeysOfCommandsAreTheServers(t *testing.T) {
 			t.Errorf("%s has the keys %q, want %q", text, got, want)
 		}
 	}
-	for _, text := range []string{"FLUSHDB", "SCAN 0", "SORT a BY b*", "EVAL x 0", "JSON.SET a $ 1"} {
+	joins, says := accessOf([]string{"SUBSCRIBE", "room"}), accessOf([]string{"PUBLISH", "room", "hi"})
+	if len(joins.Uses) != 1 || !slices.Equal(joins.Uses, says.Uses) {
+		t.Errorf("a subscription uses %v, and its message %v", joins.Uses, says.Uses)
+	}
+	for _, text := range []string{"FLUSHDB", "PSUBSCRIBE r*", "SCAN 0", "SORT a BY b*", "EVAL x 0", "JSON.SET a $ 1"} {
 		if accessOf(strings.Fields(text)).IsComplete {
 			t.Error(text, "does not conflict with everything")
 		}

@@ -17,6 +17,7 @@ func TestPostgresSaysWhatAStatementTouches(t *testing.T) {
 		create view v as select * from a;
 		create function bump() returns void language sql as 'update a set n = n + 1';
 		create table events (id int);
+		create function clear() returns void language sql as 'truncate events';
 		create function on_event() returns trigger language plpgsql as 'begin perform bump(); return new; end';
 		create trigger counted after insert on events for each row execute function on_event();
 		create table parts (id int) partition by list (id); create table part1 partition of parts default`})
@@ -33,6 +34,7 @@ func TestPostgresSaysWhatAStatementTouches(t *testing.T) {
 		{SQL: "delete from a", Uses: "a! child!"},
 		{SQL: "select md5('from a')"},
 		{SQL: "truncate events", Uses: "(any)!"},
+		{SQL: "select clear()", Uses: "(any)!"},
 		{SQL: "begin"},
 		{SQL: "insert into a values (2)", Uses: "a!"},
 		{SQL: "savepoint one"},
