@@ -9,7 +9,9 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
 )
 
 // isLikely holds for a race, an abort, and the four plain faults at a write. Longer and larger
@@ -21,6 +23,8 @@ func (p *Planner) isLikely(column string, s search.Site, fault faults.Fault) boo
 		return true
 	case p.span.Effort == Racing:
 		return fault.Kind == faults.Stall && fault.Span == history.BriefStall
+	case s.Has(operation.PartOfCall) && s.Point != simdisk.PointSync: // a commit writes many pages
+		return false
 	case p.span.Repeats, p.span.Window == otherWorkloads:
 		return false
 	case p.span.Shape == Starting:

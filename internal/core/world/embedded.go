@@ -37,8 +37,9 @@ type EmbeddedCall struct {
 	errText string
 	// failsAt is the point of the operation on a file that a fault will make fail, or "". The
 	// library meets that error itself, so its answer and the state of its transaction are real.
-	failsAt string
-	visit   func(simdisk.Operation)
+	failsAt   string
+	hasFailed bool
+	visit     func(simdisk.Operation)
 }
 
 // Issue records a call. The backend may complete op later.
@@ -112,13 +113,20 @@ func (c *EmbeddedCall) record(kind journal.Kind, data journal.Data) {
 	c.inst.recordFor(c.task, kind, data)
 }
 
-// failsOnFile reports whether an operation on a file must fail. c may be nil.
+// failsOnFile reports whether an operation on a file must fail. c may be nil. The error lasts until
+// the call does something else, since older versions of modernc.org/libc try a write five times.
 func (c *EmbeddedCall) failsOnFile(point string) bool {
-	if c == nil || c.failsAt != point {
+	if c == nil {
 		return false
 	}
-	c.failsAt = ""
-	return true
+	if c.failsAt == point {
+		c.hasFailed = true
+		return true
+	}
+	if c.hasFailed {
+		c.failsAt = ""
+	}
+	return false
 }
 
 // visitFile returns the description of a change of a file. It returns nil if c is nil.

@@ -13,6 +13,13 @@ import (
 // likely runs of one flow, without the values that differ. Which harm is the bug's is
 // model-labelled, from the fix commit.
 
+func TestLostWriteLeadsAFindingThatAlsoHasARefusal(t *testing.T) {
+	first := findingsOf(t, load(t, "testdata/public/ovumcy-d56c67c9-period.jsonl.gz"))[0]
+	if lead := first.Sightings[0].Lead().Origin; lead.Shape != outcome.Stops {
+		t.Error(lead.Name())
+	}
+}
+
 func TestBugThatMaintainersHaveFixedIsAmongTheFirstThree(t *testing.T) {
 	for _, bug := range []struct{ file, fix, harm string }{
 		{"libredesk-e38facf7-widget", "2e203607", "users has another row"},

@@ -4,6 +4,7 @@ package origin
 
 import (
 	"math"
+	"regexp"
 	"slices"
 	"time"
 
@@ -47,6 +48,8 @@ type Step struct {
 	IsRefused bool `json:",omitempty"`
 	// IsRefusedInFault says that this answer has followed a call to a store that was still failing.
 	IsRefusedInFault bool `json:",omitempty"`
+	// RedirectsToError says that it is accepted, but sends its client on with an error, as in OAuth.
+	RedirectsToError bool `json:",omitempty"`
 	// Rivals has the indexes of the other steps that have overlapped it.
 	Rivals []int
 	// Overtakes says that it was sent while a call of another step was held.
@@ -141,9 +144,12 @@ func (r *Run) step(index int) *Step {
 	return &r.Steps[index]
 }
 
+var errorParameter = regexp.MustCompile(`[?&#]error=[^&]`)
+
 func stepOf(all []observed.Step, index int) Step {
 	own := all[index]
 	s := Step{Name: own.Name, Route: own.Route, IsAccepted: own.Answer.IsAccepted, IsRefused: own.Answer.Refusal != 0, Copies: len(own.Copies)}
+	s.RedirectsToError = slices.ContainsFunc(own.Reply.Header["Location"], errorParameter.MatchString)
 	for _, c := range own.Copies {
 		s.Tries += c.Tries
 		s.IsHit = s.IsHit || c.GivesUp

@@ -25,7 +25,7 @@ func (h harm) severity() outcome.Severity {
 		return outcome.Stuck
 	case h.refusal() != nil, h.isOfFailedRead():
 		return h.severityOfRefusal()
-	case h.items[0].difference.Kind == outcome.RefusedForLong:
+	case h.items[0].difference.Kind == outcome.RefusedForLong, h.step.RedirectsToError:
 		return outcome.Refused
 	case shape == outcome.Races && slices.ContainsFunc(h.run.Steps, isRetried): // with a try that the client gave up
 		return outcome.AtLeastOnce
@@ -90,6 +90,8 @@ func (h harm) weightOf(it *item) outcome.Weight {
 		return outcome.PlainRepeat
 	case h.origin.Step == outcome.TheStart, it.difference.Kind == outcome.AcceptedTwice: // two deletions may both succeed
 		return outcome.Detail
+	case h.origin.Shape == outcome.Unrecorded && h.refusal() != nil && !h.needsNoFault(): // a lost write says more
+		return outcome.Word
 	case it.record == nil, !isChanged(it), it.record.HasLink, it.record.Noun == state.Call:
 		return outcome.Substantial
 	case hasChange(it, outcome.Higher, outcome.Lower, outcome.Lacks, outcome.Repeats):
