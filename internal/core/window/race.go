@@ -31,6 +31,9 @@ func (f *fork) raceAmong(own []*step, at int, harm Harm) Window {
 	if opens == nil || closes == nil {
 		return Window{}
 	}
+	if f.pivot.IsEmbedded() { // other goroutines run on until the scheduler records the fault
+		at = opens.applied
+	}
 	between := filter(f.steps, func(s *step) bool {
 		return at < s.applied && s.applied < closes.applied && s.changes && !slices.Contains(f.after, s) && !slices.Contains(f.before, s) && s.Backend != faultspec.Network
 	})
