@@ -35,7 +35,7 @@ const MinLease, MaxLease = 2 * time.Second, time.Hour
 const MongoDB = "mongodb"
 
 // Effect is a set of things that an operation does.
-type Effect uint32
+type Effect uint16
 
 // The effects.
 const (

@@ -48,7 +48,7 @@ type Step struct {
 	IsRefused bool `json:",omitempty"`
 	// IsRefusedInFault says that this answer has followed a call to a store that was still failing.
 	IsRefusedInFault bool `json:",omitempty"`
-	// RedirectsToError says that it is accepted, but sends its client on with an error, as in OAuth.
+	// RedirectsToError says that its answer sends the client on with an error, as in OAuth.
 	RedirectsToError bool `json:",omitempty"`
 	// Rivals has the indexes of the other steps that have overlapped it.
 	Rivals []int
