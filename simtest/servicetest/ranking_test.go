@@ -68,7 +68,7 @@ func TestSuccessThatWasALieComesFirstAndDebrisGetsALine(t *testing.T) {
 		finding 2: … loses a write to redis:seen
 		also POST … loses redis:seen; POST … loses redis:seen
 		finding 3: … stops halfway and leaves extra redis:tickets (left behind, failed call to redis): …; also in POST …
-		These steps do their work again if they are sent twice: POST /chat, POST /mail, POST /reply.
+		These steps have a further effect if they are sent twice: POST /chat, POST /mail, POST /reply.
 		harmless? approve plain repeats in: POST /chat …`)
 	if strings.Count(text, "\nreproduce ") != 2 || strings.Count(text, "\n") > 60 || strings.Contains(text, "hunter2") {
 		t.Error(text)

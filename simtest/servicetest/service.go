@@ -87,7 +87,7 @@ type Service struct {
 	// retried if it has an error that no run without faults has.
 	GraphQL bool
 	// Connect names each call of a Connect client after its method, as in "Orders/Pay", and makes
-	// a method that begins with Get, List or Search a read. Its errors are recognized either way.
+	// a method such as GetOrder or ListOrders a read. Its errors are recognized either way.
 	Connect bool
 
 	// Hosts names outside HTTP services, such as "bank.example". Each answers with the status 200

@@ -63,7 +63,7 @@ func InBrief(t *Table, command string) (text string) {
 	}
 	if len(repeating) > 0 {
 		line := outcome.Approve + " " + outcome.PlainRepeats
-		text += "These steps do their work again if they are sent twice: " + strings.Join(repeating, ", ") + ".\n"
+		text += "These steps have a further effect if they are sent twice: " + strings.Join(repeating, ", ") + ".\n"
 		text += labelled(outcome.ApproveLabel, fmt.Sprintf("%s in: %s  # one line for each, or without \"in:\" for all", line, repeating[0]))
 	}
 	return text

@@ -10,6 +10,7 @@ import (
 const (
 	fixesPage       = "https://github.com/fencepost-sim/fencepost/blob/main/docs/guide/fixes.md#"
 	checkThenAct    = fixesPage + "check-then-act"
+	twoWrites       = fixesPage + "two-writes"
 	repeatedRequest = fixesPage + "a-repeated-request"
 )
 
@@ -31,7 +32,7 @@ func usualFix(s outcome.Sighting) (fix, url string) {
 	case (o.Shape == outcome.Stops || o.Shape == outcome.Loses) && isOutside && !lead.IsUpdate:
 		return "an outbox that tries until the call succeeds", fixesPage + "a-write-and-an-outside-call"
 	case stops && !isOutside && o.Worker == "":
-		return "one transaction", fixesPage + "two-writes"
+		return "one transaction", twoWrites
 	case o.Shape == outcome.Duplicates && isOutside:
 		return "an idempotency key that is the same in every attempt", fixesPage + "a-write-and-an-outside-call"
 	case o.Shape == outcome.Duplicates && s.Outcome()[0].Class == outcome.Doubled:
@@ -40,9 +41,9 @@ func usualFix(s outcome.Sighting) (fix, url string) {
 	return "", ""
 }
 
-// checkFix takes back the advice for a race whose window shows no check.
+// checkFix takes back the advice that the window contradicts.
 func (f *Finding) checkFix() {
-	if f.FixURL == checkThenAct && !f.Crash.ChecksThenActs {
+	if (f.FixURL == checkThenAct && !f.Crash.ChecksThenActs) || (f.FixURL == twoWrites && f.Crash.LosesOnlyPacket) {
 		f.Fix = ""
 		f.FixURL = ""
 	}

@@ -195,11 +195,12 @@ func (s *selection) answer(t *Table, hasFailed, isComplete bool) Answer {
 	switch {
 	case s.Finding == "":
 		return Answer{}
-	case s.isStillThere() && len(s.origins) > 1: // a fix may have removed the other origins
-		shown := strings.Join(slices.Compact(slices.Sorted(slices.Values(s.seenAs))), "; ")
-		return Answer{Text: s.knownStories(t) + "still there: " + s.Finding + "\nits first run shows: " + shown, IsStillThere: true}
 	case s.isStillThere():
-		return Answer{Text: s.knownStories(t) + "still there: " + s.Finding, IsStillThere: true}
+		text = s.knownStories(t) + "still there: " + s.Finding
+		if len(s.origins) > 1 { // a fix may have removed the other origins
+			text += "\nits first run shows: " + strings.Join(slices.Compact(slices.Sorted(slices.Values(s.seenAs))), "; ")
+		}
+		return Answer{Text: text, IsStillThere: true}
 	case !isComplete || s.IsQuick:
 		text = "not seen, but some of its runs are missing: " + s.Finding
 	case len(s.seen) > 0:

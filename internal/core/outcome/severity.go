@@ -24,7 +24,7 @@ const (
 )
 
 var severities = [...]struct{ name, meaning string }{
-	Stuck:             {"stuck", "part of the work is missing, and no retry completes it"},
+	Stuck:             {"stuck", "part of the work is missing, and nothing completes it"},
 	WrongWithoutFault: {"wrong without a fault", "nothing has failed, but no sequential run ends like this"},
 	WrongInDeploy:     {"wrong in a deploy", "each version works alone, but the change from one to the other does harm"},
 	ToldSuccess:       {"told success", "the client has its success, but work is missing or wrong"},

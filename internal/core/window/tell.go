@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 )
@@ -35,7 +36,9 @@ func (f *fork) between(verb string, missing entry) Window {
 		return Window{}
 	}
 	title := fmt.Sprintf("if %s %s between", f.pivot.Process, verb)
-	return f.window(title, opens, f.missing, done(origin), done(f.done), missing)
+	w := f.window(title, opens, f.missing, done(origin), done(f.done), missing)
+	w.LosesOnlyPacket = f.missing.Backend == faultspec.Network
+	return w
 }
 
 // delay is for a caller that is late, or has given up although the journal shows no error.

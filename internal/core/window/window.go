@@ -22,6 +22,9 @@ type Window struct {
 	Key string `json:"-"`
 	// Logged is the first line that the process has printed because of the fault, or "".
 	Logged string `json:"logged,omitempty"`
+	// LosesOnlyPacket says that all writes were done, and that only a packet, such as the answer,
+	// was never sent.
+	LosesOnlyPacket bool `json:"-"`
 	// ChecksThenActs says that a rival has come between a read and a write.
 	ChecksThenActs bool `json:"-"`
 }

@@ -51,10 +51,11 @@ func (t *tracer) refine(items []*item) {
 		}
 	}
 	for _, h := range t.harmsOf(items) {
+		severity, sites := h.severity(), h.sites()
 		for _, it := range h.items {
-			it.Severity = h.severity()
+			it.Severity = severity
 			it.Weight = h.weightOf(it)
-			it.Sites = h.sites()
+			it.Sites = sites
 			it.FollowsClaim = h.followsClaim()
 			it.IsUpdate = h.isLoss() && h.effectIsAll(isChanged)
 		}
@@ -82,17 +83,19 @@ func (h harm) refined() outcome.Origin {
 		o.Worker = ""
 	case o.Shape == outcome.Alters && h.effectIsAll(isExtra):
 		return withExtra(o, o.Effect)
-	case h.refusal() != nil && !h.needsNoFault() && o.Shape != outcome.MeetsVersion && all(h.records, h.isUndeleted) && h.hasMadeOrDeleted():
+	case h.refusal() != nil && !h.needsNoFault() && o.Shape != outcome.MeetsVersion && all(h.records, h.isUndeleted) && h.isHalfDone():
 		return outcome.Origin{Shape: outcome.StopsWithExtra, Step: h.step.Route, Effect: h.records[0].source()}
 	case !h.isLoss():
-	case h.refusal() != nil && h.step.isRefusedOutright() && !h.failsBetweenWrites():
+	case h.refusal() != nil && h.step.isRefusedOutright() && !h.isHalfDone():
 		return h.unrecorded(h.owner, h.refusal())
 	case o.Worker != "" && state.HostOf(o.Effect) != "" && !h.followsClaim() && !slices.ContainsFunc(h.ofEffect(), isExtra):
 		o.Shape = outcome.Loses // the worker may have run to its end, and given up on purpose
 	case slices.ContainsFunc(h.ofEffect(), isExtra) && !slices.ContainsFunc(h.ofEffect(), isMissing):
 		return withExtra(o, o.Effect)
 	case len(h.ofEffect()) == 0 && slices.ContainsFunc(h.records, isExtra): // a retry has made up for the loss
-		return withExtra(o, filter(h.records, isExtra)[0].source())
+		extra := filter(h.records, isExtra)[0]
+		o.Worker = h.writeOf(extra).worker()
+		return withExtra(o, extra.source())
 	}
 	return o
 }
@@ -132,27 +135,6 @@ func (h harm) hungStep() string {
 		return ""
 	}
 	return h.run.Steps[i].Route
-}
-
-// refusal returns the item which says that the step was not accepted, or nil.
-func (h harm) refusal() *item {
-	for _, it := range h.items {
-		if it.step == h.owner && it.difference.Kind == outcome.OtherAnswer && !h.step.IsAccepted {
-			return it
-		}
-	}
-	return nil
-}
-
-// failsBetweenWrites reports whether the fault has hit a write of the step, after another has made
-// or deleted a record.
-func (h harm) failsBetweenWrites() bool {
-	return h.hasMadeOrDeleted() && slices.ContainsFunc(h.task.Writes, func(w Write) bool { return w.Point == h.run.Point })
-}
-
-// isOfFailedRead is like refusal for a request by GET that writes, such as the end of a login.
-func (h harm) isOfFailedRead() bool {
-	return h.run.FailedRead != "" && slices.ContainsFunc(h.items, func(it *item) bool { return it.difference.Kind == outcome.FlowFails })
 }
 
 // followsClaim takes a worker's first write for a claim if the worker usually writes to the same

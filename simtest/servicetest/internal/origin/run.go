@@ -48,7 +48,7 @@ type Step struct {
 	IsRefused bool `json:",omitempty"`
 	// IsRefusedInFault says that this answer has followed a call to a store that was still failing.
 	IsRefusedInFault bool `json:",omitempty"`
-	// RedirectsToError says that its answer sends the client on with an error, as in OAuth.
+	// RedirectsToError says that its answer sends the client on with the parameter "error".
 	RedirectsToError bool `json:",omitempty"`
 	// Rivals has the indexes of the other steps that have overlapped it.
 	Rivals []int
@@ -187,7 +187,9 @@ func isInFault(at time.Duration, d observed.Disturbance, calls []observed.Call) 
 
 // isRefusedOutright reports whether a fault itself has led to a refusal, and not what an earlier
 // try has stored.
-func (s Step) isRefusedOutright() bool { return s.IsRefused && (s.Tries == 1 || s.IsRefusedInFault) }
+func (s Step) isRefusedOutright() bool {
+	return s.IsRefusedInFault || (s.Tries == 1 && (s.IsRefused || s.RedirectsToError))
+}
 
 // turn is the time from the release of a step's copy to the next release.
 type turn struct {

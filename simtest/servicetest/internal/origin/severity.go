@@ -23,37 +23,20 @@ func (h harm) severity() outcome.Severity {
 		return outcome.WrongWithoutFault
 	case shape == outcome.NeverExpires, slices.ContainsFunc(h.items, neverEnds):
 		return outcome.Stuck
-	case h.refusal() != nil, h.isOfFailedRead():
-		return h.severityOfRefusal()
-	case h.items[0].difference.Kind == outcome.RefusedForLong, h.step.RedirectsToError:
+	case h.isToldFailure() && h.isHalfDone():
+		return outcome.Stuck
+	case h.isToldFailure(), h.items[0].difference.Kind == outcome.RefusedForLong:
 		return outcome.Refused
 	case shape == outcome.Races && slices.ContainsFunc(h.run.Steps, isRetried): // with a try that the client gave up
 		return outcome.AtLeastOnce
 	case isSurplus && shape == outcome.Duplicates && (isRetry || h.records[0].difference.IsCall):
 		return outcome.AtLeastOnce
-	case isSurplus && h.step.IsBroken:
+	case all(h.records, h.isFallback):
+		return outcome.AtLeastOnce
+	case h.step.IsBroken && all(h.records, h.isDebris):
 		return outcome.LeftBehind
 	}
 	return outcome.ToldSuccess
-}
-
-// severityOfRefusal goes by the data. A refusal is minor if all of the work is done, or none.
-func (h harm) severityOfRefusal() outcome.Severity {
-	hasNoWindow := h.origin.Shape == outcome.Unrecorded && (h.step.isRefusedOutright() || !h.hasMadeOrDeleted())
-	if hasNoWindow || len(h.records) == 0 || all(h.records, h.isSurplus) {
-		return outcome.Refused
-	}
-	return outcome.Stuck
-}
-
-// hasMadeOrDeleted reports whether the step has done so with any of its usual records. A mere
-// change, such as the last use of a token, does not count.
-func (h harm) hasMadeOrDeleted() bool {
-	isWhole := func(r outcome.Record) bool { return r.IsMissing() || r.IsExtra() }
-	return slices.ContainsFunc(h.task.Undone, func(d outcome.Difference) bool {
-		undone := filter(h.items, func(it *item) bool { return it.record != nil && it.source() == d.Source })
-		return len(undone) < h.task.count(d.Source, isWhole)
-	})
 }
 
 func neverEnds(it *item) bool {
@@ -70,6 +53,20 @@ func (h harm) isSurplus(it *item) bool {
 	return h.isInTwice(it) && !hasChange(it, outcome.Higher, outcome.Lower)
 }
 
+// isDebris also holds for a detail beside a surplus record. Of two records that are nearly equal,
+// the comparison may have taken either for the extra one.
+func (h harm) isDebris(it *item) bool {
+	isItsTwin := func(other *item) bool { return other.source() == it.source() && isExtra(other) && h.isSurplus(other) }
+	return h.isSurplus(it) || (h.weightOf(it) == outcome.Detail && slices.ContainsFunc(h.records, isItsTwin))
+}
+
+// isFallback holds for a call that its host has declined, and whose retry merely has more fields.
+// x/oauth2 thus tries another way to authenticate.
+func (h harm) isFallback(it *item) bool {
+	hasOnlyGained := len(it.record.Changes) > 0 && countChanges(*it.record, outcome.IsSet) == len(it.record.Changes)
+	return it.record.Noun == state.Call && hasOnlyGained && h.ending.Cause().Peer == state.HostOf(it.source())
+}
+
 // isUndeleted holds for an extra record of a source from which the step usually deletes.
 func (h harm) isUndeleted(it *item) bool {
 	return it.record.IsExtra() && h.task.count(it.source(), outcome.Record.IsExtra) > h.task.made(it.source())
@@ -80,7 +77,7 @@ func (h harm) isInTwice(it *item) bool {
 }
 
 func hasChange(it *item, kinds ...outcome.Kind) bool {
-	return slices.ContainsFunc(it.record.Changes, func(k outcome.Kind) bool { return slices.Contains(kinds, k) })
+	return countChanges(*it.record, kinds...) > 0
 }
 
 func (h harm) weightOf(it *item) outcome.Weight {

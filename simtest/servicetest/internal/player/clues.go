@@ -6,6 +6,7 @@ package player
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
@@ -27,16 +28,30 @@ func (p *Player) clues() string {
 	}
 	waits := cmp.Or(p.hang(), &observed.Hang{}).Waits
 	return lastOf("the last answers", answers, shownAnswers) + lastOf("who waits for what", waits, len(waits)) +
-		lastOf("the last output", p.Run.Output(), shownOutput)
+		lastOf("the last output", withoutStacks(p.Run.Output()), shownOutput)
 }
 
 // lastOutput often says why a program exits at each start.
 func (p *Player) lastOutput() string {
-	lines := p.Run.Output()
+	lines := withoutStacks(p.Run.Output())
 	if len(lines) == 0 {
 		return ""
 	}
 	return timeline.Printable(lines[len(lines)-1])
+}
+
+// frame matches the second line of a stack frame, after the name of its process.
+var frame = regexp.MustCompile(`^\S+: \S+\.(go|s):\d+( \+0x[0-9a-f]+)?$`)
+
+// withoutStacks drops the frames that many loggers print after an error, and that would hide it.
+func withoutStacks(lines []string) (kept []string) {
+	for i, line := range lines {
+		isFunction := i+1 < len(lines) && frame.MatchString(lines[i+1])
+		if !isFunction && !frame.MatchString(line) {
+			kept = append(kept, line)
+		}
+	}
+	return kept
 }
 
 func lastOf(title string, lines []string, count int) (text string) {
