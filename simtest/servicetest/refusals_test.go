@@ -36,7 +36,7 @@ func TestHalfATransferIsStuckAlthoughItIsRefusedOutright(t *testing.T) {
 	const bug = "POST /transfer stops halfway and loses redis:bob"
 	debit, check, credit := []any{"decrby", "ada", 5}, []any{"exists", "bob"}, []any{"incrby", "bob", 5}
 	options := only(faults.LoseCall)
-	mustShow(t, printed(t, options, refusing(debit, check, credit)), "finding 1: "+bug+"\nclass stuck: …")
+	mustShow(t, printed(t, options, refusing(debit, check, credit)), "finding 1: POST /transfer stops halfway and loses a write to redis:bob\nclass stuck: …")
 	setFlag(t, "simtest.finding", bug)
 	mustContain(t, printed(t, options, refusing(debit, credit)), "still there")
 	both := []any{"eval", "redis.call('decrby', 'ada', 5) return redis.call('incrby', 'bob', 5)", 0}

@@ -242,3 +242,9 @@ func SameContent(a, b state.Record) bool {
 	var plain Form
 	return plain.canonical(a, nil).text == plain.canonical(b, nil).text
 }
+
+// FieldsOf returns the decoded values of a record by their paths, without its lists.
+func FieldsOf(r state.Record) map[string]string {
+	var plain Form
+	return plain.decoder(r).record(r).fields
+}
