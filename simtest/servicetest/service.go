@@ -77,6 +77,14 @@ type Service struct {
 	// four, in their usual order. A status from 200 to 299 accepts a request, as does 303. After
 	// any other the client tries again, until Recovery has passed.
 	Requests []Request
+	// Rivals has, by the name of a step such as "POST /redeem", a function that turns a copy of that
+	// step into the request of another user. It is called before each try, and may change the URL,
+	// the headers and the body. The two requests then race, and must not both be accepted if one
+	// after the other they are not, nor lose an update.
+	//
+	// Other steps get rivals that are derived from their own values, so set this only for another
+	// login or a signed body. A nil function gives the step no rival.
+	Rivals map[string]func(r *http.Request)
 	// Final lists the statuses after which it does not try again, such as 409 for "already done".
 	Final []int
 	// SendsOnce is for a sender that never tries again, and sends no copies.
@@ -148,7 +156,7 @@ func (s Service) application() player.Application {
 		Programs: s.Programs, Funcs: s.Funcs, Replicas: s.Replicas, Balanced: s.Balanced, Migrate: s.Migrate, OldPrograms: s.OldPrograms,
 		Setup: s.Setup, Flow: s.Flow, Final: s.Final, SendsOnce: s.SendsOnce, GraphQL: s.GraphQL, Connect: s.Connect,
 		Hosts: slices.Compact(hosts), Replies: s.Replies, IdempotencyKeys: s.IdempotencyKeys, Webhooks: s.Webhooks,
-		Recovery: s.Recovery, Effects: s.Effects, Caches: s.Caches,
+		Recovery: s.Recovery, Effects: s.Effects, Caches: s.Caches, Rivals: s.Rivals,
 	}
 	for _, r := range s.Requests {
 		app.Requests = append(app.Requests, player.Request{

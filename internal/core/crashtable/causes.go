@@ -27,9 +27,10 @@ func (r *Run) EndingOf(o outcome.Outcome, workload []outcome.Cause) outcome.Endi
 	if r.NeedsNoRival(o) && r.IsUndisturbed() { // an approval may still name no fault
 		ending.Causes = append(r.longHolds(), outcome.NoFault)
 	}
-	// In release c1d4c9e5 only a crash could interrupt such a call, so users' lines name that
-	// cause.
-	if faultspec.BackendOf(r.LastPoint()).Store().IsEmbedded && !r.IsUndisturbed() && ending.Causes[0].Kind != injection.Crash {
+	// In release c1d4c9e5 only a crash or a freeze could interrupt an embedded call, or let a rival
+	// take a lease, so users' lines name that cause.
+	wasCrash := faultspec.BackendOf(r.LastPoint()).Store().IsEmbedded || r.outlastsLease()
+	if wasCrash && !r.IsUndisturbed() && ending.Causes[0].Kind != injection.Crash {
 		ending.Causes = append(ending.Causes, outcome.Cause{Kind: injection.Crash})
 	}
 	for _, usual := range r.Usual.Endings {
@@ -40,6 +41,10 @@ func (r *Run) EndingOf(o outcome.Outcome, workload []outcome.Cause) outcome.Endi
 		ending.UsualCauses = append(ending.UsualCauses, usual.Causes...)
 	}
 	return ending
+}
+
+func (r *Run) outlastsLease() bool {
+	return r.MaxHold > 0 && len(r.Faults) > 0 && r.Faults[0].Span > r.MaxHold
 }
 
 // LastPoint returns the injection point of the latest fault of the plan, or "".
@@ -116,6 +121,7 @@ func (r *Run) causeOf(fault faults.Fault, kind injection.Cause, at int) outcome.
 		peer = process
 	case gaveUp:
 		kind = injection.UnknownResult
+	case r.outlastsLease():
 	case r.Staging == ForRival, fault.Span <= history.BriefStall: // it only lets a rival overtake
 		kind = injection.NoFault
 	}

@@ -49,7 +49,8 @@ type Filler struct {
 	selection selection
 	progress  progress
 	// omitted has the races that are left out, wholly or in part.
-	omitted []Omission
+	omitted  []Omission
+	deferred deferred
 	// confirmed has the outcomes that a run without any jump has had.
 	confirmed sync.Map
 }
@@ -136,7 +137,7 @@ func (t *Filler) Fill() {
 	plans, slow := t.withoutSlow(t.planner.Plans)
 	single := slices.DeleteFunc(slices.Clone(plans), table.IsLarge)
 	planThorough := sync.OnceValue(t.planner.Thorough)
-	runDeferred := sync.OnceValue(t.runDeferred)
+	runDeferred := sync.OnceFunc(func() { t.runDeferred(false) })
 	if t.Subject.compares() {
 		planThorough()
 		t.Err = t.beginApplication()
@@ -160,9 +161,11 @@ func (t *Filler) Fill() {
 		// These come last, so that a test which they push past its -timeout passes in part.
 		thorough, slowToo := t.withoutSlow(planThorough())
 		t.runAll("further calls and races", t.Shard, thorough)
-		plans = slices.Concat(plans, thorough, runDeferred())
+		runDeferred()
+		plans = slices.Concat(plans, thorough)
 		plans = append(plans, t.runSlow(slices.Concat(slow, slowToo))...)
 	}
+	plans = append(plans, t.deferred.plans...)
 	table.Claims = append(table.Claims, t.planner.Unreached()...)
 	t.Err = cmp.Or(t.Err, t.fill(table, plans))
 	t.warnOfMissed(plans)

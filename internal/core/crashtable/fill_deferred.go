@@ -16,6 +16,8 @@ type Prepared struct {
 	Omitted string
 	// IsUnplayable says that the scene has no reference, and so gets no run.
 	IsUnplayable bool
+	// Runs counts those of the references.
+	Runs int
 }
 
 // Omission says what is not checked of a race, and why. The zero value says nothing.
@@ -23,13 +25,29 @@ type Omission struct{ Title, Race string }
 
 const spareTitle = "not raced unless -simtest.step names one of the two, since the flow has too many races"
 
-// runDeferred returns the plans that it adds to those of the planner.
-func (t *Filler) runDeferred() (all []Plan) {
+// The optional scenes may add a fifth to a table, with their references. A small table takes
+// little time, so it may grow by more. One more scene is begun while it is likely to fit.
+const shareOfOptional, minOptionalRuns, runsOfOptional = 5, 60, 15
+
+// deferred is how far the deferred scenes have come.
+type deferred struct {
+	plans []Plan
+	// optionalRuns counts those of the optional scenes.
+	optionalRuns int
+}
+
+func (t *Filler) isSpare(scene Scene) bool {
+	limit := max(minOptionalRuns, (len(t.planner.Plans)-len(t.deferred.plans))/shareOfOptional)
+	return scene.IsSpare || (scene.IsOptional && t.deferred.optionalRuns+runsOfOptional > limit)
+}
+
+// runDeferred runs the likely scenes, or else the others.
+func (t *Filler) runDeferred(likely bool) {
 	for _, scene := range t.Subject.Scenes {
-		if !scene.IsDeferred || !t.selection.selects(Plan{Steps: scene.Routes, IsLikely: scene.IsLikely}) {
+		if !scene.IsDeferred || scene.IsLikely != likely || !t.selection.selects(Plan{Steps: scene.Routes, IsLikely: scene.IsLikely}) {
 			continue
 		}
-		if scene.IsSpare && !t.selection.asksFor(scene) {
+		if t.isSpare(scene) && !t.selection.asksFor(scene) {
 			t.omitted = append(t.omitted, Omission{spareTitle, scene.Race})
 			continue
 		}
@@ -42,14 +60,14 @@ func (t *Filler) runDeferred() (all []Plan) {
 		}
 		var plans []Plan
 		plans, t.Err = t.planDeferred(scene)
-		all = append(all, plans...)
+		t.deferred.plans = append(t.deferred.plans, plans...)
 	}
-	t.runAll("further races", t.Shard, all)
-	return all
+	t.runAll("further races", t.Shard, t.deferred.plans)
 }
 
 func (t *Filler) planDeferred(scene Scene) ([]Plan, error) {
 	prepared, err := t.Subject.Prepare(scene.Name, t.Simulate.play)
+	t.deferred.count(scene, prepared.Runs)
 	t.Table.describe(prepared.Report)
 	t.omitted = append(t.omitted, Omission{prepared.Omitted, scene.Race})
 	if prepared.IsUnplayable && t.selection.asksFor(scene) {
@@ -62,7 +80,15 @@ func (t *Filler) planDeferred(scene Scene) ([]Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return t.planner.addDeferred(baselines[0]), nil
+	plans := t.planner.addDeferred(baselines[0])
+	t.deferred.count(scene, len(plans))
+	return plans, nil
+}
+
+func (d *deferred) count(scene Scene, runs int) {
+	if scene.IsOptional {
+		d.optionalRuns += runs
+	}
 }
 
 // addDeferred returns the plans that it adds.

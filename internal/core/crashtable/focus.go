@@ -235,7 +235,9 @@ func (t *Table) noteSteps(plans []Plan) {
 		f := &t.Findings[i]
 		example := byKey[f.FullPlan]
 		isNamed := slices.ContainsFunc(example.Steps, func(route string) bool { return mentions(f.Name, route) })
-		isSpare := slices.ContainsFunc(t.scenes, func(s Scene) bool { return s.Name == example.Scene && s.IsSpare })
+		isSpare := slices.ContainsFunc(t.scenes, func(s Scene) bool {
+			return s.Name == example.Scene && (s.IsSpare || (s.IsOptional && !strings.Contains(f.Name, outcome.RacesWith)))
+		})
 		if len(example.Steps) > 0 && (!isNamed || isSpare) {
 			f.step = example.Steps[0]
 		}

@@ -48,7 +48,13 @@ func (t *Filler) runLikely() {
 		return slices.Index(likelyColumns, t.Table.Cells[plan.Cell].Fault)
 	}
 	slices.SortStableFunc(plans, func(a, b Plan) int { return turnOf(a) - turnOf(b) })
-	t.runAll("likely plans", t.Shard, plans)
+	if t.selection.isOfRace() {
+		t.runDeferred(true)
+		t.runAll("likely plans", t.Shard, plans)
+	} else {
+		t.runAll("likely plans", t.Shard, plans)
+		t.runDeferred(true)
+	}
 	t.selection.isPastLikely = true
 	if t.Failed {
 		t.selection.failFast()

@@ -86,6 +86,10 @@ type Run struct {
 	Restart history.Restart
 	// Staging says what a stall of the scene is for.
 	Staging Staging
+	// MaxHold, unless it is 0, is the longest stall that only lets a rival overtake.
+	MaxHold time.Duration
+	// Syncs is set by TraceSyncs.
+	Syncs []history.Sync
 	// TakesAssertion, if set, reports whether a failed assertion of a process is an outcome, and
 	// not a violation.
 	TakesAssertion func(process, message string) bool

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
@@ -53,6 +54,9 @@ type Span struct {
 	// Hold is for how long a Held span holds each call that Touches selects.
 	Hold    time.Duration
 	Touches func(object string) bool
+	// Syncs get that hold too. OutlastsLeases adds longer holds.
+	Syncs          []history.Sync
+	OutlastsLeases bool
 }
 
 // Effort says which faults a span gets.

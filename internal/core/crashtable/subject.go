@@ -90,6 +90,8 @@ type Scene struct {
 	// IsSpare says that a deferred scene runs only if a Focus or a plan asks for it, and IsLikely
 	// that it runs in a quick table too.
 	IsSpare, IsLikely bool
+	// IsOptional makes a deferred scene spare once such scenes have had their share of the runs.
+	IsOptional bool
 	// RepliesOf, if set, names the scene whose replies the run without faults gets as the usual
 	// ones.
 	RepliesOf string

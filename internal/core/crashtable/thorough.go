@@ -78,6 +78,10 @@ func (p *Planner) inSpans() {
 		p.enlarged = map[callKey]bool{}
 		work := p.workOf(span, deeds)
 		p.aborts(work, deeds)
+		p.pauseAtSyncs()
+		if span.OutlastsLeases {
+			p.outlastLeases(work)
+		}
 		for i, deed := range work {
 			// The end of an embedded call has its own faults.
 			isBeforeFile := deed.Has(operation.PartOfCall) || (i+1 < len(work) && work[i+1].Of(faultspec.Files))

@@ -3,6 +3,7 @@ package crashtable
 // What the subject of a crash table does without faults. Its checkers compare other runs with that.
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -61,6 +62,8 @@ type Variation struct {
 	ShuffledMaps []string
 	// Holds are stalls that only choose among sequential orders.
 	Holds []faults.Fault
+	// MustPass makes a violation the error ErrViolated.
+	MustPass bool
 }
 
 func (v Variation) request() runner.Request {
@@ -75,9 +78,15 @@ func (v Variation) request() runner.Request {
 	return request
 }
 
+// ErrViolated is explained at Variation.MustPass.
+var ErrViolated = errors.New("an invariant is violated without a fault")
+
 // play is a Player.
 func (simulate Simulate) play(v Variation) error {
-	_, err := simulate(v.request())
+	result, err := simulate(v.request())
+	if err == nil && v.MustPass && len(result.Violations) > 0 {
+		return ErrViolated
+	}
 	return err
 }
 

@@ -26,7 +26,7 @@ func (t *Trace) lastHit() (faults.Fault, *step) {
 	if !ok || fault.Point == "" {
 		return fault, nil
 	}
-	if fault.Kind == faults.SQLiteBusy { // a lock is no event, unless it fails
+	if fault.Kind == faults.SQLiteBusy || fault.Kind == faults.Pause { // a lock is no event, unless it fails
 		return fault, &step{Visit: injection.VisitOf(fault), Op: operation.At(fault.Point), lines: finding.UserLines(t.callers[at].Stack)}
 	}
 	return fault, first(t.steps, func(s *step) bool { return s.Visit == injection.VisitOf(fault) })
@@ -50,6 +50,9 @@ func (t *Trace) Hit() (w Window) {
 	text := timeline.Printable(hit.text)
 	if hit.Backend == faultspec.Files { // its text has a line of the driver
 		text = hit.Point
+	}
+	if fault.Kind == faults.Pause {
+		text = "an operation on shared memory"
 	}
 	for _, line := range hit.lines[:min(len(hit.lines), callers)] {
 		w.Calls = append(w.Calls, Call{At: line, Place: t.name(line), Text: text})

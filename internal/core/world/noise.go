@@ -74,11 +74,15 @@ func (p *Process) watchOperations(inst *Instance) {
 		if len(due) == 0 {
 			return
 		}
+		by := w.Hooks.caller()
 		// the context is never done
 		_ = p.RunAsTask(context.Background(), inst, "", at.Point, nil, func() {
 			t := w.current
 			where := fmt.Sprintf("%s:%d", at.File, at.Line)
 			w.RecordTask(journal.Remarked, t, &journal.Remark{Text: "a goroutine reaches " + where + ", in " + at.Function})
+			if w.Hooks.Calling != nil {
+				w.Hooks.Calling(len(w.journal.Events), by)
+			}
 			w.Inject(t, due, faults.Before)
 			w.RecordTask(journal.Remarked, t, &journal.Remark{Text: "the goroutine goes on at " + where})
 		})

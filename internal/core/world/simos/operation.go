@@ -15,6 +15,8 @@ type Operation struct {
 	Line     int
 	Function string
 	Library  bool // the file belongs to a dependency of the subject
+	// IsOwn is narrower than !Library: it excludes what a test merely imports, such as a driver.
+	IsOwn bool
 }
 
 // WatchOperations asks watch, once for each Operation, for a function that each goroutine of the
@@ -46,7 +48,7 @@ func operationAt(pc uintptr) Operation {
 	file := path.Base(frame.File)
 	return Operation{
 		Point: faultspec.PointSync + file, File: file, Line: frame.Line, Function: path.Base(frame.Function),
-		Library: !underTest(frame.Function),
+		Library: !underTest(frame.Function), IsOwn: !ofLibrary(frame.Function),
 	}
 }
 

@@ -24,7 +24,7 @@ type Judgement struct {
 	// Course has what the final state does not show. Each is an outcome of its own, so that they do
 	// not multiply the lines to approve.
 	Course []outcome.Outcome
-	// Excused has the differences of a deploy that its control run has too. End lacks them.
+	// Excused has the differences that the control run has too. End lacks them.
 	Excused outcome.Outcome
 	// Restart is what a control run has shown. Such a run has no differences of its own.
 	Restart history.Restart
@@ -36,9 +36,15 @@ var errNoReference = errors.New("the run of that order of requests fails without
 
 var errNoRace = errors.New("the flow has ended before it came to both requests of a race")
 
-// Judge compares a run with its references. control is what its control run has shown, if it has
-// one.
-func (l *Library) Judge(got *observed.Observation, want scene.References, control history.Restart) Judgement {
+// Control is what other runs of the same scene have shown. The zero value excuses nothing.
+type Control struct {
+	history.Control
+	// Usual has the differences of the scene's run without faults.
+	Usual []string
+}
+
+// Judge compares a run with its references.
+func (l *Library) Judge(got *observed.Observation, want scene.References, control Control) Judgement {
 	var j Judgement
 	switch {
 	case got.Unreadable != nil:
@@ -49,11 +55,13 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 		j.End = outcome.Of(DifferenceOf(got.Stage))
 	case len(got.Deploy.Pending) > 0: // the plan has no fault that begins the deploy
 	case want.Mixture != nil:
-		j.End, j.Restart.Fields = l.againstMixture(got, want.Mixture, control.Fields)
+		j.End, j.Restart.Fields = l.againstMixture(got, want.Mixture, control.Restart.Fields)
 	case want.NeedsRace && got.Race == nil:
 		return Judgement{Unjudged: errNoRace}
 	case len(l.possibleOrders(got, want.AnyOf)) == 0:
 		return Judgement{Unjudged: errNoReference}
+	case want.Contest != nil:
+		j = l.ofContest(got, want, control)
 	default:
 		j.End = l.againstOrders(got, want.AnyOf)
 		j.Course = l.course(got, want)
@@ -66,9 +74,15 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 		j.Restart.Clauses = j.End.Clauses()
 		return Judgement{Restart: j.Restart}
 	}
-	j.excuse(control.Clauses)
+	excuses := control.Restart.Clauses
+	if want.ExcusesHold {
+		excuses = slices.DeleteFunc(slices.Clone(control.OfHold), control.isUsual)
+	}
+	j.excuse(excuses)
 	return j
 }
+
+func (c Control) isUsual(clause string) bool { return slices.Contains(c.Usual, clause) }
 
 func (j *Judgement) excuse(clauses []string) {
 	all := j.End

@@ -64,7 +64,7 @@ const paid, cancelled, parcel = `orders {"id": 1, "status": "paid"}`, `orders {"
 func TestStateIsComparedWithItsReference(t *testing.T) {
 	l := libraryOf(reference(inOrder, run(pay, paid, parcel)))
 	end := func(rows ...string) outcome.Outcome {
-		return l.Judge(run(pay, rows...), anyOrder, history.Restart{}).End
+		return l.Judge(run(pay, rows...), anyOrder, Control{}).End
 	}
 	wantKinds(t, end(parcel, paid))
 	wantKinds(t, end(paid), outcome.Lacks)
@@ -74,9 +74,9 @@ func TestStateIsComparedWithItsReference(t *testing.T) {
 func TestAnotherOrderCountsOnlyIfTheStepsOverlap(t *testing.T) {
 	l := libraryOf(reference(inOrder, run(payCancel, cancelled), 0, 1), reference(inOrder, run(payCancel, paid), 1, 0))
 	got := run(payCancel, paid)
-	wantKinds(t, l.Judge(got, anyOrder, history.Restart{}).End, outcome.OtherWord)
+	wantKinds(t, l.Judge(got, anyOrder, Control{}).End, outcome.OtherWord)
 	got.Steps[0].Copies[0].Answered.Event = 20
-	wantKinds(t, l.Judge(got, anyOrder, history.Restart{}).End)
+	wantKinds(t, l.Judge(got, anyOrder, Control{}).End)
 }
 
 func TestFailedFlowDoesNotLackTheWorkOfLaterSteps(t *testing.T) {
@@ -86,7 +86,7 @@ func TestFailedFlowDoesNotLackTheWorkOfLaterSteps(t *testing.T) {
 	l.FlowSteps = 2
 	got := run(pay, paid)
 	got.Flow = &observed.Failure{Kind: outcome.FlowFails, Subject: "pay", Text: "flow_test.go:7: wrong balance 12"}
-	if line := l.Judge(got, anyOrder, history.Restart{}).End.Line(); line != `the flow fails with "wrong balance" after pay` {
+	if line := l.Judge(got, anyOrder, Control{}).End.Line(); line != `the flow fails with "wrong balance" after pay` {
 		t.Error(line)
 	}
 }
@@ -94,7 +94,7 @@ func TestFailedFlowDoesNotLackTheWorkOfLaterSteps(t *testing.T) {
 func TestRunWithoutReferenceOrStateIsNotJudged(t *testing.T) {
 	unreadable := &observed.Observation{Unreadable: state.ErrTooLarge}
 	for want, got := range map[error]*observed.Observation{errNoReference: run(pay), state.ErrTooLarge: unreadable} {
-		if j := libraryOf().Judge(got, anyOrder, history.Restart{}); !errors.Is(j.Unjudged, want) {
+		if j := libraryOf().Judge(got, anyOrder, Control{}); !errors.Is(j.Unjudged, want) {
 			t.Errorf("got %+v, want %v", j, want)
 		}
 	}
@@ -108,7 +108,7 @@ func TestCourseShowsWhatTheStateDoesNot(t *testing.T) {
 	got.ReusedKeys = []string{"POST bank.example/charge"}
 	course := func(after observed.Disturbance) outcome.Outcome {
 		got.Disturbance = after
-		return slices.Concat(l.Judge(got, want, history.Restart{}).Course...)
+		return slices.Concat(l.Judge(got, want, Control{}).Course...)
 	}
 	wantKinds(t, course(observed.Disturbance{}), outcome.AcceptedTwice, outcome.ReusesKey)
 	wantKinds(t, course(observed.Disturbance{IsRealFault: true, Over: time.Second}), outcome.ReusesKey, outcome.RefusedForLong)
@@ -121,7 +121,7 @@ func TestDeployIsBlamedOnlyForWhatItsControlLacks(t *testing.T) {
 	deploy := scene.References{Mixture: new(mixture)}
 	mixture.IsControl = true
 	judge := func(got, control *observed.Observation) Judgement {
-		return l.Judge(got, deploy, l.Judge(control, scene.References{Mixture: &mixture}, history.Restart{}).Restart)
+		return l.Judge(got, deploy, Control{Control: history.Control{Restart: l.Judge(control, scene.References{Mixture: &mixture}, Control{}).Restart}})
 	}
 	whole, lossy := run(pay, paid, parcel), run(pay, paid)
 	wantKinds(t, judge(run(pay, cancelled, parcel), whole).End)
@@ -139,7 +139,7 @@ func TestVersionsExemptOnlyTheRecordsInWhichTheyDiffer(t *testing.T) {
 	const ask, other, reply = `tasks {"id": "ask", "kind": "mail"}`, `tasks {"id": "other", "kind": "call"}`, `tasks {"id": "reply", "kind": "mail"}`
 	l := libraryOf(reference("old", run(pay, ask)), reference("new", run(pay, ask, other)))
 	end := func(rows ...string) outcome.Outcome {
-		return l.Judge(run(pay, rows...), scene.References{Mixture: &scene.Mixture{Alone: []scene.ID{"old", "new"}, Unchanged: "old"}}, history.Restart{}).End
+		return l.Judge(run(pay, rows...), scene.References{Mixture: &scene.Mixture{Alone: []scene.ID{"old", "new"}, Unchanged: "old"}}, Control{}).End
 	}
 	wantKinds(t, end(ask))
 	wantKinds(t, end(ask, other))
@@ -156,5 +156,5 @@ func TestDeployThatReusesAKeyHasAnOutcome(t *testing.T) {
 	got := run(pay, paid)
 	got.ReusedKeys = []string{"POST bank.example/charge"}
 	deploy := scene.References{Mixture: &scene.Mixture{Alone: []scene.ID{"old", "new"}, Unchanged: "old"}}
-	wantKinds(t, l.Judge(got, deploy, history.Restart{}).End, outcome.ReusesKey)
+	wantKinds(t, l.Judge(got, deploy, Control{}).End, outcome.ReusesKey)
 }

@@ -39,6 +39,8 @@ type Reference struct {
 	Plain   *observed.Observation
 	Samples []outcome.Sample
 
+	// Rival describes that of a contest, or is "".
+	Rival string
 	// EndsAsUsual says that the flow can go on after this order of a race, and then ends as usual.
 	EndsAsUsual bool
 

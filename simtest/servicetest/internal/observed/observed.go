@@ -40,8 +40,9 @@ type Observation struct {
 	// Overcome is a request that was stuck without a fault until its timeout, and whose retry has
 	// got an answer. It may be nil.
 	Overcome *Hang `json:",omitempty"`
-	// Calls is set if the player was asked for them.
+	// Calls and Syncs are set if the player was asked for them.
 	Calls []Call
+	Syncs []history.Sync `json:",omitempty"`
 	// Pauses are the long sleeps of the flow.
 	Pauses []Pause
 
@@ -81,6 +82,13 @@ func (o *Observation) Sent() []Step {
 	return slices.DeleteFunc(slices.Clone(o.Steps), func(s Step) bool { return !s.IsSent() })
 }
 
+// SyncsIn returns those of the program that has served a request, in the time of that request.
+func (o *Observation) SyncsIn(s Step) []history.Sync {
+	return slices.DeleteFunc(slices.Clone(o.Syncs), func(at history.Sync) bool {
+		return at.Process != s.Role || at.Time < s.Copies[0].Submitted.Time || at.Time > s.Answered().Time
+	})
+}
+
 // HasAnswersOf reports whether two runs have the same final answer to each step.
 func (o *Observation) HasAnswersOf(other *Observation) bool {
 	return slices.EqualFunc(o.Sent(), other.Sent(), func(a, b Step) bool { return a.Answer == b.Answer })
@@ -94,6 +102,16 @@ type Race struct {
 	HasMisledFlow bool
 	// HasGoneOn says that the flow has continued after it.
 	HasGoneOn bool
+}
+
+// Accepted counts the accepted requests of the two.
+func (r *Race) Accepted() (count int) {
+	for _, s := range []Step{r.Held, r.Rival} {
+		if s.Answer.IsAccepted {
+			count++
+		}
+	}
+	return count
 }
 
 // Hang has the requests whose last try has timed out.

@@ -75,6 +75,13 @@ func (w Work) Trace(run Run, e outcome.Ending) (symptoms []outcome.Symptom) {
 func (w Work) trace(run Run, e outcome.Ending) []*item {
 	t := &tracer{w, run, e}
 	items := t.items()
+	if run.Contest != nil {
+		for _, it := range items {
+			t.nameContest(it)
+		}
+		t.describe(items)
+		return items
+	}
 	for _, group := range t.bySteps(t.withoutRepeats(items)) {
 		t.name(group)
 	}

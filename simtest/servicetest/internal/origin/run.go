@@ -22,6 +22,8 @@ type Run struct {
 	// Race has the routes of two requests to which any harm without a fault is due. It is nil
 	// if Step.Rivals tells that.
 	Race []string `json:",omitempty"`
+	// Contest is set if the run is judged as one.
+	Contest *Contest `json:",omitempty"`
 	// IsStaged says that a call was held for a rival, and does not do the harm alone.
 	IsStaged bool `json:",omitempty"`
 	// IsPaced says that each step's work was over before the next step began.
@@ -87,6 +89,7 @@ func RunOf(got *observed.Observation, calls []observed.Call, s scene.Scene, work
 	if got.Race != nil {
 		r.noteRace(got.Race, s)
 		r.IsStaged = got.Disturbance.HasFault
+		r.Contest = contestOf(got.Race, s.References.Contest, r.Race)
 	}
 	r.FailedRead = failedRead(got)
 	turns := turnsOf(sent)

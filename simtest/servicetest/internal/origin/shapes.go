@@ -7,6 +7,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
 
 // name applies rule 4 to a group of bySteps.
@@ -125,7 +126,7 @@ func (t *tracer) isOverwritten(it *item) bool {
 	return isChanged && isSlow && t.run.step(it.step).Tries == 1 && slices.ContainsFunc(t.rivalsOf(it.step), isLate)
 }
 
-const itself = "itself"
+const itself, aSuccess = scene.Itself, "a success"
 
 // raced names the earlier step first. Of several rivals it takes one that writes the same source.
 func (t *tracer) raced(step int, it *item) outcome.Origin {
@@ -150,7 +151,7 @@ func (t *tracer) duplicated(step int, it *item) outcome.Origin {
 	s := t.run.step(step)
 	task := t.task(step)
 	if it.difference.Kind == outcome.AcceptedTwice {
-		return outcome.Origin{Shape: outcome.Duplicates, Step: s.Route, Effect: "a success"}
+		return outcome.Origin{Shape: outcome.Duplicates, Step: s.Route, Effect: aSuccess}
 	}
 	if it.record == nil {
 		return t.unrecorded(step, it)

@@ -19,7 +19,7 @@ func (o Outline) FurtherRaces(webhooks []string) (all []Race) {
 			all = append(all, twice)
 		}
 	}
-	for _, p := range o.pairs() {
+	for _, p := range o.pairs(mayRace) {
 		all = append(all, p.races(webhooks)...)
 	}
 	for i, r := range all {
@@ -31,12 +31,12 @@ func (o Outline) FurtherRaces(webhooks []string) (all []Race) {
 	return ranked(slices.DeleteFunc(all, func(r Race) bool { return !r.conflicts() }), o.requests())
 }
 
-func (o Outline) pairs() (all []pair) {
+func (o Outline) pairs(takesPart func(Step) bool) (all []pair) {
 	requests := o.requests()
 	needs := o.dependencies()
 	for i, earlier := range requests {
 		for k := i + 1; k < len(requests); k++ {
-			if mayRace(earlier) && mayRace(requests[k]) {
+			if takesPart(earlier) && takesPart(requests[k]) {
 				all = append(all, pair{o, needs, earlier, requests[k], requests[i+1 : k]})
 			}
 		}
@@ -74,9 +74,7 @@ func (p pair) races(webhooks []string) (all []Race) {
 			return []Race{early}
 		}
 	}
-	// A flow may take a host's ID from its own handler, where a real client is told it later.
-	issue, isIssued := p.issue()
-	needsAnswer := (isIssued && issue.isOfID) || p.needs(p.later, []Step{p.earlier}, nil)
+	needsAnswer := p.usesAnswer()
 	if !p.isInRaces(needsAnswer) {
 		all = append(all, raceOf(p.earlier, p.later, needsAnswer))
 	}
@@ -93,6 +91,13 @@ func (p pair) races(webhooks []string) (all []Race) {
 		all = append(all, unplayed)
 	}
 	return all
+}
+
+// usesAnswer also holds if the flow takes a host's ID from its own handler, where a real client is
+// told it later.
+func (p pair) usesAnswer() bool {
+	issue, isIssued := p.issue()
+	return (isIssued && issue.isOfID) || p.needs(p.later, []Step{p.earlier}, nil)
 }
 
 // isInRaces does not hold if a read lies between the two. Its assertion may end the flow there
@@ -131,8 +136,9 @@ func (p pair) meetings() (all []Meeting) {
 	return all
 }
 
-// ranked gives each pair of routes a race before any gets a second. It prefers a conflict over an
-// object that few requests touch, unlike a table of sessions, and then requests that are near.
+// ranked gives each pair of routes a race before any gets a second. It prefers a webhook, then a
+// conflict over an object that few requests touch, unlike a table of sessions, and then requests
+// that are near.
 func ranked(races []Race, requests []Step) []Race {
 	users := map[string]int{}
 	for _, s := range requests {

@@ -29,6 +29,8 @@ type Step struct {
 	Handling, Background []observed.Call
 	// Lag is how long the background may take, with the poll that starts it.
 	Lag time.Duration
+	// SharesMemory says that its program synchronizes goroutines while it handles the request.
+	SharesMemory bool
 }
 
 // Of reads an observation that has its calls.
@@ -48,7 +50,7 @@ func Of(run *observed.Observation, recovery time.Duration) (o Outline) {
 	for _, read := range run.Reads {
 		if read.IsSent() {
 			isOther := func(c observed.Call) bool { return c.Event < read.Released().Event || c.Event > read.Answered().Event }
-			o.Reads = append(o.Reads, stepOf(read, slices.DeleteFunc(slices.Clone(run.Calls), isOther), 0))
+			o.Reads = append(o.Reads, stepOf(run, read, slices.DeleteFunc(slices.Clone(run.Calls), isOther), 0))
 		}
 	}
 	for _, pause := range run.Pauses {
@@ -70,7 +72,7 @@ func StepIn(run *observed.Observation, s, next observed.Step, recovery time.Dura
 		end = min(end, next.Released().Time)
 	}
 	isOther := func(c observed.Call) bool { return c.Event < s.Released().Event || c.Time >= end }
-	return stepOf(s, slices.DeleteFunc(slices.Clone(run.Calls), isOther), recovery)
+	return stepOf(run, s, slices.DeleteFunc(slices.Clone(run.Calls), isOther), recovery)
 }
 
 // requests has the steps and the reads, in the order of the flow.
@@ -80,8 +82,8 @@ func (o Outline) requests() []Step {
 	return all
 }
 
-func stepOf(sent observed.Step, calls []observed.Call, recovery time.Duration) Step {
-	s := Step{Step: sent}
+func stepOf(run *observed.Observation, sent observed.Step, calls []observed.Call, recovery time.Duration) Step {
+	s := Step{Step: sent, SharesMemory: len(run.SyncsIn(sent)) > 0}
 	answered := s.Answered()
 	serving := []string{s.Role}
 	for _, c := range calls {

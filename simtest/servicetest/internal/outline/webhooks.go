@@ -70,7 +70,7 @@ func (p pair) asWebhook() (Race, bool) {
 // PossibleWebhooks lists the routes that could come early if they were webhooks. likely has those
 // with a word that looks like an ID.
 func (o Outline) PossibleWebhooks() (possible, likely []string) {
-	for _, p := range o.pairs() {
+	for _, p := range o.pairs(mayRace) {
 		if _, ok := p.asWebhook(); !ok || slices.Contains(possible, p.later.Route) {
 			continue
 		}

@@ -36,6 +36,7 @@ type Application struct {
 	Hosts           []string
 	Replies         map[string]http.Handler
 	IdempotencyKeys map[string]string
+	Rivals          map[string]func(*http.Request)
 	Webhooks        []string
 
 	Recovery time.Duration

@@ -63,6 +63,7 @@ func (p *Player) observe() *observed.Observation {
 	o.Hang = p.hang()
 	o.Overcome = p.overcomeHang()
 	o.Idle = p.Idle
+	o.Syncs = p.Run.Syncs
 	o.Disturbance = p.disturbance()
 	o.HasJumped = p.Run.HasJumped()
 	o.Deploy.Cause = p.stages.latest.Cause

@@ -33,7 +33,7 @@ type Options struct {
 }
 
 // Records asks for the costly parts of an observation, by the names of their fields.
-type Records struct{ Before, Between, Calls, Lines, Bypassed bool }
+type Records struct{ Before, Between, Calls, Lines, Syncs, Bypassed bool }
 
 // Pace says for how long the client waits.
 type Pace struct {

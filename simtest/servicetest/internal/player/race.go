@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
@@ -18,9 +19,12 @@ type race struct {
 	// rival is the request of the Send that overtakes, and held that of the Send before it. Each is
 	// nil until it is sent.
 	held, rival *step
-	// copies has the reads that the scene has sent. Their answers count until the flow goes on.
+	// copies has the reads and the requests of other users that the scene has sent. Their answers
+	// count until the flow goes on.
 	copies    []*step
 	hasGoneOn bool
+	// before is the state before the held request, if a recipe needs it.
+	before outcome.Listing
 }
 
 // take returns the request that an action is about to send.
@@ -32,6 +36,14 @@ func (r *race) take(send scene.Action) *step {
 		r.copies = append(r.copies, s)
 	}
 	actions := p.workload.scene.Actions
+	needsState := func(a scene.Action) bool { return a.Step == send.Step && a.As != nil && a.As.Sibling != nil }
+	if r.held == nil && slices.ContainsFunc(actions, needsState) {
+		r.before, _ = p.read() // the reading at the end reports an error
+	}
+	if send.As != nil {
+		s = p.newStep(p.app.rivalOf(s.asked, *send.As, r.before.Records), s.asked.route()+"(rival)", s.place)
+		r.copies = append(r.copies, s)
+	}
 	switch rival := slices.IndexFunc(actions, scene.Action.IsRival); {
 	case send.IsRival():
 		r.rival = s
@@ -49,6 +61,9 @@ func (r *race) overtaking() *scene.Action {
 	}
 	next := &p.workload.actions[0]
 	isDue := next.When == scene.AtFault && len(p.Run.Faults) > 0
+	if isDue && next.Lead > 0 {
+		isDue = p.Run.Now >= p.Run.Faults[0].To-next.Lead
+	}
 	if next.When == scene.AtAnswer {
 		isDue = !p.Run.IsPending(r.held.Key)
 	}
@@ -77,7 +92,7 @@ func (r *race) answerAsUsual(s *step) error {
 // answerEarly lets the flow go on to a later request that is to overtake the held one.
 func (r *race) answerEarly() {
 	next := r.overtaking()
-	if next == nil || next.NeedsAnswer || next.Place().Before(r.held.place) {
+	if next == nil || next.NeedsAnswer || next.As != nil || next.Place().Before(r.held.place) {
 		return
 	}
 	f := &r.player.flow

@@ -32,6 +32,8 @@ type Request struct {
 	// read.
 	call      *protocol.Call
 	keepsPath bool
+	// routeOfStep is set for a rival, whose path may differ.
+	routeOfStep string
 }
 
 // Host returns the name of the program that gets the request, or "" if it has no URL.
@@ -39,7 +41,7 @@ func (r Request) Host() string { return r.parsed().Hostname() }
 
 // route stands for the request in outcomes.
 func (r Request) route() string {
-	name := state.Safe(r.Name)
+	name := cmp.Or(r.routeOfStep, state.Safe(r.Name))
 	if name == "" && r.call != nil && !r.keepsPath {
 		return r.call.Name
 	}

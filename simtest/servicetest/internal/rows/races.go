@@ -88,6 +88,7 @@ func (r Race) entry(verb string, when scene.Timing, holds func(b baseline, held,
 	}
 	if r.Meeting != outline.AsNeighbours {
 		e.References.NeedsRace = true
+		e.References.ExcusesHold = true
 		e.Listed.Name += fmt.Sprint("-in-", r.Held.Place)
 		e.Listed.IsDeferred = true
 		earlier, later := r.InOrder()

@@ -4,6 +4,7 @@ package rows
 
 import (
 	"slices"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
@@ -39,6 +40,8 @@ type Entry struct {
 	Listed crashtable.Scene
 	// Staging says what a stall of the scene is for.
 	Staging crashtable.Staging
+	// MaxHold is that of crashtable.Run.
+	MaxHold time.Duration
 	// targets select the calls that get faults.
 	targets []target
 }

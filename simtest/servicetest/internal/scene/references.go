@@ -10,6 +10,11 @@ type References struct {
 	AnyOf ID
 	// NeedsRace says that a run cannot be compared unless the flow has come to both rivals.
 	NeedsRace bool
+	// ExcusesHold is for a race that reorders the flow. What a slow call does by itself is judged
+	// in the flow's own order, for which the user has approved it.
+	ExcusesHold bool
+	// Contest, if set, narrows which differences from AnyOf are harm.
+	Contest *Contest
 	// Mixture takes the place of AnyOf in a scene with a deploy.
 	Mixture *Mixture
 	// Schedules is a scene whose runs must all end alike, whatever their goroutines' order.
@@ -36,3 +41,15 @@ type Mixture struct {
 
 // Controlled is a scene with a deploy, and its control.
 type Controlled struct{ Deploy, Control ID }
+
+// Contest is a race that a correct program need not serialize: one with another user, over memory,
+// or past a lease. It must only not accept more than its orders do, nor lose an update.
+type Contest struct {
+	// Rival names the second request in a finding. It is "" for another request of the flow.
+	Rival string
+	// Written has the targets of the two handlers. Work in the background may well merge two jobs.
+	Written []string
+}
+
+// The values of Contest.Rival.
+const AnotherUser, Itself = "another user", "itself"

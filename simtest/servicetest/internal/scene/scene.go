@@ -5,9 +5,11 @@ package scene
 
 import (
 	"slices"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rival"
 )
 
 // Scene is a list of actions, with the scenes whose results it should have.
@@ -27,6 +29,8 @@ type Client struct {
 	AwaitsRecovery bool
 	// HangsUp ends a try as soon as a fault holds it up.
 	HangsUp bool
+	// Patience is added to the timeout of a try, so that a hold can outlast a lease.
+	Patience time.Duration
 	// ReadsAt is the Replica of the flow's reads.
 	ReadsAt int
 	// RunsAhead lists the requests for which the flow gets the usual answer at once, so that it
@@ -95,6 +99,10 @@ type Action struct {
 	// Read makes Step a history.Place. Such a Send is a further copy of that read, whose answer the
 	// flow does not get: an assertion may not hold for a read that overlaps a write.
 	Read int
+	// As, if set, sends another user's version of Step. The flow does not get its answer either.
+	As *rival.Recipe
+	// Lead, unless it is 0, delays AtFault until so long before the end of the fault.
+	Lead time.Duration
 	// Yielding lists the processes that are suspended from the step's answer on, for as long as its
 	// work in the background takes. Their replicas then get that work.
 	Yielding []string

@@ -11,7 +11,6 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/backend/sqlite"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
-	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
@@ -26,11 +25,14 @@ import (
 type learner struct {
 	*Table
 	report
-	test Test
-	play crashtable.Player
+	test   Test
+	play   crashtable.Player
+	played int
 	// orders has each sequential order of today's version: those of all steps, and then those of
 	// each race.
 	orders []order
+	// contested has the runs of a contest so far, so that none is played twice.
+	contested []*probe
 }
 
 // learn implements crashtable.Subject.Learn. A raised dependency can keep a correct program from
@@ -40,6 +42,7 @@ func (l *learner) learn(workload rows.Workload) error {
 		return nil
 	}
 	l.learned = learned{Library: judge.Library{Hangs: judge.Hangs{}}, workload: workload, copyRefusals: map[int]bool{}}
+	l.further = map[string]*furtherRace{}
 	l.unchecked.Versions = append(otherVersions(l.test.App), sqlite.Replaced()...)
 	err := l.playReferences()
 	l.described = l.report
@@ -87,10 +90,14 @@ func (l *learner) playReferences() error {
 		return err
 	}
 	l.learnWork(slow)
+	contests, err := l.listContests(slow.Observation)
+	if err != nil {
+		return err
+	}
 	deploys, err := l.learnDeploys()
 	if err == nil {
 		l.describeBalance(deploys)
-		l.entries = slices.Concat(l.workload.Entries(), l.listFurtherRaces(), deploys)
+		l.entries = slices.Concat(l.workload.Entries(), l.listFurtherRaces(), contests, deploys)
 	}
 	return err
 }
@@ -226,7 +233,7 @@ func (t *Table) workOf(survey *observed.Observation, library *judge.Library, ign
 		id, s := t.workload.Repeat(step)
 		if twice := library.Usual(id); twice != nil && step < len(twice.Plain.Sent()) {
 			work.Steps[step].TwiceEffects = origin.RunOf(twice.Plain, twice.Plain.Calls, s, t.workload.App.Workers()).Steps[step].Effects
-			work.Steps[step].Twice = library.Judge(twice.Plain, s.References, history.Restart{}).End
+			work.Steps[step].Twice = library.Judge(twice.Plain, s.References, judge.Control{}).End
 		}
 	}
 	return work

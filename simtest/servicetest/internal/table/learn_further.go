@@ -20,9 +20,11 @@ import (
 // maxFurtherRaces keeps the number of runs linear in the steps. The other races are spare scenes.
 const maxFurtherRaces = 16
 
-// furtherRace has only the field Race until it is prepared.
+// furtherRace has only its functions until it is prepared.
 type furtherRace struct {
-	rows.Race
+	entries func() []rows.Entry
+	learn   func(*learner, *furtherRace) error
+
 	library  *judge.Library
 	prepared crashtable.Prepared
 	err      error
@@ -34,7 +36,7 @@ func (l *learner) listFurtherRaces() (entries []rows.Entry) {
 		return nil
 	}
 	l.inOrder = l.orders[0].probes
-	l.further = map[string]*furtherRace{}
+
 	var apart []string
 	playable := 0
 	for _, r := range l.workload.Outline.FurtherRaces(l.test.App.Webhooks) {
@@ -47,8 +49,12 @@ func (l *learner) listFurtherRaces() (entries []rows.Entry) {
 			continue
 		}
 		playable++
-		race := &furtherRace{Race: l.workload.Meet(r)}
-		for _, e := range race.Entries() {
+		met := l.workload.Meet(r)
+		race := &furtherRace{
+			entries: func() []rows.Entry { return met.Entries() },
+			learn:   func(l *learner, race *furtherRace) error { return l.learnFurther(race, &met) },
+		}
+		for _, e := range race.entries() {
 			e.Listed.IsSpare = playable > maxFurtherRaces
 			l.further[e.Listed.Name] = race
 			l.further[e.Listed.Apart] = race
@@ -91,21 +97,30 @@ func (l *learner) prepare(name string) (crashtable.Prepared, error) {
 	race := l.further[name]
 	if race.library == nil {
 		race.library = &judge.Library{Form: l.Library.Form, FlowSteps: l.Library.FlowSteps, Hangs: l.Library.Hangs}
-		race.err = l.learnFurther(race)
+		race.err = race.learn(l, race)
+		race.prepared.Runs = l.played
 		race.prepared.Report = l.lines
 	}
 	return race.prepared, race.err
 }
 
-// learnFurther plays the variations only if an order leaves a record that no other reference has.
-func (l *learner) learnFurther(race *furtherRace) (err error) {
-	variations := l.toleratedVariations()
-	if err := l.chooseMeeting(race, variations[0]); err != nil {
+func (l *learner) learnFurther(race *furtherRace, met *rows.Race) (err error) {
+	if err := l.chooseMeeting(met, l.toleratedVariations()[0]); err != nil {
 		return err
 	}
+	err = l.fillLibrary(race, func(all []variation) ([]order, error) { return l.ordersOf(*met, all) })
+	if met.Held.Place.Before(met.Rival.Place) { // or else the other order is the flow's own
+		l.describeOrders(race.library)
+	}
+	return err
+}
+
+// fillLibrary needs the plain run of each order. It plays their variations only if an order leaves
+// a record that no other reference has.
+func (l *learner) fillLibrary(race *furtherRace, ordersOf func([]variation) ([]order, error)) (err error) {
 	needsForm := slices.ContainsFunc(l.orders, func(o order) bool { return !l.Library.Knows(o.Plain.State) })
 	if needsForm {
-		l.orders, err = l.ordersOf(race.Race, variations)
+		l.orders, err = ordersOf(l.toleratedVariations())
 	}
 	switch {
 	case len(l.orders) == 0:
@@ -118,9 +133,6 @@ func (l *learner) learnFurther(race *furtherRace) (err error) {
 		for _, o := range l.orders {
 			race.library.AddKnown(o.Reference)
 		}
-	}
-	if race.Held.Place.Before(race.Rival.Place) { // or else the other order is the flow's own
-		l.describeOrders(race.library)
 	}
 	ended, goingErr := l.learnGoingOn()
 	if len(ended) > 0 {
@@ -145,9 +157,9 @@ func (l *learner) toleratedVariations() (all []variation) {
 
 // chooseMeeting takes the first in which the steps before the race get their usual answers. It sets
 // the orders of that meeting, if there is one.
-func (l *learner) chooseMeeting(race *furtherRace, v variation) error {
+func (l *learner) chooseMeeting(race *rows.Race, v variation) error {
 	for _, race.Meeting = range race.Meetings {
-		orders, err := l.ordersOf(race.Race, []variation{v})
+		orders, err := l.ordersOf(*race, []variation{v})
 		if err != nil {
 			return err
 		}

@@ -115,6 +115,7 @@ func (l *learner) endsAsUsual(o order) (bool, error) {
 	v := first.variation
 	v.records.Calls = false
 	v.goesOn = true
+	v.MustPass = false
 	p, err := l.probeOnce(first.scene, v)
 	hasEnded := p.IsComplete() && p.Race != nil && p.Race.HasGoneOn && p.Flow == nil
 	return hasEnded && l.usual().MayLeave(p.State), err

@@ -61,6 +61,7 @@ func (p *probe) options(t *Table, run *crashtable.Run) player.Options {
 
 func (l *learner) probeOnce(s scene.Scene, v variation) (*probe, error) {
 	p := &probe{variation: v, scene: s, Observation: &observed.Observation{}}
+	l.played++
 	l.probe = p
 	defer func() { l.probe = nil }()
 	return p, l.play(v.Variation)

@@ -117,6 +117,7 @@ func (t *Table) build(w *simtest.World) error {
 		r.library = race.library
 	}
 	run.Staging = r.entry.Staging
+	run.MaxHold = r.entry.MaxHold
 	run.Subject.Liveness = append(run.Subject.Liveness, r.harms)
 	run.Subject.Manners = append(slices.Clip(run.Subject.Manners), r.manners)
 	run.Subject.Spans = func() []crashtable.Span { return t.workload.Spans(r.entry, r.seen, run.FirstCheckup) }
@@ -138,7 +139,7 @@ func play(w *simtest.World, run *crashtable.Run, app player.Application, s scene
 func (t *Table) entryOf(name string, actions scene.Actions) rows.Entry {
 	entries := t.entries
 	if race := t.further[name]; race != nil { // it may have chosen another meeting since
-		entries = race.Entries()
+		entries = race.entries()
 	}
 	if i := slices.IndexFunc(entries, func(e rows.Entry) bool { return e.Listed.Name == name }); i >= 0 {
 		return entries[i]

@@ -36,8 +36,7 @@ type trial struct {
 	seen      *observed.Observation
 	judgement judge.Judgement
 	ofEnd     []*outcome.Verdict
-	// ofHold has the differences that excuseHold has taken from that End.
-	ofHold outcome.Outcome
+
 	// verdicts is set once the run is over.
 	verdicts []*outcome.Verdict
 }
@@ -46,6 +45,7 @@ func (r *trial) options() player.Options {
 	options := player.Options{
 		Until: r.untilSettled(), GoOn: r.goOn, Done: r.conclude, Pace: r.paceOf(r.entry.Scene), UsualReplies: r.run.Usual.Replies,
 	}
+	options.Records.Syncs = r.entry.References.Contest != nil && !r.run.HasFaults
 	options.IsNewError = func(id string) bool { return !r.library.HasPartialError(id) && !r.Library.HasPartialError(id) }
 	// Only a client that tries again can meet the faults of the start-up. A setup that is done by
 	// half would look like an outcome.
@@ -80,7 +80,7 @@ func (r *trial) goOn(got *observed.Observation) player.Until {
 		return nil
 	}
 	r.library = &r.Library
-	r.entry.References = scene.References{AnyOf: rows.InAnyOrder}
+	r.entry.References = scene.References{AnyOf: rows.InAnyOrder, ExcusesHold: r.entry.References.ExcusesHold}
 	return r.untilSettled()
 }
 
@@ -89,23 +89,16 @@ func (r *trial) judge(got *observed.Observation) {
 		return
 	}
 	r.seen = got
-	r.judgement = r.library.Judge(got, r.entry.References, r.run.Usual.Restart)
-	if r.entry.Listed.IsDeferred {
-		r.excuseHold()
-	}
+	r.judgement = r.library.Judge(got, r.entry.References, r.control())
 	r.ofEnd = r.verdictsOf(r.judgement.End, r.judgement.Released)
 }
 
-// excuseHold is for a race that reorders the flow. What a slow call does is judged in the flow's
-// own order, for which the user has approved it.
-func (r *trial) excuseHold() {
-	r.ofHold = nil
-	for _, d := range r.judgement.End {
-		if r.run.IsOfHold(d) {
-			r.ofHold = append(r.ofHold, d)
-		}
+func (r *trial) control() judge.Control {
+	c := judge.Control{Control: r.run.Usual.Control}
+	for _, ending := range r.run.Usual.Endings {
+		c.Usual = append(c.Usual, ending.Outcome.Clauses()...)
 	}
-	r.judgement.End = slices.DeleteFunc(r.judgement.End, r.run.IsOfHold)
+	return c
 }
 
 // isEnough reports whether the run has nothing that a longer wait might take back.
@@ -130,10 +123,10 @@ func (r *trial) conclude(got *observed.Observation) {
 			r.Tracing(r.work, r.stepsFor(v.Outcome), r.endingOf(v.Outcome))
 		}
 	}
-	if len(r.ofHold) > 0 {
+	if ofHold := r.judgement.Excused; len(ofHold) > 0 && r.entry.References.ExcusesHold {
 		r.run.Omitted = crashtable.Omission{
 			Title: "not checked: these differences in races, since holding the call causes them even if the rival waits",
-			Race:  fmt.Sprintf("%s (%s)", r.entry.Listed.Race, r.ofHold.Line()),
+			Race:  fmt.Sprintf("%s (%s)", r.entry.Listed.Race, ofHold.Line()),
 		}
 	}
 	if hang := got.Overcome; hang != nil {

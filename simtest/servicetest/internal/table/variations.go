@@ -42,7 +42,7 @@ func survey(waits time.Duration) variation {
 	v := plain
 	v.waits = waits
 	v.sleepsOut = true
-	v.records = player.Records{Between: true, Calls: true, Lines: true, Bypassed: true}
+	v.records = player.Records{Between: true, Calls: true, Lines: true, Syncs: true, Bypassed: true}
 	return v
 }
 

@@ -52,7 +52,7 @@ func (r *trial) reconsider(verdict *outcome.Verdict) {
 	// The first run that needs the views makes them, which must not change that run.
 	hooks.Runtime.Outside(func() {
 		for _, v := range r.earlier() {
-			o := r.libraryIn(v).Judge(r.seen, r.entry.References, r.run.Usual.Restart).End
+			o := r.libraryIn(v).Judge(r.seen, r.entry.References, r.control()).End
 			r.Approvals.Reconsider(verdict, r.traced(ending.InWordsOf(o), run, v.work))
 			if verdict.Status != outcome.NotApproved {
 				return

@@ -33,6 +33,8 @@ const (
 type Traffic struct {
 	Run      *crashtable.Run
 	Recovery time.Duration
+	// Patience is that of scene.Client.
+	Patience time.Duration
 	// IsFinal reports whether the client leaves it at an error.
 	IsFinal func(*Delivery, error) bool
 	// MayBeRejected says that such an answer needs no reason, since it is part of the outcome.
@@ -120,6 +122,8 @@ func (t *Traffic) Release(d *Delivery) {
 // request meanwhile.
 func Timeout(recovery time.Duration) time.Duration { return max(5*time.Second, recovery/2) }
 
+func (t *Traffic) timeout() time.Duration { return Timeout(t.Recovery) + t.Patience }
+
 func (t *Traffic) retryDelay() time.Duration { return max(time.Second, t.Recovery/16) }
 
 // ActorOf returns the current incarnation of a process.
@@ -153,7 +157,7 @@ func (t *Traffic) deliver(ctx context.Context, p *simtest.Process, d *Delivery) 
 		text := fmt.Sprintf("▶ sends %s to %s", d.Request.Name, replica)
 		t.Run.Report(ActorOf(p), text, func(crashtable.Moment) {
 			t.Run.Record(history.Entry{Kind: history.Submit, Op: d.ID, Actor: ActorOf(p)})
-			d.timesOutAt = t.Run.Now + Timeout(t.Recovery)
+			d.timesOutAt = t.Run.Now + t.timeout()
 			d.Waits = nil
 		})
 		err := t.try(ctx, p, d, replica, d.GivesUp && try == 0)
@@ -167,7 +171,7 @@ func (t *Traffic) deliver(ctx context.Context, p *simtest.Process, d *Delivery) 
 }
 
 func (t *Traffic) try(ctx context.Context, p *simtest.Process, d *Delivery, replica string, givesUp bool) error {
-	timeout := Timeout(t.Recovery)
+	timeout := t.timeout()
 	if givesUp {
 		timeout = instant * 3 / 2
 	}
@@ -235,7 +239,7 @@ func (t *Traffic) answered(d *Delivery, replica string, err error) (again bool) 
 // NoteWaits is called at each tick. It looks at the programs just before a try times out, since a
 // handler may stop waiting as soon as its client hangs up.
 func (t *Traffic) NoteWaits() {
-	timeout := Timeout(t.Recovery)
+	timeout := t.timeout()
 	for _, r := range t.Requests {
 		for _, d := range r.Deliveries {
 			isLastTick := t.Run.Now < d.timesOutAt && d.timesOutAt <= t.Run.Now+t.Run.Tick()

@@ -1,0 +1,139 @@
+package rival
+
+// The values in the path, the query and the body of a request.
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+)
+
+// Request has the parts of a step that a rival may change. Target is its URL after the host.
+type Request struct {
+	Target, Body string
+	Header       http.Header
+}
+
+// field is one value. It is replaced in place, so that all other bytes of the request stay.
+type field struct {
+	// id is the same in every run, and label is the name of the value, or the segment before it.
+	id, label, value string
+	isInBody         bool
+	from, to         int
+	encode           func(string) string
+}
+
+func (r Request) fields() []field {
+	path, query, _ := strings.Cut(r.Target, "?")
+	all := append(inPath(path), inForm(query, len(path)+1)...)
+	for _, f := range r.inBody() {
+		f.isInBody = true
+		all = append(all, f)
+	}
+	counts := map[string]int{}
+	for i := range all {
+		f := &all[i]
+		f.label = state.General(f.label)
+		counts[f.label]++
+		f.id = f.label
+		if count := counts[f.label]; count > 1 {
+			f.id = fmt.Sprint(f.label, ".", count)
+		}
+	}
+	return all
+}
+
+func (r Request) inBody() []field {
+	switch kind := r.Header.Get("Content-Type"); {
+	case r.Header.Get("Content-Encoding") != "":
+	case json.Valid([]byte(r.Body)):
+		return inJSON(r.Body)
+	case strings.HasPrefix(kind, "application/x-www-form-urlencoded"):
+		return inForm(r.Body, 0)
+	case strings.HasPrefix(kind, "multipart/form-data"):
+		return inParts(r.Body)
+	}
+	return nil
+}
+
+// inPath leaves out the first segment, which names the route.
+func inPath(path string) (all []field) {
+	from, label := 0, ""
+	for segment := range strings.SplitSeq(path, "/") {
+		if value, err := url.PathUnescape(segment); err == nil && label != "" {
+			all = append(all, field{label: label, value: value, from: from, to: from + len(segment), encode: url.PathEscape})
+		}
+		from += len(segment) + 1
+		label = segment
+	}
+	return all
+}
+
+func inForm(form string, from int) (all []field) {
+	for pair := range strings.SplitSeq(form, "&") {
+		name, text, hasValue := strings.Cut(pair, "=")
+		if value, err := url.QueryUnescape(text); err == nil && hasValue {
+			all = append(all, field{label: name, value: value, from: from + len(name) + 1, to: from + len(pair), encode: url.QueryEscape})
+		}
+		from += len(pair) + 1
+	}
+	return all
+}
+
+// scalar matches a string or a number in valid JSON, and captures the colon after a key.
+var scalar = regexp.MustCompile(`"(?:[^"\\]|\\.)*"(\s*:)?|-?\d[\d.eE+-]*`)
+
+func inJSON(body string) (all []field) {
+	label := "item"
+	for _, at := range scalar.FindAllStringSubmatchIndex(body, -1) {
+		f := field{label: label, value: body[at[0]:at[1]], from: at[0], to: at[1], encode: verbatim}
+		if isKey := at[2] >= 0; isKey {
+			label = body[at[0]+1 : at[2]-1]
+			continue
+		}
+		if json.Unmarshal([]byte(f.value), &f.value) == nil {
+			f.encode = quoted
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+// part matches the name of a part, and then the name of its file or its one line of text.
+var part = regexp.MustCompile(`form-data; name="([^"]+)"(?:; filename="([^"]+)"|\r\n\r\n([^\r]*)\r\n--)`)
+
+func inParts(body string) (all []field) {
+	for _, at := range part.FindAllStringSubmatchIndex(body, -1) {
+		from, to := max(at[4], at[6]), max(at[5], at[7])
+		all = append(all, field{label: body[at[2]:at[3]], value: body[from:to], from: from, to: to, encode: verbatim})
+	}
+	return all
+}
+
+func verbatim(text string) string { return text }
+
+func quoted(text string) string {
+	encoded, _ := json.Marshal(text) // a string has no error
+	return string(encoded)
+}
+
+// with takes new values by the ids of their fields.
+func (r Request) with(values map[string]string) Request {
+	for _, f := range slices.Backward(r.fields()) {
+		value, changes := values[f.id]
+		switch {
+		case !changes:
+		case f.isInBody:
+			r.Body = r.Body[:f.from] + f.encode(value) + r.Body[f.to:]
+		default:
+			r.Target = r.Target[:f.from] + f.encode(value) + r.Target[f.to:]
+		}
+	}
+	return r
+}

@@ -1,0 +1,238 @@
+package table
+
+// Which contests a flow gets, and the orders of each.
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rival"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
+)
+
+// listContests gives each step its best rival before any gets a second, since the table may have
+// no room for all.
+func (l *learner) listContests(survey *observed.Observation) (entries []rows.Entry, err error) {
+	if l.test.App.Flow == nil || l.usual() == nil {
+		return nil, nil
+	}
+	var likely, others []rows.Contest
+	var routes, alone []string
+	for _, step := range l.workload.Outline.Steps {
+		routes = append(routes, step.Route)
+		rivals := l.rivalsOf(step, survey)
+		if len(rivals) == 0 {
+			alone = append(alone, step.Name)
+			continue
+		}
+		likely = append(likely, rivals[0])
+		others = append(others, rivals[1:]...)
+	}
+	for _, route := range slices.Sorted(maps.Keys(l.test.App.Rivals)) {
+		if !slices.Contains(routes, route) {
+			return nil, invalid(fmt.Errorf("Service.Rivals has %q, but the steps of the flow are %q", redact.Text(route), routes))
+		}
+	}
+	l.say(crashtable.ListAll("no rival is derived for these steps, but Service.Rivals can give one", alone)...)
+	for i, c := range slices.Concat(likely, l.copies(), others, l.neighbours()) {
+		if c.HasHolds() {
+			e := l.addContest(c)
+			e.Listed.IsLikely = i < len(likely)
+			entries = append(entries, e)
+		}
+	}
+	return entries, nil
+}
+
+func (l *learner) addContest(c rows.Contest) rows.Entry {
+	race := &furtherRace{
+		entries: func() []rows.Entry { return []rows.Entry{c.Entry()} },
+		learn:   func(l *learner, race *furtherRace) error { return l.learnContest(race, c) },
+	}
+	e := c.Entry()
+	l.further[e.Listed.Name] = race
+	l.further[e.Listed.Apart] = race
+	return e
+}
+
+// rivalsOf swaps the roles only for a given rival. A derived one runs the same code as its step.
+func (l *learner) rivalsOf(step outline.Step, survey *observed.Observation) (all []rows.Contest) {
+	switch edit, isListed := l.test.App.Rivals[step.Route]; {
+	case edit != nil:
+		given := l.workload.Against(step, rival.Recipe{Name: "given", IsGiven: true})
+		all = append(all, given, given.Reversed())
+	case !isListed:
+		for _, recipe := range rival.Derive(evidenceOf(step.Step, survey)) {
+			all = append(all, l.workload.Against(step, recipe))
+		}
+	}
+	return slices.DeleteFunc(all, func(c rows.Contest) bool { return !c.HasHolds() })
+}
+
+func evidenceOf(step observed.Step, survey *observed.Observation) rival.Evidence {
+	after, isFollowed := survey.Between[step.Place.Step+1]
+	if !isFollowed {
+		after = survey.State
+	}
+	e := rival.Evidence{
+		Request: rival.Request{Target: step.Request.Target, Body: step.Request.Body, Header: step.Request.Header},
+		Before:  survey.Between[step.Place.Step].Records, After: after.Records,
+	}
+	for _, earlier := range slices.Concat(survey.Steps, survey.Reads) {
+		if earlier.Place.Before(step.Place) {
+			e.Told += observed.ContentOf(earlier.Reply)
+		}
+	}
+	return e
+}
+
+func (l *learner) copies() (all []rows.Contest) {
+	if l.test.App.SendsOnce {
+		return nil
+	}
+	for _, step := range l.workload.Outline.Steps {
+		all = append(all, l.workload.Against(step, rival.Recipe{Name: "copy"}))
+	}
+	return all
+}
+
+func (l *learner) neighbours() (all []rows.Contest) {
+	for _, r := range l.workload.Outline.MemoryRaces() {
+		all = append(all, rows.Contest{Race: l.workload.Meet(r)})
+	}
+	return all
+}
+
+func (l *learner) learnContest(race *furtherRace, c rows.Contest) (err error) {
+
+	if c.Recipe != nil && !c.Recipe.IsCopy() {
+		reversed, err := l.chooseRival(c)
+		if reversed == nil {
+			race.prepared = crashtable.Prepared{IsUnplayable: true, Omitted: refusedRival}
+			return err
+		}
+		if c.Recipe.Kept != "" && reversed.Race.Accepted() == 2 {
+			race.prepared.IsUnplayable = true
+			return nil
+		}
+	}
+	l.orders, err = l.bothOrders(c, l.toleratedVariations()[:1])
+	if err != nil {
+		return err
+	}
+	err = l.fillLibrary(race, func(all []variation) ([]order, error) { return l.bothOrders(c, all) })
+	if c.Recipe != nil && !race.prepared.IsUnplayable {
+		l.say("raced: " + c.String())
+	}
+	return err
+}
+
+const refusedRival = "not raced, since the application or a check of the test refuses the rival in place of the step"
+
+// maxNarrowed bounds the fields that are tried one by one.
+const maxNarrowed = 5
+
+// chooseRival returns the run in which the rival comes first and is accepted, or nil. A value that
+// seems made up may be one of a fixed list, so a recipe that is refused loses such fields.
+func (l *learner) chooseRival(c rows.Contest) (*probe, error) {
+	whole := *c.Recipe
+	first, err := l.tryRival(c, whole)
+	if first != nil || err != nil || len(whole.Varied) < 2 || whole.Kept != "" {
+		return first, err
+	}
+	var accepted []string
+	for _, field := range whole.Varied[:min(len(whole.Varied), maxNarrowed)] {
+		narrow := whole
+		narrow.Varied = append(slices.Clone(accepted), field)
+		p, err := l.tryRival(c, narrow)
+		if err != nil {
+			return nil, err
+		}
+		if p != nil {
+			first = p
+			accepted = narrow.Varied
+			*c.Recipe = narrow
+		}
+	}
+	return first, nil
+}
+
+// tryRival also requires that the rival stores something if the step does. A form may refuse with
+// a page or a redirect.
+func (l *learner) tryRival(c rows.Contest, recipe rival.Recipe) (*probe, error) {
+	c.Recipe = &recipe
+	c.HoldsRival = true
+	p, err := l.probeOrder(c, l.toleratedVariations()[0])
+	if p == nil || !p.Race.Held.Answer.IsAccepted {
+		if p != nil && recipe.IsGiven {
+			err = invalid(fmt.Errorf("Service.Rivals: the rival of %s is not accepted in its place: %s", c.Held.Name, p.Race.Held.Error))
+		}
+		return nil, err
+	}
+	isDurable := func(call observed.Call) bool { return call.IsDurable }
+	calls := outline.StepIn(p.Observation, p.Race.Held, p.Race.Rival, l.test.App.Recovery).Handling
+	if slices.ContainsFunc(c.Held.Handling, isDurable) && !slices.ContainsFunc(calls, isDurable) {
+		return nil, nil
+	}
+	return p, nil
+}
+
+// probeOrder returns nil if the run fails. That is no finding, since neither the application nor
+// the checks of the test need to expect a request that the flow does not send.
+func (l *learner) probeOrder(c rows.Contest, v variation) (*probe, error) {
+	v.MustPass = true
+	v.records = player.Records{Calls: true, Between: v.axis == outcome.Plain && v.Holds == nil}
+	s := c.Entry().Scene
+	isSame := func(p *probe) bool { return reflect.DeepEqual(p.scene, s) && reflect.DeepEqual(p.variation, v) }
+	if i := slices.IndexFunc(l.contested, isSame); i >= 0 {
+		return l.contested[i], nil
+	}
+	p, err := l.probeOnce(s, v)
+	if errors.Is(err, crashtable.ErrViolated) {
+		return nil, nil
+	}
+	if err != nil || !p.IsComplete() || p.Race == nil || p.Hang != nil {
+		return nil, err
+	}
+	l.contested = append(l.contested, p)
+	return p, nil
+}
+
+// bothOrders returns none if any is missing. In each, the second request may also come before the
+// first one's work in the background.
+func (l *learner) bothOrders(c rows.Contest, variations []variation) (all []order, err error) {
+	add := func(turn rows.Contest, variations []variation) (probes []*probe) {
+		for _, v := range variations {
+			var p *probe
+			if p, err = l.probeOrder(turn, v); p == nil {
+				return nil
+			}
+			probes = append(probes, p)
+		}
+		o := orderOf(c.Entry().References.AnyOf, probes)
+		if c.Recipe == nil {
+			o.race = &turn.Race
+		} else {
+			o.Rival = c.Recipe.String()
+		}
+		all = append(all, o)
+		return probes
+	}
+	for _, turn := range []rows.Contest{c, c.Reversed()} {
+		probes := add(turn, variations)
+		early := l.heldAtFirst(probes, turn.Race, func(s outline.Step) []observed.Call { return s.Background })
+		if probes == nil || (len(early) == len(variations) && add(turn, early) == nil) {
+			return nil, err
+		}
+	}
+	return all, nil
+}
