@@ -36,6 +36,7 @@ func forUsers(start func() func(*redis.Client, *http.Request) (string, error), l
 			db := redis.NewClient(new(options))
 			defer db.Close()
 			if r.URL.Path == "/setup" {
+				do(db, "mset", "kim", 0, "lee", 0)
 				return errors.Join(do(db, "sadd", "codes", "welcome").Err(), do(db, "sadd", "owners", "eve", "max").Err())
 			}
 			body, err := serve(db, r)
@@ -75,13 +76,13 @@ func holds(db *redis.Client, command ...any) bool {
 	return count > 0
 }
 
-func invitation(fixed bool, refusal error, line string) opener {
+func invitation(fixed bool, line string) opener {
 	return oncePerName(func(db *redis.Client, r *http.Request, name string) error {
 		if !holds(db, "sismember", "codes", r.FormValue("code")) || cmp.Or(r.FormValue("plan"), "free") != "free" {
-			return refusal
+			return errRefused
 		}
 		if !holds(db, "srem", "codes", r.FormValue("code")) && fixed {
-			return refusal
+			return errRefused
 		}
 		do(db, "sadd", "plans", "free")
 		return do(db, "sadd", "accounts", name).Err()
@@ -126,23 +127,49 @@ func wantContest(t *testing.T, twin func(fixed bool) opener, want string) {
 }
 
 func TestCodeThatTwoUsersRedeem(t *testing.T) {
-	wantContest(t, func(fixed bool) opener { return invitation(fixed, errRefused, signUp) }, twoSignUps)
-	mustShow(t, printed(t, onlyRaces, invitation(false, errRefused, signUp+"&plan=free")), "finding 1: "+twoSignUps+`
+	wantContest(t, func(fixed bool) opener { return invitation(fixed, signUp) }, twoSignUps)
+	mustShow(t, printed(t, onlyRaces, invitation(false, signUp+"&plan=free")), "finding 1: "+twoSignUps+`
 		class wrong without a fault: …
 		if POST /join(rival) comes between two calls of POST /join
 		harm POST /join is accepted twice
 		the rival is the same request with another name`)
 	setFlag(t, "simtest.finding", twoSignUps)
-	mustContain(t, printed(t, only(faults.Stall), invitation(false, errRefused, signUp)), "still there")
-	mustContain(t, printed(t, only(faults.Stall), invitation(true, errRefused, signUp)), "0 findings")
+	mustContain(t, printed(t, only(faults.Stall), invitation(false, signUp)), "still there")
+	mustContain(t, printed(t, only(faults.Stall), invitation(true, signUp)), "0 findings")
+}
+
+// redeeming answers with a page if the code is spent.
+func redeeming(fixed bool, page string) opener {
+	return changed(forUsers(func() userHandler {
+		return func(db *redis.Client, r *http.Request) (string, error) {
+			if !holds(db, "scard", "codes") || (!holds(db, "del", "codes") && fixed) {
+				return page, nil
+			}
+			return "", do(db, "sadd", "accounts", r.FormValue("name")).Err()
+		}
+	}, signUp), func(s *servicetest.Service) { s.SendsOnce = true })
 }
 
 func TestFormThatRefusesWithAPage(t *testing.T) {
-	wantContest(t, func(fixed bool) opener { return invitation(fixed, nil, signUp) }, "POST /join races with another user on redis:accounts")
+	wantContest(t, func(fixed bool) opener { return redeeming(fixed, "the code is spent") }, twoSignUps)
+}
+
+func TestWorkThatIsSkippedSilentlyIsNoRefusal(t *testing.T) {
+	wantFindings(t, onlyRaces, redeeming(false, ""))
+}
+
+func TestCounterThatNeitherRequestChoosesIsNoLostUpdate(t *testing.T) {
+	wantFindings(t, onlyRaces, oncePerName(func(db *redis.Client, _ *http.Request, _ string) error {
+		agent := "kim"
+		if holds(db, "get", "kim") {
+			agent = "lee"
+		}
+		return do(db, "incr", agent).Err()
+	}, "POST /tickets?name=ada"))
 }
 
 func TestLinesCoverARival(t *testing.T) {
-	open := invitation(false, errRefused, signUp)
+	open := invitation(false, signUp)
 	for _, line := range []string{twoSignUps, "POST /join repeats a success"} {
 		wantFindings(t, onlyRaces, changed(open, func(s *servicetest.Service) { s.Known = []string{line} }))
 	}
@@ -151,7 +178,7 @@ func TestLinesCoverARival(t *testing.T) {
 
 func TestUserGivesTheRivalOfAnotherLogin(t *testing.T) {
 	with := func(fixed bool, route string, edit func(*http.Request)) opener {
-		return changed(invitation(fixed, errRefused, "POST /join?code=welcome"), func(s *servicetest.Service) {
+		return changed(invitation(fixed, "POST /join?code=welcome"), func(s *servicetest.Service) {
 			s.Rivals = map[string]func(*http.Request){route: edit}
 		})
 	}
@@ -160,7 +187,7 @@ func TestUserGivesTheRivalOfAnotherLogin(t *testing.T) {
 		r.Body = io.NopCloser(strings.NewReader("signed by bob"))
 	}
 	wantContest(t, func(fixed bool) opener { return with(fixed, "POST /join", asBob) }, twoSignUps)
-	_, table := contestsOf(t, 1, invitation(false, errRefused, "POST /join?code=welcome"))
+	_, table := contestsOf(t, 1, invitation(false, "POST /join?code=welcome"))
 	mustContain(t, table.String(), "no rival is derived for these steps, but Service.Rivals can give one: POST /join")
 	for want, open := range map[string]opener{
 		`the steps of the flow are ["POST /join"]`: with(true, "POST /enter", asBob),

@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
@@ -28,92 +29,110 @@ func (l *Library) ofContest(got *observed.Observation, want scene.References, co
 	for _, r := range c.orders {
 		c.differences = append(c.differences, r.nearestEnd(c.snapshot))
 	}
-	var listed outcome.Outcome
-	for _, d := range c.summary() {
-		isOfOverlap := got.Disturbance.HasFault && !control.isUsual(d.Line)
-		if isOfOverlap && c.isHarm(d) {
-			j.End = append(j.End, d)
-		} else {
-			d.Tolerated = unserialized
-			listed = append(listed, d)
-		}
+	all := smallest(c.differences)
+	harms := c.harms(all)
+	if got.Disturbance.HasFault { // or else the requests have not overlapped
+		j.End = slices.DeleteFunc(harms, func(d outcome.Difference) bool { return control.isUsual(d.Line) })
+	} else if len(harms) > 0 {
+		all = harms
 	}
-	if who := c.orders[0].Rival; len(j.End) > 0 && who != "" {
+	switch who := c.orders[0].Rival; {
+	case len(j.End) > 0 && who != "":
 		j.End[0].Diff = slices.Insert(j.End[0].Diff, 0, "  the rival is "+who)
-	}
-	if len(j.End) == 0 && len(listed) > 0 {
-		j.Course = append(j.Course, listed)
+	case len(j.End) == 0 && len(all) > 0:
+		for i := range all {
+			all[i].Tolerated = unserialized
+		}
+		j.Course = append(j.Course, all)
 	}
 	l.addHang(&j, got, want)
 	return j
 }
 
-func acceptsBoth(r *Reference) bool { return r.Plain.Race.Accepted() == 2 }
-
-// summary lets a second success stand for all records that follow from it.
-func (c contest) summary() outcome.Outcome {
+// harms takes the differences from the nearest order.
+func (c contest) harms(all outcome.Outcome) outcome.Outcome {
 	race := c.got.Race
-	if race.Accepted() < 2 || slices.ContainsFunc(c.orders, acceptsBoth) {
-		return smallest(c.differences)
+	switch {
+	case race.Accepted() < 2:
+		return nil
+	case c.acceptsMore(all):
+		return c.secondSuccess(all)
+	case race.Held.Copies[0].Tries+race.Rival.Copies[0].Tries > 2: // other rows judge what a failed try leaves
+		return nil
 	}
-	d := outcome.AcceptedTwice.Of(race.Held.Route)
+	return slices.DeleteFunc(slices.Clone(all), func(d outcome.Difference) bool {
+		isWritten := func(target string) bool { return target == "" || state.IsTarget(d.Source, target) }
+		isDoneTwice := c.Rival == scene.Itself && d.Kind == outcome.Repeats
+		return d.IsCall || !slices.ContainsFunc(c.Written, isWritten) || !(isDoneTwice || slices.ContainsFunc(d.Records, c.isLostUpdate))
+	})
+}
+
+// acceptsMore is for a run whose two statuses are a success. If the orders refuse with a page or a
+// redirect, only the data can show that this run has not.
+func (c contest) acceptsMore(all outcome.Outcome) bool {
+	hasDoneMore := slices.ContainsFunc(all, func(d outcome.Difference) bool { return d.Kind == outcome.HasAnother || d.Kind == outcome.HasLost })
+	acceptsBoth := func(r *Reference) bool {
+		return r.Plain.Race.Accepted() == 2 && !(hasDoneMore && c.Rival == scene.AnotherUser && r.turnsSecondAway())
+	}
+	return !slices.ContainsFunc(c.orders, acceptsBoth)
+}
+
+// turnsSecondAway reports whether the second request of an order gets another answer than the
+// first, and stores nothing. One that is merely ignored may have been taken for a retry.
+func (r *Reference) turnsSecondAway() bool {
+	first, second := r.Plain.Race.Held, r.Plain.Race.Rival
+	stores := func(c observed.Call) bool {
+		return c.IsDurable && second.Released().Event < c.Event && c.Event < second.Answered().Event
+	}
+	isToldOtherwise := first.Reply.Status != second.Reply.Status || len(observed.ContentOf(first.Reply)) != len(observed.ContentOf(second.Reply))
+	return isToldOtherwise && !slices.ContainsFunc(r.Plain.Calls, stores)
+}
+
+// secondSuccess stands for all differences that follow from it.
+func (c contest) secondSuccess(all outcome.Outcome) outcome.Outcome {
+	held := c.got.Race.Held
+	d := outcome.AcceptedTwice.Of(held.Route)
 	if c.Rival == "" {
-		d = outcome.OtherAnswer.Of(race.Held.Name, "is accepted")
+		d = outcome.OtherAnswer.Of(held.Name, "is accepted")
 	}
-	d.Source = race.Held.Route
+	d.Source = held.Route
 	d = d.Because("one after the other, only one of the two is accepted")
-	for _, other := range smallest(c.differences) {
+	for _, other := range all {
 		d.Diff = append(d.Diff, other.Diff...)
 	}
 	return outcome.Of(d)
 }
 
-func (c contest) isHarm(d outcome.Difference) bool {
-	isWritten := func(target string) bool { return target == "" || state.IsTarget(d.Source, target) }
-	switch {
-	case c.got.Race.Accepted() < 2:
-		return false
-	case !slices.ContainsFunc(c.orders, acceptsBoth):
-		return true
-	case d.IsCall || !slices.ContainsFunc(c.Written, isWritten) || c.hasRetry():
-		return false
-	case d.Kind == outcome.HasLost: // each order deletes one record, and the run both
-		return c.inEachOrder(d)
-	case d.Kind == outcome.Repeats:
-		return c.Rival == scene.Itself && c.inEachOrder(d)
-	case d.Kind == outcome.HasAnother && d.Records[0].IsExtra(): // a form refuses with a page, too
-		return c.inEachOrder(d) && c.someOrderHas(d.Records[0])
-	}
-	return slices.ContainsFunc(d.Records, c.isLostUpdate)
-}
-
-// hasRetry reports whether a failed try may have left records, which other rows judge.
-func (c contest) hasRetry() bool {
-	return c.got.Race.Held.Copies[0].Tries+c.got.Race.Rival.Copies[0].Tries > 2
-}
-
-func (c contest) inEachOrder(d outcome.Difference) bool {
-	isAlike := func(other outcome.Difference) bool { return other.Source == d.Source && other.Kind == d.Kind }
-	return !slices.ContainsFunc(c.differences, func(o outcome.Outcome) bool { return !slices.ContainsFunc(o, isAlike) })
-}
-
-func (c contest) someOrderHas(r outcome.Record) bool {
-	return slices.ContainsFunc(c.differences, func(o outcome.Outcome) bool { return recordIn(o, r) == nil })
-}
-
-// isLostUpdate reports whether a field is as no order leaves it, but as one request alone does.
+// isLostUpdate reports whether the run has changed a record, and has left a field of it as no order
+// does, but as one request alone does.
 func (c contest) isLostUpdate(r outcome.Record) bool {
-	return r.Is != 0 && slices.ContainsFunc(r.Fields, func(field string) bool {
+	before, alone := c.earlierStates()
+	if r.Is == 0 || recordIn(before, r) == nil {
+		return false
+	}
+	return slices.ContainsFunc(r.Fields, func(field string) bool {
 		agrees := func(o outcome.Outcome) bool {
 			other := recordIn(o, r)
 			return other == nil || (!other.IsExtra() && !slices.Contains(other.Fields, field))
 		}
-		agreesHalfway := func(order *Reference) bool {
-			alone := order.halfway()
-			return alone != nil && agrees(order.Form.Compare(nil, alone, c.snapshot))
-		}
-		return !slices.ContainsFunc(c.differences, agrees) && slices.ContainsFunc(c.orders, agreesHalfway)
+		return !slices.ContainsFunc(c.differences, agrees) && slices.ContainsFunc(alone, agrees)
 	})
+}
+
+// earlierStates compares the run with the state before both requests, and with that between the two
+// in each order. A rival is no step, so an order that begins with it has only the latter.
+func (c contest) earlierStates() (before outcome.Outcome, alone []outcome.Outcome) {
+	race := c.got.Race
+	steps := min(race.Held.Place.Step, race.Rival.Place.Step)
+	for _, r := range c.orders {
+		if halfway := cmp.Or(r.Between[steps+1], r.Between[steps]); halfway != nil {
+			alone = append(alone, r.Form.Compare(nil, halfway, c.snapshot))
+		}
+		if r.Between[steps+1] != nil && r.Between[steps] != nil {
+			before = r.Form.Compare(nil, r.Between[steps], c.snapshot)
+		}
+	}
+	return before, alone
 }
 
 // recordIn returns how a record of the run differs in another comparison, or nil if it does not.
@@ -124,13 +143,4 @@ func recordIn(o outcome.Outcome, r outcome.Record) *outcome.Record {
 		}
 	}
 	return nil
-}
-
-// halfway returns the state between the two requests of an order, or nil.
-func (r *Reference) halfway() *outcome.Snapshot {
-	last := 0
-	for steps := range r.Between {
-		last = max(last, steps)
-	}
-	return r.Between[last]
 }

@@ -32,7 +32,7 @@ func Derive(e Evidence) (all []Recipe) {
 		switch {
 		case f.value == "", isRepeated:
 		case sibling != nil:
-			siblings = append(siblings, Recipe{Name: "other-" + f.slug(), Sibling: sibling})
+			siblings = append(siblings, Recipe{Name: "sibling-" + f.slug(), Sibling: sibling})
 		case exists, e.hasTold(f.value), before.mention(f.value):
 		case f.identifies(), !isNumber(f.value) && (after.have(f.value) || after.mention(f.value)):
 			madeUp = append(madeUp, f)
@@ -60,7 +60,7 @@ func (e Evidence) hasTold(value string) bool {
 
 var (
 	identifier = regexp.MustCompile(`(?i)(name|mail|user|login|handle|slug|title|key|ref|id)$`)
-	notInName  = regexp.MustCompile(`[^a-z\d]+`)
+	notInName  = regexp.MustCompile(`[^\pL\d]+`)
 )
 
 // identifies holds for a field that tells users or records apart. Its value may be stored only as a

@@ -74,7 +74,7 @@ func (r Recipe) Apply(step Request, records []state.Record) Request {
 }
 
 var (
-	keyHeader = regexp.MustCompile(`(?i)idempoten|request-id`)
+	keyHeader = regexp.MustCompile(`(?i)idempoten|delivery|(request|webhook|event|message|svix|^ce)-id`)
 	// varied ends at the character to change: the last of a date, a number or a URL, and otherwise
 	// the last of the first word, since a domain or an extension may be checked.
 	varied = regexp.MustCompile(`^[+\d][\d:T -]*\d|^\w+://.*[[:alnum:]]|[[:alnum:]]+`)
