@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/fencepost-sim/fencepost/internal/backend/sqlscan"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
@@ -70,4 +71,17 @@ func (db *Database) use(sql string, run func(context.Context) error) {
 	} else if err != nil {
 		panic(fmt.Errorf("simpostgres: %s: %w", sql, err))
 	}
+}
+
+// rowToStruct scans a row like pgx.RowToStructByNameLax, which older versions of pgx lack.
+func rowToStruct[T any](row pgx.CollectableRow) (value T, err error) {
+	var columns []string
+	for _, column := range row.FieldDescriptions() {
+		columns = append(columns, column.Name)
+	}
+	pointers, err := sqlscan.Pointers(&value, columns)
+	if err == nil {
+		err = row.Scan(pointers...)
+	}
+	return value, err
 }

@@ -100,7 +100,7 @@ func (c *Cluster) initdb(fingerprint string) error {
 	cmd := c.command(c.template(), "initdb", "--no-sync", "--auth=trust", "--username=postgres",
 		"--encoding=UTF8", "--no-locale", "--wal-segsize=1", "data")
 	key := slices.Concat([]string{fingerprint}, cmd.Args, cmd.Env) // Env has the time zone
-	return cached(c.template(), key, func() error { return lockstep.Run(cmd) })
+	return cache.Fill(c.template(), key, func() error { return lockstep.Run(cmd) })
 }
 
 // onTemplate changes the template, on a server that runs meanwhile.
@@ -109,7 +109,7 @@ func (c *Cluster) onTemplate(change func(url string) error) error {
 	if err != nil {
 		return err
 	}
-	address, stopForwarding, err := forward(s.path(".s.PGSQL.5432"))
+	address, stopForwarding, err := lockstep.Forward(s.path(".s.PGSQL.5432"))
 	if err == nil {
 		err = change("postgres://postgres@" + address + "/postgres?sslmode=disable")
 		stopForwarding()
@@ -117,7 +117,7 @@ func (c *Cluster) onTemplate(change func(url string) error) error {
 	if err := errors.Join(err, s.stop(err == nil)); err != nil {
 		return err
 	}
-	c.files, err = listFiles(c.templateData())
+	c.files, err = lockstep.ListFiles(c.templateData())
 	return err
 }
 

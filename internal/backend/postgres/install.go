@@ -1,9 +1,11 @@
 package postgres
 
 import (
+	"crypto/sha256"
 	_ "embed"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -82,7 +84,7 @@ var tablesSource string
 // compilePreload needs an empty folder for its output.
 func (i installation) compilePreload(fingerprint, output string) error {
 	source := preloadSource + randomSource + conflictsSource + tablesSource
-	return cached(filepath.Dir(output), []string{fingerprint, os.Getenv("CC"), source}, func() error {
+	return cache.Fill(filepath.Dir(output), []string{fingerprint, os.Getenv("CC"), source}, func() error {
 		return lockstep.Compile(source, output, fmt.Sprint("-DMAJOR=", i.major))
 	})
 }
@@ -103,4 +105,24 @@ func chownToServer(path string) error {
 		return nil
 	}
 	return os.Lchown(path, nobody, nobody)
+}
+
+var cache = lockstep.Cache{Name: "postgres", Own: chownToServer}
+
+// fingerprint identifies the programs, and the machine's C library and locales, which initdb
+// imports as collations. What a machine lacks counts as empty.
+func (i installation) fingerprint() string {
+	hash := sha256.New()
+	fmt.Fprintln(hash, i.bin, i.major)
+	for _, program := range []string{"postgres", "initdb"} {
+		if file, err := os.Open(filepath.Join(i.bin, program)); err == nil {
+			_, _ = io.Copy(hash, file) // an error only costs a miss
+			file.Close()
+		}
+	}
+	for _, flag := range []string{"--version", "-a"} {
+		output, _ := exec.Command("locale", flag).Output()
+		hash.Write(output)
+	}
+	return string(hash.Sum(nil))
 }

@@ -150,7 +150,7 @@ func (p *process) run(signal syscall.Signal) (alive bool) {
 		s.shared.turn.abort = 1
 	}
 	p.seed = 0
-	release := p.shareCore()
+	release := lockstep.ShareCore(p.pid, &p.core)
 	alive, err := p.slot.run(p.pid)
 	release()
 	if err != nil {

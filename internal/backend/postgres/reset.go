@@ -9,9 +9,9 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/backend/lockstep"
 )
 
 // reset restores the initial data, and reports whether the server can be used again.
@@ -23,21 +23,10 @@ func (s *server) reset() bool {
 	return s.query("select fencepost.reset(false)") == "t"
 }
 
-// listFiles returns the files and folders below dir, by relative path.
-func listFiles(dir string) (map[string]fs.FileInfo, error) {
-	files := map[string]fs.FileInfo{}
-	return files, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-		if err == nil {
-			files[strings.TrimPrefix(path, dir)], err = entry.Info()
-		}
-		return err
-	})
-}
-
 // restoreFiles makes dir a copy of the template. Copies keep the template's modification times, so
 // only the files that a server has written are copied again.
 func (c *Cluster) restoreFiles(dir string) error {
-	present, err := listFiles(dir)
+	present, err := lockstep.ListFiles(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -51,7 +51,7 @@ func (c *Cluster) start(dir string) (*server, error) {
 		return nil, err
 	}
 	defer log.Close()
-	if s.shared, err = mapShared(s.path("shared")); err != nil {
+	if s.shared, err = lockstep.Map[shared](s.path("shared")); err != nil {
 		return nil, err
 	}
 	s.setClock(lockstep.Epoch)
@@ -122,7 +122,7 @@ func (s *server) stop(keepData bool) (err error) {
 	for len(s.processes) > 0 {
 		s.processes[0].close()
 	}
-	return errors.Join(err, s.shared.unmap())
+	return errors.Join(err, lockstep.Unmap(s.shared))
 }
 
 func (s *server) fail(err error) {

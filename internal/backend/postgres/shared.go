@@ -92,7 +92,7 @@ func (s *slot) run(pid uint32) (alive bool, err error) {
 	if !atomic.CompareAndSwapUint32(&s.state, pid, pid|running) {
 		return false, nil
 	}
-	wake(&s.state)
+	lockstep.Wake(&s.state)
 	return s.await(pid)
 }
 
@@ -100,11 +100,11 @@ func (s *slot) run(pid uint32) (alive bool, err error) {
 func (s *slot) await(pid uint32) (alive bool, err error) {
 	const period = 100 * time.Millisecond
 	for range lockstep.ResponseTimeout / period {
-		waitWhile(&s.state, pid|running, period)
+		lockstep.WaitWhile(&s.state, pid|running, period)
 		if state := atomic.LoadUint32(&s.state); state != pid|running {
 			return state == pid, nil
 		}
-		if !exists(pid) {
+		if !lockstep.Exists(pid) {
 			return false, nil
 		}
 	}

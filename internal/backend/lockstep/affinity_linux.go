@@ -1,4 +1,4 @@
-package postgres
+package lockstep
 
 import (
 	"runtime"
@@ -7,10 +7,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// shareCore keeps the calling thread and the backend on one core, until release is called. They
+// ShareCore keeps the calling thread and a server's on one core, until release is called. They
 // never run at once, and waking an idle core takes longer than most turns, above all in a virtual
-// machine. An error only costs that time.
-func (p *process) shareCore() (release func()) {
+// machine. An error only costs that time. last is the core of the server's thread, or -1.
+func ShareCore(thread uint32, last *int) (release func()) {
 	runtime.LockOSThread()
 	var core uint32
 	var allowed, only unix.CPUSet
@@ -19,9 +19,9 @@ func (p *process) shareCore() (release func()) {
 		return runtime.UnlockOSThread
 	}
 	only.Set(int(core))
-	if p.core != int(core) {
-		p.core = int(core)
-		_ = unix.SchedSetaffinity(int(p.pid), &only)
+	if *last != int(core) {
+		*last = int(core)
+		_ = unix.SchedSetaffinity(int(thread), &only)
 	}
 	_ = unix.SchedSetaffinity(0, &only)
 	return func() {

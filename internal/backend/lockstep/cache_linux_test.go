@@ -1,4 +1,4 @@
-package postgres
+package lockstep
 
 import (
 	"cmp"
@@ -20,7 +20,7 @@ func TestCacheServesOnlyIntactEntries(t *testing.T) {
 		t.Helper()
 		dir := t.TempDir()
 		created := false
-		must(cached(dir, []string{key}, func() error {
+		must(Cache{Name: "postgres"}.Fill(dir, []string{key}, func() error {
 			created = true
 			return cmp.Or(os.MkdirAll(dir+"/data/empty", 0o700), os.WriteFile(dir+"/data/file", []byte(key), 0o600))
 		}))
@@ -50,22 +50,4 @@ func TestCacheServesOnlyIntactEntries(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", entries[0]) // which is no folder
 	fill("a", true)
 	fill("a", true)
-}
-
-// BenchmarkStart measures what a test pays before its first run, and after its last.
-func BenchmarkStart(b *testing.B) {
-	for b.Loop() {
-		c, err := NewCluster("", "create table orders (id serial primary key)", nil)
-		if err != nil {
-			b.Fatal(err)
-		}
-		s, err := c.acquire()
-		if err != nil {
-			b.Fatal(err)
-		}
-		c.release(s)
-		if err := c.Close(); err != nil {
-			b.Fatal(err)
-		}
-	}
 }

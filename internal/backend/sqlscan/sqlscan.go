@@ -1,32 +1,29 @@
-package simpostgres
+// Package sqlscan matches the columns of a check's query to the fields of a struct.
+package sqlscan
 
 import (
 	"fmt"
 	"reflect"
 	"slices"
 	"strings"
-
-	"github.com/jackc/pgx/v5"
 )
 
-// rowToStruct scans a row like pgx.RowToStructByNameLax, which older versions of pgx lack.
-func rowToStruct[T any](row pgx.CollectableRow) (value T, err error) {
-	target := reflect.ValueOf(&value).Elem()
+// Pointers returns the address of each column's field.
+func Pointers[T any](value *T, columns []string) (pointers []any, err error) {
+	target := reflect.ValueOf(value).Elem()
 	if target.Kind() != reflect.Struct {
-		return value, fmt.Errorf("%T is not a struct: use Values", value)
+		return nil, fmt.Errorf("%T is not a struct: use Values", *value)
 	}
-	var pointers []any
 	fields := columnFields(target)
-	for _, column := range row.FieldDescriptions() {
-		i := slices.IndexFunc(fields, func(f columnField) bool { return f.matches(column.Name) })
+	for _, column := range columns {
+		i := slices.IndexFunc(fields, func(f columnField) bool { return f.matches(column) })
 		if i < 0 {
-			return value, fmt.Errorf("%T has no field for the column %s", value, column.Name)
+			return nil, fmt.Errorf("%T has no field for the column %s", *value, column)
 		}
 		pointers = append(pointers, fields[i].pointer)
 		fields = slices.Delete(fields, i, i+1)
 	}
-	err = row.Scan(pointers...)
-	return value, err
+	return pointers, nil
 }
 
 type columnField struct {

@@ -1,7 +1,7 @@
-package postgres
+package lockstep
 
-// The user's cache of what depends only on the installation: the preloaded library, and the result
-// of initdb. Every test needs both, as does every replay in a fresh process.
+// The user's cache of what depends only on the installation: the preloaded library, and an empty
+// data directory. Every test needs both, as does every replay in a fresh process.
 
 import (
 	"archive/zip"
@@ -13,45 +13,34 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"io/fs"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 )
 
-// fingerprint identifies the programs, and the machine's C library and locales, which initdb
-// imports as collations. What a machine lacks counts as empty.
-func (i installation) fingerprint() string {
-	hash := sha256.New()
-	fmt.Fprintln(hash, i.bin, i.major)
-	for _, program := range []string{"postgres", "initdb"} {
-		if file, err := os.Open(filepath.Join(i.bin, program)); err == nil {
-			_, _ = io.Copy(hash, file) // an error only costs a miss
-			file.Close()
-		}
-	}
-	for _, flag := range []string{"--version", "-a"} {
-		output, _ := exec.Command("locale", flag).Output()
-		hash.Write(output)
-	}
-	return string(hash.Sum(nil))
+// Cache is the part of one kind of server.
+type Cache struct {
+	Name string
+	// Own, unless nil, gives an unpacked file to the user that the server runs as.
+	Own func(path string) error
 }
 
-// cached fills an empty folder with what create has put there for the same key. If the entry is
+// Fill fills an empty folder with what create has put there for the same key. If the entry is
 // missing or damaged, or the cache is unusable, it calls create.
-func cached(dir string, key []string, create func() error) error {
+func (c Cache) Fill(dir string, key []string, create func() error) error {
 	root, err := os.UserCacheDir()
 	if err != nil {
 		return create()
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", key))
-	entry := filepath.Join(root, "fencepost", "postgres", fmt.Sprintf("%x", sum[:16]))
+	entry := filepath.Join(root, "fencepost", c.Name, fmt.Sprintf("%x", sum[:16]))
 	if file, err := os.Open(entry); err == nil {
 		defer file.Close()
 		if archive, err := readEntry(file); err == nil {
-			return unpack(archive, dir)
+			return c.unpack(archive, dir)
 		}
 	}
 	if err := create(); err != nil {
@@ -103,7 +92,7 @@ func writeEntry(entry, dir string) error {
 
 // pack does not compress, so that unpacking costs no more than a copy.
 func pack(dir string) ([]byte, error) {
-	files, err := listFiles(dir)
+	files, err := ListFiles(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -130,10 +119,14 @@ func pack(dir string) ([]byte, error) {
 	return buffer.Bytes(), err
 }
 
-func unpack(archive *zip.Reader, dir string) error {
+func (c Cache) unpack(archive *zip.Reader, dir string) error {
 	for _, member := range archive.File {
 		path := filepath.Join(dir, member.Name)
-		if err := cmp.Or(extract(member, path), chownToServer(path)); err != nil {
+		err := extract(member, path)
+		if err == nil && c.Own != nil {
+			err = c.Own(path)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -154,4 +147,15 @@ func extract(member *zip.File, path string) error {
 	}
 	_, err = file.ReadFrom(content)
 	return errors.Join(err, file.Close())
+}
+
+// ListFiles returns the files and folders below dir, by relative path.
+func ListFiles(dir string) (map[string]fs.FileInfo, error) {
+	files := map[string]fs.FileInfo{}
+	return files, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil {
+			files[strings.TrimPrefix(path, dir)], err = entry.Info()
+		}
+		return err
+	})
 }

@@ -1,7 +1,7 @@
-package postgres
+package lockstep
 
 // The address that Setup gets. A Unix socket can be named only in the query of a URL, and a library
-// that drops the query would migrate the developer's own server at localhost:5432.
+// that drops the query would migrate the developer's own server on its default port.
 
 import (
 	"fmt"
@@ -13,8 +13,13 @@ import (
 	"sync"
 )
 
-// forward serves a Unix socket on a free loopback port, until stop is called.
-func forward(socket string) (address string, stop func(), err error) {
+// Forward serves a Unix socket on a free loopback port, until stop is called.
+func Forward(socket string) (address string, stop func(), err error) {
+	return Listen(func(client net.Conn) { relay(client, socket) })
+}
+
+// Listen serves this user's connections to a free loopback port, until stop is called.
+func Listen(serve func(client net.Conn)) (address string, stop func(), err error) {
 	listener, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
 		return "", nil, err
@@ -27,7 +32,14 @@ func forward(socket string) (address string, stop func(), err error) {
 				return
 			}
 			defer client.Close() // Setup may leave a pool open
-			running.Go(func() { relay(client, socket) })
+			running.Go(func() {
+				defer client.Close()
+				// The server trusts every client, and any user of the machine can reach a port.
+				table, _ := os.ReadFile("/proc/net/tcp") // some sandboxes have none
+				if !ofOtherUser(string(table), client.RemoteAddr().(*net.TCPAddr).Port, client.LocalAddr().(*net.TCPAddr).Port) {
+					serve(client)
+				}
+			})
 		}
 	})
 	return listener.Addr().String(), func() { listener.Close(); running.Wait() }, nil
@@ -35,12 +47,6 @@ func forward(socket string) (address string, stop func(), err error) {
 
 // relay copies both ways, until either side closes.
 func relay(client net.Conn, socket string) {
-	defer client.Close()
-	// The server trusts every client, and any user of the machine can reach a port.
-	table, _ := os.ReadFile("/proc/net/tcp") // some sandboxes have none
-	if ofOtherUser(string(table), client.RemoteAddr().(*net.TCPAddr).Port, client.LocalAddr().(*net.TCPAddr).Port) {
-		return
-	}
 	server, err := net.Dial("unix", socket)
 	if err != nil {
 		return
