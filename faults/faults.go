@@ -69,6 +69,7 @@ const (
 
 	RedisFailover    Kind = "redis-failover"    // fails Redis over, losing the last writes
 	PostgresFailover Kind = "postgres-failover" // fails PostgreSQL over, dropping its connections
+	MySQLFailover    Kind = "mysql-failover"    // fails MySQL over, dropping its connections
 
 	Terminate    Kind = "terminate"     // sends SIGTERM, then kills and restarts the process
 	HalfOpen     Kind = "half-open"     // silently drops everything on one TCP connection
@@ -327,6 +328,8 @@ var UserCode = []Entry{
 		Positions: []Position{Before}, Shrinks: "remove"},
 	{Kind: SQLiteBusy, What: "another connection briefly holds the lock that SQLite needs to write",
 		Positions: []Position{Before}, Shrinks: "remove"},
+	{Kind: MySQLFailover, What: "MySQL fails over, and loses its connections",
+		Positions: Positions, Shrinks: "remove; first occurrence"},
 }
 
 // Lookup returns the entry of a kind.

@@ -24,6 +24,10 @@ func init() {
 	})
 	faultspec.AddStore(faultspec.Store{Name: "sqlite", Title: "SQLite", Model: faultspec.Tables, IsEmbedded: true})
 	faultspec.AddStore(faultspec.Store{Name: "smtp", Title: "SMTP", Model: faultspec.Outside, Handshakes: []string{"hello", "quit"}})
+	faultspec.AddStore(faultspec.Store{
+		Name: "mysql", Title: "MySQL", Model: faultspec.Tables, Handshakes: []string{"connect", "ping"},
+		Failover: string(MySQLFailover), ExplainFailover: explainMySQLFailover,
+	})
 }
 
 func explainRedisFailover(count int) string {
@@ -35,4 +39,8 @@ func explainPostgresFailover(count int) string {
 		return "PostgreSQL fails over: every session ends, and no commit is lost"
 	}
 	return fmt.Sprintf("PostgreSQL fails over: every session ends, and the last %d of its commits are lost", count)
+}
+
+func explainMySQLFailover(int) string {
+	return "MySQL fails over: every session ends, and no commit is lost"
 }

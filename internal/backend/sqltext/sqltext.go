@@ -45,7 +45,7 @@ func (d Dialect) Describe(sql string) Statement {
 		s.Text = "ping"
 	}
 	lower := strings.ToLower(s.Text)
-	s.IsSecret = strings.Contains(lower, "password") || strings.Contains(lower, "secret")
+	s.IsSecret = slices.ContainsFunc(secretWords, func(word string) bool { return strings.Contains(lower, word) })
 	if s.IsSecret {
 		s.Text = d.Literal.ReplaceAllString(s.Text, "'…'")
 	}
@@ -75,6 +75,8 @@ func (s Statement) Op() operation.Op {
 	op.Access = new(s.access)
 	return op
 }
+
+var secretWords = []string{"password", "secret", " identified by", " identified with", " identified via"}
 
 var verbEffects = map[string]operation.Effect{
 	"select": operation.Reads,

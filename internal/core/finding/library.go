@@ -17,7 +17,7 @@ var clients = []string{
 	"github.com/mediocregopher/radix", "github.com/redis/rueidis", "github.com/valkey-io/valkey-go",
 	"github.com/jackc", "github.com/lib/pq", "github.com/jmoiron/sqlx", "github.com/uptrace/bun", "gorm.io", "entgo.io",
 	"github.com/segmentio/kafka-go", "github.com/IBM/sarama", "github.com/Shopify/sarama", "github.com/twmb/franz-go",
-	"go.opentelemetry.io", "golang.org/x",
+	"github.com/go-sql-driver", "go.opentelemetry.io", "golang.org/x",
 }
 
 // Library returns the innermost line that has led to the command at a journal index, if that is in

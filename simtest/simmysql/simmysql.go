@@ -1,0 +1,159 @@
+// Package simmysql adds a real MySQL or MariaDB server to the worlds of package simtest.
+//
+//	server := simmysql.Start(t, simmysql.Options{Schema: "create table orders (id text)"})
+//	simtest.Check(t, simtest.Options{}, func(w *simtest.World) {
+//		db := server.In(w)
+//		w.Go("shop", func(ctx context.Context, p *simtest.Process) error { return run(ctx, db.DSN()) })
+//		w.Finally("the order is stored", func() error {
+//			return checkOrders(simmysql.Values[string](db, "select id from orders"))
+//		})
+//	})
+//
+// The package imports no driver. NOW(), SLEEP and the timeouts of locks follow virtual time, and
+// RAND(), UUID(), UUID_SHORT() and RANDOM_BYTES() the seed. Every statement is an injection point,
+// such as mysql.insert.orders. The package needs Linux with glibc, a C compiler, the deterministic
+// runtime (see simtest.Main), and MySQL 8.0 or 8.4 or MariaDB 10.11. Another release is used if it
+// passes the checks of [Start]. The two servers grant locks in different orders, so test on the one
+// that you deploy.
+//
+// # Limits
+//
+//   - Each run begins with the same rows, definitions and global variables. A table that a run has
+//     created or altered costs milliseconds to undo, so migrate in Options.Setup. After EXECUTE in
+//     SQL, all tables are created again. XA, plugins, changes of accounts and writes to the database
+//     mysql cost a new server.
+//   - A statement is interleaved with others only where it waits. Several statements in one request
+//     are one injection point. Computing takes no virtual time; 15 s of it end the test. The faults
+//     slow-commit and serialization-failure do not apply: deadlocks come from real races.
+//   - The tables of a statement are those that it names, and those that it reaches through views,
+//     triggers, routines and foreign keys. A column counts as the table of the same name.
+//   - During a run, deleted rows are not purged and statistics are not recalculated.
+//   - max_execution_time and max_statement_time run on real time. wait_timeout and events never
+//     fire, and the performance schema is off. Status counters, sizes and the process list differ
+//     between runs. The result names each that a statement or the schema mentions.
+//   - Every user and password is accepted, and acts as root. The server is in UTC, and knows no other
+//     time zone by name. Its default character set is utf8mb4.
+//   - TLS, compression, replication, cursors of prepared statements and LOAD DATA LOCAL are refused.
+package simmysql
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/url"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/backend/mysql"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+// Options configures [Start]. Every run begins with the databases, tables, rows and global
+// variables that Schema and Setup leave.
+type Options struct {
+	// Schema is SQL that runs once. The body of a trigger or a routine needs no DELIMITER.
+	Schema string
+	// Setup runs once after Schema, outside the simulation. Use it for a migration tool. The DSN
+	// ends with "?parseTime=true&multiStatements=true". It has a loopback port of its own, which
+	// closes when Setup returns.
+	Setup func(ctx context.Context, dsn string) error
+	// Database is created first. Default "app". Programs may create others.
+	Database string
+	// Addr is the host and port in the simulated network. Set it for code with a fixed address, or
+	// for a second server. Default mysql.invalid:3306.
+	Addr string
+	// KeepDeadSessions makes the server miss that a client's host has vanished, as a real one does,
+	// and makes the search try that fault, silent-crash. The session keeps its locks until TCP ends
+	// it, after two hours. By default the server notices as soon as no partition is in the way.
+	KeepDeadSessions bool
+}
+
+// Server is a MySQL server with a schema, shared by any number of runs.
+type Server struct {
+	cluster              *mysql.Cluster
+	host, port, database string
+}
+
+const user, password = "root", "unused"
+
+// Start prepares a server in a temporary folder, which lasts until the test ends. Call it outside
+// the function that builds the world. It fails the test if the machine has no server, or one whose
+// build cannot run in lockstep.
+//
+// FENCEPOST_MYSQL_BIN names the folder of mysqld or mariadbd. By default they are looked for on PATH
+// and where Linux distributions put them.
+func Start(t testing.TB, options Options) *Server {
+	t.Helper()
+	if simos.Current() != nil {
+		panic("simmysql: call Start before simtest.Check, and Server.In inside it")
+	}
+	s := &Server{database: cmp.Or(options.Database, "app")}
+	config := mysql.Config{
+		Address: cmp.Or(options.Addr, "mysql.invalid:3306"), Database: s.database,
+		Schema: options.Schema, KeepDeadSessions: options.KeepDeadSessions,
+	}
+	var err error
+	if s.host, s.port, err = net.SplitHostPort(config.Address); err != nil {
+		t.Fatal("simmysql: Options.Addr:", err)
+	}
+	if options.Setup != nil {
+		config.Setup = func(ctx context.Context, address string) error {
+			return options.Setup(ctx, s.dsn(address)+"&multiStatements=true")
+		}
+	}
+	if s.cluster, err = mysql.NewCluster(config); err != nil {
+		t.Fatal("simmysql:", err)
+	}
+	t.Cleanup(func() {
+		if err := s.cluster.Close(); err != nil {
+			t.Error("simmysql:", err)
+		}
+	})
+	return s
+}
+
+func (s *Server) dsn(address string) string {
+	return user + ":" + password + "@tcp(" + address + ")/" + url.PathEscape(s.database) + "?parseTime=true"
+}
+
+// Database is one run's view of the server.
+type Database struct {
+	server   *Server
+	dial     func() net.Conn
+	conn     net.Conn // of Exec, Rows and Values
+	isSeeded func() bool
+}
+
+// In adds the database to a world. Call it in the function that builds the world.
+func (s *Server) In(w *simtest.World) *Database {
+	db := &Database{server: s, isSeeded: w.Stores().IsSeeded}
+	simos.Reserve(db.Addr())
+	var err error
+	if db.dial, err = s.cluster.Attach(w.Stores()); err != nil {
+		w.Stores().Fail(err)
+		panic(err) // simtest reports the failure instead
+	}
+	return db
+}
+
+// DSN returns the connection string for processes, in the form of go-sql-driver/mysql. It ends with
+// "?parseTime=true", so add further parameters with "&".
+func (db *Database) DSN() string { return db.server.dsn(db.Addr()) }
+
+// Addr returns the host and the port.
+func (db *Database) Addr() string { return net.JoinHostPort(db.Host(), db.Port()) }
+
+// Host returns the server's name in the simulated network.
+func (db *Database) Host() string { return db.server.host }
+
+// Port returns the server's port.
+func (db *Database) Port() string { return db.server.port }
+
+// Name returns Options.Database, or its default.
+func (db *Database) Name() string { return db.server.database }
+
+// User returns the user of the DSN. Any other works too.
+func (db *Database) User() string { return user }
+
+// Password returns the password of the DSN. Any other works too.
+func (db *Database) Password() string { return password }
