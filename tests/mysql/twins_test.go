@@ -133,7 +133,9 @@ func TestDeadlockOfGapLocksWithoutARetry(t *testing.T) {
 				}
 			}
 		}
-		return application{paths: []string{"/ada", "/bob"}, serve: serve, settings: servicetest.Service{SendsOnce: true}}
+		// Under a fault, such a client loses its request with either twin.
+		known := []string{"POST /ada is not accepted when: slow call or rarer", "POST /bob is not accepted when: slow call or rarer"}
+		return application{paths: []string{"/ada", "/bob"}, serve: serve, settings: servicetest.Service{SendsOnce: true, Known: known}}
 	})
 }
 
@@ -223,4 +225,15 @@ func TestSetupOnceAndGeneratedValues(t *testing.T) {
 	if report.Status == simtest.Failed || !strings.Contains(table, "The runs begin as after a restart") || !strings.Contains(table, "items: 2 new rows") {
 		t.Error(report.Status, table)
 	}
+}
+
+func TestAHangSaysWhoHoldsTheLock(t *testing.T) {
+	a := application{server: simmysql.Start(t, simmysql.Options{Schema: oneTable}), paths: []string{"/a"}}
+	a.serve = func(db *sql.DB, _ int) error {
+		holder := must(db.Conn(context.Background()))
+		must(holder.ExecContext(context.Background(), "do get_lock(?, 0)", "job"))
+		return execAll(db, "select get_lock('job', 100000)")
+	}
+	storesuite.MustFind(t, simtest.Options{Quick: true}, a.service,
+		"…`select get_lock('job', 100000)` waits for a lock of the session whose last statement is `do get_lock(?, 0)…")
 }

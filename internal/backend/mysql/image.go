@@ -57,6 +57,9 @@ func (s *server) dump() (_ *image, err error) {
 	for _, o := range m.catalog {
 		m.unreplayed = append(m.unreplayed, o.body.unreplayed...)
 	}
+	if s.changes.isIrreversible {
+		m.unreplayed = append(m.unreplayed, "MySQL's runs begin without what the setup has done to accounts, plugins or the database mysql")
+	}
 	return m, nil
 }
 

@@ -46,7 +46,9 @@ func (s *server) restore(want *image) error {
 		}
 	}
 	s.catalog = want.catalog
+	isIrreversible := s.changes.isIrreversible
 	s.changes = newChanges()
+	s.changes.isIrreversible = isIrreversible
 	return nil
 }
 

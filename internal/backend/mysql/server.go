@@ -165,7 +165,11 @@ const controlSQL = `use mysql; set names utf8mb4, sql_mode = 'NO_AUTO_VALUE_ON_Z
 
 // query runs a script in a session that no run can notice.
 func (s *server) query(script string) (_ []wire.Result, err error) {
-	if s.control == nil || s.control.wait == exited {
+	if s.control != nil && s.control.wait == exited { // it has met a lock, or a KILL
+		s.control.close()
+		s.control = nil
+	}
+	if s.control == nil {
 		if s.control, _, err = s.connect(controlID, wire.NewLogin("")); err != nil {
 			return nil, err
 		}

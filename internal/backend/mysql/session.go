@@ -95,13 +95,11 @@ func (c *session) refuse(r *request) {
 
 // afterTurn replies once the thread waits for the client again.
 func (c *session) afterTurn() {
-	r := c.running
-	if r != nil && (r.effects.defines || r.effects.isDynamic) { // the catalog may have been read while it waited
-		hooks.Runtime.Outside(func() { c.store.server.changes.add(r.effects) })
-	}
+	c.expireCatalog()
 	if c.conn.isBlocked() {
 		return
 	}
+	r := c.running
 	c.running = nil
 	if r != nil {
 		c.client.Reply(c.replyTo(r, c.conn.takeOutput()))
@@ -109,6 +107,13 @@ func (c *session) afterTurn() {
 	if c.conn.wait == exited || c.conn.socket < 0 {
 		c.end()
 		c.client.Drop()
+	}
+}
+
+// expireCatalog follows each turn of DDL, since the catalog may have been read while that waited.
+func (c *session) expireCatalog() {
+	if r := c.running; r != nil && (r.effects.defines || r.effects.isDynamic) {
+		hooks.Runtime.Outside(func() { c.store.server.changes.add(r.effects) })
 	}
 }
 
@@ -167,6 +172,7 @@ func (c *session) Abort() {
 		return
 	}
 	c.conn.close()
+	c.expireCatalog()
 	c.conn = nil
 	c.running = nil
 	c.store.sessions = slices.DeleteFunc(c.store.sessions, func(other *session) bool { return other == c })

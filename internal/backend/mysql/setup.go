@@ -95,6 +95,9 @@ func (g *gateway) exchange(ctx context.Context, c *conn, request []byte) []byte 
 	const tick = 10 * time.Millisecond
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
+	if body, _ := wire.Cut(request); len(body) > 0 && (body[0] == wire.Query || body[0] == wire.Prepare) {
+		g.server.changes.add(effectsOf(string(body[1:])))
+	}
 	c.turn(request)
 	for c.isBlocked() && ctx.Err() == nil && g.server.failure == nil {
 		g.mutex.Unlock()

@@ -26,7 +26,7 @@ type statement struct {
 const literalPattern = `(?s)'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"`
 
 var dialect = sqltext.Dialect{
-	Store: "mysql", NameQuotes: "`\"",
+	Store: "mysql", NameQuotes: "`", HasEscapes: true,
 	Literal:          regexp.MustCompile(literalPattern + `|\b0x\w+`),
 	LiteralOrComment: regexp.MustCompile(literalPattern + "|`[^`]*`" + `|(?:--[ \t\r]|#)[^\n]*|--\n|/\*M?!\d*|/\*.*?\*/`),
 }

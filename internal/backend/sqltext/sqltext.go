@@ -30,6 +30,8 @@ type Dialect struct {
 	Literal, LiteralOrComment *regexp.Regexp
 	// NameQuotes has the characters around a quoted name.
 	NameQuotes string
+	// HasEscapes says that only Literal finds the end of a string, and counting quotes does not.
+	HasEscapes bool
 }
 
 // Describe is slow enough that a store should remember its results.
@@ -87,6 +89,9 @@ var definition = regexp.MustCompile(`\b(?:alter|drop) table (?:if exists |only )
 
 // wordsOf returns at least one word, and none from a literal.
 func (d Dialect) wordsOf(sql string) (words []string) {
+	if d.HasEscapes {
+		sql = d.Literal.ReplaceAllString(sql, " ")
+	}
 	for _, quote := range d.NameQuotes {
 		sql = strings.ReplaceAll(sql, string(quote), "")
 	}

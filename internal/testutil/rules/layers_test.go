@@ -48,6 +48,7 @@ var separate = map[string][]string{
 
 	"internal/backend/redis":    {"internal/backend/postgres"},
 	"internal/backend/postgres": {"internal/backend/redis"},
+	"internal/backend/mysql":    {"internal/backend/postgres", "internal/backend/redis"},
 	"sim/mongosim":              {"sim/wire", "sim/journal", "faults"},
 	"engine/internal":           {"engine/idempotency", "engine/operate", "engine/store/mongostore"},
 }

@@ -24,7 +24,7 @@ var integrationCall = regexp.MustCompile(`^(` + strings.Join([]string{
 	`twins\.(Check|Fails|Passes|Needs|NeedRuntime|Postgres|Redis)\(`,
 	`exec\.Command(Context)?\(([^,]*, )?"(go|npm|node)"`,
 	`(packages\.Load|planting\.Build|overlay\.(Test|Compile|Rebuild))\(`,
-	`(testserver\.\w+|(simpostgres|localmongo)\.Start|(postgres|external)\.Installed)\(`,
+	`(testserver\.\w+|(simpostgres|simmysql|localmongo)\.Start|(postgres|external)\.Installed)\(`,
 }, "|") + `)`)
 
 func TestIntegrationTestsHaveTheirBuildTag(t *testing.T) {
