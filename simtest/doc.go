@@ -44,7 +44,7 @@
 //
 //   - MongoDB, through [Process.Mongo] or [Process.URI];
 //   - HTTP services of [World.Serve], through any http.Client;
-//   - Redis and PostgreSQL, from the subpackages simredis and simpostgres;
+//   - Redis, PostgreSQL and MySQL, from the subpackages simredis, simpostgres and simmysql;
 //   - Kafka and a mail server, from the modules simkafka and simsmtp below this package;
 //   - the event delivery engine, through [Process.Engine].
 //

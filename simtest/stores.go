@@ -37,7 +37,7 @@ type stores struct {
 // Stores is where packages such as simredis attach. Tests do not call it.
 func (w *World) Stores() store.World {
 	if w.stores.kernel == nil {
-		w.refuse(errors.New("simredis and simpostgres need the deterministic runtime. " + notSimulated()))
+		w.refuse(errors.New("simredis, simpostgres and simmysql need the deterministic runtime. " + notSimulated()))
 	}
 	return &w.stores
 }

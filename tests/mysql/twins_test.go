@@ -234,6 +234,6 @@ func TestAHangSaysWhoHoldsTheLock(t *testing.T) {
 		must(holder.ExecContext(context.Background(), "do get_lock(?, 0)", "job"))
 		return execAll(db, "select get_lock('job', 100000)")
 	}
-	storesuite.MustFind(t, simtest.Options{Quick: true}, a.service,
-		"…`select get_lock('job', 100000)` waits for a lock of the session whose last statement is `do get_lock(?, 0)…")
+	_, err := servicetest.Explore(simtest.Options{}, a.service)
+	mustContain(t, fmt.Sprint(err), "`select get_lock('job', 100000)` waits for a lock of the session whose last statement is `do get_lock(?, 0)")
 }
