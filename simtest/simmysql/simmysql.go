@@ -20,8 +20,8 @@
 //
 //   - Each run begins with the same rows, definitions and global variables. A table that a run has
 //     created or altered costs milliseconds to undo, so migrate in Options.Setup. After EXECUTE in
-//     SQL, all tables are created again. XA, plugins, changes of accounts and writes to the database
-//     mysql cost a new server.
+//     SQL, all tables are created again. XA, plugins, changes of accounts and writes to the
+//     database mysql cost a new server.
 //   - A statement is interleaved with others only where it waits. Several statements in one request
 //     are one injection point. Computing takes no virtual time; 15 s of it end the test. The faults
 //     slow-commit and serialization-failure do not apply: deadlocks come from real races.
@@ -31,9 +31,10 @@
 //   - max_execution_time and max_statement_time run on real time. wait_timeout and events never
 //     fire, and the performance schema is off. Status counters, sizes and the process list differ
 //     between runs. The result names each that a statement or the schema mentions.
-//   - Every user and password is accepted, and acts as root. The server is in UTC, and knows no other
-//     time zone by name. Its default character set is utf8mb4.
-//   - TLS, compression, replication, cursors of prepared statements and LOAD DATA LOCAL are refused.
+//   - Every user and password is accepted, and acts as root. The server is in UTC, and knows no
+//     other time zone by name. Its default character set is utf8mb4.
+//   - TLS, compression, replication, cursors of prepared statements and LOAD DATA LOCAL are
+//     refused.
 package simmysql
 
 import (
@@ -80,8 +81,8 @@ const user, password = "root", "unused"
 // the function that builds the world. It fails the test if the machine has no server, or one whose
 // build cannot run in lockstep.
 //
-// FENCEPOST_MYSQL_BIN names the folder of mysqld or mariadbd. By default they are looked for on PATH
-// and where Linux distributions put them.
+// FENCEPOST_MYSQL_BIN names the folder of mysqld or mariadbd. By default they are looked for on
+// PATH and where Linux distributions put them.
 func Start(t testing.TB, options Options) *Server {
 	t.Helper()
 	if simos.Current() != nil {

@@ -1,5 +1,5 @@
-// Package mysql tests simmysql on the server that FENCEPOST_MYSQL_BIN names, or else on the one that
-// is installed. It is a module of its own, or users would get its versions of the drivers.
+// Package mysql tests simmysql on the server that FENCEPOST_MYSQL_BIN names, or else on the one
+// that is installed. It is a module of its own, or users would get its versions of the drivers.
 package mysql
 
 import (

@@ -64,7 +64,7 @@ func (c *session) Parse(data []byte) (backend.Request, int, error) {
 
 // decode leaves an unknown prepared statement for the server to refuse.
 func (c *session) decode(r *request, body []byte) error {
-	// What the server remembers depends on earlier runs, so it must not draw this run's random numbers.
+	// The server's cache depends on earlier runs, so it must not draw this run's random numbers.
 	describe := func(sql string) { hooks.Runtime.Outside(func() { r.statement = c.store.server.statementOf(sql) }) }
 	switch r.command {
 	case wire.Query, wire.Prepare:

@@ -16,8 +16,6 @@ import (
 
 func TestMain(m *testing.M) { simtest.Main(m) }
 
-const api = "github.com/fencepost-sim/fencepost/tests/mysql/rollout/api"
-
 func order(_ context.Context, client *http.Client) error {
 	answer, err := client.Post("http://api/order", "", nil)
 	if err != nil {
@@ -32,7 +30,10 @@ func TestARenamedColumnBreaksTheOldVersion(t *testing.T) {
 		return func(w *simtest.World) servicetest.Service {
 			dsn := server.In(w).DSN()
 			program := func(column string, args ...string) simtest.Program {
-				return simtest.Program{Package: api, Args: args, Env: []string{"DSN=" + dsn, "COLUMN=" + column}}
+				return simtest.Program{
+					Package: "github.com/fencepost-sim/fencepost/tests/mysql/rollout/api",
+					Args:    args, Env: []string{"DSN=" + dsn, "COLUMN=" + column},
+				}
 			}
 			return servicetest.Service{
 				Programs: map[string]simtest.Program{"api": program(column)}, Migrate: program("", migration),
