@@ -31,7 +31,7 @@ func TestARenamedColumnBreaksTheOldVersion(t *testing.T) {
 			dsn := server.In(w).DSN()
 			program := func(column string, args ...string) simtest.Program {
 				return simtest.Program{
-					Package: "github.com/fencepost-sim/fencepost/tests/mysql/rollout/api",
+					Package: "shop.example/api",
 					Args:    args, Env: []string{"DSN=" + dsn, "COLUMN=" + column},
 				}
 			}

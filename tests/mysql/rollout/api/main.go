@@ -1,4 +1,5 @@
 // Command api stores an order in the column $COLUMN. With an argument, it only runs that SQL.
+// It is a module of its own, since the packages of the harness are not programs under test.
 package main
 
 import (
