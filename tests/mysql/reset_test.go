@@ -85,7 +85,14 @@ func TestEachRunBeginsWithWhatSetupLeft(t *testing.T) {
 
 func TestStatementsNameTheirTables(t *testing.T) {
 	server := simmysql.Start(t, simmysql.Options{Schema: linkedTables})
+	insert := "insert into audit values (9, '')"
+	run(t, server, noFaults, func(db *simmysql.Database) {
+		if strings.Contains(connect(db.DSN()).do("select version()"), "MariaDB") {
+			insert += " returning id" // as GORM does there
+		}
+	})
 	storesuite.CheckUses(t, []storesuite.Statement{
+		{SQL: insert, Uses: "audit!"},
 		{SQL: "select 'audit' from an_outer_view join `app`.`child`", Uses: "child parent"},
 		{SQL: "insert into watched select n from parent", Uses: "audit! parent watched!"},
 		{SQL: "insert into child values (5, 2)", Uses: "child! parent"},

@@ -58,7 +58,8 @@ func (c *session) commits(r *request, results []wire.Result, err error) (committ
 	isUncounted := r.effects.defines || r.effects.isDynamic || (len(r.effects.written) > 0 && len(r.statement.effects.written) == 0)
 	for i, result := range results {
 		verb := r.statement.verbs[min(i, len(r.statement.verbs)-1)]
-		t.hasWritten = t.hasWritten || isUncounted || (result.Affected > 0 && len(r.effects.written) > 0)
+		hasRows := result.Affected > 0 || (result.Len() > 0 && verb != "select") // MariaDB has RETURNING
+		t.hasWritten = t.hasWritten || isUncounted || (hasRows && len(r.effects.written) > 0)
 		if !result.InTransaction() || isOneOf(verb, "begin", "start", "commit") {
 			committed = committed || (t.hasWritten && verb != "rollback")
 			t.end()

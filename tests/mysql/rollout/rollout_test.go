@@ -43,6 +43,6 @@ func TestARenamedColumnBreaksTheOldVersion(t *testing.T) {
 		}
 	}
 	storesuite.MustFind(t, simtest.Options{}, release("alter table orders rename column customer to buyer", "buyer"),
-		"finding 1: POST /order is not accepted\n…rename column customer to buyer … by the new version\n… by the old version, fails: 1054 …")
+		"finding 1: POST /order is not accepted\n…rename column customer to buyer …by the new version\n… by the old version, fails: 1054 …")
 	servicetest.Check(t, simtest.Options{}, release("alter table orders add buyer text", "customer"))
 }
