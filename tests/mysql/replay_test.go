@@ -14,7 +14,10 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/simmysql"
 )
 
-var plans = flag.Int("plans", 1000, "how many plans to replay")
+var (
+	plans     = flag.Int("plans", 1000, "how many plans to replay")
+	busyLoops = flag.Int("busy-loops", runtime.NumCPU(), "how many processes load the machine during the replays")
+)
 
 // The second pass has another server, another order and busy cores.
 func TestPlansReplayExactly(t *testing.T) {
@@ -42,7 +45,7 @@ func TestPlansReplayExactly(t *testing.T) {
 	expectCoverage(t, strings.Join(first, ""), isWaiting, "error 1213", "error 1205", "disconnected")
 
 	server = simmysql.Start(t, simmysql.Options{Schema: scriptSchema})
-	for range runtime.NumCPU() {
+	for range *busyLoops {
 		load := must(child.Start(exec.Command("sh", "-c", "while :; do :; done")))
 		defer load.Kill()
 	}

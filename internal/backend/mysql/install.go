@@ -72,7 +72,7 @@ func (i installation) command(program string, args ...string) *exec.Cmd {
 // flags trade durability for speed, and turn off background work that would race with statements.
 func (i installation) flags() []string {
 	flags := `--skip-log-bin --performance-schema=0 --event-scheduler=OFF --thread-cache-size=0
-		--max-connections=300 --table-open-cache-instances=1 --table-definition-cache=4000 --local-infile=0
+		--max-connections=300 --table-definition-cache=4000 --local-infile=0
 		--innodb-flush-log-at-trx-commit=0 --innodb-doublewrite=0 --innodb-use-native-aio=0 --innodb-flush-method=nosync
 		--innodb-purge-threads=1 --innodb-buffer-pool-load-at-startup=0 --innodb-adaptive-hash-index=0
 		--innodb-stats-auto-recalc=0 --innodb-stats-persistent-sample-pages=1000000 --innodb-spin-wait-delay=0

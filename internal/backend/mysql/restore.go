@@ -38,9 +38,9 @@ func (s *server) restore(want *image) error {
 		s.changes.isDynamic = true // nothing that is there can stay
 	}
 	if !s.changes.defines && !s.changes.isDynamic && !s.changes.setsGlobals && len(s.changes.written) == 0 {
-		return nil
+		return s.closeTables()
 	}
-	for _, step := range []func() error{s.releasePurge, s.restoreGlobals, s.refresh, s.restoreObjects, s.holdPurge} {
+	for _, step := range []func() error{s.releasePurge, s.restoreGlobals, s.refresh, s.restoreObjects, s.closeTables, s.holdPurge} {
 		if err := step(); err != nil {
 			return fmt.Errorf("MySQL: restore the initial data: %w", err)
 		}
@@ -160,31 +160,35 @@ func (s *server) refill(tables catalog) error {
 	if err := s.exec(inserts...); err != nil {
 		return err
 	}
-	return s.finishTables(tables)
+	return s.restoreCounters(tables)
 }
 
-// finishTables closes the tables, so that their next use reads the stored statistics again.
-func (s *server) finishTables(tables catalog) error {
-	if len(tables) == 0 {
-		return nil
-	}
-	var list []string
+func (s *server) restoreCounters(tables catalog) error {
 	for _, table := range tables {
-		list = append(list, table.sql())
 		if table.hasCounter && s.hasFastCounter(table) {
 			if err := s.setCounter(table, s.image.contents[table.key].counter); err != nil {
 				return err
 			}
 		}
 	}
+	return nil
+}
+
+// closeTables makes the next run read the stored statistics again. It includes the tables that were
+// only read: opening one updates the optimizer's estimates, and using a cached one does not.
+func (s *server) closeTables() error {
+	var list []string
+	for _, table := range s.image.catalog.tables() {
+		list = append(list, table.sql())
+	}
+	if len(list) == 0 {
+		return nil
+	}
 	return s.exec("flush tables " + strings.Join(list, ", "))
 }
 
 // createAll tries an object again after the others, since a view may need a later one.
 func (s *server) createAll(objects catalog) error {
-	if len(objects) == 0 {
-		return nil
-	}
 	for pending := objects; len(pending) > 0; {
 		var failed catalog
 		var first error
@@ -205,7 +209,7 @@ func (s *server) createAll(objects catalog) error {
 		}
 		pending = failed
 	}
-	return s.finishTables(objects.tables())
+	return s.restoreCounters(objects.tables())
 }
 
 func (s *server) create(o *object) error {
