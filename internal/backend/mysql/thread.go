@@ -22,7 +22,7 @@ type shared struct {
 	pid                 uint32 // set once the library is loaded
 	adopt, connectionID uint32 // the slot and the ID of the next connection
 	slotsUsed           uint32
-	wakes               uint32
+	_                   uint32 // the count of wakes
 	foreignWakes        uint32 // counts the waits that a thread without turns has ended
 	waitsReally         uint32 // is 1 between runs, when only such a thread can hold a lock
 
@@ -38,7 +38,7 @@ const detectorSlot, purgeSlot, firstConnectionSlot = 0, 1, 2
 type slot struct {
 	running uint32 // a futex
 	wait    wait
-	woken   uint32 // the value of shared.wakes when its wait was ended, or 0
+	woken   uint32 // the count of wakes when its wait was ended, or 0
 	closed  uint32 // its connection has ended
 	tid, _  uint32
 	due, _  int64 // when its wait times out, on the monotonic clock
