@@ -2,7 +2,6 @@ package mysql
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -78,8 +77,7 @@ func TestTheResultNamesWhatDoesNotReplay(t *testing.T) {
 		connect(db.DSN()).do("select /*+ MAX_EXECUTION_TIME(5000) */ 1; show processlist")
 		zone = connect(db.DSN()).ask("set time_zone = 'Mars'")
 	})
-	report.Journal = nil // it has the statements
-	mustContain(t, string(must(json.Marshal(report))), "MAX_EXECUTION_TIME runs on real time", "PROCESSLIST follows neither",
+	mustContain(t, fmt.Sprint(report.NotSimulated), "MAX_EXECUTION_TIME runs on real time", "PROCESSLIST follows neither",
 		"WAIT_TIMEOUT never", "never runs its event", "begin without what the setup has done")
 	expect(t, "the zone of the setup", zone, "error 1298")
 }
