@@ -132,7 +132,7 @@ func TestCodeThatTwoUsersRedeem(t *testing.T) {
 		class wrong without a fault: …
 		if POST /join(rival) comes between two calls of POST /join
 		harm POST /join is accepted twice
-		the rival is the same request with another name`)
+		the rival is the same request with another value for name`)
 	setFlag(t, "simtest.finding", twoSignUps)
 	mustContain(t, printed(t, only(faults.Stall), invitation(false, signUp)), "still there")
 	mustContain(t, printed(t, only(faults.Stall), invitation(true, signUp)), "0 findings")
@@ -326,4 +326,14 @@ func TestCacheInTheProcessThatKeepsAnOldValue(t *testing.T) {
 			}
 		}, "POST /text", "GET /text new")
 	}, "POST /text races with GET /text on the answer")
+}
+
+func TestHoldOutlastsASlowRival(t *testing.T) {
+	wantFindings(t, onlyRaces, oncePerName(func(db *redis.Client, _ *http.Request, _ string) error {
+		time.Sleep(4 * time.Second)
+		if !holds(db, "scard", "codes") {
+			return errRefused
+		}
+		return do(db, "del", "codes").Err()
+	}, signUp), twoSignUps)
 }

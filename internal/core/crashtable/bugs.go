@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
@@ -57,7 +58,7 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 	}
 	f.harm.IsUnrecorded = shape == outcome.Unrecorded
 	f.harm.IsRace = lead.Origin.Shape == outcome.Races
-	if f.harm.IsRace && !slices.Contains(f.harm.Subjects, lead.Origin.Effect) && shape != outcome.Races {
+	if f.harm.IsRace && !slices.Contains(f.harm.Subjects, lead.Origin.Effect) && shape != outcome.Races && run.ending.Outcome[lead.Of].Kind != outcome.AcceptedTwice {
 		f.harm.Subjects = []string{lead.Origin.Effect}
 		f.Diff = []string{"  but " + lead.Origin.Effect + " has the change of only one copy"}
 	}
@@ -164,8 +165,10 @@ func (t *Table) plainer(a, b outcome.Sighting, runs []example) int {
 	columns := len(t.Rows()[0])
 	rank := func(s outcome.Sighting) []int {
 		run := runs[s.Index]
+		// The hold of a call has a window, and a pause only a line.
+		pause := slices.IndexFunc(run.trial.Faults, func(f faults.Fault) bool { return f.Kind == faults.Pause })
 		return []int{
-			min(1, s.Others()), len(OwnOps(run.trial.Workload)), len(run.trial.Faults),
+			pause, min(1, s.Others()), len(OwnOps(run.trial.Workload)), len(run.trial.Faults),
 			run.cell % columns, -s.Extent(), run.cell,
 		}
 	}

@@ -41,6 +41,11 @@ type Ending struct {
 
 func (e Ending) fails() bool { return !e.Approved && !e.Known }
 
+func (e Ending) isTolerated() bool {
+	needsLine := func(d outcome.Difference) bool { return d.Tolerated == "" }
+	return e.Approved && e.verdict != nil && !slices.ContainsFunc(e.verdict.Outcome, needsLine)
+}
+
 // example is an outcome of one run, with the index of its cell.
 type example struct {
 	Harm
@@ -118,7 +123,8 @@ func (t *Table) endingNotes() []string {
 			notes = append(notes, "  "+e.Reproduce)
 		}
 	}
-	approved := t.linesOf("approved:", func(e Ending) bool { return e.Approved })
+	approved := t.linesOf("approved:", func(e Ending) bool { return e.Approved && !e.isTolerated() })
+	approved = append(approved, t.linesOf("no finding:", Ending.isTolerated)...)
 	return slices.Concat(t.Reference, notes, t.KnownBugs(), approved, t.Remarks)
 }
 

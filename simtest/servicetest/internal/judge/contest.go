@@ -98,6 +98,9 @@ func (c contest) secondSuccess(all outcome.Outcome) outcome.Outcome {
 	d.Source = held.Route
 	d = d.Because("one after the other, only one of the two is accepted")
 	for _, other := range all {
+		if len(other.Diff) == 0 && other.Kind != outcome.OtherAnswer {
+			d = d.Because(other.Line)
+		}
 		d.Diff = append(d.Diff, other.Diff...)
 	}
 	return outcome.Of(d)

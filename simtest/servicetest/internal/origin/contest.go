@@ -42,7 +42,7 @@ func (t *tracer) nameContest(it *item) {
 	if c.Rival != scene.AnotherUser && c.Rival != itself {
 		return
 	}
-	it.Sites = []string{siteOfCheck(c.Step)}
+
 	it.Coarse.Rival = itself
 	switch it.difference.Kind {
 	case outcome.AcceptedTwice:
@@ -50,6 +50,7 @@ func (t *tracer) nameContest(it *item) {
 	case outcome.Repeats:
 		it.Coarse = outcome.Origin{Shape: outcome.Duplicates, Step: c.Step, Effect: it.source()}
 	}
+	it.Sites = []string{it.Coarse.Name()}
 	if c.Rival == itself {
 		it.Origin = it.Coarse
 	}

@@ -17,15 +17,13 @@ func (h harm) sites() []string {
 	copied := slices.IndexFunc(h.run.Steps, func(s Step) bool { return s.Copies > 1 && !s.IsResent })
 	switch severity := h.severity(); {
 	case severity == outcome.WrongWithoutFault && copied >= 0 && h.hungStep() == "":
-		return append(keys, siteOfCheck(h.run.Steps[copied].Route))
+		// The name joins the same harm in a contest.
+		return append(keys, h.origin.Name(), fmt.Sprintln("two copies have passed one check", h.run.Steps[copied].Route))
 	case severity == outcome.Stuck && h.refusal() != nil && h.origin.Worker == "":
 		return append(keys, fmt.Sprintln("it is refused after an early write", h.step.Route))
 	}
 	return keys
 }
-
-// siteOfCheck joins all harm that follows if two requests of a route pass one check.
-func siteOfCheck(route string) string { return fmt.Sprintln("check", route) }
 
 func (h harm) sitesOfWrite() (keys []string) {
 	o, write := h.origin, h.items[0].write

@@ -147,6 +147,9 @@ func (t *Task) refine() {
 			if i == opaque {
 				w.Target = source
 				w.IsInferred = true
+				if state.HostOf(source) != "" { // no statement has made an outside call
+					w.Code = nil
+				}
 				t.Writes = append(t.Writes, w)
 			}
 		}

@@ -46,7 +46,7 @@ func (r Recipe) String() string {
 	case r.IsCopy():
 		return "its copy"
 	}
-	return "the same request with another " + strings.Join(r.Varied, " and ")
+	return "the same request with another value for " + strings.Join(r.Varied, " and ")
 }
 
 // Apply takes the records that exist before the step, which only a Sibling needs.

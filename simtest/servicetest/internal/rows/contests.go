@@ -78,12 +78,16 @@ func (c Contest) Entry() Entry {
 		c.addRival(&e)
 	}
 	e.References.AnyOf = scene.ID(e.Listed.Name)
-	e.MaxHold = c.workload.HoldFor(c.Rival.Lag)
+	e.MaxHold = c.hold()
 	e.Actions[slices.IndexFunc(e.Actions, scene.Action.IsRival)].Lead = e.MaxHold
-	if lease := c.longestLease(); lease > 0 {
-		e.Client.Patience = crashtable.Outlasting(lease, e.MaxHold)
-	}
+	e.Client.Patience = crashtable.Outlasting(c.longestLease(), e.MaxHold)
 	return e
+}
+
+// hold lasts until the rival has its answer, however slow its handler is.
+func (c Contest) hold() time.Duration {
+	handling := c.Rival.Answered().Time - c.Rival.Copies[0].Submitted.Time
+	return c.workload.HoldFor(c.Rival.Lag) + handling.Round(100*time.Millisecond)
 }
 
 // addRival ends the flow at the contest, since its assertions know of no other user.
@@ -111,6 +115,7 @@ func (c Contest) addRival(e *Entry) {
 func (c Contest) holds(b baseline, held, _ observed.Step) []crashtable.Span {
 	spans := b.ofRole(held.Role, b.held(held.Released(), held.Answered(), c.WithHandling, c.Rival.Lag))
 	for i := range spans {
+		spans[i].Hold = c.hold()
 		spans[i].Syncs = b.SyncsIn(held)
 		spans[i].OutlastsLeases = true
 	}

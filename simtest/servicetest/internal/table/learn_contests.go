@@ -25,7 +25,7 @@ func (l *learner) listContests(survey *observed.Observation) (entries []rows.Ent
 	if l.test.App.Flow == nil || l.usual() == nil {
 		return nil, nil
 	}
-	var likely, others []rows.Contest
+	var best, others []rows.Contest
 	var routes, alone []string
 	for _, step := range l.workload.Outline.Steps {
 		routes = append(routes, step.Route)
@@ -34,7 +34,7 @@ func (l *learner) listContests(survey *observed.Observation) (entries []rows.Ent
 			alone = append(alone, step.Name)
 			continue
 		}
-		likely = append(likely, rivals[0])
+		best = append(best, rivals[0])
 		others = append(others, rivals[1:]...)
 	}
 	for _, route := range slices.Sorted(maps.Keys(l.test.App.Rivals)) {
@@ -43,10 +43,10 @@ func (l *learner) listContests(survey *observed.Observation) (entries []rows.Ent
 		}
 	}
 	l.say(crashtable.ListAll("no rival is derived for these steps, but Service.Rivals can give one", alone)...)
-	for i, c := range slices.Concat(likely, l.copies(), others, l.neighbours()) {
+	for _, c := range slices.Concat(best, l.copies(), others, l.neighbours()) {
 		if c.HasHolds() {
 			e := l.addContest(c)
-			e.Listed.IsLikely = i < len(likely)
+			e.Listed.IsLikely = c.Recipe != nil && !c.Recipe.IsCopy() && c.Recipe.Kept == ""
 			entries = append(entries, e)
 		}
 	}
@@ -136,7 +136,7 @@ func (l *learner) learnContest(race *furtherRace, c rows.Contest) (err error) {
 	return err
 }
 
-const refusedRival = "not raced, since the application or a check of the test refuses the rival in place of the step"
+const refusedRival = "not raced, since the application or a check of the test refuses the rival in place of the step; Service.Rivals can give another"
 
 // maxNarrowed bounds the fields that are tried one by one.
 const maxNarrowed = 5
