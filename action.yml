@@ -46,7 +46,7 @@ runs:
           echo "version=$(go env GOVERSION)"
           echo "build=$(go env GOCACHE)"
           echo "modules=$(go env GOMODCACHE)"
-          echo "action=$(git hash-object --stdin < "$GITHUB_ACTION_PATH/cmd/simrun/version.go")"
+          echo "action=$(cd "$GITHUB_ACTION_PATH" && find . -name '*.go' | LC_ALL=C sort | xargs cat | git hash-object --stdin)"
         } >> "$GITHUB_OUTPUT"
     - uses: actions/cache@v4
       with:

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/shipped"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
@@ -69,6 +70,8 @@ type application struct {
 	path, root string
 	// programs has the main packages that the go command can load.
 	programs []string
+	// settings has the GODEBUG defaults of each program.
+	settings [][]string
 	// replacements has the module itself, its workspace and its directives. Of two for one module,
 	// the first holds.
 	replacements                         []replacement
@@ -101,10 +104,12 @@ func readApplication(ctx context.Context, root string) (*application, error) {
 		return nil, err
 	}
 	a.addModule(file, root)
-	const format = `-f={{if and (eq .Name "main") .GoFiles (not .Incomplete)}}{{.ImportPath}} {{.Deps}}{{end}}`
+	const format = `-f={{if and (eq .Name "main") .GoFiles (not .Incomplete)}}{{.ImportPath}} {{.DefaultGODEBUG}} {{.Deps}}{{end}}`
 	listed, err := goIn(ctx, root, "list", "-e", format, "./...")
 	for line := range strings.Lines(listed) {
-		program, imports, _ := strings.Cut(line, " ")
+		program, rest, _ := strings.Cut(line, " ")
+		settings, imports, _ := strings.Cut(rest, " ")
+		a.settings = append(a.settings, shipped.Settings(settings))
 		a.programs = append(a.programs, program)
 		a.usesMongoDB = a.usesMongoDB || strings.Contains(imports, "go.mongodb.org/")
 		a.usesMattn = a.usesMattn || slices.Contains(strings.Fields(strings.Trim(imports, "[]\n")), mattn)
@@ -119,7 +124,7 @@ func (a *application) addModule(file modFile, root string) {
 
 func (a *application) addWorkspace(ctx context.Context) error {
 	path, err := goIn(ctx, a.root, "env", "GOWORK")
-	if err != nil || path == "" {
+	if err != nil || path == "" || path == "off" {
 		return err
 	}
 	work, err := readFile(ctx, "work", path)

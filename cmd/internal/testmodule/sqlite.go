@@ -52,17 +52,15 @@ var sqliteOptions = map[string]string{
 	"secure_delete_fast": "secure_delete = fast",
 }
 
-// replaceSQLite leaves the real driver in place if it has to, and then says why.
-func (m module) replaceSQLite(ctx context.Context) error {
-	if !m.usesMattn {
-		return nil
-	}
+// replaceSQLite leaves the real driver in place if it has to, and then says why. It also holds the
+// versions, so that SQLite is compiled only once.
+func (m module) replaceSQLite(ctx context.Context) (ok bool) {
 	if err := m.atomically(ctx, m.addStandIn); err != nil {
 		fmt.Fprintf(m.out, "%s gets no stand-in, so its statements and files get no faults: %v\n", mattn, err)
-		return ctx.Err()
+		return false
 	}
 	fmt.Fprintf(m.out, "The tests build %s with SQLite in pure Go, in place of its C code. Commit the folder %s too.\n", mattn, shipped.StandInFolder)
-	return nil
+	return true
 }
 
 func (m module) addStandIn(ctx context.Context) error {
@@ -87,8 +85,10 @@ func (m module) addStandIn(ctx context.Context) error {
 	if err := m.replace(ctx, []replacement{{version{Path: mattn}, version{Path: "./" + folder}}}); err != nil {
 		return err
 	}
-	_, err = goIn(ctx, m.folder, "build", mattn) // another version may call further C functions
-	return err
+	if err := m.holdVersions(ctx, mattn); err != nil {
+		return err
+	}
+	return m.build(ctx, []string{mattn}) // another version may call further C functions
 }
 
 // writeStandIn takes the folder of the real driver.

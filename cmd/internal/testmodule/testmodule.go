@@ -16,8 +16,6 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
-
-	"github.com/fencepost-sim/fencepost/internal/core/shipped"
 )
 
 const (
@@ -28,7 +26,7 @@ const (
 	mark = " // as shipped"
 )
 
-var marked = regexp.MustCompile(`(?m)^.*=>.*` + mark + `\r?\n`)
+var marked = regexp.MustCompile(`(?m)^.*=.*` + mark + `\r?\n`)
 
 const firstTest = `package simulation
 
@@ -45,31 +43,41 @@ func TestMain(m *testing.M) { simtest.Main(m) }
 
 type module struct {
 	*application
-	folder string
-	out    io.Writer
+	folder             string
+	out                io.Writer
+	isWithoutWorkspace bool
 }
 
-// Write creates the test module of the application in a folder, or brings it up to date. After an
-// error, its files are as they were. It changes GOWORK for this process.
+// Write creates the test module of the application in a folder, or brings it up to date. An
+// update that fails leaves its files as they were. Write changes GOWORK for this process.
 func Write(ctx context.Context, folder string, out io.Writer) error {
-	if os.Getenv("GOWORK") == "off" { // that is meant for the test module
-		os.Unsetenv("GOWORK")
-	}
+
 	root, err := findRoot(ctx, folder)
 	if err != nil {
 		return err
 	}
+	_, err = os.Stat(filepath.Join(root, Folder, "go.mod"))
+	isNew := err != nil
+	if os.Getenv("GOWORK") == "off" && !isNew && !ignoresWorkspace(root) { // that is meant for the test module
+		os.Unsetenv("GOWORK")
+	}
+	isWithoutWorkspace := os.Getenv("GOWORK") == "off"
 	app, err := readApplication(ctx, root)
 	if err != nil {
 		return err
 	}
 	os.Setenv("GOWORK", "off")
-	m := module{app, filepath.Join(root, Folder), out}
+	m := module{app, filepath.Join(root, Folder), out, isWithoutWorkspace}
 	if err := m.checkFolder(); err != nil {
 		return err
 	}
-	if err := m.atomically(ctx, m.update); err != nil {
-		return err
+	if isNew {
+		err = m.update(ctx)
+	} else {
+		err = m.atomically(ctx, m.update)
+	}
+	if err != nil {
+		return fmt.Errorf("%w\nIn %s, edit go.mod until \"GOWORK=off go mod tidy\" succeeds, and then run this command again. It keeps your edits", err, m.folder)
 	}
 	fmt.Fprintf(out, "%s is ready. Run your tests there with: go tool simtest\n", m.folder)
 	if len(app.programs) == 0 {
@@ -79,6 +87,14 @@ func Write(ctx context.Context, folder string, out io.Writer) error {
 		fmt.Fprintln(out, "Set GOWORK=off there, since the module is no part of your workspace.")
 	}
 	return nil
+}
+
+// withoutWorkspace is in a go.mod that was created with GOWORK=off.
+const withoutWorkspace = "// Created with GOWORK=off.\n"
+
+func ignoresWorkspace(root string) bool {
+	text, _ := os.ReadFile(filepath.Join(root, Folder, "go.mod")) // the update reports an error
+	return strings.Contains(string(text), strings.TrimSpace(withoutWorkspace))
 }
 
 func (m module) file(name string) string { return filepath.Join(m.folder, name) }
@@ -121,12 +137,15 @@ func (m module) update(ctx context.Context) error {
 	text, err := os.ReadFile(m.file("go.mod"))
 	if errors.Is(err, fs.ErrNotExist) {
 		text = fmt.Appendf(nil, "module %s/%s\n\ngo 1.26.0\n\n%s\n", m.path, Folder, ownSource())
+		if m.isWithoutWorkspace {
+			text = append([]byte(withoutWorkspace), text...)
+		}
 		err = os.WriteFile(m.file("main_test.go"), []byte(firstTest), 0o666)
 	}
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(m.file("go.mod"), marked.ReplaceAll(text, nil), 0o666); err != nil {
+	if err := os.WriteFile(m.file("go.mod"), m.withSettings(marked.ReplaceAll(text, nil)), 0o666); err != nil {
 		return err
 	}
 	if err := m.setTools(ctx); err != nil {
@@ -135,13 +154,13 @@ func (m module) update(ctx context.Context) error {
 	if err := m.replace(ctx, m.replacements); err != nil {
 		return err
 	}
-	if err := m.replaceSQLite(ctx); err != nil {
-		return err
+	if m.usesMattn && m.replaceSQLite(ctx) {
+		return nil
 	}
 	return m.holdVersions(ctx)
 }
 
-// ownSource returns the directive that selects the Fencepost from which this command was built.
+// ownSource returns the directives that select the Fencepost from which this command was built.
 func ownSource() string {
 	if info, known := debug.ReadBuildInfo(); known && info.Main.Sum != "" {
 		return "require " + fencepost + " " + info.Main.Version
@@ -150,7 +169,11 @@ func ownSource() string {
 	if !filepath.IsAbs(file) { // with -trimpath, go mod tidy takes the latest version
 		return ""
 	}
-	return fmt.Sprintf("replace %s => %q", fencepost, filepath.ToSlash(filepath.Join(file, "../../../..")))
+	var lines string
+	for _, nested := range []string{"", "/simtest/simkafka", "/simtest/simsmtp"} {
+		lines += fmt.Sprintf("replace %s => %q\n", fencepost+nested, filepath.ToSlash(filepath.Join(file, "../../../..", nested)))
+	}
+	return lines
 }
 
 // setTools lists the programs, so that go mod tidy keeps their dependencies.
@@ -197,61 +220,5 @@ func (m module) replace(ctx context.Context, all []replacement) error {
 	if err := os.WriteFile(m.file("go.mod"), text, 0o666); err != nil {
 		return err
 	}
-	_, err = goIn(ctx, m.folder, "mod", "tidy")
-	return err
-}
-
-// holdVersions takes back what Go has raised, and names what must stay raised.
-func (m module) holdVersions(ctx context.Context) error {
-	raised, err := shipped.Compare(m.folder, m.programs)
-	if err != nil || len(raised) == 0 {
-		return err
-	}
-	fmt.Fprintf(m.out, "Go would raise %d of your dependencies. Compiling with your versions, which can take minutes:\n", len(raised))
-	for _, d := range raised {
-		fmt.Fprintln(m.out, " ", d.Path, d.Shipped)
-	}
-	m.hold(ctx, raised)
-	left, err := shipped.Compare(m.folder, m.programs)
-	fmt.Fprintf(m.out, "%d of them are now built as you ship them.\n", max(0, len(raised)-len(left)))
-	for _, d := range left {
-		fmt.Fprintln(m.out, "built in another version than the application ships:", d)
-	}
-	return errors.Join(err, ctx.Err())
-}
-
-// hold bisects the dependencies, since one that cannot be held should not cost the others.
-func (m module) hold(ctx context.Context, raised []shipped.Difference) {
-	var held []replacement
-	for _, d := range raised {
-		held = append(held, replacement{version{Path: d.Path}, version{d.Path, d.Shipped}})
-	}
-	err := m.atomically(ctx, func(ctx context.Context) error {
-		if err := m.replace(ctx, held); err != nil {
-			return err
-		}
-		return m.build(ctx)
-	})
-	if half := len(raised) / 2; err != nil && half > 0 {
-		m.hold(ctx, raised[:half])
-		m.hold(ctx, raised[half:])
-	}
-}
-
-// build compiles the tests and the programs. As go tool simtest does, it leaves out the engine and
-// its dependencies if it can.
-func (m module) build(ctx context.Context) error {
-	tags, err := goIn(ctx, m.folder, "list", "-f={{range context.BuildTags}}{{.}},{{end}}", "unsafe") // those of GOFLAGS
-	if err != nil {
-		return err
-	}
-	list := []string{"list", "-export"}
-	if !m.usesMongoDB {
-		list = append(list, "-tags="+tags+"fencepost_core")
-	}
-	if _, err := goIn(ctx, m.folder, slices.Concat(list, []string{"-test", "./..."})...); err != nil {
-		return err
-	}
-	_, err = goIn(ctx, m.folder, slices.Concat(list, m.programs)...)
-	return err
+	return m.tidy(ctx)
 }

@@ -20,6 +20,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
 const (
@@ -55,7 +57,6 @@ type build struct {
 	env       []string
 	files     map[string]string // of the overlay: contents by path
 	fallback  string
-	isCold    bool     // the standard library has to be compiled, and the user was told so
 	inputs    []string // folders and files of linked programs
 	replaced  []string // edits of go.mod, for the downloaded modules that the overlay changes
 	revisions []*oldVersion
@@ -76,10 +77,37 @@ func Test(ctx context.Context, arguments []string, progress io.Writer) (*exec.Cm
 	if err := b.addOverlay(allPackages, progress); err != nil {
 		return nil, err
 	}
+	defer tellProgress(printingTo(progress))()
 	if packages := packagesOf(arguments); b.needsOnlyCore(ctx, packages) && b.compilesWithCore(ctx, packages) {
 		b.flags = append(b.flags, b.coreFlag())
+	} else { // go test would compile in silence; it reports any error
+		_ = b.listBuild(ctx, packages, "-test", "-export", "-f={{.Export}}").Run()
 	}
 	return b.test(ctx, arguments), nil
+}
+
+// Precompile compiles the tests of the module in the current folder, and some further packages, in
+// the way that Test does. Go's cache then has that work for the first test.
+func Precompile(ctx context.Context, packages []string, onlyCore bool, progress io.Writer) error {
+	b, err := newBuild(nil)
+	if err == nil && b.otherRelease() == "" { // our overlay would not fit another
+		err = b.addOverlay(allPackages, progress)
+	}
+	if err != nil {
+		return err
+	}
+	if onlyCore {
+		b.flags = append(b.flags, b.coreFlag())
+	}
+	defer tellProgress(printingTo(progress))()
+	out, err := b.listBuild(ctx, []string{"./..."}, "-test", "-export", "-f={{/**/}}").CombinedOutput()
+	if err == nil && len(packages) > 0 {
+		out, err = b.listBuild(ctx, packages, "-export", "-f={{/**/}}").CombinedOutput()
+	}
+	if err != nil {
+		return fmt.Errorf("compiling: %w\n%s", err, redact.Text(string(out)))
+	}
+	return nil
 }
 
 // Compile returns the command "go test -c" for a caller with an overlay of its own. Go takes only
@@ -157,8 +185,7 @@ func (b *build) addOverlay(tested string, progress io.Writer) error {
 		b.flags = append(b.flags, "-gcflags=all=-dwarf=false") // a tenth of the compiler's time
 	}
 	b.flags = append(b.flags, "-overlay="+file)
-	b.isCold = err == nil && b.fallback == "" && b.compilesStd()
-	if b.isCold {
+	if err == nil && b.fallback == "" && b.compilesStd() {
 		notice := fmt.Sprintf("fencepost: compiling the standard library of %s with the deterministic runtime, "+
 			"and then your tests. The first build can take a few minutes; Go caches it.\n", b.GOVERSION)
 		notice += b.flagRemarks()

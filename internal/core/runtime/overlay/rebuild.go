@@ -75,29 +75,6 @@ func compile(command func(context.Context) *exec.Cmd) error {
 	return nil
 }
 
-// tellProgress shows that a first build is still at work, until stop is called.
-func (b *build) tellProgress() (stop func()) {
-	const interval = 10 * time.Second
-	if !b.isCold {
-		return func() {}
-	}
-	began := time.Now()
-	ticker := time.NewTicker(interval)
-	done := make(chan struct{})
-	go func() {
-		defer ticker.Stop()
-		for {
-			select {
-			case <-done:
-				return
-			case <-ticker.C:
-				tellUser(fmt.Sprintf("fencepost: still compiling, after %v\n", time.Since(began).Round(time.Second)))
-			}
-		}
-	}()
-	return func() { close(done) }
-}
-
 func rebuildAndRun() (status int, err error) {
 	info, known := debug.ReadBuildInfo()
 	if !known {
@@ -125,7 +102,7 @@ func rebuildAndRun() (status int, err error) {
 	if name := strings.TrimSuffix(info.Path, ".test"); name != "command-line-arguments" && name != "" {
 		flags = append(flags, name)
 	}
-	stopTelling := b.tellProgress()
+	stopTelling := tellProgress(tellUser)
 	attempts := [][]string{flags}
 	if b.needsOnlyCore(context.Background(), packagesOf(flags)) {
 		attempts = [][]string{append(withoutFlag(flags, "tags"), b.coreFlag()), flags}

@@ -8,9 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"mime"
 	"net/http"
 	"net/http/httputil"
 	"slices"
+	"strings"
 	"sync"
 )
 
@@ -41,6 +43,9 @@ func (r *recording) RoundTrip(request *http.Request) (*http.Response, error) {
 		sent.Body = io.NopCloser(bytes.NewReader(body))
 	}
 	text := fmt.Sprintf("%s %s\n%s", request.Method, request.URL, body)
+	if _, parameters, _ := mime.ParseMediaType(request.Header.Get("Content-Type")); parameters["boundary"] != "" {
+		text = strings.ReplaceAll(text, "--"+parameters["boundary"], "--") // it is random
+	}
 	if r.network == nil {
 		return r.replay(text, request)
 	}

@@ -43,7 +43,7 @@ func (l *learner) learn(workload rows.Workload) error {
 	}
 	l.learned = learned{Library: judge.Library{Hangs: judge.Hangs{}}, workload: workload, copyRefusals: map[int]bool{}}
 	l.further = map[string]*furtherRace{}
-	l.unchecked.Versions = append(otherVersions(l.test.App), sqlite.Replaced()...)
+	l.unchecked.Versions = slices.Concat(otherVersions(l.test.App), otherSettings(l.test.App), sqlite.Replaced())
 	err := l.playReferences()
 	l.described = l.report
 	l.vacuous = l.withVersions(l.vacuous)

@@ -2,7 +2,9 @@ package table
 
 import (
 	"runtime/debug"
+	"slices"
 	"strings"
+	"sync"
 
 	"github.com/fencepost-sim/fencepost/internal/core/shipped"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
@@ -28,4 +30,36 @@ func otherVersions(app player.Application) []string {
 		return []string{"built in another version than the application ships: " + strings.Join(differences, ", ") + `; "go tool simtest module" tries to hold them`}
 	}
 	return nil
+}
+
+// shippedSettings has those of each program, since asking the go command takes long.
+var shippedSettings sync.Map
+
+// otherSettings returns a line if the test lacks some GODEBUG defaults of its programs.
+func otherSettings(app player.Application) []string {
+	var lacking []string
+	for _, program := range app.Programs {
+		if program.Package == "" {
+			continue
+		}
+		settings, known := shippedSettings.Load(program.Package)
+		if !known {
+			settings, _ = shipped.SettingsOf(program.Package) // otherVersions says if the go command fails
+			shippedSettings.Store(program.Package, settings)
+		}
+		lacking = append(lacking, settings.([]string)...)
+	}
+	lacking = slices.DeleteFunc(lacking, hasSetting)
+	if len(lacking) == 0 {
+		return nil
+	}
+	slices.Sort(lacking)
+	return []string{"not checked: the GODEBUG defaults that the application ships and the test lacks: " + strings.Join(slices.Compact(lacking), ",")}
+}
+
+func hasSetting(setting string) bool {
+	info, known := debug.ReadBuildInfo()
+	return known && slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool {
+		return s.Key == "DefaultGODEBUG" && slices.Contains(shipped.Settings(s.Value), setting)
+	})
 }

@@ -116,7 +116,7 @@ type SimProcess = struct {
 	TestRoots int
 	// IgnoresFailure, if set, reports whether a call that fails a test is to do nothing.
 	IgnoresFailure func() bool
-	// GlobalRand is the generator behind the functions of math/rand, on the realistic machine.
+	// GlobalRand is the generator behind the functions of math/rand.
 	GlobalRand unsafe.Pointer
 	// RunningTests says that M.Run has not returned. Timeout is that of go test, in nanoseconds.
 	RunningTests bool

@@ -15,7 +15,8 @@ import (
 type class int
 
 const (
-	// foreign variables are not rewritten: those of tests, tools and embedded files.
+	// foreign variables are not rewritten: those of tests and tools, and embedded files that the
+	// package never assigns to.
 	foreign class = iota
 	// constant variables never change, so all processes share them.
 	constant
@@ -63,14 +64,15 @@ func classify(s *source) *classifier {
 func (c *classifier) declare(f *file, pins map[string]bool) {
 	for _, declaration := range f.tree.Decls {
 		group, is := declaration.(*ast.GenDecl)
-		if !is || group.Tok != token.VAR || embeds(group.Doc) {
+		if !is || group.Tok != token.VAR {
 			continue
 		}
 		for _, spec := range group.Specs {
 			for _, name := range spec.(*ast.ValueSpec).Names {
 				v := c.info.Defs[name].(*types.Var)
+				isEmbedded := embedDirectives(group, spec.(*ast.ValueSpec)) != ""
 				switch {
-				case name.Name == "_", embeds(spec.(*ast.ValueSpec).Doc), c.only != nil && !slices.Contains(c.only, name.Name):
+				case name.Name == "_", isEmbedded && !c.written[v] && !c.addressed[v], c.only != nil && !slices.Contains(c.only, name.Name):
 					continue
 				case pins[name.Name] && !c.std:
 					c.classes[v] = pinned
@@ -268,12 +270,6 @@ func (c *classifier) isolated(v *types.Var) bool {
 func (s *source) fileAt(at token.Pos) *file {
 	owner := s.set.File(at)
 	return s.files[slices.IndexFunc(s.files, func(f *file) bool { return f.token == owner })]
-}
-
-func embeds(doc *ast.CommentGroup) bool {
-	return doc != nil && slices.ContainsFunc(doc.List, func(c *ast.Comment) bool {
-		return strings.HasPrefix(c.Text, "//go:embed")
-	})
 }
 
 var assemblySymbol = regexp.MustCompile(`·(\w+)`)

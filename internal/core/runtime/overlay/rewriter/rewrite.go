@@ -50,6 +50,9 @@ func rewritePackage(c *compilation) (arguments []string, err error) {
 }
 
 func (r *rewriter) rewriteDeclaration(f *file, declaration ast.Decl) {
+	if group, is := declaration.(*ast.GenDecl); is {
+		r.repeatEmbeddings(f, group)
+	}
 	function, is := declaration.(*ast.FuncDecl)
 	if !is {
 		// Go's own initialization never runs in a process, so initializers can stay static data.

@@ -6,9 +6,9 @@ import (
 	"unsafe"
 )
 
-// simGenerator returns the variable that Seed sets. Each run of a test has its own.
+// simGenerator returns the variable that Seed sets. Each process has its own.
 func simGenerator() *atomic.Pointer[Rand] {
-	if p := runtime.SimCurrent(); p != nil && p.Realistic {
+	if p := runtime.SimCurrent(); p != nil {
 		return (*atomic.Pointer[Rand])(unsafe.Pointer(&p.GlobalRand))
 	}
 	return &globalRandGenerator
