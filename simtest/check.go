@@ -49,6 +49,7 @@ func (s *worldSearch) runner() *runner.Runner {
 			return searched.budget.IsCutOff() || searched.options.watcher.hasInterrupted()
 		}
 		fresh.Passing = s.passing
+		fresh.Preparation = func() time.Duration { return s.report.searched.seen.learning }
 	}
 	r := &runner.Runner{
 		Search:       s,

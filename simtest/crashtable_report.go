@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/attribute"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
@@ -243,7 +244,9 @@ func tellFinding(found *crashtable.Finding, record *runner.Explained, isEarly bo
 	if found.Outcome == history.Late || isEarly {
 		text.WriteString(lateNote(failure))
 	}
-	if record.Violation.Property == noPanic {
+	// No restart helps a program that panics at once without any fault.
+	failsToStart := len(failure.Outcome.Plan.Faults) == 0 && record.Violation.Time < time.Second
+	if record.Violation.Property == noPanic && !failsToStart {
 		text.WriteString("note      If your program panics in order to be restarted, or to fail a request, set Options.AllowPanics.\n")
 	}
 	if isEarly {

@@ -143,7 +143,9 @@ func (s subject) learn(need *crashtable.NeedsUsual) error {
 		}
 		return result{}, ended
 	}
+	began := time.Now()
 	err := s.seen.usual.Learn(need, run, s.options.Lease, leases)
+	s.seen.learning = time.Since(began)
 	return cmp.Or(ended, err) // the subject may have added advice for an error of its own
 }
 

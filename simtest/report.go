@@ -59,6 +59,8 @@ type Report struct {
 	// runs. It is usually a loop that does not wait. Otherwise it names a process that has made
 	// calls without a pause because of a fault, if there is one.
 	Costly string `json:",omitempty"`
+	// spent is one more line of Costly, for an application.
+	spent string
 	// Warning describes nondeterminism, an address that a process could not reach, or a likely
 	// mistake in the test.
 	Warning string

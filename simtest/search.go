@@ -94,6 +94,9 @@ func (h *searcher) search(baseline *journal.Journal) error {
 	report.Runs, report.Stages, report.Tried, report.NotTried = report.Runs+h.Runs, h.Stages, h.Tried, h.notTried()
 	report.shortened = h.room.Note()
 	report.Costly = h.spins.Worst()
+	if h.table != nil && h.table.Spent != nil {
+		report.spent = h.table.Spent()
+	}
 	report.InWorkload = h.Covered.Faults
 	report.CallSitesHit, report.CallSites = h.Covered.CallSites()
 	if err := cmp.Or(h.Err, h.checkReached()); err != nil {

@@ -148,6 +148,7 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 		report.NotSimulated = s.seen.limits.List()
 		report.discountStorage(options)
 		report.Costly = cmp.Or(s.seen.profile.Costliest(options.Budget, supervisionTick), report.Costly)
+		report.Costly = strings.TrimSpace(report.Costly + "\n" + report.spent)
 		s.seen.sdk.addTo(report, options)
 		report.Excused = s.seen.excused.counts()
 		report.Warning = strings.TrimSpace(unreached + "\n" + report.Warning)

@@ -92,3 +92,109 @@ func TestNothingIsLostAfterAnError(t *testing.T) {
 		}
 	}
 }
+
+const shippedProgram = `//go:debug x509negativeserial=1
+package main
+
+import (
+	_ "embed"
+	"math/rand"
+	"net/http"
+)
+
+//go:embed table.txt
+var packed []byte
+
+func main() {
+	rand.Seed(42)
+	if rand.Int() != rand.New(rand.NewSource(42)).Int() || string(packed) != "abc" {
+		panic("not as shipped")
+	}
+	packed[0] = 'x'
+	packed = nil
+	http.ListenAndServe(":80", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+}
+`
+
+const testOfShipped = `package simulation
+
+import (
+	"testing"
+	"time"
+
+	"` + fencepost + `/simtest"
+	"` + fencepost + `/simtest/servicetest"
+)
+
+func TestDice(t *testing.T) {
+	servicetest.Check(t, simtest.Options{Quick: true}, func(*simtest.World) servicetest.Service {
+		return servicetest.Service{
+			Programs: map[string]simtest.Program{"api": {Package: "example.com/dice"}},
+			Requests: []servicetest.Request{servicetest.Post("http://api/roll", "")},
+			Recovery: 6 * time.Second,
+		}
+	})
+}
+`
+
+func TestProgramRunsAsItShips(t *testing.T) {
+	root := withFiles(t, map[string]string{"go.mod": "module example.com/dice\n\ngo 1.22\n", "main.go": shippedProgram, "table.txt": "abc"})
+	own := filepath.Join(root, Folder)
+	for range 2 {
+		if err := Write(t.Context(), root, io.Discard); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if text := mustGo(t, own, "mod", "edit", "-print"); strings.Count(text, "godebug") != 1 || !strings.Contains(text, "simsmtp =>") {
+		t.Error(text)
+	}
+	if err := os.WriteFile(filepath.Join(own, "dice_test.go"), []byte(testOfShipped), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	if out := mustGo(t, own, "tool", "simtest", "-v"); !strings.Contains(out, "the test lacks: "+shipped.AsyncTimers+"\n") {
+		t.Error(out)
+	}
+}
+
+func TestEditedVendorFolderIsNamedAndPrivateWorkspaceIsLeftOut(t *testing.T) {
+	const uuid = "github.com/google/uuid"
+	root := withFiles(t, map[string]string{
+		"go.mod":  "module example.com/shop\n\ngo 1.26\n\nrequire " + uuid + " v1.6.0\n",
+		"main.go": "package main\n\nimport _ \"" + uuid + "\"\n\nfunc main() {}\n",
+		"go.work": "go 1.26\n\nuse .\nuse ./private\n", "private/go.mod": "module private\n",
+	})
+	t.Setenv("GOWORK", "off")
+	mustGo(t, root, "mod", "tidy")
+	mustGo(t, root, "mod", "vendor")
+	for _, isEdited := range []bool{false, true} {
+		var out strings.Builder
+		if err := Write(t.Context(), root, &out); err != nil || strings.Contains(out.String(), shipped.Patched) != isEdited {
+			t.Error(err, &out)
+		}
+		if text := mustGo(t, filepath.Join(root, Folder), "mod", "edit", "-print"); strings.Contains(text, "../private") {
+			t.Error(text)
+		}
+		if err := os.WriteFile(filepath.Join(root, "vendor", uuid, "doc.go"), []byte("package uuid\n"), 0o666); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestVersionsOfAWorkspaceAreSelectedOverAllItsModules(t *testing.T) {
+	const uuid = "github.com/google/uuid"
+	root := withFiles(t, map[string]string{
+		"go.work":      "go 1.24\n\nuse ./shop\nuse ./tax\n",
+		"shop/go.mod":  "module example.com/shop\n\ngo 1.24\n",
+		"shop/main.go": "package main\n\nimport _ \"example.com/tax\"\n\nfunc main() {}\n",
+		"tax/go.mod":   "module example.com/tax\n\ngo 1.24\n\nrequire " + uuid + " v1.5.0\n",
+		"tax/tax.go":   "package tax\n\nimport _ \"" + uuid + "\"\n",
+	})
+	mustGo(t, filepath.Join(root, "tax"), "mod", "tidy")
+	var out strings.Builder
+	if err := Write(t.Context(), filepath.Join(root, "shop"), &out); err != nil || strings.Contains(out.String(), "another version") {
+		t.Fatal(err, &out)
+	}
+	if built := mustGo(t, filepath.Join(root, "shop", Folder), "list", "-f={{.Dir}}", uuid); !strings.HasSuffix(built, "v1.5.0") {
+		t.Error(built)
+	}
+}

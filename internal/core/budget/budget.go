@@ -125,6 +125,11 @@ func (b *Budget) MayExplain() bool {
 	return b.cutOff.IsZero() || time.Until(b.TestEnds) > b.TestEnds.Sub(b.cutOff)/2
 }
 
+// Fits reports whether some work would end in time for the report to be printed.
+func (b *Budget) Fits(work time.Duration) bool {
+	return b.TestEnds.IsZero() || time.Until(b.TestEnds) > work+time.Second
+}
+
 // Left is the part of the budget that the search has not used.
 func (b *Budget) Left() time.Duration {
 	b.mutex.Lock()

@@ -115,9 +115,9 @@ func (t *Filler) announcing(trial Trial, failures []finding.Failure) func() bool
 }
 
 // AnnounceIfCutOff prints a table at once, since what the test logs is lost if it times out after
-// all.
+// all. An application has named its first findings already, which its table would bury.
 func (t *Filler) AnnounceIfCutOff() {
-	if t.Table != nil && (t.Failed || t.TimedOut) && t.Budget.IsCutOff() {
+	if t.Table != nil && !t.Table.IsOfApplication() && (t.Failed || t.TimedOut) && t.Budget.IsCutOff() {
 		t.Print("-timeout is near, so here is the " + t.Table.String())
 	}
 }

@@ -27,7 +27,7 @@ func (t *Table) Trace(failures []finding.Failure, time *budget.Budget) (told []f
 		all[i].findFailure(failures)
 		switch {
 		case all[i].failure == nil:
-		case time.MayExplain():
+		case time.MayExplain(), i < maxBlocks && all[i].example != nil && time.Fits(costOfWindow*all[i].failure.Outcome.Took):
 			t.trace(&finder, &all[i])
 		default:
 			all[i].Note = "The test came close to -timeout, so it was not replayed."
@@ -53,6 +53,9 @@ func (t *Table) Trace(failures []finding.Failure, time *budget.Budget) (told []f
 	}
 	return told
 }
+
+// costOfWindow is that of two traced runs, in plain runs and with a margin.
+const costOfWindow = 4
 
 const doesNotReplay = "It does not replay: a second run of its plan has ended otherwise. Runs may share a package variable."
 

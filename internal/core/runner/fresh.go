@@ -36,6 +36,9 @@ type Fresh struct {
 	Limit func(runs int) time.Duration
 	// OutOfTime, if set, can call the replays off. It is called after the search.
 	OutOfTime func() bool
+	// Preparation, if set, returns the real time that a fresh process needs before its first
+	// replay. It is called after the search.
+	Preparation func() time.Duration
 	// Passing returns the subject and the passing runs of the search. It returns no samples if they
 	// are not worth checking.
 	Passing func() (Replayable, *Samples)
@@ -188,6 +191,23 @@ func (r *freshRequest) agreement(index int, replay replayedRun) int {
 	default:
 		return commonTurns(r.turns[index], replay.Turns)
 	}
+}
+
+// affordable returns the first records, as far as their replays add only a tenth to the time of a
+// search whose subject needs preparation.
+func (f *Fresh) affordable(records []*Explained, searching time.Duration) []*Explained {
+	const unnoticed = 3 * time.Second
+	if f.Preparation == nil || f.Preparation() == 0 {
+		return records
+	}
+	left := max(unnoticed, searching/10) - f.Preparation()
+	for i, r := range records {
+		left -= 2 * r.Failure.Outcome.Took // once in each process
+		if left < 0 {
+			return records[:i]
+		}
+	}
+	return records
 }
 
 // checkFailures gives each record its verdict if the test runs alone. Otherwise it prints the

@@ -13,11 +13,13 @@ package runner
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
@@ -116,7 +118,7 @@ func (r *Runner) Run() (Result, error) {
 	for _, f := range r.shrink(failures) {
 		result.Records = append(result.Records, Explain(f))
 	}
-	r.replay(&result)
+	r.replay(&result, time.Since(began))
 	r.keep(result.Records)
 	result.Searching = time.Since(began)
 	return result, nil
@@ -127,7 +129,7 @@ func (r *Runner) counts(f *finding.Failure) bool {
 }
 
 // replay checks the failures that count in a fresh process, or else a sample of the passing runs.
-func (r *Runner) replay(result *Result) {
+func (r *Runner) replay(result *Result, searching time.Duration) {
 	if r.Fresh == nil || r.Given {
 		return
 	}
@@ -145,7 +147,13 @@ func (r *Runner) replay(result *Result) {
 			records = append(records, &result.Records[i])
 		}
 	}
-	result.NotReplayed = r.Fresh.checkFailures(records)
+	mayOmit := r.Keep == nil && worker.ReplaysFailures() && !worker.ReplaysPasses()
+	if some := r.Fresh.affordable(records, searching); mayOmit && len(some) < len(records) {
+		const format = "to save time, %d of %d failures are not replayed in a fresh process; FENCEPOST_FRESH_REPLAY=all replays them"
+		result.NotReplayed = fmt.Errorf(format, len(records)-len(some), len(records))
+		records = some
+	}
+	result.NotReplayed = errors.Join(result.NotReplayed, r.Fresh.checkFailures(records))
 }
 
 func (r *Runner) keep(records []Explained) {

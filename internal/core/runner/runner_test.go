@@ -250,3 +250,13 @@ func TestFailuresShareOneBudgetForShrinking(t *testing.T) {
 		t.Errorf("the budgets are %v", budgets)
 	}
 }
+
+func TestReplaysThatNeedPreparationGetATenthOfTheTime(t *testing.T) {
+	record := &Explained{Failure: &finding.Failure{Outcome: &finding.Outcome{Took: time.Second}}}
+	for preparation, want := range map[time.Duration]int{0: 9, 5 * time.Second: 2, 9 * time.Second: 0} {
+		fresh := Fresh{Preparation: func() time.Duration { return preparation }}
+		if got := len(fresh.affordable(slices.Repeat([]*Explained{record}, 9), 100*time.Second)); got != want {
+			t.Errorf("after %v: got %d, want %d", preparation, got, want)
+		}
+	}
+}

@@ -74,6 +74,9 @@ func (x *Searcher) permitted(all []faults.Fault, s Site) []faults.Fault {
 // Ineffective lists the faults of a plan that reached their injection point but cannot act there,
 // each with the reason. unreached is what remains of the pending faults.
 func Ineffective(j *journal.Journal, pending []faults.Fault) (reasons []string, unreached []faults.Fault) {
+	if len(pending)+len(Injected(j)) == 0 { // listing the sites is costly
+		return nil, nil
+	}
 	sites, setting := Sites(j), &injection.Setting{}
 	setting.Observe(sites)
 	check := func(fault faults.Fault, s Site) (acts bool) {

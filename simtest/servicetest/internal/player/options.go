@@ -30,7 +30,20 @@ type Options struct {
 	// IsNewError reports whether the references lack one of Observation.PartialErrors. It is nil in
 	// a reference.
 	IsNewError func(string) bool
+	// Lap, if set, is called at the end of each phase.
+	Lap func(Phase)
 }
+
+// Phase is a part of a run.
+type Phase int
+
+// The phases in their order, and their number.
+const (
+	Starting Phase = iota
+	Working
+	Settling
+	Phases
+)
 
 // Records asks for the costly parts of an observation, by the names of their fields.
 type Records struct{ Before, Between, Calls, Lines, Syncs, Bypassed bool }

@@ -39,6 +39,7 @@ type Player struct {
 	// seen has the parts of the observation that are noted on the way.
 	seen   observed.Observation
 	isDone bool
+	phase  Phase
 }
 
 // Play adds the processes of an application to a world, which then plays the scene.
@@ -151,6 +152,7 @@ func (p *Player) Step(now crashtable.Moment) (done bool) {
 			p.end(p.observe())
 		}
 	case p.workload.advance(now):
+		p.enter(Settling)
 		p.options.Until.await(p, now)
 	}
 	if p.isWaiting() {
@@ -166,8 +168,16 @@ func (p *Player) end(o *observed.Observation) {
 	if p.race.goOn(o) {
 		return
 	}
+	p.enter(Phases)
 	p.isDone = true
 	p.options.Done(o)
+}
+
+func (p *Player) enter(next Phase) {
+	if next != p.phase && p.options.Lap != nil {
+		p.options.Lap(p.phase)
+	}
+	p.phase = next
 }
 
 func (p *Player) hasStarted(now time.Duration) bool {

@@ -69,6 +69,7 @@ func (w *workload) nextTurn() time.Duration {
 
 func (w *workload) begin(now crashtable.Moment) {
 	p := w.player
+	p.enter(Working)
 	p.seen.Begun = now
 	p.flow.heard = now.Time
 	if p.options.Records.Before {

@@ -46,6 +46,7 @@ type Table struct {
 	learned
 	// probe is the run without faults that is under way, or nil.
 	probe *probe
+	spent spent
 }
 
 // learned is what the runs without faults have shown.
@@ -185,6 +186,7 @@ func (t *Table) subject(test Test, workload rows.Workload) crashtable.Subject {
 		return (&learner{Table: t, test: test, play: play}).prepare(scene)
 	}
 	s.SceneOf = t.sceneOf
+	s.Spent = func() string { return t.spent.describe(t.saved != nil) }
 	s.Reference = t.Report()
 	s.Unchecked = t.described.unchecked
 	s.Differing = t.differing
