@@ -1,8 +1,8 @@
 package testmodule
 
 import (
-	"bytes"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -17,7 +17,7 @@ func (m module) withSettings(goMod []byte) []byte {
 		key, _, _ := strings.Cut(setting, "=")
 		lacksIt := func(settings []string) bool { return !slices.Contains(settings, setting) }
 		switch {
-		case bytes.Contains(goMod, []byte(key+"=")): // the user has decided
+		case regexp.MustCompile(`(?m)^\s*(godebug\s+)?` + regexp.QuoteMeta(key) + `=`).Match(goMod): // the user has decided
 		case setting == shipped.AsyncTimers:
 			fmt.Fprintf(m.out, "The tests run without GODEBUG=%s, which virtual time does not support.\n", setting)
 		case slices.ContainsFunc(m.settings, lacksIt):

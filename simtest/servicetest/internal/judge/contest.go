@@ -84,6 +84,7 @@ func (r *Reference) turnsSecondAway() bool {
 	stores := func(c observed.Call) bool {
 		return c.IsDurable && second.Released().Event < c.Event && c.Event < second.Answered().Event
 	}
+	// Two successes differ in their tokens and names, but seldom in their length.
 	isToldOtherwise := first.Reply.Status != second.Reply.Status || len(observed.ContentOf(first.Reply)) != len(observed.ContentOf(second.Reply))
 	return isToldOtherwise && !slices.ContainsFunc(r.Plain.Calls, stores)
 }
