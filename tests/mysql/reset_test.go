@@ -31,6 +31,8 @@ insert into kinds (f, d, m, b, v, s, l, j, e, ts, tm, y, p, z, hidden) values (1
 	x'00ff27', 'it''s \\ 😀', 'é', '{"a": "\\"b"}', '1', now(6), '-100:00:01', 2001, point(1, 2), 7, 8);
 insert into kinds () values ();
 create table ` + "`odd-name`" + ` (id int auto_increment primary key, s text, fulltext (s));
+create table collated (inherited varchar(9) not null, e enum('a b'), same text collate utf8mb4_unicode_ci,
+	different text collate utf8mb4_bin, last text) collate utf8mb4_unicode_ci;
 create table legacy (id int auto_increment primary key) engine MyISAM;
 create table parts (id int auto_increment primary key) partition by hash (id) partitions 2;
 create database other; create table other.parent (n int);

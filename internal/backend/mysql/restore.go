@@ -217,7 +217,7 @@ func (s *server) create(o *object) error {
 		return s.exec(o.create)
 	}
 	content := s.image.contents[o.key]
-	create := o.create
+	create := o.createSQL()
 	if content.counter > 1 {
 		create = strings.Replace(create, "\n)", fmt.Sprint("\n) AUTO_INCREMENT=", content.counter), 1)
 	}

@@ -65,6 +65,26 @@ func firstName(line string) string {
 	return strings.ReplaceAll(line[start+1:start+quotedSize(line[start:])-1], "``", "`")
 }
 
+var tableCollation = regexp.MustCompile(`\n\).*? COLLATE=(\w+)`)
+
+// createSQL omits the collations that columns inherit from their table. MySQL shows those, but
+// would take them for explicit ones, and then show the columns with a CHARACTER SET.
+func (o *object) createSQL() string {
+	match := tableCollation.FindStringSubmatch(o.create)
+	if match == nil {
+		return o.create
+	}
+	create := o.create
+	for _, c := range o.columns {
+		dataType, rest, ok := strings.Cut(c.definition+" ", " COLLATE "+match[1]+" ")
+		if ok && !strings.Contains(dataType, " CHARACTER SET ") {
+			start := "\n  " + quote(c.name) + " "
+			create = strings.Replace(create, start+c.definition, start+dataType+" "+rest, 1)
+		}
+	}
+	return create
+}
+
 // selectSQL names the columns, since * omits the invisible ones.
 func (o *object) selectSQL() string {
 	var list []string
