@@ -22,6 +22,9 @@
 //     created or altered costs milliseconds to undo, so migrate in Options.Setup. After EXECUTE in
 //     SQL, all tables are created again. XA, plugins, changes of accounts and writes to the
 //     database mysql cost a new server.
+//   - Definitions are restored from SHOW CREATE. An index that a foreign key has created for itself
+//     thus becomes an ordinary one, which a later CREATE INDEX does not replace. A view of a
+//     missing table or column cannot be restored, so drop it in the setup.
 //   - A statement is interleaved with others only where it waits. Several statements in one request
 //     are one injection point. Computing takes no virtual time; 15 s of it end the test. The faults
 //     slow-commit and serialization-failure do not apply: deadlocks come from real races.
@@ -52,7 +55,8 @@ import (
 // Options configures [Start]. Every run begins with the databases, tables, rows and global
 // variables that Schema and Setup leave.
 type Options struct {
-	// Schema is SQL that runs once. The body of a trigger or a routine needs no DELIMITER.
+	// Schema is SQL that runs once. DELIMITER, as in a dump, is a syntax error: end a trigger or a
+	// routine with a plain semicolon.
 	Schema string
 	// Setup runs once after Schema, outside the simulation. Use it for a migration tool. The DSN
 	// ends with "?parseTime=true&multiStatements=true". It has a loopback port of its own, which
