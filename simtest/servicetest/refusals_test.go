@@ -5,7 +5,9 @@ package servicetest_test
 // A step that fails is classed by how much of its work is stored.
 
 import (
+	"context"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -57,4 +59,13 @@ func TestRedirectToAnErrorIsClassedLikeARefusal(t *testing.T) {
 		}, "/authorize")
 	}
 	mustShow(t, printed(t, likely(faults.LoseCall), open), "2 findings: 1 stuck, 1 told failure\nfinding 1: POST /authorize …loses redis:codes")
+}
+
+func TestProgramThatPanicsAtEveryStartIsNotToldToAllowPanics(t *testing.T) {
+	text := printed(t, likely(faults.Crash), changed(refusing(), func(s *servicetest.Service) {
+		s.Funcs["worker"] = func(context.Context, *simtest.Process) error { panic("no table") }
+	}))
+	if !strings.Contains(text, "no table") || strings.Contains(text, "AllowPanics") {
+		t.Error(text)
+	}
 }

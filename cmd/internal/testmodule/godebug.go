@@ -9,10 +9,15 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/shipped"
 )
 
+// optional has the settings that could break a test. The first changes the patterns of the test's
+// own handlers, and Go 1.27 refuses a go.mod with any of the others.
+var optional = []string{"httpmuxgo121=1", "gotypesalias=0", "tls10server=1", "tls3des=1", "tlsrsakex=1", "tlsunsafeekm=1", "x509keypairleaf=0"}
+
 // withSettings adds the GODEBUG defaults of the programs to a go.mod, and names those that it
 // cannot add. One binary runs all programs, so they must agree.
 func (m module) withSettings(goMod []byte) []byte {
 	var lines string
+	var leftOut []string
 	for _, setting := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.settings...)))) {
 		key, _, _ := strings.Cut(setting, "=")
 		lacksIt := func(settings []string) bool { return !slices.Contains(settings, setting) }
@@ -20,11 +25,15 @@ func (m module) withSettings(goMod []byte) []byte {
 		case regexp.MustCompile(`(?m)^\s*(godebug\s+)?` + regexp.QuoteMeta(key) + `=`).Match(goMod): // the user has decided
 		case setting == shipped.AsyncTimers:
 			fmt.Fprintf(m.out, "The tests run without GODEBUG=%s, which virtual time does not support.\n", setting)
-		case slices.ContainsFunc(m.settings, lacksIt):
-			fmt.Fprintf(m.out, "The tests run without GODEBUG=%s, since only some of your programs have it.\n", setting)
+		case slices.ContainsFunc(m.settings, lacksIt), slices.Contains(optional, setting):
+			leftOut = append(leftOut, setting)
 		default:
 			lines += "\t" + setting + mark + "\n"
 		}
+	}
+	if len(leftOut) > 0 {
+		const format = "The tests run without GODEBUG=%s. If a program needs one of these, add a godebug line to the tests' go.mod.\n"
+		fmt.Fprintf(m.out, format, strings.Join(leftOut, ","))
 	}
 	if lines == "" {
 		return goMod

@@ -51,14 +51,15 @@ type module struct {
 // Write creates the test module of the application in a folder, or brings it up to date. An
 // update that fails leaves its files as they were. Write changes GOWORK for this process.
 func Write(ctx context.Context, folder string, out io.Writer) error {
-
 	root, err := findRoot(ctx, folder)
 	if err != nil {
 		return err
 	}
 	_, err = os.Stat(filepath.Join(root, Folder, "go.mod"))
 	isNew := err != nil
-	if os.Getenv("GOWORK") == "off" && !isNew && !ignoresWorkspace(root) { // that is meant for the test module
+	if ignoresWorkspace(root) {
+		os.Setenv("GOWORK", "off")
+	} else if os.Getenv("GOWORK") == "off" && !isNew { // that is meant for the test module
 		os.Unsetenv("GOWORK")
 	}
 	isWithoutWorkspace := os.Getenv("GOWORK") == "off"
@@ -77,7 +78,7 @@ func Write(ctx context.Context, folder string, out io.Writer) error {
 		err = m.atomically(ctx, m.update)
 	}
 	if err != nil {
-		return fmt.Errorf("%w\nIn %s, edit go.mod until \"GOWORK=off go mod tidy\" succeeds, and then run this command again. It keeps your edits", err, m.folder)
+		return err
 	}
 	fmt.Fprintf(out, "%s is ready. Run your tests there with: go tool simtest\n", m.folder)
 	if len(app.programs) == 0 {

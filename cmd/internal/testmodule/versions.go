@@ -22,7 +22,12 @@ func (m module) holdVersions(ctx context.Context, packages ...string) error {
 	raised := slices.DeleteFunc(slices.Clone(left), func(d shipped.Difference) bool { return d.Shipped == shipped.Patched })
 	if len(raised) > 0 {
 		fmt.Fprintf(m.out, "Go would raise %d of your dependencies. Compiling Fencepost with your versions, which your first test reuses.\n", len(raised))
-		m.hold(ctx, raised, packages)
+		if m.hold(ctx, raised, packages) != nil {
+			if err := m.build(ctx, packages); err != nil { // then no version is to blame
+				return err
+			}
+			m.bisect(ctx, raised, slices.Concat(packages, m.programs))
+		}
 		left, err = shipped.Compare(m.folder, m.programs)
 	}
 	for _, d := range left {
@@ -31,23 +36,31 @@ func (m module) holdVersions(ctx context.Context, packages ...string) error {
 	return errors.Join(err, ctx.Err())
 }
 
-// hold bisects the dependencies, since one that cannot be held should not cost the others. The
-// programs are known to compile only if all are held.
-func (m module) hold(ctx context.Context, raised []shipped.Difference, packages []string) {
+// hold changes nothing if the packages then fail to compile.
+func (m module) hold(ctx context.Context, raised []shipped.Difference, packages []string) error {
 	var held []replacement
 	for _, d := range raised {
 		held = append(held, replacement{version{Path: d.Path}, version{d.Path, d.Shipped}})
 	}
-	err := m.atomically(ctx, func(ctx context.Context) error {
+	return m.atomically(ctx, func(ctx context.Context) error {
 		if err := m.replace(ctx, held); err != nil {
 			return err
 		}
 		return m.build(ctx, packages)
 	})
-	if half := len(raised) / 2; err != nil && half > 0 {
-		packages = slices.Concat(packages, m.programs)
-		m.hold(ctx, raised[:half], packages)
-		m.hold(ctx, raised[half:], packages)
+}
+
+// bisect takes dependencies that cannot all be held, since one should not cost the others. The
+// packages must include the programs, which have never been compiled with such a mixture.
+func (m module) bisect(ctx context.Context, raised []shipped.Difference, packages []string) {
+	half := len(raised) / 2
+	if half == 0 {
+		return
+	}
+	for _, part := range [][]shipped.Difference{raised[:half], raised[half:]} {
+		if m.hold(ctx, part, packages) != nil {
+			m.bisect(ctx, part, packages)
+		}
 	}
 }
 
@@ -79,7 +92,10 @@ func (m module) tidy(ctx context.Context) error {
 	_, testsErr := goIn(ctx, m.folder, "list", "-deps", "-test", "./...")
 	_, programsErr := goIn(ctx, m.folder, "list", "-deps", "tool")
 	if cmp.Or(tidyErr, testsErr, programsErr) != nil {
-		return err
+		return fmt.Errorf("%w\nIn %s, edit go.mod until \"GOWORK=off go mod tidy\" succeeds, and then run this command again. It keeps your edits", err, m.folder)
+	}
+	if _, err := goIn(ctx, m.folder, "mod", "tidy"); err != nil {
+		fmt.Fprintln(m.out, `The tests of a dependency do not load, so use "go mod tidy -e" in the test module.`)
 	}
 	return nil
 }
