@@ -3,6 +3,7 @@
 package testmodule
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -196,5 +197,30 @@ func TestVersionsOfAWorkspaceAreSelectedOverAllItsModules(t *testing.T) {
 	}
 	if built := mustGo(t, filepath.Join(root, "shop", Folder), "list", "-f={{.Dir}}", uuid); !strings.HasSuffix(built, "v1.5.0") {
 		t.Error(built)
+	}
+}
+
+func TestOnlyAVersionThatBreaksTheTestsIsRaised(t *testing.T) {
+	const uuid = "github.com/google/uuid"
+	root := withFiles(t, map[string]string{
+		"go.mod":  "module example.com/shop\n\ngo 1.26\n\nrequire " + uuid + " v1.4.0\n",
+		"main.go": "package main\n\nimport _ \"" + uuid + "\"\n\nfunc main() {}\n",
+	})
+	mustGo(t, root, "mod", "tidy")
+	if err := Write(t.Context(), root, io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	own := filepath.Join(root, Folder)
+	for _, c := range []struct{ function, want string }{{"Typo", "undefined: uuid.Typo"}, {"NewV7", "not v1.4.0"}} {
+		test := "package simulation\n\nimport \"" + uuid + "\"\n\nvar _ = uuid." + c.function + "\n"
+		if err := os.WriteFile(filepath.Join(own, "id_test.go"), []byte(test), 0o666); err != nil {
+			t.Fatal(err)
+		}
+		var out strings.Builder
+		err := Write(t.Context(), root, &out)
+		isHeld := strings.HasSuffix(mustGo(t, own, "list", "-f={{.Dir}}", uuid), "v1.4.0")
+		if told := fmt.Sprint(&out, err); !strings.Contains(told, c.want) || isHeld != (err != nil) {
+			t.Errorf("held: %t, after %s", isHeld, told)
+		}
 	}
 }
