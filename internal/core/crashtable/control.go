@@ -65,16 +65,16 @@ func (r *Run) isUsual(clause string) bool {
 	return slices.ContainsFunc(r.Usual.Endings, func(e outcome.Ending) bool { return slices.Contains(e.Outcome.Clauses(), clause) })
 }
 
-// isOfHold reports whether a difference of a race is due to the held call alone, as when a lease
+// IsOfHold reports whether a difference of a race is due to the held call alone, as when a lease
 // has expired meanwhile.
-func (r *Run) isOfHold(d outcome.Difference) bool {
+func (r *Run) IsOfHold(d outcome.Difference) bool {
 	return slices.Contains(r.Usual.OfHold, d.Line) && !r.isUsual(d.Line)
 }
 
 // NeedsNoRival reports whether the held call accounts for all that is unusual in an outcome.
 func (r *Run) NeedsNoRival(o outcome.Outcome) bool {
-	needsRival := func(d outcome.Difference) bool { return !r.isOfHold(d) && !r.isUsual(d.Line) }
-	return slices.ContainsFunc(o, r.isOfHold) && !slices.ContainsFunc(o, needsRival)
+	needsRival := func(d outcome.Difference) bool { return !r.IsOfHold(d) && !r.isUsual(d.Line) }
+	return slices.ContainsFunc(o, r.IsOfHold) && !slices.ContainsFunc(o, needsRival)
 }
 
 // simulate spares a run its control if it does no harm that a control could explain, as most do.
