@@ -61,7 +61,7 @@ func TestRedirectToAnErrorIsClassedLikeARefusal(t *testing.T) {
 	mustShow(t, printed(t, likely(faults.LoseCall), open), "2 findings: 1 stuck, 1 told failure\nfinding 1: POST /authorize …loses redis:codes")
 }
 
-func TestProgramThatPanicsAtEveryStartIsNotToldToAllowPanics(t *testing.T) {
+func TestProgramThatPanicsAtEveryStartGetsNoAdviceToAllowIt(t *testing.T) {
 	text := printed(t, likely(faults.Crash), changed(refusing(), func(s *servicetest.Service) {
 		s.Funcs["worker"] = func(context.Context, *simtest.Process) error { panic("no table") }
 	}))
