@@ -11,6 +11,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/shipped"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
 // Holding the dependencies at the versions that the application ships.
@@ -70,7 +71,11 @@ func (m module) build(ctx context.Context, packages []string) error {
 	if err = cmp.Or(err, os.Chdir(m.folder)); err != nil {
 		return err
 	}
-	return errors.Join(overlay.Precompile(ctx, packages, !m.usesMongoDB, m.out), os.Chdir(here))
+	err = overlay.Precompile(ctx, packages, !m.usesMongoDB, m.out)
+	if err != nil { // the go command may have printed the URL of a proxy
+		err = errors.New(redact.Text(err.Error()))
+	}
+	return errors.Join(err, os.Chdir(here))
 }
 
 // provider matches each module in the go command's message about an ambiguous import.

@@ -20,8 +20,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
 const (
@@ -105,7 +103,7 @@ func Precompile(ctx context.Context, packages []string, onlyCore bool, progress 
 		out, err = b.listBuild(ctx, packages, "-export", "-f={{/**/}}").CombinedOutput()
 	}
 	if err != nil {
-		return fmt.Errorf("compiling: %w\n%s", err, redact.Text(string(out)))
+		return fmt.Errorf("compiling: %w\n%s", err, out)
 	}
 	return nil
 }
