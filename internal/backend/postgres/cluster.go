@@ -33,6 +33,9 @@ type Cluster struct {
 	roles  []string
 	files  map[string]fs.FileInfo // of the template's data directory
 	origin *Cluster               // the one of NewCluster, if this is derived
+	// libraries has those of the schema's extensions, which each backend loads when it starts. A
+	// session that loaded one would leave its settings behind, so its backend could not be reused.
+	libraries string
 
 	unreplayed         *regexp.Regexp // matches the functions that do not replay
 	unreplayedInSchema []string
@@ -141,18 +144,36 @@ func (c *Cluster) prepare(url, schema string, setup Setup) error {
 // recordInitial runs a script, and then makes the data what each run starts with.
 func (c *Cluster) recordInitial(ctx context.Context, url, script string) error {
 	// Drop the unused databases, since each server copies the whole directory.
-	roles, err := execute(ctx, url, script, resetSQL, stateSQL, schemaSQL,
+	roles, err := execute(ctx, url, script, strings.Replace(resetSQL, "'PRELOAD'", literal(c.preload()), 1), stateSQL, schemaSQL,
 		"update pg_database set datistemplate = false",
 		"drop database if exists template0", "drop database if exists template1",
 		"select fencepost.record_schema()", "vacuum freeze",
-		"select fencepost.reset(true)", "select rolname from pg_roles where rolcanlogin")
+		"select fencepost.restore_all_tables()", resetCountersSQL, "select rolname from pg_roles where rolcanlogin")
 	if err != nil {
 		return fmt.Errorf("record the initial data: %w", err)
 	}
 	for _, row := range roles[0].Rows {
 		c.roles = append(c.roles, string(row[0]))
 	}
+	libraries, err := execute(ctx, url, librariesSQL)
+	if err != nil {
+		return fmt.Errorf("list the libraries of extensions: %w", err)
+	}
+	c.libraries = string(libraries[0].Rows[0][0])
 	return c.findUnreplayed(ctx, url)
+}
+
+// resetCountersSQL forgets the DDL with which the initial data was recorded.
+const resetCountersSQL = `select setval('fencepost.schema_changed', 0);
+	select setval(name, value, called) from fencepost.sequences`
+
+// librariesSQL lists the libraries that have the C functions of the user's schema.
+const librariesSQL = `select string_agg(distinct quote_ident(probin), ',') from pg_proc
+	where oid >= 16384 and pronamespace <> 'fencepost'::regnamespace`
+
+// literal quotes a text for SQL.
+func literal(text string) string {
+	return "E'" + strings.NewReplacer(`\`, `\\`, `'`, `''`).Replace(text) + "'"
 }
 
 // execute runs scripts on a new connection, and returns the results of the last.

@@ -81,9 +81,12 @@ var conflictsSource string
 //go:embed preload/tables.c
 var tablesSource string
 
+//go:embed preload/empty.c
+var emptySource string
+
 // compilePreload needs an empty folder for its output.
 func (i installation) compilePreload(fingerprint, output string) error {
-	source := preloadSource + randomSource + conflictsSource + tablesSource
+	source := preloadSource + randomSource + conflictsSource + tablesSource + emptySource
 	return cache.Fill(filepath.Dir(output), []string{fingerprint, os.Getenv("CC"), source}, func() error {
 		return lockstep.Compile(source, output, fmt.Sprint("-DMAJOR=", i.major))
 	})

@@ -156,10 +156,12 @@ func (p *process) run(signal syscall.Signal) (alive bool) {
 	if err != nil {
 		s.fail(fmt.Errorf("%w. Virtual time stands still while a statement computes: give it less work", err))
 	}
+	opened := s.shared.tables[:s.shared.tablesSize]
+	s.written.add(opened) // also if the backend has died, since its rows still take space
 	var last report
 	if alive {
 		last = s.shared.report
-		p.tables = append(p.tables, s.shared.tables[:s.shared.tablesSize]...)
+		p.tables = append(p.tables, opened...)
 	}
 	p.note(last)
 	return alive

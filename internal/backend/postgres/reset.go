@@ -20,7 +20,9 @@ func (s *server) reset() bool {
 	if s.runs++; s.altered || s.failure != nil || s.runs >= maxRuns {
 		return false
 	}
-	return s.query("select fencepost.reset(false)") == "t"
+	isReset := s.query("select fencepost.reset("+s.written.sql()+")") == "t"
+	s.written = writtenTables{} // only now, since the reset writes too
+	return isReset
 }
 
 // restoreFiles makes dir a copy of the template. Copies keep the template's modification times, so

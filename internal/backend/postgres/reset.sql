@@ -8,8 +8,11 @@ create or replace function gen_random_uuid() returns uuid language sql volatile 
 $$;
 drop sequence information_schema.fencepost_uuids;
 
+-- reported_as is the name under which preload/tables.c lists a write to the table.
 create table fencepost.tables as
-select oid::regclass as name, null::text as restore from pg_class
+select oid::regclass as name, null::text as restore,
+	(select relname from pg_class root where root.oid = coalesce(pg_partition_root(c.oid), c.oid)) as reported_as
+from pg_class c
 where relkind = 'r' and relpersistence <> 't'
 	and relnamespace::regnamespace::text not in ('pg_catalog', 'information_schema', 'fencepost');
 
@@ -52,25 +55,60 @@ end $$;
 -- The highest ID of a transaction with DDL.
 create sequence fencepost.last_ddl;
 
--- Returns false if the server has to be restarted. Unlike DELETE, TRUNCATE also resets the order of
--- rows and the planner's estimates.
-create function fencepost.reset(everything boolean) returns boolean language plpgsql
+create function fencepost.empty_in_place(regclass) returns void language c strict as 'PRELOAD';
+
+-- Unlike DELETE, TRUNCATE also resets the order of rows and the planner's estimates.
+create function fencepost.restore_all_tables() returns void language plpgsql
 set session_replication_role = replica set search_path = pg_catalog as $$
 declare
 	command text;
 begin
-	if not everything and not (fencepost.same_globals() and case fencepost.schema_change()
+	select 'truncate ' || string_agg(name::text, ', ') || ' cascade' into command from fencepost.tables;
+	execute coalesce(command, '');
+	for command in select restore from fencepost.tables where restore is not null loop
+		execute command;
+	end loop;
+end $$;
+
+-- Leaves the same data as restore_all_tables, but does not reset the planner's estimates. A table
+-- that begins empty shows a write by its size. With NULL for written, all others count as written.
+create function fencepost.restore_tables(written name[]) returns void language plpgsql
+set session_replication_role = replica set search_path = pg_catalog as $$
+declare
+	t record;
+begin
+	for t in
+		select name, restore from fencepost.tables where case
+			when restore is null then pg_relation_size(name) > 0
+			else written is null or reported_as = any (written)
+		end
+	loop
+		perform fencepost.empty_in_place(t.name);
+		execute coalesce(t.restore, '');
+	end loop;
+end $$;
+
+-- Returns false if the server has to be restarted.
+create function fencepost.reset(written name[]) returns boolean language plpgsql
+set session_replication_role = replica set search_path = pg_catalog as $$
+begin
+	if not (fencepost.same_globals() and case fencepost.schema_change()
 		when 0 then true when 1 then fencepost.restore_schema() else false end
 	) then
 		return false;
 	end if;
 	perform setval('fencepost.schema_changed', 0);
-	select 'truncate ' || string_agg(name::text, ', ') || ' cascade' into command
-	from fencepost.tables where everything or pg_relation_size(name) > 0;
-	execute coalesce(command, '');
-	for command in select restore from fencepost.tables where restore is not null loop
-		execute command;
-	end loop;
+	-- Building an index records the number of rows, which the planner would use in the next run.
+	if exists (
+		select from pg_class where reltuples >= 0 and oid in (
+			select name from fencepost.tables
+			union all select indexrelid from fencepost.tables join pg_index on indrelid = name
+		)
+	) then
+		perform fencepost.restore_all_tables();
+	else
+		perform fencepost.restore_tables(written);
+	end if;
 	perform setval(name, value, called) from fencepost.sequences;
 	return true;
 end $$;

@@ -26,6 +26,7 @@ type server struct {
 	processes  []*process
 	statements map[string]*statement // by their text
 	runs       int
+	written    writtenTables
 	altered    bool  // in a way that no reset undoes
 	failure    error // the first error
 }
@@ -60,6 +61,7 @@ func (c *Cluster) start(dir string) (*server, error) {
 	for _, setting := range settings {
 		cmd.Args = append(cmd.Args, "-c", setting)
 	}
+	cmd.Args = append(cmd.Args, "-c", "session_preload_libraries="+c.libraries)
 	if c.major >= 18 {
 		cmd.Args = append(cmd.Args, "-c", "io_method=sync")
 	}
@@ -165,5 +167,7 @@ func (s *server) take(parameters map[string]string) *process {
 func (s *server) query(sql string) string {
 	admin := s.take(map[string]string{"user": "postgres", "application_name": "fencepost"})
 	admin.spare = true
-	return admin.query(sql + " " + spareMark)
+	value := admin.query(sql)
+	admin.query(spareMark) // by itself, since the server keeps only the start of a long query
+	return value
 }
