@@ -22,6 +22,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/shipped"
 )
 
@@ -54,13 +55,17 @@ var sqliteOptions = map[string]string{
 
 // replaceSQLite leaves the real driver in place if it has to, and then says why. It also holds the
 // versions, so that SQLite is compiled only once.
-func (m module) replaceSQLite(ctx context.Context) (ok bool) {
-	if err := m.atomically(ctx, m.addStandIn); err != nil {
+func (m module) replaceSQLite(ctx context.Context) error {
+	err := m.atomically(ctx, m.addStandIn)
+	if errors.Is(err, overlay.ErrTests) { // the stand-in has compiled, so it is not the cause
+		return err
+	}
+	if err != nil {
 		fmt.Fprintf(m.out, "%s gets no stand-in, so its statements and files get no faults: %v\n", mattn, err)
-		return false
+		return m.holdVersions(ctx)
 	}
 	fmt.Fprintf(m.out, "The tests build %s with SQLite in pure Go, in place of its C code. Commit the folder %s too.\n", mattn, shipped.StandInFolder)
-	return true
+	return nil
 }
 
 func (m module) addStandIn(ctx context.Context) error {

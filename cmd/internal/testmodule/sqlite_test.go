@@ -50,6 +50,19 @@ func TestAProgramWithTheCDriverOfSQLiteIsSimulated(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(own, "app.db")); err == nil {
 		t.Error("the database is in the test's folder")
 	}
+
+	// An update must not blame the stand-in for a mistake in a test.
+	if err := os.WriteFile(filepath.Join(own, "typo_test.go"), []byte("package simulation\n\nvar _ = typo\n"), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	err := Write(t.Context(), root, &out)
+	if err == nil || !strings.Contains(err.Error(), "undefined: typo") || strings.Contains(out.String(), "no stand-in") {
+		t.Error(err, &out)
+	}
+	if built := mustGo(t, own, "list", "-f={{.Dir}}", mattn); !strings.HasPrefix(built, own) {
+		t.Errorf("the driver is now %s", built)
+	}
 }
 
 func TestAReplacedDriverOfSQLiteIsKept(t *testing.T) {

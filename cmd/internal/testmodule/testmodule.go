@@ -16,6 +16,8 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 )
 
 const (
@@ -75,6 +77,11 @@ func Write(ctx context.Context, folder string, out io.Writer) error {
 	if isNew {
 		err = m.update(ctx)
 	} else {
+		err = m.atomically(ctx, m.update)
+	}
+	if errors.Is(err, overlay.ErrTests) && !isNew && !app.usesMongoDB {
+		fmt.Fprintln(out, "The tests do not compile without Fencepost's support for MongoDB. Trying again with it.")
+		app.usesMongoDB = true
 		err = m.atomically(ctx, m.update)
 	}
 	if err != nil {
@@ -155,8 +162,8 @@ func (m module) update(ctx context.Context) error {
 	if err := m.replace(ctx, m.replacements); err != nil {
 		return err
 	}
-	if m.usesMattn && m.replaceSQLite(ctx) {
-		return nil
+	if m.usesMattn {
+		return m.replaceSQLite(ctx)
 	}
 	return m.holdVersions(ctx)
 }

@@ -224,3 +224,64 @@ func TestOnlyAVersionThatBreaksTheTestsIsRaised(t *testing.T) {
 		}
 	}
 }
+
+func TestUpdateTakesATestThatUsesMongoDBBesideProgramsThatDoNot(t *testing.T) {
+	const uuid = "github.com/google/uuid"
+	root := withFiles(t, map[string]string{
+		"go.mod":  "module example.com/shop\n\ngo 1.26\n\nrequire " + uuid + " v1.5.0\n",
+		"main.go": "package main\n\nimport _ \"" + uuid + "\"\n\nfunc main() {}\n",
+	})
+	mustGo(t, root, "mod", "tidy")
+	if err := Write(t.Context(), root, io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	own := filepath.Join(root, Folder)
+	const test = "package simulation\n\nimport \"" + fencepost + "/simtest\"\n\nvar _ = (*simtest.World).Insert\n"
+	if err := os.WriteFile(filepath.Join(own, "mongo_test.go"), []byte(test), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	if err := Write(t.Context(), root, &out); err != nil || !strings.Contains(out.String(), "Trying again") {
+		t.Fatal(err, &out)
+	}
+	if built := mustGo(t, own, "list", "-f={{.Dir}}", uuid); !strings.HasSuffix(built, "v1.5.0") {
+		t.Error(built)
+	}
+}
+
+// The first version of example.com/cloud has a package that has since become a module of its own.
+// The application gets the second version only through a dependency that Fencepost raises.
+func TestImportThatARaisedDependencyMakesAmbiguousIsResolved(t *testing.T) {
+	const uuid = "github.com/google/uuid"
+	root := withFiles(t, map[string]string{
+		"go.mod": `module example.com/shop
+
+			go 1.26
+
+			require example.com/auth v1.0.0
+			require ` + uuid + ` v1.5.0
+
+			replace example.com/auth => ./auth
+			replace example.com/cloud v0.1.0 => ./whole
+			replace example.com/cloud v0.2.0 => ./split
+			replace example.com/cloud/metadata => ./metadata
+			replace ` + uuid + ` v1.5.0 => ./uuid
+		`,
+		"main.go":                    "package main\n\nimport _ \"example.com/auth\"\nimport _ \"" + uuid + "\"\n\nfunc main() {}\n",
+		"auth/go.mod":                "module example.com/auth\n\ngo 1.26\n\nrequire example.com/cloud v0.1.0\nrequire example.com/cloud/metadata v0.1.0\n",
+		"auth/auth.go":               "package auth\n",
+		"auth/auth_test.go":          "package auth\n\nimport _ \"example.com/cloud/metadata\"\n",
+		"uuid/go.mod":                "module " + uuid + "\n\ngo 1.26\n\nrequire example.com/cloud v0.2.0\n",
+		"uuid/uuid.go":               "package uuid\n",
+		"whole/go.mod":               "module example.com/cloud\n",
+		"whole/metadata/metadata.go": "package metadata\n",
+		"split/go.mod":               "module example.com/cloud\n",
+		"metadata/go.mod":            "module example.com/cloud/metadata\n",
+		"metadata/metadata.go":       "package metadata\n",
+	})
+	mustGo(t, root, "mod", "tidy")
+	if err := Write(t.Context(), root, io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	mustGo(t, filepath.Join(root, Folder), "list", "-deps", "tool")
+}

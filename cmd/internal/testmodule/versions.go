@@ -72,11 +72,17 @@ func (m module) build(ctx context.Context, packages []string) error {
 		return err
 	}
 	err = overlay.Precompile(ctx, packages, !m.usesMongoDB, m.out)
-	if err != nil { // the go command may have printed the URL of a proxy
-		err = errors.New(redact.Text(err.Error()))
+	if err != nil {
+		err = redacted{err}
 	}
 	return errors.Join(err, os.Chdir(here))
 }
+
+// redacted is an error in which the go command may have printed the URL of a proxy.
+type redacted struct{ error }
+
+func (r redacted) Error() string        { return redact.Text(r.error.Error()) }
+func (r redacted) Is(target error) bool { return errors.Is(r.error, target) }
 
 // provider matches each module in the go command's message about an ambiguous import.
 var provider = regexp.MustCompile(`(?m)^\t(\S+) v\S+ \(`)

@@ -84,8 +84,11 @@ func Test(ctx context.Context, arguments []string, progress io.Writer) (*exec.Cm
 	return b.test(ctx, arguments), nil
 }
 
-// Precompile compiles the tests of the module in the current folder, and some further packages, in
-// the way that Test does. Go's cache then has that work for the first test.
+// ErrTests says that the tests of a module do not compile, although its other packages do.
+var ErrTests = errors.New("the tests do not compile")
+
+// Precompile compiles some packages, and then the tests of the module in the current folder, in the
+// way that Test does. Go's cache then has that work for the first test.
 func Precompile(ctx context.Context, packages []string, onlyCore bool, progress io.Writer) error {
 	b, err := newBuild(nil)
 	if err == nil && b.otherRelease() == "" { // our overlay would not fit another
@@ -98,12 +101,14 @@ func Precompile(ctx context.Context, packages []string, onlyCore bool, progress 
 		b.flags = append(b.flags, b.coreFlag())
 	}
 	defer tellProgress(printingTo(progress))()
-	out, err := b.listBuild(ctx, []string{"./..."}, "-test", "-export", "-f={{/**/}}").CombinedOutput()
-	if err == nil && len(packages) > 0 {
-		out, err = b.listBuild(ctx, packages, "-export", "-f={{/**/}}").CombinedOutput()
+	const quiet = "-f={{/**/}}"
+	if len(packages) > 0 {
+		if out, err := b.listBuild(ctx, packages, "-export", quiet).CombinedOutput(); err != nil {
+			return fmt.Errorf("compiling: %w\n%s", err, out)
+		}
 	}
-	if err != nil {
-		return fmt.Errorf("compiling: %w\n%s", err, out)
+	if out, err := b.listBuild(ctx, []string{"./..."}, "-test", "-export", quiet).CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %w\n%s", ErrTests, err, out)
 	}
 	return nil
 }
