@@ -92,6 +92,7 @@ func TestTheStandInAgreesWithTheRealSQLiteDriver(t *testing.T) {
 			mustGo(t, own, "build", "-tags=sqlite_trace,sqlite_preupdate_hook,sqlite_column_metadata", mattn)
 
 			got := strings.Split(probe(own), "\n")
+			t.Setenv("CGO_ENABLED", "1")  // .ci/long turns it off
 			t.Setenv("CGO_CFLAGS", "-O0") // optimizing SQLite takes a minute
 			want := strings.Split(probe(root), "\n")
 			if len(got) != len(want) {
