@@ -31,6 +31,8 @@
 //   - tcp_keepalives_idle, tcp_keepalives_interval, tcp_keepalives_count and tcp_user_timeout end a
 //     session that is cut off, but SHOW gives 0 for them. client_connection_check_interval counts
 //     from the start of each statement.
+//   - A trigger or a rule that is enabled with ALWAYS or REPLICA also acts when the initial rows
+//     are restored, so every run begins with its effects.
 //   - Each session begins with the libraries of the schema's extensions loaded. SHOW therefore knows
 //     a setting such as pg_trgm.similarity_threshold before the session has used that extension.
 //   - There is one database, in UTC and the C locale. Passwords are ignored, and an unknown user is

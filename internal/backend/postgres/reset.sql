@@ -88,6 +88,19 @@ begin
 	end loop;
 end $$;
 
+create function fencepost.needs_all_tables() returns boolean language plpgsql set search_path = pg_catalog as $$
+begin
+	-- Building an index records the number of rows, which the planner would use in the next run.
+	return exists (
+		select from pg_class where reltuples >= 0 and oid in (
+			select name from fencepost.tables
+			union all select indexrelid from fencepost.tables join pg_index on indrelid = name
+		)
+	-- These act on restored rows too, and may write to a table that the run has not written.
+	) or exists (select from pg_trigger where tgenabled in ('A', 'R'))
+		or exists (select from pg_rewrite where ev_enabled in ('A', 'R'));
+end $$;
+
 -- Returns false if the server has to be restarted.
 create function fencepost.reset(written name[]) returns boolean language plpgsql
 set session_replication_role = replica set search_path = pg_catalog as $$
@@ -98,13 +111,7 @@ begin
 		return false;
 	end if;
 	perform setval('fencepost.schema_changed', 0);
-	-- Building an index records the number of rows, which the planner would use in the next run.
-	if exists (
-		select from pg_class where reltuples >= 0 and oid in (
-			select name from fencepost.tables
-			union all select indexrelid from fencepost.tables join pg_index on indrelid = name
-		)
-	) then
+	if fencepost.needs_all_tables() then
 		perform fencepost.restore_all_tables();
 	else
 		perform fencepost.restore_tables(written);

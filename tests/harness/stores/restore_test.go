@@ -112,6 +112,24 @@ func TestEveryWriteIsUndoneWithoutARestart(t *testing.T) {
 	}
 }
 
+func TestTriggerThatAlsoFiresInARestoreLeavesEachRunTheSameRows(t *testing.T) {
+	const schema = `create table orders (id int); insert into orders values (1);
+		create table totals (n int); insert into totals values (0);
+		create function add() returns trigger language plpgsql as 'begin update public.totals set n = n + 1; return new; end';
+		create trigger add after insert on orders for each row execute function add();
+		alter table orders enable always trigger add`
+	server := twins.Postgres(t, simpostgres.Options{Schema: schema})
+	var totals [2]int
+	for i := range totals {
+		inWorld(t, server, func(ctx context.Context, connect func() *pgx.Conn) {
+			must(0, connect().QueryRow(ctx, "update orders set id = 2 returning (table totals)").Scan(&totals[i]))
+		})
+	}
+	if totals[0] != totals[1] {
+		t.Errorf("the runs begin with %d", totals)
+	}
+}
+
 // A new backend, or a new file for each table and index, costs more than most runs.
 func TestRunsShareTheirBackendAndTheFilesOfTheirTables(t *testing.T) {
 	server := twins.Postgres(t, simpostgres.Options{Schema: restoreSchema})
