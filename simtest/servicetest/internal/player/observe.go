@@ -23,6 +23,7 @@ import (
 
 // read returns the state, or an error for a store that cannot be read now.
 func (p *Player) read() (outcome.Listing, error) {
+	defer p.comparing()()
 	stored, err := p.stores.list()
 	if err != nil {
 		return outcome.Listing{}, err

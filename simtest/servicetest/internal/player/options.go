@@ -30,18 +30,19 @@ type Options struct {
 	// IsNewError reports whether the references lack one of Observation.PartialErrors. It is nil in
 	// a reference.
 	IsNewError func(string) bool
-	// Lap, if set, is called at the end of each phase.
+	// Lap, if set, is called at the end of each stretch of a phase.
 	Lap func(Phase)
 }
 
 // Phase is a part of a run.
 type Phase int
 
-// The phases in their order, and their number.
+// The phases in their order, and their number. Comparing interrupts the others.
 const (
 	Starting Phase = iota
 	Working
 	Settling
+	Comparing
 	Phases
 )
 

@@ -174,10 +174,20 @@ func (p *Player) end(o *observed.Observation) {
 }
 
 func (p *Player) enter(next Phase) {
+	if p.isDone {
+		return
+	}
 	if next != p.phase && p.options.Lap != nil {
 		p.options.Lap(p.phase)
 	}
 	p.phase = next
+}
+
+// comparing counts the time until done is called as that of reading and comparing the state.
+func (p *Player) comparing() (done func()) {
+	interrupted := p.phase
+	p.enter(Comparing)
+	return func() { p.enter(interrupted) }
 }
 
 func (p *Player) hasStarted(now time.Duration) bool {

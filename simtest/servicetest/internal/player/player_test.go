@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -114,4 +115,19 @@ func TestASavedSetupGetsEachRecordedAnswerOnce(t *testing.T) {
 	post("bob", errNotRecorded)
 	post("eve", errNotRecorded)
 	post("ada", nil)
+}
+
+func TestComparingInterruptsAPhaseUntilTheRunIsOver(t *testing.T) {
+	var ended []Phase
+	p := &Player{options: Options{Lap: func(phase Phase) { ended = append(ended, phase) }}}
+	p.enter(Working)
+	p.comparing()()
+	p.enter(Settling)
+	done := p.comparing()
+	p.enter(Phases)
+	p.isDone = true
+	done()
+	if want := []Phase{Starting, Working, Comparing, Working, Settling, Comparing}; !slices.Equal(ended, want) {
+		t.Errorf("got %v, want %v", ended, want)
+	}
 }

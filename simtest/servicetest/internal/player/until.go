@@ -62,6 +62,7 @@ func (s *Settled) await(p *Player, now crashtable.Moment) {
 	if now.Time < p.Run.Calm() || (s.readAt > 0 && now.Time <= s.readAt+p.Recovery/2) {
 		return
 	}
+	defer p.comparing()()
 	s.readAt = now.Time
 	isOverdue := now.Time > p.lastActivity()+restless*p.Recovery
 	p.seen.State, p.seen.Unreadable = p.read()

@@ -258,6 +258,7 @@ func (w *workload) hasCaughtUp(now time.Duration) bool {
 	if isUsual == nil {
 		return false
 	}
+	defer p.comparing()()
 	w.looksAt = now + p.Recovery/8
 	listing, err := p.read()
 	return err == nil && isUsual(listing)

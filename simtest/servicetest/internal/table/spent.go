@@ -32,21 +32,24 @@ func (s *spent) stopwatch() func(player.Phase) {
 // describe returns "" for a fast test. resumes says that SetupOnce is in effect.
 func (s *spent) describe(resumes bool) string {
 	start, flow, wait := s[player.Starting].Load(), s[player.Working].Load(), s[player.Settling].Load()
-	total := start + flow + wait
+	compare := s[player.Comparing].Load()
+	total := start + flow + wait + compare
 	if time.Duration(total) < slowTest {
 		return ""
 	}
 	var advice string
-	switch most := max(start, flow, wait); {
+	switch most := max(start, flow, wait, compare); {
 	case most == start && !resumes:
 		advice = "With Service.SetupOnce in effect, most runs skip migrations and Setup"
 	case most == start:
 		advice = "Each run starts the programs, so turn off what they load and the flow does not need"
 	case most == flow:
 		advice = "Each run plays the whole flow, so divide it, or move its first steps to Setup"
+	case most == compare:
+		advice = "Each run reads all stored data several times, so begin with fewer records"
 	default:
 		advice = "Each poll costs time, so lower Service.Recovery or poll less often"
 	}
-	const format = "time: %d%% in the start and Setup, %d%% in the requests and their faults, %d%% in waiting for the state to settle. %s"
-	return fmt.Sprintf(format, 100*start/total, 100*flow/total, 100*wait/total, advice)
+	const format = "time: %d%% in the start and Setup, %d%% in the requests and their faults, %d%% in waiting for the state to settle, %d%% in comparing it. %s"
+	return fmt.Sprintf(format, 100*start/total, 100*flow/total, 100*wait/total, 100*compare/total, advice)
 }
