@@ -79,8 +79,8 @@ func Write(ctx context.Context, folder string, out io.Writer) error {
 	} else {
 		err = m.atomically(ctx, m.update)
 	}
-	if errors.Is(err, overlay.ErrTests) && !isNew && !app.usesMongoDB {
-		fmt.Fprintln(out, "The tests do not compile without Fencepost's support for MongoDB. Trying again with it.")
+	if errors.Is(err, overlay.ErrTests) && !isNew && !app.usesMongoDB && overlay.MayNeedEngine(err.Error()) {
+		fmt.Fprintln(out, "The tests use an undefined name. Trying again with Fencepost's support for MongoDB, which may define it.")
 		app.usesMongoDB = true
 		err = m.atomically(ctx, m.update)
 	}
@@ -129,7 +129,7 @@ func (m module) atomically(ctx context.Context, change func(context.Context) err
 	}
 	err := change(ctx)
 	if err == nil {
-		return nil
+		return keepOrder(m.file("go.mod"), saved[m.file("go.mod")])
 	}
 	for path, text := range saved {
 		if text == nil {
@@ -139,6 +139,20 @@ func (m module) atomically(ctx context.Context, change func(context.Context) err
 		}
 	}
 	return err
+}
+
+// keepOrder restores the old text of a file whose lines have only moved, so that an update without
+// news leaves nothing to commit.
+func keepOrder(path string, old []byte) error {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	sorted := func(text []byte) []string { return slices.Sorted(strings.Lines(string(text))) }
+	if !slices.Equal(sorted(text), sorted(old)) {
+		return nil
+	}
+	return os.WriteFile(path, old, 0o666)
 }
 
 func (m module) update(ctx context.Context) error {

@@ -141,10 +141,15 @@ func TestDice(t *testing.T) {
 func TestProgramRunsAsItShips(t *testing.T) {
 	root := withFiles(t, map[string]string{"go.mod": "module example.com/dice\n\ngo 1.22\n", "main.go": shippedProgram, "table.txt": "abc"})
 	own := filepath.Join(root, Folder)
-	for range 2 {
+	var written [2]string
+	for i := range written {
 		if err := Write(t.Context(), root, io.Discard); err != nil {
 			t.Fatal(err)
 		}
+		written[i] = mustGo(t, own, "mod", "edit", "-print")
+	}
+	if written[0] != written[1] {
+		t.Errorf("an update without news changes\n%s\ninto\n%s", written[0], written[1])
 	}
 	if text := mustGo(t, own, "mod", "edit", "-print"); strings.Count(text, "godebug") != 1 || !strings.Contains(text, "simsmtp =>") {
 		t.Error(text)

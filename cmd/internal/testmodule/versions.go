@@ -103,7 +103,7 @@ func (m module) tidy(ctx context.Context) error {
 	_, testsErr := goIn(ctx, m.folder, "list", "-deps", "-test", "./...")
 	_, programsErr := goIn(ctx, m.folder, "list", "-deps", "tool")
 	if cmp.Or(tidyErr, testsErr, programsErr) != nil {
-		return fmt.Errorf("%w\nIn %s, edit go.mod until \"GOWORK=off go mod tidy\" succeeds, and then run this command again. It keeps your edits", err, m.folder)
+		return fmt.Errorf("%w\nIn %s, correct the imports or go.mod until \"GOWORK=off go mod tidy\" succeeds, and then run this command again. It keeps your edits", err, m.folder)
 	}
 	if _, err := goIn(ctx, m.folder, "mod", "tidy"); err != nil {
 		fmt.Fprintln(m.out, `The tests of a dependency do not load, so use "go mod tidy -e" in the test module.`)

@@ -57,13 +57,24 @@ func (b *build) losesFiles(p listed) bool {
 	})
 }
 
-// compilesWithCore asks the compiler, and go test finds that work in the cache. Tests with an error
-// are built without the tag, which then cannot be its cause, unless the engine does not compile in
-// this module: its errors would hide the user's.
+// droppedName matches a compiler's error about an exported name that is undefined, or about one of
+// the types that the tag changes.
+var droppedName = regexp.MustCompile(`undefined: (\w+\.)?[A-Z]|\b(simtest|finding|journal)"?\.[A-Z]`)
+
+// MayNeedEngine reports whether some errors of the compiler may only be due to a build of the core
+// alone. To find that out takes minutes, which an ordinary mistake in a test should not cost.
+func MayNeedEngine(compilerErrors string) bool { return droppedName.MatchString(compilerErrors) }
+
+// compilesWithCore asks the compiler, and go test finds that work in the cache. If the tag may be
+// the cause of an error, the tests are built without it, unless the engine does not compile in this
+// module: its errors would hide the user's.
 func (b *build) compilesWithCore(ctx context.Context, packages []string) bool {
-	const quiet = "-f={{.Export}}"
-	return b.listBuild(ctx, packages, b.coreFlag(), "-test", "-export", quiet).Run() == nil ||
-		b.listBuild(ctx, []string{simtest}, "-export", quiet).Run() != nil
+	const quiet = "-f={{/**/}}"
+	out, err := b.listBuild(ctx, packages, b.coreFlag(), "-test", "-export", quiet).CombinedOutput()
+	if err == nil || !MayNeedEngine(string(out)) {
+		return true
+	}
+	return b.listBuild(ctx, []string{simtest}, "-export", quiet).Run() != nil
 }
 
 // listBuild returns a go list that sees and compiles what go test will, linked programs included.

@@ -41,6 +41,7 @@ func TestTheCoreTagIsSetWhereItChangesNothing(t *testing.T) {
 		"loses/a_test.go":  testWith(""),
 		"loses/b_test.go":  without + "package p",
 		"wrong/a_test.go":  testWith("var _ = misspelled"),
+		"doubt/a_test.go":  testWith("var _ = simtest.Misspelled"),
 	})
 	direct := func(packages ...string) *exec.Cmd {
 		command, err := Test(t.Context(), append(packages, "-v", "-tags", "sim"), io.Discard)
@@ -48,7 +49,7 @@ func TestTheCoreTagIsSetWhereItChangesNothing(t *testing.T) {
 		return command
 	}
 	expect(t, direct("./plain"), "built: core")
-	for _, other := range []string{"./names", "./dials", "./links", "./loses"} {
+	for _, other := range []string{"./names", "./dials", "./links", "./loses", "./doubt"} {
 		if command := direct("./plain", other); strings.Contains(command.String(), coreTag) {
 			t.Error(command)
 		}
@@ -58,8 +59,31 @@ func TestTheCoreTagIsSetWhereItChangesNothing(t *testing.T) {
 		t.Errorf("%v: %s", err, out)
 	}
 	expect(t, direct("./wrong"), "undefined: misspelled")
+	if command := direct("./wrong"); !strings.Contains(command.String(), coreTag) {
+		t.Errorf("an ordinary mistake makes it compile the engine: %s", command)
+	}
 	writeFiles(t, map[string]string{"../fencepost/simtest/whole.go": without + "package simtest; var _ = conflict"})
 	expect(t, direct("./wrong"), "undefined: misspelled")
+	expect(t, direct("./doubt"), "undefined: simtest.Misspelled")
+}
+
+func TestOnlyAMissingNameMayNeedTheEngine(t *testing.T) {
+	for message, want := range map[string]bool{
+		"undefined: simtest.MongoURI": true,
+		"undefined: renamed.MongoURI": true,
+		"undefined: MongoURI":         true,
+		"w.Insert undefined (type *simtest.World has no field or method Insert)": true,
+		"f.Core undefined (type *finding.Failure has no field or method Core)":   true,
+
+		"undefined: client":        false,
+		"declared and not used: w": false,
+		"unknown field Recovry in struct literal of type servicetest.Service":     false,
+		"syntax error: unexpected newline in composite literal; possibly missing": false,
+	} {
+		if got := MayNeedEngine("./a_test.go:7:3: " + message); got != want {
+			t.Errorf("%s: got %t", message, got)
+		}
+	}
 }
 
 func TestPackagesOfACommandLine(t *testing.T) {
