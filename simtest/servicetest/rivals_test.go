@@ -18,11 +18,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
 
@@ -233,6 +236,82 @@ func TestVoteThatAnotherUserOverwrites(t *testing.T) {
 			return do(db, "set", "votes", votes+1).Err()
 		}, "POST /vote?name=ada")
 	}, "POST /vote races with another user on redis:votes")
+}
+
+// refreshing raises a revision under a guard, which returns the body of the answer.
+func refreshing(guard func() func(db *redis.Client, refresh func() error) (string, error)) opener {
+	return forUsers(func() userHandler {
+		guarded := guard()
+		return func(db *redis.Client, r *http.Request) (string, error) {
+			if !holds(db, "sadd", "seen", r.FormValue("name")) {
+				return "", nil
+			}
+			return guarded(db, func() error { return do(db, "incr", "kim").Err() })
+		}
+	}, "POST /refresh?name=ada")
+}
+
+func TestRequestThatLeavesTheWorkToItsRivalLosesNoUpdate(t *testing.T) {
+	type guard = func(*redis.Client, func() error) (string, error)
+	for name, newGuard := range map[string]func() guard{
+		"a flag in memory": func() guard {
+			var isRunning atomic.Bool
+			return func(_ *redis.Client, refresh func() error) (string, error) {
+				if !isRunning.CompareAndSwap(false, true) {
+					return "", nil
+				}
+				defer isRunning.Store(false)
+				return "", refresh()
+			}
+		},
+		"a lock": func() guard {
+			return func(db *redis.Client, refresh func() error) (string, error) {
+				if !db.SetNX(context.Background(), "lock", 1, time.Hour).Val() {
+					return "already running", nil
+				}
+				defer do(db, "del", "lock")
+				return "", refresh()
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			wantFindings(t, onlyRaces, refreshing(newGuard))
+			mustContain(t, printed(t, onlyRaces, refreshing(newGuard)), "can leave what neither order of them leaves in: redis:kim")
+		})
+	}
+}
+
+func TestWriteThatMatchesNothingIsLostUnlessTheClientIsTold(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{Schema: "create table feeds (id int, revision int); insert into feeds values (1, 0); create table seen (name text primary key)"})
+	wantContest(t, func(fixed bool) opener {
+		return func(w *simtest.World) servicetest.Service {
+			url := server.In(w).URL()
+			s := api(func(_ *simtest.Process, out http.ResponseWriter, r *http.Request) error {
+				ctx := context.Background()
+				conn, err := pgx.Connect(ctx, url)
+				if err != nil {
+					return err
+				}
+				defer conn.Close(ctx)
+				seen, err := conn.Exec(ctx, "insert into seen values ($1) on conflict do nothing", r.FormValue("name"))
+				if err != nil || seen.RowsAffected() == 0 {
+					return err
+				}
+				var revision int
+				if err := conn.QueryRow(ctx, "select revision from feeds").Scan(&revision); err != nil {
+					return err
+				}
+				updated, err := conn.Exec(ctx, "update feeds set revision = $1 + 1 where revision = $1", revision)
+				if err == nil && updated.RowsAffected() == 0 && fixed {
+					fmt.Fprint(out, "just refreshed")
+				}
+				return err
+			})
+			s.Flow = flowOf(script("POST /refresh?name=ada"))
+			s.Recovery = 10 * time.Second
+			return s
+		}
+	}, "POST /refresh races with another user on feeds")
 }
 
 func TestOtherDifferencesOfTwoUsersAreOnlyListed(t *testing.T) {

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
@@ -63,8 +65,53 @@ func (c contest) harms(all outcome.Outcome) outcome.Outcome {
 	return slices.DeleteFunc(slices.Clone(all), func(d outcome.Difference) bool {
 		isWritten := func(target string) bool { return target == "" || state.IsTarget(d.Source, target) }
 		isDoneTwice := c.Rival == scene.Itself && d.Kind == outcome.Repeats
-		return d.IsCall || !slices.ContainsFunc(c.Written, isWritten) || !(isDoneTwice || slices.ContainsFunc(d.Records, c.isLostUpdate))
+		isLost := slices.ContainsFunc(d.Records, c.isLostUpdate) && !c.hasStoodBack(isWritten)
+		return d.IsCall || !slices.ContainsFunc(c.Written, isWritten) || !(isDoneTwice || isLost)
 	})
+}
+
+// hasStoodBack reports whether one request has left the writes to some data to the other, as when
+// it joins a refresh that is under way. It then has no update that could be lost. A request whose
+// write has matched nothing has stood back only if it tells its client so.
+func (c contest) hasStoodBack(isTarget func(string) bool) bool {
+	isTried := func(call observed.Call) bool {
+		return (call.Writes || call.MayWrite) && call.Backend != faultspec.Network && isTarget(call.Target)
+	}
+	isStored := func(call observed.Call) bool { return call.IsDurable && isTarget(call.Target) }
+	race := c.got.Race
+	isToldSo := !c.isUsualAnswer(race.Held) || !c.isUsualAnswer(race.Rival)
+	return c.areOfOneRequest(isTried) || (isToldSo && c.areOfOneRequest(isStored))
+}
+
+// areOfOneRequest reports whether the two requests have made some calls of a kind, but no more than
+// the first request of an order makes alone.
+func (c contest) areOfOneRequest(isOfKind func(observed.Call) bool) bool {
+	count := func(calls []observed.Call, from, to history.Moment) (n int) {
+		for _, call := range calls {
+			if from.Event < call.Event && call.Event < to.Event && isOfKind(call) {
+				n++
+			}
+		}
+		return n
+	}
+	race := c.got.Race
+	made := count(race.Calls, race.Held.Released(), race.Ended())
+	return made > 0 && slices.ContainsFunc(c.orders, func(r *Reference) bool {
+		first := r.Plain.Race.Held
+		return made <= count(r.Plain.Calls, first.Released(), first.Answered())
+	})
+}
+
+func (c contest) isUsualAnswer(s observed.Step) bool {
+	return slices.ContainsFunc(c.orders, func(r *Reference) bool {
+		return areToldAlike(s, r.Plain.Race.Held) || areToldAlike(s, r.Plain.Race.Rival)
+	})
+}
+
+// areToldAlike allows that two successes differ in their tokens and names, which seldom changes
+// their length.
+func areToldAlike(a, b observed.Step) bool {
+	return a.Reply.Status == b.Reply.Status && len(observed.ContentOf(a.Reply)) == len(observed.ContentOf(b.Reply))
 }
 
 // acceptsMore is for a run whose two statuses are a success. If the orders refuse with a page or a
@@ -84,9 +131,7 @@ func (r *Reference) turnsSecondAway() bool {
 	stores := func(c observed.Call) bool {
 		return c.IsDurable && second.Released().Event < c.Event && c.Event < second.Answered().Event
 	}
-	// Two successes differ in their tokens and names, but seldom in their length.
-	isToldOtherwise := first.Reply.Status != second.Reply.Status || len(observed.ContentOf(first.Reply)) != len(observed.ContentOf(second.Reply))
-	return isToldOtherwise && !slices.ContainsFunc(r.Plain.Calls, stores)
+	return !areToldAlike(first, second) && !slices.ContainsFunc(r.Plain.Calls, stores)
 }
 
 // secondSuccess stands for all differences that follow from it.

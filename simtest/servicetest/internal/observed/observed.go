@@ -102,6 +102,16 @@ type Race struct {
 	HasMisledFlow bool
 	// HasGoneOn says that the flow has continued after it.
 	HasGoneOn bool
+	// Calls has those of the run, if the player was asked for them.
+	Calls []Call `json:",omitempty"`
+}
+
+// Ended returns when both requests had their answers.
+func (r *Race) Ended() history.Moment {
+	if r.Held.Answered().Event > r.Rival.Answered().Event {
+		return r.Held.Answered()
+	}
+	return r.Rival.Answered()
 }
 
 // Accepted counts the accepted requests of the two.

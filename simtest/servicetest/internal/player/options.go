@@ -47,7 +47,7 @@ const (
 )
 
 // Records asks for the costly parts of an observation, by the names of their fields.
-type Records struct{ Before, Between, Calls, Lines, Syncs, Bypassed bool }
+type Records struct{ Before, Between, Calls, RaceCalls, Lines, Syncs, Bypassed bool }
 
 // Pace says for how long the client waits.
 type Pace struct {

@@ -46,6 +46,7 @@ func (r *trial) options() player.Options {
 		Until: r.untilSettled(), GoOn: r.goOn, Done: r.conclude, Pace: r.paceOf(r.entry.Scene), UsualReplies: r.run.Usual.Replies,
 	}
 	options.Records.Syncs = r.entry.References.Contest != nil && !r.run.HasFaults
+	options.Records.RaceCalls = r.entry.References.Contest != nil
 	options.Lap = r.spent.stopwatch()
 	options.IsNewError = func(id string) bool { return !r.library.HasPartialError(id) && !r.Library.HasPartialError(id) }
 	// Only a client that tries again can meet the faults of the start-up. A setup that is done by
