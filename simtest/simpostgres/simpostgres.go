@@ -33,8 +33,8 @@
 //     from the start of each statement.
 //   - A trigger or a rule that is enabled with ALWAYS or REPLICA also acts when the initial rows
 //     are restored, so every run begins with its effects.
-//   - Each session begins with the libraries of the schema's extensions loaded. SHOW therefore knows
-//     a setting such as pg_trgm.similarity_threshold before the session has used that extension.
+//   - Each session begins with the libraries of the schema's extensions loaded. So SHOW knows a
+//     setting such as pg_trgm.similarity_threshold before the session has used that extension.
 //   - There is one database, in UTC and the C locale. Passwords are ignored, and an unknown user is
 //     the superuser.
 //   - TLS, replication connections and prepared transactions are refused.
