@@ -122,7 +122,7 @@ func (s *worldSearch) printTable() {
 		notify(s.t, attribute.Accepted, line)
 	}
 	if s.report.timedOut {
-		s.t.Error("some outcomes may be missing, since " + s.report.Cut)
+		s.t.Error("some outcomes may be missing, since the test's -timeout was near; raise it")
 	}
 	if s.report.Status != Failed {
 		s.report.searched.options.alsoWithoutV(text)

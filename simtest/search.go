@@ -86,7 +86,7 @@ func (h *searcher) search(baseline *journal.Journal) error {
 		report.Cut = h.budgetText()
 	}
 	if report.timedOut || (h.Cut != "" && s.budget.IsCutOff()) {
-		report.Cut = timeoutText(cmp.Or(h.Cut, "all but the last runs"))
+		report.Cut = h.timeoutText()
 	}
 	if h.FirstFailure > 0 {
 		report.FirstFailure = report.Runs + h.FirstFailure
@@ -223,6 +223,11 @@ func (h *searcher) everyCrash() {
 	}
 }
 
-func timeoutText(extent string) string {
+// timeoutText counts the runs of every stage, since the stage that was cut may have had none.
+func (h *searcher) timeoutText() string {
+	extent := "all but the last runs"
+	if h.Cut != "" {
+		extent = fmt.Sprintf("%d runs, at %s", h.report.Runs+h.Runs, h.Cut)
+	}
 	return fmt.Sprintf("the test's -timeout was near after %s. Raise it, or split the test by Options.Shard.", extent)
 }

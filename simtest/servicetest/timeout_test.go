@@ -6,6 +6,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -72,6 +73,11 @@ func TestTableThatIsCutStillHasItsWindows(t *testing.T) {
 		}
 	}))
 	mustContain(t, r.text.String(), "since the test's -timeout was near", " planned runs")
+	extents := regexp.MustCompile(`-timeout was near after (\d+ runs), at \d+ of \d+ `).FindAllStringSubmatch(r.text.String(), -1)
+	if len(extents) != 1 {
+		t.Fatalf("want one line that counts the runs of all stages, got:\n%s", r.text.String())
+	}
+	mustContain(t, r.text.String(), " in "+extents[0][1]) // the total of the summary
 	mustShow(t, r.text.String(), `finding 1: POST /pay stops halfway and loses redis:order
 		if a call of api fails
 		{record}… SETNX seen 1 done
