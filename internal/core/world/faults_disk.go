@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	in "github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // file selects the changes of files.
@@ -134,7 +135,9 @@ func (l *link) FileFails(op simdisk.Operation, callSite func() string) bool {
 	}
 	p, w := l.process, l.process.world
 	if w.Hooks.Accessing != nil {
+		resume := simos.SuspendCount()
 		w.Hooks.Accessing(p.name, p.incarnation, w.bubble.Now(), op.Point, callSite())
+		resume()
 	}
 	kind := faults.ReadError
 	if op.Point == simdisk.PointClose {

@@ -41,6 +41,17 @@ type poller struct {
 	stack       []uintptr
 }
 
+// SuspendCount precedes work that the harness does on a user's goroutine in only some runs of a
+// plan, such as calling a hook or filling a cache. If its locks and clock readings counted as the
+// process's operations, a busy goroutine would be paused at another place in those runs.
+func SuspendCount() (resume func()) {
+	if !Available() {
+		return func() {}
+	}
+	hooks.Runtime.SuspendCount()
+	return hooks.Runtime.ResumeCount
+}
+
 // busy is hooks.SimProcess.Busy.
 func (p *Process) busy(id int) (slept bool) {
 	stack := callers()
@@ -66,6 +77,7 @@ func (p *Process) busy(id int) (slept bool) {
 		pause = max(shortestUnclearPause, now.Sub(g.since)/unclearPauseFraction)
 	}
 	g.stack, g.asleep = stack, true
+	p.kernel.busyHost = p.state.Host
 	time.Sleep(pause)
 	g.woke, g.asleep = time.Now(), false
 	return true

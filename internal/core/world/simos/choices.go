@@ -98,6 +98,7 @@ type chooser struct {
 var choosers sync.Map // chooser by program counter
 
 func chooserIn(stack []uintptr) chooser {
+	defer SuspendCount()()
 	for _, pc := range stack {
 		known, ok := choosers.Load(pc)
 		if !ok {

@@ -16,6 +16,7 @@ var (
 // Issuer takes the stack of the calling goroutine, which sends a command. It returns the number and
 // the stack of the goroutine whose command that is. Issuer is costly.
 func Issuer(stack []uintptr) (goroutine uint64, _ []uintptr) {
+	defer SuspendCount()()
 	dump := ownDump()
 	number := parentNumber.FindStringSubmatch(dump[max(0, strings.LastIndex(dump, "created by ")):])
 	if p := Current(); number != nil && p != nil {

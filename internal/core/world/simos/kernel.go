@@ -94,6 +94,7 @@ type Kernel struct {
 	// loopbackPorts has the host of each ephemeral port that was bound to loopback.
 	loopbackPorts  map[int]int
 	spinning       string // describes a goroutine that polled when its process was told to stop
+	busyHost       string // the last process in which a busy goroutine was paused
 	hugeAllocation string // describes the last one
 	races          raceLog
 	clockFloor     int64 // see syncTime

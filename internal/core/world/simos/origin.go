@@ -15,6 +15,7 @@ import (
 // on a goroutine of their own: the origin is then the call in which the user's code has begun to
 // wait last, or else the library's goroutine. Origin is costly.
 func (p *Process) Origin(packet Packet) string {
+	defer SuspendCount()()
 	if strings.HasPrefix(packet.Point, PointDial) {
 		return ""
 	}

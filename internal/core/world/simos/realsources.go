@@ -29,6 +29,10 @@ func (k *Kernel) LikelyNondeterminism() (causes string) {
 	if len(k.realSources) > 0 {
 		causes += "values of the real machine come from " + strings.Join(k.realSources, ", ") + "; if none is sent or stored, "
 	}
+	if k.busyHost != "" {
+		causes += k.busyHost + " was paused as a busy loop after a million operations, and a cache that only one run fills " +
+			"can move that pause; if the runs differ before it, "
+	}
 	if slices.ContainsFunc(k.processes, func(p *Process) bool { return p.state.Globals == nil }) {
 		return causes + "runs share something, such as a file, or a package variable that Options.Isolate would separate"
 	}

@@ -114,6 +114,7 @@ func placeOf(pc uintptr) (p place) {
 	if known, cached := places.Load(pc); cached {
 		return known.(place)
 	}
+	defer SuspendCount()()
 	for frames, more := runtime.CallersFrames([]uintptr{pc}), true; more; {
 		var frame runtime.Frame
 		frame, more = frames.Next()

@@ -66,6 +66,7 @@ func init() {
 }
 
 func (p *Process) interceptSyscalls() {
+	p.state.UnmapTrap = syscall.SYS_MUNMAP
 	p.state.Syscall = func(intercepted hooks.SimSyscall) (value, errno uintptr) {
 		call := syscalls.New(intercepted)
 		r := p.syscall(call)

@@ -133,6 +133,9 @@ type SimProcess = struct {
 	Busy func(goroutine int) (slept bool)
 	// Operations counts those calls at the virtual time Instant.
 	Operations, Instant int64
+	// UnmapTrap is the number of munmap, which Operations leaves out. An allocator that aligns its
+	// mappings, as SQLite's does, makes more or fewer such calls depending on real addresses.
+	UnmapTrap uintptr
 	// Allocating is called before an allocation of SimHugeAllocation bytes or more.
 	Allocating func(bytes uintptr)
 }
@@ -404,6 +407,9 @@ type SimHooks = struct {
 	StackTop func() uintptr
 	// Callers is runtime.Callers, but faster for a stack that it has seen before.
 	Callers func(skip int, into []uintptr) int
+
+	// SuspendCount leaves the caller's operations out of SimProcess.Operations, until ResumeCount.
+	SuspendCount, ResumeCount func()
 
 	// Spend lets an operation of the caller take so many nanoseconds, on the realistic machine.
 	Spend func(span int64)

@@ -16,15 +16,20 @@ const (
 type simBusyState struct {
 	operations int   // since its process lost patience
 	polled     int64 // when it last woke in SimProcess.Busy
+	uncounted  int   // the depth of nested calls of simSuspendCount
 	inBusy     bool
 	settling   bool // in SimSettle
 }
+
+func simSuspendCount() { getg().sim.uncounted++ }
+
+func simResumeCount() { getg().sim.uncounted-- }
 
 // simCount is called before each operation with which a loop may poll.
 func simCount() {
 	gp := getg()
 	p := gp.sim.process
-	if p == nil || gp.bubble == nil {
+	if p == nil || gp.bubble == nil || gp.sim.uncounted > 0 {
 		return
 	}
 	now := gp.bubble.now

@@ -73,6 +73,7 @@ func (*Frames) SimHooks() *SimHooks {
 		StackTop: simStackTop, Bubble: simBubble, Clock: simClock, Turn: simTurn, Interrupt: simInterrupt,
 		Callers: simCallers, Races: simRaceHooks(), Switches: simSwitchHooks(),
 		OnCrash: simOnCrash, OnTestEnd: simOnTestEnd, AtExit: simAtExit,
+		SuspendCount: simSuspendCount, ResumeCount: simResumeCount,
 		Spend: simSpend, RealTime: func() int64 { return nanotime() },
 	}
 	return h
@@ -391,7 +392,9 @@ func simPreempt(pc uintptr, kind SimVisit, scope SimScope) {
 func simReach(pc uintptr, kind SimVisit, scope SimScope) {
 	gp := getg()
 	if p := gp.sim.process; p.Reached != nil && p.Synctests == 0 && simMortal() && gp.m.locks == 0 && simOf(gp).isPreemptible(pc) {
+		simSuspendCount()
 		p.Reached(pc)
+		simResumeCount()
 	}
 	simVisit(pc, kind, scope)
 }

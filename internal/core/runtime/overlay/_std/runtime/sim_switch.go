@@ -126,7 +126,9 @@ func simVisit(pc uintptr, kind SimVisit, scope SimScope) {
 	gp.sim.delay = 0
 	gp.sim.watchdog = false
 	if gp.sim.pc, gp.sim.late, gp.sim.visit = pc, 0, SimOperation; p.Visiting != nil && !gp.sim.inKernel {
+		simSuspendCount()
 		p.Visiting(pc, kind)
+		simResumeCount()
 		gp.sim.visit = kind
 	}
 }

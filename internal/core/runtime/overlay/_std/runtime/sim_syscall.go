@@ -23,7 +23,9 @@ func SimIntercept(trap, a1, a2, a3, a4, a5, a6 uintptr) (result, errno uintptr) 
 			call.Args[i], call.OnStack[i] = gp.stack.hi-a, true
 		}
 	}
-	simCount()
+	if trap != gp.sim.process.UnmapTrap {
+		simCount()
+	}
 	gp.sim.inKernel = true
 	result, errno = gp.sim.process.Syscall(call)
 	gp.sim.inKernel = false
