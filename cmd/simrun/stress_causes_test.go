@@ -15,7 +15,7 @@ import (
 )
 
 // secondTestOfTheMeter names a test that has the cause of TestPaced. TestBusy is slow: it fails
-// in its second run, but the search for further failures then takes 100 s of CPU.
+// in its second run, but the search for further failures then takes minutes of CPU.
 func secondTestOfTheMeter(t *testing.T) string {
 	if long.Asked("commands") {
 		return "TestBusy"

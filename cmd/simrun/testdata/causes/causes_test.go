@@ -22,7 +22,7 @@ func addPaced(t *testing.T, count int, gap time.Duration) {
 // The sleeps only pace the input, so their failure is not one of timing.
 func TestPaced(t *testing.T) { addPaced(t, 10, 730*time.Microsecond) }
 
-func TestBusy(t *testing.T) { addPaced(t, 60_000, 0) }
+func TestBusy(t *testing.T) { addPaced(t, 500_000, 0) } // outlasts a real tick on a fast machine
 
 func TestRows(t *testing.T) {
 	for _, row := range []string{"atomic", "torn"} {
