@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
@@ -22,7 +23,7 @@ func TestApprovedShop(t *testing.T) {
 
 func wantReleasedFile(t *testing.T, checksum string) {
 	t.Helper()
-	text, err := os.ReadFile("testdata/simtest/" + t.Name() + "/approved")
+	text, err := os.ReadFile("testdata/simtest/" + strings.ReplaceAll(t.Name(), "/", "-") + "/approved")
 	if err != nil {
 		t.Fatal(err)
 	}
