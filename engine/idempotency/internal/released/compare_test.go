@@ -105,6 +105,7 @@ var corrected = map[string]struct{ inFirstRun, inSecondRun []string }{
 	"2dcb4231": {},
 	"87a66d5b": {},
 	"c1d4c9e5": {},
+	"654910a6": {},
 }
 
 func TestAnApplicationSeesTheSameInEveryRelease(t *testing.T) {
