@@ -1,0 +1,238 @@
+package spellings
+
+// The server and the flow of a draw.
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	mathrand "math/rand/v2"
+	"mime/multipart"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+)
+
+// application is one form of a draw.
+type application struct {
+	Draw
+	bug     bug
+	isFixed bool
+}
+
+// keys has those of the user, of the thing and of the request, by their type.
+var keys = map[string][3]string{
+	textKeys:   {"ada", "c7", "order-17"},
+	numberKeys: {"4711", "815", "90210"},
+	uuidKeys:   {"3f2b8c1e-7a44-4d09-9b1d-5e6f70819a2b", "c91d04aa-16be-4f73-8c55-0d2e3f4a5b6c", "7d0c2f5e-93b1-4a68-b2c4-1f8e6a5d3c90"},
+}
+
+// enums has the fields that allow only one value.
+var enums = map[string]string{"class": "economy", "currency": "eur"}
+
+func (a application) service(w *simtest.World, store Store) servicetest.Service {
+	connect := store(w)
+	api := func(ctx context.Context, p *simtest.Process) error {
+		client, err := connect(p, a.Keys)
+		if err != nil {
+			return err
+		}
+		server := &http.Server{Handler: a.routes(client)}
+		go server.ListenAndServe()
+		<-ctx.Done()
+		return server.Shutdown(context.Background())
+	}
+	s := servicetest.Service{
+		Funcs: map[string]func(context.Context, *simtest.Process) error{"api": api},
+		Setup: func(_ context.Context, client *http.Client) error {
+			return accepted(client.Post("http://api/setup", "", nil))
+		},
+		Flow:     a.flow,
+		Recovery: 80 * time.Second, // MongoDB ends the transaction of a dead client after a minute
+		Hosts:    []string{bank}, IdempotencyKeys: map[string]string{bank: keyHeader},
+	}
+	if a.Refusal == byFinalConflict {
+		s.Final = []int{http.StatusConflict}
+	}
+	return s
+}
+
+func accepted(answer *http.Response, err error) error {
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode != http.StatusOK {
+		return errors.New(answer.Status)
+	}
+	return nil
+}
+
+func (a application) flow(ctx context.Context, client *http.Client) error {
+	values := map[string]string{"user": keys[a.Keys][0], a.bug.thing: keys[a.Keys][1]}
+	switch a.Fields {
+	case anEnum:
+		values["class"] = enums["class"]
+	case manyFields:
+		maps.Copy(values, enums)
+		maps.Copy(values, map[string]string{"address": "Elm Street", "city": "Ghent", "email": "ada@mail.example", "remark": "by the window"})
+	}
+	query, kind, body := a.encode(values)
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://api/take?"+query, strings.NewReader(body))
+	if err != nil {
+		return err
+	}
+	r.Header.Set("Content-Type", kind)
+	if a.bug.name == "broken-key" {
+		r.Header.Set(keyHeader, keys[a.Keys][2])
+	}
+	return accepted(client.Do(r))
+}
+
+func (a application) encode(values map[string]string) (query, kind, body string) {
+	form := url.Values{}
+	object := map[string]json.RawMessage{}
+	var buffer bytes.Buffer
+	parts := multipart.NewWriter(&buffer)
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		value := values[name]
+		form.Set(name, value)
+		_ = parts.WriteField(name, value) // a buffer does not fail
+		object[name] = json.RawMessage(value)
+		if !json.Valid(object[name]) { // it is no number
+			object[name] = fmt.Appendf(nil, "%q", value)
+		}
+	}
+	parts.Close()
+	switch a.Body {
+	case inQuery:
+		return form.Encode(), "text/plain", ""
+	case inForm:
+		return "", "application/x-www-form-urlencoded", form.Encode()
+	case inParts:
+		return "", parts.FormDataContentType(), buffer.String()
+	}
+	return "", "application/json", jsonOf(object)
+}
+
+func jsonOf[V string | json.RawMessage](object map[string]V) string {
+	text, _ := json.Marshal(object) // its values are valid
+	return string(text)
+}
+
+func (a application) decode(r *http.Request) (map[string]string, error) {
+	values := map[string]string{}
+	if a.Body == inJSON {
+		var object map[string]json.RawMessage
+		err := json.NewDecoder(r.Body).Decode(&object)
+		for name, value := range object {
+			values[name] = strings.Trim(string(value), `"`)
+		}
+		return values, err
+	}
+	if err := r.ParseMultipartForm(1 << 16); err != nil && !errors.Is(err, http.ErrNotMultipart) {
+		return nil, err
+	}
+	for name := range r.Form {
+		values[name] = r.Form.Get(name)
+	}
+	return values, nil
+}
+
+func (a application) routes(client Client) http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /pages/{page}", func(out http.ResponseWriter, r *http.Request) { io.WriteString(out, r.PathValue("page")) })
+	mux.HandleFunc("POST /setup", func(out http.ResponseWriter, _ *http.Request) {
+		if err := a.setUp(client, out); err != nil {
+			out.WriteHeader(http.StatusInternalServerError)
+		}
+	})
+	mux.HandleFunc("POST /take", func(out http.ResponseWriter, r *http.Request) {
+		began := time.Now()
+		err := a.serve(client, r)
+		if err != nil && !errors.Is(err, errRefused) {
+			out.WriteHeader(http.StatusInternalServerError)
+			return
+		}
+		a.answer(out, r, err == nil, time.Since(began))
+	})
+	return mux
+}
+
+func (a application) setUp(client Client, out http.ResponseWriter) error {
+	session := "guest"
+	if a.Login == withCookie {
+		session = rand.Text()
+		http.SetCookie(out, &http.Cookie{Name: "session", Value: session})
+	}
+	writes := []Write{{Table: Sessions, Key: session, Value: time.Now().Format(time.RFC3339Nano)}}
+	if a.bug.stock != "" {
+		writes = append(writes, Write{Table: Things, Key: keys[a.Keys][1], Value: a.bug.stock})
+	}
+	_, err := client.Commit(writes...)
+	return err
+}
+
+func (a application) serve(client Client, r *http.Request) error {
+	values, err := a.decode(r)
+	if err != nil {
+		return err
+	}
+	session := "guest"
+	if cookie, err := r.Cookie("session"); err == nil {
+		session = cookie.Value
+	}
+	switch a.Extra {
+	case sessionRow:
+		_, err = client.Commit(Write{Table: Sessions, Key: session, Value: time.Now().Format(time.RFC3339Nano)})
+	case auditRow:
+		_, err = client.Commit(Write{Table: Audit, Value: jsonOf(map[string]string{"user": values["user"], "path": r.URL.Path})})
+	case clientAddress:
+		values["peer"] = r.RemoteAddr
+	}
+	if err != nil {
+		return err
+	}
+	for name, allowed := range enums {
+		if value, isSent := values[name]; isSent && value != allowed {
+			return errRefused
+		}
+	}
+	return a.bug.serve(&call{client, r, a.isFixed, values["user"], values[a.bug.thing], jsonOf(values)})
+}
+
+func (a application) answer(out http.ResponseWriter, r *http.Request, isAccepted bool, took time.Duration) {
+	result := "thanks"
+	if !isAccepted {
+		result = "sorry"
+	}
+	object := map[string]string{"result": result}
+	page := "<h1>" + result + "</h1>"
+	if a.Extra == varyingAnswer {
+		object["trace"] = rand.Text()[:10+mathrand.IntN(16)]
+		object["took"] = took.Truncate(time.Millisecond).String()
+		page += fmt.Sprintf("<footer>trace %s took %s</footer>", object["trace"], object["took"])
+	}
+	switch {
+	case a.Refusal == byRedirect:
+		http.Redirect(out, r, "/pages/"+result, http.StatusSeeOther)
+	case a.Refusal == byPage:
+		io.WriteString(out, page)
+	case isAccepted, a.Refusal == byErrorIn200:
+		io.WriteString(out, jsonOf(object))
+	case a.Refusal == byStatus:
+		http.Error(out, jsonOf(object), http.StatusUnprocessableEntity)
+	default:
+		http.Error(out, jsonOf(object), http.StatusConflict)
+	}
+}

@@ -1,0 +1,131 @@
+// Package spellings generates twins of applications. It draws a bug, and independently a spelling:
+// all that is irrelevant to that bug, such as the store or the way of refusing a request. The
+// verdict must depend on the bug alone, so a miss points to a dimension, and not to one case.
+package spellings
+
+import (
+	"slices"
+	"strings"
+
+	"pgregory.net/rapid"
+)
+
+// Draw is one application, which has a faulty and a fixed form.
+type Draw struct {
+	Bug, Store, Refusal, Body, Fields, Keys, Login, Extra string
+}
+
+// The ways of refusing a request. A client retries the status 409, unless that is final.
+const (
+	byStatus        = "422"
+	byConflict      = "409"
+	byFinalConflict = "final-409"
+	byPage          = "page"
+	byRedirect      = "redirect"
+	byErrorIn200    = "error-in-200"
+)
+
+// Where a request has its values.
+const inQuery, inForm, inJSON, inParts = "query", "form", "json", "multipart"
+
+// Which values it has besides those of the bug.
+const noFields, anEnum, manyFields = "bare", "enum", "many-fields"
+
+// The types of the keys.
+const textKeys, numberKeys, uuidKeys = "text", "number", "uuid"
+
+// Whether it has a cookie.
+const anonymous, withCookie = "anonymous", "cookie"
+
+// The harmless extras.
+const (
+	noExtra       = "plain"
+	sessionRow    = "session-row"
+	auditRow      = "audit-row"
+	clientAddress = "client-address"
+	varyingAnswer = "varying-answer"
+)
+
+// dimensions has the values of each field of a Draw.
+func dimensions(stores []string) [][]string {
+	var names []string
+	for _, b := range bugs {
+		names = append(names, b.name)
+	}
+	return [][]string{
+		names,
+		stores,
+		{byStatus, byConflict, byFinalConflict, byPage, byRedirect, byErrorIn200},
+		{inQuery, inForm, inJSON, inParts},
+		{noFields, anEnum, manyFields},
+		{textKeys, numberKeys, uuidKeys},
+		{anonymous, withCookie},
+		{noExtra, sessionRow, auditRow, clientAddress, varyingAnswer},
+	}
+}
+
+func (d Draw) values() []string {
+	return []string{d.Bug, d.Store, d.Refusal, d.Body, d.Fields, d.Keys, d.Login, d.Extra}
+}
+
+func (d Draw) String() string { return strings.Join(d.values(), ",") }
+
+func generator(stores []string) *rapid.Generator[Draw] {
+	return rapid.Custom(func(t *rapid.T) Draw {
+		var v []string
+		for _, values := range dimensions(stores) {
+			// SampledFrom would prefer the first values.
+			v = append(v, rapid.Permutation(values).Draw(t, "value")[0])
+		}
+		return Draw{v[0], v[1], v[2], v[3], v[4], v[5], v[6], v[7]}
+	})
+}
+
+// Sample returns so many draws. Different seeds have independent ones.
+func Sample(stores []string, seed, count int) (all []Draw) {
+	const drawsOfSeed = 100_000
+	draws := generator(stores)
+	for i := range count {
+		all = append(all, draws.Example(seed*drawsOfSeed+i))
+	}
+	return all
+}
+
+// OneOfEachBug returns the first draw of a seed for each bug.
+func OneOfEachBug(stores []string, seed int) (all []Draw) {
+	draws := Sample(stores, seed, 20*len(bugs))
+	for _, b := range bugs {
+		all = append(all, draws[slices.IndexFunc(draws, func(d Draw) bool { return d.Bug == b.name })])
+	}
+	return all
+}
+
+// AllPairs returns draws in which every two values of different dimensions meet.
+func AllPairs(stores []string, seed int) (all []Draw) {
+	const candidates = 2000
+	draws := Sample(stores, seed, candidates)
+	met := map[[2]string]bool{}
+	newPairs := func(d Draw) [][2]string {
+		return slices.DeleteFunc(d.pairs(), func(pair [2]string) bool { return met[pair] })
+	}
+	for {
+		best := slices.MaxFunc(draws, func(a, b Draw) int { return len(newPairs(a)) - len(newPairs(b)) })
+		if len(newPairs(best)) == 0 {
+			return all
+		}
+		for _, pair := range best.pairs() {
+			met[pair] = true
+		}
+		all = append(all, best)
+	}
+}
+
+func (d Draw) pairs() (all [][2]string) {
+	values := d.values()
+	for i, first := range values {
+		for _, second := range values[i+1:] {
+			all = append(all, [2]string{first, second})
+		}
+	}
+	return all
+}
