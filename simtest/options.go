@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
@@ -26,6 +27,11 @@ import (
 //
 // Where a field names an environment variable, that variable applies if the field is zero.
 type Options struct {
+	// Edition selects the checks, as the go line of a module selects the language. A new check
+	// belongs to the next edition, so it fails no test until you raise this number. So far only the
+	// table of an application has several. Default that of [SetEdition], or else 1. Unlike the other
+	// variables, FENCEPOST_EDITION overrides the field. It takes a number, or "latest".
+	Edition int
 	// Seed is the random seed. Default 1, or FENCEPOST_SEED.
 	Seed uint64
 	// Runs scales how many random plans and follow-ups complete a search. Default 100, for about
@@ -241,7 +247,8 @@ func (o Options) resolved() (Options, error) {
 		fromEnvironment(&o.records, "FENCEPOST_APPROVE", "true, false or known", parseVerb),
 	)
 	err = cmp.Or(err, o.check())
-	if wrong := worker.CheckSettings(); wrong != nil && err == nil {
+	_, wrongEdition := edition.Of(o.Edition)
+	if wrong := cmp.Or(worker.CheckSettings(), wrongEdition); wrong != nil && err == nil {
 		err = fmt.Errorf("%w: %w", ErrInvalid, wrong)
 	}
 	o.Seed, o.Runs = cmp.Or(o.Seed, 1), max(0, cmp.Or(o.Runs, defaultRuns))

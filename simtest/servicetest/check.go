@@ -7,6 +7,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/table"
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 )
 
 // Check runs the crash table of an application, and fails the test for each finding that the file
@@ -53,7 +54,9 @@ func tableOnly(options simtest.Options) simtest.Options {
 }
 
 func newTable(options simtest.Options, open func(*simtest.World) Service) *table.Table {
+	own, _ := edition.Of(options.Edition) // package simtest reports an error
 	return &table.Table{
+		Edition:    own,
 		Open:       func(w *simtest.World) (table.Test, error) { return open(w).test() },
 		IsSearched: tableOnly(options).Runs != simtest.NoRuns,
 	}

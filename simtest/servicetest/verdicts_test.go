@@ -121,7 +121,7 @@ func TestRaceMayInterleaveAppendedRecords(t *testing.T) {
 	if len(names) > 0 {
 		t.Error(table)
 	}
-	mustContain(t, table.Summary(0), "no finding, but a race can interleave the records that its requests append to: timeline")
+	mustContain(t, table.Summary(0), "no finding, but two overlapping requests can leave what neither order of them leaves in: timeline")
 
 	const remember, remembered = "select set_config('my.n', " + next + "::text, false)", "current_setting('my.n')::int"
 	for bug, open := range map[string]opener{
@@ -194,7 +194,7 @@ func TestRaceMayInterleaveTheElementsOfAList(t *testing.T) {
 		}
 		return "", nil
 	}}))
-	if len(names) > 0 || !strings.Contains(table.Summary(0), "append to: redis:feed") {
+	if len(names) > 0 || !strings.Contains(table.Summary(0), "leaves in: redis:feed") {
 		t.Error(table)
 	}
 }

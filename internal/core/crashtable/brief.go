@@ -54,7 +54,7 @@ func InBrief(t *Table, command string) (text string) {
 		if f.hasPlainRepeat {
 			repeating = append(repeating, f.lead.Origin.Step)
 		}
-		if !HasBlock(t, f) && f.lead.Weight != outcome.PlainRepeat {
+		if !HasBlock(t, f) && !(f.IsMinor && f.lead.Collective == outcome.PlainRepeats) {
 			text += fmt.Sprintf("finding %d: %s\n", i+1, f.inOneLine())
 		}
 	}
@@ -82,6 +82,9 @@ func (f *Finding) inOneLine() string {
 	}
 	if lines := f.Crash.Lines(); len(lines) > 0 && f.lead.Origin.Shape != outcome.Resent {
 		text += ", at " + lines[0].String()
+	}
+	if f.lead.Collective == outcome.PlainOverlaps {
+		return text + ". Harmless? " + f.linesFor(outcome.Approve)[0]
 	}
 	var steps []string
 	for _, o := range f.others {

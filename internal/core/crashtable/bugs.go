@@ -65,7 +65,7 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 	f.harm.During = plainest.Symptoms()[0].During
 	f.harm.Racers = run.ending.Racers
 	f.Headline, f.others = headlineOf(lead, group)
-	f.Fix, f.FixURL = usualFix(plainest)
+	f.Fix, f.FixURL = plainest.UsualFix()
 	if worst.Extent() > plainest.Extent() {
 		f.Worst = worst.Harms()
 	}
@@ -99,7 +99,7 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 	}
 	plans, outcomes := map[string]bool{}, map[string]bool{}
 	for _, s := range group.Sightings {
-		f.hasPlainRepeat = f.hasPlainRepeat || s.Lead().Weight == outcome.PlainRepeat
+		f.hasPlainRepeat = f.hasPlainRepeat || s.Lead().Collective == outcome.PlainRepeats
 		plans[runs[s.Index].trial.Key()] = true
 		outcomes[runs[s.Index].Subject] = true
 		f.Cells = append(f.Cells, t.Cells[runs[s.Index].cell])
@@ -191,4 +191,12 @@ func writeOf(symptoms []outcome.Symptom) (w window.Window) {
 		text = "its caller"
 	}
 	return w
+}
+
+// checkFix takes back the advice that the window contradicts.
+func (f *Finding) checkFix() {
+	if (f.FixURL == outcome.CheckThenAct && !f.Crash.ChecksThenActs) || (f.FixURL == outcome.TwoWrites && f.Crash.LosesOnlyPacket) {
+		f.Fix = ""
+		f.FixURL = ""
+	}
 }

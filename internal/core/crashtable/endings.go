@@ -155,8 +155,9 @@ func (t *Table) listTolerated(verdicts []Verdict) {
 				continue
 			}
 			for _, d := range harm.ending.Outcome {
-				if d.Tolerated != "" && !slices.Contains(sources[d.Tolerated], d.Source) {
-					sources[d.Tolerated] = append(sources[d.Tolerated], d.Source)
+				source := cmp.Or(d.Source, "the answers")
+				if d.Tolerated != "" && !slices.Contains(sources[d.Tolerated], source) {
+					sources[d.Tolerated] = append(sources[d.Tolerated], source)
 				}
 			}
 		}

@@ -16,6 +16,8 @@ type Subject struct {
 	// Scenes lists the fixed workloads, whose windows are the rows. Grammar generates the others.
 	Scenes  []Scene
 	Grammar Grammar
+	// Unlisted has the scenes of other editions. They run only if a plan names them.
+	Unlisted []Scene
 	// OutageIn names the window in which all workers, or their servers, go down for long.
 	OutageIn string
 	// CrashIn names a window with a During span. If it is set, the table has a row whose
@@ -130,7 +132,7 @@ func (s *Subject) SceneNames() []string {
 // HasScene reports whether a plan may name a scene.
 func (s *Subject) HasScene(name string) bool {
 	hasName := func(scene Scene) bool { return scene.Name == name || scene.Control == name || scene.Apart == name }
-	return name == Generated || slices.ContainsFunc(s.Scenes, hasName)
+	return name == Generated || slices.ContainsFunc(slices.Concat(s.Scenes, s.Unlisted), hasName)
 }
 
 // compares reports whether runs are compared with references. The workload is then all that the

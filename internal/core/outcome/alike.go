@@ -70,7 +70,7 @@ func (c *comparison) timeChange(s spot, want, got []replaced) (_ change, differs
 			kind = Earlier
 		}
 		diff := fmt.Sprintf("  %s %s by %v", s.column, kind.says(), by.Abs().Round(time.Minute))
-		return change{column: s.column, kind: kind, diff: []string{diff}, isOfMark: true}, true
+		return change{column: s.column, kind: kind, diff: []string{diff}, isOfMark: true, movesTime: true}, true
 	}
 	return change{}, false
 }

@@ -202,6 +202,7 @@ func changeOf(r Record, changes ...change) Difference {
 		telling = slices.DeleteFunc(telling, func(c change) bool { return c.setsTime })
 	}
 	r.Clause = clauseOf(telling...).Line
+	r.IsOfTimes = !slices.ContainsFunc(changes, func(c change) bool { return !c.movesTime })
 	for _, c := range changes {
 		r.Fields = withOnce(r.Fields, c.path)
 		r.Changes = withOnce(r.Changes, c.kind)

@@ -118,7 +118,7 @@ func (d decoder) value(t *thing, path string, value state.Value) {
 	switch {
 	case strings.HasPrefix(value.Type, "multipart/") && d.multipart(t, path, value):
 	case !d.opaque[column{d.source, path}] && isText(text):
-		t.set(path, text)
+		t.set(path, d.withoutPorts(path, text))
 	default:
 		d.bytes(t, path, text)
 	}
@@ -166,7 +166,7 @@ func (d decoder) json(t *thing, path string, value json.RawMessage) {
 		d.value(t, path, state.Value{Text: text})
 	case 'n':
 	default:
-		t.set(path, strings.TrimSpace(string(value)))
+		t.set(path, d.withoutPorts(path, strings.TrimSpace(string(value))))
 	}
 }
 
@@ -247,4 +247,18 @@ func SameContent(a, b state.Record) bool {
 func FieldsOf(r state.Record) map[string]string {
 	var plain Form
 	return plain.decoder(r).record(r).fields
+}
+
+// Fields returns the values of a record in canonical form, by their paths. A list is one value.
+func (f *Form) Fields(r state.Record) map[string]string {
+	record := f.canonical(r, nil)
+	if record == nil {
+		return nil
+	}
+	for path, items := range record.lists {
+		for _, item := range items {
+			record.fields[path] += item.text
+		}
+	}
+	return record.fields
 }

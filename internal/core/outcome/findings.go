@@ -53,6 +53,14 @@ func (s Sighting) Harms() (clauses []string) {
 	return clauses
 }
 
+// approvals is Harms, but has one clause for all minor results of an overlap.
+func (s Sighting) approvals() []string {
+	if s.Symptoms()[0].Collective == PlainOverlaps {
+		return []string{PlainOverlaps}
+	}
+	return s.Harms()
+}
+
 func withOnce[T comparable](all []T, one T) []T {
 	if slices.Contains(all, one) {
 		return all
@@ -180,9 +188,9 @@ func (f *Finding) ApproveLines() (lines []string) {
 		if !slices.ContainsFunc(s.symptoms, func(i int) bool { return judged.StatusOf(i) != Approved }) {
 			continue
 		}
-		step := s.Symptoms()[0].Origin.Step
-		approvals.rules = append(approvals.rules, &rule{clauses: keysOfClauses(s.Harms()), step: keyOf(step), cause: s.Cause()})
-		harm := strings.Join(s.Harms(), "; ")
+		step := s.Symptoms()[0].scope()
+		approvals.rules = append(approvals.rules, &rule{clauses: keysOfClauses(s.approvals()), step: keyOf(step), cause: s.Cause()})
+		harm := strings.Join(s.approvals(), "; ")
 		if step != "" {
 			harm += inStep + step
 		}
@@ -199,7 +207,7 @@ func (f *Finding) ApproveLines() (lines []string) {
 func (s Sighting) bySteps() (parts []Sighting) {
 	var steps []string
 	for _, i := range s.symptoms {
-		step := s.verdict.Symptoms[i].Origin.Step
+		step := s.verdict.Symptoms[i].scope()
 		if !slices.Contains(steps, step) {
 			steps = append(steps, step)
 			parts = append(parts, Sighting{Index: s.Index, verdict: s.verdict})

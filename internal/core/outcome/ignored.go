@@ -9,7 +9,11 @@ import (
 
 // Ignored has the tables and fields that the user leaves out of every comparison. A nil *Ignored
 // has none.
-type Ignored struct{ entries []*ignoredName }
+type Ignored struct {
+	entries []*ignoredName
+	// keepsPorts compares the ports of clients, as the releases up to 654910a6 did.
+	keepsPorts bool
+}
 
 type ignoredName struct {
 	name    string
@@ -55,13 +59,20 @@ func (i *Ignored) matches(name string) (found bool) {
 }
 
 // Earlier returns the shorter lists that the user may have had when a line was printed: each start
-// of this list, and this list without one entry.
-func (i *Ignored) Earlier() (all []*Ignored) {
+// of this list, and this list without one entry. If the state has ports of clients, each list also
+// comes in a form that compares those.
+func (i *Ignored) Earlier(hasPorts bool) (all []*Ignored) {
 	for k := range i.entries {
-		all = append(all, &Ignored{i.entries[:k]})
+		all = append(all, &Ignored{entries: i.entries[:k]})
 		if rest := i.entries[k+1:]; len(rest) > 0 {
-			all = append(all, &Ignored{slices.Concat(i.entries[:k], rest)})
+			all = append(all, &Ignored{entries: slices.Concat(i.entries[:k], rest)})
 		}
+	}
+	if !hasPorts {
+		return all
+	}
+	for _, list := range append(slices.Clone(all), i) {
+		all = append(all, &Ignored{entries: list.entries, keepsPorts: true})
 	}
 	return all
 }
@@ -75,8 +86,8 @@ func (i *Ignored) hides(d Difference) bool {
 	return len(d.Records) > 0 && !slices.ContainsFunc(d.Records, isShown)
 }
 
-// MayHaveEarlierWords reports whether a line may have been printed while less was ignored.
-func (a *Approvals) MayHaveEarlierWords() bool { return len(a.rules) > 0 && len(a.Ignored.entries) > 0 }
+// HasLines reports whether the user has approved or recorded anything.
+func (a *Approvals) HasLines() bool { return len(a.rules) > 0 }
 
 // Reconsider takes the ending that the verdict's run has if less is ignored. A symptom is covered
 // if the lines cover all that differs in its source there, apart from what is ignored now.

@@ -64,6 +64,7 @@ const (
 
 	// Recorded runs have the numbers of the kinds, so further kinds go here.
 	NoAnswer
+	OtherReply
 )
 
 // wording is a row of the table.
@@ -99,6 +100,7 @@ var wordings = [...]wording{
 	AcceptedTwice:  {class: Doubled, format: "is accepted twice"},
 	RefusedForLong: {class: Changed, format: "is refused for long"},
 	NeedsCache:     {class: Changed, format: "gets another answer without the cache"},
+	OtherReply:     {class: Changed, subject: "an answer", format: "differs in %s", details: []string{`\S+`}},
 
 	CallMissing:  {class: Missing, format: "is missing%s%s", details: []string{`( once| several times)?`, wordsPattern}},
 	CallRepeated: {class: Doubled, format: "is repeated%s", details: []string{wordsPattern}},

@@ -16,6 +16,8 @@ type layout struct {
 	// keys has the names of the members of each object.
 	keys   map[column]*names
 	opaque map[column]bool
+	// keepsPorts is that of Ignored.
+	keepsPorts bool
 }
 
 // set is a set of texts.

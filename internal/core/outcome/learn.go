@@ -60,6 +60,7 @@ func Learn(samples [][]Sample, ignored *Ignored) (*Form, []Reference) {
 		ignored: ignored, fixed: map[column]set{}, ids: map[column]set{}, slots: map[place]*slot{},
 		varying: map[column]bool{}, worded: map[column]bool{}, unchecked: map[column]bool{}, shuffled: map[column]bool{},
 	}
+	f.keepsPorts = ignored != nil && ignored.keepsPorts
 	var workloads []*workload
 	for _, ofOne := range samples {
 		w := newWorkload(ofOne)

@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
@@ -36,6 +35,8 @@ const (
 	Duplicates
 	// Resent differs in Effect merely because the client has sent the step again.
 	Resent
+	// Overlaps differs in Effect because some request has overlapped the step, in a minor way.
+	Overlaps
 	// Alters has left other values in Effect.
 	Alters
 	// Unrecorded is a difference that no record shows, such as a refusal. Effect is its clause.
@@ -88,6 +89,8 @@ func (o Origin) subject() string {
 		return who + " repeats "
 	case Resent:
 		return "a repeat of " + who + " affects "
+	case Overlaps:
+		return "an overlap of " + who + " affects "
 	case Alters:
 		return who + " changes "
 	}
@@ -164,7 +167,10 @@ func (v *Verdict) IsCalled(symptom int, name string) bool {
 	names := []string{s.Origin.Name(), v.Outcome[s.Of].Line}
 	isRefusal := s.Severity == Refused || (s.Severity == Stuck && s.Origin.Shape == Unrecorded)
 	if s.Severity != LeftBehind && !isRefusal { // which is what a true fix often leaves
-		names = append(names, s.Origin.sibling().Name(), s.Coarse.Name())
+		names = append(names, s.Origin.sibling().Name())
+		for _, o := range s.origins() {
+			names = append(names, o.Name())
+		}
 	}
 	return slices.ContainsFunc(names, func(own string) bool { return keyOf(own) == key }) || s.has(key) || slices.ContainsFunc(v.uses, isNamed)
 }
@@ -188,7 +194,7 @@ func (a *Approvals) Knows(name string) bool {
 // its own, whereas one transaction covers all the records of a piece of work.
 func (o Origin) Place() Origin {
 	switch o.Shape {
-	case Stops, MeetsVersion, Races, Resent:
+	case Stops, MeetsVersion, Races, Resent, Overlaps:
 		o.Effect = ""
 	case StopsWithExtra:
 		o.Shape = Stops
@@ -199,53 +205,4 @@ func (o Origin) Place() Origin {
 		}
 	}
 	return o
-}
-
-// Symptom is one record of a difference, or a difference that no record shows, with its origin.
-type Symptom struct {
-	Origin Origin
-	// Coarse is the origin by the step's writes alone, whatever the harm is. Release c1d4c9e5 has
-	// printed that, so a line may name either.
-	Coarse   Origin
-	Severity Severity
-	Weight   Weight
-	// Sites has a key for each place in the code that may be its cause. Origins that share one are
-	// one finding.
-	Sites []string
-	// IsUpdate says that the origin has lost only changes to records that exist.
-	IsUpdate bool
-	// FollowsClaim says that a worker has marked a job as its own, and has never come back to it.
-	FollowsClaim bool
-	// Of is the index of its difference in the outcome.
-	Of int
-	// Harm is its clause in an approval that names a step. Unlike the difference's own clause, it
-	// does not depend on what other steps do. Words tell its record from others of that step.
-	Harm  string
-	Words []string
-	// IsOfRepeat says that the step has it without any fault, if it is sent twice.
-	IsOfRepeat bool
-	// Code is where a run without faults has the origin's effect, from the innermost line.
-	Code []Line
-	// During has the times of the origin's step in this run. It is nil if the steps' work is mixed.
-	During []Period `json:"-"`
-}
-
-// Period is a stretch of a run's time.
-type Period struct{ From, To time.Duration }
-
-// Line is a line of source code.
-type Line struct {
-	Path   string
-	Number int
-}
-
-// Clause is Harm with the first few Words.
-func (s Symptom) Clause() string { return s.Harm + withWords(s.Words) }
-
-// has reports whether a clause describes the symptom. It may quote any of the words, so a new
-// column does not change that.
-func (s Symptom) has(clause string) bool {
-	rest, found := strings.CutPrefix(clause, keyOf(s.Harm))
-	words, hasWords := strings.CutPrefix(rest, " with ")
-	return found && (rest == "" || (hasWords && isSubset(strings.Split(words, ", "), keysOfClauses(s.Words))))
 }

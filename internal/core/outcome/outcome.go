@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 )
@@ -47,6 +48,10 @@ type Difference struct {
 	// Tolerated, if set, says why the difference needs no approval. It stays in its outcome, since
 	// an approval that names it with others applies only to a run that has them all.
 	Tolerated string `json:",omitempty"`
+	// Anomaly is set if the overlap of two requests has caused the difference. Check is the one that
+	// makes it fail a test.
+	Anomaly Anomaly       `json:",omitempty"`
+	Check   edition.Check `json:",omitempty"`
 	// IsOfHang says that the run has a request that never gets an answer. Diff says why.
 	IsOfHang bool `json:",omitempty"`
 }
@@ -64,6 +69,8 @@ type Record struct {
 	// Changes has the kind of difference of each field. HasLink says that one of them is an ID.
 	Changes []Kind `json:",omitempty"`
 	HasLink bool   `json:",omitempty"`
+	// IsOfTimes says that each of those fields has a time on both sides.
+	IsOfTimes bool `json:",omitempty"`
 	// Words are those of a record that is missing or extra, such as `status "failed"`.
 	Words []string
 }

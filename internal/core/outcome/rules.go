@@ -27,12 +27,17 @@ type rule struct {
 
 // isBroad holds for the lines of release 2dcb4231, which name nothing but a harm.
 func (r *rule) isBroad() bool {
-	return r.cause == Cause{} && r.step == "" && !r.namesOrigin && !slices.Contains(r.clauses, PlainRepeats)
+	return r.cause == Cause{} && r.step == "" && !r.namesOrigin && !slices.ContainsFunc(r.clauses, isCollective)
 }
 
 // PlainRepeats is the clause that stands for all that a step does if it is sent twice. It says that
 // the step has no idempotency key.
 const PlainRepeats = "plain repeats"
+
+// PlainOverlaps is the clause that stands for the minor results of a step's overlaps.
+const PlainOverlaps = "plain overlaps"
+
+func isCollective(clause string) bool { return clause == PlainRepeats || clause == PlainOverlaps }
 
 func (r *rule) covers(c Cause) bool { return r.cause.covers(c) || (r.orRarer && c.isAsRareAs(r.cause)) }
 
@@ -101,8 +106,8 @@ func parseSubjects(text string, isKnown, isRarer bool) (subjects []rule, err err
 	clauses := keysOfClauses(strings.Split(text, ";"))
 	mayBeOrigins := isKnown && step == ""
 	areOrigins := mayBeOrigins && isRarer
-	if len(clauses) == 1 && strings.EqualFold(clauses[0], PlainRepeats) {
-		return []rule{{clauses: []string{PlainRepeats}, step: step}}, nil
+	if len(clauses) == 1 && isCollective(strings.ToLower(clauses[0])) {
+		return []rule{{clauses: []string{strings.ToLower(clauses[0])}, step: step}}, nil
 	}
 	for _, clause := range clauses {
 		names := parseOrigins(clause)

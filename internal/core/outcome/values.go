@@ -25,6 +25,8 @@ type change struct {
 	isOrder, isOfMark bool
 	// setsTime says that one run has a time there, and the other has nothing.
 	setsTime bool
+	// movesTime says that both runs have a time there.
+	movesTime bool
 	// isLink says that the field refers to another record.
 	isLink bool
 }
@@ -52,6 +54,10 @@ func isWord(text string) bool { return len(text) <= 30 && plainWord.MatchString(
 
 // isUnset also holds for the zero value of a time in Go.
 func isUnset(text string) bool { return text == "" || strings.HasPrefix(text, "0001-01-01") }
+
+func isTime(text string) bool {
+	return text == aTime || (!isUnset(text) && wholeTime.MatchString(text))
+}
 
 // isSecret judges a key of Redis by its own name, since its value has none.
 func (c column) isSecret() bool {
@@ -108,6 +114,7 @@ func (f *Form) changes(source string, pair [2]*thing, always bool) (all []change
 func (f *Form) changed(c column, want, got string, hasNull bool) change {
 	result := change{column: c, isOrder: want != "" && sortedWords(want) == sortedWords(got)}
 	result.setsTime = (want == aTime && isUnset(got)) || (got == aTime && isUnset(want))
+	result.movesTime = isTime(want) && isTime(got)
 	result.isLink = want == anID || got == anID
 	wanted, wantErr := strconv.ParseFloat(want, 64)
 	have, gotErr := strconv.ParseFloat(got, 64)

@@ -54,11 +54,13 @@ func (e Ending) selected(r *rule) (symptoms []int) {
 	names := func(s Symptom, clause string) bool {
 		switch {
 		case r.namesOrigin:
-			return keyOf(s.Origin.Name()) == clause || keyOf(s.Coarse.Name()) == clause
-		case r.step != "" && keyOf(s.Origin.Step) != r.step && keyOf(s.Coarse.Step) != r.step:
+			return slices.ContainsFunc(s.origins(), func(o Origin) bool { return keyOf(o.Name()) == clause })
+		case !s.isIn(r.step):
 			return false
-		case clause == PlainRepeats:
-			return s.Weight == PlainRepeat
+		case isCollective(clause):
+			return s.Collective == clause
+		case slices.ContainsFunc(s.Former, func(f Former) bool { return keyOf(f.Harm) == clause }):
+			return true
 		case r.step != "":
 			return s.has(clause)
 		}

@@ -42,7 +42,9 @@ func explained(o outcome.Outcome, lines []string) outcome.Outcome {
 // addHang says who waits for what. If the run's End has the missing answer already, it keeps those
 // words, which the user's lines may have.
 func (l *Library) addHang(j *Judgement, got *observed.Observation, want scene.References) {
-	tellsIt := func(d outcome.Difference) bool { return d.Kind == outcome.OtherAnswer || d.Kind == outcome.FlowFails }
+	tellsIt := func(d outcome.Difference) bool {
+		return (d.Kind == outcome.OtherAnswer || d.Kind == outcome.FlowFails) && d.Check == 0 && d.Tolerated == ""
+	}
 	standsForScene := !got.Disturbance.HasFault && (want.Schedules != "" || got.Race != nil)
 	switch {
 	case got.IsStuck() && slices.ContainsFunc(j.End, tellsIt):

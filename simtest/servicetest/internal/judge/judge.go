@@ -60,11 +60,14 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 		return Judgement{Unjudged: errNoRace}
 	case len(l.possibleOrders(got, want.AnyOf)) == 0:
 		return Judgement{Unjudged: errNoReference}
-	case want.Contest != nil:
-		j = l.ofContest(got, want, control)
 	default:
 		j.End = l.againstOrders(got, want.AnyOf)
-		j.Course = l.course(got, want)
+		if want.Overlap != nil && got.Race != nil {
+			j.End = l.ofOverlap(got, want, control, j.End)
+		}
+		if !want.IsContest() { // the flow's own order has those of the course too
+			j.Course = l.course(got, want)
+		}
 		l.addHang(&j, got, want)
 		if len(j.End) > 0 {
 			j.Released = l.asReleased(got, want.AnyOf)
@@ -83,6 +86,11 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 }
 
 func (c Control) isUsual(clause string) bool { return slices.Contains(c.Usual, clause) }
+
+// hasHold reports whether the held call of a race causes a difference by itself.
+func (c Control) hasHold(d outcome.Difference) bool {
+	return slices.Contains(c.OfHold, d.Line) && !c.isUsual(d.Line)
+}
 
 func (j *Judgement) excuse(clauses []string) {
 	all := j.End

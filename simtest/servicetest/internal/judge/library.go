@@ -16,6 +16,8 @@ type Library struct {
 	// Form is that of today's version. VersionsForm is learned from both versions, so that the rows
 	// without a deploy are the same with and without one.
 	Form, VersionsForm *outcome.Form
+	// Replies is the form of the answers. The zero value takes them literally.
+	Replies outcome.Form
 	// Volatile has the fields that a restart changes.
 	Volatile []string
 	// FlowSteps counts those of the whole flow. It is 0 if there is no flow.
@@ -38,6 +40,8 @@ type Reference struct {
 	// variation.
 	Plain   *observed.Observation
 	Samples []outcome.Sample
+	// Told has the answers of the same runs.
+	Told []outcome.Sample
 
 	// Rival describes that of a contest, or is "".
 	Rival string
@@ -49,6 +53,10 @@ type Reference struct {
 	outcome.Reference
 	Before  *outcome.Snapshot
 	Between map[int]*outcome.Snapshot
+	// Start and Alone are those of an order of a race, or nil. work has the sources that its first
+	// request changes, and then those of its second.
+	Start, Alone *outcome.Snapshot
+	work         [2][]string
 
 	// Released goes with Library.Masks.
 	Released released.Snapshot
@@ -65,7 +73,8 @@ func (l *Library) Learn(ignored *outcome.Ignored, all ...*Reference) *outcome.Fo
 		r.Reference = learned[i]
 		l.addIn(form, r)
 	}
-	if ignored != nil && len(ignored.Names()) > 0 {
+	hasPorts := func(r *Reference) bool { return r.Ends[0].HasPorts() }
+	if ignored != nil && (len(ignored.Names()) > 0 || slices.ContainsFunc(all, hasPorts)) {
 		l.lessons = append(l.lessons, all)
 		return form
 	}
@@ -75,10 +84,23 @@ func (l *Library) Learn(ignored *outcome.Ignored, all ...*Reference) *outcome.Fo
 	return form
 }
 
+// LearnReplies finds the form in which the answers of each reference are equal. A single run would
+// pass a random token off as a constant.
+func (l *Library) LearnReplies(all ...*Reference) {
+	var samples [][]outcome.Sample
+	for _, r := range all {
+		if len(r.Told) > 1 {
+			samples = append(samples, r.Told)
+		}
+	}
+	form, _ := outcome.Learn(samples, nil)
+	l.Replies = *form
+}
+
 // Ignoring learns the library again with a shorter list. form is for a library that has not learned
 // its own.
 func (l *Library) Ignoring(ignored *outcome.Ignored, form *outcome.Form) *Library {
-	other := &Library{Form: form, Volatile: l.Volatile, FlowSteps: l.FlowSteps}
+	other := &Library{Form: form, Replies: l.Replies, Volatile: l.Volatile, FlowSteps: l.FlowSteps}
 	for _, lesson := range l.lessons {
 		var copies []*Reference
 		for _, r := range lesson {
@@ -132,6 +154,12 @@ func (l *Library) addIn(form *outcome.Form, r *Reference) {
 	for steps, listing := range r.Plain.Between {
 		r.Between[steps] = form.Apply(listing)
 	}
+	if race := r.Plain.Race; race != nil && race.Start.Records != nil && race.Alone.Records != nil {
+		r.Start = form.Apply(race.Start)
+		r.Alone = form.Apply(race.Alone)
+		r.work[0] = filter(form.Compare(nil, r.Start, r.Alone), isWork).Subjects()
+		r.work[1] = filter(form.Compare(nil, r.Alone, r.Ends[0]), isWork).Subjects()
+	}
 	l.Add(r)
 }
 
@@ -184,6 +212,9 @@ func (r *Reference) nearestEnd(got *outcome.Snapshot) outcome.Outcome {
 }
 
 func smallest[D ~[]E, E outcome.Difference | released.Difference](all []D) D {
+	if len(all) == 0 {
+		return nil
+	}
 	return slices.MinFunc(all, func(a, b D) int { return len(a) - len(b) })
 }
 

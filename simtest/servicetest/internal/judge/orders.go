@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
@@ -34,9 +35,10 @@ func (r *Reference) isPossible(got *observed.Observation) bool {
 func (l *Library) againstOrders(got *observed.Observation, id scene.ID) outcome.Outcome {
 	snapshot := l.Form.Apply(got.State)
 	o := l.nearest(got, snapshot, id)
-	if len(o) > 0 && l.isInterleaving(snapshot, l.possibleOrders(got, id)) {
+	if len(o) > 0 && isInterleaving(snapshot, l.possibleOrders(got, id)) {
 		for i := range o {
-			o[i].Tolerated = "a race can interleave the records that its requests append to"
+			o[i].Anomaly = outcome.PlainOverlap
+			o[i].Check = edition.Serializable
 		}
 	}
 	hasValues := func(d outcome.Difference) bool { return len(d.Diff) > 0 }
@@ -56,18 +58,19 @@ func (l *Library) againstOrders(got *observed.Observation, id scene.ID) outcome.
 
 // isInterleaving reports whether a state is that of some sequential order, apart from the order of
 // appended records. A column counts as such an order only if the sequential orders permute it too.
-func (l *Library) isInterleaving(got *outcome.Snapshot, orders []*Reference) bool {
+func isInterleaving(got *outcome.Snapshot, orders []*Reference) bool {
+	form := orders[0].Form
 	var logs []string
 	for _, r := range orders[1:] {
-		logs = append(logs, l.Form.Reordered(r.Before, orders[0].Ends[0], r.Ends[0])...)
+		logs = append(logs, form.Reordered(r.Before, orders[0].Ends[0], r.Ends[0])...)
 	}
 	if len(logs) == 0 {
 		return false
 	}
 	fitsOne := false
 	for _, r := range orders {
-		differing := l.Form.Compare(r.Before, r.Ends[0], got).Subjects()
-		fits := containsAll(logs, differing) && containsAll(l.Form.Reordered(r.Before, r.Ends[0], got), differing)
+		differing := form.Compare(r.Before, r.Ends[0], got).Subjects()
+		fits := containsAll(logs, differing) && containsAll(form.Reordered(r.Before, r.Ends[0], got), differing)
 		hasItsLogs := !slices.ContainsFunc(differing, func(source string) bool { return slices.Contains(logs, source) })
 		if hasItsLogs && !fits { // as when a status contradicts the last entry of its history
 			return false

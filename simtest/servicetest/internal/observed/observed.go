@@ -104,19 +104,35 @@ type Race struct {
 	HasGoneOn bool
 	// Calls has those of the run, if the player was asked for them.
 	Calls []Call `json:",omitempty"`
+	// Start and Alone are set only in a reference. Start is the state before both requests. Alone is
+	// the state after all the work of the first one, unless the second has begun its own by then.
+	Start, Alone outcome.Listing `json:",omitzero"`
 }
+
+// Requests has Held and Rival.
+func (r *Race) Requests() [2]Step { return [2]Step{r.Held, r.Rival} }
+
+// InOrder returns the two by the times of their answers.
+func (r *Race) InOrder() (first, second Step) {
+	if r.Held.Answered().Event > r.Rival.Answered().Event {
+		return r.Rival, r.Held
+	}
+	return r.Held, r.Rival
+}
+
+// Overlaps reports whether the two were under way at the same time. If not, the rival has met only
+// work in the background.
+func (r *Race) Overlaps() bool { return r.Held.Copies[0].Overlaps(r.Rival.Copies[0]) }
 
 // Ended returns when both requests had their answers.
 func (r *Race) Ended() history.Moment {
-	if r.Held.Answered().Event > r.Rival.Answered().Event {
-		return r.Held.Answered()
-	}
-	return r.Rival.Answered()
+	_, second := r.InOrder()
+	return second.Answered()
 }
 
 // Accepted counts the accepted requests of the two.
 func (r *Race) Accepted() (count int) {
-	for _, s := range []Step{r.Held, r.Rival} {
+	for _, s := range r.Requests() {
 		if s.Answer.IsAccepted {
 			count++
 		}

@@ -106,3 +106,18 @@ func ContentOf(r history.Reply) string {
 
 // Timestamp matches a time in the format of RFC 3339, or of SQL.
 var Timestamp = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?`)
+
+var keyName = regexp.MustCompile(`(?i)idempoten[a-z]*[-_.]?(key|id|token)`)
+
+// HasKey reports whether the request has an idempotency key, in a header or in a field.
+func (r Request) HasKey() bool {
+	for name, values := range r.Header {
+		if keyName.MatchString(name) && strings.Join(values, "") != "" {
+			return true
+		}
+	}
+	return keyField.MatchString(r.Target) || keyField.MatchString(r.Body)
+}
+
+// keyField matches such a name before a value of JSON, of a form or of a part.
+var keyField = regexp.MustCompile(keyName.String() + `("\s*:\s*("[^"]|\d)|=[^&]|"\r\n\r\n[^\r])`)

@@ -61,7 +61,10 @@ func (w Work) Trace(run Run, e outcome.Ending) (symptoms []outcome.Symptom) {
 	if w.hasEmbedded() {
 		keepReleasedNames(items, w.WithoutEmbedded().trace(run, e))
 	}
+	t := &tracer{w, run, e}
 	for _, it := range items {
+		it.Former = t.formerNames(it)
+		t.rankPlainOverlap(it)
 		isSame := func(s outcome.Symptom) bool {
 			return s.Of == it.Of && s.Origin == it.Origin && s.Coarse == it.Coarse && s.Harm == it.Harm && slices.Equal(s.Words, it.Words)
 		}

@@ -3,6 +3,7 @@ package origin
 import (
 	"slices"
 
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
@@ -56,6 +57,11 @@ func (t *tracer) refine(items []*item) {
 			it.Severity = severity
 			it.Weight = h.weightOf(it)
 			it.Sites = sites
+			it.HasKey = h.step.HasKey
+			it.BreaksKey = h.breaksKey()
+			if h.isPlainRepeat(it) && !(it.HasKey && t.run.Edition.Has(edition.NarrowLines)) {
+				it.Collective = outcome.PlainRepeats
+			}
 			it.FollowsClaim = h.followsClaim()
 			it.IsUpdate = h.isLoss() && h.effectIsAll(isChanged)
 		}

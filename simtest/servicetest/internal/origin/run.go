@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
@@ -34,6 +35,8 @@ type Run struct {
 	Point string `json:",omitempty"`
 	// FailedRead is the route of a read that a fault has hit, and that was never accepted, or "".
 	FailedRead string `json:",omitempty"`
+	// Edition decides which lines cover a symptom.
+	Edition edition.Edition `json:",omitempty"`
 }
 
 // Step is one of a run.
@@ -52,6 +55,8 @@ type Step struct {
 	IsRefusedInFault bool `json:",omitempty"`
 	// RedirectsToError says that its answer sends the client on with the parameter "error".
 	RedirectsToError bool `json:",omitempty"`
+	// HasKey says that it sends an idempotency key.
+	HasKey bool `json:",omitempty"`
 	// Rivals has the indexes of the other steps that have overlapped it.
 	Rivals []int
 	// Overtakes says that it was sent while a call of another step was held.
@@ -89,7 +94,7 @@ func RunOf(got *observed.Observation, calls []observed.Call, s scene.Scene, work
 	if got.Race != nil {
 		r.noteRace(got.Race, s)
 		r.IsStaged = got.Disturbance.HasFault
-		r.Contest = contestOf(got.Race, s.References.Contest, r.Race)
+		r.Contest = contestOf(got.Race, s.References.Overlap, r.Race)
 	}
 	r.FailedRead = failedRead(got)
 	turns := turnsOf(sent)
@@ -153,6 +158,7 @@ func stepOf(all []observed.Step, index int) Step {
 	own := all[index]
 	s := Step{Name: own.Name, Route: own.Route, IsAccepted: own.Answer.IsAccepted, IsRefused: own.Answer.Refusal != 0, Copies: len(own.Copies)}
 	s.RedirectsToError = slices.ContainsFunc(own.Reply.Header["Location"], errorParameter.MatchString)
+	s.HasKey = own.Request.HasKey()
 	for _, c := range own.Copies {
 		s.Tries += c.Tries
 		s.IsHit = s.IsHit || c.GivesUp

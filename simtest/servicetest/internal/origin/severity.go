@@ -17,6 +17,8 @@ func (h harm) severity() outcome.Severity {
 	switch shape := h.origin.Shape; {
 	case h.ending.Cause().IsDeploy():
 		return outcome.WrongInDeploy
+	case h.breaksKey() && (shape == outcome.Resent || !h.needsNoFault()):
+		return outcome.ToldSuccess
 	case shape == outcome.Resent:
 		return outcome.AtLeastOnce
 	case h.needsNoFault():
@@ -80,10 +82,15 @@ func hasChange(it *item, kinds ...outcome.Kind) bool {
 	return countChanges(*it.record, kinds...) > 0
 }
 
-func (h harm) weightOf(it *item) outcome.Weight {
+// isPlainRepeat reports whether the step does that whenever it is sent again after its answer.
+func (h harm) isPlainRepeat(it *item) bool {
 	isSequential := h.step.IsResent && h.hasNoFault(it) && it.Coarse.Shape == outcome.Resent
+	return h.origin.Shape == outcome.Resent && (isSequential || it.IsOfRepeat)
+}
+
+func (h harm) weightOf(it *item) outcome.Weight {
 	switch {
-	case h.origin.Shape == outcome.Resent && (isSequential || it.IsOfRepeat):
+	case h.isPlainRepeat(it) && !h.breaksKey():
 		return outcome.PlainRepeat
 	case h.origin.Step == outcome.TheStart, it.difference.Kind == outcome.AcceptedTwice: // two deletions may both succeed
 		return outcome.Detail

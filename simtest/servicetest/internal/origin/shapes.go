@@ -83,7 +83,7 @@ func (t *tracer) nameEach(step int, group []*item, originOf func(step int, it *i
 // effectOf names what differs, for a shape that any difference can have.
 func effectOf(it *item) string {
 	if it.record == nil {
-		return "the answer"
+		return theAnswer
 	}
 	return it.source()
 }
@@ -126,7 +126,7 @@ func (t *tracer) isOverwritten(it *item) bool {
 	return isChanged && isSlow && t.run.step(it.step).Tries == 1 && slices.ContainsFunc(t.rivalsOf(it.step), isLate)
 }
 
-const itself, aSuccess = scene.Itself, "a success"
+const itself, aSuccess, theAnswer = scene.Itself, "a success", "the answer"
 
 // raced names the earlier step first. Of several rivals it takes one that writes the same source.
 func (t *tracer) raced(step int, it *item) outcome.Origin {

@@ -18,12 +18,14 @@ func (h harm) sites() []string {
 	switch severity := h.severity(); {
 	case severity == outcome.WrongWithoutFault && copied >= 0 && h.hungStep() == "":
 		// The name joins the same harm in a contest.
-		return append(keys, h.origin.Name(), fmt.Sprintln("two copies have passed one check", h.run.Steps[copied].Route))
+		return append(keys, h.origin.Name(), oneCheck(h.run.Steps[copied].Route))
 	case severity == outcome.Stuck && h.refusal() != nil && h.origin.Worker == "":
 		return append(keys, fmt.Sprintln("it is refused after an early write", h.step.Route))
 	}
 	return keys
 }
+
+func oneCheck(route string) string { return fmt.Sprintln("two copies have passed one check", route) }
 
 func (h harm) sitesOfWrite() (keys []string) {
 	o, write := h.origin, h.items[0].write

@@ -127,3 +127,31 @@ func (o Outline) WritesPlainFiles() bool {
 	}
 	return slices.ContainsFunc(o.Steps, func(s Step) bool { return slices.ContainsFunc(slices.Concat(s.Handling, s.Background), writes) })
 }
+
+// DoesAllOf reports whether a request is accepted, and makes each write of another run's request.
+// A refusal may be an ordinary page, and may write to a log too.
+func (s Step) DoesAllOf(usual Step) bool {
+	own := s.writes()
+	for point, count := range usual.writes() {
+		if own[point] < count {
+			return false
+		}
+	}
+	return s.Answer.IsAccepted
+}
+
+// DoesSomeOf is DoesAllOf for a request that may have less to do, as for another record.
+func (s Step) DoesSomeOf(usual Step) bool {
+	return s.Answer.IsAccepted && (len(s.writes()) > 0 || len(usual.writes()) == 0)
+}
+
+// writes counts the durable calls of its handling by their points, which name no key.
+func (s Step) writes() map[string]int {
+	counts := map[string]int{}
+	for _, c := range s.Handling {
+		if c.IsDurable && c.Backend != faultspec.Files {
+			counts[c.Point]++
+		}
+	}
+	return counts
+}

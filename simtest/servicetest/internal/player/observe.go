@@ -29,8 +29,10 @@ func (p *Player) read() (outcome.Listing, error) {
 		return outcome.Listing{}, err
 	}
 	records := append([]state.Record{}, p.outside.calls...)
-	for _, s := range append(p.sentSteps(), p.race.copies...) {
-		records = append(records, s.answer().Record(s.Name))
+	for _, s := range slices.Concat(p.steps, p.race.copies) {
+		if s.isSent() {
+			records = append(records, s.answer().Record(s.Name))
+		}
 	}
 	listing := outcome.Listing{Records: p.app.anonymous(append(records, stored...)), Start: p.Run.Start(), Lasted: p.Run.Now}
 	if saved := p.options.Resumes; saved != nil { // the stores have times from then on

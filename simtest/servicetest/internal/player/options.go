@@ -46,8 +46,9 @@ const (
 	Phases
 )
 
-// Records asks for the costly parts of an observation, by the names of their fields.
-type Records struct{ Before, Between, Calls, RaceCalls, Lines, Syncs, Bypassed bool }
+// Records asks for the costly parts of an observation, by the names of their fields. RaceStates
+// stands for Start and Alone.
+type Records struct{ Before, Between, Calls, RaceCalls, RaceStates, Lines, Syncs, Bypassed bool }
 
 // Pace says for how long the client waits.
 type Pace struct {

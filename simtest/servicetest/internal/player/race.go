@@ -23,8 +23,8 @@ type race struct {
 	// count until the flow goes on.
 	copies    []*step
 	hasGoneOn bool
-	// before is the state before the held request, if a recipe needs it.
-	before outcome.Listing
+	// start and alone are those of observed.Race. A recipe may need start too.
+	start, alone outcome.Listing
 }
 
 // take returns the request that an action is about to send.
@@ -37,20 +37,44 @@ func (r *race) take(send scene.Action) *step {
 	}
 	actions := p.workload.scene.Actions
 	needsState := func(a scene.Action) bool { return a.Step == send.Step && a.As != nil && a.As.Sibling != nil }
-	if r.held == nil && slices.ContainsFunc(actions, needsState) {
-		r.before, _ = p.read() // the reading at the end reports an error
+	rival := slices.IndexFunc(actions, scene.Action.IsRival)
+	isHeld := !send.IsRival() && rival > 0 && actions[rival-1].Place() == s.place
+	if isHeld && (p.options.Records.RaceStates || slices.ContainsFunc(actions, needsState)) {
+		r.start, _ = p.read() // the reading at the end reports an error
+	}
+	if send.When == scene.AtFault && len(p.Run.Faults) == 0 {
+		r.readAlone()
 	}
 	if send.As != nil {
-		s = p.newStep(p.app.rivalOf(s.asked, *send.As, r.before.Records), s.asked.route()+"(rival)", s.place)
+		s = p.newStep(p.app.rivalOf(s.asked, *send.As, r.start.Records), s.asked.route()+"(rival)", s.place)
 		r.copies = append(r.copies, s)
 	}
-	switch rival := slices.IndexFunc(actions, scene.Action.IsRival); {
+	switch {
 	case send.IsRival():
 		r.rival = s
-	case rival > 0 && actions[rival-1].Place() == s.place:
+	case isHeld:
 		r.held = s
 	}
 	return s
+}
+
+func (r *race) readAlone() {
+	if r.player.options.Records.RaceStates && r.alone.Records == nil {
+		r.alone, _ = r.player.read() // the reading at the end reports an error
+	}
+}
+
+// watchHold is called at each tick. If a request is held before its first call, the state at the
+// end of that hold is what its rival leaves alone.
+func (r *race) watchHold() {
+	run := r.player.Run
+	if !r.player.options.Records.RaceStates || r.rival == nil || len(run.Faults) == 0 {
+		return
+	}
+	isLastTick := run.Now < run.Faults[0].To && run.Faults[0].To <= run.Now+run.Tick()
+	if isLastTick && run.IsPending(r.held.Key) && !run.IsPending(r.rival.Key) {
+		r.readAlone()
+	}
 }
 
 // overtaking returns the next action if it is due before the work of the last one is done, or nil.
@@ -138,6 +162,7 @@ func (r *race) observe() *observed.Race {
 	}
 	return &observed.Race{
 		Held: r.held.observe(), Rival: r.rival.observe(), HasGoneOn: r.hasGoneOn,
+		Start: r.start, Alone: r.alone,
 		HasMisledFlow: slices.ContainsFunc(r.player.steps, (*step).hasMisledFlow),
 	}
 }

@@ -27,6 +27,7 @@ type workload struct {
 func (w *workload) advance(now crashtable.Moment) (over bool) {
 	p := w.player
 	p.flow.handOver()
+	p.race.watchHold()
 	w.renewGap()
 	if p.Run.IsQuiet(0, now.Time) {
 		p.stages.endUpgrade()

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
@@ -18,40 +19,64 @@ type Evidence struct {
 	Before, After []state.Record
 }
 
-// maxOfKind bounds the rivals for other records, and those that keep a value.
-const maxOfKind = 2
+// firstOfKind is how many rivals for other records edition 1 has, and how many that keep a value.
+const firstOfKind = 2
 
 // Derive returns the recipes for a step, the most promising first.
 func Derive(e Evidence) (all []Recipe) {
 	before, after := tablesOf(e.Before), tablesOf(e.After)
-	var madeUp []field
+	var madeUp, numbers []field
 	var siblings []Recipe
+	seen := map[string]bool{"": true}
 	for _, f := range e.fields() {
+		if seen[f.value] {
+			continue
+		}
 		sibling, exists := before.siblingOf(f)
-		isRepeated := slices.ContainsFunc(madeUp, func(other field) bool { return other.value == f.value })
 		switch {
-		case f.value == "", isRepeated:
 		case sibling != nil:
 			siblings = append(siblings, Recipe{Name: "sibling-" + f.slug(), Sibling: sibling})
 		case exists, e.hasTold(f.value), before.mention(f.value):
 		case f.identifies(), !isNumber(f.value) && (after.have(f.value) || after.mention(f.value)):
 			madeUp = append(madeUp, f)
+			seen[f.value] = true
+		case after.have(f.value):
+			numbers = append(numbers, f)
 		}
 	}
 	names, others := partition(madeUp)
-	varied := idsOf(slices.Concat(names, others))
-	if len(varied) > 0 {
-		all = append(all, Recipe{Name: "other-values", Varied: varied})
-	}
 	slices.Reverse(siblings) // a path names a container before its member
-	all = append(all, siblings[:min(len(siblings), maxOfKind)]...)
-	for _, f := range slices.Concat(others, names)[:min(len(varied), maxOfKind)] {
-		rest := slices.DeleteFunc(slices.Clone(varied), func(id string) bool { return id == f.id })
-		if len(rest) > 0 {
-			all = append(all, Recipe{Name: "same-" + f.slug(), Varied: rest, Kept: f.id})
-		}
+	ofValues := recipesOf(names, others, "")
+	first := min(1, len(ofValues))
+	all = slices.Concat(ofValues[:first], laterFrom(firstOfKind, siblings), laterFrom(firstOfKind, ofValues[first:]))
+	if len(names) == 0 && len(numbers) > 0 { // then a number may tell the users apart
+		all = append(all, laterFrom(0, recipesOf(numbers, others, "-with-numbers"))...)
 	}
 	return all
+}
+
+// recipesOf returns the rival that changes all fields, and then one that keeps each.
+func recipesOf(names, others []field, suffix string) (all []Recipe) {
+	ids := idsOf(slices.Concat(names, others))
+	if len(ids) > 0 {
+		all = append(all, Recipe{Name: "other-values" + suffix, MadeUp: ids, Varied: ids})
+	}
+	if len(ids) < 2 {
+		return all
+	}
+	for _, f := range slices.Concat(others, names) {
+		rest := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return id == f.id })
+		all = append(all, Recipe{Name: "same-" + f.slug() + suffix, MadeUp: ids, Varied: rest, Kept: f.id})
+	}
+	return all
+}
+
+// laterFrom leaves the recipes from an index on to edition 2.
+func laterFrom(index int, recipes []Recipe) []Recipe {
+	for i := index; i < len(recipes); i++ {
+		recipes[i].Check = edition.SharedValues
+	}
+	return recipes
 }
 
 func (e Evidence) hasTold(value string) bool {

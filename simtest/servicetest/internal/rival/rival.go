@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
@@ -16,14 +17,17 @@ import (
 type Recipe struct {
 	// Name is a part of a scene's name, and so of kept plans.
 	Name string
-	// Varied has the fields whose values the flow has made up.
-	Varied []string
-	// Kept is one more such field, which both users want. The rival is then of use only if the
-	// application refuses the second of the two.
+	// MadeUp has the fields whose values the flow has made up, and Varied those that the rival
+	// changes.
+	MadeUp, Varied []string
+	// Kept is the made-up field that both users want. The rival is then of use only if the
+	// application turns the second of the two away.
 	Kept    string
 	Sibling *Sibling
 	// IsGiven says that Service.Rivals makes the request.
 	IsGiven bool
+	// Check says from which edition a table has the rival.
+	Check edition.Check
 }
 
 // Sibling puts another existing record into a field.
@@ -46,7 +50,9 @@ func (r Recipe) String() string {
 	case r.IsCopy():
 		return "its copy"
 	}
-	return "the same request with another value for " + strings.Join(r.Varied, " and ")
+	last := len(r.Varied) - 1
+	names := strings.TrimPrefix(strings.Join(r.Varied[:last], ", ")+" and ", " and ")
+	return "the same request with another value for " + names + r.Varied[last]
 }
 
 // Apply takes the records that exist before the step, which only a Sibling needs.
@@ -60,7 +66,7 @@ func (r Recipe) Apply(step Request, records []state.Record) Request {
 			values[f.id] = vary(f.value)
 		case r.Sibling != nil && r.Sibling.Field == f.id:
 			other := tablesOf(records)[r.Sibling.Source].nearest(r.Sibling.Like, r.Sibling.Column, f.value)
-			values[f.id] = cmp.Or(other[r.Sibling.Column], f.value)
+			values[f.id] = cmp.Or(spelledLike(other[r.Sibling.Column], f.value), f.value)
 		}
 	}
 	other := step.with(values)

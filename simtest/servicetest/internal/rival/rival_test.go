@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
@@ -37,6 +39,9 @@ func TestRivalsVaryWhatIsMadeUpAndKeepWhatExists(t *testing.T) {
 		step := Request{c.target, c.body, http.Header{"Content-Type": {c.kind}, "Idempotency-Key": {"k1"}}}
 		var got []string
 		for _, recipe := range Derive(Evidence{step, "Location: /from-an-answer", before, after}) {
+			if !edition.Edition(1).Has(recipe.Check) {
+				continue
+			}
 			other := recipe.Apply(step, before)
 			got = append(got, other.Target+other.Body)
 			if other.Header.Get("Idempotency-Key") != "k2" {
@@ -46,6 +51,32 @@ func TestRivalsVaryWhatIsMadeUpAndKeepWhatExists(t *testing.T) {
 		if !slices.Equal(got, c.want) {
 			t.Errorf("got %q, want %q", got, c.want)
 		}
+	}
+}
+
+func TestEachValueCanBeTheSharedOne(t *testing.T) {
+	after := rowsOf("seats", `{"user": "ada", "seat": "c7", "hall": "east", "day": "friday", "member": 7}`)
+	for target, want := range map[string][]string{
+		"/a?user=ada&seat=c7&hall=east&day=friday&member=7": {"other-values", "same-seat", "same-hall", "same-day", "same-user"},
+		"/a?member=7&seat=c7":                               {"other-values", "other-values-with-numbers", "same-seat-with-numbers", "same-member-with-numbers"},
+	} {
+		var got []string
+		for _, recipe := range Derive(Evidence{Request: Request{Target: target}, After: after}) {
+			got = append(got, recipe.Name)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestSiblingWithABinaryKeyIsSpelledAsInTheRequest(t *testing.T) {
+	const ada, bob = "3f2b8c1e-7a44-4d09-9b1d-5e6f70819a2b", "c91d04aa-16be-4f73-8c55-0d2e3f4a5b6c"
+	binary := func(id string) string { return `{"id": "\\x` + strings.ReplaceAll(id, "-", "") + `"}` }
+	before := rowsOf("owners", binary(ada), binary(bob))
+	step := Request{Target: "/owners/" + ada}
+	if got := Derive(Evidence{Request: step, Before: before})[0].Apply(step, before).Target; got != "/owners/"+bob {
+		t.Error(got)
 	}
 }
 

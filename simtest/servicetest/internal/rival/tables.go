@@ -51,7 +51,7 @@ func (t tables) some(matches func(text string) bool) bool {
 }
 
 func (t tables) have(value string) bool {
-	return t.some(func(text string) bool { return strings.EqualFold(text, value) })
+	return t.some(func(text string) bool { return strings.EqualFold(spelledLike(text, value), value) })
 }
 
 func (t tables) mention(value string) bool {
@@ -81,9 +81,23 @@ func (t tables) siblingOf(f field) (best *Sibling, exists bool) {
 	return best, exists
 }
 
+// spelledLike returns a stored text as a request with a value would have it. A store may keep a
+// UUID as its 16 bytes.
+func spelledLike(stored, value string) string {
+	if len(stored) != 32 || !uuid.MatchString(value) {
+		return stored
+	}
+	return bytesOfUUID.ReplaceAllString(stored, "$1-$2-$3-$4-$5")
+}
+
+var (
+	uuid        = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+	bytesOfUUID = regexp.MustCompile(`^([0-9a-f]{8})([0-9a-f]{4})([0-9a-f]{4})([0-9a-f]{4})([0-9a-f]{12})$`)
+)
+
 func columnsWith(r row, value string) (columns []string) {
 	for column, text := range r {
-		if text == value {
+		if spelledLike(text, value) == value {
 			columns = append(columns, column)
 		}
 	}
@@ -129,7 +143,7 @@ func (t table) nearest(like row, column, own string) (best row) {
 				shared++
 			}
 		}
-		if shared >= most && r[column] != own {
+		if shared >= most && spelledLike(r[column], own) != own {
 			most = shared
 			best = r
 		}

@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rival"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
 
-// The races of scene.Contest.
+// The races that scene.Overlap calls contests.
 
 // Contest is between two neighbours in the flow, or else between a step and the rival that Recipe
 // makes of it.
@@ -22,11 +23,11 @@ type Contest struct {
 	HoldsRival bool
 }
 
-// Against returns the contest of a step with a rival. The row TwoAtOnce has the brief holds of a
-// copy.
+// Against returns the contest of a step with a rival. In edition 1, other scenes have the brief
+// holds of a copy.
 func (w Workload) Against(step outline.Step, recipe rival.Recipe) Contest {
 	r := outline.Race{Held: step, Rival: step}
-	if !recipe.IsCopy() {
+	if !recipe.IsCopy() || w.Edition.Has(edition.CopiesAsRivals) {
 		r.WithHandling = outline.TouchedBy(step.Handling).Conflicts(outline.TouchedBy(step.Handling, step.Background))
 	}
 	return Contest{Race: Race{r, outline.AtEarlier, w}, Recipe: &recipe}
@@ -65,12 +66,7 @@ func (c Contest) String() string {
 // Entry returns the one scene of the contest.
 func (c Contest) Entry() Entry {
 	e := c.entry("contests", scene.AtFault, c.holds)
-	e.References.Contest = &scene.Contest{}
-	for _, call := range slices.Concat(c.Held.Handling, c.Rival.Handling) {
-		if call.IsDurable && !call.IsToHost() {
-			e.References.Contest.Written = append(e.References.Contest.Written, call.Target)
-		}
-	}
+	e.References.Overlap = &scene.Overlap{IsContest: true}
 	e.Listed.Race = c.String()
 	e.Listed.IsOptional = true
 	e.Listed.IsLikely = false
@@ -90,7 +86,12 @@ func (c Contest) hold() time.Duration {
 	return c.workload.HoldFor(c.Rival.Lag) + handling.Round(100*time.Millisecond)
 }
 
-// addRival ends the flow at the contest, since its assertions know of no other user.
+// IsDoubleClick reports whether the contest is the row TwoAtOnce of its step.
+func (c Contest) IsDoubleClick() bool {
+	return c.Recipe != nil && c.Recipe.IsCopy() && c.workload.Edition.Has(edition.CopiesAsRivals)
+}
+
+// addRival ends the flow at the contest with another user, of whom its assertions know nothing.
 func (c Contest) addRival(e *Entry) {
 	step := c.Held.Place.Step
 	first, second := scene.Action{Step: step}, copyOf(step, scene.AtFault)
@@ -106,9 +107,16 @@ func (c Contest) addRival(e *Entry) {
 	e.Listed.RepliesOf = ""
 	e.Listed.Apart = e.Listed.Name + "-apart"
 	e.Listed.IsOptional = !c.Recipe.IsGiven
-	e.References.Contest.Rival = scene.AnotherUser
+	e.Listed.IsLikely = !c.Recipe.IsCopy() && (c.Recipe.Kept == "" || c.workload.Edition.Has(edition.SharedValues))
+	e.References.Overlap.Rival = scene.AnotherUser
 	if c.Recipe.IsCopy() {
-		e.References.Contest.Rival = scene.Itself
+		e.References.Overlap.Rival = scene.Itself
+	}
+	if c.IsDoubleClick() {
+		e.Actions = append(e.Actions, scene.Action{Kind: scene.GoOn})
+		e.Listed.Windows = []string{TwoAtOnce}
+		e.Listed.IsLikely = true
+		e.Listed.IsOptional = false
 	}
 }
 

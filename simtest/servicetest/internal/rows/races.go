@@ -85,6 +85,8 @@ func (r Race) entry(verb string, when scene.Timing, holds func(b baseline, held,
 	if r.IsWebhook {
 		e.Listed.IsLikely = true
 		e.Listed.Note = r.Rival.Route + " was sent as a webhook, as soon as an outside host had issued its ID."
+	} else { // a webhook that is refused is lost, and not aborted
+		e.References.Overlap = &scene.Overlap{}
 	}
 	if r.Meeting != outline.AsNeighbours {
 		e.References.NeedsRace = true
@@ -104,6 +106,9 @@ func (r Race) entry(verb string, when scene.Timing, holds func(b baseline, held,
 func (e Entry) Apart() Entry {
 	e.Listed.Name = e.Listed.Apart
 	e.Listed.Apart = ""
+	if own := e.References.Overlap; own != nil {
+		e.References.Overlap = &scene.Overlap{IsContest: own.IsContest, Rival: own.Rival, IsControl: true}
+	}
 	e.Actions = slices.Clone(e.Actions)
 	e.Actions[slices.IndexFunc(e.Actions, scene.Action.IsRival)].When = scene.AfterFault
 	return e

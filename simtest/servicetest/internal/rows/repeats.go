@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
@@ -83,6 +84,7 @@ func (w Workload) copiesOfSteps() (all []Entry) {
 		twice := entry(nameOf(step, "twice-at-once"), TwoAtOnce, w.overlapping(withCopy(steps, step, scene.WithLast)), heldCopies)
 		twice.Staging = crashtable.ForRival
 		twice.Listed.Apart = nameOf(step, "again")
+		twice.IsUnlisted = w.Edition.Has(edition.CopiesAsRivals)
 		all = append(all, twice)
 	}
 	return all

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
@@ -42,13 +43,16 @@ type Entry struct {
 	Staging crashtable.Staging
 	// MaxHold is that of crashtable.Run.
 	MaxHold time.Duration
+	// IsUnlisted says that only other editions have the scene, so that it runs only in a given plan.
+	IsUnlisted bool
 	// targets select the calls that get faults.
 	targets []target
 }
 
 // Workload is what the scenes of an application follow from.
 type Workload struct {
-	App player.Application
+	App     player.Application
+	Edition edition.Edition
 	// Outline is empty until the first run has shown it.
 	Outline outline.Outline
 	// HasHosts includes mail servers.

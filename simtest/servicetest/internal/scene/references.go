@@ -13,8 +13,8 @@ type References struct {
 	// ExcusesHold is for a race that reorders the flow. What a slow call does by itself is judged
 	// in the flow's own order, for which the user has approved it.
 	ExcusesHold bool
-	// Contest, if set, narrows which differences from AnyOf are harm.
-	Contest *Contest
+	// Overlap is set if the scene lets two requests overlap, of which AnyOf has the orders.
+	Overlap *Overlap
 	// Mixture takes the place of AnyOf in a scene with a deploy.
 	Mixture *Mixture
 	// Schedules is a scene whose runs must all end alike, whatever their goroutines' order.
@@ -42,14 +42,19 @@ type Mixture struct {
 // Controlled is a scene with a deploy, and its control.
 type Controlled struct{ Deploy, Control ID }
 
-// Contest is a race that a correct program need not serialize: one with another user, over memory,
-// or past a lease. It must only not accept more than its orders do, nor lose an update.
-type Contest struct {
+// Overlap describes two such requests.
+type Overlap struct {
+	// IsContest says that the race is with another user or a copy, over memory, or past a lease.
+	// Edition 1 fails only some results of those.
+	IsContest bool
 	// Rival names the second request in a finding. It is "" for another request of the flow.
 	Rival string
-	// Written has the targets of the two handlers. Work in the background may well merge two jobs.
-	Written []string
+	// IsControl says that the scene is the control run, in which the rival waits.
+	IsControl bool
 }
 
-// The values of Contest.Rival.
+// The values of Overlap.Rival.
 const AnotherUser, Itself = "another user", "itself"
+
+// IsContest reports whether Overlap is one.
+func (r References) IsContest() bool { return r.Overlap != nil && r.Overlap.IsContest }

@@ -41,7 +41,7 @@ func (l *learner) learn(workload rows.Workload) error {
 	if l.entries != nil {
 		return nil
 	}
-	l.learned = learned{Library: judge.Library{Hangs: judge.Hangs{}}, workload: workload, copyRefusals: map[int]bool{}}
+	l.learned = learned{Library: judge.Library{Hangs: judge.Hangs{}}, workload: workload, copyRefusals: map[int]bool{}, free: map[string][]string{}}
 	l.further = map[string]*furtherRace{}
 	l.unchecked.Versions = slices.Concat(otherVersions(l.test.App), otherSettings(l.test.App), sqlite.Replaced())
 	err := l.playReferences()
@@ -221,8 +221,8 @@ func (l *learner) learnWork(slow *probe) {
 		return
 	}
 	l.work = l.workOf(slow.Observation, &l.Library, &l.Approvals.Ignored)
-	if l.Approvals.MayHaveEarlierWords() {
-		l.earlier = sync.OnceValue(func() []view { return l.earlierViews(slow.Observation) })
+	if lists := l.Approvals.Ignored.Earlier(l.usual().Ends[0].HasPorts()); len(lists) > 0 && l.Approvals.HasLines() {
+		l.earlier = sync.OnceValue(func() []view { return l.earlierViews(slow.Observation, lists) })
 	}
 }
 

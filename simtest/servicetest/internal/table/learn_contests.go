@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
-	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
@@ -30,12 +29,12 @@ func (l *learner) listContests(survey *observed.Observation) (entries []rows.Ent
 	for _, step := range l.workload.Outline.Steps {
 		routes = append(routes, step.Route)
 		rivals := l.rivalsOf(step, survey)
-		if len(rivals) == 0 {
+		if !slices.ContainsFunc(rivals, func(c rows.Contest) bool { return l.Edition.Has(c.Recipe.Check) }) {
 			alone = append(alone, step.Name)
-			continue
 		}
-		best = append(best, rivals[0])
-		others = append(others, rivals[1:]...)
+		first := min(1, len(rivals))
+		best = append(best, rivals[:first]...)
+		others = append(others, rivals[first:]...)
 	}
 	for _, route := range slices.Sorted(maps.Keys(l.test.App.Rivals)) {
 		if !slices.Contains(routes, route) {
@@ -45,9 +44,7 @@ func (l *learner) listContests(survey *observed.Observation) (entries []rows.Ent
 	l.say(crashtable.ListAll("no rival is derived for these steps, but Service.Rivals can give one", alone)...)
 	for _, c := range slices.Concat(best, l.copies(), others, l.neighbours()) {
 		if c.HasHolds() {
-			e := l.addContest(c)
-			e.Listed.IsLikely = c.Recipe != nil && !c.Recipe.IsCopy() && c.Recipe.Kept == ""
-			entries = append(entries, e)
+			entries = append(entries, l.addContest(c))
 		}
 	}
 	return entries, nil
@@ -59,6 +56,7 @@ func (l *learner) addContest(c rows.Contest) rows.Entry {
 		learn:   func(l *learner, race *furtherRace) error { return l.learnContest(race, c) },
 	}
 	e := c.Entry()
+	e.IsUnlisted = c.Recipe != nil && !l.Edition.Has(c.Recipe.Check)
 	l.further[e.Listed.Name] = race
 	l.further[e.Listed.Apart] = race
 	return e
@@ -113,15 +111,15 @@ func (l *learner) neighbours() (all []rows.Contest) {
 }
 
 func (l *learner) learnContest(race *furtherRace, c rows.Contest) (err error) {
-
 	if c.Recipe != nil && !c.Recipe.IsCopy() {
-		reversed, err := l.chooseRival(c)
-		if reversed == nil {
-			race.prepared = crashtable.Prepared{IsUnplayable: true, Omitted: refusedRival}
+		reason, err := l.admitRival(c)
+		race.prepared.IsUnplayable = reason != ""
+		switch {
+		case reason == refusedRival, err != nil:
+			race.prepared.Omitted = reason
 			return err
-		}
-		if c.Recipe.Kept != "" && reversed.Race.Accepted() == 2 {
-			race.prepared.IsUnplayable = true
+		case reason != "":
+			l.say(fmt.Sprintf("%s: %s with the same %s", reason, c.Held.Name, c.Recipe.Kept))
 			return nil
 		}
 	}
@@ -136,61 +134,11 @@ func (l *learner) learnContest(race *furtherRace, c rows.Contest) (err error) {
 	return err
 }
 
-const refusedRival = "not raced, since the application or a check of the test refuses the rival in place of the step; Service.Rivals can give another"
-
-// maxNarrowed bounds the fields that are tried one by one.
-const maxNarrowed = 5
-
-// chooseRival returns the run in which the rival comes first and is accepted, or nil. A value that
-// seems made up may be one of a fixed list, so a recipe that is refused loses such fields.
-func (l *learner) chooseRival(c rows.Contest) (*probe, error) {
-	whole := *c.Recipe
-	first, err := l.tryRival(c, whole)
-	if first != nil || err != nil || len(whole.Varied) < 2 || whole.Kept != "" {
-		return first, err
-	}
-	var accepted []string
-	for _, field := range whole.Varied[:min(len(whole.Varied), maxNarrowed)] {
-		narrow := whole
-		narrow.Varied = append(slices.Clone(accepted), field)
-		p, err := l.tryRival(c, narrow)
-		if err != nil {
-			return nil, err
-		}
-		if p != nil {
-			first = p
-			accepted = narrow.Varied
-			*c.Recipe = narrow
-		}
-	}
-	return first, nil
-}
-
-// tryRival also requires that the rival stores something if the step does. A form may refuse with
-// a page or a redirect.
-func (l *learner) tryRival(c rows.Contest, recipe rival.Recipe) (*probe, error) {
-	c.Recipe = &recipe
-	c.HoldsRival = true
-	p, err := l.probeOrder(c, l.toleratedVariations()[0])
-	if p == nil || !p.Race.Held.Answer.IsAccepted {
-		if p != nil && recipe.IsGiven {
-			err = invalid(fmt.Errorf("Service.Rivals: the rival of %s is not accepted in its place: %s", c.Held.Name, p.Race.Held.Error))
-		}
-		return nil, err
-	}
-	isDurable := func(call observed.Call) bool { return call.IsDurable }
-	calls := outline.StepIn(p.Observation, p.Race.Held, p.Race.Rival, l.test.App.Recovery).Handling
-	if slices.ContainsFunc(c.Held.Handling, isDurable) && !slices.ContainsFunc(calls, isDurable) {
-		return nil, nil
-	}
-	return p, nil
-}
-
 // probeOrder returns nil if the run fails. That is no finding, since neither the application nor
 // the checks of the test need to expect a request that the flow does not send.
 func (l *learner) probeOrder(c rows.Contest, v variation) (*probe, error) {
 	v.MustPass = true
-	v.records = player.Records{Calls: true, Between: v.axis == outcome.Plain && v.Holds == nil}
+	v.records = player.Records{Calls: true}
 	s := c.Entry().Scene
 	isSame := func(p *probe) bool { return reflect.DeepEqual(p.scene, s) && reflect.DeepEqual(p.variation, v) }
 	if i := slices.IndexFunc(l.contested, isSame); i >= 0 {
@@ -219,9 +167,10 @@ func (l *learner) bothOrders(c rows.Contest, variations []variation) (all []orde
 			probes = append(probes, p)
 		}
 		o := orderOf(c.Entry().References.AnyOf, probes)
-		if c.Recipe == nil {
+		if c.Recipe == nil || c.IsDoubleClick() {
 			o.race = &turn.Race
-		} else {
+		}
+		if c.Recipe != nil {
 			o.Rival = c.Recipe.String()
 		}
 		all = append(all, o)

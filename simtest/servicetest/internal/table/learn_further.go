@@ -96,7 +96,7 @@ func (l *learner) checkWebhooks() error {
 func (l *learner) prepare(name string) (crashtable.Prepared, error) {
 	race := l.further[name]
 	if race.library == nil {
-		race.library = &judge.Library{Form: l.Library.Form, FlowSteps: l.Library.FlowSteps, Hangs: l.Library.Hangs}
+		race.library = &judge.Library{Form: l.Library.Form, Replies: l.Library.Replies, FlowSteps: l.Library.FlowSteps, Hangs: l.Library.Hangs}
 		race.err = race.learn(l, race)
 		race.prepared.Runs = l.played
 		race.prepared.Report = l.lines
@@ -116,9 +116,11 @@ func (l *learner) learnFurther(race *furtherRace, met *rows.Race) (err error) {
 }
 
 // fillLibrary needs the plain run of each order. It plays their variations only if an order leaves
-// a record that no other reference has.
+// a record or gets an answer that no other reference has.
 func (l *learner) fillLibrary(race *furtherRace, ordersOf func([]variation) ([]order, error)) (err error) {
-	needsForm := slices.ContainsFunc(l.orders, func(o order) bool { return !l.Library.Knows(o.Plain.State) })
+	needsForm := slices.ContainsFunc(l.orders, func(o order) bool {
+		return !l.Library.Knows(o.Plain.State) || (o.Plain.Race != nil && !l.Library.KnowsReplies(o.Plain.Race, l.usual().Plain))
+	})
 	if needsForm {
 		l.orders, err = ordersOf(l.toleratedVariations())
 	}
@@ -127,8 +129,9 @@ func (l *learner) fillLibrary(race *furtherRace, ordersOf func([]variation) ([]o
 		race.prepared.Omitted = "not raced, since the flow or a program fails if the two are brought together"
 		race.prepared.IsUnplayable = true
 	case needsForm:
-		whole := referenceOf(rows.InAnyOrder, l.inOrder)
-		race.library.Form = race.library.Learn(&l.Approvals.Ignored, append([]*judge.Reference{whole}, referencesOf(l.orders)...)...)
+		all := append([]*judge.Reference{referenceOf(rows.InAnyOrder, l.inOrder)}, referencesOf(l.orders)...)
+		race.library.Form = race.library.Learn(&l.Approvals.Ignored, all...)
+		race.library.LearnReplies(all...)
 	default:
 		for _, o := range l.orders {
 			race.library.AddKnown(o.Reference)

@@ -43,6 +43,7 @@ func (l *learner) learnOrders() error {
 		l.orders = append(l.orders, orders...)
 	}
 	l.Library.Form = l.Library.Learn(&l.Approvals.Ignored, referencesOf(l.orders)...)
+	l.Library.LearnReplies(referencesOf(l.orders)...)
 	return nil
 }
 

@@ -38,6 +38,7 @@ func (p *probe) options(t *Table, run *crashtable.Run) player.Options {
 		},
 	}
 	options.Records.Before = p.axis == outcome.Plain
+	options.Records.RaceStates = p.axis == outcome.Plain && p.scene.References.Overlap != nil
 	if p.goesOn { // as early as any other run, before a cache that this order leaves stale expires
 		options.Until = player.FixedWait{Times: 1}
 		options.GoOn = func(*observed.Observation) player.Until { return until }
@@ -164,6 +165,9 @@ func referenceOf(id scene.ID, probes []*probe) *judge.Reference {
 	r := &judge.Reference{ID: id, Plain: probes[0].Observation}
 	for _, p := range probes {
 		r.Samples = append(r.Samples, outcome.Sample{Listing: p.State, Axis: p.axis})
+		told := p.State
+		told.Records = judge.RepliesOf(p.Observation)
+		r.Told = append(r.Told, outcome.Sample{Listing: told, Axis: p.axis})
 	}
 	return r
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/simtest"
@@ -39,6 +40,7 @@ type Table struct {
 	Open func(*simtest.World) (Test, error)
 	// IsSearched says that the general search follows the table. That confirms no jumps.
 	IsSearched bool
+	Edition    edition.Edition
 	Approvals  outcome.Approvals
 	// Tracing, if set, gets all that origins are derived from. The yardstick keeps that.
 	Tracing func(origin.Work, origin.Run, outcome.Ending)
@@ -57,7 +59,7 @@ type learned struct {
 	warnings []string
 	// work says what each step does, so that a difference can be traced to one.
 	work origin.Work
-	// earlier is nil unless the test both ignores and approves something.
+	// earlier is nil unless the test has lines that may have been printed while more was compared.
 	earlier func() []view
 	// vacuous says that no request is accepted.
 	vacuous error
@@ -72,6 +74,8 @@ type learned struct {
 	// runs of the whole flow.
 	further map[string]*furtherRace
 	inOrder []*probe
+	// free has the results of freeFields.
+	free map[string][]string
 
 	// isSlow says that the runs must be as slow as the survey, or they would end otherwise.
 	isSlow bool
@@ -100,7 +104,7 @@ func (t *Table) build(w *simtest.World) error {
 		return err
 	}
 	test.App.From = t.workload.App.From
-	workload := rows.Workload{App: test.App, HasHosts: len(test.App.Hosts)+len(w.Stores().Hosts()) > 0, SetupOnce: test.SetupOnce}
+	workload := rows.Workload{App: test.App, Edition: t.Edition, HasHosts: len(test.App.Hosts)+len(w.Stores().Hosts()) > 0, SetupOnce: test.SetupOnce}
 	run := w.CrashTable(t.subject(test, workload))
 	if t.probe != nil {
 		play(w, run, test.App.AsReference(), t.probe.scene, t.probe.options(t, run))
@@ -192,7 +196,9 @@ func (t *Table) subject(test Test, workload rows.Workload) crashtable.Subject {
 	s.Differing = t.differing
 	s.Vacuous = t.vacuous
 	for _, e := range t.entries {
-		if !e.Listed.IsControl {
+		if e.IsUnlisted {
+			s.Unlisted = append(s.Unlisted, e.Listed)
+		} else if !e.Listed.IsControl {
 			s.Scenes = append(s.Scenes, e.Listed)
 		}
 	}

@@ -36,6 +36,8 @@ type trial struct {
 	seen      *observed.Observation
 	judgement judge.Judgement
 	ofEnd     []*outcome.Verdict
+	// ofReplies has the verdicts of a race after which the flow has gone on.
+	ofReplies []*outcome.Verdict
 
 	// verdicts is set once the run is over.
 	verdicts []*outcome.Verdict
@@ -45,8 +47,8 @@ func (r *trial) options() player.Options {
 	options := player.Options{
 		Until: r.untilSettled(), GoOn: r.goOn, Done: r.conclude, Pace: r.paceOf(r.entry.Scene), UsualReplies: r.run.Usual.Replies,
 	}
-	options.Records.Syncs = r.entry.References.Contest != nil && !r.run.HasFaults
-	options.Records.RaceCalls = r.entry.References.Contest != nil
+	options.Records.Syncs = r.entry.References.IsContest() && !r.run.HasFaults
+	options.Records.RaceCalls = r.entry.References.IsContest()
 	options.Lap = r.spent.stopwatch()
 	options.IsNewError = func(id string) bool { return !r.library.HasPartialError(id) && !r.Library.HasPartialError(id) }
 	// Only a client that tries again can meet the faults of the start-up. A setup that is done by
@@ -65,11 +67,12 @@ func (r *trial) untilSettled() player.Until {
 	return &player.Settled{Form: r.library.FormOf(r.entry.References), IsEnough: r.isEnough}
 }
 
-// goOn lets the flow continue after a mere race that has left no difference. It may have done harm
-// that no record shows, such as a stale cache.
+// goOn lets the flow continue after a mere race that has left the state of an order. It may have
+// done harm that no record shows, such as a stale cache.
 func (r *trial) goOn(got *observed.Observation) player.Until {
 	r.judge(got)
-	isHarmless := r.judgement.Unjudged == nil && len(r.judgement.End)+len(r.manners(nil)) == 0
+	isOfState := func(d outcome.Difference) bool { return d.Kind != outcome.OtherReply }
+	isHarmless := r.judgement.Unjudged == nil && !slices.ContainsFunc(r.judgement.End, isOfState) && len(r.manners(nil)) == 0
 	isMereRace := got.Disturbance.HasFault && !got.Disturbance.IsRealFault
 	if !isHarmless || !isMereRace || !r.library.MayGoOn(got, r.entry.References.AnyOf) {
 		return nil
@@ -81,6 +84,7 @@ func (r *trial) goOn(got *observed.Observation) player.Until {
 		}
 		return nil
 	}
+	r.ofReplies = r.ofEnd
 	r.library = &r.Library
 	r.entry.References = scene.References{AnyOf: rows.InAnyOrder, ExcusesHold: r.entry.References.ExcusesHold}
 	return r.untilSettled()
@@ -116,7 +120,7 @@ func (r *trial) conclude(got *observed.Observation) {
 	for _, verdict := range r.ofEnd {
 		r.reconsider(verdict)
 	}
-	r.verdicts = r.ofEnd
+	r.verdicts = slices.Concat(r.ofReplies, r.ofEnd)
 	for _, o := range r.judgement.Course {
 		r.verdicts = append(r.verdicts, r.verdictsOf(o, nil)...)
 	}
@@ -168,6 +172,7 @@ func (r *trial) verdictsOf(o outcome.Outcome, old []released.Difference) []*outc
 	if len(o) == 0 {
 		return nil
 	}
+	o = o.In(r.Edition)
 	verdict := r.Approvals.Judge(r.traced(r.endingOf(o), r.stepsFor(o), r.work), old)
 	if !r.run.JoinsApprovals {
 		verdict.Unjoin()
@@ -182,6 +187,7 @@ func (r *trial) stepsFor(o outcome.Outcome) origin.Run {
 		r.callsUntil = r.seen.Idle
 	}
 	run := origin.RunOf(r.seen, r.calls, r.entry.Scene, r.run.Subject.Workers)
+	run.Edition = r.Edition
 	if r.run.NeedsNoRival(o) {
 		run.ForgetRivals()
 	}

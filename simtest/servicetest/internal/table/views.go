@@ -22,8 +22,8 @@ type view struct {
 	further *sync.Map
 }
 
-func (t *Table) earlierViews(survey *observed.Observation) (all []view) {
-	for _, ignored := range t.Approvals.Ignored.Earlier() {
+func (t *Table) earlierViews(survey *observed.Observation, lists []*outcome.Ignored) (all []view) {
+	for _, ignored := range lists {
 		library := t.Library.Ignoring(ignored, nil)
 		all = append(all, view{ignored, library, t.workOf(survey, library, ignored), &sync.Map{}})
 	}
@@ -52,7 +52,7 @@ func (r *trial) reconsider(verdict *outcome.Verdict) {
 	// The first run that needs the views makes them, which must not change that run.
 	hooks.Runtime.Outside(func() {
 		for _, v := range r.earlier() {
-			o := r.libraryIn(v).Judge(r.seen, r.entry.References, r.control()).End
+			o := r.libraryIn(v).Judge(r.seen, r.entry.References, r.control()).End.In(r.Edition)
 			r.Approvals.Reconsider(verdict, r.traced(ending.InWordsOf(o), run, v.work))
 			if verdict.Status != outcome.NotApproved {
 				return

@@ -1,0 +1,86 @@
+// Package edition says which checks a test has. A new check belongs to the next edition, so a test
+// that passes goes on passing until its owner raises the number.
+package edition
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+)
+
+// Edition is a number from 1 to Latest. The zero value has the checks of edition 1.
+type Edition int
+
+// Latest is the edition that a new module gets.
+const Latest Edition = 2
+
+// Check is a row of a table, or a kind of difference that fails a test. Recorded runs have its
+// number, so a new one goes last.
+type Check int
+
+// The checks. The zero value stands for all that edition 1 has.
+const (
+	_ Check = iota
+	// Serializable fails each result of two overlapping requests that no order of them has.
+	Serializable
+	// CopiesAsRivals races a step with its copy as it does with another user.
+	CopiesAsRivals
+	// SharedValues lets each value of a step be the one that two users share.
+	SharedValues
+	// NarrowLines keeps a line about a double click from covering two users, and the line for plain
+	// repeats from covering a step with an idempotency key.
+	NarrowLines
+)
+
+var since = [...]Edition{
+	Serializable:   2,
+	CopiesAsRivals: 2,
+	SharedValues:   2,
+	NarrowLines:    2,
+}
+
+// Has reports whether a check counts in the edition.
+func (e Edition) Has(c Check) bool { return e >= since[c] }
+
+// Variable overrides the edition of every test.
+const Variable = "FENCEPOST_EDITION"
+
+var (
+	// Default is the edition of a test that names none. It is set before the tests run.
+	Default Edition = 1
+	// Flag takes the place of Variable, unless it is "".
+	Flag string
+)
+
+// Override returns the text of the flag or of the variable, or "".
+func Override() string { return cmp.Or(Flag, strings.TrimSpace(os.Getenv(Variable))) }
+
+// Of returns the edition of a test whose option has a number, or 0.
+func Of(option int) (Edition, error) {
+	own := cmp.Or(Edition(option), Default)
+	if own < 1 || own > Latest {
+		return 0, fmt.Errorf("Options.Edition or SetEdition: %d; must be from 1 to %d, the latest edition of this release", own, Latest)
+	}
+	text := Override()
+	number, _ := strconv.Atoi(text) // 0 is refused below
+	switch {
+	case text == "":
+		return own, nil
+	case strings.EqualFold(text, "latest"):
+		return Latest, nil
+	case number < 1 || Edition(number) > Latest:
+		return 0, fmt.Errorf("%s or -simtest.edition: %.40q; must be from 1 to %d, or latest", Variable, text, Latest)
+	}
+	return Edition(number), nil
+}
+
+// Notice is the line of a passing test. It is "" for the latest edition.
+func (e Edition) Notice() string {
+	if e >= Latest {
+		return ""
+	}
+	const format = "This test has edition %d. Edition %d checks more: try it with %s=%[2]d, and keep it with Options.Edition."
+	return fmt.Sprintf(format, max(e, 1), Latest, Variable)
+}

@@ -1,0 +1,39 @@
+package outcome
+
+// What two overlapping requests have done that no sequential order of them does.
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
+)
+
+// Anomaly is the same for all differences that one overlap has caused. It is 0 for any other.
+type Anomaly int
+
+// The anomalies.
+const (
+	// SecondSuccess has given both requests what each order gives only one.
+	SecondSuccess Anomaly = iota + 1
+	// LostUpdate lacks work of a request that was told of its success.
+	LostUpdate
+	// EffectOfLoser has work of a request that was refused.
+	EffectOfLoser
+	// PlainOverlap is all the rest, such as two records with the same position.
+	PlainOverlap
+)
+
+// In returns the outcome as an edition judges it: the differences that only a later edition checks
+// are listed, and need no approval.
+func (o Outcome) In(e edition.Edition) Outcome {
+	o = slices.Clone(o)
+	for i, d := range o {
+		if !e.Has(d.Check) {
+			o[i].Tolerated = Unserialized
+		}
+	}
+	return o
+}
+
+// Unserialized is Difference.Tolerated for the result of an overlap.
+const Unserialized = "two overlapping requests can leave what neither order of them leaves in"

@@ -1,0 +1,97 @@
+package outcome
+
+import (
+	"strings"
+	"time"
+)
+
+// Symptom is one record of a difference, or a difference that no record shows, with its origin.
+type Symptom struct {
+	Origin Origin
+	// Coarse is the origin by the step's writes alone, whatever the harm is. Release c1d4c9e5 has
+	// printed that, so a line may name either.
+	Coarse Origin
+	// Former has the other words that releases have printed for it.
+	Former   []Former
+	Severity Severity
+	Weight   Weight
+	// Sites has a key for each place in the code that may be its cause. Origins that share one are
+	// one finding.
+	Sites []string
+	// IsUpdate says that the origin has lost only changes to records that exist.
+	IsUpdate bool
+	// FollowsClaim says that a worker has marked a job as its own, and has never come back to it.
+	FollowsClaim bool
+	// Of is the index of its difference in the outcome.
+	Of int
+	// Harm is its clause in an approval that names a step. Unlike the difference's own clause, it
+	// does not depend on what other steps do. Words tell its record from others of that step.
+	Harm  string
+	Words []string
+	// Collective is PlainRepeats or PlainOverlaps if that clause covers it, and otherwise "".
+	Collective string
+	// IsOfTwoUsers says that it needs another user. With NeedsOwnLine, only an approval that says so
+	// covers it.
+	IsOfTwoUsers, NeedsOwnLine bool
+	// HasKey says that its step sends an idempotency key, and BreaksKey that the symptom is work
+	// which that key should have prevented.
+	HasKey, BreaksKey bool
+	// IsOfRepeat says that the step has it without any fault, if it is sent twice.
+	IsOfRepeat bool
+	// Code is where a run without faults has the origin's effect, from the innermost line.
+	Code []Line
+	// During has the times of the origin's step in this run. It is nil if the steps' work is mixed.
+	During []Period `json:"-"`
+}
+
+// Former is what a release has called a symptom. Users' lines have those words.
+type Former struct {
+	Origin Origin
+	// Harm is "" if the release had today's clause.
+	Harm string
+}
+
+// origins lists those by which a known line may name the symptom.
+func (s Symptom) origins() []Origin {
+	all := []Origin{s.Origin, s.Coarse}
+	for _, f := range s.Former {
+		all = append(all, f.Origin)
+	}
+	return all
+}
+
+// scope is what its approval has after "in:".
+func (s Symptom) scope() string {
+	if s.IsOfTwoUsers {
+		return s.Origin.Step + " with another user"
+	}
+	return s.Origin.Step
+}
+
+// isIn takes the step of a rule, which may be "".
+func (s Symptom) isIn(step string) bool {
+	if step == keyOf(s.scope()) {
+		return true
+	}
+	return !s.NeedsOwnLine && (step == "" || step == keyOf(s.Origin.Step) || step == keyOf(s.Coarse.Step))
+}
+
+// Period is a stretch of a run's time.
+type Period struct{ From, To time.Duration }
+
+// Line is a line of source code.
+type Line struct {
+	Path   string
+	Number int
+}
+
+// Clause is Harm with the first few Words.
+func (s Symptom) Clause() string { return s.Harm + withWords(s.Words) }
+
+// has reports whether a clause describes the symptom. It may quote any of the words, so a new
+// column does not change that.
+func (s Symptom) has(clause string) bool {
+	rest, found := strings.CutPrefix(clause, keyOf(s.Harm))
+	words, hasWords := strings.CutPrefix(rest, " with ")
+	return found && (rest == "" || (hasWords && isSubset(strings.Split(words, ", "), keysOfClauses(s.Words))))
+}

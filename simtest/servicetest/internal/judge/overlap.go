@@ -1,0 +1,309 @@
+package judge
+
+// One rule for two requests that overlap, whether they are copies, neighbours or of two users: the
+// answers and the state must be those of a sequential order. A request that its status refuses may
+// also be left out, like an aborted transaction.
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
+)
+
+// overlap is a run with such requests.
+type overlap struct {
+	scene.Overlap
+	race     *observed.Race
+	requests [2]request
+	snapshot *outcome.Snapshot
+	orders   []*Reference
+	// fromOrders has how the run differs from each order, and fromAlone from the state that each
+	// request leaves alone. Neither has what the held call causes by itself.
+	fromOrders, fromAlone []outcome.Outcome
+}
+
+// ofOverlap takes the differences from the nearest order. It returns those that break the rule,
+// each with its anomaly.
+func (l *Library) ofOverlap(got *observed.Observation, want scene.References, control Control, all outcome.Outcome) outcome.Outcome {
+	o := l.overlapOf(got, want, control)
+	isOfOverlap := func(d outcome.Difference) bool {
+		return !control.hasHold(d) && !(o.IsContest && control.isUsual(d.Line))
+	}
+	caused := filter(all, isOfOverlap)
+	others := filter(all, func(d outcome.Difference) bool { return !isOfOverlap(d) })
+	switch {
+	case o.IsControl:
+		return slices.Concat(all, o.otherReplies())
+	case !o.IsContest && (got.Disturbance.IsRealFault || !got.Race.Overlaps()):
+		return all
+	case o.IsContest && !got.Disturbance.HasFault: // the requests have come one after the other
+		return tolerated(all)
+	case o.IsContest:
+		others = filter(others, control.hasHold)
+	}
+	if left, isAborted := o.leftByAborts(); isAborted && len(left) == 0 {
+		return nil
+	}
+	if len(caused) == 0 {
+		caused = o.otherReplies()
+	}
+	if len(caused) == 0 {
+		return others
+	}
+	return outcome.Of(append(o.explain(caused), others...)...)
+}
+
+func (l *Library) overlapOf(got *observed.Observation, want scene.References, control Control) overlap {
+	o := overlap{Overlap: *want.Overlap, race: got.Race, snapshot: l.Form.Apply(got.State)}
+	isOfOverlap := func(d outcome.Difference) bool { return !control.hasHold(d) }
+	for _, r := range l.references[want.AnyOf] {
+		if r.Plain.Race == nil {
+			continue
+		}
+		o.orders = append(o.orders, r)
+		o.fromOrders = append(o.fromOrders, filter(r.nearestEnd(o.snapshot), isOfOverlap))
+		if r.Alone != nil {
+			o.fromAlone = append(o.fromAlone, filter(r.Form.Compare(nil, r.Alone, o.snapshot), isOfOverlap))
+		}
+	}
+	for i, s := range got.Race.Requests() {
+		o.requests[i] = l.requestOf(s, o.orders, control)
+	}
+	return o
+}
+
+// explain gives the differences their anomaly, and the check under which each fails.
+func (o overlap) explain(all outcome.Outcome) outcome.Outcome {
+	anomaly := o.anomalyOf(all)
+	for i, d := range all {
+		all[i].Anomaly = anomaly
+		all[i].Check = edition.Serializable
+		if o.failsFirstEdition(d) {
+			all[i].Check = 0
+		}
+	}
+	if o.IsContest && anomaly == outcome.SecondSuccess && o.turnsOneAway() {
+		all = o.acceptedTwice(all)
+	}
+	if anomaly == outcome.EffectOfLoser {
+		all[0] = o.withLoser(all[0])
+	}
+	if who := o.orders[0].Rival; who != "" {
+		all[0].Diff = slices.Insert(all[0].Diff, 0, "  the rival is "+who)
+	}
+	return all
+}
+
+// anomalyOf is for a run that breaks the rule. It only ranks and names.
+func (o overlap) anomalyOf(all outcome.Outcome) outcome.Anomaly {
+	hasLoser := o.some(request.hasLost)
+	areToldSuccess := !o.some(func(r request) bool { return !r.isToldSuccess() })
+	hasRetried := o.some(request.hasRetried)
+	switch {
+	case hasLoser && (o.exceedsPrize() || o.some(request.isLockedOut) || len(o.spentByAborts()) > 0):
+		return outcome.EffectOfLoser
+	case !hasLoser && (o.exceedsPrize() || o.turnsOneAway()):
+		return outcome.SecondSuccess
+	case slices.ContainsFunc(all, o.isOverwritten):
+		return outcome.LostUpdate
+	case !areToldSuccess, all[0].Anomaly == outcome.PlainOverlap: // records have only changed their order
+		return outcome.PlainOverlap
+	case !hasRetried && o.differsInCount(all, +1): // a failed try may leave a record in a log
+		return outcome.SecondSuccess
+	case o.differsInCount(all, -1), slices.ContainsFunc(all, o.isLostUpdate):
+		return outcome.LostUpdate
+	case !hasRetried && !o.IsContest && all[0].Kind != outcome.OtherReply: // one user's data is mixed up
+		return outcome.LostUpdate
+	}
+	return outcome.PlainOverlap
+}
+
+func (o overlap) some(holds func(request) bool) bool {
+	return slices.ContainsFunc(o.requests[:], holds)
+}
+
+// turnsOneAway reports whether each order tells its second request that it has come too late.
+func (o overlap) turnsOneAway() bool {
+	return len(o.orders) > 0 && !slices.ContainsFunc(o.orders, func(r *Reference) bool {
+		_, second := r.Plain.Race.InOrder()
+		isTurnedAway := func(own request) bool { return own.Name == second.Name && own.isTurnedAwayAsSecond() }
+		return r.Plain.Race.Accepted() == 2 && !o.some(isTurnedAway)
+	})
+}
+
+// isOfPrize reports whether a difference is in data that only the first of the two changes.
+func (o overlap) isOfPrize(d outcome.Difference) bool {
+	return isWork(d) && o.some(func(r request) bool { return slices.Contains(r.prize(), d.Source) })
+}
+
+// exceedsPrize reports whether that data is as no order leaves it, so that both have had a part.
+func (o overlap) exceedsPrize() bool {
+	return o.inEachOrder(func(from outcome.Outcome) bool { return slices.ContainsFunc(from, o.isOfPrize) })
+}
+
+func (o overlap) inEachOrder(holds func(outcome.Outcome) bool) bool {
+	return len(o.fromOrders) > 0 && !slices.ContainsFunc(o.fromOrders, func(from outcome.Outcome) bool { return !holds(from) })
+}
+
+// differsInCount reports whether some source has more records than in any order, or with a negative
+// sign fewer.
+func (o overlap) differsInCount(all outcome.Outcome, sign int) bool {
+	return slices.ContainsFunc(all, func(d outcome.Difference) bool {
+		return o.inEachOrder(func(from outcome.Outcome) bool { return sign*surplusIn(from, d.Source) > 0 })
+	})
+}
+
+func surplusIn(all outcome.Outcome, source string) (count int) {
+	for _, d := range all {
+		for _, r := range d.Records {
+			switch {
+			case d.Source != source:
+			case r.IsExtra():
+				count++
+			case r.IsMissing():
+				count--
+			}
+		}
+	}
+	return count
+}
+
+// isLostUpdate reports whether a field is as no order leaves it, but as one request does alone. If
+// the same field of another record has a value that no sequential run has, the other request has
+// put its update there, as with SKIP LOCKED.
+func (o overlap) isLostUpdate(d outcome.Difference) bool {
+	for _, r := range d.Records {
+		for _, field := range r.Fields {
+			if r.Is != 0 && !agreeOn(o.fromOrders, r, field) && agreeOn(o.fromAlone, r, field) && !o.isElsewhere(d.Source, field) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (o overlap) isElsewhere(source, field string) bool {
+	isNovel := func(r outcome.Record) bool {
+		return r.Is != 0 && slices.Contains(r.Fields, field) && !agreeOn(o.fromOrders, r, field) && !agreeOn(o.fromAlone, r, field)
+	}
+	return slices.ContainsFunc(smallest(o.fromOrders), func(d outcome.Difference) bool {
+		return (d.Source == source || !o.haveBothTried(source)) && slices.ContainsFunc(d.Records, isNovel)
+	})
+}
+
+// agreeOn reports whether one of some comparisons has no difference in a field of the run's record.
+func agreeOn(comparisons []outcome.Outcome, own outcome.Record, field string) bool {
+	differs := func(r outcome.Record) bool {
+		return r.Is == own.Is && (r.IsExtra() || slices.Contains(r.Fields, field))
+	}
+	return slices.ContainsFunc(comparisons, func(all outcome.Outcome) bool {
+		return !slices.ContainsFunc(all, func(d outcome.Difference) bool { return slices.ContainsFunc(d.Records, differs) })
+	})
+}
+
+// leftByAborts compares the run with the state that lacks the aborted requests. It reports false if
+// there are none, or if no order shows that state.
+func (o overlap) leftByAborts() (left outcome.Outcome, isAborted bool) {
+	var aborted []string
+	for _, r := range o.requests {
+		if r.isAborted() {
+			aborted = append(aborted, r.Name)
+		}
+	}
+	for _, r := range o.orders {
+		first, _ := r.Plain.Race.InOrder()
+		without := r.Alone
+		if slices.Contains(aborted, first.Name) {
+			without = nil
+		}
+		if len(aborted) == len(o.requests) {
+			without = r.Start
+		}
+		if len(aborted) > 0 && without != nil {
+			isLeft := func(d outcome.Difference) bool { return !slices.Contains(aborted, d.Source) }
+			return filter(r.Form.Compare(r.Before, without, o.snapshot), isLeft), true
+		}
+	}
+	return nil, false
+}
+
+// spentByAborts returns the calls, the deletions and the amounts that an aborted request has left.
+// A mere record may be one of a log. If an order refuses that request too, the prize says more.
+func (o overlap) spentByAborts() outcome.Outcome {
+	if o.some(request.isTurnedAwayAsSecond) {
+		return nil
+	}
+	left, _ := o.leftByAborts()
+	return filter(left, func(d outcome.Difference) bool {
+		return d.IsCall || d.Kind == outcome.HasLost || d.Kind == outcome.Higher || d.Kind == outcome.Lower
+	})
+}
+
+func (o overlap) withLoser(d outcome.Difference) outcome.Difference {
+	loser := o.requests[slices.IndexFunc(o.requests[:], request.hasLost)]
+	why := loser.Name + " is refused, but has had an effect"
+	if spent := o.spentByAborts(); len(spent) > 0 {
+		why += ": " + spent.Headline()
+	}
+	d.Diff = slices.Insert(d.Diff, 0, "  "+why)
+	return d
+}
+
+// acceptedTwice returns one difference that stands for all, since they follow from it.
+func (o overlap) acceptedTwice(all outcome.Outcome) outcome.Outcome {
+	held := o.race.Held
+	d := outcome.AcceptedTwice.Of(held.Route)
+	if o.Rival == "" {
+		d = outcome.OtherAnswer.Of(held.Name, "is accepted")
+	}
+	d.Source = held.Route
+	d.Anomaly = outcome.SecondSuccess
+	d.Check = all[0].Check
+	d = d.Because("one after the other, only one of the two is accepted")
+	for _, other := range all {
+		d.Check = min(d.Check, other.Check)
+		if len(other.Diff) == 0 && other.Kind != outcome.OtherAnswer {
+			d = d.Because(other.Line)
+		}
+		d.Diff = append(d.Diff, other.Diff...)
+	}
+	return outcome.Of(d)
+}
+
+// otherReplies returns the fields in which the two answers differ from those of the nearest order
+// that has the run's state, or else of any order.
+func (o overlap) otherReplies() outcome.Outcome {
+	nearest := len(smallest(o.fromOrders))
+	var all []outcome.Outcome
+	for i, order := range o.orders {
+		var fields outcome.Outcome
+		for _, r := range o.requests {
+			for _, field := range r.told.differsFrom(r.toldIn(order)) {
+				fields = append(fields, outcome.OtherReply.Of("", field))
+			}
+		}
+		if len(o.fromOrders[i]) == nearest {
+			all = append(all, outcome.Of(fields...))
+		}
+	}
+	return smallest(all)
+}
+
+// isWork does not hold for an answer, nor for a time that has moved, as a session's last use does.
+func isWork(d outcome.Difference) bool {
+	return slices.ContainsFunc(d.Records, func(r outcome.Record) bool { return !r.IsOfTimes })
+}
+
+func tolerated(all outcome.Outcome) outcome.Outcome {
+	for i := range all {
+		all[i].Tolerated = outcome.Unserialized
+	}
+	return all
+}
+
+func filter(all outcome.Outcome, keeps func(outcome.Difference) bool) outcome.Outcome {
+	return slices.DeleteFunc(slices.Clone(all), func(d outcome.Difference) bool { return !keeps(d) })
+}

@@ -1,0 +1,81 @@
+package origin
+
+// The names that releases have given to findings, which users' lines still have.
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
+)
+
+// formerNames is the table of those for a contest.
+func (t *tracer) formerNames(it *item) (all []outcome.Former) {
+	c := t.run.Contest
+	if c == nil || it.difference.Anomaly == outcome.PlainOverlap {
+		return nil
+	}
+	// A copy had these names, and until edition 2 they cover another user too.
+	coversCopies := c.Rival == itself || (c.Rival == scene.AnotherUser && !it.NeedsOwnLine)
+	if coversCopies {
+		all = append(all, outcome.Former{Origin: ofCopies(it)})
+	}
+	// What the loser leaves was called a second success, if a page has refused it.
+	if it.difference.Anomaly == outcome.EffectOfLoser && it.difference.Check == 0 {
+		success := outcome.Former{Origin: it.Origin, Harm: outcome.AcceptedTwice.Of(c.Step).Line}
+		success.Origin.Effect = theAnswer
+		all = append(all, success)
+	}
+	return all
+}
+
+// ofCopies returns the origin that the harm of a contest has in edition 1, if two copies do it.
+func ofCopies(it *item) outcome.Origin {
+	o := it.Origin
+	o.Rival = itself
+	switch it.difference.Kind {
+	case outcome.AcceptedTwice:
+		return outcome.Origin{Shape: outcome.Duplicates, Step: o.Step, Effect: aSuccess}
+	case outcome.Repeats:
+		return outcome.Origin{Shape: outcome.Duplicates, Step: o.Step, Effect: it.source()}
+	}
+	return o
+}
+
+// Release c1d4c9e5 has named its findings without the calls of an embedded store.
+
+func (w Write) isEmbedded() bool { return faultspec.BackendOf(w.Point).Store().IsEmbedded }
+
+func (t Task) hasEmbedded() bool { return slices.ContainsFunc(t.Writes, Write.isEmbedded) }
+
+func (w Work) hasEmbedded() bool {
+	return w.Start.hasEmbedded() || slices.ContainsFunc(w.Steps, Task.hasEmbedded)
+}
+
+// ofServers returns Task.OfServers for a task that is not yet refined.
+func (t Task) ofServers() []Write {
+	t.Writes = slices.DeleteFunc(slices.Clone(t.Writes), Write.isEmbedded)
+	t.refine()
+	return t.Writes
+}
+
+// WithoutEmbedded returns the work as that release has seen it.
+func (w Work) WithoutEmbedded() Work {
+	w.Start.Writes = slices.DeleteFunc(slices.Clone(w.Start.Writes), Write.isEmbedded)
+	w.Steps = slices.Clone(w.Steps)
+	for i, task := range w.Steps {
+		if task.hasEmbedded() {
+			w.Steps[i].Writes = task.OfServers
+		}
+	}
+	return w
+}
+
+// keepReleasedNames takes two tracings of one ending.
+func keepReleasedNames(items, released []*item) {
+	for _, it := range items {
+		same := slices.IndexFunc(released, func(other *item) bool { return other.Of == it.Of && other.record == it.record })
+		it.Coarse = released[same].Coarse
+	}
+}

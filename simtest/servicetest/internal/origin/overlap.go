@@ -1,0 +1,70 @@
+package origin
+
+// The symptoms of two overlapping requests. The judge has kept only what the overlap has done, so
+// there is nothing to trace.
+
+import (
+	"cmp"
+
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
+)
+
+// Contest has the routes of a scene.Overlap that is one.
+type Contest struct {
+	Step, Rival string
+	// Held is the index of the step that is held, or that the held read follows.
+	Held int
+}
+
+func contestOf(race *observed.Race, o *scene.Overlap, routes []string) *Contest {
+	if o == nil || !o.IsContest {
+		return nil
+	}
+	rival := cmp.Or(o.Rival, routes[1])
+	if rival == routes[0] {
+		rival = itself
+	}
+	return &Contest{Step: routes[0], Rival: rival, Held: race.Held.Place.Step}
+}
+
+func (t *tracer) nameContest(it *item) {
+	c := t.run.Contest
+	it.step = c.Held
+	it.Origin = outcome.Origin{Shape: outcome.Races, Step: c.Step, Rival: c.Rival, Effect: effectOf(it)}
+	it.Coarse = it.Origin
+	it.Code = t.writeOf(it).Code
+	it.Severity = outcome.WrongWithoutFault
+	if t.ending.Cause() != outcome.NoFault {
+		it.Severity = outcome.ToldSuccess
+	}
+	if c.Rival != scene.AnotherUser && c.Rival != itself {
+		return
+	}
+	it.IsOfTwoUsers = c.Rival == scene.AnotherUser
+	it.NeedsOwnLine = it.IsOfTwoUsers && t.run.Edition.Has(edition.NarrowLines)
+	// One check lets both a copy and another user through, so they are one finding.
+	it.Sites = []string{ofCopies(it).Name(), oneCheck(c.Step)}
+	if !it.IsOfTwoUsers && it.difference.Kind == outcome.AcceptedTwice { // two deletions may both succeed
+		it.Weight = outcome.Detail
+	}
+}
+
+// rankPlainOverlap puts the minor results of all overlaps of a step into one finding.
+func (t *tracer) rankPlainOverlap(it *item) {
+	if it.difference.Anomaly != outcome.PlainOverlap {
+		return
+	}
+	if it.difference.Check == 0 { // releases have named it as any other race
+		it.Former = append(it.Former, outcome.Former{Origin: it.Origin}, outcome.Former{Origin: it.Coarse})
+	}
+	it.Origin = outcome.Origin{Shape: outcome.Overlaps, Step: it.Origin.Step, Effect: effectOf(it)}
+	it.Coarse = outcome.Origin{Shape: outcome.Overlaps, Step: it.Coarse.Step, Effect: it.Origin.Effect}
+	it.Severity = outcome.NotSerializable
+	it.Collective = outcome.PlainOverlaps
+	it.IsOfTwoUsers = false
+	it.NeedsOwnLine = false
+	it.Sites = nil
+}
