@@ -79,8 +79,8 @@ type Service struct {
 	Requests []Request
 	// Rivals has, by the name of a step such as "POST /redeem", a function that turns a copy of
 	// that step into the request of another user. It is called before each try, and may change the
-	// URL, the headers and the body. The two requests then race, and must not both be accepted if
-	// one after the other they are not, nor lose an update.
+	// URL, the headers and the body. The two requests then race, and must end as they do in some
+	// order, one after the other.
 	//
 	// Other steps get rivals that are derived from their own values, so set this only for another
 	// login or a signed body. A nil function gives the step no rival.

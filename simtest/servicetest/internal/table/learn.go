@@ -41,7 +41,7 @@ func (l *learner) learn(workload rows.Workload) error {
 	if l.entries != nil {
 		return nil
 	}
-	l.learned = learned{Library: judge.Library{Hangs: judge.Hangs{}}, workload: workload, copyRefusals: map[int]bool{}, free: map[string][]string{}}
+	l.learned = learned{Library: judge.Library{Hangs: judge.Hangs{}}, workload: workload, copyRefusals: map[int]bool{}, free: map[string]freedom{}}
 	l.further = map[string]*furtherRace{}
 	l.unchecked.Versions = slices.Concat(otherVersions(l.test.App), otherSettings(l.test.App), sqlite.Replaced())
 	err := l.playReferences()

@@ -17,77 +17,83 @@ import (
 const (
 	refusedRival = "not raced, since the application or a check of the test refuses the rival in place of the step; Service.Rivals can give another"
 	sharedAnyway = "not raced, since it is the same as another rival or as a copy"
-	notScarce    = "not raced, since both users can have that value"
+	notScarce    = "not raced, since sharing that value costs the second user nothing more"
 )
+
+// freedom has the made-up fields of a step that can vary together. Any other has one of a fixed
+// list of values.
+type freedom struct {
+	fields []string
+	// follower is the step as it follows the rival that varies all those fields.
+	follower outline.Step
+}
 
 // admitRival completes the recipe of a contest. It returns why the rival is not raced, or "".
 func (l *learner) admitRival(c rows.Contest) (reason string, err error) {
-	if len(c.Recipe.Varied) > 0 {
-		free, err := l.freeFields(c)
-		if err != nil {
-			return "", err
-		}
-		rest := slices.DeleteFunc(slices.Clone(free), func(field string) bool { return field == c.Recipe.Kept })
-		switch {
-		case len(free) == 0: // the rival may still be accepted, with less work than the step
-		case c.Recipe.Kept != "" && (len(rest) == 0 || len(rest) == len(free)):
-			return sharedAnyway, nil
-		default:
-			c.Recipe.Varied = rest
-		}
+	free, err := l.freedomOf(c)
+	if err != nil {
+		return "", err
+	}
+	rest := slices.DeleteFunc(slices.Clone(free.fields), func(field string) bool { return field == c.Recipe.Kept })
+	switch {
+	case len(free.fields) == 0: // the rival may still be accepted, with less work than the step
+	case c.Recipe.Kept != "" && (len(rest) == 0 || len(rest) == len(free.fields)):
+		return sharedAnyway, nil
+	default:
+		c.Recipe.Varied = rest
 	}
 	p, err := l.playRivalFirst(c, *c.Recipe)
 	if p == nil {
 		return refusedRival, err
 	}
-	own := l.stepIn(p, true)
+	own, follower := l.stepsIn(p)
 	switch {
 	case c.Recipe.IsGiven && !own.Answer.IsAccepted:
 		return refusedRival, invalid(fmt.Errorf("Service.Rivals: the rival of %s is not accepted in its place: %s", c.Held.Name, own.Error))
 	case !own.DoesSomeOf(c.Held):
 		return refusedRival, nil
-	case c.Recipe.Kept != "" && !l.isScarce(l.stepIn(p, false), c.Held):
+	case c.Recipe.Kept != "" && !l.isScarce(follower, free):
 		return notScarce, nil
 	}
 	return "", nil
 }
 
-// isScarce takes the step as it follows its rival, and as it usually is.
-func (l *learner) isScarce(second, usual outline.Step) bool {
-	if l.Edition.Has(edition.SharedValues) {
-		return !second.DoesAllOf(usual)
+// isScarce reports whether the step gets less if its rival keeps one more of its values.
+func (l *learner) isScarce(follower outline.Step, free freedom) bool {
+	if l.Edition.Has(edition.SharedValues) && len(free.fields) > 0 {
+		return free.follower.Answer.IsAccepted && !follower.DoesAllOf(free.follower)
 	}
-	return !second.Answer.IsAccepted
+	return !follower.Answer.IsAccepted
 }
 
-// freeFields returns the made-up fields of a step that can vary together. Any other has one of a
-// fixed list of values. They are learned once for all rivals of that step.
-func (l *learner) freeFields(c rows.Contest) ([]string, error) {
+// freedomOf learns it once for all rivals of a step.
+func (l *learner) freedomOf(c rows.Contest) (free freedom, err error) {
 	key := fmt.Sprintf("%s %q", c.Held.Name, c.Recipe.MadeUp)
 	free, isKnown := l.free[key]
-	if isKnown {
-		return free, nil
+	if !isKnown && len(c.Recipe.MadeUp) > 0 {
+		free, err = l.addFree(c, free, c.Recipe.MadeUp)
+		l.free[key] = free
 	}
-	free, err := l.addFree(c, nil, c.Recipe.MadeUp)
-	l.free[key] = free
 	return free, err
 }
 
 // addFree halves the candidates until they are accepted, which takes at most two runs for each.
-func (l *learner) addFree(c rows.Contest, free, candidates []string) ([]string, error) {
+func (l *learner) addFree(c rows.Contest, free freedom, candidates []string) (freedom, error) {
 	recipe := *c.Recipe
-	recipe.Varied = slices.Concat(free, candidates)
+	recipe.Varied = slices.Concat(free.fields, candidates)
 	p, err := l.playRivalFirst(c, recipe)
-	switch {
-	case p != nil && l.stepIn(p, true).DoesAllOf(c.Held):
-		return recipe.Varied, nil
-	case err != nil, len(candidates) == 1:
+	if p != nil {
+		if own, follower := l.stepsIn(p); own.DoesAllOf(c.Held) {
+			return freedom{recipe.Varied, follower}, nil
+		}
+	}
+	if err != nil || len(candidates) == 1 {
 		return free, err
 	}
 	half := len(candidates) / 2
 	free, err = l.addFree(c, free, candidates[:half])
 	if err != nil {
-		return nil, err
+		return free, err
 	}
 	return l.addFree(c, free, candidates[half:])
 }
@@ -98,10 +104,10 @@ func (l *learner) playRivalFirst(c rows.Contest, recipe rival.Recipe) (*probe, e
 	return l.probeOrder(c, l.toleratedVariations()[0])
 }
 
-// stepIn returns the first or the second request of a race.
-func (l *learner) stepIn(p *probe, isFirst bool) outline.Step {
-	if isFirst {
-		return outline.StepIn(p.Observation, p.Race.Held, p.Race.Rival, l.test.App.Recovery)
-	}
-	return outline.StepIn(p.Observation, p.Race.Rival, observed.Step{}, l.test.App.Recovery)
+// stepsIn returns the two requests of a race.
+func (l *learner) stepsIn(p *probe) (first, second outline.Step) {
+	recovery := l.test.App.Recovery
+	first = outline.StepIn(p.Observation, p.Race.Held, p.Race.Rival, recovery)
+	second = outline.StepIn(p.Observation, p.Race.Rival, observed.Step{}, recovery)
+	return first, second
 }

@@ -74,8 +74,8 @@ type learned struct {
 	// runs of the whole flow.
 	further map[string]*furtherRace
 	inOrder []*probe
-	// free has the results of freeFields.
-	free map[string][]string
+	// free has the results of freedomOf.
+	free map[string]freedom
 
 	// isSlow says that the runs must be as slow as the survey, or they would end otherwise.
 	isSlow bool

@@ -1,0 +1,198 @@
+//go:build fencepost_integration
+
+package servicetest_test
+
+// What edition 2 adds, and that a test without it keeps its verdict.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+)
+
+func second(options simtest.Options) simtest.Options {
+	options.Edition = 2
+	return options
+}
+
+func withApprovals(open opener, lines ...string) opener {
+	return changed(open, func(s *servicetest.Service) { s.Approved = lines })
+}
+
+// cards gives two users the same position, or with overwrites loses the count of one.
+func cards(overwrites bool) opener {
+	return oncePerName(func(db *redis.Client, _ *http.Request, name string) error {
+		position, _ := do(db, "hlen", "cards").Int()
+		if overwrites {
+			do(db, "set", "kim", position+1)
+		}
+		return do(db, "hset", "cards", name, position).Err()
+	}, "POST /cards?name=ada")
+}
+
+func TestOtherResultOfAnOverlapIsOneMinorFindingInEdition2(t *testing.T) {
+	const name, line = "an overlap of POST /cards affects redis:cards", "plain overlaps in: POST /cards when: no fault"
+	mustContain(t, printed(t, onlyRaces, cards(false)), "This test has edition 1. Edition 2 checks more: try it with FENCEPOST_EDITION=2")
+	found := wantFindings(t, second(onlyRaces), cards(false), name)[0]
+	if !found.IsMinor || !slices.Equal(found.Approved, []string{line}) {
+		t.Errorf("%s%q", found.Story(), found.Approved)
+	}
+	if text := printed(t, second(onlyRaces), withApprovals(cards(false), line)); !strings.Contains(text, "0 findings") || strings.Contains(text, "edition") {
+		t.Error(text)
+	}
+	known := changed(cards(true), func(s *servicetest.Service) { s.Known = []string{found.Known} })
+	for _, open := range []opener{withApprovals(cards(true), line), known} {
+		if left := findingsOf(t, second(onlyRaces), open); len(left) == 0 || left[0].IsMinor || left[0].IsKnown {
+			t.Errorf("the line hides a lost update: %+v", left)
+		}
+	}
+}
+
+func TestOverrideOfTheEditionIsInThePrintedCommand(t *testing.T) {
+	t.Setenv("FENCEPOST_EDITION", "latest")
+	mustContain(t, printed(t, onlyRaces, cards(false)), "class     not serializable", "-simtest.edition=latest")
+	t.Setenv("FENCEPOST_EDITION", "1")
+	wantFindings(t, second(onlyRaces), cards(false))
+	t.Setenv("FENCEPOST_EDITION", "next")
+	if _, err := servicetest.Explore(onlyRaces, cards(false)); !errors.Is(err, simtest.ErrInvalid) || !strings.Contains(err.Error(), "FENCEPOST_EDITION") {
+		t.Error(err)
+	}
+}
+
+func TestApprovalOfADoubleClickCoversTwoUsersOnlyInEdition1(t *testing.T) {
+	open := invitation(false, signUp)
+	for _, line := range []string{"POST /join is accepted twice", "POST /join is accepted twice in: POST /join when: no fault"} {
+		wantFindings(t, onlyRaces, withApprovals(open, line))
+		wantFindings(t, second(onlyRaces), withApprovals(open, line), twoSignUps)
+	}
+	known := changed(open, func(s *servicetest.Service) { s.Known = []string{"POST /join repeats a success"} })
+	own := wantFindings(t, second(onlyRaces), known, twoSignUps)[0].Approved
+	mustContain(t, own[0], "in: POST /join with another user")
+	wantFindings(t, second(onlyRaces), withApprovals(open, own...))
+	wantFindings(t, onlyRaces, withApprovals(open, own...))
+}
+
+func TestDoubleClickThatNoSequenceExplainsIsNoRepeat(t *testing.T) {
+	toggle := withApprovals(onRedisFlow(func(db *redis.Client, _ string) error {
+		if holds(db, "llen", "likes") {
+			return do(db, "del", "likes").Err()
+		}
+		return do(db, "rpush", "likes", "ada").Err()
+	}, "/like"), "plain repeats")
+	found := wantFindings(t, second(onlyRaces), toggle, "POST /like races with itself on redis:likes")
+	mustContain(t, found[0].Severity, "wrong without a fault")
+
+	kept := second(simtest.Options{Plan: "scene step-1-twice-at-once\nstall process=api point=redis.rpush position=before span=1s"})
+	if replay, err := servicetest.Explore(kept, toggle); err != nil || replay.Status != simtest.Failed {
+		t.Error("a plan of edition 1 does not find its bug:", replay, err)
+	}
+}
+
+func TestFlowGoesOnAfterADoubleClick(t *testing.T) {
+	open := forUsers(func() userHandler {
+		return func(db *redis.Client, r *http.Request) (string, error) {
+			if r.Method == http.MethodGet {
+				return db.Get(context.Background(), "credit").Result()
+			}
+			if !holds(db, "exists", "credit") {
+				do(db, "incr", "credit")
+			}
+			return "", do(db, "expire", "credit", 3600).Err() // so it is not compared
+		}
+	}, "POST /bonus", "GET /credit 1")
+	wantFindings(t, second(onlyRaces), open, "POST /bonus races with itself on the answer")
+}
+
+func TestEachValueOfAStepCanBeScarce(t *testing.T) {
+	twin := func(fixed bool) opener {
+		return forUsers(func() userHandler {
+			return func(db *redis.Client, r *http.Request) (string, error) {
+				name, seat := r.FormValue("name"), r.FormValue("seat")
+				if r.FormValue("class") != "economy" {
+					return "no such class", nil
+				}
+				holder := db.HGet(context.Background(), "seats", seat).Val()
+				if holder == "" && fixed {
+					do(db, "hsetnx", "seats", seat, name)
+					holder = db.HGet(context.Background(), "seats", seat).Val()
+				}
+				if holder != "" && holder != name {
+					return "it is taken", nil
+				}
+				do(db, "hset", "seats", seat, name)
+				return "booked", do(db, "sadd", "tickets", name, seat, r.FormValue("meal"), r.FormValue("city"), r.FormValue("class")).Err()
+			}
+		}, "POST /book?name=ada&meal=fish&city=oslo&class=economy&seat=c7")
+	}
+	wantFindings(t, second(onlyRaces), twin(false), "POST /book races with another user on the answer")
+	_, table := contestsOf(t, 1, twin(true))
+	mustContain(t, table.String(), "costs the second user nothing more: POST /book with the same meal")
+	report, err := servicetest.Explore(second(onlyRaces), twin(true))
+	if err != nil || report.Status == simtest.Failed {
+		t.Fatal(report, err)
+	}
+	mustContain(t, report.CrashTable.String(), "as another rival or as a copy: POST /book with the same class",
+		"raced: POST /book and the same request with another value for name, meal and city")
+}
+
+// payingWithKey sends an idempotency key. Each request is logged.
+func payingWithKey(checksKey bool, lines ...string) opener {
+	return changed(onRedisFlow(func(db *redis.Client, _ string) error {
+		do(db, "rpush", "log", "pay")
+		if checksKey {
+			return do(db, "eval", "return redis.call('setnx', 'key', 1) == 1 and redis.call('rpush', 'charges', 5) or 0", 0).Err()
+		}
+		return do(db, "rpush", "charges", 5).Err()
+	}), func(s *servicetest.Service) {
+		s.Approved = lines
+		s.Flow = func(_ context.Context, client *http.Client) error {
+			r, _ := http.NewRequest(http.MethodPost, "http://api/pay", nil)
+			r.Header.Set("Idempotency-Key", "k1")
+			answer, err := client.Do(r)
+			if err != nil {
+				return err
+			}
+			return answer.Body.Close()
+		}
+	})
+}
+
+func TestRepeatUnderOneKeyIsImportant(t *testing.T) {
+	const name = "a repeat of POST /pay affects redis:charges, redis:log"
+	options := likely(faults.Stall)
+	found := wantFindings(t, options, payingWithKey(false), name)[0]
+	if found.IsMinor || !strings.Contains(found.Fix, "the request's key") {
+		t.Error(found.Story())
+	}
+	wantFindings(t, options, payingWithKey(false, "plain repeats"))
+	wantFindings(t, second(options), payingWithKey(false, "plain repeats"), name)
+	if found := wantFindings(t, second(options), payingWithKey(true), "a repeat of POST /pay affects redis:log")[0]; !found.IsMinor || found.Fix != "" {
+		t.Error(found.Story())
+	}
+}
+
+func TestPortOfTheClientIsMaskedAndOldLinesStillMatch(t *testing.T) {
+	visits := func(command string) opener {
+		return forUsers(func() userHandler {
+			return func(db *redis.Client, r *http.Request) (string, error) {
+				_, port, _ := strings.Cut(r.RemoteAddr, ":")
+				return "", do(db, command, "visits", fmt.Sprintf(`{"peer": %q, "port": %s}`, r.RemoteAddr, port)).Err()
+			}
+		}, "POST /visit")
+	}
+	options := likely(faults.Crash, faults.Stall)
+	wantFindings(t, options, visits("set"))
+	mustContain(t, wantFindings(t, only(), visits("rpush"), "a repeat of POST /visit affects redis:visits")[0].Harms[0], "repeats its element")
+	// Release 654910a6 has printed this harm.
+	wantFindings(t, only(), withApprovals(visits("rpush"), "redis:visits has another element in: POST /visit when: no fault"))
+}
