@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/table"
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 )
 
 // Check runs the crash table of an application, and fails the test for each finding that the file

@@ -70,7 +70,7 @@ func (t *Filler) planDeferred(scene Scene) ([]Plan, error) {
 	t.deferred.count(scene, prepared.Runs)
 	t.Table.describe(prepared.Report)
 	t.omitted = append(t.omitted, Omission{prepared.Omitted, scene.Race})
-	if prepared.IsUnplayable && t.selection.asksFor(scene) {
+	if prepared.IsUnplayable && prepared.Omitted != "" && t.selection.asksFor(scene) {
 		t.selection.unplayed = append(t.selection.unplayed, prepared.Omitted+": "+scene.Race)
 	}
 	if err != nil || prepared.IsUnplayable {

@@ -134,8 +134,14 @@ func (o overlap) turnsOneAway() bool {
 	})
 }
 
-// isOfPrize reports whether a difference is in data that only the first of the two changes.
+// isOfPrize reports whether a difference is in data that only the first of the two changes. A new
+// record that no sequential run has is no part of that if it may note a failure.
 func (o overlap) isOfPrize(d outcome.Difference) bool {
+	isOfSuccess := func(r outcome.Record) bool { return agreeOn(slices.Concat(o.fromOrders, o.fromAlone), r, "") }
+	hasFailed := o.some(request.hasLost) || o.some(request.hasRetried)
+	if hasFailed && d.Kind == outcome.HasAnother && !d.IsCall && !slices.ContainsFunc(d.Records, isOfSuccess) {
+		return false
+	}
 	return isWork(d) && o.some(func(r request) bool { return slices.Contains(r.prize(), d.Source) })
 }
 

@@ -149,6 +149,7 @@ func TestOverlapIsJudgedByItsOrders(t *testing.T) {
 		{"a loser that pays", code(ok, "409 "), result{ada: "409 ", bob: ok, rows: loserPays}, twoUsers, outcome.EffectOfLoser, 2},
 		{"and is refused by a page", code(thanks, sorry), result{ada: sorry, bob: thanks, rows: loserPays}, twoUsers, outcome.EffectOfLoser, 1},
 		{"a loser with another status", code(ok, "422 "), result{ada: "409 ", bob: ok, rows: bobWins}, twoUsers, outcome.PlainOverlap, 2},
+		{"a loser that notes its failure", code(ok, "401 "), result{ada: "401 ", bob: ok, rows: append(slices.Clip(bobWins), of("accounts", "failure"))}, twoUsers, outcome.PlainOverlap, 2},
 		{"a lost update", shop(ok, ok), result{ada: ok, bob: ok, rows: sold("9"), writes: 2}, twoUsers, outcome.LostUpdate, 1},
 		{"with mixed answers", counting, result{ada: counting.first, bob: counting.first, rows: sold("9"), writes: 2}, twoUsers, outcome.LostUpdate, 1},
 		{"after a retry", shop(ok, ok), result{ada: ok, bob: ok, rows: sold("9"), writes: 2, hasRetried: true}, twoUsers, outcome.LostUpdate, 2},
