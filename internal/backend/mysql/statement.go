@@ -65,7 +65,11 @@ func (s *statement) show(parameters []wire.Value) string {
 	}
 	var shown []string
 	for i, value := range parameters {
-		shown = append(shown, fmt.Sprintf("$%d = %s", i+1, showValue(value)))
+		text := showValue(value)
+		if s.HidesStrings && strings.HasPrefix(text, `"`) {
+			text = sqltext.Hidden
+		}
+		shown = append(shown, fmt.Sprintf("$%d = %s", i+1, text))
 	}
 	return s.Text + " -- " + strings.Join(shown, ", ")
 }
@@ -84,11 +88,8 @@ func showValue(v wire.Value) string {
 	return fmt.Sprintf("%.40q", v.Text)
 }
 
-var (
-	secretColumn = regexp.MustCompile(`(?i)passw|secret|token`)
-	// temporaryName has the server's process ID.
-	temporaryName = regexp.MustCompile(`#sql[-\w]+`)
-)
+// temporaryName has the server's process ID.
+var temporaryName = regexp.MustCompile(`#sql[-\w]+`)
 
 // showError omits the quoted part of a secret statement's error, which may be one of its values.
 func (s *statement) showError(err error) string {
@@ -101,7 +102,7 @@ func (s *statement) showError(err error) string {
 		text = temporaryName.ReplaceAllString(text, "#sql")
 	}
 	quotesName := hasCode(err, unknownColumn) || hasCode(err, noDefault) || hasCode(err, noSuchTable)
-	if before, _, ok := strings.Cut(text, " '"); ok && s.IsSecret && !quotesName {
+	if before, _, ok := strings.Cut(text, " '"); ok && (s.IsSecret || s.HidesStrings) && !quotesName {
 		return before + " '…'"
 	}
 	return text
@@ -133,7 +134,7 @@ func (r *request) firstValues(result wire.Result) string {
 		switch name := result.Columns[i].Name; {
 		case i == maxValues:
 			return strings.Join(shown, ", ") + ", …"
-		case secretColumn.MatchString(name):
+		case sqltext.IsSecretColumn(name):
 			shown = append(shown, name+" = …")
 		default:
 			shown = append(shown, name+" = "+showValue(value))

@@ -83,7 +83,12 @@ func (s *statement) bind(bind *pgproto3.Bind) bound {
 			oid = s.paramOIDs[i]
 		}
 		values = append(values, decodeParameter(oid, isBinary(bind.ParameterFormatCodes, i), value))
-		shown, b.leases = append(shown, fmt.Sprintf("$%d = %s", i+1, values[i])), append(b.leases, values[i].duration.Abs())
+		text := values[i].String()
+		if s.described.HidesStrings && values[i].isText {
+			text = sqltext.Hidden
+		}
+		shown = append(shown, fmt.Sprintf("$%d = %s", i+1, text))
+		b.leases = append(b.leases, values[i].duration.Abs())
 	}
 	for _, computed := range s.computed(values) {
 		shown = append(shown, fmt.Sprintf("%s = interval %v", computed.source, computed.duration))

@@ -2,14 +2,13 @@ package postgres
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/jackc/pgx/v5/pgtype"
-)
 
-var secretColumn = regexp.MustCompile(`(?i)passw|secret|token`)
+	"github.com/fencepost-sim/fencepost/internal/backend/sqltext"
+)
 
 func columnsOf(m message) []pgproto3.FieldDescription {
 	var description pgproto3.RowDescription
@@ -31,7 +30,7 @@ func (b *batch) firstValues(output []message) string {
 	var shown []string
 	for i, column := range columns[:min(len(columns), len(row.Values), maxValues)] {
 		value := decodeParameter(column.DataTypeOID, isBinary(b.resultFormats, i), row.Values[i]).String()
-		if secretColumn.Match(column.Name) {
+		if sqltext.IsSecretColumn(string(column.Name)) {
 			value = "…"
 		}
 		shown = append(shown, fmt.Sprintf("%s = %s", column.Name, value))

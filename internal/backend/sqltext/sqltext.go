@@ -20,7 +20,9 @@ type Statement struct {
 	// parameters must not be shown either.
 	Text     string
 	IsSecret bool
-	access   operation.Access
+	// HidesStrings says that it names a column such as a token, which any string parameter may be for.
+	HidesStrings bool
+	access       operation.Access
 }
 
 // Dialect says how a store quotes.
@@ -51,6 +53,7 @@ func (d Dialect) Describe(sql string) Statement {
 	if s.IsSecret {
 		s.Text = d.Literal.ReplaceAllString(s.Text, "'…'")
 	}
+	s.HidesStrings = IsSecretColumn(lower)
 	words := d.wordsOf(lower)
 	s.Point = d.Store + "." + words[0]
 	table := firstTable(words)
@@ -79,6 +82,14 @@ func (s Statement) Op() operation.Op {
 }
 
 var secretWords = []string{"password", "secret", " identified by", " identified with", " identified via"}
+
+var secretColumn = regexp.MustCompile(`(?i)passw|secret|token|api_?key|private_?key|credential`)
+
+// IsSecretColumn reports whether no output may show the values of a column.
+func IsSecretColumn(name string) bool { return secretColumn.MatchString(name) }
+
+// Hidden stands for a string that is not shown.
+const Hidden = `"…"`
 
 var verbEffects = map[string]operation.Effect{
 	"select": operation.Reads,

@@ -21,6 +21,9 @@ var (
 	option   = regexp.MustCompile(secretOption + `([^&]*)`)
 	// In free text, a connection string ends at white space or at a closing quote.
 	embedded = regexp.MustCompile(`(?:[\w+.-]+:?//|(?i:mongo)[\w+]*:)\S*[^\s"']`)
+	// The connection strings of MySQL's driver and the keywords of PostgreSQL are no URLs.
+	ofMySQL = regexp.MustCompile(`([\w.-]+:)[^\s/]\S*(@(?:tcp[46]?|unix)\(|@/\w)`)
+	keyword = regexp.MustCompile(`(?i)((?:^|[\s"'])(?:ssl)?password=)(?:'[^']*'|[^\s"']+)`)
 )
 
 // URI masks the password and the secret options of one connection string, even a malformed one.
@@ -52,7 +55,14 @@ func Text(text string, known ...string) string {
 	}
 	fields := strings.Split(text, betweenFields)
 	for i, field := range fields {
-		fields[i] = embedded.ReplaceAllStringFunc(field, URI)
+		field = embedded.ReplaceAllStringFunc(field, URI)
+		if strings.Contains(field, "@") {
+			field = ofMySQL.ReplaceAllString(field, "${1}"+Mask+"${2}")
+		}
+		if strings.Contains(field, "word=") {
+			field = keyword.ReplaceAllString(field, "${1}"+Mask)
+		}
+		fields[i] = field
 	}
 	return strings.Join(fields, betweenFields)
 }

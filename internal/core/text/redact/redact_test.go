@@ -31,6 +31,22 @@ func TestSecretsAreMaskedAndTheRestIsKept(t *testing.T) {
 	}
 }
 
+func TestConnectionStringsThatAreNoURLsAreMasked(t *testing.T) {
+	for _, form := range []string{
+		"open shop:$@tcp(db:3306)/app?tls=true: refused", "shop:$@unix(/run/mysql.sock)/app", "shop:$@/app", "host=db password=$ user=shop",
+	} {
+		for _, secret := range []string{"hunter2", "a@b", "a:b"} {
+			if got, want := Text(strings.ReplaceAll(form, "$", secret)), strings.ReplaceAll(form, "$", Mask); got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+	}
+	const plain = "to:ada@mail.example, shop@tcp(db:3306)/app, the password is wrong"
+	if got := Text(plain); got != plain {
+		t.Error(got)
+	}
+}
+
 func TestALoggedPasswordIsMasked(t *testing.T) {
 	if got := Log("tried p@ss, p%40ss", "mongodb://me:p%40ss@a"); got != "tried xxxxx, xxxxx" {
 		t.Error(got)
