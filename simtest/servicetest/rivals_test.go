@@ -131,7 +131,7 @@ func wantContest(t *testing.T, twin func(fixed bool) opener, want string) {
 
 func TestCodeThatTwoUsersRedeem(t *testing.T) {
 	wantContest(t, func(fixed bool) opener { return invitation(fixed, signUp) }, twoSignUps)
-	mustShow(t, printed(t, onlyRaces, invitation(false, signUp+"&plan=free")), "finding 1: "+twoSignUps+`
+	mustShow(t, printed(t, onlyRaces, invitation(false, signUp+"&plan=free")), `finding 1: POST /join is accepted twice if it races with another user
 		class wrong without a fault: …
 		if POST /join(rival) comes between two calls of POST /join
 		harm POST /join is accepted twice

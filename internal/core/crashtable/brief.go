@@ -38,7 +38,11 @@ func CountByClass(t *Table) string {
 	if len(t.failing()) < 2 {
 		return ""
 	}
-	return counted(len(t.failing()), "finding") + ": " + strings.Join(parts, ", ")
+	all := len(t.Findings) - len(t.KnownBugs())
+	if others := all - len(t.failing()); others > 0 { // such as a panic
+		parts = append(parts, fmt.Sprint(others, " without a class"))
+	}
+	return counted(all, "finding") + ": " + strings.Join(parts, ", ")
 }
 
 // HasBlock reports whether a finding is told in full without -v. The first one always is.
@@ -85,6 +89,9 @@ func (f *Finding) inOneLine() string {
 	}
 	if f.lead.Collective == outcome.PlainOverlaps {
 		return text + ". Harmless? " + f.linesFor(outcome.Approve)[0]
+	}
+	if f.lead.Bookkeeping != nil {
+		return text + ". Only bookkeeping? " + strings.Join(f.ignoreLines(), ", ")
 	}
 	var steps []string
 	for _, o := range f.others {

@@ -51,7 +51,7 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 			What: run.What, Ending: run.ending.Line(), FullPlan: run.trial.Key(),
 		},
 		Crash: writeOf(plainest.Symptoms()), Name: outcome.NameOf(group.Origins), IsKnown: group.Status == outcome.Known,
-		Harms: plainest.Harms(), Known: group.KnownLine(), Approved: group.ApproveLines(),
+		Harms: plainest.Harms(), Known: group.KnownLine(), Approved: group.ApproveLines(), Ignore: group.IgnoreLines(),
 		Severity: lead.Severity.String(), IsMinor: !lead.Severity.IsImportant(), lead: lead, cause: plainest.Cause(),
 		example: run.ending, recordedAs: group.RecordedAs(),
 		harm: window.Harm{Subjects: plainest.Outcome().Subjects(), Peer: plainest.Cause().Peer, IsLoss: shape == outcome.Stops || shape == outcome.Loses},
@@ -65,6 +65,10 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 	f.harm.During = plainest.Symptoms()[0].During
 	f.harm.Racers = run.ending.Racers
 	f.Headline, f.others = headlineOf(lead, group)
+	if success, ok := group.SecondSuccess(); ok {
+		f.Headline = clip.To(success, maxHeadline-1)
+		f.others = slices.DeleteFunc(slices.Clone(group.Origins), func(o outcome.Origin) bool { return o.Step == lead.Origin.Step })
+	}
 	f.Fix, f.FixURL = plainest.UsualFix()
 	if worst.Extent() > plainest.Extent() {
 		f.Worst = worst.Harms()

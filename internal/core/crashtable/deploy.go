@@ -78,6 +78,11 @@ func (r *Run) LastWords(worker string) string {
 	return strings.TrimPrefix(diagnose.LastWords(r.world.Journal(), r.world.Process(worker).Index()), "; ")
 }
 
+// IsCrashLooping reports whether a worker exits with an error at each start.
+func (r *Run) IsCrashLooping(worker string) bool {
+	return diagnose.CrashLooping(r.world.Journal(), r.world.Process(worker).Index())
+}
+
 // Output returns the lines that the processes have printed, each after the name of its process.
 func (r *Run) Output() (lines []string) {
 	j := r.world.Journal()

@@ -123,6 +123,6 @@ func (t *Table) listOmissions(all []Omission) {
 	}
 	for _, title := range slices.Sorted(maps.Keys(races)) {
 		t.describe(ListAll(title, races[title]))
+		t.unchecked.Races += len(races[title])
 	}
-	t.unchecked.Parts += len(races)
 }

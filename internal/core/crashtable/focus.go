@@ -58,9 +58,12 @@ type selection struct {
 	Focus
 	// origins has the names in Finding, and steps the routes that get faults, or nil for all.
 	origins, steps []string
+	// needsNoFault says that Finding ends with that cause.
+	needsNoFault bool
 	// seen has the status of each symptom with one of those origins, and seenAs its name today.
-	seen   []outcome.Status
-	seenAs []string
+	// rarer has the names of those that need a fault, although the finding has needed none.
+	seen          []outcome.Status
+	seenAs, rarer []string
 	// unplayed has lines about scenes that were asked for, but could not be run.
 	unplayed []string
 	// endedAt says why the table has ended early, or is "".
@@ -69,8 +72,11 @@ type selection struct {
 	isPastLikely bool
 }
 
+var withoutFault = " when: " + outcome.NoFault.String()
+
 func (s *selection) parse() (err error) {
 	if s.Finding != "" {
+		s.Finding, s.needsNoFault = strings.CutSuffix(s.Finding, withoutFault)
 		s.origins, err = outcome.ParseName(s.Finding)
 	}
 	return err
@@ -130,10 +136,15 @@ func (s *selection) note(v *Verdict, hasFailed bool) {
 			continue
 		}
 		endsNow = endsNow || harm.ending.HasUrgent()
-		for i := range harm.ending.Symptoms {
-			if harm.ending.IsAmong(i, s.origins) {
-				s.seen = append(s.seen, harm.ending.StatusOf(i))
-				s.seenAs = append(s.seenAs, harm.ending.Symptoms[i].Origin.Name())
+		for i, symptom := range harm.ending.Symptoms {
+			status := harm.ending.StatusOf(i)
+			switch {
+			case !harm.ending.IsAmong(i, s.origins):
+			case s.needsNoFault && status != outcome.Approved && !slices.Contains(harm.ending.CausesOf(i), outcome.NoFault):
+				s.rarer = append(s.rarer, symptom.Origin.Name())
+			default:
+				s.seen = append(s.seen, status)
+				s.seenAs = append(s.seenAs, symptom.Origin.Name())
 			}
 		}
 	}
@@ -185,9 +196,13 @@ func (s *selection) answer(t *Table, hasFailed, isComplete bool) Answer {
 		names, _ := outcome.ParseName(f.Name) // without names it is not asked for
 		t.Findings[i].isAsked = slices.ContainsFunc(names, func(name string) bool { return slices.Contains(s.seenAs, name) })
 		isNear := s.steps == nil || slices.ContainsFunc(s.steps, func(route string) bool { return mentions(f.Name, route) })
-		if isNear && f.IsKnown {
+		switch {
+		case slices.ContainsFunc(names, func(name string) bool { return slices.Contains(s.rarer, name) }):
+			t.Findings[i].isAsked = true
+			others = append(others, fmt.Sprintf("a rarer cause does the same harm: %s when: %s", f.Name, strings.Join(f.Causes, ", ")))
+		case isNear && f.IsKnown:
 			others = append(others, "still known: "+f.Name)
-		} else if isNear {
+		case isNear:
 			others = append(others, "in its place, or beside it: "+f.Name)
 		}
 	}
@@ -203,6 +218,8 @@ func (s *selection) answer(t *Table, hasFailed, isComplete bool) Answer {
 		return Answer{Text: text, IsStillThere: true}
 	case !isComplete || s.IsQuick:
 		text = "not seen, but some of its runs are missing: " + s.Finding
+	case len(s.rarer) > 0:
+		text = "gone without a fault: " + s.Finding
 	case len(s.seen) > 0:
 		text = "only its approved harm is left: " + s.Finding
 	}
@@ -212,7 +229,7 @@ func (s *selection) answer(t *Table, hasFailed, isComplete bool) Answer {
 	if hasFailed && len(others) == 0 {
 		text += "\nThe test fails for something else."
 	}
-	return Answer{Text: text}
+	return Answer{Text: text, IsStillThere: len(s.rarer) > 0}
 }
 
 // knownStories tells the bug if it is a known one, of which a test prints only a line.
@@ -245,4 +262,10 @@ func (t *Table) noteSteps(plans []Plan) {
 }
 
 // FocusOn returns what checks whether a finding is fixed.
-func FocusOn(f *Finding) Focus { return Focus{Finding: f.Name, Step: f.step} }
+func FocusOn(f *Finding) Focus {
+	focus := Focus{Finding: f.Name, Step: f.step}
+	if f.lead.Severity == outcome.WrongWithoutFault {
+		focus.Finding += withoutFault
+	}
+	return focus
+}

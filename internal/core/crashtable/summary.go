@@ -17,6 +17,8 @@ type Unchecked struct {
 	// Values counts the tables and fields that are not compared, and Parts the kinds of run or of
 	// call that the table lacks.
 	Values, Parts int
+	// Races counts those that were left out, wholly or in part.
+	Races int
 	// Versions has whole lines about dependencies that are not built as they are shipped.
 	Versions []string
 	// Notes has other lines that every result shows.
@@ -101,7 +103,15 @@ func (f Finding) Meaning() string {
 // Choices has the lines that would let the test pass with the finding.
 func (f Finding) Choices() string {
 	approvals := firstOf(f.linesFor(outcome.Approve), maxApprovals, "lines, which -v shows")
+	approvals = append(f.ignoreLines(), approvals...)
 	return labelled(outcome.KnowLabel, f.linesFor(outcome.Know)...) + labelled(outcome.ApproveLabel, approvals...)
+}
+
+func (f Finding) ignoreLines() (lines []string) {
+	for _, name := range f.Ignore {
+		lines = append(lines, outcome.Ignore+" "+name)
+	}
+	return lines
 }
 
 func (f Finding) linesFor(verb string) (lines []string) {
@@ -172,6 +182,7 @@ func (t *Table) uncheckedParts() (parts []string) {
 	}
 	add(plans, "planned run")
 	add(len(excluded), "fault type")
+	add(t.unchecked.Races, "race")
 	add(t.unchecked.Values, "stored value")
 	add(others, "other item")
 	return parts

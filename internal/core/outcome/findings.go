@@ -75,6 +75,7 @@ func Group(verdicts []*Verdict) (all []*Finding) {
 		place  Origin
 		status Status
 	}
+	spreadBookkeeping(verdicts)
 	placeOf := joinedPlaces(verdicts)
 	findings := map[key]*Finding{}
 	for index, v := range verdicts {
@@ -216,4 +217,24 @@ func (s Sighting) bySteps() (parts []Sighting) {
 		part.symptoms = append(part.symptoms, i)
 	}
 	return parts
+}
+
+const ifItRaces = " if it" + RacesWith
+
+// SecondSuccess returns the headline of a finding whose step an overlap lets through twice. The
+// tables that differ only follow from that.
+func (f *Finding) SecondSuccess() (headline string, ok bool) {
+	step := f.Sightings[0].Lead().Origin.Step
+	for _, sighting := range f.Sightings {
+		for _, s := range sighting.Symptoms() {
+			if sighting.verdict.Outcome[s.Of].Kind != AcceptedTwice || s.Origin.Step != step {
+				continue
+			}
+			if s.IsOfTwoUsers {
+				return AcceptedTwice.Of(step).Line + ifItRaces + "another user", true
+			}
+			headline = AcceptedTwice.Of(step).Line + ifItRaces + "itself"
+		}
+	}
+	return headline, headline != ""
 }

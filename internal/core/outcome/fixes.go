@@ -21,6 +21,7 @@ func (s Sighting) UsualFix() (fix, url string) {
 	switch {
 	case cause.IsDeploy():
 		return "two releases, of which the first reads both formats", fixesPage + "a-change-of-format"
+	case lead.Bookkeeping != nil:
 	case lead.BreaksKey:
 		return "store the request's key in the transaction of its work, and look it up first", repeatedRequest
 	case o.Shape == Resent && lead.HasKey: // the key works, and some bookkeeping is outside it

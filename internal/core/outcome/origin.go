@@ -49,6 +49,9 @@ const RacesWith = " races with "
 // AWriteTo may come before the effects in a name, and does not change what that name covers.
 const AWriteTo = "a write to "
 
+// ASuccess is the effect of a step that is accepted twice.
+const ASuccess = "a success"
+
 // TheStart is the step of the work that comes before the first request.
 const TheStart = "the start"
 
@@ -140,6 +143,7 @@ func ParseName(text string) (names []string, err error) {
 	text = strings.TrimPrefix(strings.TrimSpace(text), Know+" ")
 	text, _, _ = strings.Cut(text, when)
 	text, _, _ = strings.Cut(text, " in: ")
+	text, _, _ = strings.Cut(text, ifItRaces) // of a headline
 	for part := range strings.SplitSeq(text, "; ") {
 		some := parseOrigins(part)
 		if some == nil {
@@ -151,8 +155,13 @@ func ParseName(text string) (names []string, err error) {
 }
 
 // IsAmong is IsCalled for all names of a finding. If some of those are about records, a refusal
-// that harms none is what a true fix leaves.
+// that harms none is what a true fix leaves. If one is a second success, the records only follow
+// from that, and the fix may well leave a note of the failure in the same table.
 func (v *Verdict) IsAmong(symptom int, names []string) bool {
+	isOfSuccess := func(name string) bool { return strings.HasSuffix(name, " "+ASuccess) }
+	if slices.ContainsFunc(names, isOfSuccess) {
+		names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isOfSuccess(name) })
+	}
 	isAboutRecords := func(name string) bool { return parseKind(name) == 0 }
 	if s := v.Symptoms[symptom]; s.Severity == Refused && s.Origin.Shape == Unrecorded && slices.ContainsFunc(names, isAboutRecords) {
 		return false

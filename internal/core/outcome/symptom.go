@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"slices"
 	"strings"
 	"time"
 )
@@ -36,6 +37,10 @@ type Symptom struct {
 	// HasKey says that its step sends an idempotency key, and BreaksKey that the symptom is work
 	// which that key should have prevented.
 	HasKey, BreaksKey bool
+	// Bookkeeping has the tables or fields to ignore, if it only tells of a retry or of a restart.
+	// IsOfStart says that only a program's start writes its source.
+	Bookkeeping []string
+	IsOfStart   bool
 	// IsOfRepeat says that the step has it without any fault, if it is sent twice.
 	IsOfRepeat bool
 	// Code is where a run without faults has the origin's effect, from the innermost line.
@@ -73,7 +78,8 @@ func (s Symptom) isIn(step string) bool {
 	if step == keyOf(s.scope()) {
 		return true
 	}
-	return !s.NeedsOwnLine && (step == "" || step == keyOf(s.Origin.Step) || step == keyOf(s.Coarse.Step))
+	isOfStep := func(o Origin) bool { return step == keyOf(o.Step) }
+	return !s.NeedsOwnLine && (step == "" || slices.ContainsFunc(s.origins(), isOfStep))
 }
 
 // Period is a stretch of a run's time.

@@ -179,3 +179,8 @@ func IsTarget(source, target string) bool {
 	areTables := !strings.Contains(source+target, " ")
 	return strings.EqualFold(source, target) || (areTables && (isQualified(source, target) || isQualified(target, source)))
 }
+
+// IsObject reports whether a source is a table or has a key, as a store names those.
+func IsObject(source, object string) bool {
+	return IsTarget(source, object) || strings.HasSuffix(source, ":"+General(object))
+}

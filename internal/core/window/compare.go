@@ -64,7 +64,7 @@ func (finder *Finder) Find(f *finding.Failure, failing *Trace, harm Harm) Window
 	j := failing.Outcome.Journal
 	w := compare(failing, usual, harm, hit{kind: fault.Kind, event: at, task: j.Events[at].Task, process: j.ProcessName(j.Events[at].Process)})
 	if !w.IsZero() && !injection.TraitsOf(fault.Kind).Has(injection.Kills) {
-		w.Logged = loggedAfter(j, at, usual.Outcome.Journal.Output)
+		w.Logged = failing.loggedAfter(at, usual.Outcome.Journal.Output)
 	}
 	return w
 }

@@ -1,9 +1,12 @@
 package window
 
 import (
+	"cmp"
 	"regexp"
+	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 )
@@ -13,17 +16,43 @@ import (
 // timePrefix matches how the usual loggers begin a line.
 var timePrefix = regexp.MustCompile(`^(\w+=)?"?\d{4}[-/]\d\d[-/]\d\d[T ][\d:.+Z-]+"?\s+`)
 
-// loggedAfter returns the first line that the process of an event prints after it, unless the usual
-// output has a line like it.
-func loggedAfter(j *journal.Journal, event int, usual []journal.Output) string {
+// ofDriver matches a line that the client of a store prints about its connection.
+var ofDriver = regexp.MustCompile(`^(\[mysql\]|redis:) `)
+
+// loggedAfter returns the first line that the process of an event prints because of it: one unlike
+// any of the usual output, and before the next request. It prefers the program's line to a driver's.
+func (t *Trace) loggedAfter(event int, usual []journal.Output) string {
+	j := t.Outcome.Journal
 	isUsual := map[string]bool{}
 	for _, o := range usual {
 		isUsual[state.General(o.Text)] = true
 	}
+	end := t.nextRequest(event)
+	var lines []string
 	for _, o := range j.Output {
-		if o.Before > event && o.Process == j.Events[event].Process && !o.Note && !isUsual[state.General(o.Text)] {
-			return timePrefix.ReplaceAllString(timeline.Printable(o.Text), "")
+		isInRequest := event < o.Before && o.Before <= end && o.Process == j.Events[event].Process
+		if isInRequest && !o.Note && !isUsual[state.General(o.Text)] {
+			lines = append(lines, timePrefix.ReplaceAllString(timeline.Printable(o.Text), ""))
 		}
 	}
-	return ""
+	return cmp.Or(append(slices.DeleteFunc(slices.Clone(lines), ofDriver.MatchString), lines...)...)
+}
+
+// request matches the first line of one in HTTP/1.
+var request = regexp.MustCompile(`\b[A-Z]{3,7} /\S*`)
+
+// nextRequest returns the index of the event at which a process is sent one, after its call at an
+// event has ended.
+func (t *Trace) nextRequest(event int) int {
+	j := t.Outcome.Journal
+	own := j.Events[event]
+	ends := func(e journal.Event) bool { return e.Kind == journal.Answered && e.Task == own.Task }
+	ended := event + max(0, slices.IndexFunc(j.Events[event:], ends))
+	next := first(t.steps, func(s *step) bool {
+		return s.issued > ended && s.Backend == faultspec.Network && s.Peer == j.ProcessName(own.Process) && request.MatchString(s.text)
+	})
+	if next == nil {
+		return len(j.Events)
+	}
+	return next.issued
 }

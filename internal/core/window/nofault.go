@@ -84,7 +84,7 @@ func (t *Trace) Declined(harm Harm) Window {
 	w := f.afterError(declined)
 	j := t.Outcome.Journal
 	isLater := func(o journal.Output) bool { return o.Before > declined.issued }
-	w.Logged = loggedAfter(j, declined.issued, slices.DeleteFunc(slices.Clone(j.Output), isLater))
+	w.Logged = t.loggedAfter(declined.issued, slices.DeleteFunc(slices.Clone(j.Output), isLater))
 	return w
 }
 

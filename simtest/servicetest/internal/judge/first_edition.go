@@ -5,7 +5,6 @@ package judge
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
@@ -48,9 +47,7 @@ func (o overlap) haveBothWritten(d outcome.Difference) bool {
 
 // hasWritten also looks at the keys of a script, which has no target.
 func hasWritten(c observed.Call, source string) bool {
-	isSource := func(use operation.Use) bool {
-		return use.Writes && (state.IsTarget(source, use.Object) || strings.HasSuffix(source, ":"+state.General(use.Object)))
-	}
+	isSource := func(use operation.Use) bool { return use.Writes && state.IsObject(source, use.Object) }
 	return state.IsTarget(source, c.Target) || slices.ContainsFunc(c.Uses, isSource)
 }
 

@@ -69,6 +69,9 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 			j.Course = l.course(got, want)
 		}
 		l.addHang(&j, got, want)
+		if loop := got.Restarts; loop != nil && len(j.End) > 0 { // as a difference, it would void the user's lines
+			j.End[0].Diff = slices.Insert(j.End[0].Diff, 0, "  "+DifferenceOf(loop).Line+": "+loop.Text)
+		}
 		if len(j.End) > 0 {
 			j.Released = l.asReleased(got, want.AnyOf)
 		}

@@ -48,6 +48,8 @@ type Observation struct {
 
 	// Setup, Flow and Stage are nil unless that part has failed.
 	Setup, Flow, Stage *Failure
+	// Restarts is nil unless a program exits with an error at each start.
+	Restarts *Failure `json:",omitempty"`
 	// Unreadable says why there is no State, if a store cannot be listed.
 	Unreadable error
 

@@ -70,6 +70,11 @@ func (s Step) Released() history.Moment { return s.Copies[0].Released }
 // Answered returns that moment of its first copy.
 func (s Step) Answered() history.Moment { return s.Copies[0].Answered }
 
+// MayHaveMade reports whether its program, which has a role, has made a call during the request.
+func (s Step) MayHaveMade(c Call, role string) bool {
+	return s.IsSent() && s.Role == role && s.Released().Event <= c.Event && c.Event <= s.Answered().Event
+}
+
 // IsAcceptedTwice reports whether several of its copies were accepted.
 func (s Step) IsAcceptedTwice() bool {
 	return len(slices.DeleteFunc(slices.Clone(s.Copies), func(c Copy) bool { return !c.IsAccepted })) > 1

@@ -75,7 +75,26 @@ func (w Work) WithoutEmbedded() Work {
 // keepReleasedNames takes two tracings of one ending.
 func keepReleasedNames(items, released []*item) {
 	for _, it := range items {
-		same := slices.IndexFunc(released, func(other *item) bool { return other.Of == it.Of && other.record == it.record })
-		it.Coarse = released[same].Coarse
+		it.Coarse = it.twinIn(released).Coarse
+	}
+}
+
+func (it *item) twinIn(others []*item) *item {
+	return others[slices.IndexFunc(others, func(other *item) bool { return other.Of == it.Of && other.record == it.record })]
+}
+
+func (t Task) hasRead() bool {
+	return slices.ContainsFunc(t.Writes, func(w Write) bool { return w.Read != "" })
+}
+
+// keepNamesOfReads adds the names of release 654910a6, which blamed a read for an equal write of the
+// step before it.
+func keepNamesOfReads(items []*item, w Work, run Run, e outcome.Ending) {
+	run.TellsReads = false
+	for _, released := range [][]*item{w.trace(run, e), w.WithoutEmbedded().trace(run, e)} {
+		for _, it := range items {
+			twin := it.twinIn(released)
+			it.Former = append(it.Former, outcome.Former{Origin: twin.Origin}, outcome.Former{Origin: twin.Coarse})
+		}
 	}
 }

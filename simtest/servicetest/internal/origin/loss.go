@@ -33,6 +33,21 @@ func (t *tracer) surplus(step int, w Write, asTwice bool) (count int) {
 	return count
 }
 
+// isOfOtherRequest reports whether a write is that of a read after its step, and the run has it as
+// often as usual. An equal write of the step is then the one that has gone wrong.
+func (t *tracer) isOfOtherRequest(step int, w Write) bool {
+	if !t.run.TellsReads || w.Read == "" {
+		return false
+	}
+	usual := slices.DeleteFunc(slices.Clone(t.task(step).Writes), func(other Write) bool { return other.Read == "" })
+	return w.timesIn(t.run.step(step).OfReads) == countOf(usual, w.Effect)
+}
+
+// suspects returns some writes of a step, apart from those that isOfOtherRequest clears.
+func (t *tracer) suspects(step int, writes []Write) []Write {
+	return slices.DeleteFunc(slices.Clone(writes), func(w Write) bool { return t.isOfOtherRequest(step, w) })
+}
+
 func (e Effect) timesIn(all []Effect) (count int) {
 	for _, one := range all {
 		if one == e {
@@ -78,7 +93,8 @@ func (t *tracer) lossOf(step int, group []*item) (l loss) {
 		isTarget := func(source string) bool { return state.IsTarget(source, w.Target) }
 		twice := slices.IndexFunc(doubled, isTarget)
 		lacking := -t.surplus(step, w, twice >= 0)
-		isLost := lacking >= countOf(task.Writes[i:], w.Effect) // of equal writes, the last ones are lost
+		// Of equal writes, the last ones are lost.
+		isLost := !t.isOfOtherRequest(step, w) && lacking >= countOf(t.suspects(step, task.Writes[i:]), w.Effect)
 		if twice >= 0 && !differs(doubled[twice]) {
 			isLost = true
 			l.sources = append(l.sources, doubled[twice])

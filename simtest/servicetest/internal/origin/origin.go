@@ -61,9 +61,12 @@ func (w Work) Trace(run Run, e outcome.Ending) (symptoms []outcome.Symptom) {
 	if w.hasEmbedded() {
 		keepReleasedNames(items, w.WithoutEmbedded().trace(run, e))
 	}
+	if run.TellsReads && slices.ContainsFunc(w.Steps, Task.hasRead) {
+		keepNamesOfReads(items, w, run, e)
+	}
 	t := &tracer{w, run, e}
 	for _, it := range items {
-		it.Former = t.formerNames(it)
+		it.Former = append(it.Former, t.formerNames(it)...)
 		t.rankPlainOverlap(it)
 		isSame := func(s outcome.Symptom) bool {
 			return s.Of == it.Of && s.Origin == it.Origin && s.Coarse == it.Coarse && s.Harm == it.Harm && slices.Equal(s.Words, it.Words)
@@ -209,6 +212,10 @@ func (t *tracer) bySteps(items []*item) (groups [][]*item) {
 func (t *tracer) positionOf(it *item) int {
 	task := t.task(it.step)
 	writes := task.writesTo(it.source())
+	isCleared := func(i int) bool { return t.isOfOtherRequest(it.step, task.Writes[i]) }
+	if suspects := slices.DeleteFunc(slices.Clone(writes), isCleared); len(suspects) > 0 {
+		writes = suspects
+	}
 	switch {
 	case it.record == nil && it.difference.Subject == "":
 		return len(task.Writes) + 2

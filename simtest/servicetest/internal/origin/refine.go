@@ -65,6 +65,7 @@ func (t *tracer) refine(items []*item) {
 			it.FollowsClaim = h.followsClaim()
 			it.IsUpdate = h.isLoss() && h.effectIsAll(isChanged)
 		}
+		h.markBookkeeping()
 	}
 }
 

@@ -35,6 +35,10 @@ type Run struct {
 	Point string `json:",omitempty"`
 	// FailedRead is the route of a read that a fault has hit, and that was never accepted, or "".
 	FailedRead string `json:",omitempty"`
+	// CannotStart says that a program exits with an error at each start.
+	CannotStart bool `json:",omitempty"`
+	// TellsReads says that the steps have their OfReads.
+	TellsReads bool `json:",omitempty"`
 	// Edition decides which lines cover a symptom.
 	Edition edition.Edition `json:",omitempty"`
 }
@@ -63,6 +67,8 @@ type Step struct {
 	Overtakes bool `json:",omitempty"`
 	// Effects has the durable writes in its time.
 	Effects []Effect
+	// OfReads has those among them that the reads after it have made.
+	OfReads []Effect `json:",omitempty"`
 	// during is that of outcome.Symptom.
 	during []outcome.Period
 }
@@ -72,7 +78,7 @@ const start = -1
 
 // RunOf sums up an observation. workers has the replicas of each program.
 func RunOf(got *observed.Observation, calls []observed.Call, s scene.Scene, workers [][]string) Run {
-	r := Run{Start: Step{Route: outcome.TheStart}, IsPaced: s.Client.AwaitsRecovery, Point: got.Disturbance.Point}
+	r := Run{Start: Step{Route: outcome.TheStart}, TellsReads: true, IsPaced: s.Client.AwaitsRecovery, Point: got.Disturbance.Point}
 	roles := map[string]string{}
 	for _, replicas := range workers {
 		for _, process := range replicas {
@@ -97,6 +103,7 @@ func RunOf(got *observed.Observation, calls []observed.Call, s scene.Scene, work
 		r.Contest = contestOf(got.Race, s.References.Overlap, r.Race)
 	}
 	r.FailedRead = failedRead(got)
+	r.CannotStart = got.Restarts != nil
 	turns := turnsOf(sent)
 	for _, t := range turns {
 		overlaps := func(p observed.Period) bool { return p.From < t.to && t.from <= p.To }
@@ -109,7 +116,11 @@ func RunOf(got *observed.Observation, calls []observed.Call, s scene.Scene, work
 		if c.IsDurable {
 			during := turns[slices.IndexFunc(turns, func(t turn) bool { return t.from <= c.Time && c.Time < t.to })]
 			step := r.step(during.step)
-			step.Effects = append(step.Effects, Effect{roles[c.Process], c.Point, c.Target})
+			effect := Effect{roles[c.Process], c.Point, c.Target}
+			step.Effects = append(step.Effects, effect)
+			if slices.ContainsFunc(got.Reads, func(read observed.Step) bool { return read.MayHaveMade(c, effect.Role) }) {
+				step.OfReads = append(step.OfReads, effect)
+			}
 		}
 	}
 	return r

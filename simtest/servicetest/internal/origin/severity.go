@@ -23,7 +23,7 @@ func (h harm) severity() outcome.Severity {
 		return outcome.AtLeastOnce
 	case h.needsNoFault():
 		return outcome.WrongWithoutFault
-	case shape == outcome.NeverExpires, slices.ContainsFunc(h.items, neverEnds):
+	case shape == outcome.NeverExpires, h.run.CannotStart, slices.ContainsFunc(h.items, neverEnds):
 		return outcome.Stuck
 	case h.isToldFailure() && h.isHalfDone():
 		return outcome.Stuck

@@ -126,7 +126,7 @@ func (t *tracer) isOverwritten(it *item) bool {
 	return isChanged && isSlow && t.run.step(it.step).Tries == 1 && slices.ContainsFunc(t.rivalsOf(it.step), isLate)
 }
 
-const itself, aSuccess, theAnswer = scene.Itself, "a success", "the answer"
+const itself, aSuccess, theAnswer = scene.Itself, outcome.ASuccess, "the answer"
 
 // raced names the earlier step first. Of several rivals it takes one that writes the same source.
 func (t *tracer) raced(step int, it *item) outcome.Origin {

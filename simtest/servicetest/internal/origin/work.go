@@ -57,6 +57,8 @@ type Write struct {
 	// IsInferred says that only the state shows its target, as with a script or a trigger.
 	IsInferred bool
 	Code       []outcome.Line
+	// written has all that the store says the call has written.
+	written []string
 }
 
 // WorkOf reads the survey, which has the state between its steps, and its calls with their lines.
@@ -112,6 +114,11 @@ func readOf(c observed.Call, o outline.Outline) (route string) {
 
 func writeOf(c observed.Call, ignored *outcome.Ignored) Write {
 	write := Write{Effect: Effect{c.Process, c.Point, c.Target}, IsIgnored: c.Target != "" && ignored.Has(c.Target), Code: c.Lines}
+	for _, use := range c.Uses {
+		if use.Writes {
+			write.written = append(write.written, use.Object)
+		}
+	}
 	if !c.IsToHost() {
 		write.Store = cmp.Or(c.Peer, "disk")
 	}
@@ -145,18 +152,30 @@ func (t *Task) refine() {
 		}
 		for _, source := range unexplained {
 			if i == opaque {
-				w.Target = source
-				w.IsInferred = true
-				if state.HostOf(source) != "" { // no statement has made an outside call
-					w.Code = nil
-				}
-				t.Writes = append(t.Writes, w)
+				inferred := w
+				inferred.Target = source
+				inferred.IsInferred = true
+				inferred.Code = codeOf(source, w, calls)
+				t.Writes = append(t.Writes, inferred)
 			}
 		}
 	}
 	handling := slices.DeleteFunc(slices.Clone(t.Writes), func(w Write) bool { return w.InBackground })
 	background := slices.DeleteFunc(t.Writes, func(w Write) bool { return !w.InBackground })
 	t.Writes = append(handling, background...)
+}
+
+// codeOf returns the lines of the call that has written a source, or else those of a guess.
+func codeOf(source string, guess Write, calls []Write) []outcome.Line {
+	if state.HostOf(source) != "" { // no statement has made an outside call
+		return nil
+	}
+	for _, w := range calls {
+		if slices.ContainsFunc(w.written, func(object string) bool { return state.IsObject(source, object) }) {
+			return w.Code
+		}
+	}
+	return guess.Code
 }
 
 func (t *Task) leadsSomewhere(w Write, all []Write) bool {

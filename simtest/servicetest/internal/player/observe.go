@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
@@ -68,6 +69,7 @@ func (p *Player) observe() *observed.Observation {
 	o.Deadlock = p.Run.Deadlock()
 	o.Hang = p.hang()
 	o.Overcome = p.overcomeHang()
+	o.Restarts = p.crashLoop()
 	o.Idle = p.Idle
 	o.Syncs = p.Run.Syncs
 	o.Disturbance = p.disturbance()
@@ -135,6 +137,16 @@ func (p *Player) hang() *observed.Hang {
 		hang.Waits = waits
 	}
 	return &hang
+}
+
+func (p *Player) crashLoop() *observed.Failure {
+	const fewestLives = 4 // which spares most runs a scan of their journal
+	for _, role := range p.app.Roles() {
+		if p.Run.Current(role).Life >= fewestLives && p.Run.IsCrashLooping(role) {
+			return &observed.Failure{Kind: outcome.CannotStart, Subject: role, Text: clip.To(redact.Text(p.Run.LastWords(role)), 400)}
+		}
+	}
+	return nil
 }
 
 func (p *Player) overcomeHang() *observed.Hang {

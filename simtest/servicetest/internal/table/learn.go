@@ -85,7 +85,7 @@ func (l *learner) playReferences() error {
 	}
 	l.learnFirstStart()
 	ended, err := l.learnGoingOn()
-	l.skipSome(endsAtRace, ended)
+	l.skipRaces(endsAtRace, ended)
 	if err := cmp.Or(err, l.learnRepeats(), l.learnReleased(), l.learnCache()); err != nil {
 		return err
 	}

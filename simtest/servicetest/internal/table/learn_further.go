@@ -63,7 +63,7 @@ func (l *learner) listFurtherRaces() (entries []rows.Entry) {
 	}
 	slices.Sort(apart)
 	apart = slices.Compact(apart)
-	l.skipSome("not raced, since the later request seems to use an answer that it would not have yet, or follows a long sleep", apart)
+	l.skipRaces("not raced, since the later request seems to use an answer that it would not have yet, or follows a long sleep", apart)
 	return entries
 }
 

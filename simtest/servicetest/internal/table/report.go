@@ -72,6 +72,11 @@ func (l *learner) skipValues(title string, names []string) {
 	l.say(crashtable.ListAll(title, names)...)
 }
 
+func (l *learner) skipRaces(title string, names []string) {
+	l.unchecked.Races += len(names)
+	l.say(crashtable.ListAll(title, names)...)
+}
+
 // skipSome is skip for a list, which may be empty.
 func (l *learner) skipSome(title string, names []string) {
 	l.unchecked.Parts += min(1, len(names))

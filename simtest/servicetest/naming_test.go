@@ -1,0 +1,202 @@
+//go:build fencepost_integration
+
+package servicetest_test
+
+// A finding has a true name, class and text, and its command sees its fix.
+
+import (
+	"context"
+	"errors"
+	"log"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/redis/go-redis/v9"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
+	"github.com/fencepost-sim/fencepost/simtest/simredis"
+)
+
+func TestSecondSuccessIsGoneAlthoughTheLoserLeavesANote(t *testing.T) {
+	twin := func(fixed bool) opener {
+		return onRedisFlow(func(db *redis.Client, _ string) error {
+			if holds(db, "exists", "used") {
+				return errRefused
+			}
+			if !holds(db, "setnx", "used", 1) && fixed {
+				do(db, "rpush", "entries", "failure")
+				return errRefused
+			}
+			return do(db, "rpush", "entries", "token").Err()
+		}, "/redeem")
+	}
+	found := findingsOf(t, onlyRaces, twin(false))[0]
+	mustContain(t, found.Headline, "POST /redeem is accepted twice")
+	setFlag(t, "simtest.finding", found.Name)
+	mustContain(t, printed(t, only(faults.Stall), twin(false)), "still there")
+	shown := followed(t)
+	if text := printed(t, only(faults.Stall), twin(true)) + shown(); !strings.Contains(text, "gone: ") || strings.Contains(text, "still there") {
+		t.Error(text)
+	}
+}
+
+// The fix of the race still takes a failed check for "no page yet".
+func TestCommandTellsARarerCauseFromTheRace(t *testing.T) {
+	twin := func(fixed bool) opener {
+		return onRedisFlow(func(db *redis.Client, _ string) error {
+			const ifNew = "return redis.call('exists', 'pages') == 0 and redis.call('rpush', 'pages', 'home') or 0"
+			if fixed && do(db, "eval", ifNew, 0).Err() == nil {
+				return nil
+			}
+			if !fixed && holds(db, "exists", "pages") {
+				return nil
+			}
+			return do(db, "rpush", "pages", "home").Err()
+		}, "/comment")
+	}
+	const name = "POST /comment repeats redis:pages"
+	options := only(faults.Stall, faults.LoseReply)
+	mustContain(t, printed(t, options, twin(false)), "-simtest.finding '"+name+" when: no fault'")
+	setFlag(t, "simtest.finding", name+" when: no fault")
+	mustContain(t, printed(t, options, twin(false)), "still there: "+name)
+	mustContain(t, printed(t, options, twin(true)), "gone without a fault: "+name, "a rarer cause does the same harm: "+name+" when: unknown result")
+}
+
+func TestCounterOfRetriesIsMinorButABalanceIsNot(t *testing.T) {
+	counting := func(field string) opener {
+		return flowing{
+			flow: posting("/jobs"), every: 2 * time.Second,
+			serve: func(_ context.Context, db *redis.Client, _ string) (string, error) {
+				return "", do(db, "eval", "return redis.call('exists', 'job') == 0 and redis.call('hset', 'job', 'status', 'due', ARGV[1], 0) or 0", 0, field).Err()
+			},
+			poll: func(ctx context.Context, db *redis.Client) {
+				if db.HGet(ctx, "job", "status").Val() == "due" && do(db, "hset", "job", "status", "done").Err() != nil {
+					do(db, "hincrby", "job", field, 1)
+				}
+			},
+		}.open
+	}
+	options := likely(faults.LoseCall)
+	mustShow(t, printed(t, options, counting("retry_count")), "class left behind: …\nharmless? ignore redis:job.retry_count")
+	wantFindings(t, options, changed(counting("retry_count"), func(s *servicetest.Service) { s.Ignore = []string{"redis:job.retry_count"} }))
+	if found := findingsOf(t, options, counting("balance"))[0]; found.IsMinor || found.Ignore != nil {
+		t.Error(found.Story())
+	}
+}
+
+// starting runs a function at each start of an API whose one step is correct.
+func starting(start func(*redis.Client) error) opener {
+	return func(w *simtest.World) servicetest.Service {
+		options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, DisableIdentity: true}
+		s := api(func(*simtest.Process, http.ResponseWriter, *http.Request) error {
+			return do(redis.NewClient(new(options)), "set", "note", 1).Err()
+		}, "/note")
+		serve := s.Funcs["api"]
+		s.Funcs["api"] = func(ctx context.Context, p *simtest.Process) error {
+			if err := start(redis.NewClient(new(options))); err != nil {
+				return err
+			}
+			return serve(ctx, p)
+		}
+		return s
+	}
+}
+
+func TestLogOfEachStartIsOneMinorFinding(t *testing.T) {
+	found := findingsOf(t, likely(faults.Crash), starting(func(db *redis.Client) error {
+		return errors.Join(do(db, "rpush", "log", "starting").Err(), do(db, "rpush", "log", "started").Err())
+	}))
+	if len(found) != 1 || !found[0].IsMinor || !slices.Equal(found[0].Ignore, []string{"redis:log"}) {
+		t.Errorf("%+v", found)
+	}
+	seeded := findingsOf(t, likely(faults.Crash), starting(func(db *redis.Client) error {
+		if holds(db, "exists", "seeded") {
+			return nil
+		}
+		return errors.Join(do(db, "rpush", "admins", "root").Err(), do(db, "set", "seeded", 1).Err())
+	}))
+	if len(seeded) != 1 || seeded[0].Ignore != nil {
+		t.Errorf("a seed that is repeated is no bookkeeping: %+v", seeded)
+	}
+}
+
+func TestProgramThatCannotStartAgainIsStuck(t *testing.T) {
+	text := printed(t, likely(faults.Crash), starting(func(db *redis.Client) error {
+		if holds(db, "exists", "version") {
+			return nil
+		}
+		if !holds(db, "setnx", "column", 1) {
+			return errors.New("duplicate column")
+		}
+		return do(db, "set", "version", 2).Err()
+	}))
+	mustShow(t, text, "class stuck: …\napi cannot start: …duplicate column")
+}
+
+func TestLostWriteOfAStepIsNotNamedAfterARead(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{Schema: "create table users as select 0 as used, false as has_read"})
+	handle := func(ctx context.Context, db *pgx.Conn, path string) error {
+		if path == "/download" {
+			_, err := db.Exec(ctx, "update users set has_read = true")
+			return err
+		}
+		db.Exec(ctx, "update users set used = used + 5")
+		return nil
+	}
+	open := changed(postingToPostgres(server, func() sqlHandler { return handle }), func(s *servicetest.Service) {
+		s.Flow = flowOf(script("POST /upload", "GET /download"))
+		s.SendsOnce = true
+	})
+	const name = "POST /upload loses users"
+	if found := findingsOf(t, likely(faults.LoseCall), open); found[0].Name != name {
+		t.Errorf("%+v", found)
+	}
+	// Release 654910a6 has printed that name.
+	for _, f := range findingsOf(t, likely(faults.LoseCall), changed(open, func(s *servicetest.Service) { s.Known = []string{"GET /download loses users"} })) {
+		if f.Name == name {
+			t.Error("the old line does not cover it")
+		}
+	}
+}
+
+func TestFindingQuotesOnlyTheLogOfItsOwnRequest(t *testing.T) {
+	logging := func(line string) opener {
+		return flowing{flow: script("POST /order", "GET /invoice"), serve: func(_ context.Context, db *redis.Client, path string) (string, error) {
+			switch {
+			case path == "/invoice" && !holds(db, "exists", "invoice"):
+				log.Print("invoice not found")
+			case path == "/order" && do(db, "set", "invoice", 1).Err() != nil && line != "":
+				log.Print("[mysql] connection lost")
+				log.Print(line)
+			}
+			return "", nil
+		}}.open
+	}
+	if text := printed(t, likely(faults.LoseCall), logging("")); !strings.Contains(text, "finding 1") || strings.Contains(text, "not found") {
+		t.Error(text)
+	}
+	mustShow(t, printed(t, likely(faults.LoseCall), logging("going on, for shop:hunter2@tcp(db)/app")), "logs going on, for shop:xxxxx@tcp(db)/app")
+}
+
+func TestWindowHasTheCallThatWritesTheRecordAndNoToken(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{Schema: "create table tickets as select 1 as id; create table notes (ticket int, token text)"})
+	handle := func(ctx context.Context, db *pgx.Conn, _ string) error {
+		if _, err := db.Exec(ctx, "with t as (select id from tickets) insert into notes (ticket, token) select id, $1 from t", "hunter2"); err != nil {
+			return err
+		}
+		_, err := db.Exec(ctx, "update tickets set id = 1")
+		return err
+	}
+	text := printed(t, only(), postingToPostgres(server, func() sqlHandler { return handle }, "/note"))
+	if !strings.Contains(text, "with t as") || strings.Contains(text, "update tickets") || strings.Contains(text, `= "hunter2"`) {
+		t.Error(text)
+	}
+}
