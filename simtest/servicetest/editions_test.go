@@ -114,7 +114,8 @@ func TestFlowGoesOnAfterADoubleClick(t *testing.T) {
 }
 
 func TestEachValueOfAStepCanBeScarce(t *testing.T) {
-	twin := func(fixed bool) opener {
+	const request = "POST /book?name=ada&meal=fish&city=oslo&class=economy&seat=c7"
+	twin := func(fixed bool, request string) opener {
 		return forUsers(func() userHandler {
 			return func(db *redis.Client, r *http.Request) (string, error) {
 				name, seat := r.FormValue("name"), r.FormValue("seat")
@@ -132,12 +133,15 @@ func TestEachValueOfAStepCanBeScarce(t *testing.T) {
 				do(db, "hset", "seats", seat, name)
 				return "booked", do(db, "sadd", "tickets", name, seat, r.FormValue("meal"), r.FormValue("city"), r.FormValue("class")).Err()
 			}
-		}, "POST /book?name=ada&meal=fish&city=oslo&class=economy&seat=c7")
+		}, request)
 	}
-	wantFindings(t, second(onlyRaces), twin(false), "POST /book races with another user on the answer")
-	_, table := contestsOf(t, 1, twin(true))
+	const name = "POST /book races with another user on the answer"
+	wantFindings(t, second(onlyRaces), twin(false, request), name)
+	// Edition 1 shares a sixth field with the rival that varies the others.
+	wantFindings(t, onlyRaces, twin(false, strings.Replace(request, "&seat", "&login=lee&seat", 1)), name)
+	_, table := contestsOf(t, 1, twin(true, request))
 	mustContain(t, table.String(), "costs the second user nothing more: POST /book with the same meal")
-	report, err := servicetest.Explore(second(onlyRaces), twin(true))
+	report, err := servicetest.Explore(second(onlyRaces), twin(true, request))
 	if err != nil || report.Status == simtest.Failed {
 		t.Fatal(report, err)
 	}

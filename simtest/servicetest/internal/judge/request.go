@@ -67,12 +67,16 @@ func (r reply) differsFrom(other reply) []string {
 	return slices.DeleteFunc(slices.Compact(paths), func(path string) bool { return r[path] == other[path] })
 }
 
+// AreToldAlike reports whether two requests have the same route, and the same answer in canonical
+// form.
+func (l *Library) AreToldAlike(a, b observed.Step) bool {
+	return a.Route == b.Route && maps.Equal(l.replyOf(a, Control{}), l.replyOf(b, Control{}))
+}
+
 // KnowsReplies reports whether each answer of a race is like one that the whole flow gets.
 func (l *Library) KnowsReplies(race *observed.Race, flow *observed.Observation) bool {
 	for _, s := range race.Requests() {
-		isAlike := func(usual observed.Step) bool {
-			return usual.Route == s.Route && maps.Equal(l.replyOf(usual, Control{}), l.replyOf(s, Control{}))
-		}
+		isAlike := func(usual observed.Step) bool { return l.AreToldAlike(usual, s) }
 		if !slices.ContainsFunc(slices.Concat(flow.Steps, flow.Reads), isAlike) {
 			return false
 		}

@@ -83,12 +83,15 @@ func (l *learner) addFree(c rows.Contest, free freedom, candidates []string) (fr
 	recipe.Varied = slices.Concat(free.fields, candidates)
 	p, err := l.playRivalFirst(c, recipe)
 	if p != nil {
-		if own, follower := l.stepsIn(p); own.DoesAllOf(c.Held) {
+		if own, follower := l.stepsIn(p); l.takesPlace(own, c.Held) {
 			return freedom{recipe.Varied, follower}, nil
 		}
 	}
 	if err != nil || len(candidates) == 1 {
 		return free, err
+	}
+	if !l.Edition.Has(edition.SharedValues) {
+		candidates = candidates[:min(len(candidates), maxNarrowed)]
 	}
 	half := len(candidates) / 2
 	free, err = l.addFree(c, free, candidates[:half])
@@ -96,6 +99,17 @@ func (l *learner) addFree(c rows.Contest, free freedom, candidates []string) (fr
 		return free, err
 	}
 	return l.addFree(c, free, candidates[half:])
+}
+
+// maxNarrowed is how many fields edition 1 varies if it cannot vary all. Its rival shares the others,
+// and kept plans rely on that.
+const maxNarrowed = 5
+
+// takesPlace reports whether a rival is served as its step is. If it does less, and is told
+// something else, a page may have refused it.
+func (l *learner) takesPlace(own, step outline.Step) bool {
+	isToldAlike := l.Library.AreToldAlike(own.Step, step.Step) || !l.Edition.Has(edition.SharedValues)
+	return own.DoesAllOf(step) || (own.DoesSomeOf(step) && isToldAlike)
 }
 
 func (l *learner) playRivalFirst(c rows.Contest, recipe rival.Recipe) (*probe, error) {
