@@ -145,7 +145,7 @@ func TestEachValueOfAStepCanBeScarce(t *testing.T) {
 	if err != nil || report.Status == simtest.Failed {
 		t.Fatal(report, err)
 	}
-	mustContain(t, report.CrashTable.String(), "as another rival or as a copy: POST /book with the same class",
+	mustContain(t, report.CrashTable.String(), "shares that value already: POST /book with the same class",
 		"raced: POST /book and the same request with another value for name, meal and city")
 }
 

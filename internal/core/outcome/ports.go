@@ -11,7 +11,7 @@ const aPort = "‹port›"
 
 // The simulated hosts have these addresses, and number their ephemeral ports from 40001.
 var (
-	clientAddress = regexp.MustCompile(`((?:198\.18\.\d+\.\d+|127\.0\.0\.1|\[::1\]):)4\d{4}\b`)
+	clientAddress = regexp.MustCompile(`((?:198\.18\.\d+\.\d+|127\.0\.0\.1|\[::1\]):|\b[Pp]ort[ =])4\d{4}\b`)
 	ephemeralPort = regexp.MustCompile(`^4\d{4}$`)
 	portField     = regexp.MustCompile(`(?:^|[^a-z])port$|Port$|PORT$`)
 )
@@ -20,7 +20,7 @@ func (l *layout) withoutPorts(path, text string) string {
 	switch {
 	case l.keepsPorts:
 		return text
-	case strings.Contains(text, ":4"):
+	case strings.Contains(text, ":4"), strings.Contains(text, "ort 4"), strings.Contains(text, "ort=4"):
 		return clientAddress.ReplaceAllString(text, "${1}"+aPort)
 	case len(text) == len("40001") && ephemeralPort.MatchString(text) && portField.MatchString(path):
 		return aPort

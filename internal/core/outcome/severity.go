@@ -31,7 +31,7 @@ var severities = [...]struct{ name, meaning string }{
 	ToldSuccess:       {"told success", "the client has its success, but work is missing or wrong"},
 	LeftBehind:        {"left behind", "a retry has done all the work, and records of the failed try remain"},
 	Refused:           {"told failure", "the client gets an error for a passing fault, or for work that is done"},
-	NotSerializable:   {"not serializable", "an overlap changes a detail, but nothing is lost or granted twice"},
+	NotSerializable:   {"not serializable", "no order ends like this, but it shows no second success and no lost update"},
 	AtLeastOnce:       {"at least once", "a retry does some work again"},
 }
 

@@ -184,3 +184,9 @@ func IsTarget(source, target string) bool {
 func IsObject(source, object string) bool {
 	return IsTarget(source, object) || strings.HasSuffix(source, ":"+General(object))
 }
+
+var logName = regexp.MustCompile(`(?i)(^|[^a-z])(logs?|audit[a-z]*|history|requests|usage|metrics|stats|hits|refusals|failures|attempts)($|[^a-z])`)
+
+// IsLog reports whether a source is named like a record of requests, and not like their work.
+// Nothing else tells an audit row from an order, so this is a guess, and only for ranking.
+func IsLog(source string) bool { return HostOf(source) == "" && logName.MatchString(source) }

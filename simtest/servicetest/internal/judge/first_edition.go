@@ -22,7 +22,7 @@ func (o overlap) failsFirstEdition(d outcome.Difference) bool {
 		return d.Kind != outcome.OtherReply && d.Anomaly != outcome.PlainOverlap
 	case o.race.Accepted() < 2:
 		return false
-	case !slices.ContainsFunc(o.orders, func(r *Reference) bool { return r.Plain.Race.Accepted() == 2 }):
+	case o.refusesOne():
 		return true
 	case isMore && o.Rival == scene.AnotherUser && o.isOfPrize(d) && o.turnsOneAway():
 		return true
@@ -41,7 +41,7 @@ func (o overlap) haveBothWritten(d outcome.Difference) bool {
 	if d.IsCall || o.some(request.hasRetried) || !o.haveBothTried(d.Source) {
 		return false
 	}
-	isTold := o.some(func(r request) bool { return !r.isToldSuccess() })
+	isTold := o.some(request.hasLost) || o.some(request.hasNewAnswer)
 	return !isTold || o.haveBothCalled(func(c observed.Call) bool { return c.IsDurable && hasWritten(c, d.Source) })
 }
 

@@ -5,10 +5,12 @@ package judge
 // also be left out, like an aborted transaction.
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
@@ -100,16 +102,15 @@ func (o overlap) explain(all outcome.Outcome) outcome.Outcome {
 // anomalyOf is for a run that breaks the rule. It only ranks and names.
 func (o overlap) anomalyOf(all outcome.Outcome) outcome.Anomaly {
 	hasLoser := o.some(request.hasLost)
-	areToldSuccess := !o.some(func(r request) bool { return !r.isToldSuccess() })
 	hasRetried := o.some(request.hasRetried)
 	switch {
 	case hasLoser && (o.exceedsPrize() || o.some(request.isLockedOut) || len(o.spentByAborts()) > 0):
 		return outcome.EffectOfLoser
-	case !hasLoser && (o.exceedsPrize() || o.turnsOneAway()):
+	case !hasLoser && (o.exceedsPrize() || o.areBothToldFirst()):
 		return outcome.SecondSuccess
 	case slices.ContainsFunc(all, o.isOverwritten):
 		return outcome.LostUpdate
-	case !areToldSuccess, all[0].Anomaly == outcome.PlainOverlap: // records have only changed their order
+	case hasLoser, o.some(o.hasStoodBack), all[0].Anomaly == outcome.PlainOverlap: // the last has only reordered records
 		return outcome.PlainOverlap
 	case !hasRetried && o.differsInCount(all, +1): // a failed try may leave a record in a log
 		return outcome.SecondSuccess
@@ -119,6 +120,38 @@ func (o overlap) anomalyOf(all outcome.Outcome) outcome.Anomaly {
 		return outcome.LostUpdate
 	}
 	return outcome.PlainOverlap
+}
+
+// areBothToldFirst is for a run without a loser. A new answer may refuse in other words than an
+// order does, and a copy may rightly get the answer of the first.
+func (o overlap) areBothToldFirst() bool {
+	isBySuccess := o.Rival != scene.Itself && !o.some(request.hasNewAnswer) && o.turnsOneAway()
+	return o.refusesOne() || isBySuccess
+}
+
+// hasStoodBack reports whether a new answer has told a request of a conflict, as "already running"
+// does. It has then skipped a write, and has left at most a record in a log.
+func (o overlap) hasStoodBack(r request) bool {
+	left, isKnown := o.without(r.Name)
+	isNoRecord := func(d outcome.Difference) bool {
+		return isWork(d) && surplusIn(left, d.Source) <= 0 && !state.IsLog(d.Source)
+	}
+	return r.hasNewAnswer() && isKnown && !slices.ContainsFunc(left, isNoRecord) && o.skipsWrite()
+}
+
+// skipsWrite reports whether the two requests lack a write that they make in each order.
+func (o overlap) skipsWrite() bool {
+	made := o.race.Writes(o.race.Calls)
+	return !slices.ContainsFunc(o.orders, func(r *Reference) bool {
+		usual := r.Plain.Race.Writes(r.Plain.Calls)
+		maps.DeleteFunc(usual, func(point string, count int) bool { return count <= made[point] })
+		return r.Plain.Calls != nil && len(usual) == 0
+	})
+}
+
+// refusesOne reports whether each order refuses a request by its status.
+func (o overlap) refusesOne() bool {
+	return len(o.orders) > 0 && !slices.ContainsFunc(o.orders, func(r *Reference) bool { return r.Plain.Race.Accepted() == 2 })
 }
 
 func (o overlap) some(holds func(request) bool) bool {
@@ -134,12 +167,13 @@ func (o overlap) turnsOneAway() bool {
 	})
 }
 
-// isOfPrize reports whether a difference is in data that only the first of the two changes. A new
-// record that no sequential run has is no part of that if it may note a failure.
+// isOfPrize reports whether a difference is in data that only the first of the two changes. After a
+// failure that excludes a log, and a record that no sequential run has, since either may note it.
 func (o overlap) isOfPrize(d outcome.Difference) bool {
 	isOfSuccess := func(r outcome.Record) bool { return agreeOn(slices.Concat(o.fromOrders, o.fromAlone), r, "") }
 	hasFailed := o.some(request.hasLost) || o.some(request.hasRetried)
-	if hasFailed && d.Kind == outcome.HasAnother && !d.IsCall && !slices.ContainsFunc(d.Records, isOfSuccess) {
+	isNew := d.Kind == outcome.HasAnother && !d.IsCall && !slices.ContainsFunc(d.Records, isOfSuccess)
+	if hasFailed && (isNew || state.IsLog(d.Source)) {
 		return false
 	}
 	return isWork(d) && o.some(func(r request) bool { return slices.Contains(r.prize(), d.Source) })
@@ -210,8 +244,7 @@ func agreeOn(comparisons []outcome.Outcome, own outcome.Record, field string) bo
 	})
 }
 
-// leftByAborts compares the run with the state that lacks the aborted requests. It reports false if
-// there are none, or if no order shows that state.
+// leftByAborts is without for the aborted requests.
 func (o overlap) leftByAborts() (left outcome.Outcome, isAborted bool) {
 	var aborted []string
 	for _, r := range o.requests {
@@ -219,18 +252,24 @@ func (o overlap) leftByAborts() (left outcome.Outcome, isAborted bool) {
 			aborted = append(aborted, r.Name)
 		}
 	}
+	return o.without(aborted...)
+}
+
+// without compares the run with the state that lacks some of the two requests. It reports false if
+// none is named, or if no order shows that state.
+func (o overlap) without(names ...string) (left outcome.Outcome, isKnown bool) {
 	for _, r := range o.orders {
 		first, _ := r.Plain.Race.InOrder()
-		without := r.Alone
-		if slices.Contains(aborted, first.Name) {
-			without = nil
+		var rest *outcome.Snapshot
+		switch {
+		case len(names) == len(o.requests):
+			rest = r.Start
+		case len(names) == 1 && names[0] != first.Name:
+			rest = r.Alone
 		}
-		if len(aborted) == len(o.requests) {
-			without = r.Start
-		}
-		if len(aborted) > 0 && without != nil {
-			isLeft := func(d outcome.Difference) bool { return !slices.Contains(aborted, d.Source) }
-			return filter(r.Form.Compare(r.Before, without, o.snapshot), isLeft), true
+		if rest != nil {
+			isLeft := func(d outcome.Difference) bool { return !slices.Contains(names, d.Source) }
+			return filter(r.Form.Compare(r.Before, rest, o.snapshot), isLeft), true
 		}
 	}
 	return nil, false
@@ -244,7 +283,8 @@ func (o overlap) spentByAborts() outcome.Outcome {
 	}
 	left, _ := o.leftByAborts()
 	return filter(left, func(d outcome.Difference) bool {
-		return d.IsCall || d.Kind == outcome.HasLost || d.Kind == outcome.Higher || d.Kind == outcome.Lower
+		isSpent := d.IsCall || d.Kind == outcome.HasLost || d.Kind == outcome.Higher || d.Kind == outcome.Lower
+		return isSpent && !state.IsLog(d.Source)
 	})
 }
 
@@ -288,7 +328,7 @@ func (o overlap) otherReplies() outcome.Outcome {
 		var fields outcome.Outcome
 		for _, r := range o.requests {
 			for _, field := range r.told.differsFrom(r.toldIn(order)) {
-				fields = append(fields, outcome.OtherReply.Of("", field))
+				fields = append(fields, outcome.OtherReply.Of("", field).Because("no order gives "+r.Name+" that answer beside the other one"))
 			}
 		}
 		if len(o.fromOrders[i]) == nearest {

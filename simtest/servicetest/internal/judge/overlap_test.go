@@ -59,9 +59,9 @@ func listingOf(rows []string, requests ...observed.Step) outcome.Listing {
 	return listing
 }
 
-func writesToStock(count int) (calls []observed.Call) {
+func writesToStock(count, at int) (calls []observed.Call) {
 	for range count {
-		calls = append(calls, observed.Call{Moment: history.Moment{Event: 2}, Target: "stock", Writes: true, IsDurable: true})
+		calls = append(calls, observed.Call{Moment: history.Moment{Event: at}, Target: "stock", Writes: true, IsDurable: true})
 	}
 	return calls
 }
@@ -77,13 +77,16 @@ func (w written) order(first, second string) *Reference {
 	race := &observed.Race{Held: requestAt(first, names.Replace(w.first), 1, 5), Rival: requestAt(second, names.Replace(w.second), 10, 15)}
 	race.Start = listingOf(w.start)
 	race.Alone = listingOf(fill(w.alone), race.Held)
-	plain := &observed.Observation{Race: race, State: listingOf(fill(w.both), race.Held, race.Rival), Calls: writesToStock(1)}
+	plain := &observed.Observation{Race: race, State: listingOf(fill(w.both), race.Held, race.Rival), Calls: writesToStock(1, 2)}
+	if !slices.Equal(w.alone, w.both) {
+		plain.Calls = append(plain.Calls, writesToStock(1, 12)...)
+	}
 	return reference(inOrder, plain)
 }
 
 func (w written) judge(r result, overlap scene.Overlap, control Control) outcome.Outcome {
 	l := libraryOf(w.order("ada", "bob"), w.order("bob", "ada"))
-	race := &observed.Race{Held: requestAt("ada", r.ada, 1, 15), Rival: requestAt("bob", r.bob, 3, 8), Calls: writesToStock(r.writes)}
+	race := &observed.Race{Held: requestAt("ada", r.ada, 1, 15), Rival: requestAt("bob", r.bob, 3, 8), Calls: writesToStock(r.writes, 4)}
 	if r.hasRetried {
 		race.Held.Copies[0].Tries++
 	}
@@ -155,6 +158,9 @@ func TestOverlapIsJudgedByItsOrders(t *testing.T) {
 		{"after a retry", shop(ok, ok), result{ada: ok, bob: ok, rows: sold("9"), writes: 2, hasRetried: true}, twoUsers, outcome.LostUpdate, 2},
 		{"that is skipped silently", shop(ok, ok), result{ada: ok, bob: ok, rows: sold("9"), writes: 1}, twoUsers, outcome.LostUpdate, 2},
 		{"a conflict that a page tells", shop(thanks, thanks), result{ada: sorry, bob: thanks, rows: soldToBob, writes: 1}, twoUsers, outcome.PlainOverlap, 2},
+		{"a wrong total in the answer", counting, result{ada: `200 {"left": 7}`, bob: counting.first, rows: sold("7"), writes: 2}, neighbours, outcome.LostUpdate, 1},
+		{"a refusal in other words", code(thanks, sorry), result{ada: "200 <p>too late</p>", bob: thanks, rows: bobWins}, twoUsers, outcome.PlainOverlap, 2},
+		{"a copy with the first answer", flag, result{ada: thanks, bob: thanks, rows: flag.both}, scene.Overlap{IsContest: true, Rival: scene.Itself}, outcome.PlainOverlap, 2},
 		{"an abort", shop(ok, ok), result{ada: "409 ", bob: ok, rows: soldToBob}, twoUsers, allowed, 0},
 		{"of a neighbour", shop(ok, ok), result{ada: "409 ", bob: ok, rows: soldToBob}, neighbours, allowed, 0},
 		{"of both", shop(ok, ok), result{ada: "409 ", bob: "409 ", rows: rows(stock("10"))}, twoUsers, allowed, 0},

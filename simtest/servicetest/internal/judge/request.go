@@ -147,17 +147,17 @@ func (r request) hasLost() bool {
 	return !r.Answer.IsAccepted || (r.isTurnedAwayAsSecond() && maps.Equal(r.told, second.told))
 }
 
-// isToldSuccess does not hold for an answer with a value that no order gives, which may say
-// "already running". Values of different orders may be mixed.
-func (r request) isToldSuccess() bool {
+// hasNewAnswer reports whether its answer has a value that no order gives it. That may be a refusal
+// such as "already running", or a wrong total.
+func (r request) hasNewAnswer() bool {
 	for _, usual := range r.turns {
 		for _, path := range r.told.differsFrom(usual.told) {
 			if !slices.ContainsFunc(r.turns, func(t turn) bool { return t.told[path] == r.told[path] }) {
-				return false
+				return true
 			}
 		}
 	}
-	return !r.hasLost()
+	return false
 }
 
 func (r request) hasRetried() bool { return r.Copies[0].Tries > 1 }

@@ -122,6 +122,17 @@ func (r *Race) InOrder() (first, second Step) {
 	return r.Held, r.Rival
 }
 
+// Writes counts the durable calls during either request, by their points.
+func (r *Race) Writes(calls []Call) map[string]int {
+	counts := map[string]int{}
+	for _, c := range calls {
+		if c.IsDurable && (r.Held.IsDuring(c) || r.Rival.IsDuring(c)) {
+			counts[c.Point]++
+		}
+	}
+	return counts
+}
+
 // Overlaps reports whether the two were under way at the same time. If not, the rival has met only
 // work in the background.
 func (r *Race) Overlaps() bool { return r.Held.Copies[0].Overlaps(r.Rival.Copies[0]) }

@@ -70,9 +70,9 @@ func (s Step) Released() history.Moment { return s.Copies[0].Released }
 // Answered returns that moment of its first copy.
 func (s Step) Answered() history.Moment { return s.Copies[0].Answered }
 
-// MayHaveMade reports whether its program, which has a role, has made a call during the request.
-func (s Step) MayHaveMade(c Call, role string) bool {
-	return s.IsSent() && s.Role == role && s.Released().Event <= c.Event && c.Event <= s.Answered().Event
+// IsDuring reports whether a call was made while its first copy was under way.
+func (s Step) IsDuring(c Call) bool {
+	return s.IsSent() && s.Released().Event <= c.Event && c.Event <= s.Answered().Event
 }
 
 // IsAcceptedTwice reports whether several of its copies were accepted.

@@ -13,7 +13,7 @@ import (
 // formerNames is the table of those for a contest.
 func (t *tracer) formerNames(it *item) (all []outcome.Former) {
 	c := t.run.Contest
-	if c == nil || it.difference.Anomaly == outcome.PlainOverlap {
+	if c == nil || (it.difference.Anomaly == outcome.PlainOverlap && it.difference.Check != 0) {
 		return nil
 	}
 	// A copy had these names, and until edition 2 they cover another user too.

@@ -6,24 +6,19 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
 // breaksKey reports whether a harm is work that was done again under one key. An application may
-// log each request before it looks at the key. So a record that the step writes again whenever it
-// is sent twice counts only if the step then does all its work again.
+// log each request before it looks at the key, so a log counts only if the step writes nothing else.
 func (h harm) breaksKey() bool {
 	isRepeated := h.origin.Shape == outcome.Resent || (h.origin.Shape == outcome.Duplicates && h.step.Tries > h.step.Copies)
 	if !h.step.HasKey || !isRepeated || h.origin.Worker != "" {
 		return false
 	}
-	twice := h.task.Twice.Subjects()
-	isDoneOnce := func(d outcome.Difference) bool {
-		isWork := func(r outcome.Record) bool { return anyWork(r) > 0 }
-		return slices.ContainsFunc(d.Records, isWork) && !slices.Contains(twice, d.Source)
-	}
-	isLogged := slices.ContainsFunc(h.task.Undone, isDoneOnce)
+	hasOtherWork := slices.ContainsFunc(h.task.Undone, func(d outcome.Difference) bool { return !state.IsLog(d.Source) })
 	return slices.ContainsFunc(h.records, func(it *item) bool {
 		isWork := it.record.IsExtra() || spentWork(*it.record) > 0
-		return isWork && (it.difference.IsCall || !isLogged || !slices.Contains(twice, it.source()))
+		return isWork && !(hasOtherWork && state.IsLog(it.source()))
 	})
 }

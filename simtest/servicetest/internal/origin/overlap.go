@@ -5,6 +5,7 @@ package origin
 
 import (
 	"cmp"
+	"fmt"
 
 	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
@@ -47,6 +48,9 @@ func (t *tracer) nameContest(it *item) {
 	it.NeedsOwnLine = it.IsOfTwoUsers && t.run.Edition.Has(edition.NarrowLines)
 	// One check lets both a copy and another user through, so they are one finding.
 	it.Sites = []string{ofCopies(it).Name(), oneCheck(c.Step)}
+	if write := t.writeOf(it); len(write.Code) > 0 { // several routes may share the handler
+		it.Sites = append(it.Sites, fmt.Sprintln("race", write.Target, t.task(it.step).windowBefore(write)))
+	}
 	if !it.IsOfTwoUsers && it.difference.Kind == outcome.AcceptedTwice { // two deletions may both succeed
 		it.Weight = outcome.Detail
 	}
@@ -54,8 +58,13 @@ func (t *tracer) nameContest(it *item) {
 
 // rankPlainOverlap puts the minor results of all overlaps of a step into one finding.
 func (t *tracer) rankPlainOverlap(it *item) {
-	if it.difference.Anomaly != outcome.PlainOverlap {
+	// What a mere repeat or a slow call explains keeps that name.
+	isOfRace := it.Origin.Shape == outcome.Races || it.difference.Check != 0
+	if it.difference.Anomaly != outcome.PlainOverlap || !isOfRace {
 		return
+	}
+	if it.record == nil {
+		it.Weight = outcome.Detail
 	}
 	if it.difference.Check == 0 { // releases have named it as any other race
 		it.Former = append(it.Former, outcome.Former{Origin: it.Origin}, outcome.Former{Origin: it.Coarse})

@@ -118,7 +118,7 @@ func RunOf(got *observed.Observation, calls []observed.Call, s scene.Scene, work
 			step := r.step(during.step)
 			effect := Effect{roles[c.Process], c.Point, c.Target}
 			step.Effects = append(step.Effects, effect)
-			if slices.ContainsFunc(got.Reads, func(read observed.Step) bool { return read.MayHaveMade(c, effect.Role) }) {
+			if slices.ContainsFunc(got.Reads, func(read observed.Step) bool { return read.Role == effect.Role && read.IsDuring(c) }) {
 				step.OfReads = append(step.OfReads, effect)
 			}
 		}

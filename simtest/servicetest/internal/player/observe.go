@@ -61,7 +61,7 @@ func (p *Player) observe() *observed.Observation {
 		o.Told[s.place] = *cmp.Or(s.early, &s.reply)
 	}
 	o.Race = p.race.observe()
-	if o.Race != nil && p.options.Records.RaceCalls && o.Race.Accepted() == 2 {
+	if o.Race != nil && p.options.Records.RaceCalls && o.Race.Accepted() == 2 && o.Race.Overlaps() && !o.Race.HasGoneOn {
 		o.Race.Calls = p.Calls(max(p.Idle.Time, o.Race.Ended().Time) + 1)
 	}
 	o.ReusedKeys = slices.Sorted(maps.Keys(p.outside.reusedKeys))

@@ -16,7 +16,7 @@ import (
 // The reasons for which a rival is not raced. Only the first leaves something unchecked.
 const (
 	refusedRival = "not raced, since the application or a check of the test refuses the rival in place of the step; Service.Rivals can give another"
-	sharedAnyway = "not raced, since it is the same as another rival or as a copy"
+	sharedAnyway = "no race of its own, since another rival or a copy shares that value already"
 	notScarce    = "not raced, since sharing that value costs the second user nothing more"
 )
 

@@ -48,7 +48,7 @@ func (r *trial) options() player.Options {
 		Until: r.untilSettled(), GoOn: r.goOn, Done: r.conclude, Pace: r.paceOf(r.entry.Scene), UsualReplies: r.run.Usual.Replies,
 	}
 	options.Records.Syncs = r.entry.References.IsContest() && !r.run.HasFaults
-	options.Records.RaceCalls = r.entry.References.IsContest()
+	options.Records.RaceCalls = r.entry.References.Overlap != nil
 	options.Lap = r.spent.stopwatch()
 	options.IsNewError = func(id string) bool { return !r.library.HasPartialError(id) && !r.Library.HasPartialError(id) }
 	// Only a client that tries again can meet the faults of the start-up. A setup that is done by
@@ -118,11 +118,14 @@ func (r *trial) isEnough(got *observed.Observation) bool {
 func (r *trial) conclude(got *observed.Observation) {
 	r.judge(got)
 	for _, verdict := range r.ofEnd {
-		r.reconsider(verdict)
+		r.reconsider(verdict, func(j judge.Judgement) []outcome.Outcome { return []outcome.Outcome{j.End} })
 	}
 	r.verdicts = slices.Concat(r.ofReplies, r.ofEnd)
 	for _, o := range r.judgement.Course {
-		r.verdicts = append(r.verdicts, r.verdictsOf(o, nil)...)
+		for _, verdict := range r.verdictsOf(o, nil) {
+			r.reconsider(verdict, func(j judge.Judgement) []outcome.Outcome { return j.Course })
+			r.verdicts = append(r.verdicts, verdict)
+		}
 	}
 	for _, v := range r.verdicts {
 		if r.Tracing != nil {

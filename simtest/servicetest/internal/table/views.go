@@ -42,8 +42,8 @@ func (r *trial) libraryIn(v view) *judge.Library {
 	return library.(*judge.Library)
 }
 
-// reconsider takes the verdict of the run's End.
-func (r *trial) reconsider(verdict *outcome.Verdict) {
+// reconsider takes a verdict, and the part of a judgement that it is about.
+func (r *trial) reconsider(verdict *outcome.Verdict, partOf func(judge.Judgement) []outcome.Outcome) {
 	if r.earlier == nil || verdict.Status != outcome.NotApproved {
 		return
 	}
@@ -52,8 +52,9 @@ func (r *trial) reconsider(verdict *outcome.Verdict) {
 	// The first run that needs the views makes them, which must not change that run.
 	hooks.Runtime.Outside(func() {
 		for _, v := range r.earlier() {
-			o := r.libraryIn(v).Judge(r.seen, r.entry.References, r.control()).End.In(r.Edition)
-			r.Approvals.Reconsider(verdict, r.traced(ending.InWordsOf(o), run, v.work))
+			for _, o := range partOf(r.libraryIn(v).Judge(r.seen, r.entry.References, r.control())) {
+				r.Approvals.Reconsider(verdict, r.traced(ending.InWordsOf(o.In(r.Edition)), run, v.work))
+			}
 			if verdict.Status != outcome.NotApproved {
 				return
 			}
