@@ -57,7 +57,7 @@ var sqliteOptions = map[string]string{
 // versions, so that SQLite is compiled only once.
 func (m module) replaceSQLite(ctx context.Context) error {
 	err := m.atomically(ctx, m.addStandIn)
-	if errors.Is(err, overlay.ErrTests) { // the stand-in has compiled, so it is not the cause
+	if errors.Is(err, overlay.ErrTests) || (err != nil && ctx.Err() != nil) { // the stand-in is not the cause
 		return err
 	}
 	if err != nil {
@@ -90,10 +90,7 @@ func (m module) addStandIn(ctx context.Context) error {
 	if err := m.replace(ctx, []replacement{{version{Path: mattn}, version{Path: "./" + folder}}}); err != nil {
 		return err
 	}
-	if err := m.holdVersions(ctx, mattn); err != nil {
-		return err
-	}
-	return m.build(ctx, []string{mattn}) // another version may call further C functions
+	return m.holdVersions(ctx, mattn) // another version may call further C functions
 }
 
 // writeStandIn takes the folder of the real driver.

@@ -106,3 +106,19 @@ func TestTheStandInAgreesWithTheRealSQLiteDriver(t *testing.T) {
 		})
 	}
 }
+
+func TestTheStandInRaisesOnlyWhatIsBelowItsFloor(t *testing.T) {
+	long.Only(t, "sqlite-drivers")
+	const sys = "golang.org/x/sys"
+	root := withFiles(t, map[string]string{
+		"go.mod":  "module example.com/app\n\ngo 1.24\n\nrequire " + mattn + " v1.14.32\nrequire " + sys + " v0.19.0\n",
+		"main.go": "package main\n\nimport _ \"" + mattn + "\"\nimport _ \"" + sys + "/unix\"\n\nfunc main() {}\n",
+	})
+	mustGo(t, root, "mod", "tidy")
+	var out strings.Builder
+	err := Write(t.Context(), root, &out)
+	const want = sys + " (v0.22.0, not v0.19.0), since the stand-in for SQLite needs"
+	if err != nil || !strings.Contains(out.String(), want) || strings.Contains(out.String(), "Raising") {
+		t.Error(err, &out)
+	}
+}

@@ -48,10 +48,14 @@ type module struct {
 	folder             string
 	out                io.Writer
 	isWithoutWorkspace bool
+	isNew              bool
+	coreFlag           string
+	notes              *notes
 }
 
 // Write creates the test module of the application in a folder, or brings it up to date. An
-// update that fails leaves its files as they were. Write changes GOWORK for this process.
+// update that fails leaves its files as they were, and an interrupt leaves no half-made module.
+// Write changes GOWORK for this process.
 func Write(ctx context.Context, folder string, out io.Writer) error {
 	root, err := findRoot(ctx, folder)
 	if err != nil {
@@ -70,21 +74,31 @@ func Write(ctx context.Context, folder string, out io.Writer) error {
 		return err
 	}
 	os.Setenv("GOWORK", "off")
-	m := module{app, filepath.Join(root, Folder), out, isWithoutWorkspace}
+	coreFlag, err := overlay.CoreFlag()
+	if err != nil {
+		return err
+	}
+	m := module{
+		application: app, folder: filepath.Join(root, Folder), out: out, isWithoutWorkspace: isWithoutWorkspace,
+		isNew: isNew, coreFlag: coreFlag, notes: &notes{raised: culprits{}},
+	}
 	if err := m.checkFolder(); err != nil {
 		return err
 	}
 	if isNew {
-		err = m.update(ctx)
+		err = m.create(ctx)
 	} else {
 		err = m.atomically(ctx, m.update)
 	}
-	if errors.Is(err, overlay.ErrTests) && !isNew && !app.usesMongoDB && overlay.MayNeedEngine(err.Error()) {
+	if m.mayNeedEngine(err) {
 		fmt.Fprintln(out, "The tests use an undefined name. Trying again with Fencepost's support for MongoDB, which may define it.")
 		app.usesMongoDB = true
 		err = m.atomically(ctx, m.update)
 	}
 	if err != nil {
+		return err
+	}
+	if err := m.printNotes(); err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "%s is ready. Run your tests there with: go tool simtest\n", m.folder)
@@ -115,6 +129,16 @@ func (m module) checkFolder() error {
 		return fmt.Errorf("%s exists, and is no module that uses Fencepost; move it away first", m.folder)
 	}
 	return os.MkdirAll(m.folder, 0o777)
+}
+
+// create keeps a module that has failed, since the user may repair it. checkFolder has found the
+// folder empty.
+func (m module) create(ctx context.Context) error {
+	err := m.update(ctx)
+	if err != nil && ctx.Err() != nil {
+		return errors.Join(errors.New("interrupted, so no module was created"), os.RemoveAll(m.folder))
+	}
+	return err
 }
 
 // atomically takes back a change that fails.

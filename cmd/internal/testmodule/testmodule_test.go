@@ -3,6 +3,7 @@
 package testmodule
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -216,7 +217,7 @@ func TestOnlyAVersionThatBreaksTheTestsIsRaised(t *testing.T) {
 		t.Fatal(err)
 	}
 	own := filepath.Join(root, Folder)
-	for _, c := range []struct{ function, want string }{{"Typo", "undefined: uuid.Typo"}, {"NewV7", "not v1.4.0"}} {
+	for _, c := range []struct{ function, want string }{{"Typo", "undefined: uuid.Typo"}, {"NewV7", "not v1.4.0), since example.com/shop/simulation does not compile with your version"}} {
 		test := "package simulation\n\nimport \"" + uuid + "\"\n\nvar _ = uuid." + c.function + "\n"
 		if err := os.WriteFile(filepath.Join(own, "id_test.go"), []byte(test), 0o666); err != nil {
 			t.Fatal(err)
@@ -289,4 +290,47 @@ func TestImportThatARaisedDependencyMakesAmbiguousIsResolved(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustGo(t, filepath.Join(root, Folder), "list", "-deps", "tool")
+}
+
+// interrupter presses Ctrl-C when it is told a cue.
+type interrupter struct {
+	strings.Builder
+	cue       string
+	interrupt func()
+}
+
+func (i *interrupter) Write(text []byte) (int, error) {
+	if strings.Contains(string(text), i.cue) {
+		i.interrupt()
+	}
+	return i.Builder.Write(text)
+}
+
+func TestAnInterruptLeavesAModuleThatWorksOrTheOldOne(t *testing.T) {
+	const uuid = "github.com/google/uuid"
+	root := withFiles(t, map[string]string{
+		"go.mod":  "module example.com/shop\n\ngo 1.22\n\nrequire " + uuid + " v1.5.0\n",
+		"main.go": "package main\n\nimport _ \"" + uuid + "\"\n\nfunc main() {}\n",
+	})
+	own := filepath.Join(root, Folder)
+	interruptAt := func(cue string) error {
+		mustGo(t, root, "mod", "tidy")
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		return Write(ctx, root, &interrupter{cue: cue, interrupt: cancel})
+	}
+	isHeldAt := func(version string) bool {
+		return strings.HasSuffix(mustGo(t, own, "list", "-f={{.Dir}}", uuid), version)
+	}
+	err := interruptAt("GODEBUG") // that precedes the first tidy
+	if _, statErr := os.Stat(own); err == nil || statErr == nil {
+		t.Fatalf("a half-made module is left, with the error %v", err)
+	}
+	if err := interruptAt("Compiling"); err != nil || !isHeldAt("v1.5.0") {
+		t.Fatalf("the new module does not hold its versions: %v", err)
+	}
+	mustGo(t, root, "mod", "edit", "-require="+uuid+"@v1.4.0")
+	if err := interruptAt("Compiling"); err == nil || !isHeldAt("v1.5.0") {
+		t.Errorf("the old module is lost: %v", err)
+	}
 }

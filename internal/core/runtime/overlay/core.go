@@ -25,6 +25,15 @@ var beyondCore = regexp.MustCompile(`^` + harness + `/engine\b|\b(mongo-driver|m
 
 func (b *build) coreFlag() string { return b.tagsWith(coreTag) }
 
+// CoreFlag returns the flag with which the go command builds only the core, with the user's tags.
+func CoreFlag() (string, error) {
+	b, err := newBuild(nil)
+	if err != nil {
+		return "", err
+	}
+	return b.coreFlag(), nil
+}
+
 // tagsWith returns the flag -tags, with a tag added to the user's.
 func (b *build) tagsWith(tag string) string {
 	tags, _ := b.flag("tags")
