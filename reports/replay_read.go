@@ -65,6 +65,7 @@ type replayReader struct {
 	seen     map[string]bool
 	plan     strings.Builder // padded, so that its line numbers are those of the file
 	planLine int
+	planSize int // without the padding
 }
 
 func (r *replayReader) read(number int, line string) (err error) {
@@ -110,6 +111,10 @@ func (r *replayReader) read(number int, line string) (err error) {
 		r.Hash = value
 	case "journal":
 	default:
+		r.planSize += len(line) + 1
+		if r.planSize > int(textfile.Plan) {
+			return fmt.Errorf("the plan exceeds the limit of %d MiB", textfile.Plan>>20)
+		}
 		r.plan.WriteString(strings.Repeat("\n", number-r.planLine-1) + line + "\n")
 		r.planLine = number
 		return nil

@@ -183,3 +183,11 @@ func TestARunThatIsTooLargeToReadIsSavedWithoutItsJournal(t *testing.T) {
 		t.Errorf("the file does not repeat the run: %v", err)
 	}
 }
+
+func TestThePlanOfASavedRunHasTheLimitOfAnyPlan(t *testing.T) {
+	line := "crash process=" + strings.Repeat("x", 1<<20) + " point=process.start\n"
+	_, err := ReadReplay(strings.NewReader("fencepost-replay 3\nseed 1\n" + strings.Repeat(line, 16)))
+	if !errors.Is(err, ErrReplayFile) || !strings.Contains(err.Error(), "line 18: the plan exceeds the limit of 16 MiB") {
+		t.Errorf("got %.200v", err)
+	}
+}
