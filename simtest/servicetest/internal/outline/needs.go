@@ -5,7 +5,6 @@ package outline
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -20,16 +19,10 @@ type value struct {
 	after string
 }
 
-var (
-	valuePattern = regexp.MustCompile(observed.Timestamp.String() + `|[\pL\d]+(?:[-_][\pL\d]+)*`)
-	// syntax matches the parts of JSON that tell a client nothing new.
-	syntax = regexp.MustCompile(`"[\pL_]+"\s*:|\b(true|false|null)\b`)
-)
-
 func isNumber(text string) bool { return strings.Trim(text, "0123456789") == "" }
 
 func askedIn(r observed.Request) []string {
-	return valuePattern.FindAllString(fmt.Sprintln(r.Target, r.Body, r.Header), -1)
+	return valuesIn(fmt.Sprintln(r.Target, r.Body, r.Header))
 }
 
 // valuesOf takes the numbers that may stand for several things.
@@ -44,10 +37,6 @@ func valuesOf(r observed.Request, ambiguous map[string]bool) (all []value) {
 		last = text
 	}
 	return all
-}
-
-func wordsOf(answer string) []string {
-	return valuePattern.FindAllString(syntax.ReplaceAllString(answer, " "), -1)
 }
 
 // dependencies has, for each request of a flow, the values that it takes from each earlier answer.
@@ -83,8 +72,12 @@ func (o *Outline) AddRenumbered(run *observed.Observation) {
 
 func dependenciesOf(requests []Step, ambiguous map[string]bool) dependencies {
 	used := make([][]value, len(requests))
+	isAsked := map[string]bool{}
 	for i, s := range requests {
 		used[i] = valuesOf(s.Request, ambiguous)
+		for _, v := range used[i] {
+			isAsked[v.text] = true
+		}
 	}
 	d := dependencies{}
 	known := map[value]bool{}
@@ -94,7 +87,9 @@ func dependenciesOf(requests []Step, ambiguous map[string]bool) dependencies {
 		}
 		told := map[string]bool{}
 		for _, word := range wordsOf(observed.ContentOf(teller.Reply)) {
-			told[word] = true
+			if isAsked[word] { // a large answer has millions of others
+				told[word] = true
+			}
 		}
 		for k := i + 1; k < len(requests); k++ {
 			pair := [2]history.Place{requests[k].Place, teller.Place}

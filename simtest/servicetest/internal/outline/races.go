@@ -2,7 +2,6 @@ package outline
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -89,14 +88,12 @@ func (o Outline) Races(ofFlow bool) (all []Race) {
 	return all
 }
 
-var token = regexp.MustCompile(`[\pL\d]+`)
-
 // needsAnswer reports whether a step may use something that only the answer to the one before has
 // told the client.
 func (o Outline) needsAnswer(index int) bool {
 	known := map[string]bool{}
 	tokensOf := func(header map[string][]string, texts ...string) []string {
-		return token.FindAllString(fmt.Sprint(header, texts), -1)
+		return strings.FieldsFunc(fmt.Sprint(header, texts), func(r rune) bool { return !isAlphanumeric(r) })
 	}
 	learn := func(tokens []string) {
 		for _, word := range tokens {
@@ -111,8 +108,12 @@ func (o Outline) needsAnswer(index int) bool {
 	}
 	last, asked := o.Steps[index-1].Reply, o.Steps[index].Request
 	told := tokensOf(nil, slices.Concat([]string{last.Body}, last.Header["Location"], last.Header["Set-Cookie"])...)
-	return slices.ContainsFunc(tokensOf(asked.Header, asked.Target, asked.Body), func(word string) bool {
+	isAsked := map[string]bool{}
+	for _, word := range tokensOf(asked.Header, asked.Target, asked.Body) {
+		isAsked[word] = true
+	}
+	return slices.ContainsFunc(told, func(word string) bool {
 		isNumber := strings.Trim(word, "0123456789") == "" // a small ID may be anywhere by chance
-		return slices.Contains(told, word) && (!known[word] || isNumber)
+		return isAsked[word] && (!known[word] || isNumber)
 	})
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
@@ -127,8 +126,9 @@ func (s *step) hasMisledFlow() bool {
 	if s.early == nil {
 		return false
 	}
-	textOf := func(r history.Reply) string { return observed.Timestamp.ReplaceAllString(observed.ContentOf(r), "") }
-	return s.early.Status != s.reply.Status || textOf(*s.early) != textOf(s.reply)
+	told, real := observed.ContentOf(*s.early), observed.ContentOf(s.reply)
+	timeless := func(text string) string { return observed.Timestamp.ReplaceAllString(text, "") }
+	return s.early.Status != s.reply.Status || (told != real && timeless(told) != timeless(real))
 }
 
 // observe returns nil if there has been no race.

@@ -26,16 +26,17 @@ func Derive(e Evidence) (all []Recipe) {
 	before, after := tablesOf(e.Before), tablesOf(e.After)
 	var madeUp []field
 	var siblings []Recipe
+	isMadeUp, isStored := map[string]bool{}, after.values()
 	for _, f := range e.fields() {
 		sibling, exists := before.siblingOf(f)
-		isRepeated := slices.ContainsFunc(madeUp, func(other field) bool { return other.value == f.value })
 		switch {
-		case f.value == "", isRepeated:
+		case f.value == "", isMadeUp[f.value]:
 		case sibling != nil:
 			siblings = append(siblings, Recipe{Name: "sibling-" + f.slug(), Sibling: sibling})
 		case exists, e.hasTold(f.value), before.mention(f.value):
-		case f.identifies(), !isNumber(f.value) && (after.have(f.value) || after.mention(f.value)):
+		case f.identifies(), !isNumber(f.value) && (isStored[strings.ToLower(f.value)] || after.mention(f.value)):
 			madeUp = append(madeUp, f)
+			isMadeUp[f.value] = true
 		}
 	}
 	names, others := partition(madeUp)

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/state"
@@ -86,15 +85,30 @@ func inForm(form string, from int) (all []field) {
 	return all
 }
 
-// scalar matches a string or a number in valid JSON, and captures the colon after a key.
-var scalar = regexp.MustCompile(`"(?:[^"\\]|\\.)*"(\s*:)?|-?\d[\d.eE+-]*`)
+// nextScalar finds the next string or number in valid JSON. from is negative if there is none.
+func nextScalar(body string, after int) (from, to int) {
+	skipped := strings.IndexAny(body[after:], `"-0123456789`)
+	if skipped < 0 {
+		return -1, -1
+	}
+	from = after + skipped
+	if body[from] != '"' {
+		return from, len(body) - len(strings.TrimLeft(body[from:], "0123456789.eE+-"))
+	}
+	for to = from + 1; body[to] != '"'; to++ {
+		if body[to] == '\\' {
+			to++
+		}
+	}
+	return from, to + 1
+}
 
 func inJSON(body string) (all []field) {
 	label := "item"
-	for _, at := range scalar.FindAllStringSubmatchIndex(body, -1) {
-		f := field{label: label, value: body[at[0]:at[1]], from: at[0], to: at[1], encode: verbatim}
-		if isKey := at[2] >= 0; isKey {
-			label = body[at[0]+1 : at[2]-1]
+	for from, to := nextScalar(body, 0); from >= 0; from, to = nextScalar(body, to) {
+		f := field{label: label, value: body[from:to], from: from, to: to, encode: verbatim}
+		if isKey := strings.HasPrefix(strings.TrimLeft(body[to:], " \t\r\n"), ":"); isKey {
+			label = body[from+1 : to-1]
 			continue
 		}
 		if json.Unmarshal([]byte(f.value), &f.value) == nil {
@@ -123,17 +137,20 @@ func quoted(text string) string {
 	return string(encoded)
 }
 
-// with takes new values by the ids of their fields.
-func (r Request) with(values map[string]string) Request {
-	for _, f := range slices.Backward(r.fields()) {
-		value, changes := values[f.id]
-		switch {
-		case !changes:
-		case f.isInBody:
-			r.Body = r.Body[:f.from] + f.encode(value) + r.Body[f.to:]
-		default:
-			r.Target = r.Target[:f.from] + f.encode(value) + r.Target[f.to:]
+// with takes the request's fields, and new values by their ids.
+func (r Request) with(fields []field, values map[string]string) Request {
+	replaced := func(text string, isBody bool) string {
+		var edited strings.Builder
+		end := 0
+		for _, f := range fields {
+			if value, changes := values[f.id]; changes && f.isInBody == isBody {
+				edited.WriteString(text[end:f.from] + f.encode(value))
+				end = f.to
+			}
 		}
+		return edited.String() + text[end:]
 	}
+	r.Target = replaced(r.Target, false)
+	r.Body = replaced(r.Body, true)
 	return r
 }

@@ -4,8 +4,8 @@ package rival
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/state"
@@ -46,24 +46,37 @@ func (r Recipe) String() string {
 	case r.IsCopy():
 		return "its copy"
 	}
-	return "the same request with another value for " + strings.Join(r.Varied, " and ")
+	names := r.Varied
+	if len(names) > maxNamed {
+		names = append(names[:maxNamed:maxNamed], fmt.Sprint(len(names)-maxNamed, " more"))
+	}
+	return "the same request with another value for " + strings.Join(names, " and ")
 }
+
+// maxNamed keeps the line of a bulk request short.
+const maxNamed = 8
 
 // Apply takes the records that exist before the step, which only a Sibling needs.
 func (r Recipe) Apply(step Request, records []state.Record) Request {
 	fields := step.fields()
+	isListed, isVaried := map[string]bool{}, map[string]bool{}
+	for _, id := range r.Varied {
+		isListed[id] = true
+	}
+	for _, f := range fields {
+		isVaried[f.value] = isVaried[f.value] || isListed[f.id]
+	}
 	values := map[string]string{}
 	for _, f := range fields {
-		isVaried := func(other field) bool { return other.value == f.value && slices.Contains(r.Varied, other.id) }
 		switch {
-		case slices.ContainsFunc(fields, isVaried): // a confirmation changes with what it confirms
+		case isVaried[f.value]: // a confirmation changes with what it confirms
 			values[f.id] = vary(f.value)
 		case r.Sibling != nil && r.Sibling.Field == f.id:
 			other := tablesOf(records)[r.Sibling.Source].nearest(r.Sibling.Like, r.Sibling.Column, f.value)
 			values[f.id] = cmp.Or(other[r.Sibling.Column], f.value)
 		}
 	}
-	other := step.with(values)
+	other := step.with(fields, values)
 	other.Header = step.Header.Clone()
 	for name, keys := range other.Header {
 		if keyHeader.MatchString(name) && len(keys) > 0 && !r.IsCopy() {

@@ -50,8 +50,17 @@ func (t tables) some(matches func(text string) bool) bool {
 	return false
 }
 
-func (t tables) have(value string) bool {
-	return t.some(func(text string) bool { return strings.EqualFold(text, value) })
+// values has each stored value in lower case.
+func (t tables) values() map[string]bool {
+	all := map[string]bool{}
+	for _, rows := range t {
+		for _, r := range rows {
+			for _, text := range r {
+				all[strings.ToLower(text)] = true
+			}
+		}
+	}
+	return all
 }
 
 func (t tables) mention(value string) bool {
