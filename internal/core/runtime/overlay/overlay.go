@@ -211,13 +211,22 @@ func (b *build) compilesStd() bool {
 }
 
 // mayBeDebugged reports whether the user sets compiler flags, or keeps a binary that is linked with
-// debug information.
+// debug information. A binary that is kept beside a profile is for pprof, which needs none.
 func (b *build) mayBeDebugged() bool {
 	_, tuned := b.flag("gcflags")
 	_, compiled := b.flag("c")
 	_, saved := b.flag("o")
 	linker, _ := b.flag("ldflags")
-	return tuned || (compiled || saved) && !slices.Contains(strings.Fields(linker), "-w")
+	isKept := (compiled || saved) && !b.writesProfile()
+	return tuned || (isKept && !slices.Contains(strings.Fields(linker), "-w"))
+}
+
+func (b *build) writesProfile() bool {
+	return slices.ContainsFunc([]string{"cpuprofile", "memprofile", "blockprofile", "mutexprofile"}, func(name string) bool {
+		_, given := b.flag(name)
+		_, prefixed := b.flag("test." + name)
+		return given || prefixed
+	})
 }
 
 func (b *build) patchRuntime() (err error) {

@@ -216,6 +216,7 @@ func TestOnlyBuildsThatMayBeDebuggedHaveDebugInformation(t *testing.T) {
 		{arguments: []string{"./..."}, omitted: true},
 		{arguments: []string{"-c", "-ldflags=-s -w"}, omitted: true},
 		{arguments: []string{".", "-args", "-c"}, omitted: true},
+		{arguments: []string{"-cpuprofile", "cpu.out", "-o", "sim.test"}, omitted: true},
 		{arguments: []string{"-c"}},
 		{arguments: []string{"-o", "sim.test", "-ldflags=-X main.version=1"}},
 		{arguments: []string{"-gcflags", "all=-N -l"}},
