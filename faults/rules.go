@@ -35,6 +35,9 @@ type Rules struct {
 	DeclineOnce bool `json:",omitempty"`
 	// EmbeddedCalls makes a call of each statement of SQLite, in the runs of an application.
 	EmbeddedCalls bool `json:",omitempty"`
+	// CacheHashes computes each password hash and RSA key once for all runs, and draws salts and
+	// keys from random numbers that faults do not shift.
+	CacheHashes bool `json:",omitempty"`
 }
 
 // rule is the name of a field of Rules in a plan.
@@ -53,6 +56,7 @@ func (r *Rules) all() []rule {
 		{"blame-repeats", &r.BlameRepeats},
 		{"decline-once", &r.DeclineOnce},
 		{"embedded-calls", &r.EmbeddedCalls},
+		{"cache-hashes", &r.CacheHashes},
 	}
 }
 

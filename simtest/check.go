@@ -103,6 +103,7 @@ func (s *worldSearch) Find() (_ []finding.Failure, err error) {
 	case options.KeepGoing:
 		return s.report.failures, nil
 	}
+	s.noteUnprinted()
 	ofTable := s.report.CrashTable.Trace(s.report.failures, s.report.searched.budget)
 	told := func(f finding.Failure) bool { return s.report.CrashTable.Tells(f.Violation.PlainName()) }
 	others := slices.DeleteFunc(slowLast(s.report.failures), told)
@@ -169,6 +170,7 @@ func (s *worldSearch) print(result runner.Result, err error) {
 		t.Log(causes)
 	}
 	s.printTable()
+	s.notePrinted()
 	s.printAnswer()
 }
 

@@ -50,6 +50,8 @@ type watcher struct {
 	log           func(line string)
 	logged        time.Time
 	isInterrupted atomic.Bool
+	// unprinted is set for the table of an application in a test with a -timeout.
+	unprinted *unprinted
 }
 
 // attach lets the watcher follow and end the table of an application. Explore has no watcher.
@@ -65,6 +67,10 @@ func (w *watcher) attach(filler *crashtable.Filler) (detach func()) {
 	filler.Focus.Step = *focusStep
 	filler.Print = w.print
 	filler.Status = w.status
+	if !filler.Budget.TestEnds.IsZero() {
+		w.unprinted = printBeforeTimeout(w.test, filler.Budget.TestEnds)
+		filler.Found = w.unprinted.add
+	}
 	return w.catchInterrupt()
 }
 

@@ -50,6 +50,7 @@ type observations struct {
 	operations      sync.Map // by name: whether a call has succeeded
 	pace            pace
 	profile         diagnose.Profile
+	start           diagnose.Start
 	samples         runner.Samples
 	roles           atomic.Pointer[runner.Roles]
 	waits           notes.Set // each mutex that a violation has waited for, with that symptom

@@ -95,7 +95,7 @@ func (h *searcher) search(baseline *journal.Journal) error {
 	report.shortened = h.room.Note()
 	report.Costly = h.spins.Worst()
 	if h.table != nil && h.table.Spent != nil {
-		report.spent = h.table.Spent()
+		report.spent = h.table.Spent(s.seen.start.Costliest())
 	}
 	report.InWorkload = h.Covered.Faults
 	report.CallSitesHit, report.CallSites = h.Covered.CallSites()

@@ -70,6 +70,7 @@ type supervisor struct {
 	monitor          simos.Monitor
 	end              func()
 	began            time.Time
+	worldStart       time.Time // in virtual time
 	processorAtStart time.Duration
 
 	now       int64 // the virtual time at the last tick
@@ -93,7 +94,7 @@ func (s *simulation) supervise(w *World, kernel *simos.Kernel) func(**finding.Ou
 		return func(**finding.Outcome) {}
 	}
 	kernel.Spins = func(what string) { w.failInKernel(noSpinning, what) }
-	v := &supervisor{simulation: s, monitor: kernel.Monitor()}
+	v := &supervisor{simulation: s, monitor: kernel.Monitor(), worldStart: w.start}
 	v.end = func() {
 		if w.core != nil {
 			w.core.End(interrupted)
@@ -225,6 +226,9 @@ func (v *supervisor) profile() {
 		sample = simos.Sample{}
 	}
 	v.seen.profile.Add(sample)
+	if time.Unix(0, v.now).Sub(v.worldStart) < crashtable.StartUp {
+		v.seen.start.Add(sample.Work())
+	}
 }
 
 // mayAbandon reports whether the run is one of many, whose verdict the test can do without.

@@ -3,14 +3,18 @@
 package servicetest_test
 
 import (
+	"bufio"
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"regexp"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
@@ -101,4 +105,38 @@ func TestAGivenPlanReachesTheFinalShutdown(t *testing.T) {
 		options := simtest.Options{Plan: "fault crash process=" + replica + " point=http.registry.example position=before span=5s"}
 		servicetest.CheckEndpoint(t, options, recovers, mailer(func() { http.Get("http://registry.example/leave") }))
 	}
+}
+
+func TestFindingsArePrintedIfTheTimeoutComesWhileTheyAreTraced(t *testing.T) {
+	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
+	options := likely(faults.Crash)
+	var planned atomic.Int64
+	if _, err := servicetest.Explore(options, changed(twoWrites, func(*servicetest.Service) { planned.Add(1) })); err != nil {
+		t.Fatal(err)
+	}
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer writer.Close()
+	defer func(usual *os.File) { os.Stderr = usual }(os.Stderr)
+	os.Stderr = writer
+	var rescued strings.Builder
+	printed := make(chan struct{})
+	go func() {
+		defer close(printed)
+		reader.SetReadDeadline(time.Now().Add(time.Minute))
+		for lines := bufio.NewScanner(reader); lines.Scan() && !strings.HasPrefix(lines.Text(), "reproduce"); {
+			rescued.WriteString(lines.Text() + "\n")
+		}
+	}()
+
+	r := limited{&recorder{TB: t}, time.Now().Add(9 * time.Second)}
+	servicetest.Check(r, options, changed(twoWrites, func(*servicetest.Service) {
+		if planned.Add(-1) < 0 { // a replay, which is far slower than the run has been
+			<-printed
+		}
+	}))
+	<-printed
+	mustContain(t, rescued.String(), "-timeout is about to end the test", "finding 1: POST /pay stops halfway and loses redis:order")
 }

@@ -32,8 +32,10 @@ type Filler struct {
 	Record     func([]finding.Failure) bool
 	// Print shows a line while the table runs.
 	Print func(string)
-	// The next three are only for an application. Status replaces its line of progress.
+	// The next four are only for an application. Status replaces its line of progress. Found, if
+	// set, gets each bug at the first run that shows it.
 	Status        func(string)
+	Found         func(lines ...string)
 	IsInterrupted func() bool
 	Focus         Focus
 	// Full asks for all large faults and generated workloads, and Further for those that fit into

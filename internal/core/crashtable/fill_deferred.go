@@ -4,6 +4,7 @@ package crashtable
 // so they delay neither the first finding nor the replay of another scene.
 
 import (
+	"errors"
 	"maps"
 	"slices"
 )
@@ -55,7 +56,7 @@ func (t *Filler) runDeferred(likely bool) {
 			break
 		}
 		if t.Budget.IsCutOff() {
-			t.selection.endedAt = "-timeout has left no time for some races"
+			t.selection.endedAt = noTimeForRaces
 			break
 		}
 		var plans []Plan
@@ -65,8 +66,26 @@ func (t *Filler) runDeferred(likely bool) {
 	t.runAll("further races", t.Shard, t.deferred.plans)
 }
 
+const noTimeForRaces = "-timeout has left no time for some races"
+
+// prepare ends early near the timeout, since the references of one race can take a dozen runs.
+func (t *Filler) prepare(scene Scene) (_ Prepared, isCut bool, err error) {
+	prepared, err := t.Subject.Prepare(scene.Name, func(v Variation) error {
+		isCut = isCut || t.Budget.IsCutOff()
+		if isCut {
+			return errors.New(noTimeForRaces)
+		}
+		return t.Simulate.play(v)
+	})
+	return prepared, isCut, err
+}
+
 func (t *Filler) planDeferred(scene Scene) ([]Plan, error) {
-	prepared, err := t.Subject.Prepare(scene.Name, t.Simulate.play)
+	prepared, isCut, err := t.prepare(scene)
+	if isCut {
+		t.selection.endedAt = noTimeForRaces
+		return nil, nil
+	}
 	t.deferred.count(scene, prepared.Runs)
 	t.Table.describe(prepared.Report)
 	t.omitted = append(t.omitted, Omission{prepared.Omitted, scene.Race})

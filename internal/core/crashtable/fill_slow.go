@@ -44,6 +44,8 @@ type tableNews struct {
 	places []outcome.Origin
 	// told has the findings so far, and held the lines that are yet to be printed.
 	told, held []string
+	// noted has the origins that Filler.Found has been told.
+	noted []outcome.Origin
 }
 
 // add takes the verdict of a run that has failed.
@@ -85,6 +87,21 @@ func (n *tableNews) addOrigins(v *outcome.Verdict) {
 	}
 }
 
+// newOrigins returns a line for each bug of an application that no earlier run has shown.
+func (n *tableNews) newOrigins(v *Verdict, seed uint64) (lines []string) {
+	ending := v.Harm.ending
+	if ending == nil {
+		return nil
+	}
+	for i, s := range ending.Symptoms {
+		if ending.StatusOf(i) == outcome.NotApproved && !slices.Contains(n.noted, s.Origin.Place()) {
+			n.noted = append(n.noted, s.Origin.Place())
+			lines = append(lines, "found: "+shortened(s)+"\n  "+flagsOf(v.Trial, seed))
+		}
+	}
+	return lines
+}
+
 // due returns the lines to print now.
 func (n *tableNews) due(now time.Time) []string {
 	if now.Sub(n.began) < newsAfter && len(n.places) == 0 {
@@ -105,6 +122,9 @@ func (t *Filler) announcing(trial Trial, failures []finding.Failure) func() bool
 		}
 		if verdict != nil && len(failures) > 0 && t.selection.endedAt == "" { // or else the report follows now
 			t.news.add(verdict, t.Seed)
+		}
+		if verdict != nil && len(failures) > 0 && t.Found != nil {
+			t.Found(t.news.newOrigins(verdict, t.Seed)...)
 		}
 		t.showProgress()
 		for _, line := range t.news.due(time.Now()) {

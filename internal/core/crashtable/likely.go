@@ -4,6 +4,7 @@ package crashtable
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
@@ -37,24 +38,75 @@ func (p *Planner) isLikely(column string, s search.Site, fault faults.Fault) boo
 // and most crash windows too. The races follow the crashes, since a long job has hundreds of them.
 var likelyColumns = []string{lostRequest, abort, crash, stall, lostReply, sigterm}
 
-// runLikely goes column by column. The start of a program seldom has a finding that matters.
+// startSample bounds the likely plans at the calls of the start, and again those at its files and
+// loops. A migration has hundreds of writes, and seldom a finding that matters.
+const startSample = 6
+
+// firstRound is how many plans of each column every step gets, before any step gets more.
+const firstRound = 4
+
+func (p Plan) hitsStart() bool {
+	return len(p.Faults) > 0 && slices.Contains(p.Steps, outcome.TheStart)
+}
+
+// sampleStart leaves only a few plans of the start likely. The whole table still has the others.
+func sampleStart(plans []Plan) {
+	var all []*Plan
+	for i := range plans {
+		if plans[i].IsLikely && plans[i].hitsStart() {
+			all = append(all, &plans[i])
+		}
+	}
+	for i, plan := range all {
+		plan.IsLikely = isInSample(i, len(all), startSample)
+	}
+}
+
+// isInSample spreads a sample of two or more evenly from the first index to the last.
+func isInSample(index, count, size int) bool {
+	if count <= size || index == 0 {
+		return true
+	}
+	return index*(size-1)/(count-1) > (index-1)*(size-1)/(count-1)
+}
+
+// likelyRounds divides the likely plans. Each part goes column by column.
+func (t *Table) likelyRounds(plans []Plan) (first, rest, start []Plan) {
+	type share struct{ steps, column string }
+	shareOf := func(plan Plan) share { return share{strings.Join(plan.Steps, "\n"), t.Cells[plan.Cell].Fault} }
+	turnOf := func(plan Plan) int { return slices.Index(likelyColumns, t.Cells[plan.Cell].Fault) }
+	plans = slices.DeleteFunc(slices.Clone(plans), func(plan Plan) bool { return !plan.IsLikely })
+	slices.SortStableFunc(plans, func(a, b Plan) int { return turnOf(a) - turnOf(b) })
+	counts, seen := map[share]int{}, map[share]int{}
+	for _, plan := range plans {
+		counts[shareOf(plan)]++
+	}
+	for _, plan := range plans {
+		own := shareOf(plan)
+		switch {
+		case plan.hitsStart():
+			start = append(start, plan)
+		case isInSample(seen[own], counts[own], firstRound):
+			first = append(first, plan)
+		default:
+			rest = append(rest, plan)
+		}
+		seen[own]++
+	}
+	return first, rest, start
+}
+
 func (t *Filler) runLikely() {
 	plans, _ := t.withoutSlow(t.planner.Plans)
-	plans = slices.DeleteFunc(plans, func(plan Plan) bool { return !plan.IsLikely })
-	turnOf := func(plan Plan) int {
-		if slices.Contains(plan.Steps, outcome.TheStart) {
-			return len(likelyColumns)
-		}
-		return slices.Index(likelyColumns, t.Table.Cells[plan.Cell].Fault)
-	}
-	slices.SortStableFunc(plans, func(a, b Plan) int { return turnOf(a) - turnOf(b) })
+	first, rest, start := t.Table.likelyRounds(plans)
 	if t.selection.isOfRace() {
 		t.runDeferred(true)
-		t.runAll("likely plans", t.Shard, plans)
+		t.runAll("likely plans", t.Shard, first)
 	} else {
-		t.runAll("likely plans", t.Shard, plans)
+		t.runAll("likely plans", t.Shard, first)
 		t.runDeferred(true)
 	}
+	t.runAll("further likely plans", t.Shard, slices.Concat(rest, start))
 	t.selection.isPastLikely = true
 	if t.Failed {
 		t.selection.failFast()

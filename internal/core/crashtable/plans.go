@@ -155,6 +155,7 @@ func NewPlanner(subject *Subject, scope Scope, baselines []Baseline, recovery Re
 	if subject.CrashIn != "" {
 		p.inRecovery(recovery)
 	}
+	sampleStart(p.Plans)
 	return p
 }
 

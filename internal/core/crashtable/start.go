@@ -2,6 +2,11 @@ package crashtable
 
 // Which runs repeat an application's first start, and which begin with what it has left.
 
+import "time"
+
+// StartUp is the virtual time that the programs of a service get before its first request.
+const StartUp = 5 * time.Second
+
 // Start says how a run begins.
 type Start int
 

@@ -46,8 +46,9 @@ type Subject struct {
 	Differing []string
 	// SceneOf, if set, is asked before each run, also before those that Learn plays.
 	SceneOf func(name string) Scene
-	// Spent, if set, says where the runs have spent their real time, if that was long.
-	Spent func() string
+	// Spent, if set, says where the runs have spent their real time, if that was long. It takes a
+	// sentence about the costliest part of the start, or "".
+	Spent func(inStart string) string
 	// Prepare plays the references of a scene that IsDeferred, once. No other run is under way.
 	Prepare func(scene string, play Player) (Prepared, error)
 	// Approvals are the user's lines about the outcomes of those comparisons.

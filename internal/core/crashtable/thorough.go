@@ -38,6 +38,7 @@ func (p *Planner) Thorough() []Plan {
 		p.inEveryWindow()
 	}
 	p.inEveryScene()
+	sampleStart(p.Plans[known:])
 	p.Table.Claims = append(p.Table.Claims, p.unfaulted()...)
 	return p.Plans[known:]
 }

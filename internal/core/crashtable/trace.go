@@ -25,9 +25,10 @@ func (t *Table) Trace(failures []finding.Failure, time *budget.Budget) (told []f
 	var finder window.Finder
 	_ = search.Each(len(all), func(i int) error { // it returns no error
 		all[i].findFailure(failures)
+		mayExplain := time.MayExplain() || (i < maxBlocks && all[i].example != nil)
 		switch {
 		case all[i].failure == nil:
-		case time.MayExplain(), i < maxBlocks && all[i].example != nil && time.Fits(costOfWindow*all[i].failure.Outcome.Took):
+		case mayExplain && time.Fits(costOfWindow*all[i].failure.Outcome.Took):
 			t.trace(&finder, &all[i])
 		default:
 			all[i].Note = "The test came close to -timeout, so it was not replayed."

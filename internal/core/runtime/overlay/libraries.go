@@ -15,7 +15,7 @@ const (
 )
 
 // libraries give each simulated process its own copy of state that these modules keep in package
-// variables: it would differ from run to run.
+// variables: it would differ from run to run. Those of x/crypto cache its password hashes.
 var libraries = []library{
 	{module: driverV1, file: dialerFile, edits: useDefaultDialer, dialer: true},
 	{module: driverV2, file: dialerFile, edits: useDefaultDialer, dialer: true},
@@ -32,6 +32,10 @@ var libraries = []library{
 		prologue("getV7Time", `last := simrt.SimVariable("uuid"); if last == nil { last = &(lastV7time) }`),
 		{`(<= |= |\t)lastV7time`, "${1}*last", 3},
 	}},
+	{module: xCrypto, file: "bcrypt/bcrypt.go", edits: cachedBcrypt},
+	{module: xCrypto, file: "scrypt/scrypt.go", edits: cachedScrypt},
+	{module: xCrypto, file: "argon2/argon2.go", edits: cachedArgon2},
+	{module: xCrypto, file: "pbkdf2/pbkdf2.go", edits: cachedPBKDF2},
 	// The broker of simkafka is no isolated process, so it would share this pool with other runs.
 	{module: "github.com/twmb/franz-go/pkg/kfake", file: "misc.go", edits: []edit{
 		importRuntime,

@@ -87,12 +87,23 @@ func (b *build) libraryRoots() map[string]string {
 		}
 		// One at a time: go list fails for a module that only a dependency requires, which no test
 		// can then import. Any other failure is for go test to report.
-		name := path.Join(l.module, path.Dir(l.file))
-		out, _ := b.list("-find", "-f", "{{.Dir}}", name)
-		below := filepath.FromSlash(strings.TrimPrefix(name, l.module))
-		roots[l.module] = strings.TrimSuffix(strings.TrimSpace(string(out)), below)
+		roots[l.module] = b.libraryRoot(l.module)
 	}
 	return roots
+}
+
+// libraryRoot asks for each patched package, since a vendor folder may have only some of them.
+func (b *build) libraryRoot(module string) string {
+	arguments := []string{"-find", "-f={{if .Dir}}{{.ImportPath}} {{.Dir}}{{end}}"}
+	for _, l := range libraries {
+		if l.module == module {
+			arguments = append(arguments, path.Join(module, path.Dir(l.file)))
+		}
+	}
+	out, _ := b.list(arguments...)
+	first, _, _ := strings.Cut(string(out), "\n")
+	name, folder, _ := strings.Cut(strings.TrimSpace(first), " ")
+	return strings.TrimSuffix(folder, filepath.FromSlash(strings.TrimPrefix(name, module)))
 }
 
 // replace makes the go command read an edited copy of go.mod or go.work.

@@ -34,7 +34,7 @@ func stdFiles(goroot, goVersion string) (map[string]string, error) {
 	maps.Copy(all, systemEdits())
 	maps.Copy(all, networkEdits())
 	maps.Copy(all, statementEdits())
-	for _, more := range []map[string][]edit{mapEdits(release), guardEdits(), raceEdits(), linknameEdits(), stressEdits(), switchEdits(), machineEdits()} {
+	for _, more := range []map[string][]edit{mapEdits(release), guardEdits(), raceEdits(), linknameEdits(), stressEdits(), switchEdits(), machineEdits(), costlyEdits()} {
 		for name, edits := range more {
 			all[name] = slices.Concat(all[name], edits)
 		}
@@ -278,7 +278,7 @@ func stdEdits(release string) map[string][]edit {
 		"hash/maphash/maphash.go": {importRuntime, replace("s = randUint64()", "s = simrt.SimSeed(randUint64())")},
 		"crypto/internal/sysrand/rand.go": {
 			importRuntime,
-			prologue("Read", "if simrt.SimOn() { for i := range b { b[i] = byte(simrt.SimRand()) }; return }"),
+			prologue("Read", "if simrt.SimOn() { simrt.SimReadRandom(b); return }"),
 		},
 
 		// The simulation answers for hosts that are handlers, not processes.

@@ -43,6 +43,10 @@ type Config struct {
 	Abort func(problem string)
 	// PowerLoss says that the plan has a fault which takes back writes to files.
 	PowerLoss bool
+	// CachesHashes is faults.Rules.CacheHashes. It needs HasOutage, which reports whether a
+	// partition or an outage lasts.
+	CachesHashes bool
+	HasOutage    func() bool
 	// Served returns the transport to a host that is an http.Handler, or nil.
 	Served func(from *Process, host string) http.RoundTripper
 	// ServedHosts lists those hosts.
@@ -161,6 +165,9 @@ func Begin(config Config) *Kernel {
 	k.began = virtualNow()
 	if WatchesRaces() {
 		hooks.Runtime.Races.Watch(classify)
+	}
+	if config.CachesHashes {
+		k.cacheCostly()
 	}
 	k.pipes, k.loopbackPorts = map[int]*pipeEnd{}, map[int]int{}
 	k.handlers, k.commands = map[string]*servedHandler{}, map[string]Command{}

@@ -3,6 +3,8 @@ package simos
 // The view of a running simulation from outside, in real time.
 
 import (
+	"path"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -62,6 +64,25 @@ func (s Sample) Line() string { return callSite(s.stack) }
 
 // Stack returns a line for each of its frames.
 func (s Sample) Stack() string { return formatStack(s.stack) }
+
+// initializer matches the functions through which a process repeats a package's initialization.
+var initializer = regexp.MustCompile(`\._init\d+$`)
+
+// Work names the package that the goroutine initializes, or else its innermost function outside the
+// dependencies. It may return "".
+func (s Sample) Work() (name string) {
+	for frames, more := runtime.CallersFrames(s.stack), len(s.stack) > 0; more; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		if initializer.MatchString(frame.Function) {
+			return "the initialization of " + packageOf(frame.Function)
+		}
+		if name == "" && ofUser(frame) && !ofLibrary(frame.Function) {
+			name = path.Base(frame.Function)
+		}
+	}
+	return name
+}
 
 // passwordHashes are slow on purpose.
 var passwordHashes = []string{

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 )
@@ -23,6 +24,12 @@ type Wait struct {
 
 // CurrentGoroutine returns the number by which WaitOf finds the calling goroutine.
 func CurrentGoroutine() int { return hooks.Runtime.Switches.Self().ID }
+
+// SleepsFor returns the time until a timer wakes a goroutine. It returns 0 if the goroutine also
+// waits for anything but timers and done.
+func SleepsFor(goroutine int, done <-chan struct{}) time.Duration {
+	return time.Duration(hooks.Runtime.SleepsFor(goroutine, done))
+}
 
 // WaitOf describes a goroutine of the process.
 func (p *Process) WaitOf(id int) Wait {

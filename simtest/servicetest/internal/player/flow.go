@@ -16,6 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
 )
@@ -40,11 +41,17 @@ type flow struct {
 	heard time.Duration
 	// pauses has those that are over.
 	pauses []observed.Pause
+	// sleepsFor is simos.SleepsFor of its goroutine, which is known to sleep until wakes.
+	sleepsFor func() time.Duration
+	wakes     time.Duration
 	// isOver is set from the start if the application has no flow.
 	isOver bool
 }
 
 var errFlowHangs = errors.New("it neither sends a request nor returns")
+
+// ErrSleepsTooLong ends a flow whose timer is beyond the limit, without waiting for it.
+var ErrSleepsTooLong = fmt.Errorf("it sleeps for longer than %d days, which is the limit", MaxSleep/(24*time.Hour))
 
 // run is a goroutine of the client's process.
 func (f *flow) run(ctx context.Context) {
@@ -52,6 +59,8 @@ func (f *flow) run(ctx context.Context) {
 	if p.waitUntil(ctx, func() bool { return p.seen.Begun.IsSet() }) != nil {
 		return
 	}
+	goroutine := simos.CurrentGoroutine()
+	f.sleepsFor = func() time.Duration { return simos.SleepsFor(goroutine, ctx.Done()) }
 	var err error
 	defer p.Run.Inspect(func(crashtable.Moment) { // also after t.Fatal
 		f.endPause()

@@ -4,6 +4,7 @@ package player
 // The others skip the time in between.
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -47,8 +48,8 @@ func (f *flow) await(now time.Duration) {
 	if usual != nil {
 		limit += usual.Ends.Sub(usual.Begins)
 	}
-	if silent > limit {
-		f.fail(errFlowHangs)
+	if err := f.overdue(now, limit); err != nil {
+		f.fail(err)
 		f.isOver = true
 		return
 	}
@@ -59,6 +60,24 @@ func (f *flow) await(now time.Duration) {
 	if idle := idleAfter(usual, start, start.Add(f.heard), start.Add(now), f.player.Recovery); idle > f.player.Recovery {
 		f.player.Run.Jump(idle)
 	}
+}
+
+// overdue returns an error once it is certain that the flow stays silent for longer than the limit.
+// Waiting for a month of virtual time would take half a minute.
+func (f *flow) overdue(now, limit time.Duration) error {
+	maySleep := f.player.options.Pace.MaySleep
+	if maySleep > 0 && f.sleepsFor != nil && now >= f.wakes {
+		f.wakes = now + min(f.sleepsFor(), 2*limit) // a sleep may be nearly the largest duration
+	}
+	switch {
+	case f.wakes > now && f.wakes-f.heard > limit:
+		return ErrSleepsTooLong
+	case now-f.heard <= limit:
+		return nil
+	case maySleep > 0:
+		return fmt.Errorf("%w within %d days, which is the limit", errFlowHangs, maySleep/(24*time.Hour))
+	}
+	return errFlowHangs
 }
 
 // idleAfter returns for how long nothing is expected to happen, in a run that has begun at another

@@ -18,6 +18,7 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/origin"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
 )
 
@@ -126,6 +127,12 @@ func (l *learner) survey() (slow *probe, err error) {
 		if err != nil || slow.Flow == nil {
 			return slow, cmp.Or(err, slow.startError())
 		}
+	}
+	if errors.Is(slow.Flow.Err, player.ErrSleepsTooLong) {
+		return nil, invalid(fmt.Errorf("Service.Flow: %w. Give your programs a shorter period in the test", slow.Flow.Err))
+	}
+	if limit := l.sizeLimit(slow); limit != "" {
+		return nil, invalid(fmt.Errorf("Service.Flow fails without any fault: %w\n%s", slow.Flow.Err, limit))
 	}
 	return nil, invalid(fmt.Errorf("Service.Flow fails without any fault: %w%s\n"+
 		"If the flow is right, this is a bug that needs no fault. No table runs until it is gone", slow.Flow.Err, slow.Flow.Clues))

@@ -2,6 +2,7 @@ package table
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -152,11 +153,29 @@ func (l *learner) refusal(p *probe) error {
 		return nil
 	}
 	first := slices.MinFunc(sent, func(a, b observed.Step) int { return a.Copies[0].Number - b.Copies[0].Number })
+	if limit := l.sizeLimit(p); limit != "" {
+		return fmt.Errorf("%w: no request is accepted even without a fault. %s", simtest.ErrNothingHappens, limit)
+	}
 	if p.IsStuck() {
 		return fmt.Errorf("%w: %s never gets an answer, even without a fault:\n%s", simtest.ErrNothingHappens, p.Hang.Requests[0], strings.Join(p.Hang.Waits, "\n"))
 	}
 	return fmt.Errorf("%w: no request is accepted even without a fault. The last answer to %s: %s\n"+
 		"If that is the right answer, list its status in Service.Final", simtest.ErrNothingHappens, first.Name, first.Copies[0].Error)
+}
+
+// largeAnswer tells a download from a stream of events.
+const largeAnswer = 1 << 20
+
+// sizeLimit explains why the client has timed out in the middle of a large answer, or returns "".
+func (l *learner) sizeLimit(p *probe) string {
+	for _, s := range slices.Concat(p.Steps, p.Reads) {
+		if errors.Is(s.Reply.Cut, context.DeadlineExceeded) && len(s.Reply.Body) >= largeAnswer {
+			const format = "The answer to %s has reached the limit of its size, at %.1f MB. After 1,000 writes in a row, each takes 10 ms of " +
+				"virtual time, and the client's timeout is %v. Raise Service.Recovery, since that timeout is half of it, or request less data"
+			return fmt.Sprintf(format, s.Name, float64(len(s.Reply.Body))/1e6, traffic.Timeout(l.test.App.Recovery))
+		}
+	}
+	return ""
 }
 
 // referenceOf takes at least the plain probe.

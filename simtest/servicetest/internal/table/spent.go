@@ -29,8 +29,9 @@ func (s *spent) stopwatch() func(player.Phase) {
 	}
 }
 
-// describe returns "" for a fast test. resumes says that SetupOnce is in effect.
-func (s *spent) describe(resumes bool) string {
+// describe returns "" for a fast test. resumes says that SetupOnce is in effect. inStart is
+// that of crashtable.Subject.Spent.
+func (s *spent) describe(resumes bool, inStart string) string {
 	start, flow, wait := s[player.Starting].Load(), s[player.Working].Load(), s[player.Settling].Load()
 	compare := s[player.Comparing].Load()
 	total := start + flow + wait + compare
@@ -49,6 +50,9 @@ func (s *spent) describe(resumes bool) string {
 		advice = "Each run reads all stored data several times, so begin with fewer records"
 	default:
 		advice = "Each poll costs time, so lower Service.Recovery or poll less often"
+	}
+	if inStart != "" && 3*start > total {
+		advice = inStart + ". " + advice
 	}
 	const format = "time: %d%% in the start and Setup, %d%% in the requests and their faults, %d%% in waiting for the state to settle, %d%% in comparing it. %s"
 	return fmt.Sprintf(format, 100*start/total, 100*flow/total, 100*wait/total, 100*compare/total, advice)

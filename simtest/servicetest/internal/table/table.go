@@ -186,7 +186,7 @@ func (t *Table) subject(test Test, workload rows.Workload) crashtable.Subject {
 		return (&learner{Table: t, test: test, play: play}).prepare(scene)
 	}
 	s.SceneOf = t.sceneOf
-	s.Spent = func() string { return t.spent.describe(t.saved != nil) }
+	s.Spent = func(inStart string) string { return t.spent.describe(t.saved != nil, inStart) }
 	s.Reference = t.Report()
 	s.Unchecked = t.described.unchecked
 	s.Differing = t.differing

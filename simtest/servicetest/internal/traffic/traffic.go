@@ -21,7 +21,7 @@ const (
 	Observer = crashtable.Observer
 
 	// StartUp is when the first request is released.
-	StartUp = 5 * time.Second
+	StartUp = crashtable.StartUp
 	// Gap separates two requests, so that the calls which finish one are not taken for those of the
 	// next.
 	Gap = 3 * time.Second

@@ -330,6 +330,8 @@ const (
 	SimReadingTime = 100
 	// SimHugeAllocation is the size from which SimProcess.Allocating is called.
 	SimHugeAllocation = 256 << 20
+	// SimCostlyIterations is the number from which PBKDF2 costs more than the cache.
+	SimCostlyIterations = 1000
 	// SimWouldBlock is the panic of the goroutine that called Begin, if it needs a mutex whose
 	// holder is blocked. Waiting would stop the scheduler that the holder waits for.
 	SimWouldBlock = "a blocked goroutine holds this mutex"
@@ -375,6 +377,16 @@ type SimRaceHooks = struct {
 	Access func(buffer []byte, writes bool)
 }
 
+// SimCostlyHooks keep the results of pure functions that are slow on purpose.
+type SimCostlyHooks = struct {
+	// Load returns nil for a key that Store has not been given, or that has been dropped since.
+	Load  func(key []byte) any
+	Store func(key []byte, result any)
+	// Salt is called when a process reads so many bytes from crypto/rand, on its goroutine. If the
+	// bytes may be the input of such a function, it returns the seed from which they are drawn.
+	Salt func(p *SimProcess, size int) (seed uint64, ok bool)
+}
+
 // SimHooks is the interface of the patched runtime. All hooks concern the caller's synctest bubble.
 type SimHooks = struct {
 	// Begin makes the bubble a simulation: goroutines run one at a time, in a seeded order. They
@@ -391,6 +403,9 @@ type SimHooks = struct {
 	// Blocked lists the goroutines of a process, and one more if a timer is going to start one.
 	// Stacks are costly, so they are optional.
 	Blocked func(p *SimProcess, stacks bool) []SimGoroutine
+	// SleepsFor returns the nanoseconds until a timer wakes a goroutine. It returns 0 if the
+	// goroutine also waits for anything but timers and done.
+	SleepsFor func(goroutine int, done <-chan struct{}) int64
 	// Unreachable returns the IDs of a process's goroutines that wait for a channel, mutex, Cond or
 	// WaitGroup which no code that may still run can reach. It costs a garbage collection.
 	Unreachable func(p *SimProcess) []int
@@ -410,6 +425,9 @@ type SimHooks = struct {
 
 	// SuspendCount leaves the caller's operations out of SimProcess.Operations, until ResumeCount.
 	SuspendCount, ResumeCount func()
+
+	// CacheCostly turns the cache of password hashes and RSA keys on.
+	CacheCostly func(*SimCostlyHooks)
 
 	// Spend lets an operation of the caller take so many nanoseconds, on the realistic machine.
 	Spend func(span int64)

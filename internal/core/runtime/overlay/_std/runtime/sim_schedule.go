@@ -22,6 +22,7 @@ type simWorld struct {
 	start       int64
 	preemptible func(pc uintptr) bool
 	onTest      func(SimTestCall) bool
+	costly      *SimCostlyHooks
 
 	// turn and maps restart at each turn. Code that fills a cache runs in the first simulation
 	// only, and must not shift the numbers of later turns.
@@ -55,6 +56,7 @@ type simState struct {
 	spins          int    // calls of Gosched at that time
 	yields         int    // calls of Gosched since it last blocked
 	choosing       bool   // in SimProcess.Choosing
+	computing      bool   // in SimCached or SimCachedKey
 	shortTimers    uint64 // see simCountShort
 	priority       uint64 // 0 until it is needed
 	race           simRaceState
@@ -73,8 +75,8 @@ func (*Frames) SimHooks() *SimHooks {
 		StackTop: simStackTop, Bubble: simBubble, Clock: simClock, Turn: simTurn, Interrupt: simInterrupt,
 		Callers: simCallers, Races: simRaceHooks(), Switches: simSwitchHooks(),
 		OnCrash: simOnCrash, OnTestEnd: simOnTestEnd, AtExit: simAtExit,
-		SuspendCount: simSuspendCount, ResumeCount: simResumeCount,
-		Spend: simSpend, RealTime: func() int64 { return nanotime() },
+		SuspendCount: simSuspendCount, ResumeCount: simResumeCount, CacheCostly: simCacheCostly,
+		SleepsFor: simSleepsFor, Spend: simSpend, RealTime: func() int64 { return nanotime() },
 	}
 	return h
 }

@@ -1,0 +1,35 @@
+package sqlite
+
+import (
+	"database/sql"
+	"fmt"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+)
+
+func TestTheLikelyRunsTakeABoundedSampleOfAMigration(t *testing.T) {
+	runs := func(tables int) int {
+		notes := application{driver: sql.Drivers()[0], paths: []string{"/notes"}, serve: func(db *sql.DB, _ int) error {
+			_, err := db.Exec("insert or ignore into notes0 values ('hello')")
+			return err
+		}}
+		for i := range tables { // each in a transaction of its own
+			notes.schema += fmt.Sprintf("create table if not exists notes%d (text text primary key); commit; begin;", i)
+		}
+		notes.schema += "select 1"
+		report, err := servicetest.Explore(simtest.Options{Quick: true}, func(w *simtest.World) servicetest.Service {
+			service := notes.service(w)
+			service.SetupOnce = true
+			return service
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return report.Runs
+	}
+	if few, many := runs(1), runs(30); many > few+15 {
+		t.Errorf("the likely runs grow from %d to %d with the migration", few, many)
+	}
+}
