@@ -106,7 +106,7 @@ func moving(body, value, answer string) opener {
 			if err := db.Set(r.Context(), "imported", value, 0).Err(); err != nil {
 				return err
 			}
-			_, err := io.WriteString(out, answer)
+			_, err := out.Write([]byte(answer)) // a string would leave in small writes
 			return err
 		})
 		service.Flow = func(_ context.Context, client *http.Client) error {
