@@ -174,7 +174,7 @@ func TestFindingQuotesOnlyTheLogOfItsOwnRequest(t *testing.T) {
 			case path == "/invoice" && !holds(db, "exists", "invoice"):
 				log.Print("invoice not found")
 			case path == "/order" && do(db, "set", "invoice", 1).Err() != nil && line != "":
-				log.Print("[mysql] connection lost")
+				log.Print("redis: discarding a bad connection")
 				log.Print(line)
 			}
 			return "", nil

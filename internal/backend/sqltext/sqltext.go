@@ -20,7 +20,7 @@ type Statement struct {
 	// parameters must not be shown either.
 	Text     string
 	IsSecret bool
-	// HidesStrings says that it names a column such as a token, which any string parameter may be for.
+	// HidesStrings says that it names a column such as a token. Any string parameter may be one.
 	HidesStrings bool
 	access       operation.Access
 }

@@ -18,8 +18,8 @@ func (f *Finding) IgnoreLines() (lines []string) {
 	return lines
 }
 
-// AsBookkeeping ranks a symptom as that, and puts it into one finding with all others of its source.
-// names are tables or fields.
+// AsBookkeeping ranks a symptom as that, and puts it into one finding with all others of its
+// source. names are tables or fields.
 func (s *Symptom) AsBookkeeping(source string, names ...string) {
 	s.Bookkeeping = names
 	s.Severity = LeftBehind

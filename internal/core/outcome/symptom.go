@@ -31,8 +31,8 @@ type Symptom struct {
 	Words []string
 	// Collective is PlainRepeats or PlainOverlaps if that clause covers it, and otherwise "".
 	Collective string
-	// IsOfTwoUsers says that it needs another user. With NeedsOwnLine, only an approval that says so
-	// covers it.
+	// IsOfTwoUsers says that it needs another user. With NeedsOwnLine, only an approval that says
+	// so covers it.
 	IsOfTwoUsers, NeedsOwnLine bool
 	// HasKey says that its step sends an idempotency key, and BreaksKey that the symptom is work
 	// which that key should have prevented.

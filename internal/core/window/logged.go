@@ -2,8 +2,10 @@ package window
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
@@ -16,11 +18,8 @@ import (
 // timePrefix matches how the usual loggers begin a line.
 var timePrefix = regexp.MustCompile(`^(\w+=)?"?\d{4}[-/]\d\d[-/]\d\d[T ][\d:.+Z-]+"?\s+`)
 
-// ofDriver matches a line that the client of a store prints about its connection.
-var ofDriver = regexp.MustCompile(`^(\[mysql\]|redis:) `)
-
 // loggedAfter returns the first line that the process of an event prints because of it: one unlike
-// any of the usual output, and before the next request. It prefers the program's line to a driver's.
+// any of the usual output, and before the next request. A driver's line comes last.
 func (t *Trace) loggedAfter(event int, usual []journal.Output) string {
 	j := t.Outcome.Journal
 	isUsual := map[string]bool{}
@@ -35,7 +34,11 @@ func (t *Trace) loggedAfter(event int, usual []journal.Output) string {
 			lines = append(lines, timePrefix.ReplaceAllString(timeline.Printable(o.Text), ""))
 		}
 	}
-	return cmp.Or(append(slices.DeleteFunc(slices.Clone(lines), ofDriver.MatchString), lines...)...)
+	call := first(t.steps, func(s *step) bool { return s.task == j.Events[event].Task && !s.isReport() })
+	isOfDriver := func(line string) bool { // which begins with the name of its store
+		return call != nil && (strings.HasPrefix(line, fmt.Sprintf("[%s] ", call.Backend)) || strings.HasPrefix(line, fmt.Sprintf("%s: ", call.Backend)))
+	}
+	return cmp.Or(append(slices.DeleteFunc(slices.Clone(lines), isOfDriver), lines...)...)
 }
 
 // request matches the first line of one in HTTP/1.

@@ -21,9 +21,9 @@ var (
 	option   = regexp.MustCompile(secretOption + `([^&]*)`)
 	// In free text, a connection string ends at white space or at a closing quote.
 	embedded = regexp.MustCompile(`(?:[\w+.-]+:?//|(?i:mongo)[\w+]*:)\S*[^\s"']`)
-	// The connection strings of MySQL's driver and the keywords of PostgreSQL are no URLs.
-	ofMySQL = regexp.MustCompile(`([\w.-]+:)[^\s/]\S*(@(?:tcp[46]?|unix)\(|@/\w)`)
-	keyword = regexp.MustCompile(`(?i)((?:^|[\s"'])(?:ssl)?password=)(?:'[^']*'|[^\s"']+)`)
+	// Some connection strings are no URLs, such as user:password@tcp(host) and a list of keywords.
+	withNetwork = regexp.MustCompile(`([\w.-]+:)[^\s/]\S*(@(?:tcp[46]?|unix)\(|@/\w)`)
+	keyword     = regexp.MustCompile(`(?i)((?:^|[\s"'])(?:ssl)?password=)(?:'[^']*'|[^\s"']+)`)
 )
 
 // URI masks the password and the secret options of one connection string, even a malformed one.
@@ -57,7 +57,7 @@ func Text(text string, known ...string) string {
 	for i, field := range fields {
 		field = embedded.ReplaceAllStringFunc(field, URI)
 		if strings.Contains(field, "@") {
-			field = ofMySQL.ReplaceAllString(field, "${1}"+Mask+"${2}")
+			field = withNetwork.ReplaceAllString(field, "${1}"+Mask+"${2}")
 		}
 		if strings.Contains(field, "word=") {
 			field = keyword.ReplaceAllString(field, "${1}"+Mask)

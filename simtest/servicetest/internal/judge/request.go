@@ -20,7 +20,7 @@ type reply map[string]string
 // wholeBody is the path of a body that is no JSON.
 const wholeBody = "body"
 
-// maxBody bounds the part of a body that is compared. A refusal differs from a download long before.
+// maxBody bounds the part of a body that is compared. A refusal differs from a download earlier.
 const maxBody = 1 << 18
 
 // RepliesOf returns the answers of a run as records. If it has a race, only those of that count.

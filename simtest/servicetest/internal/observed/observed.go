@@ -106,8 +106,9 @@ type Race struct {
 	HasGoneOn bool
 	// Calls has those of the run, if the player was asked for them.
 	Calls []Call `json:",omitempty"`
-	// Start and Alone are set only in a reference. Start is the state before both requests. Alone is
-	// the state after all the work of the first one, unless the second has begun its own by then.
+	// Start and Alone are set only in a reference. Start is the state before both requests. Alone
+	// is the state after all the work of the first one, unless the second has begun its own by
+	// then.
 	Start, Alone outcome.Listing `json:",omitzero"`
 }
 

@@ -87,8 +87,8 @@ func (t Task) hasRead() bool {
 	return slices.ContainsFunc(t.Writes, func(w Write) bool { return w.Read != "" })
 }
 
-// keepNamesOfReads adds the names of release 654910a6, which blamed a read for an equal write of the
-// step before it.
+// keepNamesOfReads adds the names of release 654910a6, which blamed a read for an equal write of
+// the step before it.
 func keepNamesOfReads(items []*item, w Work, run Run, e outcome.Ending) {
 	run.TellsReads = false
 	for _, released := range [][]*item{w.trace(run, e), w.WithoutEmbedded().trace(run, e)} {

@@ -10,7 +10,7 @@ import (
 )
 
 // breaksKey reports whether a harm is work that was done again under one key. An application may
-// log each request before it looks at the key, so a log counts only if the step writes nothing else.
+// log each request before it looks at the key, so a log counts only if it is all the work.
 func (h harm) breaksKey() bool {
 	isRepeated := h.origin.Shape == outcome.Resent || (h.origin.Shape == outcome.Duplicates && h.step.Tries > h.step.Copies)
 	if !h.step.HasKey || !isRepeated || h.origin.Worker != "" {

@@ -27,6 +27,7 @@ func Derive(e Evidence) (all []Recipe) {
 	before, after := tablesOf(e.Before), tablesOf(e.After)
 	var madeUp, numbers []field
 	var siblings []Recipe
+	isStored := after.values()
 	seen := map[string]bool{"": true}
 	for _, f := range e.fields() {
 		if seen[f.value] {
@@ -37,10 +38,10 @@ func Derive(e Evidence) (all []Recipe) {
 		case sibling != nil:
 			siblings = append(siblings, Recipe{Name: "sibling-" + f.slug(), Sibling: sibling})
 		case exists, e.hasTold(f.value), before.mention(f.value):
-		case f.identifies(), !isNumber(f.value) && (after.have(f.value) || after.mention(f.value)):
+		case f.identifies(), !isNumber(f.value) && (isStored[strings.ToLower(f.value)] || after.mention(f.value)):
 			madeUp = append(madeUp, f)
 			seen[f.value] = true
-		case after.have(f.value):
+		case isStored[f.value]:
 			numbers = append(numbers, f)
 		}
 	}
@@ -65,8 +66,7 @@ func recipesOf(names, others []field, suffix string) (all []Recipe) {
 		return all
 	}
 	for _, f := range slices.Concat(others, names) {
-		rest := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return id == f.id })
-		all = append(all, Recipe{Name: "same-" + f.slug() + suffix, MadeUp: ids, Varied: rest, Kept: f.id})
+		all = append(all, Recipe{Name: "same-" + f.slug() + suffix, MadeUp: ids, Varied: ids, Kept: f.id})
 	}
 	return all
 }

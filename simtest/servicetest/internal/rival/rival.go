@@ -4,6 +4,7 @@ package rival
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,7 +19,7 @@ type Recipe struct {
 	// Name is a part of a scene's name, and so of kept plans.
 	Name string
 	// MadeUp has the fields whose values the flow has made up, and Varied those that the rival
-	// changes.
+	// changes, apart from Kept.
 	MadeUp, Varied []string
 	// Kept is the made-up field that both users want. The rival is then of use only if the
 	// application turns the second of the two away.
@@ -50,26 +51,38 @@ func (r Recipe) String() string {
 	case r.IsCopy():
 		return "its copy"
 	}
-	last := len(r.Varied) - 1
-	names := strings.TrimPrefix(strings.Join(r.Varied[:last], ", ")+" and ", " and ")
-	return "the same request with another value for " + names + r.Varied[last]
+	names := slices.DeleteFunc(slices.Clone(r.Varied), func(id string) bool { return id == r.Kept })
+	if len(names) > maxNamed {
+		names = append(names[:maxNamed], fmt.Sprint(len(names)-maxNamed, " more"))
+	}
+	last := len(names) - 1
+	return "the same request with another value for " + strings.TrimPrefix(strings.Join(names[:last], ", ")+" and ", " and ") + names[last]
 }
+
+// maxNamed keeps the line of a bulk request short.
+const maxNamed = 8
 
 // Apply takes the records that exist before the step, which only a Sibling needs.
 func (r Recipe) Apply(step Request, records []state.Record) Request {
 	fields := step.fields()
+	isListed, isVaried := map[string]bool{}, map[string]bool{}
+	for _, id := range r.Varied {
+		isListed[id] = id != r.Kept
+	}
+	for _, f := range fields {
+		isVaried[f.value] = isVaried[f.value] || isListed[f.id]
+	}
 	values := map[string]string{}
 	for _, f := range fields {
-		isVaried := func(other field) bool { return other.value == f.value && slices.Contains(r.Varied, other.id) }
 		switch {
-		case slices.ContainsFunc(fields, isVaried): // a confirmation changes with what it confirms
+		case isVaried[f.value]: // a confirmation changes with what it confirms
 			values[f.id] = vary(f.value)
 		case r.Sibling != nil && r.Sibling.Field == f.id:
 			other := tablesOf(records)[r.Sibling.Source].nearest(r.Sibling.Like, r.Sibling.Column, f.value)
 			values[f.id] = cmp.Or(spelledLike(other[r.Sibling.Column], f.value), f.value)
 		}
 	}
-	other := step.with(values)
+	other := step.with(fields, values)
 	other.Header = step.Header.Clone()
 	for name, keys := range other.Header {
 		if keyHeader.MatchString(name) && len(keys) > 0 && !r.IsCopy() {

@@ -50,8 +50,18 @@ func (t tables) some(matches func(text string) bool) bool {
 	return false
 }
 
-func (t tables) have(value string) bool {
-	return t.some(func(text string) bool { return strings.EqualFold(spelledLike(text, value), value) })
+// values has each stored value in lower case.
+func (t tables) values() map[string]bool {
+	all := map[string]bool{}
+	for _, rows := range t {
+		for _, r := range rows {
+			for _, text := range r {
+				all[strings.ToLower(text)] = true
+				all[asUUID(text)] = true
+			}
+		}
+	}
+	return all
 }
 
 func (t tables) mention(value string) bool {
@@ -84,10 +94,17 @@ func (t tables) siblingOf(f field) (best *Sibling, exists bool) {
 // spelledLike returns a stored text as a request with a value would have it. A store may keep a
 // UUID as its 16 bytes.
 func spelledLike(stored, value string) string {
-	if len(stored) != 32 || !uuid.MatchString(value) {
-		return stored
+	if len(stored) == 32 && uuid.MatchString(value) {
+		return asUUID(stored)
 	}
-	return bytesOfUUID.ReplaceAllString(stored, "$1-$2-$3-$4-$5")
+	return stored
+}
+
+func asUUID(text string) string {
+	if len(text) != 32 {
+		return text
+	}
+	return bytesOfUUID.ReplaceAllString(text, "$1-$2-$3-$4-$5")
 }
 
 var (

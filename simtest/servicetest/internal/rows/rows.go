@@ -43,7 +43,8 @@ type Entry struct {
 	Staging crashtable.Staging
 	// MaxHold is that of crashtable.Run.
 	MaxHold time.Duration
-	// IsUnlisted says that only other editions have the scene, so that it runs only in a given plan.
+	// IsUnlisted says that only other editions have the scene, so that it runs only in a given
+	// plan.
 	IsUnlisted bool
 	// targets select the calls that get faults.
 	targets []target

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
@@ -62,6 +63,9 @@ func (l *learner) addContest(c rows.Contest) rows.Entry {
 	return e
 }
 
+// maxRivals bounds the runs for a bulk request.
+const maxRivals = 32
+
 // rivalsOf swaps the roles only for a given rival. A derived one runs the same code as its step.
 func (l *learner) rivalsOf(step outline.Step, survey *observed.Observation) (all []rows.Contest) {
 	switch edit, isListed := l.test.App.Rivals[step.Route]; {
@@ -69,8 +73,14 @@ func (l *learner) rivalsOf(step outline.Step, survey *observed.Observation) (all
 		given := l.workload.Against(step, rival.Recipe{Name: "given", IsGiven: true})
 		all = append(all, given, given.Reversed())
 	case !isListed:
-		for _, recipe := range rival.Derive(evidenceOf(step.Step, survey)) {
-			all = append(all, l.workload.Against(step, recipe))
+		recipes := rival.Derive(evidenceOf(step.Step, survey))
+		for i, recipe := range recipes {
+			if i < maxRivals || recipe.Check == 0 {
+				all = append(all, l.workload.Against(step, recipe))
+			}
+		}
+		if left := len(recipes) - len(all); left > 0 && l.Edition.Has(edition.SharedValues) {
+			l.skipRaces("not raced, since the step has too many values", []string{fmt.Sprintf("%s and its last %d rivals", step.Name, left)})
 		}
 	}
 	return slices.DeleteFunc(all, func(c rows.Contest) bool { return !c.HasHolds() })

@@ -80,6 +80,7 @@ func (l *learner) freedomOf(c rows.Contest) (free freedom, err error) {
 // addFree halves the candidates until they are accepted, which takes at most two runs for each.
 func (l *learner) addFree(c rows.Contest, free freedom, candidates []string) (freedom, error) {
 	recipe := *c.Recipe
+	recipe.Kept = ""
 	recipe.Varied = slices.Concat(free.fields, candidates)
 	p, err := l.playRivalFirst(c, recipe)
 	if p != nil {
@@ -90,6 +91,7 @@ func (l *learner) addFree(c rows.Contest, free freedom, candidates []string) (fr
 	if err != nil || len(candidates) == 1 {
 		return free, err
 	}
+	candidates = candidates[:min(len(candidates), maxRivals)]
 	if !l.Edition.Has(edition.SharedValues) {
 		candidates = candidates[:min(len(candidates), maxNarrowed)]
 	}
@@ -101,8 +103,8 @@ func (l *learner) addFree(c rows.Contest, free freedom, candidates []string) (fr
 	return l.addFree(c, free, candidates[half:])
 }
 
-// maxNarrowed is how many fields edition 1 varies if it cannot vary all. Its rival shares the others,
-// and kept plans rely on that.
+// maxNarrowed is how many fields edition 1 varies if it cannot vary all. Its rival shares the
+// others, and kept plans rely on that.
 const maxNarrowed = 5
 
 // takesPlace reports whether a rival is served as its step is. If it does less, and is told
