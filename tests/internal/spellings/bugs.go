@@ -17,20 +17,23 @@ type bug struct {
 	// thing is the name of the field that two users may share. stock is its initial value, or "".
 	thing, stock string
 	serve        func(*call) error
-	// finding matches the name of the finding.
+	// finding matches the name of the finding, and class is its class.
 	finding *regexp.Regexp
+	class   string
 }
 
 var raceOfUsers = regexp.MustCompile(`races with another user`)
 
+const needsNoFault, toldSuccess = "wrong without a fault", "told success"
+
 var bugs = []bug{
-	{"one-use-code", "code", "1", redeem, raceOfUsers},
-	{"scarce-value", "seat", "", book, raceOfUsers},
-	{"lost-update", "item", "10", buy, raceOfUsers},
-	{"two-writes", "item", "", order, regexp.MustCompile(`stops halfway and loses .*receipts`)},
-	{"ignored-error", "item", "", orderAnyway, regexp.MustCompile(`loses .*receipts`)},
-	{"broken-key", "item", "", pay, regexp.MustCompile(`repeat.*charges`)},
-	{"loser-pays", "seat", "", chargeAndBook, raceOfUsers},
+	{"one-use-code", "code", "1", redeem, raceOfUsers, needsNoFault},
+	{"scarce-value", "seat", "", book, raceOfUsers, needsNoFault},
+	{"lost-update", "item", "10", buy, raceOfUsers, needsNoFault},
+	{"two-writes", "item", "", order, regexp.MustCompile(`stops halfway and loses .*receipts`), toldSuccess},
+	{"ignored-error", "item", "", orderAnyway, regexp.MustCompile(`loses .*receipts`), toldSuccess},
+	{"broken-key", "item", "", pay, regexp.MustCompile(`repeat.*charges`), toldSuccess},
+	{"loser-pays", "seat", "", chargeAndBook, raceOfUsers, needsNoFault},
 }
 
 var errRefused = errors.New("it is not available")

@@ -57,8 +57,8 @@ func (d Draw) form(isFixed bool) application {
 func (d Draw) wantBug(t *testing.T, store Store, options simtest.Options) {
 	faulty := d.form(false)
 	findings := faulty.findings(t, store, options)
-	if len(findings) == 0 || findings[0].IsMinor || !faulty.bug.finding.MatchString(findings[0].Name) {
-		t.Errorf("the first finding is minor, or does not match %q:\n%s", faulty.bug.finding, describe(findings))
+	if len(findings) == 0 || findings[0].Severity != faulty.bug.class || !faulty.bug.finding.MatchString(findings[0].Name) {
+		t.Errorf("the first finding is not %q, of the class %s:\n%s", faulty.bug.finding, faulty.bug.class, describe(findings))
 	}
 }
 
