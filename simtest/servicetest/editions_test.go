@@ -138,7 +138,7 @@ func TestEachValueOfAStepCanBeScarce(t *testing.T) {
 	const name = "POST /book races with another user on the answer"
 	wantFindings(t, second(onlyRaces), twin(false, request), name)
 	// Edition 1 shares a sixth field with the rival that varies the others.
-	wantFindings(t, onlyRaces, twin(false, strings.Replace(request, "&seat", "&login=lee&seat", 1)), name)
+	wantFindings(t, onlyRaces, twin(false, strings.Replace(request, "&seat", "&login=zoe&seat", 1)), name)
 	_, table := contestsOf(t, 1, twin(true, request))
 	mustContain(t, table.String(), "costs the second user nothing more: POST /book with the same meal")
 	report, err := servicetest.Explore(second(onlyRaces), twin(true, request))

@@ -126,7 +126,7 @@ func TestTheRivalOfALargeStepGetsAShortLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	text := strings.Join(report.CrashTable.Reference, "\n")
-	mustContain(t, text, "with another value for id and name and ", " more")
+	mustContain(t, text, "with another value for id, name, id.2, ", " more")
 	if len(text) > 2000 {
 		t.Errorf("the reference has %d characters", len(text))
 	}
