@@ -130,13 +130,20 @@ func (o overlap) areBothToldFirst() bool {
 }
 
 // hasStoodBack reports whether a new answer has told a request of a conflict, as "already running"
-// does. It has then skipped a write, and has left at most a record in a log.
+// does. It has then skipped a write, and has left at most a record in a log, or one that no order
+// has.
 func (o overlap) hasStoodBack(r request) bool {
 	left, isKnown := o.without(r.Name)
-	isNoRecord := func(d outcome.Difference) bool {
-		return isWork(d) && surplusIn(left, d.Source) <= 0 && !state.IsLog(d.Source)
-	}
-	return r.hasNewAnswer() && isKnown && !slices.ContainsFunc(left, isNoRecord) && o.skipsWrite()
+	return r.hasNewAnswer() && isKnown && !o.hasWorkIn(left) && o.skipsWrite()
+}
+
+// hasWorkIn takes what one request has left.
+func (o overlap) hasWorkIn(left outcome.Outcome) bool {
+	isUsual := func(r outcome.Record) bool { return agreeOn(o.fromOrders, r, "") }
+	return slices.ContainsFunc(left, func(d outcome.Difference) bool {
+		isNote := surplusIn(left, d.Source) > 0 && !slices.ContainsFunc(d.Records, isUsual)
+		return isWork(d) && !isNote && !state.IsLog(d.Source)
+	})
 }
 
 // skipsWrite reports whether the two requests lack a write that they make in each order.

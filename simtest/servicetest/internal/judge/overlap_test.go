@@ -133,6 +133,8 @@ func TestOverlapIsJudgedByItsOrders(t *testing.T) {
 	card := func(user, place string) string { return `cards {"id": "` + user + `", "place": ` + place + `}` }
 	cards := written{nil, rows(card("$1", "1")), rows(card("$1", "1"), card("$2", "2")), ok, ok}
 	tag := written{nil, rows(`tags {"uses": 1}`), rows(`tags {"uses": 2}`), ok, ok}
+	posted := rows(of("posts", "$1"), of("tags", "$1"))
+	tagged := written{nil, posted, append(slices.Clip(posted), of("posts", "$2"), of("tags", "$2")), `201 {"tags": 1}`, `201 {"tags": 1}`}
 	counting := shop(`200 {"left": 9}`, `200 {"left": 8}`)
 	for _, c := range []struct {
 		name    string
@@ -158,6 +160,8 @@ func TestOverlapIsJudgedByItsOrders(t *testing.T) {
 		{"after a retry", shop(ok, ok), result{ada: ok, bob: ok, rows: sold("9"), writes: 2, hasRetried: true}, twoUsers, outcome.LostUpdate, 2},
 		{"that is skipped silently", shop(ok, ok), result{ada: ok, bob: ok, rows: sold("9"), writes: 1}, twoUsers, outcome.LostUpdate, 2},
 		{"a conflict that a page tells", shop(thanks, thanks), result{ada: sorry, bob: thanks, rows: soldToBob, writes: 1}, twoUsers, outcome.PlainOverlap, 2},
+		{"and that it notes", shop(thanks, thanks), result{ada: sorry, bob: thanks, rows: append(slices.Clip(soldToBob), of("conflicts", "ada")), writes: 1}, twoUsers, outcome.PlainOverlap, 2},
+		{"half of the work, with a new answer", tagged, result{ada: `201 {"tags": 0}`, bob: tagged.first, rows: rows(of("posts", "ada"), of("posts", "bob"), of("tags", "bob")), writes: 1}, twoUsers, outcome.LostUpdate, 2},
 		{"a wrong total in the answer", counting, result{ada: `200 {"left": 7}`, bob: counting.first, rows: sold("7"), writes: 2}, neighbours, outcome.LostUpdate, 1},
 		{"a refusal in other words", code(thanks, sorry), result{ada: "200 <p>too late</p>", bob: thanks, rows: bobWins}, twoUsers, outcome.PlainOverlap, 2},
 		{"a copy with the first answer", flag, result{ada: thanks, bob: thanks, rows: flag.both}, scene.Overlap{IsContest: true, Rival: scene.Itself}, outcome.PlainOverlap, 2},
