@@ -41,6 +41,8 @@ type database struct {
 	tables  []string
 	// gaps says what records lacks.
 	gaps []string
+	// keys and links are read only in a run that varies numbers.
+	keys, links holders
 }
 
 // read returns nil for a file that is no database of this run.
@@ -56,7 +58,7 @@ func (s *store) read(file simdisk.Listed) *database {
 	if known := s.databases[file.Path]; known != nil && known.digest == digest {
 		return known
 	}
-	db, err := readCopy(contents)
+	db, err := s.readCopy(contents)
 	if err != nil { // its text may have a path, which differs in each run
 		db = unreadable
 	}
@@ -91,7 +93,7 @@ func contentsOf(path string) (contents [][]byte, digest [sha256.Size]byte, _ err
 	return contents, [sha256.Size]byte(hash.Sum(nil)), nil
 }
 
-func readCopy(contents [][]byte) (*database, error) {
+func (s *store) readCopy(contents [][]byte) (*database, error) {
 	registered := sql.Drivers()
 	driver := slices.IndexFunc(driverNames, func(name string) bool { return slices.Contains(registered, name) })
 	if driver < 0 {
@@ -116,7 +118,11 @@ func readCopy(contents [][]byte) (*database, error) {
 		return nil, err
 	}
 	defer conn.Close()
-	return readDatabase(conn)
+	db, err := readDatabase(conn)
+	if err == nil && s.beforeGap != nil {
+		db.readKeys(conn)
+	}
+	return db, err
 }
 
 // definition is a row of sqlite_master.

@@ -32,6 +32,9 @@ const (
 	// NarrowLines keeps a line about a double click from covering two users, and the line for plain
 	// repeats from covering a step with an idempotency key.
 	NarrowLines
+	// RowIDs compares the keys that a database on a disk generates by what they refer to. That
+	// changes the words of a harm, on which the lines of edition 1 rely.
+	RowIDs
 )
 
 var since = [...]Edition{
@@ -39,6 +42,7 @@ var since = [...]Edition{
 	CopiesAsRivals: 2,
 	SharedValues:   2,
 	NarrowLines:    2,
+	RowIDs:         2,
 }
 
 // Has reports whether a check counts in the edition.

@@ -20,6 +20,8 @@ type Options struct {
 	// Slower is added to the time that an outside host takes.
 	Slower time.Duration
 	Gap    Gap
+	// VariesRowIDs extends GapAtRequests to the disks.
+	VariesRowIDs bool
 	// Saves is filled by the run whose stores are saved. Resumes is set in those that begin with
 	// them.
 	Saves, Resumes *SavedStart

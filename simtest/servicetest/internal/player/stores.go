@@ -38,8 +38,11 @@ type stores struct {
 	caches *regexp.Regexp
 }
 
-func newStores(run *crashtable.Run, caches []string) stores {
+func newStores(run *crashtable.Run, caches []string, options Options) stores {
 	s := stores{run: run, disks: diskstate.Store(run.Storage)}
+	if !options.VariesRowIDs || options.Gap != GapAtRequests { // a migration may number its rows itself
+		s.disks.VaryNumbers = nil
+	}
 	var patterns []string
 	for _, name := range caches {
 		patterns = append(patterns, outcome.Glob(name))

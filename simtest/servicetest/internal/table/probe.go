@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
@@ -38,6 +39,7 @@ func (p *probe) options(t *Table, run *crashtable.Run) player.Options {
 			}
 		},
 	}
+	options.VariesRowIDs = t.Edition.Has(edition.RowIDs)
 	options.Records.Before = p.axis == outcome.Plain
 	options.Records.RaceStates = p.axis == outcome.Plain && p.scene.References.Overlap != nil
 	if p.goesOn { // as early as any other run, before a cache that this order leaves stale expires
