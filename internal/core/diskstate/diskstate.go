@@ -20,7 +20,7 @@ type store struct {
 	storage *simdisk.Storage
 	// databases has the latest reading of each, by its path.
 	databases map[string]*database
-	// beforeGap has the row IDs of each database when its numbers began to vary. It is nil until then.
+	// beforeGap has the row IDs of each database before its numbers vary. It is nil until then.
 	beforeGap map[string]map[string][]int64
 }
 
