@@ -114,6 +114,11 @@ func (c testCommand) problems(repository fs.FS) (problems []string) {
 		text, _ := fs.ReadFile(repository, twinsPackage+"/twins.go")
 		source += string(text)
 	}
+	if strings.Contains(source, `/tests/internal/spellings"`) {
+		// That package declares the flags.
+		text, _ := fs.ReadFile(repository, "tests/internal/spellings/run.go")
+		source += string(text)
+	}
 	flags := append(captures(ownFlag, source), commonFlags...)
 	if strings.Contains(source, `/internal/testutil/golden"`) {
 		flags = append(flags, "update")
