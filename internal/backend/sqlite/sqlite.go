@@ -55,6 +55,9 @@ type Backend struct {
 	locking []*session
 	// generation counts the statements that may have changed a schema.
 	generation int
+	// round counts the calls of VaryNumbers.
+	round  int
+	hasGap map[tableID]bool
 }
 
 func open(conn driver.Conn) watchedSession {

@@ -89,8 +89,12 @@ func (c *call) Start(watched any) {
 		return
 	}
 	c.session = s
+	owesGaps := s.owesGaps()
 	s.running++
 	s.noteLocks()
+	if owesGaps {
+		s.leaveGaps()
+	}
 	if c.FailsToRead() {
 		s.dropCache()
 	}

@@ -29,6 +29,8 @@ type session struct {
 	// transaction is nil while each statement commits by itself.
 	transaction  *transaction
 	totalChanges int64
+	// round is the last of the backend that it has acted on.
+	round int
 
 	// programs and tables are valid for one generation of the backend. tables has the name for each
 	// root page, also for that of an index.

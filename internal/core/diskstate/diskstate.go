@@ -20,31 +20,13 @@ type store struct {
 	storage *simdisk.Storage
 	// databases has the latest reading of each, by its path.
 	databases map[string]*database
-	// beforeGap has the row IDs of each database before its numbers vary. It is nil until then.
-	beforeGap map[string]map[string][]int64
 }
 
 // Store returns the store of one run's disks. It reads them outside the simulation, where it uses
 // none of the run's random numbers, goroutines and time.
 func Store(storage *simdisk.Storage) state.Store {
 	s := &store{storage: storage, databases: map[string]*database{}}
-	return state.Store{Name: "the disks", List: s.list, Unlisted: s.unlisted, Held: s.held, VaryNumbers: s.varyNumbers}
-}
-
-// varyNumbers changes only what list returns, and has only one round.
-func (s *store) varyNumbers(int) {
-	if s.beforeGap != nil {
-		return
-	}
-	s.beforeGap = map[string]map[string][]int64{}
-	clear(s.databases)
-	hooks.Runtime.Outside(func() {
-		for _, file := range s.storage.List() {
-			if db := s.read(file); db != nil {
-				s.beforeGap[file.Path] = db.rowIDs()
-			}
-		}
-	})
+	return state.Store{Name: "the disks", List: s.list, Unlisted: s.unlisted, Held: s.held}
 }
 
 func (s *store) held() (held []state.Hold) {
@@ -63,11 +45,7 @@ func (s *store) held() (held []state.Hold) {
 func (s *store) list() (records []state.Record, _ error) {
 	hooks.Runtime.Outside(func() {
 		for _, file := range s.storage.List() {
-			switch db := s.read(file); {
-			case db == nil:
-			case s.beforeGap != nil:
-				records = append(records, db.withGaps(s.beforeGap[file.Path])...)
-			default:
+			if db := s.read(file); db != nil {
 				records = append(records, db.records...)
 			}
 		}

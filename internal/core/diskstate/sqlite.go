@@ -41,8 +41,6 @@ type database struct {
 	tables  []string
 	// gaps says what records lacks.
 	gaps []string
-	// keys and links are read only in a run that varies numbers.
-	keys, links holders
 }
 
 // read returns nil for a file that is no database of this run.
@@ -58,7 +56,7 @@ func (s *store) read(file simdisk.Listed) *database {
 	if known := s.databases[file.Path]; known != nil && known.digest == digest {
 		return known
 	}
-	db, err := s.readCopy(contents)
+	db, err := readCopy(contents)
 	if err != nil { // its text may have a path, which differs in each run
 		db = unreadable
 	}
@@ -93,7 +91,7 @@ func contentsOf(path string) (contents [][]byte, digest [sha256.Size]byte, _ err
 	return contents, [sha256.Size]byte(hash.Sum(nil)), nil
 }
 
-func (s *store) readCopy(contents [][]byte) (*database, error) {
+func readCopy(contents [][]byte) (*database, error) {
 	registered := sql.Drivers()
 	driver := slices.IndexFunc(driverNames, func(name string) bool { return slices.Contains(registered, name) })
 	if driver < 0 {
@@ -118,12 +116,12 @@ func (s *store) readCopy(contents [][]byte) (*database, error) {
 		return nil, err
 	}
 	defer conn.Close()
-	db, err := readDatabase(conn)
-	if err == nil && s.beforeGap != nil {
-		db.readKeys(conn)
-	}
-	return db, err
+	return readDatabase(conn)
 }
+
+// AddedKeyword is what a run that varies row IDs inserts into the definition of a table. It is not
+// listed.
+const AddedKeyword = " /* fencepost */ autoincrement "
 
 // definition is a row of sqlite_master.
 type definition struct{ kind, name, sql string }
@@ -167,7 +165,7 @@ func readDatabase(conn *sql.DB) (*database, error) {
 	for _, d := range definitions {
 		record := state.Record{Kind: state.Definition, Source: state.Schema, Extra: true}
 		record.Set(d.kind, d.name)
-		record.Set("definition", d.sql)
+		record.Set("definition", strings.Replace(d.sql, AddedKeyword, "", 1))
 		db.records = append(db.records, record)
 		if d.kind != "table" {
 			continue

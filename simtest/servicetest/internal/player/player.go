@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/backend/sqlite"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
@@ -54,7 +53,6 @@ func Play(w *simtest.World, run *crashtable.Run, app Application, s scene.Scene,
 	p.race.player = p
 	p.stages.init(p, s.Versions)
 	run.SlowRestarts()
-	run.Embed(new(sqlite.Backend))
 	for _, r := range app.Requests {
 		p.addStep(app.withMeaning(r))
 	}

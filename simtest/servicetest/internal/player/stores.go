@@ -10,6 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/fencepost-sim/fencepost/internal/backend/sqlite"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/diskstate"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
@@ -40,8 +41,10 @@ type stores struct {
 
 func newStores(run *crashtable.Run, caches []string, options Options) stores {
 	s := stores{run: run, disks: diskstate.Store(run.Storage)}
-	if !options.VariesRowIDs || options.Gap != GapAtRequests { // a migration may number its rows itself
-		s.disks.VaryNumbers = nil
+	embedded := new(sqlite.Backend)
+	run.Embed(embedded)
+	if options.VariesRowIDs && options.Gap == GapAtRequests { // there is no table at the start
+		s.disks.VaryNumbers = embedded.VaryNumbers
 	}
 	var patterns []string
 	for _, name := range caches {
