@@ -203,6 +203,7 @@ func changeOf(r Record, changes ...change) Difference {
 	}
 	r.Clause = clauseOf(telling...).Line
 	r.IsOfTimes = !slices.ContainsFunc(changes, func(c change) bool { return !c.movesTime })
+	r.IsTally = isTally(changes)
 	for _, c := range changes {
 		r.Fields = withOnce(r.Fields, c.path)
 		r.Changes = withOnce(r.Changes, c.kind)
@@ -211,6 +212,11 @@ func changeOf(r Record, changes ...change) Difference {
 	d := clauseOf(changes...)
 	d.Records = []Record{r}
 	return d
+}
+
+func isTally(changes []change) bool {
+	others := slices.DeleteFunc(slices.Clone(changes), func(c change) bool { return c.movesTime || c.setsTime })
+	return len(others) > 0 && !slices.ContainsFunc(others, func(c change) bool { return !c.risesByOne })
 }
 
 // clauseOf joins the changes of one record.

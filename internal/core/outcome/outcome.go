@@ -71,6 +71,8 @@ type Record struct {
 	HasLink bool   `json:",omitempty"`
 	// IsOfTimes says that each of those fields has a time on both sides.
 	IsOfTimes bool `json:",omitempty"`
+	// IsTally says that those fields, apart from times, are numbers that are higher by one.
+	IsTally bool `json:",omitempty"`
 	// Words are those of a record that is missing or extra, such as `status "failed"`.
 	Words []string
 }
@@ -80,6 +82,13 @@ func (r Record) IsMissing() bool { return r.Was != 0 && r.Is == 0 }
 
 // IsExtra reports whether the run has the record more often than the reference.
 func (r Record) IsExtra() bool { return r.Was == 0 && r.Is != 0 }
+
+// IsNote reports whether a difference looks like the note of a request, and not like its work: a
+// record of a log, or a count of one more try. That is a guess, and only for ranking.
+func (d Difference) IsNote() bool {
+	isOther := func(r Record) bool { return !r.IsTally }
+	return state.IsLog(d.Source) || (len(d.Records) > 0 && !slices.ContainsFunc(d.Records, isOther))
+}
 
 // Outcome is all differences of a run, in order. It is empty for the reference itself.
 type Outcome []Difference

@@ -27,6 +27,8 @@ type change struct {
 	setsTime bool
 	// movesTime says that both runs have a time there.
 	movesTime bool
+	// risesByOne says that the run's number is the next after that of the reference.
+	risesByOne bool
 	// isLink says that the field refers to another record.
 	isLink bool
 }
@@ -129,6 +131,7 @@ func (f *Form) changed(c column, want, got string, hasNull bool) change {
 		result.kind = IsSet
 	case wantErr == nil && gotErr == nil && have > wanted:
 		result.kind = Higher
+		result.risesByOne = have == wanted+1
 	case wantErr == nil && gotErr == nil && have < wanted:
 		result.kind = Lower
 	default:

@@ -54,6 +54,10 @@ func (r redisClient) Read(table, key string) (string, error) {
 	return value, err
 }
 
+func (r redisClient) Raise(key string) error {
+	return r.db.Incr(context.Background(), spellings.Meters+":"+key).Err()
+}
+
 const commitScript = `
 for i, key in ipairs(KEYS) do
 	if ARGV[3*i-2] == 'check' and (redis.call('get', key) or '') ~= ARGV[3*i-1] then return 0 end
@@ -98,6 +102,12 @@ func (m mongoClient) Read(table, key string) (string, error) {
 		return "", nil
 	}
 	return document.V, err
+}
+
+func (m mongoClient) Raise(key string) error {
+	raise := bson.M{"$inc": bson.M{"v": 1}}
+	_, err := m.db.Collection(spellings.Meters).UpdateByID(context.Background(), key, raise, options.UpdateOne().SetUpsert(true))
+	return err
 }
 
 var errCheck = errors.New("a check has failed")

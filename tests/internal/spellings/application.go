@@ -197,6 +197,8 @@ func (a application) serve(client Client, r *http.Request) error {
 		_, err = client.Commit(Write{Table: Sessions, Key: session, Value: time.Now().Format(time.RFC3339Nano)})
 	case auditRow:
 		_, err = client.Commit(Write{Table: Audit, Value: jsonOf(map[string]string{"user": values["user"], "path": r.URL.Path})})
+	case tryCounter:
+		err = client.Raise(r.URL.Path)
 	case clientAddress:
 		values["peer"] = r.RemoteAddr
 	}

@@ -44,6 +44,7 @@ const (
 	auditRow      = "audit-row"
 	clientAddress = "client-address"
 	varyingAnswer = "varying-answer"
+	tryCounter    = "try-counter"
 )
 
 // dimensions has the values of each field of a Draw.
@@ -60,7 +61,7 @@ func dimensions(stores []string) [][]string {
 		{noFields, anEnum, manyFields},
 		{textKeys, numberKeys, uuidKeys},
 		{anonymous, withCookie},
-		{noExtra, sessionRow, auditRow, clientAddress, varyingAnswer},
+		{noExtra, sessionRow, auditRow, clientAddress, varyingAnswer, tryCounter},
 	}
 }
 

@@ -13,13 +13,14 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// The tables. The keys of the first three have the type of the draw, and those of Sessions are
-// texts. Charges and Audit are logs, whose keys the store generates.
+// The tables. The keys of the first three have the type of the draw, and those of Sessions and
+// Meters are texts. Charges and Audit are logs, whose keys the store generates.
 const (
 	Things   = "things"
 	Users    = "users"
 	Receipts = "receipts"
 	Sessions = "sessions"
+	Meters   = "meters"
 	Charges  = "charges"
 	Audit    = "audit"
 )
@@ -38,6 +39,8 @@ type Client interface {
 	Read(table, key string) (string, error)
 	// Commit makes all writes, or reports false and makes none if a check fails.
 	Commit(...Write) (bool, error)
+	// Raise adds one to a number in Meters, which begins at 0.
+	Raise(key string) error
 }
 
 // Connect is called at each start of a process, with the type of its keys.
@@ -48,8 +51,8 @@ type Store func(*simtest.World) Connect
 
 // Dialect has the words in which the SQL of servers differs.
 type Dialect struct {
-	// uuid and serial are types. upsert and skip follow an insert.
-	uuid, serial, upsert, skip string
+	// uuid and serial are types. upsert, skip and raise follow an insert.
+	uuid, serial, upsert, skip, raise string
 	// hasBinaryUUIDs says that it has no type for them.
 	hasBinaryUUIDs bool
 	// placeholder has a verb for the number of a parameter, if it needs one.
@@ -58,9 +61,9 @@ type Dialect struct {
 
 // The dialects.
 var (
-	PostgreSQL = Dialect{"uuid", "serial", "on conflict (k) do update set v = excluded.v", "on conflict do nothing", false, "$%d"}
-	SQLite     = Dialect{"blob", "integer", "on conflict (k) do update set v = excluded.v", "on conflict do nothing", true, "?%d"}
-	MySQL      = Dialect{"binary(16)", "int auto_increment", "on duplicate key update v = values(v)", "on duplicate key update k = k", true, "?"}
+	PostgreSQL = Dialect{"uuid", "serial", "on conflict (k) do update set v = excluded.v", "on conflict do nothing", "on conflict (k) do update set v = meters.v + 1", false, "$%d"}
+	SQLite     = Dialect{"blob", "integer", "on conflict (k) do update set v = excluded.v", "on conflict do nothing", "on conflict (k) do update set v = v + 1", true, "?%d"}
+	MySQL      = Dialect{"binary(16)", "int auto_increment", "on duplicate key update v = values(v)", "on duplicate key update k = k", "on duplicate key update v = v + 1", true, "?"}
 )
 
 // Schema has a table for each type of key.
@@ -78,6 +81,7 @@ func (d Dialect) Schema() string {
 	create(Sessions, text)
 	create(Charges, d.serial)
 	create(Audit, d.serial)
+	statements = append(statements, fmt.Sprintf("create table if not exists %s (k %s primary key, v int)", Meters, text))
 	return strings.Join(statements, ";\n")
 }
 
@@ -119,6 +123,12 @@ func (s SQL) Read(table, key string) (value string, err error) {
 		return "", nil
 	}
 	return value, err
+}
+
+// Raise implements Client.
+func (s SQL) Raise(key string) error {
+	_, err := s.DB.Exec(s.bind("insert into "+Meters+" (k, v) values (?, 1) "+s.raise), key)
+	return err
 }
 
 // Commit implements Client.

@@ -130,8 +130,7 @@ func (o overlap) areBothToldFirst() bool {
 }
 
 // hasStoodBack reports whether a new answer has told a request of a conflict, as "already running"
-// does. It has then skipped a write, and has left at most a record in a log, or one that no order
-// has.
+// does. It has then skipped a write, and has left at most a note, or a record that no order has.
 func (o overlap) hasStoodBack(r request) bool {
 	left, isKnown := o.without(r.Name)
 	return r.hasNewAnswer() && isKnown && !o.hasWorkIn(left) && o.skipsWrite()
@@ -141,8 +140,8 @@ func (o overlap) hasStoodBack(r request) bool {
 func (o overlap) hasWorkIn(left outcome.Outcome) bool {
 	isUsual := func(r outcome.Record) bool { return agreeOn(o.fromOrders, r, "") }
 	return slices.ContainsFunc(left, func(d outcome.Difference) bool {
-		isNote := surplusIn(left, d.Source) > 0 && !slices.ContainsFunc(d.Records, isUsual)
-		return isWork(d) && !isNote && !state.IsLog(d.Source)
+		isOfFailure := surplusIn(left, d.Source) > 0 && !slices.ContainsFunc(d.Records, isUsual)
+		return isWork(d) && !isOfFailure && !d.IsNote()
 	})
 }
 
@@ -291,7 +290,7 @@ func (o overlap) spentByAborts() outcome.Outcome {
 	left, _ := o.leftByAborts()
 	return filter(left, func(d outcome.Difference) bool {
 		isSpent := d.IsCall || d.Kind == outcome.HasLost || d.Kind == outcome.Higher || d.Kind == outcome.Lower
-		return isSpent && !state.IsLog(d.Source)
+		return isSpent && !d.IsNote()
 	})
 }
 

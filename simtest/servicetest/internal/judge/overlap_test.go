@@ -117,6 +117,14 @@ func shop(first, second string) written {
 	return written{rows(stock("10")), alone, rows(stock("8"), of("sales", "$1"), of("sales", "$2"), of("log", "$1"), of("log", "$2")), first, second}
 }
 
+// with adds a row that no order changes.
+func (w written) with(row string) written {
+	for _, rows := range []*[]string{&w.start, &w.alone, &w.both} {
+		*rows = append(slices.Clip(*rows), row)
+	}
+	return w
+}
+
 // logged adds the log of both requests.
 func logged(all ...string) []string { return append(all, of("log", "ada"), of("log", "bob")) }
 
@@ -136,6 +144,8 @@ func TestOverlapIsJudgedByItsOrders(t *testing.T) {
 	posted := rows(of("posts", "$1"), of("tags", "$1"))
 	tagged := written{nil, posted, append(slices.Clip(posted), of("posts", "$2"), of("tags", "$2")), `201 {"tags": 1}`, `201 {"tags": 1}`}
 	counting := shop(`200 {"left": 9}`, `200 {"left": 8}`)
+	misses := func(count string) string { return `shops {"id": 1, "n": ` + count + `}` }
+	counted := shop(ok, ok).with(misses("0"))
 	for _, c := range []struct {
 		name    string
 		app     written
@@ -169,6 +179,9 @@ func TestOverlapIsJudgedByItsOrders(t *testing.T) {
 		{"of a neighbour", shop(ok, ok), result{ada: "409 ", bob: ok, rows: soldToBob}, neighbours, allowed, 0},
 		{"of both", shop(ok, ok), result{ada: "409 ", bob: "409 ", rows: rows(stock("10"))}, twoUsers, allowed, 0},
 		{"that is logged", shop(ok, ok), result{ada: "409 ", bob: ok, rows: logged(stock("9"), of("sales", "bob"))}, twoUsers, outcome.PlainOverlap, 2},
+		{"that is counted", counted, result{ada: "409 ", bob: ok, rows: append(slices.Clip(soldToBob), misses("1"))}, twoUsers, outcome.PlainOverlap, 2},
+		{"that is charged", counted, result{ada: "409 ", bob: ok, rows: append(slices.Clip(soldToBob), misses("900"))}, twoUsers, outcome.EffectOfLoser, 2},
+		{"a conflict that a page tells, and that is counted", counted, result{ada: sorry, bob: ok, rows: append(slices.Clip(soldToBob), misses("1")), writes: 1}, twoUsers, outcome.PlainOverlap, 2},
 		{"that has lowered the stock", shop(ok, ok), result{ada: "409 ", bob: ok, rows: logged(stock("8"), of("sales", "bob"))}, twoUsers, outcome.EffectOfLoser, 2},
 		{"a retry that stays refused", shop(ok, ok), result{ada: "409 ", bob: ok, rows: soldToBob, hasRetried: true}, neighbours, outcome.EffectOfLoser, 1},
 		{"a retry that is logged", shop(ok, ok), result{ada: ok, bob: ok, rows: append(sold("8"), of("log", "ada")), hasRetried: true}, twoUsers, outcome.PlainOverlap, 2},
