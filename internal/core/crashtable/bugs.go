@@ -69,7 +69,8 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 		f.Headline = clip.To(success, maxHeadline-1)
 		f.others = slices.DeleteFunc(slices.Clone(group.Origins), func(o outcome.Origin) bool { return o.Step == lead.Origin.Step })
 	}
-	f.Fix, f.FixURL = plainest.UsualFix()
+	f.Fix = lead.Fix.Text
+	f.FixURL = lead.Fix.URL
 	if worst.Extent() > plainest.Extent() {
 		f.Worst = worst.Harms()
 	}
@@ -199,7 +200,9 @@ func writeOf(symptoms []outcome.Symptom) (w window.Window) {
 
 // checkFix takes back the advice that the window contradicts.
 func (f *Finding) checkFix() {
-	if (f.FixURL == outcome.CheckThenAct && !f.Crash.ChecksThenActs) || (f.FixURL == outcome.TwoWrites && f.Crash.LosesOnlyPacket) {
+	hasNoCheck := f.lead.Fix == outcome.OneStatement && !f.Crash.ChecksThenActs
+	hasAllWrites := f.lead.Fix == outcome.OneTransaction && f.Crash.LosesOnlyPacket
+	if hasNoCheck || hasAllWrites {
 		f.Fix = ""
 		f.FixURL = ""
 	}

@@ -23,6 +23,7 @@ func (f *Finding) IgnoreLines() (lines []string) {
 func (s *Symptom) AsBookkeeping(source string, names ...string) {
 	s.Bookkeeping = names
 	s.Severity = LeftBehind
+	s.Fix = Fix{}
 	s.Sites = []string{"bookkeeping " + source}
 }
 

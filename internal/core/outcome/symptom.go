@@ -16,13 +16,12 @@ type Symptom struct {
 	Former   []Former
 	Severity Severity
 	Weight   Weight
+	Fix      Fix
 	// Sites has a key for each place in the code that may be its cause. Origins that share one are
 	// one finding.
 	Sites []string
 	// IsUpdate says that the origin has lost only changes to records that exist.
 	IsUpdate bool
-	// FollowsClaim says that a worker has marked a job as its own, and has never come back to it.
-	FollowsClaim bool
 	// Of is the index of its difference in the outcome.
 	Of int
 	// Harm is its clause in an approval that names a step. Unlike the difference's own clause, it
@@ -34,9 +33,6 @@ type Symptom struct {
 	// IsOfTwoUsers says that it needs another user. With NeedsOwnLine, only an approval that says
 	// so covers it.
 	IsOfTwoUsers, NeedsOwnLine bool
-	// HasKey says that its step sends an idempotency key, and BreaksKey that the symptom is work
-	// which that key should have prevented.
-	HasKey, BreaksKey bool
 	// Bookkeeping has the tables or fields to ignore, if it only tells of a retry or of a restart.
 	// IsOfStart says that only a program's start writes its source.
 	Bookkeeping []string

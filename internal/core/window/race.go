@@ -54,10 +54,12 @@ func (t *Trace) interleaving(opens, rival, closes *step, names [2]string) Window
 		return t.overtaken(opens, rival, closes)
 	}
 	readBefore := func(write *step) *step {
-		return last(t.steps, func(s *step) bool {
+		reads := filter(t.steps, func(s *step) bool {
 			isContested := s.meets(write) || s.meets(opens)
 			return s.goroutine == write.goroutine && s.applied > 0 && s.applied < write.applied && s.isRead() && isContested
 		})
+		// The read that both requests make is the stale one.
+		return cmp.Or(last(reads, func(s *step) bool { return s.text == opens.text }), last(reads, func(*step) bool { return true }))
 	}
 	ofHeld, ofRival := "by "+names[0], "by "+names[1]
 	entries := []entry{{opens, ofHeld}, {readBefore(closes), ofHeld}, {readBefore(rival), ofRival}, {rival, ofRival}, {closes, ofHeld}}

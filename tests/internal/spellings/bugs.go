@@ -17,9 +17,10 @@ type bug struct {
 	// thing is the name of the field that two users may share. stock is its initial value, or "".
 	thing, stock string
 	serve        func(*call) error
-	// finding matches the name of the finding, and class is its class.
-	finding *regexp.Regexp
-	class   string
+	// finding matches the name of the finding, and class is its class. call is a part of a line
+	// that the finding must show.
+	finding     *regexp.Regexp
+	class, call string
 }
 
 var raceOfUsers = regexp.MustCompile(`races with another user`)
@@ -27,13 +28,13 @@ var raceOfUsers = regexp.MustCompile(`races with another user`)
 const needsNoFault, toldSuccess = "wrong without a fault", "told success"
 
 var bugs = []bug{
-	{"one-use-code", "code", "1", redeem, raceOfUsers, needsNoFault},
-	{"scarce-value", "seat", "", book, raceOfUsers, needsNoFault},
-	{"lost-update", "item", "10", buy, raceOfUsers, needsNoFault},
-	{"two-writes", "item", "", order, regexp.MustCompile(`stops halfway and loses .*receipts`), toldSuccess},
-	{"ignored-error", "item", "", orderAnyway, regexp.MustCompile(`loses .*receipts`), toldSuccess},
-	{"broken-key", "item", "", pay, regexp.MustCompile(`repeat.*charges`), toldSuccess},
-	{"loser-pays", "seat", "", chargeAndBook, raceOfUsers, needsNoFault},
+	{"one-use-code", "code", "1", redeem, raceOfUsers, needsNoFault, "c.take("},
+	{"scarce-value", "seat", "", book, raceOfUsers, needsNoFault, "c.take("},
+	{"lost-update", "item", "10", buy, raceOfUsers, needsNoFault, "c.take("},
+	{"two-writes", "item", "", order, regexp.MustCompile(`stops halfway and loses .*receipts`), toldSuccess, "c.Commit(receipt)"},
+	{"ignored-error", "item", "", orderAnyway, regexp.MustCompile(`loses .*receipts`), toldSuccess, "Table: Receipts"},
+	{"broken-key", "item", "", pay, regexp.MustCompile(`repeat.*charges`), toldSuccess, "Table: Charges"},
+	{"loser-pays", "seat", "", chargeAndBook, raceOfUsers, needsNoFault, "steps[0]()"},
 }
 
 var errRefused = errors.New("it is not available")

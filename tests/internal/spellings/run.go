@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
@@ -20,9 +21,10 @@ var (
 // Stores has each by its name.
 type Stores map[string]Store
 
-// Run requires that the faulty form of each draw has its bug as the first finding, and that the
-// fixed form has no important finding. It takes the likely runs of one draw for each bug. In a long
-// step it takes the whole tables of draws that cover all pairs.
+// Run requires that the faulty form of each draw has its bug as the first finding, with the right
+// class and line. The fixed form must have no important finding, and the finding's command must
+// tell the two apart. It takes the likely runs of one draw for each bug. In a long step it takes
+// the whole tables of draws that cover all pairs.
 func Run(t *testing.T, stores Stores, longStep string, options simtest.Options) {
 	t.Setenv("FENCEPOST_EDITION", "latest")
 	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
@@ -37,16 +39,22 @@ func Run(t *testing.T, stores Stores, longStep string, options simtest.Options) 
 		draws = OneOfEachBug(names, *seed)
 		options.Quick = true
 	}
-	found, spared := 0, 0
+	found, spared, told := 0, 0, 0
 	for _, d := range draws {
-		if t.Run(d.String()+",faulty", func(t *testing.T) { d.wantBug(t, stores[d.Store], options) }) {
+		store := stores[d.Store]
+		var first block
+		if t.Run(d.String()+",faulty", func(t *testing.T) { first = d.wantBug(t, store, options) }) {
 			found++
 		}
-		if t.Run(d.String()+",fixed", func(t *testing.T) { d.wantNoBug(t, stores[d.Store], options) }) {
+		if t.Run(d.String()+",fixed", func(t *testing.T) { d.wantNoBug(t, store, options) }) {
 			spared++
 		}
+		if first != "" && t.Run(d.String()+",command", func(t *testing.T) { d.wantFixSeen(t, store, options, first) }) {
+			told++
+		}
 	}
-	t.Logf("of %d draws, %d faulty forms have their bug first, and %d fixed forms have no important finding", len(draws), found, spared)
+	t.Logf("of %d draws, %d faulty forms have their bug first, %d fixed forms have no important finding, and %d commands see the fix",
+		len(draws), found, spared, told)
 }
 
 func (d Draw) form(isFixed bool) application {
@@ -54,11 +62,29 @@ func (d Draw) form(isFixed bool) application {
 	return application{Draw: d, bug: bugs[i], isFixed: isFixed}
 }
 
-func (d Draw) wantBug(t *testing.T, store Store, options simtest.Options) {
+func (d Draw) wantBug(t *testing.T, store Store, options simtest.Options) block {
 	faulty := d.form(false)
-	findings := faulty.findings(t, store, options)
-	if len(findings) == 0 || findings[0].Severity != faulty.bug.class || !faulty.bug.finding.MatchString(findings[0].Name) {
-		t.Errorf("the first finding is not %q, of the class %s:\n%s", faulty.bug.finding, faulty.bug.class, describe(findings))
+	want := faulty.bug
+	output := faulty.output(t, store, options)
+	first := block(firstFinding.FindString(output))
+	t.Log(first)
+	if !want.finding.MatchString(string(first)) || !strings.HasPrefix(first.field("class"), want.class+":") {
+		t.Fatalf("the first finding is not %q, of the class %s:\n%s", want.finding, want.class, output)
+	}
+	if !strings.Contains(first.code(), want.call) {
+		t.Errorf("the finding lacks the line with %s:\n%s", want.call, first)
+	}
+	return first
+}
+
+func (d Draw) wantFixSeen(t *testing.T, store Store, options simtest.Options, first block) {
+	first.setFlags(t)
+	options.Quick = false
+	if output := d.form(false).output(t, store, options); !strings.Contains(output, "still there: ") {
+		t.Errorf("the command does not find the bug:\n%s", output)
+	}
+	if output := d.form(true).output(t, store, options); !strings.Contains(output, "gone: ") {
+		t.Errorf("the command does not see the fix:\n%s", output)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 // a balance that a retry has changed twice.
 var retryField = regexp.MustCompile(`(?i)(retr(y|ies)|attempts?|tries|fail(ure)?s?|errors?|err)(_?(count|made|message|msg|text))?$`)
 
-// markBookkeeping needs the severities.
+// markBookkeeping overrides the class.
 func (h harm) markBookkeeping() {
 	if h.needsNoFault() || h.ending.Cause().IsDeploy() || len(h.records) < len(h.items) {
 		return

@@ -37,10 +37,14 @@ func (t *tracer) nameContest(it *item) {
 	it.Origin = outcome.Origin{Shape: outcome.Races, Step: c.Step, Rival: c.Rival, Effect: effectOf(it)}
 	it.Coarse = it.Origin
 	it.Code = t.writeOf(it).Code
-	it.Severity = outcome.WrongWithoutFault
-	if t.ending.Cause() != outcome.NoFault {
-		it.Severity = outcome.ToldSuccess
+	raced := facts{cause: noFault, told: success, stored: otherwise, effect: overtaken}
+	if t.ending.Cause() != outcome.NoFault { // a lease has expired
+		raced.cause = aFault
 	}
+	if it.difference.Anomaly == outcome.EffectOfLoser { // the check works, but comes too late
+		raced.effect = other
+	}
+	it.classify(raced)
 	if c.Rival != scene.AnotherUser && c.Rival != itself {
 		return
 	}
@@ -71,7 +75,7 @@ func (t *tracer) rankPlainOverlap(it *item) {
 	}
 	it.Origin = outcome.Origin{Shape: outcome.Overlaps, Step: it.Origin.Step, Effect: effectOf(it)}
 	it.Coarse = outcome.Origin{Shape: outcome.Overlaps, Step: it.Coarse.Step, Effect: it.Origin.Effect}
-	it.Severity = outcome.NotSerializable
+	it.classify(facts{stored: unordered})
 	it.Collective = outcome.PlainOverlaps
 	it.IsOfTwoUsers = false
 	it.NeedsOwnLine = false

@@ -52,18 +52,16 @@ func (t *tracer) refine(items []*item) {
 		}
 	}
 	for _, h := range t.harmsOf(items) {
-		severity, sites := h.severity(), h.sites()
+		facts := h.facts()
+		sites := h.sites(lookUp(classes, facts))
 		for _, it := range h.items {
-			it.Severity = severity
+			it.classify(facts)
 			it.Weight = h.weightOf(it)
 			it.Sites = sites
-			it.HasKey = h.step.HasKey
-			it.BreaksKey = h.breaksKey()
-			if h.isPlainRepeat(it) && !(it.HasKey && t.run.Edition.Has(edition.NarrowLines)) {
+			it.IsUpdate = h.isUpdate()
+			if h.isPlainRepeat(it) && !(h.step.HasKey && t.run.Edition.Has(edition.NarrowLines)) {
 				it.Collective = outcome.PlainRepeats
 			}
-			it.FollowsClaim = h.followsClaim()
-			it.IsUpdate = h.isLoss() && h.effectIsAll(isChanged)
 		}
 		h.markBookkeeping()
 	}

@@ -9,10 +9,6 @@ import (
 // Two facts class a step that has failed: what its client was told, and how much of its work is
 // stored. The failure is minor if that is all of the work, or none.
 
-func (h harm) isToldFailure() bool {
-	return h.refusal() != nil || h.isOfFailedRead() || h.step.RedirectsToError
-}
-
 // refusal returns the item which says that the step was not accepted, or nil.
 func (h harm) refusal() *item {
 	for _, it := range h.items {

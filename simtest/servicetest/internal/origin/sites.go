@@ -12,10 +12,10 @@ import (
 // Which origins have one cause in the code.
 
 // sites returns outcome.Symptom.Sites.
-func (h harm) sites() []string {
+func (h harm) sites(severity outcome.Severity) []string {
 	keys := h.sitesOfWrite()
 	copied := slices.IndexFunc(h.run.Steps, func(s Step) bool { return s.Copies > 1 && !s.IsResent })
-	switch severity := h.severity(); {
+	switch {
 	case severity == outcome.WrongWithoutFault && copied >= 0 && h.hungStep() == "":
 		// The name joins the same harm in a contest.
 		return append(keys, h.origin.Name(), oneCheck(h.run.Steps[copied].Route))

@@ -4,47 +4,10 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
-	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
-// How much a harm matters, by what the client was told.
-
-func (h harm) severity() outcome.Severity {
-	isRetried := func(s Step) bool { return s.Tries > s.Copies }
-	isSurplus := all(h.records, h.isSurplus)
-	isRetry := h.step.IsBroken || h.ending.Cause().Kind == injection.UnknownResult // a driver retries too
-	switch shape := h.origin.Shape; {
-	case h.ending.Cause().IsDeploy():
-		return outcome.WrongInDeploy
-	case h.breaksKey() && (shape == outcome.Resent || !h.needsNoFault()):
-		return outcome.ToldSuccess
-	case shape == outcome.Resent:
-		return outcome.AtLeastOnce
-	case h.needsNoFault():
-		return outcome.WrongWithoutFault
-	case shape == outcome.NeverExpires, h.run.CannotStart, slices.ContainsFunc(h.items, neverEnds):
-		return outcome.Stuck
-	case h.isToldFailure() && h.isHalfDone():
-		return outcome.Stuck
-	case h.isToldFailure(), h.items[0].difference.Kind == outcome.RefusedForLong:
-		return outcome.Refused
-	case shape == outcome.Races && slices.ContainsFunc(h.run.Steps, isRetried): // with a try that the client gave up
-		return outcome.AtLeastOnce
-	case isSurplus && shape == outcome.Duplicates && (isRetry || h.records[0].difference.IsCall):
-		return outcome.AtLeastOnce
-	case all(h.records, h.isFallback):
-		return outcome.AtLeastOnce
-	case h.step.IsBroken && all(h.records, h.isDebris):
-		return outcome.LeftBehind
-	}
-	return outcome.ToldSuccess
-}
-
-func neverEnds(it *item) bool {
-	kinds := []outcome.Kind{outcome.NotSettled, outcome.SetupFails, outcome.MigrationFails, outcome.CannotStart, outcome.FlowHangs}
-	return it.difference.IsOfHang || slices.Contains(kinds, it.difference.Kind)
-}
+// What each record of a harm stands for, and how much it matters.
 
 // isSurplus reports whether an item is only work that was done once more. An amount is not, since
 // a second debit without its credit is no unused record.
