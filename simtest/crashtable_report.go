@@ -185,7 +185,7 @@ func (s *worldSearch) printFindings(records []runner.Explained) []runner.Explain
 			text = fmt.Sprintf("finding %d: %s", told, found.Story()) + record.Replay.Note() + check.commandsOf(found, record) + found.Choices()
 			text += timelineForReport(record.Failure)
 		} else {
-			text = tellFinding(found, record, told <= findingsWithTimeline) + check.replayLine(record)
+			text = tellFinding(found, record, told <= findingsWithTimeline, isBrief) + check.replayLine(record)
 		}
 		text += check.writeReport(record, table) + keptLine(s.t, *record)
 		record.Text = strings.ReplaceAll(text, "\n\n", "\n")
@@ -232,10 +232,15 @@ func timelineForReport(failure *finding.Failure) string {
 	return text.String()
 }
 
-func tellFinding(found *crashtable.Finding, record *runner.Explained, isEarly bool) string {
+func tellFinding(found *crashtable.Finding, record *runner.Explained, isEarly, isBrief bool) string {
+	const briefLines = 7 // the outer frames of a panic are those of a framework
+	what := record.Violation.What
+	if lines := strings.Split(what, "\n"); isBrief && len(lines) > briefLines+1 {
+		what = strings.Join(lines[:briefLines], "\n") + "\n    and more, which -v shows"
+	}
 	failure := record.Failure
 	var text strings.Builder
-	fmt.Fprintf(&text, "%s: %s\n%s%s\n", found.Word(), record.Violation.What, found.Crash, found.Extent())
+	fmt.Fprintf(&text, "%s: %s\n%s%s\n", found.Word(), what, found.Crash, found.Extent())
 	fmt.Fprintf(&text, "violated: %s\n", record.Violation.PlainName())
 	switch {
 	case attribute.WantsRecords():

@@ -200,3 +200,79 @@ func TestWindowHasTheCallThatWritesTheRecordAndNoToken(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestRoutesThatActOnOneReadAreOneRace(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{Schema: "create table votes (kind text)"})
+	vote := func(ctx context.Context, db *pgx.Conn, path string) error {
+		var count int
+		if err := db.QueryRow(ctx, "select count(*) from votes where kind = $1", path).Scan(&count); err != nil || count > 0 {
+			return err
+		}
+		_, err := db.Exec(ctx, "insert into votes values ($1)", path)
+		return err
+	}
+	open := postingToPostgres(server, func() sqlHandler { return vote }, "/up", "/down")
+	wantFindings(t, second(onlyRaces), open, "POST /down races with itself on votes; POST /up races with itself on votes")
+}
+
+// The first request is held with its lock, so the second has the stale read.
+func TestWindowOfARaceHasBothRequestsIfTheHeldOneHasALock(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{Schema: "create table pages as select 0 as views"})
+	view := func(ctx context.Context, db *pgx.Conn, path string) error {
+		views := 0
+		if path == "/second" {
+			if err := db.QueryRow(ctx, "select views from pages").Scan(&views); err != nil {
+				return err
+			}
+		}
+		return pgx.BeginFunc(ctx, db, func(tx pgx.Tx) error {
+			if path == "/first" {
+				_, err := tx.Exec(ctx, "update pages set views = views + 1")
+				return err
+			}
+			_, err := tx.Exec(ctx, "update pages set views = $1", views+1)
+			return err
+		})
+	}
+	open := changed(postingToPostgres(server, func() sqlHandler { return view }, "/first", "/second"), func(s *servicetest.Service) { s.SendsOnce = true })
+	mustContain(t, printed(t, likely(faults.Stall), open), "if POST /first comes between two calls of POST /second")
+}
+
+// A crash in the start costs a number of the sequence.
+func TestFlowWithAFixedIDDoesNotAccuseTheIDsOfTheStart(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{Schema: `create table sites (id serial, name text unique);
+		create table posts (id serial, likes int); insert into posts (likes) values (0)`})
+	like := func(ctx context.Context, db *pgx.Conn, path string) error {
+		if path == "/setup" {
+			_, err := db.Exec(ctx, "insert into posts (likes) values (0)")
+			return err
+		}
+		var id int
+		return db.QueryRow(ctx, "update posts set likes = 1 where id = 2 returning id").Scan(&id)
+	}
+	open := func(w *simtest.World) servicetest.Service {
+		s := postingToPostgres(server, func() sqlHandler { return like }, "/posts/2")(w)
+		url := server.In(w).URL()
+		serve := s.Funcs["api"]
+		s.Setup = flowOf(posting("/setup"))
+		s.Funcs["api"] = func(ctx context.Context, p *simtest.Process) error {
+			db, err := pgx.Connect(ctx, url)
+			if err != nil {
+				return err
+			}
+			err = pgx.BeginFunc(ctx, db, func(tx pgx.Tx) error {
+				_, err := tx.Exec(ctx, "insert into sites (name) select 'blog' where not exists (select from sites)")
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			return serve(ctx, p)
+		}
+		return s
+	}
+	if len(findingsOf(t, only(faults.Crash), open)) == 0 {
+		t.Error("no crash has cost a number")
+	}
+	wantFindings(t, second(only(faults.Crash)), open)
+}

@@ -53,7 +53,7 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 		Crash: writeOf(plainest.Symptoms()), Name: outcome.NameOf(group.Origins), IsKnown: group.Status == outcome.Known,
 		Harms: plainest.Harms(), Known: group.KnownLine(), Approved: group.ApproveLines(), Ignore: group.IgnoreLines(),
 		Severity: lead.Severity.String(), IsMinor: !lead.Severity.IsImportant(), lead: lead, cause: plainest.Cause(),
-		example: run.ending, recordedAs: group.RecordedAs(),
+		example: run.ending, recordedAs: group.RecordedAs(), checkedAs: outcome.NameOf(group.WorstOrigins()),
 		harm: window.Harm{Subjects: plainest.Outcome().Subjects(), Peer: plainest.Cause().Peer, IsLoss: shape == outcome.Stops || shape == outcome.Loses},
 	}
 	f.harm.IsUnrecorded = shape == outcome.Unrecorded

@@ -71,8 +71,8 @@ type Finding struct {
 	isTraced bool
 	// recordedAs has the user's lines for a known one.
 	recordedAs []string
-	// step is Focus.Step for its check.
-	step string
+	// checkedAs and step are Focus.Finding and Focus.Step for its check.
+	checkedAs, step string
 	// hasDiverged says that its replay has ended otherwise.
 	hasDiverged bool
 }

@@ -263,7 +263,7 @@ func (t *Table) noteSteps(plans []Plan) {
 
 // FocusOn returns what checks whether a finding is fixed.
 func FocusOn(f *Finding) Focus {
-	focus := Focus{Finding: f.Name, Step: f.step}
+	focus := Focus{Finding: f.checkedAs, Step: f.step}
 	if f.lead.Severity == outcome.WrongWithoutFault {
 		focus.Finding += withoutFault
 	}

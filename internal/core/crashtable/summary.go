@@ -154,8 +154,13 @@ func (t *Table) Summary(runs int) string {
 	if len(known) > 0 {
 		head += ", and " + counted(len(known), "known bug")
 	}
-	lines := slices.Concat([]string{head + ". -v prints the table, and what the flow does without a fault."}, known, t.Remarks, t.unchecked.Versions, t.unchecked.Notes)
-	if unchecked := t.uncheckedParts(); len(unchecked) > 0 {
+	unchecked, versions := t.uncheckedParts(), t.unchecked.Versions
+	if len(versions) > 1 {
+		unchecked = append(unchecked, counted(len(versions), "difference")+" from the shipped build")
+		versions = nil
+	}
+	lines := slices.Concat([]string{head + ". -v prints the table, and what the flow does without a fault."}, known, t.Remarks, versions, t.unchecked.Notes)
+	if len(unchecked) > 0 {
 		lines = append(lines, "not checked: "+strings.Join(unchecked, ", ")+". -v names them.")
 	}
 	return strings.Join(lines, "\n")

@@ -32,9 +32,20 @@ const (
 	// NarrowLines keeps a line about a double click from covering two users, and the line for plain
 	// repeats from covering a step with an idempotency key.
 	NarrowLines
-	// RowIDs compares the keys that a database on a disk generates by what they refer to. That
-	// changes the words of a harm, on which the lines of edition 1 rely.
+	// RowIDs compares more generated keys by what they refer to: those of a database on a disk, and
+	// those of the start if a flow has fixed IDs. That changes the words of a harm, on which the
+	// lines of edition 1 rely.
 	RowIDs
+	// RacingJobs holds work in the background until another goroutine has had its turn.
+	RacingJobs
+	// TriedPairs races two steps unless a run shows that one needs the other's answer.
+	TriedPairs
+	// ShortBodies ends the body of a request early.
+	ShortBodies
+	// Files compares the files that the steps write.
+	Files
+	// StoreAborts lets a store end a transaction or a connection as it does under load.
+	StoreAborts
 )
 
 var since = [...]Edition{
@@ -43,6 +54,11 @@ var since = [...]Edition{
 	SharedValues:   2,
 	NarrowLines:    2,
 	RowIDs:         2,
+	RacingJobs:     2,
+	TriedPairs:     2,
+	ShortBodies:    2,
+	Files:          2,
+	StoreAborts:    2,
 }
 
 // Has reports whether a check counts in the edition.

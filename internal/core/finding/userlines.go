@@ -17,13 +17,16 @@ import (
 // is under test, or the test itself. Clients of stores and generated code are left out.
 func UserLines(stack []uintptr) []Source {
 	lines := slices.DeleteFunc(simos.Sources(stack), func(line Source) bool { return isClient(line.Package) || isGenerated(line.Path) })
-	own := slices.DeleteFunc(slices.Clone(lines), func(line Source) bool {
-		return line.InTest || strings.Contains(line.Path, "@v") || strings.Contains(line.Path, "/vendor/")
-	})
+	own := slices.DeleteFunc(slices.Clone(lines), func(line Source) bool { return line.InTest || IsOfDependency(line) })
 	if len(own) > 0 {
 		return own
 	}
 	return lines
+}
+
+// IsOfDependency reports whether a line is in the module cache, or is vendored.
+func IsOfDependency(line Source) bool {
+	return strings.Contains(line.Path, "@v") || strings.Contains(line.Path, "/vendor/")
 }
 
 // isClient does not hold for a library that shares its module with a client, as rueidislock does.

@@ -149,6 +149,20 @@ func (f *Finding) finish() {
 	slices.SortFunc(f.Causes, Cause.Compare)
 }
 
+// WorstOrigins leaves out those of an important finding that have only minor harm, since a true fix
+// may leave that.
+func (f *Finding) WorstOrigins() []Origin {
+	isImportant := map[Origin]bool{}
+	for _, sighting := range f.Sightings {
+		for _, s := range sighting.Symptoms() {
+			if s.Severity.IsImportant() {
+				isImportant[s.Origin] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(f.Origins), func(o Origin) bool { return len(isImportant) > 0 && !isImportant[o] })
+}
+
 // KnownLine records the finding as a bug. It lacks the verb.
 func (f *Finding) KnownLine() string {
 	var causes []Cause

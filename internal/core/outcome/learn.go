@@ -243,22 +243,24 @@ func (w *workload) markOf(runs []set, areTimes bool) string {
 }
 
 // learnDomains joins the slots of different columns that share an ID in every run. Two sequences
-// that merely count alike do not, since each random run advances them differently.
+// that merely count alike do not, since a random run advances them differently. So an ID that this
+// workload has not varied shows nothing.
 func (f *Form) learnDomains(w *workload) {
-	shared := map[[2]*slot]int{} // in how many runs
+	shared := map[[2]*slot][]set{} // the IDs of each run that has any
 	for _, run := range w.runs {
-		for pair := range f.slotsThatShare(run.Records) {
-			shared[pair]++
+		for pair, ids := range f.slotsThatShare(run.Records) {
+			shared[pair] = append(shared[pair], ids)
 		}
 	}
 	for pair, runs := range shared {
-		if runs == len(w.runs) {
+		hasVaried := slices.ContainsFunc(runs, func(ids set) bool { return !maps.Equal(ids, runs[0]) })
+		if len(runs) == len(w.runs) && hasVaried {
 			f.join(pair[0], pair[1])
 		}
 	}
 }
 
-func (f *Form) slotsThatShare(records []state.Record) map[[2]*slot]bool {
+func (f *Form) slotsThatShare(records []state.Record) map[[2]*slot]set {
 	holders := map[string]map[*slot]column{} // by ID
 	f.eachValue(records, func(c column, text string) {
 		_, words := f.value(c, text)
@@ -272,13 +274,18 @@ func (f *Form) slotsThatShare(records []state.Record) map[[2]*slot]bool {
 			holders[word.id][word.slot] = c
 		}
 	})
-	pairs := map[[2]*slot]bool{}
-	for _, slots := range holders {
+	pairs := map[[2]*slot]set{}
+	for id, slots := range holders {
 		for a, columnOfA := range slots {
 			for b, columnOfB := range slots {
-				if columnOfA != columnOfB {
-					pairs[[2]*slot{a, b}] = true
+				if columnOfA == columnOfB {
+					continue
 				}
+				pair := [2]*slot{a, b}
+				if pairs[pair] == nil {
+					pairs[pair] = set{}
+				}
+				pairs[pair][id] = true
 			}
 		}
 	}

@@ -275,3 +275,18 @@ func TestIDStaysOneInAWorkloadWithFewerVariations(t *testing.T) {
 		t.Error(ids, unchecked, references[0].Races)
 	}
 }
+
+func TestSequencesThatCountAlikeInOneWorkloadAreNotLinked(t *testing.T) {
+	sample := func(axis Axis, user, page int, at time.Duration) Sample {
+		row := func(table string, id int) string {
+			return fmt.Sprintf(`%s{"id": %d, "at": %q}`, table, id, start.Add(at).Format(time.RFC3339))
+		}
+		return Sample{Listing{rows(row("users", user), row("pages", page)), start.Add(at), time.Minute}, axis}
+	}
+	fixed := []Sample{sample(Plain, 1, 1, 0), sample(Clock, 1, 1, time.Hour)}
+	renumbered := append(slices.Clip(fixed), sample(Random, 501, 902, 0))
+	form, _ := Learn([][]Sample{renumbered, fixed}, &Ignored{})
+	if ids, _, unchecked := form.Normalized(); !slices.Equal(ids, []string{"pages.id", "users.id"}) || unchecked != nil {
+		t.Errorf("the IDs are %q, and %q are not checked", ids, unchecked)
+	}
+}

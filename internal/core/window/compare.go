@@ -140,6 +140,9 @@ func compare(failing, usual *Trace, harm Harm, at hit) Window {
 		if race := f.race(at.event, harm); !race.IsZero() {
 			return race
 		}
+		if race := f.raceOfRival(at.event, harm); !race.IsZero() {
+			return race
+		}
 	}
 	if failed := f.failedCall(wanted); failed != nil {
 		if at.kind == faults.Refuse && f.failsElsewhere(failed) {
@@ -172,7 +175,17 @@ func (t *Trace) around(pivot *step) (before, after []*step) {
 	}
 	own := filter(ofProcess, func(s *step) bool { return s == pivot || s.isReport() || s.mayGoWith(pivot) })
 	i := slices.Index(own, pivot)
-	return own[:i], own[i:]
+	return t.sinceLastRequest(own[:i], pivot), own[i:]
+}
+
+// sinceLastRequest drops the steps with which a goroutine has served an earlier request, since a
+// server may reuse it.
+func (t *Trace) sinceLastRequest(before []*step, pivot *step) []*step {
+	answer := last(before, func(s *step) bool { return s.Backend == faultspec.Network && status.MatchString(s.text) })
+	if answer == nil || t.requestAfter(answer.issued, pivot.Process) > pivot.issued {
+		return before
+	}
+	return before[slices.Index(before, answer)+1:]
 }
 
 // mayGoWith reports whether two calls of a process may be steps of one piece of work. Where the

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
@@ -68,11 +69,11 @@ func (t *Trace) place(s *step, common string) (finding.Source, string) {
 		lines = lines[1:]
 	}
 	switch i := slices.IndexFunc(lines, func(line finding.Source) bool { return line.Function == common }); {
-	case len(lines) == 0:
+	case len(lines) == 0, s.Backend == faultspec.Network && finding.IsOfDependency(lines[0]): // a framework's answer
 		return finding.Source{}, ""
 	case i > 0:
 		return lines[i], t.name(lines[i]) + " (in " + t.name(lines[0]) + ")"
-	case i == 0, len(lines) == 1:
+	case i == 0, len(lines) == 1, callsNext.MatchString(textOf(lines[1])):
 		return lines[0], t.name(lines[0])
 	}
 	caller := lines[1]

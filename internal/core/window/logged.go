@@ -1,8 +1,8 @@
 package window
 
 import (
-	"cmp"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,26 +19,28 @@ import (
 var timePrefix = regexp.MustCompile(`^(\w+=)?"?\d{4}[-/]\d\d[-/]\d\d[T ][\d:.+Z-]+"?\s+`)
 
 // loggedAfter returns the first line that the process of an event prints because of it: one unlike
-// any of the usual output, and before the next request. A driver's line comes last.
+// any of the usual output, and before the next request. A driver's line only repeats the fault.
 func (t *Trace) loggedAfter(event int, usual []journal.Output) string {
 	j := t.Outcome.Journal
 	isUsual := map[string]bool{}
 	for _, o := range usual {
 		isUsual[state.General(o.Text)] = true
 	}
-	end := t.nextRequest(event)
-	var lines []string
-	for _, o := range j.Output {
-		isInRequest := event < o.Before && o.Before <= end && o.Process == j.Events[event].Process
-		if isInRequest && !o.Note && !isUsual[state.General(o.Text)] {
-			lines = append(lines, timePrefix.ReplaceAllString(timeline.Printable(o.Text), ""))
-		}
-	}
 	call := first(t.steps, func(s *step) bool { return s.task == j.Events[event].Task && !s.isReport() })
 	isOfDriver := func(line string) bool { // which begins with the name of its store
 		return call != nil && (strings.HasPrefix(line, fmt.Sprintf("[%s] ", call.Backend)) || strings.HasPrefix(line, fmt.Sprintf("%s: ", call.Backend)))
 	}
-	return cmp.Or(append(slices.DeleteFunc(slices.Clone(lines), isOfDriver), lines...)...)
+	end := t.nextRequest(event)
+	for _, o := range j.Output {
+		isInRequest := event < o.Before && o.Before <= end && o.Process == j.Events[event].Process
+		if !isInRequest || o.Note || isUsual[state.General(o.Text)] {
+			continue
+		}
+		if line := timePrefix.ReplaceAllString(timeline.Printable(o.Text), ""); !isOfDriver(line) {
+			return line
+		}
+	}
+	return ""
 }
 
 // request matches the first line of one in HTTP/1.
@@ -51,11 +53,16 @@ func (t *Trace) nextRequest(event int) int {
 	own := j.Events[event]
 	ends := func(e journal.Event) bool { return e.Kind == journal.Answered && e.Task == own.Task }
 	ended := event + max(0, slices.IndexFunc(j.Events[event:], ends))
+	return t.requestAfter(ended, j.ProcessName(own.Process))
+}
+
+// requestAfter returns the index of the event at which a process is next sent one.
+func (t *Trace) requestAfter(event int, process string) int {
 	next := first(t.steps, func(s *step) bool {
-		return s.issued > ended && s.Backend == faultspec.Network && s.Peer == j.ProcessName(own.Process) && request.MatchString(s.text)
+		return s.issued > event && s.Backend == faultspec.Network && s.Peer == process && request.MatchString(s.text)
 	})
 	if next == nil {
-		return len(j.Events)
+		return math.MaxInt
 	}
 	return next.issued
 }

@@ -25,6 +25,25 @@ func (f *fork) race(at int, harm Harm) Window {
 	return f.raceAmong(own, at, harm)
 }
 
+// raceOfRival is for a call that was held with a lock. The rival has read before that call's
+// commit, and has written after it.
+func (f *fork) raceOfRival(at int, harm Harm) Window {
+	commit := first(f.after, func(s *step) bool { return s.changes && s.applied > at })
+	if commit == nil || !harm.IsRace || harm.Racers[0] == "" {
+		return Window{}
+	}
+	stale := last(f.steps, func(s *step) bool {
+		return at < s.applied && s.applied < commit.applied && s.goroutine != commit.goroutine && s.isRead() && s.meets(commit)
+	})
+	acts := first(f.steps, func(s *step) bool {
+		return stale != nil && s.goroutine == stale.goroutine && s.applied > commit.applied && s.changes && s.meets(commit)
+	})
+	if acts == nil {
+		return Window{}
+	}
+	return f.interleaving(stale, commit, acts, [2]string{harm.Racers[1], harm.Racers[0]})
+}
+
 func (f *fork) raceAmong(own []*step, at int, harm Harm) Window {
 	opens := last(own, func(s *step) bool { return s.applied < at && !s.isReport() })
 	closes := first(own, func(s *step) bool { return s.applied > at && (s.changes || s == f.pivot) })

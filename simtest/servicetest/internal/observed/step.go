@@ -104,6 +104,9 @@ type Call struct {
 	Lines []outcome.Line
 }
 
+// IsRead reports whether the call has only looked at some data.
+func (c Call) IsRead() bool { return len(c.Uses) > 0 && !c.MayWrite }
+
 // ContentOf returns the parts of an answer that a client may use in its later requests.
 func ContentOf(r history.Reply) string {
 	return strings.Join(slices.Concat([]string{protocol.Decompressed(r.Header, r.Body)}, r.Header["Location"], r.Header["Set-Cookie"], r.Header["Etag"]), "\n")

@@ -54,6 +54,7 @@ func (t *tracer) nameContest(it *item) {
 	it.Sites = []string{ofCopies(it).Name(), oneCheck(c.Step)}
 	if write := t.writeOf(it); len(write.Code) > 0 { // several routes may share the handler
 		it.Sites = append(it.Sites, fmt.Sprintln("race", write.Target, t.task(it.step).windowBefore(write)))
+		it.Sites = append(it.Sites, write.sitesOfRace()...)
 	}
 	if !it.IsOfTwoUsers && it.difference.Kind == outcome.AcceptedTwice { // two deletions may both succeed
 		it.Weight = outcome.Detail
@@ -79,5 +80,5 @@ func (t *tracer) rankPlainOverlap(it *item) {
 	it.Collective = outcome.PlainOverlaps
 	it.IsOfTwoUsers = false
 	it.NeedsOwnLine = false
-	it.Sites = nil
+	it.Sites = t.writeOf(it).sitesOfRace() // an important race after the same read has the same cause
 }

@@ -30,7 +30,12 @@ func oneCheck(route string) string { return fmt.Sprintln("two copies have passed
 func (h harm) sitesOfWrite() (keys []string) {
 	o, write := h.origin, h.items[0].write
 	switch o.Shape {
-	case outcome.Resent, outcome.Races, outcome.MeetsVersion:
+	case outcome.Races:
+		if o.Rival != itself {
+			return nil
+		}
+		return write.sitesOfRace()
+	case outcome.Resent, outcome.MeetsVersion:
 		return nil
 	case outcome.NeverExpires:
 		return []string{fmt.Sprintln("key", o.Effect)}
@@ -58,13 +63,26 @@ func (t Task) windowBefore(write Write) []outcome.Line {
 	if i < 1 {
 		return write.Code
 	}
-	own, earlier := write.Code, t.Writes[i-1].Code
-	for len(own) > 0 && len(earlier) > 0 && own[len(own)-1] == earlier[len(earlier)-1] {
-		own = own[:len(own)-1]
-		earlier = earlier[:len(earlier)-1]
-	}
+	own := apartFrom(write.Code, t.Writes[i-1].Code)
 	if len(own) == 0 { // both are turns of a loop
 		return write.Code
 	}
 	return own
+}
+
+// apartFrom returns a stack without the outer lines that it shares with another.
+func apartFrom(own, other []outcome.Line) []outcome.Line {
+	for len(own) > 0 && len(other) > 0 && own[len(own)-1] == other[len(other)-1] {
+		own = own[:len(own)-1]
+		other = other[:len(other)-1]
+	}
+	return own
+}
+
+// sitesOfRace joins the routes that act on the same read with the same statement.
+func (w Write) sitesOfRace() []string {
+	if len(w.Check) == 0 || len(w.Code) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintln("race after", apartFrom(w.Check, w.Code), w.Code[0])}
 }

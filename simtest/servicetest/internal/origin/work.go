@@ -57,6 +57,8 @@ type Write struct {
 	// IsInferred says that only the state shows its target, as with a script or a trigger.
 	IsInferred bool
 	Code       []outcome.Line
+	// Check is the Code of the step's first read of the target, or nil.
+	Check []outcome.Line `json:",omitempty"`
 	// written has all that the store says the call has written.
 	written []string
 }
@@ -89,6 +91,7 @@ func WorkOf(survey *observed.Observation, o outline.Outline, form *outcome.Form,
 		task.Writes = writesIn(step.Released().Event, end, func(c observed.Call, write *Write) {
 			isThis := func(other observed.Call) bool { return other.Event == c.Event }
 			write.InBackground = !slices.ContainsFunc(step.Handling, isThis)
+			write.Check = checkOf(c, step.Handling)
 			write.IsTimed = write.InBackground && o.SleepsAfter(i+1) && !slices.ContainsFunc(step.Background, isThis)
 		})
 		task.OfServers = task.ofServers()
@@ -101,6 +104,15 @@ func WorkOf(survey *observed.Observation, o outline.Outline, form *outcome.Form,
 		write.IsTimed = c.Event > survey.Begun.Event
 	})
 	return w
+}
+
+func checkOf(write observed.Call, handling []observed.Call) []outcome.Line {
+	for _, c := range handling {
+		if c.Event < write.Event && c.IsRead() && c.Target == write.Target {
+			return c.Lines
+		}
+	}
+	return nil
 }
 
 func readOf(c observed.Call, o outline.Outline) (route string) {

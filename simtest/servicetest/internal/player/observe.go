@@ -199,7 +199,7 @@ func (p *Player) Calls(idleSince time.Duration) (all []observed.Call) {
 			Uses: deed.Uses, Writes: deed.Writes, Changes: deed.Changes, IsHandshake: timeline.IsHandshake(deed.Point), Period: deed.Period,
 			MayWrite: deed.MayWrite, Target: deed.Target, IsDurable: deed.IsDurable,
 		}
-		if p.linesOf != nil && call.IsDurable {
+		if p.linesOf != nil && (call.IsDurable || call.IsRead()) {
 			for _, line := range p.linesOf(deed.Event) {
 				call.Lines = append(call.Lines, outcome.Line{Path: line.Path, Number: line.Line})
 			}

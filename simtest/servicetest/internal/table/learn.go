@@ -34,6 +34,8 @@ type learner struct {
 	orders []order
 	// contested has the runs of a contest so far, so that none is played twice.
 	contested []*probe
+	// discarded has the runs that have ended otherwise than their plain one.
+	discarded []*probe
 }
 
 // learn implements crashtable.Subject.Learn. A raised dependency can keep a correct program from

@@ -130,7 +130,7 @@ func (l *learner) fillLibrary(race *furtherRace, ordersOf func([]variation) ([]o
 		race.prepared.IsUnplayable = true
 	case needsForm:
 		all := append([]*judge.Reference{referenceOf(rows.InAnyOrder, l.inOrder)}, referencesOf(l.orders)...)
-		race.library.Form = race.library.Learn(&l.Approvals.Ignored, all...)
+		race.library.Form = race.library.Learn(&l.Approvals.Ignored, l.withStart(all)...)
 		race.library.LearnReplies(all...)
 	default:
 		for _, o := range l.orders {

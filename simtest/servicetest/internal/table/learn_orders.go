@@ -5,6 +5,7 @@ package table
 import (
 	"slices"
 
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
@@ -14,8 +15,13 @@ import (
 // learnOrders begins a new library.
 func (l *learner) learnOrders() error {
 	l.orders = nil
+	l.discarded = nil
+	l.startSamples = nil
 	l.Library = judge.Library{Hangs: judge.Hangs{}}
 	variations := allVariations(l.test.App.Roles())
+	for i := range variations {
+		variations[i].records.Before = l.Edition.Has(edition.RowIDs)
+	}
 	if l.test.App.Flow != nil {
 		l.Library.FlowSteps = len(l.workload.Outline.Steps)
 		variations[0].records.Between = true
@@ -28,6 +34,9 @@ func (l *learner) learnOrders() error {
 		if len(probes) > 0 {
 			if i := slices.IndexFunc(probes, func(p *probe) bool { return p.numbers == player.GapAtRequests }); i >= 0 {
 				l.workload.Outline.AddRenumbered(probes[i].Observation)
+			}
+			if len(l.orders) == 0 {
+				l.learnStart(probes)
 			}
 			variations = fewVariations
 			o := orderOf(rows.InAnyOrder, probes)
@@ -42,7 +51,7 @@ func (l *learner) learnOrders() error {
 		}
 		l.orders = append(l.orders, orders...)
 	}
-	l.Library.Form = l.Library.Learn(&l.Approvals.Ignored, referencesOf(l.orders)...)
+	l.Library.Form = l.Library.Learn(&l.Approvals.Ignored, l.withStart(referencesOf(l.orders))...)
 	l.Library.LearnReplies(referencesOf(l.orders)...)
 	return nil
 }

@@ -40,7 +40,7 @@ func (p *probe) options(t *Table, run *crashtable.Run) player.Options {
 		},
 	}
 	options.VariesRowIDs = t.Edition.Has(edition.RowIDs)
-	options.Records.Before = p.axis == outcome.Plain
+	options.Records.Before = p.records.Before || p.axis == outcome.Plain
 	options.Records.RaceStates = p.axis == outcome.Plain && p.scene.References.Overlap != nil
 	if p.goesOn { // as early as any other run, before a cache that this order leaves stale expires
 		options.Until = player.FixedWait{Times: 1}
@@ -92,6 +92,8 @@ func (l *learner) probeAll(s scene.Scene, variations []variation, known ...*prob
 			return []*probe{p}, nil
 		case isPlain, p.IsComplete() && p.Flow == nil && p.HasAnswersOf(probes[0].Observation):
 			probes = append(probes, p)
+		default:
+			l.discarded = append(l.discarded, p)
 		}
 	}
 	return probes, nil

@@ -74,6 +74,8 @@ type learned struct {
 	// runs of the whole flow.
 	further map[string]*furtherRace
 	inOrder []*probe
+	// startSamples is nil unless the flow needs the IDs that a plain start generates.
+	startSamples []outcome.Sample
 	// free has the results of freedomOf.
 	free map[string]freedom
 

@@ -1,0 +1,34 @@
+package table
+
+// A flow with a fixed path such as /posts/1 fails in the run whose sequences skip numbers from the
+// start. The state before its first step still shows which values of the start are generated IDs.
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
+)
+
+// learnStart takes the probes of the first order that have ended alike.
+func (l *learner) learnStart(kept []*probe) {
+	isRenumbered := func(p *probe) bool { return p.numbers == player.GapAtStart && p.Before.Records != nil }
+	i := slices.IndexFunc(l.discarded, isRenumbered)
+	if i < 0 {
+		return
+	}
+	for _, p := range append(slices.Clip(kept), l.discarded[i]) {
+		l.startSamples = append(l.startSamples, outcome.Sample{Listing: p.Before, Axis: p.axis})
+	}
+}
+
+// withStart puts those samples first, since any later reference would take an ID for a constant.
+func (t *Table) withStart(references []*judge.Reference) []*judge.Reference {
+	if t.startSamples == nil {
+		return references
+	}
+	start := &judge.Reference{ID: "the start", Plain: &observed.Observation{State: t.startSamples[0].Listing}, Samples: t.startSamples}
+	return append([]*judge.Reference{start}, references...)
+}
