@@ -200,3 +200,17 @@ func TestPortOfTheClientIsMaskedAndOldLinesStillMatch(t *testing.T) {
 	// Release 654910a6 has printed this harm.
 	wantFindings(t, only(), withApprovals(visits("rpush"), "redis:visits has another element in: POST /visit when: no fault"))
 }
+
+func TestCopyThatGetsASecondTokenRanksBeforeALostWrite(t *testing.T) {
+	redeem := onRedisFlow(func(db *redis.Client, _ string) error {
+		if holds(db, "exists", "used") {
+			return errRefused
+		}
+		do(db, "set", "used", 1)
+		return do(db, "rpush", "tokens", "new").Err()
+	}, "/redeem")
+	found := findingsOf(t, second(likely(faults.Stall, faults.LoseCall)), redeem)
+	if len(found) < 2 || found[0].Headline != "POST /redeem is accepted twice if it races with itself" {
+		t.Errorf("%+v", found)
+	}
+}

@@ -203,7 +203,7 @@ func (s *selection) answer(t *Table, hasFailed, isComplete bool) Answer {
 		case isNear && f.IsKnown:
 			others = append(others, "still known: "+f.Name)
 		case isNear:
-			others = append(others, "in its place, or beside it: "+f.Name)
+			others = append(others, fmt.Sprintf("in its place, or beside it: %s (%s, %s)", f.Name, f.Severity, f.cause))
 		}
 	}
 	text := "gone: " + s.Finding

@@ -52,6 +52,8 @@ type Difference struct {
 	// that makes it fail a test.
 	Anomaly Anomaly       `json:",omitempty"`
 	Check   edition.Check `json:",omitempty"`
+	// HasWork says that a second success stands for differences in the work too.
+	HasWork bool `json:",omitempty"`
 	// IsOfHang says that the run has a request that never gets an answer. Diff says why.
 	IsOfHang bool `json:",omitempty"`
 }

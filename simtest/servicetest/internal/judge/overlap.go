@@ -317,6 +317,7 @@ func (o overlap) acceptedTwice(all outcome.Outcome) outcome.Outcome {
 	d = d.Because("one after the other, only one of the two is accepted")
 	for _, other := range all {
 		d.Check = min(d.Check, other.Check)
+		d.HasWork = d.HasWork || (isWork(other) && !other.IsNote())
 		if len(other.Diff) == 0 && other.Kind != outcome.OtherAnswer {
 			d = d.Because(other.Line)
 		}

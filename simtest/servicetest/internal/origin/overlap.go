@@ -56,7 +56,7 @@ func (t *tracer) nameContest(it *item) {
 		it.Sites = append(it.Sites, fmt.Sprintln("race", write.Target, t.task(it.step).windowBefore(write)))
 		it.Sites = append(it.Sites, write.sitesOfRace()...)
 	}
-	if !it.IsOfTwoUsers && it.difference.Kind == outcome.AcceptedTwice { // two deletions may both succeed
+	if !it.IsOfTwoUsers && it.difference.Kind == outcome.AcceptedTwice && !it.difference.HasWork { // two deletions may both succeed
 		it.Weight = outcome.Detail
 	}
 }
