@@ -87,6 +87,9 @@ type Service struct {
 	Rivals map[string]func(r *http.Request)
 	// Final lists the statuses after which it does not try again, such as 409 for "already done".
 	Final []int
+	// OrderIndependent says that every order of Requests must leave the same data as the listed
+	// one, as webhooks must, which arrive late and out of order. Their answers may differ.
+	OrderIndependent bool
 	// SendsOnce is for a sender that never tries again, and sends no copies.
 	SendsOnce bool
 	// GraphQL names each request that has an operation in JSON after that, as in "mutation Pay",
@@ -176,7 +179,7 @@ func (s Service) test() (table.Test, error) {
 	subject.Invariants[history.EndsAlike] = OutcomesAreApproved
 	subject.SharesSQLite = s.SharesSQLite
 	return table.Test{
-		App: app, Subject: subject, DeployedFrom: s.DeployedFrom, SetupOnce: s.SetupOnce,
+		App: app, Subject: subject, DeployedFrom: s.DeployedFrom, SetupOnce: s.SetupOnce, OrderIndependent: s.OrderIndependent,
 		Ignore: s.Ignore, Approved: s.Approved, Known: s.Known,
 	}, nil
 }

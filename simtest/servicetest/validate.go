@@ -25,6 +25,8 @@ func (s Service) check(app player.Application) error {
 		return fmt.Errorf("the Service has %d Requests, but needs from 1 to %d, since each order is run; a Flow can have more", len(s.Requests), maxRequests)
 	case s.Flow == nil && len(s.Webhooks) > 0:
 		return errors.New("Service.Webhooks needs a Flow; Requests come in any order anyway")
+	case s.OrderIndependent && len(s.Requests) < 2:
+		return errors.New("Service.OrderIndependent needs two or more Requests; send the steps before them in Setup")
 	case s.Flow == nil && len(s.Rivals) > 0:
 		return errors.New("Service.Rivals needs a Flow; with Requests, list the request of the other user too")
 	case s.claims().deduplicates() && len(s.Effects) == 0:

@@ -20,7 +20,7 @@ import (
 func (p *Planner) isLikely(column string, s search.Site, fault faults.Fault) bool {
 	isWrite := s.Call && s.MayChange() && !s.Of(faultspec.Network)
 	switch {
-	case p.span.Effort == Held, column == abort:
+	case p.span.Effort == Held, p.span.Effort == HeldJobs, column == abort:
 		return true
 	case p.span.Effort == Racing:
 		return fault.Kind == faults.Stall && fault.Span == history.BriefStall

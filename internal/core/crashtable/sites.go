@@ -84,6 +84,8 @@ const (
 	// Deploys spans have a deploy begin at each call. KillingDeploys also crash the caller there.
 	Deploys
 	KillingDeploys
+	// HeldJobs spans have a job held between its read and its claim, until a poll has had its turn.
+	HeldJobs
 )
 
 const (

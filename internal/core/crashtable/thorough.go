@@ -76,6 +76,10 @@ func (p *Planner) inSpans() {
 			continue
 		}
 		p.span = span
+		if span.Effort == HeldJobs {
+			p.holdJobs(deeds)
+			continue
+		}
 		p.enlarged = map[callKey]bool{}
 		work := p.workOf(span, deeds)
 		p.aborts(work, deeds)

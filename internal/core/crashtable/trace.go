@@ -8,6 +8,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/budget"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/window"
 )
@@ -111,6 +112,8 @@ func (t *Table) windowOf(finder *window.Finder, f *Finding, run *window.Trace) w
 		harm.Subjects = []string{f.failure.Violation.What}
 	}
 	switch crash := finder.Find(f.failure, run, harm); {
+	case f.lead.Origin.Shape == outcome.Truncates, f.lead.Origin.Shape == outcome.Reorders: // no two calls are to blame
+		return window.Window{}
 	case !crash.IsZero() || len(plan.Faults) > 0:
 		return crash
 	case f.Outcome == history.Twice && !harm.IsLoss, f.example != nil && harm.Peer == "" && !harm.IsUnrecorded:

@@ -1,8 +1,9 @@
 // Package diskstate is the store of what programs keep on their disks. It lists the SQLite
-// databases, and names every other file that a program has written.
+// databases and the plain files, and names every other file that a program has written.
 package diskstate
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,14 +19,15 @@ const maxNames = 4
 
 type store struct {
 	storage *simdisk.Storage
+	files   *Files
 	// databases has the latest reading of each, by its path.
 	databases map[string]*database
 }
 
 // Store returns the store of one run's disks. It reads them outside the simulation, where it uses
 // none of the run's random numbers, goroutines and time.
-func Store(storage *simdisk.Storage) state.Store {
-	s := &store{storage: storage, databases: map[string]*database{}}
+func Store(storage *simdisk.Storage, files *Files) state.Store {
+	s := &store{storage: storage, files: files, databases: map[string]*database{}}
 	return state.Store{Name: "the disks", List: s.list, Unlisted: s.unlisted, Held: s.held}
 }
 
@@ -41,16 +43,42 @@ func (s *store) held() (held []state.Hold) {
 	return held
 }
 
-// list never fails. A database that cannot be read has no records, and unlisted names it.
-func (s *store) list() (records []state.Record, _ error) {
+// list gives a database that cannot be read no records, and unlisted names it.
+func (s *store) list() (records []state.Record, err error) {
 	hooks.Runtime.Outside(func() {
-		for _, file := range s.storage.List() {
+		files := s.storage.List()
+		for _, file := range files {
 			if db := s.read(file); db != nil {
 				records = append(records, db.records...)
 			}
 		}
+		for _, file := range s.plain(files) {
+			record, readErr := recordOf(file)
+			records = append(records, record)
+			err = cmp.Or(err, readErr)
+		}
 	})
-	return records, nil
+	return records, err
+}
+
+// plain returns the files that are compared as such.
+func (s *store) plain(files []simdisk.Listed) []simdisk.Listed {
+	if s.files == nil {
+		return nil
+	}
+	return s.files.compared(withoutDatabases(files))
+}
+
+func withoutDatabases(files []simdisk.Listed) []simdisk.Listed {
+	ofDatabase := map[string]bool{}
+	for _, file := range files {
+		if file.OnDisk && hasHeader(file.Path) {
+			for _, suffix := range []string{"", journalSuffix, walSuffix, indexSuffix} {
+				ofDatabase[file.Path+suffix] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(files), func(file simdisk.Listed) bool { return ofDatabase[file.Path] })
 }
 
 func (s *store) unlisted() (all []string) {
@@ -73,15 +101,11 @@ func (s *store) unlisted() (all []string) {
 func (s *store) unlistedByHost() map[string][]string {
 	files := s.storage.List()
 	byHost := map[string][]string{}
-	ofDatabase := map[string]bool{}
 	var tables []string
 	for _, file := range files {
 		db := s.read(file)
 		if db == nil {
 			continue
-		}
-		for _, suffix := range []string{"", journalSuffix, walSuffix, indexSuffix} {
-			ofDatabase[file.Path+suffix] = true
 		}
 		gaps := slices.Concat(db.gaps, mergedTables(tables, db.tables))
 		tables = append(tables, db.tables...)
@@ -90,8 +114,9 @@ func (s *store) unlistedByHost() map[string][]string {
 		}
 	}
 	others := map[string][]string{}
-	for _, file := range files {
-		if file.Written && !ofDatabase[file.Path] {
+	plain := s.plain(files)
+	for _, file := range withoutDatabases(files) {
+		if file.Written && !slices.Contains(plain, file) {
 			others[file.Host] = append(others[file.Host], state.General(file.Name))
 		}
 	}

@@ -37,6 +37,10 @@ const (
 	Resent
 	// Overlaps differs in Effect because some request has overlapped the step, in a minor way.
 	Overlaps
+	// Truncates has stored a part of its body in Effect, as if that were complete.
+	Truncates
+	// Reorders differs in Effect because the requests have come in another order.
+	Reorders
 	// Alters has left other values in Effect.
 	Alters
 	// Unrecorded is a difference that no record shows, such as a refusal. Effect is its clause.
@@ -94,6 +98,10 @@ func (o Origin) subject() string {
 		return "a repeat of " + who + " affects "
 	case Overlaps:
 		return "an overlap of " + who + " affects "
+	case Truncates:
+		return who + " stores a part of its body in "
+	case Reorders:
+		return "another order of " + who + " affects "
 	case Alters:
 		return who + " changes "
 	}
@@ -101,7 +109,7 @@ func (o Origin) subject() string {
 }
 
 // originName matches the words of subject, and captures the effects after them.
-var originName = regexp.MustCompile(`^(.+? (?:stops halfway and loses|loses|leaves extra|sets no expiry on|meets the other version at|races with .+? on|repeats|affects|changes) )(.+)$`)
+var originName = regexp.MustCompile(`^(.+? (?:stops halfway and loses|loses|leaves extra|sets no expiry on|stores a part of its body in|meets the other version at|races with .+? on|repeats|affects|changes) )(.+)$`)
 
 // Name identifies the origin in a known line.
 func (o Origin) Name() string { return o.subject() + o.Effect }
@@ -203,7 +211,7 @@ func (a *Approvals) Knows(name string) bool {
 // its own, whereas one transaction covers all the records of a piece of work.
 func (o Origin) Place() Origin {
 	switch o.Shape {
-	case Stops, MeetsVersion, Races, Resent, Overlaps:
+	case Stops, MeetsVersion, Races, Resent, Overlaps, Truncates, Reorders:
 		o.Effect = ""
 	case StopsWithExtra:
 		o.Shape = Stops

@@ -75,6 +75,8 @@ type Record struct {
 	IsOfTimes bool `json:",omitempty"`
 	// IsTally says that those fields, apart from times, are numbers that are higher by one.
 	IsTally bool `json:",omitempty"`
+	// IsShorter says that one of them has a lower number, or only the start of its text.
+	IsShorter bool `json:",omitempty"`
 	// Words are those of a record that is missing or extra, such as `status "failed"`.
 	Words []string
 }

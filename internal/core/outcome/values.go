@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
@@ -29,6 +30,8 @@ type change struct {
 	movesTime bool
 	// risesByOne says that the run's number is the next after that of the reference.
 	risesByOne bool
+	// isShorter says that the run has a lower number, or only the start of the text.
+	isShorter bool
 	// isLink says that the field refers to another record.
 	isLink bool
 }
@@ -63,6 +66,9 @@ func isTime(text string) bool {
 
 // isSecret judges a key of Redis by its own name, since its value has none.
 func (c column) isSecret() bool {
+	if strings.HasPrefix(c.source, state.FilePrefix) { // any file may have a private key
+		return c.path != state.SizeField
+	}
 	return secretName.MatchString(c.path) || (strings.HasPrefix(c.path, wholeValue) && secretName.MatchString(c.source))
 }
 
@@ -120,6 +126,7 @@ func (f *Form) changed(c column, want, got string, hasNull bool) change {
 	result.isLink = want == anID || got == anID
 	wanted, wantErr := strconv.ParseFloat(want, 64)
 	have, gotErr := strconv.ParseFloat(got, 64)
+	result.isShorter = strings.HasPrefix(want, got) || (wantErr == nil && gotErr == nil && have < wanted)
 	switch {
 	case isUnset(got):
 		result.kind = NotSet

@@ -73,10 +73,11 @@ const (
 	Answer   Kind = "answer"
 	// Definition is a part of a schema, such as a column or an index.
 	Definition Kind = "definition"
+	File       Kind = "file"
 )
 
 // Kinds is a regular expression for all of those.
-const Kinds = string(Row + "|" + Document + "|" + Element + "|" + Message + "|" + Call + "|" + Read + "|" + Answer + "|" + Definition)
+const Kinds = string(Row + "|" + Document + "|" + Element + "|" + Message + "|" + Call + "|" + Read + "|" + Answer + "|" + Definition + "|" + File)
 
 // Record is a row, a document, an element of a key, a message in a topic, a call to an outside
 // host, or a client's answer.
@@ -101,6 +102,9 @@ type Value struct {
 
 // Schema is the Source of a Definition.
 const Schema = "schema"
+
+// FilePrefix begins the Source of a File. SizeField is the only one of its fields that is printed.
+const FilePrefix, SizeField = "file:", "size"
 
 // ObjectField has the kind of a Definition that earlier releases did not compare, such as a trigger
 // or a sequence. To keep their approvals matching, an outcome names such objects only if the rest

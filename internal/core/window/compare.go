@@ -63,7 +63,8 @@ func (finder *Finder) Find(f *finding.Failure, failing *Trace, harm Harm) Window
 	}
 	j := failing.Outcome.Journal
 	w := compare(failing, usual, harm, hit{kind: fault.Kind, event: at, task: j.Events[at].Task, process: j.ProcessName(j.Events[at].Process)})
-	if !w.IsZero() && !injection.TraitsOf(fault.Kind).Has(injection.Kills) {
+	// In a race, a program would only log that our hold has made a call slow.
+	if !w.IsZero() && !injection.TraitsOf(fault.Kind).Has(injection.Kills) && !harm.IsRace {
 		w.Logged = failing.loggedAfter(at, usual.Outcome.Journal.Output)
 	}
 	return w
@@ -133,6 +134,9 @@ func compare(failing, usual *Trace, harm Harm, at hit) Window {
 	_, wanted := usual.around(twin)
 	f.follow(filter(wanted, changes))
 	f.followOthers(usual, twin)
+	if begins := failing.requestAfter(0, pivot.Process); f.done != nil && f.done.issued < begins && begins < pivot.issued {
+		f.done = nil // it is of the start
+	}
 	if stopped {
 		return f.stop()
 	}

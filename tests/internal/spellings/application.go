@@ -28,6 +28,8 @@ type application struct {
 	Draw
 	bug     bug
 	isFixed bool
+	// disk is that of one run.
+	disk simtest.Disk
 }
 
 // keys has those of the user, of the thing and of the request, by their type.
@@ -42,6 +44,7 @@ var enums = map[string]string{"class": "economy", "currency": "eur"}
 
 func (a application) service(w *simtest.World, store Store) servicetest.Service {
 	connect := store(w)
+	a.disk = w.Disk("api")
 	api := func(ctx context.Context, p *simtest.Process) error {
 		client, err := connect(p, a.Keys)
 		if err != nil {
@@ -49,7 +52,7 @@ func (a application) service(w *simtest.World, store Store) servicetest.Service 
 		}
 		server := &http.Server{Handler: a.routes(client)}
 		go server.ListenAndServe()
-		<-ctx.Done()
+		a.pollUntil(ctx, client)
 		return server.Shutdown(context.Background())
 	}
 	s := servicetest.Service{
@@ -64,7 +67,28 @@ func (a application) service(w *simtest.World, store Store) servicetest.Service 
 	if a.Refusal == byFinalConflict {
 		s.Final = []int{http.StatusConflict}
 	}
+	if len(a.bug.events) > 0 { // another user's event would show the bug too
+		s.Rivals = map[string]func(*http.Request){"POST /take": nil}
+	}
+	if a.bug.isUnordered {
+		s.Flow = nil
+		s.Rivals = nil
+		s.Requests = a.requests()
+		s.OrderIndependent = true
+	}
 	return s
+}
+
+func (a application) pollUntil(ctx context.Context, client Client) {
+	for a.bug.poll != nil {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(20 * time.Second):
+			a.bug.poll(&call{Client: client, isFixed: a.isFixed, thing: keys[a.Keys][1]})
+		}
+	}
+	<-ctx.Done()
 }
 
 func accepted(answer *http.Response, err error) error {
@@ -79,7 +103,32 @@ func accepted(answer *http.Response, err error) error {
 }
 
 func (a application) flow(ctx context.Context, client *http.Client) error {
-	values := map[string]string{"user": keys[a.Keys][0], a.bug.thing: keys[a.Keys][1]}
+	for _, asked := range a.requests() {
+		r, err := http.NewRequestWithContext(ctx, asked.Method, asked.URL, strings.NewReader(asked.Body))
+		if err != nil {
+			return err
+		}
+		r.Header = asked.Header
+		if err := accepted(client.Do(r)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a application) requests() (all []servicetest.Request) {
+	for _, event := range a.bug.events {
+		all = append(all, a.request(map[string]string{"event": event}))
+	}
+	if all == nil {
+		return []servicetest.Request{a.request(map[string]string{})}
+	}
+	return all
+}
+
+func (a application) request(values map[string]string) servicetest.Request {
+	values["user"] = keys[a.Keys][0]
+	values[a.bug.thing] = keys[a.Keys][1]
 	switch a.Fields {
 	case anEnum:
 		values["class"] = enums["class"]
@@ -88,22 +137,24 @@ func (a application) flow(ctx context.Context, client *http.Client) error {
 		maps.Copy(values, map[string]string{"address": "Elm Street", "city": "Ghent", "email": "ada@mail.example", "remark": "by the window"})
 	}
 	query, kind, body := a.encode(values)
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://api/take?"+query, strings.NewReader(body))
-	if err != nil {
-		return err
-	}
-	r.Header.Set("Content-Type", kind)
+	header := http.Header{"Content-Type": {kind}}
 	if a.bug.name == "broken-key" {
-		r.Header.Set(keyHeader, keys[a.Keys][2])
+		header.Set(keyHeader, keys[a.Keys][2])
 	}
-	return accepted(client.Do(r))
+	return servicetest.Request{Method: http.MethodPost, URL: "http://api/take?" + query, Header: header, Body: body}
 }
+
+var document = strings.Repeat("a line of the report\n", 20)
 
 func (a application) encode(values map[string]string) (query, kind, body string) {
 	form := url.Values{}
 	object := map[string]json.RawMessage{}
 	var buffer bytes.Buffer
 	parts := multipart.NewWriter(&buffer)
+	_ = parts.SetBoundary("between-the-parts") // a random one would depend on the run's other numbers
+	if a.bug.isUpload {
+		_ = parts.WriteField("document", document) // a buffer does not fail
+	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		value := values[name]
 		form.Set(name, value)
@@ -114,12 +165,16 @@ func (a application) encode(values map[string]string) (query, kind, body string)
 		}
 	}
 	parts.Close()
-	switch a.Body {
-	case inQuery:
+	switch {
+	case a.bug.isUpload && a.Body == inParts:
+		return form.Encode(), parts.FormDataContentType(), buffer.String()
+	case a.bug.isUpload:
+		return form.Encode(), "text/plain", document
+	case a.Body == inQuery:
 		return form.Encode(), "text/plain", ""
-	case inForm:
+	case a.Body == inForm:
 		return "", "application/x-www-form-urlencoded", form.Encode()
-	case inParts:
+	case a.Body == inParts:
 		return "", parts.FormDataContentType(), buffer.String()
 	}
 	return "", "application/json", jsonOf(object)
@@ -132,6 +187,12 @@ func jsonOf[V string | json.RawMessage](object map[string]V) string {
 
 func (a application) decode(r *http.Request) (map[string]string, error) {
 	values := map[string]string{}
+	if a.bug.isUpload {
+		for name := range r.URL.Query() {
+			values[name] = r.URL.Query().Get(name)
+		}
+		return values, nil
+	}
 	if a.Body == inJSON {
 		var object map[string]json.RawMessage
 		err := json.NewDecoder(r.Body).Decode(&object)
@@ -159,7 +220,7 @@ func (a application) routes(client Client) http.Handler {
 	})
 	mux.HandleFunc("POST /take", func(out http.ResponseWriter, r *http.Request) {
 		began := time.Now()
-		err := a.serve(client, r)
+		err := a.serve(client, out, r)
 		if err != nil && !errors.Is(err, errRefused) {
 			out.WriteHeader(http.StatusInternalServerError)
 			return
@@ -183,7 +244,7 @@ func (a application) setUp(client Client, out http.ResponseWriter) error {
 	return err
 }
 
-func (a application) serve(client Client, r *http.Request) error {
+func (a application) serve(client Client, out http.ResponseWriter, r *http.Request) error {
 	values, err := a.decode(r)
 	if err != nil {
 		return err
@@ -210,7 +271,7 @@ func (a application) serve(client Client, r *http.Request) error {
 			return errRefused
 		}
 	}
-	return a.bug.serve(&call{client, r, a.isFixed, values["user"], values[a.bug.thing], jsonOf(values)})
+	return a.bug.serve(&call{client, r, out, a.disk, a.isFixed, values["user"], values[a.bug.thing], values["event"], jsonOf(values)})
 }
 
 func (a application) answer(out http.ResponseWriter, r *http.Request, isAccepted bool, took time.Duration) {

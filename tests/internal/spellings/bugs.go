@@ -4,12 +4,19 @@ package spellings
 // success, so that only the bug can make a finding important.
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/simtest"
 )
 
 type bug struct {
@@ -21,6 +28,15 @@ type bug struct {
 	// that the finding must show.
 	finding     *regexp.Regexp
 	class, call string
+
+	// events has a value for each request. Without any there is one request. isUnordered makes them
+	// independent requests, which must end alike in any order.
+	events      []string
+	isUnordered bool
+	// isUpload puts a document into the body, and the values into the query.
+	isUpload bool
+	// poll, if set, runs in the background.
+	poll func(*call)
 }
 
 var raceOfUsers = regexp.MustCompile(`races with another user`)
@@ -28,13 +44,42 @@ var raceOfUsers = regexp.MustCompile(`races with another user`)
 const needsNoFault, toldSuccess = "wrong without a fault", "told success"
 
 var bugs = []bug{
-	{"one-use-code", "code", "1", redeem, raceOfUsers, needsNoFault, "c.take("},
-	{"scarce-value", "seat", "", book, raceOfUsers, needsNoFault, "c.take("},
-	{"lost-update", "item", "10", buy, raceOfUsers, needsNoFault, "c.take("},
-	{"two-writes", "item", "", order, regexp.MustCompile(`stops halfway and loses .*receipts`), toldSuccess, "c.Commit(receipt)"},
-	{"ignored-error", "item", "", orderAnyway, regexp.MustCompile(`loses .*receipts`), toldSuccess, "Table: Receipts"},
-	{"broken-key", "item", "", pay, regexp.MustCompile(`repeat.*charges`), toldSuccess, "Table: Charges"},
-	{"loser-pays", "seat", "", chargeAndBook, raceOfUsers, needsNoFault, "steps[0]()"},
+	{name: "one-use-code", thing: "code", stock: "1", serve: redeem, finding: raceOfUsers, class: needsNoFault, call: "c.take("},
+	{name: "scarce-value", thing: "seat", serve: book, finding: raceOfUsers, class: needsNoFault, call: "c.take("},
+	{name: "lost-update", thing: "item", stock: "10", serve: buy, finding: raceOfUsers, class: needsNoFault, call: "c.take("},
+	{
+		name: "two-writes", thing: "item", serve: order,
+		finding: regexp.MustCompile(`stops halfway and loses .*receipts`), class: toldSuccess, call: "c.Commit(receipt)",
+	},
+	{
+		name: "ignored-error", thing: "item", serve: orderAnyway,
+		finding: regexp.MustCompile(`loses .*receipts`), class: toldSuccess, call: "Table: Receipts",
+	},
+	{
+		name: "broken-key", thing: "item", serve: pay,
+		finding: regexp.MustCompile(`repeat.*charges`), class: toldSuccess, call: "Table: Charges",
+	},
+	{name: "loser-pays", thing: "seat", serve: chargeAndBook, finding: raceOfUsers, class: needsNoFault, call: "steps[0]()"},
+	{
+		name: "two-executors", thing: "job", serve: enqueue, poll: execute,
+		finding: regexp.MustCompile(`repeats .*charges`), class: needsNoFault, call: "Table: Charges",
+	},
+	{
+		name: "stale-write", thing: "list", serve: appendEvent, events: []string{"first", "second"},
+		finding: regexp.MustCompile(`races with itself on .*things`), class: needsNoFault, call: "c.Commit(change)",
+	},
+	{
+		name: "short-body", thing: "item", serve: upload, isUpload: true,
+		finding: regexp.MustCompile(`stores a part of its body in .*receipts`), class: "stuck", call: "string(content)",
+	},
+	{
+		name: "lost-file", thing: "item", serve: saveFile,
+		finding: regexp.MustCompile(`file:`), class: toldSuccess, call: "os.WriteFile(path,",
+	},
+	{
+		name: "late-webhook", thing: "plan", serve: applyEvent, events: []string{"active", "canceled"}, isUnordered: true,
+		finding: regexp.MustCompile(`another order of .*things`), class: needsNoFault, call: "c.Commit(change)",
+	},
 }
 
 var errRefused = errors.New("it is not available")
@@ -43,9 +88,11 @@ var errRefused = errors.New("it is not available")
 type call struct {
 	Client
 	request *http.Request
+	out     http.ResponseWriter
+	disk    simtest.Disk
 	isFixed bool
 	// user and thing are keys. details has the other values, which the user's record stores.
-	user, thing, details string
+	user, thing, event, details string
 }
 
 func (c *call) hasRecord() (bool, error) {
@@ -205,4 +252,83 @@ func (c *call) charge() error {
 		return errors.New(answer.Status)
 	}
 	return nil
+}
+
+func enqueue(c *call) error {
+	isNew, err := c.Commit(Write{Table: Things, Key: c.thing, Value: "pending", IsChecked: true})
+	if isNew {
+		time.AfterFunc(100*time.Millisecond, func() { execute(c) })
+	}
+	return err
+}
+
+// execute leaves a job that fails to the next poll.
+func execute(c *call) {
+	if status, _ := c.Read(Things, c.thing); status == "pending" {
+		claim := Write{Table: Things, Key: c.thing, Value: "done", IsChecked: c.isFixed, Old: status}
+		_, _ = c.Commit(claim, Write{Table: Charges, Value: c.thing})
+	}
+}
+
+// update changes the thing. The faulty form does not check that it still has the old value.
+func (c *call) update(next func(old string) string) error {
+	for {
+		old, err := c.Read(Things, c.thing)
+		if err != nil || next(old) == old {
+			return err
+		}
+		change := Write{Table: Things, Key: c.thing, Value: next(old), IsChecked: c.isFixed, Old: old}
+		if isDone, err := c.Commit(change); isDone || err != nil {
+			return err
+		}
+	}
+}
+
+// appendEvent also renews a cookie, which the next request has but does not need.
+func appendEvent(c *call) error {
+	http.SetCookie(c.out, &http.Cookie{Name: "token", Value: rand.Text()})
+	return c.update(func(old string) string {
+		events := append(strings.Fields(old), c.event)
+		slices.Sort(events)
+		return strings.Join(slices.Compact(events), " ")
+	})
+}
+
+func applyEvent(c *call) error {
+	return c.update(func(old string) string {
+		if c.isFixed {
+			return max(old, c.event)
+		}
+		return c.event
+	})
+}
+
+func upload(c *call) error {
+	var document io.Reader = c.request.Body
+	if parts, err := c.request.MultipartReader(); err == nil {
+		if document, err = parts.NextPart(); err != nil {
+			return err
+		}
+	}
+	content, err := io.ReadAll(document)
+	if err != nil && c.isFixed {
+		return errRefused
+	}
+	_, err = c.Commit(Write{Table: Receipts, Key: c.user, Value: string(content)})
+	return err
+}
+
+func saveFile(c *call) error {
+	path := c.disk.Path("receipt-" + c.user)
+	if _, err := os.Stat(path); err == nil {
+		return nil
+	}
+	if !c.isFixed {
+		return os.WriteFile(path, []byte("issued"), 0o600)
+	}
+	temporary := path + rand.Text() + ".tmp"
+	if err := os.WriteFile(temporary, []byte("issued"), 0o600); err != nil {
+		return err
+	}
+	return os.Rename(temporary, path)
 }

@@ -18,6 +18,8 @@ type file struct {
 	mapper *Disk // which can change it through a mapping
 	// lastWrite is the open descriptor whose write is the last change, and is not synced; else 0.
 	lastWrite int
+	// isAppended and isEdited are those of Listed.
+	isAppended, isEdited bool
 
 	// Only in an undoable run:
 	handle  *os.File

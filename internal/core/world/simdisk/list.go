@@ -22,6 +22,9 @@ type Listed struct {
 	OnDisk bool
 	// Written says that a process of this run has opened the file for writing.
 	Written bool
+	// IsAppended says that one has opened it like a log, and IsEdited like a database: to read and
+	// write it without truncating it. IsOpen says that one still has it open for writing.
+	IsAppended, IsEdited, IsOpen bool
 }
 
 // List returns the files on all disks, and those that processes have written elsewhere. It skips
@@ -31,7 +34,7 @@ func (s *Storage) List() (all []Listed) {
 		d := s.disks[host]
 		for _, path := range slices.Sorted(maps.Keys(d.changedPaths)) {
 			info, err := os.Lstat(path)
-			if err == nil && info.Mode().IsRegular() && !s.holds(path) && s.isTracked(info) {
+			if err == nil && info.Mode().IsRegular() && !s.holds(path) && s.useOf(info).Written {
 				all = append(all, Listed{Host: host, Name: filepath.Base(path), Path: path, Written: true})
 			}
 		}
@@ -44,7 +47,12 @@ func (s *Storage) List() (all []Listed) {
 			}
 			if info, err := entry.Info(); err == nil {
 				name := strings.TrimPrefix(filepath.ToSlash(path[len(d.root):]), WorkingDirectory+"/")
-				all = append(all, Listed{Host: host, Name: name, Path: path, OnDisk: true, Written: s.isTracked(info)})
+				listed := s.useOf(info)
+				listed.Host = host
+				listed.Name = name
+				listed.Path = path
+				listed.OnDisk = true
+				all = append(all, listed)
 			}
 			return nil
 		})

@@ -11,7 +11,7 @@ type kernelState struct{}
 
 func (*Storage) release() {}
 
-func (*Storage) isTracked(fs.FileInfo) bool { return false }
+func (*Storage) useOf(fs.FileInfo) Listed { return Listed{} }
 
 // Process is the open files of one life of a process. Here it has none.
 type Process struct{}

@@ -73,9 +73,18 @@ func (s *Storage) track(number int, id fileID, name string) *file {
 	return f
 }
 
-func (s *Storage) isTracked(info os.FileInfo) bool {
+// useOf returns the fields that say how processes have opened a file.
+func (s *Storage) useOf(info os.FileInfo) Listed {
 	status := info.Sys().(*syscall.Stat_t)
-	return s.known[fileID{status.Dev, status.Ino}] != nil
+	f := s.known[fileID{status.Dev, status.Ino}]
+	if f == nil {
+		return Listed{}
+	}
+	use := Listed{Written: true, IsAppended: f.isAppended, IsEdited: f.isEdited}
+	for _, d := range s.descriptors {
+		use.IsOpen = use.IsOpen || (d.file == f && d.flags&syscall.O_ACCMODE != syscall.O_RDONLY)
+	}
+	return use
 }
 
 // modified records a change, and dates the file by the simulated clock.

@@ -60,6 +60,10 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 		return Judgement{Unjudged: errNoRace}
 	case len(l.possibleOrders(got, want.AnyOf)) == 0:
 		return Judgement{Unjudged: errNoReference}
+	case want.IsCut:
+		j.End = l.Usual(want.AnyOf).storedAsComplete(got)
+	case want.IsReordered:
+		j.End = l.Usual(want.AnyOf).AgainstListedOrder(got)
 	default:
 		j.End = l.againstOrders(got, want.AnyOf)
 		if want.Overlap != nil && got.Race != nil {

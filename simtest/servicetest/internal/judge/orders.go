@@ -122,3 +122,11 @@ func (l *Library) MayGoOn(got *observed.Observation, id scene.ID) bool {
 	alike := slices.DeleteFunc(l.possibleOrders(got, id), func(r *Reference) bool { return !r.MayLeave(got.State) })
 	return len(alike) > 0 && !slices.ContainsFunc(alike, func(r *Reference) bool { return !r.EndsAsUsual })
 }
+
+// AgainstListedOrder compares a run with the first order, as a test may ask. An old request may
+// rightly be refused, and a log may list the requests as they have come.
+func (r *Reference) AgainstListedOrder(got *observed.Observation) outcome.Outcome {
+	snapshot := r.Form.Apply(got.State)
+	logs := r.Form.Reordered(r.Before, r.Ends[0], snapshot)
+	return filter(r.nearestEnd(snapshot), func(d outcome.Difference) bool { return isWork(d) && !slices.Contains(logs, d.Source) })
+}

@@ -79,6 +79,14 @@ type Observation struct {
 // IsComplete reports whether the run has come to its end.
 func (o *Observation) IsComplete() bool { return o.State.Records != nil }
 
+// After returns the state after the step with an index. It needs Between.
+func (o *Observation) After(step int) outcome.Listing {
+	if listing, isFollowed := o.Between[step+1]; isFollowed {
+		return listing
+	}
+	return o.State
+}
+
 // Sent leaves out the steps that were never sent.
 func (o *Observation) Sent() []Step {
 	return slices.DeleteFunc(slices.Clone(o.Steps), func(s Step) bool { return !s.IsSent() })

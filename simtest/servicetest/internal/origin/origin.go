@@ -81,9 +81,9 @@ func (w Work) Trace(run Run, e outcome.Ending) (symptoms []outcome.Symptom) {
 func (w Work) trace(run Run, e outcome.Ending) []*item {
 	t := &tracer{w, run, e}
 	items := t.items()
-	if run.Contest != nil {
+	if run.Contest != nil || run.Shape != 0 {
 		for _, it := range items {
-			t.nameContest(it)
+			t.nameByScene(it)
 		}
 		t.describe(items)
 		return items

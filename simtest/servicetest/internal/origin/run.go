@@ -25,6 +25,8 @@ type Run struct {
 	Race []string `json:",omitempty"`
 	// Contest is set if the run is judged as one.
 	Contest *Contest `json:",omitempty"`
+	// Shape, if set, is that of each origin, since the scene allows no other.
+	Shape outcome.Shape `json:",omitempty"`
 	// IsStaged says that a call was held for a rival, and does not do the harm alone.
 	IsStaged bool `json:",omitempty"`
 	// IsPaced says that each step's work was over before the next step began.
@@ -101,6 +103,12 @@ func RunOf(got *observed.Observation, calls []observed.Call, s scene.Scene, work
 		r.noteRace(got.Race, s)
 		r.IsStaged = got.Disturbance.HasFault
 		r.Contest = contestOf(got.Race, s.References.Overlap, r.Race)
+	}
+	switch {
+	case s.References.IsCut:
+		r.Shape = outcome.Truncates
+	case s.References.IsReordered:
+		r.Shape = outcome.Reorders
 	}
 	r.FailedRead = failedRead(got)
 	r.CannotStart = got.Restarts != nil

@@ -33,6 +33,23 @@ func (t *tracer) name(group []*item) {
 	}
 }
 
+// nameByScene is for a run whose judge has kept only what its scene is about.
+func (t *tracer) nameByScene(it *item) {
+	if t.run.Contest != nil {
+		t.nameContest(it)
+		return
+	}
+	f := facts{cause: noFault}
+	if t.run.Shape == outcome.Truncates {
+		it.step = len(t.run.Steps) - 1
+		f = facts{cause: aFault, told: failure, stored: part}
+	}
+	it.Origin = outcome.Origin{Shape: t.run.Shape, Step: t.run.step(it.step).Route, Effect: effectOf(it)}
+	it.Coarse = it.Origin
+	it.Code = t.writeOf(it).Code
+	it.classify(f)
+}
+
 // mayBeOfReplicas reports whether replicas may have raced in the background, whatever the client
 // has done. A control run rules that out, except for a job that two have taken by chance.
 func (t *tracer) mayBeOfReplicas(it *item) bool {

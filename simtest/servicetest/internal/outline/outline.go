@@ -18,8 +18,8 @@ type Outline struct {
 	Steps, Reads []Step
 	Pauses       []observed.Pause
 	hostReplies  []observed.HostReply
-	// renumbered has the requests of AddRenumbered.
-	renumbered []Step
+	// renumbered and reseeded have the requests of AddRenumbered and of AddReseeded.
+	renumbered, reseeded []Step
 }
 
 // Step is one of a run without faults.

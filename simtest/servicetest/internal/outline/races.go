@@ -19,6 +19,8 @@ type Race struct {
 	NeedsAnswer bool
 	// IsWebhook says that the rival can come as soon as an outside host has issued an ID.
 	IsWebhook bool
+	// IsTried says that the later request may need the earlier one's answer, which a run must show.
+	IsTried bool
 	// Meetings lists the ways to bring the two together, the best one first.
 	Meetings []Meeting
 }

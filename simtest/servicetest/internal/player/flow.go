@@ -129,18 +129,24 @@ func (t flowTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	var reply history.Reply
 	var failure error
+	var keepsCookies bool
 	err = p.waitUntil(t.ctx, func() bool {
 		reply = s.reply
 		failure = s.err
 		if s.early != nil {
 			reply = *s.early
 		}
+		keepsCookies = p.workload.scene.Client.KeepsCookies && (s.early != nil || s == p.race.held)
 		return s.isHanded || s.early != nil
 	})
 	if err != nil || reply.Status == 0 {
 		return nil, cmp.Or(err, failure)
 	}
-	return responseOf(r, reply), nil
+	response := responseOf(r, reply)
+	if keepsCookies {
+		response.Header.Del("Set-Cookie")
+	}
+	return response, nil
 }
 
 func (f *flow) add(r Request) (s *step, err error) {

@@ -3,6 +3,7 @@ package player
 import (
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/diskstate"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
@@ -22,6 +23,8 @@ type Options struct {
 	Gap    Gap
 	// VariesRowIDs extends GapAtRequests to the disks.
 	VariesRowIDs bool
+	// Files says which plain files belong to the state.
+	Files *diskstate.Files
 	// Saves is filled by the run whose stores are saved. Resumes is set in those that begin with
 	// them.
 	Saves, Resumes *SavedStart

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
@@ -145,14 +146,25 @@ func (r *race) goOn(settled *observed.Observation) bool {
 	return true
 }
 
-// hasMisledFlow ignores the times in an answer.
-func (s *step) hasMisledFlow() bool {
-	if s.early == nil {
+// hasMisledFlow also holds if a read has raced with itself, and neither copy has got the answer that
+// the flow has. That answer may have a code which was never issued.
+func (r *race) hasMisledFlow() bool {
+	isMisled := func(s *step) bool { return s.early != nil && !tellAlike(*s.early, s.reply) }
+	if slices.ContainsFunc(r.player.steps, isMisled) {
+		return true
+	}
+	read := r.player.requestAt(r.held.place)
+	if !r.held.place.IsRead() || r.held.place != r.rival.place || read.early == nil {
 		return false
 	}
-	told, real := observed.ContentOf(*s.early), observed.ContentOf(s.reply)
+	return !tellAlike(*read.early, r.held.reply) && !tellAlike(*read.early, r.rival.reply)
+}
+
+// tellAlike ignores the times in an answer.
+func tellAlike(a, b history.Reply) bool {
+	first, second := observed.ContentOf(a), observed.ContentOf(b)
 	timeless := func(text string) string { return observed.Timestamp.ReplaceAllString(text, "") }
-	return s.early.Status != s.reply.Status || (told != real && timeless(told) != timeless(real))
+	return a.Status == b.Status && (first == second || timeless(first) == timeless(second))
 }
 
 // observe returns nil if there has been no race.
@@ -163,6 +175,6 @@ func (r *race) observe() *observed.Race {
 	return &observed.Race{
 		Held: r.held.observe(), Rival: r.rival.observe(), HasGoneOn: r.hasGoneOn,
 		Start: r.start, Alone: r.alone,
-		HasMisledFlow: slices.ContainsFunc(r.player.steps, (*step).hasMisledFlow),
+		HasMisledFlow: r.hasMisledFlow(),
 	}
 }

@@ -34,6 +34,8 @@ type Request struct {
 	keepsPath bool
 	// routeOfStep is set for a rival, whose path may differ.
 	routeOfStep string
+	// isCut is that of scene.Action.
+	isCut bool
 }
 
 // Host returns the name of the program that gets the request, or "" if it has no URL.
@@ -124,6 +126,9 @@ func (r Request) send(ctx context.Context, p *simtest.Process, replica string, j
 		r.Prepare(request)
 	}
 	request.URL.Host = net.JoinHostPort(replica, cmp.Or(request.URL.Port(), "80"))
+	if r.isCut {
+		return history.Reply{}, traffic.SendPart(request, r.Body)
+	}
 	return traffic.Exchange(request)
 }
 

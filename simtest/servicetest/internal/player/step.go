@@ -3,6 +3,7 @@ package player
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"strconv"
@@ -77,7 +78,7 @@ func (p *Player) newStep(r Request, name string, place history.Place) *step {
 		jar = nil
 	}
 	send := func(ctx context.Context, client *simtest.Process, replica string) error {
-		reply, err := r.send(ctx, client, replica, jar)
+		reply, err := s.asked.send(ctx, client, replica, jar)
 		if isOfFlow && reply.Status/100 == 3 {
 			err = nil
 		}
@@ -130,7 +131,7 @@ func (p *Player) isFinalError(sent *traffic.Delivery, err error) bool {
 	status := traffic.StatusOf(err)
 	isForFlow := p.app.Flow != nil && !sent.Insists && status != 0 && status < http.StatusInternalServerError && !slices.Contains(passing, status)
 	isFinal := traffic.HasStatus(err, p.app.Final) || isForFlow || p.refusesCopy(sent, status)
-	return p.app.SendsOnce || isFinal || p.Run.IsOverdue(sent.Offer.At.Time, sent.Tried())
+	return p.app.SendsOnce || isFinal || errors.Is(err, traffic.ErrCut) || p.Run.IsOverdue(sent.Offer.At.Time, sent.Tried())
 }
 
 func (p *Player) refusesCopy(sent *traffic.Delivery, status int) bool {

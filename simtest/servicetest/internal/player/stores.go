@@ -40,7 +40,7 @@ type stores struct {
 }
 
 func newStores(run *crashtable.Run, caches []string, options Options) stores {
-	s := stores{run: run, disks: diskstate.Store(run.Storage)}
+	s := stores{run: run, disks: diskstate.Store(run.Storage, options.Files)}
 	embedded := new(sqlite.Backend)
 	run.Embed(embedded)
 	if options.VariesRowIDs && options.Gap == GapAtRequests { // there is no table at the start

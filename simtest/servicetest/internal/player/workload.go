@@ -155,6 +155,7 @@ func (w *workload) deliveryOf(s *step, send scene.Action) *traffic.Delivery {
 	if !slices.Contains(p.Requests, s.Request) {
 		p.Requests = append(p.Requests, s.Request)
 	}
+	s.asked.isCut = send.IsCut
 	d := &traffic.Delivery{Request: s.Request, Replicas: p.app.serving(s.role), HangsUp: w.scene.Client.HangsUp}
 	if w.scene.Versions != nil {
 		replicas := p.app.ReplicasOf(s.role)

@@ -25,7 +25,7 @@ const distinctive = 8
 func tablesOf(records []state.Record) tables {
 	all := tables{}
 	for _, r := range records {
-		if r.Kind == state.Answer || r.Kind == state.Definition {
+		if r.Kind == state.Answer || r.Kind == state.Definition || r.Kind == state.File {
 			continue
 		}
 		fields := outcome.FieldsOf(r)

@@ -9,12 +9,15 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
 )
+
+const inRace = "in a race"
 
 // Races lists those of the workload.
 func (w Workload) Races() []outline.Race { return w.Outline.Races(w.hasFlow()) }
@@ -73,7 +76,7 @@ func (r Race) IsOvertaken() Entry {
 }
 
 func (r Race) entry(verb string, when scene.Timing, holds func(b baseline, held, rival observed.Step) []crashtable.Span) Entry {
-	e := entry(fmt.Sprint(r.Rival.Place, "-", verb), "in a race", r.scene(when), func(b baseline) []crashtable.Span {
+	e := entry(fmt.Sprint(r.Rival.Place, "-", verb), inRace, r.scene(when), func(b baseline) []crashtable.Span {
 		if b.Race == nil {
 			return nil
 		}
@@ -97,6 +100,12 @@ func (r Race) entry(verb string, when scene.Timing, holds func(b baseline, held,
 		areNeighbours := !earlier.Place.IsRead() && later.Place == history.Place{Step: earlier.Place.Step + 1}
 		e.Listed.IsLikely = e.Listed.IsLikely || areNeighbours || earlier.Place == later.Place
 		e.Listed.RepliesOf = inOrder
+	}
+	if r.IsTried {
+		e.Listed.Name += "-tried"
+		e.Listed.IsLikely = e.Listed.IsLikely || r.Held.Route == r.Rival.Route
+		e.Listed.IsOptional = true
+		e.IsUnlisted = !r.workload.Edition.Has(edition.TriedPairs)
 	}
 	e.Listed.Apart = e.Listed.Name + "-apart"
 	return e
@@ -123,7 +132,7 @@ func (r Race) scene(when scene.Timing) scene.Scene {
 	before, ahead := r.approach()
 	return scene.Scene{
 		Actions:    append(before, scene.SendOf(r.Held.Place), rival, scene.Action{Kind: scene.End}, scene.Action{Kind: scene.GoOn}),
-		Client:     scene.Client{IsPaced: true, RunsAhead: ahead},
+		Client:     scene.Client{IsPaced: true, RunsAhead: ahead, KeepsCookies: r.IsTried},
 		References: scene.References{AnyOf: scene.ID(fmt.Sprint("the orders of ", r.Held.Place, " and ", r.Rival.Place))},
 	}
 }

@@ -3,7 +3,9 @@
 package rows
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
@@ -30,7 +32,7 @@ const (
 	WithCaches scene.ID = "with caches"
 )
 
-const inOrder = "in-order"
+const inOrder, clientHangsUp = "in-order", "client hangs up"
 
 // FirstStart is the scene of the row AtStartUp, if the other scenes skip the first start.
 const FirstStart = "first-start"
@@ -140,6 +142,9 @@ func (w Workload) Entries() []Entry {
 	for _, race := range w.Races() {
 		all = append(all, w.Meet(race).Entries()...)
 	}
+	if w.hasJobs() {
+		all = append(all, w.racingJobs())
+	}
 	if w.hasFlow() && w.App.Balanced {
 		all = append(all, w.acrossReplicas()...)
 	}
@@ -183,9 +188,23 @@ func (w Workload) hostFails() Entry {
 }
 
 func (w Workload) hangsUp() Entry {
-	e := entry("hangs-up", "client hangs up", w.Scene(inSequence(w.steps())), eachHandling)
+	e := entry("hangs-up", clientHangsUp, w.Scene(inSequence(w.steps())), eachHandling)
 	e.Client.HangsUp = true
 	e.Staging = crashtable.ForHangUp
+	return e
+}
+
+// Reordered returns the scene that sends independent requests in another order, and must end as the
+// listed order does.
+func (w Workload) Reordered(order []int) Entry {
+	e := entry("in-order", "in another order", w.Scene(Each(order)))
+	e.References.IsReordered = true
+	var numbers []string
+	for _, step := range order {
+		e.Listed.Name += fmt.Sprint("-", step+1)
+		numbers = append(numbers, fmt.Sprint(step+1))
+	}
+	e.Listed.Note = "The requests came in the order " + strings.Join(numbers, ", ") + ". Service.OrderIndependent says that this must not matter."
 	return e
 }
 

@@ -15,6 +15,11 @@ type References struct {
 	ExcusesHold bool
 	// Overlap is set if the scene lets two requests overlap, of which AnyOf has the orders.
 	Overlap *Overlap
+	// IsCut says that the last step's body ends early. AnyOf has the states around the whole step.
+	IsCut bool
+	// IsReordered says that the run must end as the first order of AnyOf does, although it has
+	// another.
+	IsReordered bool
 	// Mixture takes the place of AnyOf in a scene with a deploy.
 	Mixture *Mixture
 	// Schedules is a scene whose runs must all end alike, whatever their goroutines' order.

@@ -36,6 +36,8 @@ type Client struct {
 	// RunsAhead lists the requests for which the flow gets the usual answer at once, so that it
 	// comes to a later request early. Only those that have a Send are sent at all.
 	RunsAhead []Stretch
+	// KeepsCookies gives the flow none from those answers, nor from that of a race's first request.
+	KeepsCookies bool
 }
 
 // Stretch has the requests from one up to another, which it excludes.
@@ -108,6 +110,8 @@ type Action struct {
 	Yielding []string
 	// GivesUp hangs up on the first try. IsDeclined makes each outside host decline one call.
 	GivesUp, IsDeclined bool
+	// IsCut goes with GivesUp. The body ends early, and there is no other try.
+	IsCut bool
 	// Insists tries again after any refusal, as the sender of a webhook does.
 	Insists bool
 	// NeedsAnswer says that the request uses the answer to the last Send.

@@ -67,7 +67,7 @@ func (l *learner) playReferences() error {
 	if err := l.linkRevision(); err != nil {
 		return invalid(fmt.Errorf("Service.DeployedFrom: %w", err))
 	}
-	slow, err := l.survey()
+	slow, err := l.surveyWithFiles()
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,8 @@ func (l *learner) playReferences() error {
 	deploys, err := l.learnDeploys()
 	if err == nil {
 		l.describeBalance(deploys)
-		l.entries = slices.Concat(l.workload.Entries(), l.listFurtherRaces(), contests, deploys)
+		races, tried := l.listFurtherRaces()
+		l.entries = slices.Concat(l.workload.Entries(), l.listOtherOrders(), l.listShortBodies(slow), races, contests, tried, deploys)
 	}
 	return err
 }

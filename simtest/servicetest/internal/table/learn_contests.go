@@ -87,13 +87,9 @@ func (l *learner) rivalsOf(step outline.Step, survey *observed.Observation) (all
 }
 
 func evidenceOf(step observed.Step, survey *observed.Observation) rival.Evidence {
-	after, isFollowed := survey.Between[step.Place.Step+1]
-	if !isFollowed {
-		after = survey.State
-	}
 	e := rival.Evidence{
 		Request: rival.Request{Target: step.Request.Target, Body: step.Request.Body, Header: step.Request.Header},
-		Before:  survey.Between[step.Place.Step].Records, After: after.Records,
+		Before:  survey.Between[step.Place.Step].Records, After: survey.After(step.Place.Step).Records,
 	}
 	for _, earlier := range slices.Concat(survey.Steps, survey.Reads) {
 		if earlier.Place.Before(step.Place) {

@@ -9,10 +9,12 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
 )
@@ -30,10 +32,11 @@ type furtherRace struct {
 	err      error
 }
 
-// listFurtherRaces returns their scenes, and names the races that get none.
-func (l *learner) listFurtherRaces() (entries []rows.Entry) {
+// listFurtherRaces returns their scenes, and names the races that get none. The scenes of tried
+// pairs come last in the table.
+func (l *learner) listFurtherRaces() (entries, tried []rows.Entry) {
 	if l.test.App.Flow == nil || l.usual() == nil {
-		return nil
+		return nil, nil
 	}
 	l.inOrder = l.orders[0].probes
 
@@ -44,26 +47,42 @@ func (l *learner) listFurtherRaces() (entries []rows.Entry) {
 			continue
 		}
 		if len(r.Meetings) == 0 {
-			earlier, later := r.InOrder()
-			apart = append(apart, earlier.Name+" and "+later.Name)
+			apart = append(apart, pairOf(r))
 			continue
 		}
 		playable++
-		met := l.workload.Meet(r)
-		race := &furtherRace{
-			entries: func() []rows.Entry { return met.Entries() },
-			learn:   func(l *learner, race *furtherRace) error { return l.learnFurther(race, &met) },
-		}
-		for _, e := range race.entries() {
-			e.Listed.IsSpare = playable > maxFurtherRaces
-			l.further[e.Listed.Name] = race
-			l.further[e.Listed.Apart] = race
-			entries = append(entries, e)
+		entries = append(entries, l.addFurther(r, playable)...)
+	}
+	for i, r := range l.workload.Outline.TriedRaces(l.test.App.Webhooks) {
+		tried = append(tried, l.addFurther(r, i+1)...)
+		if l.Edition.Has(edition.TriedPairs) {
+			apart = slices.DeleteFunc(apart, func(pair string) bool { return pair == pairOf(r) })
 		}
 	}
 	slices.Sort(apart)
 	apart = slices.Compact(apart)
 	l.skipRaces("not raced, since the later request seems to use an answer that it would not have yet, or follows a long sleep", apart)
+	return entries, tried
+}
+
+func pairOf(r outline.Race) string {
+	earlier, later := r.InOrder()
+	return earlier.Name + " and " + later.Name
+}
+
+// addFurther takes the race's place in its list, from 1.
+func (l *learner) addFurther(r outline.Race, place int) []rows.Entry {
+	met := l.workload.Meet(r)
+	race := &furtherRace{
+		entries: func() []rows.Entry { return met.Entries() },
+		learn:   func(l *learner, race *furtherRace) error { return l.learnFurther(race, &met) },
+	}
+	entries := race.entries()
+	for i, e := range entries {
+		entries[i].Listed.IsSpare = place > maxFurtherRaces
+		l.further[e.Listed.Name] = race
+		l.further[e.Listed.Apart] = race
+	}
 	return entries
 }
 
@@ -107,6 +126,11 @@ func (l *learner) prepare(name string) (crashtable.Prepared, error) {
 func (l *learner) learnFurther(race *furtherRace, met *rows.Race) (err error) {
 	if err := l.chooseMeeting(met, l.toleratedVariations()[0]); err != nil {
 		return err
+	}
+	if met.IsTried && len(l.orders) == 0 {
+		race.prepared.Omitted = "not raced, since the later request fails without the answer to the earlier one"
+		race.prepared.IsUnplayable = true
+		return nil
 	}
 	err = l.fillLibrary(race, func(all []variation) ([]order, error) { return l.ordersOf(*met, all) })
 	if met.Held.Place.Before(met.Rival.Place) { // or else the other order is the flow's own
@@ -180,5 +204,9 @@ func (l *learner) missesRace(o order) bool {
 		races := s.Place == o.race.Held.Place || s.Place == o.race.Rival.Place
 		return !races && s.Answer != usual[s.Place.Step].Answer
 	}
-	return o.Plain.Race == nil || slices.ContainsFunc(o.Plain.Sent(), isUnusual)
+	if o.Plain.Race == nil || slices.ContainsFunc(o.Plain.Sent(), isUnusual) {
+		return true
+	}
+	first, _ := o.Plain.Race.InOrder()
+	return o.race.IsTried && !first.Answer.IsAccepted
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/edition"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
@@ -35,6 +36,9 @@ func (l *learner) learnOrders() error {
 			if i := slices.IndexFunc(probes, func(p *probe) bool { return p.numbers == player.GapAtRequests }); i >= 0 {
 				l.workload.Outline.AddRenumbered(probes[i].Observation)
 			}
+			if i := slices.IndexFunc(probes, func(p *probe) bool { return p.axis == outcome.Random }); i >= 0 {
+				l.workload.Outline.AddReseeded(probes[i].Observation)
+			}
 			if len(l.orders) == 0 {
 				l.learnStart(probes)
 			}
@@ -54,6 +58,18 @@ func (l *learner) learnOrders() error {
 	l.Library.Form = l.Library.Learn(&l.Approvals.Ignored, l.withStart(referencesOf(l.orders))...)
 	l.Library.LearnReplies(referencesOf(l.orders)...)
 	return nil
+}
+
+// listOtherOrders leaves a scene unlisted if its reference shows that it would pass.
+func (l *learner) listOtherOrders() (entries []rows.Entry) {
+	for _, o := range l.orders {
+		if l.test.OrderIndependent && o.race == nil && o.Reference != l.usual() {
+			e := l.workload.Reordered(o.Order)
+			e.IsUnlisted = len(l.usual().AgainstListedOrder(o.Plain)) == 0
+			entries = append(entries, e)
+		}
+	}
+	return entries
 }
 
 // order is a sequential one, with the runs that have shown it.

@@ -39,6 +39,7 @@ func (p *probe) options(t *Table, run *crashtable.Run) player.Options {
 			}
 		},
 	}
+	options.Files = t.files
 	options.VariesRowIDs = t.Edition.Has(edition.RowIDs)
 	options.Records.Before = p.records.Before || p.axis == outcome.Plain
 	options.Records.RaceStates = p.axis == outcome.Plain && p.scene.References.Overlap != nil

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/diskstate"
 	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
@@ -30,6 +31,7 @@ type Test struct {
 	Subject                 crashtable.Subject
 	DeployedFrom            string
 	SetupOnce               bool
+	OrderIndependent        bool
 	Ignore, Approved, Known []string
 }
 
@@ -61,6 +63,8 @@ type learned struct {
 	work origin.Work
 	// earlier is nil unless the test has lines that may have been printed while more was compared.
 	earlier func() []view
+	// files is nil if the edition compares none.
+	files *diskstate.Files
 	// vacuous says that no request is accepted.
 	vacuous error
 

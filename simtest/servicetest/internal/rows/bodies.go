@@ -1,0 +1,34 @@
+package rows
+
+// The scenes in which the body of a request ends early.
+
+import (
+	"net/http"
+	"regexp"
+
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
+)
+
+var (
+	// framed matches the types of gRPC and Connect, whose servers check the length of a message.
+	framed = regexp.MustCompile(`^application/(grpc|connect|proto)`)
+	// parsed matches those that seldom reach a store unless they are complete.
+	parsed = regexp.MustCompile(`json|x-www-form-urlencoded`)
+)
+
+// CutShort returns the scene of a step, or reports false if that has no such body.
+func (w Workload) CutShort(s outline.Step) (_ Entry, ok bool) {
+	step := s.Place.Step
+	contentType := http.Header(s.Request.Header).Get("Content-Type")
+	actions := append(inSequence(step), scene.Action{Step: step, GivesUp: true, IsCut: true}, scene.Action{Kind: scene.End})
+	e := entry(nameOf(step, "cut-short"), clientHangsUp, w.Paced(actions))
+	e.References = scene.References{AnyOf: scene.ID(e.Listed.Name), IsCut: true}
+	e.Listed.Routes = []string{s.Route}
+	e.Listed.Note = "The connection broke in the middle of the body. This is the state before any retry."
+	e.Listed.IsDeferred = true
+	e.Listed.IsLikely = !parsed.MatchString(contentType)
+	e.IsUnlisted = !w.Edition.Has(edition.ShortBodies)
+	return e, len(s.Request.Body) > 1 && !framed.MatchString(contentType)
+}

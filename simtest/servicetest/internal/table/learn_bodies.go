@@ -1,0 +1,28 @@
+package table
+
+// The references of a body that ends early are the states around its step, which the survey has.
+
+import (
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
+)
+
+func (l *learner) listShortBodies(survey *probe) (entries []rows.Entry) {
+	for i, step := range l.workload.Outline.Steps {
+		e, ok := l.workload.CutShort(step)
+		if !ok || l.usual() == nil || !step.Answer.IsAccepted {
+			continue
+		}
+		around := &observed.Observation{Before: survey.Between[i], State: survey.After(i)}
+		l.further[e.Listed.Name] = &furtherRace{
+			entries: func() []rows.Entry { return []rows.Entry{e} },
+			learn: func(_ *learner, own *furtherRace) error {
+				own.library.AddKnown(&judge.Reference{ID: e.References.AnyOf, Plain: around})
+				return nil
+			},
+		}
+		entries = append(entries, e)
+	}
+	return entries
+}

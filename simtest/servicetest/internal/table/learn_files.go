@@ -1,0 +1,37 @@
+package table
+
+// Which files belong to the state. The survey lists all that may, and shows which the steps change.
+
+import (
+	"github.com/fencepost-sim/fencepost/internal/core/diskstate"
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+)
+
+// surveyWithFiles returns a survey whose states have the same files as those of any later run.
+func (l *learner) surveyWithFiles() (*probe, error) {
+	if !l.Edition.Has(edition.Files) {
+		return l.survey()
+	}
+	l.files = diskstate.NewFiles()
+	slow, err := l.survey()
+	if err != nil {
+		return nil, err
+	}
+	states := [][]state.Record{slow.Before.Records, slow.State.Records}
+	for _, listing := range slow.Between {
+		states = append(states, listing.Records)
+	}
+	l.files.Learn(states...)
+	filtered := func(listing outcome.Listing) outcome.Listing {
+		listing.Records = l.files.Filter(listing.Records)
+		return listing
+	}
+	slow.Before = filtered(slow.Before)
+	slow.State = filtered(slow.State)
+	for steps, listing := range slow.Between {
+		slow.Between[steps] = filtered(listing)
+	}
+	return slow, nil
+}
