@@ -6,18 +6,21 @@ package servicetest_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
 
 func second(options simtest.Options) simtest.Options {
@@ -212,5 +215,102 @@ func TestCopyThatGetsASecondTokenRanksBeforeALostWrite(t *testing.T) {
 	found := findingsOf(t, second(likely(faults.Stall, faults.LoseCall)), redeem)
 	if len(found) < 2 || found[0].Headline != "POST /redeem is accepted twice if it races with itself" {
 		t.Errorf("%+v", found)
+	}
+}
+
+// kicked runs a job at once, and also whenever the worker polls. begin reports whether it may.
+func kicked(begin func(db *redis.Client) bool) opener {
+	return func(w *simtest.World) servicetest.Service {
+		execute := func(db *redis.Client) {
+			if begin(db) {
+				do(db, "rpush", "mails", "welcome")
+			}
+		}
+		s := flowing{
+			flow: posting("/jobs"), every: 4 * time.Second,
+			serve: func(_ context.Context, db *redis.Client, _ string) (string, error) {
+				own := redis.NewClient(new(*db.Options()))
+				time.AfterFunc(100*time.Millisecond, func() { execute(own) })
+				return "", do(db, "setnx", "job", "due").Err()
+			},
+			poll: func(_ context.Context, db *redis.Client) { execute(db) },
+		}.open(w)
+		s.SendsOnce = true
+		return s
+	}
+}
+
+func TestJobThatAPollOvertakesNeedsNoFault(t *testing.T) {
+	isDue := func(db *redis.Client) bool { return do(db, "get", "job").Val() == "due" }
+	blind := kicked(func(db *redis.Client) bool { return isDue(db) && do(db, "set", "job", "done").Err() == nil })
+	if found := wantFindings(t, second(onlyRaces), blind, "POST /jobs in api repeats redis:mails")[0]; found.Causes[0] != "no fault" {
+		t.Error(found.Story())
+	}
+	wantFindings(t, onlyRaces, blind)
+	wantFindings(t, second(onlyRaces), kicked(func(db *redis.Client) bool { return isDue(db) && do(db, "getset", "job", "done").Val() == "due" }))
+	// Only a call that outlasts the lease could repeat this job, and that is a fault.
+	wantFindings(t, second(onlyRaces), kicked(func(db *redis.Client) bool {
+		return do(db, "set", "lock", 1, "nx", "ex", 2).Err() == nil && isDue(db) && do(db, "set", "job", "done").Err() == nil
+	}))
+}
+
+// twoUpdates loses one if its steps overlap. Each answers with a new cookie and a new token.
+func twoUpdates(needsCookie, sendsToken bool) opener {
+	return func(w *simtest.World) servicetest.Service {
+		options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, DisableIdentity: true}
+		s := api(func(_ *simtest.Process, w http.ResponseWriter, r *http.Request) error {
+			if r.URL.Path == "/second" && needsCookie && len(r.Cookies()) == 0 {
+				w.WriteHeader(http.StatusUnauthorized)
+				return nil
+			}
+			db := redis.NewClient(new(options))
+			defer db.Close()
+			sum, _ := do(db, "get", "sum").Int()
+			err := do(db, "set", "sum", sum+1).Err()
+			http.SetCookie(w, &http.Cookie{Name: "visit", Value: rand.Text()})
+			fmt.Fprint(w, rand.Text())
+			return err
+		})
+		s.SendsOnce = true
+		s.Flow = flowOf(func(ask asker) error {
+			token, err := ask("POST", "/first")
+			if !sendsToken {
+				token = ""
+			}
+			_, later := ask("POST", "/second?token="+token)
+			return errors.Join(err, later)
+		})
+		return s
+	}
+}
+
+func TestPairThatSharesOnlyACookieIsTried(t *testing.T) {
+	wantFindings(t, second(onlyRaces), twoUpdates(false, false), "POST /first races with POST /second on redis:sum")
+	wantFindings(t, onlyRaces, twoUpdates(false, false))
+	for why, open := range map[string]opener{
+		"the later request fails without the answer": twoUpdates(true, false),
+		"the later request seems to use an answer":   twoUpdates(false, true),
+	} {
+		mustContain(t, fmt.Sprint(wantOutcomes(t, second(onlyRaces), open).CrashTable.Reference), "not raced, since "+why)
+	}
+}
+
+func TestOrderMattersOnlyIfTheTestSaysThatItMustNot(t *testing.T) {
+	applying := func(command string, isOrderIndependent bool, paths ...string) opener {
+		open := onRedis(func(db *redis.Client, r *http.Request) error {
+			version := r.URL.Query().Get("version")
+			return errors.Join(do(db, "zadd", "plans", command, version, "ada").Err(), do(db, "rpush", "events", version).Err())
+		}, paths...)
+		return changed(open, func(s *servicetest.Service) {
+			s.OrderIndependent = isOrderIndependent
+			s.SendsOnce = true
+		})
+	}
+	events := []string{"/hook?version=1", "/hook?version=2"}
+	wantFindings(t, only(), applying("ch", true, events...), "another order of POST /hook affects redis:plans")
+	wantFindings(t, only(), applying("ch", false, events...))
+	wantFindings(t, only(), applying("gt", true, events...))
+	if _, err := servicetest.Explore(only(), applying("gt", true, events[0])); !errors.Is(err, simtest.ErrInvalid) {
+		t.Error(err)
 	}
 }

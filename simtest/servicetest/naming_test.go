@@ -240,24 +240,20 @@ func TestWindowOfARaceHasBothRequestsIfTheHeldOneHasALock(t *testing.T) {
 
 // A crash in the start costs a number of the sequence.
 func TestFlowWithAFixedIDDoesNotAccuseTheIDsOfTheStart(t *testing.T) {
-	server := twins.Postgres(t, simpostgres.Options{Schema: `create table sites (id serial, name text unique);
-		create table posts (id serial, likes int); insert into posts (likes) values (0)`})
-	like := func(ctx context.Context, db *pgx.Conn, path string) error {
-		if path == "/setup" {
-			_, err := db.Exec(ctx, "insert into posts (likes) values (0)")
-			return err
-		}
-		var id int
-		return db.QueryRow(ctx, "update posts set likes = 1 where id = 2 returning id").Scan(&id)
+	server := twins.Postgres(t, simpostgres.Options{Schema: `create table sites (id serial, name text); create table posts (id serial, likes int)`})
+	statements := map[string]string{
+		"/setup":   "insert into posts (likes) values (0) returning id",
+		"/posts/1": "update posts set likes = 1 where id = 1 returning id",
 	}
 	open := func(w *simtest.World) servicetest.Service {
-		s := postingToPostgres(server, func() sqlHandler { return like }, "/posts/2")(w)
 		url := server.In(w).URL()
+		var db *pgx.Conn
+		s := api(func(_ *simtest.Process, _ http.ResponseWriter, r *http.Request) error {
+			return db.QueryRow(r.Context(), statements[r.URL.Path]).Scan(new(int))
+		})
 		serve := s.Funcs["api"]
-		s.Setup = flowOf(posting("/setup"))
-		s.Funcs["api"] = func(ctx context.Context, p *simtest.Process) error {
-			db, err := pgx.Connect(ctx, url)
-			if err != nil {
+		s.Funcs["api"] = func(ctx context.Context, p *simtest.Process) (err error) {
+			if db, err = pgx.Connect(ctx, url); err != nil {
 				return err
 			}
 			err = pgx.BeginFunc(ctx, db, func(tx pgx.Tx) error {
@@ -269,6 +265,8 @@ func TestFlowWithAFixedIDDoesNotAccuseTheIDsOfTheStart(t *testing.T) {
 			}
 			return serve(ctx, p)
 		}
+		s.Setup = flowOf(posting("/setup"))
+		s.Flow = flowOf(posting("/posts/1"))
 		return s
 	}
 	if len(findingsOf(t, only(faults.Crash), open)) == 0 {

@@ -1,0 +1,140 @@
+//go:build fencepost_integration
+
+package servicetest_test
+
+// Bodies that end early, and files as a part of the state.
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"mime/multipart"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+)
+
+const uploaded = "the secret report of the year"
+
+func uploading(open opener, contentType, body string) opener {
+	return changed(open, func(s *servicetest.Service) {
+		s.Requests = []servicetest.Request{{Method: "PUT", URL: "http://api/report", Header: http.Header{"Content-Type": {contentType}}, Body: body}}
+	})
+}
+
+func onDisk(serve func(disk simtest.Disk, r *http.Request) error) opener {
+	return uploading(func(w *simtest.World) servicetest.Service {
+		disk := w.Disk("api")
+		return api(func(_ *simtest.Process, _ http.ResponseWriter, r *http.Request) error { return serve(disk, r) })
+	}, "text/plain", uploaded)
+}
+
+func TestPartOfABodyMustNotLookComplete(t *testing.T) {
+	var form strings.Builder
+	parts := multipart.NewWriter(&form)
+	err := errors.Join(parts.WriteField("document", uploaded), parts.WriteField("title", "2026"), parts.Close())
+	if err != nil {
+		t.Fatal(err)
+	}
+	storing := func(statusAfterError string) opener {
+		return uploading(onRedis(func(db *redis.Client, r *http.Request) error {
+			parts, _ := r.MultipartReader()
+			part, err := parts.NextPart()
+			if err != nil {
+				return err
+			}
+			status := "stored"
+			size, err := io.Copy(io.Discard, part)
+			if err != nil {
+				status = statusAfterError
+			}
+			return errors.Join(err, do(db, "set", "report", fmt.Sprintf(`{"size": %d, "status": %q}`, size, status)).Err())
+		}), parts.FormDataContentType(), form.String())
+	}
+	wantFindings(t, second(likely()), storing("stored"), "PUT /report stores a part of its body in redis:report")
+	wantFindings(t, second(likely()), storing("failed"))
+	wantFindings(t, likely(), storing("stored"))
+}
+
+func TestUploadThatIsRenamedAfterAnErrorIsFound(t *testing.T) {
+	renaming := func(checksError bool) opener {
+		return onDisk(func(disk simtest.Disk, r *http.Request) error {
+			temporary := disk.Path(rand.Text() + ".tmp")
+			content, err := io.ReadAll(r.Body)
+			if err := os.WriteFile(temporary, content, 0o600); err != nil {
+				return err
+			}
+			if err != nil && checksError {
+				return err
+			}
+			return errors.Join(err, os.Rename(temporary, disk.Path("report")))
+		})
+	}
+	text := printed(t, second(only(faults.Crash)), renaming(false))
+	if !strings.Contains(text, "finding 1: PUT /report stores a part of its body in file:report") || strings.Contains(text, "secret") {
+		t.Error(text)
+	}
+	wantFindings(t, second(only(faults.Crash)), renaming(true))
+}
+
+func TestFileIsComparedWithoutItsIDsAndTimes(t *testing.T) {
+	writing := func(inPlace bool) opener {
+		return onDisk(func(disk simtest.Disk, r *http.Request) error {
+			path := disk.Path("report")
+			if _, err := os.Stat(path); err == nil {
+				return nil
+			}
+			content := fmt.Appendf(nil, `{"id": %q, "at": %q}`, rand.Text(), time.Now().Format(time.RFC3339Nano))
+			if inPlace {
+				return os.WriteFile(path, content, 0o600)
+			}
+			temporary := disk.Path("." + rand.Text())
+			return errors.Join(os.WriteFile(temporary, content, 0o600), os.Rename(temporary, path))
+		})
+	}
+	if found := findingsOf(t, second(only(faults.Crash)), writing(true)); len(found) != 1 || found[0].IsMinor {
+		t.Errorf("%+v", found)
+	}
+	wantFindings(t, second(only(faults.Crash)), writing(false))
+	wantFindings(t, only(faults.Crash), writing(true))
+}
+
+func TestLogsAndTheFilesOfAStoreOrOfTheStartAreOnlyNamed(t *testing.T) {
+	open := func(w *simtest.World) servicetest.Service {
+		disk := w.Disk("api")
+		disk.WriteFile("store/lock", nil)
+		var output *os.File
+		write := func(name string, flags int) error {
+			file, err := os.OpenFile(disk.Path(name), os.O_CREATE|flags, 0o600)
+			if err != nil {
+				return err
+			}
+			_, err = fmt.Fprintln(file, "one more")
+			return errors.Join(err, file.Close())
+		}
+		s := api(func(*simtest.Process, http.ResponseWriter, *http.Request) error {
+			_, err := fmt.Fprintln(output, "a request")
+			return errors.Join(err, write("journal", os.O_WRONLY|os.O_APPEND), write("store/lock", os.O_RDWR), write("store/"+rand.Text(), os.O_WRONLY))
+		}, "/pay")
+		serve := s.Funcs["api"]
+		s.Funcs["api"] = func(ctx context.Context, p *simtest.Process) (err error) {
+			if output, err = os.Create(disk.Path("output")); err != nil {
+				return err
+			}
+			return errors.Join(os.WriteFile(disk.Path("life"), fmt.Append(nil, p.Life()), 0o600), serve(ctx, p))
+		}
+		return s
+	}
+	report := wantOutcomes(t, second(only(faults.Crash)), open)
+	mustContain(t, fmt.Sprint(report.CrashTable.Reference), "cannot be listed: api:journal, api:life, api:output, api:store/*, and more files of api")
+}
