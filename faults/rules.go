@@ -35,8 +35,8 @@ type Rules struct {
 	DeclineOnce bool `json:",omitempty"`
 	// EmbeddedCalls makes a call of each statement of SQLite, in the runs of an application.
 	EmbeddedCalls bool `json:",omitempty"`
-	// CacheHashes computes each password hash and RSA key once for all runs, and draws salts and
-	// keys from random numbers that faults do not shift.
+	// CacheHashes computes each password hash and RSA key once for all runs, and generates salts
+	// and keys from random numbers that faults do not shift.
 	CacheHashes bool `json:",omitempty"`
 }
 

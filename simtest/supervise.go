@@ -225,8 +225,9 @@ func (v *supervisor) profile() {
 	if sample.Host == crashtable.Observer && v.seen.isTable.Load() {
 		sample = simos.Sample{}
 	}
-	v.seen.profile.Add(sample)
-	if time.Unix(0, v.now).Sub(v.worldStart) < crashtable.StartUp {
+	isStart := v.seen.isApplication.Load() && time.Unix(0, v.now).Sub(v.worldStart) < crashtable.StartUp
+	v.seen.profile.Add(sample, isStart)
+	if isStart {
 		v.seen.start.Add(sample.Work())
 	}
 }

@@ -119,10 +119,10 @@ func TestAKeyIsDerivedOnceUnlessThePlanIsOlderThanTheCache(t *testing.T) {
 	}
 }
 
-// secrets is what a program draws for one user.
+// secrets is what a program generates for one user.
 type secrets struct{ hash, salt, key string }
 
-func drawSecrets() (secrets, error) {
+func generateSecrets() (secrets, error) {
 	hashed, hashErr := bcrypt.GenerateFromPassword([]byte("secret"), bcrypt.MinCost)
 	salt := make([]byte, 16)
 	rand.Read(salt)
@@ -130,30 +130,30 @@ func drawSecrets() (secrets, error) {
 	if err != nil {
 		return secrets{}, err
 	}
-	drawn := secrets{string(hashed), string(salt), string(x509.MarshalPKCS1PrivateKey(key))}
-	return drawn, errors.Join(hashErr, key.Validate(), bcrypt.CompareHashAndPassword(hashed, []byte("secret")))
+	generated := secrets{string(hashed), string(salt), string(x509.MarshalPKCS1PrivateKey(key))}
+	return generated, errors.Join(hashErr, key.Validate(), bcrypt.CompareHashAndPassword(hashed, []byte("secret")))
 }
 
 func TestSaltsAndKeysDifferWithinARunAndIgnoreOtherRandomNumbers(t *testing.T) {
-	draw := func(shift int) (all [2]secrets) {
+	generate := func(shift int) (all [2]secrets) {
 		inProcess(t, "\n", func() {
 			for i := range all {
 				for range shift {
 					rand.Text()
 				}
 				var err error
-				if all[i], err = drawSecrets(); err != nil {
+				if all[i], err = generateSecrets(); err != nil {
 					t.Error(err)
 				}
 			}
 		})
 		return all
 	}
-	plain := draw(0)
+	plain := generate(0)
 	if one, two := plain[0], plain[1]; one.hash == two.hash || one.salt == two.salt || one.key == two.key {
 		t.Errorf("two users share a secret: %q", plain)
 	}
-	if draw(3) != plain {
+	if generate(3) != plain {
 		t.Error("other random numbers have shifted the salts")
 	}
 	if err := bcrypt.CompareHashAndPassword([]byte(plain[1].hash), []byte("secret")); err != nil {

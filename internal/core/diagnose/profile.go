@@ -27,10 +27,12 @@ type hotSpot struct {
 	lines   map[string]int
 	// hashing counts the samples in a password's hash, which is a long loop, but no spin.
 	hashing int
+	// starting counts those in the start of an application, which is often slow without a spin.
+	starting int
 }
 
 // Add counts one tick. A sample without a host is time that belongs to no process of the user's.
-func (p *Profile) Add(sample simos.Sample) {
+func (p *Profile) Add(sample simos.Sample, isStart bool) {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	p.samples++
@@ -46,6 +48,9 @@ func (p *Profile) Add(sample simos.Sample) {
 	spot.lines[sample.Line()]++
 	if sample.HashesPassword() {
 		spot.hashing++
+	}
+	if isStart {
+		spot.starting++
 	}
 }
 
@@ -65,6 +70,10 @@ func (p *Profile) Costliest(budget, tick time.Duration) string {
 		line := slices.MaxFunc(slices.Sorted(maps.Keys(spot.lines)), func(a, b string) int { return spot.lines[a] - spot.lines[b] })
 		if line == (simos.Sample{}).Line() { // such as the engine's work, which the user cannot change
 			continue
+		}
+		if 2*spot.starting > spot.samples {
+			return fmt.Sprintf("slow runs have spent %d%% of their time in the start of %s, mostly at %s. "+
+				"Every run repeats that, so turn it off if the flow does not need it", 100*spot.samples/p.samples, spot.host, line)
 		}
 		return fmt.Sprintf("slow runs have spent %d%% of their time in %s, in %s, mostly at %s. "+
 			"If that is a loop that does not wait, give it a pause", 100*spot.samples/p.samples, spot.host, name, line)

@@ -15,3 +15,13 @@ func TestPasswordHashIsNotTakenForASpin(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowStartIsNotTakenForASpin(t *testing.T) {
+	for starting, want := range map[int]string{80: "in the start of api, mostly at templates.go:73. Every run", 10: "If that is a loop"} {
+		spot := &hotSpot{host: "api", samples: 90, starting: starting, lines: map[string]int{"templates.go:73": 90}}
+		p := &Profile{samples: 100, goroutines: map[string]*hotSpot{"its server": spot}}
+		if got := p.Costliest(time.Second, time.Second); !strings.Contains(got, want) {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}

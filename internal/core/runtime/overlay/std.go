@@ -34,7 +34,11 @@ func stdFiles(goroot, goVersion string) (map[string]string, error) {
 	maps.Copy(all, systemEdits())
 	maps.Copy(all, networkEdits())
 	maps.Copy(all, statementEdits())
-	for _, more := range []map[string][]edit{mapEdits(release), guardEdits(), raceEdits(), linknameEdits(), stressEdits(), switchEdits(), machineEdits(), costlyEdits()} {
+	additions := []map[string][]edit{
+		mapEdits(release), guardEdits(), raceEdits(), linknameEdits(),
+		stressEdits(), switchEdits(), machineEdits(), costlyEdits(),
+	}
+	for _, more := range additions {
 		for name, edits := range more {
 			all[name] = slices.Concat(all[name], edits)
 		}
@@ -120,6 +124,7 @@ func stdEdits(release string) map[string][]edit {
 	// The runtime yields when the collector needs it, which must not change the seeded order.
 	keepTurn := replace("\tGosched()", "\tmcall(gosched_m)").repeated(anyTimes)
 	seeded := replace("runtime_rand runtime.rand", "runtime_rand runtime.SimRand")
+	const readsSeededBytes = "if simrt.SimOn() { simrt.SimReadRandom(b); return }"
 	all := map[string][]edit{
 		"runtime/runtime2.go": {
 			replace("bubble  *synctestBubble", "§; sim simState"), // a goroutine's process and turn
@@ -276,10 +281,9 @@ func stdEdits(release string) map[string][]edit {
 		},
 		"math/rand/v2/rand.go":    {seeded, prologue("New", "src = simWrap(src)")},
 		"hash/maphash/maphash.go": {importRuntime, replace("s = randUint64()", "s = simrt.SimSeed(randUint64())")},
-		"crypto/internal/sysrand/rand.go": {
-			importRuntime,
-			prologue("Read", "if simrt.SimOn() { simrt.SimReadRandom(b); return }"),
-		},
+
+		// A simulation never reads the operating system's random bytes.
+		"crypto/internal/sysrand/rand.go": {importRuntime, prologue("Read", readsSeededBytes)},
 
 		// The simulation answers for hosts that are handlers, not processes.
 		"net/http/roundtrip.go": {replace("return t.roundTrip(req)", "return t.simRoundTrip(req)")},

@@ -54,31 +54,31 @@ type saltStream struct {
 const saltsInOutage = 8
 
 func (k *Kernel) cacheCostly() {
-	drawn := map[saltStream]int64{}
+	generated := map[saltStream]int64{}
 	salt := func(p *hooks.SimProcess, size int) (seed uint64, ok bool) {
 		defer SuspendCount()()
 		callers := callersOfRandom(Callers(1))
 		if len(callers) == 0 {
 			return 0, false
 		}
-		// Any other caller may be drawing a token, which must never repeat.
+		// Any other caller may be generating a token, which must never repeat.
 		isCertain := callers[0].Function == keyGenerator || packageOf(callers[0].Function) == bcrypt
 		// The first caller is often a helper in another package.
 		if !isCertain && !slices.ContainsFunc(callers[:min(2, len(callers))], derivesKeys) {
 			return 0, false
 		}
 		stream := saltStream{p.Host, namesOf(callers), size, isCertain && k.HasOutage()}
-		drawn[stream]++
+		generated[stream]++
 		if stream.isCyclic {
-			drawn[stream] %= saltsInOutage
+			generated[stream] %= saltsInOutage
 		}
 		sum := digest.Sum(k.Seed).Text(stream.host).Text(stream.callers).Flags(stream.isCyclic)
-		return uint64(sum.Numbers(int64(size), drawn[stream])), true
+		return uint64(sum.Numbers(int64(size), generated[stream])), true
 	}
 	hooks.Runtime.CacheCostly(&hooks.SimCostlyHooks{Load: costlyResults.load, Store: costlyResults.store, Salt: salt})
 }
 
-// keyGenerator is the function of the overlay that draws the seed of an RSA key.
+// keyGenerator is the function of the overlay that reads the random seed of an RSA key.
 const keyGenerator = "crypto/rsa.simGenerateKey"
 
 // callersOfRandom returns the innermost frames of the user's.
@@ -107,7 +107,7 @@ func namesOf(callers []runtime.Frame) (names string) {
 	return names
 }
 
-// bcrypt draws its own salts.
+// bcrypt generates its own salts.
 const bcrypt = "golang.org/x/crypto/bcrypt"
 
 // keyDerivations take their salt from the caller.
