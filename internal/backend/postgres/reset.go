@@ -20,9 +20,27 @@ func (s *server) reset() bool {
 	if s.runs++; s.altered || s.failure != nil || s.runs >= maxRuns {
 		return false
 	}
-	isReset := s.query("select fencepost.reset("+s.written.sql()+")") == "t"
+	restored := s.query("select fencepost.reset(" + s.written.sql() + ")")
 	s.written = writtenTables{} // only now, since the reset writes too
-	return isReset
+	if restored == "schema" {
+		s.noteDrops()
+	}
+	return restored != "" && s.failure == nil
+}
+
+// noteDrops replaces the backends now and then. Each keeps the plans of dropped functions for good,
+// and scans them at every change of the catalogs, so each run would be slower than the last.
+func (s *server) noteDrops() {
+	const runsPerBackend = 16 // a new backend costs as much as the growth over about that many
+	s.runsWithDrops++
+	if s.runsWithDrops%runsPerBackend != 0 {
+		return
+	}
+	for _, p := range slices.Clone(s.processes) {
+		if p.spare {
+			p.terminate()
+		}
+	}
 }
 
 // restoreFiles makes dir a copy of the template. Copies keep the template's modification times, so

@@ -101,14 +101,22 @@ begin
 		or exists (select from pg_rewrite where ev_enabled in ('A', 'R'));
 end $$;
 
--- Returns false if the server has to be restarted.
-create function fencepost.reset(written name[]) returns boolean language plpgsql
+-- Returns what it has restored, 'rows' or 'schema', or NULL if the server has to be restarted.
+create function fencepost.reset(written name[]) returns text language plpgsql
 set session_replication_role = replica set search_path = pg_catalog as $$
+declare
+	change constant bigint = fencepost.schema_change();
+	restored text = 'rows';
 begin
-	if not (fencepost.same_globals() and case fencepost.schema_change()
-		when 0 then true when 1 then fencepost.restore_schema() else false end
-	) then
-		return false;
+	if change > 1 or not fencepost.same_globals() then
+		return null;
+	end if;
+	if change = 1 and not fencepost.same_schema() then
+		perform fencepost.drop_new_objects();
+		if not fencepost.same_schema() then
+			return null;
+		end if;
+		restored = 'schema';
 	end if;
 	perform setval('fencepost.schema_changed', 0);
 	if fencepost.needs_all_tables() then
@@ -117,7 +125,7 @@ begin
 		perform fencepost.restore_tables(written);
 	end if;
 	perform setval(name, value, called) from fencepost.sequences;
-	return true;
+	return restored;
 end $$;
 
 create function fencepost.note_ddl() returns event_trigger language plpgsql security definer as $$

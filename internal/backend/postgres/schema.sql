@@ -71,15 +71,6 @@ begin
 	end loop;
 end $$;
 
-create function fencepost.restore_schema() returns boolean language plpgsql as $$
-begin
-	if fencepost.same_schema() then
-		return true;
-	end if;
-	perform fencepost.drop_new_objects();
-	return fencepost.same_schema();
-end $$;
-
 -- A catalog is unchanged if it has as many rows, and those written since the baseline are known.
 create function fencepost.record_schema() returns void language plpgsql as $$
 declare

@@ -18,17 +18,18 @@ import (
 
 // server is a running PostgreSQL.
 type server struct {
-	cluster    *Cluster
-	dir        string
-	postmaster *child.Process
-	shared     *shared
-	now        int64
-	processes  []*process
-	statements map[string]*statement // by their text
-	runs       int
-	written    writtenTables
-	altered    bool  // in a way that no reset undoes
-	failure    error // the first error
+	cluster       *Cluster
+	dir           string
+	postmaster    *child.Process
+	shared        *shared
+	now           int64
+	processes     []*process
+	statements    map[string]*statement // by their text
+	runs          int
+	runsWithDrops int // those whose reset has dropped objects
+	written       writtenTables
+	altered       bool  // in a way that no reset undoes
+	failure       error // the first error
 }
 
 // settings trade durability for speed, and turn off background work that would race with

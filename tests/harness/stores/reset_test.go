@@ -69,6 +69,25 @@ func observe(ctx context.Context, conn *pgx.Conn) (seen []string) {
 	return seen
 }
 
+func TestPlansOfDroppedFunctionsDoNotPileUp(t *testing.T) {
+	const runs = 60
+	server := twins.Postgres(t, simpostgres.Options{})
+	var most int
+	for range runs {
+		inWorld(t, server, func(ctx context.Context, connect func() *pgx.Conn) {
+			conn := connect()
+			must(conn.Exec(ctx, "create function f() returns int language plpgsql as 'begin return (select 42); end'; select f()"))
+			const count = "select count(*) from pg_backend_memory_contexts where name = 'CachedPlanSource' and ident ~ '^[^;]{0,10}select 42'"
+			var plans int
+			must(0, conn.QueryRow(ctx, count).Scan(&plans))
+			most = max(most, plans)
+		})
+	}
+	if most == 0 || most > runs/3 {
+		t.Errorf("a backend has %d plans of the function", most)
+	}
+}
+
 // After each statement, the next run must see what the first connection to a new server saw.
 func TestNothingOutlivesARun(t *testing.T) {
 	server := twins.Postgres(t, simpostgres.Options{Schema: resetSchema})

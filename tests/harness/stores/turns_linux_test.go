@@ -6,6 +6,7 @@ package stores
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
@@ -74,6 +76,18 @@ func TestTurnsOfPostgres(t *testing.T) {
 			got += string(a.PgConn().TxStatus())
 		}
 	})
+	expect("7 26000", func(ctx context.Context, a, _ *pgx.Conn) {
+		unnamed := a.PgConn()
+		for range 2 { // as lib/pq does
+			must(0, a.Ping(ctx))
+			must(unnamed.Prepare(ctx, "", "select 7", nil))
+			got = string(unnamed.ExecPrepared(ctx, "", nil, nil, nil).Read().Rows[0][0])
+		}
+		must(0, a.Ping(ctx))
+		if gone, ok := errors.AsType[*pgconn.PgError](unnamed.ExecPrepared(ctx, "", nil, nil, nil).Read().Err); ok {
+			got += " " + gone.Code
+		}
+	})
 	expect("false", func(ctx context.Context, a, b *pgx.Conn) {
 		var pid int
 		must(0, a.QueryRow(ctx, "select pg_backend_pid()").Scan(&pid))
@@ -93,16 +107,23 @@ func TestTurnsOfPostgres(t *testing.T) {
 	})
 }
 
-// BenchmarkPolls is a run of 1,000 empty polls, each after the ping of a pool.
+// BenchmarkPolls is a run of 1,000 empty polls, each after the ping of a pool. pgx names its
+// statements, and lib/pq does not.
 func BenchmarkPolls(b *testing.B) {
 	server := twins.Postgres(b, simpostgres.Options{Schema: "create table jobs (id int)"})
-	for b.Loop() {
-		must(0, withTwoSessions(server, func(ctx context.Context, db, _ *pgx.Conn) {
-			for range 1000 {
-				time.Sleep(10 * time.Millisecond)
-				must(0, db.Ping(ctx))
-				must(db.Exec(ctx, "select from jobs where id > $1", 0))
+	poll := func(mode pgx.QueryExecMode) func(*testing.B) {
+		return func(b *testing.B) {
+			for b.Loop() {
+				must(0, withTwoSessions(server, func(ctx context.Context, db, _ *pgx.Conn) {
+					for range 1000 {
+						time.Sleep(10 * time.Millisecond)
+						must(0, db.Ping(ctx))
+						must(db.Exec(ctx, "select from jobs where id > $1", mode, 0))
+					}
+				}))
 			}
-		}))
+		}
 	}
+	b.Run("named", poll(pgx.QueryExecModeCacheStatement))
+	b.Run("unnamed", poll(pgx.QueryExecModeDescribeExec))
 }
