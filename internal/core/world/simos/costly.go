@@ -46,15 +46,36 @@ func (c *costlyCache) store(key []byte, result any) {
 type saltStream struct {
 	host, callers string
 	size          int
-	isCyclic      bool
 }
 
 // saltsInOutage is how many salts repeat while an outage lasts. Each of its hundred retries would
 // otherwise need a new hash, although none gets to store it.
 const saltsInOutage = 8
 
+// saltCounter numbers the salts of a stream. Those of an outage go on from the others, since the
+// runs with a few retries have already hashed them.
+type saltCounter struct {
+	highest int64
+	// inOutage counts the calls since the last one that was not allowed to repeat a salt.
+	inOutage int64
+}
+
+func (c *saltCounter) next(mayRepeat bool) int64 {
+	if mayRepeat {
+		c.inOutage++
+	} else {
+		c.inOutage = 0
+	}
+	if c.inOutage > saltsInOutage {
+		first := c.highest - saltsInOutage + 1
+		return first + (c.inOutage-1)%saltsInOutage
+	}
+	c.highest++
+	return c.highest
+}
+
 func (k *Kernel) cacheCostly() {
-	generated := map[saltStream]int64{}
+	counters := map[saltStream]*saltCounter{}
 	salt := func(p *hooks.SimProcess, size int) (seed uint64, ok bool) {
 		defer SuspendCount()()
 		callers := callersOfRandom(Callers(1))
@@ -67,13 +88,13 @@ func (k *Kernel) cacheCostly() {
 		if !isCertain && !slices.ContainsFunc(callers[:min(2, len(callers))], derivesKeys) {
 			return 0, false
 		}
-		stream := saltStream{p.Host, namesOf(callers), size, isCertain && k.HasOutage()}
-		generated[stream]++
-		if stream.isCyclic {
-			generated[stream] %= saltsInOutage
+		stream := saltStream{p.Host, namesOf(callers), size}
+		if counters[stream] == nil {
+			counters[stream] = &saltCounter{}
 		}
-		sum := digest.Sum(k.Seed).Text(stream.host).Text(stream.callers).Flags(stream.isCyclic)
-		return uint64(sum.Numbers(int64(size), generated[stream])), true
+		number := counters[stream].next(isCertain && k.HasOutage())
+		sum := digest.Sum(k.Seed).Text(stream.host).Text(stream.callers)
+		return uint64(sum.Numbers(int64(size), number)), true
 	}
 	hooks.Runtime.CacheCostly(&hooks.SimCostlyHooks{Load: costlyResults.load, Store: costlyResults.store, Salt: salt})
 }
