@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
@@ -48,6 +49,7 @@ var progress = regexp.MustCompile(`(?m)^go: (downloading|finding|found|warning:|
 // tidyOnce returns the error that go mod tidy would have without -e, and its error with that flag.
 // One call gives both, since looking for a missing package takes many seconds.
 func (m module) tidyOnce(ctx context.Context) (untidy, err error) {
+	defer overlay.PrintProgress("downloading and resolving modules", m.out)()
 	command := exec.CommandContext(ctx, "go", "mod", "tidy", "-e")
 	command.Dir = m.folder
 	out, err := command.CombinedOutput()

@@ -75,7 +75,7 @@ func Test(ctx context.Context, arguments []string, progress io.Writer) (*exec.Cm
 	if err := b.addOverlay(allPackages, progress); err != nil {
 		return nil, err
 	}
-	defer tellProgress(printingTo(progress))()
+	defer PrintProgress(compiling, progress)()
 	if packages := packagesOf(arguments); b.needsOnlyCore(ctx, packages) && b.compilesWithCore(ctx, packages) {
 		b.flags = append(b.flags, b.coreFlag())
 	} else { // go test would compile in silence; it reports any error
@@ -100,7 +100,7 @@ func Precompile(ctx context.Context, packages []string, onlyCore bool, progress 
 	if onlyCore {
 		b.flags = append(b.flags, b.coreFlag())
 	}
-	defer tellProgress(printingTo(progress))()
+	defer PrintProgress(compiling, progress)()
 	const quiet = "-f={{/**/}}"
 	if len(packages) > 0 {
 		if out, err := b.listBuild(ctx, packages, "-export", quiet).CombinedOutput(); err != nil {

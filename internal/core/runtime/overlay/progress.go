@@ -7,8 +7,14 @@ import (
 	"time"
 )
 
-// tellProgress shows that a long build is still at work, until stop is called.
-func tellProgress(tell func(line string)) (stop func()) {
+const compiling = "compiling"
+
+// PrintProgress shows that a long call of the go command is still at work, until stop is called.
+func PrintProgress(activity string, out io.Writer) (stop func()) {
+	return tellProgress(activity, func(line string) { fmt.Fprint(out, line) })
+}
+
+func tellProgress(activity string, tell func(line string)) (stop func()) {
 	const first, interval = 10 * time.Second, 20 * time.Second
 	began := time.Now()
 	done := make(chan struct{})
@@ -19,7 +25,7 @@ func tellProgress(tell func(line string)) (stop func()) {
 			case <-done:
 				return
 			case <-time.After(wait):
-				tell(fmt.Sprintf("fencepost: still compiling, after %v\n", time.Since(began).Round(time.Second)))
+				tell(fmt.Sprintf("fencepost: still %s, after %v\n", activity, time.Since(began).Round(time.Second)))
 			}
 		}
 	})
@@ -28,5 +34,3 @@ func tellProgress(tell func(line string)) (stop func()) {
 		telling.Wait()
 	}
 }
-
-func printingTo(out io.Writer) func(string) { return func(line string) { fmt.Fprint(out, line) } }

@@ -102,7 +102,7 @@ func rebuildAndRun() (status int, err error) {
 	if name := strings.TrimSuffix(info.Path, ".test"); name != "command-line-arguments" && name != "" {
 		flags = append(flags, name)
 	}
-	stopTelling := tellProgress(tellUser)
+	stopTelling := tellProgress(compiling, tellUser)
 	attempts := [][]string{flags}
 	if b.needsOnlyCore(context.Background(), packagesOf(flags)) {
 		attempts = [][]string{append(withoutFlag(flags, "tags"), b.coreFlag()), flags}
