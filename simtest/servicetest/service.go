@@ -59,6 +59,9 @@ type Service struct {
 	//
 	// If such a run ends otherwise than the reference, as with sessions in a program's memory,
 	// every run repeats the first start after all, and the result says why.
+	//
+	// The option costs time if a restart is slower than a first start, as with GORM's AutoMigrate,
+	// which inspects each table that exists.
 	SetupOnce bool
 	// Flow is what a client does, as in an end-to-end test. Each request of its client to a program
 	// may use earlier answers, and is a step unless it is a GET or a HEAD. Package grpcflow makes

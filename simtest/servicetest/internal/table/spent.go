@@ -41,7 +41,8 @@ func (s *spent) describe(resumes bool, inStart string) string {
 	var advice string
 	switch most := max(start, flow, wait, compare); {
 	case most == start && !resumes:
-		advice = "With Service.SetupOnce in effect, most runs skip migrations and Setup"
+		advice = "With Service.SetupOnce in effect, most runs skip migrations and Setup. " +
+			"Time both, since a migration that inspects the schema is slower after a restart"
 	case most == start:
 		advice = "Each run starts the programs, so turn off what they load and the flow does not need"
 	case most == flow:
