@@ -84,6 +84,10 @@ const (
 
 	SerializationFailure Kind = "serialization-failure" // makes PostgreSQL abort a transaction
 	SQLiteBusy           Kind = "sqlite-busy"           // refuses one write lock of SQLite
+	SQLiteBusyCommit     Kind = "sqlite-busy-commit"    // lets a reader keep SQLite from committing
+	Deadlock             Kind = "deadlock"              // makes MySQL roll back a transaction as the victim of a deadlock
+	ReplaceConnections   Kind = "replace-connections"   // makes database/sql replace its connections
+	CutScript            Kind = "cut-script"            // ends a connection to MySQL between two statements of a request
 
 	DropMessages Kind = "drop-messages" // drops messages of Redis's Pub/Sub and PostgreSQL's NOTIFY
 
@@ -330,6 +334,14 @@ var UserCode = []Entry{
 		Positions: []Position{Before}, Shrinks: "remove"},
 	{Kind: MySQLFailover, What: "MySQL fails over, and loses its connections",
 		Positions: Positions, Shrinks: "remove; first occurrence"},
+	{Kind: SQLiteBusyCommit, What: "another connection goes on reading, so that SQLite cannot commit",
+		Positions: []Position{Before}, Span: "for", Shrinks: "remove"},
+	{Kind: Deadlock, What: "MySQL rolls back the whole transaction with error 1213",
+		Positions: []Position{Before}, Shrinks: "remove"},
+	{Kind: ReplaceConnections, What: "the pools of database/sql replace their connections, whose settings are lost",
+		Positions: Positions, Shrinks: "remove"},
+	{Kind: CutScript, What: "MySQL runs the first count statements of the request, and the connection ends",
+		Positions: []Position{Before}, Shrinks: "remove"},
 }
 
 // Lookup returns the entry of a kind.

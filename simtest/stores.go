@@ -26,6 +26,7 @@ type stores struct {
 	addresses []string
 	listed    []state.Store
 	hosts     []*store.Host
+	refusals  []string
 	// lacksTimers says that the plan runs without faults.Rules.StoreTimers.
 	lacksTimers bool
 	// isSeeded is the result of IsSeeded.
@@ -87,6 +88,20 @@ func (s *stores) NotSimulated(key, text string) {
 	if !slices.Contains(s.world.limits, notes.Note{Key: key, Text: text}) {
 		s.kernel.NotSimulated(key, text)
 	}
+}
+
+func (s *stores) Refuses(text string) {
+	if !slices.Contains(s.refusals, text) {
+		s.refusals = append(s.refusals, text)
+	}
+}
+
+func (s *stores) Refusals() []string {
+	all := slices.Clone(s.refusals)
+	for _, refusal := range s.world.refusals {
+		all = append(all, refusal.Text)
+	}
+	return all
 }
 
 func (s *stores) RunsTimers() bool { return !s.lacksTimers }

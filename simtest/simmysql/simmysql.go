@@ -26,8 +26,8 @@
 //     thus becomes an ordinary one, which a later CREATE INDEX does not replace. A view of a
 //     missing table or column cannot be restored, so drop it in the setup.
 //   - A statement is interleaved with others only where it waits. Several statements in one request
-//     are one injection point. Computing takes no virtual time; 15 s of it end the test. The faults
-//     slow-commit and serialization-failure do not apply: deadlocks come from real races.
+//     are one injection point, which only the fault cut-script divides. Computing takes no virtual
+//     time; 15 s of it end the test. The fault slow-commit does not apply.
 //   - The tables of a statement are those that it names, and those that it reaches through views,
 //     triggers, routines and foreign keys. A column counts as the table of the same name.
 //   - During a run, deleted rows are not purged and statistics are not recalculated.

@@ -4,6 +4,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -32,10 +33,14 @@ type application struct {
 	paths          []string
 	serve          func(db *sql.DB, step int) error
 	known          []string
+	// pragmas replaces the parameters of the DSN, and start may be nil.
+	pragmas  string
+	start    func(db *sql.DB) error
+	isShared bool
 }
 
 func (a application) service(w *simtest.World) servicetest.Service {
-	source := "file:" + w.Disk("api").Path("app.db") + "?_pragma=busy_timeout(0)&_pragma=journal_mode(wal)&_pragma=foreign_keys(on)"
+	source := "file:" + w.Disk("api").Path("app.db") + "?" + cmp.Or(a.pragmas, "_pragma=busy_timeout(0)&_pragma=journal_mode(wal)&_pragma=foreign_keys(on)")
 	api := func(ctx context.Context, _ *simtest.Process) error {
 		db, err := sql.Open(a.driver, source)
 		if err != nil {
@@ -44,6 +49,11 @@ func (a application) service(w *simtest.World) servicetest.Service {
 		defer db.Close()
 		if _, err := db.Exec("begin;" + a.schema + "; commit"); err != nil {
 			return err
+		}
+		if a.start != nil {
+			if err := a.start(db); err != nil {
+				return err
+			}
 		}
 		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if err := a.serve(db, 1+slices.Index(a.paths, r.URL.Path)); err != nil {
@@ -65,7 +75,7 @@ func (a application) service(w *simtest.World) servicetest.Service {
 		return nil
 	}
 	funcs := map[string]func(context.Context, *simtest.Process) error{"api": api}
-	return servicetest.Service{Funcs: funcs, Flow: flow, Recovery: 6 * time.Second, Known: a.known}
+	return servicetest.Service{Funcs: funcs, Flow: flow, Recovery: 6 * time.Second, Known: a.known, SharesSQLite: a.isShared}
 }
 
 func (a application) explore(t *testing.T, options simtest.Options) *simtest.Report {

@@ -38,10 +38,13 @@ func (s *store) describeAccess(r *request) {
 type transaction struct {
 	number             int
 	isOpen, hasWritten bool
-	tables             []string
+	// isImplicit says that autocommit is off, so the next statement begins one.
+	isImplicit bool
+	tables     []string
+	rowLocks   []rowLocks
 }
 
-func (t *transaction) end() { *t = transaction{number: t.number + 1} }
+func (t *transaction) end() { *t = transaction{number: t.number + 1, isImplicit: t.isImplicit} }
 
 func (t *transaction) use(access *operation.Access) {
 	for _, use := range access.Uses {
@@ -65,6 +68,7 @@ func (c *session) commits(r *request, results []wire.Result, err error) (committ
 			t.end()
 		}
 		t.isOpen = result.InTransaction()
+		t.isImplicit = !result.Autocommits()
 	}
 	if err == nil {
 		return committed

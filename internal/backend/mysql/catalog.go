@@ -58,6 +58,7 @@ type object struct {
 	columns    []column
 	references []reference
 	hasCounter bool
+	isInnoDB   bool
 	isSequence bool // of MariaDB
 	// isPlain says that it is one InnoDB table, under its own name, that has no state but its rows.
 	isPlain bool

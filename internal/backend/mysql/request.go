@@ -23,6 +23,8 @@ type request struct {
 	op         operation.Op
 	effects    effects  // with those of the objects that it reaches
 	locks      []string // the names that it passes to GET_LOCK
+	isVictim   bool     // of an injected deadlock
+	isCut      bool     // data has only its first statements, after which the connection ends
 }
 
 // runsSQL says that it is an injection point.

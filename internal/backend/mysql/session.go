@@ -2,9 +2,11 @@ package mysql
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/backend/mysql/wire"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
@@ -18,7 +20,9 @@ type session struct {
 	id       uint32
 	conn     *conn // nil before the login, and after the end
 	hasLogin bool
-	prepared map[uint32]prepared
+	// takesScripts says that the client may send several statements in one request.
+	takesScripts bool
+	prepared     map[uint32]prepared
 
 	running  *request
 	lastText string
@@ -54,6 +58,7 @@ func (c *session) connect(login wire.Login, refused bool) {
 	}
 	conn.seed(s.random.Uint64())
 	c.conn = conn
+	c.takesScripts = login.SendsScripts()
 	s.sessions = append(s.sessions, c)
 	c.client.Reply(backend.Reply{Data: answer, Text: "ok"})
 }
@@ -76,6 +81,14 @@ func (c *session) run(r *request, refused bool) {
 		s.report(r.statement.effects.unreplayed...)
 		c.transaction.use(r.op.Access)
 		c.noteLocks(r)
+		if c.noteRowLocks(r) {
+			r.op.Does |= operation.MayDeadlock
+			_, r.isVictim = c.client.Injected(faults.Deadlock)
+		}
+		if r.isVictim {
+			r.data = c.loseDeadlock()
+		}
+		c.cutScript(r)
 		// Each request gets a seed, since what the server draws for itself depends on earlier runs.
 		s.server.shared.random = s.random.Uint64()
 	}
@@ -104,7 +117,7 @@ func (c *session) afterTurn() {
 	if r != nil {
 		c.client.Reply(c.replyTo(r, c.conn.takeOutput()))
 	}
-	if c.conn.wait == exited || c.conn.socket < 0 {
+	if c.conn.wait == exited || c.conn.socket < 0 || (r != nil && r.isCut) {
 		c.end()
 		c.client.Drop()
 	}
@@ -135,12 +148,16 @@ func (c *session) replyTo(r *request, answer []byte) backend.Reply {
 	results, err := wire.ParseResults(answer)
 	r.summarize(results, &reply)
 	reply.Error = r.statement.showError(err)
-	r.op.Access.IsDeadlock = hasCode(err, deadlock)
+	r.op.Access.IsDeadlock = hasCode(err, deadlock) && !r.isVictim
 	if c.commits(r, results, err) {
 		r.op.Does |= operation.Commits
 		if r.op.Access.Boundary != operation.Commit {
 			reply.Text += " (committed)"
 		}
+	}
+	if r.isCut {
+		reply.Data = nil
+		reply.Error = fmt.Sprintf("the connection ends after statement %d", len(results))
 	}
 	return reply
 }

@@ -21,6 +21,9 @@ type statement struct {
 	verbs   []string // the first word of each part; there is at least one
 	effects effects
 	spans   []span
+	cuts    []int // see cutsIn
+	// hasLockingClause says that a query in it waits for the locks of its rows.
+	hasLockingClause bool
 }
 
 const literalPattern = `(?s)'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"`
@@ -50,6 +53,8 @@ func (s *server) statementOf(sql string) *statement {
 func newStatement(sql string) *statement {
 	tokens := tokenize(sql)
 	s := &statement{Statement: dialect.Describe(sql), sql: sql, effects: effectsOf(sql), spans: spansIn(sql, tokens)}
+	s.cuts = cutsIn(tokens)
+	s.hasLockingClause = hasLockingClause(tokens)
 	s.Text = strings.ToValidUTF8(s.Text, "?") // an interpolated blob is raw
 	for i := range max(1, len(tokens)) {
 		if wordAt(tokens, i-1) == ";" {

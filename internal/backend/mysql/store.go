@@ -10,19 +10,10 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	in "github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
-
-func init() {
-	in.Define(in.Definition{
-		Kind: faults.MySQLFailover, Cause: in.UnknownResult,
-		Needs: in.Requirement{What: "a MySQL statement", Holds: in.Of("mysql")},
-		Tries: []in.Try{{Position: faults.After, At: in.Call}},
-	})
-}
 
 // store is a server during one run. It implements backend.Store.
 type store struct {

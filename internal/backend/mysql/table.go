@@ -33,7 +33,8 @@ var plainName = regexp.MustCompile(`^\w+$`) // InnoDB encodes any other
 func (o *object) parseTable() {
 	lines, options := o.parts()
 	o.isSequence = strings.Contains(options, " SEQUENCE=1")
-	o.isPlain = strings.HasPrefix(options, "ENGINE=InnoDB") && !strings.Contains(options, "PARTITION BY") &&
+	o.isInnoDB = strings.HasPrefix(options, "ENGINE=InnoDB")
+	o.isPlain = o.isInnoDB && !strings.Contains(options, "PARTITION BY") &&
 		!strings.Contains(o.create, "FULLTEXT KEY") && plainName.MatchString(o.database+o.name)
 	for _, line := range lines {
 		tokens := tokenize(line)

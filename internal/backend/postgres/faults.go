@@ -4,6 +4,7 @@ package postgres
 
 import (
 	"github.com/fencepost-sim/fencepost/faults"
+	_ "github.com/fencepost-sim/fencepost/internal/backend/sqlpool" // for its fault
 	in "github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 )

@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/fencepost-sim/fencepost/internal/backend/sqlpool"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -39,6 +40,8 @@ type (
 		Return()
 	}
 )
+
+var _ sqlpool.Embedded = (*session)(nil)
 
 func init() {
 	type patched interface {

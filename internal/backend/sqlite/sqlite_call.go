@@ -50,7 +50,7 @@ func (s *session) Issue(ctx context.Context, query string, args []any, blocksPoo
 	c := &call{ctx: ctx, query: query, args: args, statement: statementOf(query)}
 	c.op = c.statement.Op()
 	if c.statement.isScript { // its first words say nothing of the rest
-		c.op.Does = 0
+		c.op.Does &= operation.Configures
 		c.op.Access = &operation.Access{Subject: c.op.Access.Subject, Defines: c.op.Access.Defines}
 	}
 	c.op.Access.IsComplete = c.op.Access.Boundary != 0
@@ -133,7 +133,10 @@ func (c *call) Row(err error) {
 
 func (c *call) Finish(err error) {
 	c.Leave()
-	c.op.Does &^= operation.Commits // the result now tells
+	c.op.Does &^= operation.Commits                   // the result now tells
+	if c.statement.isPlain || c.op.Verb == "pragma" { // a busy error would leave no transaction open
+		c.op.Does &^= operation.AwaitsReaders
+	}
 	// database/sql discards some connections after their rollback.
 	if c.op.Access.Boundary != operation.Rollback || err != driver.ErrBadConn {
 		c.err = cmp.Or(c.err, err)

@@ -103,6 +103,16 @@ func (s *session) isInTransaction() bool {
 	return s.query("begin", nil, nil) != nil || s.query("commit", nil, nil) != nil
 }
 
+// HoldsData implements sqlpool.Embedded.
+func (s *session) HoldsData() bool {
+	hasFile := false
+	// After an error the connection is merely kept.
+	_ = s.query("pragma database_list", nil, func(row []driver.Value) {
+		hasFile = hasFile || (textOf(row[1]) == "main" && strings.HasPrefix(textOf(row[2]), "/"))
+	})
+	return !hasFile
+}
+
 // dropCache makes the next statement read its pages from the disk, as after a shortage of memory.
 func (s *session) dropCache() {
 	_ = s.query("pragma shrink_memory", nil, nil) // at worst, the fault has no effect

@@ -23,6 +23,7 @@ type Statement struct {
 	// HidesStrings says that it names a column such as a token. Any string parameter may be one.
 	HidesStrings bool
 	access       operation.Access
+	configures   bool
 }
 
 // Dialect says how a store quotes.
@@ -54,6 +55,7 @@ func (d Dialect) Describe(sql string) Statement {
 		s.Text = d.Literal.ReplaceAllString(s.Text, "'…'")
 	}
 	s.HidesStrings = IsSecretColumn(lower)
+	s.configures = hasSetting(d.Literal.ReplaceAllString(lower, " "))
 	words := d.wordsOf(lower)
 	s.Point = d.Store + "." + words[0]
 	table := firstTable(words)
@@ -77,8 +79,28 @@ func (d Dialect) Describe(sql string) Statement {
 func (s Statement) Op() operation.Op {
 	op := operation.At(s.Point)
 	op.Does = verbEffects[op.Verb]
+	if s.configures {
+		op.Does |= operation.Configures
+	}
 	op.Access = new(s.access)
 	return op
+}
+
+// hasSetting takes a text in lower case, without its literals.
+func hasSetting(sql string) bool {
+	for statement := range strings.SplitSeq(sql, ";") {
+		verb, rest, _ := strings.Cut(strings.TrimSpace(statement), " ")
+		scope, _, _ := strings.Cut(rest, " ")
+		switch verb {
+		case "use", "attach", "pragma":
+			return true
+		case "set":
+			if !slices.Contains([]string{"local", "transaction", "constraints", "global"}, scope) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 var secretWords = []string{"password", "secret", " identified by", " identified with", " identified via"}

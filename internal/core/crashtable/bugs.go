@@ -85,6 +85,9 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 	if shape == outcome.Races && plainest.Cause() == outcome.NoFault && slices.ContainsFunc(run.ending.Causes, isSlow) {
 		f.Note = strings.TrimSpace(f.Note + " A call was held for seconds, so the rival may have found a lock expired.")
 	}
+	if slices.ContainsFunc(run.trial.Faults, replacesConnections) {
+		f.Note = strings.TrimSpace(f.Note + " " + lostSettings)
+	}
 	for _, call := range f.Crash.Calls {
 		f.harm.Code = append(f.harm.Code, call.At)
 	}

@@ -319,7 +319,7 @@ func (p *Planner) addFaults(column string, sites []search.Site, all []faults.Fau
 
 // isUnclaimed reports whether a correct application may rely on never meeting a fault.
 func (p *Planner) isUnclaimed(column string, fault faults.Fault) bool {
-	if fault.Kind == faults.SQLiteBusy {
+	if fault.Kind == faults.SQLiteBusy || fault.Kind == faults.SQLiteBusyCommit {
 		return !p.subject.SharesSQLite
 	}
 	return column == hang && p.subject.compares() && p.subject.Rules.CallTimeout == 0

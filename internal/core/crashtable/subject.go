@@ -57,6 +57,8 @@ type Subject struct {
 	Approvals *outcome.Approvals
 	// SharesSQLite says that another connection may hold a lock of SQLite.
 	SharesSQLite bool
+	// StoreAborts adds the faults of edition.StoreAborts.
+	StoreAborts bool
 	// MayIdle is for how long the workload may wait, on top of the usual limit of a run.
 	MayIdle time.Duration
 	// SlowScene, if set, names a scene whose runs cost so much more that they come last.

@@ -31,6 +31,7 @@ func (inst *Instance) NewSession() int {
 type EmbeddedCall struct {
 	inst  *Instance
 	point string
+	op    *operation.Op
 	// task links its events in the journal, although no task runs it.
 	task    int
 	due     dueFaults
@@ -40,6 +41,9 @@ type EmbeddedCall struct {
 	failsAt   string
 	hasFailed bool
 	visit     func(simdisk.Operation)
+	// readerStays is until when the reader of a fault keeps its lock, on the file busyFile.
+	readerStays time.Duration
+	busyFile    string
 }
 
 // Issue records a call. The backend may complete op later.
@@ -47,7 +51,7 @@ func (inst *Instance) Issue(point, text string, op *operation.Op) *EmbeddedCall 
 	w := inst.process.world
 	by := w.Hooks.caller()
 	w.lastTask++
-	c := &EmbeddedCall{inst: inst, point: point, task: w.lastTask, due: w.countHitOf(inst.process, point)}
+	c := &EmbeddedCall{inst: inst, point: point, op: op, task: w.lastTask, due: w.countHitOf(inst.process, point)}
 	w.Hooks.issuing(len(w.journal.Events), by)
 	c.record(journal.Issued, w.journal.Command(journal.Command{Point: point, Name: w.config.Kernel.WithoutFolders(text), Op: op}))
 	return c
@@ -74,6 +78,11 @@ func (c *EmbeddedCall) Inject(position faults.Position) (hold time.Duration) {
 		if _, ok := t.Injected(faults.ReadError); ok {
 			c.failsAt = simdisk.PointRead
 		}
+		if busy, ok := t.Take(faults.SQLiteBusyCommit); ok {
+			c.inst.lockedOut = c
+			c.readerStays = w.now + busy.Span
+			w.HoldRun(busy.Span, func() {})
+		}
 	})
 	return hold
 }
@@ -99,6 +108,9 @@ func (c *EmbeddedCall) Leave() {
 // Applied records the result.
 func (c *EmbeddedCall) Applied(reply backend.Reply) {
 	w := c.inst.process.world
+	if c.inst.lockedOut == c {
+		c.inst.lockedOut = nil
+	}
 	c.errText = w.config.Kernel.WithoutFolders(reply.Error)
 	c.record(journal.Applied, w.journal.Reply(journal.Reply{Point: c.point, Documents: reply.Rows, Error: c.errText}))
 	c.record(journal.Remarked, &journal.Remark{Text: cmp.Or(c.errText, reply.Text)})
@@ -127,6 +139,22 @@ func (c *EmbeddedCall) failsOnFile(point string) bool {
 		c.failsAt = ""
 	}
 	return false
+}
+
+// meetsReader reports whether a fault refuses a lock that excludes the readers of a file.
+func (inst *Instance) meetsReader(file string) bool {
+	if inst.embedded != nil {
+		inst.embedded.op.Does |= operation.AwaitsReaders
+	}
+	c := inst.lockedOut
+	if c == nil || inst.process.world.bubble.Now() >= c.readerStays {
+		return false
+	}
+	if c.busyFile == "" {
+		c.busyFile = file
+		c.record(journal.Remarked, &journal.Remark{Text: "✗ another connection goes on reading", Detail: file})
+	}
+	return file == c.busyFile
 }
 
 // visitFile returns the description of a change of a file. It returns nil if c is nil.

@@ -11,6 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	in "github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -82,8 +83,12 @@ func init() {
 	in.Define(definition{Kind: faults.ReadError, Cause: in.FailedCall, Needs: aRead, Tries: mayFail, Lasts: in.UntilRestart})
 	in.Define(definition{Kind: faults.CloseError, Cause: in.FailedCall, Needs: in.AtPoint(simdisk.PointClose), Tries: mayFail, Lasts: in.UntilRestart})
 
-	// link.lockFails applies it. Only the table of an application injects it.
+	// link.lockFails applies these. Only the table of an application injects them.
 	in.Define(definition{Kind: faults.SQLiteBusy, Cause: in.FailedCall, Traits: oneCall, Needs: in.AtPoint(simdisk.PointLock)})
+	in.Define(definition{
+		Kind: faults.SQLiteBusyCommit, Cause: in.FailedCall, Traits: in.Local, FixedSpan: true,
+		Needs: in.Requirement{What: "a commit of SQLite with a rollback journal", Holds: in.Doing(operation.AwaitsReaders)},
+	})
 }
 
 // powerLossOutcomes returns the typical ones, and a random one that differs from site to site.
@@ -162,7 +167,7 @@ func (l *link) lockFails(op simdisk.Operation) bool {
 		l.process.world.Hooks.callingFile(next)
 		l.recordNow(journal.Remarked, &journal.Remark{Text: "✗ another connection holds a lock on", Detail: op.Detail})
 	}
-	return fails
+	return fails || (op.Verb == simdisk.ExcludeReaders && l.meetsReader(op.Detail))
 }
 
 // firesAt counts a visit that the journal does not list, and fires the due faults of a kind.

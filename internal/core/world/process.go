@@ -63,7 +63,16 @@ type Instance struct {
 	terminated bool // it has received SIGTERM
 	remarks    bubble.Pending[*remark]
 	embedded   *EmbeddedCall // the call that its library is running, or nil
+	// lockedOut is the call whose commit a fault keeps busy, or nil. Other calls run while it waits.
+	lockedOut *EmbeddedCall
+	poolRound int
 }
+
+// PoolRound counts the calls of Process.RetireConnections during the incarnation.
+func (inst *Instance) PoolRound() int { return inst.poolRound }
+
+// RetireConnections asks the process's pools to replace the connections that are open now.
+func (p *Process) RetireConnections() { p.instance.poolRound++ }
 
 // Process returns the process of the incarnation.
 func (inst *Instance) Process() *Process { return inst.process }

@@ -83,6 +83,9 @@ func ParseLogin(body []byte) (l Login, valid bool) {
 	return l, !r.isShort && l.capabilities&(protocol41|ssl) == protocol41
 }
 
+// SendsScripts reports whether a request may have several statements.
+func (l Login) SendsScripts() bool { return l.capabilities&multiStatements != 0 }
+
 // Packet logs in as root.
 func (l Login) Packet(g Greeting) []byte {
 	body := binary.LittleEndian.AppendUint32(nil, l.capabilities&offered|withDatabase|secureConnection|pluginAuth)

@@ -36,6 +36,9 @@ type Result struct {
 // InTransaction reports whether a transaction is open after the statement.
 func (r Result) InTransaction() bool { return r.status&1 != 0 }
 
+// Autocommits reports whether the session's variable autocommit is on.
+func (r Result) Autocommits() bool { return r.status&2 != 0 }
+
 func (r Result) hasMore() bool { return r.status&8 != 0 }
 
 // Len counts the rows.

@@ -19,6 +19,8 @@ type Access struct {
 	IsReadOnly bool
 	// Defines says that it changes the definition of Subject.
 	Defines bool
+	// Cuts counts the places between its statements at which the server could stop.
+	Cuts int
 
 	// Boundary is its part in a transaction. Savepoint is the name that it sets or returns to.
 	Boundary  Boundary

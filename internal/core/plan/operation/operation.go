@@ -35,7 +35,7 @@ const MinLease, MaxLease = 2 * time.Second, time.Hour
 const MongoDB = "mongodb"
 
 // Effect is a set of things that an operation does.
-type Effect uint16
+type Effect uint32
 
 // The effects.
 const (
@@ -56,6 +56,11 @@ const (
 	LockedAfter  // its transaction is open after it
 	BlocksOthers // its process may hold a lock for other work, or the only connection
 	PartOfCall   // it is an operation on a file that such a call makes
+
+	// These mark the places of a store's own faults.
+	MayDeadlock   // its transaction holds a lock, and it takes another
+	AwaitsReaders // it ends a transaction, and cannot while another connection reads
+	Configures    // it changes a setting that lasts as long as its connection
 )
 
 // Has reports whether the operation has the effect.

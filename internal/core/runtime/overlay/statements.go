@@ -11,6 +11,8 @@ func statementEdits() map[string][]edit {
 		{`\bci: +ci,`, "${0} simConn: simConnOf(ci),", 2},
 		replace("conn := &Conn{", "dc.simReserve(true); §"),
 		prologue("(db *DB) putConn", "dc.simReserve(false)"),
+		replace("if !errors.Is(err, driver.ErrBadConn) && dc.expired(", "dc.simIsSole = db.maxOpen == 1 && db.maxIdleTime <= 0; §"),
+		prologue("(dc *driverConn) expired", "if dc.simExpired(timeout) { return true }"),
 
 		prologue("(db *DB) execDC", start+"dc, release, simErr = dc.simStatement(ctx, release, query, args)"+orFail+" }"),
 		prologue("(db *DB) queryDC", start+"dc, releaseConn, simErr = dc.simStatement(ctx, releaseConn, query, args)"+orFail+" }"),

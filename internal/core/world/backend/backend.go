@@ -118,6 +118,10 @@ type World interface {
 	Fail(error)
 	// NotSimulated names a limit of the simulation in the result. One text is shown for each key.
 	NotSimulated(key, text string)
+	// Refuses notes that a store has refused or changed a request, which the program may survive.
+	// Refusals returns such notes of the run so far, to explain its failure.
+	Refuses(text string)
+	Refusals() []string
 	// RunsTimers is false for a plan that was kept while no timer ended a connection to a store.
 	RunsTimers() bool
 	// IsSeeded is true while a world is built whose stores have been saved with its seeds in them.

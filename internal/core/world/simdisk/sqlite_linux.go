@@ -56,9 +56,13 @@ func isWriteLocked(path string, r byteRange) bool {
 	return err == nil && lock.Type == syscall.F_WRLCK
 }
 
-// lockForSQLite is an attempt to get a write lock, which the fault sqlite-busy may refuse.
+// lockForSQLite is an attempt to get a write lock, which a fault may refuse.
 func (p *Process) lockForSQLite(number int, d *descriptor, lock syscall.Flock_t) result {
-	if p.host.Fails(Operation{PointLock, "lock", d.name}) {
+	op := Operation{PointLock, "lock", d.name}
+	if (byteRange{lock.Start, lock.Len}) == sharedBytes {
+		op.Verb = ExcludeReaders
+	}
+	if p.host.Fails(op) {
 		if strings.HasSuffix(d.name, walIndexSuffix) && !isWriteLocked(procPath(number), walWriteByte) {
 			outdateSnapshots(number)
 		}

@@ -31,6 +31,9 @@ const (
 	PointLock  = "file.lock"  // that SQLite takes to write or to commit
 )
 
+// ExcludeReaders is the Verb of a visit to PointLock that fails while another connection reads.
+const ExcludeReaders = "exclude readers"
+
 // WorkingDirectory is where a confined process starts.
 const WorkingDirectory = "/disk"
 

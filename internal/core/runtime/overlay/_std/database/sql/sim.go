@@ -3,6 +3,7 @@ package sql
 import (
 	"context"
 	"database/sql/driver"
+	"time"
 )
 
 // The backend that calls SimWatch declares the same two types, and documents them.
@@ -27,19 +28,37 @@ var simOpen func(driver.Conn) simSession
 // so that a type assertion can find it.
 func (*DBStats) SimWatch(open func(driver.Conn) simSession) { simOpen = open }
 
+var simRetire func(session any) func(isPinned bool) bool
+
+// SimRetire shows the session of each new connection to watch, or nil if it has none. The result,
+// unless it is nil, says whether the connection has reached the end of its life.
+func (*DBStats) SimRetire(watch func(session any) func(isPinned bool) bool) { simRetire = watch }
+
 // simConn is a part of driverConn.
 type simConn struct {
-	simSession simSession
-	simLatest  simCall
+	simSession   simSession
+	simLatest    simCall
+	simIsRetired func(isPinned bool) bool
 	// simIsReserved says that a Tx or a Conn has the connection.
 	simIsReserved bool
+	// simIsSole is copied from the pool, whose lock not every caller of simExpired holds.
+	simIsSole bool
 }
 
-func simConnOf(ci driver.Conn) simConn {
-	if simOpen == nil {
-		return simConn{}
+func simConnOf(ci driver.Conn) (c simConn) {
+	if simOpen != nil {
+		c.simSession = simOpen(ci)
 	}
-	return simConn{simSession: simOpen(ci)}
+	if simRetire != nil {
+		c.simIsRetired = simRetire(c.simSession)
+	}
+	return c
+}
+
+// simExpired is asked whenever the connection leaves or enters the pool. It is pinned if the pool's
+// own settings never lead to a second one.
+func (dc *driverConn) simExpired(lifetime time.Duration) bool {
+	return dc.simIsRetired != nil && dc.simIsRetired(lifetime <= 0 && dc.simIsSole)
 }
 
 func (dc *driverConn) simReserve(isReserved bool) {

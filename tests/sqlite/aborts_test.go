@@ -1,0 +1,141 @@
+package sqlite
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/tests/internal/storesuite"
+)
+
+const withJournal = "_pragma=busy_timeout(1000)"
+
+// orderByHand writes its own transaction. The faulty twin takes a failed commit for its end.
+func orderByHand(db *sql.DB, step int, isFixed bool) error {
+	db.SetMaxOpenConns(1)
+	if step == 2 {
+		_, err := db.Exec("insert or ignore into labels values (1)")
+		return err
+	}
+	ctx := context.Background()
+	conn, err := db.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	for _, statement := range []string{"begin", "insert or ignore into orders values (1)", "commit"} {
+		if _, err := conn.ExecContext(ctx, statement); err != nil {
+			if isFixed || strings.HasPrefix(statement, "insert") {
+				_, _ = conn.ExecContext(ctx, "rollback") // the error may have done that
+			}
+			return err
+		}
+	}
+	return nil
+}
+
+func TestABusyCommitLeavesItsTransactionOpen(t *testing.T) {
+	withEachDriver(t, func(t *testing.T, driver string) {
+		twinOf := func(isFixed bool) application {
+			a := twin{paths: []string{"/order", "/label"}, serve: orderByHand}.application(driver, isFixed)
+			a.pragmas = withJournal
+			a.isShared = true
+			return a
+		}
+		likely := simtest.Options{Isolate: true, Quick: true, Edition: 2}
+		storesuite.MustFind(t, likely, twinOf(false).service, "finding 1: …\n…commit…\nwhen …failed call…")
+		mustPass(t, "edition 1", twinOf(false).explore(t, simtest.Options{Quick: true, Edition: 1}))
+		mustPass(t, "the fixed twin", twinOf(true).explore(t, likely))
+	})
+}
+
+func mustPass(t *testing.T, what string, report *simtest.Report) {
+	t.Helper()
+	t.Log(what, "has", report.Runs, "runs")
+	if report.Status == simtest.Failed {
+		t.Errorf("%s fails:\n%s", what, stories(report))
+	}
+}
+
+func TestABusyCommitIsWhatAReaderCauses(t *testing.T) {
+	converse := func(driver string, hasReader bool, plan string) (failed []string) {
+		a := application{driver: driver, schema: schema, paths: oneStep, pragmas: withJournal}
+		a.serve = func(db *sql.DB, _ int) error {
+			ctx := context.Background()
+			writer, _ := db.Conn(ctx)
+			defer writer.Close()
+			reader, _ := db.Begin()
+			var results []string
+			for _, statement := range []string{"begin", "insert into orders values (1)", "commit", "begin", "commit"} {
+				if hasReader && len(results) == 2 {
+					_ = reader.QueryRow("select n from flags").Scan(new(int))
+				} else if len(results) == 3 {
+					_ = reader.Rollback()
+				}
+				began := time.Now()
+				_, err := writer.ExecContext(ctx, statement)
+				results = append(results, fmt.Sprint(err, " after ", time.Since(began).Round(time.Second)))
+			}
+			if !strings.HasPrefix(results[2], "<nil>") { // the table also plays runs without the fault
+				failed = results
+			}
+			return nil
+		}
+		a.explore(t, simtest.Options{Plan: noFault + plan})
+		return failed
+	}
+	withEachDriver(t, func(t *testing.T, driver string) {
+		want := converse(driver, true, "")
+		got := converse(driver, false, "sqlite-busy-commit process=api point=sqlite.commit span=5s")
+		if len(got) == 0 || !slices.Equal(got, want) || !strings.Contains(got[2], "locked") || !strings.Contains(got[3], "within a transaction") {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
+func TestANewConnectionLacksThePragmaOfTheFirst(t *testing.T) {
+	const tables = schema + `; create table if not exists items (parent references orders on delete cascade);
+		insert into orders select 7 where (select n from flags) = 0; insert into items select 7 where (select n from flags) = 0;
+		update flags set n = 1`
+	twinOf := func(pragmas string, connections int) application {
+		a := application{driver: "sqlite", schema: tables, paths: []string{"/cancel"}, pragmas: withJournal + pragmas}
+		a.start = func(db *sql.DB) error {
+			db.SetMaxOpenConns(connections)
+			_, err := db.Exec("pragma foreign_keys = on")
+			return err
+		}
+		a.serve = func(db *sql.DB, _ int) error {
+			_, err := db.Exec("delete from orders")
+			return err
+		}
+		return a
+	}
+	likely := simtest.Options{Isolate: true, Quick: true, Edition: 2}
+	storesuite.MustFind(t, likely, twinOf("", 0).service, "finding 1: …items…\nnote …The pool has replaced its connection…")
+	// A double click opens a second connection too, so edition 1 may find the bug without the fault.
+	if got := stories(twinOf("", 0).explore(t, simtest.Options{Quick: true, Edition: 1})); strings.Contains(got, "has replaced") {
+		t.Errorf("edition 1 has the fault:\n%s", got)
+	}
+	mustPass(t, "a pragma in the DSN", twinOf("&_pragma=foreign_keys(on)", 0).explore(t, likely))
+	mustPass(t, "a pool of one connection", twinOf("", 1).explore(t, likely))
+}
+
+func TestADatabaseInMemoryKeepsItsConnection(t *testing.T) {
+	var err error
+	a := application{driver: "sqlite", schema: schema, paths: oneStep, pragmas: "mode=memory"}
+	a.serve = func(db *sql.DB, _ int) error {
+		_, _ = db.Exec("select 1") // the place of the fault
+		err = errors.Join(err, db.QueryRow("select n from flags").Scan(new(int)))
+		return nil
+	}
+	report := a.explore(t, simtest.Options{Plan: noFault + "replace-connections process=api point=sqlite.select"})
+	if err != nil || len(report.NotTriggered) > 0 {
+		t.Error(err, report.NotTriggered)
+	}
+}
