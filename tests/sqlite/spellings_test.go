@@ -9,8 +9,13 @@ import (
 )
 
 func TestVerdictDoesNotDependOnSpelling(t *testing.T) {
-	onSQLite := func(w *simtest.World) spellings.Connect {
-		source := "file:" + w.Disk("api").Path("app.db") + "?_pragma=journal_mode(wal)"
+	stores := spellings.Stores{"sqlite-wal": storeWith("_pragma=journal_mode(wal)"), spellings.WithJournal: storeWith(withJournal)}
+	spellings.Run(t, stores, "spellings", simtest.Options{Isolate: true})
+}
+
+func storeWith(pragmas string) spellings.Store {
+	return func(w *simtest.World) spellings.Connect {
+		source := "file:" + w.Disk("api").Path("app.db") + "?" + pragmas
 		return func(_ *simtest.Process, keys string) (spellings.Client, error) {
 			db, err := sql.Open(sql.Drivers()[0], source)
 			if err != nil {
@@ -21,5 +26,4 @@ func TestVerdictDoesNotDependOnSpelling(t *testing.T) {
 			return spellings.SQL{Dialect: spellings.SQLite, DB: db, Keys: keys}, err
 		}
 	}
-	spellings.Run(t, spellings.Stores{"sqlite": onSQLite}, "spellings", simtest.Options{Isolate: true})
 }

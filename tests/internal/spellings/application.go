@@ -50,6 +50,11 @@ func (a application) service(w *simtest.World, store Store) servicetest.Service 
 		if err != nil {
 			return err
 		}
+		if a.bug.start != nil {
+			if err := a.bug.start(client); err != nil {
+				return err
+			}
+		}
 		server := &http.Server{Handler: a.routes(client)}
 		go server.ListenAndServe()
 		a.pollUntil(ctx, client)
@@ -63,6 +68,7 @@ func (a application) service(w *simtest.World, store Store) servicetest.Service 
 		Flow:     a.flow,
 		Recovery: 80 * time.Second, // MongoDB ends the transaction of a dead client after a minute
 		Hosts:    []string{bank}, IdempotencyKeys: map[string]string{bank: keyHeader},
+		SharesSQLite: a.bug.sharesSQLite,
 	}
 	if a.Refusal == byFinalConflict {
 		s.Final = []int{http.StatusConflict}

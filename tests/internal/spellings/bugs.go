@@ -37,6 +37,18 @@ type bug struct {
 	isUpload bool
 	// poll, if set, runs in the background.
 	poll func(*call)
+	// start, if set, runs at each start of the process.
+	start func(Client) error
+	// stores, if set, has the only stores that can have the bug.
+	stores       []string
+	sharesSQLite bool
+}
+
+func (b bug) fits(store string) bool { return b.stores == nil || slices.Contains(b.stores, store) }
+
+// bugsOn returns those that one of the stores can have.
+func bugsOn(stores []string) []bug {
+	return slices.DeleteFunc(slices.Concat(bugs, bugsOfAborts), func(b bug) bool { return !slices.ContainsFunc(stores, b.fits) })
 }
 
 var raceOfUsers = regexp.MustCompile(`races with another user`)

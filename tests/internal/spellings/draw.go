@@ -50,7 +50,7 @@ const (
 // dimensions has the values of each field of a Draw.
 func dimensions(stores []string) [][]string {
 	var names []string
-	for _, b := range bugs {
+	for _, b := range bugsOn(stores) {
 		names = append(names, b.name)
 	}
 	return [][]string{
@@ -69,6 +69,11 @@ func (d Draw) values() []string {
 	return []string{d.Bug, d.Store, d.Refusal, d.Body, d.Fields, d.Keys, d.Login, d.Extra}
 }
 
+func (d Draw) bug() bug {
+	all := slices.Concat(bugs, bugsOfAborts)
+	return all[slices.IndexFunc(all, func(b bug) bool { return b.name == d.Bug })]
+}
+
 func (d Draw) String() string { return strings.Join(d.values(), ",") }
 
 func generator(stores []string) *rapid.Generator[Draw] {
@@ -79,7 +84,7 @@ func generator(stores []string) *rapid.Generator[Draw] {
 			v = append(v, rapid.Permutation(values).Draw(t, "value")[0])
 		}
 		return Draw{v[0], v[1], v[2], v[3], v[4], v[5], v[6], v[7]}
-	})
+	}).Filter(func(d Draw) bool { return d.bug().fits(d.Store) })
 }
 
 // Sample returns so many draws. Different seeds have independent ones.
@@ -94,8 +99,9 @@ func Sample(stores []string, seed, count int) (all []Draw) {
 
 // OneOfEachBug returns the first draw of a seed for each bug.
 func OneOfEachBug(stores []string, seed int) (all []Draw) {
-	draws := Sample(stores, seed, 20*len(bugs))
-	for _, b := range bugs {
+	possible := bugsOn(stores)
+	draws := Sample(stores, seed, 40*len(possible))
+	for _, b := range possible {
 		all = append(all, draws[slices.IndexFunc(draws, func(d Draw) bool { return d.Bug == b.name })])
 	}
 	return all

@@ -3,7 +3,7 @@ package spellings
 // What a user reads in the output of a test, and the command that they copy from it.
 
 import (
-	_ "embed"
+	"embed"
 	"flag"
 	"fmt"
 	"os"
@@ -56,17 +56,17 @@ func (b block) field(label string) string {
 	return strings.TrimSpace(line)
 }
 
-//go:embed bugs.go
-var sourceOfBugs string
+//go:embed bugs.go aborts.go
+var sourceOfBugs embed.FS
 
-var lineOfBugs = regexp.MustCompile(`\bbugs\.go:(\d+)`)
+var lineOfBugs = regexp.MustCompile(`\b((?:bugs|aborts)\.go):(\d+)`)
 
 // code returns the source of each line of the handlers that the block names.
 func (b block) code() (text string) {
-	lines := strings.Split(sourceOfBugs, "\n")
 	for _, match := range lineOfBugs.FindAllStringSubmatch(string(b), -1) {
-		number, _ := strconv.Atoi(match[1]) // it has only digits
-		text += lines[number-1] + "\n"
+		source, _ := sourceOfBugs.ReadFile(match[1]) // it is one of those two
+		number, _ := strconv.Atoi(match[2])          // it has only digits
+		text += strings.Split(string(source), "\n")[number-1] + "\n"
 	}
 	return text
 }

@@ -58,8 +58,7 @@ func Run(t *testing.T, stores Stores, longStep string, options simtest.Options) 
 }
 
 func (d Draw) form(isFixed bool) application {
-	i := slices.IndexFunc(bugs, func(b bug) bool { return b.name == d.Bug })
-	return application{Draw: d, bug: bugs[i], isFixed: isFixed}
+	return application{Draw: d, bug: d.bug(), isFixed: isFixed}
 }
 
 func (d Draw) wantBug(t *testing.T, store Store, options simtest.Options) block {

@@ -57,13 +57,29 @@ type Dialect struct {
 	hasBinaryUUIDs bool
 	// placeholder has a verb for the number of a parameter, if it needs one.
 	placeholder string
+	// setRegion and readRegion are statements about a setting of the connection.
+	setRegion, readRegion string
 }
 
 // The dialects.
 var (
-	PostgreSQL = Dialect{"uuid", "serial", "on conflict (k) do update set v = excluded.v", "on conflict do nothing", "on conflict (k) do update set v = meters.v + 1", false, "$%d"}
-	SQLite     = Dialect{"blob", "integer", "on conflict (k) do update set v = excluded.v", "on conflict do nothing", "on conflict (k) do update set v = v + 1", true, "?%d"}
-	MySQL      = Dialect{"binary(16)", "int auto_increment", "on duplicate key update v = values(v)", "on duplicate key update k = k", "on duplicate key update v = v + 1", true, "?"}
+	PostgreSQL = Dialect{
+		uuid: "uuid", serial: "serial", placeholder: "$%d",
+		upsert: "on conflict (k) do update set v = excluded.v", skip: "on conflict do nothing",
+		raise:     "on conflict (k) do update set v = meters.v + 1",
+		setRegion: "set app.region = 'north'", readRegion: "select current_setting('app.region', true)",
+	}
+	SQLite = Dialect{
+		uuid: "blob", serial: "integer", hasBinaryUUIDs: true, placeholder: "?%d",
+		upsert: "on conflict (k) do update set v = excluded.v", skip: "on conflict do nothing",
+		raise: "on conflict (k) do update set v = v + 1",
+	}
+	MySQL = Dialect{
+		uuid: "binary(16)", serial: "int auto_increment", hasBinaryUUIDs: true, placeholder: "?",
+		upsert: "on duplicate key update v = values(v)", skip: "on duplicate key update k = k",
+		raise:     "on duplicate key update v = v + 1",
+		setRegion: "set @region = 'north'", readRegion: "select @region",
+	}
 )
 
 // Schema has a table for each type of key.
