@@ -254,6 +254,40 @@ func TestJobThatAPollOvertakesNeedsNoFault(t *testing.T) {
 	}))
 }
 
+func TestEachPassOfAJobRacesWithThePoll(t *testing.T) {
+	inTwoPasses := func(isChecked bool) opener {
+		execute := func(db *redis.Client, status string) {
+			next := map[string]string{"due": "counted", "counted": "done"}[status]
+			if old := do(db, "getset", "job", next).Val(); next == "done" && (old == status || !isChecked) {
+				do(db, "rpush", "mails", "welcome")
+			}
+		}
+		return func(w *simtest.World) servicetest.Service {
+			s := flowing{
+				flow: posting("/jobs"), every: 4 * time.Second,
+				serve: func(_ context.Context, db *redis.Client, _ string) (string, error) {
+					return "", do(db, "setnx", "job", "due").Err()
+				},
+				poll: func(_ context.Context, db *redis.Client) {
+					if status, _ := do(db, "get", "job").Text(); status == "due" || status == "counted" {
+						own := redis.NewClient(new(*db.Options()))
+						go func() {
+							defer own.Close()
+							if do(own, "get", "job").Val() == status {
+								execute(own, status)
+							}
+						}()
+					}
+				},
+			}.open(w)
+			s.SendsOnce = true
+			return s
+		}
+	}
+	wantFindings(t, second(onlyRaces), inTwoPasses(false), "POST /jobs in worker repeats redis:mails")
+	wantFindings(t, second(onlyRaces), inTwoPasses(true))
+}
+
 // twoUpdates loses one if its steps overlap. Each answers with a new cookie and a new token.
 func twoUpdates(needsCookie, sendsToken bool) opener {
 	return func(w *simtest.World) servicetest.Service {

@@ -77,13 +77,15 @@ func TestUploadThatIsRenamedAfterAnErrorIsFound(t *testing.T) {
 			if err != nil && checksError {
 				return err
 			}
-			return errors.Join(err, os.Rename(temporary, disk.Path("report")))
+			err = errors.Join(err, os.Rename(temporary, disk.Path("report")))
+			return errors.Join(err, os.WriteFile(disk.Path("last.log"), nil, 0o600))
 		})
 	}
 	text := printed(t, second(only(faults.Crash)), renaming(false))
 	if !strings.Contains(text, "finding 1: PUT /report stores a part of its body in file:report") || strings.Contains(text, "secret") {
 		t.Error(text)
 	}
+	mustContain(t, text, `err = errors.Join(err, os.Rename(`)
 	wantFindings(t, second(only(faults.Crash)), renaming(true))
 }
 

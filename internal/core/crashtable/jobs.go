@@ -13,23 +13,27 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/window"
 )
 
-// holdJobs takes all calls of the scene. A span's first write to some polled data is taken for the
-// claim. A later hold could outlast that claim's lease, which is a slow call and no race.
+// holdJobs takes all calls of the scene. The claim is the first write to some polled data in the
+// span, and after each poll that finds work, since a job may run in several passes. Any other hold
+// could outlast a claim's lease, which is a slow call and no race.
 func (p *Planner) holdJobs(all []Deed) {
 	periods := p.polledData(all)
+	isClaimed := map[string]bool{}
 	own := slices.DeleteFunc(slices.Clone(all), func(d Deed) bool { return d.Process != p.span.Process })
-	for i, claim := range own {
-		if claim.IsIdle || !p.span.contains(claim.call) {
+	for i, deed := range own {
+		if deed.IsIdle || !p.span.contains(deed.call) {
 			continue
 		}
-		for _, use := range claim.Uses {
+		for _, use := range deed.Uses {
 			period := periods[use.Object]
-			if !use.Writes || period == 0 {
-				continue
-			}
-			delete(periods, use.Object)
-			if read, ok := readBefore(claim, use.Object, own[:i]); ok {
-				p.hold(read, (period + history.BriefStall).Round(time.Millisecond))
+			switch {
+			case deed.Period > 0 && !deed.MayWrite:
+				isClaimed[use.Object] = false
+			case use.Writes && period > 0 && !isClaimed[use.Object]:
+				isClaimed[use.Object] = true
+				if read, ok := readBefore(deed, use.Object, own[:i]); ok {
+					p.hold(read, (period + history.BriefStall).Round(time.Millisecond))
+				}
 			}
 		}
 	}

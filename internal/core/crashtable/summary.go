@@ -102,7 +102,7 @@ func (f Finding) Meaning() string {
 
 // Choices has the lines that would let the test pass with the finding.
 func (f Finding) Choices() string {
-	approvals := firstOf(f.linesFor(outcome.Approve), maxApprovals, "lines, which -v shows")
+	approvals := firstOf(f.linesFor(outcome.Approve), maxApprovals, "lines, which FENCEPOST_APPROVE=1 writes")
 	approvals = append(f.ignoreLines(), approvals...)
 	return labelled(outcome.KnowLabel, f.linesFor(outcome.Know)...) + labelled(outcome.ApproveLabel, approvals...)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/window"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
@@ -26,6 +27,8 @@ type Deed struct {
 	// Period is the time between two such calls of the idle application, whatever their result. It
 	// is 0 if it makes fewer.
 	Period time.Duration
+	// OnFile describes an operation on a file, with the file's name.
+	OnFile string
 }
 
 // deedsOf takes the stretch in which the application of a run is idle.
@@ -58,7 +61,11 @@ func deedsOf(j *journal.Journal, sites []search.Site, idle Span) []Deed {
 				touch.Uses[i].Object = finding.Pattern(use.Object)
 			}
 		}
-		deeds = append(deeds, Deed{call: c, Touch: touch})
+		deed := Deed{call: c, Touch: touch}
+		if command, ok := j.Events[c.Event].Data.(*journal.Command); ok && c.Of(faultspec.Files) && !c.Has(operation.PartOfCall) {
+			deed.OnFile = command.Detail
+		}
+		deeds = append(deeds, deed)
 		results = append(results, r)
 		if !idle.contains(c) {
 			continue

@@ -76,11 +76,19 @@ func (t *Trace) place(s *step, common string) (finding.Source, string) {
 	case i == 0, len(lines) == 1, callsNext.MatchString(textOf(lines[1])):
 		return lines[0], t.name(lines[0])
 	}
-	caller := lines[1]
-	if len(lines) > 2 && strings.HasPrefix(lines[0].Function, caller.Function+".func") { // as a helper's deferred commit
-		caller = lines[2]
+	return lines[0], t.name(lines[0]) + " (from " + t.callersOf(lines) + ")"
+}
+
+// callersOf takes at least two lines. If both are in one file, both may be of a helper.
+func (t *Trace) callersOf(lines []finding.Source) string {
+	switch call, caller := lines[0], lines[1]; {
+	case len(lines) == 2:
+	case strings.HasPrefix(call.Function, caller.Function+".func"): // as a helper's deferred commit
+		return t.name(lines[2])
+	case caller.Path == call.Path && lines[2].Path != call.Path && !callsNext.MatchString(textOf(lines[2])):
+		return t.name(caller) + ", " + t.name(lines[2])
 	}
-	return lines[0], t.name(lines[0]) + " (from " + t.name(caller) + ")"
+	return t.name(lines[1])
 }
 
 // name adds the folder if the run has another file of that name.

@@ -95,6 +95,8 @@ type Call struct {
 	// call has changed that, and that its transaction has committed.
 	Target    string
 	IsDurable bool
+	// OnFile describes an operation on a file, with the file's name.
+	OnFile string
 	// IsHandshake says that it only looks after its connection.
 	IsHandshake bool
 	// Period is the time between two such calls of the idle application, or 0.

@@ -61,13 +61,15 @@ type Write struct {
 	Check []outcome.Line `json:",omitempty"`
 	// written has all that the store says the call has written.
 	written []string
+	// onFile is observed.Call.OnFile.
+	onFile string
 }
 
 // WorkOf reads the survey, which has the state between its steps, and its calls with their lines.
 func WorkOf(survey *observed.Observation, o outline.Outline, form *outcome.Form, ignored *outcome.Ignored) (w Work) {
 	writesIn := func(from, to int, describe func(observed.Call, *Write)) (all []Write) {
 		for _, c := range survey.Calls {
-			if c.IsDurable && from <= c.Event && c.Event < to {
+			if (c.IsDurable || c.OnFile != "") && from <= c.Event && c.Event < to {
 				write := writeOf(c, ignored)
 				write.Read = readOf(c, o)
 				describe(c, &write)
@@ -103,8 +105,11 @@ func WorkOf(survey *observed.Observation, o outline.Outline, form *outcome.Form,
 		write.InBackground = true
 		write.IsTimed = c.Event > survey.Begun.Event
 	})
+	w.Start.Writes = slices.DeleteFunc(w.Start.Writes, Write.isOfFile)
 	return w
 }
+
+func (w Write) isOfFile() bool { return w.onFile != "" }
 
 func checkOf(write observed.Call, handling []observed.Call) []outcome.Line {
 	for _, c := range handling {
@@ -126,6 +131,7 @@ func readOf(c observed.Call, o outline.Outline) (route string) {
 
 func writeOf(c observed.Call, ignored *outcome.Ignored) Write {
 	write := Write{Effect: Effect{c.Process, c.Point, c.Target}, IsIgnored: c.Target != "" && ignored.Has(c.Target), Code: c.Lines}
+	write.onFile = c.OnFile
 	for _, use := range c.Uses {
 		if use.Writes {
 			write.written = append(write.written, use.Object)
@@ -150,20 +156,24 @@ func (t *Task) refine() {
 		}
 	}
 	slices.Sort(unexplained)
-	opaque := slices.IndexFunc(calls, func(w Write) bool { return w.Target == "" })
+	opaque := slices.IndexFunc(calls, func(w Write) bool { return w.Target == "" && !w.isOfFile() })
 	for i, w := range slices.Backward(calls) {
 		// Any statement may have a trigger. As the last write, its table gives no other loss its
 		// name.
-		if opaque < 0 && w.Store != "" {
+		if opaque < 0 && w.Store != "" && !w.isOfFile() {
 			opaque = i
 		}
+	}
+	writers := map[string]int{}
+	for _, source := range unexplained {
+		writers[source] = writerOf(source, calls, opaque)
 	}
 	for i, w := range calls {
 		if t.leadsSomewhere(w, calls) {
 			t.Writes = append(t.Writes, w)
 		}
 		for _, source := range unexplained {
-			if i == opaque {
+			if i == writers[source] {
 				inferred := w
 				inferred.Target = source
 				inferred.IsInferred = true
@@ -175,6 +185,17 @@ func (t *Task) refine() {
 	handling := slices.DeleteFunc(slices.Clone(t.Writes), func(w Write) bool { return w.InBackground })
 	background := slices.DeleteFunc(t.Writes, func(w Write) bool { return !w.InBackground })
 	t.Writes = append(handling, background...)
+}
+
+// writerOf returns the index of the last operation on the file that a source is, or else a guess.
+func writerOf(source string, calls []Write, guess int) int {
+	name, isFile := strings.CutPrefix(source, state.FilePrefix)
+	for i, w := range slices.Backward(calls) {
+		if isFile && strings.HasSuffix(state.General(w.onFile), name) {
+			return i
+		}
+	}
+	return guess
 }
 
 // codeOf returns the lines of the call that has written a source, or else those of a guess.

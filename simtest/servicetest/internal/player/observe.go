@@ -197,9 +197,9 @@ func (p *Player) Calls(idleSince time.Duration) (all []observed.Call) {
 		call := observed.Call{
 			Visit: deed.Visit, Op: deed.Op, Moment: history.Moment{Event: deed.Event, Time: deed.Time},
 			Uses: deed.Uses, Writes: deed.Writes, Changes: deed.Changes, IsHandshake: timeline.IsHandshake(deed.Point), Period: deed.Period,
-			MayWrite: deed.MayWrite, Target: deed.Target, IsDurable: deed.IsDurable,
+			MayWrite: deed.MayWrite, Target: deed.Target, IsDurable: deed.IsDurable, OnFile: deed.OnFile,
 		}
-		if p.linesOf != nil && (call.IsDurable || call.IsRead()) {
+		if p.linesOf != nil && (call.IsDurable || call.IsRead() || call.OnFile != "") {
 			for _, line := range p.linesOf(deed.Event) {
 				call.Lines = append(call.Lines, outcome.Line{Path: line.Path, Number: line.Line})
 			}
