@@ -166,6 +166,9 @@ func (s *worldSearch) printAnswer() {
 	switch answer := s.report.answer; {
 	case options.watcher.hasInterrupted():
 		startNoOtherTest()
+		if answer.Text != "" {
+			options.watcher.rescue(answer.Text)
+		}
 		s.t.Fatal("interrupted")
 	case answer.IsStillThere:
 		s.t.Error(answer.Text)

@@ -15,11 +15,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
 
@@ -254,38 +257,70 @@ func TestJobThatAPollOvertakesNeedsNoFault(t *testing.T) {
 	}))
 }
 
-func TestEachPassOfAJobRacesWithThePoll(t *testing.T) {
-	inTwoPasses := func(isChecked bool) opener {
-		execute := func(db *redis.Client, status string) {
-			next := map[string]string{"due": "counted", "counted": "done"}[status]
-			if old := do(db, "getset", "job", next).Val(); next == "done" && (old == status || !isChecked) {
-				do(db, "rpush", "mails", "welcome")
-			}
-		}
+// The locks of each statement end before the job runs, so only a hold between them shows the bug.
+func TestJobIsHeldBeforeTheTransactionOfItsClaim(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{Schema: "create table jobs (status text); create table mails (n int)"})
+	claiming := func(claim string) opener {
 		return func(w *simtest.World) servicetest.Service {
-			s := flowing{
-				flow: posting("/jobs"), every: 4 * time.Second,
-				serve: func(_ context.Context, db *redis.Client, _ string) (string, error) {
-					return "", do(db, "setnx", "job", "due").Err()
-				},
-				poll: func(_ context.Context, db *redis.Client) {
-					if status, _ := do(db, "get", "job").Text(); status == "due" || status == "counted" {
-						own := redis.NewClient(new(*db.Options()))
-						go func() {
-							defer own.Close()
-							if do(own, "get", "job").Val() == status {
-								execute(own, status)
-							}
-						}()
-					}
-				},
-			}.open(w)
+			url := server.In(w).URL()
+			execute := func(ctx context.Context) error {
+				db, err := pgx.Connect(ctx, url)
+				if err != nil {
+					return err
+				}
+				defer db.Close(ctx)
+				if due, err := db.Exec(ctx, "select from jobs where status = 'due' for update skip locked"); due.RowsAffected() == 0 {
+					return err
+				}
+				return pgx.BeginFunc(ctx, db, func(tx pgx.Tx) error {
+					_, lockErr := tx.Exec(ctx, "select from jobs for update")
+					_, err := tx.Exec(ctx, "with job as ("+claim+" returning 1) insert into mails select 1 from job")
+					return errors.Join(lockErr, err)
+				})
+			}
+			s := api(func(_ *simtest.Process, _ http.ResponseWriter, r *http.Request) error {
+				db, err := pgx.Connect(r.Context(), url)
+				if err != nil {
+					return err
+				}
+				defer db.Close(r.Context())
+				time.AfterFunc(100*time.Millisecond, func() { execute(r.Context()) })
+				_, err = db.Exec(r.Context(), "insert into jobs values ('due')")
+				return err
+			}, "/jobs")
 			s.SendsOnce = true
+			s.Funcs["worker"] = func(ctx context.Context, _ *simtest.Process) error {
+				for {
+					select {
+					case <-ctx.Done():
+						return nil
+					case <-time.After(4 * time.Second):
+						execute(ctx)
+					}
+				}
+			}
 			return s
 		}
 	}
-	wantFindings(t, second(onlyRaces), inTwoPasses(false), "POST /jobs in worker repeats redis:mails")
-	wantFindings(t, second(onlyRaces), inTwoPasses(true))
+	wantFindings(t, second(onlyRaces), claiming("update jobs set status = 'done'"), "POST /jobs in api repeats mails")
+	wantFindings(t, second(onlyRaces), claiming("update jobs set status = 'done' where status = 'due'"))
+}
+
+func TestTwoStepsOfOneRouteAreNoDoubleClick(t *testing.T) {
+	open := flowing{flow: posting("/set?bold", "/set?italic"), serve: func(_ context.Context, db *redis.Client, _ string) (string, error) {
+		sum, _ := do(db, "get", "sum").Int()
+		return "", do(db, "set", "sum", sum+1).Err()
+	}}.open
+	once := changed(open, func(s *servicetest.Service) { s.SendsOnce = true })
+	const released = "POST /set races with itself on redis:sum"
+	wantFindings(t, second(onlyRaces), once, "POST /set races with another step of its route on redis:sum")
+	wantFindings(t, onlyRaces, once, released)
+	known := changed(once, func(s *servicetest.Service) { s.Known = []string{released} })
+	for _, f := range findingsOf(t, second(onlyRaces), known) {
+		if !f.IsKnown {
+			t.Errorf("the line of edition 1 does not cover %s", f.Name)
+		}
+	}
 }
 
 // twoUpdates loses one if its steps overlap. Each answers with a new cookie and a new token.

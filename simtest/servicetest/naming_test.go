@@ -66,8 +66,11 @@ func TestCommandTellsARarerCauseFromTheRace(t *testing.T) {
 	options := only(faults.Stall, faults.LoseReply)
 	mustContain(t, printed(t, options, twin(false)), "-simtest.finding '"+name+" when: no fault'")
 	setFlag(t, "simtest.finding", name+" when: no fault")
-	mustContain(t, printed(t, options, twin(false)), "still there: "+name)
-	mustContain(t, printed(t, options, twin(true)), "gone without a fault: "+name, "a rarer cause does the same harm: "+name+" when: unknown result")
+	const early = "no race shows that finding any more"
+	if text := printed(t, options, twin(false)); !strings.Contains(text, "still there: "+name) || strings.Contains(text, early) {
+		t.Error(text)
+	}
+	mustContain(t, printed(t, options, twin(true)), early, "gone without a fault: "+name, "a rarer cause does the same harm: "+name+" when: unknown result")
 }
 
 func TestCounterOfRetriesIsMinorButABalanceIsNot(t *testing.T) {

@@ -118,7 +118,7 @@ func TestANewConnectionLacksThePragmaOfTheFirst(t *testing.T) {
 	}
 	likely := simtest.Options{Isolate: true, Quick: true, Edition: 2}
 	storesuite.MustFind(t, likely, twinOf("", 0).service, "finding 1: …items…\nnote …The pool has replaced its connection…")
-	// A double click opens a second connection too, so edition 1 may find the bug without the fault.
+	// A double click opens a second connection too, so edition 1 may find the bug anyway.
 	if got := stories(twinOf("", 0).explore(t, simtest.Options{Quick: true, Edition: 1})); strings.Contains(got, "has replaced") {
 		t.Errorf("edition 1 has the fault:\n%s", got)
 	}

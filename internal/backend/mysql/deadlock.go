@@ -83,8 +83,8 @@ func (c *session) noteRowLocks(r *request) (mayDeadlock bool) {
 	return mayDeadlock
 }
 
-// loseDeadlock rolls back as InnoDB does, and returns the request to send instead. The server raises
-// the error itself, so SHOW WARNINGS has it too.
+// loseDeadlock rolls back as InnoDB does, and returns the request to send instead. The server
+// raises the error itself, so SHOW WARNINGS has it too.
 func (c *session) loseDeadlock() []byte {
 	_, _ = c.conn.query("rollback and no chain no release") // it fails only with the server
 	return wire.Command(wire.Query, "signal sqlstate '40001' set mysql_errno = 1213, "+

@@ -1,7 +1,7 @@
 package mysql
 
-// Requests with several statements, such as a migration file. The server runs them one by one, so it
-// stops between two if it is killed or finds its client gone.
+// Requests with several statements, such as a migration file. The server runs them one by one, so
+// it stops between two if it is killed or finds its client gone.
 
 import (
 	"github.com/fencepost-sim/fencepost/faults"

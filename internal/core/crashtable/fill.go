@@ -143,6 +143,9 @@ func (t *Filler) Fill() {
 	if t.Subject.compares() {
 		planThorough()
 		t.Err = t.beginApplication()
+		if t.selection.needsNoFault {
+			t.runRaces(runDeferred)
+		}
 		t.runLikely()
 	}
 	if t.selection.isOfRace() {

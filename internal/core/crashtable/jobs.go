@@ -8,33 +8,31 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/window"
 )
 
-// holdJobs takes all calls of the scene. The claim is the first write to some polled data in the
-// span, and after each poll that finds work, since a job may run in several passes. Any other hold
-// could outlast a claim's lease, which is a slow call and no race.
+// holdJobs takes all calls of the scene. A span's first write to some polled data is taken for the
+// claim. A later hold could outlast that claim's lease, which is a slow call and no race.
 func (p *Planner) holdJobs(all []Deed) {
 	periods := p.polledData(all)
-	isClaimed := map[string]bool{}
 	own := slices.DeleteFunc(slices.Clone(all), func(d Deed) bool { return d.Process != p.span.Process })
-	for i, deed := range own {
-		if deed.IsIdle || !p.span.contains(deed.call) {
-			continue
-		}
-		for _, use := range deed.Uses {
+	for i, claim := range own {
+		for _, use := range claim.Uses {
 			period := periods[use.Object]
-			switch {
-			case deed.Period > 0 && !deed.MayWrite:
-				isClaimed[use.Object] = false
-			case use.Writes && period > 0 && !isClaimed[use.Object]:
-				isClaimed[use.Object] = true
-				if read, ok := readBefore(deed, use.Object, own[:i]); ok {
-					p.hold(read, (period + history.BriefStall).Round(time.Millisecond))
-				}
+			if !use.Writes || period == 0 || !p.span.contains(claim.call) {
+				continue
 			}
+			gap := sinceRead(use.Object, own[:i+1])
+			// A recurring job makes the same claim in the idle application.
+			isOfStep := func(d Deed) bool { return !d.IsIdle && d.uses(use.Object) }
+			if claim.IsIdle && !slices.ContainsFunc(gap, isOfStep) {
+				continue
+			}
+			delete(periods, use.Object)
+			p.holdIn(gap, period+history.BriefStall)
 		}
 	}
 }
@@ -52,17 +50,52 @@ func (p *Planner) polledData(all []Deed) map[string]time.Duration {
 	return periods
 }
 
-// readBefore returns the call on which a claim acts. It reports false if a lease protects the two.
-func readBefore(claim Deed, object string, earlier []Deed) (read Deed, ok bool) {
-	recent := slices.DeleteFunc(slices.Clone(earlier), func(d Deed) bool { return claim.Time-d.Time > history.BriefStall })
-	isOfObject := func(d Deed) bool {
-		return slices.ContainsFunc(d.Uses, func(use operation.Use) bool { return use.Object == object })
-	}
-	takesLease := func(d Deed) bool { return len(d.Leases) > 0 && d.MayWrite && !isOfObject(d) }
-	for i, d := range slices.Backward(recent) {
-		if isOfObject(d) {
-			return d, !d.MayWrite && !slices.ContainsFunc(recent[:i], takesLease)
+// sinceRead takes calls that end with a claim, and returns those from the first read on which it
+// acts. It returns none if there is no such read, or if a lease protects the two.
+func sinceRead(object string, calls []Deed) (gap []Deed) {
+	claim := len(calls) - 1
+	for i, d := range slices.Backward(calls[:claim]) {
+		switch {
+		case calls[claim].Time-d.Time > history.BriefStall, d.writes(object):
+			return gap
+		case d.uses(object):
+			gap = calls[i:]
+		case d.MayWrite && slices.ContainsFunc(d.Leases, func(lease time.Duration) bool { return lease > 0 }):
+			return nil
 		}
 	}
-	return read, false
+	return gap
+}
+
+// holdIn holds the claim at the end of a gap. If a transaction begins in the gap, the job is also
+// held before that, since the transaction may lock out the poll.
+func (p *Planner) holdIn(gap []Deed, length time.Duration) {
+	if len(gap) == 0 {
+		return
+	}
+	p.holdBefore(gap[len(gap)-1], length)
+	for _, d := range slices.Backward(gap) {
+		if d.Access != nil && d.Access.Boundary == operation.Begin {
+			p.holdBefore(d, length)
+			return
+		}
+	}
+}
+
+func (p *Planner) holdBefore(deed Deed, length time.Duration) {
+	length = length.Round(time.Millisecond)
+	if deed.IsEmbedded() {
+		p.holdEmbedded(deed.call, faults.Before, length)
+		return
+	}
+	p.add(stall, deed.Site, faults.Stall, faults.Before, length)
+}
+
+func (d Deed) uses(object string) bool {
+	return slices.ContainsFunc(d.Uses, func(use operation.Use) bool { return use.Object == object })
+}
+
+// writes does not hold for a query that only locks its rows.
+func (d Deed) writes(object string) bool {
+	return slices.ContainsFunc(d.Uses, func(use operation.Use) bool { return use.Object == object && use.Writes })
 }

@@ -291,7 +291,7 @@ func (f *fork) failsElsewhere(refused *step) bool {
 // instead returns what the goroutine has done after a call, apart from trying that again in vain.
 func (f *fork) instead(after *step) *step {
 	return first(f.after, func(s *step) bool {
-		isCleanUp := timeline.IsHandshake(s.Point) || s.isRollback()
+		isCleanUp := timeline.IsHandshake(s.Point) || s.isRollback() || s.Has(operation.Configures)
 		return s.issued > after.issued && s.applied > 0 && !isCleanUp
 	})
 }

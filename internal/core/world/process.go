@@ -63,7 +63,7 @@ type Instance struct {
 	terminated bool // it has received SIGTERM
 	remarks    bubble.Pending[*remark]
 	embedded   *EmbeddedCall // the call that its library is running, or nil
-	// lockedOut is the call whose commit a fault keeps busy, or nil. Other calls run while it waits.
+	// lockedOut is the call whose commit a fault keeps busy, or nil. Others run while it waits.
 	lockedOut *EmbeddedCall
 	poolRound int
 }

@@ -68,6 +68,7 @@ func (w Work) Trace(run Run, e outcome.Ending) (symptoms []outcome.Symptom) {
 	for _, it := range items {
 		it.Former = append(it.Former, t.formerNames(it)...)
 		t.rankPlainOverlap(it)
+		t.tellStepsApart(it)
 		isSame := func(s outcome.Symptom) bool {
 			return s.Of == it.Of && s.Origin == it.Origin && s.Coarse == it.Coarse && s.Harm == it.Harm && slices.Equal(s.Words, it.Words)
 		}

@@ -82,3 +82,22 @@ func (t *tracer) rankPlainOverlap(it *item) {
 	it.NeedsOwnLine = false
 	it.Sites = t.writeOf(it).sitesOfRace() // an important race after the same read has the same cause
 }
+
+// otherStep is the rival if two steps have one route, as all mutations of one name do.
+const otherStep = "another step of its route"
+
+func areUnlikeSteps(a, b observed.Step) bool {
+	return a.Place != b.Place && (a.Request.Target != b.Request.Target || a.Request.Body != b.Request.Body)
+}
+
+// tellStepsApart keeps the race of two such steps apart from that of a double click, unless both
+// harm the same data.
+func (t *tracer) tellStepsApart(it *item) {
+	if !t.run.IsOfUnlikeSteps || it.Origin.Rival != itself || !t.run.Edition.Has(edition.TriedPairs) {
+		return
+	}
+	it.Former = append(it.Former, outcome.Former{Origin: it.Origin}, outcome.Former{Origin: it.Coarse})
+	it.Sites = append(t.writeOf(it).sitesOfRace(), it.Origin.Name())
+	it.Origin.Rival = otherStep
+	it.Coarse = it.Origin
+}

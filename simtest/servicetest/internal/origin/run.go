@@ -23,6 +23,8 @@ type Run struct {
 	// Race has the routes of two requests to which any harm without a fault is due. It is nil
 	// if Step.Rivals tells that.
 	Race []string `json:",omitempty"`
+	// IsOfUnlikeSteps says that those are two steps of the flow with different content.
+	IsOfUnlikeSteps bool `json:",omitempty"`
 	// Contest is set if the run is judged as one.
 	Contest *Contest `json:",omitempty"`
 	// Shape, if set, is that of each origin, since the scene allows no other.
@@ -102,6 +104,7 @@ func RunOf(got *observed.Observation, calls []observed.Call, s scene.Scene, work
 	if got.Race != nil {
 		r.noteRace(got.Race, s)
 		r.IsStaged = got.Disturbance.HasFault
+		r.IsOfUnlikeSteps = areUnlikeSteps(got.Race.Held, got.Race.Rival)
 		r.Contest = contestOf(got.Race, s.References.Overlap, r.Race)
 	}
 	switch {

@@ -146,8 +146,8 @@ func (r *race) goOn(settled *observed.Observation) bool {
 	return true
 }
 
-// hasMisledFlow also holds if a read has raced with itself, and neither copy has got the answer that
-// the flow has. That answer may have a code which was never issued.
+// hasMisledFlow also holds if a read has raced with itself, and neither copy has got the answer
+// that the flow has. That answer may have a code which was never issued.
 func (r *race) hasMisledFlow() bool {
 	isMisled := func(s *step) bool { return s.early != nil && !tellAlike(*s.early, s.reply) }
 	if slices.ContainsFunc(r.player.steps, isMisled) {

@@ -85,25 +85,25 @@ func wantCourse(t *testing.T, e Entry, want string) {
 
 func TestAFlowRepeatsEachStepInAScene(t *testing.T) {
 	w := flowOf(login, order)
-	wantScenes(t, w, "in-order hangs-up step-1-again step-1-again-at-the-end step-1-twice-at-once step-2-again step-2-twice-at-once")
+	wantScenes(t, w, "in-order hangs-up jobs-overlap step-1-again step-1-again-at-the-end step-1-twice-at-once step-2-again step-2-twice-at-once")
 	wantCourse(t, named(t, w.Entries(), "step-1-again"), "1, 1, 2")
 	wantCourse(t, named(t, w.Entries(), "step-1-again-at-the-end"), "1, 2, 1")
 	wantCourse(t, named(t, w.Entries(), "step-2-twice-at-once"), "1, 2, 2 at once")
 
 	w.App.SendsOnce = true
-	wantScenes(t, w, "in-order hangs-up")
+	wantScenes(t, w, "in-order hangs-up jobs-overlap")
 }
 
 func TestIndependentRequestsAreRepeatedTogether(t *testing.T) {
 	w := flowOf(login, order)
 	w.App.Flow = nil
 	w.App.Requests = make([]player.Request, 2)
-	wantScenes(t, w, "in-order hangs-up sent-again two-at-once all-at-once")
+	wantScenes(t, w, "in-order hangs-up jobs-overlap sent-again two-at-once all-at-once")
 	wantCourse(t, named(t, w.Entries(), "sent-again"), "1, 2, 2, 1")
 	wantCourse(t, w.Generated(Each([]int{1, 1})), "2, 2, 1")
 
 	w.App.SendsOnce = true
-	wantScenes(t, w, "in-order hangs-up all-at-once")
+	wantScenes(t, w, "in-order hangs-up jobs-overlap all-at-once")
 	wantCourse(t, w.Generated(Each([]int{1, 1})), "2, 1")
 }
 
@@ -120,10 +120,10 @@ func TestOnlyBalancedReplicasWithoutFilesShareAFlow(t *testing.T) {
 	w := flowOf(login, order)
 	w.App.SendsOnce = true
 	w.App.Replicas = map[string]int{observedtest.API: 2}
-	wantScenes(t, w, "in-order hangs-up")
+	wantScenes(t, w, "in-order hangs-up jobs-overlap")
 
 	w.App.Balanced = true
-	wantScenes(t, w, "in-order hangs-up step-1-on-replica-2 step-2-on-replica-2")
+	wantScenes(t, w, "in-order hangs-up jobs-overlap step-1-on-replica-2 step-2-on-replica-2")
 	if sends := named(t, w.Entries(), "step-2-on-replica-2").Actions; sends[0].Replica != 0 || sends[1].Replica != 1 {
 		t.Errorf("got %+v", sends)
 	}
