@@ -67,10 +67,13 @@ func TestCommandTellsARarerCauseFromTheRace(t *testing.T) {
 	mustContain(t, printed(t, options, twin(false)), "-simtest.finding '"+name+" when: no fault'")
 	setFlag(t, "simtest.finding", name+" when: no fault")
 	const early = "no race shows that finding any more"
-	if text := printed(t, options, twin(false)); !strings.Contains(text, "still there: "+name) || strings.Contains(text, early) {
-		t.Error(text)
+	shown := followed(t)
+	mustContain(t, printed(t, options, twin(false)), "still there: "+name)
+	if strings.Contains(shown(), early) {
+		t.Error(shown())
 	}
-	mustContain(t, printed(t, options, twin(true)), early, "gone without a fault: "+name, "a rarer cause does the same harm: "+name+" when: unknown result")
+	mustContain(t, printed(t, options, twin(true)), "gone without a fault: "+name, "a rarer cause does the same harm: "+name+" when: unknown result")
+	mustContain(t, shown(), early)
 }
 
 func TestCounterOfRetriesIsMinorButABalanceIsNot(t *testing.T) {
