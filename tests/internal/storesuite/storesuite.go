@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
@@ -45,16 +46,20 @@ type Store struct {
 	IsLibrary bool
 }
 
-// Run gives each fixed twin its whole table. A long job does so at three seeds.
+// Run gives each fixed twin its whole table. A long job does so at three seeds, also in the latest
+// edition.
 func Run(t *testing.T, store Store) { run(t, store, slices.Concat(races, failedCalls)) }
 
 // RunRaces is Run for the bugs that need no fault.
 func RunRaces(t *testing.T, store Store) { run(t, store, races) }
 
 func run(t *testing.T, store Store, twins []twin) {
-	seeds := []uint64{1}
+	all := []simtest.Options{{Seed: 1}}
 	if os.Getenv("LONG_TESTS") != "" {
-		seeds = []uint64{1, 2, 3}
+		all = append(all, simtest.Options{Seed: 2}, simtest.Options{Seed: 3})
+		for seed := range uint64(3) {
+			all = append(all, simtest.Options{Seed: seed + 1, Edition: int(edition.Latest)})
+		}
 	}
 	for _, twin := range twins {
 		if store.IsLibrary && twin.cause == unknownResult {
@@ -62,8 +67,8 @@ func run(t *testing.T, store Store, twins []twin) {
 		}
 		t.Run(twin.name, func(t *testing.T) {
 			MustFind(t, simtest.Options{Quick: true}, twin.on(store, false), twin.story+"\nwhen …"+twin.cause+"…")
-			for _, seed := range seeds {
-				servicetest.Check(t, simtest.Options{Seed: seed}, twin.on(store, true))
+			for _, options := range all {
+				servicetest.Check(t, options, twin.on(store, true))
 			}
 		})
 	}
