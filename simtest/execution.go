@@ -194,6 +194,11 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 		return nil, err
 	}
 	s.refusals, w.core.Journal().Workload = w.refusals, w.listed()
+	s.seen.servers.Add(w.stores.servers()...)
+	if isFaultFree(plan) {
+		s.refusals = slices.Concat(s.refusals, w.stores.ownRefusals())
+		s.seen.refused.Store(new(w.stores.Refusals()))
+	}
 	outcome = &finding.Outcome{Seed: seed, Plan: plan, Journal: w.core.Journal(), Deviations: w.core.Deviations(), Unstruck: w.core.Unstruck()}
 	outcome.MetAccepted = len(w.accepted.met) > 0
 	outcome.Repeats = w.repeats

@@ -43,6 +43,8 @@ type observations struct {
 	likelyCause     atomic.Pointer[string] // of nondeterminism
 	scope           atomic.Pointer[scope]  // of a fault-free run
 	limits          notes.Set              // of all runs
+	servers         notes.Set
+	refused         atomic.Pointer[[]string] // in the last fault-free run
 	excused         excuses
 	accepted        acceptedTotals
 	sdk             sdkTotals

@@ -3,7 +3,10 @@ package simtest
 // Calls that fail only because they are not simulated, and the violations that follow from them.
 
 import (
+	"errors"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
@@ -62,4 +65,15 @@ func (e execution) blameRefusal(outcome *finding.Outcome, refusals []notes.Note)
 		return &refusalError{lead: "not simulated: ", cause: refusals[i].Text, advice: advice}
 	}
 	return nil
+}
+
+// withRefusals puts the refusals of a fault-free run before the error that nothing has happened in
+// it, which may only follow from them.
+func (o *observations) withRefusals(err error) error {
+	refused := o.refused.Load()
+	mayFollow := errors.Is(err, ErrNothingHappens) && !errors.Is(err, errNoInvariant)
+	if !mayFollow || refused == nil || len(*refused) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w: not simulated: %s.\nAfter that, %w", ErrInvalid, strings.Join(*refused, ".\n"), err)
 }

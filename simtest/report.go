@@ -67,6 +67,8 @@ type Report struct {
 	// NotSimulated names what the runs used that is outside the simulation, such as a package
 	// variable that processes share. A pass says nothing about faults there.
 	NotSimulated []string `json:",omitempty"`
+	// Servers names each real SQL server with its version. Another release may lock otherwise.
+	Servers []string `json:",omitempty"`
 
 	// Excused counts, for each invariant of [World.AtMostOne], the passing runs in which two
 	// processes held the resource while one of them was frozen or had just thawed.
@@ -166,6 +168,9 @@ func (r *Report) log(t testing.TB, options Options) {
 	t.Helper()
 	if text := r.faultSummary(); text != "" && !r.isBrief() {
 		t.Log(text)
+	}
+	if len(r.Servers) > 0 {
+		t.Log("tested on " + strings.Join(r.Servers, "; "))
 	}
 	if r.shortened != "" {
 		t.Log(r.shortened)

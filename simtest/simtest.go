@@ -139,6 +139,7 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 			return again, nil
 		}
 	}
+	err = s.seen.withRefusals(err)
 	unreached := s.seen.dialWarning() // only now: a host may be dialed only in recovery
 	if report != nil {
 		report.searched = s
@@ -146,6 +147,7 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 			report.Failures = append(report.Failures, *publicFailure(&failure))
 		}
 		report.NotSimulated = s.seen.limits.List()
+		report.Servers = s.seen.servers.List()
 		report.discountStorage(options)
 		report.Costly = cmp.Or(s.seen.profile.Costliest(options.Budget, supervisionTick), report.Costly)
 		report.Costly = strings.TrimSpace(report.Costly + "\n" + report.spent)

@@ -26,7 +26,7 @@ type stores struct {
 	addresses []string
 	listed    []state.Store
 	hosts     []*store.Host
-	refusals  []string
+	configs   []store.Config
 	// lacksTimers says that the plan runs without faults.Rules.StoreTimers.
 	lacksTimers bool
 	// isSeeded is the result of IsSeeded.
@@ -61,6 +61,7 @@ func (w *World) refuse(err error) {
 }
 
 func (s *stores) Attach(server store.Store, config store.Config) func() net.Conn {
+	s.configs = append(s.configs, config)
 	if s.addresses = append(s.addresses, config.Address); s.attaching != nil {
 		server = s.attaching(server, config.Address)
 	}
@@ -90,18 +91,34 @@ func (s *stores) NotSimulated(key, text string) {
 	}
 }
 
-func (s *stores) Refuses(text string) {
-	if !slices.Contains(s.refusals, text) {
-		s.refusals = append(s.refusals, text)
+func (s *stores) Refusals() (texts []string) {
+	for _, refusal := range slices.Concat(s.world.refusals, s.ownRefusals()) {
+		texts = append(texts, refusal.Text)
 	}
+	return texts
 }
 
-func (s *stores) Refusals() []string {
-	all := slices.Clone(s.refusals)
-	for _, refusal := range s.world.refusals {
-		all = append(all, refusal.Text)
+// ownRefusals leaves out those of the kernel.
+func (s *stores) ownRefusals() (all []notes.Note) {
+	for _, config := range s.configs {
+		if config.Refusals == nil {
+			continue
+		}
+		for _, text := range config.Refusals() {
+			all = append(all, notes.Of(text))
+		}
 	}
 	return all
+}
+
+// servers names the real servers.
+func (s *stores) servers() (names []notes.Note) {
+	for _, config := range s.configs {
+		if config.Server != "" {
+			names = append(names, notes.Of(config.Server))
+		}
+	}
+	return names
 }
 
 func (s *stores) RunsTimers() bool { return !s.lacksTimers }

@@ -107,6 +107,12 @@ type Config struct {
 	// KeepDeadSessions leaves it to the server's TCP timers to notice a client that is gone without
 	// a word. Otherwise the server notices as soon as no partition is in the way.
 	KeepDeadSessions bool
+	// Server names a real server and its version, for the result.
+	Server string
+	// Refusals, unless nil, says what the store has refused or changed so far, where the server of a
+	// deployment would not. A program may survive that, so it only explains a run that fails
+	// without faults. It may be called after the run.
+	Refusals func() []string
 }
 
 // World is a run, as a store sees it.
@@ -118,9 +124,7 @@ type World interface {
 	Fail(error)
 	// NotSimulated names a limit of the simulation in the result. One text is shown for each key.
 	NotSimulated(key, text string)
-	// Refuses notes that a store has refused or changed a request, which the program may survive.
-	// Refusals returns such notes of the run so far, to explain its failure.
-	Refuses(text string)
+	// Refusals says what the simulation has refused or changed in this run so far.
 	Refusals() []string
 	// RunsTimers is false for a plan that was kept while no timer ended a connection to a store.
 	RunsTimers() bool

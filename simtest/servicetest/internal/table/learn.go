@@ -137,8 +137,8 @@ func (l *learner) survey() (slow *probe, err error) {
 	if limit := l.sizeLimit(slow); limit != "" {
 		return nil, invalid(fmt.Errorf("Service.Flow fails without any fault: %w\n%s", slow.Flow.Err, limit))
 	}
-	return nil, invalid(fmt.Errorf("Service.Flow fails without any fault: %w%s\n"+
-		"If the flow is right, this is a bug that needs no fault. No table runs until it is gone", slow.Flow.Err, slow.Flow.Clues))
+	return nil, slow.failure(fmt.Errorf("Service.Flow fails without any fault: %w%s", slow.Flow.Err, slow.Flow.Clues),
+		"\nIf the flow is right, this is a bug that needs no fault. No table runs until it is gone")
 }
 
 // learnPace plays the sequential orders as fast as they still end like the survey.

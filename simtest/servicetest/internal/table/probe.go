@@ -26,6 +26,17 @@ type probe struct {
 	variation
 	scene scene.Scene
 	*observed.Observation
+	// refusals is that of its world. It is nil if the run was read from a tape.
+	refusals func() []string
+}
+
+// failure returns the error for a problem of the run. What the simulation has refused comes first,
+// and takes the place of the conclusion, which would blame the program.
+func (p *probe) failure(problem error, conclusion string) error {
+	if p.refusals == nil || len(p.refusals()) == 0 {
+		return invalid(fmt.Errorf("%w%s", problem, conclusion))
+	}
+	return fmt.Errorf("%w: not simulated: %s.\nAfter that, %w", simtest.ErrInvalid, strings.Join(p.refusals(), ".\n"), problem)
 }
 
 func (p *probe) options(t *Table, run *crashtable.Run) player.Options {
@@ -134,9 +145,9 @@ func (p *probe) course() string {
 func (p *probe) startError() error {
 	switch {
 	case p.Setup != nil && p.numbers != player.GapAtStart:
-		return invalid(fmt.Errorf("Service.Setup fails without any fault: %w%s", p.Setup.Err, p.Setup.Clues))
+		return p.failure(fmt.Errorf("Service.Setup fails without any fault: %w%s", p.Setup.Err, p.Setup.Clues), "")
 	case p.Stage != nil:
-		return invalid(fmt.Errorf("without any fault, %w", p.stageError()))
+		return p.failure(fmt.Errorf("without any fault, %w", p.stageError()), "")
 	}
 	return nil
 }

@@ -113,6 +113,7 @@ func (t *Table) build(w *simtest.World) error {
 	workload := rows.Workload{App: test.App, Edition: t.Edition, HasHosts: len(test.App.Hosts)+len(w.Stores().Hosts()) > 0, SetupOnce: test.SetupOnce}
 	run := w.CrashTable(t.subject(test, workload))
 	if t.probe != nil {
+		t.probe.refusals = w.Stores().Refusals
 		play(w, run, test.App.AsReference(), t.probe.scene, t.probe.options(t, run))
 		return nil
 	}
