@@ -53,12 +53,16 @@ func (db *Database) try(run func(context.Context) error) (err error) {
 		ctx := context.Background()
 		if db.conn == nil || db.conn.IsClosed() {
 			config := db.server.checks.Copy()
+			config.Database = db.name
 			config.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
-			config.DialFunc = func(context.Context, string, string) (net.Conn, error) { return db.dial(), nil }
+			config.DialFunc = func(context.Context, string, string) (net.Conn, error) { return db.attached.Dial(), nil }
 			db.conn, err = pgx.ConnectConfig(ctx, config)
 		}
 		if err == nil {
 			err = run(ctx)
+		}
+		if db.isNamed && db.conn != nil {
+			_ = db.conn.Close(ctx) // the result is complete
 		}
 	})
 	return err

@@ -16,8 +16,8 @@
 // # Limits
 //
 //   - After each run, new tables, indexes, functions and the like are dropped. Any other change
-//     that remains, such as a column or a role, restarts the server, as do ANALYZE and large
-//     objects. That is slow, so make such changes in Options.Setup.
+//     that remains, such as a column or a role, restarts the server, as do ANALYZE, REFRESH
+//     MATERIALIZED VIEW and large objects. That is slow, so make such changes in Options.Setup.
 //   - A statement is interleaved with others where it waits, and under the fault slow-commit.
 //     Computing takes no virtual time, so it never meets statement_timeout; 15 s of it end the
 //     test. An error in COPY arrives when the copy ends.
@@ -35,15 +35,17 @@
 //     are restored, so every run begins with its effects.
 //   - Each session begins with the libraries of the schema's extensions loaded. So SHOW knows a
 //     setting such as pg_trgm.similarity_threshold before the session has used that extension.
-//   - There is one database, in UTC and the C locale. Passwords are ignored, and an unknown user is
-//     the superuser.
+//   - The server is in UTC and the C locale. Passwords are ignored, and a user that the setup has
+//     not created is the superuser.
+//   - A database that a run creates is dropped after it, which is slow. Altering or dropping one of
+//     the setup, or connecting to template1, restarts the server. The test keeps a connection to
+//     the database of Options.Schema, so a run cannot drop, rename or copy that one.
 //   - TLS, replication connections and prepared transactions are refused.
 package simpostgres
 
 import (
 	"cmp"
 	"context"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -51,7 +53,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/postgres"
-	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
@@ -62,8 +63,13 @@ type Options struct {
 	// Schema is SQL that runs once.
 	Schema string
 	// Setup runs once after Schema, outside the simulation. Use it for a migration tool. The URL
-	// has a loopback port of its own, which closes when Setup returns.
+	// has a loopback port of its own, which closes when Setup returns. Setup may create further
+	// databases, and reach them by changing the URL's path.
 	Setup func(ctx context.Context, url string) error
+	// Database names the database of Schema, Setup and URL. The server then refuses a database that
+	// does not exist, as in production. Without it that database is postgres, and so is every
+	// unknown one. Set it if your programs have several.
+	Database string
 	// Addr is the host and port in the simulated network. Set it for code with a fixed address, or
 	// for a second server. Default postgres.invalid:5432.
 	Addr string
@@ -79,9 +85,10 @@ const defaultAddr = "postgres.invalid:5432"
 
 // Server is a PostgreSQL server with a schema, shared by any number of runs.
 type Server struct {
-	cluster *postgres.Cluster
-	address string
-	checks  *pgx.ConnConfig
+	cluster  *postgres.Cluster
+	address  string
+	database string
+	checks   *pgx.ConnConfig
 
 	keepDeadSessions bool
 }
@@ -100,7 +107,9 @@ func Start(t testing.TB, options Options) *Server {
 	if err != nil {
 		t.Fatal("simpostgres:", err)
 	}
-	cluster, err := postgres.NewCluster(strings.TrimPrefix(options.Addr, defaultAddr), options.Schema, options.Setup)
+	cluster, err := postgres.NewCluster(postgres.Config{
+		Database: options.Database, Schema: options.Schema, Setup: options.Setup, Salt: strings.TrimPrefix(options.Addr, defaultAddr),
+	})
 	if err != nil {
 		t.Fatal("simpostgres:", err)
 	}
@@ -109,19 +118,19 @@ func Start(t testing.TB, options Options) *Server {
 			t.Error("simpostgres:", err)
 		}
 	})
-	return &Server{cluster, cmp.Or(options.Addr, defaultAddr), checks, options.KeepDeadSessions}
+	return &Server{cluster, cmp.Or(options.Addr, defaultAddr), cmp.Or(options.Database, "postgres"), checks, options.KeepDeadSessions}
 }
 
 // Database is one run's view of the server.
 type Database struct {
-	server *Server
-	dial   func() net.Conn
-	pids   func() []uint32
-	held   func() []state.Hold
-	waits  func() []string
-	seed   uint64
-	conn   *pgx.Conn // of Exec, Rows and Values
-	schema schema
+	server   *Server
+	name     string
+	attached postgres.Attached
+	seed     uint64
+	conn     *pgx.Conn // of Exec, Rows and Values
+	schema   schema
+	// isNamed says that it keeps no connection, which would hold up DROP DATABASE.
+	isNamed bool
 	// isFirst says that its world has had no other PostgreSQL before it.
 	isFirst bool
 	// isSeeded is backend.World.IsSeeded.
@@ -136,7 +145,7 @@ func (s *Server) In(w *simtest.World) *Database {
 		w.Stores().Fail(err)
 		panic(err) // simtest reports the failure instead
 	}
-	db := &Database{server: s, dial: attached.Dial, pids: attached.PIDs, held: attached.Held, waits: attached.Waits, seed: w.Stores().Seed()}
+	db := &Database{server: s, name: s.database, attached: attached, seed: w.Stores().Seed()}
 	db.isSeeded = w.Stores().IsSeeded
 	earlier := w.Stores().Lists(db.store())
 	db.isFirst = !slices.ContainsFunc(earlier, func(name string) bool { return strings.HasPrefix(name, storeName) })
@@ -144,6 +153,10 @@ func (s *Server) In(w *simtest.World) *Database {
 }
 
 // URL returns the connection string for processes.
-func (db *Database) URL() string {
-	return "postgres://postgres@" + db.server.address + "/postgres?sslmode=disable"
+func (db *Database) URL() string { return postgres.URL(db.server.address, db.name) }
+
+// Named returns another database of the same server, for its URL, for Exec and for checks. The
+// database must exist by the time that it is used.
+func (db *Database) Named(name string) *Database {
+	return &Database{server: db.server, name: name, attached: db.attached, isSeeded: db.isSeeded, isNamed: true}
 }

@@ -7,11 +7,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
+	"strconv"
 	"strings"
 
-	"github.com/jackc/pgx/v5"
-
+	"github.com/fencepost-sim/fencepost/internal/backend/postgres"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // ownRelations selects what the user has created. The catalogs have lower OIDs, and the backend
@@ -23,85 +24,125 @@ const storeName = "PostgreSQL at "
 
 func (db *Database) store() state.Store {
 	return state.Store{
-		Name: storeName + db.server.address, List: db.list, Held: db.held, Waits: db.waits,
+		Name: storeName + db.server.address, List: db.list, Held: db.attached.Held, Waits: db.attached.Waits,
 		SkipNumbers: db.skipNumbers, VaryNumbers: db.varyNumbers,
 	}
 }
 
-// relation is a table or a materialized view.
-type relation struct {
-	Name   string
-	IsView bool
-	// SchemaVersion is the same for all. It comes with them to save a query.
-	SchemaVersion int64
-}
-
-const relationsSQL = `select oid::regclass::text, relkind = 'm', (select fencepost.schema_version()) ` + ownRelations +
+// relationsSQL lists the tables and the materialized views. The version of the schema comes with
+// them to save a query.
+const relationsSQL = `select oid::regclass::text, relkind::text, (select fencepost.schema_version())::text ` + ownRelations +
 	` and relkind in ('r', 'p', 'm') and relispopulated order by 1`
 
 // schema has the definitions as they were last read. After a migration, reading them costs more
-// than reading the rows. With version 0 they must be read again.
+// than reading the rows. With version "0" they must be read again.
 type schema struct {
-	version     int64
+	version     string
 	definitions []string
 }
 
-// read returns the JSON of the definitions, and then that of each relation's rows.
-func (db *Database) read(ctx context.Context, relations []relation) ([][]string, error) {
-	texts := make([][]string, 1+len(relations))
+// querier returns the rows of a query whose columns are texts.
+type querier func(sql string) ([][]string, error)
+
+// read returns the definitions and the rows of one database. Their sources are not final.
+func (s *schema) read(query querier) (records []state.Record, err error) {
+	relations, err := query(relationsSQL)
+	if err != nil || len(relations) == 0 {
+		return nil, err
+	}
+	blanks := []state.Record{{Kind: state.Definition, Source: state.Schema, Extra: true}}
+	texts := make([][]string, 1+len(relations)) // for each of blanks
 	var selects []string
-	version := relations[0].SchemaVersion
-	if version != 0 && version == db.schema.version {
-		texts[0] = db.schema.definitions
+	version := relations[0][2]
+	if version != "0" && version == s.version {
+		texts[0] = s.definitions
 	} else {
-		selects = append(selects, "select 0, d from fencepost.definitions() d")
+		selects = append(selects, "select '0', d from fencepost.definitions() d")
 	}
 	for i, r := range relations {
-		selects = append(selects, fmt.Sprintf("select %d, to_json(r.*)::text from %s r", 1+i, r.Name))
+		name, kind := r[0], r[1]
+		blanks = append(blanks, state.Record{Kind: state.Row, Source: name, Extra: kind == "m"})
+		selects = append(selects, fmt.Sprintf("select '%d', to_json(r.*)::text from %s r", 1+i, name))
 	}
-	var index int
-	var text string
-	rows, _ := db.conn.Query(ctx, fmt.Sprint(strings.Join(selects, " union all "), " limit ", state.MaxRecords+1))
-	_, err := pgx.ForEachRow(rows, []any{&index, &text}, func() error {
-		texts[index] = append(texts[index], text)
-		return nil
-	})
+	rows, err := query(fmt.Sprint(strings.Join(selects, " union all "), " limit ", state.MaxRecords+1))
 	if err != nil {
 		return nil, err
 	}
-	db.schema = schema{version, texts[0]}
-	return texts, nil
-}
-
-func (db *Database) list() (records []state.Record, err error) {
-	add := func(blank state.Record, texts []string) {
-		for _, text := range texts {
+	for _, row := range rows {
+		i, _ := strconv.Atoi(row[0]) // it is our own number
+		texts[i] = append(texts[i], row[1])
+	}
+	*s = schema{version, texts[0]}
+	for i, blank := range blanks {
+		for _, text := range texts[i] {
 			record := blank
 			record.Set("", text)
 			records = append(records, record)
 		}
 	}
+	return records, nil
+}
+
+func (db *Database) query(ctx context.Context, sql string) (all [][]string, err error) {
+	rows, err := db.conn.Query(ctx, sql)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		all = append(all, postgres.Texts(rows.RawValues()))
+	}
+	return all, rows.Err()
+}
+
+func (db *Database) list() (records []state.Record, err error) {
 	err = db.try(func(ctx context.Context) error {
-		rows, _ := db.conn.Query(ctx, relationsSQL)
-		relations, err := pgx.CollectRows(rows, pgx.RowToStructByPos[relation])
-		if err != nil || len(relations) == 0 {
-			return err
-		}
-		texts, err := db.read(ctx, relations)
+		records, err = db.schema.read(func(sql string) ([][]string, error) { return db.query(ctx, sql) })
 		if err != nil {
 			return err
 		}
-		add(state.Record{Kind: state.Definition, Source: db.sourceOf(state.Schema), Extra: true}, texts[0])
-		for i, r := range relations {
-			add(state.Record{Kind: state.Row, Source: db.sourceOf(r.Name), Extra: r.IsView}, texts[1+i])
-		}
-		return nil
+		others, err := db.listOthers()
+		records = append(records, others...)
+		return err
 	})
 	if len(records) > state.MaxRecords {
 		return nil, state.ErrTooLarge
 	}
+	for i, r := range records {
+		records[i].Source = db.sourceOf(r.Source)
+	}
 	db.seedPIDs(records)
 	return records, err
+}
+
+// databaseField has the name of a row's database, if its source has only a pattern of that.
+const databaseField = "pg_database"
+
+// listOthers lists the further databases, with sources such as tenant_*/notes. A name may have a
+// random ID, and a source must be the same in every run.
+func (db *Database) listOthers() (all []state.Record, err error) {
+	names, err := db.attached.Others()
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		records, err := new(schema).read(func(sql string) ([][]string, error) { return db.attached.Rows(name, sql) })
+		if err != nil {
+			return nil, fmt.Errorf("the database %s: %w", name, err)
+		}
+		pattern := state.General(name)
+		for _, r := range records {
+			r.Source = pattern + "/" + r.Source
+			if r.Kind == state.Row && pattern != name {
+				r.Set(databaseField, name)
+			}
+			all = append(all, r)
+		}
+		itself := state.Record{Kind: state.Definition, Source: state.Schema, Extra: true}
+		itself.Set("", fmt.Sprintf(`{%q: "database", "object_name": %q, "object_text": ""}`, state.ObjectField, pattern))
+		all = append(all, itself)
+	}
+	return all, nil
 }
 
 // numberField matches a member of a JSON object whose value is a number, or the text of one.
@@ -112,7 +153,7 @@ var numberField = regexp.MustCompile(`("[^"]+": ?"?)(\d+)("?[,}])`)
 // backend.
 func (db *Database) seedPIDs(records []state.Record) {
 	pids := map[string]bool{}
-	for _, pid := range db.pids() {
+	for _, pid := range db.attached.PIDs() {
 		pids[fmt.Sprint(pid)] = true
 	}
 	if len(pids) == 0 {
@@ -171,6 +212,7 @@ func (db *Database) skipNumbers() {
 
 // varyNumbers ignores an error, after which the numbers are merely compared as they are.
 func (db *Database) varyNumbers(round int) {
+	simos.Detached(func() { db.attached.VaryNumbers(round) })
 	_ = db.try(func(ctx context.Context) error {
 		_, err := db.conn.Exec(ctx, fmt.Sprintf("select fencepost.vary_numbers(%d)", round))
 		return err

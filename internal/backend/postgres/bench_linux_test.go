@@ -5,7 +5,7 @@ import "testing"
 // BenchmarkStart measures what a test pays before its first run, and after its last.
 func BenchmarkStart(b *testing.B) {
 	for b.Loop() {
-		c, err := NewCluster("", "create table orders (id serial primary key)", nil)
+		c, err := NewCluster(Config{Schema: "create table orders (id serial primary key)"})
 		if err != nil {
 			b.Fatal(err)
 		}

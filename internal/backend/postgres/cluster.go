@@ -3,12 +3,14 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -35,7 +37,14 @@ type Cluster struct {
 	origin *Cluster               // the one of NewCluster, if this is derived
 	// libraries has those of the schema's extensions, which each backend loads when it starts. A
 	// session that loaded one would leave its settings behind, so its backend could not be reused.
-	libraries string
+	libraries []string
+
+	main string // the database of the schema
+	// takesAnyName says that a client gets the main database if it asks for an unknown one.
+	takesAnyName bool
+	databases    []database
+	// templateFiles has those of template0 and template1, which the field files leaves out.
+	templateFiles map[string]fs.FileInfo
 
 	unreplayed         *regexp.Regexp // matches the functions that do not replay
 	unreplayedInSchema []string
@@ -62,17 +71,25 @@ var (
 // Setup prepares a database, over real connections.
 type Setup = func(ctx context.Context, url string) error
 
-// NewCluster applies the schema, and then calls setup unless it is nil. It runs outside any world.
-// Clusters with different salts generate different UUIDs there.
-func NewCluster(salt, schema string, setup Setup) (_ *Cluster, err error) {
-	c := &Cluster{salt: salt}
+// Config describes a Cluster. See simpostgres.Options.
+type Config struct {
+	Database, Schema string
+	// Setup may be nil.
+	Setup Setup
+	// Salt makes the UUIDs of the schema and the setup differ from those of other clusters.
+	Salt string
+}
+
+// NewCluster applies the schema and the setup. It runs outside any world.
+func NewCluster(config Config) (_ *Cluster, err error) {
+	c := &Cluster{salt: config.Salt, main: cmp.Or(config.Database, "postgres"), takesAnyName: config.Database == ""}
 	if c.installation, err = locate(); err != nil {
 		return nil, err
 	}
 	if c.dir, c.remove, err = child.TempDir("fencepost-pg"); err != nil {
 		return nil, err
 	}
-	if err := c.initialize(schema, setup); err != nil {
+	if err := c.initialize(config); err != nil {
 		return nil, errors.Join(err, c.remove())
 	}
 	return c, nil
@@ -82,7 +99,7 @@ func (c *Cluster) preload() string      { return filepath.Join(c.dir, "lockstep.
 func (c *Cluster) template() string     { return filepath.Join(c.dir, "template") }
 func (c *Cluster) templateData() string { return filepath.Join(c.template(), "data") }
 
-func (c *Cluster) initialize(schema string, setup Setup) error {
+func (c *Cluster) initialize(config Config) error {
 	if err := lockstep.CheckSocketDir(c.dir); err != nil {
 		return err
 	}
@@ -93,7 +110,7 @@ func (c *Cluster) initialize(schema string, setup Setup) error {
 	if err := c.initdb(fingerprint); err != nil {
 		return fmt.Errorf("%w(under root it runs as nobody, who needs access to it and to TMPDIR)", err)
 	}
-	return c.onTemplate(func(url string) error { return c.prepare(url, schema, setup) })
+	return c.onTemplate(func(ctx context.Context, urlOf connector) error { return c.prepare(ctx, urlOf, config) })
 }
 
 func (c *Cluster) initdb(fingerprint string) error {
@@ -102,65 +119,102 @@ func (c *Cluster) initdb(fingerprint string) error {
 	}
 	cmd := c.command(c.template(), "initdb", "--no-sync", "--auth=trust", "--username=postgres",
 		"--encoding=UTF8", "--no-locale", "--wal-segsize=1", "data")
-	key := slices.Concat([]string{fingerprint}, cmd.Args, cmd.Env) // Env has the time zone
-	return cache.Fill(c.template(), key, func() error { return lockstep.Run(cmd) })
+	script := strings.ReplaceAll(seededSQL, "'SALT'", templateSalt)
+	key := slices.Concat([]string{fingerprint, script}, cmd.Args, cmd.Env) // Env has the time zone
+	return cache.Fill(c.template(), key, func() error {
+		if err := lockstep.Run(cmd); err != nil {
+			return err
+		}
+		return c.runInTemplates(script)
+	})
 }
 
+// connector returns the URL of a database.
+type connector func(database string) string
+
 // onTemplate changes the template, on a server that runs meanwhile.
-func (c *Cluster) onTemplate(change func(url string) error) error {
+func (c *Cluster) onTemplate(change func(context.Context, connector) error) error {
 	s, err := c.start(c.template())
 	if err != nil {
 		return err
 	}
 	address, stopForwarding, err := lockstep.Forward(s.path(".s.PGSQL.5432"))
 	if err == nil {
-		err = change("postgres://postgres@" + address + "/postgres?sslmode=disable")
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+		err = change(ctx, func(database string) string { return URL(address, database) })
+		cancel()
 		stopForwarding()
 	}
 	if err := errors.Join(err, s.stop(err == nil)); err != nil {
 		return err
 	}
 	c.files, err = lockstep.ListFiles(c.templateData())
+	c.setTemplatesAside()
 	return err
 }
 
-func (c *Cluster) prepare(url, schema string, setup Setup) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
-	defer cancel()
-	if _, err := execute(ctx, url, strings.ReplaceAll(seededSQL, "SALT", hex.EncodeToString([]byte(c.salt)))); err != nil {
+// URL returns the connection string of a database.
+func URL(address, database string) string {
+	return "postgres://postgres@" + address + "/" + url.PathEscape(database) + "?sslmode=disable"
+}
+
+func (c *Cluster) prepare(ctx context.Context, urlOf connector, config Config) error {
+	scripts := []string{strings.ReplaceAll(seededSQL, "SALT", hex.EncodeToString([]byte(c.salt)))}
+	if c.main != "postgres" {
+		scripts = append(scripts, "create database "+quote(c.main))
+	}
+	if _, err := execute(ctx, urlOf("postgres"), scripts...); err != nil {
 		return err
 	}
-	if _, err := execute(ctx, url, "select setseed(0)", schema); err != nil {
+	if _, err := execute(ctx, urlOf(c.main), "select setseed(0)", config.Schema); err != nil {
 		return fmt.Errorf("Options.Schema: %w", err)
 	}
-	if setup != nil {
-		if err := setup(ctx, url); err != nil {
+	if config.Setup != nil {
+		if err := config.Setup(ctx, urlOf(c.main)); err != nil {
 			return fmt.Errorf("Options.Setup: %w", err)
 		}
 	}
-	return c.recordInitial(ctx, url, "")
+	return c.recordInitial(ctx, urlOf, "")
 }
 
-// recordInitial runs a script, and then makes the data what each run starts with.
-func (c *Cluster) recordInitial(ctx context.Context, url, script string) error {
-	// Drop the unused databases, since each server copies the whole directory.
-	roles, err := execute(ctx, url, script, strings.Replace(resetSQL, "'PRELOAD'", literal(c.preload()), 1), stateSQL, schemaSQL,
-		"update pg_database set datistemplate = false",
-		"drop database if exists template0", "drop database if exists template1",
-		"select fencepost.record_schema()", "vacuum freeze",
-		"select fencepost.restore_all_tables()", resetCountersSQL, "select rolname from pg_roles where rolcanlogin")
+// recordInitial runs a script in each database, and then records its data.
+func (c *Cluster) recordInitial(ctx context.Context, urlOf connector, script string) error {
+	results, err := execute(ctx, urlOf(c.main), databasesSQL+"; select rolname from pg_roles where rolcanlogin")
 	if err != nil {
-		return fmt.Errorf("record the initial data: %w", err)
+		return fmt.Errorf("list the databases: %w", err)
 	}
-	for _, row := range roles[0].Rows {
+	for _, row := range results[0].Rows {
+		c.databases = append(c.databases, databaseOf(Texts(row)))
+	}
+	for _, row := range results[1].Rows {
 		c.roles = append(c.roles, string(row[0]))
 	}
-	libraries, err := execute(ctx, url, librariesSQL)
-	if err != nil {
-		return fmt.Errorf("list the libraries of extensions: %w", err)
+	for _, d := range c.databases {
+		if !d.holdsData() {
+			continue
+		}
+		if err := c.recordDatabase(ctx, urlOf(d.name), script); err != nil {
+			return fmt.Errorf("record the initial data of %s: %w", d.name, err)
+		}
 	}
-	c.libraries = string(libraries[0].Rows[0][0])
+	return nil
+}
+
+func (c *Cluster) recordDatabase(ctx context.Context, url, script string) error {
+	results, err := execute(ctx, url, script, c.instrumentsSQL(), schemaSQL, "select fencepost.record_schema()", "vacuum freeze",
+		"select fencepost.restore_all_tables()", resetCountersSQL, librariesSQL)
+	if err != nil {
+		return err
+	}
+	for _, row := range results[0].Rows {
+		c.libraries = append(c.libraries, string(row[0]))
+	}
 	return c.findUnreplayed(ctx, url)
+}
+
+// instrumentsSQL defines the schema fencepost, with which a database is listed and restored.
+func (c *Cluster) instrumentsSQL() string {
+	return strings.Replace(resetSQL, "'PRELOAD'", literal(c.preload()), 1) + stateSQL
 }
 
 // resetCountersSQL forgets the DDL with which the initial data was recorded.
@@ -168,13 +222,16 @@ const resetCountersSQL = `select setval('fencepost.schema_changed', 0);
 	select setval(name, value, called) from fencepost.sequences`
 
 // librariesSQL lists the libraries that have the C functions of the user's schema.
-const librariesSQL = `select string_agg(distinct quote_ident(probin), ',') from pg_proc
-	where oid >= 16384 and pronamespace <> 'fencepost'::regnamespace`
+const librariesSQL = `select distinct quote_ident(probin) from pg_proc
+	where probin is not null and oid >= 16384 and pronamespace <> 'fencepost'::regnamespace`
 
 // literal quotes a text for SQL.
 func literal(text string) string {
 	return "E'" + strings.NewReplacer(`\`, `\\`, `'`, `''`).Replace(text) + "'"
 }
+
+// quote quotes a name for SQL.
+func quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
 // execute runs scripts on a new connection, and returns the results of the last.
 func execute(ctx context.Context, url string, scripts ...string) (results []*pgconn.Result, err error) {

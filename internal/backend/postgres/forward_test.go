@@ -17,7 +17,7 @@ func TestTheURLOfSetupNamesItsServerWithoutTheQuery(t *testing.T) {
 		t.Skip(err)
 	}
 	var leftOpen *pgconn.PgConn
-	cluster, err := NewCluster("", "create table ours ()", func(ctx context.Context, address string) error {
+	cluster, err := NewCluster(Config{Schema: "create table ours ()", Setup: func(ctx context.Context, address string) error {
 		parsed, err := url.Parse(address)
 		if err != nil {
 			return err
@@ -31,7 +31,7 @@ func TestTheURLOfSetupNamesItsServerWithoutTheQuery(t *testing.T) {
 			return err
 		}
 		return leftOpen.Exec(ctx, "table ours").Close()
-	})
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}

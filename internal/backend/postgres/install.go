@@ -19,8 +19,9 @@ var errUnavailable = errors.New("PostgreSQL is not available")
 
 // installation locates the PostgreSQL binaries.
 type installation struct {
-	bin   string
-	major int
+	bin     string
+	major   int
+	version string // such as 15.4
 }
 
 // The major versions whose exported symbols and timeout IDs the preloaded library relies on.
@@ -60,7 +61,8 @@ func locate() (installation, error) {
 		}
 		found := installation{bin: filepath.Dir(program)}
 		version, _ := exec.Command(program, "--version").Output()
-		_, _ = fmt.Sscanf(string(version), "postgres (PostgreSQL) %d", &found.major) // else 0
+		_, _ = fmt.Sscanf(string(version), "postgres (PostgreSQL) %s", &found.version)
+		_, _ = fmt.Sscanf(found.version, "%d", &found.major) // else 0
 		if found.major >= minMajor && found.major <= maxMajor {
 			return found, nil
 		}
@@ -81,12 +83,15 @@ var conflictsSource string
 //go:embed preload/tables.c
 var tablesSource string
 
+//go:embed preload/databases.c
+var databasesSource string
+
 //go:embed preload/empty.c
 var emptySource string
 
 // compilePreload needs an empty folder for its output.
 func (i installation) compilePreload(fingerprint, output string) error {
-	source := preloadSource + randomSource + conflictsSource + tablesSource + emptySource
+	source := preloadSource + randomSource + conflictsSource + tablesSource + emptySource + databasesSource
 	return cache.Fill(filepath.Dir(output), []string{fingerprint, os.Getenv("CC"), source}, func() error {
 		return lockstep.Compile(source, output, fmt.Sprint("-DMAJOR=", i.major))
 	})

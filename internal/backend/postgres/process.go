@@ -51,6 +51,7 @@ type process struct {
 const (
 	never                   = math.MaxInt64
 	clientRead, clientWrite = 0x06000000, 0x06000001 // wait events
+	awaitsOthers            = 0xff000000             // see preload/databases.c
 )
 
 func (s *server) connect(parameters map[string]string) *process {

@@ -20,12 +20,22 @@ func (s *server) reset() bool {
 	if s.runs++; s.altered || s.failure != nil || s.runs >= maxRuns {
 		return false
 	}
-	restored := s.query("select fencepost.reset(" + s.written.sql() + ")")
+	resetSQL := "select fencepost.reset(" + s.written.sql() + ")"
+	if s.dropNewDatabases() != nil {
+		return false
+	}
+	results := []string{s.query(resetSQL)}
+	for _, d := range s.used {
+		if slices.Contains(s.cluster.databases, d) {
+			results = append(results, s.valueIn(d.name, resetSQL))
+		}
+	}
+	s.used = nil
 	s.written = writtenTables{} // only now, since the reset writes too
-	if restored == "schema" {
+	if slices.Contains(results, "schema") {
 		s.noteDrops()
 	}
-	return restored != "" && s.failure == nil
+	return !slices.Contains(results, "") && s.failure == nil
 }
 
 // noteDrops replaces the backends now and then. Each keeps the plans of dropped functions for good,
@@ -33,13 +43,8 @@ func (s *server) reset() bool {
 func (s *server) noteDrops() {
 	const runsPerBackend = 16 // a new backend costs as much as the growth over about that many
 	s.runsWithDrops++
-	if s.runsWithDrops%runsPerBackend != 0 {
-		return
-	}
-	for _, p := range slices.Clone(s.processes) {
-		if p.spare {
-			p.terminate()
-		}
+	if s.runsWithDrops%runsPerBackend == 0 {
+		s.dropSpares()
 	}
 }
 
@@ -57,8 +62,13 @@ func (c *Cluster) restoreFiles(dir string) error {
 			}
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(c.files)) { // a folder precedes its files
-		want, have := c.files[name], present[name]
+	return c.copyFiles(c.files, present, dir)
+}
+
+// copyFiles copies files of the template to dir, unless they are present there.
+func (c *Cluster) copyFiles(files, present map[string]fs.FileInfo, dir string) (err error) {
+	for _, name := range slices.Sorted(maps.Keys(files)) { // a folder precedes its files
+		want, have := files[name], present[name]
 		if have != nil && (want.IsDir() || have.ModTime().Equal(want.ModTime())) {
 			continue
 		}

@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/child"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
@@ -38,11 +37,12 @@ func (c *Cluster) derive(s *server) (_ *Cluster, err error) {
 	for len(s.processes) > 0 && s.failure == nil {
 		s.processes[0].terminate() // they wait for a turn, and would hold up the shutdown
 	}
+	s.copyTemplates()
 	if err := cmp.Or(s.failure, s.stop(s.failure == nil)); err != nil {
 		return nil, err
 	}
 	// With the same salt, a run could repeat the random keys that are in the data.
-	next := &Cluster{installation: c.installation, salt: c.salt + "+", origin: cmp.Or(c.origin, c)}
+	next := &Cluster{installation: c.installation, salt: c.salt + "+", origin: cmp.Or(c.origin, c), main: c.main, takesAnyName: c.takesAnyName}
 	if next.dir, next.remove, err = child.TempDir("fencepost-pg"); err != nil {
 		return nil, err
 	}
@@ -55,14 +55,13 @@ func (c *Cluster) derive(s *server) (_ *Cluster, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return next, next.onTemplate(func(url string) error {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
-		defer cancel()
-		return next.recordInitial(ctx, url, forgetInitialSQL)
+	return next, next.onTemplate(func(ctx context.Context, urlOf connector) error {
+		return next.recordInitial(ctx, urlOf, forgetInitialSQL)
 	})
 }
 
-// forgetInitialSQL undoes reset.sql, state.sql and schema.sql, so that they can run again.
-const forgetInitialSQL = `drop event trigger fencepost_create; drop event trigger fencepost_drop;
-	drop event trigger fencepost_sequence;
-	drop schema fencepost cascade; create sequence information_schema.fencepost_uuids`
+// forgetInitialSQL undoes reset.sql, state.sql and schema.sql, so that they can run again. A database
+// that no session has used may not have got them.
+const forgetInitialSQL = `drop event trigger if exists fencepost_create; drop event trigger if exists fencepost_drop;
+	drop event trigger if exists fencepost_sequence; drop schema if exists fencepost cascade;
+	create sequence if not exists information_schema.fencepost_uuids`

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"cmp"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,8 +13,12 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgproto3"
+
 	"github.com/fencepost-sim/fencepost/internal/backend/child"
 	"github.com/fencepost-sim/fencepost/internal/backend/lockstep"
+	"github.com/fencepost-sim/fencepost/internal/backend/sqltext"
+	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
 
 // server is a running PostgreSQL.
@@ -24,12 +29,16 @@ type server struct {
 	shared        *shared
 	now           int64
 	processes     []*process
-	statements    map[string]*statement // by their text
+	statements    sqltext.Cache[statement]
 	runs          int
 	runsWithDrops int // those whose reset has dropped objects
 	written       writtenTables
-	altered       bool  // in a way that no reset undoes
-	failure       error // the first error
+	used          []database // by the run, other than the main one
+	// hasDatabaseDDL says that the run may have other databases than the cluster.
+	hasDatabaseDDL bool
+	hasTemplates   bool  // their files have been copied
+	altered        bool  // in a way that no reset undoes
+	failure        error // the first error
 }
 
 // settings trade durability for speed, and turn off background work that would race with
@@ -47,7 +56,7 @@ var settings = []string{
 
 // start runs a server on dir/data.
 func (c *Cluster) start(dir string) (*server, error) {
-	s := &server{cluster: c, dir: dir, statements: map[string]*statement{}}
+	s := &server{cluster: c, dir: dir, statements: sqltext.Cache[statement]{}}
 	log, err := os.Create(s.path("log"))
 	if err != nil {
 		return nil, err
@@ -62,7 +71,8 @@ func (c *Cluster) start(dir string) (*server, error) {
 	for _, setting := range settings {
 		cmd.Args = append(cmd.Args, "-c", setting)
 	}
-	cmd.Args = append(cmd.Args, "-c", "session_preload_libraries="+c.libraries)
+	cmd.Args = append(cmd.Args, "-c", "session_preload_libraries="+strings.Join(c.libraries, ","))
+	cmd.Args = append(cmd.Args, "-c", "cluster_name="+hex.EncodeToString([]byte(c.salt))) // for templateSalt
 	if c.major >= 18 {
 		cmd.Args = append(cmd.Args, "-c", "io_method=sync")
 	}
@@ -164,11 +174,57 @@ func (s *server) take(parameters map[string]string) *process {
 	return s.connect(parameters)
 }
 
-// query is process.query on a backend that belongs to no session, so no run can notice it.
-func (s *server) query(sql string) string {
-	admin := s.take(map[string]string{"user": "postgres", "application_name": "fencepost"})
+// dropSpares ends the backends that belong to no session.
+func (s *server) dropSpares() {
+	for _, p := range slices.Clone(s.processes) {
+		if p.spare {
+			p.terminate()
+		}
+	}
+}
+
+// query returns the first value of a script in the main database, or "" after an error.
+func (s *server) query(sql string) string { return s.valueIn(s.cluster.main, sql) }
+
+func (s *server) valueIn(database, sql string) string {
+	rows, err := s.rowsIn(database, sql)
+	if err != nil || len(rows) == 0 {
+		return ""
+	}
+	return rows[0][0]
+}
+
+// rowsIn runs a script on a backend that belongs to no session, so no run can notice it.
+func (s *server) rowsIn(database, sql string) (rows [][]string, err error) {
+	admin := s.take(map[string]string{"user": "postgres", "application_name": "fencepost", "database": database})
+	if admin.exited {
+		return nil, fmt.Errorf("connect to %s: %s", database, replyOf(admin.greeting).Error)
+	}
+	admin.tables = admin.tables[:0]
+	output := admin.turn(encode(&pgproto3.Query{String: sql}), 0)
+	if admin.waitEvent != clientRead {
+		admin.terminate()
+		return nil, cmp.Or(s.failure, backend.ErrWouldBlock)
+	}
 	admin.spare = true
-	value := admin.query(sql)
 	admin.query(spareMark) // by itself, since the server keeps only the start of a long query
-	return value
+	if failure := find(output, 'E'); failure != nil {
+		return nil, errors.New(replyOf([]message{failure}).Error)
+	}
+	for _, m := range output {
+		var row pgproto3.DataRow
+		if m[0] == 'D' && row.Decode(m.body()) == nil {
+			rows = append(rows, Texts(row.Values))
+		}
+	}
+	return rows, nil
+}
+
+// Texts copies the values of a row. NULL becomes "".
+func Texts(values [][]byte) []string {
+	texts := make([]string, len(values))
+	for i, value := range values {
+		texts[i] = string(value)
+	}
+	return texts
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
 
@@ -25,7 +26,8 @@ type session struct {
 	process *process
 	random  *rand.Rand
 
-	started    bool // the startup message is parsed
+	started    bool   // the startup message is parsed
+	login      func() // tries again to connect, while its database is locked
 	statements map[string]*statement
 	portals    map[string]bound
 
@@ -74,6 +76,9 @@ func (c *session) run(b *batch, refused bool) {
 		c.process.tables = c.process.tables[:0]
 		if b.source != nil {
 			c.store.reportUnreplayed(b.source.unreplayed)
+		}
+		if c.runsDatabaseCommand() {
+			hooks.Runtime.Outside(c.store.server.beforeDatabaseCommand)
 		}
 		if b.readsActivity {
 			c.store.sendPings()
@@ -126,6 +131,7 @@ func (c *session) turn(data []byte, signal syscall.Signal) {
 		}
 		p.aborts = false
 		c.describeAccess(reply)
+		c.store.refusals.noteError(reply.Error)
 		if p.committed {
 			if c.running.op.Does |= operation.Commits; !c.running.endsTransaction() {
 				reply.Text += " (committed)"
@@ -219,10 +225,11 @@ func (c *session) end() {
 }
 
 func (c *session) Abort() {
+	c.login = nil
 	switch {
 	case c.process == nil:
 		return
-	case c.synced:
+	case c.synced && !c.store.runsDatabaseCommand(): // which a spare backend would hold up
 		c.process.recycle()
 	default:
 		c.process.terminate()

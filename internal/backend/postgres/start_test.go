@@ -19,7 +19,7 @@ func TestFailedStartReportsCauseAndCleansUp(t *testing.T) {
 	}
 	t.Setenv("TMPDIR", dir)
 	fails := func(want string) {
-		if _, err := NewCluster("", "create tabel t ()", nil); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := NewCluster(Config{Schema: "create tabel t ()"}); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("want %q, got %v", want, err)
 		}
 	}

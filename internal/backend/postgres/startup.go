@@ -3,6 +3,7 @@ package postgres
 // The first packet of a connection: a startup message, a cancel request or a request to encrypt.
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -42,6 +43,7 @@ func (c *session) parseStartup(data []byte) (request backend.Request, size int, 
 	parameters, valid := startupParameters(data[minSize:size])
 	switch {
 	case code == sslRequest, code == gssRequest:
+		c.store.refusals.hasDeclinedTLS = true
 		request.Text = "request encryption"
 		request.Run = func(bool) {
 			c.client.Reply(backend.Reply{Data: []byte("N"), Error: "not simulated: use sslmode=disable"})
@@ -58,6 +60,7 @@ func (c *session) parseStartup(data []byte) (request backend.Request, size int, 
 	case parameters["replication"] != "":
 		err = errors.New("PostgreSQL's replication protocol is not simulated: poll a table, or use LISTEN")
 	default:
+		c.store.refusals.noteLogin(c.id)
 		c.started, request.Point, request.Text = true, "postgres.connect", "connect"
 		request.Run = func(refused bool) { c.connect(code, parameters, refused) }
 	}
@@ -83,14 +86,21 @@ func (c *session) cancel(id uint32, refused bool) {
 	}
 }
 
-// connect accepts any database name and password. An unknown user connects as the superuser.
+// connect accepts any password. An unknown user connects as the superuser.
 func (c *session) connect(version uint32, parameters map[string]string, refused bool) {
 	s := c.store
 	if refused {
 		c.reject(errorMessage("FATAL", "57P03", "the database system is starting up"))
 		return
 	}
-	if parameters["database"] = "postgres"; !slices.Contains(s.cluster.roles, parameters["user"]) {
+	name, isLocked := s.openDatabase(cmp.Or(parameters["database"], parameters["user"]))
+	parameters["database"] = name
+	if isLocked {
+		c.login = func() { c.connect(version, parameters, false) }
+		s.databases.waiting = append(s.databases.waiting, c)
+		return
+	}
+	if !slices.Contains(s.cluster.roles, parameters["user"]) {
 		parameters["user"] = "postgres"
 	}
 	var p *process

@@ -26,6 +26,7 @@ type statement struct {
 	columns       []pgproto3.FieldDescription
 	secret        bool
 	readsActivity bool
+	isOnDatabase  bool     // it creates, alters or drops one
 	unreplayed    []string // the functions in its text that do not replay
 	// The intervals in its text are found once, since a poll binds it again and again.
 	literals    []time.Duration
@@ -42,26 +43,23 @@ var dialect = sqltext.Dialect{
 // statementOf is newStatement for a session. Each connection of each run prepares the same few
 // statements, so the server remembers what their text says.
 func (s *server) statementOf(sql string, paramOIDs []uint32) *statement {
-	const most = 1000 // texts with literals may all differ
-	known := s.statements[sql]
-	if known == nil {
-		if len(s.statements) == most {
-			clear(s.statements)
-		}
-		known = newStatement(sql)
-		known.readsActivity = readsActivity(sql)
-		known.unreplayed = s.cluster.unreplayedIn(known.text)
-		s.statements[strings.Clone(sql)] = known
-	}
-	own := *known
+	own := *s.statements.Get(sql, s.cluster.describe)
 	own.paramOIDs = paramOIDs
 	return &own
+}
+
+func (c *Cluster) describe(sql string) *statement {
+	s := newStatement(sql)
+	s.readsActivity = readsActivity(sql)
+	s.unreplayed = c.unreplayedIn(s.text)
+	return s
 }
 
 func newStatement(sql string) *statement {
 	described := dialect.Describe(sql)
 	s := &statement{portal: portal{described.Point, described.Text}, described: described, secret: described.IsSecret}
 	lower := strings.ToLower(s.text)
+	s.isOnDatabase = databaseCommand.MatchString(lower)
 	s.literals = literalIntervals(s.text)
 	s.hasInterval = strings.Contains(lower, "interval")
 	if s.hasInterval {

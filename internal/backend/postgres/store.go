@@ -24,6 +24,8 @@ type store struct {
 	readsPID   bool              // see pids.go
 	takesLocks bool              // see held.go
 	ids        map[uint32]uint32 // session IDs by real process ID
+	databases  databaseUse
+	refusals   refusals
 }
 
 // Attached is a server in one world.
@@ -34,6 +36,12 @@ type Attached struct {
 	// Held and Waits implement the fields of state.Store.
 	Held  func() []state.Hold
 	Waits func() []string
+	// Others lists the databases beside the main one, and Rows queries one of them. No run notices
+	// either.
+	Others func() ([]string, error)
+	Rows   func(database, sql string) ([][]string, error)
+	// VaryNumbers implements that of state.Store for those databases.
+	VaryNumbers func(round int)
 }
 
 // Attach adds a server with the initial data to a world.
@@ -42,13 +50,22 @@ func (c *Cluster) Attach(w backend.World, address string, keepDeadSessions bool)
 	// This comes first, since a prepared world gives the store another cluster.
 	dial := w.Attach(s, backend.Config{
 		Address: address, Failover: faults.PostgresFailover, Search: true, KeepDeadSessions: keepDeadSessions,
+		Server: "PostgreSQL " + c.version, Refusals: s.refusals.list,
 	})
+	dialOwn := func() net.Conn {
+		conn := dial()
+		s.refusals.ownSessions = append(s.refusals.ownSessions, s.lastID)
+		return conn
+	}
 	hooks.Runtime.Outside(func() { s.server, err = s.cluster.acquire() })
 	s.readsPID = s.cluster.readsPID
 	s.takesLocks = s.cluster.takesLocks
 	s.sendsPings = s.cluster.readsActivity
 	s.reportUnreplayed(s.cluster.unreplayedInSchema)
-	return Attached{Dial: dial, PIDs: s.exposedPIDs, Held: s.held, Waits: s.waits}, err
+	return Attached{
+		Dial: dialOwn, PIDs: s.exposedPIDs, Held: s.held, Waits: s.waits,
+		Others: s.otherDatabases, Rows: s.rowsIn, VaryNumbers: s.varyNumbers,
+	}, err
 }
 
 func (s *store) Open(client backend.Client) backend.Session {
@@ -62,12 +79,13 @@ func (s *store) Open(client backend.Client) backend.Session {
 func (s *store) Settle() (next time.Time) {
 	s.server.setClock(time.Now())
 	for {
-		i := slices.IndexFunc(s.sessions, (*session).runnable)
-		if i < 0 {
+		if i := slices.IndexFunc(s.sessions, (*session).runnable); i >= 0 {
+			s.sessions[i].resume()
+		} else if !s.passBarrier() {
 			break
 		}
-		s.sessions[i].resume()
 	}
+	s.retryConnects()
 	if s.server.failure != nil {
 		s.world.Fail(s.server.failure)
 	}

@@ -29,7 +29,7 @@ const buildAndSchemaSQL = `select current_setting('ssl_library') <> '',
 		union all select coalesce(pg_get_function_sqlbody(oid), prosrc) from pg_proc where oid >= 16384 and probin is null
 	) sources (source))`
 
-// findUnreplayed works out which functions do not replay on this server, and which the schema uses.
+// findUnreplayed works out which functions do not replay on this server, and which a database uses.
 func (c *Cluster) findUnreplayed(ctx context.Context, url string) error {
 	results, err := execute(ctx, url, buildAndSchemaSQL)
 	if err != nil {
@@ -44,10 +44,11 @@ func (c *Cluster) findUnreplayed(ctx context.Context, url string) error {
 		names += needLibuuid
 	}
 	c.unreplayed = regexp.MustCompile(`\b(` + names + `)\b`)
-	c.readsActivity = readsActivity(string(row[2]))
-	c.readsPID = readsPID(string(row[2]))
-	c.takesLocks = takesLocks(string(row[2]))
-	c.unreplayedInSchema = c.unreplayedIn(string(row[2]))
+	sources := string(row[2])
+	c.readsActivity = c.readsActivity || readsActivity(sources)
+	c.readsPID = c.readsPID || readsPID(sources)
+	c.takesLocks = c.takesLocks || takesLocks(sources)
+	c.unreplayedInSchema = append(c.unreplayedInSchema, c.unreplayedIn(sources)...)
 	return nil
 }
 

@@ -20,6 +20,9 @@ func TestPostgresSaysWhatAStatementTouches(t *testing.T) {
 		create function clear() returns void language sql as 'truncate events';
 		create function on_event() returns trigger language plpgsql as 'begin perform bump(); return new; end';
 		create trigger counted after insert on events for each row execute function on_event();
+		create table moves (id int);
+		create function on_moves() returns trigger language plpgsql as 'begin perform from added, a; return null; end';
+		create trigger moved after insert on moves referencing new table as added execute function on_moves();
 		create table parts (id int) partition by list (id); create table part1 partition of parts default`})
 	statements := []storesuite.Statement{
 		{SQL: "select * from a, events", Uses: "a events"},
@@ -28,6 +31,7 @@ func TestPostgresSaysWhatAStatementTouches(t *testing.T) {
 		{SQL: "with one as (select * from unnest(array[1])) update a set n = 2", Uses: "a!"},
 		{SQL: "update v set n = 3", Uses: "a!"},
 		{SQL: "insert into events values (1)", Uses: "a! events!"},
+		{SQL: "insert into moves values (1)", Uses: "a moves!"},
 		{SQL: "insert into child values (1)", Uses: "a child!"},
 		{SQL: "insert into part1 values (1)", Uses: "parts!"},
 		{SQL: "copy events to stdout", Uses: "events"},

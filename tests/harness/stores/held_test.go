@@ -21,7 +21,7 @@ func TestHeldListsOnlyIdleSessionsOfLivePrograms(t *testing.T) {
 	if err := postgres.Installed(); err != nil && os.Getenv("CI") != "true" {
 		t.Skip(err)
 	}
-	cluster := must(postgres.NewCluster("", "create function take() returns void language sql as 'select pg_advisory_lock(1)'", nil))
+	cluster := must(postgres.NewCluster(postgres.Config{Schema: "create function take() returns void language sql as 'select pg_advisory_lock(1)'"}))
 	defer cluster.Close()
 	const vanishes = "fault silent-crash process=a point=postgres.select position=after"
 	for _, c := range []struct {

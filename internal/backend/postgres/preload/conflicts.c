@@ -67,6 +67,10 @@ static long long next_field(char **text, const char *name) {
 	return field ? strtoll(field + strlen(name), text, 10) : -1;
 }
 
+// is_transition_table takes the text behind a :relid. The transition table of a trigger has the ID
+// of its table, but no lock mode.
+static bool is_transition_table(const char *rest) { return !strncmp(rest, " :coltypes ", strlen(" :coltypes ")); }
+
 static bool is_shared_table(uint32_t oid) {
 	if (oid < FIRST_USER_OID) return false;
 	char kind = get_rel_relkind(oid);
@@ -90,7 +94,7 @@ static enum conflict note_plan(char *plan) {
 	bool upserts = strstr(plan, " :onConflictAction 1 ") || strstr(plan, " :onConflictAction 2 ");
 	bool touches = false, contends = false;
 	for (long long table; (table = next_field(&plan, " :relid ")) >= 0;) {
-		if (!is_shared_table(table)) continue;
+		if (is_transition_table(plan) || !is_shared_table(table)) continue;
 		int lock = next_field(&plan, " :rellockmode ");
 		if (lock < 0) break; // since 16, a list of permissions repeats the tables
 		touches = true;

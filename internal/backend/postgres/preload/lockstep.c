@@ -15,6 +15,7 @@
 #include <sys/epoll.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/select.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
@@ -81,6 +82,7 @@ static uint64_t salt, *backends; // the count of backends is shared by all of th
 static void reseed(uint64_t seed); // in random.c
 static void watch_conflicts(void); // in conflicts.c
 static void watch_tables(void); // in tables.c
+static bool awaits_background(void); // in databases.c
 
 __attribute__((constructor)) static void begin(void) {
 	const char *path = getenv("FENCEPOST_SHARED");
@@ -242,8 +244,9 @@ int epoll_wait(int fd, struct epoll_event *events, int max_events, int timeout) 
 	for (;;) {
 		// A background process, such as the checkpointer, responds in real time.
 		int wait_ms = *my_wait_event_info >> 24 == WAIT_CLASS_IPC ? 200 : 0;
+		bool is_real = wait_ms > 0 && awaits_background();
 		int ready = epoll_pwait(fd, events, max_events, wait_ms, NULL);
 		if (ready != 0 || until <= shared->now) return ready;
-		yield(until);
+		if (!is_real) yield(until);
 	}
 }

@@ -38,6 +38,7 @@ static void list_table(char mode, const char *name) {
 static bool note_tables(void *range_table, uintptr_t second, uintptr_t third) {
 	char *text = nodeToString(range_table), *rest = text;
 	for (long long table; (table = next_field(&rest, " :relid ")) >= 0;) {
+		if (is_transition_table(rest)) continue;
 		if (table < FIRST_USER_OID || get_rel_relkind(table) == 'v' || get_rel_persistence(table) == 't') continue;
 		// An insert names only the parent, so a partition counts as that.
 		while (get_rel_relispartition(table)) table = get_partition_parent(table, true);
