@@ -33,6 +33,8 @@ type call struct {
 	blocksPool bool
 	// session is nil until Start.
 	session *session
+	// program is nil until it is known.
+	program *program
 	// hold is how long Wait blocks.
 	hold time.Duration
 	rows int64
@@ -89,11 +91,14 @@ func (c *call) Start(watched any) {
 		return
 	}
 	c.session = s
-	owesGaps := s.owesGaps()
+	owesGaps := s.owesGaps() && !c.statement.readsChanges && !c.statement.readsRowID // the gaps are writes too
 	s.running++
 	s.noteLocks()
 	if owesGaps {
 		s.leaveGaps()
+	}
+	if c.statement.mayChangeRows {
+		c.program = s.programOfWrite(c.statement, c.query, c.args)
 	}
 	if c.FailsToRead() {
 		s.dropCache()
@@ -184,11 +189,11 @@ func (c *call) describeAccess() (hasChanged bool) {
 		access.IsComplete = c.op.Verb == "release" && !c.statement.isScript
 		return c.rows > 0 || c.hasWritten
 	}
-	p := s.programOf(c.query, c.args)
-	for _, use := range p.uses {
-		access.Add(use.Object, use.Writes)
+	p := c.program
+	if p == nil {
+		p = s.programOf(c.query, c.args)
 	}
-	if p.isComplete {
+	if s.addTables(access, p) {
 		access.Complete()
 		access.Target = state.Safe(access.Subject)
 	}

@@ -41,6 +41,7 @@ func (s *session) owesGaps() bool { return s.round < s.backend.round && len(s.ba
 func (s *session) leaveGaps() {
 	b := s.backend
 	s.round = b.round
+	defer s.keepDeferral()()
 	var tables []keyedTable
 	err := s.query(keyedTablesSQL, nil, func(row []driver.Value) {
 		t := keyedTable{tableID{textOf(row[0]), textOf(row[1])}, textOf(row[2]), textOf(row[3])}

@@ -1,7 +1,8 @@
 package sqlite
 
-// What SQLite says of a connection and its statements. It is asked only after a statement, when a
-// transaction already has the snapshot that our own query would otherwise begin.
+// What SQLite says of a connection and its statements. The program must not notice our queries. So
+// one that reads the database runs only after a statement, when a transaction already has the
+// snapshot that it would otherwise begin.
 
 import (
 	"context"
@@ -49,8 +50,13 @@ type transaction struct {
 
 // program is what the bytecode of a statement touches, with its views, triggers and cascades.
 type program struct {
-	uses               []operation.Use
+	cursors            []cursor
 	isComplete, writes bool
+}
+
+type cursor struct {
+	rootPage, database int64
+	writes             bool
 }
 
 // noteLocks keeps Backend.locking up to date.
@@ -100,7 +106,21 @@ func (s *session) query(text string, args []driver.NamedValue, read func([]drive
 // isInTransaction tries to begin one, since not every driver tells. That takes no lock, and calls
 // no hook.
 func (s *session) isInTransaction() bool {
+	defer s.keepDeferral()()
 	return s.query("begin", nil, nil) != nil || s.query("commit", nil, nil) != nil
+}
+
+// keepDeferral returns a function that turns defer_foreign_keys on again if it is on now. SQLite
+// turns it off at the end of any transaction, also of ours.
+func (s *session) keepDeferral() (restore func()) {
+	isOn := false
+	// A connection that fails these would also fail the program's next statement.
+	_ = s.query("pragma defer_foreign_keys", nil, func(row []driver.Value) { isOn = numberOf(row[0]) != 0 })
+	return func() {
+		if isOn {
+			_ = s.query("pragma defer_foreign_keys = on", nil, nil)
+		}
+	}
 }
 
 // HoldsData implements sqlpool.Embedded.
@@ -132,13 +152,40 @@ func (s *session) changedRows() (rows int64) {
 	return rows
 }
 
+// programOfWrite precedes its statement. The EXPLAIN of a write sets changes() to 0, which the
+// write itself then overwrites.
+func (s *session) programOfWrite(write *statement, query string, args []any) *program {
+	if write.readsChanges {
+		return &program{writes: true}
+	}
+	isOutdated := s.expire()
+	if known := s.programs[query]; known != nil {
+		return known
+	}
+	defer s.keepDeferral()()
+	isAlone := !slices.ContainsFunc(s.backend.locking, func(other *session) bool { return other != s })
+	if isOutdated && isAlone {
+		// EXPLAIN would use the schema that the connection has last read. An unknown table makes
+		// SQLite check that, without beginning a transaction.
+		_ = s.query("select 1 from fencepost_unknown_table", nil, nil)
+	}
+	return s.programOf(query, args)
+}
+
+// expire forgets what is known of an earlier generation, and reports whether it had to.
+func (s *session) expire() bool {
+	if s.programs != nil && s.generation == s.backend.generation {
+		return false
+	}
+	s.generation = s.backend.generation
+	s.programs = map[string]*program{}
+	s.tables = nil
+	return true
+}
+
 // programOf must not get a script: EXPLAIN would run all but its first statement.
 func (s *session) programOf(query string, args []any) *program {
-	if s.programs == nil || s.generation != s.backend.generation {
-		s.generation = s.backend.generation
-		s.programs = map[string]*program{}
-		s.tables = nil
-	}
+	s.expire()
 	if s.programs[query] == nil {
 		s.programs[query] = s.explain(query, args)
 	}
@@ -146,21 +193,16 @@ func (s *session) programOf(query string, args []any) *program {
 }
 
 func (s *session) explain(query string, args []any) *program {
-	type cursor struct {
-		rootPage, database int64
-		writes             bool
-	}
-	var cursors []cursor
 	p := &program{isComplete: true}
 	err := s.query("explain "+query, nullsFor(args), func(row []driver.Value) {
 		p1, p2, p3 := numberOf(row[2]), numberOf(row[3]), numberOf(row[4])
 		switch textOf(row[1]) {
 		case "OpenRead", "ReopenIdx":
-			cursors = append(cursors, cursor{rootPage: p2, database: p3})
+			p.cursors = append(p.cursors, cursor{rootPage: p2, database: p3})
 		case "OpenWrite":
-			cursors = append(cursors, cursor{rootPage: p2, database: p3, writes: true})
+			p.cursors = append(p.cursors, cursor{rootPage: p2, database: p3, writes: true})
 		case "Clear":
-			cursors = append(cursors, cursor{rootPage: p1, database: p2, writes: true})
+			p.cursors = append(p.cursors, cursor{rootPage: p1, database: p2, writes: true})
 		case "Transaction":
 			p.writes = p.writes || p2 != 0
 		case "VOpen", "VUpdate": // the module of a virtual table may touch anything
@@ -170,15 +212,22 @@ func (s *session) explain(query string, args []any) *program {
 	if err != nil {
 		return &program{writes: true}
 	}
-	for _, c := range cursors {
+	return p
+}
+
+// addTables reports whether the program touches nothing else.
+func (s *session) addTables(access *operation.Access, p *program) (isComplete bool) {
+	s.expire()
+	isComplete = p.isComplete
+	for _, c := range p.cursors {
 		switch table := s.tableAt(c.database, c.rootPage); {
 		case table == "":
-			p.isComplete = false
+			isComplete = false
 		case !strings.HasPrefix(table, "sqlite_"):
-			p.uses = append(p.uses, operation.Use{Object: table, Writes: c.writes})
+			access.Add(table, c.writes)
 		}
 	}
-	return p
+	return isComplete
 }
 
 // tableAt returns "" for a temporary or an attached database.

@@ -32,9 +32,18 @@ type statement struct {
 	// isScript says that the text may have several statements. isPlain says that it has one, which
 	// reads or writes rows.
 	isScript, isPlain bool
+	// mayChangeRows says that it is plain, and has the keyword of a write.
+	mayChangeRows bool
+	// readsChanges says that it calls changes(), and readsRowID last_insert_rowid().
+	readsChanges, readsRowID bool
 }
 
 var plainVerbs = []string{"select", "insert", "replace", "update", "delete", "with", "values"}
+
+var (
+	changesRows = regexp.MustCompile(`(?i)\b(insert|update|delete|replace\s+into)\b`)
+	changesCall = regexp.MustCompile(`(?i)\bchanges\s*\(`)
+)
 
 func describe(query string) *statement {
 	s := &statement{Statement: dialect.Describe(query)}
@@ -44,30 +53,24 @@ func describe(query string) *statement {
 	bare := dialect.LiteralOrComment.ReplaceAllString(query, " ")
 	s.isScript = strings.Contains(strings.TrimRight(bare, "; \t\r\n"), ";")
 	s.isPlain = !s.isScript && slices.Contains(plainVerbs, s.Op().Verb)
+	s.mayChangeRows = s.isPlain && changesRows.MatchString(bare)
+	s.readsChanges = changesCall.MatchString(bare)
+	s.readsRowID = strings.Contains(strings.ToLower(bare), "last_insert_rowid")
 	return s
 }
 
 // described is shared by all runs, which send the same few texts.
 var described = struct {
 	sync.Mutex
-	byText map[string]*statement
-}{byText: map[string]*statement{}}
+	byText sqltext.Cache[statement]
+}{byText: sqltext.Cache[statement]{}}
 
 // statementOf works outside the simulation, so that a run does not depend on earlier ones.
 func statementOf(query string) (s *statement) {
-	const most = 2000 // texts with literals may all differ
 	hooks.Runtime.Outside(func() {
 		described.Lock()
 		defer described.Unlock()
-		s = described.byText[query]
-		if s != nil {
-			return
-		}
-		if len(described.byText) == most {
-			clear(described.byText)
-		}
-		s = describe(query)
-		described.byText[query] = s
+		s = described.byText.Get(query, describe)
 	})
 	return s
 }
