@@ -2,7 +2,9 @@
 # simpostgres and simmysql need. From the root of your module:
 #   docker build -t fencepost-test - < test.Dockerfile
 #   docker run --rm -v "${PWD}:/src" -v fencepost-go:/go fencepost-test
-FROM golang:1.26
+# Debian 12 has MariaDB 10.11. The MariaDB 11.8 of Debian 13 refuses some lost updates that MySQL
+# allows, so their bugs would pass.
+FROM golang:1.26-bookworm
 RUN apt-get update \
     && apt-get install -y --no-install-recommends mariadb-server-core postgresql redis-server \
     && rm -rf /var/lib/apt/lists/*

@@ -28,16 +28,21 @@
 //   - A statement is interleaved with others only where it waits. Several statements in one request
 //     are one injection point, which only the fault cut-script divides. Computing takes no virtual
 //     time; 15 s of it end the test. The fault slow-commit does not apply.
-//   - The tables of a statement are those that it names, and those that it reaches through views,
-//     triggers, routines and foreign keys. A column counts as the table of the same name.
+//   - MySQL says which tables a statement has used, and their foreign keys add more. On MariaDB, for
+//     a statement that fails, and for a table that is partitioned, has a FULLTEXT index or is not
+//     InnoDB's, the words of the statement and of its views, triggers and routines decide. A
+//     column then counts as the table of the same name.
 //   - During a run, deleted rows are not purged and statistics are not recalculated.
 //   - max_execution_time and max_statement_time run on real time. wait_timeout and events never
 //     fire, and the performance schema is off. Status counters, sizes and the process list differ
 //     between runs. The result names each that a statement or the schema mentions.
-//   - Every user and password is accepted, and acts as root. The server is in UTC, and knows no
-//     other time zone by name. Its default character set is utf8mb4.
-//   - TLS, compression, replication, cursors of prepared statements and LOAD DATA LOCAL are
-//     refused.
+//   - Every user and password is accepted, and acts as root. root@'%' exists, and the schema must
+//     create any other definer. The default character set is utf8mb4.
+//   - The server is in UTC. Its named time zones are those of /usr/share/zoneinfo, until 2037.
+//   - In a run, every client trusts the server's certificate, and none is asked for its own. TLS
+//     ends before the server, whose status and require_secure_transport do not see it. The DSN of
+//     Options.Setup has no TLS.
+//   - Compression, replication, cursors of prepared statements and LOAD DATA LOCAL are refused.
 package simmysql
 
 import (

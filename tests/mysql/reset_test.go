@@ -88,17 +88,24 @@ func TestEachRunBeginsWithWhatSetupLeft(t *testing.T) {
 func TestStatementsNameTheirTables(t *testing.T) {
 	server := simmysql.Start(t, simmysql.Options{Schema: linkedTables})
 	insert := "insert into audit values (9, '')"
+	// The words of these say too much, and only MySQL corrects them.
+	corrected := []storesuite.Statement{
+		{SQL: "select n as audit from parent", Uses: "parent"},
+		{SQL: "update watched set n = 7", Uses: "watched!"}, // its triggers are for inserts
+	}
 	run(t, server, noFaults, func(db *simmysql.Database) {
 		if strings.Contains(connect(db.DSN()).do("select version()"), "MariaDB") {
 			insert += " returning id" // as GORM does there
+			corrected = nil
 		}
 	})
-	storesuite.CheckUses(t, []storesuite.Statement{
+	storesuite.CheckUses(t, append(corrected, []storesuite.Statement{
 		{SQL: insert, Uses: "audit!"},
 		{SQL: "select 'audit' from an_outer_view join `app`.`child`", Uses: "child parent"},
 		{SQL: "insert into watched select n from parent", Uses: "audit! parent watched!"},
 		{SQL: "insert into child values (5, 2)", Uses: "child! parent"},
 		{SQL: "delete from parent where id in (select n from watched)", Uses: "child! parent! watched"},
+		{SQL: "select * from audit for update", Uses: "audit"},
 		{SQL: "call forget()", Uses: "audit!"},
 		{SQL: "select logged()", Uses: "audit!"},
 		{SQL: "begin"},
@@ -110,5 +117,5 @@ func TestStatementsNameTheirTables(t *testing.T) {
 		{SQL: "start transaction"},
 		{SQL: "insert into audit values (3, '')", Uses: "audit!", IsUndone: true},
 		{SQL: "rollback"},
-	}, func(w *simtest.World) (string, string) { return "mysql", server.In(w).DSN() })
+	}...), func(w *simtest.World) (string, string) { return "mysql", server.In(w).DSN() })
 }

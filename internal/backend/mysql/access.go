@@ -3,6 +3,7 @@ package mysql
 // What a request touches, and whether it commits.
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/mysql/wire"
@@ -22,16 +23,48 @@ func (s *store) describeAccess(r *request) {
 	}
 	r.effects = s.server.catalog.follow(direct)
 	s.server.changes.add(r.effects)
-	for _, o := range s.server.catalog {
-		if o.kind == isTable && !o.isSequence && r.effects.mentioned[o.word] {
-			r.op.Access.Add(o.word, r.effects.written[o.word] || r.effects.redefined[o.word])
-		}
-	}
+	s.server.catalog.addUses(r.op.Access, r.effects)
 	if r.effects.defines || r.effects.isDynamic {
 		r.op.Does &^= operation.Reads
 	} else {
 		r.op.Access.Complete()
 	}
+}
+
+func (c catalog) addUses(access *operation.Access, e effects) {
+	for _, o := range c {
+		if o.kind == isTable && !o.isSequence && e.mentioned[o.word] {
+			access.Add(o.word, e.written[o.word] || e.redefined[o.word])
+		}
+	}
+}
+
+// correctAccess runs after a request has succeeded, and keeps only the tables that the server has
+// locked for it; see preload/tables.c. InnoDB follows foreign keys without such a lock.
+func (s *server) correctAccess(r *request, locked []byte) {
+	access := r.op.Access
+	if s.isMariaDB || !access.IsComplete || len(access.Uses) == 0 || bytes.Contains(locked, []byte("?")) {
+		return
+	}
+	seen := newEffects()
+	seen.removes = r.effects.removes
+	tables := s.catalog.tables()
+	for _, o := range tables {
+		if !r.effects.mentioned[o.word] {
+			continue
+		}
+		has := func(mode string) bool { return bytes.Contains(locked, []byte(mode+"./"+o.database+"/"+o.name+"\x00")) }
+		if !o.isPlain || has("r") || has("w") {
+			seen.mentioned[o.word] = true
+		}
+		// SELECT … FOR UPDATE takes the lock of a write too.
+		if r.effects.written[o.word] && (!o.isPlain || has("w")) {
+			seen.written[o.word] = true
+		}
+	}
+	access.Uses = nil
+	tables.addUses(access, tables.follow(seen))
+	access.Complete()
 }
 
 // transaction is the current one of a session, if only that of a single statement.
@@ -61,7 +94,7 @@ func (c *session) commits(r *request, results []wire.Result, err error) (committ
 	isUncounted := r.effects.defines || r.effects.isDynamic || (len(r.effects.written) > 0 && len(r.statement.effects.written) == 0)
 	for i, result := range results {
 		verb := r.statement.verbs[min(i, len(r.statement.verbs)-1)]
-		hasRows := result.Affected > 0 || (result.Len() > 0 && verb != "select") // MariaDB has RETURNING
+		hasRows := result.Matched > 0 || (result.Len() > 0 && verb != "select") // MariaDB has RETURNING
 		t.hasWritten = t.hasWritten || isUncounted || (hasRows && len(r.effects.written) > 0)
 		if !result.InTransaction() || isOneOf(verb, "begin", "start", "commit") {
 			committed = committed || (t.hasWritten && verb != "rollback")

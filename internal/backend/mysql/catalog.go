@@ -87,7 +87,8 @@ func (c catalog) tables() catalog { return c.filter(func(o *object) bool { retur
 
 const databasesSQL = `select 'database', schema_name, schema_name, '', 0 from information_schema.schemata
 		where schema_name not in ('mysql', 'sys', 'information_schema', 'performance_schema');
-	select 'user', host, user, '', 0 from mysql.user where user not in ('root', 'mariadb.sys') and user not like 'mysql.%'`
+	select 'user', host, user, '', 0 from mysql.user
+		where (user <> 'root' or host = '%') and user <> 'mariadb.sys' and user not like 'mysql.%'`
 
 // objectsSQL is for one database, or else MariaDB would open the tables of all.
 const objectsSQL = `select if(table_type = 'VIEW', 'view', 'table'), table_schema, table_name, '', 0

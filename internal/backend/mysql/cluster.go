@@ -3,7 +3,9 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -26,10 +28,12 @@ type Config struct {
 // own, since a server has one clock.
 type Cluster struct {
 	installation
-	config Config
-	dir    string
-	remove func() error
-	image  *image
+	config      Config
+	dir         string
+	remove      func() error
+	image       *image
+	certificate tls.Certificate
+	description string // for the result
 
 	mutex sync.Mutex
 	idle  []*server
@@ -39,6 +43,9 @@ type Cluster struct {
 func NewCluster(config Config) (_ *Cluster, err error) {
 	c := &Cluster{config: config}
 	if c.installation, err = locate(); err != nil {
+		return nil, err
+	}
+	if c.certificate, err = certificateOf(config.Address); err != nil {
 		return nil, err
 	}
 	if c.dir, c.remove, err = child.TempDir("fencepost-my"); err != nil {
@@ -69,6 +76,11 @@ func (c *Cluster) makeImage() error {
 	}
 	if c.image, err = s.dump(); err != nil {
 		return fmt.Errorf("record the initial data: %w", err)
+	}
+	c.description = c.title()
+	const setting = "innodb_snapshot_isolation" // on since MariaDB 11.6
+	if cmp.Or(c.image.globals[setting], s.defaults[setting]) == "ON" {
+		c.description += ", whose " + setting + " refuses some lost updates that MySQL and MariaDB 10.11 allow"
 	}
 	return s.restore(c.image)
 }

@@ -65,6 +65,7 @@ func (c *conn) seed(seed uint64) {
 
 // query runs a script. If that has to wait for a lock, the connection ends.
 func (c *conn) query(script string) ([]wire.Result, error) {
+	c.tables = c.tables[:0]
 	c.turn(wire.Command(wire.Query, script))
 	if c.isBlocked() {
 		c.close()

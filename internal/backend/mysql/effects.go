@@ -1,7 +1,7 @@
 package mysql
 
-// What a text may do. Neither server tells which tables a statement has opened, so this goes by
-// its words, and errs towards too much: a column counts as the table of the same name.
+// What a text may do, before it runs. This goes by its words, and errs towards too much: a column
+// counts as the table of the same name. MySQL corrects that afterwards; see correctAccess.
 
 import (
 	"maps"

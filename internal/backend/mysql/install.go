@@ -18,6 +18,7 @@ import (
 type installation struct {
 	program   string
 	version   string
+	zones     string // the result of zonesVersion
 	isMariaDB bool
 }
 
@@ -49,7 +50,7 @@ func locate() (installation, error) {
 var plausibleVersion = regexp.MustCompile(`Ver ([89]|\d\d)\.\S+`)
 
 func identify(program string) (installation, error) {
-	i := installation{program: program}
+	i := installation{program: program, zones: zonesVersion()}
 	output, err := i.command(program, "--version").CombinedOutput()
 	if err != nil {
 		return i, fmt.Errorf("%s --version: %w\n%s", program, err, output)
@@ -60,6 +61,15 @@ func identify(program string) (installation, error) {
 		return i, fmt.Errorf("%s has the unsupported version %q: %s", program, strings.TrimSpace(string(output)), installAdvice)
 	}
 	return i, nil
+}
+
+// title is its name and its version, such as MariaDB 10.11.6.
+func (i installation) title() string {
+	number, _, _ := strings.Cut(strings.TrimPrefix(i.version, "Ver "), "-")
+	if i.isMariaDB {
+		return "MariaDB " + number
+	}
+	return "MySQL " + number
 }
 
 // command reads neither the machine's option files nor the test's environment.
@@ -96,7 +106,7 @@ func (i installation) initialize(dir string) error {
 	if err != nil {
 		return err
 	}
-	key := append(i.flags(), i.program, i.version, fmt.Sprint(info.Size(), info.ModTime().Unix()))
+	key := append(i.flags(), i.program, i.version, fmt.Sprint(info.Size(), info.ModTime().Unix()), i.zones)
 	return cache.Fill(dir, key, func() error {
 		if err := os.Mkdir(dir+"/data", 0o700); err != nil {
 			return err
@@ -105,7 +115,12 @@ func (i installation) initialize(dir string) error {
 		if i.isMariaDB {
 			return i.bootstrap(cmd)
 		}
-		cmd.Args = append(cmd.Args, "--initialize-insecure")
+		script := dir + "/zones.sql"
+		if err := os.WriteFile(script, []byte(zonesSQL()), 0o600); err != nil {
+			return err
+		}
+		defer os.Remove(script)
+		cmd.Args = append(cmd.Args, "--initialize-insecure", "--init-file="+script)
 		return lockstep.Run(cmd)
 	})
 }
@@ -129,7 +144,7 @@ func (i installation) bootstrap(cmd *exec.Cmd) error {
 		script = append(script, content...)
 	}
 	cmd.Args = append(cmd.Args, "--bootstrap")
-	cmd.Stdin = bytes.NewReader(script)
+	cmd.Stdin = bytes.NewReader(append(script, zonesSQL()...))
 	return lockstep.Run(cmd)
 }
 
@@ -162,13 +177,15 @@ var (
 	lockstepSource string
 	//go:embed preload/values.c
 	valuesSource string
+	//go:embed preload/tables.c
+	tablesSource string
 	//go:embed preload/client.c
 	clientSource string
 )
 
 // compilePreload needs an empty folder for its output.
 func (i installation) compilePreload(output string) error {
-	source := symbolsSource + lockstepSource + valuesSource + clientSource
+	source := symbolsSource + lockstepSource + valuesSource + tablesSource + clientSource
 	libc, _ := exec.Command("getconf", "GNU_LIBC_VERSION").Output() // machines may share a cache
 	key := []string{i.version, runtime.GOARCH, string(libc), os.Getenv("CC"), source}
 	return cache.Fill(filepath.Dir(output), key, func() error {

@@ -36,10 +36,20 @@ type prepared struct {
 }
 
 func (c *session) Parse(data []byte) (backend.Request, int, error) {
+	if c.tls != nil {
+		return c.parseEncrypted(data)
+	}
+	return c.parsePacket(data)
+}
+
+func (c *session) parsePacket(data []byte) (backend.Request, int, error) {
 	body, size := wire.Cut(data)
 	switch {
 	case size == 0:
 		return backend.Request{}, 0, nil
+	case !c.hasLogin && c.tls == nil && wire.AsksForTLS(body):
+		c.startTLS()
+		return c.answering(nil), size, nil
 	case !c.hasLogin:
 		c.hasLogin = true
 		return c.parseLogin(body), size, nil
@@ -67,7 +77,9 @@ func (c *session) Parse(data []byte) (backend.Request, int, error) {
 // decode leaves an unknown prepared statement for the server to refuse.
 func (c *session) decode(r *request, body []byte) error {
 	// The server's cache depends on earlier runs, so it must not draw this run's random numbers.
-	describe := func(sql string) { hooks.Runtime.Outside(func() { r.statement = c.store.server.statementOf(sql) }) }
+	describe := func(sql string) {
+		hooks.Runtime.Outside(func() { r.statement = c.store.server.statements.Get(sql, newStatement) })
+	}
 	switch r.command {
 	case wire.Query, wire.Prepare:
 		describe(string(body[1:]))
@@ -101,7 +113,7 @@ func (c *session) decode(r *request, body []byte) error {
 func (c *session) parseLogin(body []byte) backend.Request {
 	login, valid := wire.ParseLogin(body)
 	if !valid {
-		return c.closing("bad handshake; TLS is not simulated")
+		return c.closing("bad handshake")
 	}
 	return backend.Request{Point: "mysql.connect", Text: "connect", Run: func(refused bool) { c.connect(login, refused) }}
 }

@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -14,6 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/backend/child"
 	"github.com/fencepost-sim/fencepost/internal/backend/lockstep"
 	"github.com/fencepost-sim/fencepost/internal/backend/mysql/wire"
+	"github.com/fencepost-sim/fencepost/internal/backend/sqltext"
 )
 
 // server is a running mysqld or mariadbd.
@@ -34,15 +36,15 @@ type server struct {
 	catalog catalog // as it was last read
 	changes changes // since the run began
 
-	defaults   map[string]string     // the global variables at the start
-	statements map[string]*statement // by their text
+	defaults   map[string]string // the global variables at the start
+	statements sqltext.Cache[statement]
 }
 
 // firstMonotonic is ahead of the clock of the threads that are not adopted.
 const firstMonotonic = 1e17
 
 func (c *Cluster) start() (_ *server, err error) {
-	s := &server{installation: c.installation, database: c.config.Database, changes: newChanges(), statements: map[string]*statement{}}
+	s := &server{installation: c.installation, database: c.config.Database, changes: newChanges(), statements: sqltext.Cache[statement]{}}
 	if s.dir, err = os.MkdirTemp(c.dir, ""); err != nil {
 		return nil, err
 	}
@@ -55,7 +57,8 @@ func (c *Cluster) start() (_ *server, err error) {
 	}
 	if err != nil {
 		s.fail(err)
-		return nil, errors.Join(fmt.Errorf("cannot use %s (%s): %w\n%s", s.program, s.version, s.failure, installAdvice), s.stop())
+		advice := cmp.Or(confinementAdvice(os.DirFS("/"), s.program), installAdvice)
+		return nil, errors.Join(fmt.Errorf("cannot use %s (%s): %w\n%s", s.program, s.title(), s.failure, advice), s.stop())
 	}
 	return s, nil
 }
@@ -91,7 +94,7 @@ func (s *server) launch(preload string) error {
 		return err
 	}
 	if atomic.LoadUint32(&s.shared.pid) == 0 {
-		return errors.New("it ignores LD_PRELOAD, as a static program or one with capabilities does")
+		return errors.New("it ignores LD_PRELOAD, as a program does that is static, is confined or has capabilities")
 	}
 	if !s.isMariaDB {
 		s.detector.await()
@@ -119,18 +122,12 @@ func (s *server) awaitReady() error {
 	return nil
 }
 
-// utcSQL adds the one named time zone that connection strings commonly ask for.
-const utcSQL = `insert into time_zone values (1, 'N'); insert into time_zone_name values ('UTC', 1), ('Etc/UTC', 1);
-	insert into time_zone_transition_type values (1, 0, 0, 0, 'UTC')`
-
 func (s *server) prepare() (err error) {
 	if s.snapshot, _, err = s.connect(snapshotID, wire.NewLogin("")); err != nil {
 		return err
 	}
-	if s.defaults, err = s.globals(); err != nil {
-		return err
-	}
-	return s.exec(utcSQL)
+	s.defaults, err = s.globals()
+	return err
 }
 
 func (s *server) stop() (err error) {

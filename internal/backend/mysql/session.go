@@ -20,6 +20,7 @@ type session struct {
 	id       uint32
 	conn     *conn // nil before the login, and after the end
 	hasLogin bool
+	tls      *tunnel // nil unless the client has asked for TLS
 	// takesScripts says that the client may send several statements in one request.
 	takesScripts bool
 	prepared     map[uint32]prepared
@@ -93,6 +94,7 @@ func (c *session) run(r *request, refused bool) {
 		s.server.shared.random = s.random.Uint64()
 	}
 	c.running = r
+	c.conn.tables = c.conn.tables[:0]
 	c.conn.turn(r.data)
 	c.afterTurn()
 }
@@ -146,6 +148,10 @@ func (c *session) replyTo(r *request, answer []byte) backend.Reply {
 		c.conn.seed(c.store.random.Uint64())
 	}
 	results, err := wire.ParseResults(answer)
+	if err == nil {
+		hooks.Runtime.Outside(func() { c.store.server.correctAccess(r, c.conn.tables) })
+	}
+	c.store.noteZones(r.statement.effects, err)
 	r.summarize(results, &reply)
 	reply.Error = r.statement.showError(err)
 	r.op.Access.IsDeadlock = hasCode(err, deadlock) && !r.isVictim
@@ -185,6 +191,9 @@ func (c *session) end() {
 }
 
 func (c *session) Abort() {
+	if c.tls != nil {
+		c.tls.abort()
+	}
 	if c.conn == nil {
 		return
 	}

@@ -9,6 +9,7 @@ import (
 	"hash/crc32"
 	"math/rand/v2"
 	"net"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -37,6 +38,9 @@ func (s *server) setUp(config Config) error {
 	s.begin(lockstep.Epoch, g.random)
 	if err := s.exec("create database " + quote(config.Database)); err != nil {
 		return fmt.Errorf("Options.Database: %w", err)
+	}
+	if err := s.exec("create user root@'%'; grant all on *.* to root@'%'"); err != nil {
+		return err
 	}
 	if err := s.holdPurge(); err != nil {
 		return err
@@ -90,6 +94,10 @@ func (g *gateway) connect(id uint32, login wire.Login) (*conn, []byte) {
 	return c, answer
 }
 
+// createsRemoteRoot matches a script for a server that lacks root@'%'. Ours has that account, as the
+// official images do, since their dumps name it as the definer of each view, trigger and routine.
+var createsRemoteRoot = regexp.MustCompile("(?i)create\\s+user\\s+['\"`]?root['\"`]?@['\"`]%")
+
 // exchange lets time pass only while a request waits.
 func (g *gateway) exchange(ctx context.Context, c *conn, request []byte) []byte {
 	const tick = 10 * time.Millisecond
@@ -97,6 +105,9 @@ func (g *gateway) exchange(ctx context.Context, c *conn, request []byte) []byte 
 	defer g.mutex.Unlock()
 	if body, _ := wire.Cut(request); len(body) > 0 && (body[0] == wire.Query || body[0] == wire.Prepare) {
 		g.server.changes.add(effectsOf(string(body[1:])))
+		if createsRemoteRoot.Match(body[1:]) {
+			_ = g.server.exec("drop user if exists root@'%'") // or else the request reports that it exists
+		}
 	}
 	c.turn(request)
 	for c.isBlocked() && ctx.Err() == nil && g.server.failure == nil {

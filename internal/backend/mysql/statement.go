@@ -34,22 +34,6 @@ var dialect = sqltext.Dialect{
 	LiteralOrComment: regexp.MustCompile(literalPattern + "|`[^`]*`" + `|(?:--[ \t\r]|#)[^\n]*|--\n|/\*M?!\d*|/\*.*?\*/`),
 }
 
-// statementOf remembers its results, since each run sends mostly the same texts.
-func (s *server) statementOf(sql string) *statement {
-	const maxCount, maxSize = 2000, 1 << 15 // texts with literals may all differ
-	if known := s.statements[sql]; known != nil {
-		return known
-	}
-	if len(s.statements) == maxCount {
-		clear(s.statements)
-	}
-	described := newStatement(sql)
-	if len(sql) <= maxSize {
-		s.statements[sql] = described
-	}
-	return described
-}
-
 func newStatement(sql string) *statement {
 	tokens := tokenize(sql)
 	s := &statement{Statement: dialect.Describe(sql), sql: sql, effects: effectsOf(sql), spans: spansIn(sql, tokens)}
@@ -117,9 +101,12 @@ func (s *statement) showError(err error) string {
 func (r *request) summarize(results []wire.Result, reply *backend.Reply) {
 	reply.Text = "ok"
 	for _, result := range results {
-		reply.Rows += int64(result.Len()) + int64(result.Affected)
+		reply.Rows += int64(result.Len()) + int64(result.Matched)
 		if result.Columns != nil || len(r.effects.written) > 0 {
 			reply.Text = fmt.Sprint(strings.ToUpper(r.op.Verb), " ", reply.Rows)
+		}
+		if result.Affected != result.Matched { // the program sees the former
+			reply.Text += fmt.Sprintf(" (%d changed)", result.Affected)
 		}
 		if result.Len() > 0 && reply.Values == "" && !r.statement.IsSecret {
 			reply.Values = r.firstValues(result)

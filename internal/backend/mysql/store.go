@@ -25,6 +25,7 @@ type store struct {
 	sessions []*session // those with a connection, oldest first
 	opened   uint32
 	gaps     gaps
+	refusals []string
 	// sourcePrefix tells the tables of a second server apart.
 	sourcePrefix string
 }
@@ -37,6 +38,7 @@ func (c *Cluster) Attach(w backend.World) (dial func() net.Conn, err error) {
 	// This comes first, since a prepared world gives the store another image.
 	dial = w.Attach(s, backend.Config{
 		Address: address, Failover: faults.MySQLFailover, Search: true, KeepDeadSessions: c.config.KeepDeadSessions,
+		Server: c.description, Refusals: func() []string { return s.refusals },
 	})
 	hooks.Runtime.Outside(func() { s.server, err = c.acquire(s.image) })
 	if err != nil {
@@ -63,7 +65,7 @@ func (c *Cluster) Attach(w backend.World) (dial func() net.Conn, err error) {
 func (s *store) Open(client backend.Client) backend.Session {
 	c := &session{store: s, client: client, id: firstClientID + s.opened, prepared: map[uint32]prepared{}}
 	s.opened++
-	client.Push(s.server.greeting.Packet(c.id))
+	client.Push(s.server.greeting.WithTLS().Packet(c.id))
 	return c
 }
 

@@ -26,10 +26,10 @@ type shared struct {
 	foreignWakes        uint32 // counts the waits that a thread without turns has ended
 	waitsReally         uint32 // is 1 between runs, when only such a thread can hold a lock
 
-	inputSize, inputRead, outputSize uint32
+	inputSize, inputRead, outputSize, tablesSize, _ uint32
 
-	slots         [256]slot
-	input, output [65536]byte
+	slots                 [256]slot
+	input, output, tables [65536]byte
 }
 
 const detectorSlot, purgeSlot, firstConnectionSlot = 0, 1, 2
@@ -58,6 +58,7 @@ type thread struct {
 	core   int
 	wait   wait
 	output []byte
+	tables []byte // that it has locked; see preload/tables.c
 }
 
 func (t *thread) isBlocked() bool { return t.wait < idle }
@@ -101,6 +102,8 @@ func (t *thread) await() {
 			t.wait = t.slot.wait
 			t.output = append(t.output, m.output[:m.outputSize]...)
 			m.outputSize = 0
+			t.tables = append(t.tables, m.tables[:m.tablesSize]...)
+			m.tablesSize = 0
 			return
 		}
 		if !lockstep.Exists(m.pid) {

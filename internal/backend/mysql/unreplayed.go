@@ -3,11 +3,19 @@ package mysql
 // What the preloaded library does not reach. The result of a test names each that its statements,
 // its schema or its settings mention.
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 const (
 	realTimer = "runs on real time, so a run that depends on it may not replay"
 	realValue = "follows neither the seed nor virtual time, so a run that depends on its value may not replay"
+
+	// These three explain a run that fails without faults.
+	isRefused = "is refused"
+	isOff     = "is turned off"
+	neverRuns = "never runs its event"
 )
 
 // unreplayed has a few words of SQL for each limit.
@@ -16,9 +24,9 @@ var unreplayed = []struct{ words, problem string }{
 	{"max_statement_time", realTimer},
 	{"wait_timeout", "never ends an idle session"},
 	{"idle_transaction_timeout", "never ends an idle session"},
-	{"on schedule", "never runs its event"},
-	{"local infile", "is refused"},
-	{"performance_schema", "is turned off"},
+	{"on schedule", neverRuns},
+	{"local infile", isRefused},
+	{"performance_schema", isOff},
 	{"show status", realValue},
 	{"processlist", realValue},
 	{"innodb_trx", realValue},
@@ -57,5 +65,9 @@ func mentions(sql string, mentioned names, words string) bool {
 func (s *store) report(notes ...string) {
 	for _, note := range notes {
 		s.world.NotSimulated(note, note)
+		endsWith := func(problem string) bool { return strings.HasSuffix(note, problem) }
+		if slices.ContainsFunc([]string{isRefused, isOff, neverRuns}, endsWith) && !slices.Contains(s.refusals, note) {
+			s.refusals = append(s.refusals, note)
+		}
 	}
 }

@@ -4,6 +4,8 @@ package mysql
 // calls. So each start tries what the library relies on.
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"time"
 
@@ -18,6 +20,9 @@ func (s *server) verify() error {
 		fmt.Sprintf("insert into probe.t values (%d)", int64(lastID)))
 	if err != nil {
 		return err
+	}
+	if !s.isMariaDB && !bytes.Contains(s.control.tables, []byte("w./probe/t\x00")) {
+		return errors.New("this build cannot run in lockstep: it does not tell which tables a statement locks")
 	}
 	table := &object{key: key{isTable, "probe", "t"}, isPlain: true}
 	for _, next := range []uint64{lastID + 1, lastID + 7} {

@@ -16,9 +16,9 @@ static struct {
 	volatile int64_t monotonic, wall;
 	uint64_t random, uuid_node, uuid_time, short_uuid, counter;
 	_Atomic uint32_t pid, adopt, connection_id, slots_used, wakes, foreign_wakes, waits_really;
-	uint32_t input_size, input_read, output_size;
+	uint32_t input_size, input_read, output_size, tables_size, padding;
 	struct slot slots[SLOTS];
-	char input[BUFFER], output[BUFFER];
+	char input[BUFFER], output[BUFFER], tables[BUFFER];
 } *shared;
 
 static __thread struct slot *me;

@@ -1,5 +1,5 @@
 // The library that is preloaded into mysqld or mariadbd is these files, joined: symbols.c,
-// lockstep.c, values.c and client.c. This one finds all that the others need of the server.
+// lockstep.c, values.c, tables.c and client.c. This one finds what the others need of the server.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>

@@ -28,6 +28,7 @@ type Greeting struct {
 	version, plugin string
 	capabilities    uint32
 	collation       byte
+	offersTLS       bool
 }
 
 // ParseGreeting reads the packet of a real server.
@@ -45,10 +46,26 @@ func ParseGreeting(data []byte) (g Greeting) {
 	return g
 }
 
+// WithTLS is for a connection whose TLS ends before the real server.
+func (g Greeting) WithTLS() Greeting {
+	g.offersTLS = true
+	return g
+}
+
+// AsksForTLS reports whether a client's first packet is the short one that precedes a handshake.
+func AsksForTLS(body []byte) bool {
+	const size = 32
+	return len(body) == size && binary.LittleEndian.Uint32(body)&ssl != 0
+}
+
 // Packet returns the greeting for one connection.
 func (g Greeting) Packet(id uint32) []byte {
 	const salt, autocommit = "no-password-required", 2
-	flags := binary.LittleEndian.AppendUint32(nil, g.capabilities&offered)
+	capabilities := g.capabilities & offered
+	if g.offersTLS {
+		capabilities |= ssl
+	}
+	flags := binary.LittleEndian.AppendUint32(nil, capabilities)
 	body := binary.LittleEndian.AppendUint32([]byte("\x0a"+g.version+"\x00"), id)
 	body = append(body, salt[:8]...)
 	body = append(body, 0, flags[0], flags[1], g.collation, autocommit, 0, flags[2], flags[3], byte(len(salt)+1))
@@ -68,7 +85,7 @@ func NewLogin(database string) Login {
 	return Login{longPassword | protocol41 | transactions | multiStatements | multiResults, utf8mb4, database}
 }
 
-// ParseLogin reads the body of a client's first packet. A request for TLS is not valid.
+// ParseLogin reads the body of a client's first packet, or of its first under TLS.
 func ParseLogin(body []byte) (l Login, valid bool) {
 	r := reader{data: body}
 	l.capabilities = uint32(r.fixed(4))
@@ -80,7 +97,7 @@ func ParseLogin(body []byte) (l Login, valid bool) {
 	if l.capabilities&withDatabase != 0 {
 		l.database = r.terminated()
 	}
-	return l, !r.isShort && l.capabilities&(protocol41|ssl) == protocol41
+	return l, !r.isShort && l.capabilities&protocol41 != 0
 }
 
 // SendsScripts reports whether a request may have several statements.

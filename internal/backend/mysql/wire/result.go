@@ -1,9 +1,11 @@
 package wire
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"strconv"
 )
 
 // Error is the server's answer to a statement that has failed.
@@ -27,10 +29,11 @@ const okMarker, nullMarker, endMarker, errorMarker = 0, 0xfb, 0xfe, 0xff
 
 // Result is the answer to one statement. A query has columns.
 type Result struct {
-	Columns  []Column
-	Affected uint64
-	rows     [][]byte
-	status   uint64
+	Columns []Column
+	// Matched is Affected, but also counts the rows that an UPDATE has left as they were.
+	Affected, Matched uint64
+	rows              [][]byte
+	status            uint64
 }
 
 // InTransaction reports whether a transaction is open after the statement.
@@ -117,6 +120,7 @@ func (r *reader) result() (result Result, err error) {
 		result.Affected = first.number()
 		first.number() // the last ID
 		result.status = first.fixed(2)
+		result.Matched = max(result.Affected, matchedIn(first.data))
 		return result, nil
 	}
 	columns, _, err := r.list()
@@ -128,6 +132,17 @@ func (r *reader) result() (result Result, err error) {
 	}
 	result.rows, result.status, err = r.list()
 	return result, err
+}
+
+// matchedIn reads the message of an OK packet, such as "Rows matched: 2  Changed: 1".
+func matchedIn(message []byte) uint64 {
+	_, rest, ok := bytes.Cut(message, []byte("Rows matched: "))
+	if !ok {
+		return 0
+	}
+	number, _, _ := bytes.Cut(rest, []byte(" "))
+	count, _ := strconv.ParseUint(string(number), 10, 64) // the server's number is valid
+	return count
 }
 
 // list reads up to an EOF packet.
