@@ -12,9 +12,9 @@
 // The package imports no driver. NOW(), SLEEP and the timeouts of locks follow virtual time, and
 // RAND(), UUID(), UUID_SHORT() and RANDOM_BYTES() the seed. Every statement is an injection point,
 // such as mysql.insert.orders. The package needs Linux with glibc, a C compiler, the deterministic
-// runtime (see simtest.Main), and MySQL 8.0 or 8.4 or MariaDB 10.11. Another release is used if it
-// passes the checks of [Start]. The two servers grant locks in different orders, so test on the one
-// that you deploy.
+// runtime (see simtest.Main), and MySQL 8.0 or 8.4 or MariaDB 10.11 or 11.8. Another release is
+// used if it passes the checks of [Start]. The two servers grant locks in different orders, so test
+// on the one that you deploy.
 //
 // # Limits
 //
@@ -28,9 +28,9 @@
 //   - A statement is interleaved with others only where it waits. Several statements in one request
 //     are one injection point, which only the fault cut-script divides. Computing takes no virtual
 //     time; 15 s of it end the test. The fault slow-commit does not apply.
-//   - MySQL says which tables a statement has used, and their foreign keys add more. On MariaDB, for
-//     a statement that fails, and for a table that is partitioned, has a FULLTEXT index or is not
-//     InnoDB's, the words of the statement and of its views, triggers and routines decide. A
+//   - MySQL says which tables a statement has used, and their foreign keys add more. On MariaDB,
+//     for a statement that fails, and for a table that is partitioned, has a FULLTEXT index or is
+//     not InnoDB's, the words of the statement and of its views, triggers and routines decide. A
 //     column then counts as the table of the same name.
 //   - During a run, deleted rows are not purged and statistics are not recalculated.
 //   - max_execution_time and max_statement_time run on real time. wait_timeout and events never

@@ -108,7 +108,8 @@ func Start(t testing.TB, options Options) *Server {
 		t.Fatal("simpostgres:", err)
 	}
 	cluster, err := postgres.NewCluster(postgres.Config{
-		Database: options.Database, Schema: options.Schema, Setup: options.Setup, Salt: strings.TrimPrefix(options.Addr, defaultAddr),
+		Database: options.Database, Schema: options.Schema, Setup: options.Setup,
+		Salt: strings.TrimPrefix(options.Addr, defaultAddr),
 	})
 	if err != nil {
 		t.Fatal("simpostgres:", err)
@@ -118,7 +119,10 @@ func Start(t testing.TB, options Options) *Server {
 			t.Error("simpostgres:", err)
 		}
 	})
-	return &Server{cluster, cmp.Or(options.Addr, defaultAddr), cmp.Or(options.Database, "postgres"), checks, options.KeepDeadSessions}
+	return &Server{
+		cluster: cluster, address: cmp.Or(options.Addr, defaultAddr), database: cmp.Or(options.Database, "postgres"),
+		checks: checks, keepDeadSessions: options.KeepDeadSessions,
+	}
 }
 
 // Database is one run's view of the server.

@@ -106,10 +106,12 @@ func readThenWrite(db *sql.DB, query, write string) error {
 
 func hasCode(err error, code uint16) bool { return errors.Is(err, &mysql.MySQLError{Number: code}) }
 
-// PostgreSQL would abort one of the two at this isolation level.
+// PostgreSQL would abort one of the two at this isolation level, and so would MariaDB 11.8 by
+// default.
 func TestLostUpdateAtRepeatableRead(t *testing.T) {
 	const story = "finding 1: POST /bold races with POST /italic …\ntwins_test.go:… select n from t …\nwhen …no fault…"
-	checkTwins(t, oneTable, story, func(isFixed bool) application {
+	const asMySQL = "; set @a = 1 /*M!101108 , global innodb_snapshot_isolation = off */"
+	checkTwins(t, oneTable+asMySQL, story, func(isFixed bool) application {
 		query := "select n from t where id = 10"
 		if isFixed {
 			query += " for update"

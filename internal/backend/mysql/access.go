@@ -43,7 +43,7 @@ func (c catalog) addUses(access *operation.Access, e effects) {
 // locked for it; see preload/tables.c. InnoDB follows foreign keys without such a lock.
 func (s *server) correctAccess(r *request, locked []byte) {
 	access := r.op.Access
-	if s.isMariaDB || !access.IsComplete || len(access.Uses) == 0 || bytes.Contains(locked, []byte("?")) {
+	if !s.listsTables || !access.IsComplete || len(access.Uses) == 0 || bytes.Contains(locked, []byte("?")) {
 		return
 	}
 	seen := newEffects()

@@ -22,7 +22,7 @@ type installation struct {
 	isMariaDB bool
 }
 
-const installAdvice = "install MySQL 8.0 or 8.4 (conda-forge has it as mysql-server) or MariaDB 10.11 " +
+const installAdvice = "install MySQL 8.0 or 8.4 (conda-forge has it as mysql-server) or MariaDB 10.11 or 11.8 " +
 	"(apt-get install mariadb-server-core), or set FENCEPOST_MYSQL_BIN to the folder of mysqld or mariadbd"
 
 func locate() (installation, error) {

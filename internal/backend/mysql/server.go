@@ -27,6 +27,8 @@ type server struct {
 	shared   *shared
 	greeting wire.Greeting
 	failure  error // the first error
+	// listsTables says that preload/tables.c works with this build.
+	listsTables bool
 
 	conns             []*conn
 	control, snapshot *conn

@@ -94,8 +94,8 @@ func (g *gateway) connect(id uint32, login wire.Login) (*conn, []byte) {
 	return c, answer
 }
 
-// createsRemoteRoot matches a script for a server that lacks root@'%'. Ours has that account, as the
-// official images do, since their dumps name it as the definer of each view, trigger and routine.
+// createsRemoteRoot matches a script for a server that lacks root@'%'. Ours has that account, as
+// the official images do, whose dumps name it as the definer of each view, trigger and routine.
 var createsRemoteRoot = regexp.MustCompile("(?i)create\\s+user\\s+['\"`]?root['\"`]?@['\"`]%")
 
 // exchange lets time pass only while a request waits.

@@ -5,7 +5,6 @@ package mysql
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"time"
 
@@ -21,9 +20,7 @@ func (s *server) verify() error {
 	if err != nil {
 		return err
 	}
-	if !s.isMariaDB && !bytes.Contains(s.control.tables, []byte("w./probe/t\x00")) {
-		return errors.New("this build cannot run in lockstep: it does not tell which tables a statement locks")
-	}
+	s.listsTables = bytes.Contains(s.control.tables, []byte("w./probe/t\x00"))
 	table := &object{key: key{isTable, "probe", "t"}, isPlain: true}
 	for _, next := range []uint64{lastID + 1, lastID + 7} {
 		if err := s.setCounter(table, next); err != nil {

@@ -60,8 +60,8 @@ func (c *Cluster) derive(s *server) (_ *Cluster, err error) {
 	})
 }
 
-// forgetInitialSQL undoes reset.sql, state.sql and schema.sql, so that they can run again. A database
-// that no session has used may not have got them.
+// forgetInitialSQL undoes reset.sql, state.sql and schema.sql, so that they can run again. A
+// database that no session has used may not have got them.
 const forgetInitialSQL = `drop event trigger if exists fencepost_create; drop event trigger if exists fencepost_drop;
 	drop event trigger if exists fencepost_sequence; drop schema if exists fencepost cascade;
 	create sequence if not exists information_schema.fencepost_uuids`

@@ -20,7 +20,7 @@ __attribute__((constructor)) static void begin(void) {
 	shared = memory;
 	pthread_key_create(&at_exit, thread_exits);
 	replace(server.generate_uuid, MARIADB ? (void *)binary_uuid : (void *)text_uuid);
-	if (!MARIADB) watch_tables();
+	watch_tables();
 	shared->pid = getpid();
 }
 

@@ -1,5 +1,5 @@
-// Lists the InnoDB tables that a turn locks, which the server does for each statement, also within a
-// routine. MariaDB does not export the class that this needs.
+// Lists the InnoDB tables that a turn locks, which the server does for each statement, also within
+// a routine. A build that does not export the class that this needs, as MariaDB, lists none.
 //
 // An entry is 'r' or 'w', a path such as ./app/orders, and a zero. "?" says that the list is full.
 
@@ -47,22 +47,30 @@ static int start_statement(struct handler *table, void *session, int mode) {
 	return next_start(table, session, mode);
 }
 
-// override replaces a virtual method of InnoDB's handler, and returns it.
-static void *override(const char *name, void *by) {
-	void **methods = need("_ZTV11ha_innobase"), *method = need(name);
-	for (void **entry = methods; entry < methods + 512; entry++) {
-		if (*entry != method) continue;
-		char *page = (char *)entry - (uintptr_t)entry % getpagesize();
-		if (mprotect(page, getpagesize(), PROT_READ | PROT_WRITE)) refuse("mprotect:", strerror(errno));
-		*entry = by;
-		return method;
+// entry_of returns the place of a method in the virtual table of InnoDB's handler, or NULL.
+static void **entry_of(const char *name) {
+	void **methods = dlsym(RTLD_DEFAULT, "_ZTV11ha_innobase"), *method = dlsym(RTLD_DEFAULT, name);
+	for (int i = 0; methods && method && i < 512; i++) {
+		if (methods[i] == method) return &methods[i];
 	}
-	refuse("InnoDB's handler lacks the method", name);
 	return NULL;
 }
 
+// override returns the method that it has replaced. The page may also hold code.
+static void *override(void **entry, void *by) {
+	char *page = (char *)entry - (uintptr_t)entry % getpagesize();
+	if (mprotect(page, getpagesize(), PROT_READ | PROT_WRITE | PROT_EXEC)) refuse("mprotect:", strerror(errno));
+	void *method = *entry;
+	*entry = by;
+	return method;
+}
+
 static void watch_tables(void) {
-	next_open = override("_ZN11ha_innobase4openEPKcijPKN2dd5TableE", open_table);
-	next_lock = override("_ZN11ha_innobase13external_lockEP3THDi", lock_table);
-	next_start = override("_ZN11ha_innobase10start_stmtEP3THD13thr_lock_type", start_statement);
+	void **opens = entry_of("_ZN11ha_innobase4openEPKcijPKN2dd5TableE");
+	void **locks = entry_of("_ZN11ha_innobase13external_lockEP3THDi");
+	void **starts = entry_of("_ZN11ha_innobase10start_stmtEP3THD13thr_lock_type");
+	if (!opens || !locks || !starts) return;
+	next_open = override(opens, open_table);
+	next_lock = override(locks, lock_table);
+	next_start = override(starts, start_statement);
 }

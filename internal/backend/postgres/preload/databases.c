@@ -26,8 +26,8 @@ static bool awaits_background(void) {
 	return true;
 }
 
-// While a database has other sessions, a command on it polls 50 times. Only that sleep takes virtual
-// time: the others are for spinlocks, which a background process may hold.
+// While a database has other sessions, a command on it polls 50 times. Only that sleep takes
+// virtual time: the others are for spinlocks, which a background process may hold.
 static bool sleeps_virtually(int64_t microseconds) {
 	if (!slot || microseconds != 100000) return false;
 	for (int64_t until = shared->now + microseconds; shared->now < until;) yield(until);
