@@ -68,8 +68,10 @@ static long long next_field(char **text, const char *name) {
 }
 
 // is_transition_table takes the text behind a :relid. The transition table of a trigger has the ID
-// of its table, but no lock mode.
-static bool is_transition_table(const char *rest) { return !strncmp(rest, " :coltypes ", strlen(" :coltypes ")); }
+// of its table, but none of the fields that follow in a real one, such as the lock mode.
+static bool is_transition_table(const char *rest) {
+	return strncmp(rest, " :relkind ", strlen(" :relkind ")) && strncmp(rest, " :inh ", strlen(" :inh "));
+}
 
 static bool is_shared_table(uint32_t oid) {
 	if (oid < FIRST_USER_OID) return false;
