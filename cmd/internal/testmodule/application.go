@@ -37,10 +37,11 @@ type replacement struct{ Old, New version }
 
 // modFile is a go.mod or a go.work.
 type modFile struct {
-	Module        version
-	Require, Tool []version
-	Use           []struct{ DiskPath string }
-	Replace       []replacement
+	Module                 version
+	Toolchain              string
+	Require, Tool, Exclude []version
+	Use                    []struct{ DiskPath string }
+	Replace                []replacement
 }
 
 // readFile takes "mod" or "work" for the kind.
@@ -75,6 +76,8 @@ type application struct {
 	// replacements has the module itself, its workspace and its directives. Of two for one module,
 	// the first holds.
 	replacements                         []replacement
+	excluded                             []version
+	toolchain                            string
 	usesMongoDB, usesMattn, hasWorkspace bool
 }
 
@@ -99,7 +102,7 @@ func readApplication(ctx context.Context, root string) (*application, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &application{path: file.Module.Path, root: root}
+	a := &application{path: file.Module.Path, root: root, toolchain: file.Toolchain}
 	if err := a.addWorkspace(ctx); err != nil {
 		return nil, err
 	}
@@ -120,6 +123,7 @@ func readApplication(ctx context.Context, root string) (*application, error) {
 func (a *application) addModule(file modFile, root string) {
 	a.replacements = append(a.replacements, replacement{version{Path: file.Module.Path}, version{Path: root}})
 	a.replacements = append(a.replacements, file.Replace...)
+	a.excluded = append(a.excluded, file.Exclude...)
 }
 
 func (a *application) addWorkspace(ctx context.Context) error {

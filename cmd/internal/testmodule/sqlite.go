@@ -76,6 +76,9 @@ func (m module) addStandIn(ctx context.Context) error {
 	if slices.ContainsFunc(file.Replace, func(r replacement) bool { return r.Old.Path == mattn }) {
 		return errors.New("go.mod replaces it already")
 	}
+	if err := m.checkCallersInC(ctx); err != nil {
+		return err
+	}
 	// This also finds a vendored copy.
 	listed, err := goIn(ctx, m.root, "list", "-f={{.Module.Version}} {{.Dir}}", mattn)
 	if err != nil {
@@ -92,6 +95,26 @@ func (m module) addStandIn(ctx context.Context) error {
 	}
 	return m.holdVersions(ctx, mattn) // another version may call further C functions
 }
+
+// checkCallersInC returns an error if other C code calls the driver's SQLite, as the binding of an
+// extension does. With the stand-in, the test would fail to link.
+func (a *application) checkCallersInC(ctx context.Context) error {
+	const format = `-f={{if not .Standard}}{{range .CgoFiles}}{{$.ImportPath}} {{$.Dir}}/{{.}}{{"\n"}}{{end}}{{end}}`
+	listed, err := goIn(ctx, a.root, append([]string{"list", "-deps", format}, a.programs...)...)
+	if err != nil {
+		return err
+	}
+	for line := range strings.Lines(listed) {
+		importPath, file, _ := strings.Cut(strings.TrimSpace(line), " ")
+		source, _ := os.ReadFile(file) // the compiler reports an error
+		if importPath != mattn && callOfSQLite.Match(source) {
+			return fmt.Errorf("the C code of %s needs the driver's own SQLite", importPath)
+		}
+	}
+	return nil
+}
+
+var callOfSQLite = regexp.MustCompile(`\bsqlite3_\w+\(`)
 
 // writeStandIn takes the folder of the real driver.
 func writeStandIn(source, target string) error {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	goversion "go/version"
 	"io"
 	"io/fs"
 	"os"
@@ -201,6 +202,9 @@ func (m module) update(ctx context.Context) error {
 	if err := m.setTools(ctx); err != nil {
 		return err
 	}
+	if err := m.copyDirectives(ctx); err != nil {
+		return err
+	}
 	if err := m.replace(ctx, m.replacements); err != nil {
 		return err
 	}
@@ -244,6 +248,24 @@ func (m module) setTools(ctx context.Context) error {
 		edit = append(edit, "-tool="+program)
 	}
 	_, err = goIn(ctx, m.folder, edit...)
+	return err
+}
+
+// copyDirectives adds the application's exclude lines, and its toolchain if that is of the release
+// that runs now. An older one has no effect, and a newer one may not be supported.
+func (m module) copyDirectives(ctx context.Context) error {
+	var edits []string
+	for _, v := range m.excluded {
+		edits = append(edits, "-exclude="+v.Path+"@"+v.Version)
+	}
+	running, _, _ := strings.Cut(runtime.Version(), " ")
+	if goversion.IsValid(m.toolchain) && goversion.Lang(m.toolchain) == goversion.Lang(running) {
+		edits = append(edits, "-toolchain="+m.toolchain)
+	}
+	if len(edits) == 0 {
+		return nil
+	}
+	_, err := goIn(ctx, m.folder, append([]string{"mod", "edit"}, edits...)...)
 	return err
 }
 
