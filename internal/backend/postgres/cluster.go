@@ -202,7 +202,8 @@ func (c *Cluster) recordInitial(ctx context.Context, urlOf connector, script str
 
 func (c *Cluster) recordDatabase(ctx context.Context, url, script string) error {
 	results, err := execute(ctx, url, script, c.instrumentsSQL(), schemaSQL,
-		"select fencepost.record_schema()", "vacuum freeze", "select fencepost.restore_all_tables()", resetCountersSQL, librariesSQL)
+		"select fencepost.record_schema()", "vacuum freeze", "select fencepost.restore_all_tables()",
+		resetCountersSQL, librariesSQL)
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 type database struct {
 	name, oid         string
 	allowsConnections bool
-	// isLocked says that a command is dropping, renaming or copying it, so a new backend would wait.
+	// isLocked says that a command drops, renames or copies it, so a new backend would wait.
 	isLocked bool
 }
 

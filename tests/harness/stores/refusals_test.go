@@ -71,3 +71,15 @@ func TestARefusalIsNamedOnlyIfTheRunFails(t *testing.T) {
 		t.Errorf("a program that survives gets %+v, %v", report, err)
 	}
 }
+
+func TestARefusalIsNamedIfNoRequestIsAccepted(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{})
+	_, err := servicetest.Explore(simtest.Options{Quick: true}, func(w *simtest.World) servicetest.Service {
+		url := server.In(w).URL()
+		service := serving(func(ctx context.Context, _ string) error { return execIn(ctx, url, "postgres", twoPhases) }, "/a")
+		service.Flow = nil
+		service.Requests = []servicetest.Request{servicetest.Post("http://api/a", "")}
+		return service
+	})
+	beginsWithRefusal(t, err, "two-phase commit", "no request is accepted")
+}

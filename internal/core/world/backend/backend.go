@@ -109,9 +109,9 @@ type Config struct {
 	KeepDeadSessions bool
 	// Server names a real server and its version, for the result.
 	Server string
-	// Refusals, unless nil, says what the store has refused or changed so far, where the server of a
-	// deployment would not. A program may survive that, so it only explains a run that fails
-	// without faults. It may be called after the run.
+	// Refusals, unless nil, says what the store has refused or changed so far, where a production
+	// server would not. A program may survive that, so it only explains a run that fails without
+	// faults. It may be called after the run.
 	Refusals func() []string
 }
 
