@@ -3,6 +3,7 @@ package sqlite
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -65,6 +66,14 @@ func playScripts(db *sql.DB, count int) (transcript []string, err error) {
 }
 
 func answerOf(conn *sql.Conn, text string) (answer string) {
+	hasRows := strings.HasPrefix(text, "select") || strings.HasSuffix(text, "returning id") || strings.HasSuffix(text, "keys")
+	if !hasRows {
+		result, err := conn.ExecContext(context.Background(), text)
+		if err != nil {
+			return err.Error()
+		}
+		return fmt.Sprint(result.RowsAffected())
+	}
 	rows, err := conn.QueryContext(context.Background(), text)
 	if err != nil {
 		return err.Error()
@@ -87,25 +96,27 @@ func TestScriptsGetTheSameAnswersWithoutTheBackend(t *testing.T) {
 	const scripts = 120
 	const pragmas = "_pragma=busy_timeout(0)&_pragma=journal_mode(wal)&_pragma=foreign_keys(on)&_pragma=synchronous(off)"
 	withEachDriver(t, func(t *testing.T, driver string) {
-		var got []string
-		a := application{driver: driver, schema: "select 1", pragmas: pragmas, paths: []string{"/a"}}
-		a.serve = func(*sql.DB, int) error { return nil }
-		a.start = func(db *sql.DB) (err error) {
-			if got == nil { // the other runs would only repeat it
-				got, err = playScripts(db, scripts)
-			}
-			return err
-		}
-		if _, err := servicetest.Explore(simtest.Options{Plan: "\n", Isolate: true}, a.service); err != nil {
-			t.Fatal(err)
-		}
 		plain, err := sql.Open(driver, "file:"+t.TempDir()+"/app.db?"+pragmas)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer plain.Close()
 		want, err := playScripts(plain, scripts)
-		if err != nil || len(got) != len(want) {
+		if err != nil {
+			t.Fatal("without the backend:", err)
+		}
+		var got []string
+		var failure error
+		a := application{driver: driver, schema: "select 1", pragmas: pragmas, paths: []string{"/a"}}
+		a.serve = func(*sql.DB, int) error { return nil }
+		a.start = func(db *sql.DB) error {
+			if got == nil && failure == nil { // the other runs would only repeat it
+				got, failure = playScripts(db, scripts)
+			}
+			return nil
+		}
+		_, err = servicetest.Explore(simtest.Options{Plan: "\n", Isolate: true}, a.service)
+		if err := errors.Join(err, failure); err != nil || len(got) != len(want) {
 			t.Fatalf("%d answers with the backend, and %d without: %v", len(got), len(want), err)
 		}
 		for i := range want {
