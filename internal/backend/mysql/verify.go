@@ -4,6 +4,7 @@ package mysql
 // calls. So each start tries what the library relies on.
 
 import (
+	"bytes"
 	"fmt"
 	"time"
 
@@ -19,6 +20,7 @@ func (s *server) verify() error {
 	if err != nil {
 		return err
 	}
+	s.listsTables = bytes.Contains(s.control.tables, []byte("w./probe/t\x00"))
 	table := &object{key: key{isTable, "probe", "t"}, isPlain: true}
 	for _, next := range []uint64{lastID + 1, lastID + 7} {
 		if err := s.setCounter(table, next); err != nil {
