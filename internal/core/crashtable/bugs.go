@@ -56,6 +56,9 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 		example: run.ending, recordedAs: group.RecordedAs(), checkedAs: outcome.NameOf(group.WorstOrigins()),
 		harm: window.Harm{Subjects: plainest.Outcome().Subjects(), Peer: plainest.Cause().Peer, IsLoss: shape == outcome.Stops || shape == outcome.Loses},
 	}
+	if lead.Origin.Shape == outcome.Resent && len(lead.Code) > 0 { // the first write may be a log's
+		f.Crash = writeOf([]outcome.Symptom{lead})
+	}
 	f.harm.IsUnrecorded = shape == outcome.Unrecorded
 	f.harm.IsRace = lead.Origin.Shape == outcome.Races
 	if f.harm.IsRace && !slices.Contains(f.harm.Subjects, lead.Origin.Effect) && shape != outcome.Races && run.ending.Outcome[lead.Of].Kind != outcome.AcceptedTwice {

@@ -20,6 +20,8 @@ const (
 	Generated = "generated"
 	// Observer is the process that drives and judges a run.
 	Observer = "observer"
+	// Client is the process that sends the requests of an application.
+	Client = "client"
 
 	// The table runs every workload with at most smallOps operations, whose values and number add
 	// up to at most smallSize. Most bugs need only a few (Mohan et al., "Finding Crash-Consistency

@@ -10,7 +10,9 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/window"
 )
 
@@ -32,7 +34,9 @@ func (p *Planner) holdJobs(all []Deed) {
 				continue
 			}
 			delete(periods, use.Object)
-			p.holdIn(gap, period+history.BriefStall)
+			for _, hold := range holdsIn(gap, use.Object) {
+				p.holdUntilPoll(hold, use.Object, period, all)
+			}
 		}
 	}
 }
@@ -67,28 +71,68 @@ func sinceRead(object string, calls []Deed) (gap []Deed) {
 	return gap
 }
 
-// holdIn holds the claim at the end of a gap. If a transaction begins in the gap, the job is also
-// held before that, since the transaction may lock out the poll.
-func (p *Planner) holdIn(gap []Deed, length time.Duration) {
-	if len(gap) == 0 {
-		return
-	}
-	p.holdBefore(gap[len(gap)-1], length)
-	for _, d := range slices.Backward(gap) {
-		if d.Access != nil && d.Access.Boundary == operation.Begin {
-			p.holdBefore(d, length)
-			return
-		}
-	}
+// jobHold is a place at which a job waits for the poll.
+type jobHold struct {
+	Deed
+	position faults.Position
 }
 
-func (p *Planner) holdBefore(deed Deed, length time.Duration) {
-	length = length.Round(time.Millisecond)
-	if deed.IsEmbedded() {
-		p.holdEmbedded(deed.call, faults.Before, length)
+// holdsIn returns the last read of a gap. If that read takes a lock, or is in the transaction of the
+// claim, holding it may lock out the poll. The job is then also held before that transaction.
+func holdsIn(gap []Deed, object string) (holds []jobHold) {
+	if len(gap) == 0 {
+		return nil
+	}
+	var read, begin int
+	for i, d := range gap[:len(gap)-1] {
+		if d.uses(object) {
+			read = i
+		}
+		if d.Access != nil && d.Access.Boundary == operation.Begin {
+			begin = i
+		}
+	}
+	holds = append(holds, jobHold{gap[read], faults.Unanswered})
+	if begin > 0 && (begin < read || gap[read].MayWrite) {
+		holds = append(holds, jobHold{gap[begin], faults.Before})
+	}
+	return holds
+}
+
+// holdUntilPoll prefers to delay the request until just before a poll. A brief hold is then enough,
+// whereas one of a whole period may outlast the timeout of the held call.
+func (p *Planner) holdUntilPoll(h jobHold, object string, period time.Duration, all []Deed) {
+	wholePeriod := (period + history.BriefStall).Round(time.Millisecond)
+	if h.IsEmbedded() {
+		p.holdEmbedded(h.call, h.position, wholePeriod)
 		return
 	}
-	p.add(stall, deed.Site, faults.Stall, faults.Before, length)
+	poll := slices.IndexFunc(all, func(d Deed) bool { return d.Time > h.Time+history.BriefStall && d.uses(object) && d.IsIdle })
+	request, isSent := p.requestBefore(all)
+	if poll < 0 || !isSent || all[poll].Time-h.Time > p.subject.Rules.Recovery/2-history.BriefStall { // the client's timeout
+		p.add(stall, h.Site, faults.Stall, h.position, wholePeriod)
+		return
+	}
+	delay := request.Fault(faults.Stall, faults.Before)
+	delay.Span = (all[poll].Time - h.Time - history.BriefStall/2).Round(time.Millisecond)
+	hold := h.Fault(faults.Stall, h.position)
+	hold.Span = history.BriefStall
+	for _, d := range all { // other polls now come before the held call
+		if d.IsIdle && d.Process == h.Process && d.Point == h.Point && h.Time < d.Time && d.Time < h.Time+delay.Span {
+			hold.Occurrence++
+		}
+	}
+	p.addFaults(stall, []search.Site{h.Site, h.Site}, []faults.Fault{delay, hold})
+}
+
+// requestBefore returns the client's last packet before the span.
+func (p *Planner) requestBefore(all []Deed) (request Deed, ok bool) {
+	for _, d := range slices.Backward(all) {
+		if d.Event < p.span.From.Event && d.Process == Client && d.Of(faultspec.Network) && d.Verb == "send" {
+			return d, true
+		}
+	}
+	return request, false
 }
 
 func (d Deed) uses(object string) bool {

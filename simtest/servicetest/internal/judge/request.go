@@ -5,6 +5,7 @@ package judge
 
 import (
 	"maps"
+	"net/http"
 	"regexp"
 	"slices"
 	"strconv"
@@ -162,9 +163,11 @@ func (r request) hasNewAnswer() bool {
 
 func (r request) hasRetried() bool { return r.Copies[0].Tries > 1 }
 
-// isAborted holds only for a first try. A retry overlaps nothing, so it must end as in an order.
+// isAborted holds only for a first try. A retry overlaps nothing, so it must end as in an order. A
+// server's error is no refusal: if its sender never retries, the work is lost.
 func (r request) isAborted() bool {
-	return !r.Answer.IsAccepted && r.Reply.Status != 0 && !r.hasRetried()
+	isRefused := r.Reply.Status != 0 && r.Reply.Status < http.StatusInternalServerError
+	return !r.Answer.IsAccepted && isRefused && !r.hasRetried()
 }
 
 // isLockedOut reports whether even its retries were refused, which no order does.

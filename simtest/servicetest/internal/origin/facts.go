@@ -128,6 +128,11 @@ func (h harm) isOfRetry() bool {
 	switch h.origin.Shape {
 	case outcome.Races: // with a try that the client has given up
 		return slices.ContainsFunc(h.run.Steps, isRetried)
+	case outcome.Alters:
+		isSentAgain := func(s Step) bool { return s.Tries > 1 }
+		if slices.ContainsFunc(h.run.Steps, isSentAgain) && all(h.records, func(it *item) bool { return it.record.IsTally }) {
+			return true
+		}
 	case outcome.Duplicates:
 		if all(h.records, h.isSurplus) && (hasRetried || h.records[0].difference.IsCall) {
 			return true

@@ -17,7 +17,7 @@ import (
 
 const (
 	// Client and Observer name the processes that a table adds.
-	Client   = "client"
+	Client   = crashtable.Client
 	Observer = crashtable.Observer
 
 	// StartUp is when the first request is released.
