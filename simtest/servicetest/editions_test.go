@@ -258,7 +258,7 @@ func TestJobThatAPollOvertakesNeedsNoFault(t *testing.T) {
 }
 
 // The locks of each statement end before the job runs, so only a hold between them shows the bug.
-func TestJobIsHeldBeforeTheTransactionOfItsClaim(t *testing.T) {
+func TestJobIsHeldBetweenTwoTransactionsThatLockIt(t *testing.T) {
 	server := twins.Postgres(t, simpostgres.Options{Schema: "create table jobs (status text); create table mails (n int)"})
 	claiming := func(claim string) opener {
 		return func(w *simtest.World) servicetest.Service {

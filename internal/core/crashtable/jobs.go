@@ -71,51 +71,43 @@ func sinceRead(object string, calls []Deed) (gap []Deed) {
 	return gap
 }
 
-// jobHold is a place at which a job waits for the poll.
-type jobHold struct {
-	Deed
-	position faults.Position
-}
-
-// holdsIn returns the last read of a gap. If that read takes a lock, or is in the transaction of the
-// claim, holding it may lock out the poll. The job is then also held before that transaction.
-func holdsIn(gap []Deed, object string) (holds []jobHold) {
+// holdsIn returns the calls of a gap whose answers are held. The last read is the one on which a
+// claim acts. The first has found the job, perhaps with others, and locks out the poll until its
+// transaction ends.
+func holdsIn(gap []Deed, object string) []Deed {
 	if len(gap) == 0 {
 		return nil
 	}
-	var read, begin int
-	for i, d := range gap[:len(gap)-1] {
+	first, last := gap[0], gap[0]
+	isBoundary := func(d Deed) bool { return d.Access != nil && d.Access.Boundary != 0 }
+	if i := slices.IndexFunc(gap, isBoundary); i >= 0 && gap[i].Access.Boundary == operation.Commit {
+		first = gap[i]
+	}
+	for _, d := range gap[:len(gap)-1] {
 		if d.uses(object) {
-			read = i
-		}
-		if d.Access != nil && d.Access.Boundary == operation.Begin {
-			begin = i
+			last = d
 		}
 	}
-	holds = append(holds, jobHold{gap[read], faults.Unanswered})
-	if begin > 0 && (begin < read || gap[read].MayWrite) {
-		holds = append(holds, jobHold{gap[begin], faults.Before})
-	}
-	return holds
+	return []Deed{first, last}
 }
 
 // holdUntilPoll prefers to delay the request until just before a poll. A brief hold is then enough,
 // whereas one of a whole period may outlast the timeout of the held call.
-func (p *Planner) holdUntilPoll(h jobHold, object string, period time.Duration, all []Deed) {
+func (p *Planner) holdUntilPoll(h Deed, object string, period time.Duration, all []Deed) {
 	wholePeriod := (period + history.BriefStall).Round(time.Millisecond)
 	if h.IsEmbedded() {
-		p.holdEmbedded(h.call, h.position, wholePeriod)
+		p.holdEmbedded(h.call, faults.Unanswered, wholePeriod)
 		return
 	}
 	poll := slices.IndexFunc(all, func(d Deed) bool { return d.Time > h.Time+history.BriefStall && d.uses(object) && d.IsIdle })
 	request, isSent := p.requestBefore(all)
 	if poll < 0 || !isSent || all[poll].Time-h.Time > p.subject.Rules.Recovery/2-history.BriefStall { // the client's timeout
-		p.add(stall, h.Site, faults.Stall, h.position, wholePeriod)
+		p.add(stall, h.Site, faults.Stall, faults.Unanswered, wholePeriod)
 		return
 	}
 	delay := request.Fault(faults.Stall, faults.Before)
 	delay.Span = (all[poll].Time - h.Time - history.BriefStall/2).Round(time.Millisecond)
-	hold := h.Fault(faults.Stall, h.position)
+	hold := h.Fault(faults.Stall, faults.Unanswered)
 	hold.Span = history.BriefStall
 	for _, d := range all { // other polls now come before the held call
 		if d.IsIdle && d.Process == h.Process && d.Point == h.Point && h.Time < d.Time && d.Time < h.Time+delay.Span {
