@@ -60,8 +60,8 @@ import (
 // Options configures [Start]. Every run begins with the databases, tables, rows and global
 // variables that Schema and Setup leave.
 type Options struct {
-	// Schema is SQL that runs once. DELIMITER, as in a dump, is a syntax error: end a trigger or a
-	// routine with a plain semicolon.
+	// Schema is SQL that runs once. It may be a dump with DELIMITER, if each such delimiter ends
+	// its line.
 	Schema string
 	// Setup runs once after Schema, outside the simulation. Use it for a migration tool. The DSN
 	// ends with "?parseTime=true&multiStatements=true". It has a loopback port of its own, which

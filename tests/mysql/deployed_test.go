@@ -53,6 +53,49 @@ func TestADumpMayNameRootAsItsDefiner(t *testing.T) {
 	}
 }
 
+func TestADumpMayHaveDelimitersAndGTIDs(t *testing.T) {
+	const dump = `/*!80000 SET @@GLOBAL.GTID_PURGED = '+591a7517-fe17-11eb-8760-baab1b5962e1:1-224' */ /*M! do 0 */;
+create table t (n int,
+  delimiter text
+);
+DELIMITER ;;
+/*!50003 CREATE*/ /*!50003 TRIGGER doubled BEFORE INSERT ON t FOR EACH ROW BEGIN
+  set new.n = 2 * new.n;
+END */;;
+DELIMITER $$
+create function unit() returns int deterministic begin
+  return 1;
+end;
+$$
+DELIMITER ;
+insert into t values (unit(), 'ends with ;;
+');`
+	server := simmysql.Start(t, simmysql.Options{Schema: dump})
+	for range 2 {
+		run(t, server, noFaults, func(db *simmysql.Database) {
+			s := connect(db.DSN())
+			s.do("insert into t (n) values (2)")
+			s.do("set global max_connections = 77")
+			expect(t, "the rows", s.do("select concat(sum(n), ' ', length(max(delimiter))) from t"), "6 13")
+		})
+	}
+}
+
+func TestAMissingDefinerIsNamedBeforeTheFailure(t *testing.T) {
+	const dump = "create table t (n int); create definer = admin@'%' trigger one before insert on t for each row set new.n = 1"
+	server := simmysql.Start(t, simmysql.Options{Schema: dump})
+	_, err := simtest.Explore(simtest.Options{Plan: "\n"}, func(w *simtest.World) {
+		dsn := server.In(w).DSN()
+		var err error
+		w.Go("client", func(ctx context.Context, _ *simtest.Process) error {
+			_, err = must(sql.Open("mysql", dsn)).ExecContext(ctx, "insert into t values (0)")
+			return nil
+		})
+		w.Finally("the row is stored", func() error { return err })
+	})
+	mustContain(t, fmt.Sprint(err), "not simulated: MySQL has only the accounts of root")
+}
+
 func TestClientsMayRequireTLS(t *testing.T) {
 	server := simmysql.Start(t, simmysql.Options{Schema: oneTable})
 	for name, config := range map[string]*tls.Config{

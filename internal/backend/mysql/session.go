@@ -152,6 +152,7 @@ func (c *session) replyTo(r *request, answer []byte) backend.Reply {
 		hooks.Runtime.Outside(func() { c.store.server.correctAccess(r, c.conn.tables) })
 	}
 	c.store.noteZones(r.statement.effects, err)
+	c.store.noteDefiner(err)
 	r.summarize(results, &reply)
 	reply.Error = r.statement.showError(err)
 	r.op.Access.IsDeadlock = hasCode(err, deadlock) && !r.isVictim

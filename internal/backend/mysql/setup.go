@@ -71,7 +71,7 @@ func (g *gateway) apply(ctx context.Context, config Config) error {
 	id, _ := g.greet()
 	c, _ := g.connect(id, wire.NewLogin(config.Database))
 	defer c.close()
-	results, err := wire.ParseResults(g.exchange(ctx, c, wire.Command(wire.Query, config.Schema)))
+	results, err := wire.ParseResults(g.exchange(ctx, c, wire.Command(wire.Query, withoutDelimiters(config.Schema))))
 	if err != nil && g.server.failure == nil {
 		return fmt.Errorf("statement %d: %w", 1+len(results), err)
 	}

@@ -71,3 +71,12 @@ func (s *store) report(notes ...string) {
 		}
 	}
 }
+
+// noteDefiner explains an error that a deployment with that account does not have.
+func (s *store) noteDefiner(err error) {
+	const unknownDefiner = 1449
+	const note = "MySQL has only the accounts of root, so create the definer of each view, trigger and routine in Options.Schema"
+	if hasCode(err, unknownDefiner) && !slices.Contains(s.refusals, note) {
+		s.refusals = append(s.refusals, note)
+	}
+}

@@ -108,6 +108,7 @@ type databaseUse struct {
 	known, aliases []string
 	waiting        []*session // for a locked database
 	round          int        // the last of varyNumbers
+	isMainNamed    bool       // a process has asked for the main database by its own name
 }
 
 // openDatabase returns the database for a client that asks for a name. The server refuses one that
@@ -142,17 +143,21 @@ func (s *store) listDatabases() (all []database) {
 	return all
 }
 
-// reportAliases says nothing if the program has one database, whatever it calls that.
+// reportAliases says nothing if the program has one database, whatever it calls that. One that also
+// connects to postgres may only administer the server there, so that can only explain a failure.
 func (s *store) reportAliases() {
 	use := s.databases
 	created := len(use.known) - len(templates) - 1
-	if len(use.aliases) == 0 || len(use.aliases)+created < 2 {
+	hasSeveral := len(use.aliases)+created > 1
+	if len(use.aliases) == 0 || !(hasSeveral || use.isMainNamed) {
 		return
 	}
 	text := fmt.Sprintf("PostgreSQL has no database %q, so its clients have got the database postgres. Name the database "+
 		"of your schema in simpostgres.Options.Database, and the server refuses unknown ones", use.aliases[len(use.aliases)-1])
-	s.world.NotSimulated("postgres aliases", text)
 	s.refusals.add(text)
+	if hasSeveral {
+		s.world.NotSimulated("postgres aliases", text)
+	}
 }
 
 func (s *store) retryConnects() {

@@ -5,14 +5,16 @@ package postgres
 import (
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // refusals implements backend.Config.Refusals.
 type refusals struct {
 	texts []string
-	// A client may go on without TLS, so that counts only if no process has tried to log in.
-	hasDeclinedTLS, hasLogin bool
-	ownSessions              []uint32 // the IDs of the test's own
+	// declinedTLS counts the requests for TLS that no login has followed, since a client may go on
+	// without it.
+	declinedTLS int
+	ownSessions []uint32 // the IDs of the test's own
 }
 
 // limits has the errors that follow from the server's settings or its installation.
@@ -27,10 +29,14 @@ var limits = []struct {
 	{regexp.MustCompile(`^22023 new (collation|LC_CTYPE) .* is incompatible`), "template1 has the C locale, so add TEMPLATE template0"},
 }
 
-// noteError takes a reply's code and message, or "".
-func (r *refusals) noteError(text string) {
+// noteError takes a reply's code and message, or "". main is the database of the schema.
+func (r *refusals) noteError(text, main string) {
 	if text == "" {
 		return
+	}
+	if strings.HasPrefix(text, "55006") && strings.Contains(text, quote(main)) {
+		r.add("the test keeps a connection to the database " + main + ", so a run cannot drop, rename or copy it: " +
+			"create another for that in simpostgres.Options.Setup")
 	}
 	for _, limit := range limits {
 		if limit.answer.MatchString(text) {
@@ -40,8 +46,12 @@ func (r *refusals) noteError(text string) {
 }
 
 func (r *refusals) noteLogin(session uint32) {
-	r.hasLogin = r.hasLogin || !slices.Contains(r.ownSessions, session)
+	if !r.isOwn(session) {
+		r.declinedTLS = max(0, r.declinedTLS-1)
+	}
 }
+
+func (r *refusals) isOwn(session uint32) bool { return slices.Contains(r.ownSessions, session) }
 
 func (r *refusals) add(text string) {
 	if !slices.Contains(r.texts, text) {
@@ -50,7 +60,7 @@ func (r *refusals) add(text string) {
 }
 
 func (r *refusals) list() []string {
-	if r.hasDeclinedTLS && !r.hasLogin {
+	if r.declinedTLS > 0 {
 		return append([]string{"PostgreSQL has declined a client's request for TLS: connect with sslmode=disable"}, r.texts...)
 	}
 	return r.texts

@@ -131,7 +131,7 @@ func (c *session) turn(data []byte, signal syscall.Signal) {
 		}
 		p.aborts = false
 		c.describeAccess(reply)
-		c.store.refusals.noteError(reply.Error)
+		c.store.refusals.noteError(reply.Error, c.store.cluster.main)
 		if p.committed {
 			if c.running.op.Does |= operation.Commits; !c.running.endsTransaction() {
 				reply.Text += " (committed)"

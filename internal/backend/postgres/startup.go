@@ -43,7 +43,9 @@ func (c *session) parseStartup(data []byte) (request backend.Request, size int, 
 	parameters, valid := startupParameters(data[minSize:size])
 	switch {
 	case code == sslRequest, code == gssRequest:
-		c.store.refusals.hasDeclinedTLS = true
+		if code == sslRequest {
+			c.store.refusals.declinedTLS++
+		}
 		request.Text = "request encryption"
 		request.Run = func(bool) {
 			c.client.Reply(backend.Reply{Data: []byte("N"), Error: "not simulated: use sslmode=disable"})
@@ -93,7 +95,11 @@ func (c *session) connect(version uint32, parameters map[string]string, refused 
 		c.reject(errorMessage("FATAL", "57P03", "the database system is starting up"))
 		return
 	}
-	name, isLocked := s.openDatabase(cmp.Or(parameters["database"], parameters["user"]))
+	asked := cmp.Or(parameters["database"], parameters["user"])
+	if asked == s.cluster.main && !s.refusals.isOwn(c.id) {
+		s.databases.isMainNamed = true
+	}
+	name, isLocked := s.openDatabase(asked)
 	parameters["database"] = name
 	if isLocked {
 		c.login = func() { c.connect(version, parameters, false) }

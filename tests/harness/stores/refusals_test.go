@@ -39,6 +39,7 @@ func TestARefusalIsNamedBeforeTheFailureOfAnApplication(t *testing.T) {
 	beginsWithRefusal(t, explore("require", "select", "/a"), "request for TLS", "Service.Flow fails")
 	beginsWithRefusal(t, explore("disable", twoPhases, "/setup", "/a"), "two-phase commit", "Service.Setup fails")
 	beginsWithRefusal(t, explore("disable", "create extension unheard_of", "/a"), "install it", "Service.Flow fails")
+	beginsWithRefusal(t, explore("disable", "create database copy template postgres", "/a"), "the test keeps a connection", "Service.Flow fails")
 
 	err := explore("prefer", "select 1/0", "/a")
 	contains(t, fmt.Sprint(err), "a bug that needs no fault")
@@ -82,4 +83,20 @@ func TestARefusalIsNamedIfNoRequestIsAccepted(t *testing.T) {
 		return service
 	})
 	beginsWithRefusal(t, err, "two-phase commit", "no request is accepted")
+}
+
+func TestARefusalOfOneOfTwoConnectionsIsNamed(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{})
+	explore := func(sslmode, database string) error {
+		_, err := servicetest.Explore(simtest.Options{Quick: true}, func(w *simtest.World) servicetest.Service {
+			url := server.In(w).URL()
+			other := strings.Replace(url, "disable", sslmode, 1)
+			return serving(func(ctx context.Context, _ string) error {
+				return errors.Join(execIn(ctx, url, "postgres", "select"), execIn(ctx, other, database, "select from notes"))
+			}, "/a")
+		})
+		return err
+	}
+	beginsWithRefusal(t, explore("require", "postgres"), "request for TLS", "Service.Flow fails")
+	beginsWithRefusal(t, explore("disable", "tenant_1"), "Options.Database", "Service.Flow fails")
 }
