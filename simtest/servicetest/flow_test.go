@@ -479,7 +479,7 @@ func TestRunThatConfirmsAJumpRetriesNoLonger(t *testing.T) {
 func TestFlowThatLeavesNothingIsToldToAssert(t *testing.T) {
 	serve := func(context.Context, *redis.Client, string) (string, error) { return "", nil }
 	report := wantOutcomes(t, only(), flowing{serve: serve, flow: posting("/order")}.open)
-	mustContain(t, report.Warning, "lost work would not show; let the flow read it back")
+	mustContain(t, report.Warning, "lost work would not show in the state; the flow has to read it back")
 }
 
 func TestShardsAddUpToTheWholeTable(t *testing.T) {

@@ -3,6 +3,7 @@ package sqlite
 import (
 	"database/sql"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/simtest"
@@ -31,5 +32,28 @@ func TestTheLikelyRunsTakeABoundedSampleOfAMigration(t *testing.T) {
 	}
 	if few, many := runs(1), runs(30); many > few+15 {
 		t.Errorf("the likely runs grow from %d to %d with the migration", few, many)
+	}
+}
+
+// GORM's AutoMigrate rebuilds a table that exists, and SQLite then quotes its name in its own way.
+func TestATableThatARestartRebuildsIsTheSame(t *testing.T) {
+	const rebuild = "begin; create table `next` (n int); drop table `tags`; alter table `next` rename to `tags`; commit"
+	a := application{driver: sql.Drivers()[0], schema: schema, paths: oneStep}
+	a.start = func(db *sql.DB) error {
+		if _, err := db.Exec("create table `tags` (n int)"); err == nil {
+			return nil
+		}
+		_, err := db.Exec(rebuild)
+		return err
+	}
+	a.serve = func(db *sql.DB, _ int) error {
+		_, err := db.Exec("insert or ignore into orders values (1)")
+		return err
+	}
+	report := a.explore(t, simtest.Options{Quick: true})
+	for _, f := range report.CrashTable.Findings {
+		if strings.Contains(f.Name, "schema") {
+			t.Error(f.Story())
+		}
 	}
 }

@@ -85,6 +85,9 @@ func (m module) addStandIn(ctx context.Context) error {
 		return err
 	}
 	shippedVersion, source, _ := strings.Cut(listed, " ")
+	if strings.HasPrefix(shippedVersion, "v2.") {
+		return fmt.Errorf("%s is a retracted tag, and older than v1.14. Require a release of v1.14 in the application", shippedVersion)
+	}
 	// The version in its name makes findings and the rewriter take the folder for a dependency.
 	folder := path.Join(shipped.StandInFolder, path.Base(mattn)+"@"+shippedVersion)
 	if err := writeStandIn(source, m.file(folder)); err != nil {

@@ -165,7 +165,9 @@ func readDatabase(conn *sql.DB) (*database, error) {
 	for _, d := range definitions {
 		record := state.Record{Kind: state.Definition, Source: state.Schema, Extra: true}
 		record.Set(d.kind, d.name)
-		record.Set("definition", strings.Replace(d.sql, AddedKeyword, "", 1))
+		// A migration that rebuilds a table at each start changes its quotes, as GORM's does.
+		text := strings.ReplaceAll(d.sql, "`", `"`)
+		record.Set("definition", strings.Replace(text, AddedKeyword, "", 1))
 		db.records = append(db.records, record)
 		if d.kind != "table" {
 			continue

@@ -193,13 +193,15 @@ func shown(text string, mayBeNull bool) string {
 // diffOfRecords shows the first few things, each on one line behind a sign.
 func (f *Form) diffOfRecords(sign, source string, things []*thing) (lines []string) {
 	const maxRecords, width = 2, 120
+	const maxRedacted = 1 << 13 // a blob is slow to scan, and no secret that is shown is so long
 	for _, t := range things[:min(len(things), maxRecords)] {
 		var fields []string
 		for _, path := range slices.Sorted(maps.Keys(t.fields)) {
 			value := t.fields[path]
 			isMark := strings.HasPrefix(value, markBegin) && bare.MatchString(value)
 			if !isUnset(value) && !isMark && !(column{source, path}).isSecret() {
-				fields = append(fields, path+" "+shown(redact.Text(value), false))
+				start := value[:min(len(value), maxRedacted)]
+				fields = append(fields, path+" "+shown(redact.Text(start), false))
 			}
 		}
 		if len(fields) > 0 {

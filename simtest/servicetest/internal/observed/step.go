@@ -126,7 +126,8 @@ func (r Request) HasKey() bool {
 			return true
 		}
 	}
-	return keyField.MatchString(r.Target) || keyField.MatchString(r.Body)
+	mayHaveKey := strings.Contains(strings.ToLower(r.Body), "idempoten") // much faster on an upload
+	return keyField.MatchString(r.Target) || (mayHaveKey && keyField.MatchString(r.Body))
 }
 
 // keyField matches such a name before a value of JSON, of a form or of a part.

@@ -138,9 +138,9 @@ func (l *learner) warnOfWorkload(run *observed.Observation, changes int) {
 	if changes <= len(run.Steps) && len(l.warnings) == 0 {
 		remedy := "Service.Effects can count it"
 		if app.Flow != nil {
-			remedy = "let the flow read it back, and assert it"
+			remedy = "the flow has to read it back, and assert it"
 		}
-		l.warnings = []string{"the requests leave nothing lasting in a store, and call no outside host, so lost work would not show; " + remedy}
+		l.warnings = []string{"the requests leave nothing lasting in a store, and call no outside host, so lost work would not show in the state; " + remedy}
 	}
 	for _, lease := range run.Leases {
 		if lease.Length > app.Recovery {
