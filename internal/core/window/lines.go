@@ -59,8 +59,8 @@ func (w Window) DecidingLine() string {
 	return ""
 }
 
-// place returns Call.At and Call.Place.
-func (t *Trace) place(s *step, common string) (finding.Source, string) {
+// place returns Call.At and Call.Place. isRepeat says that the window has one stack twice.
+func (t *Trace) place(s *step, common string, isRepeat bool) (finding.Source, string) {
 	if isMiddleware(common, s) {
 		common = ""
 	}
@@ -76,16 +76,17 @@ func (t *Trace) place(s *step, common string) (finding.Source, string) {
 	case i == 0, len(lines) == 1, callsNext.MatchString(textOf(lines[1])):
 		return lines[0], t.name(lines[0])
 	}
-	return lines[0], t.name(lines[0]) + " (from " + t.callersOf(lines) + ")"
+	return lines[0], t.name(lines[0]) + " (from " + t.callersOf(lines, isRepeat) + ")"
 }
 
-// callersOf takes at least two lines. If both are in one file, both may be of a helper.
-func (t *Trace) callersOf(lines []finding.Source) string {
+// callersOf takes at least two lines. If both are in one file, both may be of a helper, and a
+// repeat has no other call that would show the handler.
+func (t *Trace) callersOf(lines []finding.Source, isRepeat bool) string {
 	switch call, caller := lines[0], lines[1]; {
 	case len(lines) == 2:
 	case strings.HasPrefix(call.Function, caller.Function+".func"): // as a helper's deferred commit
 		return t.name(lines[2])
-	case caller.Path == call.Path && lines[2].Path != call.Path && !callsNext.MatchString(textOf(lines[2])):
+	case isRepeat && caller.Path == call.Path && lines[2].Path != call.Path && !callsNext.MatchString(textOf(lines[2])):
 		return t.name(caller) + ", " + t.name(lines[2])
 	}
 	return t.name(lines[1])

@@ -109,10 +109,11 @@ func (t *Trace) window(title string, opens, closes *step, entries ...entry) Wind
 	if closes != nil && !closes.isReport() { // a handler's start and its end are in one window
 		w.Key += "\n" + closes.site()
 	}
+	isRepeat := closes != nil && slices.Equal(opens.lines, closes.lines)
 	for _, e := range entries {
 		if e.step != nil {
 			call := Call{Text: timeline.Printable(e.text), Fate: e.fate}
-			call.At, call.Place = t.place(e.step, common)
+			call.At, call.Place = t.place(e.step, common, isRepeat)
 			w.Calls = append(w.Calls, call)
 		}
 	}
