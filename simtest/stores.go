@@ -101,10 +101,10 @@ func (s *stores) Refusals() (texts []string) {
 // ownRefusals leaves out those of the kernel.
 func (s *stores) ownRefusals() (all []notes.Note) {
 	for _, config := range s.configs {
-		if config.Refusals == nil {
+		if config.Refuser == nil {
 			continue
 		}
-		for _, text := range config.Refusals() {
+		for _, text := range config.Refuser.Refusals() {
 			all = append(all, notes.Of(text))
 		}
 	}

@@ -38,7 +38,7 @@ func (c *Cluster) Attach(w backend.World) (dial func() net.Conn, err error) {
 	// This comes first, since a prepared world gives the store another image.
 	dial = w.Attach(s, backend.Config{
 		Address: address, Failover: faults.MySQLFailover, Search: true, KeepDeadSessions: c.config.KeepDeadSessions,
-		Server: c.description, Refusals: func() []string { return s.refusals },
+		Server: c.description, Refuser: s,
 	})
 	hooks.Runtime.Outside(func() { s.server, err = c.acquire(s.image) })
 	if err != nil {

@@ -80,3 +80,6 @@ func (s *store) noteDefiner(err error) {
 		s.refusals = append(s.refusals, note)
 	}
 }
+
+// Refusals implements backend.Refuser.
+func (s *store) Refusals() []string { return s.refusals }

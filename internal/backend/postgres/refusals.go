@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// refusals implements backend.Config.Refusals.
+// refusals implements backend.Refuser.
 type refusals struct {
 	texts []string
 	// declinedTLS counts the requests for TLS that no login has followed, since a client may go on
@@ -59,7 +59,7 @@ func (r *refusals) add(text string) {
 	}
 }
 
-func (r *refusals) list() []string {
+func (r *refusals) Refusals() []string {
 	if r.declinedTLS > 0 {
 		return append([]string{"PostgreSQL has declined a client's request for TLS: connect with sslmode=disable"}, r.texts...)
 	}

@@ -109,10 +109,15 @@ type Config struct {
 	KeepDeadSessions bool
 	// Server names a real server and its version, for the result.
 	Server string
-	// Refusals, unless nil, says what the store has refused or changed so far, where a production
-	// server would not. A program may survive that, so it only explains a run that fails without
-	// faults. It may be called after the run.
-	Refusals func() []string
+	// Refuser may be nil.
+	Refuser Refuser
+}
+
+// Refuser is a store that refuses or changes some requests, where a production server would not. A
+// program may survive that, so it only explains a run that fails without faults.
+type Refuser interface {
+	// Refusals returns those so far. It may be called after the run.
+	Refusals() []string
 }
 
 // World is a run, as a store sees it.
