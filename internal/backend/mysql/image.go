@@ -92,7 +92,7 @@ func (s *server) globals() (map[string]string, error) {
 	for _, row := range rows {
 		values[row[0].Text] = row[1].Text
 	}
-	// A dump may set these, which cannot be set back. Without a binary log no statement changes them.
+	// A dump may set these, which cannot be set back. Without a binary log they stay as they are.
 	delete(values, "gtid_executed")
 	delete(values, "gtid_purged")
 	return values, err
