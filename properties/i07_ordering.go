@@ -18,17 +18,20 @@ var ordering = Property{
 		"An event may be overtaken if it becomes visible late, is a legacy event stored during a scan, " +
 		"or is retried by an operator. A handler that has lost its lease may overlap the next.",
 	New: func() Checker {
-		return &orderingChecker{last: map[publisherTopic]*Event{}, lastScan: map[int]int{}, foundAt: map[string]int{}}
+		return &orderingChecker{
+			last: map[publisherTopic]*Event{}, publishing: map[int]*publishCall{}, lastScan: map[int]int{}, foundAt: map[string]int{},
+		}
 	},
 }
 
 // orderingChecker tracks the interval in which a legacy scan was not a snapshot. Events stored in
 // it may be discovered out of order, since only their publishers' clocks order them.
 type orderingChecker struct {
-	from, to time.Duration
-	last     map[publisherTopic]*Event
-	lastScan map[int]int    // by process: the step at which its last scan began
-	foundAt  map[string]int // by delivery: the step of the scan that discovered it
+	from, to   time.Duration
+	last       map[publisherTopic]*Event
+	publishing map[int]*publishCall // by task: its latest call
+	lastScan   map[int]int          // by process: the step at which its last scan began
+	foundAt    map[string]int       // by delivery: the step of the scan that discovered it
 }
 
 // legacyScans are the scans that may read legacy events.
@@ -40,11 +43,46 @@ type publisherTopic struct {
 	topic string
 }
 
+// publishCall is a call of Publish or PublishAll.
+type publishCall struct {
+	began    int             // the step of its first command
+	returned map[string]bool // events; nil until it returns
+}
+
+// observePublish notes where each call begins.
+func (o *orderingChecker) observePublish(event *journal.Event) {
+	if event.Kind != journal.Issued || event.Data.(*journal.Command).Point != string(protocol.Publish) {
+		return
+	}
+	if call := o.publishing[event.Task]; call == nil || call.returned != nil {
+		o.publishing[event.Task] = &publishCall{began: event.Step}
+	}
+}
+
+// repeats notes a result of the call, and reports whether its key had an event already.
+func (c *publishCall) repeats(event *Event) bool {
+	if c == nil {
+		return false
+	}
+	if c.returned == nil {
+		c.returned = map[string]bool{}
+	}
+	if event == nil {
+		return false
+	}
+	repeated := event.step < c.began || c.returned[event.ID]
+	c.returned[event.ID] = true
+	return repeated
+}
+
 // checkPublishOrder checks that an event is ordered after its publisher's previous acknowledged
-// one.
+// one. An event has the position of the publication that stored it, however often its key recurs.
 func (o *orderingChecker) checkPublishOrder(s *State, event *journal.Event) {
 	publication := event.Data.(*journal.Publication)
 	this, by := s.EventOf(publication.Event), publisherTopic{event.Task, publication.Topic}
+	if o.publishing[event.Task].repeats(this) {
+		return
+	}
 	if event.Task == 0 || this == nil || this.First.Legacy() || publication.Error != "" || publication.InTransaction ||
 		s.recentlyFaulted(event.Process, event.Time) {
 		delete(o.last, by)
@@ -65,6 +103,7 @@ func (o *orderingChecker) Observe(s *State, event *journal.Event) {
 		}
 	}
 	o.observeScans(s, event)
+	o.observePublish(event)
 	if event.Kind == journal.Published {
 		o.checkPublishOrder(s, event)
 	}

@@ -6,15 +6,17 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/calls"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // Publish fails only after a fault, never because its event is already stored, and stores no other
 // event. Subscribe refuses a duplicate or a closed engine, returns the policy in force, and never
 // downgrades it. A new group that starts at the latest event gets none from before.
+// In a generated workload, each call also keeps the promises of the model in package calls.
 var apiResults = Property{
 	ID: "I17", Name: "answers",
-	Statement: "Publish and Subscribe return what really happened.",
+	Statement: "Publish, Subscribe and the other calls of the API return what really happened.",
 	New: func() Checker {
 		return &apiResultsChecker{
 			calls: map[int]time.Duration{}, began: map[groupTopic]time.Duration{}, returned: map[string]bool{},
@@ -102,6 +104,17 @@ func (a *apiResultsChecker) Observe(s *State, event *journal.Event) {
 		}
 	case journal.Subscribed:
 		a.checkSubscription(s, event, event.Data.(*journal.Subscription))
+	case journal.Remarked:
+		checkPromise(s, event.Data.(*journal.Remark))
+	}
+}
+
+func checkPromise(s *State, remark *journal.Remark) {
+	switch remark.Text {
+	case calls.Judged:
+		s.checked()
+	case calls.Broken:
+		s.Violate("%s", remark.Detail)
 	}
 }
 

@@ -38,6 +38,9 @@ type retry struct {
 	// overtaken says that its attempt is the policy's own retry. While a policy changes, one
 	// process can have decided on that, and another have failed the delivery.
 	overtaken bool
+	// afterTakeover says that the delivery had ended when another group took over, and that this or
+	// an earlier retry came later.
+	afterTakeover bool
 }
 
 // grants reports whether the attempt is the one that the reopening has asked for.
@@ -77,7 +80,10 @@ func (s *State) applyOperatorAction(event *journal.Event, write *journal.Write) 
 		}
 	case reopened(s.Delivery, event):
 		now := s.Delivery.After
-		now.retry = retry{after: int64(len(s.AttemptsOf(now.ID))), at: s.virtual(document.Get(write.Document, "updatedAt"))}
+		now.retry = retry{
+			after: int64(len(s.AttemptsOf(now.ID))), at: s.virtual(document.Get(write.Document, "updatedAt")),
+			afterTakeover: now.retry.afterTakeover || s.endedBeforeTakeover(s.Delivery.Before),
+		}
 		s.lastAction = s.Now
 	case s.Attempt != nil && s.Attempt.Before == nil && write.Point == string(protocol.AttemptRetry):
 		if d := s.DeliveryOf(s.Attempt.After.DeliveryID); d != nil && d.retry.grants(s.Attempt.After) {

@@ -38,8 +38,17 @@ func (s *State) inherits(subscription *Subscription, event *Event) bool {
 	old := subscription.predecessor
 	return (s.Deserves(old, event) || event.step > subscription.subscribedStep) &&
 		!slices.ContainsFunc(s.Deliveries, func(d *Delivery) bool {
-			return d.Group == old.Group && d.EventID == event.ID && (event.Gone || s.finished(old, d))
+			return d.Group == old.Group && d.EventID == event.ID && (event.Gone || d.retry.afterTakeover || s.finished(old, d))
 		})
+}
+
+// endedBeforeTakeover reports whether a group has replaced that of an ended delivery since its end.
+// The new group's share is fixed at its start, so a later retry stays with the old one.
+func (s *State) endedBeforeTakeover(d *Delivery) bool {
+	return slices.ContainsFunc(s.Subscriptions, func(next *Subscription) bool {
+		return next.predecessor != nil && next.predecessor.Group == d.Group && next.Topic == d.Topic &&
+			next.subscribedStep > 0 && d.Ended <= next.since
+	})
 }
 
 // finished reports whether a delivery has ended, or lacks only the writes that end it.

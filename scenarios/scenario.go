@@ -250,6 +250,9 @@ func (w Workload) World(plan faults.Plan, seed uint64, bug Bug, watch func(step 
 	if err := w.checkSizes(); err != nil {
 		return nil, err
 	}
+	if err := w.checkCalls(); err != nil {
+		return nil, err
+	}
 	connect, err := w.Through.connector()
 	if err != nil {
 		return nil, err

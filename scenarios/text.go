@@ -78,7 +78,7 @@ func ParseWorkload(text string) (w Workload, err error) {
 	if _, err := decoder.Token(); err != io.EOF {
 		return Workload{}, fmt.Errorf("scenarios: workload: nothing may follow the object")
 	}
-	return w, w.checkLimits()
+	return w, cmp.Or(w.checkLimits(), w.checkCalls())
 }
 
 // explain rewords a JSON error without Go's type names.
@@ -107,6 +107,7 @@ func (w Workload) checkLimits() (err error) {
 	limit("Workers", w.Workers, 10_000)
 	limit("Replicas × Workers", w.Replicas*w.Workers, 10_000)
 	limit("the number of Topics", len(w.Topics), 1000)
+	limit("the number of Calls", len(w.Calls), 1000)
 	events := 0
 	for _, topic := range w.Topics {
 		limit("Events", topic.Events, 100_000)

@@ -167,6 +167,9 @@ type Workload struct {
 	Through Through
 	// MongoDB is the release that the database behaves as, like "5.0". Default: the newest.
 	MongoDB string
+	// Calls is a script of calls of the API, one per line; see package internal/calls. It brings
+	// its own processes, so of the other fields only CloseAt and MongoDB apply. Default: none.
+	Calls []string
 
 	bug       Bug
 	operators *operators
@@ -220,6 +223,9 @@ func (w Workload) withDefaults() Workload {
 // Build adds the workload's processes to a world. done reports whether all its events have been
 // delivered.
 func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
+	if len(w.Calls) > 0 {
+		return w.buildCalls(world)
+	}
 	w = w.withDefaults()
 	w.numbers, w.operators = map[string]int{}, &operators{}
 	w.actions = &actions{world: coreworld.Of(world), documents: world.Documents, idle: map[string]func(context.Context) error{}}

@@ -28,7 +28,7 @@ var deterministic = []string{
 	"engine/idempotency/once", "engine/idempotency/pgport", "engine/idempotency/record", "engine/idempotency/redisport",
 	"engine/idempotency/durable/pgconsumer",
 	"faults", "sim", "sim/internal/port", "sim/journal", "sim/mongosim/...", "sim/redissim/...", "sim/pgsim",
-	"scenarios", "properties", "properties/mutants", "internal/core/world", "internal/core/journal",
+	"scenarios", "internal/calls", "properties", "properties/mutants", "internal/core/world", "internal/core/journal",
 	"internal/protocol/...", "internal/core/runtime/digest", "internal/core/runtime/panicked",
 }
 

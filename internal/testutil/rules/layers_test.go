@@ -21,7 +21,7 @@ var layers = [][]string{
 	{"reports"},
 	{"explore", "internal/sweep"},
 	{"properties"},
-	{"scenarios"},
+	{"scenarios", "internal/calls"},
 	{"sim", "internal/mutation"},
 	{"internal/backend"},
 	{"engine", "internal/protocol", "internal/opsformat", "internal/mongosession", "internal/calltimeout", "internal/samplecodec"},

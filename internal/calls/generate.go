@@ -1,0 +1,223 @@
+package calls
+
+// Random scripts, steered towards the combinations that no earlier script has had.
+
+import "slices"
+
+// Source supplies random numbers.
+type Source interface {
+	// Below returns a number from 0 to n-1. The name says what it is for.
+	Below(n int, name string) int
+}
+
+const (
+	scriptLength = 24
+	// steeredPairs is how many missing pairs one script is given.
+	steeredPairs = 6
+)
+
+// value is one value of one parameter of a kind, by their indexes.
+type value struct{ kind, param, choice uint8 }
+
+// triple is three values of one call, in the order of its parameters.
+type triple [3]value
+
+// pair is a value of one call, and a value of a later call of the same script.
+type pair [2]value
+
+// Generator draws scripts until every triple and every pair has occurred.
+type Generator struct {
+	triples [][]triple // that are missing, by kind
+	pairs   []pair     // that are missing
+}
+
+// NewGenerator returns a generator to which every combination is still missing.
+func NewGenerator() *Generator {
+	g := &Generator{triples: make([][]triple, len(Kinds))}
+	var all []value
+	for k, kind := range Kinds {
+		var values []value
+		for p, param := range kind.Params {
+			for choice := range param.Values {
+				values = append(values, value{uint8(k), uint8(p), uint8(choice)})
+			}
+		}
+		g.triples[k] = triplesOf(values)
+		all = append(all, values...)
+	}
+	for _, first := range all {
+		for _, second := range all {
+			if second.kind > 0 { // nothing precedes open
+				g.pairs = append(g.pairs, pair{first, second})
+			}
+		}
+	}
+	return g
+}
+
+func triplesOf(values []value) (all []triple) {
+	for i, a := range values {
+		for j := i + 1; j < len(values); j++ {
+			for _, c := range values[j+1:] {
+				if b := values[j]; a.param < b.param && b.param < c.param {
+					all = append(all, triple{a, b, c})
+				}
+			}
+		}
+	}
+	return all
+}
+
+// Complete reports whether no combination is missing.
+func (g *Generator) Complete() bool {
+	return len(g.pairs) == 0 && !slices.ContainsFunc(g.triples, func(missing []triple) bool { return len(missing) > 0 })
+}
+
+// Draw returns the next script.
+func (g *Generator) Draw(s Source) Script {
+	// An early publication lets subscriptions begin behind an event, and subscriptions to both
+	// topics give the later calls something to act on.
+	script := Script{
+		g.call(s, 0),
+		pinned(s, "publish"),
+		pinned(s, "subscribe", "replica=worker-1", "topic=a"),
+		pinned(s, "subscribe", "replica=worker-2", "topic=b"),
+		pinned(s, "subscribe", "replica=shipping"),
+	}
+	for _, call := range script[2:] {
+		if call.get("delivery") == "at-most-once" { // with retries it would be refused
+			call.Choices[call.Kind.index("retries")] = 0
+		}
+	}
+	var later Script
+	for range min(steeredPairs, len(g.pairs)) {
+		missing := g.pairs[s.Below(len(g.pairs), "pair")]
+		if missing[0].kind > 0 {
+			script = append(script, g.call(s, missing[0].kind, missing[0]))
+		} else {
+			script[0].Choices[missing[0].param] = int(missing[0].choice)
+		}
+		later = append(later, g.call(s, missing[1].kind, missing[1]))
+	}
+	for len(script)+len(later) < scriptLength {
+		script = append(script, g.call(s, g.drawKind(s)))
+		g.coverTriples(script[len(script)-1])
+	}
+	script = append(script, later...)
+	g.cover(script)
+	return script
+}
+
+// drawKind draws by weight, and prefers a kind that still lacks triples.
+func (g *Generator) drawKind(s Source) uint8 {
+	var urn []uint8
+	for k, kind := range Kinds {
+		weight := kind.Weight
+		if len(g.triples[k]) > 0 {
+			weight *= 3
+		}
+		urn = append(urn, slices.Repeat([]uint8{uint8(k)}, weight)...)
+	}
+	return urn[s.Below(len(urn), "kind")]
+}
+
+func randomCall(s Source, kind *Kind) Call {
+	call := Call{Kind: kind}
+	for _, param := range kind.Params {
+		call.Choices = append(call.Choices, s.Below(len(param.Values), param.Name))
+	}
+	return call
+}
+
+// pinned returns a random call with some settings.
+func pinned(s Source, name string, settings ...string) Call {
+	call := randomCall(s, written(name).Kind)
+	for _, setting := range settings {
+		if err := call.set(setting); err != nil {
+			panic(err)
+		}
+	}
+	return call
+}
+
+// call returns a random call that has the fixed values, and as many missing triples as fit.
+func (g *Generator) call(s Source, kind uint8, fixed ...value) Call {
+	call := randomCall(s, Kinds[kind])
+	taken := make([]bool, len(call.Choices))
+	take := func(values []value) {
+		for _, v := range values {
+			call.Choices[v.param] = int(v.choice)
+			taken[v.param] = true
+		}
+	}
+	conflicts := func(v value) bool { return taken[v.param] && !call.has(v) }
+	take(fixed)
+	missing := g.triples[kind]
+	if len(missing) == 0 {
+		return call
+	}
+	start := s.Below(len(missing), "triple")
+	for i := range missing {
+		if t := missing[(start+i)%len(missing)][:]; !slices.ContainsFunc(t, conflicts) {
+			take(t)
+		}
+	}
+	return call
+}
+
+func (c Call) has(v value) bool { return c.Choices[v.param] == int(v.choice) }
+
+func (g *Generator) coverTriples(call Call) {
+	k := slices.Index(Kinds, call.Kind)
+	g.triples[k] = slices.DeleteFunc(g.triples[k], func(t triple) bool {
+		return call.has(t[0]) && call.has(t[1]) && call.has(t[2])
+	})
+}
+
+func (g *Generator) cover(script Script) {
+	first := map[value]int{} // positions in the script, from 1
+	last := map[value]int{}
+	for i, call := range script {
+		g.coverTriples(call)
+		for p, choice := range call.Choices {
+			v := value{uint8(slices.Index(Kinds, call.Kind)), uint8(p), uint8(choice)}
+			if first[v] == 0 {
+				first[v] = i + 1
+			}
+			last[v] = i + 1
+		}
+	}
+	g.pairs = slices.DeleteFunc(g.pairs, func(p pair) bool { return first[p[0]] > 0 && first[p[0]] < last[p[1]] })
+}
+
+// Shrink returns a script that still fails, from which no call can be dropped, and in which no
+// parameter can get its first value.
+func Shrink(script Script, fails func(Script) bool) Script {
+	for progress := true; progress; {
+		progress = false
+		try := func(candidate Script) {
+			if fails(candidate) {
+				script = candidate
+				progress = true
+			}
+		}
+		for i := len(script) - 1; i > 0; i-- {
+			try(slices.Delete(slices.Clone(script), i, i+1))
+		}
+		for i := range script {
+			for p, choice := range script[i].Choices {
+				if choice > 0 {
+					try(withFirstValue(script, i, p))
+				}
+			}
+		}
+	}
+	return script
+}
+
+func withFirstValue(script Script, call, param int) Script {
+	script = slices.Clone(script)
+	script[call].Choices = slices.Clone(script[call].Choices)
+	script[call].Choices[param] = 0
+	return script
+}

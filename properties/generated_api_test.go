@@ -1,0 +1,190 @@
+package properties_test
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/calls"
+)
+
+// notDrawn has the reason for each part of the API that the generated calls leave out.
+var notDrawn = map[string]string{
+	"engine.Options.Store":               "the simulation supplies it",
+	"engine.Options.Host":                "the simulation supplies it",
+	"engine.Options.OnError":             "the simulation supplies it, and I18 judges what it gets",
+	"engine.Options.Logger":              "it only observes; the tests of package engine read the log",
+	"engine.Options.Meter":               "it only observes; package telemetrytest checks the metrics",
+	"engine.Options.Tracer":              "it only observes; package telemetrytest checks the spans and their headers",
+	"engine.Options.PublishWithDefaults": "it needs clients with codecs, which the random plans have",
+	"engine.Options.LegacyWindow":        "it needs legacy publishers, which the random plans have",
+	"engine.Options.VisibilityWindow":    "deprecated, and ignored",
+	"engine.Points":                      "deprecated; it lists names, and needs no engine",
+	"engine.ConfigurationError.Error":    "it only formats its fields",
+	"engine.ConfigurationError.Unwrap":   "errors.Is calls it for each refusal",
+	"engine.IndexError.Error":            "it only formats its fields",
+	"engine.IndexError.Unwrap":           "it only returns its fields",
+	"engine.UndiscoveredError.Error":     "it only formats its fields",
+	"operate.Options.Store":              "the simulation supplies it",
+	"operate.Options.Host":               "the simulation supplies it",
+	"operate.States":                     "it returns a constant list; each state is a value of the call list",
+	"operate.TopicStatus.Blocked":        "it only reads its fields, for display",
+}
+
+// apiOf lists a package's exported functions and methods, their arguments, and the fields of the
+// structs among those. Contexts and engines are no choices, and a struct stands for its fields.
+func apiOf(t *testing.T, folder string) (names []string) {
+	var functions []*ast.FuncDecl
+	structs := map[string]*ast.StructType{}
+	for _, file := range parseFolder(t, folder) {
+		ast.Inspect(file, func(node ast.Node) bool {
+			switch node := node.(type) {
+			case *ast.FuncDecl:
+				functions = append(functions, node)
+			case *ast.TypeSpec:
+				structs[node.Name.Name], _ = node.Type.(*ast.StructType)
+			}
+			return true
+		})
+	}
+	prefix := filepath.Base(folder) + "."
+	var addFields func(typeName string)
+	addFields = func(typeName string) {
+		for _, field := range structs[typeName].Fields.List {
+			inner := nameOfType(field.Type)
+			if len(field.Names) == 0 {
+				names = append(names, prefix+typeName+"."+inner)
+			}
+			for _, name := range field.Names {
+				if name.IsExported() {
+					names = append(names, prefix+typeName+"."+name.Name)
+				}
+			}
+			if structs[inner] != nil {
+				addFields(inner)
+			}
+		}
+	}
+	for _, function := range functions {
+		name := function.Name.Name
+		if function.Recv != nil {
+			name = nameOfType(function.Recv.List[0].Type) + "." + name
+		}
+		if !function.Name.IsExported() || !ast.IsExported(name) {
+			continue
+		}
+		names = append(names, prefix+name)
+		for _, argument := range function.Type.Params.List {
+			typeName := nameOfType(argument.Type)
+			if typeName == "context.Context" || typeName == "Engine" {
+				continue
+			}
+			if structs[typeName] != nil {
+				addFields(typeName)
+			}
+			if structs[typeName] == nil || types.ExprString(argument.Type) != typeName {
+				for _, one := range argument.Names {
+					names = append(names, prefix+name+"("+one.Name+")")
+				}
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// nameOfType drops pointers, slices and type arguments.
+func nameOfType(expr ast.Expr) string {
+	name, _, _ := strings.Cut(strings.TrimLeft(types.ExprString(expr), "*[]."), "[")
+	return name
+}
+
+func sourcesOf(t *testing.T, folder string) []string {
+	paths, err := filepath.Glob(filepath.Join(folder, "*.go"))
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("no source in %s: %v", folder, err)
+	}
+	return slices.DeleteFunc(paths, func(path string) bool { return strings.HasSuffix(path, "_test.go") })
+}
+
+func parseFolder(t *testing.T, folder string) (files []*ast.File) {
+	for _, path := range sourcesOf(t, folder) {
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, file)
+	}
+	return files
+}
+
+// drawnNames returns what the catalogue says that it draws.
+func drawnNames() map[string]bool {
+	drawn := map[string]bool{}
+	for _, kind := range calls.Kinds {
+		claims := kind.Uses
+		for _, param := range kind.Params {
+			claims += " " + param.Draws
+		}
+		for name := range strings.FieldsSeq(claims) {
+			drawn[name] = true
+		}
+	}
+	return drawn
+}
+
+func TestGeneratedCallsDrawOrExcuseTheWholeAPI(t *testing.T) {
+	api, drawn := slices.Concat(apiOf(t, "../engine"), apiOf(t, "../engine/operate")), drawnNames()
+	for _, name := range api {
+		switch excused := notDrawn[name] != ""; {
+		case drawn[name] && excused:
+			t.Errorf("%s is drawn, so remove its excuse", name)
+		case !drawn[name] && !excused:
+			t.Errorf("%s is not drawn: add it to internal/calls/catalogue.go, or give the reason in notDrawn", name)
+		}
+	}
+	for _, name := range slices.Concat(slices.Sorted(maps.Keys(drawn)), slices.Sorted(maps.Keys(notDrawn))) {
+		if !slices.Contains(api, name) {
+			t.Errorf("%s is listed, but is not in the API", name)
+		}
+	}
+}
+
+// A name in the catalogue is only a claim. The code must also use the name, and read the parameter.
+func TestGeneratedCallsUseWhatTheirCatalogueNames(t *testing.T) {
+	var code strings.Builder
+	for _, path := range sourcesOf(t, "../internal/calls") {
+		source, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if filepath.Base(path) != "catalogue.go" {
+			code.Write(source)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(drawnNames())) {
+		function, _, _ := strings.Cut(name, "(")
+		last := function[strings.LastIndex(function, ".")+1:]
+		if name == "engine.Engine.Close" {
+			last = "CloseWithin" // of the simulated process, which journals the call for I13
+		}
+		if !regexp.MustCompile(`\.` + last + `\b|` + last + `:`).MatchString(code.String()) {
+			t.Errorf("package calls does not use %s", name)
+		}
+	}
+	for _, kind := range calls.Kinds {
+		for _, param := range kind.Params {
+			if !strings.Contains(code.String(), `("`+param.Name+`")`) {
+				t.Errorf("package calls does not read %s of %s", param.Name, kind.Name)
+			}
+		}
+	}
+}
