@@ -170,13 +170,17 @@ func TestGeneratedCallsUseWhatTheirCatalogueNames(t *testing.T) {
 			code.Write(source)
 		}
 	}
+	used := map[string]bool{} // selectors, and the keys of literals
+	for _, word := range regexp.MustCompile(`\.\w+|\w+:`).FindAllString(code.String(), -1) {
+		used[strings.Trim(word, ".:")] = true
+	}
 	for _, name := range slices.Sorted(maps.Keys(drawnNames())) {
 		function, _, _ := strings.Cut(name, "(")
 		last := function[strings.LastIndex(function, ".")+1:]
 		if name == "engine.Engine.Close" {
 			last = "CloseWithin" // of the simulated process, which journals the call for I13
 		}
-		if !regexp.MustCompile(`\.` + last + `\b|` + last + `:`).MatchString(code.String()) {
+		if !used[last] {
 			t.Errorf("package calls does not use %s", name)
 		}
 	}

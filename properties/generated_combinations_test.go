@@ -14,12 +14,19 @@ func TestGeneratedCallsHaveEveryThreeValuesOfOneCall(t *testing.T) {
 	all := slices.Concat(scripts()...)
 	for _, kind := range calls.Kinds {
 		ofKind := slices.DeleteFunc(slices.Clone(all), func(call calls.Call) bool { return call.Kind != kind })
+		var masking [][]int // by call
+		for _, call := range ofKind {
+			masking = append(masking, call.Masking())
+		}
 		for _, params := range subsets(len(kind.Params), min(3, len(kind.Params))) {
 			want, met := 1, map[[3]int]bool{}
 			for _, p := range params {
 				want *= len(kind.Params[p].Values)
 			}
-			for _, call := range ofKind {
+			for c, call := range ofKind {
+				if slices.ContainsFunc(masking[c], func(p int) bool { return !slices.Contains(params, p) }) {
+					continue
+				}
 				var choices [3]int
 				for i, p := range params {
 					choices[i] = call.Choices[p]

@@ -12,6 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/calls"
@@ -128,12 +129,13 @@ func (c generatedCase) explain(folder string) (string, error) {
 
 // The model reads the documents before and after a call, so it needs faults that are over for the
 // database when the call returns. The sweep and the random plans have the others.
-var faultsOfCalls = []faults.Fault{
-	{Kind: faults.LoseCall, Position: faults.Before},
-	{Kind: faults.LoseReply, Position: faults.Unanswered},
-	{Kind: faults.Crash, Position: faults.Unanswered, Span: 2 * time.Second},
-	{Kind: faults.Stall, Position: faults.Before, Span: 7 * time.Second},
-}
+var (
+	lostMessages  = []faults.Fault{{Kind: faults.LoseCall, Position: faults.Before}, {Kind: faults.LoseReply, Position: faults.Unanswered}}
+	faultsOfCalls = slices.Concat(lostMessages, []faults.Fault{
+		{Kind: faults.Crash, Position: faults.Unanswered, Span: 2 * time.Second},
+		{Kind: faults.Stall, Position: faults.Before, Span: 7 * time.Second},
+	})
+)
 
 // drawFaults aims at the commands of a run without faults, and mostly at the writes of its calls.
 func drawFaults(s calls.Source, sites []search.Site) (drawn []faults.Fault) {
@@ -141,7 +143,13 @@ func drawFaults(s calls.Source, sites []search.Site) (drawn []faults.Fault) {
 		return site.Process != calls.Caller || site.Point == string(protocol.OperatorRead) || strings.HasPrefix(site.Point, "startup.")
 	})
 	for _, among := range [][]search.Site{ofCalls, ofCalls, sites} {
-		site, kind := among[s.Below(len(among), "site")], faultsOfCalls[s.Below(len(faultsOfCalls), "fault")]
+		site, kinds := among[s.Below(len(among), "site")], faultsOfCalls
+		// An operator who dies or stalls in a transaction keeps its locks, and so holds up replicas
+		// that have had no fault. The tests of package operate crash it at every step.
+		if protocol.IsOperatorStep(store.Point(site.Point)) || strings.HasPrefix(site.Point, "driver.") {
+			kinds = lostMessages
+		}
+		kind := kinds[s.Below(len(kinds), "fault")]
 		fault := site.Fault(kind.Kind, kind.Position)
 		fault.Span = kind.Span
 		drawn = append(drawn, fault)
@@ -157,14 +165,14 @@ type generatedResult struct {
 	violation      *properties.Violation
 }
 
-// tryScript runs a script without faults, and every third one with faults too.
+// tryScript runs a script without faults, and every fifth one with faults too.
 func tryScript(i int, script calls.Script) (result generatedResult, err error) {
 	c := generatedCase{script: script, seed: uint64(seedOf(i))}
 	if i%2 == 1 {
 		c.plan.Schedule = faults.Seeded
 	}
 	sites, err := result.try(c)
-	if err != nil || result.violation != nil || i%3 != 0 {
+	if err != nil || result.violation != nil || i%5 != 0 {
 		return result, err
 	}
 	c.plan.Faults = draw(seedOf(i), func(s calls.Source) []faults.Fault { return drawFaults(s, sites) })

@@ -26,6 +26,8 @@ type Kind struct {
 	// Uses names, separated by spaces, the functions and methods that it calls.
 	Uses   string
 	Params []Param
+	// Masks are settings that hide the effect of the other values, as in "a=x|y b=z".
+	Masks []string
 }
 
 // Param is one choice that a call makes.

@@ -2,7 +2,10 @@ package calls
 
 // The calls and their values. Saved runs have these words, so add to them and rename none.
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 func param(name, values, draws string) Param { return Param{name, strings.Fields(values), draws} }
 
@@ -11,7 +14,7 @@ var (
 	replicaParam = param("replica", "worker-1 worker-2 shipping successor", "engine.Options.ConsumerGroup engine.SubscribeOptions.Replaces")
 	groupParam   = param("group", "billing shipping", "operate.Scope.Group operate.Ref.Group")
 	// A target is a delivery in that state. The caller publishes an event for it if there is none.
-	targetParam = param("target", "failed skipped delayed retrying running succeeded fresh unknown",
+	targetParam = param("target", "failed failed-twice skipped delayed retrying running succeeded fresh unknown",
 		"operate.Ref.EventID operate.Client.Find(eventID)")
 	namedParam = param("names-group", "yes no", "operate.Ref.Group")
 	fenceParam = param("attempt", "any latest earlier later", "operate.Ref.Attempt")
@@ -27,6 +30,18 @@ var (
 	sinceParam    = param("since", "any an-end", "operate.Filter.Since")
 	untilParam    = param("until", "any an-end future", "operate.Filter.Until")
 	stateParam    = param("state", "default failed skipped succeeded queued retrying running abandoned pending", "operate.Filter.State")
+)
+
+var (
+	actionMasks = []string{"dry-run=yes", "transaction=abort", "timing=on-commit transaction=none"}
+	targetMasks = slices.Concat(actionMasks, []string{"target=unknown", "attempt=later", "names-group=no"})
+	bulkMasks   = slices.Concat(actionMasks, []string{"contains=absent"})
+	listMasks   = []string{
+		"contains=absent",
+		"state=succeeded|queued|retrying|running|abandoned|pending contains=upper-case|punctuation|code",
+		"state=queued|retrying|running|abandoned|pending since=an-end",
+		"state=queued|retrying|running|abandoned|pending until=an-end|future",
+	}
 )
 
 // Kinds lists every call. The first is "open", which gives all engines of a run their options.
@@ -52,10 +67,10 @@ var Kinds = []*Kind{
 		param("transaction", "none commit abort slow", ""),
 		param("delay", "none short mixed long negative", "engine.PublishOptions.Delay engine.Message.Delay"),
 		param("headers", "none all mixed", "engine.PublishOptions.Headers engine.Message.Headers"),
-		param("handler", "succeeds fails-once fails permanent retry-after snoozes slow panics",
+		param("handler", "succeeds fails-once fails permanent permanent-later retry-after snoozes slow panics",
 			"engine.Topic.Publish(data) engine.Message.Data engine.Topic.Subscribe(handler) engine.Permanent engine.Permanent(err) "+
 				"engine.RetryAfter engine.RetryAfter(err) engine.RetryAfter(delay) engine.Snooze engine.Snooze(delay)"),
-	}},
+	}, Masks: []string{"transaction=abort"}},
 	{Name: "subscribe", Weight: 5, Uses: "engine.Topic.Subscribe engine.Subscription.Options engine.Subscription.Topic engine.Event.ConsumerGroups", Params: []Param{
 		replicaParam, topicParam,
 		// Drawn options seldom fit a stored policy, so a later call can copy some or all of that.
@@ -70,7 +85,7 @@ var Kinds = []*Kind{
 		param("max-delay", "default 5s", "engine.SubscribeOptions.MaxRetryDelay"),
 		param("concurrency", "default 1 2", "engine.SubscribeOptions.MaxConcurrency"),
 		param("timeout", "default 2s", "engine.SubscribeOptions.Timeout"),
-	}},
+	}, Masks: []string{"delivery=at-most-once retries=1"}},
 	{Name: "unsubscribe", Weight: 1, Uses: "engine.Subscription.Unsubscribe", Params: []Param{replicaParam, topicParam}},
 	{Name: "close", Weight: 1, Uses: "engine.Engine.Close", Params: []Param{replicaParam, param("patience", "1m 100ms", "")}},
 	{Name: "wait", Weight: 2, Params: []Param{param("span", "1s 8s", "")}},
@@ -81,28 +96,28 @@ var Kinds = []*Kind{
 
 	{Name: "retry", Weight: 5, Uses: "operate.Client.Retry operate.State.Retryable", Params: []Param{
 		groupParam, topicParam, targetParam, namedParam, fenceParam, repeatParam, dryRunParam, transactionParam, timingParam,
-	}},
+	}, Masks: targetMasks},
 	{Name: "skip", Weight: 5, Uses: "operate.Client.Skip", Params: []Param{
 		groupParam, topicParam, targetParam, namedParam, fenceParam, repeatParam, dryRunParam, transactionParam, timingParam,
-	}},
+	}, Masks: targetMasks},
 	{Name: "retry-all", Weight: 5, Uses: "operate.Client.RetryAll", Params: []Param{
 		groupParam, topicParam, scopeParam, param("state", "default failed skipped", "operate.Filter.State"),
 		containsParam, sinceParam, untilParam, dryRunParam, transactionParam, timingParam,
-	}},
+	}, Masks: bulkMasks},
 	{Name: "pause", Weight: 2, Uses: "operate.Client.Pause", Params: []Param{
 		groupParam, topicParam, dryRunParam, transactionParam, timingParam,
-	}},
+	}, Masks: actionMasks},
 	{Name: "resume", Weight: 3, Uses: "operate.Client.Resume", Params: []Param{
 		groupParam, topicParam, param("paused-first", "no yes", ""), dryRunParam, transactionParam, timingParam,
-	}},
+	}, Masks: actionMasks},
 	{Name: "remove", Weight: 1, Uses: "operate.Client.Remove", Params: []Param{
 		groupParam, topicParam, param("paused-first", "no yes", ""), dryRunParam, transactionParam, timingParam,
-	}},
+	}, Masks: actionMasks},
 
 	{Name: "list", Weight: 3, Uses: "operate.Client.List operate.Client.Summarize", Params: []Param{
 		groupParam, topicParam, scopeParam, stateParam, containsParam, sinceParam, untilParam,
 		param("limit", "default 1 2", "operate.Query.Limit operate.Query.After operate.Query.Filter"),
-	}},
+	}, Masks: listMasks},
 	{Name: "show", Weight: 1, Uses: "operate.Client.Show operate.Client.Find", Params: []Param{
 		groupParam, topicParam, targetParam, namedParam,
 	}},

@@ -13,7 +13,7 @@ type Source interface {
 const (
 	scriptLength = 24
 	// steeredPairs is how many missing pairs one script is given.
-	steeredPairs = 6
+	steeredPairs = 9
 )
 
 // value is one value of one parameter of a kind, by their indexes.
@@ -28,6 +28,7 @@ type pair [2]value
 // Generator draws scripts until every triple and every pair has occurred.
 type Generator struct {
 	triples [][]triple // that are missing, by kind
+	masks   [][]mask   // by kind
 	pairs   []pair     // that are missing
 }
 
@@ -43,6 +44,7 @@ func NewGenerator() *Generator {
 			}
 		}
 		g.triples[k] = triplesOf(values)
+		g.masks = append(g.masks, masksOf(kind))
 		all = append(all, values...)
 	}
 	for _, first := range all {
@@ -84,11 +86,6 @@ func (g *Generator) Draw(s Source) Script {
 		pinned(s, "subscribe", "replica=worker-2", "topic=b"),
 		pinned(s, "subscribe", "replica=shipping"),
 	}
-	for _, call := range script[2:] {
-		if call.get("delivery") == "at-most-once" { // with retries it would be refused
-			call.Choices[call.Kind.index("retries")] = 0
-		}
-	}
 	var later Script
 	for range min(steeredPairs, len(g.pairs)) {
 		missing := g.pairs[s.Below(len(g.pairs), "pair")]
@@ -113,64 +110,84 @@ func (g *Generator) drawKind(s Source) uint8 {
 	var urn []uint8
 	for k, kind := range Kinds {
 		weight := kind.Weight
-		if len(g.triples[k]) > 0 {
-			weight *= 3
+		if k > 0 && len(g.triples[k]) > 0 {
+			weight = 8 * max(weight, 4)
 		}
 		urn = append(urn, slices.Repeat([]uint8{uint8(k)}, weight)...)
 	}
 	return urn[s.Below(len(urn), "kind")]
 }
 
-func randomCall(s Source, kind *Kind) Call {
-	call := Call{Kind: kind}
-	for _, param := range kind.Params {
-		call.Choices = append(call.Choices, s.Below(len(param.Values), param.Name))
+// open marks a parameter that has no value yet.
+const open = -1
+
+// fill draws the open parameters, and draws again those that mask the others.
+func fill(s Source, kind *Kind, masks []mask, taken []int) Call {
+	call := Call{kind, slices.Clone(taken)}
+	redraw := func(p int) {
+		if taken[p] == open {
+			call.Choices[p] = s.Below(len(kind.Params[p].Values), kind.Params[p].Name)
+		}
+	}
+	for p := range taken {
+		redraw(p)
+	}
+	const tries = 8 // the taken values may leave no way out
+	for range tries {
+		for _, p := range masking(masks, call.Choices) {
+			redraw(p)
+		}
 	}
 	return call
 }
 
 // pinned returns a random call with some settings.
 func pinned(s Source, name string, settings ...string) Call {
-	call := randomCall(s, written(name).Kind)
+	call := written(name)
+	call.Choices = slices.Repeat([]int{open}, len(call.Choices))
 	for _, setting := range settings {
 		if err := call.set(setting); err != nil {
 			panic(err)
 		}
 	}
-	return call
+	return fill(s, call.Kind, masksOf(call.Kind), call.Choices)
 }
 
-// call returns a random call that has the fixed values, and as many missing triples as fit.
+// call returns a random call that has the fixed values, and as many missing triples as fit. Only
+// the first of those may bring a mask.
 func (g *Generator) call(s Source, kind uint8, fixed ...value) Call {
-	call := randomCall(s, Kinds[kind])
-	taken := make([]bool, len(call.Choices))
-	take := func(values []value) {
-		for _, v := range values {
-			call.Choices[v.param] = int(v.choice)
-			taken[v.param] = true
-		}
-	}
-	conflicts := func(v value) bool { return taken[v.param] && !call.has(v) }
-	take(fixed)
-	missing := g.triples[kind]
-	if len(missing) == 0 {
-		return call
-	}
-	start := s.Below(len(missing), "triple")
+	taken := with(slices.Repeat([]int{open}, len(Kinds[kind].Params)), fixed)
+	conflicts := func(v value) bool { return taken[v.param] != open && taken[v.param] != int(v.choice) }
+	missing, masks := g.triples[kind], g.masks[kind]
+	start := s.Below(max(1, len(missing)), "triple")
 	for i := range missing {
-		if t := missing[(start+i)%len(missing)][:]; !slices.ContainsFunc(t, conflicts) {
-			take(t)
+		t := missing[(start+i)%len(missing)][:]
+		if slices.ContainsFunc(t, conflicts) {
+			continue
+		}
+		if more := with(taken, t); i == 0 || len(masking(masks, more)) == len(masking(masks, taken)) {
+			taken = more
 		}
 	}
-	return call
+	return fill(s, Kinds[kind], masks, taken)
+}
+
+func with(choices []int, values []value) []int {
+	choices = slices.Clone(choices)
+	for _, v := range values {
+		choices[v.param] = int(v.choice)
+	}
+	return choices
 }
 
 func (c Call) has(v value) bool { return c.Choices[v.param] == int(v.choice) }
 
 func (g *Generator) coverTriples(call Call) {
 	k := slices.Index(Kinds, call.Kind)
+	masked := masking(g.masks[k], call.Choices)
 	g.triples[k] = slices.DeleteFunc(g.triples[k], func(t triple) bool {
-		return call.has(t[0]) && call.has(t[1]) && call.has(t[2])
+		isOutside := func(p int) bool { return p != int(t[0].param) && p != int(t[1].param) && p != int(t[2].param) }
+		return call.has(t[0]) && call.has(t[1]) && call.has(t[2]) && !slices.ContainsFunc(masked, isOutside)
 	})
 }
 

@@ -37,6 +37,10 @@ func (a *actor) handler(topic string, options engine.SubscribeOptions) engine.Ha
 			return failure
 		case m.handler == "permanent" && event.Attempt <= 2: // an operator's first retry fails again
 			return engine.Permanent(fmt.Errorf("%w%snever", failure, protocol.AdviceMark))
+		case m.handler == "permanent-later" && first:
+			return engine.RetryAfter(failure, 0)
+		case m.handler == "permanent-later" && event.Attempt == 2:
+			return engine.Permanent(failure)
 		case m.handler == "retry-after" && first:
 			return engine.RetryAfter(fmt.Errorf("%w%s%v", failure, protocol.AdviceMark, postponement), postponement)
 		case m.handler == "panics" && first:

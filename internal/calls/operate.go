@@ -81,7 +81,7 @@ func (a *actor) retryRef(ctx context.Context, call Call, ref operate.Ref) error 
 	before := a.snapshot()
 	p := before.retryPromise(ref)
 	outcome, err := a.act(ctx, call, before, p, func(ctx context.Context, request operate.Request) (operate.Result, error) {
-		return a.client.Retry(ctx, ref, request)
+		return a.clientFor(call).Retry(ctx, ref, request)
 	})
 	if outcome == changed && takesEffect(call) {
 		a.checkRetried(call, before, p.changes)
@@ -123,7 +123,7 @@ func (s snapshot) skipPromise(ref operate.Ref) promise {
 func (a *actor) skipRef(ctx context.Context, call Call, ref operate.Ref) error {
 	before := a.snapshot()
 	outcome, err := a.act(ctx, call, before, before.skipPromise(ref), func(ctx context.Context, request operate.Request) (operate.Result, error) {
-		return a.client.Skip(ctx, ref, request)
+		return a.clientFor(call).Skip(ctx, ref, request)
 	})
 	seesDiscovery := call.get("transaction") == "none" || call.get("timing") == "immediately"
 	if outcome == notFound && call.get("target") == "fresh" && seesDiscovery && a.isServed(a.scope(call)) && !a.disturbed() {
@@ -162,7 +162,7 @@ func (a *actor) retryAll(ctx context.Context, call Call) error {
 		}
 	}
 	outcome, err := a.act(ctx, call, before, p, func(ctx context.Context, request operate.Request) (operate.Result, error) {
-		result, err := a.client.RetryAll(ctx, f, request)
+		result, err := a.clientFor(call).RetryAll(ctx, f, request)
 		if err == nil && (result.Until.Before(untilNow.Until) || result.Until.After(a.world.ServerNow())) {
 			a.broken("expected %q to return the bound %v; saw %v", call, untilNow.Until.UTC(), result.Until.UTC())
 		}
@@ -199,10 +199,10 @@ func (a *actor) resumeAll(ctx context.Context, call Call) error {
 }
 
 func (a *actor) setPaused(ctx context.Context, call Call, scope operate.Scope, paused bool) error {
-	p, action := promise{record: "resume"}, a.client.Resume
+	p, action := promise{record: "resume"}, a.clientFor(call).Resume
 	if paused {
 		p.record = "pause"
-		action = a.client.Pause
+		action = a.clientFor(call).Pause
 	}
 	was := a.documents("subscriptions")
 	switch stored := a.subscription(scope); {
@@ -253,7 +253,7 @@ func (a *actor) remove(ctx context.Context, call Call) error {
 	}
 	was := a.everything()
 	outcome, err := a.act(ctx, call, before, p, func(ctx context.Context, request operate.Request) (operate.Result, error) {
-		return a.client.Remove(ctx, scope, request)
+		return a.clientFor(call).Remove(ctx, scope, request)
 	})
 	if err != nil {
 		return err

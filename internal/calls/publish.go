@@ -61,8 +61,14 @@ func (a *actor) publishCall(ctx context.Context, call Call) (ids []string, err e
 	}
 	before, faults, began := a.documents("events"), a.faultCount(), a.world.ServerNow()
 	topic := engine.NewTopic[payload](call.get("topic"))
-	err = a.transact(ctx, call, func(ctx context.Context) (err error) {
-		ids, err = a.send(ctx, topic, call.get("form"), messages)
+	var overtaking []string
+	err = a.transact(ctx, call, func(inside context.Context) (err error) {
+		ids, err = a.send(inside, topic, call.get("form"), messages)
+		if err != nil || call.get("transaction") != "slow" {
+			return err
+		}
+		others, err := a.overtake(ctx, topic.Name())
+		overtaking = append(overtaking, others...)
 		return err
 	})
 	p := publication{run: a.run, call: call, messages: messages, ids: ids, began: began, before: before, after: a.documents("events")}
@@ -77,13 +83,23 @@ func (a *actor) publishCall(ctx context.Context, call Call) (ids []string, err e
 		a.judged(call, "aborted")
 	default:
 		p.checkStored()
-		p.checkNothingBut(ids)
+		p.checkNothingBut(slices.Concat(ids, overtaking))
 		if a.faultCount() == faults {
 			p.checkOrder()
 		}
 		a.judged(call, "stored")
 	}
 	return ids, err
+}
+
+// overtake publishes beside an open transaction, and waits until a cursor can have passed that
+// event. Those of the transaction then become visible behind the cursor.
+func (a *actor) overtake(ctx context.Context, topic string) ([]string, error) {
+	ids, err := a.publishCall(ctx, written("publish topic="+topic))
+	if err != nil {
+		return nil, err
+	}
+	return ids, a.process.Sleep(ctx, discoveryTime)
 }
 
 // compose returns the messages of a call, after it has published the keys that they repeat.

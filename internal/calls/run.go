@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/operate"
+	"github.com/fencepost-sim/fencepost/engine/store"
 	coreworld "github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 	"github.com/fencepost-sim/fencepost/sim"
@@ -97,7 +98,8 @@ type actor struct {
 	closed  bool
 
 	// Of the caller.
-	client      *operate.Client
+	client      *operate.Client // without the driver, which is slow
+	joining     *operate.Client // on the client of the transactions
 	transaction mongodriver.Transaction
 
 	// Of a replica, by topic.
@@ -231,11 +233,7 @@ func (a *actor) start(ctx context.Context) (err error) {
 	options.ConsumerGroup = groupOf(a.process.Name())
 	if a.process.Name() == Caller {
 		options.ChangeStreams = engine.ChangeStreamsDisabled
-		options.Store, a.transaction, err = a.clients.Transactions(a.process)
-		if err != nil {
-			return err
-		}
-		a.client, err = operate.New(operate.Options{Store: options.Store, Host: h, CollectionPrefix: options.CollectionPrefix})
+		options.Store, err = a.connect(h, options.CollectionPrefix)
 		if err != nil {
 			return err
 		}
@@ -248,6 +246,27 @@ func (a *actor) start(ctx context.Context) (err error) {
 	}
 	a.checkOptions(options)
 	return a.rejoin(ctx, func(m *membership) bool { return m.active })
+}
+
+// connect makes the caller's clients, and returns the store that joins its transactions.
+func (a *actor) connect(h host.Host, prefix string) (shared store.Store, err error) {
+	shared, a.transaction, err = a.clients.Transactions(a.process)
+	if err != nil {
+		return nil, err
+	}
+	a.joining, err = operate.New(operate.Options{Store: shared, Host: h, CollectionPrefix: prefix})
+	if err != nil {
+		return nil, err
+	}
+	a.client, err = operate.New(operate.Options{Store: a.process.Store(), Host: h, CollectionPrefix: prefix})
+	return shared, err
+}
+
+func (a *actor) clientFor(call Call) *operate.Client {
+	if call.get("transaction") == "none" && call.get("timing") == "plain" {
+		return a.client
+	}
+	return a.joining
 }
 
 // checkOptions is needed because the invariants take their bounds from the engine's own options.
@@ -322,9 +341,6 @@ func (r *run) judged(call Call, outcome string) { r.remark(Judged, call.Kind.Nam
 
 var errAbort = errors.New("the caller aborts its transaction")
 
-// slowTransaction is long enough for an event to become visible late.
-const slowTransaction = 7 * time.Second
-
 // transact runs do in the kind of transaction that the call names. An abort is no error.
 func (a *actor) transact(ctx context.Context, call Call, do func(context.Context) error) error {
 	kind := call.get("transaction")
@@ -332,16 +348,10 @@ func (a *actor) transact(ctx context.Context, call Call, do func(context.Context
 		return do(ctx)
 	}
 	err := a.transaction(ctx, func(ctx context.Context) error {
-		err := do(ctx)
-		switch {
-		case err != nil:
+		if err := do(ctx); err != nil || kind != "abort" {
 			return err
-		case kind == "abort":
-			return errAbort
-		case kind == "slow":
-			return a.process.Sleep(ctx, slowTransaction)
 		}
-		return nil
+		return errAbort
 	})
 	if errors.Is(err, errAbort) {
 		return nil

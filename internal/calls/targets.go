@@ -42,14 +42,18 @@ func (r *run) wideScope(call Call) operate.Scope {
 // recipes has the settings of a publication that leads to each target.
 var recipes = map[string]string{
 	"failed": "handler=permanent", "skipped": "delay=long", "delayed": "delay=long", "retrying": "handler=retry-after",
-	"running": "handler=slow", "succeeded": "", "queued": "delay=short", "pending": "delay=short", "abandoned": "handler=slow",
+	"failed-twice": "handler=permanent-later",
+	"running":      "handler=slow", "succeeded": "", "queued": "delay=short", "pending": "delay=short", "abandoned": "handler=slow",
 }
 
 // inState returns the deliveries of a scope that fit a target.
 func (r *run) inState(scope operate.Scope, target string) []delivery {
 	now := r.world.ServerNow()
 	return slices.DeleteFunc(r.deliveries(), func(d delivery) bool {
-		if target == "delayed" {
+		switch target {
+		case "failed-twice":
+			return !d.matches(operate.Filter{Scope: scope}, now) || d.attempts < 2
+		case "delayed":
 			return !selects(scope, d.Scope) || d.state(now) != operate.Queued || !d.waits(now)
 		}
 		return !d.matches(operate.Filter{Scope: scope, State: operate.State(target)}, now)
