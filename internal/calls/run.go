@@ -174,29 +174,37 @@ func (r *run) main(ctx context.Context, p *sim.Process) error {
 		return err
 	}
 	for !a.closed && r.hasSteps(p.Name()) {
-		if err := p.Sleep(ctx, a.takeTurn(ctx)); err != nil {
+		wait, err := a.takeTurn(ctx)
+		if err != nil {
+			return err
+		}
+		if err := p.Sleep(ctx, wait); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// takeTurn takes the next step if it is this process's, and returns how long to sleep.
-func (a *actor) takeTurn(ctx context.Context) time.Duration {
+// takeTurn takes the next step if it is this process's, and returns how long to sleep. An error
+// ends the process, which then starts again.
+func (a *actor) takeTurn(ctx context.Context) (time.Duration, error) {
 	s := a.steps[a.next]
 	if s.process != a.process.Name() {
-		return 310 * time.Millisecond
+		return 310 * time.Millisecond, nil
 	}
 	a.remark(Began, s.call.String())
 	if err := s.do(a, ctx, s.call); err != nil {
+		if a.disturbed() && s.call.Kind.Name == "subscribe" {
+			return 0, err // only the exit shows I18 that Subscribe has returned its error
+		}
 		if a.disturbed() || isConflict(err) {
-			return time.Second
+			return time.Second, nil
 		}
 		a.broken("expected %q to succeed without a fault; saw %v", s.call, err)
 	}
 	a.next++
 	a.finishedAt = a.world.Now()
-	return 7 * time.Millisecond // distinct calls get distinct dates
+	return 7 * time.Millisecond, nil // distinct calls get distinct dates
 }
 
 func (r *run) options() engine.Options {
