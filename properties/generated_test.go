@@ -80,7 +80,7 @@ func (c generatedCase) violates(property string) bool {
 	return violates(run, property)
 }
 
-// shrunk drops the faults, the schedule, the calls and the arguments that a violation does not need.
+// shrunk drops the faults, schedule, calls and arguments that a violation does not need.
 func (c generatedCase) shrunk(property string) generatedCase {
 	dropFaults := func() {
 		c.plan = scenarios.ShrinkFaults(c.plan, func(plan faults.Plan) bool {
