@@ -22,7 +22,7 @@ const (
 )
 
 // failures alternate, so that a filter by text selects some deliveries and not others.
-var failures = []error{errors.New("Gateway 503 (busy)"), errors.New("card declined")}
+var failures = []error{errors.New("gateway 503 (busy)"), errors.New("card declined")}
 
 func (a *actor) handler(topic string, options engine.SubscribeOptions) engine.Handler[payload] {
 	return func(ctx context.Context, event engine.Event[payload]) error {
