@@ -57,6 +57,14 @@ func (s subject) replaying(stopAt *finding.Violation) subject {
 	return s
 }
 
+// Shifted implements crashtable.Shiftable.
+func (s subject) Shifted(by time.Duration) finding.Subject {
+	s = s.replaying(nil)
+	s.usually.Shift = by
+	s.usually.Uncounted = true
+	return s
+}
+
 // Run implements finding.Subject.
 func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding.Outcome, error) {
 	request := s.request(plan, seed)

@@ -10,6 +10,7 @@ import (
 	"log"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -131,6 +132,95 @@ func TestLogOfEachStartIsOneMinorFinding(t *testing.T) {
 	}))
 	if len(seeded) != 1 || seeded[0].Ignore != nil {
 		t.Errorf("a seed that is repeated is no bookkeeping: %+v", seeded)
+	}
+}
+
+// counted has users, whom each start counts, and a step that adds one with its profile.
+func counted(addUser func(*redis.Client) error) opener {
+	return func(w *simtest.World) servicetest.Service {
+		options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, DisableIdentity: true}
+		s := api(func(*simtest.Process, http.ResponseWriter, *http.Request) error {
+			return addUser(redis.NewClient(new(options)))
+		}, "/signup")
+		serve := s.Funcs["api"]
+		s.Funcs["api"] = func(ctx context.Context, p *simtest.Process) error {
+			db := redis.NewClient(new(options))
+			if users := db.SCard(ctx, "users").Val(); users > 0 { // so the first start writes nothing
+				do(db, "set", "statistics", users)
+			}
+			return serve(ctx, p)
+		}
+		return s
+	}
+}
+
+func TestStatisticOfEachStartIsNotBlamedOnAStep(t *testing.T) {
+	halfDone := counted(func(db *redis.Client) error {
+		if holds(db, "exists", "users") {
+			return nil
+		}
+		return errors.Join(do(db, "sadd", "users", "ada").Err(), do(db, "set", "profile", "ada").Err())
+	})
+	found := findingsOf(t, likely(faults.Crash), halfDone)
+	if len(found) != 2 {
+		t.Fatalf("%+v", found)
+	}
+	if bug := found[0]; bug.Name != "POST /signup stops halfway and loses redis:profile" || bug.IsMinor || len(bug.Harms) != 1 {
+		t.Errorf("the bug: %+v", bug)
+	}
+	if note := found[1]; note.Name != "the start leaves extra redis:statistics" || !note.IsMinor || !slices.Equal(note.Ignore, []string{"redis:statistics"}) {
+		t.Errorf("the statistic: %+v", note)
+	}
+	// Release 654910a6 has printed these lines.
+	wantFindings(t, likely(faults.Crash), changed(halfDone, func(s *servicetest.Service) {
+		s.Approved = []string{
+			"redis:profile lacks its element; redis:statistics has another element in: POST /signup when: crash",
+			"redis:statistics has another element in: POST /signup when: crash",
+		}
+	}))
+}
+
+func TestRestartThatUndoesTheSetupIsNoBookkeeping(t *testing.T) {
+	open := func(w *simtest.World) servicetest.Service {
+		options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, DisableIdentity: true}
+		s := api(func(_ *simtest.Process, _ http.ResponseWriter, r *http.Request) error {
+			return do(redis.NewClient(new(options)), "set", r.URL.Path[1:], "custom").Err()
+		}, "/note")
+		serve := s.Funcs["api"]
+		s.Funcs["api"] = func(ctx context.Context, p *simtest.Process) error {
+			do(redis.NewClient(new(options)), "set", "theme", "default")
+			return serve(ctx, p)
+		}
+		s.Setup = flowOf(posting("/theme"))
+		return s
+	}
+	if found := findingsOf(t, likely(faults.Crash), open); len(found) == 0 || found[0].IsMinor || found[0].Ignore != nil {
+		t.Errorf("%+v", found)
+	}
+}
+
+func TestFindingSaysIfItsFlowFailsOnlyAtMidnight(t *testing.T) {
+	const note = "At noon the same faults do not fail the flow"
+	// A retry of the step fails the flow at some hours of the day.
+	failingBefore := func(hour int) opener {
+		return flowing{
+			serve: func(_ context.Context, db *redis.Client, _ string) (string, error) {
+				return strconv.FormatBool(holds(db, "setnx", "note", 1)), nil
+			},
+			flow: func(ask asker) error {
+				isNew, err := ask("POST", "/note")
+				if err == nil && isNew != "true" && time.Now().UTC().Hour() < hour {
+					return errors.New("the report is empty")
+				}
+				return err
+			},
+		}.open
+	}
+	mustContain(t, printed(t, likely(faults.Crash), failingBefore(1)), "the report is empty", note)
+	text := printed(t, likely(faults.Crash), failingBefore(24))
+	mustContain(t, text, "the report is empty")
+	if strings.Contains(text, note) {
+		t.Error(text)
 	}
 }
 

@@ -87,6 +87,9 @@ func (f *Finding) inOneLine() string {
 	if lines := f.Crash.Lines(); len(lines) > 0 && f.lead.Origin.Shape != outcome.Resent {
 		text += ", at " + lines[0].String()
 	}
+	if f.needsMidnight {
+		return text + ". " + onlyAtMidnight
+	}
 	if f.lead.Collective == outcome.PlainOverlaps {
 		return text + ". Harmless? " + f.linesFor(outcome.Approve)[0]
 	}

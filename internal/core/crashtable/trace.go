@@ -97,6 +97,7 @@ func (t *Table) trace(finder *window.Finder, f *Finding) {
 		return
 	}
 	f.checkFix()
+	f.checkTimeOfDay()
 	if hit := run.Hit(); !hit.IsZero() && (f.Crash.IsZero() || run.HitsFile()) {
 		f.Crash = hit
 	}

@@ -19,31 +19,33 @@ func (f *Finding) IgnoreLines() (lines []string) {
 }
 
 // AsBookkeeping ranks a symptom as that, and puts it into one finding with all others of its
-// source. names are tables or fields.
-func (s *Symptom) AsBookkeeping(source string, names ...string) {
+// group. names are tables or fields.
+func (s *Symptom) AsBookkeeping(group string, names ...string) {
 	s.Bookkeeping = names
 	s.Severity = LeftBehind
 	s.Fix = Fix{}
-	s.Sites = []string{"bookkeeping " + source}
+	s.Sites = []string{"bookkeeping " + group}
 }
 
 // spreadBookkeeping applies what one run has shown to all. After a fault in the start itself, a
 // further record may be a seed that was half done. It is not if every restart writes one.
 func spreadBookkeeping(verdicts []*Verdict) {
-	ofEachStart := set{}
-	each := func(visit func(s *Symptom, source string)) {
-		for _, v := range verdicts {
-			for i, s := range v.Symptoms {
-				if s.IsOfStart {
-					visit(&v.Symptoms[i], v.Outcome[s.Of].Source)
-				}
+	var ofStart []*Symptom
+	ofEachStart := map[string][]string{}
+	for _, v := range verdicts {
+		for i, s := range v.Symptoms {
+			if s.OfStart == "" {
+				continue
+			}
+			ofStart = append(ofStart, &v.Symptoms[i])
+			if s.Bookkeeping != nil {
+				ofEachStart[s.OfStart] = s.Bookkeeping
 			}
 		}
 	}
-	each(func(s *Symptom, source string) { ofEachStart[source] = ofEachStart[source] || s.Bookkeeping != nil })
-	each(func(s *Symptom, source string) {
-		if ofEachStart[source] {
-			s.AsBookkeeping(source, source)
+	for _, s := range ofStart {
+		if names := ofEachStart[s.OfStart]; names != nil {
+			s.AsBookkeeping(TheStart, names...)
 		}
-	})
+	}
 }

@@ -29,7 +29,7 @@ var severities = [...]struct{ name, meaning string }{
 	WrongWithoutFault: {"wrong without a fault", "nothing has failed, but no sequential run ends like this"},
 	WrongInDeploy:     {"wrong in a deploy", "each version works alone, but the change from one to the other does harm"},
 	ToldSuccess:       {"told success", "the client has its success, but work is missing or wrong"},
-	LeftBehind:        {"left behind", "a retry has done all the work, and records of the failed try remain"},
+	LeftBehind:        {"left behind", "all the work is done, and records of a failed try or of a restart remain"},
 	Refused:           {"told failure", "the client gets an error for a passing fault, or for work that is done"},
 	NotSerializable:   {"not serializable", "no order ends like this, but it shows no second success and no lost update"},
 	AtLeastOnce:       {"at least once", "a retry does some work again"},

@@ -34,9 +34,9 @@ type Symptom struct {
 	// so covers it.
 	IsOfTwoUsers, NeedsOwnLine bool
 	// Bookkeeping has the tables or fields to ignore, if it only tells of a retry or of a restart.
-	// IsOfStart says that only a program's start writes its source.
 	Bookkeeping []string
-	IsOfStart   bool
+	// OfStart identifies its record among all runs, if only a restart writes its source.
+	OfStart string
 	// IsOfRepeat says that the step has it without any fault, if it is sent twice.
 	IsOfRepeat bool
 	// Code is where a run without faults has the origin's effect, from the innermost line.

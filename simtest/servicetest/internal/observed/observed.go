@@ -212,6 +212,14 @@ type Disturbance struct {
 	Periods []Period
 }
 
+// Restart is what the programs have done when they started again.
+type Restart struct {
+	// FollowsStartUp says that a fault has hit the first start.
+	FollowsStartUp bool
+	// Targets has those of their writes before their first request.
+	Targets []string
+}
+
 // Period includes both its ends.
 type Period struct{ From, To time.Duration }
 

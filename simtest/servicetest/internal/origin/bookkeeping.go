@@ -3,11 +3,13 @@ package origin
 // Which harms are only the bookkeeping of a retry or of a restart.
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
 // retryField matches a counter of tries, and the last error. Only its name tells such a field from
@@ -20,14 +22,12 @@ func (h harm) markBookkeeping() {
 		return
 	}
 	areOfRetry := all(h.records, isOfRetry)
-	areOfStart := all(h.records, h.isOfStart)
+	areOfStart := all(h.records, h.isOfRestart)
 	for _, it := range h.records {
-		it.IsOfStart = areOfStart
-		switch {
-		case areOfRetry:
+		if areOfRetry {
 			it.AsBookkeeping(it.source(), fieldsOf(it)...)
-		case areOfStart && !h.run.Start.IsHit:
-			it.AsBookkeeping(it.source(), it.source())
+		} else if areOfStart {
+			it.OfStart = keyOf(it)
 		}
 	}
 }
@@ -45,9 +45,42 @@ func fieldsOf(it *item) (names []string) {
 	return names
 }
 
-// isOfStart holds for more of some data that the start writes, and that no step does.
-func (h harm) isOfStart(it *item) bool {
+// withoutRestart applies rule 0, and returns the other items. After a fault in the start-up, such a
+// record may be a seed or a migration that was half done, so only other runs can clear it.
+func (t *tracer) withoutRestart(items []*item) []*item {
+	if t.run.Restart.FollowsStartUp || t.ending.Cause().IsDeploy() {
+		return items
+	}
+	for _, it := range filter(items, t.isOfRestart) {
+		it.Origin = outcome.Origin{Shape: outcome.Alters, Step: outcome.TheStart, Effect: it.source()}
+		if isExtra(it) {
+			it.Origin.Shape = outcome.LeavesExtra
+		}
+		it.Coarse = it.Origin
+		it.Weight = outcome.Detail
+		it.OfStart = keyOf(it)
+		it.AsBookkeeping(outcome.TheStart, it.source())
+	}
+	return filter(items, func(it *item) bool { return it.Bookkeeping == nil })
+}
+
+// isOfRestart holds for a record that a program has added or rewritten when it started again, and
+// whose source no step writes. A restart that undoes some work of the setup does real harm.
+func (t *tracer) isOfRestart(it *item) bool {
+	isItsTarget := func(target string) bool { return state.IsTarget(it.source(), target) }
 	writesIt := func(task Task) bool { return task.fit(it) > 0 }
-	isMore := it.record.IsExtra() || hasChange(it, outcome.Higher, outcome.Later)
-	return isMore && !it.difference.IsCall && writesIt(h.work.Start) && !slices.ContainsFunc(h.work.Steps, writesIt)
+	if it.record == nil || it.difference.IsCall || slices.ContainsFunc(t.work.Steps, writesIt) {
+		return false
+	}
+	isRewritten := isChanged(it) && !hasChange(it, outcome.NotSet, outcome.Lacks)
+	isHarmless := isExtra(it) || (isRewritten && !slices.ContainsFunc(t.work.OfSetup, isItsTarget))
+	return isHarmless && slices.ContainsFunc(t.run.Restart.Targets, isItsTarget)
+}
+
+// keyOf returns outcome.Symptom.OfStart. The extra records of a log differ from run to run.
+func keyOf(it *item) string {
+	if isExtra(it) {
+		return it.source()
+	}
+	return fmt.Sprint(it.source(), " ", it.record.Is)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
 
@@ -87,10 +88,11 @@ func (t Task) hasRead() bool {
 	return slices.ContainsFunc(t.Writes, func(w Write) bool { return w.Read != "" })
 }
 
-// keepNamesOfReads adds the names of release 654910a6, which blamed a read for an equal write of
-// the step before it.
-func keepNamesOfReads(items []*item, w Work, run Run, e outcome.Ending) {
+// keepNamesOfSteps adds the names of release 654910a6. It blamed a read for an equal write of the
+// step before it, and a step for what a restart has written.
+func keepNamesOfSteps(items []*item, w Work, run Run, e outcome.Ending) {
 	run.TellsReads = false
+	run.Restart = observed.Restart{}
 	for _, released := range [][]*item{w.trace(run, e), w.WithoutEmbedded().trace(run, e)} {
 		for _, it := range items {
 			twin := it.twinIn(released)

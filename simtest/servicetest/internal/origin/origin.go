@@ -1,6 +1,7 @@
 // Package origin traces each difference of a run to the step whose work it is, and to the effect
-// that was lost, repeated or overtaken. It has four rules:
+// that was lost, repeated or overtaken. It has five rules:
 //
+//  0. What only a restart writes belongs to the start, whichever step has met the crash.
 //  1. What a step does whenever it is sent twice is due to the repeat, whichever fault has caused
 //     that.
 //  2. A record belongs to a step that writes it, and of several to one that was disturbed.
@@ -61,8 +62,8 @@ func (w Work) Trace(run Run, e outcome.Ending) (symptoms []outcome.Symptom) {
 	if w.hasEmbedded() {
 		keepReleasedNames(items, w.WithoutEmbedded().trace(run, e))
 	}
-	if run.TellsReads && slices.ContainsFunc(w.Steps, Task.hasRead) {
-		keepNamesOfReads(items, w, run, e)
+	if len(run.Restart.Targets) > 0 || (run.TellsReads && slices.ContainsFunc(w.Steps, Task.hasRead)) {
+		keepNamesOfSteps(items, w, run, e)
 	}
 	t := &tracer{w, run, e}
 	for _, it := range items {
@@ -89,11 +90,12 @@ func (w Work) trace(run Run, e outcome.Ending) []*item {
 		t.describe(items)
 		return items
 	}
-	for _, group := range t.bySteps(t.withoutRepeats(items)) {
+	ofSteps := t.withoutRestart(items)
+	for _, group := range t.bySteps(t.withoutRepeats(ofSteps)) {
 		t.name(group)
 	}
 	t.describe(items)
-	t.refine(items)
+	t.refine(ofSteps)
 	return items
 }
 

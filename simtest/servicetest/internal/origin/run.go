@@ -41,6 +41,8 @@ type Run struct {
 	FailedRead string `json:",omitempty"`
 	// CannotStart says that a program exits with an error at each start.
 	CannotStart bool `json:",omitempty"`
+	// Restart is zero unless a program has started again.
+	Restart observed.Restart `json:",omitzero"`
 	// TellsReads says that the steps have their OfReads.
 	TellsReads bool `json:",omitempty"`
 	// Edition decides which lines cover a symptom.

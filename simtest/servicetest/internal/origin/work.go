@@ -20,6 +20,8 @@ type Work struct {
 	// Start is all that comes before the first step.
 	Start Task
 	Steps []Task
+	// OfSetup has the targets of the writes between the start-up and the flow.
+	OfSetup []string `json:",omitempty"`
 	// Expiring has the sources of the keys that have an expiry.
 	Expiring []string `json:",omitempty"`
 }
@@ -106,6 +108,9 @@ func WorkOf(survey *observed.Observation, o outline.Outline, form *outcome.Form,
 		write.IsTimed = c.Event > survey.Begun.Event
 	})
 	w.Start.Writes = slices.DeleteFunc(w.Start.Writes, Write.isOfFile)
+	for _, write := range writesIn(survey.Started.Event, survey.Begun.Event, func(observed.Call, *Write) {}) {
+		w.OfSetup = append(w.OfSetup, write.Target)
+	}
 	return w
 }
 

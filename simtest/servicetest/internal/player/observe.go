@@ -168,11 +168,7 @@ func textOf(err error) string {
 }
 
 func (p *Player) disturbance() observed.Disturbance {
-	lives := 1
-	if p.stages.needsMigration() {
-		lives++
-	}
-	hasRestarted := func(worker string) bool { return p.Run.Current(worker).Life > lives || p.Run.IsGone(worker) }
+	hasDied := func(worker string) bool { return p.hasRestarted(worker) || p.Run.IsGone(worker) }
 	isHit := p.Run.Has(history.Kills | history.Suspends | history.Corrupts)
 	periods := slices.Clone(p.outside.declined)
 	for _, fault := range p.Run.Faults {
@@ -181,7 +177,7 @@ func (p *Player) disturbance() observed.Disturbance {
 	return observed.Disturbance{
 		Periods: periods, Point: p.Run.LastPoint(), Hangs: p.Run.Has(history.Hangs),
 		HasFault: len(p.Run.Faults) > 0, IsRealFault: !p.Run.IsUndisturbed(),
-		HitsProcess: isHit || slices.ContainsFunc(slices.Concat(p.app.Workers()...), hasRestarted),
+		HitsProcess: isHit || slices.ContainsFunc(slices.Concat(p.app.Workers()...), hasDied),
 		Declined:    slices.Sorted(maps.Keys(p.outside.declinedAt)),
 		Over:        max(p.Run.Calm(), p.outside.lastDecline()),
 	}

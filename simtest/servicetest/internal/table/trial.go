@@ -29,8 +29,9 @@ type trial struct {
 	player *player.Player
 	// library has the references of the entry.
 	library *judge.Library
-	// calls are those of the run, up to when its state last changed at callsUntil.
+	// calls and restart are those of the run, up to when its state last changed at callsUntil.
 	calls      []observed.Call
+	restart    observed.Restart
 	callsUntil history.Moment
 	// seen is the latest observation, which has the judgement and the verdicts of its End.
 	seen      *observed.Observation
@@ -188,10 +189,12 @@ func (r *trial) verdictsOf(o outcome.Outcome, old []released.Difference) []*outc
 func (r *trial) stepsFor(o outcome.Outcome) origin.Run {
 	if r.callsUntil != r.seen.Idle {
 		r.calls = r.player.Calls(r.seen.Idle.Time)
+		r.restart = r.player.Restart()
 		r.callsUntil = r.seen.Idle
 	}
 	run := origin.RunOf(r.seen, r.calls, r.entry.Scene, r.run.Subject.Workers)
 	run.Edition = r.Edition
+	run.Restart = r.restart
 	if r.run.NeedsNoRival(o) {
 		run.ForgetRivals()
 	}

@@ -1,0 +1,53 @@
+package player
+
+// What a program writes merely because it starts again.
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
+)
+
+func (p *Player) hasRestarted(worker string) bool {
+	lives := 1
+	if p.stages.needsMigration() {
+		lives++
+	}
+	return p.Run.Current(worker).Life > lives
+}
+
+// Restart describes the latest start of each program that has had several. It reads the whole
+// journal, so it is only for a run that has a difference.
+func (p *Player) Restart() (r observed.Restart) {
+	for _, worker := range slices.Concat(p.app.Workers()...) {
+		if !p.hasRestarted(worker) {
+			continue
+		}
+		r.FollowsStartUp = slices.ContainsFunc(p.Run.Faults, func(f history.Interval) bool { return f.From.Time < traffic.StartUp })
+		from := p.Run.Now - p.Run.Uptime(worker)
+		to := p.endOfStart(worker, from)
+		for _, call := range p.Run.CallsOf(worker) {
+			if call.IsDurable && from <= call.Time && call.Time < to && !slices.Contains(r.Targets, call.Target) {
+				r.Targets = append(r.Targets, call.Target)
+			}
+		}
+	}
+	return r
+}
+
+// endOfStart returns when a worker gets its first request after a start, unless that takes long.
+func (p *Player) endOfStart(worker string, began time.Duration) time.Duration {
+	isRequest := func(call crashtable.Deed) bool {
+		return call.Time >= began && call.Verb == "send" && call.Peer == worker
+	}
+	end := began + traffic.StartUp
+	calls := p.Run.CallsOf(traffic.Client)
+	if first := slices.IndexFunc(calls, isRequest); first >= 0 {
+		return min(end, calls[first].Time)
+	}
+	return end
+}
