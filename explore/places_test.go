@@ -16,7 +16,7 @@ import (
 // The coverage gate: every fault of the catalogue fires alone at every declared point, and no
 // invariant is violated.
 func TestEveryFaultFiresAtEveryDeclaredPoint(t *testing.T) {
-	long.Only(t, "seeds")
+	long.Only(t)
 	r, err := explore.Places{Seed: 1}.Run()
 	if err != nil || !r.Complete {
 		t.Fatal(err)

@@ -33,7 +33,7 @@ func crashEverywhere(t *testing.T, f *statePruner, base Base) (early int, err er
 }
 
 func TestRunsFromTheSameStateContinueIdentically(t *testing.T) {
-	long.Only(t, "seeds")
+	long.Only(t)
 	for _, base := range []Base{Bases()[0], Bases()[5], Bases()[11]} {
 		f := newStatePruner()
 		f.verifyEvery = 1 // every run continues, and is compared

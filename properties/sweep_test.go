@@ -22,10 +22,10 @@ var sweepSeed = flag.Uint64("sweep-seed", sweep.Usual, "the seed of the sweep; m
 // huntsMutants reports whether the sweep checks itself. That finds no bug of the engine, so it is
 // left to .ci/long, unless a flag needs it.
 func huntsMutants() bool {
-	return *sweepSeed == sweep.Usual && (long.Asked("mutants") || *huntListed || *golden.Update)
+	return *sweepSeed == sweep.Usual && (long.Asked() || *huntListed || *golden.Update)
 }
 
-// TestTheSweepKeepsEveryInvariant checks the engine. With LONG_TESTS=mutants it also checks itself:
+// TestTheSweepKeepsEveryInvariant checks the engine. With LONG_TESTS=all it also checks itself:
 // the same runs must kill the mutants of the engine's commands.
 func TestTheSweepKeepsEveryInvariant(t *testing.T) {
 	t.Parallel()
@@ -55,7 +55,7 @@ func TestTheSweepKeepsEveryInvariant(t *testing.T) {
 	checkReach(t, s)
 	checkCrossings(t, s)
 	if mutants.closed {
-		t.Log("no mutant was hunted: that takes LONG_TESTS=mutants, and the default seed")
+		t.Log("no mutant was hunted: that takes LONG_TESTS=all, and the default seed")
 		return
 	}
 	mutants.judge(t)

@@ -79,7 +79,7 @@ func TestScenariosThroughTheDriverMatchTheModel(t *testing.T) {
 		scenario.Workload.ClientTimeout = 0 // the driver has none in virtual time
 		for j, variant := range variants {
 			opposite := len(variants) - 1 - j
-			if i%len(variants) != j && i%len(variants) != opposite && !long.Asked("seeds") {
+			if i%len(variants) != j && i%len(variants) != opposite && !long.Asked() {
 				continue
 			}
 			plan := scenario.Plan(variant, schedules[bits.OnesCount(uint(j))%2])

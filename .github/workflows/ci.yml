@@ -16,18 +16,40 @@ permissions:
   contents: read
 
 jobs:
-  # What every change must pass, as developers run it locally.
-  run:
+  # A change gets the main steps of .ci/long. The nightly run and a manual one get all.
+  list:
     runs-on: ubuntu-latest
-    # Above the sum of the timeouts of its go test commands, so that a test that hangs prints its
-    # stacks, and the later steps still run.
-    timeout-minutes: 150
+    outputs:
+      run: ${{ steps.list.outputs.run }}
+      long: ${{ steps.list.outputs.long }}
+    steps:
+      - uses: actions/checkout@v6
+      - id: list
+        shell: bash
+        run: |
+          case $GITHUB_EVENT_NAME in
+          push | pull_request) wanted='^(slow:.*|seeds|mutants|applications|search)$' ;;
+          *) wanted=. ;;
+          esac
+          echo "run=$(.ci/run --list | jq -Rnc '[inputs]')" >> "$GITHUB_OUTPUT"
+          echo "long=$(.ci/long --list | grep -E "$wanted" | jq -Rnc '[inputs]')" >> "$GITHUB_OUTPUT"
+
+  # What every change must pass, with the steps side by side.
+  run:
+    needs: list
+    runs-on: ubuntu-latest
+    # Above the timeout of each go test command, so that a test that hangs prints its stacks.
+    timeout-minutes: 60
     container: golang:1.26
+    strategy:
+      fail-fast: false
+      matrix:
+        step: ${{ fromJSON(needs.list.outputs.run) }}
     steps:
       - uses: actions/checkout@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2 # installs MongoDB
-      - uses: actions/cache@v4
+      - uses: actions/cache/restore@v4
         with:
           path: |
             /go/pkg/mod
@@ -35,7 +57,16 @@ jobs:
             ~/.cache/fencepost/overlay
           key: go-${{ github.sha }}
           restore-keys: go-
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.step }}
+      # This step builds for both runtimes. A cache for each step would exceed the repository's quota.
+      - uses: actions/cache/save@v4
+        if: matrix.step == 'integration'
+        with:
+          path: |
+            /go/pkg/mod
+            ~/.cache/go-build
+            ~/.cache/fencepost/overlay
+          key: go-${{ github.sha }}
 
   # It needs the network, and a new advisory can fail it without any change.
   govulncheck:
@@ -46,33 +77,17 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/vulnerabilities
 
-  # A change gets the main jobs of .ci/long. The nightly run and a manual one get all.
-  list:
-    runs-on: ubuntu-latest
-    outputs:
-      jobs: ${{ steps.list.outputs.jobs }}
-    steps:
-      - uses: actions/checkout@v6
-      - id: list
-        shell: bash
-        run: |
-          case $GITHUB_EVENT_NAME in
-          push | pull_request) jobs='["simrun", "engine", "harness", "applications"]' ;;
-          *) jobs=$(.ci/long | grep -v '^ ' | jq -Rnc '[inputs]') ;;
-          esac
-          echo "jobs=$jobs" >> "$GITHUB_OUTPUT"
-
   long:
     needs: list
     runs-on: ubuntu-latest
-    timeout-minutes: 300 # likewise, for the job with the largest sum
+    timeout-minutes: 300 # likewise, for the step with the largest sum
     container:
       image: golang:1.26
       options: --privileged # the tests start containers of their own
     strategy:
       fail-fast: false
       matrix:
-        job: ${{ fromJSON(needs.list.outputs.jobs) }}
+        step: ${{ fromJSON(needs.list.outputs.long) }}
     env:
       FENCEPOST_MONGODB_IMAGE: mongo:8
     steps:
@@ -81,7 +96,6 @@ jobs:
           fetch-depth: 0 # earlier releases are built and compared
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2
-      # All start from the cache of the job "run". One for each would exceed the repository's quota.
       - uses: actions/cache/restore@v4
         with:
           path: |
@@ -90,7 +104,7 @@ jobs:
             ~/.cache/fencepost/overlay
           key: go-${{ github.sha }}
           restore-keys: go-
-      - run: .ci/long ${{ matrix.job }}
+      - run: .ci/long ${{ matrix.step }}
 
   # Runs the published action on this repository.
   action:

@@ -34,7 +34,7 @@ func TestRealProcessesRecoverFromEveryCrashWindow(t *testing.T) {
 		if s.Row == nil {
 			continue
 		}
-		if rows++; rows > 1 && !long.Asked("commands") {
+		if rows++; rows > 1 && !long.Asked() {
 			continue
 		}
 		runs.Go(func() {
@@ -51,7 +51,7 @@ func TestRealProcessesRecoverFromEveryCrashWindow(t *testing.T) {
 
 func TestRandomFaultsInRealProcessesKillAMutant(t *testing.T) {
 	t.Parallel()
-	if long.Asked("commands") {
+	if long.Asked() {
 		exit, out, stderr := simrun("chaos", "--duration", "1s", "--workers", "3")
 		if exit != exitHolds || !strings.Contains(out, "IT HOLDS") {
 			t.Errorf("exit %d, %s\n%s", exit, stderr, out)

@@ -110,7 +110,7 @@ func TestTheCrashTableOfTheREADMEMatchesItsScenarios(t *testing.T) {
 // TestProgramsOfThePageFailAsDocumented builds the packages that a reader copies from the page, and
 // runs their tests.
 func TestProgramsOfThePageFailAsDocumented(t *testing.T) {
-	long.Only(t, "commands")
+	long.Only(t)
 	t.Parallel()
 	folder := t.TempDir()
 	program := map[string]string{} // the overlay: virtual path to real path

@@ -196,7 +196,7 @@ func expecting(t *testing.T) func(wantExit int, line string, wanted ...string) {
 }
 
 func TestInitDoesNotMisuseALibrary(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inModuleOf(t, demanding)
 	if err := errors.Join(os.Mkdir("memory", 0o777), os.WriteFile("memory/memory.go", []byte(memoryStore), 0o666)); err != nil {
 		t.Fatal(err)

@@ -34,7 +34,7 @@ func install(t *testing.T) {
 var reproduceLine = regexp.MustCompile(`(?m)(?:^\s*reproduce|Again:) (.*)$`)
 
 func TestPrintedCommandsFailInTheSameWayWhenInstalled(t *testing.T) {
-	long.Only(t, "commands")
+	long.Only(t)
 	install(t)
 	const bug = " --mutant publish-stores-nothing"
 	const edited = `printf 'fencepost-replay 3\nscenario heartbeat-stall\nvariant at-least-once,ordered,3\nseed 7'`

@@ -28,7 +28,7 @@ var ratchetModes = map[string][]string{
 }
 
 func TestStressStillFailsWhatItsReleasesFailed(t *testing.T) {
-	long.Only(t, "ratchet")
+	long.Only(t)
 	folders := map[string]string{} // by Git's name of the tree
 	var seen []string
 	for _, line := range ratchet.Released(t, ratchet.Stress) {

@@ -68,7 +68,7 @@ func TestReleasedEntryAcceptsTheLineOfAHelper(t *testing.T) {
 }
 
 func TestReleasedFindingsAreStillFound(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inExcusesModuleWithoutPlans(t)
 	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-skip", "Accepted")
 	if verdict, _ := results["TestFaultyPanicAfterTheCodesTimer"].Findings[0].Verdict(); verdict != stress.InTheCode {
@@ -127,7 +127,7 @@ func TestReleasedVerdictsOnHelpersAndTimersStay(t *testing.T) {
 const controlled = "^Test(Race|Clock|Memory|Narrow)"
 
 func TestControlRunsTellABugFromAGapOfTheSimulation(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inModule(t, "testdata/released/8bad2db9/excuses")
 	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-run", controlled)
 	if len(results) != 38 {
@@ -146,7 +146,7 @@ func TestControlRunsTellABugFromAGapOfTheSimulation(t *testing.T) {
 }
 
 func TestNoPlanIsKeptForAFailureOfFixedFigures(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inModule(t, "testdata/released/8bad2db9/excuses")
 	results, _ := stressResults(t, exitViolated, "--keep", "-run", "NarrowRangeOfMemory|RaceAfterABoundOnAllocations")
 	wantClass(t, results, "TestRaceAfterABoundOnAllocations", stress.Fails, "the job is not counted")
@@ -162,7 +162,7 @@ func TestNoPlanIsKeptForAFailureOfFixedFigures(t *testing.T) {
 }
 
 func TestAPlanOfAFixedBugGivesAFailureOfFixedFiguresNoWeight(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inModule(t, "testdata/released/8bad2db9/excuses")
 	const donor = "TestRaceAfterABoundOnAllocations"
 	stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s", "-run", donor)
@@ -180,7 +180,7 @@ func TestAPlanOfAFixedBugGivesAFailureOfFixedFiguresNoWeight(t *testing.T) {
 }
 
 func TestAKeptPlanFailsWhereverTheFiguresGo(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	const tests = `package m
 import ("runtime"; "testing")
 var stats runtime.MemStats
@@ -201,7 +201,7 @@ func TestCount(t *testing.T) {
 }
 
 func TestADoubtfulFailureLeavesAKeptPlanAlone(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inFlakyExample(t)
 	stressOutputOf(t, exitViolated, "--keep", "--no-real-runs", "--budget=2s")
 	const check = `defer func() {
@@ -215,7 +215,7 @@ func TestADoubtfulFailureLeavesAKeptPlanAlone(t *testing.T) {
 }
 
 func TestASubtestThatMeasuresLeavesItsSiblingsTheirOwnFiles(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	const tests = `package m
 import ("runtime"; "testing")
 func TestBoth(t *testing.T) {
@@ -232,7 +232,7 @@ func TestBoth(t *testing.T) {
 }
 
 func TestAReadingOfTheParentLeavesASubtestItsAcceptedFindings(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	const tests = `package m
 import ("runtime"; "testing")
 func TestBoth(t *testing.T) {
@@ -247,7 +247,7 @@ func TestBoth(t *testing.T) {
 }
 
 func TestTheOldPlanOfASubtestThatNowNeedsItsSiblingAccusesNothing(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	const tests = `package m
 import ("runtime"; "testing")
 func read() { runtime.ReadMemStats(new(runtime.MemStats)) }
@@ -278,7 +278,7 @@ func TestBoth(t *testing.T) {
 }
 
 func TestThePlanOfASubtestStillFailsWhenThatBeginsToMeasure(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	const tests = `package m
 import ("runtime"; "testing")
 func read() { runtime.ReadMemStats(new(runtime.MemStats)) }
@@ -298,7 +298,7 @@ func TestBoth(t *testing.T) {
 }
 
 func TestAReadingOfTheParentOrOfAHelperKeepsTheSubtestsTogether(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	const tests = `package m
 import ("runtime"; "testing"; "m/testutil")
 func steps(t *testing.T) {
@@ -317,7 +317,7 @@ func Measure(*testing.T) { runtime.ReadMemStats(new(runtime.MemStats)) }`
 }
 
 func TestABugInASubtestThatMeasuresIsFoundInTheWholeTest(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	const tests = `package m
 import ("runtime"; "testing")
 func TestBoth(t *testing.T) {

@@ -22,7 +22,7 @@ func logHeap(t *testing.T) { var m runtime.MemStats; runtime.ReadMemStats(&m); t
 `
 
 func TestAChangedNumberOfProcessorsCastsDoubtOnATestThatMeasures(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
 func TestCounted(t *testing.T) {
 	procs := 0
@@ -55,7 +55,7 @@ func TestByHand(t *testing.T) {
 }
 
 func TestALoopThatAFigureKeepsSpinningIsDoubtful(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
 func TestSpin(t *testing.T) {
 	n := testing.AllocsPerRun(1, one)
@@ -65,7 +65,7 @@ func TestSpin(t *testing.T) {
 }
 
 func TestAFatalErrorAfterAReadingIsDoubtfulUnlessItsPlanIsKept(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inRepositoryOf(t, tree{"m.go": flakyCode, "small_test.go": smallStacks, "m_test.go": measuringTests + `
 func count() int { return 0 }
 func TestDeep(t *testing.T) {
@@ -80,7 +80,7 @@ func TestDeep(t *testing.T) {
 }
 
 func TestAFatalErrorBesideASubtestThatMeasuresIsAFailure(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inRepositoryOf(t, tree{"m.go": flakyCode, "small_test.go": smallStacks, "m_test.go": measuringTests + `
 func TestFaulty(t *testing.T) {
 	t.Run("memory", func(t *testing.T) { logHeap(t) })
@@ -98,7 +98,7 @@ func TestSound(t *testing.T) {
 }
 
 func TestTheListingOfSubtestsEndsAtAReading(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inRepositoryOf(t, tree{"m.go": flakyCode, "small_test.go": smallStacks, "m_test.go": measuringTests + `
 func TestBoth(t *testing.T) {
 	done := 0
@@ -115,7 +115,7 @@ func TestBoth(t *testing.T) {
 }
 
 func TestAKeptPlanGivesNoWeightToACheckOfSpeed(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	for name, condition := range map[string]string{"in every run": "true", "in most runs": "rand.IntN(10) > 0"} {
 		t.Run(name, func(t *testing.T) { checkSpeedUnderAKeptPlan(t, condition) })
 	}
@@ -135,7 +135,7 @@ func TestCount(t *testing.T) { if Count(true) != 1 { t.Error("lost") } }`})
 }
 
 func TestACheckOfSpeedInSomeRunsOfATestThatMeasuresIsDoubtful(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests, "speed_test.go": `package m
 import ("math/rand/v2"; "testing"; "time")
 func isInstant() bool { began := time.Now(); for range 100000 { one() }; return time.Since(began) < 10*time.Microsecond }
@@ -155,7 +155,7 @@ func TestPick(t *testing.T) { isInstant(); if rand.IntN(4) == 0 { t.Error("bad p
 }
 
 func TestAFirstFailureNeedsTheStockRuntimeOnlyIfEveryPassingRunMeasures(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "speed_test.go": `package m
 import ("math/rand/v2"; "testing"; "time")
 func id() int64 { return time.Now().UnixMilli()<<4 | rand.Int64N(16) }
@@ -168,7 +168,7 @@ func TestEvery(t *testing.T) { check(t); logHeap(t) }`})
 }
 
 func TestARunThatReadsBeforeItFailsHasNotAvoidedTheFailure(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "procs_test.go": `package m
 import ("math/rand/v2"; "runtime"; "testing")
 func TestProcs(t *testing.T) {
@@ -180,7 +180,7 @@ func TestProcs(t *testing.T) {
 }
 
 func TestAFatalErrorFromFiguresInAnotherRunHidesNoEarlierFailure(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "grow_test.go": `package m
 import ("math/rand/v2"; "runtime"; "runtime/debug"; "testing")
 func allocated() uint64 { var m runtime.MemStats; runtime.ReadMemStats(&m); return m.TotalAlloc }
@@ -196,7 +196,7 @@ func TestPick(t *testing.T) {
 }
 
 func TestAFatalErrorFromFiguresHidesNoFailureThatGoTestHasToo(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "grow_test.go": `package m
 import ("math/rand/v2"; "runtime"; "runtime/debug"; "testing")
 func allocated() uint64 { var m runtime.MemStats; runtime.ReadMemStats(&m); return m.TotalAlloc }
@@ -210,7 +210,7 @@ func TestPick(t *testing.T) {
 }
 
 func TestRunsThatReadNothingAreSearchedAfterAFatalErrorFromFigures(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inRepositoryOf(t, tree{"small_test.go": smallStacks, "m_test.go": measuringTests, "grow_test.go": `package m
 import ("math/rand/v2"; "testing")
 func TestPick(t *testing.T) {
@@ -221,7 +221,7 @@ func TestPick(t *testing.T) {
 }
 
 func TestTheKeptPlanOfAFrequentRandomFailureStaysOneInATestThatMeasures(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "random_test.go": `package m
 import ("math/rand/v2"; "testing")
 func TestPick(t *testing.T) { if rand.IntN(8) >= 3 { t.Error("bad pick") }; logHeap(t) }`})
@@ -231,7 +231,7 @@ func TestPick(t *testing.T) { if rand.IntN(8) >= 3 { t.Error("bad pick") }; logH
 }
 
 func TestTheKeptPlanOfACrashFailsWhereverTheFiguresGo(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
 func measure(t *testing.T) {}
 func TestPanic(t *testing.T) { measure(t); if Count(true) != 1 { panic("lost") } }
@@ -249,7 +249,7 @@ import "runtime/debug"
 func init() { debug.SetMaxStack(16 << 20) }`
 
 func TestASplitTestShowsItsOwnDoubtfulFailure(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
 func TestBoth(t *testing.T) {
 	t.Run("memory", func(t *testing.T) { logHeap(t) })
@@ -261,7 +261,8 @@ func TestBoth(t *testing.T) {
 }
 
 func TestADataRaceThatAFigureMayCauseIsDoubtful(t *testing.T) {
-	long.Only(t, "race-simulated")
+	long.Only(t)
+	needsRaceDetector(t)
 	inRepositoryOf(t, tree{"m_test.go": measuringTests + `
 func race() { n := 0; var g sync.WaitGroup; g.Go(func() { n++ }); g.Go(func() { n++ }); g.Wait() }
 func TestSound(t *testing.T) { if testing.AllocsPerRun(1, one) == 0 { race() } }
@@ -274,7 +275,7 @@ func TestInAHelper(t *testing.T) { logHeap(t); race() }`})
 }
 
 func TestAFalseCheckOfAFigureHidesNoLaterDeadlockOrPanic(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inRepositoryOf(t, tree{"m.go": flakyCode, "m_test.go": measuringTests + `
 func TestHangs(t *testing.T) {
 	if testing.AllocsPerRun(1, one) != 1 { t.Error("none") }
@@ -295,7 +296,7 @@ func TestFollows(t *testing.T) {
 }
 
 func TestKeptPlansOfATestThatMeasuresAreNotTakenForFailuresOfEveryRun(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inRepositoryOf(t, tree{"m_test.go": measuringTests, "kept_test.go": `package m
 import ("math/rand/v2"; "testing")
 func TestEither(t *testing.T) {

@@ -124,7 +124,8 @@ func mergeReleasedShards(t *testing.T, release string) {
 }
 
 func TestReleasedPlanOfADataRaceFindsIt(t *testing.T) {
-	long.Only(t, "race-simulated")
+	long.Only(t)
+	needsRaceDetector(t)
 	inReleasedModule(t, "1858921c")
 	results, _ := stressResults(t, exitViolated, "-race", "--no-real-runs", "-run", "DataRace")
 	wantBugInFirstRun(t, results, "TestDataRace", "kept_test.go:143 races with kept_test.go:153")

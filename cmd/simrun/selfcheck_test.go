@@ -91,7 +91,7 @@ func injectLeak(name string) {
 
 func TestSelfcheckFindsInjectedNondeterminism(t *testing.T) {
 	for name := range leaks {
-		if !long.Asked("commands") && name != "the wall clock" && name != "the order of a map" {
+		if !long.Asked() && name != "the wall clock" && name != "the order of a map" {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {

@@ -82,7 +82,7 @@ func TestAnAimedSearchFailsForAMarginAndTellsItsStory(t *testing.T) {
 }
 
 func TestWhatTheSimulationMissesIsTriedWithTheStockGoTest(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inFlakyExample(t)
 	editFile(t, "pool_test.go", `import "testing"`, `import ("os/exec"; "testing")
 		func TestChild(t *testing.T) { t.Error("the child says", exec.Command("false").Run()) }`)
@@ -104,7 +104,7 @@ func TestWhatTheSimulationMissesIsTriedWithTheStockGoTest(t *testing.T) {
 }
 
 func TestALongerSleepIsNoFix(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inFlakyExample(t)
 	editFile(t, "pool.go", "\tp.running.Wait()\n", "\tp.running.Wait()\n\ttime.Sleep(time.Minute)\n")
 	editFile(t, "pool.go", `"sync/atomic"`, `"sync/atomic"; "time"`)
@@ -116,7 +116,7 @@ func TestALongerSleepIsNoFix(t *testing.T) {
 }
 
 func TestAFixIsNotProvenByARevisionThatLacksTheFailure(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inFlakyExample(t)
 	editFile(t, "pool.go", faultyOrder, rightOrder)
 	commit(t)
@@ -201,7 +201,7 @@ func (m *Meter) Count() int {
 const meterLock = "\tm.mutex.Lock()\n\tdefer m.mutex.Unlock()\n"
 
 func TestTheGateKnowsWhichTestsRunAFunctionThatDoesNotSynchronize(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inMeterModule(t)
 	folder, err := os.Getwd()
 	link := filepath.Join(t.TempDir(), "link") // git and the go command spell its paths differently
@@ -214,7 +214,8 @@ func TestTheGateKnowsWhichTestsRunAFunctionThatDoesNotSynchronize(t *testing.T) 
 }
 
 func TestTheGateFindsARemovedLockWhateverItsBudgetIs(t *testing.T) {
-	long.Only(t, "race-simulated")
+	long.Only(t)
+	needsRaceDetector(t)
 	inMeterModule(t)
 	out := stressOutputOf(t, exitViolated, "--no-race=false", "--against", "HEAD", "--no-real-runs", "--budget=10ms", "./...")
 	wantParts(t, out, "new: example.com/flaky/meter TestCount", "races with")
@@ -231,7 +232,7 @@ func TestAReplayFollowsMovedLinesAndNeverClaimsAFix(t *testing.T) {
 }
 
 func TestAFailureIsNotGoneIfItIsOnlyRewordedHiddenMovedOrSkipped(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inFlakyExample(t)
 	flags := []string{"--failure", "jobs have finished", "--against", "HEAD", "--no-real-runs", "--budget=2s"}
 	editFile(t, "pool_test.go", "%d of 3 jobs have finished", "only %d are done")
@@ -266,7 +267,7 @@ func TestAFailureIsNotGoneIfItIsOnlyRewordedHiddenMovedOrSkipped(t *testing.T) {
 }
 
 func TestAFailureOfASubtestIsNotGoneIfItHasBecomeASkip(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inFlakyExample(t)
 	editFile(t, "pool_test.go", "func TestWaitCountsEveryJob(t *testing.T) {",
 		"func TestWaitCountsEveryJob(t *testing.T) { t.Run(\"row\", check) }\n\nfunc check(t *testing.T) {")
@@ -277,7 +278,7 @@ func TestAFailureOfASubtestIsNotGoneIfItHasBecomeASkip(t *testing.T) {
 }
 
 func TestAFailureIsNotGoneIfAHelperNowReportsItAtTheCaller(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inFlakyExample(t)
 	editFile(t, "pool_test.go", "func TestWaitCountsEveryJob(t *testing.T) {",
 		"func TestWaitCountsEveryJob(t *testing.T) { check(t) }\n\nfunc check(t *testing.T) {")
@@ -288,7 +289,7 @@ func TestAFailureIsNotGoneIfAHelperNowReportsItAtTheCaller(t *testing.T) {
 }
 
 func TestAFailureOfEveryRunIsNewOnlyOnceAndANewPackageIsCompared(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inFlakyExample(t)
 	flags := []string{"--against", "HEAD", "-failfast", "--budget=1s", "."}
 	editFile(t, "pool.go", "p.finished.Add(1)", "p.finished.Add(0)")
@@ -305,7 +306,7 @@ func TestAFailureOfEveryRunIsNewOnlyOnceAndANewPackageIsCompared(t *testing.T) {
 }
 
 func TestTheGateCallsNoFailureNewIfTheRevisionDoesNotBuild(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inFlakyExample(t)
 	editFile(t, "pool.go", "// Go starts a job.", "var _ = generated")
 	commit(t)

@@ -17,7 +17,7 @@ import (
 // secondTestOfTheMeter names a test that has the cause of TestPaced. TestBusy is slow: it fails
 // in its second run, but the search for further failures then takes minutes of CPU.
 func secondTestOfTheMeter(t *testing.T) string {
-	if long.Asked("commands") {
+	if long.Asked() {
 		return "TestBusy"
 	}
 	const source = `package causes
@@ -36,7 +36,7 @@ func TestBrisk(t *testing.T) { addPaced(t, 10, 410*time.Microsecond) }
 }
 
 func TestStressConfirmsOneSwitchInABusyTest(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inModule(t, "testdata/causes")
 	_, output := stressResults(t, exitViolated, "-failfast", "-run", "TestBusy", ".")
 	wantParts(t, output["TestBusy"], "m.mutex.Lock() // to read", "m.mutex.Lock() // to clear",
@@ -94,7 +94,7 @@ func TestStressRanksCausesAndConfirmsThemWithAPatch(t *testing.T) {
 }
 
 func TestStressTellsTimingFromBugsAndWorkFromHangs(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inModule(t, "testdata/causes")
 	results, _ := stressResults(t, exitHolds, "--no-real-runs", "-run", "Timing|Polling|OneGoroutine|RawDatagrams", ".")
 	if runs := results["TestOneGoroutine"].Runs; runs != 1 {
@@ -112,7 +112,7 @@ func TestStressTellsTimingFromBugsAndWorkFromHangs(t *testing.T) {
 }
 
 func TestStressFindsABugBehindATickerAtEverySeed(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inModule(t, "testdata/causes")
 	for _, seed := range []string{"2000", "4000", "6000"} {
 		results, _ := stressResults(t, exitViolated, "--no-real-runs", "--seed", seed, "-run", "TestPaced", ".")
@@ -121,7 +121,7 @@ func TestStressFindsABugBehindATickerAtEverySeed(t *testing.T) {
 }
 
 func TestStressStatesWhereAGoroutineWasHeld(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inModule(t, "testdata/causes")
 	_, output := stressResults(t, exitViolated, "--no-real-runs", "-run", "TestRelay|TestBranch|TestBlockedCallback", ".")
 	wantParts(t, output["TestRelay"], "verdict   code or test: a goroutine was held in the ")
@@ -131,7 +131,7 @@ func TestStressStatesWhereAGoroutineWasHeld(t *testing.T) {
 }
 
 func TestStressKeepsThePanicsOfSynctest(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inModule(t, "testdata/causes")
 	results, output := stressResults(t, exitViolated, "--no-real-runs", "-run", "Synctest", ".")
 	wantClass(t, results, "TestSynctestPanicsAsUsual", stress.Passes, "")

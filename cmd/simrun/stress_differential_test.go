@@ -58,7 +58,7 @@ var flakyTests = map[string]flakyTest{
 }
 
 func TestStressAgreesWithGoTest(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inModule(t, "testdata/differential")
 	binary := filepath.Join(t.TempDir(), "stock.test")
 	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-o", binary).CombinedOutput(); err != nil {
@@ -120,7 +120,7 @@ func TestStressAgreesWithGoTest(t *testing.T) {
 
 // A whole search of these tests would take minutes, so this one ends at its first failure.
 func TestAPauseOutlastsMuchWorkOfOtherGoroutines(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inModule(t, "testdata/differential")
 	results, _ := stressResults(t, exitViolated, "--no-real-runs", "--margin=1s", "-failfast", "-run=FlakyBehindMuchWork", ".")
 	wantClass(t, results, "TestFlakyBehindMuchWork", stress.Fails, "it has not flushed yet")

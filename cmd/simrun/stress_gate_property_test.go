@@ -182,7 +182,7 @@ var (
 )
 
 func TestTheGateAgreesWithTheStockGoTest(t *testing.T) {
-	long.Only(t, "pull-requests")
+	long.Only(t)
 	// With this seed the change moves a row that panics, fixes a row and breaks its neighbour, and
 	// rewords the message of a table in which it breaks a second row.
 	seeds := []uint64{270}

@@ -75,7 +75,7 @@ func TestStillOld(t *testing.T) {
 `
 
 func TestAnOldFailureExcusesNoOtherSubtestOrMessageOfItsLine(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inRepositoryOf(t, tree{"m_test.go": tableTests, "m.go": `package m; func isBad(name string) bool { return name == "1" || name == "one" }`})
 	tree{"m.go": "package m; func isBad(string) bool { return true }", "m_test.go": "", "moved_test.go": "\n" + tableTests}.write(t)
 	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=1ms")
@@ -85,7 +85,7 @@ func TestAnOldFailureExcusesNoOtherSubtestOrMessageOfItsLine(t *testing.T) {
 }
 
 func TestARevisionThatFailsBeforeTheLineIsNoEvidence(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	const test = "package m\n\nimport \"testing\"\n\nfunc TestLate(t *testing.T) {\n\tif !ready {\n\t\tt.Fatal(\"not ready\")\n\t}\n\tt.Error(\"late\")\n}\n"
 	inRepositoryOf(t, tree{"m_test.go": test, "m.go": "package m; const ready = false"})
 	tree{"m.go": "package m; const ready = true", "fencepost.yaml": "stress:\n  - {packages: [.], against: HEAD, budget: 1ms, no-race: true}\n"}.write(t)
@@ -98,7 +98,7 @@ func TestARevisionThatFailsBeforeTheLineIsNoEvidence(t *testing.T) {
 }
 
 func TestAFailureIsNotOldIfTheCopyLacksItsInput(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	const test = `package m; import ("os"; "testing"); func TestInput(t *testing.T) { if text, _ := os.ReadFile("testdata/made"); string(text) != "right" { t.Error("wrong") } }`
 	inRepositoryOf(t, tree{"m_test.go": test, ".gitignore": "made"})
 	tree{"testdata/made": "broken"}.write(t)
@@ -106,7 +106,7 @@ func TestAFailureIsNotOldIfTheCopyLacksItsInput(t *testing.T) {
 }
 
 func TestATestWithoutASimulatedVerdictIsJudgedOrListed(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	const tests = `package m
 
 import ("fmt"; "os"; "os/exec"; "testing")
@@ -141,7 +141,7 @@ func Example() {
 }
 
 func TestAChangeThatDoesNotCompileFailsTheGateWithoutAnyTest(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inRepositoryOf(t, tree{"m.go": "package m"})
 	tree{"m.go": "package m; var _ = typo"}.write(t)
 	wantParts(t, stressOutputOf(t, exitUsage, "--against=HEAD"), "--- FAIL: m [build]", "undefined: typo")
@@ -160,7 +160,8 @@ func TestAFixCanBringItsOwnTest(t *testing.T) {
 }
 
 func TestAnOldRaceExcusesNoRemovedLock(t *testing.T) {
-	long.Only(t, "race-simulated")
+	long.Only(t)
+	needsRaceDetector(t)
 	const code = `package m
 
 import "sync"
@@ -185,7 +186,7 @@ func Add() {
 }
 
 func TestAFailureIsKnownByTheTestsCallAndNotByItsHelperOrItsRowsNumber(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	const before = `package m
 
 import "testing"
@@ -237,7 +238,8 @@ func TestFinds(t *testing.T) { check(t, left == 0) }
 }
 
 func TestTheGateFindsARaceUnderAReadLockWhateverItsBudgetIs(t *testing.T) {
-	long.Only(t, "race-simulated")
+	long.Only(t)
+	needsRaceDetector(t)
 	const code = `package m
 
 import "sync"
@@ -269,7 +271,8 @@ func TestMany(t *testing.T) {
 }
 
 func TestTheGateFailsWhatOnlyTheRaceBuildFailsAfterAChangeOfNoFunction(t *testing.T) {
-	long.Only(t, "race-simulated")
+	long.Only(t)
+	needsRaceDetector(t)
 	const tests = `package m
 
 import ("sync"; "testing")
@@ -326,7 +329,7 @@ func Wait(isFlaky bool) {
 `
 
 func TestAnOldFailureOfAnyKindMovesWithItsRow(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	const tests = `package m
 
 import "testing"
@@ -362,7 +365,7 @@ func TestSaysMore(t *testing.T) {
 }
 
 func TestARewordedFailureExcusesOnlyItself(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	const tests = `package m
 
 import "testing"
@@ -419,7 +422,7 @@ func TestNumbered(t *testing.T) {
 }
 
 func TestAnEditedTestsFailureIsSimilarUnlessTheCodeHasCausedIt(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	const tests = `package m
 
 import ("os"; "testing")
@@ -467,7 +470,7 @@ func TestReplaced(t *testing.T) {
 }
 
 func TestATestThatNeedsTheNewCodeIsSimilarOnlyInWhatWasEdited(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	const tests = `package m
 
 import "testing"
@@ -500,7 +503,7 @@ func TestUntouched(t *testing.T) {
 }
 
 func TestAFlakyAssertionMayBeSplitButExcusesNoAddedOne(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	const tests = `package m
 
 import "testing"
@@ -524,7 +527,7 @@ func TestAdded(t *testing.T) {
 }
 
 func TestAnEditMayTellTheCasesOfAFlakyTestApart(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	const tests = `package m
 
 import "testing"
@@ -587,7 +590,7 @@ func isBad(name string) bool { return name == "old" }`
 }
 
 func TestAnOldFailureHidesNoShorterMessageAndNoOtherNumberedCase(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	const tests = `package m
 
 import ("math/rand/v2"; "testing")
@@ -637,7 +640,7 @@ func TestFrequent(t *testing.T) {
 }
 
 func TestOnlyTheRowThatNowAlwaysFailsIsNew(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	const tests = `package m
 
 import ("math/rand/v2"; "testing")
@@ -661,7 +664,7 @@ func TestBroken(t *testing.T) { run(t, isBroken) }
 }
 
 func TestTheCodeMayRenameOrRenumberAFailingRow(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	const tests = `package m
 
 import "testing"
@@ -699,7 +702,7 @@ func TestBoth(t *testing.T)       { run(t, both) }
 }
 
 func TestAFailureIsNotGoneIfARealRunOfTheFixDoesNotEnd(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	const test = `package m
 
 import ("os/exec"; "testing"; "time")

@@ -27,7 +27,7 @@ func TestTheAimWidensAsFarAsTheUserLetsIt(t *testing.T) {
 }
 
 func TestALogsMessageMayHaveChangedButNotThatOfTheFlag(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inModule(t, "testdata/aimed")
 	out := fromLog(t, exitViolated, "TestTwoMessages", 50, "nothing is written", "--budget=10m")
 	wantInOrder(t, out, "reproduced in run ", "aimed_test.go:50: nothing is written\n")
@@ -40,7 +40,7 @@ func TestALogsMessageMayHaveChangedButNotThatOfTheFlag(t *testing.T) {
 }
 
 func TestARealFailureIsPrintedBeforeTheSearchAndNoneIsHidden(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inModule(t, "testdata/aimed")
 	out := stressOutputOf(t, exitViolated, "--failure=it is broken", "-run=TestOnlyForReal")
 	wantInOrder(t, out, "reproduced by the stock go test in 1 run; searching for its story", "aimed_test.go:87", "not simulated")
@@ -55,7 +55,7 @@ func TestARealFailureIsPrintedBeforeTheSearchAndNoneIsHidden(t *testing.T) {
 }
 
 func TestALateLogPanicsIfNoLaterTestIsSelected(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inModule(t, "testdata/aimed")
 	flags := []string{"--no-real-runs", "--budget=10m"}
 	wantParts(t, stressOutputOf(t, exitViolated, append(flags, "-run=TestLogsLate")...), "Log in goroutine after TestLogsLate has completed")
@@ -63,7 +63,7 @@ func TestALateLogPanicsIfNoLaterTestIsSelected(t *testing.T) {
 }
 
 func TestATimeoutCountsOnlyIfItsEventIsLate(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inModule(t, "testdata/aimed")
 	flags := []string{"--failure=it has timed out", "--no-real-runs"}
 	out := stressOutputOf(t, exitHolds, append(flags, "-run=TestHasItsEvent", "--budget=2s")...)
@@ -72,7 +72,7 @@ func TestATimeoutCountsOnlyIfItsEventIsLate(t *testing.T) {
 }
 
 func TestAStoryBetweenTwoLinesOfALibraryNamesTheUsersLine(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inModule(t, "testdata/aimed")
 	for test, want := range map[string]string{
 		"TestMutex": "it was started from limiter.go:12, slots.go:15",
@@ -83,7 +83,7 @@ func TestAStoryBetweenTwoLinesOfALibraryNamesTheUsersLine(t *testing.T) {
 }
 
 func TestAFailureOfALogIsNotGoneWithItsSubtestNorByALongerDelay(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	const tests = `package m
 
 import ("testing"; "time")

@@ -15,7 +15,7 @@ import (
 )
 
 func TestOneFailureHidesNoOther(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inModule(t, "testdata/causes")
 	results, output := stressResults(t, exitViolated, "./hiding")
 	wantParts(t, output["TestKnownAndNew"], "a new bug", "accepted finding: ")
@@ -71,7 +71,7 @@ func TestAFailureIsStreamedAndAnInterruptionLosesNothing(t *testing.T) {
 }
 
 func TestGotestsumReadsTheEventsOfStress(t *testing.T) {
-	long.Only(t, "commands")
+	long.Only(t)
 	gotestsum, err := exec.Command("go", "-C", "../..", "tool", "-modfile=.ci/newest.mod", "-n", "gotestsum").Output()
 	if err != nil {
 		t.Fatal(err)

@@ -19,7 +19,7 @@ var firstIsConfirmed = regexp.MustCompile(`\n 1\. (in the code|code or test), co
 
 // The modules stay in the module cache, so this also confirms findings in a dependency.
 func TestStressFindsAndConfirmsItsTrackRecord(t *testing.T) {
-	long.Only(t, "stress-record")
+	long.Only(t)
 	record, err := os.ReadFile("../../tests/thirdparty/README.md")
 	rows := recordedCause.FindAllStringSubmatch(string(record), -1)
 	if len(rows) == 0 {

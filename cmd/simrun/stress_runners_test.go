@@ -12,7 +12,7 @@ import (
 
 // The real libraries write the logs, and then run in the simulation.
 func TestTheLogsAndFailuresOfCommonRunnersAreUnderstood(t *testing.T) {
-	long.Only(t, "commands")
+	long.Only(t)
 	inModule(t, "testdata/runners")
 	for name, want := range map[string][]string{
 		"specs":    {"failure of TestSpecs", "specs_test.go:22: Expected <int>: 0 to equal <int>: 1", "-ginkgo.focus="},
@@ -43,7 +43,7 @@ func TestTheLogsAndFailuresOfCommonRunnersAreUnderstood(t *testing.T) {
 }
 
 func TestASpecThatNeedsAnEarlierOneCanBeFixed(t *testing.T) {
-	long.Only(t, "commands")
+	long.Only(t)
 	inModule(t, "testdata/runners")
 	command := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "./ordered")
 	command.Env = append(command.Environ(), "LATE=1")

@@ -79,7 +79,7 @@ func fromLost(t *testing.T, wantExit int, test string, line int, flags ...string
 }
 
 func TestAFixOfOneSubtestIsNotBlamedForItsSiblings(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inSiblingsRepository(t)
 	tree{"fixed.go": `package m; var fixed = "logged"`}.write(t)
 	editFile(t, "m_test.go", "without a wait", "with a wait")
@@ -91,7 +91,7 @@ func TestAFixOfOneSubtestIsNotBlamedForItsSiblings(t *testing.T) {
 }
 
 func TestAFailureOfALogIsNotGoneAfterHalfAFix(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inSiblingsRepository(t)
 	tree{"fixed.go": `package m; var fixed = "logged"`}.write(t)
 	wantParts(t, fromLost(t, exitUsage, "TestHalfFixed", 32, "--against=HEAD", "--budget=6s"), "fail in another way")
@@ -100,7 +100,7 @@ func TestAFailureOfALogIsNotGoneAfterHalfAFix(t *testing.T) {
 }
 
 func TestThePlanOfALogsSubtestIsKeptWhereASearchFindsIt(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inSiblingsRepository(t)
 	fromLost(t, exitViolated, "TestRenamed/without_a_wait", 12, "--no-real-runs", "--keep")
 	if plans, _ := filepath.Glob("testdata/simtest/TestRenamed/*.txt"); len(plans) != 1 {
@@ -111,7 +111,7 @@ func TestThePlanOfALogsSubtestIsKeptWhereASearchFindsIt(t *testing.T) {
 }
 
 func TestASubtestThatFailsOnlyAloneIsReportedWithAWayOut(t *testing.T) {
-	long.Only(t, "comparisons")
+	long.Only(t)
 	inSiblingsRepository(t)
 	tree{"fixed.go": `package m; var fixed = "yes"`}.write(t)
 	wantParts(t, fromLost(t, exitViolated, "TestSteps/reads", 52), "fails at once alone", "--failure with -run TestSteps")

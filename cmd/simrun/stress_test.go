@@ -141,7 +141,7 @@ func TestTheGateKeepsAndAcceptsFindingsOfStress(t *testing.T) {
 }
 
 func TestStressKeepsPlansOnlyInTheUsersModule(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inStressModule(t)
 	folder, _ := os.Getwd()
 	t.Chdir(t.TempDir())
@@ -161,8 +161,17 @@ func TestStressKeepsPlansOnlyInTheUsersModule(t *testing.T) {
 	}
 }
 
+// needsRaceDetector skips a test in a build without C. ".ci/long race-patched" runs those.
+func needsRaceDetector(t *testing.T) {
+	t.Helper()
+	if os.Getenv("CGO_ENABLED") == "0" {
+		t.Skip("the race detector needs CGO_ENABLED=1")
+	}
+}
+
 func TestStressFindsDataRaces(t *testing.T) {
-	long.Only(t, "race-simulated")
+	long.Only(t)
+	needsRaceDetector(t)
 	inStressModule(t)
 	results, _ := stressResults(t, exitViolated, "-race", "-run", "Race|Subtests|Synctest|Server")
 	wantClass(t, results, "TestRace", stress.Fails, "races with")
@@ -180,7 +189,7 @@ func TestStressFindsDataRaces(t *testing.T) {
 }
 
 func TestStressPausesInsideATestedStandardPackage(t *testing.T) {
-	long.Only(t, "verdicts")
+	long.Only(t)
 	inStressModule(t)
 	// An aimed search ends soon after its match. A complete one would take minutes, on one core.
 	results, _ := stressResults(t, exitViolated, "--failure=sql_test.go", "--no-real-runs", "-run", "^TestIssue20575$", "database/sql")

@@ -58,7 +58,7 @@ func (in incident) windows(seed uint64) (all []faults.Fault) {
 }
 
 func TestActionsSurviveAFaultAtEveryStep(t *testing.T) {
-	long.Only(t, "seeds")
+	long.Only(t)
 	runs, crashed := 0, map[string]int{}
 	for _, in := range incidents() {
 	incident:

@@ -22,7 +22,7 @@ func TestMain(m *testing.M) { simtest.Main(m) }
 // onlyCrashes saves time, unless the step of CI asks for the whole tables.
 func onlyCrashes() (options simtest.Options) {
 	for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
-		if entry.Kind != faults.Crash && !long.Asked("replays") {
+		if entry.Kind != faults.Crash && !long.Asked() {
 			options.Without = append(options.Without, entry.Kind)
 		}
 	}

@@ -45,7 +45,7 @@ func bug() string {
 func skipUnlessAsked(t *testing.T) {
 	t.Helper()
 	if flag.Lookup("test.run").Value.String() == "" && bug() == "" {
-		long.Only(t, "replays")
+		long.Only(t)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestTheManualShowsTheFinding(t *testing.T) {
 }
 
 func TestEachBugIsAnOutcome(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
 	for _, c := range []struct {
 		test, bug string
@@ -134,7 +134,7 @@ func TestEachBugIsAnOutcome(t *testing.T) {
 }
 
 func TestApprovalsHoldAtOtherSeeds(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	all := []simtest.Options{{Seed: 2, Shard: "0/16"}}
 	for seed := range *seeds {
 		all = append(all, simtest.Options{Seed: seed + 1})

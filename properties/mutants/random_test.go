@@ -22,7 +22,7 @@ import (
 // The search is that of "simrun explore --runs 20000". To be quick, the test runs only the cases
 // that have the fault which the mutant needs.
 func TestTheRandomSearchKillsMutantsOfBatches(t *testing.T) {
-	long.Only(t, "mutants")
+	long.Only(t)
 	program, err := built()
 	if err != nil {
 		t.Fatal(err)
@@ -59,7 +59,7 @@ func holdsWithoutMutant(t *testing.T, trial trials.Trial) {
 // The search is that of "simrun explore". To be quick, the test runs only the cases that have the
 // features which the mutant needs.
 func TestTheRandomSearchKillsMutantsWhereFeaturesMeet(t *testing.T) {
-	long.Only(t, "mutants")
+	long.Only(t)
 	program, err := built()
 	if err != nil {
 		t.Fatal(err)

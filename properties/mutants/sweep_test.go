@@ -18,7 +18,7 @@ import (
 
 // The sweep knows nothing of these mutants, and does not get their workloads.
 func TestTheSweepKillsMutantsOfLaterTurns(t *testing.T) {
-	long.Only(t, "mutants")
+	long.Only(t)
 	program, err := built()
 	if err != nil {
 		t.Fatal(err)

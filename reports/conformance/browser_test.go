@@ -251,7 +251,7 @@ func TestViolationPageShowsStory(t *testing.T) {
 
 // The time to move the slider depends on the machine, but must hardly depend on the run's length.
 func TestSliderStaysResponsiveInLongRun(t *testing.T) {
-	long.Only(t, "reports")
+	long.Only(t)
 	load := scenarios.Workload{
 		Replicas: 3, Topics: []scenarios.TopicLoad{{
 			Events: 420, Pause: time.Second, Options: engine.SubscribeOptions{Unordered: true},

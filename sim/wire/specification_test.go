@@ -34,7 +34,7 @@ import (
 // table.
 //
 // go test -tags fencepost_integration ./sim/wire -run Specifications -update rewrites the table.
-// Without LONG_TESTS=seeds or -update, only folders that break no connection run, and the table is
+// Without LONG_TESTS=all or -update, only folders that break no connection run, and the table is
 // not compared.
 
 const (
@@ -105,7 +105,7 @@ var unmodelled = []struct{ cases, reason string }{
 
 func TestSpecificationsOfMongoDBMatchTheTable(t *testing.T) {
 	module := goTool(t, "list", "-m", "-f", "{{.Dir}}", specificationModule)
-	if !long.Asked("seeds") && !*golden.Update {
+	if !long.Asked() && !*golden.Update {
 		results := runSuites(t, module, []suite{{pkg: suites[0].pkg, run: quickFolders}})
 		for _, name := range casesOf(results) {
 			_, file, below := strings.Cut(name, "/")
@@ -305,7 +305,7 @@ func writeTable(t *testing.T, table *strings.Builder, testdata string, results m
 The tests and runners of %s run unchanged against the
 model, as a standalone and as a replica set of three.
 
-    LONG_TESTS=seeds go test -tags fencepost_integration ./sim/wire -run Specifications    # -update rewrites this page
+    LONG_TESTS=all go test -tags fencepost_integration ./sim/wire -run Specifications    # -update rewrites this page
 
 %d cases; %d apply, of which %d pass and %d fail.
 

@@ -160,7 +160,7 @@ func exploreGated(t *testing.T, options simtest.Options, claims locktest.Claims,
 }
 
 func TestCorrectSharedLockKeepsAndExercisesEveryClaim(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	report := exploreGated(t, simtest.Options{Runs: 5, FullTable: true}, sharedClaims, none)
 	for _, failure := range report.Failures[:min(1, len(report.Failures))] {
 		t.Fatal(simtest.Describe(&failure))
@@ -193,7 +193,7 @@ func TestEachSceneFindsItsBug(t *testing.T) {
 		{waitsForEver, timesOut, locktest.BecomesFree, "during acquire", "hung call", "HALTED"},
 	} {
 		t.Run(string(c.bug), func(t *testing.T) {
-			long.MostCases(t, "replays", i)
+			long.MostCases(t, i)
 			table := exploreGated(t, tableOnly, c.claims, c.bug).CrashTable
 			cell := table.Cell(c.window, c.column)
 			if !strings.HasPrefix(cell.Label(), c.label) {

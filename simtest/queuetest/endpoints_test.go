@@ -133,7 +133,7 @@ func TestSmallWorkloadsFindADoubleChargeWithoutAFault(t *testing.T) {
 }
 
 func TestOtherStylesOfEndpointAreNotAccused(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	claims := dedupClaims
 	claims.WellBehaved = true
 	for _, style := range []bug{hasShortTimeout, compresses, asksForAQuote, replaysErrors} {

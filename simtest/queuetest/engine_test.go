@@ -70,7 +70,7 @@ func TestEngineKeepsItsCrashTable(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if c.claims.Delivery == queuetest.AtMostOnce {
-				long.Only(t, "replays")
+				long.Only(t)
 			}
 			claims := c.claims
 			claims.Recovery = 20 * time.Second

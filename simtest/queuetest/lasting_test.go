@@ -179,7 +179,7 @@ func TestEachGeneralMechanismFindsItsBug(t *testing.T) {
 		{forgetsSecond, only(faults.SetClock), "no fault", "LOST", queuetest.JobsEnd},
 	} {
 		t.Run(string(c.bug), func(t *testing.T) {
-			long.MostCases(t, "replays", i)
+			long.MostCases(t, i)
 			run := func(options simtest.Options) *simtest.Report {
 				return explore(t, options, leasedClaims, openLeased(c.bug))
 			}
@@ -189,7 +189,7 @@ func TestEachGeneralMechanismFindsItsBug(t *testing.T) {
 }
 
 func TestWellBehavedQueuePassesTheTableAndTheSearch(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	report := explore(t, simtest.Options{Runs: 5, Shard: "0/4"}, leasedClaims, openLeased(none))
 	mustPass(t, report)
 	mustContain(t, strings.Join(report.Stages, ", "), "small workloads", "generated workloads", "faults in those workloads")

@@ -106,7 +106,7 @@ func reap(ctx context.Context, db *redis.Client, b bug) {
 }
 
 func TestCorrectReaperPassesTheRowOfRecovery(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	report := explore(t, tableOnly, reapedClaims, openReaped(none))
 	mustPass(t, report)
 	for _, column := range []string{"crash", "no restart", "SIGTERM", "freeze", "stalled call", "partition", "lost request", "lost reply"} {

@@ -49,7 +49,7 @@ func checking(kind faults.Kind) simtest.Options {
 }
 
 func TestCorrectPoolKeepsAndExercisesEveryClaim(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	report := explore(t, tableOnly, poolClaims, openPool(none))
 	mustPass(t, report)
 	if notes := report.CrashTable.Notes(); report.Status != simtest.Passed || len(notes) > 0 || len(report.CrashTable.Claims) != 11 {
@@ -58,7 +58,7 @@ func TestCorrectPoolKeepsAndExercisesEveryClaim(t *testing.T) {
 }
 
 func TestOtherDesignsAreNotAccused(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	withSlots := with(func(c *queuetest.Claims) { c.Slots = poolSlots })
 	for design, claims := range map[bug]queuetest.Claims{standsBy: withSlots, prefetches: withSlots, batches: basicClaims} {
 		t.Run(string(design), func(t *testing.T) {
@@ -101,7 +101,7 @@ func TestEachSceneFindsItsBug(t *testing.T) {
 		{renewalDrifts, keeps, faults.Latency, queuetest.KeepsJobs, "in a long job", "latency", "EVICTED"},
 	} {
 		t.Run(string(c.bug), func(t *testing.T) {
-			long.MostCases(t, "replays", i)
+			long.MostCases(t, i)
 			open := openPoolFor(c.claims, c.bug)
 			options := only(c.kind)
 			if c.label == "HALTED" || c.bug == reaperDies || c.bug == panicLeaksSlot {

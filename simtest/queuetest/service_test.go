@@ -277,7 +277,7 @@ func exploreService(t *testing.T, options simtest.Options, claims queuetest.Serv
 var searchRuns = flag.Int("runs", simtest.NoRuns, "Options.Runs for the correct services, whose general search is slow")
 
 func TestCorrectServicesPass(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	for name, c := range map[string]struct {
 		claims     queuetest.ServiceClaims
 		open       func(*simtest.World) queuetest.Service
@@ -326,7 +326,7 @@ func TestEachRowOfAServiceFindsItsBug(t *testing.T) {
 		{relayDies, openOutbox, outboxClaims, faults.LoseCall, queuetest.ReplicasRecover, "after the effect", "lost request", "HALTED"},
 	} {
 		t.Run(string(c.bug)+", "+c.window, func(t *testing.T) {
-			long.MostCases(t, "replays", i)
+			long.MostCases(t, i)
 			options := only(c.kind)
 			if c.bug == relayDies {
 				options = checking(c.kind)

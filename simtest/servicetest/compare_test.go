@@ -100,7 +100,7 @@ func TestValueThatOnlyTheScheduleChangesIsARace(t *testing.T) {
 }
 
 func TestCorrectProgramHasTheSameLinesAtTenSeeds(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	open := onRedis(func(db *redis.Client, r *http.Request) error {
 		code := strings.Map(func(letter rune) rune { return 'a' + letter%26 }, rand.Text()[:6])
 		var items []map[string]int

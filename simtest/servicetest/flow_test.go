@@ -355,7 +355,7 @@ func nightly(locks bool) opener {
 }
 
 func TestNightlyJobGetsFaultsWhileTheFlowSleeps(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	wantOnlyInFaulty(t, only(faults.Crash), nightly, repeatedMail+" when: no fault")
 	report := wantOutcomes(t, only(faults.Crash), nightly(true), repeatedMail)
 	mustContain(t, report.CrashTable.String(), "when: crash", "The runs skip that time")

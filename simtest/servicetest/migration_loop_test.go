@@ -24,7 +24,7 @@ func migrations(count int) (statements []string) {
 }
 
 func TestStartCrashesAtLaterTurnsOfAMigrationLoop(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	server := twins.Postgres(t, simpostgres.Options{})
 	const order = "insert into t0 values (1) on conflict do nothing"
 	wantOutcomes(t, only(faults.Crash), onPostgres(server, migrations(4), order))

@@ -144,7 +144,7 @@ func withOtherNumbers(text string) string {
 }
 
 func TestMutantOfASettledStateIsNoticedOrNamed(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	for name, open := range map[string]opener{"shop": shopExample, "orders": ordersExample, "invoices": invoices} {
 		t.Run(name, func(t *testing.T) {
 			settled, form, report, err := servicetest.Settled(open)

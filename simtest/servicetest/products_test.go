@@ -51,7 +51,7 @@ func swept(after time.Duration, sweeps bool, polls *atomic.Int64) opener {
 }
 
 func TestLongRecoveryCostsFewPolls(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	pollsOf := func(after time.Duration) int64 {
 		var polls atomic.Int64
 		report, err := servicetest.Explore(only(faults.Crash), swept(after, true, &polls))

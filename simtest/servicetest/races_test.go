@@ -101,7 +101,7 @@ func wallet(lines ...string) func(bool) opener {
 }
 
 func TestAnyTwoStepsRace(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	for _, c := range []struct {
 		name string
 		flow []string

@@ -167,7 +167,7 @@ func TestLostMailIsListedOnceWithItsSmallestPlan(t *testing.T) {
 }
 
 func TestRepeatGoesWithAKeyOrAnApproval(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	wantOutcomes(t, only(faults.Crash), mailsFirst, repeatedMail)
 	wantOutcomes(t, only(faults.Crash), changed(mailsFirst, func(s *servicetest.Service) { s.Approved = []string{repeatedMail} }))
 	report := wantOutcomes(t, simtest.Options{}, changed(mailsFirst, func(s *servicetest.Service) {

@@ -202,7 +202,7 @@ func pollOutbox(ctx context.Context, url string) {
 }
 
 func TestStartUpRowStillMigrates(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	server := twins.Postgres(t, simpostgres.Options{})
 	for _, isAtomic := range []bool{true, false} {
 		report, err := servicetest.Explore(only(faults.Crash), product{migrations: 1, isAtomic: isAtomic}.open(server))

@@ -60,7 +60,7 @@ func failingRuns(t *testing.T, open opener) (work origin.Work, runs []failingRun
 }
 
 func TestEachFixOfTheYardstickRemovesSomeRunsAndAllRemoveAll(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	for _, app := range yardstick {
 		t.Run(app.name, func(t *testing.T) {
 			if _, left := failingRuns(t, app.open(app.bugs...)); len(left) > 0 {

@@ -100,7 +100,7 @@ func mustReplay(t *testing.T, options simtest.Options, open func(*simtest.World)
 
 func TestAConsumerThatCommitsLastPasses(t *testing.T) {
 	options := only(faults.Crash, faults.Freeze)
-	if long.Asked("services") {
+	if long.Asked() {
 		options = tableOnly
 	}
 	for _, c := range clients {

@@ -18,5 +18,5 @@ func TestVerdictDoesNotDependOnSpelling(t *testing.T) {
 			return spellings.SQL{Dialect: spellings.MySQL, DB: db, Keys: keys}, err
 		}
 	}
-	spellings.Run(t, spellings.Stores{"mysql": onMySQL}, "spellings", simtest.Options{})
+	spellings.Run(t, spellings.Stores{"mysql": onMySQL}, simtest.Options{})
 }

@@ -10,7 +10,7 @@ import (
 
 func TestVerdictDoesNotDependOnSpelling(t *testing.T) {
 	stores := spellings.Stores{"sqlite-wal": storeWith("_pragma=journal_mode(wal)"), spellings.WithJournal: storeWith(withJournal)}
-	spellings.Run(t, stores, "spellings", simtest.Options{Isolate: true})
+	spellings.Run(t, stores, simtest.Options{Isolate: true})
 }
 
 func storeWith(pragmas string) spellings.Store {

@@ -47,12 +47,12 @@ func (tw twin) application(driver string, isFixed bool) application {
 
 func TestTwins(t *testing.T) {
 	seeds := []uint64{1}
-	if long.Asked("sqlite-drivers") {
+	if long.Asked() {
 		seeds = []uint64{1, 2, 3}
 	}
 	for i, tw := range twins {
 		t.Run(tw.name, func(t *testing.T) {
-			long.MostCases(t, "sqlite-drivers", i)
+			long.MostCases(t, i)
 			withEachDriver(t, func(t *testing.T, driver string) {
 				got := tw.application(driver, false).check(t)
 				for _, part := range tw.story {
@@ -234,7 +234,7 @@ func TestLateWorkIsASequentialOrder(t *testing.T) {
 }
 
 func TestTheSuiteOfEveryStore(t *testing.T) {
-	long.Only(t, "sqlite-drivers")
+	long.Only(t)
 	storesuite.Run(t, storesuite.Store{IsLibrary: true, In: func(w *simtest.World) storesuite.Connect {
 		path := w.Disk("api").Path("suite.db")
 		return func(*simtest.Process) (storesuite.Client, error) {

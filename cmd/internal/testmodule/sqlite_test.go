@@ -74,7 +74,7 @@ func TestAReplacedDriverOfSQLiteIsKept(t *testing.T) {
 }
 
 func TestTheStandInAgreesWithTheRealSQLiteDriver(t *testing.T) {
-	long.Only(t, "sqlite-drivers")
+	long.Only(t)
 	for _, version := range []string{"v1.14.22", "v1.14.55"} {
 		t.Run(version, func(t *testing.T) {
 			root, own := withStandIn(t, version)
@@ -108,7 +108,7 @@ func TestTheStandInAgreesWithTheRealSQLiteDriver(t *testing.T) {
 }
 
 func TestTheStandInRaisesOnlyWhatIsBelowItsFloor(t *testing.T) {
-	long.Only(t, "sqlite-drivers")
+	long.Only(t)
 	const sys = "golang.org/x/sys"
 	root := withFiles(t, map[string]string{
 		"go.mod":  "module example.com/app\n\ngo 1.24\n\nrequire " + mattn + " v1.14.32\nrequire " + sys + " v0.19.0\n",

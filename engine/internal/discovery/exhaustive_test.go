@@ -48,7 +48,7 @@ func TestNoPairOfFaultsLosesOrReordersAnEvent(t *testing.T) {
 			page, ordered, stuck := 1+variant%3, variant/3%2 == 1, variant >= 6
 			t.Run(fmt.Sprintf("%s, page %d, ordered %v, stuck %v", name, page, ordered, stuck), func(t *testing.T) {
 				if page != 2 {
-					long.Only(t, "seeds")
+					long.Only(t)
 				}
 				t.Parallel()
 				config := Config{Ordered: ordered, Page: page, IndexPage: page, Poll: 3 * time.Second}

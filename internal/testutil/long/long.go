@@ -1,6 +1,5 @@
-// Package long lets a slow test say where CI runs it. Plain go test skips such a test.
-//
-// A test names a step of a job of .ci/long if a cheaper test of its feature stays in .ci/run.
+// Package long lets a test say that it is slow. Such a test runs only in .ci/long, so a cheaper
+// test of its feature must stay in .ci/run.
 package long
 
 import (
@@ -8,28 +7,23 @@ import (
 	"testing"
 )
 
-// variable names the step whose slow tests run too, or is "all". Each step sets it to its own name.
 const variable = "LONG_TESTS"
 
-// Asked reports whether the step's slow work is to be done.
-func Asked(step string) bool {
-	asked := os.Getenv(variable)
-	return asked == step || asked == "all"
-}
+// Asked reports whether slow work is to be done.
+func Asked() bool { return os.Getenv(variable) != "" }
 
-// Only skips the test unless the step asks for it.
-func Only(t testing.TB, step string) {
+// Only skips the test unless slow work is to be done.
+func Only(t testing.TB) {
 	t.Helper()
-	if Asked(step) {
-		return
+	if !Asked() {
+		t.Skipf("slow: put %s=all before the command", variable)
 	}
-	t.Skipf("slow: run it with .ci/long %s, or put %s=%s before go test", step, variable, step)
 }
 
 // MostCases is Only for the case with an index in a long table. Every third case runs everywhere.
-func MostCases(t testing.TB, step string, index int) {
+func MostCases(t testing.TB, index int) {
 	t.Helper()
 	if index%3 != 0 {
-		Only(t, step)
+		Only(t)
 	}
 }

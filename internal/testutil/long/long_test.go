@@ -16,22 +16,13 @@ func (r *skipRecorder) Skipf(format string, values ...any) {
 	r.message = fmt.Sprintf(format, values...)
 }
 
-func TestOnlyItsJobRunsASlowTest(t *testing.T) {
-	for _, c := range []struct {
-		job, asked string
-		command    string // in the message of the skip; empty if the test runs
-	}{
-		{"verdicts", "", ".ci/long verdicts"},
-		{"verdicts", "run", ".ci/long verdicts"},
-		{"verdicts", "seeds", ".ci/long verdicts"},
-		{"verdicts", "verdicts", ""},
-		{"verdicts", "all", ""},
-	} {
-		t.Setenv(variable, c.asked)
+func TestASlowTestRunsOnlyIfItIsAskedFor(t *testing.T) {
+	for asked, skips := range map[string]bool{"": true, "all": false} {
+		t.Setenv(variable, asked)
 		slow := &skipRecorder{TB: t}
-		Only(slow, c.job)
-		if !strings.Contains(slow.message, c.command) || (slow.message == "") != (c.command == "") {
-			t.Errorf("%+v: got %q", c, slow.message)
+		Only(slow)
+		if strings.Contains(slow.message, "LONG_TESTS=all") != skips {
+			t.Errorf("with %q: got %q", asked, slow.message)
 		}
 	}
 }

@@ -15,7 +15,7 @@ type testCommand struct {
 	packages []string          // relative to the repository; may end in "..."
 	except   []string          // packages that tagged_but leaves out
 	flags    map[string]string // by name, without "-" or "-test."
-	// variables are those that the command's step and its line set, as NAME=VALUE.
+	// variables are those that the command's line sets, as NAME=VALUE.
 	variables string
 	// onlyTagged is set if the command may leave out the tests that lack integrationTag.
 	onlyTagged bool
@@ -28,8 +28,7 @@ var (
 	assignment = regexp.MustCompile(`(?m)^(\w+)='([^']*)'$`)
 	shellWord  = regexp.MustCompile(`'[^']*'|"[^"]*"|[^\s'"()]+`)
 	taggedBut  = regexp.MustCompile(`\$\(tagged_but ([^)]*)\)`)
-	marked     = regexp.MustCompile(`\$\(marked (\S+) ([^)]*)\)`)
-	stepStart  = regexp.MustCompile(`(?m)^step_(\S+)\(\)`)
+	slowRow    = regexp.MustCompile(`(?m)^(?:\d+|\?) +(stock|patched) +(\S+)$`)
 	braces     = regexp.MustCompile(`^(.*)\{(.*)\}$`)
 )
 
@@ -41,14 +40,10 @@ func testCommands(repository fs.FS, file, text string) (commands []testCommand) 
 	for _, variable := range assignment.FindAllStringSubmatch(text+"\n"+string(common), -1) {
 		text = strings.ReplaceAll(text, "$"+variable[1], strings.ReplaceAll(variable[2], "\n", " "))
 	}
-	for _, call := range marked.FindAllStringSubmatch(text, -1) {
-		text = strings.ReplaceAll(text, call[0], markedTests(repository, call[1], call[2]))
-	}
 	var compiled testCommand
-	positions := commandLine.FindAllStringIndex(text, -1)
-	for i, match := range commandLine.FindAllStringSubmatch(text, -1) {
+	for _, match := range commandLine.FindAllStringSubmatch(text, -1) {
 		folder, here := match[1]+match[3], path.Dir(file)
-		if strings.Contains(folder, "$") { // a module that the script has written
+		if strings.Contains(folder, "$") { // a row of a table, or a module that the script has written
 			continue
 		} else if folder != "" {
 			here = folder
@@ -57,9 +52,6 @@ func testCommands(repository fs.FS, file, text string) (commands []testCommand) 
 		}
 		command := parseArguments(taggedBut.ReplaceAllString(match[5], "./..."), folder, here)
 		command.text, command.variables = strings.TrimSpace(match[0]), match[2]
-		if steps := captures(stepStart, text[:positions[i][0]]); len(steps) > 0 {
-			command.variables = "LONG_TESTS=" + steps[len(steps)-1] + " " + command.variables
-		}
 		if except := taggedBut.FindStringSubmatch(match[5]); except != nil {
 			command.except = parseArguments(except[1], folder, here).packages
 			command.onlyTagged = true
@@ -82,16 +74,18 @@ func testCommands(repository fs.FS, file, text string) (commands []testCommand) 
 	return commands
 }
 
-// markedTests returns what the function marked of .ci/common prints. Without any such test, it
-// returns a pattern that matches none, which is reported.
-func markedTests(repository fs.FS, job, folder string) string {
-	source, _ := testSource(repository, folder, integrationTag) // a missing folder has no marked test
-	mark := regexp.QuoteMeta(`long.Only(t, "` + job + `")`)
-	names := captures(regexp.MustCompile(`(?m)^func (Test\w+)\(.*\n.*`+mark), source)
-	if len(names) == 0 {
-		return "NoTestIsMarked"
+// slowCommands returns what ".ci/long slow" runs for the rows of its table.
+func slowCommands(repository fs.FS) (commands []testCommand) {
+	table, _ := fs.ReadFile(repository, ".ci/slow-packages") // without it, its tests are reported
+	for _, row := range slowRow.FindAllStringSubmatch(string(table), -1) {
+		command := testCommand{text: "go test ", packages: []string{row[2]}, variables: "LONG_TESTS=all CGO_ENABLED=0"}
+		command.flags = map[string]string{"tags": integrationTag}
+		if row[1] == "patched" {
+			command.text = "simrun test "
+		}
+		commands = append(commands, command)
 	}
-	return "^" + strings.Join(names, "$|^") + "$"
+	return commands
 }
 
 func parseArguments(line, folder, here string) testCommand {

@@ -1,6 +1,6 @@
 package rules
 
-// This file proves from the scripts' text that CI runs every test and lints every module.
+// This file proves from the scripts' text that CI runs every test.
 
 import (
 	"fmt"
@@ -23,7 +23,7 @@ import (
 // jobScripts are the scripts whose commands count. The first two call the others.
 var jobScripts = []string{".ci/run", ".ci/long", ".ci/common", ".ci/mongodb", ".ci/toolchain"}
 
-func TestEveryTestRunsAndEveryModuleIsLintedInSomeJob(t *testing.T) {
+func TestEveryTestRunsInSomeJob(t *testing.T) {
 	problems, tests := jobProblems(t, os.DirFS("../../.."))
 	for _, problem := range problems {
 		t.Error(problem)
@@ -35,12 +35,13 @@ func TestEveryTestRunsAndEveryModuleIsLintedInSomeJob(t *testing.T) {
 
 func TestTestsThatNoJobRunsAreReported(t *testing.T) {
 	const (
-		plain   = `func TestOne(t *T) {}`
-		tagged  = "//go:build " + integrationTag + "\n" + plain
-		flagged = `var all = flag.Bool("all"); func TestOne(t *T) { slow(t) }; func slow(t *T) { if !*all { t.Skip() } }`
-		server  = `func TestOne(t *T) { localmongo.URI(t) }`
-		slow    = "\nfunc TestOne(t *T) {\nlong.Only(t, \"slow\") }"
-		slowRow = "\nfunc TestOne(t *T) {\nt.Run(\"row\", func(t *T) {\nlong.Only(t, \"slow\") }) }"
+		plain    = `func TestOne(t *T) {}`
+		tagged   = "//go:build " + integrationTag + "\n" + plain
+		flagged  = `var all = flag.Bool("all"); func TestOne(t *T) { slow(t) }; func slow(t *T) { if !*all { t.Skip() } }`
+		server   = `func TestOne(t *T) { localmongo.URI(t) }`
+		slow     = `func TestOne(t *T) { long.Only(t) }`
+		slowCase = `func TestOne(t *T) { t.Run("row", func(t *T) { long.Only(t) }) }`
+		withC    = `func TestOne(t *T) { if os.Getenv("CGO_ENABLED") == "0" { t.Skip() } }`
 	)
 	for _, c := range []struct{ file, source, script, want string }{
 		{"a", plain, "go test ./...", ""},
@@ -57,15 +58,13 @@ func TestTestsThatNoJobRunsAreReported(t *testing.T) {
 		{"a", plain, "go test ./a -skip One/x\ngo test ./a -run One/x", ""},
 		{"a", plain, "go test ./a -skip 'Two|One'", "no job runs all of it"},
 		{"a", plain, "go test ./a -run 'Two|One'", ""},
-		{"a", slow, "go test ./a", "it needs LONG_TESTS=slow"},
-		{"a", slow, "LONG_TESTS=slower go test ./a", "it needs LONG_TESTS=slow"},
-		{"a", slow, "LONG_TESTS=slow go test ./a -run Two\ngo test ./a", "it needs LONG_TESTS=slow"},
-		{"a", slow, `LONG_TESTS=slow go test ./a -run "$(marked slow a)"`, ""},
-		{"a", slow, "step_slow() {\ngo test ./a\n}", ""},
-		{"a", slow, "step_slow() {\n:\n}\nstep_other() {\ngo test ./a\n}", "it needs LONG_TESTS=slow"},
-		{"a", slow, "step_slow() {\nLONG_TESTS='' go test ./a\n}", "it needs LONG_TESTS=slow"},
-		{"a", slowRow, `LONG_TESTS=slow go test ./a -run "$(marked slow a)"`, "no job runs all of it"},
-		{"a", slowRow, "LONG_TESTS=slow go test ./a", ""},
+		{"a", slow, "go test ./a", "it needs LONG_TESTS=all"},
+		{"a", slow, "LONG_TESTS=all go test ./a -run Two\ngo test ./a", "it needs LONG_TESTS=all"},
+		{"a", slow, "LONG_TESTS=all go test ./a", ""},
+		{"a", slowCase, "go test ./a", "it needs LONG_TESTS=all"},
+		{"sharded", slow, "", ""},
+		{"sharded", withC, "", "it needs CGO_ENABLED=1"},
+		{"sharded", withC, "CGO_ENABLED=1 go test ./sharded", ""},
 		{"module", plain, "go test ./...", "no job runs all of it"},
 		{"module", plain, "(cd module && A=b \"$simrun\" test ./...)", ""},
 		{"a", "//go:build race\n" + plain, "go test ./a", "no job runs all of it"},
@@ -81,17 +80,14 @@ func TestTestsThatNoJobRunsAreReported(t *testing.T) {
 		{"a", `func TestOne(t *T) { t.Skip() }`, "go test ./a", "it needs an entry in harmlessSkips"},
 		{"a", `func TestOne(t *T) { if testing.Short() { } else { t.Skip() } }`, "go test ./a", "it needs an entry in harmlessSkips"},
 		{"a", `func FuzzOne(f *F) { if os.Getenv("B") == "" { f.Skip() } }`, "A_B=1 go test ./a", "it needs B="},
-		{"a", plain, "go test ./a\nlint .", "no job lints module"},
 	} {
 		constraint, source, _ := strings.Cut(c.source, "\n")
 		if source == "" {
 			constraint, source = "", c.source
 		}
-		if !strings.Contains(c.script, "lint") {
-			c.script += "\n  lint . module"
-		}
 		got, _ := jobProblems(t, fstest.MapFS{
 			"go.mod": {}, "module/go.mod": {},
+			".ci/slow-packages":   {Data: []byte("# ? stock a\n12 stock sharded\n")},
 			".ci/run":             {Data: []byte(c.script)},
 			c.file + "/a_test.go": {Data: []byte(constraint + "\n\npackage a\n" + source)},
 		})
@@ -103,14 +99,12 @@ func TestTestsThatNoJobRunsAreReported(t *testing.T) {
 
 var (
 	shellComment = regexp.MustCompile(`(?m)(^|\s)#.*`)
-	lintLine     = regexp.MustCompile(`(?m)^ *lint (.*)`)
 	simrunTest   = regexp.MustCompile(`simrun"? test |cmd/simtest `)
 	exportLine   = regexp.MustCompile(`(?m)^export (.*)`)
 )
 
 func jobProblems(t *testing.T, repository fs.FS) (problems []string, tests int) {
-	var commands []testCommand
-	var linted []string
+	commands := slowCommands(repository)
 	callers := ""
 	common, _ := fs.ReadFile(repository, ".ci/common") // a repository in a test may lack it
 	for i, script := range jobScripts {
@@ -124,7 +118,6 @@ func jobProblems(t *testing.T, repository fs.FS) (problems []string, tests int) 
 		} else if text != "" && !strings.Contains(callers, script) {
 			problems = append(problems, "no job calls "+script)
 		}
-		linted = append(linted, strings.Fields(strings.Join(captures(lintLine, text), " "))...)
 		for _, command := range testCommands(repository, script, text) {
 			command.variables = strings.Join(exports, " ") + " " + command.variables
 			commands = append(commands, command)
@@ -135,9 +128,6 @@ func jobProblems(t *testing.T, repository fs.FS) (problems []string, tests int) 
 			return err
 		} else if folder != "." && strings.ContainsAny(entry.Name()[:1], "._") {
 			return fs.SkipDir
-		}
-		if moduleOf(repository, folder) == folder && !slices.Contains(linted, folder) {
-			problems = append(problems, "no job lints "+folder)
 		}
 		// These are the input of other tests.
 		if slices.Contains(strings.Split(folder, "/"), "testdata") || strings.HasPrefix(folder, "examples/flaky") {
@@ -328,8 +318,7 @@ func (p testPackage) needs(name string, seen map[string]bool) (all []string) {
 					all = append(all, p.lifts(conditionOf(stack))...)
 				}
 				if types.ExprString(node.Fun) == "long.Only" {
-					step := strings.Trim(types.ExprString(node.Args[1]), `"`)
-					all = append(all, "LONG_TESTS="+step)
+					all = append(all, "LONG_TESTS=all")
 				}
 			}
 			return true
@@ -359,6 +348,8 @@ func (p testPackage) lifts(condition string) []string {
 		return []string{p.flags[variable]}
 	case unset != nil:
 		return []string{unset[1] + "="}
+	case condition == `os.Getenv("CGO_ENABLED") == "0"`:
+		return []string{"CGO_ENABLED=1"}
 	case condition == "simos.Available()":
 		return []string{"go test"}
 	}

@@ -48,7 +48,6 @@ func TestDeadPatternsAreReported(t *testing.T) {
 		"(cd a && simrun test . -skip Two)":            "-skip Two",
 		"suite \"name\" ./a \\\n -run Two":             "-run Two",
 		"slow='One|Two'\ngo test -skip \"$slow\" ./a":  "-skip Two",
-		`go test ./a -run "$(marked slow a)"`:          "-run NoTestIsMarked",
 		"go test -c ./a\na.test -test.v -test.run Two": "-run Two",
 		"go test ./a -run Three":                       "-run Three",
 		"go run ./cmd/simtest ./a -run Three":          "",

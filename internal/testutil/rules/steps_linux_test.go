@@ -3,6 +3,7 @@ package rules
 // This file runs the scripts of CI, with steps that take no time.
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -32,23 +33,67 @@ func readFromRoot(t *testing.T, name string) string {
 	return string(text)
 }
 
-func TestEachLongStepIsInOneDocumentedJob(t *testing.T) {
+func TestEachLongStepIsDocumented(t *testing.T) {
 	list, _ := bash(t, ".ci/long")
-	listed := captures(regexp.MustCompile(`(?m)^  (\S+)`), list)
-	defined := captures(stepStart, readFromRoot(t, ".ci/long"))
-	if len(defined) == 0 || !slices.Equal(listed, defined) {
-		t.Errorf("the jobs have the steps\n%q, and the script defines\n%q", listed, defined)
+	steps := captures(regexp.MustCompile(`(?m)^  (\S+)`), list)
+	_, section, _ := strings.Cut(readFromRoot(t, "CONTRIBUTING.md"), "\n## The long job\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	documented := captures(regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\|"), section)
+	if len(steps) == 0 || !slices.Equal(steps, documented) {
+		t.Errorf("the script has the steps\n%q, and CONTRIBUTING.md has\n%q", steps, documented)
 	}
-	jobs := captures(regexp.MustCompile(`(?m)^(\S+)`), list)
-	for _, job := range jobs {
-		if !strings.Contains(readFromRoot(t, "CONTRIBUTING.md"), "\n| `"+job+"` |") {
-			t.Errorf("CONTRIBUTING.md has no row for the job %s", job)
+}
+
+func TestShardsHaveEachPartOnceAndFitTheirTime(t *testing.T) {
+	table := filepath.Join(t.TempDir(), "table")
+	const rows = "# a comment\n2500 stock huge\n700 patched a\n? stock new\n600 patched b\n300 stock c\n"
+	if err := os.WriteFile(table, []byte(rows), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const want = `1 stock huge 1 3
+2 stock huge 2 3
+3 stock huge 3 3
+4 patched a 1 1
+5 patched b 1 1
+4 stock new 1 1
+1 stock c 1 1
+`
+	if got, exit := bash(t, ".ci/shards", table); got != want || exit != 0 {
+		t.Errorf("exit %d:\n%s", exit, got)
+	}
+}
+
+func TestEachRowOfTheSlowPackagesIsValid(t *testing.T) {
+	for row := range strings.Lines(readFromRoot(t, ".ci/slow-packages")) {
+		if strings.HasPrefix(row, "#") {
+			continue
+		}
+		fields := slowRow.FindStringSubmatch(row)
+		if fields == nil {
+			t.Fatalf("%q is not SECONDS RUNTIME FOLDER", row)
+		}
+		if tests, _ := filepath.Glob(filepath.Join("../../..", fields[2], "*_test.go")); len(tests) == 0 {
+			t.Errorf("%s has no tests", fields[2])
 		}
 	}
-	names := slices.Concat(jobs, defined, captures(stepStart, readFromRoot(t, ".ci/run")))
-	for i, name := range names {
-		if slices.Contains(names[:i], name) {
-			t.Errorf("two jobs or steps have the name %s", name)
+}
+
+func TestThePartsOfAPackageHaveEachOfItsTestsOnce(t *testing.T) {
+	const folder, parts = "internal/testutil/rules", 3
+	selected := map[string]int{}
+	for part := 1; part <= parts; part++ {
+		flag, _ := bash(t, "-c", fmt.Sprintln(`eval "$(sed -n '/^part_of() {/,/^}/p' .ci/long)"; part_of`, folder, part, parts))
+		for _, name := range alternatives(strings.TrimSpace(strings.TrimPrefix(flag, "-run="))) {
+			selected[name]++
+		}
+	}
+	tests, err := testsIn(os.DirFS("../../.."), folder)
+	if err != nil || len(tests) <= parts {
+		t.Fatal(len(tests), err)
+	}
+	for _, test := range tests {
+		if count := selected["^"+test.name+"$"]; count != 1 {
+			t.Errorf("%d parts have %s", count, test.name)
 		}
 	}
 }
@@ -59,7 +104,7 @@ unset RATCHET_FOLDER
 source .ci/common
 go() { [ "$1" != test ]; }
 step_broken() { false; echo "the step went on"; }
-step_sound() { echo "asked for $LONG_TESTS"; }
+step_sound() { echo "it got $1"; }
 step_simulated() { true; }
 run_steps "$@"`
 
@@ -69,8 +114,8 @@ func TestAFailedStepFailsTheScriptAfterTheOthersHaveRun(t *testing.T) {
 		exit  int
 		want  string
 	}{
-		{"sound", 0, "asked for sound"},
-		{"broken sound", 1, "asked for sound"},
+		{"sound:a/b", 0, "it got a/b"},
+		{"broken sound", 1, "it got sound"},
 		{"broken sound simulated", 1, "again: .ci/run broken simulated\n"},
 		{"sound typo", 2, `unknown name "typo"`},
 	} {

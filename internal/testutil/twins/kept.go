@@ -75,7 +75,7 @@ func replayKept(t *testing.T, invariant string, build func(*simtest.World)) simt
 		}
 		if len(report.Failures) > 0 && strings.HasPrefix(report.Failures[0].Violation.Property, invariant) {
 			confirm(t, invariant, build, &report.Failures[0], replay)
-			t.Logf("replayed %s; .ci/long replays runs the search", kept.Path)
+			t.Logf("replayed %s; .ci/long slow runs the search", kept.Path)
 			return replay
 		}
 	}

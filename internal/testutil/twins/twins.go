@@ -21,7 +21,7 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// replays returns how often a plan must replay. The jobs of .ci/long set FENCEPOST_REPLAYS.
+// replays returns how often a plan must replay. The steps of .ci/long set FENCEPOST_REPLAYS.
 func replays(t *testing.T) int {
 	count, err := strconv.Atoi(cmp.Or(os.Getenv("FENCEPOST_REPLAYS"), "4"))
 	if err != nil || count < 1 {
@@ -41,7 +41,7 @@ func NeedRuntime(t testing.TB) {
 	}
 }
 
-// Check is Fails for the faulty twin, and Passes for the fixed one, in ".ci/long replays".
+// Check is Fails for the faulty twin, and Passes for the fixed one, in ".ci/long slow".
 // Elsewhere one plan stands for both searches: the faulty twin must fail under it, and the fixed
 // twin must survive it. Only a faulty twin without a kept plan is searched for one.
 func Check(t *testing.T, invariant string, faulty, fixed func(*simtest.World)) {
@@ -49,7 +49,7 @@ func Check(t *testing.T, invariant string, faulty, fixed func(*simtest.World)) {
 	var replay simtest.Options
 	t.Run("faulty", func(t *testing.T) {
 		searchbench.Measure(t, simtest.Options{}, faulty)
-		if !long.Asked("replays") {
+		if !long.Asked() {
 			replay = replayKept(t, invariant, faulty)
 		}
 		if replay.Plan == "" {
@@ -57,7 +57,7 @@ func Check(t *testing.T, invariant string, faulty, fixed func(*simtest.World)) {
 		}
 	})
 	t.Run("fixed", func(t *testing.T) {
-		if long.Asked("replays") || replay.Plan == "" {
+		if long.Asked() || replay.Plan == "" {
 			Passes(t, fixed)
 			return
 		}
@@ -76,7 +76,7 @@ func Needs(t *testing.T, invariant string, world func(fixed bool) func(*simtest.
 	t.Helper()
 	Check(t, invariant, world(false), world(true))
 	t.Run("without", func(t *testing.T) {
-		long.Only(t, "replays")
+		long.Only(t)
 		NeedRuntime(t)
 		report, err := simtest.Explore(simtest.Options{Without: kinds, Budget: time.Hour}, world(false))
 		if err != nil {

@@ -128,7 +128,7 @@ func TestFirstTwins(t *testing.T) {
 }
 
 func TestAllTwins(t *testing.T) {
-	long.Only(t, "deploys")
+	long.Only(t)
 	s := newShop(t)
 	for _, m := range mistakes {
 		s.finds(t, m)
@@ -139,7 +139,7 @@ func TestAllTwins(t *testing.T) {
 }
 
 func TestRevisionThatCannotBeLinkedFailsWithItsRemedy(t *testing.T) {
-	long.Only(t, "deploys")
+	long.Only(t)
 	r := newRepository(t)
 	refuses := func(revision string, patterns ...string) {
 		t.Helper()
@@ -164,7 +164,7 @@ func TestRevisionThatCannotBeLinkedFailsWithItsRemedy(t *testing.T) {
 }
 
 func TestModuleMayHaveBeenRenamed(t *testing.T) {
-	long.Only(t, "deploys")
+	long.Only(t)
 	r := newRepository(t)
 	rename := strings.NewReplacer(`"shop/`, `"shop/v2/`, "module shop\n", "module shop/v2\n")
 	for name := range strings.FieldsSeq(r.git("ls-files", "*.go", "go.mod")) {

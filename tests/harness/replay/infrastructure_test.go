@@ -15,7 +15,7 @@ import (
 
 // The test in testdata/exporter passes at release 1858921c, in a module of OpenTelemetry.
 func TestModuleOfTheInfrastructureStaysExemptUnderCheck(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	twins.NeedRuntime(t)
 	const module = "github.com/fencepost-sim/fencepost"
 	root, err := filepath.Abs("../../..")

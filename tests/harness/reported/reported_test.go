@@ -105,7 +105,7 @@ func TestKeptPlans(t *testing.T) {
 
 // A miss is a measurement, and does not fail this test. An error or an accused fixed twin does.
 func TestFirstTry(t *testing.T) {
-	long.Only(t, "search")
+	long.Only(t)
 	twins.NeedRuntime(t)
 	var rows []string
 	found, accused := 0, 0

@@ -84,7 +84,7 @@ func gapWorld(fixed bool) func(*simtest.World) {
 func TestPositionGap(t *testing.T) {
 	t.Run("faulty", func(t *testing.T) { twins.Fails(t, "each event is projected", gapWorld(false)) })
 	t.Run("fixed", func(t *testing.T) {
-		long.Only(t, "replays")
+		long.Only(t)
 		twins.Passes(t, gapWorld(true))
 	})
 }

@@ -91,7 +91,7 @@ func TestOplogLoss(t *testing.T) {
 		contains(t, twins.Fails(t, "each item is mirrored", oplogWorld(false)), `Kinds: []faults.Kind{"lose-history"}`)
 	})
 	t.Run("fixed", func(t *testing.T) {
-		long.Only(t, "replays")
+		long.Only(t)
 		twins.Passes(t, oplogWorld(true))
 	})
 }

@@ -69,7 +69,7 @@ func logStore(fixed bool) func(*simtest.World) {
 func TestABugOfTwoOperationsALargeValueAndACrashShrinksToThose(t *testing.T) {
 	t.Run("faulty", func(t *testing.T) { twins.Fails(t, "acknowledged records survive", logStore(false)) })
 	t.Run("fixed", func(t *testing.T) {
-		long.Only(t, "replays")
+		long.Only(t)
 		simtest.Check(t, simtest.Options{Runs: 20, Budget: time.Hour}, logStore(true))
 	})
 	plan := explore(t, simtest.Options{}, logStore(false)).Failures[0].Shrink().Outcome.Plan

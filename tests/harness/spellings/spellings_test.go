@@ -33,7 +33,7 @@ func TestVerdictDoesNotDependOnSpelling(t *testing.T) {
 		}
 	}
 	stores := spellings.Stores{"postgres": onPostgres, "redis": onRedis, "mongodb": onMongoDB}
-	spellings.Run(t, stores, "spellings", simtest.Options{})
+	spellings.Run(t, stores, simtest.Options{})
 }
 
 func onRedis(w *simtest.World) spellings.Connect {

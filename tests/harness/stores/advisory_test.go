@@ -58,7 +58,7 @@ func TestAdvisory(t *testing.T) {
 	}
 	t.Run("faulty", func(t *testing.T) { twins.Fails(t, "one node leads", world(false)) })
 	t.Run("fixed", func(t *testing.T) {
-		long.Only(t, "replays")
+		long.Only(t)
 		twins.Passes(t, world(true))
 	})
 }

@@ -57,7 +57,7 @@ func TestEngineHandlersReachBothStores(t *testing.T) {
 	}
 	t.Run("faulty", func(t *testing.T) { twins.Fails(t, "both stores", world(false)) })
 	t.Run("fixed", func(t *testing.T) {
-		long.Only(t, "replays")
+		long.Only(t)
 		twins.Passes(t, world(true))
 	})
 }

@@ -85,7 +85,7 @@ func guardedEndpoint(open guardOpener) queuetest.Service {
 }
 
 func TestClaimGuardsRepeatAnEffectOnlyAsDocumented(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	for name, open := range map[string]func(*simtest.World) queuetest.Service{
 		"Redis": func(w *simtest.World) queuetest.Service {
 			addr := simredis.New(w, simredis.Options{}).Addr()
@@ -118,7 +118,7 @@ func TestClaimGuardsRepeatAnEffectOnlyAsDocumented(t *testing.T) {
 }
 
 func TestEnginemongoNeverRepeatsAnEffect(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	type invoice struct{ Order string }
 	orders := engine.NewTopic[invoice]("orders")
 	options := engine.Options{ConsumerGroup: "billing", LockTimeout: 10 * time.Second, Logger: silent}
@@ -155,7 +155,7 @@ func TestEnginemongoNeverRepeatsAnEffect(t *testing.T) {
 }
 
 func TestDurableNeverRepeatsAnEffect(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	server := twins.Postgres(t, simpostgres.Options{Schema: "create table invoices (id text)", Setup: func(ctx context.Context, url string) error {
 		pool := must(pgxpool.New(ctx, url))
 		defer pool.Close()

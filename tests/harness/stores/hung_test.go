@@ -260,7 +260,7 @@ func engineApp(w *simtest.World) patientApp {
 }
 
 func TestNoCallToAStoreHangsItsCaller(t *testing.T) {
-	long.Only(t, "replays")
+	long.Only(t)
 	twins.NeedRuntime(t)
 	twins.SilenceRedis()
 	t.Run("engine", func(t *testing.T) { hangEachCall(t, engineApp) })

@@ -23,9 +23,9 @@ type Stores map[string]Store
 
 // Run requires that the faulty form of each draw has its bug as the first finding, with the right
 // class and line. The fixed form must have no important finding, and the finding's command must
-// tell the two apart. It takes the likely runs of one draw for each bug. In a long step it takes
+// tell the two apart. It takes the likely runs of one draw for each bug. As a slow test it takes
 // the whole tables of draws that cover all pairs.
-func Run(t *testing.T, stores Stores, longStep string, options simtest.Options) {
+func Run(t *testing.T, stores Stores, options simtest.Options) {
 	t.Setenv("FENCEPOST_EDITION", "latest")
 	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
 	names := slices.Sorted(maps.Keys(stores))
@@ -33,7 +33,7 @@ func Run(t *testing.T, stores Stores, longStep string, options simtest.Options) 
 	switch {
 	case *count > 0:
 		draws = Sample(names, *seed, *count)
-	case long.Asked(longStep):
+	case long.Asked():
 		draws = AllPairs(names, *seed)
 	default:
 		draws = OneOfEachBug(names, *seed)

@@ -6,13 +6,13 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"os"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 )
@@ -55,7 +55,7 @@ func RunRaces(t *testing.T, store Store) { run(t, store, races) }
 
 func run(t *testing.T, store Store, twins []twin) {
 	all := []simtest.Options{{Seed: 1}}
-	if os.Getenv("LONG_TESTS") != "" {
+	if long.Asked() {
 		all = append(all, simtest.Options{Seed: 2}, simtest.Options{Seed: 3})
 		for seed := range uint64(3) {
 			all = append(all, simtest.Options{Seed: seed + 1, Edition: int(edition.Latest)})

@@ -39,7 +39,7 @@ func mutate(t *testing.T, options Options) map[string]mutantResult {
 }
 
 func TestMutantsInTheEngineAreKilledByCoveringRuns(t *testing.T) {
-	long.Only(t, "commands")
+	long.Only(t)
 	t.Parallel()
 	allTrials = func(drawn int) (some []trials.Trial) {
 		for i, trial := range trials.All(drawn) {
@@ -148,7 +148,7 @@ func TestMutantsInOtherModulesAreKilledByTheirTests(t *testing.T) {
 }
 
 func TestATestThatCallsSimtestMainKillsMutants(t *testing.T) {
-	long.Only(t, "commands")
+	long.Only(t)
 	root, _ := filepath.Abs("../../../..")
 	folder := t.TempDir()
 	if err := os.CopyFS(folder, os.DirFS("testdata/simulated")); err != nil {

@@ -109,7 +109,7 @@ var corrected = map[string]struct{ inFirstRun, inSecondRun []string }{
 }
 
 func TestAnApplicationSeesTheSameInEveryRelease(t *testing.T) {
-	long.Only(t, "mongodb")
+	long.Only(t)
 	uri := localmongo.URI(t)
 	programs := map[string]string{checkout: buildObserver(t, checkout)}
 	deploys := [][2]string{{checkout, checkout}}

@@ -17,9 +17,8 @@ func TestEachSupportedReleaseIsTestedAndDocumented(t *testing.T) {
 			t.Errorf("%s lacks %q: %v", name, want, err)
 		}
 	}
+	mentions(".ci/long", "toolchains) echo "+strings.Join(toolchains, " ")+" ;;")
 	for _, tested := range toolchains {
-		mentions(".ci/long", "GOTOOLCHAIN="+tested+" .ci/toolchain plain")
-		mentions(".ci/long", "GOTOOLCHAIN="+tested+" .ci/toolchain race")
 		for _, page := range []string{"README.md", "docs/guide/applications.md", "docs/simulation.md"} {
 			mentions(page, strings.Replace(version.Lang(tested), "go", " ", 1))
 		}
