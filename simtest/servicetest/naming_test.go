@@ -224,6 +224,36 @@ func TestFindingSaysIfItsFlowFailsOnlyAtMidnight(t *testing.T) {
 	}
 }
 
+func TestWorkOfASleepThatTheFlowHasMissedDoesNotNameTheFinding(t *testing.T) {
+	open := flowing{
+		serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
+			if path == "/upload" {
+				return "", do(db, "set", "upload", 1).Err()
+			}
+			if db.Get(ctx, "upload").Err() != nil { // the bug takes a failed call for a missing key
+				return "", errRefused
+			}
+			return "content", nil
+		},
+		every: time.Hour,
+		poll:  func(_ context.Context, db *redis.Client) { do(db, "del", "upload") },
+		flow: func(ask asker) error {
+			ask("POST", "/upload")
+			if body, _ := ask("GET", "/download"); body != "content" {
+				return errors.New("the download is empty")
+			}
+			time.Sleep(90 * time.Minute)
+			return nil
+		},
+	}.open
+	found := findingsOf(t, only(faults.LoseCall), open)
+	isOfDownload := func(f simtest.CrashFinding) bool { return strings.Contains(f.Harms[0], "the download is empty") }
+	i := slices.IndexFunc(found, isOfDownload)
+	if i < 0 || found[i].Name != found[i].Harms[0] || len(found[i].Harms) != 2 {
+		t.Error(printed(t, only(faults.LoseCall), open))
+	}
+}
+
 func TestProgramThatCannotStartAgainIsStuck(t *testing.T) {
 	text := printed(t, likely(faults.Crash), starting(func(db *redis.Client) error {
 		if holds(db, "exists", "version") {

@@ -84,7 +84,8 @@ func (f *Finding) inOneLine() string {
 	if f.lead.Origin.Shape != outcome.Unrecorded {
 		text += ": " + clip.To(f.lead.Harm, maxHeadline)
 	}
-	if lines := f.Crash.Lines(); len(lines) > 0 && f.lead.Origin.Shape != outcome.Resent {
+	isOfThatLine := f.lead.Origin.Shape != outcome.Resent && f.lead.OfStart == ""
+	if lines := f.Crash.Lines(); len(lines) > 0 && isOfThatLine {
 		text += ", at " + lines[0].String()
 	}
 	if f.needsMidnight {

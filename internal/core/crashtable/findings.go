@@ -75,10 +75,8 @@ type Finding struct {
 	checkedAs, step string
 	// hasDiverged says that its replay has ended otherwise.
 	hasDiverged bool
-	// flowFailure is the clause of that harm, or "". needsMidnight says that it does not occur at
-	// noon.
-	flowFailure   string
-	needsMidnight bool
+	// failsFlow says that its harm includes that. needsMidnight says that the flow passes at noon.
+	failsFlow, needsMidnight bool
 }
 
 // FailureOf returns nil for a finding that does not fail the test. isTraced says that Trace has

@@ -26,34 +26,19 @@ const (
 // checkTimeOfDay replays a finding at noon, if its flow has failed.
 func (f *Finding) checkTimeOfDay() {
 	subject, ok := f.failure.Subject.(Shiftable)
-	if !ok || f.flowFailure == "" {
+	if !ok || !f.failsFlow {
 		return
 	}
 	atNoon, err := subject.Shifted(12*time.Hour).Run(f.failure.Outcome.Plan, f.failure.Outcome.Seed, world.Hooks{})
 	if err != nil || atNoon.Abandoned != "" || len(atNoon.Unstruck) > 0 {
 		return
 	}
-	// Any new difference may have kept the flow from coming so far.
-	mayRemain := func(clause string) bool {
-		return clause != f.flowFailure && slices.Contains(f.example.Outcome.Clauses(), clause)
+	cutsFlowShort := func(v finding.Violation) bool {
+		return v.PlainName() != f.Invariant || outcome.CutsFlowShort(v.Subject)
 	}
-	for _, v := range atNoon.Violations {
-		for clause := range strings.SplitSeq(v.Subject, "; ") {
-			if !mayRemain(clause) {
-				return
-			}
-		}
+	if slices.ContainsFunc(atNoon.Violations, cutsFlowShort) {
+		return
 	}
 	f.needsMidnight = true
 	f.Note = strings.TrimSpace(f.Note + " " + aboutMidnight)
-}
-
-// flowFailureIn returns its clause, or "".
-func flowFailureIn(o outcome.Outcome) string {
-	for _, d := range o {
-		if d.Kind == outcome.FlowFails {
-			return d.Line
-		}
-	}
-	return ""
 }

@@ -89,10 +89,11 @@ func (t Task) hasRead() bool {
 }
 
 // keepNamesOfSteps adds the names of release 654910a6. It blamed a read for an equal write of the
-// step before it, and a step for what a restart has written.
+// step before it, and a step for what a restart has written or a missed sleep has left.
 func keepNamesOfSteps(items []*item, w Work, run Run, e outcome.Ending) {
 	run.TellsReads = false
 	run.Restart = observed.Restart{}
+	run.FailsBeforeSleep = 0
 	for _, released := range [][]*item{w.trace(run, e), w.WithoutEmbedded().trace(run, e)} {
 		for _, it := range items {
 			twin := it.twinIn(released)

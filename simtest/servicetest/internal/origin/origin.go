@@ -62,7 +62,8 @@ func (w Work) Trace(run Run, e outcome.Ending) (symptoms []outcome.Symptom) {
 	if w.hasEmbedded() {
 		keepReleasedNames(items, w.WithoutEmbedded().trace(run, e))
 	}
-	if len(run.Restart.Targets) > 0 || (run.TellsReads && slices.ContainsFunc(w.Steps, Task.hasRead)) {
+	hasReads := run.TellsReads && slices.ContainsFunc(w.Steps, Task.hasRead)
+	if hasReads || len(run.Restart.Targets) > 0 || run.FailsBeforeSleep > 0 {
 		keepNamesOfSteps(items, w, run, e)
 	}
 	t := &tracer{w, run, e}
@@ -90,12 +91,13 @@ func (w Work) trace(run Run, e outcome.Ending) []*item {
 		t.describe(items)
 		return items
 	}
-	ofSteps := t.withoutRestart(items)
+	ofSteps, attachPremature := t.withoutPremature(t.withoutRestart(items))
 	for _, group := range t.bySteps(t.withoutRepeats(ofSteps)) {
 		t.name(group)
 	}
 	t.describe(items)
 	t.refine(ofSteps)
+	attachPremature()
 	return items
 }
 

@@ -41,6 +41,9 @@ type Run struct {
 	FailedRead string `json:",omitempty"`
 	// CannotStart says that a program exits with an error at each start.
 	CannotStart bool `json:",omitempty"`
+	// FailsBeforeSleep is 0 unless the flow has failed. It then has the number of its next long
+	// sleep, counted from 1.
+	FailsBeforeSleep int `json:",omitempty"`
 	// Restart is zero unless a program has started again.
 	Restart observed.Restart `json:",omitzero"`
 	// TellsReads says that the steps have their OfReads.
@@ -116,6 +119,9 @@ func RunOf(got *observed.Observation, calls []observed.Call, s scene.Scene, work
 		r.Shape = outcome.Reorders
 	}
 	r.FailedRead = failedRead(got)
+	if got.Flow != nil {
+		r.FailsBeforeSleep = len(got.Pauses) + 1
+	}
 	r.CannotStart = got.Restarts != nil
 	turns := turnsOf(sent)
 	for _, t := range turns {

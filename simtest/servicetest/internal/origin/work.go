@@ -20,6 +20,8 @@ type Work struct {
 	// Start is all that comes before the first step.
 	Start Task
 	Steps []Task
+	// Sleeps counts the long ones of the flow.
+	Sleeps int `json:",omitempty"`
 	// OfSetup has the targets of the writes between the start-up and the flow.
 	OfSetup []string `json:",omitempty"`
 	// Expiring has the sources of the keys that have an expiry.
@@ -52,6 +54,8 @@ type Write struct {
 	// InBackground says that the answer does not wait for it. IsTimed says that it comes in a long
 	// sleep of the flow.
 	InBackground, IsTimed bool
+	// Sleep counts the long sleeps that have begun before it.
+	Sleep int `json:",omitempty"`
 	// Read is the route of the read after the step that makes the write, or "".
 	Read string `json:",omitempty"`
 	// IsIgnored says that the user does not compare its target.
@@ -74,6 +78,7 @@ func WorkOf(survey *observed.Observation, o outline.Outline, form *outcome.Form,
 			if (c.IsDurable || c.OnFile != "") && from <= c.Event && c.Event < to {
 				write := writeOf(c, ignored)
 				write.Read = readOf(c, o)
+				write.Sleep = sleepsBefore(c, o)
 				describe(c, &write)
 				all = append(all, write)
 			}
@@ -85,6 +90,7 @@ func WorkOf(survey *observed.Observation, o outline.Outline, form *outcome.Form,
 			w.Expiring = append(w.Expiring, source)
 		}
 	}
+	w.Sleeps = len(o.Pauses)
 	end := math.MaxInt
 	after := form.Apply(survey.State)
 	w.Steps = make([]Task, len(o.Steps))
@@ -123,6 +129,15 @@ func checkOf(write observed.Call, handling []observed.Call) []outcome.Line {
 		}
 	}
 	return nil
+}
+
+func sleepsBefore(c observed.Call, o outline.Outline) (count int) {
+	for _, sleep := range o.Pauses {
+		if sleep.RunBegins.Add(c.Time).After(sleep.Begins) {
+			count++
+		}
+	}
+	return count
 }
 
 func readOf(c observed.Call, o outline.Outline) (route string) {
