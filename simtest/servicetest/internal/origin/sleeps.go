@@ -1,7 +1,7 @@
 package origin
 
-// A flow that fails before a long sleep never gets the work of the timed jobs in that sleep. That is
-// a consequence of the failure, by rule 3.
+// A flow that fails before a long sleep never gets the work of the timed jobs in that sleep. That
+// is a consequence of the failure, by rule 3.
 
 import (
 	"slices"
