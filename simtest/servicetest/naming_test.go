@@ -124,6 +124,13 @@ func TestLogOfEachStartIsOneMinorFinding(t *testing.T) {
 	if len(found) != 1 || !found[0].IsMinor || !slices.Equal(found[0].Ignore, []string{"redis:log"}) {
 		t.Errorf("%+v", found)
 	}
+	late := findingsOf(t, likely(faults.Crash), starting(func(db *redis.Client) error {
+		time.AfterFunc(3*time.Second, func() { do(db, "rpush", "log", "warm") }) // after a retry has arrived
+		return nil
+	}))
+	if len(late) != 1 || !slices.Equal(late[0].Ignore, []string{"redis:log"}) {
+		t.Errorf("%+v", late)
+	}
 	seeded := findingsOf(t, likely(faults.Crash), starting(func(db *redis.Client) error {
 		if holds(db, "exists", "seeded") {
 			return nil

@@ -214,6 +214,7 @@ type Disturbance struct {
 
 // Restart is what the programs have done when they started again.
 type Restart struct {
+	HasHappened bool
 	// FollowsStartUp says that a fault has hit the first start.
 	FollowsStartUp bool
 	// Targets has those of their writes before their first request.

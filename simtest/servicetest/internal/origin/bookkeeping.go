@@ -74,7 +74,9 @@ func (t *tracer) isOfRestart(it *item) bool {
 	}
 	isRewritten := isChanged(it) && !hasChange(it, outcome.NotSet, outcome.Lacks)
 	isHarmless := isExtra(it) || (isRewritten && !slices.ContainsFunc(t.work.OfSetup, isItsTarget))
-	return isHarmless && slices.ContainsFunc(t.run.Restart.Targets, isItsTarget)
+	// A job that the start has launched may still run when the first request arrives.
+	isWritten := slices.ContainsFunc(t.run.Restart.Targets, isItsTarget) || writesIt(t.work.Start)
+	return isHarmless && t.run.Restart.HasHappened && isWritten
 }
 
 // keyOf returns outcome.Symptom.OfStart. The extra records of a log differ from run to run.

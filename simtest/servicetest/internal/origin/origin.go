@@ -63,7 +63,7 @@ func (w Work) Trace(run Run, e outcome.Ending) (symptoms []outcome.Symptom) {
 		keepReleasedNames(items, w.WithoutEmbedded().trace(run, e))
 	}
 	hasReads := run.TellsReads && slices.ContainsFunc(w.Steps, Task.hasRead)
-	if hasReads || len(run.Restart.Targets) > 0 || run.FailsBeforeSleep > 0 {
+	if hasReads || run.Restart.HasHappened || run.FailsBeforeSleep > 0 {
 		keepNamesOfSteps(items, w, run, e)
 	}
 	t := &tracer{w, run, e}

@@ -27,6 +27,7 @@ func (p *Player) Restart() (r observed.Restart) {
 		if !p.hasRestarted(worker) {
 			continue
 		}
+		r.HasHappened = true
 		r.FollowsStartUp = slices.ContainsFunc(p.Run.Faults, func(f history.Interval) bool { return f.From.Time < traffic.StartUp })
 		from := p.Run.Now - p.Run.Uptime(worker)
 		to := p.endOfStart(worker, from)
