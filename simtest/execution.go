@@ -12,6 +12,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
@@ -134,6 +135,7 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 	defer kernel.End()
 	defer s.supervise(w, kernel)(&outcome)
 	w.stores = stores{world: w, kernel: kernel, seed: seed, lacksTimers: !s.rules.StoreTimers}
+	w.stores.edition, _ = edition.Of(s.options.Edition) // the options are valid
 	defer w.stores.each((*world.Relay).Close)
 	config := world.Config{Plan: plan, Seed: seed, Start: w.start, Limit: cmp.Or(w.explicitLimit, defaultLimit), InBubble: true, Kernel: kernel}
 	if err := w.open(config, s.options.Through); err != nil {

@@ -29,8 +29,10 @@ import (
 type Options struct {
 	// Edition selects the checks, as the go line of a module selects the language. A new check
 	// belongs to the next edition, so it fails no test until you raise this number. So far only the
-	// table of an application has several. Default that of [SetEdition], or else 1. Unlike the
-	// other variables, FENCEPOST_EDITION overrides the field. It takes a number, or "latest".
+	// table of an application, and CREATE DATABASE in simpostgres, depend on it.
+	//
+	// Default that of [SetEdition], or else 1. Unlike the other variables, FENCEPOST_EDITION
+	// overrides the field. It takes a number, or "latest".
 	Edition int
 	// Seed is the random seed. Default 1, or FENCEPOST_SEED.
 	Seed uint64

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/text/notes"
@@ -21,6 +22,7 @@ type stores struct {
 	world     *World
 	kernel    *simos.Kernel
 	seed      uint64
+	edition   edition.Edition
 	relays    []*world.Relay
 	failovers []faults.Kind
 	addresses []string
@@ -123,6 +125,8 @@ func (s *stores) servers() (names []notes.Note) {
 
 func (s *stores) RunsTimers() bool { return !s.lacksTimers }
 func (s *stores) IsSeeded() bool   { return s.isSeeded }
+
+func (s *stores) Edition() edition.Edition { return s.edition }
 
 // sessionKeepers returns the kinds of the stores that keep dead sessions.
 func (s *stores) sessionKeepers() (kinds []faultspec.Backend) {

@@ -185,6 +185,8 @@ func TestStatisticOfEachStartIsNotBlamedOnAStep(t *testing.T) {
 			"redis:statistics has another element in: POST /signup when: crash",
 		}
 	}))
+	setFlag(t, "simtest.finding", "POST /signup leaves extra redis:statistics")
+	mustContain(t, printed(t, only(faults.Crash), halfDone), "still there")
 }
 
 func TestRestartThatUndoesTheSetupIsNoBookkeeping(t *testing.T) {
@@ -259,6 +261,10 @@ func TestWorkOfASleepThatTheFlowHasMissedDoesNotNameTheFinding(t *testing.T) {
 	if i < 0 || found[i].Name != found[i].Harms[0] || len(found[i].Harms) != 2 {
 		t.Error(printed(t, only(faults.LoseCall), open))
 	}
+	// Release 654910a6 has printed that name.
+	setFlag(t, "simtest.finding", "a timed job in worker leaves extra redis:upload")
+	setFlag(t, "simtest.step", "POST /upload")
+	mustContain(t, printed(t, only(faults.LoseCall), open), "still there")
 }
 
 func TestProgramThatCannotStartAgainIsStuck(t *testing.T) {

@@ -22,7 +22,7 @@ type batch struct {
 	last          byte // the type of its last message
 	described     []*statement
 	describing    *statement
-	refused       bool
+	refusal       message // the error that replaces the server's, or nil
 	readsActivity bool
 	op            operation.Op
 }

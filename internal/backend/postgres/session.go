@@ -56,7 +56,9 @@ func (c *session) run(b *batch, refused bool) {
 		c.end()
 		c.reject()
 	case refused:
-		c.refuse(b)
+		c.refuse(b, errorMessage("ERROR", "53200", "out of memory"))
+	case c.store.refusesDatabase(b):
+		c.refuse(b, errorMessage("ERROR", "3D000", noTemplate))
 	case c.skipsPing(b):
 		c.random.Uint64() // or the later requests would get other seeds
 	default:
@@ -91,7 +93,8 @@ func (c *session) run(b *batch, refused bool) {
 }
 
 // refuse sends a syntax error in place of a statement, so that the server aborts the transaction.
-func (c *session) refuse(b *batch) {
+// The client gets the given error instead.
+func (c *session) refuse(b *batch, answer message) {
 	const invalid = "refused"
 	var data []byte
 	switch b.last {
@@ -108,7 +111,7 @@ func (c *session) refuse(b *batch) {
 		c.output = slices.DeleteFunc(c.process.turn(encode(&pgproto3.Query{String: "rollback"}), 0),
 			func(m message) bool { return m[0] == 'C' || m[0] == 'Z' })
 	}
-	c.run(&batch{data: data, refused: true}, false)
+	c.run(&batch{data: data, refusal: answer}, false)
 }
 
 // turn lets the backend run. A request is complete when the backend waits for the client again.
@@ -163,8 +166,8 @@ func (c *session) inspect(m message) message {
 	case m[0] == 'C' && irreversible.Match(m.body()):
 		c.store.server.altered = true
 	case b == nil:
-	case m[0] == 'E' && b.refused:
-		return errorMessage("ERROR", "53200", "out of memory")
+	case m[0] == 'E' && b.refusal != nil:
+		return b.refusal
 	case m[0] == 't' && len(b.described) > 0:
 		var description pgproto3.ParameterDescription
 		_ = description.Decode(m.body()) // server output is well-formed

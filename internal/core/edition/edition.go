@@ -46,6 +46,9 @@ const (
 	Files
 	// StoreAborts lets a store end a transaction or a connection as it does under load.
 	StoreAborts
+	// Databases lets CREATE DATABASE succeed in PostgreSQL even if the test names no database. A
+	// program of edition 1 may rely on its failure, and on getting the test's schema by any name.
+	Databases
 )
 
 var since = [...]Edition{
@@ -59,6 +62,7 @@ var since = [...]Edition{
 	ShortBodies:    2,
 	Files:          2,
 	StoreAborts:    2,
+	Databases:      2,
 }
 
 // Has reports whether a check counts in the edition.

@@ -170,6 +170,12 @@ func (v *Verdict) IsAmong(symptom int, names []string) bool {
 	if slices.ContainsFunc(names, isOfSuccess) {
 		names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isOfSuccess(name) })
 	}
+	wasCalled := func(f Former) bool {
+		return f.IsRenamed && slices.ContainsFunc(names, func(name string) bool { return keyOf(name) == keyOf(f.Origin.Name()) })
+	}
+	if slices.ContainsFunc(v.Symptoms[symptom].Former, wasCalled) {
+		return true
+	}
 	isAboutRecords := func(name string) bool { return parseKind(name) == 0 }
 	if s := v.Symptoms[symptom]; s.Severity == Refused && s.Origin.Shape == Unrecorded && slices.ContainsFunc(names, isAboutRecords) {
 		return false

@@ -50,6 +50,8 @@ type Former struct {
 	Origin Origin
 	// Harm is "" if the release had today's clause.
 	Harm string
+	// IsRenamed says that the release has printed that very name in the command of its finding.
+	IsRenamed bool
 }
 
 // origins lists those by which a known line may name the symptom.

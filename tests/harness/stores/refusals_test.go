@@ -28,7 +28,7 @@ func beginsWithRefusal(t *testing.T, err error, refusal, failure string) {
 }
 
 func TestARefusalIsNamedBeforeTheFailureOfAnApplication(t *testing.T) {
-	server := twins.Postgres(t, simpostgres.Options{})
+	server := twins.Postgres(t, simpostgres.Options{Database: "postgres"})
 	explore := func(sslmode, sql string, paths ...string) error {
 		_, err := servicetest.Explore(simtest.Options{Quick: true}, func(w *simtest.World) servicetest.Service {
 			url := strings.Replace(server.In(w).URL(), "disable", sslmode, 1)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
@@ -133,6 +134,8 @@ type World interface {
 	Refusals() []string
 	// RunsTimers is false for a plan that was kept while no timer ended a connection to a store.
 	RunsTimers() bool
+	// Edition is that of the test.
+	Edition() edition.Edition
 	// IsSeeded is true while a world is built whose stores have been saved with its seeds in them.
 	IsSeeded() bool
 	// Servers counts the attached stores whose failover of this kind is searched.

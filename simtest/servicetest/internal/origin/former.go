@@ -94,10 +94,11 @@ func keepNamesOfSteps(items []*item, w Work, run Run, e outcome.Ending) {
 	run.TellsReads = false
 	run.Restart = observed.Restart{}
 	run.FailsBeforeSleep = 0
-	for _, released := range [][]*item{w.trace(run, e), w.WithoutEmbedded().trace(run, e)} {
-		for _, it := range items {
-			twin := it.twinIn(released)
-			it.Former = append(it.Former, outcome.Former{Origin: twin.Origin}, outcome.Former{Origin: twin.Coarse})
-		}
+	printed, withoutEmbedded := w.trace(run, e), w.WithoutEmbedded().trace(run, e)
+	for _, it := range items {
+		twin := it.twinIn(printed)
+		it.Former = append(it.Former, outcome.Former{Origin: twin.Origin, IsRenamed: twin.Origin != it.Origin}, outcome.Former{Origin: twin.Coarse})
+		twin = it.twinIn(withoutEmbedded)
+		it.Former = append(it.Former, outcome.Former{Origin: twin.Origin}, outcome.Former{Origin: twin.Coarse})
 	}
 }

@@ -16,7 +16,7 @@ func (t *tracer) isPremature(it *item) bool {
 		return false
 	}
 	last := t.task(len(t.run.Steps) - 1)
-	isMissed := func(i int) bool { return last.Writes[i].IsTimed && last.Writes[i].Sleep >= missed }
+	isMissed := func(i int) bool { return t.isMissed(last.Writes[i]) }
 	isPast := func(i int) bool { return !isMissed(i) }
 	writes := last.writesTo(it.source())
 	if it.record.IsMissing() {
@@ -37,6 +37,9 @@ func (t *tracer) withoutPremature(items []*item) (others []*item, attach func())
 	cause := items[failure]
 	premature := filter(items, t.isPremature)
 	others = filter(items, func(it *item) bool { return !t.isPremature(it) })
+	if len(premature) > 0 {
+		t.forgetWorkIn(premature)
+	}
 	return others, func() {
 		for _, it := range premature {
 			it.Origin = cause.Origin
@@ -47,3 +50,22 @@ func (t *tracer) withoutPremature(items []*item) (others []*item, attach func())
 		}
 	}
 }
+
+// forgetWorkIn takes some sources out of the last step's work. Without their items, the step would
+// seem to have done that part.
+func (t *tracer) forgetWorkIn(premature []*item) {
+	isOfThem := func(d outcome.Difference) bool {
+		return slices.ContainsFunc(premature, func(it *item) bool { return it.source() == d.Source })
+	}
+	last := len(t.run.Steps) - 1
+	if last >= len(t.work.Steps) {
+		return
+	}
+	t.work.Steps = slices.Clone(t.work.Steps)
+	task := &t.work.Steps[last]
+	task.Undone = slices.DeleteFunc(slices.Clone(task.Undone), isOfThem)
+	task.Writes = slices.DeleteFunc(slices.Clone(task.Writes), t.isMissed)
+}
+
+// isMissed reports whether a write comes in or after the first sleep that the flow has missed.
+func (t *tracer) isMissed(w Write) bool { return w.IsTimed && w.Sleep >= t.run.FailsBeforeSleep }
