@@ -27,8 +27,8 @@ const (
 // Of a group whose takeover was interrupted and rolled back, it deletes the copied deliveries,
 // and changes nothing if there are none.
 //
-// Stop the group's replicas first: a running one stores the subscription again, and resumes it.
-// After an error, call it again; no replica completes this action.
+// Stop or unsubscribe the group's replicas first: a subscribed one stores the subscription again,
+// and resumes it. After an error, call it again; no replica completes this action.
 func (c *Client) Remove(ctx context.Context, scope Scope, request Request) (r Result, err error) {
 	if err := request.Validate(); err != nil {
 		return r, err

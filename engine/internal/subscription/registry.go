@@ -185,6 +185,11 @@ func (r *Registry) RestoreIfDeleted(ctx context.Context, topic *Topic) error {
 	if found != nil || err != nil {
 		return err
 	}
+	// A pass can outlast Unsubscribe. An operator may then have removed the subscription, and no
+	// replica would serve a restored one.
+	if !topic.Subscribed {
+		return nil
+	}
 	if err := r.Indexes.Check(ctx, r.Commands.Subscriptions); err != nil {
 		return err
 	}
