@@ -31,11 +31,12 @@ const (
 	expires // done by the TTL monitor
 	reopens // an operator's retry
 	skips
+	removes // an operator deletes the group's history
 )
 
 var verbNames = [...]string{
 	"claims", "renews", "releases", "succeeds", "fails", "reads back", "reaps", "sweeps up", "creates", "ends with",
-	"unlocks", "expires", "reopens after", "skips",
+	"unlocks", "expires", "reopens after", "skips", "removes",
 }
 
 // opKindByStep maps the steps that make up a history to their verbs.
@@ -101,7 +102,7 @@ func newHistory() *history {
 
 func (h *history) observe(s *State, event *journal.Event) {
 	switch event.Kind {
-	case journal.Called, journal.Returned, journal.FaultStruck, journal.Expired, journal.Wrote:
+	case journal.Called, journal.Returned, journal.FaultStruck, journal.Expired, journal.Deleted, journal.Wrote:
 		h.events++
 	}
 	switch event.Kind {
@@ -117,7 +118,11 @@ func (h *history) observe(s *State, event *journal.Event) {
 		h.faultInjected(event.Data.(*journal.Fault).Kind)
 	case journal.Expired:
 		if write := event.Data.(*journal.Write); s.ofEngine(write) {
-			h.expired(s, event, write.Key)
+			h.deleted(s, expires, event, write.Key)
+		}
+	case journal.Deleted:
+		if write := event.Data.(*journal.Write); write.Point == string(protocol.RemoveHistory) {
+			h.deleted(s, removes, event, write.Key)
 		}
 	case journal.Wrote:
 		if operatorStep(event) {
@@ -291,17 +296,17 @@ func (h *history) assignReap(write reapWrite) {
 	}
 }
 
-// expired records a removal by retention. In a replica set it may have happened long before the
-// journal shows it.
-func (h *history) expired(s *State, event *journal.Event, key string) {
+// deleted records a removal by retention or by an operator. In a replica set it may have happened
+// long before the journal shows it.
+func (h *history) deleted(s *State, verb verb, event *journal.Event, key string) {
 	call := h.events
 	if h.writesMayLag {
 		call = 0
 	}
 	if attempt := s.attempts[key]; attempt != nil {
-		h.addExternal(expires, call, attempt.DeliveryID, attempt.Number, event)
+		h.addExternal(verb, call, attempt.DeliveryID, attempt.Number, event)
 	} else if s.deliveries[key] != nil {
-		h.addExternal(expires, call, key, 0, event)
+		h.addExternal(verb, call, key, 0, event)
 	}
 }
 

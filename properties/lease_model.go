@@ -8,7 +8,8 @@ import "time"
 // A token claims an attempt that is not held. Only that token renews, releases or completes it. An
 // expired lease is reaped, never taken over by a claim. The next attempt exists once one has
 // failed. The delivery completes once, with the status of an attempt. An operator can fail an
-// unheld attempt, and reopen a failed delivery, which only a later attempt can complete again.
+// unheld attempt, and reopen a failed delivery, which only a later attempt can complete again. The
+// removal of a group deletes its deliveries in any state.
 //
 // Time: a client knows when it requested a renewal, not when the server applied it. So a lease
 // lasts at least its length from the request or, in an ordered topic, as long as the ordering lease
@@ -35,7 +36,7 @@ type leaseState struct {
 	earlier      *pastAttempt
 	status       string // of the delivery, when it has ended
 	reopened     int64  // the attempt after which it was reopened
-	swept        bool   // retention removed part of it, so nothing more is checked
+	swept        bool   // part of it was deleted, so nothing more is checked
 	historyEnded bool   // the history has ended: pending operations never take effect
 }
 
@@ -116,6 +117,8 @@ func (st leaseState) step(o *operation) (next leaseState, legal bool) {
 		next.phase = failed
 	case expires:
 		legal = st.status != "" || st.reopened == st.last()
+		next.swept = true
+	case removes:
 		next.swept = true
 	}
 	return next, legal
