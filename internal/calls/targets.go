@@ -79,6 +79,22 @@ func (a *actor) produce(ctx context.Context, scope operate.Scope, target string)
 	return ids[0], err
 }
 
+// produceUpTo produces a target until the scope has count of them, or its topic is blocked.
+func (a *actor) produceUpTo(ctx context.Context, scope operate.Scope, target string, count int) error {
+	had := len(a.inState(scope, target))
+	for range count - had {
+		if _, err := a.produce(ctx, scope, target); err != nil {
+			return err
+		}
+		has := len(a.inState(scope, target))
+		if has == had {
+			break
+		}
+		had = has
+	}
+	return nil
+}
+
 // await waits a few seconds at most, and only while a replica can still bring the target about.
 func (a *actor) await(ctx context.Context, key deliveryKey, target string) error {
 	needsHandler := strings.HasPrefix(recipes[target], "handler=") || target == "succeeded"
@@ -131,14 +147,8 @@ func (a *actor) filter(ctx context.Context, call Call) (operate.Filter, error) {
 		target = string(f.State)
 	}
 	// Three deliveries fill more than a small batch, and have ends before, at and after a bound.
-	for range 3 - min(3, len(a.inState(a.scope(call), target))) {
-		had := len(a.inState(a.scope(call), target))
-		if _, err := a.produce(ctx, a.scope(call), target); err != nil {
-			return f, err
-		}
-		if len(a.inState(a.scope(call), target)) == had {
-			break // the topic is blocked
-		}
+	if err := a.produceUpTo(ctx, a.scope(call), target, 3); err != nil {
+		return f, err
 	}
 	f.ErrorContains = searchTexts[call.get("contains")]
 	if f.State == operate.Skipped && call.get("contains") == "upper-case" {
