@@ -1,12 +1,13 @@
 package properties_test
 
-// What I1 and I13 still find in a process that restarts late, or has several engines.
+// What I1 and I13 still find in a process that restarts late, has several engines, or waits.
 
 import (
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/explore/trials"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -33,6 +34,20 @@ func TestEachOfSeveralEnginesIsJudgedFromItsOwnClose(t *testing.T) {
 	violationIn(t, edited(shutdown, event(journal.EngineClosing, process, before, ownEngine)), "I13", "no new work after Close")
 	early := event(journal.EngineClosed, process, start.Time+time.Second, ownEngine)
 	violationIn(t, edited(shutdown, early), "I13", "wait for its handlers")
+}
+
+func TestACloseThatWaitsForALockIsTimedFromTheReply(t *testing.T) {
+	kept, err := trials.ReadRegression("closes-behind-a-dead-transaction.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	run, err := kept.Again(scenarios.Bug{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	closed := slices.MaxFunc(eventsOf(t, run.Journal, journal.ProcessClosed), func(a, b journal.Event) int { return a.Step - b.Step })
+	late := edited(run.Journal, retimed(closed, closed.Time+2*time.Second))
+	violationIn(t, late, "I13", "idle since "+closed.Time.String())
 }
 
 func TestARestartInTheFinalShutdownExcusesNoEarlierLoss(t *testing.T) {

@@ -13,6 +13,8 @@ import (
 // Each engine is judged from its own Close: a process closes its engines in turn, and a later one
 // works until then. Close fails only at its deadline. It then cancels the handlers, and within a
 // grace period frees the leases of those that return. Unsubscribing also stops new work.
+// Promptness counts from the end of the process's own work: its handlers, and the commands that the
+// database has kept waiting, as it does for the locks of another process's transaction.
 var closing = Property{
 	ID: "I13", Name: "closing",
 	Statement: "Close waits for running handlers, starts no new ones, and returns promptly " +
@@ -21,6 +23,7 @@ var closing = Property{
 		return &closingChecker{
 			requests: map[int]closeRequest{}, told: map[*Engine]time.Duration{},
 			left: map[subscriber]time.Duration{}, idleSince: map[int]time.Duration{},
+			sentAt: map[int]time.Duration{},
 		}
 	},
 }
@@ -34,6 +37,7 @@ type closingChecker struct {
 	timedOut  []int                        // processes whose Close timed out, and that will exit
 	left      map[subscriber]time.Duration // when a process unsubscribed
 	idleSince map[int]time.Duration        // since when a process has been idle
+	sentAt    map[int]time.Duration        // by task: when it issued its last command
 }
 
 // maxIdleClose is how long Close may take when no handler runs.
@@ -113,7 +117,13 @@ func (d *closingChecker) Observe(s *State, event *journal.Event) {
 		if point == "redis.complete" { // a guard is still storing an outcome in Redis
 			d.idleSince[event.Process] = event.Time
 		}
+		d.sentAt[event.Task] = event.Time
 		d.checkNotClosed(s, event.Process, point)
+	case journal.Answered:
+		waited := s.exact() && event.Time > d.sentAt[event.Task] // in a chaos run, every command takes time
+		if waited && inBackground(event.Data.(*journal.Reply).Point) {
+			d.idleSince[event.Process] = event.Time
+		}
 	case journal.RunEnded:
 		if s.Ended == sim.EndedCloseLimit && s.Now > s.LastFault { // otherwise a process may still wait for a server
 			s.Violate("expected all processes to close in time; saw some still running")
