@@ -36,12 +36,10 @@ func (c cause) in(recorded string) bool { return strings.Contains(recorded, stri
 // begins reports whether the recorded error is the cause itself, unwrapped.
 func (c cause) begins(recorded string) bool { return strings.HasPrefix(recorded, string(c)) }
 
-const codeNoSuchTransaction = 251
-
 // codesByName holds the MongoDB errors that a check tells apart.
 var codesByName = map[string]int{
 	"DuplicateKey": store.CodeDuplicateKey, "NamespaceExists": store.CodeNamespaceExists,
-	"ConversionFailure": store.CodeConversionFailure, "NoSuchTransaction": codeNoSuchTransaction,
+	"ConversionFailure": store.CodeConversionFailure,
 }
 
 // recordedCode matches the forms of a code. The model records "(Name)". A real server's write

@@ -46,6 +46,7 @@ type State struct {
 	events        map[string]*Event
 	inTransaction map[string]bool  // events that were published in a transaction
 	uncommitted   map[int][]string // by task: those whose transaction is open
+	committing    map[int]bool     // tasks whose last command was a commit
 	deliveries    map[string]*Delivery
 	attempts      map[string]*Attempt
 	byDelivery    map[string][]*Attempt
@@ -78,6 +79,7 @@ func newState(j *journal.Journal) *State {
 		disturbed: map[int]time.Duration{}, leases: map[int]*leaseRisk{}, deposed: -1, frozen: map[int]bool{},
 		left: map[int]bool{}, thawed: map[int]time.Duration{}, closingTasks: map[int]bool{},
 		frozenAt: map[int]time.Duration{}, drift: map[int]time.Duration{}, origins: map[groupTopic]string{},
+		committing: map[int]bool{},
 	}
 }
 
@@ -165,16 +167,10 @@ func (s *State) apply(event *journal.Event) {
 	case journal.Published:
 		s.published(event.Task, event.Data.(*journal.Publication))
 	case journal.Issued:
-		if event.Data.(*journal.Command).Point == "driver.abortTransaction" {
-			delete(s.uncommitted, event.Task)
-		}
+		s.issued(event.Task, event.Data.(*journal.Command).Point)
 	case journal.Answered:
-		switch reply := event.Data.(*journal.Reply); {
-		case reply.Point != commitPoint:
-		case reply.Error == "":
+		if reply := event.Data.(*journal.Reply); reply.Point == commitPoint && reply.Error == "" {
 			s.committed(event.Task)
-		case serverCode(reply.Error) == codeNoSuchTransaction: // the client restarts the transaction
-			delete(s.uncommitted, event.Task)
 		}
 	case journal.HandlerStarted:
 		s.handlerStarted(event, event.Data.(*journal.Attempt))
@@ -258,6 +254,18 @@ func (s *State) published(task int, publication *journal.Publication) {
 		s.Unstored = true
 	default:
 		stored.Acknowledged = true
+	}
+}
+
+// issued ends a task's transaction if the command shows that the client has given it up: it aborts,
+// or follows a commit with anything but that commit's repetition.
+func (s *State) issued(task int, point string) {
+	switch {
+	case point == commitPoint:
+		s.committing[task] = true
+	case point == "driver.abortTransaction", s.committing[task]:
+		delete(s.uncommitted, task)
+		delete(s.committing, task)
 	}
 }
 
