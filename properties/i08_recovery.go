@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/calls"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 	"github.com/fencepost-sim/fencepost/sim"
@@ -71,7 +72,8 @@ func (b *recoveryChecker) Observe(s *State, event *journal.Event) {
 		b.needsPoll = b.needsPoll || stopsConsuming(event)
 	case journal.Remarked:
 		timerDropped := journal.Remark{Text: sizes.Remark, Detail: string(sizes.RetryTimers)}
-		b.needsPoll = b.needsPoll || *event.Data.(*journal.Remark) == timerDropped
+		remark := *event.Data.(*journal.Remark)
+		b.needsPoll = b.needsPoll || remark == timerDropped || remark.Text == calls.PollsOnly
 	}
 	switch event.Kind {
 	case journal.Withheld:

@@ -29,6 +29,8 @@ const (
 	Judged = "the model has checked"
 	// Broken has a promise that the engine has broken.
 	Broken = "✗ a promise is broken:"
+	// PollsOnly says that the user has turned a replica's change stream off.
+	PollsOnly = "opens no change stream"
 )
 
 // Caller is the process that publishes and operates. It uses MongoDB's driver, for transactions.
@@ -239,6 +241,9 @@ func (a *actor) start(ctx context.Context) (err error) {
 	h := a.hostOf(a.process, small)
 	options := a.options()
 	options.ConsumerGroup = groupOf(a.process.Name())
+	if options.ChangeStreams == engine.ChangeStreamsDisabled {
+		a.remark(PollsOnly, "")
+	}
 	if a.process.Name() == Caller {
 		options.ChangeStreams = engine.ChangeStreamsDisabled
 		options.Store, err = a.connect(h, options.CollectionPrefix)
