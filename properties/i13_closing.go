@@ -23,7 +23,6 @@ var closing = Property{
 		return &closingChecker{
 			requests: map[int]closeRequest{}, told: map[*Engine]time.Duration{},
 			left: map[subscriber]time.Duration{}, idleSince: map[int]time.Duration{},
-			sentAt: map[int]time.Duration{},
 		}
 	},
 }
@@ -37,7 +36,6 @@ type closingChecker struct {
 	timedOut  []int                        // processes whose Close timed out, and that will exit
 	left      map[subscriber]time.Duration // when a process unsubscribed
 	idleSince map[int]time.Duration        // since when a process has been idle
-	sentAt    map[int]time.Duration        // by task: when it issued its last command
 }
 
 // maxIdleClose is how long Close may take when no handler runs.
@@ -117,11 +115,9 @@ func (d *closingChecker) Observe(s *State, event *journal.Event) {
 		if point == "redis.complete" { // a guard is still storing an outcome in Redis
 			d.idleSince[event.Process] = event.Time
 		}
-		d.sentAt[event.Task] = event.Time
 		d.checkNotClosed(s, event.Process, point)
-	case journal.Answered:
-		waited := s.exact() && event.Time > d.sentAt[event.Task] // in a chaos run, every command takes time
-		if waited && inBackground(event.Data.(*journal.Reply).Point) {
+	case journal.Applied:
+		if s.unblocked {
 			d.idleSince[event.Process] = event.Time
 		}
 	case journal.RunEnded:

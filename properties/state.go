@@ -30,6 +30,8 @@ type State struct {
 
 	// Unstored is set if the current event acknowledges a publication that was never stored.
 	Unstored bool
+	// unblocked is set if the current event applies a command that has waited for a lock.
+	unblocked bool
 
 	Now           time.Duration
 	Ended         string // the reason, once the run has ended
@@ -54,6 +56,7 @@ type State struct {
 	tasks         map[int]int  // task → incarnation of its process
 	closingTasks  map[int]bool // those of the engines that user code has begun to close
 	claimers      map[string]Claimer
+	sentAt        map[int]time.Duration // by task: when it issued its last command
 	faulted       map[int]bool
 	allFaulted    bool
 	jump          time.Duration         // the largest jump of cluster time
@@ -79,7 +82,7 @@ func newState(j *journal.Journal) *State {
 		disturbed: map[int]time.Duration{}, leases: map[int]*leaseRisk{}, deposed: -1, frozen: map[int]bool{},
 		left: map[int]bool{}, thawed: map[int]time.Duration{}, closingTasks: map[int]bool{},
 		frozenAt: map[int]time.Duration{}, drift: map[int]time.Duration{}, origins: map[groupTopic]string{},
-		committing: map[int]bool{},
+		committing: map[int]bool{}, sentAt: map[int]time.Duration{},
 	}
 }
 
@@ -111,6 +114,7 @@ const commitPoint = "driver.commitTransaction"
 func (s *State) apply(event *journal.Event) {
 	s.step, s.Now = event.Step, event.Time
 	s.Subscription, s.Delivery, s.Attempt, s.Unstored = nil, nil, nil, false
+	s.unblocked = false
 	s.applyToGuards(event)
 	switch event.Kind {
 	case journal.RunStarted:
@@ -168,6 +172,8 @@ func (s *State) apply(event *journal.Event) {
 		s.published(event.Task, event.Data.(*journal.Publication))
 	case journal.Issued:
 		s.issued(event.Task, event.Data.(*journal.Command).Point)
+	case journal.Applied:
+		s.applied(event)
 	case journal.Answered:
 		if reply := event.Data.(*journal.Reply); reply.Point == commitPoint && reply.Error == "" {
 			s.committed(event.Task)
@@ -260,12 +266,26 @@ func (s *State) published(task int, publication *journal.Publication) {
 // issued ends a task's transaction if the command shows that the client has given it up: it aborts,
 // or follows a commit with anything but that commit's repetition.
 func (s *State) issued(task int, point string) {
+	s.sentAt[task] = s.Now
 	switch {
 	case point == commitPoint:
 		s.committing[task] = true
 	case point == "driver.abortTransaction", s.committing[task]:
 		delete(s.uncommitted, task)
 		delete(s.committing, task)
+	}
+}
+
+// applied notices an engine's command that has waited longer than faults and stalls explain. It has
+// met the locks of a transaction, which outlive a client that dies. Recovery begins when they end.
+func (s *State) applied(event *journal.Event) {
+	sent := s.sentAt[event.Task]
+	if !s.exact() || s.Now <= max(sent, s.LastFault) || s.stalledSince(event.Process, sent) {
+		return
+	}
+	if inBackground(event.Data.(*journal.Reply).Point) {
+		s.unblocked = true
+		s.LastFault = s.Now
 	}
 }
 
