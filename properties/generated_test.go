@@ -12,7 +12,6 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/calls"
@@ -127,34 +126,61 @@ func (c generatedCase) explain(folder string) (string, error) {
 	return text.String(), nil
 }
 
+// mishap is the faults that one command meets, in order.
+type mishap []faults.Fault
+
+var slowRequest = faults.Fault{Kind: faults.Stall, Position: faults.Before, Span: 7 * time.Second}
+
 // The model reads the documents before and after a call, so it needs faults that are over for the
 // database when the call returns. The sweep and the random plans have the others.
-var (
-	lostMessages  = []faults.Fault{{Kind: faults.LoseCall, Position: faults.Before}, {Kind: faults.LoseReply, Position: faults.Unanswered}}
-	faultsOfCalls = slices.Concat(lostMessages, []faults.Fault{
-		{Kind: faults.Crash, Position: faults.Unanswered, Span: 2 * time.Second},
-		{Kind: faults.Stall, Position: faults.Before, Span: 7 * time.Second},
+var mishaps = []mishap{
+	{{Kind: faults.LoseCall, Position: faults.Before}},
+	{{Kind: faults.LoseReply, Position: faults.Unanswered}},
+	{{Kind: faults.Crash, Position: faults.Unanswered, Span: 2 * time.Second}},
+	{slowRequest},
+	// Nothing sends a refused command again, so the call is slow and then fails for good.
+	{slowRequest, {Kind: faults.Refuse, Position: faults.Before, Span: 500 * time.Millisecond}},
+}
+
+func (m mishap) at(site search.Site) (aimed []faults.Fault) {
+	for _, kind := range m {
+		fault := site.Fault(kind.Kind, kind.Position)
+		fault.Span = kind.Span
+		aimed = append(aimed, fault)
+	}
+	return aimed
+}
+
+// ofCalls returns the commands with which the caller publishes, operates and ends its transactions.
+func ofCalls(sites []search.Site) []search.Site {
+	return slices.DeleteFunc(slices.Clone(sites), func(site search.Site) bool {
+		return site.Process != calls.Caller || site.Point == string(protocol.OperatorRead) || strings.HasPrefix(site.Point, "startup.")
 	})
-)
+}
 
 // drawFaults aims at the commands of a run without faults, and mostly at the writes of its calls.
 func drawFaults(s calls.Source, sites []search.Site) (drawn []faults.Fault) {
-	ofCalls := slices.DeleteFunc(slices.Clone(sites), func(site search.Site) bool {
-		return site.Process != calls.Caller || site.Point == string(protocol.OperatorRead) || strings.HasPrefix(site.Point, "startup.")
-	})
-	for _, among := range [][]search.Site{ofCalls, ofCalls, sites} {
-		site, kinds := among[s.Below(len(among), "site")], faultsOfCalls
-		// An operator who dies or stalls in a transaction keeps its locks, and so holds up replicas
-		// that have had no fault. The tests of package operate crash it at every step.
-		if protocol.IsOperatorStep(store.Point(site.Point)) || strings.HasPrefix(site.Point, "driver.") {
-			kinds = lostMessages
-		}
-		kind := kinds[s.Below(len(kinds), "fault")]
-		fault := site.Fault(kind.Kind, kind.Position)
-		fault.Span = kind.Span
-		drawn = append(drawn, fault)
+	for _, among := range [][]search.Site{ofCalls(sites), ofCalls(sites), sites} {
+		site := among[s.Below(len(among), "site")]
+		drawn = append(drawn, mishaps[s.Below(len(mishaps), "fault")].at(site)...)
 	}
 	return drawn
+}
+
+// everyMishap returns a plan for each mishap at each step of a script's last call.
+func everyMishap(script calls.Script, sites []search.Site) (plans [][]faults.Fault) {
+	// An operator's call publishes only to get its target.
+	done := map[string]bool{string(protocol.Publish): script[len(script)-1].Kind.Name != "publish"}
+	for _, site := range slices.Backward(ofCalls(sites)) {
+		if done[site.Point] {
+			continue
+		}
+		done[site.Point] = true
+		for _, m := range mishaps {
+			plans = append(plans, m.at(site))
+		}
+	}
+	return plans
 }
 
 // generatedResult is what the runs of one script have shown.
@@ -165,19 +191,37 @@ type generatedResult struct {
 	violation      *properties.Violation
 }
 
-// tryScript runs a script without faults, and every fifth one with faults too.
+// plansOf returns every mishap for a solo, and random faults for every fifth of the drawn scripts.
+func plansOf(i int, script calls.Script, sites []search.Site) [][]faults.Fault {
+	switch {
+	case i >= len(scripts()):
+		return everyMishap(script, sites)
+	case i%5 == 0:
+		return [][]faults.Fault{draw(seedOf(i), func(s calls.Source) []faults.Fault { return drawFaults(s, sites) })}
+	}
+	return nil
+}
+
+// tryScript runs a script without faults, and then with its plans, until a run fails.
 func tryScript(i int, script calls.Script) (result generatedResult, err error) {
 	c := generatedCase{script: script, seed: uint64(seedOf(i))}
 	if i%2 == 1 {
 		c.plan.Schedule = faults.Seeded
 	}
 	sites, err := result.try(c)
-	if err != nil || result.violation != nil || i%5 != 0 {
+	if err != nil {
 		return result, err
 	}
-	c.plan.Faults = draw(seedOf(i), func(s calls.Source) []faults.Fault { return drawFaults(s, sites) })
-	_, err = result.try(c)
-	return result, err
+	for _, aimed := range plansOf(i, script, sites) {
+		if result.violation != nil {
+			break
+		}
+		c.plan.Faults = aimed
+		if _, err := result.try(c); err != nil {
+			return result, err
+		}
+	}
+	return result, nil
 }
 
 func (r *generatedResult) try(c generatedCase) ([]search.Site, error) {
@@ -202,7 +246,7 @@ func (r *generatedResult) try(c generatedCase) ([]search.Site, error) {
 
 // outcomes are those that the model must have checked, so that no call is only ever refused.
 var outcomes = map[string]string{
-	"publish":   "stored aborted",
+	"publish":   "stored aborted failed",
 	"subscribe": "created joined upgraded adopted took-over refused",
 	"retry":     "changed unchanged refused not-found invalid",
 	"skip":      "changed unchanged refused not-found invalid",
@@ -220,7 +264,7 @@ var outcomes = map[string]string{
 
 func TestGeneratedCallsKeepEveryInvariant(t *testing.T) {
 	t.Parallel()
-	all := scripts()
+	all := slices.Concat(scripts(), calls.Solos(scripts()))
 	results := make([]generatedResult, len(all))
 	err := explore.Each(len(all), func(i int) (err error) {
 		results[i], err = tryScript(i, all[i])

@@ -75,6 +75,7 @@ func (a *actor) publishCall(ctx context.Context, call Call) (ids []string, err e
 	switch {
 	case err != nil && call.get("transaction") == "none":
 		p.checkStored() // the leading messages, whose IDs it has returned
+		a.judged(call, "failed")
 	case err != nil:
 	case len(ids) != len(messages):
 		a.broken("expected %d IDs from %q in topic %s; saw %d", len(messages), call, topic.Name(), len(ids))

@@ -15,13 +15,21 @@ func backlog(options engine.SubscribeOptions, work scenarios.Work) scenarios.Wor
 	}
 }
 
-// ofBatches are bugs in batched claims and acknowledgements, and in prefetching.
+// ofBatches are bugs in batched publications, claims and acknowledgements, and in prefetching.
 var ofBatches = []Mutant{
 	{
 		Name: "batch-kept", What: "a batch that was claimed in part is not released", Caught: "I16",
 		Workload: backlog(unordered, scenarios.Work{}),
 		Faults:   []faults.Fault{inject(faults.PartialBatch, protocol.AttemptClaim, 1, 0)},
 		Source:   []Rewrite{{`e.releaseBatch(attempts, token, len(attempts))`, ``}},
+	},
+	{
+		Name: "slow-batch-loses-error", What: "PublishAll acknowledges a batch whose slow write has failed", Caught: "I1",
+		Workload: backlog(unordered, scenarios.Work{}),
+		Faults: []faults.Fault{
+			inject(faults.Stall, protocol.Publish, 1, 7*time.Second), inject(faults.Refuse, protocol.Publish, 1, time.Second),
+		},
+		Source: []Rewrite{{`err == nil && len(unkeyed) > 0`, `len(unkeyed) > 0`}},
 	},
 	{
 		Name: "batch-unfenced", What: "a batch of successes is written without its tokens", Caught: "I3",

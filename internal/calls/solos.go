@@ -1,0 +1,37 @@
+package calls
+
+// A random fault seldom meets the one call of a long script whose arguments make it harmful. So the
+// calls that write also run alone, where a run is short enough to try every fault at every step.
+
+import "slices"
+
+// Solos returns short scripts that end in a call of the drawn scripts. Together they have each
+// value of each call that writes, both inside a transaction and outside, and no masked call.
+func Solos(scripts []Script) (solos []Script) {
+	type setting struct {
+		kind          *Kind
+		param, choice int
+		inTransaction bool
+	}
+	met := map[setting]bool{}
+	for _, script := range scripts {
+		for _, call := range script {
+			if call.get("transaction") == "" || len(call.Masking()) > 0 {
+				continue
+			}
+			before := len(met)
+			for p, choice := range call.Choices {
+				met[setting{call.Kind, p, choice, call.get("transaction") != "none"}] = true
+			}
+			if len(met) > before {
+				solos = append(solos, Script{script[0], script.subscriptionTo(call.get("topic")), call})
+			}
+		}
+	}
+	return solos
+}
+
+// subscriptionTo returns the first for a topic. A drawn script has one for each.
+func (s Script) subscriptionTo(topic string) Call {
+	return s[slices.IndexFunc(s, func(c Call) bool { return c.Kind.Name == "subscribe" && c.get("topic") == topic })]
+}
