@@ -267,6 +267,14 @@ func knownCases(t *testing.T) (cases []explore.Case) {
 		}
 		cases = append(cases, c)
 	}
+	if huntsMutants() { // otherwise their own test is enough
+		cases = append(cases, regressionCases(t)...)
+	}
+	// These come last, when few mutants are left to try: each kills only the one that it is for.
+	return append(cases, sweep.Decisive()...)
+}
+
+func regressionCases(t *testing.T) (cases []explore.Case) {
 	for _, name := range trials.Regressions() {
 		kept, err := trials.ReadRegression(name)
 		if err != nil {
@@ -274,6 +282,5 @@ func knownCases(t *testing.T) (cases []explore.Case) {
 		}
 		cases = append(cases, explore.Case{Workload: kept.Workload, Plan: kept.Plan, Seed: kept.Seed})
 	}
-	// These come last, when few mutants are left to try: each kills only the one that it is for.
-	return append(cases, sweep.Decisive()...)
+	return cases
 }
