@@ -9,6 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
 // declaredPoints counts the store.Point constants in the source, independently of the table of
@@ -32,25 +33,47 @@ func declaredPoints(t *testing.T) (count int) {
 
 // everyOccurrence is opt-in: go test ./properties -run Crash -every-occurrence
 var everyOccurrence = flag.Bool("every-occurrence", false,
-	"crash at every occurrence of a point in every base; by default, all bases but one stop after three")
+	"crash at every occurrence of a point in every base; by default, only in the bases that reach a new point, "+
+		"and all but the first stop after three")
+
+// basesWithNewPoints leaves out each base whose points the earlier ones have all reached. The sweep
+// and the generated calls crash such workloads in many more combinations.
+func basesWithNewPoints(t *testing.T) (needed []explore.Base) {
+	reached := map[string]bool{}
+	for _, base := range explore.Bases() {
+		run, err := base.Workload.Run(base.Plan, 1, scenarios.Bug{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		before := len(reached)
+		for _, window := range explore.Windows(run.Journal) {
+			reached[window.Point] = true
+		}
+		if len(reached) > before {
+			needed = append(needed, base)
+		}
+	}
+	return needed
+}
 
 // TestACrashAtEveryPointAndPositionConverges kills a process at each injection point that one event
 // and two workers reach, and compares the number visited with the source.
 func TestACrashAtEveryPointAndPositionConverges(t *testing.T) {
 	t.Parallel()
-	occurrences := 3
-	if *everyOccurrence {
-		occurrences = 0
+	search := explore.Exhaustive{Bases: explore.Bases(), Seed: 1}
+	if !*everyOccurrence {
+		search.Bases = basesWithNewPoints(t)
+		search.Occurrences = 3
 	}
-	result, err := explore.Exhaustive{Bases: explore.Bases(), Seed: 1, Occurrences: occurrences}.Run()
+	result, err := search.Run()
 	if err != nil {
 		t.Fatal(err)
 	}
 	// Three positions for each of the engine's steps and the effect, two for the start and end of a
 	// handler.
 	want := 3*(declaredPoints(t)+1) + 2*(len(protocol.UserSteps)-1)
-	t.Logf("point × position: %d of %d visited, by %d crashes at %d windows; %d are the same as others",
-		result.Singles(), want, result.Runs, result.Windows, result.Same)
+	t.Logf("point × position: %d of %d visited, by %d crashes at %d windows of %d bases; %d are the same as others",
+		result.Singles(), want, result.Runs, result.Windows, len(search.Bases), result.Same)
 	if result.Singles() != want || result.Runs+result.Same != result.Windows {
 		t.Errorf("not visited: %v; not triggered: %v", result.Unvisited(), result.Unstruck)
 	}

@@ -155,10 +155,14 @@ func loadsOf(seed uint64) (all []*load) {
 	return slices.Concat(all, fixedLoads(seed), extremeLoads(seed), lastingLoads(seed))
 }
 
-// fixedLoads reach the rarest steps.
+// neededBases reach the steps that no drawn load does: the user's queries, and the two writes that
+// keep an event beyond its retention.
+var neededBases = []string{"audit", "snooze", "long backoff"}
+
+// fixedLoads returns the neededBases.
 func fixedLoads(seed uint64) (all []*load) {
-	for _, base := range explore.Loads() {
-		if base.Workload.Guard == "" {
+	for _, base := range explore.Bases() {
+		if slices.Contains(neededBases, base.Name) {
 			base.Workload.CloseAt = closeAt
 			all = append(all, &load{Case: explore.Case{Workload: base.Workload, Plan: base.Plan, Seed: seed}})
 		}
