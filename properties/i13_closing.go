@@ -13,6 +13,8 @@ import (
 // Each engine is judged from its own Close: a process closes its engines in turn, and a later one
 // works until then. Close fails only at its deadline. It then cancels the handlers, and within a
 // grace period frees the leases of those that return. Unsubscribing also stops new work.
+// Promptness counts from the end of the process's own work: its handlers, and the commands that the
+// database has kept waiting, as it does for the locks of another process's transaction.
 var closing = Property{
 	ID: "I13", Name: "closing",
 	Statement: "Close waits for running handlers, starts no new ones, and returns promptly " +
@@ -114,6 +116,10 @@ func (d *closingChecker) Observe(s *State, event *journal.Event) {
 			d.idleSince[event.Process] = event.Time
 		}
 		d.checkNotClosed(s, event.Process, point)
+	case journal.Applied:
+		if s.unblocked {
+			d.idleSince[event.Process] = event.Time
+		}
 	case journal.RunEnded:
 		if s.Ended == sim.EndedCloseLimit && s.Now > s.LastFault { // otherwise a process may still wait for a server
 			s.Violate("expected all processes to close in time; saw some still running")
