@@ -191,7 +191,8 @@ type generatedResult struct {
 	violation      *properties.Violation
 }
 
-// plansOf returns every mishap for a solo, and random faults for every fifth of the drawn scripts.
+// plansOf returns every mishap for a solo or a sequel, and random faults for every fifth of the
+// drawn scripts.
 func plansOf(i int, script calls.Script, sites []search.Site) [][]faults.Fault {
 	switch {
 	case i >= len(scripts()):
@@ -264,7 +265,7 @@ var outcomes = map[string]string{
 
 func TestGeneratedCallsKeepEveryInvariant(t *testing.T) {
 	t.Parallel()
-	all := slices.Concat(scripts(), calls.Solos(scripts()))
+	all := slices.Concat(scripts(), calls.Solos(scripts()), calls.Sequels())
 	results := make([]generatedResult, len(all))
 	err := explore.Each(len(all), func(i int) (err error) {
 		results[i], err = tryScript(i, all[i])
@@ -274,8 +275,8 @@ func TestGeneratedCallsKeepEveryInvariant(t *testing.T) {
 		t.Fatal(err)
 	}
 	judged, reported := map[string]int{}, map[string]bool{}
-	planned, fired := 0, 0
-	for i, result := range results {
+	var planned, fired, failing int
+	for _, result := range results {
 		planned += result.planned
 		fired += result.fired
 		for _, outcome := range result.judged {
@@ -284,7 +285,7 @@ func TestGeneratedCallsKeepEveryInvariant(t *testing.T) {
 		if result.violation == nil {
 			continue
 		}
-		t.Logf("script %d, with %d faults: %s", i, len(result.failed.plan.Faults), result.violation)
+		failing++
 		if property := result.violation.Property; !reported[property] {
 			reported[property] = true
 			text, err := result.failed.shrunk(property).explain(os.TempDir())
@@ -294,10 +295,10 @@ func TestGeneratedCallsKeepEveryInvariant(t *testing.T) {
 			t.Error(text)
 		}
 	}
-	t.Logf("%d scripts; %d of %d faults have fired; the model has checked %v", len(all), fired, planned, judged)
 	if t.Failed() {
-		return
+		t.Fatalf("%d of %d scripts fail; the first for each invariant is shown", failing, len(all))
 	}
+	t.Logf("%d scripts; %d of %d faults have fired; the model has checked %v", len(all), fired, planned, judged)
 	if fired <= planned/2 {
 		t.Errorf("only %d of %d faults have fired", fired, planned)
 	}

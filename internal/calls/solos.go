@@ -35,3 +35,30 @@ func Solos(scripts []Script) (solos []Script) {
 func (s Script) subscriptionTo(topic string) Call {
 	return s[slices.IndexFunc(s, func(c Call) bool { return c.Kind.Name == "subscribe" && c.get("topic") == topic })]
 }
+
+// Sequels returns a script for each operator's action on each target, in which a new group takes
+// over before any replica can repair what a fault has left of that action.
+func Sequels() (sequels []Script) {
+	for _, kind := range Kinds {
+		if kind.index("dry-run") < 0 {
+			continue
+		}
+		actions := []string{kind.Name}
+		if i := kind.index("target"); i >= 0 {
+			actions = nil
+			for _, target := range kind.Params[i].Values {
+				actions = append(actions, kind.Name+" target="+target)
+			}
+		}
+		for _, action := range actions {
+			// The dry run brings the target about while a replica still works.
+			lines := []string{"open", "subscribe", action + " dry-run=yes", "unsubscribe", action, "subscribe replica=successor", "wait span=8s"}
+			var script Script
+			for _, line := range lines {
+				script = append(script, written(line))
+			}
+			sequels = append(sequels, script)
+		}
+	}
+	return sequels
+}

@@ -46,7 +46,7 @@ func TestEachLongStepIsDocumented(t *testing.T) {
 
 func TestShardsHaveEachPartOnceAndFitTheirTime(t *testing.T) {
 	table := filepath.Join(t.TempDir(), "table")
-	const rows = "# a comment\n2500 stock huge\n700 patched a\n? stock new\n600 patched b\n300 stock c\n"
+	const rows = "# a comment\n3750 stock huge\n1050 patched a\n? stock new\n900 patched b\n450 stock c\n"
 	if err := os.WriteFile(table, []byte(rows), 0o600); err != nil {
 		t.Fatal(err)
 	}

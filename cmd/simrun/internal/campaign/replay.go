@@ -127,9 +127,9 @@ func (l *Replay) Run(path string, out io.Writer) (holds bool, err error) {
 	case s.rerun == nil:
 		return false, fmt.Errorf("%s can be viewed, but this build cannot run its plan: %w", path, s.differs)
 	case s.oversized:
-		compared = "the file's journal is too large to read, so that nothing is compared"
+		compared = "the file's journal is too large to compare the run with"
 	case s.file.Hash == "":
-		compared = "the file has no journal, so that nothing is compared"
+		compared = "the file has no journal to compare the run with"
 	case s.differs != nil && s.file.Build == buildID():
 		return false, fmt.Errorf("%w: %w", ErrDiffers, s.differs)
 	case s.differs != nil:
