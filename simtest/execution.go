@@ -123,6 +123,7 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 	w.table.patient = s.Patient
 	w.table.withoutJumps = s.Patient || s.WithoutJumps
 	w.table.scene = plan.Scene
+	w.table.timetable = s.Timetable
 	w.table.options = s.options
 	w.table.rules = s.rules
 	w.table.usual = s.usual

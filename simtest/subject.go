@@ -57,14 +57,6 @@ func (s subject) replaying(stopAt *finding.Violation) subject {
 	return s
 }
 
-// Shifted implements crashtable.Shiftable.
-func (s subject) Shifted(by time.Duration) finding.Subject {
-	s = s.replaying(nil)
-	s.usually.Shift = by
-	s.usually.Uncounted = true
-	return s
-}
-
 // Run implements finding.Subject.
 func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding.Outcome, error) {
 	request := s.request(plan, seed)
@@ -75,6 +67,17 @@ func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding
 
 // run is the one way to a run. It implements crashtable.Simulate.
 func (s subject) run(request runner.Request) (result, error) {
+	first, err := s.runAfterLearning(request)
+	if err != nil || !s.seen.usual.LearnDelay(request.Trial, first.Run, s.run) {
+		return first, err
+	}
+	// The second pass differs only in its verdict, and hooks count what they see.
+	request.Hooks = world.Hooks{}
+	request.Uncounted = true
+	return s.executionOf(request).run()
+}
+
+func (s subject) runAfterLearning(request runner.Request) (result, error) {
 	first, err := s.executionOf(request).run()
 	need, ok := errors.AsType[*crashtable.NeedsUsual](err)
 	if !ok {

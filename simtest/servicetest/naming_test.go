@@ -99,6 +99,40 @@ func TestCounterOfRetriesIsMinorButABalanceIsNot(t *testing.T) {
 	}
 }
 
+// The retry after a refused mail has made more writes to the job than usual, yet the last is lost.
+func TestJobThatStaysClaimedAfterARetryHasStoppedHalfway(t *testing.T) {
+	open := flowing{
+		flow: posting("/jobs"), every: 2 * time.Second,
+		serve: func(_ context.Context, db *redis.Client, _ string) (string, error) {
+			return "", do(db, "eval", "return redis.call('exists', 'job') == 0 and redis.call('hset', 'job', 'status', 'due', 'attempts', 0) or 0", 0).Err()
+		},
+		poll: func(ctx context.Context, db *redis.Client) {
+			job := db.HGetAll(ctx, "job").Val()
+			attempts, _ := strconv.Atoi(job["attempts"])
+			if job["status"] != "due" || do(db, "hset", "job", "status", "sending", "attempts", attempts+1).Err() != nil {
+				return
+			}
+			if mail("job") != nil {
+				do(db, "hset", "job", "status", "due")
+				return
+			}
+			do(db, "hset", "job", "status", "sent")
+		},
+	}.open
+	options := only(faults.LoseCall)
+	const counter = "POST /jobs in worker repeats redis:job"
+	found := wantFindings(t, options, open, "POST /jobs in worker stops halfway and loses POST mail.example/send, redis:job", counter)
+	hasBoth := func(line string) bool { return strings.Contains(line, "sending") && strings.Contains(line, "attempts") }
+	if !slices.ContainsFunc(found[0].Approved, hasBoth) || !found[1].IsMinor {
+		t.Error(printed(t, options, open))
+	}
+	// Release 654910a6 has put the run with both harms under the counter's name.
+	wantFindings(t, options, changed(open, func(s *servicetest.Service) {
+		s.Known = []string{counter + " when: failed call or rarer"}
+		s.Approved = slices.DeleteFunc(slices.Clone(found[0].Approved), hasBoth)
+	}))
+}
+
 // starting runs a function at each start of an API whose one step is correct.
 func starting(start func(*redis.Client) error) opener {
 	return func(w *simtest.World) servicetest.Service {
@@ -178,6 +212,9 @@ func TestStatisticOfEachStartIsNotBlamedOnAStep(t *testing.T) {
 	if note := found[1]; note.Name != "the start leaves extra redis:statistics" || !note.IsMinor || !slices.Equal(note.Ignore, []string{"redis:statistics"}) {
 		t.Errorf("the statistic: %+v", note)
 	}
+	mustShow(t, printedWithV(t, likely(faults.Crash), halfDone), `finding 2: the start leaves extra redis:statistics
+		if api starts again, it makes this call
+		code naming_test.go:… do(db, "set", "statistics", users)`)
 	// Release 654910a6 has printed these lines.
 	wantFindings(t, likely(faults.Crash), changed(halfDone, func(s *servicetest.Service) {
 		s.Approved = []string{
@@ -205,31 +242,6 @@ func TestRestartThatUndoesTheSetupIsNoBookkeeping(t *testing.T) {
 	}
 	if found := findingsOf(t, likely(faults.Crash), open); len(found) == 0 || found[0].IsMinor || found[0].Ignore != nil {
 		t.Errorf("%+v", found)
-	}
-}
-
-func TestFindingSaysIfItsFlowFailsOnlyAtMidnight(t *testing.T) {
-	const note = "At noon the same faults do not fail the flow"
-	// A retry of the step fails the flow at some hours of the day.
-	failingBefore := func(hour int) opener {
-		return flowing{
-			serve: func(_ context.Context, db *redis.Client, _ string) (string, error) {
-				return strconv.FormatBool(holds(db, "setnx", "note", 1)), nil
-			},
-			flow: func(ask asker) error {
-				isNew, err := ask("POST", "/note")
-				if err == nil && isNew != "true" && time.Now().UTC().Hour() < hour {
-					return errors.New("the report is empty")
-				}
-				return err
-			},
-		}.open
-	}
-	mustContain(t, printed(t, likely(faults.Crash), failingBefore(1)), "the report is empty", note)
-	text := printed(t, likely(faults.Crash), failingBefore(24))
-	mustContain(t, text, "the report is empty")
-	if strings.Contains(text, note) {
-		t.Error(text)
 	}
 }
 

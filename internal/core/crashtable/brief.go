@@ -77,19 +77,18 @@ func InBrief(t *Table, command string) (text string) {
 func (f *Finding) inOneLine() string {
 	name := sentenceOf(f.lead)
 	class := f.Severity
-	if f.lead.Severity != outcome.WrongWithoutFault {
+	if f.lead.Severity != outcome.WrongWithoutFault && f.lead.Severity != outcome.DependsOnTime {
 		class += ", " + f.cause.String()
 	}
 	text := fmt.Sprintf("%s (%s)", name, class)
 	if f.lead.Origin.Shape != outcome.Unrecorded {
 		text += ": " + clip.To(f.lead.Harm, maxHeadline)
 	}
-	isOfThatLine := f.lead.Origin.Shape != outcome.Resent && f.lead.OfStart == ""
-	if lines := f.Crash.Lines(); len(lines) > 0 && isOfThatLine {
+	if lines := f.Crash.Lines(); len(lines) > 0 && f.lead.Origin.Shape != outcome.Resent {
 		text += ", at " + lines[0].String()
 	}
-	if f.needsMidnight {
-		return text + ". " + onlyAtMidnight
+	if f.lead.Origin.Shape == outcome.Delayed {
+		return text + ". " + adviceOnDelay
 	}
 	if f.lead.Collective == outcome.PlainOverlaps {
 		return text + ". Harmless? " + f.linesFor(outcome.Approve)[0]

@@ -59,7 +59,6 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 	if lead.Origin.Shape == outcome.Resent && len(lead.Code) > 0 { // the first write may be a log's
 		f.Crash = writeOf([]outcome.Symptom{lead})
 	}
-	f.failsFlow = slices.ContainsFunc(plainest.Outcome(), func(d outcome.Difference) bool { return d.Kind == outcome.FlowFails })
 	f.harm.IsUnrecorded = shape == outcome.Unrecorded
 	f.harm.IsRace = lead.Origin.Shape == outcome.Races
 	if f.harm.IsRace && !slices.Contains(f.harm.Subjects, lead.Origin.Effect) && shape != outcome.Races && run.ending.Outcome[lead.Of].Kind != outcome.AcceptedTwice {
@@ -91,6 +90,9 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 	}
 	if slices.ContainsFunc(run.trial.Faults, replacesConnections) {
 		f.Note = strings.TrimSpace(f.Note + " " + lostSettings)
+	}
+	if lead.Origin.Shape == outcome.Delayed {
+		f.Note = adviceOnDelay + "."
 	}
 	for _, call := range f.Crash.Calls {
 		f.harm.Code = append(f.harm.Code, call.At)

@@ -75,8 +75,6 @@ type Finding struct {
 	checkedAs, step string
 	// hasDiverged says that its replay has ended otherwise.
 	hasDiverged bool
-	// failsFlow says that its harm includes that. needsMidnight says that the flow passes at noon.
-	failsFlow, needsMidnight bool
 }
 
 // FailureOf returns nil for a finding that does not fail the test. isTraced says that Trace has

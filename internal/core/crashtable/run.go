@@ -12,6 +12,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
@@ -37,6 +38,8 @@ type Test struct {
 	SkipsIdle, JoinsApprovals, BlamesRepeats, DeclinesOnce, HasEmbeddedCalls bool
 	// HasFaults says that the plan has some.
 	HasFaults bool
+	// Timetable is set in the control run of a delay.
+	Timetable history.Timetable
 	// AsKept replays a plan that was kept before every run had a checkup, in the way that it ran
 	// then. EndsEarly, which it implies, ends the run with its workload.
 	AsKept, EndsEarly bool
@@ -84,6 +87,8 @@ type Run struct {
 	Replies history.Replies
 	// Restart is set by the control run of a deploy.
 	Restart history.Restart
+	// OfDelay is set by the control run of a delay.
+	OfDelay outcome.Outcome
 	// Staging says what a stall of the scene is for.
 	Staging Staging
 	// MaxHold, unless it is 0, is the longest stall that only lets a rival overtake.
@@ -105,6 +110,8 @@ type Run struct {
 	exercised map[string]bool
 	// shorterSpan is the span of a follow-up, or 0.
 	shorterSpan time.Duration
+	// untried is a timetable whose control run the verdict has lacked, or nil.
+	untried history.Timetable
 	// next is what the observer does after its step.
 	next []action
 	jumps

@@ -18,6 +18,8 @@ type Subject struct {
 	Grammar Grammar
 	// Unlisted has the scenes of other editions. They run only if a plan names them.
 	Unlisted []Scene
+	// PlainScene, if set, names the scene that sends each request once and in order.
+	PlainScene string
 	// OutageIn names the window in which all workers, or their servers, go down for long.
 	OutageIn string
 	// CrashIn names a window with a During span. If it is set, the table has a row whose

@@ -90,6 +90,14 @@ func (t *Table) trace(finder *window.Finder, f *Finding) {
 	failure.Outcome = run.Outcome
 	failure.Shrunk = failure.Outcome.Plan.Workload == nil // the other plans of a table are minimal
 	f.isTraced = true
+	// The place of the fault explains neither of these.
+	switch {
+	case f.lead.Origin.Shape == outcome.Delayed:
+		return
+	case f.lead.IsOfEachStart():
+		f.Crash = run.Restarted(f.harm)
+		return
+	}
 	if crash := t.windowOf(finder, f, run); !crash.IsZero() {
 		f.Crash = crash
 	}
@@ -97,7 +105,6 @@ func (t *Table) trace(finder *window.Finder, f *Finding) {
 		return
 	}
 	f.checkFix()
-	f.checkTimeOfDay()
 	if hit := run.Hit(); !hit.IsZero() && (f.Crash.IsZero() || run.HitsFile()) {
 		f.Crash = hit
 	}

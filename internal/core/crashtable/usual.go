@@ -41,6 +41,8 @@ type Usuals struct {
 	workloads sync.Map
 	// controls has the history.Control of each run that needs one.
 	controls sync.Map
+	// delays has the outcome.Outcome of each delayedRun.
+	delays sync.Map
 }
 
 // workloadRun names a run, such as the fault-free one of a workload.
@@ -122,6 +124,7 @@ func (u *Usuals) For(trial search.Trial, simulate Simulate) *history.Usual {
 		return u.general
 	}
 	usual := *u.withoutFaults(trial, simulate)
+	usual.Delayed = u.delayedFor(trial)
 	if u.controlScene(trial) != "" {
 		usual.Control = u.control(trial, simulate)
 	}

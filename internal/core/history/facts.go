@@ -63,6 +63,9 @@ type Usual struct {
 	Endings []outcome.Ending
 	// Replies has the answers in that workload.
 	Replies Replies
+	// Delayed returns the outcome of an application's requests without faults, if they keep to a
+	// timetable. It reports false if no run has shown that yet.
+	Delayed func(Timetable) (outcome.Outcome, bool)
 	Control
 }
 

@@ -5,6 +5,7 @@ package history
 import (
 	"cmp"
 	"fmt"
+	"time"
 )
 
 // Reply is an answer by HTTP. Its Status is 0 if there is none.
@@ -18,6 +19,9 @@ type Reply struct {
 
 // Replies has the answer to each request of a run.
 type Replies map[Place]Reply
+
+// Timetable has the time of a run at which each request is sent.
+type Timetable map[Place]time.Duration
 
 // Place identifies a request of a flow in every run. A step has its index, and no Read. A read has
 // the index of the step before it, or -1, and its number among the reads since then, from 1.

@@ -27,6 +27,9 @@ func (s *Symptom) AsBookkeeping(group string, names ...string) {
 	s.Sites = []string{"bookkeeping " + group}
 }
 
+// IsOfEachStart reports whether any restart leaves the symptom, wherever its program has stopped.
+func (s Symptom) IsOfEachStart() bool { return s.OfStart != "" && s.Bookkeeping != nil }
+
 // spreadBookkeeping applies what one run has shown to all. After a fault in the start itself, a
 // further record may be a seed that was half done. It is not if every restart writes one.
 func spreadBookkeeping(verdicts []*Verdict) {

@@ -11,8 +11,9 @@ import (
 // has none.
 type Ignored struct {
 	entries []*ignoredName
-	// keepsPorts compares the ports of clients, as the releases up to 654910a6 did.
-	keepsPorts bool
+	// isAsReleased compares the ports of clients and the unproven times, as the releases up to
+	// 654910a6 did.
+	isAsReleased bool
 }
 
 type ignoredName struct {
@@ -59,20 +60,20 @@ func (i *Ignored) matches(name string) (found bool) {
 }
 
 // Earlier returns the shorter lists that the user may have had when a line was printed: each start
-// of this list, and this list without one entry. If the state has ports of clients, each list also
-// comes in a form that compares those.
-func (i *Ignored) Earlier(hasPorts bool) (all []*Ignored) {
+// of this list, and this list without one entry. If the releases have compared more of the state,
+// each list also comes in a form that does as they did.
+func (i *Ignored) Earlier(hasMaskedMore bool) (all []*Ignored) {
 	for k := range i.entries {
 		all = append(all, &Ignored{entries: i.entries[:k]})
 		if rest := i.entries[k+1:]; len(rest) > 0 {
 			all = append(all, &Ignored{entries: slices.Concat(i.entries[:k], rest)})
 		}
 	}
-	if !hasPorts {
+	if !hasMaskedMore {
 		return all
 	}
 	for _, list := range append(slices.Clone(all), i) {
-		all = append(all, &Ignored{entries: list.entries, keepsPorts: true})
+		all = append(all, &Ignored{entries: list.entries, isAsReleased: true})
 	}
 	return all
 }

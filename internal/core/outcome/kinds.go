@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 
@@ -169,12 +168,6 @@ func parseKind(clause string) Kind {
 		}
 	}
 	return 0
-}
-
-// CutsFlowShort reports whether the line of an outcome says that the flow has not come to its end.
-func CutsFlowShort(line string) bool {
-	cutting := []Kind{FlowFails, FlowHangs, SetupFails, MigrationFails, CannotStart}
-	return slices.ContainsFunc(strings.Split(line, "; "), func(clause string) bool { return slices.Contains(cutting, parseKind(clause)) })
 }
 
 // FlowFailure returns a difference of the kind FlowFails or FlowHangs. assertion has the first

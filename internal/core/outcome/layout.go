@@ -16,7 +16,7 @@ type layout struct {
 	// keys has the names of the members of each object.
 	keys   map[column]*names
 	opaque map[column]bool
-	// keepsPorts is that of Ignored.
+	// keepsPorts is Ignored.isAsReleased.
 	keepsPorts bool
 }
 

@@ -60,7 +60,8 @@ func Learn(samples [][]Sample, ignored *Ignored) (*Form, []Reference) {
 		ignored: ignored, fixed: map[column]set{}, ids: map[column]set{}, slots: map[place]*slot{},
 		varying: map[column]bool{}, worded: map[column]bool{}, unchecked: map[column]bool{}, shuffled: map[column]bool{},
 	}
-	f.keepsPorts = ignored != nil && ignored.keepsPorts
+	isAsReleased := ignored != nil && ignored.isAsReleased
+	f.keepsPorts = isAsReleased
 	var workloads []*workload
 	for _, ofOne := range samples {
 		w := newWorkload(ofOne)
@@ -69,6 +70,9 @@ func Learn(samples [][]Sample, ignored *Ignored) (*Form, []Reference) {
 	}
 	for _, w := range workloads {
 		f.learnValues(w)
+	}
+	if !isAsReleased {
+		f.unfixTimes(workloads)
 	}
 	for _, w := range workloads {
 		f.learnRest(w)
@@ -132,12 +136,8 @@ func (f *Form) fix(c column, text string) {
 // learnValues finds what is fixed, and gives every other word a slot.
 func (f *Form) learnValues(w *workload) {
 	f.eachValue(w.constant, f.fix)
-	values := map[column][]set{}
-	for i, run := range w.runs {
-		f.eachValue(run.Records, func(c column, text string) { setOf(values, c, i, len(w.runs))[text] = true })
-	}
 	varying := map[place][]set{}
-	for c, runs := range values {
+	for c, runs := range f.valuesOf(w) {
 		f.fixCommon(c, runs)
 		for i, texts := range runs {
 			for text := range texts {
@@ -159,6 +159,15 @@ func (f *Form) learnValues(w *workload) {
 	}
 	f.learnDomains(w)
 	f.eachValue(w.runs[0].Records, f.noteIDs)
+}
+
+// valuesOf returns those of each run, apart from its constant records.
+func (f *Form) valuesOf(w *workload) map[column][]set {
+	values := map[column][]set{}
+	for i, run := range w.runs {
+		f.eachValue(run.Records, func(c column, text string) { setOf(values, c, i, len(w.runs))[text] = true })
+	}
+	return values
 }
 
 func (f *Form) noteIDs(c column, text string) {

@@ -45,6 +45,8 @@ const (
 	Alters
 	// Unrecorded is a difference that no record shows, such as a refusal. Effect is its clause.
 	Unrecorded
+	// Delayed differs in Effect merely because the requests have come late. Its Step is ADelay.
+	Delayed
 )
 
 // RacesWith stands between the two steps in the name of a race.
@@ -58,6 +60,9 @@ const ASuccess = "a success"
 
 // TheStart is the step of the work that comes before the first request.
 const TheStart = "the start"
+
+// ADelay stands in place of the step for harm that late requests do without any fault.
+const ADelay = "a delay"
 
 // Origin is the step whose work has gone wrong, and the effect that was lost, repeated or
 // overtaken.
@@ -104,6 +109,8 @@ func (o Origin) subject() string {
 		return "another order of " + who + " affects "
 	case Alters:
 		return who + " changes "
+	case Delayed:
+		return who + " of the requests affects "
 	}
 	return ""
 }
@@ -217,7 +224,7 @@ func (a *Approvals) Knows(name string) bool {
 // its own, whereas one transaction covers all the records of a piece of work.
 func (o Origin) Place() Origin {
 	switch o.Shape {
-	case Stops, MeetsVersion, Races, Resent, Overlaps, Truncates, Reorders:
+	case Stops, MeetsVersion, Races, Resent, Overlaps, Truncates, Reorders, Delayed:
 		o.Effect = ""
 	case StopsWithExtra:
 		o.Shape = Stops

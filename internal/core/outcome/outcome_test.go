@@ -290,3 +290,31 @@ func TestSequencesThatCountAlikeInOneWorkloadAreNotLinked(t *testing.T) {
 		t.Errorf("the IDs are %q, and %q are not checked", ids, unchecked)
 	}
 }
+
+func TestTimeIsNoConstantMerelyBecauseAWorkloadHasOneClock(t *testing.T) {
+	sample := func(axis Axis, begins time.Duration, user string) Sample {
+		s := setting{start: start.Add(begins)}
+		row := fmt.Sprintf(`{"name": %q, "seen": %q}`, user, s.time(time.Second))
+		return Sample{Listing{rows(row, `{"name": "root", "seen": "2020-01-01T00:00:00Z"}`), s.start, time.Minute}, axis}
+	}
+	samples := [][]Sample{
+		{sample(Plain, time.Second, "bob")},
+		{sample(Plain, 0, "ada"), sample(Clock, time.Hour, "ada")},
+	}
+	differences := func(ignored *Ignored, got Listing) string {
+		form, references := Learn(samples, ignored)
+		return form.Compare(nil, references[0].Ends[0], form.Apply(got)).Line()
+	}
+	later := sample(Plain, 5*time.Second, "bob").Listing
+	if got := differences(nil, later); got != "" {
+		t.Errorf("a later run differs: %s", got)
+	}
+	released := (&Ignored{}).Earlier(true)[0]
+	if got := differences(released, later); got != "t.seen has another value" {
+		t.Errorf("in the form of release 654910a6, a later run has %q", got)
+	}
+	later.Records[1] = rows(`{"name": "root", "seen": "2026-01-01T00:00:06Z"}`)[0]
+	if differences(nil, later) == "" {
+		t.Error("a time that is the same with every clock is not compared")
+	}
+}

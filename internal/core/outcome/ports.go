@@ -28,8 +28,8 @@ func (l *layout) withoutPorts(path, text string) string {
 	return text
 }
 
-// HasPorts reports whether some record has the port of a client.
-func (s *Snapshot) HasPorts() bool {
+// hasPorts reports whether some record has the port of a client.
+func (s *Snapshot) hasPorts() bool {
 	for text := range s.classes {
 		if strings.Contains(text, aPort) {
 			return true

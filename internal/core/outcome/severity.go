@@ -22,6 +22,7 @@ const (
 	Refused
 	NotSerializable
 	AtLeastOnce
+	DependsOnTime
 )
 
 var severities = [...]struct{ name, meaning string }{
@@ -33,6 +34,7 @@ var severities = [...]struct{ name, meaning string }{
 	Refused:           {"told failure", "the client gets an error for a passing fault, or for work that is done"},
 	NotSerializable:   {"not serializable", "no order ends like this, but it shows no second success and no lost update"},
 	AtLeastOnce:       {"at least once", "a retry does some work again"},
+	DependsOnTime:     {"depends on time", "requests that merely come late end like this too, without any fault"},
 }
 
 func (s Severity) String() string { return severities[s].name }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
@@ -31,6 +32,8 @@ type Request struct {
 	Limit time.Duration
 	// Shift moves the wall clock of the whole world ahead.
 	Shift time.Duration
+	// Timetable, if set, delays the requests of an application.
+	Timetable history.Timetable
 	// Schedule, unless it is zero, is the seed for the order of goroutines and maps. The trial's
 	// seed then gives only the random numbers.
 	Schedule uint64

@@ -158,3 +158,20 @@ func TestDeployThatReusesAKeyHasAnOutcome(t *testing.T) {
 	deploy := scene.References{Mixture: &scene.Mixture{Alone: []scene.ID{"old", "new"}, Unchanged: "old"}}
 	wantKinds(t, l.Judge(got, deploy, Control{}).End, outcome.ReusesKey)
 }
+
+func TestDelayExplainsOnlyARunWhoseClientWasToldTheSame(t *testing.T) {
+	l := libraryOf(reference(inOrder, run(pay, `orders {"id": 1}`, `mails {"id": 1}`)))
+	told := func(answer outcome.Answer, rows ...string) outcome.Outcome {
+		got := run(nil, rows...)
+		got.Steps = run(pay).Steps
+		got.State.Records = append(got.State.Records, answer.Record("pay"))
+		return l.Judge(got, anyOrder, Control{}).End
+	}
+	expired := told(outcome.Answer{Refusal: 401}, `mails {"id": 1}`)
+	if got := OfDelay(told(outcome.Answer{Refusal: 401}), expired); len(got) != 2 || !slices.Equal(got, expired.Clauses()) {
+		t.Errorf("the delay explains %q, want %q", got, expired.Clauses())
+	}
+	if got := OfDelay(told(outcome.Answer{}, `mails {"id": 1}`), expired); got != nil {
+		t.Errorf("the delay explains %q of a step that never succeeds", got)
+	}
+}

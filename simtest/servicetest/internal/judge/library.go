@@ -73,8 +73,8 @@ func (l *Library) Learn(ignored *outcome.Ignored, all ...*Reference) *outcome.Fo
 		r.Reference = learned[i]
 		l.addIn(form, r)
 	}
-	hasPorts := func(r *Reference) bool { return r.Ends[0].HasPorts() }
-	if ignored != nil && (len(ignored.Names()) > 0 || slices.ContainsFunc(all, hasPorts)) {
+	masksMore := func(r *Reference) bool { return form.MasksMore(r.Ends[0]) }
+	if ignored != nil && (len(ignored.Names()) > 0 || slices.ContainsFunc(all, masksMore)) {
 		l.lessons = append(l.lessons, all)
 		return form
 	}

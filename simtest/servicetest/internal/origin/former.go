@@ -84,21 +84,32 @@ func (it *item) twinIn(others []*item) *item {
 	return others[slices.IndexFunc(others, func(other *item) bool { return other.Of == it.Of && other.record == it.record })]
 }
 
-func (t Task) hasRead() bool {
-	return slices.ContainsFunc(t.Writes, func(w Write) bool { return w.Read != "" })
-}
-
 // keepNamesOfSteps adds the names of release 654910a6. It blamed a read for an equal write of the
-// step before it, and a step for what a restart has written or a missed sleep has left.
+// step before it, and a step for the work of a restart, of a missed sleep and of a delay.
 func keepNamesOfSteps(items []*item, w Work, run Run, e outcome.Ending) {
 	run.TellsReads = false
 	run.Restart = observed.Restart{}
 	run.FailsBeforeSleep = 0
-	printed, withoutEmbedded := w.trace(run, e), w.WithoutEmbedded().trace(run, e)
+	run.OfDelay = nil
+	run.onlyCounts = true
+	printed := w.trace(run, e)
+	withoutEmbedded := printed
+	if w.hasEmbedded() {
+		withoutEmbedded = w.WithoutEmbedded().trace(run, e)
+	}
 	for _, it := range items {
 		twin := it.twinIn(printed)
-		it.Former = append(it.Former, outcome.Former{Origin: twin.Origin, IsRenamed: twin.Origin != it.Origin}, outcome.Former{Origin: twin.Coarse})
+		it.addFormer(outcome.Former{Origin: twin.Origin, IsRenamed: twin.Origin != it.Origin})
+		it.addFormer(outcome.Former{Origin: twin.Coarse})
 		twin = it.twinIn(withoutEmbedded)
-		it.Former = append(it.Former, outcome.Former{Origin: twin.Origin}, outcome.Former{Origin: twin.Coarse})
+		it.addFormer(outcome.Former{Origin: twin.Origin})
+		it.addFormer(outcome.Former{Origin: twin.Coarse})
+	}
+}
+
+// addFormer leaves out a name that the item still has.
+func (it *item) addFormer(f outcome.Former) {
+	if f.IsRenamed || (f.Origin != it.Origin && f.Origin != it.Coarse) {
+		it.Former = append(it.Former, f)
 	}
 }

@@ -95,6 +95,7 @@ func (t *tracer) lossOf(step int, group []*item) (l loss) {
 		lacking := -t.surplus(step, w, twice >= 0)
 		// Of equal writes, the last ones are lost.
 		isLost := !t.isOfOtherRequest(step, w) && lacking >= countOf(t.suspects(step, task.Writes[i:]), w.Effect)
+		isLost = isLost || t.neverFollows(step, i)
 		if twice >= 0 && !differs(doubled[twice]) {
 			isLost = true
 			l.sources = append(l.sources, doubled[twice])
@@ -111,6 +112,29 @@ func (t *tracer) lossOf(step int, group []*item) (l loss) {
 		l.sources = append(l.sources, it.source())
 	}
 	return l
+}
+
+// neverFollows reports whether a worker has not come from one of its writes to the next, which has
+// an index. A count misses that if an earlier try has made equal writes, as to release a claim.
+func (t *tracer) neverFollows(step, index int) bool {
+	if index == 0 || t.run.onlyCounts {
+		return false
+	}
+	writes := t.task(step).Writes
+	before, w := writes[index-1], writes[index]
+	if w.worker() == "" || w.worker() != before.worker() || w.IsInferred || before.IsInferred {
+		return false
+	}
+	effects := t.run.step(step).Effects
+	for later := step + 1; later < len(t.run.Steps) && !t.run.IsPaced; later++ {
+		effects = slices.Concat(effects, t.run.Steps[later].Effects)
+	}
+	for _, effect := range slices.Backward(effects) {
+		if effect == w.Effect || effect == before.Effect {
+			return effect != w.Effect
+		}
+	}
+	return false
 }
 
 // lacks reports whether a record is missing, or still is as the step has found it.

@@ -1,7 +1,8 @@
 // Package origin traces each difference of a run to the step whose work it is, and to the effect
 // that was lost, repeated or overtaken. It has five rules:
 //
-//  0. What only a restart writes belongs to the start, whichever step has met the crash.
+//  0. What only a restart writes belongs to the start, and what late requests do without a fault
+//     belongs to their delay, whichever step has met the fault.
 //  1. What a step does whenever it is sent twice is due to the repeat, whichever fault has caused
 //     that.
 //  2. A record belongs to a step that writes it, and of several to one that was disturbed.
@@ -62,10 +63,7 @@ func (w Work) Trace(run Run, e outcome.Ending) (symptoms []outcome.Symptom) {
 	if w.hasEmbedded() {
 		keepReleasedNames(items, w.WithoutEmbedded().trace(run, e))
 	}
-	hasReads := run.TellsReads && slices.ContainsFunc(w.Steps, Task.hasRead)
-	if hasReads || run.Restart.HasHappened || run.FailsBeforeSleep > 0 {
-		keepNamesOfSteps(items, w, run, e)
-	}
+	keepNamesOfSteps(items, w, run, e)
 	t := &tracer{w, run, e}
 	for _, it := range items {
 		it.Former = append(it.Former, t.formerNames(it)...)
@@ -91,7 +89,7 @@ func (w Work) trace(run Run, e outcome.Ending) []*item {
 		t.describe(items)
 		return items
 	}
-	ofSteps, attachPremature := t.withoutPremature(t.withoutRestart(items))
+	ofSteps, attachPremature := t.withoutPremature(t.withoutRestart(t.withoutDelay(items)))
 	for _, group := range t.bySteps(t.withoutRepeats(ofSteps)) {
 		t.name(group)
 	}

@@ -46,10 +46,15 @@ type Run struct {
 	FailsBeforeSleep int `json:",omitempty"`
 	// Restart is zero unless a program has started again.
 	Restart observed.Restart `json:",omitzero"`
+	// OfDelay has the clauses that a run without faults has too, if its requests are as late.
+	OfDelay []string `json:",omitempty"`
 	// TellsReads says that the steps have their OfReads.
 	TellsReads bool `json:",omitempty"`
 	// Edition decides which lines cover a symptom.
 	Edition edition.Edition `json:",omitempty"`
+
+	// onlyCounts ignores the order of the writes, as release 654910a6 did.
+	onlyCounts bool
 }
 
 // Step is one of a run.

@@ -197,7 +197,9 @@ func (p *Player) hasStarted(now time.Duration) bool {
 func (p *Player) isWaiting() bool {
 	inSetup := p.seen.Started.IsSet() && !p.setup.isOver
 	inFlow := p.seen.Begun.IsSet() && !p.flow.isOver && len(p.flow.waiting) == 0
-	return !p.isDone && !inSetup && !inFlow && !p.stages.isUnderWay() && p.maySkipTime() && !p.IsBusy()
+	dueIn := p.workload.dueIn(p.Run.Now)
+	mayMissTurn := 0 < dueIn && dueIn < p.Recovery // no jump is that long
+	return !p.isDone && !inSetup && !inFlow && !mayMissTurn && !p.stages.isUnderWay() && p.maySkipTime() && !p.IsBusy()
 }
 
 func (p *Player) maySkipTime() bool { return p.options.Pace.SkipsIdle && p.Run.MayJump() }

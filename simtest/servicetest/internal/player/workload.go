@@ -49,6 +49,7 @@ func (w *workload) advance(now crashtable.Moment) (over bool) {
 	case w.isRecovering(now.Time):
 	case w.isStageDue():
 		p.stages.beginBetweenSteps(w.takeStage())
+	case w.dueIn(now.Time) > p.Run.Tick()/2:
 	case next >= 0 && p.requestAt(w.actions[next].Place()) != nil:
 		w.send(next)
 	case len(p.flow.unsentReads) > 0:
@@ -57,6 +58,20 @@ func (w *workload) advance(now crashtable.Moment) (over bool) {
 		p.flow.await(now.Time)
 	}
 	return false
+}
+
+// dueIn returns for how long the timetable of a control run holds the next request back, or 0.
+func (w *workload) dueIn(now time.Duration) time.Duration {
+	p := w.player
+	next := w.actions.Index(scene.Send)
+	switch {
+	case p.Run.Timetable == nil:
+	case next >= 0 && p.requestAt(w.actions[next].Place()) != nil:
+		return max(0, p.Run.Timetable[w.actions[next].Place()]-now)
+	case len(p.flow.unsentReads) > 0:
+		return max(0, p.Run.Timetable[p.flow.unsentReads[0].place]-now)
+	}
+	return 0
 }
 
 // nextTurn returns when the last request has had the time for its work.

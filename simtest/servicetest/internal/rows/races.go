@@ -99,7 +99,7 @@ func (r Race) entry(verb string, when scene.Timing, holds func(b baseline, held,
 		earlier, later := r.InOrder()
 		areNeighbours := !earlier.Place.IsRead() && later.Place == history.Place{Step: earlier.Place.Step + 1}
 		e.Listed.IsLikely = e.Listed.IsLikely || areNeighbours || earlier.Place == later.Place
-		e.Listed.RepliesOf = inOrder
+		e.Listed.RepliesOf = InOrder
 	}
 	if r.IsTried {
 		e.Listed.Name += "-tried"

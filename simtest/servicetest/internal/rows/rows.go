@@ -32,7 +32,10 @@ const (
 	WithCaches scene.ID = "with caches"
 )
 
-const inOrder, clientHangsUp = "in-order", "client hangs up"
+const clientHangsUp = "client hangs up"
+
+// InOrder is the scene that sends each step once, as the test lists them.
+const InOrder = "in-order"
 
 // FirstStart is the scene of the row AtStartUp, if the other scenes skip the first start.
 const FirstStart = "first-start"
@@ -163,7 +166,7 @@ func (w Workload) Entries() []Entry {
 func RowOf(role string) string { return "in " + role }
 
 func (w Workload) inOrder() Entry {
-	e := entry(inOrder, "", w.Scene(inSequence(w.steps())))
+	e := entry(InOrder, "", w.Scene(inSequence(w.steps())))
 	e.References.Schedules = InAnyOrder
 	e.Listed.Windows = nil
 	for _, role := range w.App.Roles() {

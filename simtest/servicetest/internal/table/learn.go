@@ -231,7 +231,7 @@ func (l *learner) learnWork(slow *probe) {
 		return
 	}
 	l.work = l.workOf(slow.Observation, &l.Library, &l.Approvals.Ignored)
-	if lists := l.Approvals.Ignored.Earlier(l.usual().Ends[0].HasPorts()); len(lists) > 0 && l.Approvals.HasLines() {
+	if lists := l.Approvals.Ignored.Earlier(l.Library.Form.MasksMore(l.usual().Ends[0])); len(lists) > 0 && l.Approvals.HasLines() {
 		l.earlier = sync.OnceValue(func() []view { return l.earlierViews(slow.Observation, lists) })
 	}
 }

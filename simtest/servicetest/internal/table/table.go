@@ -178,6 +178,7 @@ func (t *Table) subject(test Test, workload rows.Workload) crashtable.Subject {
 	s := test.Subject
 	s.Rules.NeverGivesUp = true // an effect that may be lost is approved, and not named
 	s.Grammar = workload.Grammar()
+	s.PlainScene = rows.InOrder
 	s.OutageIn = rows.RowOf(test.App.Roles()[0])
 	if steps := t.workload.Outline.Steps; len(steps) > 0 {
 		s.OutageIn = rows.RowOf(steps[0].Role)

@@ -37,6 +37,8 @@ type trial struct {
 	seen      *observed.Observation
 	judgement judge.Judgement
 	ofEnd     []*outcome.Verdict
+	// ofDelay has the clauses of End that its requests cause merely by being late.
+	ofDelay []string
 	// ofReplies has the verdicts of a race after which the flow has gone on.
 	ofReplies []*outcome.Verdict
 
@@ -98,8 +100,18 @@ func (r *trial) judge(got *observed.Observation) {
 	}
 	r.seen = got
 	r.judgement = r.library.Judge(got, r.entry.References, r.control())
+	r.ofDelay = nil
 	r.ofEnd = r.verdictsOf(r.judgement.End, r.judgement.Released)
+	if !slices.ContainsFunc(r.ofEnd, fails) {
+		return
+	}
+	r.ofDelay = r.traceDelay()
+	if r.ofDelay != nil {
+		r.ofEnd = r.verdictsOf(r.judgement.End, r.judgement.Released)
+	}
 }
+
+func fails(v *outcome.Verdict) bool { return v.Status == outcome.NotApproved }
 
 func (r *trial) control() judge.Control {
 	c := judge.Control{Control: r.run.Usual.Control}
@@ -112,7 +124,6 @@ func (r *trial) control() judge.Control {
 // isEnough reports whether the run has nothing that a longer wait might take back.
 func (r *trial) isEnough(got *observed.Observation) bool {
 	r.judge(got)
-	fails := func(v *outcome.Verdict) bool { return v.Status == outcome.NotApproved }
 	restart := r.judgement.Restart
 	return !slices.ContainsFunc(r.ofEnd, fails) && len(restart.Clauses)+len(restart.Fields) == 0
 }
@@ -145,6 +156,7 @@ func (r *trial) conclude(got *observed.Observation) {
 		r.run.Remark = "no finding, but " + hang.Requests[0] + what + "\n  " + strings.Join(hang.Waits, "\n  ")
 	}
 	r.run.Restart = r.judgement.Restart
+	r.run.OfDelay = r.judgement.End
 	r.run.Replies = got.Told
 	for _, warning := range r.warnings {
 		r.run.Warn(warning)
@@ -195,6 +207,7 @@ func (r *trial) stepsFor(o outcome.Outcome) origin.Run {
 	run := origin.RunOf(r.seen, r.calls, r.entry.Scene, r.run.Subject.Workers)
 	run.Edition = r.Edition
 	run.Restart = r.restart
+	run.OfDelay = r.ofDelay
 	if r.run.NeedsNoRival(o) {
 		run.ForgetRivals()
 	}

@@ -1,0 +1,66 @@
+package crashtable
+
+// A fault or a retry delays the rest of a flow, which can do harm by itself: a token expires, or a
+// date crosses midnight. So a run that fails gets a control run without faults, in which each
+// request is sent once, but as late as in that run. The control run only names the harm.
+
+import (
+	"fmt"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/runner"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
+)
+
+const adviceOnDelay = "Look for something that expires, or for a time that crosses into another day: runs begin at midnight UTC"
+
+// delayedRun names a control run. Many faults lead to the same timetable, and so share one.
+type delayedRun struct {
+	timetable string
+	rules     faults.Rules
+	seed      uint64
+}
+
+func delayedRunOf(trial search.Trial, timetable history.Timetable) delayedRun {
+	return delayedRun{fmt.Sprint(timetable), trial.Plan.Rules.OrCurrent(), trial.Seed}
+}
+
+// delayedFor returns history.Usual.Delayed.
+func (u *Usuals) delayedFor(trial search.Trial) func(history.Timetable) (outcome.Outcome, bool) {
+	return func(timetable history.Timetable) (o outcome.Outcome, isKnown bool) {
+		hooks.Runtime.Outside(func() { // what other runs have stored must not change this run's course
+			stored, _ := u.delays.Load(delayedRunOf(trial, timetable))
+			o, isKnown = stored.(outcome.Outcome)
+		})
+		return o, isKnown
+	}
+}
+
+// Delayed returns the outcome of the control run with a timetable. If that has yet to be played,
+// the result is empty, and Usuals.LearnDelay makes up for it.
+func (r *Run) Delayed(timetable history.Timetable) outcome.Outcome {
+	o, isKnown := r.Usual.Delayed(timetable)
+	if !isKnown {
+		r.untried = timetable
+	}
+	return o
+}
+
+// LearnDelay plays the control run that a run has lacked, and reports whether that run must be
+// judged again. The run may be nil.
+func (u *Usuals) LearnDelay(trial search.Trial, run *Run, simulate Simulate) bool {
+	if run == nil || run.untried == nil {
+		return false
+	}
+	request := runner.Aside(faults.Plan{Scene: run.Subject.PlainScene, Rules: trial.Plan.Rules}, trial.Seed)
+	request.Timetable = run.untried
+	var o outcome.Outcome
+	if control, err := simulate(request); err == nil && control.Run != nil { // or else it explains nothing
+		o = control.Run.OfDelay
+	}
+	u.delays.Store(delayedRunOf(trial, run.untried), o)
+	return len(o) > 0
+}

@@ -1,0 +1,22 @@
+package judge
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+)
+
+// OfDelay returns the clauses that an outcome shares with that of its control run, whose requests
+// were as late. It returns nil if the two clients were told different things: a step that a bug
+// blocks for ever lacks the same records as a step whose token has expired.
+func OfDelay(o, control outcome.Outcome) []string {
+	if !slices.Equal(filter(o, isOfClient).Clauses(), filter(control, isOfClient).Clauses()) {
+		return nil
+	}
+	isShared := func(d outcome.Difference) bool { return slices.Contains(control.Clauses(), d.Line) }
+	return filter(o, isShared).Clauses()
+}
+
+func isOfClient(d outcome.Difference) bool {
+	return slices.Contains([]outcome.Kind{outcome.OtherAnswer, outcome.NoAnswer, outcome.NotSent, outcome.FlowFails, outcome.FlowHangs}, d.Kind)
+}
