@@ -24,6 +24,9 @@ func (s *store) describeAccess(r *request) {
 	r.effects = s.server.catalog.follow(direct)
 	s.server.changes.add(r.effects)
 	s.server.catalog.addUses(r.op.Access, r.effects)
+	if r.effects.defines {
+		r.op.Does |= operation.StandsAlone
+	}
 	if r.effects.defines || r.effects.isDynamic {
 		r.op.Does &^= operation.Reads
 	} else {

@@ -83,6 +83,9 @@ func (c *session) Parse(data []byte) (backend.Request, int, error) {
 	}
 	b.op = described.Op()
 	b.op.Leases = b.leases
+	if b.source != nil && b.source.isOnDatabase {
+		b.op.Does |= operation.StandsAlone
+	}
 	return backend.Request{Point: b.point, Text: b.text, Op: &b.op, Run: func(refused bool) { c.run(b, refused) }}, size, nil
 }
 

@@ -25,6 +25,9 @@ func (t *Table) failing() (all []*Finding) {
 	return all
 }
 
+// withoutClass counts the other findings that fail it, such as a panic. Each has a block.
+func (t *Table) withoutClass() int { return len(t.Findings) - len(t.KnownBugs()) - len(t.failing()) }
+
 // CountByClass returns "" unless there are several findings.
 func CountByClass(t *Table) string {
 	counts := map[outcome.Severity]int{}
@@ -38,17 +41,16 @@ func CountByClass(t *Table) string {
 	if len(t.failing()) < 2 {
 		return ""
 	}
-	all := len(t.Findings) - len(t.KnownBugs())
-	if others := all - len(t.failing()); others > 0 { // such as a panic
+	if others := t.withoutClass(); others > 0 {
 		parts = append(parts, fmt.Sprint(others, " without a class"))
 	}
-	return counted(all, "finding") + ": " + strings.Join(parts, ", ")
+	return counted(len(t.failing())+t.withoutClass(), "finding") + ": " + strings.Join(parts, ", ")
 }
 
 // HasBlock reports whether a finding is told in full without -v. The first one always is.
 func HasBlock(t *Table, f *Finding) bool {
 	place := slices.Index(t.failing(), f)
-	return place <= 0 || f.isAsked || (place < maxBlocks && !f.IsMinor)
+	return place <= 0 || f.isAsked || (place < maxBlocks-t.withoutClass() && !f.IsMinor)
 }
 
 // InBrief tells the findings that have no block. command prints the block of the finding NAME.

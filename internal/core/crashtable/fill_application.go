@@ -46,6 +46,12 @@ func (t *Filler) showProgress() {
 	t.Status(fmt.Sprintf("%d of about %d runs, %v left", t.Runs, planned, left.Round(time.Second)))
 }
 
+// isMissing reports whether a selected plan has no verdict. A fault that never fires needs none.
+func (t *Filler) isMissing(plan Plan) bool {
+	result := t.results[plan.Key()]
+	return t.selection.selects(plan) && result.verdict == nil && !result.missed
+}
+
 // endApplication needs the table's findings.
 func (t *Filler) endApplication(plans []Plan) {
 	t.Status("")
@@ -58,12 +64,8 @@ func (t *Filler) endApplication(plans []Plan) {
 		t.selection.endedAt = "the table was interrupted"
 	}
 	t.Lacks = t.selection.lacks()
-	isMissing := func(plan Plan) bool { // a fault that never fires can show no bug
-		result := t.results[plan.Key()]
-		return t.selection.selects(plan) && result.verdict == nil && !result.missed
-	}
 	failed := slices.IndexFunc(t.planner.baselines, func(b Baseline) bool { return b.Failed })
-	isComplete := t.selection.endedAt == "" && !slices.ContainsFunc(plans, isMissing) && failed < 0
+	isComplete := t.selection.endedAt == "" && !slices.ContainsFunc(plans, t.isMissing) && failed < 0
 	if failed >= 0 && t.selection.endedAt == "" {
 		const why = "The scene %s has not come to its end without a fault, as after a panic, so it got no faults."
 		t.selection.unplayed = append(t.selection.unplayed, fmt.Sprintf(why, t.planner.baselines[failed].Name))

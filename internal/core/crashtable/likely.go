@@ -126,7 +126,8 @@ func (t *Filler) runRaces(runUnlikelyScenes func()) {
 	t.runAll("likely races", t.Shard, slices.DeleteFunc(slices.Clone(races), func(plan Plan) bool { return !plan.IsLikely }))
 	runUnlikelyScenes()
 	t.runAll("races", t.Shard, races)
-	if t.Err == nil && !t.IsEnough() && !t.Budget.IsAboutToTimeOut() && !t.selection.IsQuick {
+	hasRunAll := !t.selection.IsQuick && !slices.ContainsFunc(slices.Concat(races, t.deferred.plans), t.isMissing)
+	if t.Err == nil && !t.IsEnough() && hasRunAll {
 		t.Print("no race shows that finding any more. The remaining runs check whether a fault does the same harm.")
 	}
 }

@@ -35,9 +35,10 @@ func (f *fork) raceOfRival(at int, harm Harm) Window {
 	stale := last(f.steps, func(s *step) bool {
 		return at < s.applied && s.applied < commit.applied && s.goroutine != commit.goroutine && s.isRead() && s.meets(commit)
 	})
-	acts := first(f.steps, func(s *step) bool {
-		return stale != nil && s.goroutine == stale.goroutine && s.applied > commit.applied && s.changes && s.meets(commit)
+	later := filter(f.steps, func(s *step) bool {
+		return stale != nil && s.goroutine == stale.goroutine && s.applied > commit.applied && s.meets(commit)
 	})
+	acts := cmp.Or(first(later, changes), first(later, (*step).mayWrite))
 	if acts == nil {
 		return Window{}
 	}
@@ -47,6 +48,9 @@ func (f *fork) raceOfRival(at int, harm Harm) Window {
 func (f *fork) raceAmong(own []*step, at int, harm Harm) Window {
 	opens := last(own, func(s *step) bool { return s.applied < at && !s.isReport() })
 	closes := first(own, func(s *step) bool { return s.applied > at && (s.changes || s == f.pivot) })
+	if closes == nil && harm.IsRace { // the rival may have left nothing for its write to change
+		closes = first(own, func(s *step) bool { return s.applied > at && s.mayWrite() })
+	}
 	if opens == nil || closes == nil {
 		return Window{}
 	}

@@ -97,3 +97,19 @@ func TestWindowSkipsAWriteThatLeadsNowhereAndSaysThatTheProcessExits(t *testing.
 	wantWindow(t, compare(failing, usual, Harm{Subjects: []string{"redis:notice"}, IsLoss: true}, after(2, faults.LoseCall)),
 		"if a call of api fails, and api exits", "exists muted: fails: EOF", "set notice: never sent")
 }
+
+func TestRaceShowsAWriteThatItsRivalHasLeftWithoutEffect(t *testing.T) {
+	inTurn := traceOf("1 get post", "1 get vote", "1 del vote", "2 get vote", "2 set vote")
+	harm := Harm{Subjects: []string{"redis:vote"}, IsRace: true, Racers: [2]string{"a", "b"}}
+	windowOf := func(held int, calls ...string) Window {
+		raced := traceOf(calls...)
+		late := raced.steps[len(calls)-1]
+		late.changes = false
+		late.Access.Add("vote", true)
+		return compare(raced, inTurn, harm, after(held, faults.Stall))
+	}
+	wantWindow(t, windowOf(2, "1 get post", "1 get vote", "2 get vote", "2 del vote", "1 del vote"),
+		"if b comes between two calls of a", "get vote: by a", "get vote: by b", "del vote: by b", "del vote: by a")
+	wantWindow(t, windowOf(1, "1 get post", "1 get vote", "2 get vote", "1 del vote", "2 del vote"),
+		"if a comes between two calls of b", "get vote: by a", "get vote: by b", "del vote: by a", "del vote: by b")
+}

@@ -282,3 +282,27 @@ func TestTheResultNamesDatabasesThatAreOne(t *testing.T) {
 	contains(t, fmt.Sprint(report.Servers), "PostgreSQL 1")
 	contains(t, fmt.Sprint(resultOf("app", "tenant").NotSimulated), `no database "tenant"`, "Options.Database")
 }
+
+func TestNoTransactionIsAdvisedAroundCreateDatabase(t *testing.T) {
+	t.Setenv("FENCEPOST_EDITION", "2")
+	server := twins.Postgres(t, simpostgres.Options{Schema: "create table tenants (id int primary key); create table plans (id int)"})
+	adviceFor := func(second string) string {
+		report := must(servicetest.Explore(simtest.Options{Quick: true}, func(w *simtest.World) servicetest.Service {
+			url := server.In(w).URL()
+			return serving(func(ctx context.Context, _ string) error {
+				err := execIn(ctx, url, "postgres", "insert into tenants values (1)", second)
+				if err != nil && strings.Contains(err.Error(), "duplicate key") {
+					return nil
+				}
+				return err
+			}, "/tenants")
+		}))
+		return report.CrashTable.Findings[0].Fix
+	}
+	if advice := adviceFor("insert into plans values (1)"); advice != "one transaction" {
+		t.Errorf("two inserts get the advice %q", advice)
+	}
+	if advice := adviceFor("create database tenant_1"); advice != "" {
+		t.Errorf("no transaction can contain that statement, but the advice is %q", advice)
+	}
+}

@@ -61,6 +61,9 @@ const (
 	MayDeadlock   // its transaction holds a lock, and it takes another
 	AwaitsReaders // it ends a transaction, and cannot while another connection reads
 	Configures    // it changes a setting that lasts as long as its connection
+
+	// StandsAlone marks a statement that no transaction can contain, such as CREATE DATABASE.
+	StandsAlone
 )
 
 // Has reports whether the operation has the effect.

@@ -175,3 +175,22 @@ func TestDelayExplainsOnlyARunWhoseClientWasToldTheSame(t *testing.T) {
 		t.Errorf("the delay explains %q of a step that never succeeds", got)
 	}
 }
+
+func TestStatusThatOnlyStandsForAnErrorIsExplained(t *testing.T) {
+	l := libraryOf(reference(inOrder, run(pay)))
+	diffWith := func(onTheWire int) string {
+		got := run(pay)
+		step := &got.Steps[0]
+		step.Answer = outcome.Answer{Refusal: 401}
+		step.Reply.Status = onTheWire
+		step.Error = `status 401 "no session"`
+		got.State.Records[0] = step.Answer.Record("pay")
+		return strings.Join(l.Judge(got, anyOrder, Control{}).End.Diff(), "\n")
+	}
+	if diff := diffWith(200); !strings.Contains(diff, `an HTTP 200 with an error, which counts as status 401 "no session"`) {
+		t.Errorf("an error of GraphQL is told as %q", diff)
+	}
+	if diff := diffWith(401); diff != "" {
+		t.Errorf("a plain refusal is told as %q", diff)
+	}
+}

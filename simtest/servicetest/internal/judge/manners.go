@@ -41,7 +41,7 @@ func (l *Library) Manners(got *observed.Observation, want scene.References, repl
 		}
 		isOvercome := func(c observed.Copy) bool { return hasErred(c) && c.Status != http.StatusInternalServerError }
 		if k := slices.IndexFunc(s.Copies, isOvercome); k >= 0 && isMereOverlap(got) && !slices.ContainsFunc(orders, errsInOrder) {
-			add(history.Errs, s.Route+" gets the status 500 merely because other work overlaps it", s.Copies[k].Submitted, s.Copies[k].Answered)
+			add(history.Errs, s.Route+" gets "+serverErrorOf(s)+" merely because other work overlaps it", s.Copies[k].Submitted, s.Copies[k].Answered)
 		}
 	}
 	return all
@@ -57,6 +57,13 @@ func usuallyHeld(orders []*Reference, what string) (count int) {
 		}
 	}
 	return count
+}
+
+func serverErrorOf(s observed.Step) string {
+	if s.IsDecoded {
+		return "an internal error"
+	}
+	return "the status 500"
 }
 
 func hasErred(c observed.Copy) bool { return c.HasErred }

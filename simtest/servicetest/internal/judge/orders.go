@@ -4,6 +4,7 @@ package judge
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/edition"
@@ -45,6 +46,7 @@ func (l *Library) againstOrders(got *observed.Observation, id scene.ID) outcome.
 	if i, sent := slices.IndexFunc(o, hasValues), len(got.Sent()); i >= 0 && sent < l.FlowSteps {
 		o[i].Diff = slices.Insert(o[i].Diff, 0, fmt.Sprintf("  against the reference after %d of its %d steps:", sent, l.FlowSteps))
 	}
+	explainStatuses(o, got)
 	if got.Flow != nil {
 		o = slices.DeleteFunc(o, func(d outcome.Difference) bool { return d.Kind == outcome.NotSent })
 	}
@@ -54,6 +56,18 @@ func (l *Library) againstOrders(got *observed.Observation, id scene.ID) outcome.
 		o[0] = o[0].Because("as if the requests had come in another order")
 	}
 	return o
+}
+
+// explainStatuses says what the client has really got, if a refusal's status was not on the wire.
+func explainStatuses(o outcome.Outcome, got *observed.Observation) {
+	for i, d := range o {
+		for _, s := range got.Steps {
+			isDecoded := s.Answer.Refusal != 0 && s.Reply.Status == http.StatusOK
+			if isDecoded && d.Kind == outcome.OtherAnswer && d.Subject == s.Name {
+				o[i] = d.Because("the answer is an HTTP 200 with an error, which counts as " + s.Error)
+			}
+		}
+	}
 }
 
 // isInterleaving reports whether a state is that of some sequential order, apart from the order of

@@ -26,6 +26,8 @@ type Step struct {
 	// Reply is the answer that accepts it, or else the last one. Error is "" in the first case.
 	Reply history.Reply
 	Error string
+	// IsDecoded says that a status may only stand for an error of gRPC or GraphQL.
+	IsDecoded bool `json:",omitempty"`
 }
 
 // Request is what a step sends. Target is the part of its URL after the host.

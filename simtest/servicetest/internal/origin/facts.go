@@ -154,7 +154,7 @@ func (h harm) effect() effect {
 		return claimedJob
 	case h.isLoss() && isCall && !h.isUpdate():
 		return lostCall
-	case stops && !isCall && o.Worker == "":
+	case stops && !isCall && o.Worker == "" && !h.task.defiesTransaction:
 		return secondWrite
 	case o.Shape != outcome.Duplicates:
 		return other

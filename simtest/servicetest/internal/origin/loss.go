@@ -95,13 +95,13 @@ func (t *tracer) lossOf(step int, group []*item) (l loss) {
 		lacking := -t.surplus(step, w, twice >= 0)
 		// Of equal writes, the last ones are lost.
 		isLost := !t.isOfOtherRequest(step, w) && lacking >= countOf(t.suspects(step, task.Writes[i:]), w.Effect)
-		isLost = isLost || t.neverFollows(step, i)
 		if twice >= 0 && !differs(doubled[twice]) {
 			isLost = true
 			l.sources = append(l.sources, doubled[twice])
 		}
 		for _, it := range own {
-			if isTarget(it.source()) && (isLost || (t.positionOf(it) == i && task.lacks(it))) {
+			isItsWrite := t.positionOf(it) == i
+			if isTarget(it.source()) && (isLost || (isItsWrite && (task.lacks(it) || t.neverFollows(step, i)))) {
 				isLost = true
 				l.sources = append(l.sources, it.source())
 			}
@@ -117,7 +117,7 @@ func (t *tracer) lossOf(step int, group []*item) (l loss) {
 // neverFollows reports whether a worker has not come from one of its writes to the next, which has
 // an index. A count misses that if an earlier try has made equal writes, as to release a claim.
 func (t *tracer) neverFollows(step, index int) bool {
-	if index == 0 || t.run.onlyCounts {
+	if step == start || index == 0 || t.run.onlyCounts {
 		return false
 	}
 	writes := t.task(step).Writes

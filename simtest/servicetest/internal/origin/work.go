@@ -10,6 +10,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
@@ -41,6 +42,9 @@ type Task struct {
 	// both copies.
 	Twice        outcome.Outcome
 	TwiceEffects []Effect
+
+	// defiesTransaction says that its handler sends a statement which none can contain.
+	defiesTransaction bool
 }
 
 // Effect is what the writes that do the same thing have in common.
@@ -104,6 +108,7 @@ func WorkOf(survey *observed.Observation, o outline.Outline, form *outcome.Form,
 			write.Check = checkOf(c, step.Handling)
 			write.IsTimed = write.InBackground && o.SleepsAfter(i+1) && !slices.ContainsFunc(step.Background, isThis)
 		})
+		task.defiesTransaction = slices.ContainsFunc(step.Handling, func(c observed.Call) bool { return c.Has(operation.StandsAlone) })
 		task.OfServers = task.ofServers()
 		task.refine()
 		after = before

@@ -94,6 +94,7 @@ func (s *step) observe() observed.Step {
 		Name: s.Name, Route: s.asked.route(), Place: s.place, Role: s.role, Reply: s.reply, Error: textOf(s.err),
 		Request: observed.Request{URL: s.asked.URL, Target: s.asked.parsed().RequestURI(), Header: s.asked.Header},
 	}
+	o.IsDecoded = s.asked.call != nil
 	o.Request.Body = protocol.Decompressed(s.asked.Header, s.asked.Body)
 	o.Reply.Body = protocol.Decompressed(s.reply.Header, s.reply.Body)
 	if call := s.asked.call; call != nil && call.Values != nil {
