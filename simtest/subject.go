@@ -73,6 +73,7 @@ func (s subject) run(request runner.Request) (result, error) {
 	}
 	// The second pass differs only in its verdict, and hooks count what they see.
 	request.Hooks = world.Hooks{}
+	request.Rerun = true
 	request.Uncounted = true
 	return s.executionOf(request).run()
 }

@@ -23,14 +23,16 @@ func (p *Player) hasRestarted(worker string) bool {
 // Restart describes the latest start of each program that has had several. It reads the whole
 // journal, so it is only for a run that has a difference.
 func (p *Player) Restart() (r observed.Restart) {
-	for _, worker := range slices.Concat(p.app.Workers()...) {
-		if !p.hasRestarted(worker) {
-			continue
-		}
-		r.HasHappened = true
-		r.FollowsStartUp = slices.ContainsFunc(p.Run.Faults, func(f history.Interval) bool { return f.From.Time < traffic.StartUp })
+	workers := slices.DeleteFunc(slices.Concat(p.app.Workers()...), func(worker string) bool { return !p.hasRestarted(worker) })
+	if len(workers) == 0 {
+		return r
+	}
+	r.HasHappened = true
+	r.FollowsStartUp = slices.ContainsFunc(p.Run.Faults, func(f history.Interval) bool { return f.From.Time < traffic.StartUp })
+	ofClient := p.Run.CallsOf(traffic.Client)
+	for _, worker := range workers {
 		from := p.Run.Now - p.Run.Uptime(worker)
-		to := p.endOfStart(worker, from)
+		to := endOfStart(worker, from, ofClient)
 		for _, call := range p.Run.CallsOf(worker) {
 			if call.IsDurable && from <= call.Time && call.Time < to && !slices.Contains(r.Targets, call.Target) {
 				r.Targets = append(r.Targets, call.Target)
@@ -41,14 +43,13 @@ func (p *Player) Restart() (r observed.Restart) {
 }
 
 // endOfStart returns when a worker gets its first request after a start, unless that takes long.
-func (p *Player) endOfStart(worker string, began time.Duration) time.Duration {
+func endOfStart(worker string, began time.Duration, ofClient []crashtable.Deed) time.Duration {
 	isRequest := func(call crashtable.Deed) bool {
 		return call.Time >= began && call.Verb == "send" && call.Peer == worker
 	}
 	end := began + traffic.StartUp
-	calls := p.Run.CallsOf(traffic.Client)
-	if first := slices.IndexFunc(calls, isRequest); first >= 0 {
-		return min(end, calls[first].Time)
+	if first := slices.IndexFunc(ofClient, isRequest); first >= 0 {
+		return min(end, ofClient[first].Time)
 	}
 	return end
 }
