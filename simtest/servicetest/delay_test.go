@@ -104,4 +104,8 @@ func TestDelayOfIndependentRequestsCanChangeARecord(t *testing.T) {
 		return do(db, "eval", pay, 0).Err()
 	}, "/reserve", "/pay")
 	wantFindings(t, outages, open, "a delay of the requests affects redis:order")
+	// Release 654910a6 has printed that command.
+	setFlag(t, "simtest.finding", "POST /pay changes redis:order")
+	setFlag(t, "simtest.step", "POST /reserve")
+	mustContain(t, printed(t, outages, open), "still there")
 }

@@ -82,7 +82,7 @@ func TestThePartsOfAPackageHaveEachOfItsTestsOnce(t *testing.T) {
 	const folder, parts = "internal/testutil/rules", 3
 	selected := map[string]int{}
 	for part := 1; part <= parts; part++ {
-		flag, _ := bash(t, "-c", fmt.Sprintln(`eval "$(sed -n '/^part_of() {/,/^}/p' .ci/long)"; part_of`, folder, part, parts))
+		flag, _ := bash(t, "-c", fmt.Sprintln(`source .ci/common; eval "$(sed -n '/^part_of() {/,/^}/p' .ci/long)"; part_of`, folder, part, parts))
 		for _, name := range alternatives(strings.TrimSpace(strings.TrimPrefix(flag, "-run="))) {
 			selected[name]++
 		}
