@@ -35,25 +35,55 @@ func TestTheLikelyRunsTakeABoundedSampleOfAMigration(t *testing.T) {
 	}
 }
 
-// GORM's AutoMigrate rebuilds a table that exists, and SQLite then quotes its name in its own way.
-func TestATableThatARestartRebuildsIsTheSame(t *testing.T) {
+// rebuilding does as GORM's AutoMigrate: it rebuilds a table that exists, and SQLite then quotes
+// its name in its own way. A further statement follows that.
+func rebuilding(further string) application {
 	const rebuild = "begin; create table `next` (n int); drop table `tags`; alter table `next` rename to `tags`; commit"
 	a := application{driver: sql.Drivers()[0], schema: schema, paths: oneStep}
 	a.start = func(db *sql.DB) error {
 		if _, err := db.Exec("create table `tags` (n int)"); err == nil {
 			return nil
 		}
-		_, err := db.Exec(rebuild)
+		if _, err := db.Exec(rebuild); err != nil {
+			return err
+		}
+		_, err := db.Exec(further)
 		return err
 	}
 	a.serve = func(db *sql.DB, _ int) error {
 		_, err := db.Exec("insert or ignore into orders values (1)")
 		return err
 	}
-	report := a.explore(t, simtest.Options{Quick: true})
+	return a
+}
+
+func TestATableThatARestartRebuildsIsTheSame(t *testing.T) {
+	report := rebuilding("select 1").explore(t, simtest.Options{Quick: true})
 	for _, f := range report.CrashTable.Findings {
 		if strings.Contains(f.Name, "schema") {
 			t.Error(f.Story())
 		}
+	}
+}
+
+func TestALineThatAlsoApprovesTheQuotesOfARebuiltTableStillMatches(t *testing.T) {
+	statusWith := func(approved ...string) simtest.Status {
+		report, err := servicetest.Explore(simtest.Options{Quick: true, Isolate: true}, func(w *simtest.World) servicetest.Service {
+			service := rebuilding("insert into tags values (1)").service(w)
+			service.Approved = approved
+			return service
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return report.Status
+	}
+	if statusWith() != simtest.Failed {
+		t.Error("the row of a restart needs no line")
+	}
+	// Release 654910a6 has printed these lines.
+	const harm = "schema.definition has another value; tags has another row"
+	if statusWith(harm+" in: POST /order when: crash", harm+" in: the start when: crash") == simtest.Failed {
+		t.Error("the lines no longer cover that row")
 	}
 }

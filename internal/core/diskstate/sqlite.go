@@ -165,9 +165,8 @@ func readDatabase(conn *sql.DB) (*database, error) {
 	for _, d := range definitions {
 		record := state.Record{Kind: state.Definition, Source: state.Schema, Extra: true}
 		record.Set(d.kind, d.name)
-		// A migration that rebuilds a table at each start changes its quotes, as GORM's does.
-		text := strings.ReplaceAll(d.sql, "`", `"`)
-		record.Set("definition", strings.Replace(text, AddedKeyword, "", 1))
+		text := strings.Replace(d.sql, AddedKeyword, "", 1)
+		record.Values = append(record.Values, state.Value{Name: "definition", Text: text, Type: state.SQL})
 		db.records = append(db.records, record)
 		if d.kind != "table" {
 			continue

@@ -106,6 +106,9 @@ func (d decoder) member(t *thing, parent, key string) (_ *thing, path string) {
 
 func (d decoder) value(t *thing, path string, value state.Value) {
 	text := fromHex(value.Text)
+	if hasBackticks(value) && !d.isAsReleased {
+		text = strings.ReplaceAll(text, "`", `"`)
+	}
 	trimmed := strings.TrimSpace(text)
 	isNested := strings.HasPrefix(trimmed, "{") || strings.HasPrefix(trimmed, "[")
 	if isNested && json.Valid([]byte(trimmed)) {
@@ -122,6 +125,12 @@ func (d decoder) value(t *thing, path string, value state.Value) {
 	default:
 		d.bytes(t, path, text)
 	}
+}
+
+// hasBackticks holds for a definition whose quotes change if a migration rebuilds its table at each
+// start, as GORM's does.
+func hasBackticks(value state.Value) bool {
+	return value.Type == state.SQL && strings.Contains(value.Text, "`")
 }
 
 // fromHex decodes the form in which a store lists bytes inside JSON: \x, and two digits for each.

@@ -44,8 +44,6 @@ type Form struct {
 	shuffled map[column]bool
 	// uncommon has the names of the columns that a [Common] leaves out.
 	uncommon set
-	// hasUnfixed says that unfixTimes has found some.
-	hasUnfixed bool
 	// known has records that every run leaves, by rawText. Most of a large state is of that kind.
 	known map[string]*shaped
 }

@@ -11,8 +11,8 @@ import (
 // has none.
 type Ignored struct {
 	entries []*ignoredName
-	// isAsReleased compares the ports of clients and the unproven times, as the releases up to
-	// 654910a6 did.
+	// isAsReleased compares the ports of clients, the quotes in a schema and the unproven times, as
+	// the releases up to 654910a6 did.
 	isAsReleased bool
 }
 

@@ -5,6 +5,7 @@ package outcome
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/state"
@@ -16,8 +17,10 @@ type layout struct {
 	// keys has the names of the members of each object.
 	keys   map[column]*names
 	opaque map[column]bool
-	// keepsPorts is Ignored.isAsReleased.
-	keepsPorts bool
+	// isAsReleased is that of Ignored.
+	isAsReleased bool
+	// masksMore says that some sample has a time or a quote which that form would compare.
+	masksMore bool
 }
 
 // set is a set of texts.
@@ -113,6 +116,7 @@ func (l *layout) learn(w *workload) {
 		sources[i] = set{}
 		for _, r := range run.whole {
 			sources[i][r.Source] = true
+			l.masksMore = l.masksMore || slices.ContainsFunc(r.Values, hasBackticks)
 		}
 	}
 	l.sources.learn(sources)

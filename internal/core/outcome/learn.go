@@ -60,8 +60,7 @@ func Learn(samples [][]Sample, ignored *Ignored) (*Form, []Reference) {
 		ignored: ignored, fixed: map[column]set{}, ids: map[column]set{}, slots: map[place]*slot{},
 		varying: map[column]bool{}, worded: map[column]bool{}, unchecked: map[column]bool{}, shuffled: map[column]bool{},
 	}
-	isAsReleased := ignored != nil && ignored.isAsReleased
-	f.keepsPorts = isAsReleased
+	f.isAsReleased = ignored != nil && ignored.isAsReleased
 	var workloads []*workload
 	for _, ofOne := range samples {
 		w := newWorkload(ofOne)
@@ -71,7 +70,7 @@ func Learn(samples [][]Sample, ignored *Ignored) (*Form, []Reference) {
 	for _, w := range workloads {
 		f.learnValues(w)
 	}
-	if !isAsReleased {
+	if !f.isAsReleased {
 		f.unfixTimes(workloads)
 	}
 	for _, w := range workloads {

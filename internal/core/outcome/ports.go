@@ -18,7 +18,7 @@ var (
 
 func (l *layout) withoutPorts(path, text string) string {
 	switch {
-	case l.keepsPorts:
+	case l.isAsReleased:
 		return text
 	case strings.Contains(text, ":4"), strings.Contains(text, "ort 4"), strings.Contains(text, "ort=4"):
 		return clientAddress.ReplaceAllString(text, "${1}"+aPort)

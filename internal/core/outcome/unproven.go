@@ -20,7 +20,7 @@ func (f *Form) unfixTimes(workloads []*workload) {
 			_, words := proven.value(c, text)
 			if slices.ContainsFunc(words, func(word replaced) bool { return word.mark == aTime }) {
 				delete(texts, text)
-				f.hasUnfixed = true
+				f.masksMore = true
 			}
 		}
 	}
@@ -42,4 +42,4 @@ func (f *Form) fixedBy(workloads []*workload) *Form {
 
 // MasksMore reports whether the releases up to 654910a6 have compared a value that the form masks.
 // It takes a state in that form.
-func (f *Form) MasksMore(s *Snapshot) bool { return f.hasUnfixed || s.hasPorts() }
+func (f *Form) MasksMore(s *Snapshot) bool { return f.masksMore || s.hasPorts() }

@@ -100,6 +100,9 @@ type Value struct {
 	Type string
 }
 
+// SQL is the Type of a definition that a store keeps as the program has spelled it.
+const SQL = "application/sql"
+
 // Schema is the Source of a Definition.
 const Schema = "schema"
 
