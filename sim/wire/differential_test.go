@@ -215,6 +215,10 @@ func (o operation) runOnDriver(ctx context.Context, collection *mongo.Collection
 }
 
 func runCRUDOnDriver(ctx context.Context, collection *mongo.Collection, q mongosim.Request) (a opResult, err error) {
+	var hint any // the driver takes only an untyped nil for none
+	if q.HintKeys != nil {
+		hint = q.HintKeys
+	}
 	switch q.Kind {
 	case store.Insert:
 		inserted, failure := collection.InsertMany(ctx, q.Documents, options.InsertMany().SetOrdered(!q.Unordered))
@@ -226,9 +230,9 @@ func runCRUDOnDriver(ctx context.Context, collection *mongo.Collection, q mongos
 	case store.Update:
 		var updated *mongo.UpdateResult
 		if q.Multi {
-			updated, err = collection.UpdateMany(ctx, q.Filter, q.Update, options.UpdateMany().SetUpsert(q.Upsert))
+			updated, err = collection.UpdateMany(ctx, q.Filter, q.Update, options.UpdateMany().SetUpsert(q.Upsert).SetHint(hint))
 		} else {
-			updated, err = collection.UpdateOne(ctx, q.Filter, q.Update, options.UpdateOne().SetUpsert(q.Upsert))
+			updated, err = collection.UpdateOne(ctx, q.Filter, q.Update, options.UpdateOne().SetUpsert(q.Upsert).SetHint(hint))
 		}
 		if updated != nil {
 			a.Matched, a.Modified, a.Upserted = updated.MatchedCount, updated.ModifiedCount, updated.UpsertedID
@@ -241,7 +245,7 @@ func runCRUDOnDriver(ctx context.Context, collection *mongo.Collection, q mongos
 			}
 			return a, err
 		}
-		deleted, failure := collection.DeleteOne(ctx, q.Filter)
+		deleted, failure := collection.DeleteOne(ctx, q.Filter, options.DeleteOne().SetHint(hint))
 		if err = failure; deleted != nil {
 			a.Matched = deleted.DeletedCount
 		}
@@ -307,13 +311,14 @@ func TestDriverOverWireMatchesModel(t *testing.T) {
 	})
 	t.Cleanup(server.Close)
 	client := connectDriver(t, options.Client().SetDialer(server.Dialer()).SetHosts([]string{"model.test:27017"}))
-	compareRandomly(t, client, func() mongosim.Options { return mongosim.Options{Seed: 5} }, now)
+	compareRandomly(t, client, func() mongosim.Options { return mongosim.Options{Seed: 5} }, now, nil)
 }
 
-// MongoDB returns unsorted results in insertion order, as the model does with seed zero.
+// MongoDB scans a collection in insertion order, as the model does with seed zero. Without a hint
+// its planner may choose an index, as for $ne, and an unsorted write then meets another document.
 func TestMongoDBMatchesModel(t *testing.T) {
 	compareRandomly(t, connectDriver(t, options.Client().ApplyURI(realmongo.URI(t))),
-		func() mongosim.Options { return mongosim.Options{} }, time.Now())
+		func() mongosim.Options { return mongosim.Options{} }, time.Now(), d("$natural", int32(1)))
 }
 
 func connectDriver(t *testing.T, opts *options.ClientOptions) *mongo.Client {
@@ -330,7 +335,8 @@ func connectDriver(t *testing.T, opts *options.ClientOptions) *mongo.Client {
 	return client
 }
 
-func compareRandomly(t *testing.T, client *mongo.Client, opts func() mongosim.Options, now time.Time) {
+// compareRandomly gives each update and delete a hint, which may be nil.
+func compareRandomly(t *testing.T, client *mongo.Client, opts func() mongosim.Options, now time.Time, hint bson.D) {
 	ctx := t.Context()
 	database := client.Database("d")
 	rapid.Check(t, func(rt *rapid.T) {
@@ -350,6 +356,9 @@ func compareRandomly(t *testing.T, client *mongo.Client, opts func() mongosim.Op
 			}
 		}
 		for _, o := range rapid.SliceOfN(randomOperation, 1, 25).Draw(rt, "operations") {
+			if o.request.Kind == store.Update || o.request.Kind == store.Delete {
+				o.request.HintKeys = hint
+			}
 			direct, driven := o.runOnModel(model, now), o.runOnDriver(ctx, collection)
 			if !bytes.Equal(direct.canonical(rt), driven.canonical(rt)) {
 				rt.Fatalf("%v\ndirectly: %+v\nthrough the driver: %+v", o, direct, driven)
