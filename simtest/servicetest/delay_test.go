@@ -7,9 +7,11 @@ package servicetest_test
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -57,7 +59,7 @@ func TestExpiredTokenIsOneFindingOfTheDelay(t *testing.T) {
 	open := withToken(saveNote)
 	found := wantFindings(t, outages, open, ofDelay)
 	text := printed(t, outages, open)
-	mustContain(t, text, "depends on time", "also without any fault, if POST /note comes", "runs begin at midnight")
+	mustContain(t, text, "depends on time", "if the requests are as late; POST /note is", "runs begin at midnight")
 	if !found[0].IsMinor || strings.Contains(text, "\ncode ") {
 		t.Errorf("it is important, or blames a line:\n%s", text)
 	}
@@ -108,4 +110,46 @@ func TestDelayOfIndependentRequestsCanChangeARecord(t *testing.T) {
 	setFlag(t, "simtest.finding", "POST /pay changes redis:order")
 	setFlag(t, "simtest.step", "POST /reserve")
 	mustContain(t, printed(t, outages, open), "still there")
+}
+
+// The setup waits until an outage of the start is over, so the flow reads the clock late too.
+func TestDelayOfTheStartAlsoDelaysTheSetup(t *testing.T) {
+	open := func(w *simtest.World) servicetest.Service {
+		s := starting(func(db *redis.Client) error { return do(db, "set", "version", 1).Err() })(w)
+		var prepared time.Time
+		s.Setup = func(context.Context, *http.Client) error {
+			prepared = time.Now().UTC()
+			return nil
+		}
+		s.Requests = nil
+		s.Flow = flowOf(func(ask asker) error {
+			ask("POST", "/note")
+			if second := prepared.Sub(prepared.Truncate(24 * time.Hour)).Seconds(); 12 < second && second < 90 {
+				return errors.New("the report is empty")
+			}
+			return nil
+		})
+		return s
+	}
+	wantFindings(t, outages, open, "a delay of the requests affects the flow")
+}
+
+// At some seeds the coin falls otherwise than in any reference, however punctual the requests are.
+func TestHarmThatNeedsNoDelayIsNotBlamedOnOne(t *testing.T) {
+	open := flowing{
+		flow: posting("/a", "/b"),
+		serve: func(_ context.Context, db *redis.Client, _ string) (string, error) {
+			return "", do(db, "set", "coin", rand.IntN(16) == 0).Err()
+		},
+	}.open
+	options := likely(faults.LoseCall)
+	var names []string
+	for options.Seed = 5; options.Seed <= 15; options.Seed++ {
+		for _, f := range findingsOf(t, options, open) {
+			names = append(names, f.Name)
+		}
+	}
+	if len(names) == 0 || strings.Contains(strings.Join(names, "\n"), "a delay") {
+		t.Errorf("the findings are %q", names)
+	}
 }

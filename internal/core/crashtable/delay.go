@@ -6,6 +6,7 @@ package crashtable
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
@@ -39,8 +40,8 @@ func (u *Usuals) delayedFor(trial search.Trial) func(history.Timetable) (outcome
 	}
 }
 
-// Delayed returns the outcome of the control run with a timetable. If that has yet to be played,
-// the result is empty, and Usuals.LearnDelay makes up for it.
+// Delayed returns the differences that the control run with a timetable has, and lacks if it is on
+// time. If it has yet to be played, the result is empty, and Usuals.LearnDelay makes up for that.
 func (r *Run) Delayed(timetable history.Timetable) outcome.Outcome {
 	o, isKnown := r.Usual.Delayed(timetable)
 	if !isKnown {
@@ -55,12 +56,25 @@ func (u *Usuals) LearnDelay(trial search.Trial, run *Run, simulate Simulate) boo
 	if run == nil || run.untried == nil {
 		return false
 	}
-	request := runner.Aside(faults.Plan{Scene: run.Subject.PlainScene, Rules: trial.Plan.Rules}, trial.Seed)
-	request.Timetable = run.untried
-	var o outcome.Outcome
-	if control, err := simulate(request); err == nil && control.Run != nil { // or else it explains nothing
-		o = control.Run.OfDelay
+	play := func(timetable history.Timetable) outcome.Outcome {
+		request := runner.Aside(faults.Plan{Scene: run.Subject.PlainScene, Rules: trial.Plan.Rules}, trial.Seed)
+		request.Timetable = timetable
+		control, err := simulate(request)
+		if err != nil || control.Run == nil { // then it explains nothing
+			return nil
+		}
+		return control.Run.OfDelay
 	}
-	u.delays.Store(delayedRunOf(trial, run.untried), o)
-	return len(o) > 0
+	late := play(run.untried)
+	if len(late) > 0 {
+		onTime, isKnown := u.delayedFor(trial)(history.Timetable{})
+		if !isKnown {
+			onTime = play(history.Timetable{})
+			u.delays.Store(delayedRunOf(trial, history.Timetable{}), onTime)
+		}
+		needsNoDelay := func(d outcome.Difference) bool { return slices.Contains(onTime.Clauses(), d.Line) }
+		late = slices.DeleteFunc(slices.Clone(late), needsNoDelay)
+	}
+	u.delays.Store(delayedRunOf(trial, run.untried), late)
+	return len(late) > 0
 }

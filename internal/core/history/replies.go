@@ -20,8 +20,11 @@ type Reply struct {
 // Replies has the answer to each request of a run.
 type Replies map[Place]Reply
 
-// Timetable has the time of a run at which each request is sent.
+// Timetable has the time of a run at which each request is sent, and at which the Setup begins.
 type Timetable map[Place]time.Duration
+
+// Setup stands for the user's setup in a Timetable. No request has that place.
+var Setup = Place{Step: -1}
 
 // Place identifies a request of a flow in every run. A step has its index, and no Read. A read has
 // the index of the step before it, or -1, and its number among the reads since then, from 1.

@@ -70,11 +70,11 @@ func Learn(samples [][]Sample, ignored *Ignored) (*Form, []Reference) {
 	for _, w := range workloads {
 		f.learnValues(w)
 	}
-	if !f.isAsReleased {
-		f.unfixTimes(workloads)
-	}
 	for _, w := range workloads {
 		f.learnRest(w)
+	}
+	if !f.isAsReleased { // only now, since a column that was unchecked could turn a test red
+		f.unfixTimes(workloads)
 	}
 	f.remember(workloads)
 	var references []Reference

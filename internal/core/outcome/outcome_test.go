@@ -318,3 +318,19 @@ func TestTimeIsNoConstantMerelyBecauseAWorkloadHasOneClock(t *testing.T) {
 		t.Error("a time that is the same with every clock is not compared")
 	}
 }
+
+func TestColumnThatAWorkloadWithOneClockHasLeftUncheckedStaysSo(t *testing.T) {
+	expiring := func(begins, after time.Duration) Listing {
+		s := setting{start: start.Add(begins)}
+		return Listing{rows(fmt.Sprintf(`{"expires": %q}`, s.time(after))), s.start, time.Minute}
+	}
+	const month = 30 * 24 * time.Hour
+	plain := Sample{expiring(0, month), Plain}
+	form, references := Learn([][]Sample{{plain, {expiring(time.Hour, month), Clock}}, {plain}}, nil)
+	if _, _, unchecked := form.Normalized(); !slices.Equal(unchecked, []string{"t.expires"}) {
+		t.Errorf("the unchecked columns are %q", unchecked)
+	}
+	if got := form.Compare(nil, references[0].Ends[0], form.Apply(expiring(time.Second, 2*month))); len(got) > 0 {
+		t.Errorf("a run differs in it: %s", got.Line())
+	}
+}

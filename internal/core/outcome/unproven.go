@@ -26,11 +26,12 @@ func (f *Form) unfixTimes(workloads []*workload) {
 	}
 }
 
-// fixedBy returns the form with only the constants of some workloads.
+// fixedBy returns the form with only the constants of some workloads, and with no unchecked column.
 func (f *Form) fixedBy(workloads []*workload) *Form {
 	other := *f
 	other.fixed = map[column]set{}
 	other.worded = map[column]bool{}
+	other.unchecked = nil
 	for _, w := range workloads {
 		other.eachValue(w.constant, other.fix)
 		for c, runs := range other.valuesOf(w) {

@@ -29,7 +29,7 @@ func (s Step) took() time.Duration { return s.Answered().Time - s.Released().Tim
 // Timetable returns when a run without faults must send each request, to get its answer as late as
 // this run has. The client can only wait for whole ticks.
 func (o *Observation) Timetable(usual *Observation, tick time.Duration) history.Timetable {
-	timetable := history.Timetable{}
+	timetable := history.Timetable{history.Setup: o.Started.Time}
 	for _, s := range o.sentRequests() {
 		var slower time.Duration
 		if same, ok := usual.sentAt(s.Place); ok {
@@ -40,20 +40,22 @@ func (o *Observation) Timetable(usual *Observation, tick time.Duration) history.
 	return timetable
 }
 
-// LongestDelay names the request at which a timetable loses most time against the reference.
-func (o *Observation) LongestDelay(usual *Observation, timetable history.Timetable) (request string, longest time.Duration) {
-	var soFar time.Duration
+// LongestDelay names the request at which a timetable loses most time against the reference, and
+// says how late that request is in all.
+func (o *Observation) LongestDelay(usual *Observation, timetable history.Timetable) (request string, late time.Duration) {
+	var soFar, mostLost time.Duration
 	for _, s := range o.sentRequests() {
 		same, ok := usual.sentAt(s.Place)
 		if !ok {
 			continue
 		}
 		delay := timetable[s.Place] - same.Released().Time
-		if delay-soFar > longest {
+		if delay-soFar > mostLost && delay > 0 {
+			mostLost = delay - soFar
 			request = s.Name
-			longest = delay - soFar
+			late = delay
 		}
 		soFar = delay
 	}
-	return request, longest
+	return request, late
 }

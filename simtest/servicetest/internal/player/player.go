@@ -190,7 +190,7 @@ func (p *Player) comparing() (done func()) {
 
 func (p *Player) hasStarted(now time.Duration) bool {
 	needsCalm := p.options.Pace.AwaitsCalm && len(p.Run.Faults) > 0
-	return now >= traffic.StartUp+p.options.Pace.Idles && (!needsCalm || p.Run.IsQuiet(0, now))
+	return now >= traffic.StartUp+p.options.Pace.Idles && (!needsCalm || p.Run.IsQuiet(0, now)) && !p.workload.isEarly(now)
 }
 
 // isWaiting reports whether the client does nothing until more time has passed.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
 )
@@ -49,7 +50,7 @@ func (w *workload) advance(now crashtable.Moment) (over bool) {
 	case w.isRecovering(now.Time):
 	case w.isStageDue():
 		p.stages.beginBetweenSteps(w.takeStage())
-	case w.dueIn(now.Time) > p.Run.Tick()/2:
+	case w.isEarly(now.Time):
 	case next >= 0 && p.requestAt(w.actions[next].Place()) != nil:
 		w.send(next)
 	case len(p.flow.unsentReads) > 0:
@@ -60,12 +61,16 @@ func (w *workload) advance(now crashtable.Moment) (over bool) {
 	return false
 }
 
-// dueIn returns for how long the timetable of a control run holds the next request back, or 0.
+func (w *workload) isEarly(now time.Duration) bool { return w.dueIn(now) > w.player.Run.Tick()/2 }
+
+// dueIn returns for how long the timetable of a control run holds the client back, or 0.
 func (w *workload) dueIn(now time.Duration) time.Duration {
 	p := w.player
 	next := w.actions.Index(scene.Send)
 	switch {
 	case p.Run.Timetable == nil:
+	case !p.seen.Started.IsSet():
+		return max(0, p.Run.Timetable[history.Setup]-now)
 	case next >= 0 && p.requestAt(w.actions[next].Place()) != nil:
 		return max(0, p.Run.Timetable[w.actions[next].Place()]-now)
 	case len(p.flow.unsentReads) > 0:

@@ -31,7 +31,8 @@ func (r *trial) traceDelay() []string {
 	clauses := judge.OfDelay(end, r.run.Delayed(timetable))
 	if len(clauses) > 0 {
 		first := slices.Index(end.Clauses(), clauses[0])
-		end[first] = end[first].Because(fmt.Sprintf("also without any fault, if %s comes %v later than usual", request, delay.Round(time.Second)))
+		const why = "also without any fault, if the requests are as late; %s is %v later than usual"
+		end[first] = end[first].Because(fmt.Sprintf(why, request, delay.Round(100*time.Millisecond)))
 	}
 	return clauses
 }
