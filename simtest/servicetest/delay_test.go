@@ -138,13 +138,16 @@ func TestDelayOfTheStartAlsoDelaysTheSetup(t *testing.T) {
 func TestHarmThatNeedsNoDelayIsNotBlamedOnOne(t *testing.T) {
 	open := flowing{
 		flow: posting("/a", "/b"),
-		serve: func(_ context.Context, db *redis.Client, _ string) (string, error) {
+		serve: func(_ context.Context, db *redis.Client, path string) (string, error) {
+			if path == "/b" {
+				return "", saveNote(db)
+			}
 			return "", do(db, "set", "coin", rand.IntN(16) == 0).Err()
 		},
 	}.open
 	options := likely(faults.LoseCall)
 	var names []string
-	for options.Seed = 5; options.Seed <= 15; options.Seed++ {
+	for options.Seed = 5; options.Seed <= 30; options.Seed++ {
 		for _, f := range findingsOf(t, options, open) {
 			names = append(names, f.Name)
 		}
