@@ -40,9 +40,9 @@ func (u *Usuals) delayedFor(trial search.Trial) func(history.Timetable) (outcome
 	}
 }
 
-// Delayed returns the differences that the control run with a timetable has, and lacks if it is on
+// IfLate returns the differences that the control run with a timetable has, and lacks if it is on
 // time. If it has yet to be played, the result is empty, and Usuals.LearnDelay makes up for that.
-func (r *Run) Delayed(timetable history.Timetable) outcome.Outcome {
+func (r *Run) IfLate(timetable history.Timetable) outcome.Outcome {
 	o, isKnown := r.Usual.Delayed(timetable)
 	if !isKnown {
 		r.untried = timetable

@@ -28,7 +28,7 @@ func (r *trial) traceDelay() []string {
 		return nil
 	}
 	end := r.judgement.End
-	clauses := judge.OfDelay(end, r.run.Delayed(timetable))
+	clauses := judge.OfDelay(end, r.run.IfLate(timetable))
 	if len(clauses) > 0 {
 		first := slices.Index(end.Clauses(), clauses[0])
 		const why = "also without any fault, if the requests are as late; %s is %v later than usual"
