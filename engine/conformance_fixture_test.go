@@ -353,6 +353,10 @@ func (a *realPlatform) open(ctx context.Context, options engine.Options) (*engin
 }
 
 func (a *realPlatform) pause(ctx context.Context, d time.Duration) error {
+	// Go 1.26's race detector can crash if two goroutines of one bubble select on expired timers.
+	if d <= 0 {
+		return context.Cause(ctx)
+	}
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
