@@ -152,7 +152,8 @@ func (s *worldSearch) print(result runner.Result, err error) {
 	if slices.ContainsFunc(result.Records, func(r runner.Explained) bool { return r.Unfinished }) {
 		options.progress("shrinking stopped early, so the plan may not be minimal; Options.Budget gives more time")
 	}
-	if result.NotReplayed != nil {
+	omitted, isOnlyOmitted := result.NotReplayed.(runner.OmittedReplays)
+	if result.NotReplayed != nil && !(isOnlyOmitted && report.isBrief()) {
 		t.Log(result.NotReplayed)
 	}
 	s.linkTable()
@@ -169,7 +170,7 @@ func (s *worldSearch) print(result runner.Result, err error) {
 	if causes != "" {
 		t.Log(causes)
 	}
-	s.printTable()
+	s.printTable(omitted.Count)
 	s.notePrinted()
 	s.printAnswer()
 }

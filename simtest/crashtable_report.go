@@ -89,7 +89,7 @@ func (r *Report) isBrief() bool {
 }
 
 // tableText also writes the file of approved outcomes, if that was asked for.
-func (s *worldSearch) tableText() string {
+func (s *worldSearch) tableText(omittedReplays int) string {
 	table, folder := s.report.CrashTable, runner.FolderOf(s.t.Name())
 	var lines string
 	switch verb := s.report.searched.options.records; {
@@ -101,20 +101,21 @@ func (s *worldSearch) tableText() string {
 		lines = table.HowToApprove(folder, false)
 	}
 	if s.report.isBrief() {
-		return table.Summary(s.report.Runs) + lines
+		totals := crashtable.Totals{Runs: s.report.Runs, Servers: s.report.Servers, OmittedReplays: omittedReplays}
+		return crashtable.SummaryOf(table, totals) + lines
 	}
 	return table.Text(lines)
 }
 
 // printTable comes last, so that the table is what a terminal still shows. Like a part of a pass,
 // it is shown without -v too.
-func (s *worldSearch) printTable() {
+func (s *worldSearch) printTable(omittedReplays int) {
 	s.t.Helper()
 	table := s.report.CrashTable
 	if table == nil {
 		return
 	}
-	text := s.tableText()
+	text := s.tableText(omittedReplays)
 	if table.Page != "" {
 		text += "\npage      " + s.check.pagePath("crash table")
 	}

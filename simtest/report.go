@@ -169,7 +169,7 @@ func (r *Report) log(t testing.TB, options Options) {
 	if text := r.faultSummary(); text != "" && !r.isBrief() {
 		t.Log(text)
 	}
-	if len(r.Servers) > 0 {
+	if len(r.Servers) > 0 && !r.isBrief() {
 		t.Log("tested on " + strings.Join(r.Servers, "; "))
 	}
 	if r.shortened != "" {

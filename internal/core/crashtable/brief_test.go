@@ -24,3 +24,12 @@ func TestPanicTakesTheBlockOfAnotherFindingButNotOfTheFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestSummaryCountsTheOmittedReplaysAmongWhatIsNotChecked(t *testing.T) {
+	table := &Table{unchecked: Unchecked{Races: 1}}
+	const want = "0 findings in 9 runs. -v prints the table, and what the flow does without a fault. It was tested on MySQL 8.4.2.\n" +
+		"not checked: 1 race, 2 replays in a fresh process. -v names them."
+	if got := SummaryOf(table, Totals{Runs: 9, Servers: []string{"MySQL 8.4.2"}, OmittedReplays: 2}); got != want {
+		t.Error(got)
+	}
+}

@@ -5,6 +5,7 @@ package crashtable
 
 import (
 	"cmp"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -26,6 +27,9 @@ func (t *Table) addFindings(runs []example) {
 	for _, run := range runs {
 		verdicts = append(verdicts, run.ending)
 	}
+	for _, group := range outcome.Group(verdicts) {
+		t.noteFailedCall(group, runs)
+	}
 	groups := outcome.Group(verdicts)
 	for _, group := range groups {
 		f := t.findingOf(group, runs)
@@ -39,8 +43,22 @@ func (t *Table) addFindings(runs []example) {
 	}
 }
 
+// noteFailedCall joins the important findings that the failure of one call shows best, since one
+// check of its error fixes them all. If every run counted, an outage would chain unrelated bugs.
+func (t *Table) noteFailedCall(group *outcome.Finding, runs []example) {
+	plainest := t.plainestOf(group, runs)
+	call := runs[plainest.Index].call
+	if call != (callKey{}) && plainest.Cause().IsFailureOfCall() && plainest.Lead().Severity.IsImportant() {
+		plainest.AddSite(fmt.Sprintln("the failure of", call))
+	}
+}
+
+func (t *Table) plainestOf(group *outcome.Finding, runs []example) outcome.Sighting {
+	return slices.MinFunc(group.Sightings, func(a, b outcome.Sighting) int { return t.plainer(a, b, runs) })
+}
+
 func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
-	plainest := slices.MinFunc(group.Sightings, func(a, b outcome.Sighting) int { return t.plainer(a, b, runs) })
+	plainest := t.plainestOf(group, runs)
 	worst := slices.MaxFunc(append([]outcome.Sighting{plainest}, group.Sightings...), func(a, b outcome.Sighting) int { return a.Extent() - b.Extent() })
 	run := runs[plainest.Index]
 	lead := plainest.Lead()

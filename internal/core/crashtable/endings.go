@@ -51,6 +51,7 @@ type example struct {
 	Harm
 	trial Trial
 	cell  int
+	call  callKey
 }
 
 // AddEndings takes the verdicts of each cell. It lists the most ordinary cause first, and within a
@@ -61,7 +62,7 @@ func (t *Table) AddEndings(byCell [][]Verdict) {
 		for _, v := range verdicts {
 			for _, harm := range v.harms {
 				if harm.ending != nil {
-					examples = append(examples, example{harm, v.Trial, cell})
+					examples = append(examples, example{harm, v.Trial, cell, v.call})
 				}
 			}
 		}

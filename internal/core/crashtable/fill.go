@@ -393,6 +393,7 @@ func (t *Filler) fill(table *Table, plans []Plan) error {
 	byCell := make([][]Verdict, len(table.Cells))
 	for _, plan := range plans {
 		if verdict := t.results[plan.Key()].verdict; verdict != nil {
+			verdict.call = plan.call
 			byCell[plan.Cell] = append(byCell[plan.Cell], *verdict)
 		}
 	}

@@ -98,21 +98,34 @@ func (t *Table) Examples() []Cell {
 
 // AddExample takes the examples in their order, and reports whether this one is a new finding.
 func (t *Table) AddExample(example Cell, crash window.Window) bool {
-	alike := func(f Finding) bool {
-		return f.Invariant == example.Invariant && f.Outcome == example.Outcome
+	return t.addExample(Finding{Cell: example, Crash: crash})
+}
+
+func (t *Table) addExample(example Finding) bool {
+	if i := slices.IndexFunc(t.Findings, example.repeats); i >= 0 {
+		t.Findings[i].Cells = append(t.Findings[i].Cells, example.Cell)
+		return false
 	}
-	i := slices.IndexFunc(t.Findings, func(f Finding) bool {
-		if f.Crash.IsZero() { // harm that needs neither a fault nor an overlap is no race
-			return alike(f) && (crash.IsZero() || example.Fault == noFault)
-		}
-		return !crash.IsZero() && f.Crash.Key == crash.Key && f.Invariant == example.Invariant
-	})
-	if i < 0 {
-		t.Findings = append(t.Findings, Finding{Cell: example, Crash: crash, Cells: []Cell{example}})
-		return true
+	example.Cells = []Cell{example.Cell}
+	t.Findings = append(t.Findings, example)
+	return true
+}
+
+// repeats reports whether an example shows the bug of an earlier finding.
+func (f Finding) repeats(earlier Finding) bool {
+	switch {
+	case f.Invariant != earlier.Invariant:
+		return false
+	case f.isPanic() && earlier.isPanic(): // its line says more than the fault that has led there
+		return f.failure.Violation.SameFinding(earlier.failure.Violation)
+	case earlier.Crash.IsZero(): // harm that needs neither a fault nor an overlap is no race
+		return f.Outcome == earlier.Outcome && (f.Crash.IsZero() || f.Fault == noFault)
 	}
-	t.Findings[i].Cells = append(t.Findings[i].Cells, example)
-	return false
+	return !f.Crash.IsZero() && f.Crash.Key == earlier.Crash.Key
+}
+
+func (f Finding) isPanic() bool {
+	return f.failure != nil && f.failure.Violation.Kind() == finding.APanic
 }
 
 // Word is the outcome, in capitals.

@@ -301,7 +301,7 @@ func (p *Planner) addFault(column string, s search.Site, fault faults.Fault) {
 func (p *Planner) addFaults(column string, sites []search.Site, all []faults.Fault) {
 	plan := Plan{
 		Trial: p.trial.with(all...), Cell: p.Table.index(p.span.Window, column),
-		IsLikely: p.isLikely(column, sites[0], all[0]), Steps: p.stepsAt(sites[0]),
+		IsLikely: p.isLikely(column, sites[0], all[0]), Steps: p.stepsAt(sites[0]), call: p.callAt(sites[0]),
 	}
 	cell := &p.Table.Cells[plan.Cell]
 	for i, fault := range all {
@@ -315,6 +315,15 @@ func (p *Planner) addFaults(column string, sites []search.Site, all []faults.Fau
 		cell.Plans++
 		p.Plans = append(p.Plans, plan)
 	}
+}
+
+// callAt returns Plan.call. Only the findings of an application need it.
+func (p *Planner) callAt(s search.Site) callKey {
+	isOfScene := p.subject.compares() && p.trial.Scene != Generated
+	if !isOfScene || !s.Call || s.Of(faultspec.Network, faultspec.Files) {
+		return callKey{}
+	}
+	return callKeyOf(p.baseline.Journal, s)
 }
 
 // isUnclaimed reports whether a correct application may rely on never meeting a fault.

@@ -153,16 +153,22 @@ func allCallsOf(j *journal.Journal, sites []search.Site) []call {
 		if !s.Call {
 			continue
 		}
-		c := call{Site: s, answered: Moment{Event: s.Event, Time: s.Time}, key: callKey{point: s.Point, code: s.Code}}
+		c := call{Site: s, answered: Moment{Event: s.Event, Time: s.Time}, key: callKeyOf(j, s)}
 		if i := slices.IndexFunc(answers[s.Task], func(m Moment) bool { return m.Event > s.Event }); i >= 0 {
 			c.answered = answers[s.Task][i]
-		}
-		if faultspec.Relayed(s.Point) { // a client that pipelines sends all commands from one stack
-			c.key.command = commandOf(j.Events[s.Event].Data.(*journal.Command).Name)
 		}
 		calls = append(calls, c)
 	}
 	return calls
+}
+
+// callKeyOf takes the site of a call in the journal.
+func callKeyOf(j *journal.Journal, s search.Site) callKey {
+	key := callKey{point: s.Point, code: s.Code}
+	if faultspec.Relayed(s.Point) { // a client that pipelines sends all commands from one stack
+		key.command = commandOf(j.Events[s.Event].Data.(*journal.Command).Name)
+	}
+	return key
 }
 
 // commandOf returns the first two words of a command, without the numbers in the name of a key.

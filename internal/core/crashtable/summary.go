@@ -148,18 +148,37 @@ func counted(count int, noun string) string {
 }
 
 // Summary takes the number of all runs.
-func (t *Table) Summary(runs int) string {
+func (t *Table) Summary(runs int) string { return SummaryOf(t, Totals{Runs: runs}) }
+
+// Totals are those of the whole test.
+type Totals struct {
+	Runs    int
+	Servers []string
+	// OmittedReplays counts the failures that no fresh process has replayed, to save time.
+	OmittedReplays int
+}
+
+// SummaryOf has one line for what was tested, and one for what was not. Any line between them asks
+// something of the user.
+func SummaryOf(t *Table, totals Totals) string {
 	known := t.KnownBugs()
-	head := fmt.Sprintf("%s in %s", counted(len(t.Findings)-len(known), "finding"), counted(runs, "run"))
+	head := fmt.Sprintf("%s in %s", counted(len(t.Findings)-len(known), "finding"), counted(totals.Runs, "run"))
 	if len(known) > 0 {
 		head += ", and " + counted(len(known), "known bug")
 	}
+	head += ". -v prints the table, and what the flow does without a fault."
+	if len(totals.Servers) > 0 {
+		head += " It was tested on " + strings.Join(totals.Servers, "; ") + "."
+	}
 	unchecked, versions := t.uncheckedParts(), t.unchecked.Versions
+	if totals.OmittedReplays > 0 {
+		unchecked = append(unchecked, counted(totals.OmittedReplays, "replay")+" in a fresh process")
+	}
 	if len(versions) > 1 {
 		unchecked = append(unchecked, counted(len(versions), "difference")+" from the shipped build")
 		versions = nil
 	}
-	lines := slices.Concat([]string{head + ". -v prints the table, and what the flow does without a fault."}, known, t.Remarks, versions, t.unchecked.Notes)
+	lines := slices.Concat([]string{head}, known, t.Remarks, versions, t.unchecked.Notes)
 	if len(unchecked) > 0 {
 		lines = append(lines, "not checked: "+strings.Join(unchecked, ", ")+". -v names them.")
 	}

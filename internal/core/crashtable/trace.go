@@ -41,10 +41,7 @@ func (t *Table) Trace(failures []finding.Failure, time *budget.Budget) (told []f
 		switch {
 		case f.example != nil:
 			t.Findings = append(t.Findings, f)
-		case f.isTraced && t.AddExample(f.Cell, f.Crash):
-			f.Cells = []Cell{f.Cell}
-			t.Findings[len(t.Findings)-1] = f
-		default:
+		case !f.isTraced || !t.addExample(f):
 			continue
 		}
 		if f.isTraced {

@@ -51,4 +51,7 @@ type Plan struct {
 	IsLikely bool
 	// Steps has the routes of the application's steps that are under way when its fault fires.
 	Steps []string
+
+	// call is the one that its fault hits, if that is a call of a scene to a store or to a host.
+	call callKey
 }

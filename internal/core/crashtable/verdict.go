@@ -26,6 +26,8 @@ type Verdict struct {
 	exercised   map[string]bool
 	shorterSpan time.Duration
 	remark      string
+	// call is that of its Plan.
+	call callKey
 }
 
 // Verdict sums up a run that is over. violated lists the invariants that it violates, unless the

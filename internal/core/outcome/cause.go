@@ -93,6 +93,11 @@ func (c Cause) covers(other Cause) bool {
 // IsDeploy reports whether the cause is a change of version.
 func (c Cause) IsDeploy() bool { return c.Kind == injection.Rollout || c.Kind == injection.Rollback }
 
+// IsFailureOfCall reports whether a caller has got an error.
+func (c Cause) IsFailureOfCall() bool {
+	return c.Kind == injection.FailedCall || c.Kind == injection.UnknownResult || c.Kind == injection.Outage
+}
+
 // isAsRareAs does not compare a deploy with a fault.
 func (c Cause) isAsRareAs(other Cause) bool {
 	return c.Kind >= other.Kind && c.IsDeploy() == other.IsDeploy()

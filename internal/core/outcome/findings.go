@@ -45,6 +45,14 @@ func (s Sighting) Symptoms() (all []Symptom) {
 	return all
 }
 
+// AddSite adds to the Sites of its symptoms, for the next call of Group.
+func (s Sighting) AddSite(site string) {
+	for _, i := range s.symptoms {
+		symptom := &s.verdict.Symptoms[i]
+		symptom.Sites = append(slices.Clip(symptom.Sites), site)
+	}
+}
+
 // Harms lists the clauses of the symptoms, each once.
 func (s Sighting) Harms() (clauses []string) {
 	for _, symptom := range s.Symptoms() {

@@ -149,11 +149,20 @@ func (r *Runner) replay(result *Result, searching time.Duration) {
 	}
 	mayOmit := r.Keep == nil && worker.ReplaysFailures() && !worker.ReplaysPasses()
 	if some := r.Fresh.affordable(records, searching); mayOmit && len(some) < len(records) {
-		const format = "to save time, %d of %d failures are not replayed in a fresh process; FENCEPOST_FRESH_REPLAY=all replays them"
-		result.NotReplayed = fmt.Errorf(format, len(records)-len(some), len(records))
+		result.NotReplayed = OmittedReplays{Count: len(records) - len(some), Of: len(records)}
 		records = some
 	}
-	result.NotReplayed = errors.Join(result.NotReplayed, r.Fresh.checkFailures(records))
+	if err := r.Fresh.checkFailures(records); err != nil {
+		result.NotReplayed = errors.Join(result.NotReplayed, err)
+	}
+}
+
+// OmittedReplays is Result.NotReplayed if nothing has gone wrong.
+type OmittedReplays struct{ Count, Of int }
+
+func (o OmittedReplays) Error() string {
+	const format = "to save time, %d of %d failures are not replayed in a fresh process; FENCEPOST_FRESH_REPLAY=all replays them"
+	return fmt.Sprintf(format, o.Count, o.Of)
 }
 
 func (r *Runner) keep(records []Explained) {

@@ -2,7 +2,13 @@ package observed
 
 import "slices"
 
-const itsCopy = "its copy"
+const itsCopy, itsRetry = "its copy", "its retry"
+
+// isOutlastedBy reports whether a call was held in one of its tries, and was still held when a
+// later try got the final answer.
+func (c Copy) isOutlastedBy(hold Period) bool {
+	return c.Tries > 1 && c.Submitted.Time <= hold.From && hold.From <= c.Answered.Time && c.Answered.Time < hold.To
+}
 
 // Racers returns outcome.Ending.Racers. The names are empty if the run has no two such pieces.
 func (o *Observation) Racers() (names [2]string) {
@@ -25,6 +31,9 @@ func (o *Observation) Racers() (names [2]string) {
 			switch {
 			case c.Submitted.Time <= hold.From && hold.To <= c.Answered.Time:
 				held = append(held, s.Name)
+			case c.isOutlastedBy(hold):
+				held = append(held, s.Name)
+				others = append(others, itsRetry)
 			case c.Submitted.Time <= hold.To && hold.From <= c.Answered.Time && (o.Race == nil || s.Name != o.Race.Held.Name):
 				others = append(others, s.Name)
 			case o.Race != nil:

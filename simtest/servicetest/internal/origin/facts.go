@@ -130,7 +130,8 @@ func (h harm) isOfRetry() bool {
 		return slices.ContainsFunc(h.run.Steps, isRetried)
 	case outcome.Alters:
 		isSentAgain := func(s Step) bool { return s.Tries > 1 }
-		if slices.ContainsFunc(h.run.Steps, isSentAgain) && all(h.records, func(it *item) bool { return it.record.IsTally }) {
+		areTallies := all(h.records, func(it *item) bool { return it.record.IsTally })
+		if areTallies && slices.ContainsFunc(h.run.Steps, isSentAgain) && !h.isOfIgnoredError() {
 			return true
 		}
 	case outcome.Duplicates:

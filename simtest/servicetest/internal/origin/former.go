@@ -85,13 +85,13 @@ func (it *item) twinIn(others []*item) *item {
 }
 
 // keepNamesOfSteps adds the names of release 654910a6. It blamed a read for an equal write of the
-// step before it, and a step for the work of a restart, of a missed sleep and of a delay.
+// step before it, and a step for the work of a restart, a missed sleep, a delay or another step.
 func keepNamesOfSteps(items []*item, w Work, run Run, e outcome.Ending) {
 	run.TellsReads = false
 	run.Restart = observed.Restart{}
 	run.FailsBeforeSleep = 0
 	run.OfDelay = nil
-	run.onlyCounts = true
+	run.isAsReleased = true
 	printed := w.trace(run, e)
 	withoutEmbedded := printed
 	if w.hasEmbedded() {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
@@ -117,7 +118,7 @@ func (t *tracer) lossOf(step int, group []*item) (l loss) {
 // neverFollows reports whether a worker has not come from one of its writes to the next, which has
 // an index. A count misses that if an earlier try has made equal writes, as to release a claim.
 func (t *tracer) neverFollows(step, index int) bool {
-	if step == start || index == 0 || t.run.onlyCounts {
+	if step == start || index == 0 || t.run.isAsReleased {
 		return false
 	}
 	writes := t.task(step).Writes
@@ -135,6 +136,23 @@ func (t *tracer) neverFollows(step, index int) bool {
 		}
 	}
 	return false
+}
+
+// isUndoneByOtherTry reports whether a step only seems to have lost work. The tries on which its
+// client has given up have all gone on to the last write, perhaps in the time of later steps.
+func (t *tracer) isUndoneByOtherTry(step int, group []*item) bool {
+	s := t.run.step(step)
+	retries := s.Tries - s.Copies
+	handling := slices.DeleteFunc(slices.Clone(t.task(step).Writes), func(w Write) bool { return w.InBackground || w.IsInferred })
+	mayOverlap := slices.Contains([]injection.Cause{injection.SlowCall, injection.Crash}, t.ending.Cause().Kind) // a freeze is a crash
+	if t.run.isAsReleased || !t.run.IsPaced || !mayOverlap || retries == 0 || len(handling) == 0 {
+		return false
+	}
+	surplus := 0
+	for later := step; later < len(t.run.Steps); later++ {
+		surplus += t.surplus(later, handling[len(handling)-1], false)
+	}
+	return surplus >= retries && len(t.lossOf(step, group).sources) > 0
 }
 
 // lacks reports whether a record is missing, or still is as the step has found it.

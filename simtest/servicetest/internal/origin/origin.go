@@ -90,10 +90,14 @@ func (w Work) trace(run Run, e outcome.Ending) []*item {
 		return items
 	}
 	ofSteps, attachPremature := t.withoutPremature(t.withoutRestart(t.withoutDelay(items)))
-	for _, group := range t.bySteps(t.withoutRepeats(ofSteps)) {
+	t.describe(items)
+	ofFaults := t.withoutRepeats(ofSteps)
+	for _, it := range ofFaults {
+		it.step = t.replacerOf(it)
+	}
+	for _, group := range t.bySteps(ofFaults) {
 		t.name(group)
 	}
-	t.describe(items)
 	t.refine(ofSteps)
 	attachPremature()
 	return items
@@ -175,7 +179,24 @@ func (t *tracer) stepOf(it *item) int {
 	return writers[len(writers)-1]
 }
 
-// fit says how surely an item is the work of a task, from 0 to 3.
+// replacerOf completes rule 2 for a record that is missing or extra. A step that deletes a record
+// and makes another seems only to change one, so stepOf prefers any step that adds to the source.
+func (t *tracer) replacerOf(it *item) int {
+	if t.run.isAsReleased || it.record == nil || isChanged(it) || t.task(it.step).fit(it) == makesTheRecord {
+		return it.step
+	}
+	leavesIt := func(own outcome.Record) bool { return own.Was == max(it.record.Was, it.record.Is) }
+	for step, s := range t.run.Steps {
+		if s.trouble() > t.run.step(it.step).trouble() && t.task(step).count(it.source(), leavesIt) > 0 {
+			return step
+		}
+	}
+	return it.step
+}
+
+const makesTheRecord = 3
+
+// fit says how surely an item is the work of a task, from 0 to makesTheRecord.
 func (t Task) fit(it *item) int {
 	source := cmp.Or(it.source(), it.difference.Subject)
 	r := cmp.Or(it.record, &outcome.Record{})
@@ -187,7 +208,7 @@ func (t Task) fit(it *item) int {
 	}
 	switch {
 	case t.count(source, makesIt) > 0:
-		return 3
+		return makesTheRecord
 	case t.count(source, writesItsFields) > 0:
 		return 2
 	}

@@ -75,7 +75,7 @@ func (t *tracer) usuallyExpires(source string) bool {
 
 func (h harm) refined() outcome.Origin {
 	o := h.origin
-	isOfCopies := h.step.Copies > 1 && slices.Contains(h.task.Twice.Subjects(), o.Effect)
+	isOfCopies := h.step.Copies > 1 && slices.Contains(h.task.Twice.Subjects(), o.Effect) && !h.isOfIgnoredError()
 	switch hung := h.hungStep(); {
 	case hung != "" && (h.needsNoFault() || o.Shape == outcome.Resent):
 		return outcome.Origin{Shape: outcome.Unrecorded, Step: hung, Effect: outcome.NoAnswer.Of(hung).Line}
@@ -128,6 +128,10 @@ func withExtra(o outcome.Origin, source string) outcome.Origin {
 
 func (h harm) isLoss() bool {
 	return h.origin.Shape == outcome.Stops || h.origin.Shape == outcome.Loses
+}
+
+func (h harm) isOfIgnoredError() bool {
+	return all(h.records, func(it *item) bool { return h.isBeyondRepeat(h.owner, it) })
 }
 
 func (h harm) needsNoFault() bool { return all(h.items, h.hasNoFault) }

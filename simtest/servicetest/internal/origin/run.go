@@ -53,8 +53,8 @@ type Run struct {
 	// Edition decides which lines cover a symptom.
 	Edition edition.Edition `json:",omitempty"`
 
-	// onlyCounts ignores the order of the writes, as release 654910a6 did.
-	onlyCounts bool
+	// isAsReleased leaves out the rules that release 654910a6 lacked, for its names.
+	isAsReleased bool
 }
 
 // Step is one of a run.

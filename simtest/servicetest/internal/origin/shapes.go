@@ -28,6 +28,8 @@ func (t *tracer) name(group []*item) {
 		t.nameEach(step, group, t.resent)
 	case isOfClient && resent >= 0 && s.trouble() == 0:
 		t.nameEach(resent, group, t.resent)
+	case t.isUndoneByOtherTry(step, group):
+		t.nameEach(step, group, t.racedWithRetry)
 	case !t.nameLoss(step, group):
 		t.nameEach(step, group, t.duplicated)
 	}
@@ -159,6 +161,10 @@ func (t *tracer) raced(step int, it *item) outcome.Origin {
 	return o
 }
 
+func (t *tracer) racedWithRetry(step int, it *item) outcome.Origin {
+	return outcome.Origin{Shape: outcome.Races, Step: t.run.step(step).Route, Rival: itself, Effect: effectOf(it)}
+}
+
 func (t *tracer) unrecorded(step int, it *item) outcome.Origin {
 	return outcome.Origin{Shape: outcome.Unrecorded, Step: t.run.step(step).Route, Effect: t.clauseOf(it.difference)}
 }
@@ -175,7 +181,7 @@ func (t *tracer) duplicated(step int, it *item) outcome.Origin {
 	}
 	isWrittenAgain := slices.ContainsFunc(task.writesTo(it.source()), func(i int) bool { return t.surplus(step, task.Writes[i], false) > 0 })
 	switch {
-	case s.Tries > 1 && slices.Contains(task.Twice.Subjects(), it.source()) && !t.writeOf(it).InBackground:
+	case s.Tries > 1 && slices.Contains(task.Twice.Subjects(), it.source()) && !t.writeOf(it).InBackground && !t.isBeyondRepeat(step, it):
 		return t.resent(step, it)
 	case it.difference.Class == outcome.Doubled, isWrittenAgain:
 		return t.at(step, t.writeOf(it), outcome.Duplicates, it.source())
@@ -183,6 +189,14 @@ func (t *tracer) duplicated(step int, it *item) outcome.Origin {
 		return t.raced(step, it)
 	}
 	return t.at(step, t.writeOf(it), outcome.Alters, it.source())
+}
+
+// isBeyondRepeat holds for what a failed call adds to the usual result of two copies in a row. Each
+// copy has succeeded at once, so the program has ignored the error.
+func (t *tracer) isBeyondRepeat(step int, it *item) bool {
+	s := t.run.step(step)
+	ignoresError := s.IsResent && !s.IsBroken && t.ending.Cause().IsFailureOfCall()
+	return ignoresError && !t.run.isAsReleased && !slices.Contains(t.task(step).Twice.Clauses(), it.difference.Line)
 }
 
 // at returns an origin in the piece of work that makes a write.
