@@ -136,6 +136,7 @@ type World struct {
 	userCode
 	coroutines *coroutine.Pool
 	closing    bool
+	hasRun     bool
 	ended      string
 }
 
@@ -200,10 +201,12 @@ func (w *World) Deviations() []faults.Choice { return w.deviations }
 func (w *World) Unstruck() []faults.Fault { return w.faults.Pending() }
 
 // Run runs the world to its end and returns the journal. It panics if the world was run before.
+// A world that End has already ended takes no step.
 func (w *World) Run() *journal.Journal {
-	if w.ended != "" {
+	if w.hasRun {
 		panic("sim: World.Run called twice")
 	}
+	w.hasRun = true
 	w.Record(journal.Event{Kind: journal.RunStarted, Data: &journal.Start{Clock: w.config.Start.UnixMilli()}})
 	w.config.Plugin.RunStarted()
 	limit := w.config.Limit

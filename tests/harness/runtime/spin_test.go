@@ -235,3 +235,26 @@ func TestASlowRunIsAbandonedAndNamed(t *testing.T) {
 		t.Errorf("failures %v, notes %q", report.Failures, notes)
 	}
 }
+
+// On a loaded machine, a run can be overdue before its first process has started.
+func TestARunThatIsAbandonedWhileItsWorldIsBuiltEndsCleanly(t *testing.T) {
+	twins.NeedRuntime(t)
+	defer func(old time.Duration) { simos.LeastOverrun = old }(simos.LeastOverrun)
+	simos.LeastOverrun = 0
+	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
+	var builds atomic.Int32
+	_, err := simtest.Explore(simtest.Options{Budget: time.Nanosecond, Runs: simtest.NoRuns}, func(w *simtest.World) {
+		w.Serve("feed", http.NotFoundHandler())
+		w.Finally("nothing", func() error { return nil })
+		w.Go("app", func(context.Context, *simtest.Process) error {
+			_, _ = http.Get("http://feed/")
+			return nil
+		})
+		if builds.Add(1) > 2 { // the run without faults is played twice
+			simos.Outside(func() { time.Sleep(2 * time.Second) })
+		}
+	})
+	if err == nil || !strings.Contains(err.Error(), "was spent before any fault hit the workload") {
+		t.Error(err)
+	}
+}
