@@ -113,13 +113,13 @@ func TestTryThatGoesOnAfterItsRetryIsARaceAndNoLoss(t *testing.T) {
 func TestTryThatEndsEarlyAfterItsRetryHasStoppedHalfway(t *testing.T) {
 	open := onRedisFlow(func(db *redis.Client, _ string) error {
 		deadline := time.Now().Add(5 * time.Second)
-		do(db, "decr", "from")
+		do(db, "hincrby", "accounts", "ada", -1)
 		if time.Now().After(deadline) {
 			return context.DeadlineExceeded
 		}
-		return do(db, "incr", "to").Err()
+		return do(db, "hincrby", "accounts", "bob", 1).Err()
 	}, "/transfer")
-	if found := findingsOf(t, only(faults.Stall), open); found[0].Name != "POST /transfer stops halfway and loses redis:to" {
+	if found := findingsOf(t, only(faults.Stall), open); found[0].Name != "POST /transfer stops halfway and loses redis:accounts" {
 		t.Error(printedWithV(t, only(faults.Stall), open))
 	}
 }

@@ -138,21 +138,23 @@ func (t *tracer) neverFollows(step, index int) bool {
 	return false
 }
 
-// isUndoneByOtherTry reports whether a step only seems to have lost work. The tries on which its
-// client has given up have all gone on to the last write, perhaps in the time of later steps.
-func (t *tracer) isUndoneByOtherTry(step int, group []*item) bool {
+// haveTriesRaced reports whether the tries on which a client has given up have all gone on to the
+// step's last write, perhaps in the time of later steps. One has then undone the work of another.
+func (t *tracer) haveTriesRaced(step int) bool {
 	s := t.run.step(step)
 	retries := s.Tries - s.Copies
 	handling := slices.DeleteFunc(slices.Clone(t.task(step).Writes), func(w Write) bool { return w.InBackground || w.IsInferred })
-	mayOverlap := slices.Contains([]injection.Cause{injection.SlowCall, injection.Crash}, t.ending.Cause().Kind) // a freeze is a crash
+	isFrozen := t.ending.Cause().Kind == injection.Crash && !t.run.Restart.HasHappened
+	mayOverlap := isFrozen || t.ending.Cause().Kind == injection.SlowCall
 	if t.run.isAsReleased || !t.run.IsPaced || !mayOverlap || retries == 0 || len(handling) == 0 {
 		return false
 	}
+	last := handling[len(handling)-1]
 	surplus := 0
 	for later := step; later < len(t.run.Steps); later++ {
-		surplus += t.surplus(later, handling[len(handling)-1], false)
+		surplus += t.surplus(later, last, false)
 	}
-	return surplus >= retries && len(t.lossOf(step, group).sources) > 0
+	return surplus >= retries*countOf(handling, last.Effect) // a debit and its credit look alike
 }
 
 // lacks reports whether a record is missing, or still is as the step has found it.
@@ -176,9 +178,12 @@ func (t *tracer) nameLoss(step int, group []*item) bool {
 	}
 	origin := t.at(step, first, outcome.Loses, l.sources[0])
 	answer := slices.IndexFunc(group, func(it *item) bool { return it.step == step && it.difference.Kind == outcome.OtherAnswer })
-	if l.isHalfDone(writes, first, s.IsBroken) {
+	switch {
+	case !first.InBackground && t.haveTriesRaced(step):
+		origin = outcome.Origin{Shape: outcome.Races, Step: s.Route, Rival: itself, Effect: l.sources[0]}
+	case l.isHalfDone(writes, first, s.IsBroken):
 		origin.Shape = outcome.Stops
-	} else if answer >= 0 && !s.IsAccepted && !l.hasBegun(t.task(step)) {
+	case answer >= 0 && !s.IsAccepted && !l.hasBegun(t.task(step)):
 		origin = t.unrecorded(step, group[answer])
 	}
 	for _, it := range group {

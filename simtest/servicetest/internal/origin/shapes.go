@@ -28,8 +28,6 @@ func (t *tracer) name(group []*item) {
 		t.nameEach(step, group, t.resent)
 	case isOfClient && resent >= 0 && s.trouble() == 0:
 		t.nameEach(resent, group, t.resent)
-	case t.isUndoneByOtherTry(step, group):
-		t.nameEach(step, group, t.racedWithRetry)
 	case !t.nameLoss(step, group):
 		t.nameEach(step, group, t.duplicated)
 	}
@@ -159,10 +157,6 @@ func (t *tracer) raced(step int, it *item) outcome.Origin {
 		o.Rival = itself
 	}
 	return o
-}
-
-func (t *tracer) racedWithRetry(step int, it *item) outcome.Origin {
-	return outcome.Origin{Shape: outcome.Races, Step: t.run.step(step).Route, Rival: itself, Effect: effectOf(it)}
 }
 
 func (t *tracer) unrecorded(step int, it *item) outcome.Origin {
