@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 )
@@ -25,8 +26,15 @@ func (t *Table) failing() (all []*Finding) {
 	return all
 }
 
-// withoutClass counts the other findings that fail it, such as a panic. Each has a block.
-func (t *Table) withoutClass() int { return len(t.Findings) - len(t.KnownBugs()) - len(t.failing()) }
+// withoutClass returns the other findings that fail it, such as a panic.
+func (t *Table) withoutClass() (all []*Finding) {
+	for i := range t.Findings {
+		if f := &t.Findings[i]; f.Name == "" {
+			all = append(all, f)
+		}
+	}
+	return all
+}
 
 // CountByClass returns "" unless there are several findings.
 func CountByClass(t *Table) string {
@@ -41,20 +49,30 @@ func CountByClass(t *Table) string {
 	if len(t.failing()) < 2 {
 		return ""
 	}
-	if others := t.withoutClass(); others > 0 {
+	others := len(t.withoutClass())
+	if others > 0 {
 		parts = append(parts, fmt.Sprint(others, " without a class"))
 	}
-	return counted(len(t.failing())+t.withoutClass(), "finding") + ": " + strings.Join(parts, ", ")
+	return counted(len(t.failing())+others, "finding") + ": " + strings.Join(parts, ", ")
 }
 
-// HasBlock reports whether a finding is told in full without -v. The first one always is.
+// HasBlock reports whether a finding is told in full without -v. The first one always is, and
+// those without a class come next.
 func HasBlock(t *Table, f *Finding) bool {
-	place := slices.Index(t.failing(), f)
-	return place <= 0 || f.isAsked || (place < maxBlocks-t.withoutClass() && !f.IsMinor)
+	first := t.failing()[:min(1, len(t.failing()))]
+	ranked := slices.Concat(first, t.withoutClass(), t.failing()[len(first):])
+	place := slices.Index(ranked, f)
+	return place <= 0 || f.isAsked || (place < maxBlocks && !f.IsMinor)
 }
 
 // InBrief tells the findings that have no block. command prints the block of the finding NAME.
 func InBrief(t *Table, command string) (text string) {
+	for _, f := range t.withoutClass() {
+		if !HasBlock(t, f) {
+			text += f.Word() + ": " + violationInOneLine(f.failure.Violation) + "\n"
+		}
+	}
+	details := "For the details of these, add -v"
 	var repeating []string
 	for i, f := range t.failing() {
 		if f.hasPlainRepeat {
@@ -62,15 +80,24 @@ func InBrief(t *Table, command string) (text string) {
 		}
 		if !HasBlock(t, f) && !(f.IsMinor && f.lead.Collective == outcome.PlainRepeats) {
 			text += fmt.Sprintf("finding %d: %s\n", i+1, f.inOneLine())
+			details = "For the details of these, add -v, or run: " + command
 		}
 	}
 	if text != "" {
-		text += "For the details of these, add -v, or run: " + command + "\n"
+		text += details + "\n"
 	}
 	if len(repeating) > 0 {
 		line := outcome.Approve + " " + outcome.PlainRepeats
 		text += "These steps have a further effect if they are sent twice: " + strings.Join(repeating, ", ") + ".\n"
 		text += labelled(outcome.ApproveLabel, fmt.Sprintf("%s in: %s  # one line for each, or without \"in:\" for all", line, repeating[0]))
+	}
+	return text
+}
+
+func violationInOneLine(v finding.Violation) string {
+	text := clip.To(clip.FirstLine(v.What), maxLine)
+	if lines := v.Lines(); len(lines) > 0 {
+		text += ", at " + lines[0].String()
 	}
 	return text
 }

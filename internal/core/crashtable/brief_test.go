@@ -25,6 +25,18 @@ func TestPanicTakesTheBlockOfAnotherFindingButNotOfTheFirst(t *testing.T) {
 	}
 }
 
+func TestPanicsBeyondTheFirstScreenGetALine(t *testing.T) {
+	table := &Table{}
+	for line := range 4 {
+		violation := finding.Violation{What: "api panics: no store\n  its stack", At: finding.Source{Path: "/app/main.go", Line: line + 1}}
+		table.Findings = append(table.Findings, Finding{Cell: Cell{Outcome: Fails}, failure: &finding.Failure{Violation: violation}})
+	}
+	const want = "FAILS: api panics: no store, at main.go:4\nFor the details of these, add -v\n"
+	if got := InBrief(table, "the command"); got != want {
+		t.Error(got)
+	}
+}
+
 func TestSummaryCountsTheOmittedReplaysAmongWhatIsNotChecked(t *testing.T) {
 	table := &Table{unchecked: Unchecked{Races: 1}}
 	const want = "0 findings in 9 runs. -v prints the table, and what the flow does without a fault. It was tested on MySQL 8.4.2.\n" +
