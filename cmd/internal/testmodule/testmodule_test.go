@@ -292,6 +292,41 @@ func TestImportThatARaisedDependencyMakesAmbiguousIsResolved(t *testing.T) {
 	mustGo(t, filepath.Join(root, Folder), "list", "-deps", "tool")
 }
 
+// The application's go.mod names only the new module, so Go never looks into the old one. The test
+// module was written before the application had that import.
+func TestImportThatOnlyTheApplicationsRequirementDecidesIsResolved(t *testing.T) {
+	root := withFiles(t, map[string]string{
+		"go.mod": `module example.com/shop
+
+			go 1.26
+
+			require example.com/auth v1.0.0
+
+			replace example.com/auth => ./auth
+			replace example.com/cloud => ./whole
+			replace example.com/cloud/metadata => ./metadata
+		`,
+		"main.go":                    "package main\n\nimport _ \"example.com/auth\"\n\nfunc main() {}\n",
+		"auth/go.mod":                "module example.com/auth\n\ngo 1.16\n\nrequire example.com/cloud v0.1.0\n",
+		"auth/auth.go":               "package auth\n",
+		"whole/go.mod":               "module example.com/cloud\n",
+		"whole/metadata/metadata.go": "package metadata\n",
+		"metadata/go.mod":            "module example.com/cloud/metadata\n",
+		"metadata/metadata.go":       "package metadata\n",
+	})
+	if err := Write(t.Context(), root, io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	mustGo(t, root, "mod", "edit", "-require=example.com/cloud/metadata@v0.1.0")
+	if err := os.WriteFile(filepath.Join(root, "login.go"), []byte("package main\n\nimport _ \"example.com/cloud/metadata\"\n"), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	if err := Write(t.Context(), root, io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	mustGo(t, filepath.Join(root, Folder), "list", "-deps", "tool")
+}
+
 // interrupter presses Ctrl-C when it is told a cue.
 type interrupter struct {
 	strings.Builder
