@@ -110,6 +110,34 @@ func TestTryThatGoesOnAfterItsRetryIsARaceAndNoLoss(t *testing.T) {
 	}
 }
 
+// The script is atomic, so a late try does just what a second copy does.
+func TestLateTryThatTakesAVoteBackIsAPlainRepeat(t *testing.T) {
+	const vote = `
+		local had = redis.call('lrem', 'votes', 1, ARGV[1])
+		redis.call('lrem', 'votes', 1, ARGV[2])
+		return had == 0 and redis.call('rpush', 'votes', ARGV[1]) or 0`
+	others := map[string]string{"post-down": "post-up"}
+	open := onRedisFlow(func(db *redis.Client, step string) error {
+		do(db, "exists", "session")
+		return do(db, "eval", vote, 0, `{"for":"`+step+`"}`, `{"for":"`+others[step]+`"}`).Err()
+	}, "/post-up", "/post-down", "/page-up")
+	var names []string
+	for _, f := range findingsOf(t, only(faults.Stall), open) {
+		if f.Name != "POST /post-up races with POST /post-down on redis:votes" { // a late vote may replace a newer one
+			names = append(names, f.Name)
+		}
+	}
+	slices.Sort(names)
+	want := []string{
+		"a repeat of POST /page-up affects redis:votes",
+		"a repeat of POST /post-down affects redis:votes",
+		"a repeat of POST /post-up affects redis:votes",
+	}
+	if !slices.Equal(names, want) {
+		t.Errorf("%q", names)
+	}
+}
+
 func TestTryThatEndsEarlyAfterItsRetryHasStoppedHalfway(t *testing.T) {
 	open := onRedisFlow(func(db *redis.Client, _ string) error {
 		deadline := time.Now().Add(5 * time.Second)

@@ -141,7 +141,7 @@ func (t *tracer) withoutRepeats(items []*item) []*item {
 
 // mayRepeat does not hold for the record of another step that was disturbed too.
 func (t *tracer) mayRepeat(step int, it *item) bool {
-	return it.step == step || t.run.step(it.step).trouble() == 0
+	return it.step == step || t.replacerOf(it) == step || t.run.step(it.step).trouble() == 0
 }
 
 // stepOf applies rule 2.
