@@ -23,12 +23,13 @@ var provider = regexp.MustCompile(`(?m)^\t(\S+) v\S+ \(`)
 func (m module) tidy(ctx context.Context) error {
 	untidy, err := m.tidyOnce(ctx)
 	providers := provider.FindAllStringSubmatch(fmt.Sprint(untidy), -1)
-	// Go prefers a module that go.mod names. So the one that was split off may be enough, and to name
-	// the other too would keep the import ambiguous.
+	// Go prefers a module that go.mod names. So the one that was split off may be enough, and
+	// naming the other too would keep the import ambiguous.
 	slices.SortStableFunc(providers, func(a, b []string) int { return len(b[1]) - len(a[1]) })
 	for _, match := range providers {
 		own, listErr := goIn(ctx, m.root, "list", "-mod=readonly", "-m", "-f={{.Path}}@{{.Version}}", match[1])
-		if listErr == nil && strings.Contains(fmt.Sprint(untidy), match[0]) {
+		isStillAmbiguous := strings.Contains(fmt.Sprint(untidy), "\t"+match[1]+" v")
+		if listErr == nil && isStillAmbiguous {
 			_, _ = goIn(ctx, m.folder, "mod", "edit", "-require="+own) // the listing below decides
 			untidy, err = m.tidyOnce(ctx)
 		}
