@@ -103,7 +103,9 @@ func TestLinesThatBlameTheLaterStepStillCoverTheReplacement(t *testing.T) {
 
 func TestTryThatGoesOnAfterItsRetryIsARaceAndNoLoss(t *testing.T) {
 	found := findingsOf(t, only(faults.Stall), voting)
-	isLoss := func(f simtest.CrashFinding) bool { return strings.Contains(f.Name, " loses ") || strings.Contains(f.Name, "halfway") }
+	isLoss := func(f simtest.CrashFinding) bool {
+		return strings.Contains(f.Name, " loses ") || strings.Contains(f.Name, "halfway")
+	}
 	isRace := func(f simtest.CrashFinding) bool { return f.Name == "POST /post-down races with itself on redis:votes" }
 	if slices.ContainsFunc(found, isLoss) || !slices.ContainsFunc(found, isRace) {
 		t.Error(printedWithV(t, only(faults.Stall), voting))
