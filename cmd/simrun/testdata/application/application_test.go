@@ -15,11 +15,18 @@ import (
 func TestMain(m *testing.M) { simtest.Main(m) }
 
 func serve(context.Context, *simtest.Process) error {
-	return http.ListenAndServe(":80", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		if answer, err := http.Post("http://mail.example"+r.URL.Path, "", nil); err == nil {
-			answer.Body.Close()
-		}
-	}))
+	routes := http.NewServeMux()
+	routes.HandleFunc("/welcome", func(http.ResponseWriter, *http.Request) { _ = mail("/welcome") })
+	routes.HandleFunc("/invoice", func(http.ResponseWriter, *http.Request) { _ = mail("/invoice") })
+	return http.ListenAndServe(":80", routes)
+}
+
+func mail(path string) error {
+	answer, err := http.Post("http://mail.example"+path, "", nil)
+	if err != nil {
+		return err
+	}
+	return answer.Body.Close()
 }
 
 func TestMails(t *testing.T) {
