@@ -70,7 +70,8 @@ func TestABusyCommitIsWhatAReaderCauses(t *testing.T) {
 			ctx := context.Background()
 			writer, _ := db.Conn(ctx)
 			defer writer.Close()
-			reader, _ := db.Begin()
+			// By default, the driver of ncruces would take the write lock.
+			reader, _ := db.BeginTx(ctx, &sql.TxOptions{ReadOnly: true})
 			var results []string
 			for _, statement := range []string{"begin", "insert into orders values (1)", "commit", "begin", "commit"} {
 				if hasReader && len(results) == 2 {
