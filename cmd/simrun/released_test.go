@@ -72,7 +72,7 @@ func hasField(value json.RawMessage, path []string) bool {
 }
 
 func TestReleasedFieldsOfResults(t *testing.T) {
-	for _, release := range []string{"2dcb4231", "87a66d5b", "c1d4c9e5", "654910a6"} {
+	for _, release := range []string{"2dcb4231", "87a66d5b", "c1d4c9e5", "654910a6", "202f21d9"} {
 		text, err := textfile.Read(filepath.Join("testdata/released", release, "results-json.txt"), textfile.Plan)
 		if err != nil {
 			t.Fatal(err)
@@ -103,7 +103,7 @@ func encodesField(of reflect.Type, path []string) bool {
 }
 
 func TestReleasedFaultAndPointNames(t *testing.T) {
-	for _, kind := range releasedLines(t, "faults.txt", "87a66d5b", "c1d4c9e5", "654910a6") {
+	for _, kind := range releasedLines(t, "faults.txt", "87a66d5b", "c1d4c9e5", "654910a6", "202f21d9") {
 		if _, known := faults.Lookup(faults.Kind(kind)); !known {
 			t.Errorf("fault %s is gone", kind)
 		}

@@ -106,6 +106,7 @@ var corrected = map[string]struct{ inFirstRun, inSecondRun []string }{
 	"87a66d5b": {},
 	"c1d4c9e5": {},
 	"654910a6": {},
+	"202f21d9": {},
 }
 
 func TestAnApplicationSeesTheSameInEveryRelease(t *testing.T) {

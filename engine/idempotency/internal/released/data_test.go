@@ -23,7 +23,7 @@ import (
 const downtime = 2 * time.Minute
 
 func eachRelease(t *testing.T, file string, test func(t *testing.T, fixture []byte)) {
-	for _, release := range []string{"d7c17bf", "8c02526", "0182653d", "8f79ceb7", "9163689b", "e135b990", "1858921c", "8bad2db9", "70830611", "2dcb4231", "87a66d5b", "c1d4c9e5", "654910a6"} {
+	for _, release := range []string{"d7c17bf", "8c02526", "0182653d", "8f79ceb7", "9163689b", "e135b990", "1858921c", "8bad2db9", "70830611", "2dcb4231", "87a66d5b", "c1d4c9e5", "654910a6", "202f21d9"} {
 		t.Run(release, func(t *testing.T) { test(t, must(os.ReadFile(filepath.Join("testdata", release, file)))) })
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func TestTheEngineHonoursTheEncodingsWaitsAndReplacedGroupsOfARelease(t *testing.T) {
-	for _, release := range []string{"8f79ceb7", "9163689b", "e135b990", "1858921c", "8bad2db9", "70830611", "2dcb4231", "87a66d5b", "c1d4c9e5", "654910a6"} {
+	for _, release := range []string{"8f79ceb7", "9163689b", "e135b990", "1858921c", "8bad2db9", "70830611", "2dcb4231", "87a66d5b", "c1d4c9e5", "654910a6", "202f21d9"} {
 		t.Run(release, func(t *testing.T) { finishFeatures(t, must(os.ReadFile("testdata/"+release+"/features.json"))) })
 	}
 }
