@@ -96,6 +96,21 @@ func (s *State) policies(subscription *Subscription, process int) []Policy {
 	return []Policy{subscription.Policy}
 }
 
+// finalAttempt returns the attempt by which the process ends a delivery, or nil if there is none.
+func (s *State) finalAttempt(delivery *Delivery, process int) *Attempt {
+	attempts := s.AttemptsOf(delivery.ID)
+	if len(attempts) == 0 {
+		return nil
+	}
+	last := attempts[len(attempts)-1]
+	subscription := s.SubscriptionOf(delivery.Group, delivery.Topic)
+	isDisputed := subscription != nil && len(s.policies(subscription, process)) > 1
+	if isDisputed && len(attempts) > 1 && last.Status == "pending" {
+		return attempts[len(attempts)-2] // the last one under the previous policy
+	}
+	return last
+}
+
 // Position is a position in a topic, either among sequenced events or among legacy events, which
 // have no sequence.
 type Position struct {
@@ -212,6 +227,7 @@ func (s *State) wrote(event *journal.Event, write *journal.Write) {
 		s.wroteAttempt(event, write)
 	}
 	s.applyOperatorAction(event, write)
+	s.trackPartialStates()
 }
 
 func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {

@@ -2,10 +2,13 @@ package properties
 
 import "github.com/fencepost-sim/fencepost/sim/journal"
 
+// Convergence has two halves: no record is made twice, and none stays missing. partial.go has the
+// time that each repair may take.
 var uniqueness = Property{
 	ID: "I2", Name: "uniqueness",
 	Statement: "Convergence: however replicas race, they end up with one record of each " +
-		"subscription, delivery and attempt.",
+		"subscription, delivery and attempt, and repair each partial state in time: a delivery without an attempt, " +
+		"a success under a pending delivery, an error without its retry, and an interrupted discovery.",
 	SkipsCommands: true,
 	New:           func() Checker { return uniquenessChecker{} },
 }
@@ -13,6 +16,9 @@ var uniqueness = Property{
 type uniquenessChecker struct{}
 
 func (uniquenessChecker) Observe(s *State, _ *journal.Event) {
+	if s.repaired.missing != nothingMissing {
+		checkRepair(s, s.repaired)
+	}
 	if s.Delivery != nil && s.Delivery.Before == nil {
 		s.checked()
 		now := s.Delivery.After
@@ -47,4 +53,32 @@ func (uniquenessChecker) Observe(s *State, _ *journal.Event) {
 	}
 }
 
-func (uniquenessChecker) Finish(*State) {}
+func (uniquenessChecker) Finish(s *State) {
+	for _, p := range s.remainingPartialStates() {
+		checkRepair(s, p)
+	}
+}
+
+func checkRepair(s *State, p partialState) {
+	if p.missing == missingReap { // its records are complete: I6 and I8 judge it
+		return
+	}
+	overdue := s.overdue(p)
+	if p.repaired || overdue != "" {
+		s.checked()
+	}
+	if overdue == "" {
+		return
+	}
+	switch p.missing {
+	case missingDelivery:
+		s.Violate("expected group %s to discover event %s %s", p.group, p.event, overdue)
+	case missingAttempt:
+		s.Violate("expected an attempt for pending delivery %s %s", p.delivery.ID, overdue)
+	case missingEnd:
+		s.Violate("expected the end of delivery %s, whose attempt %d has succeeded, %s", p.delivery.ID, p.attempt.Number, overdue)
+	case missingFollowUp:
+		s.Violate("expected a retry or the end of delivery %s, whose attempt %d has failed, %s",
+			p.delivery.ID, p.attempt.Number, overdue)
+	}
+}

@@ -11,7 +11,8 @@ import (
 // Fencing covers renewing, releasing, completing, starting the handler and moving the cursor. Only
 // an expired lease is taken over or reaped, and its handler is cancelled first. Cursors never move
 // back. A replica writes only for its own group and topics. An operator holds no lease, and so can
-// skip only an attempt that has none. A group may pause the one that it replaces.
+// skip only an attempt that has none. A group may pause the one that it replaces, and starts no
+// event whose handler there still holds its lease.
 var fencing = Property{
 	ID: "I3", Name: "fencing",
 	Statement:     "Fencing: only the current holder of a lease can act under it.",
@@ -48,6 +49,7 @@ func (f fencingChecker) Observe(s *State, event *journal.Event) {
 		f.completing[leaseID{request.Key, request.Token}] = true
 	}
 	if event.Kind == journal.HandlerStarted {
+		checkLeaseOfReplacedGroup(s, s.Handlers[len(s.Handlers)-1])
 		// A real process can be frozen between its lease check and the start.
 		stopped := !s.exact() && s.Frozen(event.Process)
 		if h := s.Running(event); h != nil && s.checkedUnless(byFreeze, stopped) && !f.wasGranted(s, h, s.earliest(s.Now)) {
@@ -113,6 +115,15 @@ func (f fencingChecker) Observe(s *State, event *journal.Event) {
 		s.Violate("expected only the claimer to complete an attempt; "+
 			"saw %s complete attempt %d of delivery %s without its current token",
 			writer, now.Number, now.DeliveryID)
+	}
+}
+
+func checkLeaseOfReplacedGroup(s *State, started *Handler) {
+	for other := range s.awaitedHandlers(started) {
+		if other.EventID == started.EventID && !other.Ended && s.heldLease(other, s.latest(s.Now)) {
+			s.Violate("expected only the lease's holder to run event %s; saw group %s start it while %s of group %s holds the lease",
+				started.EventID, started.Group, s.Journal.ProcessName(other.Process), other.Group)
+		}
 	}
 }
 

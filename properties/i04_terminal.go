@@ -2,6 +2,8 @@ package properties
 
 import "github.com/fencepost-sim/fencepost/sim/journal"
 
+// A failure is also final for the groups that take over later, and after its history has expired,
+// under the conditions that I11 has for a success.
 var terminal = Property{
 	ID: "I4", Name: "terminal",
 	Statement:     "An outcome never changes; only an operator's retry reopens a failed delivery.",
@@ -12,6 +14,9 @@ var terminal = Property{
 type terminalChecker struct{}
 
 func (terminalChecker) Observe(s *State, event *journal.Event) {
+	if event.Kind == journal.HandlerStarted {
+		checkFailureStays(s, s.Handlers[len(s.Handlers)-1])
+	}
 	// Every write to a completed record is a chance to change its outcome.
 	if d, a := s.Delivery, s.Attempt; d != nil && d.Before.Terminal() || a != nil && a.Before != nil && a.Before.Status != "pending" {
 		s.checked()
@@ -24,6 +29,25 @@ func (terminalChecker) Observe(s *State, event *journal.Event) {
 		(c.Before.Status != c.After.Status || c.Before.Code != c.After.Code) {
 		s.Violate("expected attempt %d of delivery %s to stay %s %s; saw it become %s %s",
 			c.After.Number, c.After.DeliveryID, c.Before.Status, c.Before.Code, c.After.Status, c.After.Code)
+	}
+}
+
+// checkFailureStays checks that a handler does not run under a new delivery of a failed event.
+func checkFailureStays(s *State, started *Handler) {
+	for _, failed := range s.Deliveries {
+		if failed.EventID != started.EventID || failed.ID == started.DeliveryID || failed.Status != "error" {
+			continue
+		}
+		isBinding := failed.Group == started.Group && failed.Gone && !s.forgotten(failed.ID, failed.Ended)
+		for old := range s.replacedGroups(started) {
+			if failed.Group == old.Group && failed.Ended < old.pauseChanged {
+				isBinding = s.knownToSuccessors(failed.ID)
+			}
+		}
+		if isBinding {
+			s.Violate("expected event %s to stay failed, as its delivery %s to group %s is; saw group %s handle it again",
+				started.EventID, failed.ID, failed.Group, started.Group)
+		}
 	}
 }
 

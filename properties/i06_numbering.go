@@ -9,6 +9,9 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
+// Two next attempts violate it, and so does none: the delivery fails although a retry is left, or
+// the retry is overdue, also if a takeover has moved it to another group.
+//
 // Attempts are numbered from 1 without gaps. Each starts one handler, and another only after that
 // has snoozed or Close has interrupted it. None follows a completed delivery, or is claimed before
 // it is due. A repeatedly lost worker adds up to a lock timeout to the backoff. An operator's retry
@@ -16,7 +19,7 @@ import (
 // retry that the policy allows gets there first, that is the attempt.
 var numbering = Property{
 	ID: "I6", Name: "numbering",
-	Statement: "Exactly one next attempt follows a failed one, after the policy's backoff, " +
+	Statement: "Exactly one next attempt follows a failed or lost one, never none and never two, after the policy's backoff, " +
 		"until the retries run out.",
 	SkipsCommands: true,
 	New:           func() Checker { return &numberingChecker{} },
@@ -51,6 +54,12 @@ func (n *numberingChecker) Observe(s *State, event *journal.Event) {
 	if c := s.Delivery; c != nil && c.After.Terminal() && c.After.retry.after > 0 &&
 		int64(len(s.AttemptsOf(c.After.ID))) <= c.After.retry.after {
 		s.Violate("expected a next attempt for retried delivery %s; saw it complete without one", c.After.ID)
+	}
+	if c := s.Delivery; c != nil && c.Before != nil && !c.Before.Terminal() && c.After.Status == "error" {
+		checkRetriesRanOut(s, c.After, event.Process)
+	}
+	if s.repaired.missing != nothingMissing {
+		checkNextAttemptInTime(s, s.repaired)
 	}
 	if s.Attempt == nil {
 		return
@@ -106,6 +115,65 @@ func (n *numberingChecker) Observe(s *State, event *journal.Event) {
 	}
 }
 
+// checkRetriesRanOut judges a delivery that the process has just failed.
+func checkRetriesRanOut(s *State, delivery *Delivery, process int) {
+	last := s.finalAttempt(delivery, process)
+	subscription := s.SubscriptionOf(delivery.Group, delivery.Topic)
+	if last == nil || subscription == nil || !subscription.mayRetry(last) {
+		return
+	}
+	s.checked()
+	if !slices.ContainsFunc(s.policies(subscription, process), func(p Policy) bool { return last.Number > p.MaxRetries }) {
+		s.Violate("expected exactly one next attempt after attempt %d of delivery %s, whose policy has %d retries; "+
+			"saw the delivery fail without one",
+			last.Number, delivery.ID, subscription.MaxRetries)
+	}
+}
+
+// mayRetry reports whether only the number of retries decides if the attempt's failure is final.
+func (sub *Subscription) mayRetry(attempt *Attempt) bool {
+	return !sub.AtMostOnce && attempt.Code != "event_expired" && !attempt.advice.permanent
+}
+
+// checkNextAttemptInTime judges a partial state whose repair leads to a next attempt.
+func checkNextAttemptInTime(s *State, p partialState) {
+	overdue := s.overdue(p)
+	if overdue == "" {
+		return
+	}
+	if previous := s.awaitsNextAttempt(p); previous != nil {
+		s.checked()
+		s.Violate("expected exactly one next attempt after attempt %d of delivery %s %s",
+			previous.Number, previous.DeliveryID, overdue)
+	}
+}
+
+// awaitsNextAttempt returns the failed or lost attempt whose successor the state withholds, or nil.
+func (s *State) awaitsNextAttempt(p partialState) *Attempt {
+	subscription := s.SubscriptionOf(p.group, p.topic)
+	switch {
+	case subscription == nil, p.missing == missingEnd:
+		return nil
+	case p.attempt != nil:
+		if subscription.mayRetry(p.attempt) && p.attempt.Number <= subscription.MaxRetries {
+			return p.attempt
+		}
+		return nil
+	case p.delivery != nil && p.delivery.retry.after > 0: // an operator has granted it
+		return s.AttemptsOf(p.delivery.ID)[p.delivery.retry.after-1]
+	}
+	// The first attempt of a group is the next one for an event that it has taken over.
+	for old := range s.predecessorsOf(subscription) {
+		for _, attempt := range slices.Backward(s.Attempts) {
+			hasRun := attempt.Status == "error" || attempt.Token != ""
+			if attempt.Group == old.Group && attempt.EventID == p.event && hasRun {
+				return attempt
+			}
+		}
+	}
+	return nil
+}
+
 // checkPolicy checks a new attempt's number and backoff. It must satisfy one of the policies.
 func checkPolicy(s *State, policies []Policy, earlier []*Attempt, now *Attempt) {
 	problem := ""
@@ -147,6 +215,9 @@ func (p Policy) violation(earlier []*Attempt, now *Attempt, maxJitter time.Durat
 }
 
 func (n *numberingChecker) Finish(s *State) {
+	for _, p := range s.remainingPartialStates() {
+		checkNextAttemptInTime(s, p)
+	}
 	for _, leftover := range n.leftovers {
 		for _, h := range s.Handlers {
 			if h.DeliveryID == leftover.DeliveryID && h.Number == leftover.Number && h.Started > s.DeliveryOf(h.DeliveryID).Ended {

@@ -11,7 +11,8 @@ import (
 
 // A handler starts only when every earlier event that was visible before its own has completed,
 // retries included. It may overlap only with a handler that has lost its lease. An event that an
-// operator retries still runs alone, but out of order.
+// operator retries still runs alone, but out of order. A group that takes over waits for the
+// handlers of the one that it replaces.
 var ordering = Property{
 	ID: "I7", Name: "ordering",
 	Statement: "An ordered topic handles its events one at a time, in publication order. " +
@@ -126,6 +127,12 @@ func (o *orderingChecker) Observe(s *State, event *journal.Event) {
 		if running && other.Group == started.Group && other.Topic == started.Topic && s.HoldsLease(other) {
 			s.Violate("expected one handler at a time; saw event %s start while event %s holds its lease",
 				started.EventID, other.EventID)
+		}
+	}
+	for other := range s.awaitedHandlers(started) {
+		if !other.Ended && s.heldLease(other, s.latest(s.Now)) {
+			s.Violate("expected one handler at a time; saw event %s start while event %s holds its lease in the replaced group %s",
+				started.EventID, other.EventID, other.Group)
 		}
 	}
 	this := s.EventOf(started.EventID)

@@ -2,7 +2,6 @@ package properties
 
 import (
 	"math"
-	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/calls"
@@ -14,38 +13,27 @@ import (
 
 // The bound is the sum of what delays, snoozes, backoffs, leases, polls and handlers may take. The
 // engine then idles. An operator's action restarts the clock, and a paused topic has no bound.
-// What follows a failed attempt is written within a few polls, however many other events wait.
-// A missing first attempt is written within two scans of the backlog, however long that waits.
 // In a workload with a surge, new events then find every replica at its full capacity.
 var recovery = Property{
 	ID: "I8", Name: "recovery",
 	Statement:     "Once faults stop, every delivery completes within a bounded time.",
 	SkipsCommands: true,
 	New: func() Checker {
-		return &recoveryChecker{
-			dropped: map[string]bool{}, notified: map[string]bool{}, servedSince: map[subscriptionKey]time.Duration{},
-			failedAt: map[string]time.Duration{}, createdAt: map[string]time.Duration{}, storedBefore: map[int]int{},
-		}
+		return &recoveryChecker{dropped: map[string]bool{}, notified: map[string]bool{}, storedBefore: map[int]int{}}
 	},
 }
 
 type recoveryChecker struct {
-	longest     time.Duration            // handler run
-	postponed   time.Duration            // the sum of all delays and snoozes
-	needsPoll   bool                     // a process has left, or lacks a notification or a timer
-	dropped     map[string]bool          // events whose notification was dropped
-	notified    map[string]bool          // late events that a change stream has delivered
-	failedAt    map[string]time.Duration // by delivery: when an attempt failed that nothing has followed yet
-	createdAt   map[string]time.Duration // by delivery: when it was created, until it has an attempt
-	subscribers []subscriber
-	servedSince map[subscriptionKey]time.Duration // since when a group has had a subscriber for the topic
+	longest   time.Duration   // handler run
+	postponed time.Duration   // the sum of all delays and snoozes
+	needsPoll bool            // a process has left, or lacks a notification or a timer
+	dropped   map[string]bool // events whose notification was dropped
+	notified  map[string]bool // late events that a change stream has delivered
 
 	storedBefore map[int]int // by process: how many events there were when it first subscribed
 
 	deliveries map[groupEvent][]*Delivery // built by Finish
 }
-
-type subscriptionKey struct{ group, topic string }
 
 type groupEvent struct{ group, event string }
 
@@ -59,10 +47,7 @@ func (b *recoveryChecker) Observe(s *State, event *journal.Event) {
 	if c := s.Attempt; c != nil && (c.Before == nil && c.After.Number == 1 || snoozed(event)) {
 		b.postponed += max(0, c.After.Due-s.earliest(s.Now))
 	}
-	b.observeSubscribers(event)
 	b.observeStreams(s, event)
-	b.observeFailures(s)
-	b.observeFirstAttempts(s)
 	switch event.Kind {
 	case journal.ProcessDied, journal.StreamFailed, journal.Withheld, journal.Unsubscribed:
 		b.needsPoll = true
@@ -83,7 +68,7 @@ func (b *recoveryChecker) Observe(s *State, event *journal.Event) {
 			b.notified[shown.ID] = true
 		}
 	}
-	if event.Kind == journal.RunEnded && s.Ended == sim.EndedStepLimit && event.Step > idleSteps(s) {
+	if event.Kind == journal.RunEnded && s.endedInBusyLoop() {
 		s.Violate("expected the run to become idle; saw a busy loop")
 	}
 }
@@ -111,69 +96,6 @@ func checkCapacity(s *State, h *Handler) {
 	}
 }
 
-// observeFailures times the retry, or the end of the delivery, that follows each failed attempt.
-func (b *recoveryChecker) observeFailures(s *State) {
-	switch a, d := s.Attempt, s.Delivery; {
-	case a != nil && a.Before == nil:
-		b.checkFollowUp(s, a.After.DeliveryID)
-	case a != nil && a.Before.Status == "pending" && a.After.Status == "error":
-		if delivery := s.DeliveryOf(a.After.DeliveryID); delivery != nil && !delivery.Terminal() {
-			b.failedAt[delivery.ID] = s.Now
-		}
-	case d != nil && d.After.Terminal():
-		b.checkFollowUp(s, d.After.ID)
-	}
-}
-
-func (b *recoveryChecker) checkFollowUp(s *State, id string) {
-	failed, open := b.failedAt[id]
-	if delete(b.failedAt, id); !open || !s.exact() {
-		return
-	}
-	if took, bound, late := b.overdue(s, id, failed, followUpPolls); late {
-		s.Violate("expected a retry or the end of delivery %s within %v of its failure and the last fault; saw it take %v",
-			id, bound, took)
-	}
-}
-
-// observeFirstAttempts times the first attempt of each delivery. After a crash, reconciliation may
-// have to scan the whole backlog for it. Each poll must advance that scan by at least one delivery.
-func (b *recoveryChecker) observeFirstAttempts(s *State) {
-	if d := s.Delivery; d != nil && d.Before == nil {
-		b.createdAt[d.After.ID] = s.Now
-	}
-	if s.Attempt == nil || s.Attempt.Before != nil {
-		return
-	}
-	id := s.Attempt.After.DeliveryID
-	created, open := b.createdAt[id]
-	delete(b.createdAt, id)
-	if !open || !s.exact() {
-		return
-	}
-	if took, bound, late := b.overdue(s, id, created, followUpPolls+2*len(s.Deliveries)); late {
-		s.Violate("expected the first attempt of delivery %s within %v of its creation and the last fault; saw it take %v",
-			id, bound, took)
-	}
-}
-
-// followUpPolls is how many polls may pass before a missing write that needs no scan is made.
-const followUpPolls = 3
-
-// overdue judges a write of a delivery that has been missing since the given time. The clock
-// restarts at the last fault, and when the group gets a subscriber again.
-func (b *recoveryChecker) overdue(s *State, id string, missing time.Duration, polls int) (took, bound time.Duration, late bool) {
-	delivery := s.DeliveryOf(id)
-	for _, engine := range s.Engines {
-		if engine.Group == delivery.Group {
-			bound = max(bound, time.Duration(polls)*engine.PollInterval+time.Second)
-		}
-	}
-	since := max(missing, s.LastFault, b.servedSince[subscriptionKey{delivery.Group, delivery.Topic}])
-	took = s.Now - since
-	return took, bound, took > bound && took > bound+s.stallTime(allProcesses, since, s.Now)
-}
-
 // Upper bounds for the steps of an idle engine's periodic work.
 const (
 	stepsPerPoll = 10 // with its change stream
@@ -185,6 +107,8 @@ const (
 	stepsPerSweep = 30
 	sweepInterval = 2 * time.Second
 )
+
+func (s *State) endedInBusyLoop() bool { return s.Ended == sim.EndedStepLimit && s.step > idleSteps(s) }
 
 // idleSteps is how many steps periodic work explains. Hours of it reach the step limit too.
 func idleSteps(s *State) int {
@@ -211,33 +135,6 @@ func idleSteps(s *State) int {
 		steps += engines[process] + sweepers[process]
 	}
 	return steps
-}
-
-// observeSubscribers records when a group without subscribers gets one again.
-func (b *recoveryChecker) observeSubscribers(event *journal.Event) {
-	switch event.Kind {
-	case journal.Subscribed:
-		given := event.Data.(*journal.Subscription)
-		if !slices.ContainsFunc(b.subscribers,
-			func(other subscriber) bool { return other.group == given.Group && other.topic == given.Topic }) {
-			b.servedSince[subscriptionKey{given.Group, given.Topic}] = event.Time
-		}
-		b.subscribers = append(b.subscribers, subscriber{event.Process, given.Group, given.Topic})
-	case journal.Unsubscribed:
-		left := event.Data.(*journal.Subscription)
-		b.subscribers = slices.DeleteFunc(b.subscribers,
-			func(sub subscriber) bool { return sub == subscriber{event.Process, left.Group, left.Topic} })
-	case journal.EngineClosing:
-		closing := event.Data.(*journal.Closing)
-		for _, topic := range closing.Topics {
-			// Another engine of the process may have the same subscription.
-			if i := slices.Index(b.subscribers, subscriber{event.Process, closing.Group, topic}); i >= 0 {
-				b.subscribers = slices.Delete(b.subscribers, i, i+1)
-			}
-		}
-	case journal.ProcessDied, journal.ProcessClosing:
-		b.subscribers = slices.DeleteFunc(b.subscribers, func(sub subscriber) bool { return sub.process == event.Process })
-	}
 }
 
 func (b *recoveryChecker) Finish(s *State) {
@@ -278,7 +175,7 @@ func (s *State) late(event *Event) bool {
 
 func (b *recoveryChecker) checkEvent(s *State, subscription *Subscription, event *Event, bound time.Duration) {
 	since := max(event.Stored, s.LastFault, s.lastAction, subscription.since,
-		b.servedSince[subscriptionKey{subscription.Group, subscription.Topic}])
+		s.servedSince(subscription.Group, subscription.Topic))
 	bound += s.stallTime(allProcesses, since, s.Now) // any process may hold what the event needs
 	ended := time.Duration(-1)
 	for _, delivery := range b.deliveries[groupEvent{subscription.Group, event.ID}] {

@@ -8,12 +8,12 @@ import (
 )
 
 // Once retention has removed the delivery, this holds only if the subscription is not deleted and
-// the publisher has stopped retrying. It also holds for a group that replaces this one, if the
+// the publisher has stopped retrying. It also holds for the groups that replace this one, if the
 // handler obeyed the pause and kept its lease.
 var acknowledged = Property{
 	ID: "I11", Name: "acknowledged",
-	Statement: "Once its success is recorded, an event is not handled again in that group. After its history has " +
-		"expired, this holds unless the subscription is deleted or Publish is still retrying.",
+	Statement: "Once its success is recorded, an event is not handled again in that group, or in those that replace it. " +
+		"After its history has expired, this holds unless the subscription is deleted or Publish is still retrying.",
 	SkipsCommands: true,
 	New: func() Checker {
 		return &acknowledgedChecker{succeeded: map[string]success{}, lapsed: map[string]bool{}}
@@ -45,8 +45,10 @@ func (d *acknowledgedChecker) Observe(s *State, event *journal.Event) {
 			"saw group %s handle event %s again",
 			started.Group, started.Event)
 	}
-	if subscription := s.SubscriptionOf(started.Group, started.Topic); subscription != nil && subscription.predecessor != nil {
-		d.checkSuccessor(s, subscription.predecessor.Group, started.Group, started.Event)
+	if subscription := s.SubscriptionOf(started.Group, started.Topic); subscription != nil {
+		for old := range s.predecessorsOf(subscription) {
+			d.checkSuccessor(s, old.Group, started.Group, started.Event)
+		}
 	}
 }
 
@@ -68,12 +70,9 @@ func (d *acknowledgedChecker) wrote(s *State, c *Change[Attempt]) {
 	}
 }
 
-// checkSuccessor leaves out events that became visible late. A new stamp makes them new to a group
-// that has no delivery of them.
 func (d *acknowledgedChecker) checkSuccessor(s *State, old, successor, id string) {
-	event := s.EventOf(id)
 	previous := d.succeeded[old+"\x00"+id]
-	if previous.awaited && event != nil && (!s.late(event) || s.inTransaction[id]) && !s.outlasted(previous.delivery) {
+	if previous.awaited && s.knownToSuccessors(previous.delivery) {
 		s.Violate("expected event %s, which succeeded in group %s, to stay there; saw its successor %s handle it too",
 			id, old, successor)
 	}

@@ -3,7 +3,6 @@ package properties
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -11,8 +10,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// A delivery completes as its last attempt did, and fails only when no retry is left. Before the
-// first fault, no lease is lost and no error is reported. The engine never panics.
+// A delivery completes as its last attempt did. Before the first fault, no lease is lost and no
+// error is reported. The engine never panics.
 // An operator's action records who did it and why. A snooze, or an interruption by Close, is not
 // recorded as a failure.
 var truth = Property{
@@ -63,11 +62,13 @@ func (h *truthChecker) Observe(s *State, event *journal.Event) {
 	case journal.FaultStruck, journal.StreamFailed:
 		h.disrupted = cmp.Or(h.disrupted, new(event.Time))
 	case journal.HandlerEnded:
+		checkTimeout(s, event)
 		if ended := event.Data.(*journal.Attempt); causeWrongPayload.begins(ended.Error) {
 			s.Violate("expected the handler to get event %s as published; saw %s",
 				ended.Event, ended.Error)
 		}
 	case journal.HandlerCancelled:
+		checkTimeout(s, event)
 		checkCause(s, event.Process, event.Data.(*journal.Attempt))
 	}
 	if c := s.Attempt; c != nil && c.Before != nil && c.Before.Status == "pending" && c.After.Status != "pending" {
@@ -219,29 +220,16 @@ func checkAttempt(s *State, attempt *Attempt, event *journal.Event) {
 }
 
 func checkDelivery(s *State, delivery *Delivery, process int) {
-	attempts := s.AttemptsOf(delivery.ID)
-	if len(attempts) == 0 {
+	last := s.finalAttempt(delivery, process)
+	if last == nil {
 		s.Violate("expected an attempt before delivery %s completes as %s; saw none",
 			delivery.ID, delivery.Status)
 		return
-	}
-	last, subscription := attempts[len(attempts)-1], s.SubscriptionOf(delivery.Group, delivery.Topic)
-	if before := len(attempts) - 2; before >= 0 && last.Status == "pending" && subscription != nil &&
-		len(s.policies(subscription, process)) > 1 {
-		last = attempts[before] // the last one under the previous policy
 	}
 	if last.Status != delivery.Status {
 		s.Violate("expected delivery %s to complete as its last attempt did; "+
 			"saw %s after an attempt that is %s",
 			delivery.ID, delivery.Status, last.Status)
-	}
-	if delivery.Status != "error" || subscription == nil || subscription.AtMostOnce || last.Code == "event_expired" ||
-		last.advice.permanent {
-		return
-	}
-	if !slices.ContainsFunc(s.policies(subscription, process), func(p Policy) bool { return last.Number > p.MaxRetries }) {
-		s.Violate("expected delivery %[1]s to get %[3]d retries; saw it fail after attempt %[2]d",
-			delivery.ID, last.Number, subscription.MaxRetries)
 	}
 }
 

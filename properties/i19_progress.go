@@ -15,7 +15,7 @@ var progress = Property{
 	Statement:     "A slow database never stops discovery, unless another fault is injected or a process leaves.",
 	SkipsCommands: true,
 	New: func() Checker {
-		return &progressChecker{discovered: map[groupEvent]bool{}, last: map[subscriptionKey]time.Duration{}}
+		return &progressChecker{discovered: map[groupEvent]bool{}, last: map[groupTopic]time.Duration{}}
 	},
 }
 
@@ -26,7 +26,7 @@ type progressChecker struct {
 	latency    time.Duration
 	disturbed  bool // by something other than latency
 	discovered map[groupEvent]bool
-	last       map[subscriptionKey]time.Duration // time of the last discovery
+	last       map[groupTopic]time.Duration // time of the last discovery
 }
 
 func (p *progressChecker) Observe(s *State, event *journal.Event) {
@@ -45,7 +45,7 @@ func (p *progressChecker) Observe(s *State, event *journal.Event) {
 	if c := s.Delivery; c != nil && c.Before == nil && !p.discovered[groupEvent{c.After.Group, c.After.EventID}] {
 		p.checkWait(s, c.After)
 		p.discovered[groupEvent{c.After.Group, c.After.EventID}] = true
-		p.last[subscriptionKey{c.After.Group, c.After.Topic}] = s.Now
+		p.last[groupTopic{c.After.Group, c.After.Topic}] = s.Now
 	}
 }
 
@@ -61,7 +61,7 @@ func (p *progressChecker) checkWait(s *State, d *Delivery) {
 		poll = max(poll, engine.PollInterval)
 	}
 	bound := 2*poll + protocol.MaxDiscoveryDelay + time.Duration(roundTripsPerTopic*len(s.Subscriptions))*p.latency
-	waited := s.Now - max(event.Stored, subscription.since, p.last[subscriptionKey{d.Group, d.Topic}])
+	waited := s.Now - max(event.Stored, subscription.since, p.last[groupTopic{d.Group, d.Topic}])
 	// All replicas wait for a discovery lease that a stalled one has left to expire.
 	stalled := waited > bound && s.stalledSince(allProcesses, s.Now-bound-s.longestLease())
 	if s.checkedUnless(byStall, stalled) && waited > bound {

@@ -13,6 +13,7 @@ import (
 
 // plainNames replace, in text for people, the stable names that say little.
 var plainNames = map[string]string{
+	"I2 uniqueness": "I2 convergence", "I6 numbering": "I6 exactly one next attempt",
 	"I14 truth": "I14 accurate history", "I16 giving back": "I16 lease release",
 	"I17 answers": "I17 API results", "I18 heard": "I18 error reporting",
 }
@@ -20,12 +21,12 @@ var plainNames = map[string]string{
 func init() { maps.Copy(finding.PlainNames, plainNames) }
 
 // terms holds the standard terms for invariants whose stable names differ from them.
-var terms = map[string]string{"I2": "convergence", "I6": "exactly one next attempt", "I15": "linearizability"}
+var terms = map[string]string{"I15": "linearizability"}
 
 // Plain returns the display form of an ID and name, as in "I18 error reporting" for "I18 heard".
 func Plain(title string) string { return cmp.Or(plainNames[title], title) }
 
-// Label returns a check's display name with its standard term, as in "I2 uniqueness (convergence)".
+// Label returns a check's display name with its standard term, as in "I15 linear (linearizability)".
 func Label(id, name string) string {
 	if term := terms[id]; term != "" {
 		name += " (" + term + ")"

@@ -30,7 +30,9 @@ type Handler struct {
 	cause               string // of that
 	token               string // of the attempt's lease when the handler started
 	returnedAt          time.Duration
-	postponed           bool // its worker has made the attempt claimable again: see markPostponed
+	postponed           bool          // its worker has made the attempt claimable again: see markPostponed
+	timeout             time.Duration // zero if the workload has not said it
+	awaited             bool          // by a group that takes over: see awaitedBySuccessor
 }
 
 // Engine is an opened engine of a process.
@@ -141,6 +143,9 @@ func (s *State) handlerStarted(event *journal.Event, attempt *journal.Attempt) {
 		if stored.Number == h.Number {
 			h.token = stored.Token
 		}
+	}
+	if subscription := s.SubscriptionOf(h.Group, h.Topic); subscription != nil {
+		h.awaited = s.awaitedBySuccessor(subscription, h.Started)
 	}
 	s.Handlers = append(s.Handlers, h)
 }

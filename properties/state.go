@@ -28,6 +28,9 @@ type State struct {
 	// Guards is nil if no handler is guarded in the run.
 	Guards *Guards
 
+	// repaired is the partial state that the current event has ended, unless nothing is missing.
+	repaired partialState
+
 	// Unstored is set if the current event acknowledges a publication that was never stored.
 	Unstored bool
 	// unblocked is set if the current event applies a command that has waited for a lock.
@@ -71,6 +74,8 @@ type State struct {
 	drift         map[int]time.Duration // the most that a process's clock gains in an hour
 	frozenAt      map[int]time.Duration // when a process last froze
 	origins       map[groupTopic]string // see originOf
+	service       service
+	partial       map[string]partialState // by delivery
 }
 
 func newState(j *journal.Journal) *State {
@@ -83,6 +88,7 @@ func newState(j *journal.Journal) *State {
 		left: map[int]bool{}, thawed: map[int]time.Duration{}, closingTasks: map[int]bool{},
 		frozenAt: map[int]time.Duration{}, drift: map[int]time.Duration{}, origins: map[groupTopic]string{},
 		committing: map[int]bool{}, sentAt: map[int]time.Duration{},
+		service: service{periods: map[groupTopic]servicePeriod{}}, partial: map[string]partialState{},
 	}
 }
 
@@ -115,6 +121,8 @@ func (s *State) apply(event *journal.Event) {
 	s.step, s.Now = event.Step, event.Time
 	s.Subscription, s.Delivery, s.Attempt, s.Unstored = nil, nil, nil, false
 	s.unblocked = false
+	s.repaired.missing = nothingMissing
+	s.service.observe(event)
 	s.applyToGuards(event)
 	switch event.Kind {
 	case journal.RunStarted:
@@ -182,6 +190,8 @@ func (s *State) apply(event *journal.Event) {
 		s.handlerStarted(event, event.Data.(*journal.Attempt))
 	case journal.HandlerEnded, journal.HandlerCancelled, journal.EffectPerformed:
 		s.handler(event)
+	case journal.Remarked:
+		s.noteTimeout(event, event.Data.(*journal.Remark))
 	case journal.EffectForgotten:
 		s.effectLost(event.Data.(*journal.Effect))
 	}

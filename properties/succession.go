@@ -2,6 +2,7 @@ package properties
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"time"
 
@@ -11,7 +12,8 @@ import (
 )
 
 // A group that replaces another, as the journal shows it. For the invariants the two share one
-// duty: the new group must get what the old one has not finished (I1), and nothing else (I11).
+// duty: the new group must get what the old one has not finished (I1, I2, I6), and nothing else (I4,
+// I5, I11). It must also wait for the old group's handlers (I3, I7).
 
 // linkSuccessor updates a subscription's place in a succession from its document.
 func (s *State) linkSuccessor(c *Change[Subscription], stored bson.D) {
@@ -31,6 +33,61 @@ func (s *State) linkSuccessor(c *Change[Subscription], stored bson.D) {
 // A guarded effect happens once in a whole succession.
 func (s *State) originOf(group, topic string) string {
 	return cmp.Or(s.origins[groupTopic{group, topic}], group)
+}
+
+// predecessorsOf yields the subscriptions that one has replaced, directly or not, newest first.
+func (s *State) predecessorsOf(subscription *Subscription) iter.Seq[*Subscription] {
+	return func(yield func(*Subscription) bool) {
+		old := subscription.predecessor
+		// A group that was removed and is used again closes a cycle.
+		for range s.Subscriptions {
+			if old == nil || old == subscription || !yield(old) {
+				return
+			}
+			old = old.predecessor
+		}
+	}
+}
+
+// replacedGroups yields the predecessors of a handler's group. It stops at one that an operator has
+// resumed, since a rollback repeats events by design.
+func (s *State) replacedGroups(started *Handler) iter.Seq[*Subscription] {
+	return func(yield func(*Subscription) bool) {
+		subscription := s.SubscriptionOf(started.Group, started.Topic)
+		if subscription == nil {
+			return
+		}
+		for old := range s.predecessorsOf(subscription) {
+			if old.successor == "" || !yield(old) {
+				return
+			}
+		}
+	}
+}
+
+// awaitedHandlers yields the handlers of replaced groups that a takeover must have seen before the
+// given handler started.
+func (s *State) awaitedHandlers(started *Handler) iter.Seq[*Handler] {
+	return func(yield func(*Handler) bool) {
+		for old := range s.replacedGroups(started) {
+			for _, h := range s.Handlers {
+				if h.awaited && h.Group == old.Group && h.Topic == old.Topic && !yield(h) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// knownToSuccessors reports whether a takeover can recognize a delivery's event. An event that has
+// become visible late gets a new stamp, which makes it new to a group without a delivery of it.
+func (s *State) knownToSuccessors(delivery string) bool {
+	d := s.DeliveryOf(delivery)
+	if d == nil {
+		return false
+	}
+	event := s.EventOf(d.EventID)
+	return event != nil && (!s.late(event) || s.inTransaction[event.ID]) && !s.outlasted(delivery)
 }
 
 // inherits is Deserves for a subscription that has a predecessor.

@@ -11,6 +11,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -42,7 +43,17 @@ func (r replica) withChecks(load TopicLoad, do task) task {
 			return fmt.Errorf("%s: %d handlers of the topic, and %d in all; the limits are %d and %d", journal.TooMany,
 				r.running[load.Name], r.running[""], limit, workers)
 		}
+		r.remarkTimeout(load.Options.Timeout)
 		return do(ctx, event, perform)
+	}
+}
+
+// remarkTimeout tells the invariants the running handler's timeout. A guard stops that clock while
+// it waits, so a guarded handler says nothing.
+func (r replica) remarkTimeout(timeout time.Duration) {
+	if timeout > 0 && r.Guard == Unguarded {
+		world := r.actions.world
+		world.RecordTask(journal.Remarked, world.Current(), &journal.Remark{Text: protocol.TimeoutRemark, Detail: timeout.String()})
 	}
 }
 

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,8 @@ type Work struct {
 	RetryAfter time.Duration
 	// SnoozeUntil is the virtual time before which the handler snoozes, for at least a second.
 	SnoozeUntil time.Duration
+	// SnoozeStep is the longest single snooze until then. Default: one snooze is enough.
+	SnoozeStep time.Duration
 	// SnoozeTimeoutsUntil is the virtual time before which it snoozes when its Timeout ends it.
 	SnoozeTimeoutsUntil time.Duration
 	// Only is the number of the only order that fails or snoozes. Default: all do.
@@ -60,7 +63,7 @@ var ErrDeclined = errors.New("declined")
 func (k Work) task(world *sim.World, eng *engine.Engine) task {
 	return func(ctx context.Context, event engine.Event[Order], perform effect) error {
 		if left := k.SnoozeUntil - world.Now(); left > 0 && k.affects(event.Data) {
-			return engine.Snooze(max(left, time.Second))
+			return engine.Snooze(max(min(left, cmp.Or(k.SnoozeStep, left)), time.Second))
 		}
 		if k.Fenced {
 			perform = fencedEffect

@@ -17,9 +17,9 @@ func TestGateDemandsThatInvariantsAreExercised(t *testing.T) {
 		text string
 	}{
 		"{I2: 3}":          {exitHolds, "GATE PASSED"},
-		"{I2: 4}":          {exitViolated, "exercised: I2 uniqueness in 3 runs, required: 4\n"},
+		"{I2: 4}":          {exitViolated, "exercised: I2 convergence in 3 runs, required: 4\n"},
 		"4":                {exitViolated, "; I17 API results in 3 runs, required: 4; I18"},
-		"{all: 4, I1: 0}":  {exitViolated, "exercised: I2 uniqueness in 3 runs, required: 4; I3"},
+		"{all: 4, I1: 0}":  {exitViolated, "exercised: I2 convergence in 3 runs, required: 4; I3"},
 		"{I2: }":           {exitUsage, "exercised.I2: \"\""},
 		"":                 {exitUsage, "exercised: \"\""},
 		"{I99: 1}":         {exitUsage, "search[0].exercised.I99: unknown key; the keys are all, I1, "},

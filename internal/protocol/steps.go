@@ -229,6 +229,9 @@ const AdviceMark = "; workload asks to retry: "
 // Snoozed begins the error with which a handler snoozes. A duration follows it.
 const Snoozed = "fencepost: snoozed for "
 
+// TimeoutRemark is the remark in which a workload's handler repeats its timeout.
+const TimeoutRemark = "has a timeout of"
+
 // DelayHeader is the header in which a workload repeats the delay of a publication.
 const DelayHeader = "workload-delay"
 

@@ -23,6 +23,8 @@ type aim struct {
 	position faults.Position
 	// burst counts the faults of one, apart from its first. The other fields are then empty.
 	burst int
+	// inPair is 1 or 2 for the faults of a timed load. The other fields are then empty.
+	inPair int
 }
 
 // longestDelay is how late a command can arrive.
@@ -37,6 +39,9 @@ func (n *node) successors(j *journal.Journal) (all []*node) {
 		n.crossed = markCrossings(visits, j)
 	}
 	parent := &finished{node: n, visited: map[site]bool{}, steps: j.Steps()}
+	if n.load.timer != nil {
+		return parent.timedSuccessors(visits)
+	}
 	if next := parent.burst(visits); next != nil {
 		all = append(all, next)
 	}

@@ -135,7 +135,7 @@ func (s *Sweep) choose(candidates []*node) (chosen []*node) {
 	var aims []aim // in a fixed order
 	byAim := map[aim][]*node{}
 	for _, n := range candidates {
-		if n.aim.burst > 0 {
+		if n.aim.burst > 0 || n.aim.inPair > 0 {
 			chosen = append(chosen, n)
 			continue
 		}

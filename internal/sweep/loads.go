@@ -29,8 +29,9 @@ type load struct {
 	traits traits
 	// aimsAtLastVisit puts faults at the last visit of each site, instead of the first.
 	aimsAtLastVisit bool
-	extreme         bool // see extremes.go
-	lasting         bool // see lasting.go
+	extreme         bool   // see extremes.go
+	lasting         bool   // see lasting.go
+	timer           *timer // see timers.go; nil in other loads
 	// restartsLate keeps a crashed process down until its leases expire and cursors have moved.
 	restartsLate bool
 }
@@ -152,7 +153,7 @@ func loadsOf(seed uint64) (all []*load) {
 	for number := range combinations(enumerated) {
 		all = append(all, drawLoad(rand.New(rand.NewPCG(seed, uint64(number))), number, drawn))
 	}
-	return slices.Concat(all, fixedLoads(seed), extremeLoads(seed), lastingLoads(seed))
+	return slices.Concat(all, fixedLoads(seed), extremeLoads(seed), lastingLoads(seed), timedLoads(seed))
 }
 
 // neededBases reach the steps that no drawn load does: the user's queries, and the two writes that

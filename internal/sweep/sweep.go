@@ -7,8 +7,8 @@
 // delay just after another write (aims.go). Of the many runs that could try one fault at one step,
 // it takes the few that differ most (choice.go). Half of the workloads have the smallest limits,
 // and their faults repeat (extremes.go). Some runs get several faults close together (bursts.go).
-// Some workloads last until the engine's periodic work is due (lasting.go), and some have tiny
-// pages, batches and queues (small.go).
+// Some workloads last until the engine's periodic work is due (lasting.go), some have tiny
+// pages, batches and queues (small.go), and some a timer of several leases (timers.go).
 package sweep
 
 import (
@@ -73,6 +73,11 @@ func New(seed uint64) *Sweep {
 // NewSmall returns only the last rounds of a sweep, which have small sizes.
 func NewSmall(seed uint64) *Sweep {
 	return &Sweep{tried: map[aim]*coverage{}, next: nodesOf(smallLoads(seed))}
+}
+
+// NewTimed returns only the runs of a sweep whose timers span several leases.
+func NewTimed(seed uint64) *Sweep {
+	return &Sweep{tried: map[aim]*coverage{}, next: nodesOf(timedLoads(seed))}
 }
 
 func nodesOf(loads []*load) (all []*node) {

@@ -183,3 +183,31 @@ func TestSomeRunsHaveABurst(t *testing.T) {
 		t.Errorf("the longest burst has %d further faults", longest)
 	}
 }
+
+func TestEachTimerGetsTwoFaultsThatFire(t *testing.T) {
+	pairs := map[*load]int{}
+	for s := NewTimed(Usual); len(s.next) > 0; {
+		nodes := s.next
+		err := s.Round(func(i int) (*journal.Journal, error) {
+			run, err := nodes[i].asCase().Run(scenarios.Bug{})
+			if err != nil {
+				return nil, err
+			}
+			if slices.Contains(run.Unstruck, nodes[i].fault.Fault) {
+				t.Errorf("want the fault to fire, but it was not triggered: %v", nodes[i].fault)
+			}
+			return run.Journal, nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range nodes {
+			pairs[n.load] += n.aim.inPair / 2
+		}
+	}
+	for l, got := range pairs {
+		if want := len(firstOfPair) * len(secondOfPair) / 2; got < want {
+			t.Errorf("the timer of %v has %d runs with two faults, want at least %d: %s", l.timer.writes, got, want, l.Workload)
+		}
+	}
+}

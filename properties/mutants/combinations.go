@@ -93,7 +93,7 @@ var ofCombinations = []Mutant{
 			`return slices.DeleteFunc(slices.Clone(wholeEvent), func(field bson.E) bool { return field.Key == "codecs" })`}},
 	},
 	{
-		Name: "recovery-waits-for-scan", What: "a missing retry is found only after all waiting events", Caught: "I8",
+		Name: "recovery-waits-for-scan", What: "a missing retry is found only after all waiting events", Caught: "I2",
 		Workload: scenarios.Workload{ReconcileBatch: 1, Topics: []scenarios.TopicLoad{
 			{Name: "reminders", Options: unordered, Events: 48, Together: 48, Pause: time.Second, Delay: time.Minute, DelayAll: true},
 			{Options: unordered, Do: scenarios.Work{FailFirst: 1}},
@@ -102,7 +102,7 @@ var ofCombinations = []Mutant{
 		Source: []Rewrite{{`resumed; found.partial {`, `resumed; false {`}},
 	},
 	{
-		Name: "scan-starts-over", What: "each pass of reconciliation begins with the same waiting events", Caught: "I8",
+		Name: "scan-starts-over", What: "each pass of reconciliation begins with the same waiting events", Caught: "I2",
 		// The backlog is longer than the first pages and the latest changes together.
 		Workload: scenarios.Workload{ReconcileBatch: 1, JoinAt: time.Second, Topics: []scenarios.TopicLoad{
 			{Options: unordered, Events: 32, Together: 32, Delay: 5 * time.Minute, DelayAll: true},
@@ -111,7 +111,7 @@ var ofCombinations = []Mutant{
 		Source: []Rewrite{{`if m.round.after > m.round.until {`, `if true {`}},
 	},
 	{
-		Name: "repair-sees-first-attempts", What: "reconciliation misses a failure after the third attempt", Caught: "I8",
+		Name: "repair-sees-first-attempts", What: "reconciliation misses a failure after the third attempt", Caught: "I2",
 		Workload: scenarios.Workload{Topics: []scenarios.TopicLoad{{
 			Options: engine.SubscribeOptions{MaxRetries: 4}, Do: scenarios.Work{FailFirst: 4},
 		}}},

@@ -143,18 +143,18 @@ var ofOrder = []Mutant{
 		Source: []Rewrite{{`urgent := hasFresh`, `urgent := false && hasFresh`}},
 	},
 	{
-		Name: "success-rows-ignored", What: "reconciliation does not see successful attempts", Caught: "I8",
+		Name: "success-rows-ignored", What: "reconciliation does not see successful attempts", Caught: "I2",
 		Workload: topics(scenarios.TopicLoad{}), Faults: []faults.Fault{crash(string(protocol.AttemptSucceed))},
 		Reply: replies(hiding("success"), protocol.ReconcileAttempts),
 	},
 	{
-		Name: "error-rows-ignored", What: "reconciliation does not see failed attempts", Caught: "I8",
+		Name: "error-rows-ignored", What: "reconciliation does not see failed attempts", Caught: "I6",
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{FailFirst: 1}}),
 		Faults:   []faults.Fault{crash(string(protocol.AttemptFail))},
 		Reply:    replies(hiding("error"), protocol.ReconcileAttempts),
 	},
 	{
-		Name: "never-reaps", What: "expired leases are never reaped", Caught: "I8",
+		Name: "never-reaps", What: "expired leases are never reaped", Caught: "I6",
 		Workload: topics(scenarios.TopicLoad{}), Faults: []faults.Fault{crash(protocol.HandlerStart)},
 		Swallow: func(c store.Command) (store.Reply, bool) { return store.Reply{}, c.Point == protocol.Reap },
 	},

@@ -193,7 +193,7 @@ var ofOutcomes = []Mutant{
 		}, protocol.AttemptSucceed),
 	},
 	{
-		Name: "give-up-early", What: "the last retry is not made", Caught: "I14",
+		Name: "give-up-early", What: "the last retry is not made", Caught: "I6",
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{FailFirst: 9}}),
 		Source:   []Rewrite{{`failed.Number > p.MaxRetries`, `failed.Number >= p.MaxRetries`}},
 	},

@@ -19,18 +19,30 @@ import (
 // The sweep knows nothing of these mutants, and does not get their workloads.
 func TestTheSweepKillsMutantsOfLaterTurns(t *testing.T) {
 	long.Only(t)
+	var names []string
+	for _, m := range mutants.All {
+		if len(m.Workload.Sizes) > 0 {
+			names = append(names, m.Name)
+		}
+	}
+	requireKills(t, sweep.NewSmall(sweep.Usual), names...)
+}
+
+func TestTheSweepKillsMutantsOfTimers(t *testing.T) {
+	long.Only(t)
+	requireKills(t, sweep.NewTimed(sweep.Usual), "deadline-after-order-renewal", "timeout-restarts-at-renewal", "timeout-capped-by-lease")
+}
+
+func requireKills(t *testing.T, s *sweep.Sweep, names ...string) {
 	program, err := built()
 	if err != nil {
 		t.Fatal(err)
 	}
-	runs := runsWithSmallSizes(t)
-	for _, m := range mutants.All {
-		if len(m.Workload.Sizes) == 0 {
-			continue
-		}
-		t.Run(m.Name, func(t *testing.T) {
+	runs := runsOf(t, s)
+	for _, name := range names {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			mutant, err := mutation.Start[trials.Question, trials.Answer](program.Command(t.Context(), m.Name), 0)
+			mutant, err := mutation.Start[trials.Question, trials.Answer](program.Command(t.Context(), name), 0)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -51,8 +63,8 @@ func TestTheSweepKillsMutantsOfLaterTurns(t *testing.T) {
 	}
 }
 
-func runsWithSmallSizes(t *testing.T) (all []trials.Trial) {
-	for s := sweep.NewSmall(sweep.Usual); len(s.Cases()) > 0; {
+func runsOf(t *testing.T, s *sweep.Sweep) (all []trials.Trial) {
+	for len(s.Cases()) > 0 {
 		cases := s.Cases()
 		for _, c := range cases {
 			var text strings.Builder

@@ -26,7 +26,8 @@ var tableScenarios = []string{
 var guaranteeColumns = []struct{ id, name string }{{"I2", "convergence"}, {"I3", "fencing"}, {"I6", "next attempt"}}
 
 const tableKey = `"recovery" is the virtual time from the fault to the end of the delivery.
-"next attempt" is the guarantee of exactly one next attempt. "-" had nothing to check.
+"convergence" requires one record of each attempt, and that each partial state is repaired in time.
+"next attempt" requires exactly one after a failure: neither none nor two. "-" had nothing to check.
 "all else" has the other invariants, and the scenario's expected outcome.`
 
 // EngineTable is the crash table in one variant.
