@@ -170,7 +170,10 @@ func (e *Executor) leaseAll(topic *subscription.Topic, owner string, attempts []
 	found := lifecycle.DecodeJoined(read.Documents)
 	var claimed []*execution
 	for _, attempt := range attempts {
-		if partial == "" || slices.ContainsFunc(found.Attempts, func(a lifecycle.Attempt) bool { return a.ID == attempt.ID }) {
+		isLeased := partial == "" || slices.ContainsFunc(found.Attempts, func(a lifecycle.Attempt) bool { return a.ID == attempt.ID })
+		// A scan is not a snapshot. It returns an attempt twice if that moves in the index.
+		isRepeated := slices.ContainsFunc(claimed, func(x *execution) bool { return x.attempt.ID == attempt.ID })
+		if isLeased && !isRepeated {
 			x := e.newExecution(topic, owner, nil)
 			x.attempt, x.token, x.deadline, x.signal = attempt, token, deadline, e.Host.NewSignal()
 			x.attach(found)
