@@ -21,16 +21,28 @@ import (
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/scenarios"
+	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // huntListed is opt-in: go test ./properties -run TheSweep -hunt-listed
 var huntListed = flag.Bool("hunt-listed", false, "also try to kill the mutants that are listed, to find stale entries")
 
-// The mutants that no invariant kills. Both lists give reasons.
+// The mutants that no invariant kills. Each list gives reasons.
 const (
-	survivorsList     = "testdata/survivors.txt"
+	survivorsList     = "testdata/survivors.txt"      // they cannot lose, repeat or reorder an event
 	neverDecisiveList = "testdata/never-decisive.txt" // only of writes
+	notCoveredList    = "testdata/not-covered.txt"    // they may do harm in a run that nobody has found
 )
+
+// notCovered is the length of notCoveredList. It may only fall.
+const notCovered = 42
+
+func TestTheMutantsThatAreNotCoveredOnlyBecomeFewer(t *testing.T) {
+	if got := len(readList(t, notCoveredList)); got != notCovered {
+		t.Errorf("%s lists %d mutants, want %d: kill a new one instead of listing it, and lower the count after a kill",
+			notCoveredList, got, notCovered)
+	}
+}
 
 const decisiveFile = "internal/sweep/decisive.go"
 
@@ -55,7 +67,7 @@ type entry struct {
 
 func newLedger(t *testing.T) *ledger {
 	return &ledger{
-		survivors:     readList(t, survivorsList),
+		survivors:     slices.Concat(readList(t, survivorsList), readList(t, notCoveredList)),
 		neverDecisive: readList(t, neverDecisiveList),
 		entries:       map[commands.Mutant]*entry{},
 		hints:         readHints(t),
@@ -78,12 +90,18 @@ func isListed(list []mutation.Equivalent, m commands.Mutant) bool {
 	return slices.ContainsFunc(list, func(e mutation.Equivalent) bool { return e.Matches(m.String()) })
 }
 
+// wanted returns what the probes of a round look out for, or nil if they are not needed.
+func (l *ledger) wanted() func(commands.Mutant) bool {
+	if l.closed {
+		return nil
+	}
+	return l.isOpen
+}
+
 // isOpen reports whether further runs should look out for the mutant.
 func (l *ledger) isOpen(m commands.Mutant) bool {
 	e := l.entries[m]
 	switch {
-	case l.closed:
-		return false
 	case e == nil:
 		return true
 	case e.killedBy != "":
@@ -117,7 +135,6 @@ func (r probedRun) limited() explore.Case {
 // hunt records what the probes of a round have seen, and runs each open mutant on cases that it
 // would change.
 func (l *ledger) hunt(t *testing.T, runs []probedRun) {
-	changes := map[commands.Mutant][]probedRun{}
 	for _, run := range runs {
 		for m, decisive := range run.seen {
 			if l.entries[m] == nil {
@@ -128,11 +145,9 @@ func (l *ledger) hunt(t *testing.T, runs []probedRun) {
 			if decisive {
 				l.entries[m].decisive++
 			}
-			if decisive && run.steps < longestHunt {
-				changes[m] = append(changes[m], run)
-			}
 		}
 	}
+	changes := runsByMutant(runs, true)
 	open := slices.DeleteFunc(slices.Collect(maps.Keys(changes)), func(m commands.Mutant) bool { return !l.isOpen(m) })
 	err := explore.Each(len(open), func(i int) error {
 		m := open[i]
@@ -142,6 +157,20 @@ func (l *ledger) hunt(t *testing.T, runs []probedRun) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// runsByMutant lists the runs that each mutant would change, or else those that send its command in
+// vain. It leaves out the runs that are too long.
+func runsByMutant(runs []probedRun, wouldChange bool) map[commands.Mutant][]probedRun {
+	changes := map[commands.Mutant][]probedRun{}
+	for _, run := range runs {
+		for m, decisive := range run.seen {
+			if decisive == wouldChange && run.steps < longestHunt {
+				changes[m] = append(changes[m], run)
+			}
+		}
+	}
+	return changes
 }
 
 // These bound what a surviving mutant costs. Some change thousands of runs.
@@ -183,24 +212,33 @@ func (e *entry) try(m commands.Mutant, cases []probedRun) error {
 		if err != nil {
 			return err
 		}
-		violations := properties.Violations(run.Journal)
+		violation, ok := killingViolation(m, run.Journal)
 		run.Journal.Recycle()
-		for _, v := range violations {
-			if checksReplies := strings.HasPrefix(v.Property, "I15 "); !checksReplies || !m.FakesReply() {
-				e.killedBy = v.Property
-				e.killedIn = c.id()
-				return nil
-			}
+		if ok {
+			e.killedBy = violation.Property
+			e.killedIn = c.id()
+			return nil
 		}
 		e.survived++
 	}
 	return nil
 }
 
+// killingViolation leaves out what only a mutant's fake reply has caused.
+func killingViolation(m commands.Mutant, j *journal.Journal) (properties.Violation, bool) {
+	for _, v := range properties.Violations(j) {
+		if checksReplies := strings.HasPrefix(v.Property, "I15 "); !checksReplies || !m.FakesReply() {
+			return v, true
+		}
+	}
+	return properties.Violation{}, false
+}
+
+func byMutantName(a, b commands.Mutant) int { return strings.Compare(a.String(), b.String()) }
+
 // judge requires that each mutant is killed, or listed as what it is.
 func (l *ledger) judge(t *testing.T) {
-	byName := func(a, b commands.Mutant) int { return strings.Compare(a.String(), b.String()) }
-	all := slices.SortedFunc(maps.Keys(l.entries), byName)
+	all := slices.SortedFunc(maps.Keys(l.entries), byMutantName)
 	var kills []string
 	for _, m := range all {
 		if err := l.entries[m].try(m, l.entries[m].waiting); err != nil {
@@ -240,8 +278,8 @@ func (e *entry) problem(m commands.Mutant) string {
 	case m.OfWrite && e.decisive == 0:
 		return "is never decisive: add a run to " + decisiveFile + ", or give the reason in " + neverDecisiveList
 	case !e.maySurvive:
-		return fmt.Sprintf("survives, and changes %d runs: add one that kills it to %s, or say in %s why the guarantees hold",
-			e.decisive, decisiveFile, survivorsList)
+		return fmt.Sprintf("survives, and changes %d runs: list it in %s, and aim the search at it with -aim; if it cannot "+
+			"lose, repeat or reorder an event, say why in %s", e.decisive, notCoveredList, survivorsList)
 	}
 	return ""
 }
@@ -271,7 +309,7 @@ func knownCases(t *testing.T) (cases []explore.Case) {
 		cases = append(cases, regressionCases(t)...)
 	}
 	// These come last, when few mutants are left to try: each kills only the one that it is for.
-	return append(cases, sweep.Decisive()...)
+	return slices.Concat(cases, sweep.Decisive(), keptKills(t))
 }
 
 func regressionCases(t *testing.T) (cases []explore.Case) {

@@ -41,6 +41,7 @@ type Event struct {
 	publishing       time.Duration // when its publisher last wrote it, or Publish returned
 	step             int           // at which it was stored
 	markedLate       int           // step of its first update, which marks it as having become visible late
+	restampedAt      time.Duration // when its publisher last gave it a new stamp, or zero
 	Acknowledged     bool
 	Gone             bool // deleted by the TTL monitor
 }
@@ -184,6 +185,7 @@ type Delivery struct {
 	EndedAt      bson.DateTime // as recorded
 	Gone         bool
 	retry        retry
+	finalAttempt int64
 }
 
 // Terminal reports whether the delivery has completed.
@@ -254,6 +256,9 @@ func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 	}
 	if s.Author(event) == stored.author && write.Point != string(protocol.EventKeep) {
 		stored.publishing = event.Time
+	}
+	if s.Author(event) == stored.author && write.Point == string(protocol.EventRestamp) {
+		stored.restampedAt = event.Time
 	}
 	stored.keptUntil, _ = document.Get(write.Document, "expiresAt").(bson.DateTime)
 	if stamp, ok := document.Get(write.Document, "sequence").(bson.Timestamp); ok && stamp != stored.Position.Sequence {
@@ -331,6 +336,7 @@ func (s *State) wroteDelivery(event *journal.Event, write *journal.Write) {
 	now.Expires, _ = document.Get(write.Document, "expiresAt").(bson.DateTime)
 	now.EndedAt, _ = document.Get(write.Document, "endedAt").(bson.DateTime)
 	now.CreatedAt = s.virtual(document.Get(write.Document, "createdAt"))
+	now.finalAttempt = integer(write.Document, "finalAttempt")
 	s.Delivery = &Change[Delivery]{}
 	if known == nil {
 		known = &Delivery{}

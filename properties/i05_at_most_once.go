@@ -7,7 +7,7 @@ import "github.com/fencepost-sim/fencepost/sim/journal"
 var atMostOnce = Property{
 	ID: "I5", Name: "at-most-once",
 	Statement: "With at-most-once delivery, a handler starts at most once for each event, in a group and those that replace " +
-		"it. After its history has expired, this holds unless the subscription is deleted or Publish is still retrying.",
+		"it. After a takeover or the expiry of its history, this holds unless the subscription is deleted or Publish is still retrying.",
 	SkipsCommands: true,
 	New:           func() Checker { return atMostOnceChecker{} },
 }

@@ -13,7 +13,7 @@ import (
 var acknowledged = Property{
 	ID: "I11", Name: "acknowledged",
 	Statement: "Once its success is recorded, an event is not handled again in that group, or in those that replace it. " +
-		"After its history has expired, this holds unless the subscription is deleted or Publish is still retrying.",
+		"After a takeover or the expiry of its history, this holds unless the subscription is deleted or Publish is still retrying.",
 	SkipsCommands: true,
 	New: func() Checker {
 		return &acknowledgedChecker{succeeded: map[string]success{}, lapsed: map[string]bool{}}

@@ -3,6 +3,7 @@ package properties
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -159,7 +160,7 @@ func checkAttempt(s *State, attempt *Attempt, event *journal.Event) {
 	checkFailureIsDue(s, attempt, last, event)
 	switch {
 	case attempt.Status == "success":
-		if last == nil || !last.Returned || last.Error != "" {
+		if !slices.ContainsFunc(s.Handlers, attempt.succeededIn) { // an unlock lets a second one start
 			s.Violate("expected a successful handler, as attempt %d of delivery %s is recorded as a success; "+
 				"saw none",
 				attempt.Number, attempt.DeliveryID)
@@ -217,6 +218,10 @@ func checkAttempt(s *State, attempt *Attempt, event *journal.Event) {
 		s.Violate("expected an error code on failed attempt %d of delivery %s; saw none",
 			attempt.Number, attempt.DeliveryID)
 	}
+}
+
+func (a *Attempt) succeededIn(h *Handler) bool {
+	return h.DeliveryID == a.DeliveryID && h.Number == a.Number && h.Returned && h.Error == ""
 }
 
 func checkDelivery(s *State, delivery *Delivery, process int) {

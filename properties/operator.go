@@ -84,6 +84,12 @@ func (s *State) applyOperatorAction(event *journal.Event, write *journal.Write) 
 			after: int64(len(s.AttemptsOf(now.ID))), at: s.virtual(document.Get(write.Document, "updatedAt")),
 			afterTakeover: now.retry.afterTakeover || s.endedBeforeTakeover(s.Delivery.Before),
 		}
+		// The policy's own retry may have been created since the operator read the failure.
+		failed := s.Delivery.Before.finalAttempt
+		if now.retry.after == failed+1 && integer(write.Document, "retriedAfter") == failed {
+			now.retry.after = failed
+			now.retry.overtaken = true
+		}
 		s.lastAction = s.Now
 	case s.Attempt != nil && s.Attempt.Before == nil && write.Point == string(protocol.AttemptRetry):
 		if d := s.DeliveryOf(s.Attempt.After.DeliveryID); d != nil && d.retry.grants(s.Attempt.After) {

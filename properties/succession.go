@@ -79,15 +79,19 @@ func (s *State) awaitedHandlers(started *Handler) iter.Seq[*Handler] {
 	}
 }
 
-// knownToSuccessors reports whether a takeover can recognize a delivery's event. An event that has
-// become visible late gets a new stamp, which makes it new to a group without a delivery of it.
+// knownToSuccessors reports whether a takeover can recognize a delivery's event. A new stamp makes
+// an event new to a group that has no delivery of it. It gets one if it has become visible late, or
+// if Publish still runs when the takeover begins, and cannot tell.
 func (s *State) knownToSuccessors(delivery string) bool {
 	d := s.DeliveryOf(delivery)
 	if d == nil {
 		return false
 	}
-	event := s.EventOf(d.EventID)
-	return event != nil && (!s.late(event) || s.inTransaction[event.ID]) && !s.outlasted(delivery)
+	event, old := s.EventOf(d.EventID), s.SubscriptionOf(d.Group, d.Topic)
+	if event == nil || old == nil || (event.restampedAt > 0 && event.restampedAt >= old.pauseChanged) {
+		return false
+	}
+	return (!s.late(event) || s.inTransaction[event.ID]) && !s.outlasted(delivery)
 }
 
 // inherits is Deserves for a subscription that has a predecessor.

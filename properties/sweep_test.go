@@ -34,21 +34,17 @@ func TestTheSweepKeepsEveryInvariant(t *testing.T) {
 
 	// Small rounds settle most mutants early, which spares the probes of all later runs.
 	for cases := range slices.Chunk(knownCases(t), 8) {
-		r := newRound(cases, mutants)
-		r.finish(t, explore.Each(len(cases), func(i int) error {
-			j, err := r.run(i)
-			if err == nil {
-				j.Recycle()
-			}
-			return err
-		}))
+		r := newRound(cases, mutants.wanted())
+		r.finish(t, r.runAll())
+		mutants.hunt(t, r.probed)
 	}
 
 	runs := 0
 	s := sweep.New(*sweepSeed)
 	for len(s.Cases()) > 0 {
-		r := newRound(s.Cases(), mutants)
+		r := newRound(s.Cases(), mutants.wanted())
 		r.finish(t, s.Round(r.run))
+		mutants.hunt(t, r.probed)
 		runs += len(r.probed)
 	}
 	t.Logf("the sweep has %d runs", runs)
@@ -66,24 +62,35 @@ func TestTheSweepKeepsEveryInvariant(t *testing.T) {
 
 // A round is a list of cases that run concurrently, each with a probe if mutants are hunted.
 type round struct {
-	mutants  *ledger
+	wanted   func(commands.Mutant) bool // nil if none is
 	probed   []probedRun
 	failures [][]explore.Failure
 }
 
-func newRound(cases []explore.Case, mutants *ledger) *round {
-	r := &round{mutants: mutants, failures: make([][]explore.Failure, len(cases))}
+func newRound(cases []explore.Case, wanted func(commands.Mutant) bool) *round {
+	r := &round{wanted: wanted, failures: make([][]explore.Failure, len(cases))}
 	for _, c := range cases {
 		r.probed = append(r.probed, probedRun{Case: c})
 	}
 	return r
 }
 
+// runAll runs the cases of a round that belongs to no sweep.
+func (r *round) runAll() error {
+	return explore.Each(len(r.probed), func(i int) error {
+		j, err := r.run(i)
+		if err == nil {
+			j.Recycle()
+		}
+		return err
+	})
+}
+
 func (r *round) run(i int) (*journal.Journal, error) {
 	c := &r.probed[i]
-	probe := commands.NewProbe(r.mutants.isOpen)
+	probe := commands.NewProbe(r.wanted)
 	var watcher scenarios.Bug
-	if !r.mutants.closed {
+	if r.wanted != nil {
 		watcher = scenarios.Bug{Decorate: probe.Wrap, Arriving: probe.Arriving}
 	}
 	run, err := c.Run(watcher)
@@ -104,7 +111,7 @@ func (r *round) run(i int) (*journal.Journal, error) {
 	return j, nil
 }
 
-// finish ends the test if a case has violated an invariant, and otherwise hunts the mutants.
+// finish ends the test if a case has violated an invariant.
 func (r *round) finish(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
@@ -119,5 +126,4 @@ func (r *round) finish(t *testing.T, err error) {
 	if t.Failed() {
 		t.FailNow()
 	}
-	r.mutants.hunt(t, r.probed)
 }
