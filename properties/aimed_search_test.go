@@ -210,8 +210,20 @@ func effectOf(healthy, mutated *journal.Journal) effect {
 		return changesHandlers
 	case !slices.Equal(writesIn(healthy), writesIn(mutated)):
 		return changesWrites
+	case !slices.Equal(repliesIn(healthy), repliesIn(mutated)):
+		return changesResult
 	}
-	return changesResult
+	return changesNothing
+}
+
+// repliesIn lists what the database has answered, as far as a journal has that.
+func repliesIn(j *journal.Journal) (replies []journal.Reply) {
+	for i := range j.Events {
+		if j.Events[i].Kind == journal.Applied {
+			replies = append(replies, *j.Events[i].Data.(*journal.Reply))
+		}
+	}
+	return replies
 }
 
 // handlersIn lists the handlers that start. It numbers the events, since their IDs are random.

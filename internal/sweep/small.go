@@ -54,7 +54,7 @@ func smallLoads(seed uint64) (all []*load) {
 		l.configure(random, pileUps, number, drawnWithSizes)
 		all = append(all, l)
 	}
-	return append(all, smallBacklogs(seed)...)
+	return slices.Concat(all, smallBacklogs(seed), lateLoads(seed))
 }
 
 // smallBacklogs combine small sizes with the features of the ordinary loads.

@@ -103,6 +103,9 @@ func copyTopic(random *rand.Rand, l *load) {
 	l.Workload.Topics = slices.Insert(l.Workload.Topics, random.IntN(2), other)
 }
 
+// pausing are the faults that stop a command halfway, for their span.
+var pausing = []faults.Kind{faults.VisibilityGap, faults.TornFind, faults.TornUpsert}
+
 func (l *load) addFaultNear(random *rand.Rand, j *journal.Journal, point store.Point) {
 	writes := writesIn(j)
 	visits := slices.DeleteFunc(beforeSurge(visitsIn(j, writes), j), func(v visit) bool {
@@ -123,7 +126,7 @@ func (l *load) addFaultNear(random *rand.Rand, j *journal.Journal, point store.P
 		options = append(options, s.Fault)
 	}
 	fault := pick(random, options)
-	if isDelay(fault.Kind) || fault.Kind == faults.VisibilityGap || fault.Kind == faults.TornFind {
+	if isDelay(fault.Kind) || slices.Contains(pausing, fault.Kind) {
 		spans := slices.Clone(burstSpans)
 		for _, landing := range v.landings(writes) {
 			spans = append(spans, landing.span)
@@ -171,6 +174,9 @@ func (l *load) faultsOfVisibility(v *visit) (list []faults.Fault) {
 		failover := v.Fault(faults.Rollback, faults.Before)
 		failover.Span = poll
 		list = append(list, failover)
+	}
+	if v.Point == string(protocol.DeliveryCreate) || v.Point == string(protocol.SubscriptionInherit) {
+		list = append(list, v.Fault(faults.TornUpsert, faults.Before))
 	}
 	if !v.Has(operation.Writes) && v.Documents > 1 {
 		list = append(list, v.Fault(faults.TornFind, faults.Before))

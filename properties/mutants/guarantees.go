@@ -73,6 +73,34 @@ var ofGuarantees = []Mutant{
 	},
 }
 
+// ofLateEvents are bugs that only an event shows which becomes visible after a later one.
+var ofLateEvents = []Mutant{
+	{
+		Name: "rescan-only-when-full", What: "an ordered topic rescans before new events only if they fill a page", Caught: "I7",
+		Workload: scenarios.Workload{
+			Publishers: 2, PublishAt: time.Second, Sizes: map[string]int{"seen-events": 1}, Topics: []scenarios.TopicLoad{{Events: 4}},
+		},
+		Faults: []faults.Fault{hideFirstEvent(500 * time.Millisecond), {Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 5, Count: 1}},
+		Source: []Rewrite{{`p.Port.Now(), !s.Empty())`, `p.Port.Now(), s.full)`}}, Seeds: 20,
+	},
+	{
+		Name: "mixed-batch-not-restamped", What: "a slow batch gets no new stamps if one of its events has a key", Caught: "I1",
+		Workload: scenarios.Workload{
+			Publishers: 2, PublishAt: time.Second, KeyedOdd: true, Sizes: map[string]int{"seen-events": 1},
+			Topics: []scenarios.TopicLoad{{Events: 4, Together: 2}},
+		},
+		Faults: append([]faults.Fault{hideFirstEvent(14 * time.Second)}, noNotices...),
+		Source: []Rewrite{{`err == nil && len(unkeyed) > 0 &&`, `err == nil && len(keys) == 0 &&`}}, Seeds: 20,
+	},
+}
+
+func hideFirstEvent(span time.Duration) faults.Fault {
+	return faults.Fault{
+		Kind: faults.VisibilityGap, Process: "publisher", Point: string(protocol.Publish), Position: faults.Before,
+		Occurrence: 1, Span: span,
+	}
+}
+
 // ofTimers are bugs that only a timer of several leases shows.
 var ofTimers = []Mutant{
 	{
