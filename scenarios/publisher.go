@@ -75,7 +75,7 @@ func (w Workload) store(ctx context.Context, eng *engine.Engine, publisher *prog
 		if load.Delay > 0 && (load.DelayAll || order.Number%2 == 1) {
 			options.Delay, options.Headers[protocol.DelayHeader] = load.Delay, load.Delay.String()
 		}
-		hasKey := w.Keyed || (w.KeyedOdd && order.Number%2 == 1)
+		hasKey := w.Keyed || (w.KeyedEven && order.Number%2 == 0)
 		if hasKey && !publisher.legacy {
 			options.Key = fmt.Sprintf("%s/%s/%d", publisher.name, load.Name, order.Number)
 			options.Headers[protocol.KeyHeader] = options.Key

@@ -82,8 +82,8 @@ type Workload struct {
 	PulseLike bool
 	// Keyed gives each publication a key, which a restarted publisher uses again.
 	Keyed bool
-	// KeyedOdd gives one only to the events with odd numbers, so that a batch has both kinds.
-	KeyedOdd bool
+	// KeyedEven gives one only to the events with even numbers, so that a batch has both kinds.
+	KeyedEven bool
 	// Prefix is the prefix of the collections' names. Default: the engine's.
 	Prefix string
 	// Topics are subscribed to by every replica, and published to by every publisher. Default: one

@@ -86,7 +86,7 @@ var ofLateEvents = []Mutant{
 	{
 		Name: "mixed-batch-not-restamped", What: "a slow batch gets no new stamps if one of its events has a key", Caught: "I1",
 		Workload: scenarios.Workload{
-			Publishers: 2, PublishAt: time.Second, KeyedOdd: true, Sizes: map[string]int{"seen-events": 1},
+			Publishers: 2, PublishAt: time.Second, KeyedEven: true, Sizes: map[string]int{"seen-events": 1},
 			Topics: []scenarios.TopicLoad{{Events: 4, Together: 2}},
 		},
 		Faults: append([]faults.Fault{hideFirstEvent(14 * time.Second)}, noNotices...),
