@@ -249,7 +249,6 @@ func (w *World) kernelConfig(s *simulation) simos.Config {
 		Misuse:    func(what string) { abort(what, "\n"+misuseAdvice) },
 		// A plan of stress states no rules.
 		CachesHashes: s.rules.CacheHashes && s.test == nil,
-		HasOutage:    func() bool { return w.core != nil && w.core.HasOutage() },
 		Served: func(from *simos.Process, host string) http.RoundTripper {
 			if contact := world.InstanceOf(from); contact != nil && w.servers[host] != nil {
 				return &transport{w, contact}

@@ -141,9 +141,6 @@ func (w *World) HoldRun(span time.Duration, onEnd func()) *timer {
 	return w.startFaultTimer(&w.activeFaults, span, onEnd)
 }
 
-// HasOutage reports whether a partition or the refusal of some calls lasts.
-func (w *World) HasOutage() bool { return w.ambientFaults > 0 }
-
 // holder is HoldRun or holdForLatency.
 type holder func(span time.Duration, onEnd func()) *timer
 

@@ -48,53 +48,23 @@ type saltStream struct {
 	size          int
 }
 
-// saltsInOutage is how many salts repeat while an outage lasts. Each of its hundred retries would
-// otherwise need a new hash, although none gets to store it.
-const saltsInOutage = 8
-
-// saltCounter numbers the salts of a stream. Those of an outage go on from the others, since the
-// runs with a few retries have already hashed them.
-type saltCounter struct {
-	highest int64
-	// inOutage counts the calls since the last one that was not allowed to repeat a salt.
-	inOutage int64
-}
-
-func (c *saltCounter) next(mayRepeat bool) int64 {
-	if mayRepeat {
-		c.inOutage++
-	} else {
-		c.inOutage = 0
-	}
-	if c.inOutage > saltsInOutage {
-		first := c.highest - saltsInOutage + 1
-		return first + (c.inOutage-1)%saltsInOutage
-	}
-	c.highest++
-	return c.highest
-}
-
 func (k *Kernel) cacheCostly() {
-	counters := map[saltStream]*saltCounter{}
+	counters := map[saltStream]int64{}
 	salt := func(p *hooks.SimProcess, size int) (seed uint64, ok bool) {
 		defer SuspendCount()()
 		callers := callersOfRandom(Callers(1))
 		if len(callers) == 0 {
 			return 0, false
 		}
-		// Any other caller may be generating a token, which must never repeat.
 		isCertain := callers[0].Function == keyGenerator || packageOf(callers[0].Function) == bcrypt
 		// The first caller is often a helper in another package.
 		if !isCertain && !slices.ContainsFunc(callers[:min(2, len(callers))], derivesKeys) {
 			return 0, false
 		}
 		stream := saltStream{p.Host, namesOf(callers), size}
-		if counters[stream] == nil {
-			counters[stream] = &saltCounter{}
-		}
-		number := counters[stream].next(isCertain && k.HasOutage())
+		counters[stream]++ // a program may rely on each value being new
 		sum := digest.Sum(k.Seed).Text(stream.host).Text(stream.callers)
-		return uint64(sum.Numbers(int64(size), number)), true
+		return uint64(sum.Numbers(int64(size), counters[stream])), true
 	}
 	hooks.Runtime.CacheCostly(&hooks.SimCostlyHooks{Load: costlyResults.load, Store: costlyResults.store, Salt: salt})
 }

@@ -43,10 +43,8 @@ type Config struct {
 	Abort func(problem string)
 	// PowerLoss says that the plan has a fault which takes back writes to files.
 	PowerLoss bool
-	// CachesHashes is faults.Rules.CacheHashes. It needs HasOutage, which reports whether a
-	// partition or an outage lasts.
+	// CachesHashes is faults.Rules.CacheHashes.
 	CachesHashes bool
-	HasOutage    func() bool
 	// Served returns the transport to a host that is an http.Handler, or nil.
 	Served func(from *Process, host string) http.RoundTripper
 	// ServedHosts lists those hosts.
