@@ -4,6 +4,7 @@ package testmodule
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -19,9 +20,22 @@ import (
 
 // goIn returns the output of a go command.
 func goIn(ctx context.Context, folder string, arguments ...string) (string, error) {
+	return goWith(ctx, folder, nil, arguments)
+}
+
+// list runs "go list" as the application is built, which includes its workspace. The commands for
+// the test module run without one.
+func (a *application) list(ctx context.Context, arguments ...string) (string, error) {
+	env := []string{"GOWORK=" + cmp.Or(a.workspace, "off")}
+	return goWith(ctx, a.root, env, append([]string{"list"}, arguments...))
+}
+
+// goWith is goIn with further environment variables.
+func goWith(ctx context.Context, folder string, env, arguments []string) (string, error) {
 	var problem bytes.Buffer
 	command := exec.CommandContext(ctx, "go", arguments...)
 	command.Dir = folder
+	command.Env = append(command.Environ(), env...)
 	command.Stderr = &problem
 	out, err := command.Output()
 	if err != nil {
@@ -75,10 +89,12 @@ type application struct {
 	settings [][]string
 	// replacements has the module itself, its workspace and its directives. Of two for one module,
 	// the first holds.
-	replacements                         []replacement
-	excluded                             []version
-	toolchain                            string
-	usesMongoDB, usesMattn, hasWorkspace bool
+	replacements           []replacement
+	excluded               []version
+	toolchain              string
+	usesMongoDB, usesMattn bool
+	// workspace is the path of the go.work file, or "".
+	workspace string
 }
 
 // findRoot takes a folder of the application or of its test module.
@@ -108,7 +124,7 @@ func readApplication(ctx context.Context, root string) (*application, error) {
 	}
 	a.addModule(file, root)
 	const format = `-f={{if and (eq .Name "main") .GoFiles (not .Incomplete)}}{{.ImportPath}} {{.DefaultGODEBUG}} {{.Deps}}{{end}}`
-	listed, err := goIn(ctx, root, "list", "-e", format, "./...")
+	listed, err := a.list(ctx, "-e", format, "./...")
 	for line := range strings.Lines(listed) {
 		program, rest, _ := strings.Cut(line, " ")
 		settings, imports, _ := strings.Cut(rest, " ")
@@ -135,7 +151,8 @@ func (a *application) addWorkspace(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a.hasWorkspace = true
+	a.workspace = path
+	a.toolchain = cmp.Or(work.Toolchain, a.toolchain)
 	a.replacements = work.Replace
 	for _, use := range work.Use {
 		root := absolute(filepath.Dir(path), use.DiskPath)

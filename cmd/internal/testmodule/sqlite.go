@@ -80,7 +80,7 @@ func (m module) addStandIn(ctx context.Context) error {
 		return err
 	}
 	// This also finds a vendored copy.
-	listed, err := goIn(ctx, m.root, "list", "-f={{.Module.Version}} {{.Dir}}", mattn)
+	listed, err := m.list(ctx, "-f={{.Module.Version}} {{.Dir}}", mattn)
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (m module) addStandIn(ctx context.Context) error {
 // extension does. With the stand-in, the test would fail to link.
 func (a *application) checkCallersInC(ctx context.Context) error {
 	const format = `-f={{if not .Standard}}{{range .CgoFiles}}{{$.ImportPath}} {{$.Dir}}/{{.}}{{"\n"}}{{end}}{{end}}`
-	listed, err := goIn(ctx, a.root, append([]string{"list", "-deps", format}, a.programs...)...)
+	listed, err := a.list(ctx, append([]string{"-deps", format}, a.programs...)...)
 	if err != nil {
 		return err
 	}

@@ -110,7 +110,7 @@ func Write(ctx context.Context, folder string, out io.Writer) error {
 	if len(app.programs) == 0 {
 		fmt.Fprintf(out, "No version is held, since %s has no main package that \"go build ./...\" can load.\n", app.path)
 	}
-	if app.hasWorkspace {
+	if app.workspace != "" {
 		fmt.Fprintln(out, "Set GOWORK=off there, since the module is no part of your workspace.")
 	}
 	return nil

@@ -76,6 +76,26 @@ func TestModulesOfAWorkspaceAreReplaced(t *testing.T) {
 	}
 }
 
+func TestProgramsAreListedInTheirWorkspace(t *testing.T) {
+	root := withFiles(t, map[string]string{
+		"go.work":      "go 1.24\n\ntoolchain go1.24.2\n\nuse ./shop\nuse ./tax\n",
+		"shop/go.mod":  "module shop\n\ngo 1.24\n\ntoolchain go1.24.1\n", // it need not require tax
+		"shop/main.go": "package main\n\nimport _ \"tax\"\n\nfunc main() {}\n",
+		"tax/go.mod":   "module tax\n", "tax/tax.go": "package tax\n",
+	})
+	app, err := readApplication(t.Context(), filepath.Join(root, "shop"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if app.toolchain != "go1.24.2" {
+		t.Errorf("got the toolchain %s, want go1.24.2 of go.work", app.toolchain)
+	}
+	t.Setenv("GOWORK", "off") // as Write does
+	if err := app.checkCallersInC(t.Context()); err != nil {
+		t.Error("SQLite would get no stand-in:", err)
+	}
+}
+
 func TestNothingIsLostAfterAnError(t *testing.T) {
 	const broken = "module shop/simulation\n\nreplace shop => .. // as shipped\nrequire " + fencepost + "\n"
 	for want, files := range map[string]map[string]string{

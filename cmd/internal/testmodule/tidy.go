@@ -27,7 +27,7 @@ func (m module) tidy(ctx context.Context) error {
 	// naming the other too would keep the import ambiguous.
 	slices.SortStableFunc(providers, func(a, b []string) int { return len(b[1]) - len(a[1]) })
 	for _, match := range providers {
-		own, listErr := goIn(ctx, m.root, "list", "-mod=readonly", "-m", "-f={{.Path}}@{{.Version}}", match[1])
+		own, listErr := m.list(ctx, "-mod=readonly", "-m", "-f={{.Path}}@{{.Version}}", match[1])
 		isStillAmbiguous := strings.Contains(fmt.Sprint(untidy), "\t"+match[1]+" v")
 		if listErr == nil && isStillAmbiguous {
 			_, _ = goIn(ctx, m.folder, "mod", "edit", "-require="+own) // the listing below decides
@@ -78,7 +78,7 @@ func (m module) holdUnlinked(ctx context.Context, packages []string) error {
 		isLinked[p.Module.Path] = true
 	}
 	// If that fails, the result advises the flag -e.
-	selected, _ := goIn(ctx, m.root, "list", "-mod=readonly", "-m", "-e", "-f={{if not .Replace}}{{.Path}} {{.Version}}{{end}}", "all")
+	selected, _ := m.list(ctx, "-mod=readonly", "-m", "-e", "-f={{if not .Replace}}{{.Path}} {{.Version}}{{end}}", "all")
 	importer := regexp.MustCompile(`(\S+) imports\n\s+\S+: module `)
 	var held []replacement
 	for _, match := range importer.FindAllStringSubmatch(m.notes.untidy.Error(), -1) {
