@@ -1,5 +1,6 @@
-// Package edition says which checks a test has. A new check belongs to the next edition, so a test
-// that passes goes on passing until its owner raises the number.
+// Package edition says which checks a test has. A new check belongs to the next edition, and so does
+// a change of the simulation that a correct program can observe. A test that passes thus goes on
+// passing until its owner raises the number.
 package edition
 
 import (
@@ -14,7 +15,7 @@ import (
 type Edition int
 
 // Latest is the edition that a new module gets.
-const Latest Edition = 2
+const Latest Edition = 3
 
 // Check is a row of a table, or a kind of difference that fails a test. Recorded runs have its
 // number, so a new one goes last.
@@ -49,6 +50,18 @@ const (
 	// Databases lets CREATE DATABASE succeed in PostgreSQL even if the test names no database. A
 	// program of edition 1 may rely on its failure, and on getting the test's schema by any name.
 	Databases
+	// Refusals fails a refusal in an overlap that no sequential order gives, unless its status asks
+	// for a retry.
+	Refusals
+	// PartsInLogs fails a part of a body in a record that looks like a log, also if the step has left
+	// its other work undone.
+	PartsInLogs
+	// FilesByUse compares each file that a step writes and closes, whatever its name and the flags
+	// with which it was opened.
+	FilesByUse
+	// Upserts counts an upsert of MySQL as a write even if it leaves its row as it was. That can
+	// rename a finding.
+	Upserts
 )
 
 var since = [...]Edition{
@@ -63,6 +76,10 @@ var since = [...]Edition{
 	Files:          2,
 	StoreAborts:    2,
 	Databases:      2,
+	Refusals:       3,
+	PartsInLogs:    3,
+	FilesByUse:     3,
+	Upserts:        3,
 }
 
 // Has reports whether a check counts in the edition.

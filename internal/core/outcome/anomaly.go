@@ -3,6 +3,7 @@ package outcome
 // What two overlapping requests have done that no sequential order of them does.
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/edition"
@@ -29,7 +30,7 @@ func (o Outcome) In(e edition.Edition) Outcome {
 	o = slices.Clone(o)
 	for i, d := range o {
 		if !e.Has(d.Check) {
-			o[i].Tolerated = Unserialized
+			o[i].Tolerated = cmp.Or(unchecked[d.Check], Unserialized)
 		}
 	}
 	return o
@@ -37,3 +38,9 @@ func (o Outcome) In(e edition.Edition) Outcome {
 
 // Unserialized is Difference.Tolerated for the result of an overlap.
 const Unserialized = "two overlapping requests can leave what neither order of them leaves in"
+
+// unchecked has Difference.Tolerated for the other checks that an edition may lack.
+var unchecked = map[edition.Check]string{
+	edition.Refusals:    "an overlap can get a request refused for good, as neither order does, which shows in",
+	edition.PartsInLogs: "a broken upload can leave a part of its body in",
+}
