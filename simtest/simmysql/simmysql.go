@@ -24,7 +24,8 @@
 //     database mysql cost a new server.
 //   - Definitions are restored from SHOW CREATE. An index that a foreign key has created for itself
 //     thus becomes an ordinary one, which a later CREATE INDEX does not replace. A view of a
-//     missing table or column cannot be restored, so drop it in the setup.
+//     missing table or column cannot be restored, so drop it in the setup. SHOW CREATE can also
+//     garble a default that has characters of four bytes, such as an emoji.
 //   - A statement is interleaved with others only where it waits. Several statements in one request
 //     are one injection point, which only the fault cut-script divides. Computing takes no virtual
 //     time; 15 s of it end the test. The fault slow-commit does not apply.
@@ -39,9 +40,13 @@
 //   - Every user and password is accepted, and acts as root. root@'%' exists, and the schema must
 //     create any other definer. The default character set is utf8mb4.
 //   - The server is in UTC. Its named time zones are those of /usr/share/zoneinfo, until 2037.
-//   - In a run, every client trusts the server's certificate, and none is asked for its own. TLS
-//     ends before the server, whose status and require_secure_transport do not see it. The DSN of
-//     Options.Setup has no TLS.
+//     Debian 13 has old names such as Asia/Calcutta in the package tzdata-legacy, without which
+//     CONVERT_TZ gives NULL. A script that loads zones itself finds their tables empty.
+//   - In a run, every client trusts the server's certificate under any name, and none is asked
+//     for its own. TLS ends before the server, whose status and require_secure_transport do not
+//     see it. The DSN of Options.Setup has no TLS.
+//   - There is no binary log, so a function that is not declared deterministic gets no error 1418.
+//     max_connections is 300, where the default is 151.
 //   - Compression, replication, cursors of prepared statements and LOAD DATA LOCAL are refused.
 package simmysql
 

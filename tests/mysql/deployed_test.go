@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"database/sql"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -99,7 +100,7 @@ func TestAMissingDefinerIsNamedBeforeTheFailure(t *testing.T) {
 func TestClientsMayRequireTLS(t *testing.T) {
 	server := simmysql.Start(t, simmysql.Options{Schema: oneTable})
 	for name, config := range map[string]*tls.Config{
-		"own-roots": {RootCAs: x509.NewCertPool(), MaxVersion: tls.VersionTLS12}, "other-host": {ServerName: "other.invalid"},
+		"own-roots": {RootCAs: x509.NewCertPool(), MaxVersion: tls.VersionTLS12},
 	} {
 		expect(t, name, mysql.RegisterTLSConfig(name, config), nil)
 	}
@@ -110,8 +111,6 @@ func TestClientsMayRequireTLS(t *testing.T) {
 			expect(t, mode, s.do("select ?", long) == long, true)
 			expect(t, mode, s.ask("select 1 from nowhere"), "error 1146")
 			s.close()
-			wrongHost := must(sql.Open("mysql", db.DSN()+"&tls=other-host")).Ping()
-			mustContain(t, fmt.Sprint(wrongHost), "not other.invalid")
 			wrongName := must(sql.Open("mysql", "root@tcp("+db.Addr()+")/none?tls="+mode)).Ping()
 			mustContain(t, fmt.Sprint(wrongName), "Unknown database")
 		})
@@ -189,4 +188,15 @@ func TestAnEventThatNeverRunsIsNamedBeforeTheFailure(t *testing.T) {
 		})
 	})
 	mustContain(t, fmt.Sprint(err), "simtest: invalid: not simulated: MySQL's ON SCHEDULE never runs", "some are left")
+}
+
+func TestAnUpsertThatChangesNothingIsAWriteInEdition3(t *testing.T) {
+	server := simmysql.Start(t, simmysql.Options{Schema: "create table t (id int primary key); insert into t values (1)"})
+	for edition, want := range map[int]bool{2: false, 3: true} {
+		report := run(t, server, simtest.Options{Plan: "\n", Edition: edition}, func(db *simmysql.Database) {
+			expect(t, "the client's count", connect(db.DSN()).do("insert into t values (1) on duplicate key update id = id"), "ok 0 0")
+		})
+		journal := string(must(json.Marshal(report.Journal.Events)))
+		expect(t, fmt.Sprint("whether it commits in edition ", edition), strings.Contains(journal, "(committed)"), want)
+	}
 }

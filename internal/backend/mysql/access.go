@@ -23,6 +23,7 @@ func (s *store) describeAccess(r *request) {
 	}
 	r.effects = s.server.catalog.follow(direct)
 	s.server.changes.add(r.effects)
+	s.server.yieldZones(direct)
 	s.server.catalog.addUses(r.op.Access, r.effects)
 	if r.effects.defines {
 		r.op.Does |= operation.StandsAlone
@@ -68,6 +69,16 @@ func (s *server) correctAccess(r *request, locked []byte) {
 	access.Uses = nil
 	tables.addUses(access, tables.follow(seen))
 	access.Complete()
+}
+
+// countUpsert lets an upsert that leaves its row as it was count as a write, like such an UPDATE.
+// The server reports no row for it.
+func (r *request) countUpsert(results []wire.Result) {
+	words := r.statement.effects.mentioned
+	isUpsert := r.statement.verbs[0] == "insert" && words["duplicate"] && words["update"]
+	if isUpsert && !words["select"] && len(results) == 1 { // a SELECT may have had no row
+		results[0].Matched = max(1, results[0].Matched)
+	}
 }
 
 // transaction is the current one of a session, if only that of a single statement.

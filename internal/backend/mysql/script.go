@@ -11,13 +11,8 @@ import (
 // cutsIn returns the offset of each semicolon between two statements. It goes no further than a
 // trigger, a routine or a block, whose own semicolons only a parser could tell from those.
 func cutsIn(tokens []token) (cuts []int) {
-	verb := ""
 	for i, t := range tokens {
-		if wordAt(tokens, i-1) == ";" {
-			verb = t.word
-		}
-		hasBody := isOneOf(verb, "create", "alter") && isOneOf(t.word, "trigger", "procedure", "function", "event")
-		if hasBody || isOneOf(verb, "if", "case", "loop", "while", "repeat", "for") || t.word == "atomic" {
+		if wordAt(tokens, i-1) == ";" && hasBody(firstStatement(tokens[i:])) {
 			break
 		}
 		if t.word == ";" && wordAt(tokens, i+1) != ";" {
@@ -25,6 +20,38 @@ func cutsIn(tokens []token) (cuts []int) {
 		}
 	}
 	return cuts
+}
+
+// hasBody reports whether a statement may have further statements inside. It takes the tokens up to
+// the first semicolon.
+func hasBody(tokens []token) bool {
+	switch wordAt(tokens, 0) {
+	case "if", "case", "loop", "while", "repeat", "for":
+		return true
+	case "create", "alter":
+		return isOneOf(definedKind(tokens), routines...)
+	}
+	for i, t := range tokens { // a label may come first
+		if t.word == "atomic" && wordAt(tokens, i-1) == "not" && wordAt(tokens, i-2) == "begin" {
+			return true
+		}
+	}
+	return false
+}
+
+var routines = []string{"trigger", "procedure", "function", "event"}
+
+// definedKind returns the keyword for the object of a CREATE or an ALTER. Only options and a definer
+// precede it. After it, the same words may be names.
+func definedKind(tokens []token) string {
+	for i, t := range tokens {
+		isOther := isOneOf(t.word, "table", "view", "index", "database", "schema", "sequence", "user", "role", "server", "tablespace")
+		isOfDefiner := isOneOf(wordAt(tokens, i-1), "=", "@")
+		if (isOther || isOneOf(t.word, routines...)) && !isOfDefiner {
+			return t.word
+		}
+	}
+	return ""
 }
 
 // cutScript runs before a request. It says where a cut would leave a part of the work committed,

@@ -40,6 +40,8 @@ type server struct {
 
 	defaults   map[string]string // the global variables at the start
 	statements sqltext.Cache[statement]
+
+	hasYieldedZones bool // see yieldZones
 }
 
 // firstMonotonic is ahead of the clock of the threads that are not adopted.

@@ -104,7 +104,9 @@ func (g *gateway) exchange(ctx context.Context, c *conn, request []byte) []byte 
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
 	if body, _ := wire.Cut(request); len(body) > 0 && (body[0] == wire.Query || body[0] == wire.Prepare) {
-		g.server.changes.add(effectsOf(string(body[1:])))
+		e := effectsOf(string(body[1:]))
+		g.server.changes.add(e)
+		g.server.yieldZones(e)
 		if createsRemoteRoot.Match(body[1:]) {
 			_ = g.server.exec("drop user if exists root@'%'") // or else the request reports that it exists
 		}

@@ -59,8 +59,10 @@ func TestAScriptIsCutOnlyBetweenStatements(t *testing.T) {
 	for sql, want := range map[string]int{
 		"do 1;":                        0,
 		"do ';'; /* ; */ do 2;; do 3;": 2,
-		"do 1; create trigger a before insert on t for each row begin do 2; do 3; end; do 4": 1,
-		"begin not atomic do 1; do 2; end":                                                   0,
+		"do 1; create trigger a before insert on t for each row begin do 2; do 3; end; do 4":          1,
+		"create table a (event int, `trigger` int, atomic int); alter table a add function int; do 1": 2,
+		"do 1; create definer = user@host event a on schedule every 1 day do begin do 2; do 3; end":   1,
+		"begin not atomic do 1; do 2; end": 0,
 	} {
 		if got := len(newStatement(sql).cuts); got != want {
 			t.Errorf("%s: %d cuts, want %d", sql, got, want)

@@ -27,7 +27,7 @@ func certificateOf(address string) (tls.Certificate, error) {
 		Subject:      pkix.Name{CommonName: backend.TrustedIssuer},
 		NotBefore:    time.Unix(0, 0),
 		NotAfter:     time.Unix(0, 0).AddDate(1000, 0, 0),
-		DNSNames:     []string{host},
+		DNSNames:     []string{host, backend.AnyName},
 	}
 	if ip := net.ParseIP(host); ip != nil {
 		template.IPAddresses = []net.IP{ip}

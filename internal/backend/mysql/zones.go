@@ -99,6 +99,24 @@ func rowsOfZone(zone *time.Location) (types, transitions []string) {
 	return types, transitions
 }
 
+var zoneTables = []string{"time_zone", "time_zone_name", "time_zone_transition", "time_zone_transition_type"}
+
+// yieldZones runs before a request. If that loads zones itself, it expects the empty tables of a new
+// server. Our zones go on working, since a server remembers each zone that it has once used.
+func (s *server) yieldZones(e effects) {
+	isWritten := func(table string) bool { return e.written[table] }
+	if s.hasYieldedZones || !e.mentioned["mysql"] || !slices.ContainsFunc(zoneTables, isWritten) {
+		return
+	}
+	s.hasYieldedZones = true
+	s.changes.isIrreversible = true
+	script := "select count(convert_tz('2026-01-01', '+00:00', name)) from mysql.time_zone_name"
+	for _, table := range zoneTables {
+		script += "; truncate mysql." + table
+	}
+	_ = s.exec(script) // or else the request reports a duplicate
+}
+
 // noteZones explains a statement that may have needed a zone, on a machine without any.
 func (s *store) noteZones(e effects, err error) {
 	const unknownZone = 1298

@@ -126,6 +126,7 @@ func systemEdits() map[string][]edit {
 			// Virtual time starts at a fixed date, before a real certificate becomes valid.
 			replace("if now.Before(c.NotBefore)", "§ && !simIssued(c, now)"),
 			{`(?m)^func \(c \*Certificate\) Verify\(.*\{`, "${0} opts.Roots = simRoots(c, opts.Roots);", 1},
+			{`(?m)^func \(c \*Certificate\) VerifyHostname\(.*\{`, "${0} if simHasAnyName(c) { return nil };", 1},
 		},
 	}
 }

@@ -37,3 +37,6 @@ const Declined = "declined once, as the test intends"
 // TrustedIssuer is the common name by which the patched crypto/x509 knows the certificate of a
 // Host.
 const TrustedIssuer = "Fencepost simulated host"
+
+// AnyName, as the last DNS name of such a certificate, makes it valid for every name and address.
+const AnyName = "*"

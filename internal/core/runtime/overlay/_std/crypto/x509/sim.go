@@ -24,3 +24,10 @@ func simRoots(c *Certificate, roots *CertPool) *CertPool {
 	roots.AddCert(c)
 	return roots
 }
+
+// simHasAnyName reports whether a simulated server's certificate stands for every host name and
+// address. A client behind a proxy or a tunnel expects a name that the server cannot know.
+func simHasAnyName(c *Certificate) bool {
+	isSimulated := runtime.SimCurrent() != nil && c.Issuer.CommonName == "Fencepost simulated host"
+	return isSimulated && len(c.DNSNames) > 0 && c.DNSNames[len(c.DNSNames)-1] == "*"
+}
