@@ -40,12 +40,15 @@
 //   - A database that a run creates is dropped after it, which is slow. Altering or dropping one of
 //     the setup, or connecting to template1, restarts the server. The test keeps a connection to
 //     the database of Options.Schema, so a run cannot drop, rename or copy that one.
+//   - Each database has event triggers, and objects in information_schema and pg_catalog, whose
+//     names begin with fencepost_.
 //   - TLS, replication connections and prepared transactions are refused.
 package simpostgres
 
 import (
 	"cmp"
 	"context"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -159,6 +162,18 @@ func (s *Server) In(w *simtest.World) *Database {
 
 // URL returns the connection string for processes.
 func (db *Database) URL() string { return postgres.URL(db.server.address, db.name) }
+
+// Addr returns the host and the port, for a program that takes the parts of a URL.
+func (db *Database) Addr() string { return db.server.address }
+
+// Host returns the host of Addr.
+func (db *Database) Host() string { return (&url.URL{Host: db.Addr()}).Hostname() }
+
+// Port returns the port of Addr.
+func (db *Database) Port() string { return (&url.URL{Host: db.Addr()}).Port() }
+
+// Name returns the name of the database.
+func (db *Database) Name() string { return db.name }
 
 // Named returns another database of the same server, for its URL, for Exec and for checks. The
 // database must exist by the time that it is used.

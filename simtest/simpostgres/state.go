@@ -16,9 +16,9 @@ import (
 )
 
 // ownRelations selects what the user has created. The catalogs have lower OIDs, and the backend
-// keeps its copies of them, and of the first rows, in a schema of its own.
+// keeps its copies of them, and of the first rows, in information_schema.
 const ownRelations = `from pg_class where oid >= 16384 and relpersistence <> 't' and not relispartition
-	and relnamespace::regnamespace::text <> 'fencepost'`
+	and relnamespace::regnamespace::text <> 'information_schema'`
 
 const storeName = "PostgreSQL at "
 
@@ -31,7 +31,7 @@ func (db *Database) store() state.Store {
 
 // relationsSQL lists the tables and the materialized views. The version of the schema comes with
 // them to save a query.
-const relationsSQL = `select oid::regclass::text, relkind::text, (select fencepost.schema_version())::text ` + ownRelations +
+const relationsSQL = `select oid::regclass::text, relkind::text, (select information_schema.fencepost_schema_version())::text ` + ownRelations +
 	` and relkind in ('r', 'p', 'm') and relispopulated order by 1`
 
 // schema has the definitions as they were last read. After a migration, reading them costs more
@@ -57,7 +57,7 @@ func (s *schema) read(query querier) (records []state.Record, err error) {
 	if version != "0" && version == s.version {
 		texts[0] = s.definitions
 	} else {
-		selects = append(selects, "select '0', d from fencepost.definitions() d")
+		selects = append(selects, "select '0', d from information_schema.fencepost_definitions() d")
 	}
 	for i, r := range relations {
 		name, kind := r[0], r[1]
@@ -214,7 +214,7 @@ func (db *Database) skipNumbers() {
 func (db *Database) varyNumbers(round int) {
 	simos.Detached(func() { db.attached.VaryNumbers(round) })
 	_ = db.try(func(ctx context.Context) error {
-		_, err := db.conn.Exec(ctx, fmt.Sprintf("select fencepost.vary_numbers(%d)", round))
+		_, err := db.conn.Exec(ctx, fmt.Sprintf("select information_schema.fencepost_vary_numbers(%d)", round))
 		return err
 	})
 }

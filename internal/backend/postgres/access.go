@@ -45,7 +45,7 @@ func (w *writtenTables) add(list []byte) {
 	}
 }
 
-// sql returns the argument of fencepost.reset.
+// sql returns the argument of information_schema.fencepost_reset.
 func (w *writtenTables) sql() string {
 	if w.isIncomplete {
 		return "null"

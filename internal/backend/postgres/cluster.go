@@ -202,7 +202,7 @@ func (c *Cluster) recordInitial(ctx context.Context, urlOf connector, script str
 
 func (c *Cluster) recordDatabase(ctx context.Context, url, script string) error {
 	results, err := execute(ctx, url, script, c.instrumentsSQL(), schemaSQL,
-		"select fencepost.record_schema()", "vacuum freeze", "select fencepost.restore_all_tables()",
+		"select information_schema.fencepost_record_schema()", "vacuum freeze", "select information_schema.fencepost_restore_all_tables()",
 		resetCountersSQL, librariesSQL)
 	if err != nil {
 		return err
@@ -213,18 +213,18 @@ func (c *Cluster) recordDatabase(ctx context.Context, url, script string) error 
 	return c.findUnreplayed(ctx, url)
 }
 
-// instrumentsSQL defines the schema fencepost, with which a database is listed and restored.
+// instrumentsSQL defines the objects with which a database is listed and restored.
 func (c *Cluster) instrumentsSQL() string {
 	return strings.Replace(resetSQL, "'PRELOAD'", literal(c.preload()), 1) + stateSQL
 }
 
 // resetCountersSQL forgets the DDL with which the initial data was recorded.
-const resetCountersSQL = `select setval('fencepost.schema_changed', 0);
-	select setval(name, value, called) from fencepost.sequences`
+const resetCountersSQL = `select setval('information_schema.fencepost_schema_changed', 0);
+	select setval(name, value, called) from information_schema.fencepost_sequences`
 
 // librariesSQL lists the libraries that have the C functions of the user's schema.
 const librariesSQL = `select distinct quote_ident(probin) from pg_proc
-	where probin is not null and oid >= 16384 and pronamespace <> 'fencepost'::regnamespace`
+	where probin is not null and oid >= 16384 and pronamespace <> 'information_schema'::regnamespace`
 
 // literal quotes a text for SQL.
 func literal(text string) string {

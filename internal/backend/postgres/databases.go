@@ -1,7 +1,7 @@
 package postgres
 
-// The databases beside the main one. Each has its own schema fencepost. A reset restores those of
-// the setup that the run has used, and drops those that it has created.
+// The databases beside the main one. Each has its own instruments. A reset restores those of the
+// setup that the run has used, and drops those that it has created.
 
 import (
 	"fmt"
@@ -85,9 +85,9 @@ func (s *server) databases() (all []database) {
 	return all
 }
 
-// instrument gives a database the schema fencepost, unless it has got that from its template.
+// instrument gives a database the objects of instrumentsSQL, unless it has got them from its template.
 func (s *server) instrument(name string) {
-	if s.valueIn(name, "select to_regnamespace('fencepost')") != "" {
+	if s.valueIn(name, "select to_regclass('information_schema.fencepost_tables')") != "" {
 		return
 	}
 	if _, err := s.rowsIn(name, s.cluster.instrumentsSQL()+resetCountersSQL); err != nil {
@@ -208,8 +208,8 @@ func (s *store) leaveGaps(d database) {
 		return
 	}
 	first := sequencesPerDatabase * (1 + slices.Index(s.databases.known, d.name))
-	s.server.valueIn(d.name, fmt.Sprintf("select setval('fencepost.gaps', greatest(last_value, %d)) from fencepost.gaps; "+
-		"select fencepost.vary_numbers(%d)", first, s.databases.round))
+	s.server.valueIn(d.name, fmt.Sprintf("select setval('information_schema.fencepost_gaps', greatest(last_value, %d)) from information_schema.fencepost_gaps; "+
+		"select information_schema.fencepost_vary_numbers(%d)", first, s.databases.round))
 }
 
 // varyNumbers leaves the databases that the run has not used yet to their first use.

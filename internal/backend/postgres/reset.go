@@ -20,7 +20,7 @@ func (s *server) reset() bool {
 	if s.runs++; s.altered || s.failure != nil || s.runs >= maxRuns {
 		return false
 	}
-	resetSQL := "select fencepost.reset(" + s.written.sql() + ")"
+	resetSQL := "select information_schema.fencepost_reset(" + s.written.sql() + ")"
 	if s.dropNewDatabases() != nil {
 		return false
 	}

@@ -63,5 +63,20 @@ func (c *Cluster) derive(s *server) (_ *Cluster, err error) {
 // forgetInitialSQL undoes reset.sql, state.sql and schema.sql, so that they can run again. A
 // database that no session has used may not have got them.
 const forgetInitialSQL = `drop event trigger if exists fencepost_create; drop event trigger if exists fencepost_drop;
-	drop event trigger if exists fencepost_sequence; drop schema if exists fencepost cascade;
+	drop event trigger if exists fencepost_sequence;
+	do $$
+	declare
+		object record;
+	begin
+		for object in
+			select (pg_identify_object(tableoid, oid, 0)).* from pg_class
+			where relnamespace = 'information_schema'::regnamespace and relkind in ('r', 'v', 'S')
+				and relname ~ '^fencepost_' and relname <> 'fencepost_uuids'
+			union all
+			select (pg_identify_object(tableoid, oid, 0)).* from pg_proc
+			where pronamespace = 'information_schema'::regnamespace and proname ~ '^fencepost_'
+		loop
+			execute format('drop %s if exists %s cascade', object.type, object.identity);
+		end loop;
+	end $$;
 	create sequence if not exists information_schema.fencepost_uuids`

@@ -2,13 +2,13 @@
 -- changed them, and how to undo what it has only added.
 set search_path = pg_catalog;
 
-create table fencepost.catalog_rows (catalog name, digest text, primary key (catalog, digest));
-create table fencepost.baseline (xid xid, oid oid);
+create table information_schema.fencepost_catalog_rows (catalog name, digest text, primary key (catalog, digest));
+create table information_schema.fencepost_baseline (xid xid, oid oid);
 
 -- digest is an expression for a row r. It ignores storage, statistics and hints, and the IDs of
 -- objects that start-up code drops and creates again. No other catalog needs those IDs but
 -- pg_depend, which follows from the rest.
-create table fencepost.catalogs as
+create table information_schema.fencepost_catalogs as
 select relname as name, null::bigint as size,
 	relisshared or relname in ('pg_statistic', 'pg_largeobject_metadata') as without_ddl,
 	case relname
@@ -37,13 +37,13 @@ from pg_class
 where relnamespace = 'pg_catalog'::regnamespace and relkind = 'r' and relname not in ('pg_depend', 'pg_shdepend');
 
 -- record_schema gives these their bodies. same_globals covers what changes without an event trigger.
-create function fencepost.same_globals() returns boolean language sql as 'select false';
-create function fencepost.same_schema() returns boolean language sql as 'select false';
+create function information_schema.fencepost_same_globals() returns boolean language sql as 'select false';
+create function information_schema.fencepost_same_schema() returns boolean language sql as 'select false';
 
 -- It raises an error, so that one scan can both count the rows and check them.
-create function fencepost.require_known(name, text) returns boolean language plpgsql as $$
+create function information_schema.fencepost_require_known(name, text) returns boolean language plpgsql as $$
 begin
-	perform from fencepost.catalog_rows where catalog = $1 and digest = $2;
+	perform from information_schema.fencepost_catalog_rows where catalog = $1 and digest = $2;
 	if not found then
 		raise no_data_found;
 	end if;
@@ -51,9 +51,9 @@ begin
 end $$;
 
 -- What this misses, such as a new column, same_schema notices.
-create function fencepost.drop_new_objects() returns void language plpgsql as $$
+create function information_schema.fencepost_drop_new_objects() returns void language plpgsql as $$
 declare
-	since oid = (select oid from fencepost.baseline);
+	since oid = (select oid from information_schema.fencepost_baseline);
 	object record;
 	described record;
 begin
@@ -72,36 +72,36 @@ begin
 end $$;
 
 -- A catalog is unchanged if it has as many rows, and those written since the baseline are known.
-create function fencepost.record_schema() returns void language plpgsql as $$
+create function information_schema.fencepost_record_schema() returns void language plpgsql as $$
 declare
 	c record;
 	marker oid = lo_create(0);
 begin
 	perform lo_unlink(marker);
-	for c in table fencepost.catalogs loop
-		execute format('update fencepost.catalogs set size = (select count(*) from %1$I where %2$s) where name = %1$L',
+	for c in table information_schema.fencepost_catalogs loop
+		execute format('update information_schema.fencepost_catalogs set size = (select count(*) from %1$I where %2$s) where name = %1$L',
 			c.name, c.filter);
 	end loop;
 	for c in
 		select without_ddl, string_agg(case size
 			when 0 then format('not exists (table %I)', name)
 			else format('(select count(*) from %1$I r where case when not %2$s then false
-				when age(xmin) <= since then fencepost.require_known(%1$L, %3$s) else true end) = %4$s',
+				when age(xmin) <= since then information_schema.fencepost_require_known(%1$L, %3$s) else true end) = %4$s',
 				name, filter, digest, size)
 		end, ' and ') as test
-		from fencepost.catalogs group by without_ddl
+		from information_schema.fencepost_catalogs group by without_ddl
 	loop
-		execute format('create or replace function fencepost.%s() returns boolean language plpgsql
+		execute format('create or replace function information_schema.fencepost_%s() returns boolean language plpgsql
 			set plan_cache_mode = force_generic_plan as %L',
 			case when c.without_ddl then 'same_globals' else 'same_schema' end,
-			format('declare since int = (select age(xid) from fencepost.baseline);
+			format('declare since int = (select age(xid) from information_schema.fencepost_baseline);
 				begin return %s; exception when no_data_found then return false; end', c.test));
 	end loop;
-	for c in table fencepost.catalogs loop
-		execute format('insert into fencepost.catalog_rows select distinct %1$L::name, %2$s from %1$I r where %3$s and (%4$s)',
+	for c in table information_schema.fencepost_catalogs loop
+		execute format('insert into information_schema.fencepost_catalog_rows select distinct %1$L::name, %2$s from %1$I r where %3$s and (%4$s)',
 			c.name, c.digest, c.filter, c.recorded);
 	end loop;
-	insert into fencepost.baseline values (pg_current_xact_id()::xid, marker);
+	insert into information_schema.fencepost_baseline values (pg_current_xact_id()::xid, marker);
 end $$;
 
 reset search_path;

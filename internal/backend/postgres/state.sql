@@ -1,18 +1,18 @@
 -- Runs after reset.sql. It defines what package simpostgres needs to compare the states of runs.
 set search_path = pg_catalog;
 
-create view fencepost.own_tables as
+create view information_schema.fencepost_own_tables as
 select oid, oid::regclass::text as name from pg_class
 where oid >= 16384 and relkind in ('r', 'p', 'm') and relpersistence <> 't' and not relispartition
-	and relnamespace <> 'fencepost'::regnamespace;
+	and relnamespace <> 'information_schema'::regnamespace;
 
 -- The objects of state.ObjectField. An extension stands for its functions. The value of a sequence
 -- is left out, since a rollback leaves a gap.
-create view fencepost.own_objects (kind, name, definition) as
+create view information_schema.fencepost_own_objects (kind, name, definition) as
 with tables as (
 	select oid, oid::regclass::text as name, relkind, relrowsecurity, relforcerowsecurity from pg_class
 	where oid >= 16384 and relkind in ('r', 'p', 'm', 'v', 'S') and relpersistence <> 't' and not relispartition
-		and relnamespace <> 'fencepost'::regnamespace
+		and relnamespace <> 'information_schema'::regnamespace
 )
 select 'sequence', name, '' from tables where relkind = 'S'
 union all
@@ -38,57 +38,57 @@ select 'extension', extname::text, extversion from pg_extension where oid >= 163
 union all
 select 'function', oid::regproc::text, case prokind when 'a' then oid::regprocedure::text else pg_get_functiondef(oid) end
 from pg_proc p
-where oid >= 16384 and pronamespace::regnamespace::text !~ '^(pg_|fencepost$)'
+where oid >= 16384 and pronamespace::regnamespace::text !~ '^(pg_|information_schema$)'
 	and not exists (select from pg_depend where classid = 'pg_proc'::regclass and objid = p.oid and deptype = 'e');
 
 -- The index of a constraint is listed as that constraint. PostgreSQL 18 has one for each NOT NULL.
-create view fencepost.current_definitions (definition) as
+create view information_schema.fencepost_current_definitions (definition) as
 select json_build_object('column', t.name || '.' || attname, 'type', format_type(atttypid, atttypmod),
 	'nullable', not attnotnull)::text
-from fencepost.own_tables t join pg_attribute on attrelid = t.oid where attnum > 0 and not attisdropped
+from information_schema.fencepost_own_tables t join pg_attribute on attrelid = t.oid where attnum > 0 and not attisdropped
 union all
 select json_build_object('index', indexrelid::regclass::text, 'definition', pg_get_indexdef(indexrelid),
 	'valid', nullif(indisvalid, true))::text
-from fencepost.own_tables t join pg_index on indrelid = t.oid
+from information_schema.fencepost_own_tables t join pg_index on indrelid = t.oid
 where not exists (select from pg_constraint where conrelid = t.oid and conindid = indexrelid and contype <> 'f')
 union all
 select json_build_object('constraint', conname, 'table', t.name, 'definition', pg_get_constraintdef(c.oid))::text
-from fencepost.own_tables t join pg_constraint c on conrelid = t.oid where contype <> 'n' and conparentid = 0
+from information_schema.fencepost_own_tables t join pg_constraint c on conrelid = t.oid where contype <> 'n' and conparentid = 0
 union all
-select json_build_object('object', kind, 'object_name', name, 'object_text', definition)::text from fencepost.own_objects;
+select json_build_object('object', kind, 'object_name', name, 'object_text', definition)::text from information_schema.fencepost_own_objects;
 
-create table fencepost.initial_definitions (definition text);
+create table information_schema.fencepost_initial_definitions (definition text);
 
 -- A run reads its state many times, so the catalogs are read only after DDL.
-create function fencepost.definitions() returns setof text language plpgsql
+create function information_schema.fencepost_definitions() returns setof text language plpgsql
 set search_path = pg_catalog, public as $$
 begin
-	if fencepost.schema_change() = 0 then
-		return query table fencepost.initial_definitions;
+	if information_schema.fencepost_schema_change() = 0 then
+		return query table information_schema.fencepost_initial_definitions;
 	else
-		return query table fencepost.current_definitions;
+		return query table information_schema.fencepost_current_definitions;
 	end if;
 end $$;
 
 -- While this number stays the same, so do the definitions. It is 0 if there has been no DDL, when
 -- they are cheap to read, or if some may still commit.
-create function fencepost.schema_version() returns bigint language plpgsql set search_path = pg_catalog as $$
+create function information_schema.fencepost_schema_version() returns bigint language plpgsql set search_path = pg_catalog as $$
 begin
-	if (select last_value from fencepost.schema_changed) = 0 then
+	if (select last_value from information_schema.fencepost_schema_changed) = 0 then
 		return 0;
 	end if;
-	return coalesce((select last_value from fencepost.last_ddl
+	return coalesce((select last_value from information_schema.fencepost_last_ddl
 		where last_value < pg_snapshot_xmin(pg_current_snapshot())::text::bigint
 			and not exists (select from pg_index where not indisvalid)), 0);
 end $$;
 
 -- Gives a sequence a gap that no other sequence and no other round has, as far as half of its
 -- remaining numbers allow.
-create function fencepost.leave_gap(sequence regclass) returns void language plpgsql
+create function information_schema.fencepost_leave_gap(sequence regclass) returns void language plpgsql
 set search_path = pg_catalog as $$
 declare
 	max_rounds constant int = 4;
-	block numeric = max_rounds * nextval('fencepost.gaps') + (select last_value from fencepost.gap_round);
+	block numeric = max_rounds * nextval('information_schema.fencepost_gaps') + (select last_value from information_schema.fencepost_gap_round);
 	latest numeric;
 	step numeric;
 	room numeric;
@@ -105,34 +105,34 @@ end $$;
 
 -- The order is that of the names, since OIDs depend on earlier runs. A round comes again because
 -- the program may have set a sequence. That spares the short sequences, which would run out.
-create function fencepost.vary_numbers(round int) returns void language plpgsql
+create function information_schema.fencepost_vary_numbers(round int) returns void language plpgsql
 set search_path = pg_catalog as $$
 declare
 	sequence regclass;
-	comes_again boolean = round = (select last_value from fencepost.gap_round);
+	comes_again boolean = round = (select last_value from information_schema.fencepost_gap_round);
 begin
-	perform setval('fencepost.gap_round', round);
+	perform setval('information_schema.fencepost_gap_round', round);
 	for sequence in
 		select oid from pg_class join pg_sequence on seqrelid = oid
-		where relpersistence <> 't' and relnamespace <> 'fencepost'::regnamespace
+		where relpersistence <> 't' and relnamespace <> 'information_schema'::regnamespace
 			and (not comes_again or seqmax::numeric - seqmin > 1e9)
 		order by oid::regclass::text
 	loop
-		perform fencepost.leave_gap(sequence);
+		perform information_schema.fencepost_leave_gap(sequence);
 	end loop;
 end $$;
 
-create function fencepost.vary_new_sequences() returns event_trigger language plpgsql security definer
+create function information_schema.fencepost_vary_new_sequences() returns event_trigger language plpgsql security definer
 set search_path = pg_catalog as $$
 begin
-	if (select last_value from fencepost.gap_round) > 0 then
-		perform fencepost.leave_gap(objid) from pg_event_trigger_ddl_commands()
+	if (select last_value from information_schema.fencepost_gap_round) > 0 then
+		perform information_schema.fencepost_leave_gap(objid) from pg_event_trigger_ddl_commands()
 		where command_tag = 'CREATE SEQUENCE';
 	end if;
 end $$;
 
-create event trigger fencepost_sequence on ddl_command_end execute function fencepost.vary_new_sequences();
+create event trigger fencepost_sequence on ddl_command_end execute function information_schema.fencepost_vary_new_sequences();
 
 set search_path = pg_catalog, public;
-insert into fencepost.initial_definitions table fencepost.current_definitions;
+insert into information_schema.fencepost_initial_definitions table information_schema.fencepost_current_definitions;
 reset search_path;

@@ -306,3 +306,21 @@ func TestNoTransactionIsAdvisedAroundCreateDatabase(t *testing.T) {
 		t.Errorf("no transaction can contain that statement, but the advice is %q", advice)
 	}
 }
+
+func TestADatabaseHasNoSchemaOfOurs(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{Database: "app"})
+	withDatabase(t, server, func(ctx context.Context, db *simpostgres.Database) {
+		url := fmt.Sprintf("postgres://postgres@%s:%s/%s?sslmode=disable", db.Host(), db.Port(), db.Name())
+		must(0, execIn(ctx, url, "app", "create database tenant"))
+		for _, name := range []string{"app", "tenant"} {
+			const list = "select string_agg(nspname, ' ') from pg_namespace where nspname !~ '^pg_|^information_schema$'"
+			conn := must(connectTo(ctx, url, name))
+			var schemas string
+			must(0, conn.QueryRow(ctx, list).Scan(&schemas))
+			conn.Close(ctx)
+			if schemas != "public" {
+				t.Errorf("%s has the schemas %q, want only public", name, schemas)
+			}
+		}
+	})
+}

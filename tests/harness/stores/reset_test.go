@@ -200,7 +200,7 @@ func TestSchemaVersionFollowsCommittedDDL(t *testing.T) {
 		} {
 			_, _ = step.conn.Exec(ctx, step.sql) // the last one fails on purpose
 			var version int64
-			must(0, late.QueryRow(ctx, "select fencepost.schema_version()").Scan(&version))
+			must(0, late.QueryRow(ctx, "select information_schema.fencepost_schema_version()").Scan(&version))
 			got := "new"
 			switch version {
 			case 0:

@@ -1,4 +1,4 @@
-// Appended to tables.c. Defines the SQL function fencepost.empty_in_place of reset.sql.
+// Appended to tables.c. Defines the SQL function fencepost_empty_in_place of reset.sql.
 //
 // TRUNCATE gives a table and each of its indexes a new file and a new row of the catalog, and does
 // so for every table that refers to it. This function shortens the files of one table, as the
