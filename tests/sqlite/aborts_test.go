@@ -128,8 +128,14 @@ func TestANewConnectionLacksThePragmaOfTheFirst(t *testing.T) {
 }
 
 func TestADatabaseInMemoryKeepsItsConnection(t *testing.T) {
+	for _, parameter := range []string{"mode=memory", "vfs=memdb"} {
+		t.Run(parameter, func(t *testing.T) { wantConnectionKept(t, parameter) })
+	}
+}
+
+func wantConnectionKept(t *testing.T, parameter string) {
 	var err error
-	a := application{driver: "sqlite", schema: schema, paths: oneStep, pragmas: "mode=memory"}
+	a := application{driver: "sqlite", schema: schema, paths: oneStep, pragmas: parameter}
 	a.serve = func(db *sql.DB, _ int) error {
 		_, _ = db.Exec("select 1") // the place of the fault
 		err = errors.Join(err, db.QueryRow("select n from flags").Scan(new(int)))

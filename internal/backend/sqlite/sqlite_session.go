@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 
@@ -125,12 +126,18 @@ func (s *session) keepDeferral() (restore func()) {
 
 // HoldsData implements sqlpool.Embedded.
 func (s *session) HoldsData() bool {
-	hasFile := false
+	path := ""
 	// After an error the connection is merely kept.
 	_ = s.query("pragma database_list", nil, func(row []driver.Value) {
-		hasFile = hasFile || (textOf(row[1]) == "main" && strings.HasPrefix(textOf(row[2]), "/"))
+		if textOf(row[1]) == "main" {
+			path = textOf(row[2])
+		}
 	})
-	return !hasFile
+	if !strings.HasPrefix(path, "/") {
+		return true
+	}
+	_, err := os.Stat(path) // a database of the VFS memdb has such a name too
+	return err != nil
 }
 
 // dropCache makes the next statement read its pages from the disk, as after a shortage of memory.
