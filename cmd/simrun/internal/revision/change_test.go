@@ -147,6 +147,19 @@ func TestTheCopyGetsTheIgnoredInputsThatCompileThere(t *testing.T) {
 	}
 }
 
+func TestACommittedFileThatGitignoreMatchesBelongsToTheChange(t *testing.T) {
+	inRepository(t)
+	files{".gitignore": "made*"}.write(t)
+	git(t, "add .", commit)
+	files{"api/made.go": "package api", "api/testdata/made/case.txt": "new", "api/testdata/made/local.txt": "local"}.write(t)
+	git(t, "add -f api/made.go api/testdata/made/case.txt")
+	change := changeOf(t)
+	want := []string{filepath.Join("api", "testdata", "made", "local.txt")}
+	if !slices.Equal(change.Shared, want) || !slices.Contains(change.Packages, "m/api") {
+		t.Errorf("got the shared files %q and the packages %q, want %q and m/api", change.Shared, change.Packages, want)
+	}
+}
+
 func TestOnlyAPackageThatTheChangeBreaksIsNewlyBroken(t *testing.T) {
 	inRepository(t)
 	write(t, "old/old.go", "package old\n\nvar _ = missing\n")

@@ -52,7 +52,18 @@ func (r *Revision) addDifferences(ctx context.Context, part core.Part) error {
 		return err
 	}
 	ignored, err := part.List(ctx, "ls-files", "--others", "--exclude-standard", "--ignored", "--directory")
-	for _, name := range slices.Concat(modified, added) {
+	if err != nil {
+		return err
+	}
+	// The index of part is that of the revision. Git ignores no file that the working tree's own
+	// index has, whatever .gitignore says.
+	own := core.Index{Root: part.Root}
+	committed, err := own.List(ctx, "ls-files", "--cached", "--exclude-standard", "--ignored")
+	committed = slices.DeleteFunc(committed, func(name string) bool { return !isInAny(ignored, filepath.FromSlash(name)) })
+	if len(committed) > 0 {
+		ignored, err = own.List(ctx, "ls-files", "--others", "--exclude-standard", "--ignored", "--directory")
+	}
+	for _, name := range slices.Concat(modified, added, committed) {
 		r.changed = append(r.changed, filepath.Join(part.Folder, name))
 	}
 	for _, name := range ignored {
