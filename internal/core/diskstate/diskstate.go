@@ -116,7 +116,8 @@ func (s *store) unlistedByHost() map[string][]string {
 	others := map[string][]string{}
 	plain := s.plain(files)
 	for _, file := range withoutDatabases(files) {
-		if file.Written && !slices.Contains(plain, file) {
+		isCompared := slices.ContainsFunc(plain, func(other simdisk.Listed) bool { return other.Path == file.Path })
+		if file.Written && !isCompared {
 			others[file.Host] = append(others[file.Host], state.General(file.Name))
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
 )
@@ -23,21 +24,37 @@ import (
 // Files says which are compared. The first run learns that, and it is read-only after Learn. A nil
 // *Files compares none.
 type Files struct {
+	// byUse says that the test has edition.FilesByUse.
+	byUse bool
+	// isOwn reports whether a host is one of the application's.
+	isOwn     func(host string) bool
 	isLearned bool
-	// skipped has sources.
+	// skipped holds the patterns of files that are never compared, because no step changes them, a
+	// program keeps them open, or they belong to a database.
 	skipped map[string]bool
+	// usual holds the patterns of all files that the first run has listed.
+	usual map[string]bool
 }
 
-// NewFiles returns one for the first run.
-func NewFiles() *Files { return &Files{skipped: map[string]bool{}} }
+// NewFiles returns one for the first run. A file is left out if only hosts for which isOwn does not
+// hold have written it, such as a broker.
+func NewFiles(e edition.Edition, isOwn func(host string) bool) *Files {
+	return &Files{byUse: e.Has(edition.FilesByUse), isOwn: isOwn, skipped: map[string]bool{}, usual: map[string]bool{}}
+}
 
 // Learn takes the states of that run, from the one before its first step. It skips the files that
 // no step changes, since a restart may write those again.
 func (f *Files) Learn(states ...[]state.Record) {
 	f.isLearned = true
 	initial := contentsBySource(states[0])
+	for source := range initial {
+		f.usual[source] = true
+	}
 	for _, records := range states[1:] {
 		later := contentsBySource(records)
+		for source := range later {
+			f.usual[source] = true
+		}
 		maps.DeleteFunc(initial, func(source string, contents []state.Value) bool { return !slices.Equal(contents, later[source]) })
 	}
 	for source := range initial {
@@ -69,17 +86,47 @@ func (f *Files) compared(all []simdisk.Listed) []simdisk.Listed {
 	// A store such as LevelDB writes whole files too, beside the lock that it edits.
 	ofStore := map[folder]bool{}
 	for _, file := range all {
-		if name := path.Dir(file.Name); file.IsEdited && name != "." && name != "/" {
+		if name := path.Dir(file.Name); f.isDatabase(file) && name != "." && name != "/" {
 			ofStore[folder{file.Host, name}] = true
 		}
-		if file.IsOpen && !f.isLearned {
-			f.skipped[sourceOf(file)] = true
+	}
+	var compared []simdisk.Listed
+	for _, file := range all {
+		source := sourceOf(file)
+		inStore := ofStore[folder{file.Host, path.Dir(file.Name)}] && !f.usual[source]
+		if !f.isLearned && (file.IsOpen || inStore) {
+			f.skipped[source] = true
+		}
+		isOfOthers := len(file.Writers) > 0 && !slices.ContainsFunc(file.Writers, f.isOwn)
+		isLeftOut := isOfOthers || inStore || f.skipped[source] || f.isDatabase(file) || f.isScratch(file)
+		if file.OnDisk && !isLeftOut {
+			compared = append(compared, file)
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(file simdisk.Listed) bool {
-		isWhole := !file.IsAppended && !file.IsEdited && !ofStore[folder{file.Host, path.Dir(file.Name)}]
-		return !file.OnDisk || !isWhole || transient.MatchString(file.Name) || f.skipped[sourceOf(file)]
-	})
+	return compared
+}
+
+// isDatabase goes by what the first run does with such a file, since a fault may end a run before
+// that shows, or make it write an upload twice.
+func (f *Files) isDatabase(file simdisk.Listed) bool {
+	switch {
+	case !file.IsUpdatable:
+		return false
+	case file.IsEdited:
+		return true
+	case f.isLearned:
+		return !f.usual[sourceOf(file)]
+	}
+	return file.IsOpen || (file.IsReopened && !f.byUse)
+}
+
+// isScratch reports whether a file counts as a log, a cache or a temporary file. With byUse, only a
+// file that no step leaves without a fault can be one.
+func (f *Files) isScratch(file simdisk.Listed) bool {
+	if f.byUse && (!f.isLearned || f.usual[sourceOf(file)]) {
+		return false
+	}
+	return file.IsAppended || transient.MatchString(file.Name)
 }
 
 func sourceOf(file simdisk.Listed) string { return state.FilePrefix + state.General(file.Name) }

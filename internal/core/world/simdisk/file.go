@@ -18,8 +18,10 @@ type file struct {
 	mapper *Disk // which can change it through a mapping
 	// lastWrite is the open descriptor whose write is the last change, and is not synced; else 0.
 	lastWrite int
-	// isAppended and isEdited are those of Listed.
-	isAppended, isEdited bool
+	// use has how processes have opened and written it.
+	use Use
+	// openers has the disks of those processes' hosts.
+	openers []*Disk
 
 	// Only in an undoable run:
 	handle  *os.File

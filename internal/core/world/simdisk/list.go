@@ -22,9 +22,21 @@ type Listed struct {
 	OnDisk bool
 	// Written says that a process of this run has opened the file for writing.
 	Written bool
-	// IsAppended says that one has opened it like a log, and IsEdited like a database: to read and
-	// write it without truncating it. IsOpen says that one still has it open for writing.
-	IsAppended, IsEdited, IsOpen bool
+	// Writers has the hosts of those processes.
+	Writers []string
+	// IsOpen says that one still has it open for writing.
+	IsOpen bool
+	Use
+}
+
+// Use is how the processes of a run have treated a file.
+type Use struct {
+	// IsAppended says that one has opened it like a log, and IsUpdatable like a database: to read
+	// and write it without truncating it. IsReopened says that the file existed by then.
+	IsAppended, IsUpdatable, IsReopened bool
+	// IsEdited says that one has locked or resized an updatable file, or has written it otherwise
+	// than in sequence from its start.
+	IsEdited bool
 }
 
 // List returns the files on all disks, and those that processes have written elsewhere. It skips

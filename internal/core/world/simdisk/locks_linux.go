@@ -30,6 +30,7 @@ func (p *Process) flock(c *call, d *descriptor) result {
 		return c.Real()
 	}
 	d.locked = true
+	d.noteEdit()
 	return p.lock(c.Int(1)&syscall.LOCK_NB == 0, func() error { return syscall.Flock(c.Int(0), c.Int(1)|syscall.LOCK_NB) })
 }
 
@@ -51,6 +52,7 @@ func (p *Process) fcntl(c *call, d *descriptor) result {
 	default:
 		return c.Real()
 	}
+	d.noteEdit()
 	lock := syscalls.Load[syscall.Flock_t](c, 2)
 	lock.Pid = 0
 	if command == syscall.F_GETLK || command == getOFDLock {

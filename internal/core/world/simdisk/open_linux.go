@@ -195,8 +195,7 @@ func (p *Process) openForWriting(c *call, at place, flags int) result {
 		delete(p.known, d.id) // of a removed file with the same inode
 	}
 	d.file = p.track(number, d.id, at.name)
-	d.file.isAppended = d.file.isAppended || flags&syscall.O_APPEND != 0
-	d.file.isEdited = d.file.isEdited || flags&(syscall.O_ACCMODE|syscall.O_TRUNC|syscall.O_EXCL) == syscall.O_RDWR
+	d.file.noteOpen(p.disk, flags, creates)
 	if creates {
 		p.touch(number)
 		p.overrideUmask(at.real, c.Int(3))

@@ -45,6 +45,7 @@ type descriptor struct {
 	stream  bool        // it is /dev/stdout or /dev/stderr
 	file    *file       // nil unless it is open for writing, or was synced
 	locked  bool        // with flock, or with a lock of the open file description
+	written int64       // bytes, while noteWrite counts them
 	abandon func() bool // of the os.File around it, if there is one
 }
 

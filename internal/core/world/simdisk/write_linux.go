@@ -73,20 +73,6 @@ func (s *Storage) track(number int, id fileID, name string) *file {
 	return f
 }
 
-// useOf returns the fields that say how processes have opened a file.
-func (s *Storage) useOf(info os.FileInfo) Listed {
-	status := info.Sys().(*syscall.Stat_t)
-	f := s.known[fileID{status.Dev, status.Ino}]
-	if f == nil {
-		return Listed{}
-	}
-	use := Listed{Written: true, IsAppended: f.isAppended, IsEdited: f.isEdited}
-	for _, d := range s.descriptors {
-		use.IsOpen = use.IsOpen || (d.file == f && d.flags&syscall.O_ACCMODE != syscall.O_RDONLY)
-	}
-	return use
-}
-
 // modified records a change, and dates the file by the simulated clock.
 func (p *Process) modified(number int, f *file, c change) {
 	p.disk.changed(f, c)
@@ -148,6 +134,7 @@ func (p *Process) writeAt(number int, d *descriptor, data []byte, offset int64) 
 		}
 		p.disk.filling, data = false, data[:len(data)/2]
 	}
+	d.noteWrite(number, offset, len(data))
 	var r result
 	if offset < 0 {
 		r = syscalls.Of(syscall.Write(number, data))
@@ -181,6 +168,7 @@ func (p *Process) resize(c *call, d *descriptor) result {
 		p.wroteForeign(c.Int(0))
 		return c.Real()
 	}
+	d.noteEdit()
 	number, verb, size := c.Int(0), "truncate", int64(c.Args[1])
 	if c.Trap == syscall.SYS_FALLOCATE {
 		const keepSize = 1 // FALLOC_FL_KEEP_SIZE

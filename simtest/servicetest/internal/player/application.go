@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/revision"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
@@ -69,6 +70,13 @@ func (a Application) Workers() (groups [][]string) {
 		groups = append(groups, a.ReplicasOf(role))
 	}
 	return groups
+}
+
+// Runs reports whether a host is the client, or has one of the application's processes in some
+// scene. A deploy adds a second replica.
+func (a Application) Runs(host string) bool {
+	isOfRole := func(role string) bool { return host == role+"-2" || slices.Contains(a.ReplicasOf(role), host) }
+	return host == crashtable.Client || slices.ContainsFunc(a.Roles(), isOfRole)
 }
 
 // Migrates reports whether today's version has a migration.

@@ -14,7 +14,7 @@ func (l *learner) surveyWithFiles() (*probe, error) {
 	if !l.Edition.Has(edition.Files) {
 		return l.survey()
 	}
-	l.files = diskstate.NewFiles()
+	l.files = diskstate.NewFiles(l.Edition, l.workload.App.Runs)
 	slow, err := l.survey()
 	if err != nil {
 		return nil, err
