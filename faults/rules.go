@@ -38,6 +38,9 @@ type Rules struct {
 	// CacheHashes computes each password hash and RSA key once for all runs, and generates salts
 	// and keys from random numbers that faults do not shift.
 	CacheHashes bool `json:",omitempty"`
+	// BackOff lets the client of an application wait longer and longer between its retries, while a
+	// fault lasts and once the time to recover from it is over.
+	BackOff bool `json:",omitempty"`
 }
 
 // rule is the name of a field of Rules in a plan.
@@ -57,6 +60,7 @@ func (r *Rules) all() []rule {
 		{"decline-once", &r.DeclineOnce},
 		{"embedded-calls", &r.EmbeddedCalls},
 		{"cache-hashes", &r.CacheHashes},
+		{"back-off", &r.BackOff},
 	}
 }
 

@@ -35,7 +35,7 @@ type Test struct {
 	// Patient extends every deadline. WithoutJumps skips no idle time after the fault.
 	Patient, WithoutJumps bool
 	// These are the plan's faults.Rules.
-	SkipsIdle, JoinsApprovals, BlamesRepeats, DeclinesOnce, HasEmbeddedCalls bool
+	SkipsIdle, JoinsApprovals, BlamesRepeats, DeclinesOnce, HasEmbeddedCalls, BacksOff bool
 	// HasFaults says that the plan has some.
 	HasFaults bool
 	// Timetable is set in the control run of a delay.
