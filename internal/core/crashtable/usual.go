@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
@@ -64,7 +65,8 @@ type Variation struct {
 	ShuffledMaps []string
 	// Holds are stalls that only choose among sequential orders.
 	Holds []faults.Fault
-	// MustPass makes a violation the error ErrViolated.
+	// MustPass makes a violation the error ErrViolated. A panic is none: before the end of the
+	// workload it leaves the run incomplete, and at the last shutdown it does not affect the result.
 	MustPass bool
 }
 
@@ -86,7 +88,8 @@ var ErrViolated = errors.New("an invariant is violated without a fault")
 // play is a Player.
 func (simulate Simulate) play(v Variation) error {
 	result, err := simulate(v.request())
-	if err == nil && v.MustPass && len(result.Violations) > 0 {
+	isNoPanic := func(violation finding.Violation) bool { return violation.Property != finding.NoPanic }
+	if err == nil && v.MustPass && slices.ContainsFunc(result.Violations, isNoPanic) {
 		return ErrViolated
 	}
 	return err

@@ -41,7 +41,7 @@ const cOpensFiles = ", which can open files"
 func (p *Process) noteFilesOfC(limit string) {
 	if strings.HasSuffix(limit, cOpensFiles) {
 		name, _, _ := strings.Cut(limit, " uses cgo")
-		p.kernel.NotSimulated("files of C", UntestedStorage+"the C code of "+name+" can open files. Those are real: "+
+		p.kernel.NotSimulated("files of C", UntestedStorage+"the C code of "+name+" can open files. Those files, and no others, are real: "+
 			"they get no fault, and all runs share them. Pass a path from Disk.Path to give each run its own, "+
 			`or test with a library in pure Go. "simtest module" sets one up for mattn/go-sqlite3`)
 	}

@@ -6,6 +6,7 @@ package judge
 import (
 	"slices"
 
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
@@ -23,8 +24,21 @@ func (r *Reference) storedAsComplete(got *observed.Observation) outcome.Outcome 
 	isPart := func(record outcome.Record) bool {
 		return record.Was != 0 && record.Is != 0 && written[record.Is] && looksComplete(record)
 	}
-	return filter(r.nearestEnd(snapshot), func(d outcome.Difference) bool { return !d.IsNote() && slices.ContainsFunc(d.Records, isPart) })
+	hasPart := func(d outcome.Difference) bool { return slices.ContainsFunc(d.Records, isPart) }
+	all := r.nearestEnd(snapshot)
+	hasStopped := slices.ContainsFunc(all, func(d outcome.Difference) bool { return isWork(d) && !hasPart(d) })
+	parts := filter(all, hasPart)
+	for i, d := range parts {
+		// A step that has noticed the error may still log what has arrived, or how much. Edition 2
+		// has let such programs pass.
+		if d.IsNote() && (hasStopped || !slices.ContainsFunc(d.Records, hasOtherContent)) {
+			parts[i].Check = edition.PartsInLogs
+		}
+	}
+	return parts
 }
+
+func hasOtherContent(r outcome.Record) bool { return slices.Contains(r.Changes, outcome.OtherValue) }
 
 // looksComplete takes how a record differs from that of the whole body. A file has only its name to
 // say that it is incomplete.

@@ -43,6 +43,9 @@ type Reference struct {
 	// Told has the answers of the same runs.
 	Told []outcome.Sample
 
+	// Resumed is the plain run again, from the stores that Service.SetupOnce has saved. It may be nil.
+	Resumed *observed.Observation
+
 	// Rival describes that of a contest, or is "".
 	Rival string
 	// EndsAsUsual says that the flow can go on after this order of a race, and then ends as usual.
@@ -216,6 +219,20 @@ func smallest[D ~[]E, E outcome.Difference | released.Difference](all []D) D {
 		return nil
 	}
 	return slices.MinFunc(all, func(a, b D) int { return len(a) - len(b) })
+}
+
+// halfway returns the states before the flow and after some of its steps, in a run that has begun
+// like got. The form is learned from final states, so it may not know a random value of the setup
+// that a later step removes. after is nil if that state is unknown.
+func (r *Reference) halfway(got *observed.Observation, steps int) (before, after *outcome.Snapshot) {
+	if !got.IsResumed || r.Resumed == nil {
+		return r.Before, r.Between[steps]
+	}
+	listing, ok := r.Resumed.Between[steps]
+	if !ok {
+		return nil, nil
+	}
+	return r.Form.Apply(r.Resumed.Before), r.Form.Apply(listing)
 }
 
 // UsualAfter returns a test for the state that the reference has after so many steps, or nil.

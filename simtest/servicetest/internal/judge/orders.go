@@ -103,8 +103,10 @@ func containsAll(all, some []string) bool {
 func (l *Library) nearest(got *observed.Observation, snapshot *outcome.Snapshot, id scene.ID) outcome.Outcome {
 	usual := l.Usual(id)
 	sent := len(got.Sent())
-	if want := usual.Between[sent]; want != nil && got.Flow != nil && sent < l.FlowSteps {
-		return l.Form.Compare(usual.Before, want, snapshot)
+	if got.Flow != nil && sent < l.FlowSteps {
+		if before, want := usual.halfway(got, sent); want != nil {
+			return l.Form.Compare(before, want, snapshot)
+		}
 	}
 	var all []outcome.Outcome
 	for _, r := range l.possibleOrders(got, id) {

@@ -1,10 +1,11 @@
 package judge
 
 // One rule for two requests that overlap, whether they are copies, neighbours or of two users: the
-// answers and the state must be those of a sequential order. A request that its status refuses may
-// also be left out, like an aborted transaction.
+// answers and the state must be those of a sequential order. A refused request may also be left out,
+// like an aborted transaction, if its status asks for a retry or some order gives it that status.
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -25,6 +26,8 @@ type overlap struct {
 	// fromOrders has how the run differs from each order, and fromAlone from the state that each
 	// request leaves alone. Neither has what the held call causes by itself.
 	fromOrders, fromAlone []outcome.Outcome
+	// fromStart has how the run differs from the state before both requests.
+	fromStart []outcome.Outcome
 }
 
 // ofOverlap takes the differences from the nearest order. It returns those that break the rule,
@@ -47,7 +50,7 @@ func (l *Library) ofOverlap(got *observed.Observation, want scene.References, co
 		others = filter(others, control.hasHold)
 	}
 	if left, isAborted := o.leftByAborts(); isAborted && len(left) == 0 {
-		return nil
+		return o.ofCleanAborts(caused)
 	}
 	if len(caused) == 0 {
 		caused = o.otherReplies()
@@ -69,12 +72,30 @@ func (l *Library) overlapOf(got *observed.Observation, want scene.References, co
 		o.fromOrders = append(o.fromOrders, filter(r.nearestEnd(o.snapshot), isOfOverlap))
 		if r.Alone != nil {
 			o.fromAlone = append(o.fromAlone, filter(r.Form.Compare(nil, r.Alone, o.snapshot), isOfOverlap))
+			o.fromStart = append(o.fromStart, r.Form.Compare(nil, r.Start, o.snapshot))
 		}
 	}
 	for i, s := range got.Race.Requests() {
 		o.requests[i] = l.requestOf(s, o.orders, control)
 	}
 	return o
+}
+
+// ofCleanAborts judges a run whose aborted requests have left nothing behind. It takes the
+// differences from the nearest order.
+func (o overlap) ofCleanAborts(all outcome.Outcome) outcome.Outcome {
+	i := slices.IndexFunc(o.requests[:], request.isWronglyRefused)
+	if i < 0 || len(all) == 0 {
+		return nil
+	}
+	for k := range all {
+		all[k].Anomaly = outcome.PlainOverlap
+		all[k].Check = edition.Refusals
+	}
+	refused := o.requests[i]
+	why := fmt.Sprintf("  %s gets the status %d, which no order gives it, and which asks for no retry", refused.Name, refused.status())
+	all[0].Diff = slices.Insert(slices.Clone(all[0].Diff), 0, why)
+	return all
 }
 
 // explain gives the differences their anomaly, and the check under which each fails.
@@ -217,18 +238,27 @@ func surplusIn(all outcome.Outcome, source string) (count int) {
 	return count
 }
 
-// isLostUpdate reports whether a field is as no order leaves it, but as one request does alone. If
-// the same field of another record has a value that no sequential run has, the other request has
-// put its update there, as with SKIP LOCKED.
+// isLostUpdate reports whether the run has changed a record, and has left a field of it as no order
+// does, but as one request does alone. If the same field of another record has a value that no
+// sequential run has, the other request has put its update there, as with SKIP LOCKED.
 func (o overlap) isLostUpdate(d outcome.Difference) bool {
 	for _, r := range d.Records {
+		if r.Is == 0 || !o.hasChanged(r) {
+			continue
+		}
 		for _, field := range r.Fields {
-			if r.Is != 0 && !agreeOn(o.fromOrders, r, field) && agreeOn(o.fromAlone, r, field) && !o.isElsewhere(d.Source, field) {
+			if !agreeOn(o.fromOrders, r, field) && agreeOn(o.fromAlone, r, field) && !o.isElsewhere(d.Source, field) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// hasChanged reports whether one of the two requests has created or changed a record of the run.
+func (o overlap) hasChanged(own outcome.Record) bool {
+	isOwn := func(r outcome.Record) bool { return r.Is == own.Is }
+	return slices.ContainsFunc(slices.Concat(o.fromStart...), func(d outcome.Difference) bool { return slices.ContainsFunc(d.Records, isOwn) })
 }
 
 func (o overlap) isElsewhere(source, field string) bool {

@@ -40,6 +40,7 @@ func requestAt(name, answer string, from, to int) observed.Step {
 	s.Answer.IsAccepted = status < 400
 	if !s.Answer.IsAccepted {
 		s.Answer.Refusal = status
+		s.Copies[0].Status = status
 	}
 	return s
 }
@@ -145,6 +146,8 @@ func TestOverlapIsJudgedByItsOrders(t *testing.T) {
 	tagged := written{nil, posted, append(slices.Clip(posted), of("posts", "$2"), of("tags", "$2")), `201 {"tags": 1}`, `201 {"tags": 1}`}
 	counting := shop(`200 {"left": 9}`, `200 {"left": 8}`)
 	misses := func(count string) string { return `shops {"id": 1, "n": ` + count + `}` }
+	ticket := func(id, owner string) string { return `stock {"id": ` + id + `, "owner": "` + owner + `"}` }
+	tickets := written{rows(ticket("1", ""), ticket("2", "")), rows(ticket("1", "$1"), ticket("2", "")), rows(ticket("1", "$1"), ticket("2", "$2")), ok, ok}
 	counted := shop(ok, ok).with(misses("0"))
 	for _, c := range []struct {
 		name    string
@@ -176,7 +179,10 @@ func TestOverlapIsJudgedByItsOrders(t *testing.T) {
 		{"a refusal in other words", code(thanks, sorry), result{ada: "200 <p>too late</p>", bob: thanks, rows: bobWins}, twoUsers, outcome.PlainOverlap, 2},
 		{"a copy with the first answer", flag, result{ada: thanks, bob: thanks, rows: flag.both}, scene.Overlap{IsContest: true, Rival: scene.Itself}, outcome.PlainOverlap, 2},
 		{"an abort", shop(ok, ok), result{ada: "409 ", bob: ok, rows: soldToBob}, twoUsers, allowed, 0},
-		{"of a neighbour", shop(ok, ok), result{ada: "409 ", bob: ok, rows: soldToBob}, neighbours, allowed, 0},
+		{"with a status that asks for no retry", shop(ok, ok), result{ada: "404 ", bob: ok, rows: soldToBob}, neighbours, outcome.PlainOverlap, 3},
+		{"that some order gives", code(ok, "422 "), result{ada: "422 ", bob: "422 ", rows: rows(stock("1"))}, twoUsers, allowed, 0},
+		{"a loser that takes nothing", tickets, result{ada: ok, bob: ok, rows: rows(ticket("1", "bob"), ticket("2", "")), writes: 2}, twoUsers, outcome.PlainOverlap, 2},
+		{"an abort of a neighbour", shop(ok, ok), result{ada: "409 ", bob: ok, rows: soldToBob}, neighbours, allowed, 0},
 		{"of both", shop(ok, ok), result{ada: "409 ", bob: "409 ", rows: rows(stock("10"))}, twoUsers, allowed, 0},
 		{"that is logged", shop(ok, ok), result{ada: "409 ", bob: ok, rows: logged(stock("9"), of("sales", "bob"))}, twoUsers, outcome.PlainOverlap, 2},
 		{"that is counted", counted, result{ada: "409 ", bob: ok, rows: append(slices.Clip(soldToBob), misses("1"))}, twoUsers, outcome.PlainOverlap, 2},

@@ -95,7 +95,9 @@ type request struct {
 type turn struct {
 	order               *Reference
 	isFirst, isAccepted bool
-	told                reply
+	// status is 0 if the request is accepted.
+	status int
+	told   reply
 }
 
 func (l *Library) requestOf(s observed.Step, orders []*Reference, control Control) request {
@@ -106,7 +108,7 @@ func (l *Library) requestOf(s observed.Step, orders []*Reference, control Contro
 		if first.Name == s.Name {
 			own = first
 		}
-		r.turns = append(r.turns, turn{order, first.Name == s.Name, own.Answer.IsAccepted, l.replyOf(own, control)})
+		r.turns = append(r.turns, turn{order, first.Name == s.Name, own.Answer.IsAccepted, refusalOf(own), l.replyOf(own, control)})
 	}
 	return r
 }
@@ -168,6 +170,23 @@ func (r request) hasRetried() bool { return r.Copies[0].Tries > 1 }
 func (r request) isAborted() bool {
 	isRefused := r.Reply.Status != 0 && r.Reply.Status < http.StatusInternalServerError
 	return !r.Answer.IsAccepted && isRefused && !r.hasRetried()
+}
+
+// isWronglyRefused reports whether an abort is one that the client can neither expect nor overcome.
+func (r request) isWronglyRefused() bool {
+	isUsual := slices.ContainsFunc(r.turns, func(t turn) bool { return t.status == r.status() })
+	return r.isAborted() && !isUsual && !observed.AsksForRetry(r.status())
+}
+
+func (r request) status() int { return refusalOf(r.Step) }
+
+// refusalOf returns the status that has refused a step, or 0. For gRPC and GraphQL that is the
+// status that the error stands for.
+func refusalOf(s observed.Step) int {
+	if s.Answer.IsAccepted || !s.IsSent() {
+		return 0
+	}
+	return s.Copies[0].Status
 }
 
 // isLockedOut reports whether even its retries were refused, which no order does.

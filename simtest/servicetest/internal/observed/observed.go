@@ -60,6 +60,8 @@ type Observation struct {
 	Deploy               Deploy
 	// HasJumped says that the run has skipped idle time.
 	HasJumped bool
+	// IsResumed says that it has begun with the stores that Service.SetupOnce has saved.
+	IsResumed bool `json:",omitempty"`
 
 	// The other fields are set only in a reference.
 

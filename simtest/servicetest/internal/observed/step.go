@@ -1,6 +1,7 @@
 package observed
 
 import (
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -56,6 +57,12 @@ type Copy struct {
 	RefusedWith int
 	// HasErred says that some try has got the status 500.
 	HasErred bool
+}
+
+// AsksForRetry reports whether a status below 500 tells a client that another try may succeed.
+func AsksForRetry(status int) bool {
+	passing := []int{http.StatusRequestTimeout, http.StatusConflict, http.StatusTooEarly, http.StatusTooManyRequests}
+	return slices.Contains(passing, status)
 }
 
 // Overlaps reports whether two copies were under way at the same time.

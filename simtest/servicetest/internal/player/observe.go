@@ -71,6 +71,7 @@ func (p *Player) observe() *observed.Observation {
 	o.Overcome = p.overcomeHang()
 	o.Restarts = p.crashLoop()
 	o.Idle = p.Idle
+	o.IsResumed = p.options.Resumes != nil
 	o.Syncs = p.Run.Syncs
 	o.Disturbance = p.disturbance()
 	o.HasJumped = p.Run.HasJumped()

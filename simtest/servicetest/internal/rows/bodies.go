@@ -14,8 +14,9 @@ import (
 var (
 	// framed matches the types of gRPC and Connect, whose servers check the length of a message.
 	framed = regexp.MustCompile(`^application/(grpc|connect|proto)`)
-	// parsed matches those that seldom reach a store unless they are complete.
-	parsed = regexp.MustCompile(`json|x-www-form-urlencoded`)
+	// parsed matches those that seldom reach a store unless they are complete. A sequence of JSON
+	// values, such as application/x-ndjson, is valid after each of them.
+	parsed = regexp.MustCompile(`[/+](json|x-protobuf|x-www-form-urlencoded) *(;|$)`)
 )
 
 // CutShort returns the scene of a step, or reports false if that has no such body.

@@ -216,3 +216,14 @@ func TestAProgramWithFilesNeverRunsBesideItsOldVersion(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestOnlyABodyThatIsParsedAsAWholeGetsNoLikelyRun(t *testing.T) {
+	for contentType, want := range map[string]bool{
+		"application/json; charset=utf-8": false, "application/ld+json": false, "application/x-protobuf": false,
+		"application/x-www-form-urlencoded": false, "application/x-ndjson": true, "application/jsonl": true, "text/csv": true,
+	} {
+		if got := !parsed.MatchString(contentType); got != want {
+			t.Errorf("%s: the run is likely: %v, want %v", contentType, got, want)
+		}
+	}
+}

@@ -9,12 +9,16 @@ import (
 )
 
 func (l *learner) listShortBodies(survey *probe) (entries []rows.Entry) {
+	whole := survey.Observation
+	if l.saved != nil && l.test.App.Flow != nil { // the survey has other random values of the setup
+		whole = l.usual().Resumed
+	}
 	for i, step := range l.workload.Outline.Steps {
 		e, ok := l.workload.CutShort(step)
 		if !ok || l.usual() == nil || !step.Answer.IsAccepted {
 			continue
 		}
-		around := &observed.Observation{Before: survey.Between[i], State: survey.After(i)}
+		around := &observed.Observation{Before: whole.Between[i], State: whole.After(i)}
 		l.further[e.Listed.Name] = &furtherRace{
 			entries: func() []rows.Entry { return []rows.Entry{e} },
 			learn: func(_ *learner, own *furtherRace) error {

@@ -2,7 +2,8 @@ package table
 
 // Service.SetupOnce. One run saves what the first start and the setup leave in the stores, and
 // records the setup's answers. Memory cannot be saved, so another run has to show that it can be
-// spared. The references stay fresh, and so both kinds of run are compared with the same ones.
+// spared. The references stay fresh, so both kinds of run are compared with the same final states.
+// Only the states between the steps come from that other run.
 
 import (
 	"errors"
@@ -48,7 +49,9 @@ func (l *learner) saveAndResume(usual *judge.Reference) error {
 	}
 	resuming := plain
 	resuming.start = crashtable.Resumed
-	switch resumed, err := l.probeOnce(l.workload.Scene(rows.Each(usual.Order)), resuming); {
+	resuming.records.Between = l.test.App.Flow != nil
+	resumed, err := l.probeOnce(l.workload.Scene(rows.Each(usual.Order)), resuming)
+	switch {
 	case err != nil:
 		return fmt.Errorf("nothing can be run: %w", err)
 	case resumed.Setup != nil:
@@ -60,5 +63,6 @@ func (l *learner) saveAndResume(usual *judge.Reference) error {
 	case !usual.MayLeave(resumed.State):
 		return errors.New(usual.Form.Compare(usual.Before, usual.Ends[0], usual.Form.Apply(resumed.State)).Headline())
 	}
+	usual.Resumed = resumed.Observation
 	return nil
 }

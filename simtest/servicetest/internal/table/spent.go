@@ -46,7 +46,8 @@ func (s *spent) describe(resumes bool, inStart string) string {
 	case most == start:
 		advice = "Each run starts the programs, so turn off what they load and the flow does not need"
 	case most == flow:
-		advice = "Each run plays the whole flow, so divide it, or move its first steps to Setup"
+		advice = "Each run plays the whole flow. Use -cpuprofile to look for one costly call, such as a password hash. " +
+			"Otherwise divide the flow, or move its first steps to Setup"
 	case most == compare:
 		advice = "Each run reads all stored data several times, so begin with fewer records"
 	default:
