@@ -5,6 +5,7 @@ package origin
 import (
 	"slices"
 
+	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
@@ -43,6 +44,9 @@ func (t *tracer) nameByScene(it *item) {
 	if t.run.Shape == outcome.Truncates {
 		it.step = len(t.run.Steps) - 1
 		f = facts{cause: aFault, told: failure, stored: part}
+		if it.difference.Check == edition.PartsInLogs { // it looks like the record of a failed try
+			f.stored = unused
+		}
 	}
 	it.Origin = outcome.Origin{Shape: t.run.Shape, Step: t.run.step(it.step).Route, Effect: effectOf(it)}
 	it.Coarse = it.Origin

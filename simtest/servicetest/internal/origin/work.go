@@ -5,6 +5,7 @@ package origin
 import (
 	"cmp"
 	"math"
+	"path"
 	"slices"
 	"strings"
 
@@ -215,9 +216,14 @@ func (t *Task) refine() {
 // writerOf returns the index of the last operation on the file that a source is, or else a guess.
 func writerOf(source string, calls []Write, guess int) int {
 	name, isFile := strings.CutPrefix(source, state.FilePrefix)
-	for i, w := range slices.Backward(calls) {
-		if isFile && strings.HasSuffix(state.General(w.onFile), name) {
-			return i
+	if !isFile {
+		return guess
+	}
+	for _, ending := range []string{name, path.Base(name)} { // a call of a function has only the base name
+		for i, w := range slices.Backward(calls) {
+			if strings.HasSuffix(state.General(w.onFile), ending) {
+				return i
+			}
 		}
 	}
 	return guess

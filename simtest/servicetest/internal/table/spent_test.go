@@ -9,7 +9,7 @@ import (
 
 func TestSlowTestIsToldWhichOptionHelps(t *testing.T) {
 	for phase, want := range map[player.Phase]string{
-		player.Starting: "SetupOnce", player.Working: "divide it", player.Settling: "Recovery", player.Comparing: "fewer records",
+		player.Starting: "SetupOnce", player.Working: "divide the flow", player.Settling: "Recovery", player.Comparing: "fewer records",
 	} {
 		var s spent
 		s[phase].Add(int64(slowTest / 2))
