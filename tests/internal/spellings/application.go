@@ -277,7 +277,7 @@ func (a application) serve(client Client, out http.ResponseWriter, r *http.Reque
 			return errRefused
 		}
 	}
-	return a.bug.serve(&call{client, r, out, a.disk, a.isFixed, values["user"], values[a.bug.thing], values["event"], jsonOf(values)})
+	return a.bug.serve(&call{client, a.Draw, r, out, a.disk, a.isFixed, values["user"], values[a.bug.thing], values["event"], jsonOf(values)})
 }
 
 func (a application) answer(out http.ResponseWriter, r *http.Request, isAccepted bool, took time.Duration) {

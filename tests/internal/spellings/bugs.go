@@ -85,6 +85,10 @@ var bugs = []bug{
 		finding: regexp.MustCompile(`stores a part of its body in .*receipts`), class: "stuck", call: "string(content)",
 	},
 	{
+		name: "short-file", thing: "item", serve: uploadFile, isUpload: true,
+		finding: regexp.MustCompile(`stores a part of its body in file:`), class: "stuck", call: "os.Rename(temporary, target)",
+	},
+	{
 		name: "lost-file", thing: "item", serve: saveFile,
 		finding: regexp.MustCompile(`file:`), class: toldSuccess, call: "os.WriteFile(path,",
 	},
@@ -99,6 +103,7 @@ var errRefused = errors.New("it is not available")
 // call is one request to one form of an application.
 type call struct {
 	Client
+	draw    Draw
 	request *http.Request
 	out     http.ResponseWriter
 	disk    simtest.Disk
@@ -315,19 +320,56 @@ func applyEvent(c *call) error {
 	})
 }
 
-func upload(c *call) error {
+// readDocument ignores a body that ends early, unless the form is fixed.
+func (c *call) readDocument() ([]byte, error) {
 	var document io.Reader = c.request.Body
 	if parts, err := c.request.MultipartReader(); err == nil {
 		if document, err = parts.NextPart(); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	content, err := io.ReadAll(document)
 	if err != nil && c.isFixed {
-		return errRefused
+		return nil, errRefused
 	}
-	_, err = c.Commit(Write{Table: Receipts, Key: c.user, Value: string(content)})
+	return content, nil
+}
+
+func upload(c *call) error {
+	content, err := c.readDocument()
+	if err != nil {
+		return err
+	}
+	table := Receipts
+	if c.draw.Name == logName {
+		table = ReceiptsHistory
+	}
+	_, err = c.Commit(Write{Table: table, Key: c.user, Value: string(content)})
 	return err
+}
+
+var openFlags = map[string]int{truncating: os.O_WRONLY | os.O_TRUNC, updating: os.O_RDWR, appending: os.O_WRONLY | os.O_APPEND}
+
+func uploadFile(c *call) error {
+	content, err := c.readDocument()
+	if err != nil {
+		return err
+	}
+	folder := c.disk.Path(c.draw.Name)
+	if err := os.MkdirAll(folder, 0o700); err != nil {
+		return err
+	}
+	target := folder + "/report-" + c.user
+	temporary := target + rand.Text() + ".tmp"
+	file, err := os.OpenFile(temporary, os.O_CREATE|openFlags[c.draw.Flags], 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(content)
+	if err := errors.Join(err, file.Close()); err != nil {
+		return err
+	}
+	return os.Rename(temporary, target)
 }
 
 func saveFile(c *call) error {

@@ -12,7 +12,7 @@ import (
 
 // Draw is one application, which has a faulty and a fixed form.
 type Draw struct {
-	Bug, Store, Refusal, Body, Fields, Keys, Login, Extra string
+	Bug, Store, Refusal, Body, Fields, Keys, Login, Extra, Name, Flags string
 }
 
 // The ways of refusing a request. A client retries the status 409, unless that is final.
@@ -47,6 +47,12 @@ const (
 	tryCounter    = "try-counter"
 )
 
+// What the table or the folder of an upload is called.
+const plainName, logName, cacheName = "uploads", "history", "cache"
+
+// How the file of an upload is opened.
+const truncating, updating, appending = "truncate", "read-write", "append"
+
 // dimensions has the values of each field of a Draw.
 func dimensions(stores []string) [][]string {
 	var names []string
@@ -62,11 +68,13 @@ func dimensions(stores []string) [][]string {
 		{textKeys, numberKeys, uuidKeys},
 		{anonymous, withCookie},
 		{noExtra, sessionRow, auditRow, clientAddress, varyingAnswer, tryCounter},
+		{plainName, logName, cacheName},
+		{truncating, updating, appending},
 	}
 }
 
 func (d Draw) values() []string {
-	return []string{d.Bug, d.Store, d.Refusal, d.Body, d.Fields, d.Keys, d.Login, d.Extra}
+	return []string{d.Bug, d.Store, d.Refusal, d.Body, d.Fields, d.Keys, d.Login, d.Extra, d.Name, d.Flags}
 }
 
 func (d Draw) bug() bug {
@@ -83,7 +91,7 @@ func generator(stores []string) *rapid.Generator[Draw] {
 			// SampledFrom would prefer the first values.
 			v = append(v, rapid.Permutation(values).Draw(t, "value")[0])
 		}
-		return Draw{v[0], v[1], v[2], v[3], v[4], v[5], v[6], v[7]}
+		return Draw{v[0], v[1], v[2], v[3], v[4], v[5], v[6], v[7], v[8], v[9]}
 	}).Filter(func(d Draw) bool { return d.bug().fits(d.Store) })
 }
 

@@ -23,6 +23,8 @@ const (
 	Meters   = "meters"
 	Charges  = "charges"
 	Audit    = "audit"
+	// ReceiptsHistory is only named like a log. Its keys are texts.
+	ReceiptsHistory = "receipts_history"
 )
 
 // Write sets the value of a key, or appends to a log if Key is "".
@@ -95,6 +97,7 @@ func (d Dialect) Schema() string {
 		create(table+"_by_"+uuidKeys, d.uuid)
 	}
 	create(Sessions, text)
+	create(ReceiptsHistory, text)
 	create(Charges, d.serial)
 	create(Audit, d.serial)
 	statements = append(statements, fmt.Sprintf("create table if not exists %s (k %s primary key, v int)", Meters, text))
