@@ -1,0 +1,192 @@
+//go:build fencepost_integration
+
+package replay
+
+// Correct programs, which a release has passed in the editions that it had. Each must pass in those
+// for ever: a change that fails one belongs to the next edition. Never edit a program to make it
+// pass. Those that need MySQL are in tests/mysql.
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/rsa"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/redis/go-redis/v9"
+	"golang.org/x/crypto/bcrypt"
+
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
+	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
+	"github.com/fencepost-sim/fencepost/simtest/simredis"
+)
+
+func TestCorrectApplicationsStayGreen(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{Schema: "create table tickets (id int primary key, owner text); insert into tickets values (1), (2)"})
+	for _, program := range []struct {
+		name, release string
+		// lastEdition is the newest one that the release had.
+		lastEdition int
+		open        func(*simtest.World) servicetest.Service
+	}{
+		{"the loser takes no ticket", "654910a6", 1, takingTickets(server)},
+		{"a conflict is refused for good", "202f21d9", 2, lockingOptimistically},
+		{"a broken upload is logged", "202f21d9", 2, loggingUploads},
+		{"a log, a cache and a database are files", "202f21d9", 2, keepingFiles},
+	} {
+		for edition := 1; edition <= program.lastEdition; edition++ {
+			t.Run(fmt.Sprintf("%s, in edition %d of %s", program.name, edition, program.release), func(t *testing.T) {
+				servicetest.Check(t, simtest.Options{Edition: edition, Quick: !long.Asked()}, program.open)
+			})
+		}
+	}
+}
+
+// Release 654910a6 has passed it.
+func TestNoSaltOrKeyRepeatsInAnOutage(t *testing.T) {
+	const plan = "fault partition process=issuer point=http.registry.example position=before occurrence=1 span=1m"
+	simtest.Check(t, simtest.Options{Plan: plan}, func(w *simtest.World) {
+		issued := w.AtMostOnce("no secret is issued twice")
+		w.Serve("registry.example", http.NotFoundHandler())
+		w.Go("issuer", func(_ context.Context, p *simtest.Process) error {
+			client := &http.Client{Timeout: 100 * time.Millisecond}
+			for range 12 {
+				hash, hashErr := bcrypt.GenerateFromPassword([]byte("ada"), bcrypt.MinCost)
+				key, keyErr := rsa.GenerateKey(rand.Reader, 1024)
+				if err := errors.Join(hashErr, keyErr); err != nil {
+					return err
+				}
+				issued.Did(p, string(hash))
+				issued.Did(p, key.N.Text(36)[:20])
+				if answer, err := client.Get("http://registry.example/seen"); err == nil {
+					answer.Body.Close()
+				}
+			}
+			return nil
+		})
+	})
+}
+
+// correctHandler has its error answered with the status 500.
+type correctHandler = func(http.ResponseWriter, *http.Request) error
+
+// serving returns a service with one process, each life of which calls start for its handler.
+func serving(start func() correctHandler, flow func(context.Context, *http.Client) error) servicetest.Service {
+	api := func(ctx context.Context, _ *simtest.Process) error {
+		handle := start()
+		server := &http.Server{Handler: http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+			if err := handle(out, r.WithContext(context.Background())); err != nil {
+				out.WriteHeader(http.StatusInternalServerError)
+			}
+		})}
+		go server.ListenAndServe()
+		<-ctx.Done()
+		return server.Shutdown(context.Background())
+	}
+	funcs := map[string]func(context.Context, *simtest.Process) error{"api": api}
+	return servicetest.Service{Funcs: funcs, Flow: flow, Recovery: 10 * time.Second}
+}
+
+func servingRedis(w *simtest.World, handle func(*redis.Client, http.ResponseWriter, *http.Request) error, flow func(context.Context, *http.Client) error) servicetest.Service {
+	addr := simredis.New(w, simredis.Options{}).Addr()
+	return serving(func() correctHandler {
+		db := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, DisableIdentity: true})
+		return func(out http.ResponseWriter, r *http.Request) error { return handle(db, out, r) }
+	}, flow)
+}
+
+// takingTickets claims the oldest open ticket with a conditional update. The loser of a race gets
+// none, which its next page would show.
+func takingTickets(server *simpostgres.Server) func(*simtest.World) servicetest.Service {
+	return func(w *simtest.World) servicetest.Service {
+		url := server.In(w).URL()
+		s := serving(func() correctHandler {
+			db, _ := pgxpool.New(context.Background(), url) // the URL is valid
+			return func(_ http.ResponseWriter, r *http.Request) error {
+				var id int
+				if err := db.QueryRow(r.Context(), "select coalesce(min(id), 0) from tickets where owner is null").Scan(&id); err != nil {
+					return err
+				}
+				_, err := db.Exec(r.Context(), "update tickets set owner = $1 where id = $2 and owner is null", r.FormValue("user"), id)
+				return err
+			}
+		}, posts("/take?user=ada"))
+		s.Approved = []string{"plain repeats in: POST /take"}
+		return s
+	}
+}
+
+// lockingOptimistically counts each user's vote once, and answers a conflict with a status that no
+// sequential order gives.
+func lockingOptimistically(w *simtest.World) servicetest.Service {
+	const vote = `if redis.call('sismember', 'voters', ARGV[2]) == 1 then return 1 end
+		if (redis.call('get', 'votes') or '0') ~= ARGV[1] then return 0 end
+		redis.call('incr', 'votes')
+		return redis.call('sadd', 'voters', ARGV[2])`
+	return servingRedis(w, func(db *redis.Client, out http.ResponseWriter, r *http.Request) error {
+		votes, err := db.Get(r.Context(), "votes").Int()
+		if err != nil && !errors.Is(err, redis.Nil) {
+			return err
+		}
+		isCounted, err := db.Eval(r.Context(), vote, []string{"votes", "voters"}, votes, r.FormValue("user")).Bool()
+		if err == nil && !isCounted {
+			out.WriteHeader(http.StatusPreconditionFailed)
+		}
+		return err
+	}, posts("/vote?user=ada"))
+}
+
+func uploadReport(_ context.Context, client *http.Client) error {
+	answer, err := client.Post("http://api/report", "text/plain", strings.NewReader(strings.Repeat("a line of the report\n", 20)))
+	if err != nil {
+		return err
+	}
+	return answer.Body.Close()
+}
+
+// loggingUploads keeps what has arrived of the last request, and stores only a complete report.
+func loggingUploads(w *simtest.World) servicetest.Service {
+	return servingRedis(w, func(db *redis.Client, _ http.ResponseWriter, r *http.Request) error {
+		content, readErr := io.ReadAll(r.Body)
+		if err := errors.Join(readErr, db.MSet(r.Context(), "requests", content, "usage", len(content)).Err()); err != nil {
+			return err
+		}
+		return db.Set(r.Context(), "report", content, 0).Err()
+	}, uploadReport)
+}
+
+// keepingFiles has only files whose bytes depend on the history of the requests.
+func keepingFiles(w *simtest.World) servicetest.Service {
+	disk := w.Disk("api")
+	write := func(name string, flags int, locks bool) error {
+		file, err := os.OpenFile(disk.Path(name), os.O_CREATE|flags, 0o600)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		if locks {
+			return syscall.Flock(int(file.Fd()), syscall.LOCK_EX)
+		}
+		_, err = file.WriteString("one more\n")
+		return err
+	}
+	handle := func(http.ResponseWriter, *http.Request) error {
+		return errors.Join(
+			os.MkdirAll(disk.Path("store"), 0o700), os.MkdirAll(disk.Path("cache"), 0o700),
+			write("journal", os.O_WRONLY|os.O_APPEND, false), write("cache/"+rand.Text(), os.O_WRONLY, false),
+			write("store/LOCK", os.O_RDWR, true), write("store/"+rand.Text(), os.O_WRONLY, false),
+		)
+	}
+	return serving(func() correctHandler { return handle }, posts("/events"))
+}
