@@ -2,7 +2,7 @@
 
 package servicetest_test
 
-// What edition 2 adds, and that a test without it keeps its verdict.
+// What each edition adds, and that a test without it keeps its verdict.
 
 import (
 	"context"
@@ -31,6 +31,11 @@ func second(options simtest.Options) simtest.Options {
 	return options
 }
 
+func third(options simtest.Options) simtest.Options {
+	options.Edition = 3
+	return options
+}
+
 func withApprovals(open opener, lines ...string) opener {
 	return changed(open, func(s *servicetest.Service) { s.Approved = lines })
 }
@@ -48,12 +53,12 @@ func cards(overwrites bool) opener {
 
 func TestOtherResultOfAnOverlapIsOneMinorFindingInEdition2(t *testing.T) {
 	const name, line = "an overlap of POST /cards affects redis:cards", "plain overlaps in: POST /cards when: no fault"
-	mustContain(t, printed(t, onlyRaces, cards(false)), "This test has edition 1. Edition 2 checks more: try it with FENCEPOST_EDITION=2")
+	mustContain(t, printed(t, onlyRaces, cards(false)), "This test has edition 1. Edition 3 checks more: try it with FENCEPOST_EDITION=3")
 	found := wantFindings(t, second(onlyRaces), cards(false), name)[0]
 	if !found.IsMinor || !slices.Equal(found.Approved, []string{line}) {
 		t.Errorf("%s%q", found.Story(), found.Approved)
 	}
-	if text := printed(t, second(onlyRaces), withApprovals(cards(false), line)); !strings.Contains(text, "0 findings") || strings.Contains(text, "edition") {
+	if text := printed(t, third(onlyRaces), withApprovals(cards(false), line)); !strings.Contains(text, "0 findings") || strings.Contains(text, "edition") {
 		t.Error(text)
 	}
 	known := changed(cards(true), func(s *servicetest.Service) { s.Known = []string{found.Known} })
@@ -382,4 +387,45 @@ func TestOrderMattersOnlyIfTheTestSaysThatItMustNot(t *testing.T) {
 	if _, err := servicetest.Explore(only(), applying("gt", true, events[0])); !errors.Is(err, simtest.ErrInvalid) {
 		t.Error(err)
 	}
+}
+
+// movingHouse replaces an address in two writes, unless it is fixed. An order needs an address.
+func movingHouse(isFixed bool, statusInGap int) opener {
+	return func(w *simtest.World) servicetest.Service {
+		addr := simredis.New(w, simredis.Options{}).Addr()
+		s := api(func(_ *simtest.Process, out http.ResponseWriter, r *http.Request) error {
+			db := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, DisableIdentity: true})
+			defer db.Close()
+			if r.URL.Path == "/address" {
+				if !isFixed {
+					do(db, "del", "address")
+				}
+				return do(db, "set", "address", r.URL.RawQuery).Err()
+			}
+			street, err := do(db, "get", "address").Text()
+			if errors.Is(err, redis.Nil) {
+				out.WriteHeader(statusInGap)
+				return nil
+			}
+			return errors.Join(err, do(db, "set", "order", street).Err())
+		})
+		s.Setup = flowOf(posting("/address?elm"))
+		s.Flow = flowOf(posting("/address?oak", "/orders"))
+		s.Final = []int{http.StatusConflict}
+		return s
+	}
+}
+
+func TestRefusalThatNoOrderGivesIsListedAndFailsEdition3(t *testing.T) {
+	faulty := movingHouse(false, http.StatusNotFound)
+	for _, options := range []simtest.Options{onlyRaces, second(onlyRaces)} {
+		mustContain(t, printed(t, options, faulty), "0 findings", "no finding, but an overlap can get a request refused for good")
+	}
+	found := findingsOf(t, third(onlyRaces), faulty)
+	if len(found) != 1 || !slices.Contains(found[0].Causes, "no fault") {
+		t.Fatalf("got %+v, want one finding without a fault", found)
+	}
+	mustContain(t, printed(t, third(onlyRaces), faulty), "POST /orders gets the status 404, which no order gives it")
+	wantFindings(t, third(onlyRaces), movingHouse(true, http.StatusNotFound))
+	wantFindings(t, third(onlyRaces), movingHouse(false, http.StatusConflict))
 }

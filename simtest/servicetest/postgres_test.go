@@ -81,7 +81,7 @@ func TestStateLeavesOutTheSchemaOfTheBackend(t *testing.T) {
 		service := api(func(_ *simtest.Process, _ http.ResponseWriter, r *http.Request) error {
 			conn, err := pgx.Connect(r.Context(), url)
 			if err == nil {
-				_, err = conn.Exec(r.Context(), "create table billing.shown as select 1; create table if not exists fencepost.hidden as select 1")
+				_, err = conn.Exec(r.Context(), "create table billing.shown as select 1; create table if not exists information_schema.fencepost_hidden as select 1")
 			}
 			return err
 		}, "/pay")

@@ -81,7 +81,7 @@ func TestEachSequenceAndRoundHasNumbersOfItsOwn(t *testing.T) {
 		_, err := simtest.Explore(simtest.Options{Plan: "\n"}, func(w *simtest.World) {
 			db := server.In(w)
 			if round > 0 {
-				db.Exec(fmt.Sprintf("select fencepost.vary_numbers(%d)", round))
+				db.Exec(fmt.Sprintf("select information_schema.fencepost_vary_numbers(%d)", round))
 			}
 			db.Exec("create sequence late; select nextval('tiny'), nextval('tiny')")
 			numbers = simpostgres.Values[int](db, "select nextval(name::regclass) from unnest('{a, b, late}'::text[]) name")

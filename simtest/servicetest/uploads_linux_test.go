@@ -13,6 +13,8 @@ import (
 	"mime/multipart"
 	"net/http"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -139,4 +141,86 @@ func TestLogsAndTheFilesOfAStoreOrOfTheStartAreOnlyNamed(t *testing.T) {
 	}
 	report := wantOutcomes(t, second(only(faults.Crash)), open)
 	mustContain(t, fmt.Sprint(report.CrashTable.Reference), "cannot be listed: api:journal, api:life, api:output, api:store/*, and more files of api")
+}
+
+// writeWith is os.WriteFile with other flags, which also makes the folder.
+func writeWith(path string, flags int, content []byte) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	file, err := os.OpenFile(path, os.O_CREATE|flags, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(content)
+	return errors.Join(err, file.Close())
+}
+
+func TestNeitherItsNameNorItsFlagsHideABrokenUpload(t *testing.T) {
+	const whole = os.O_WRONLY | os.O_TRUNC
+	for _, c := range []struct {
+		path           string
+		flags, edition int
+	}{
+		{"history/report", whole, 2}, {"uploads/report", os.O_RDWR, 2},
+		{"cache/report", whole, 3}, {"uploads/server.log", whole, 3}, {"uploads/report", os.O_WRONLY | os.O_APPEND, 3},
+	} {
+		open := onDisk(func(disk simtest.Disk, r *http.Request) error {
+			content, _ := io.ReadAll(r.Body)
+			return writeWith(disk.Path(c.path), c.flags, content)
+		})
+		options := likely()
+		options.Edition = c.edition
+		want := "PUT /report stores a part of its body in file:" + c.path
+		found := findingsOf(t, options, open)
+		if !slices.ContainsFunc(found, func(f simtest.CrashFinding) bool { return f.Name == want }) {
+			t.Errorf("%+v: got %+v, want %q", c, found, want)
+		}
+	}
+}
+
+func TestPartOfABodyInALogIsListedAndFailsEdition3(t *testing.T) {
+	storing := func(checksError bool) opener {
+		return uploading(onRedis(func(db *redis.Client, r *http.Request) error {
+			content, readErr := io.ReadAll(r.Body)
+			if err := do(db, "set", "requests", content).Err(); err != nil {
+				return err
+			}
+			if readErr != nil && checksError {
+				return readErr
+			}
+			return do(db, "set", "status", "stored").Err()
+		}), "text/plain", uploaded)
+	}
+	const name = "PUT /report stores a part of its body in redis:requests"
+	wantFindings(t, second(likely()), storing(false), name)
+	mustContain(t, printed(t, second(likely()), storing(true)), "0 findings", "no finding, but a broken upload can leave a part of its body in")
+	if found := wantFindings(t, third(likely()), storing(true), name)[0]; !found.IsMinor {
+		t.Errorf("got the class %s, want a minor one", found.Severity)
+	}
+}
+
+func TestFilesOfAProcessOutsideTheServiceAreOnlyNamed(t *testing.T) {
+	open := func(w *simtest.World) servicetest.Service {
+		path := w.Disk("broker").Path("deliveries")
+		w.Go("broker", func(ctx context.Context, _ *simtest.Process) error {
+			deliveries := 0
+			server := &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+				deliveries++
+				os.WriteFile(path, fmt.Append(nil, deliveries), 0o600)
+			})}
+			go server.ListenAndServe()
+			<-ctx.Done()
+			return server.Close()
+		})
+		return api(func(*simtest.Process, http.ResponseWriter, *http.Request) error {
+			answer, err := http.Post("http://broker/events", "", nil)
+			if err != nil {
+				return err
+			}
+			return answer.Body.Close()
+		}, "/hook")
+	}
+	report := wantOutcomes(t, second(likely()), open)
+	mustContain(t, fmt.Sprint(report.CrashTable.Reference), "cannot be listed: broker:deliveries")
 }
