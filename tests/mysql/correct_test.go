@@ -1,7 +1,7 @@
 package mysql
 
-// The part of the suite of correct programs that needs MySQL; see tests/harness/replay. Never edit a
-// program to make it pass.
+// The part of the suite of correct programs that needs MySQL; see tests/harness/replay. Never edit
+// a program to make it pass.
 
 import (
 	"crypto/tls"

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -152,7 +153,7 @@ func (a *application) addWorkspace(ctx context.Context) error {
 		return err
 	}
 	a.workspace = path
-	a.toolchain = cmp.Or(work.Toolchain, a.toolchain)
+	a.toolchain = cmp.Or(toolchainOf(path), a.toolchain)
 	a.replacements = work.Replace
 	for _, use := range work.Use {
 		root := absolute(filepath.Dir(path), use.DiskPath)
@@ -165,4 +166,15 @@ func (a *application) addWorkspace(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+var toolchainLine = regexp.MustCompile(`(?m)^\s*toolchain\s+([^\s/]+)`)
+
+// toolchainOf reads that line of a go.work file, which "go work edit -json" leaves out.
+func toolchainOf(path string) string {
+	text, _ := os.ReadFile(path) // the go command has just read it
+	if match := toolchainLine.FindSubmatch(text); match != nil {
+		return string(match[1])
+	}
+	return ""
 }

@@ -41,8 +41,8 @@ func hasBody(tokens []token) bool {
 
 var routines = []string{"trigger", "procedure", "function", "event"}
 
-// definedKind returns the keyword for the object of a CREATE or an ALTER. Only options and a definer
-// precede it. After it, the same words may be names.
+// definedKind returns the keyword for the object of a CREATE or an ALTER. Only options and a
+// definer precede it. After it, the same words may be names.
 func definedKind(tokens []token) string {
 	for i, t := range tokens {
 		isOther := isOneOf(t.word, "table", "view", "index", "database", "schema", "sequence", "user", "role", "server", "tablespace")

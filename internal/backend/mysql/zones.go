@@ -101,8 +101,8 @@ func rowsOfZone(zone *time.Location) (types, transitions []string) {
 
 var zoneTables = []string{"time_zone", "time_zone_name", "time_zone_transition", "time_zone_transition_type"}
 
-// yieldZones runs before a request. If that loads zones itself, it expects the empty tables of a new
-// server. Our zones go on working, since a server remembers each zone that it has once used.
+// yieldZones runs before a request. If that loads zones itself, it expects the empty tables of a
+// new server. Our zones go on working, since a server remembers each zone that it has once used.
 func (s *server) yieldZones(e effects) {
 	isWritten := func(table string) bool { return e.written[table] }
 	if s.hasYieldedZones || !e.mentioned["mysql"] || !slices.ContainsFunc(zoneTables, isWritten) {

@@ -85,7 +85,7 @@ func (s *server) databases() (all []database) {
 	return all
 }
 
-// instrument gives a database the objects of instrumentsSQL, unless it has got them from its template.
+// instrument gives a database the objects of instrumentsSQL, unless its template has them.
 func (s *server) instrument(name string) {
 	if s.valueIn(name, "select to_regclass('information_schema.fencepost_tables')") != "" {
 		return

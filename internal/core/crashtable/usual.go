@@ -66,7 +66,8 @@ type Variation struct {
 	// Holds are stalls that only choose among sequential orders.
 	Holds []faults.Fault
 	// MustPass makes a violation the error ErrViolated. A panic is none: before the end of the
-	// workload it leaves the run incomplete, and at the last shutdown it does not affect the result.
+	// workload it leaves the run incomplete, and at the last shutdown it does not affect the
+	// result.
 	MustPass bool
 }
 

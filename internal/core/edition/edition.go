@@ -1,6 +1,6 @@
-// Package edition says which checks a test has. A new check belongs to the next edition, and so does
-// a change of the simulation that a correct program can observe. A test that passes thus goes on
-// passing until its owner raises the number.
+// Package edition says which checks a test has. A new check belongs to the next edition, and so
+// does a change of the simulation that a correct program can observe. A test that passes thus goes
+// on passing until its owner raises the number.
 package edition
 
 import (
@@ -53,8 +53,8 @@ const (
 	// Refusals fails a refusal in an overlap that no sequential order gives, unless its status asks
 	// for a retry.
 	Refusals
-	// PartsInLogs fails a part of a body in a record that looks like a log, also if the step has left
-	// its other work undone.
+	// PartsInLogs fails a part of a body in a record that looks like a log, also if the step has
+	// left its other work undone.
 	PartsInLogs
 	// FilesByUse compares each file that a step writes and closes, whatever its name and the flags
 	// with which it was opened.

@@ -43,7 +43,7 @@ type Reference struct {
 	// Told has the answers of the same runs.
 	Told []outcome.Sample
 
-	// Resumed is the plain run again, from the stores that Service.SetupOnce has saved. It may be nil.
+	// Resumed is the plain run again, from the stores that Service.SetupOnce has saved, or nil.
 	Resumed *observed.Observation
 
 	// Rival describes that of a contest, or is "".

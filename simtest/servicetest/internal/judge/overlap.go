@@ -1,8 +1,9 @@
 package judge
 
 // One rule for two requests that overlap, whether they are copies, neighbours or of two users: the
-// answers and the state must be those of a sequential order. A refused request may also be left out,
-// like an aborted transaction, if its status asks for a retry or some order gives it that status.
+// answers and the state must be those of a sequential order. A refused request may also be left
+// out, like an aborted transaction, if its status asks for a retry or some order gives it that
+// status.
 
 import (
 	"fmt"
