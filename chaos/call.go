@@ -114,29 +114,34 @@ func retryKey(body bson.D) string {
 	return fmt.Sprintf("%x %d", id.Data, number)
 }
 
-// commandOf parses an engine command from its wire form.
+// storeKinds maps the names of commands to their kinds.
+var storeKinds = map[string]store.Kind{
+	"find": store.Find, "aggregate": store.Aggregate, "insert": store.Insert, "update": store.Update,
+	"findAndModify": store.FindAndModify, "delete": store.Delete,
+}
+
+// commandOf parses a command from its wire form.
 func commandOf(body bson.D) store.Command {
 	name := body[0].Key
-	c := store.Command{Point: store.Point(document.Text(body, "comment")), Collection: document.Text(body, name)}
+	c := store.Command{Point: store.Point(document.Text(body, "comment")), Kind: storeKinds[name], Collection: document.Text(body, name)}
 	var update any
 	switch name {
 	case "findAndModify":
 		c.Filter, _ = document.Get(body, "query").(bson.D)
 		update = document.Get(body, "update")
+		c.Upsert = document.Get(body, "upsert") == true
 	case "update":
 		statement := first(body, "updates")
 		c.Filter, _ = document.Get(statement, "q").(bson.D)
 		update = document.Get(statement, "u")
+		c.Upsert = document.Get(statement, "upsert") == true
 		c.Statements = statementsOf(body)
 	case "insert":
 		c.Documents = []bson.D{first(body, "documents")}
 	case "find":
 		c.Filter, _ = document.Get(body, "filter").(bson.D)
-	case "aggregate": // the read after a batch's claim names its token in its last $unionWith
-		if stages := stagesOf(document.Get(body, "pipeline")); c.Point == protocol.EventRead && len(stages) > 0 {
-			union, _ := document.Get(stages[len(stages)-1], "$unionWith").(bson.D)
-			c.Filter, _ = document.Get(first(union, "pipeline"), "$match").(bson.D)
-		}
+	case "aggregate":
+		update = document.Get(body, "pipeline")
 	}
 	c.Update, _ = update.(bson.D)
 	c.Pipeline = stagesOf(update)
@@ -198,6 +203,13 @@ func (r *record) applied(c *call, reply bson.D) {
 	c.appliedEnd = 1 + index
 	c.operationTime, _ = document.Get(reply, "operationTime").(bson.Timestamp)
 	c.documents, c.modified = answer.Documents, document.Text(answer.Document, "_id")
+}
+
+// hasEffect is false for a write that has matched no document.
+func (r *record) hasEffect(c *call) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return !c.writes || c.documents > 0
 }
 
 // splitLateCall handles an original that the server ran after its retry had matched nothing and

@@ -13,6 +13,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 
+	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -204,10 +205,8 @@ func (r *record) trackProgress(w *journal.Write, isNew bool) {
 		})
 		r.settled = 0 // the new group may need all earlier events
 	case strings.HasSuffix(w.Collection, ".history"):
-		from, _ := document.Get(d, "lockedAt").(bson.DateTime)
-		if until, locked := document.Get(d, "lockedUntil").(bson.DateTime); locked && !document.Has(d, "heartbeatAt") {
-			r.lease = max(r.lease, until.Time().Sub(from.Time()))
-		}
+		r.lease = max(r.lease, leaseOf(d))
+		r.lostAttempt = r.lostAttempt || errorCode(d) == engine.CodeWorkerLost
 	case strings.HasSuffix(w.Collection, ".deliveries") && d != nil && document.Text(d, "status") != "pending":
 		r.ended[document.Text(d, "consumerGroup")+" "+document.Text(d, "eventId")] = true
 	}

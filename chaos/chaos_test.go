@@ -33,6 +33,9 @@ func TestRandomFaultsAreSeededValidAndCoverAllKinds(t *testing.T) {
 		for range 2000 {
 			_, fault := defaultMix.next(random)
 			all = append(all, fault)
+			if drop, ok := nextDrop(random); ok {
+				all = append(all, drop)
+			}
 		}
 		return all
 	}

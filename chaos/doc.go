@@ -4,8 +4,8 @@
 //
 // The processes need no instrumentation. Each reaches MongoDB through its own wire protocol proxy.
 // Every engine command names its step in the "comment" field, so the proxy knows when a process
-// reaches an injection point. This works for any program that uses the engine, and costs nothing in
-// production.
+// reaches an injection point. A command without a comment, such as one of Pulse, is recognized by
+// what it does. A service's handlers become visible if they call the address in HandlerVariable.
 //
 // A run produces a journal like that of a simulation. It merges what the proxies saw, what the
 // processes report about their handlers, and the database's change stream, which gives the order of

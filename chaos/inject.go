@@ -10,6 +10,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -19,7 +20,7 @@ const Restart faults.Kind = "restart"
 // supportedKinds can be injected into real processes.
 var supportedKinds = []faults.Kind{
 	faults.Crash, faults.Freeze, faults.Stall, faults.LoseCall, faults.LoseReply, faults.Partition,
-	faults.LateCommand, faults.Conflict, faults.Failover, Restart,
+	faults.LateCommand, faults.Conflict, faults.Failover, faults.Drop, Restart,
 }
 
 // faultQueue holds the faults of a run.
@@ -27,6 +28,8 @@ type faultQueue struct {
 	mu       sync.Mutex
 	planned  faultspec.Matcher[faults.Fault]
 	anywhere bool // see allowAnyPoint
+	// See expectOne.
+	onlyOne, waitsForEvent bool
 }
 
 func (p *faultQueue) add(faults ...faults.Fault) {
@@ -34,23 +37,50 @@ func (p *faultQueue) add(faults ...faults.Fault) {
 	defer p.mu.Unlock()
 	p.anywhere = false
 	for _, f := range faults {
-		p.planned.Add(f, f.Occurrence, 1)
+		p.planned.Add(f, f.Occurrence, cmp.Or(f.Count, 1))
 	}
 }
 
-// due counts a process's visit to a point, and returns the faults that fire there.
-func (p *faultQueue) due(process *process, point string) (due []faults.Fault) {
+// expectOne makes the next faults alternatives for the workers: the first that fires removes the
+// others. Unless armed is set, none fires before an event is published, since it would only hit an
+// idle poll.
+func (p *faultQueue) expectOne(armed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.onlyOne = true
+	p.waitsForEvent = !armed
+}
+
+func isBefore(position faults.Position) bool { return position == faults.Before }
+func isAfter(position faults.Position) bool  { return position != faults.Before }
+func anyPosition(faults.Position) bool       { return true }
+
+// due counts a process's visit to a point, and returns the faults that fire there at the positions.
+func (p *faultQueue) due(process *process, point string, at func(faults.Position) bool) (due []faults.Fault) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if point == string(protocol.Publish) {
+		p.waitsForEvent = false
+	}
+	if p.waitsForEvent || (p.onlyOne && process.name == publisher) {
+		return nil
+	}
 	matches := func(f *faults.Fault) bool {
+		if !at(f.Position) {
+			return false
+		}
 		if p.anywhere && process.name != publisher && slices.Contains(injectionPoints(f.Kind), point) {
 			f.Point = point
 		}
 		spared := process.neverKilled && (f.Kind == faults.Crash || f.Kind == Restart)
 		return f.Point == point && (f.Process == faults.AnyProcess || f.Process == process.name) && !spared
 	}
-	for _, planned := range p.planned.Due(matches) {
+	fired := p.planned.Due(matches)
+	for _, planned := range fired {
 		planned.Done, due = true, append(due, planned.Fault)
+	}
+	if p.onlyOne && len(fired) > 0 {
+		p.planned = fired
 	}
 	return due
 }
@@ -79,32 +109,34 @@ func (p *faultQueue) remaining() []faults.Fault {
 type outcome uint8
 
 const (
-	answered  outcome = iota
-	lost              // the caller gets no reply
-	refused           // the operation fails without running
-	abandoned         // the operation runs after the caller has given up
+	answered   outcome = iota
+	lost               // the caller gets no reply
+	conflicted         // the operation fails without running, as a write conflict
+	refused            // likewise, for a missing permission
+	abandoned          // the operation runs after the caller has given up
 )
 
 // withFaults runs the operation, injecting the faults that are due before and after it. hangUp
-// closes the caller's connection.
-func (l *incarnation) withFaults(point string, task int, operation, hangUp func()) outcome {
-	due := l.run.faults.due(l.process, point)
+// closes the caller's connection. In a trial, no fault follows an operation without effect.
+func (l *incarnation) withFaults(point string, task int, operation func() (effective bool), hangUp func()) outcome {
 	result := answered
-	for _, fault := range due {
-		if fault.Position == faults.Before && result == answered {
+	for _, fault := range l.run.faults.due(l.process, point, isBefore) {
+		if result == answered {
 			result = l.inject(fault, task, hangUp)
 		}
 	}
 	switch {
-	case result == lost || result == refused:
+	case result != answered && result != abandoned:
 		return result
 	case result == answered && l.isDead():
 		return lost // the process died first
 	}
-	operation()
-	for _, fault := range due {
-		if fault.Position != faults.Before && l.inject(fault, task, hangUp) != answered {
-			return lost
+	effective := operation()
+	if effective || l.run.trial.Load() == nil {
+		for _, fault := range l.run.faults.due(l.process, point, isAfter) {
+			if l.inject(fault, task, hangUp) != answered {
+				return lost
+			}
 		}
 	}
 	if result == abandoned || l.isDead() {
@@ -131,7 +163,7 @@ func (l *incarnation) inject(fault faults.Fault, task int, hangUp func()) outcom
 			<-thawed // as if the process had not sent the request yet
 		}
 	case faults.Stall:
-		r.holdFault(fault.Span, func() {})
+		r.stall(recorded)
 	case faults.LoseCall, faults.LoseReply:
 		return lost
 	case faults.Partition:
@@ -143,6 +175,8 @@ func (l *incarnation) inject(fault faults.Fault, task int, hangUp func()) outcom
 		r.holdFault(fault.Span, func() {})
 		return abandoned
 	case faults.Conflict:
+		return conflicted
+	case faults.Refuse:
 		return refused
 	case faults.Failover, killPrimary, pausePrimary:
 		l.failOver(recorded)
@@ -152,18 +186,35 @@ func (l *incarnation) inject(fault faults.Fault, task int, hangUp func()) outcom
 	return answered
 }
 
-func (r *run) printFault(process string, fault faults.Fault) {
-	if r.options.Say == nil {
+// stall holds a command for the fault's span. A stall without a span lasts until the lease that it
+// endangers is lost.
+func (r *run) stall(fault *journal.Fault) {
+	if fault.Span > 0 {
+		r.holdFault(fault.Span, func() {})
 		return
 	}
+	began := time.Now()
+	r.awaitLostAttempt(r.context)
+	r.record.mu.Lock()
+	defer r.record.mu.Unlock()
+	fault.Span = time.Since(began).Round(time.Millisecond)
+}
+
+func (r *run) printFault(process string, fault faults.Fault) {
 	lasts := ""
 	if entry, _ := faults.Lookup(fault.Kind); fault.Span > 0 {
 		lasts = fmt.Sprintf(", %s %v", cmp.Or(entry.Span, "for"), fault.Span)
 	}
+	r.say(process, fmt.Sprintf("%s %s %s%s", fault.Kind, fault.Position, fault.Point, lasts))
+}
+
+func (r *run) say(process, what string) {
+	if r.options.Say == nil {
+		return
+	}
 	r.sayMu.Lock()
 	defer r.sayMu.Unlock()
-	fmt.Fprintf(r.options.Say, "%12s  %-10s  %s %s %s%s\n", journal.Clock(r.record.now()),
-		process, fault.Kind, fault.Position, fault.Point, lasts)
+	fmt.Fprintf(r.options.Say, "%12s  %-10s  %s\n", journal.Clock(r.record.now()), process, what)
 }
 
 // holdFault waits for the span and then calls then. Meanwhile the fault counts as active, so the

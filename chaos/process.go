@@ -47,12 +47,14 @@ type incarnation struct {
 
 	killGroup  func()
 	goroutines atomic.Int64 // as last reported
+	watches    atomic.Bool  // it has opened a change stream
 
 	conns          []*proxyConn
 	dead           bool   // its further requests and reports are ignored
 	killed         string // the signal, if a fault killed it
 	restart        time.Duration
 	sentCommand    bool            // it has sent a command other than hello
+	namesSteps     bool            // a command of it has named its step in the comment
 	subscribeIndex int             // record entry reserved after its last subscription reply
 	setupEvents    []journal.Event // EngineOpened and Subscribed, repeated in each round
 	closed         bool            // it has reported that its engine closed
@@ -221,11 +223,13 @@ func (p *process) isDone() bool {
 	return p.done
 }
 
-// allowRestart undoes a permanent terminate.
-func (p *process) allowRestart() {
+// restart starts a process that has exited permanently, or has never run.
+func (r *run) restart(p *process) {
 	p.mu.Lock()
-	defer p.mu.Unlock()
 	p.stopping = false
+	p.done = false
+	p.mu.Unlock()
+	r.begin(p)
 }
 
 // tail keeps the end of a process's standard error.

@@ -79,9 +79,13 @@ func (k *proxyConn) forward(request wire.Frame) (keepOpen bool) {
 	k.mu.Lock()
 	k.sentCommand = true
 	k.mu.Unlock()
+	body, err = k.run.record.named(k.incarnation, body)
+	if err != nil {
+		k.run.fail(err)
+		return false
+	}
 	if !isTracked(body) {
-		answer, _ := k.exchange(request)
-		return answer != nil && k.answer(answer)
+		return k.forwardUntracked(request)
 	}
 	if dbName := document.Text(body, "$db"); isStep(body) && dbName != k.run.database.Name() && dbName != "admin" {
 		k.run.fail(fmt.Errorf("%w: %s works on the database %q, but its connection string names %q; set --database",
@@ -94,7 +98,7 @@ func (k *proxyConn) forward(request wire.Frame) (keepOpen bool) {
 	var reply wire.Frame
 	var replyBody bson.D
 	k.writing.Store(c.writes)
-	result := k.withFaults(c.point, c.task, func() {
+	result := k.withFaults(c.point, c.task, func() (effective bool) {
 		sent := time.Now()
 		if reply, replyBody = k.exchange(request); replyBody != nil {
 			k.run.record.applied(c, replyBody)
@@ -102,13 +106,16 @@ func (k *proxyConn) forward(request wire.Frame) (keepOpen bool) {
 		if took := time.Since(sent); took > k.run.lease()/4 { // a heartbeat may have been as slow
 			k.run.recordStall(took)
 		}
+		effective = k.run.record.hasEffect(c)
+		k.run.record.noteVisit(k.incarnation, visit{point: c.point, command: true, effective: effective, writes: c.writes})
+		return effective
 	}, func() { _ = k.client.Close() })
 	k.writing.Store(false)
-	if result == refused {
-		if reply, err = request.Reply(conflictReply); err != nil {
+	if refusal := refusals[result]; refusal != nil {
+		if reply, err = request.Reply(refusal); err != nil {
 			return false
 		}
-		replyBody = conflictReply
+		replyBody = refusal
 	}
 	if reply == nil {
 		return false
@@ -121,9 +128,30 @@ func (k *proxyConn) forward(request wire.Frame) (keepOpen bool) {
 	return k.answer(reply) && !isNotPrimary(replyBody)
 }
 
-var conflictReply = bson.D{
-	{Key: "ok", Value: 0.0}, {Key: "errmsg", Value: "injected write conflict"}, {Key: "code", Value: int32(112)},
-	{Key: "codeName", Value: "WriteConflict"},
+// refusals has the replies to commands that a fault fails without running them.
+var refusals = map[outcome]bson.D{
+	conflicted: {
+		{Key: "ok", Value: 0.0}, {Key: "errmsg", Value: "injected write conflict"}, {Key: "code", Value: int32(112)},
+		{Key: "codeName", Value: "WriteConflict"},
+	},
+	refused: {
+		{Key: "ok", Value: 0.0}, {Key: "errmsg", Value: "injected refusal"}, {Key: "code", Value: int32(codeUnauthorized)},
+		{Key: "codeName", Value: "Unauthorized"},
+	},
+}
+
+// forwardUntracked relays a command that is no step. Its reply may be that of a change stream.
+func (k *proxyConn) forwardUntracked(request wire.Frame) (keepOpen bool) {
+	reply, body := k.exchange(request)
+	if reply == nil {
+		return false
+	}
+	thinned := k.withoutDropped(body)
+	if thinned == nil {
+		return k.answer(reply)
+	}
+	reply, err := request.Reply(thinned)
+	return err == nil && k.answer(reply)
 }
 
 // forwardHello rewrites hello to describe the proxy as a single-member replica set, so that the

@@ -79,6 +79,12 @@ func (mix faultMix) next(random *rand.Rand) (pause time.Duration, fault faults.F
 	return pause, fault
 }
 
+// nextDrop decides whether the next few notifications are dropped, beside another fault.
+func nextDrop(random *rand.Rand) (fault faults.Fault, ok bool) {
+	fault = faults.Fault{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: 1 + random.IntN(4)}
+	return fault, random.IntN(6) == 0
+}
+
 // rarePoints are reached too seldom in steady state for a random fault to wait for them.
 var rarePoints = []store.Point{
 	protocol.CreateCollection, protocol.CreateIndexes, protocol.PublishVerify,

@@ -24,6 +24,8 @@ type record struct {
 	lastTask int
 	sent     map[string]*call // by retryKey
 	prefixes []string         // of the collections that engines have sent a step to
+	foreign  foreignCommands
+	callers  map[caller]bool // that have called the handler's address
 	*round
 	feed
 }
@@ -35,8 +37,16 @@ type round struct {
 	calls    []*call
 	changes  []change
 	injected []faults.Fault
-	reason   string // why it ended
+	visits   []visit
+	unknown  map[string]int // commands that no signature fits, by name and collection
+	reason   string         // why it ended
+
+	lostAttempt bool // an attempt was recorded as worker_lost
+	// complete, if set, rewrites the events before they become the journal.
+	complete func([]journal.Event) []journal.Event
 }
+
+func newRound() *round { return &round{unknown: map[string]int{}} }
 
 // entry is one observation. An entry without a kind is a placeholder.
 type entry struct {
@@ -48,7 +58,8 @@ func newRecord() *record {
 	now := time.Now()
 	return &record{
 		began: now.Add(-time.Duration(now.Nanosecond() % int(time.Millisecond))), tasks: map[string]int{},
-		sent: map[string]*call{}, round: &round{}, feed: newFeed(),
+		sent: map[string]*call{}, round: newRound(), feed: newFeed(),
+		foreign: foreignCommands{}, callers: map[caller]bool{},
 	}
 }
 
@@ -92,7 +103,7 @@ func (r *record) nextRound(processes []*process) *round {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	previous := r.round
-	r.round, r.tasks, r.sent = &round{}, map[string]int{}, map[string]*call{}
+	r.round, r.tasks, r.sent = newRound(), map[string]int{}, map[string]*call{}
 	var subscribed []journal.Event
 	for _, p := range processes {
 		l := p.alive(0)
@@ -162,11 +173,10 @@ func (o *round) carriedSubscriptions(now moment) (last []change) {
 
 // journal merges entries and changes, so that each change precedes anything it could have caused.
 func (o *round) journal(processes []string, start journal.Start) *journal.Journal {
-	j := &journal.Journal{Processes: processes}
-	j.Append(journal.Event{Kind: journal.RunStarted, Data: &start})
+	var events []journal.Event
 	add := func(at time.Duration, event journal.Event) {
-		event.Step, event.Time = len(j.Events), at
-		j.Append(event)
+		event.Time = at
+		events = append(events, event)
 	}
 	moments, next := o.moments(), 0
 	isStale := o.staleFilter()
@@ -181,7 +191,16 @@ func (o *round) journal(processes []string, start journal.Start) *journal.Journa
 	for ; next < len(moments); next++ { // seen after the last entry
 		add(moments[next].at, o.changes[next].event())
 	}
-	add(j.Events[len(j.Events)-1].Time, journal.Event{Kind: journal.RunEnded, Data: &journal.End{Reason: o.reason}})
+	if o.complete != nil {
+		events = o.complete(events)
+	}
+	events = slices.Insert(events, 0, journal.Event{Kind: journal.RunStarted, Data: &start})
+	add(events[len(events)-1].Time, journal.Event{Kind: journal.RunEnded, Data: &journal.End{Reason: o.reason}})
+	j := &journal.Journal{Processes: processes}
+	for step, event := range events {
+		event.Step = step
+		j.Append(event)
+	}
 	return j
 }
 

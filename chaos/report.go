@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -57,12 +58,13 @@ func (r *run) listen() (address string, err error) {
 	return "http://" + listener.Addr().String(), nil
 }
 
-// ServeHTTP receives a report at /process/incarnation.
+// ServeHTTP receives a report at /process/incarnation, or the call of a handler below it.
 func (r *run) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	var rep report
 	var process, number int
 	_, err := fmt.Sscanf(request.URL.Path, "/%d/%d", &process, &number)
-	if err == nil {
+	isHandler := strings.HasSuffix(request.URL.Path, handlerPath)
+	if err == nil && !isHandler {
 		err = json.NewDecoder(request.Body).Decode(&rep)
 	}
 	if err != nil || process < 1 || process > len(r.processes) {
@@ -70,6 +72,10 @@ func (r *run) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 		return
 	}
 	l := r.processes[process-1].alive(number)
+	if l != nil && isHandler {
+		r.serveHandler(w, request, l)
+		return
+	}
 	if l == nil || !r.handleReport(l, rep) {
 		panic(http.ErrAbortHandler) // hangs up
 	}
@@ -106,43 +112,46 @@ func (r *run) handleReport(l *incarnation, rep report) bool {
 		l.goroutines.Store(count)
 		return err == nil
 	}
-	r.busy.RLock()
-	defer r.busy.RUnlock()
 	for _, known := range reportKinds {
-		if known.kind.String() != rep.Kind {
-			continue
+		if known.kind.String() == rep.Kind {
+			data := known.data()
+			return json.Unmarshal(rep.Data, data) == nil && r.recordStep(l, rep.Task, known.kind, known.point, data)
 		}
-		data := known.data()
-		if json.Unmarshal(rep.Data, data) != nil {
-			return false
-		}
-		r.record.mu.Lock()
-		task := 0
-		if rep.Task != "" {
-			task = r.record.task(l, rep.Task)
-		}
-		r.record.mu.Unlock()
-		event := journal.Event{Kind: known.kind, Process: l.index, Task: task, Data: data}
-		recorded := false
-		recordOnce := func() {
-			if !recorded {
-				r.record.recordReport(l, event)
-				recorded = true
-			}
-		}
-		if known.kind == journal.HandlerStarted {
-			recordOnce() // the handler has started, whatever fault fires now
-		}
-		if l.withFaults(known.point, task, recordOnce, func() {}) == answered {
-			return true
-		}
-		if l.isDead() || known.point == protocol.Effect {
-			return false // an effect is an external message, and can be lost
-		}
-		recordOnce()
-		return true
 	}
 	return false
+}
+
+// recordStep records an event of a process, and injects the faults that are due at its point. It
+// returns false if the process has died, or the event was an effect that is lost.
+func (r *run) recordStep(l *incarnation, taskName string, kind journal.Kind, point string, data journal.Data) bool {
+	r.busy.RLock()
+	defer r.busy.RUnlock()
+	r.record.mu.Lock()
+	task := 0
+	if taskName != "" {
+		task = r.record.task(l, taskName)
+	}
+	r.record.mu.Unlock()
+	event := journal.Event{Kind: kind, Process: l.index, Task: task, Data: data}
+	recorded := false
+	recordOnce := func() (effective bool) {
+		if !recorded {
+			r.record.recordReport(l, event)
+			r.record.noteVisit(l, visit{point: point, effective: true})
+			recorded = true
+		}
+		return true
+	}
+	if kind == journal.HandlerStarted {
+		recordOnce() // the handler has started, whatever fault fires now
+	}
+	if l.withFaults(point, task, recordOnce, func() {}) == answered {
+		return true
+	}
+	if l.isDead() || point == protocol.Effect {
+		return false // an effect is an external message, and can be lost
+	}
+	return recordOnce()
 }
 
 // recordReport records a reported event. A subscription is backdated to its last database reply,

@@ -32,6 +32,13 @@ type Round struct {
 	Slow    time.Duration // the longest machine stall so far, if significant
 	Vitals  Vitals        // of the worker that is never killed, if there is one
 	Journal *journal.Journal
+	// HandlersVisible says that the journal has all handlers of a service. See HandlerVariable.
+	HandlersVisible bool
+	// Unknown counts the commands on the protocol's collections that were not recognized, by name and
+	// collection.
+	Unknown map[string]int
+
+	visits []visit
 }
 
 // roundTime is how long a round injects faults. settleTime is how long events may take to settle
@@ -82,7 +89,7 @@ func Storm(ctx context.Context, options Options, plan Plan, judge func(*Round) e
 	r.addProcesses(plan.Workers)
 	// Only the others crash. No worker of a service is exempt, as one may do all the work.
 	r.processes[0].neverKilled = plan.Workers > 2 && options.Service == nil
-	r.faults.add(plan.Faults...)
+	r.plan(plan.Faults...)
 	if err := r.startProcesses(); err != nil {
 		return err
 	}
@@ -94,6 +101,7 @@ func Storm(ctx context.Context, options Options, plan Plan, judge func(*Round) e
 		mix = r.faultMix()
 	}
 	random, until := rand.New(rand.NewPCG(plan.Seed, 0)), time.Now().Add(plan.Duration)
+	drops := rand.New(rand.NewPCG(plan.Seed, 1)) // of their own, so a seed keeps its other faults
 	for number := 1; ; number++ {
 		began := time.Now()
 		last := time.Until(until) <= roundTime*3/2 || len(plan.Faults) > 0
@@ -104,9 +112,9 @@ func Storm(ctx context.Context, options Options, plan Plan, judge func(*Round) e
 		if len(plan.Faults) > 0 {
 			r.awaitFaults(end)
 		} else {
-			r.injectRandom(mix, random, end)
+			r.injectRandom(mix, random, drops, end)
 		}
-		round, err := r.finish(last)
+		round, err := r.finish(last, r.recoveryLimit())
 		if err != nil {
 			return err
 		}
@@ -115,29 +123,52 @@ func Storm(ctx context.Context, options Options, plan Plan, judge func(*Round) e
 		if err := judge(round); err != nil || last || !round.Settled {
 			return err
 		}
+		r.restart(r.source())
 	}
 }
+
+// recoveryLimit is how long events may take to settle.
+func (r *run) recoveryLimit() time.Duration { return settleTime + 10*r.lease() }
+
+// source is the process that publishes, and workers are all others.
+func (r *run) source() *process    { return r.processes[len(r.processes)-1] }
+func (r *run) workers() []*process { return r.processes[:len(r.processes)-1] }
 
 // startTime is how long workers may take to subscribe; some are compiled first.
 const startTime = 2 * time.Minute
 
 // startProcesses starts the workers, and the publisher once they are ready to receive faults.
 func (r *run) startProcesses() error {
-	source := len(r.processes) - 1
-	r.starting.Store(true)
-	r.begin(r.processes[:source]...)
-	ready, err := r.wait(startTime, func() bool { return r.unreadyWorker(true) == nil })
-	if err != nil {
+	if err := r.startWorkers(); err != nil {
 		return err
 	}
-	if p := r.unreadyWorker(true); !ready && p != nil {
-		return fmt.Errorf("%w: %s did not subscribe within %v; check that it uses the connection string that it is given%s",
-			ErrWorker, p.name, startTime, p.stderr.quoted(r.options.URI))
+	r.begin(r.source())
+	return r.awaitLoad()
+}
+
+func (r *run) startWorkers() error {
+	r.starting.Store(true)
+	defer r.starting.Store(false)
+	r.begin(r.workers()...)
+	return r.awaitWorkers()
+}
+
+// awaitWorkers waits until all workers run and have subscribed.
+func (r *run) awaitWorkers() error {
+	var unready *process
+	_, err := r.wait(startTime, func() bool {
+		unready = r.unreadyWorker(true)
+		return unready == nil || r.record.pollsAnotherQueue()
+	})
+	if err != nil || unready == nil {
+		return err
 	}
-	r.starting.Store(false)
-	r.begin(r.processes[source])
-	// The publisher may also start slowly, or exit without publishing.
-	_, err = r.wait(startTime, func() bool { return r.record.count() > 0 || r.processes[source].isDone() })
+	return fmt.Errorf("%w: %s %s%s", ErrWorker, unready.name, r.whyNotSubscribed(), unready.stderr.quoted(r.options.URI))
+}
+
+// awaitLoad waits for the first event. The publisher may start slowly, or exit without publishing.
+func (r *run) awaitLoad() error {
+	_, err := r.wait(startTime, func() bool { return r.record.count() > 0 || r.source().isDone() })
 	return err
 }
 
@@ -146,7 +177,7 @@ func (r *run) startProcesses() error {
 const firstFaultGrace = 10 * time.Second
 
 // injectRandom injects one fault after another until the deadline.
-func (r *run) injectRandom(mix faultMix, random *rand.Rand, until time.Time) {
+func (r *run) injectRandom(mix faultMix, random, drops *rand.Rand, until time.Time) {
 	for end := until.Add(firstFaultGrace); r.runningBefore(end); end = until {
 		pause, fault := mix.next(random)
 		sleep(r.context, pause)
@@ -154,6 +185,9 @@ func (r *run) injectRandom(mix faultMix, random *rand.Rand, until time.Time) {
 			sleep(r.context, pollInterval)
 		}
 		r.faults.add(fault)
+		if drop, ok := nextDrop(drops); ok {
+			r.drops.add(drop)
+		}
 		for waited := time.Duration(0); r.runningBefore(end) && len(r.faults.remaining()) > 0; waited += pollInterval {
 			if sleep(r.context, pollInterval); waited >= maxPointWait {
 				r.faults.allowAnyPoint()
@@ -161,6 +195,7 @@ func (r *run) injectRandom(mix faultMix, random *rand.Rand, until time.Time) {
 		}
 	}
 	r.faults.clear()
+	r.drops.clear()
 }
 
 // awaitFaults waits until all faults have fired, or until the deadline.
@@ -181,10 +216,10 @@ const maxPointWait = 500 * time.Millisecond
 
 // finish stops the publisher, waits for all events to settle and ends the round. The last round
 // also stops the workers.
-func (r *run) finish(last bool) (*Round, error) {
-	source := r.processes[len(r.processes)-1]
+func (r *run) finish(last bool, timeout time.Duration) (*Round, error) {
+	source := r.source()
 	source.terminate(true)
-	settled, err := r.settle(settleTime+10*r.lease(), func() bool { return source.alive(0) == nil })
+	settled, err := r.settle(timeout, func() bool { return source.alive(0) == nil })
 	if err != nil {
 		return nil, err
 	}
@@ -198,14 +233,21 @@ func (r *run) finish(last bool) (*Round, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !last {
-		source.allowRestart()
-		r.begin(source)
-	}
-	return &Round{
+	round := &Round{
 		Settled: settled, Events: events, Faults: finished.injected, Slow: time.Duration(r.maxStall.Load()),
-		Vitals: vitals, Journal: r.journal(finished),
-	}, nil
+		Vitals: vitals, Unknown: finished.unknown, visits: finished.visits,
+	}
+	if r.options.Service != nil {
+		finished.complete = func(events []journal.Event) []journal.Event {
+			round.HandlersVisible = r.record.seesHandlers(finished)
+			if round.HandlersVisible {
+				return completeHandlers(events)
+			}
+			return withoutHandlers(events)
+		}
+	}
+	round.Journal = r.journal(finished)
+	return round, nil
 }
 
 // count returns the number of events in this round.

@@ -54,6 +54,9 @@ type run struct {
 	database     *database
 	record       *record
 	faults       faultQueue
+	drops        faultQueue            // of notifications, which have no injection point
+	trial        atomic.Pointer[Trial] // the current one; nil unless the run is a Bench
+	handlerCalls atomic.Int64
 	processes    []*process
 	reports      string // URL of the report server
 	tasks        sync.WaitGroup
@@ -144,6 +147,8 @@ func (r *run) referenceCommand(l *incarnation) *exec.Cmd {
 	}
 	if r.options.Service != nil {
 		j.Events = r.options.Service.Events
+		j.Times = r.eventsOfTrial()
+		j.Prefix = r.record.onlyPrefix()
 	}
 	work, err := json.Marshal(j)
 	if err != nil {
@@ -155,6 +160,16 @@ func (r *run) referenceCommand(l *incarnation) *exec.Cmd {
 		panic(err)
 	}
 	return command
+}
+
+// onlyPrefix returns the prefix of the workers' collections, or "" unless they have exactly one.
+func (r *record) onlyPrefix() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.prefixes) != 1 {
+		return ""
+	}
+	return r.prefixes[0]
 }
 
 // published counts the acknowledged publications of each topic.
@@ -335,11 +350,14 @@ func (r *run) release(cancel context.CancelFunc) (err error) {
 	return err
 }
 
-// lease returns the lease duration: the longer of the configured and the observed one.
+// assumedLease stands in for a service's lease until it has taken one.
+const assumedLease = 2 * time.Second
+
+// lease returns the lease duration: the configured one, or the longest that a service has taken.
 func (r *run) lease() time.Duration {
 	r.record.mu.Lock()
 	defer r.record.mu.Unlock()
-	return max(r.workload.LockTimeout, r.record.lease)
+	return cmp.Or(r.workload.LockTimeout, r.record.lease, assumedLease)
 }
 
 // watchStalls records machine stalls long enough to cost a worker its lease without any fault.

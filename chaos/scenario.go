@@ -43,9 +43,15 @@ func Scenario(ctx context.Context, options Options, scenario *scenarios.Scenario
 			return nil, fmt.Errorf("%w: %s", ErrInconclusive, why)
 		}
 	}
-	r.faults.add(plan.Faults...)
+	r.plan(plan.Faults...)
 	r.addProcesses(workload.Replicas)
-	r.begin(r.processes...)
+	r.begin(r.workers()...)
+	if len(r.drops.remaining()) > 0 {
+		if err := r.awaitStreams(); err != nil {
+			return nil, err
+		}
+	}
+	r.begin(r.source())
 	settled, err := r.settle(time.Minute, r.isPublished)
 	if err != nil {
 		return nil, err
@@ -55,7 +61,8 @@ func Scenario(ctx context.Context, options Options, scenario *scenarios.Scenario
 		return nil, err
 	}
 	return &Result{Settled: settled, Slow: time.Duration(r.maxStall.Load()), Run: &scenarios.Run{
-		Scenario: scenario, Variant: variant, Workload: workload, Plan: plan, Journal: r.journal(finished), Unstruck: r.faults.remaining(),
+		Scenario: scenario, Variant: variant, Workload: workload, Plan: plan, Journal: r.journal(finished),
+		Unstruck: slices.Concat(r.faults.remaining(), r.drops.remaining()),
 	}}, nil
 }
 

@@ -1,12 +1,13 @@
 package chaos
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -18,8 +19,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Service is an uninstrumented program that uses the engine. It runs until SIGTERM, and is
-// restarted if it exits.
+// Service is a program that follows the engine's protocol, in any language. It runs until SIGTERM,
+// and is restarted if it exits.
 type Service struct {
 	// Workers are shell commands. Several are assigned round-robin, like the versions in a rolling
 	// upgrade.
@@ -34,6 +35,8 @@ type Service struct {
 	// URIVariable is the environment variable in which the programs expect the connection string.
 	// Default: FENCEPOST_MONGODB_URI.
 	URIVariable string
+	// Concurrency is how many handlers of a topic a worker may run at once. Zero means unknown.
+	Concurrency int
 }
 
 // Event is an event to publish, with its data as Extended JSON.
@@ -42,33 +45,22 @@ type Event struct{ Topic, Data string }
 // Judged lists the invariants that can be checked for a program that does not report its handlers.
 var Judged = []string{"I1", "I2", "I3", "I4", "I6", "I15"}
 
-// windows maps crash scenarios to points visible from outside a service: the commands before and
-// after its handlers.
-var windows = []struct {
-	scenario string
-	point    store.Point
-	position faults.Position
-}{
-	{"crash-before-handler", protocol.EventRead, faults.After},
-	{"crash-after-side-effect", protocol.AttemptSucceed, faults.Before},
-	{"crash-after-history-success", protocol.AttemptSucceed, faults.After},
-	{"crash-after-history-error", protocol.AttemptFail, faults.After},
-}
+// JudgedWithHandlers lists them for a program whose handlers call the address in HandlerVariable.
+// The others need the program's options, or describe only the engine of this module.
+var JudgedWithHandlers = []string{"I1", "I2", "I3", "I4", "I5", "I6", "I7", "I9", "I10", "I11", "I14", "I15"}
 
-// Window returns the fault that reproduces a crash scenario on a service.
+// Window returns the fault that reproduces a crash scenario on a service, for Plan.Faults.
+//
+// Deprecated: Use Row, whose trial also leads the service to the fault.
 func Window(scenario string) (faults.Fault, error) {
-	var known []string
-	for _, w := range windows {
-		if w.scenario == scenario {
-			return faults.Fault{
-				Kind: faults.Crash, Process: faults.AnyProcess, Point: string(w.point),
-				Position: w.position, Occurrence: 1, Span: 300 * time.Millisecond,
-			}, nil
-		}
-		known = append(known, w.scenario)
+	if scenario == "crash-before-handler" { // the row has one fault for each kind of claim
+		return crashAt(faults.After, protocol.EventRead), nil
 	}
-	return faults.Fault{}, fmt.Errorf("%w: the injection point of %s is not visible from outside a service; use one of: %s",
-		ErrUnfit, scenario, strings.Join(known, ", "))
+	row, err := Row(scenario)
+	if err != nil {
+		return faults.Fault{}, err
+	}
+	return row.faults[0], nil
 }
 
 // version returns the i-th worker's command.
@@ -103,7 +95,7 @@ func (r *run) program(command func() string) func(l *incarnation) *exec.Cmd {
 		uri := r.database.proxyURI(l.proxy.Addr().String())
 		program := exec.CommandContext(r.context, "sh", "-c", command())
 		// An inherited URIVariable may name a production server, so it is always overwritten.
-		program.Env = append(os.Environ(), URIVariable+"="+uri)
+		program.Env = append(os.Environ(), URIVariable+"="+uri, HandlerVariable+"="+l.reportURL(r.reports)+handlerPath)
 		if variable := r.options.Service.URIVariable; variable != "" {
 			program.Env = append(program.Env, variable+"="+uri)
 		}
@@ -148,11 +140,24 @@ func (r *record) inferEvents(c *call, reply bson.D) {
 		if found := first(cursor, "firstBatch"); found != nil {
 			r.subscribed(c.incarnation, found)
 		}
+	case protocol.SubscriptionCreate:
+		if !c.incarnation.namesSteps { // the engine reads its subscription back, and Pulse does not
+			body, _ := c.request.Body()
+			r.subscribed(c.incarnation, first(body, "documents"))
+		}
 	}
 }
 
 // publishedIDs returns the event IDs in the command of a Publish or PublishAll.
 func publishedIDs(body bson.D) (ids []string) {
+	inserted, _ := document.Get(body, "documents").(bson.A)
+	for _, event := range inserted {
+		event, _ := event.(bson.D)
+		ids = append(ids, document.Text(event, "_id"))
+	}
+	if len(ids) > 0 {
+		return ids
+	}
 	statements, several := document.Get(body, "updates").(bson.A)
 	if !several {
 		return []string{document.Text(commandOf(body).Filter, "_id")}
@@ -178,9 +183,10 @@ func (r *record) opened(l *incarnation, group string) {
 }
 
 func (r *record) subscribed(l *incarnation, found bson.D) {
+	limit := cmp.Or(l.run.options.Service.Concurrency, math.MaxInt32)
 	r.addSetupEvent(l, journal.Event{Kind: journal.Subscribed, Process: l.index, Data: &journal.Subscription{
 		Group: document.Text(found, "consumerGroup"), Topic: document.Text(found, "topic"),
-		Latest: document.Text(found, "offsetReset") == "latest",
+		Latest: document.Text(found, "offsetReset") == "latest", Concurrency: limit,
 	}})
 }
 

@@ -49,6 +49,8 @@ type job struct {
 	Workload  scenarios.Workload
 	Told      []int   // by topic: publications acknowledged to earlier incarnations
 	Events    []Event // published instead of the workload's
+	Times     int     // how often Events are published; zero for without end
+	Prefix    string  // of the collections; empty for the default
 }
 
 // Work is the main function of the reference worker. plant may wrap the store with a mutant.
@@ -141,7 +143,7 @@ func (s reportingStore) Run(ctx context.Context, command store.Command) (store.R
 
 func (w *worker) options(store store.Store) engine.Options {
 	o := engine.Options{
-		Store: store, Host: w, ConsumerGroup: "billing", Workers: w.Workload.Workers,
+		Store: store, Host: w, ConsumerGroup: "billing", CollectionPrefix: w.Prefix, Workers: w.Workload.Workers,
 		LockTimeout: w.Workload.LockTimeout, PollInterval: w.Workload.PollInterval,
 		HistoryRetention: w.Workload.HistoryRetention, EventRetention: eventRetention,
 		DiscoveryBatch: w.Workload.DiscoveryBatch, ReconcileBatch: w.Workload.ReconcileBatch,
@@ -192,9 +194,13 @@ func (w *worker) work(ctx context.Context, do scenarios.Work) error {
 	return context.Cause(ctx)
 }
 
-// publishEvents publishes the same events repeatedly.
+// publishEvents publishes the same events repeatedly. A limited number comes as a burst.
 func (w *worker) publishEvents(ctx context.Context, eng *engine.Engine) error {
-	for ctx.Err() == nil {
+	pause := publishEvery
+	if w.Times > 0 {
+		pause = 2 * time.Millisecond // so that no two events have the same creation time
+	}
+	for n := 0; ctx.Err() == nil && (w.Times == 0 || n < w.Times); n++ {
 		for _, event := range w.Events {
 			var data bson.D
 			if err := bson.UnmarshalExtJSON([]byte(event.Data), false, &data); err != nil {
@@ -203,7 +209,7 @@ func (w *worker) publishEvents(ctx context.Context, eng *engine.Engine) error {
 			if _, err := engine.NewTopic[bson.D](event.Topic).Publish(ctx, eng, data); err != nil {
 				return err
 			}
-			sleep(ctx, publishEvery)
+			sleep(ctx, pause)
 		}
 	}
 	return nil

@@ -90,18 +90,19 @@ func questionOf(command store.Command) *journal.Question {
 	question := &journal.Question{
 		Point: string(command.Point), Key: document.Text(command.Filter, "_id"), Token: document.Text(command.Filter, "lockToken"),
 	}
+	set, _ := document.Get(command.Update, "$set").(bson.D)
 	if len(command.Pipeline) > 0 {
-		set, _ := document.Get(command.Pipeline[0], "$set").(bson.D)
-		if token := document.Text(set, "lockToken"); token != "" {
-			question.Token = token
-		}
+		set, _ = document.Get(command.Pipeline[0], "$set").(bson.D)
+	}
+	if token := document.Text(set, "lockToken"); token != "" {
+		question.Token = token
 	}
 	if len(command.Documents) > 0 {
 		question.Delivery = document.Text(command.Documents[0], "deliveryId")
-		question.Number, _ = document.Get(command.Documents[0], "attempt").(int64)
+		question.Number = document.Integer(document.Get(command.Documents[0], "attempt"))
 	}
-	if set, _ := document.Get(command.Update, "$set").(bson.D); document.Has(set, "finalAttempt") {
-		question.Number, _ = document.Get(set, "finalAttempt").(int64)
+	if document.Has(set, "finalAttempt") {
+		question.Number = document.Integer(document.Get(set, "finalAttempt"))
 	}
 	return question
 }
