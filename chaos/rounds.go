@@ -30,6 +30,7 @@ type Round struct {
 	Events  int
 	Faults  []faults.Fault
 	Slow    time.Duration // the longest machine stall so far, if significant
+	Lease   time.Duration // of the workers; assumed, until a service has taken one
 	Vitals  Vitals        // of the worker that is never killed, if there is one
 	Journal *journal.Journal
 	// HandlersVisible says that the journal has all handlers of a service. See HandlerVariable.
@@ -235,7 +236,7 @@ func (r *run) finish(last bool, timeout time.Duration) (*Round, error) {
 	}
 	round := &Round{
 		Settled: settled, Events: events, Faults: finished.injected, Slow: time.Duration(r.maxStall.Load()),
-		Vitals: vitals, Unknown: finished.unknown, visits: finished.visits,
+		Lease: r.lease(), Vitals: vitals, Unknown: finished.unknown, visits: finished.visits,
 	}
 	if r.options.Service != nil {
 		finished.complete = func(events []journal.Event) []journal.Event {

@@ -13,7 +13,6 @@ import (
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/chaosrun"
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -52,6 +51,16 @@ func (s *chaosOptions) define(f *flagSet) {
 	f.number(&s.Plan.Workers, "workers", 1, 100, "number of worker processes")
 	f.seed(&s.Plan.Seed, "random seed of the fault sequence")
 	f.text(&s.MongoDB, "mongodb", "WHICH", "the server; see above")
+	defineService(f, &s.Config)
+	f.toggle(&s.Service.Replace, "replace", "rolling upgrade from the first --worker to the second")
+	f.text(&s.Service.Load, "load", "COMMAND", "program that publishes the load")
+	f.text(&s.Save, "save", "DIR", "folder for the records of failed rounds")
+	f.defineMutant()
+	f.report(&s.report)
+}
+
+// defineService defines the flags that describe a user's service.
+func defineService(f *flagSet, s *chaosrun.Config) {
 	f.custom("worker", "COMMAND", "", "your service; repeat it to mix versions", func(command string) error {
 		s.Service.Workers = append(s.Service.Workers, command)
 		return notBlank(command, "a shell command that runs your service")
@@ -65,17 +74,13 @@ func (s *chaosOptions) define(f *flagSet) {
 		}
 		return nil
 	})
-	f.toggle(&s.Service.Replace, "replace", "rolling upgrade from the first --worker to the second")
-	f.text(&s.Service.Load, "load", "COMMAND", "program that publishes the load")
+	f.number(&s.Service.Concurrency, "concurrency", 1, 1000, "handlers of a topic that one process may run at once")
 	f.text(&s.Service.URIVariable, "uri-env", "NAME", "variable for your service's URI (default FENCEPOST_MONGODB_URI)")
 	f.text(&s.Database, "database", "NAME", "database to use and keep; it must have no events yet")
-	f.text(&s.Save, "save", "DIR", "folder for the records of failed rounds")
-	f.defineMutant()
-	f.report(&s.report)
 }
 
 func (s *chaosOptions) check(c *call) (err error) {
-	s.Again = chaosRerunCommand(c.line)
+	s.Again = rerunCommand("chaos", c.line)
 	if c.flags.mutant != nil {
 		s.Mutant = c.flags.mutant.Name
 	}
@@ -111,9 +116,7 @@ func (s *chaosOptions) check(c *call) (err error) {
 		return err
 	}
 	if given("worker") {
-		var fault faults.Fault
-		fault, err = chaos.Window(s.Scenario.Name)
-		s.Plan.Faults = []faults.Fault{fault}
+		_, err = chaos.Row(s.Scenario.Name)
 	} else {
 		err = chaos.Fits(s.Scenario, s.Variant)
 	}
@@ -125,7 +128,7 @@ func (s *chaosOptions) check(c *call) (err error) {
 
 // checkService rejects a service without load, and service flags without a service.
 func (s *chaosOptions) checkService(given func(flag string) bool) error {
-	for _, other := range []string{"publish", "load", "uri-env", "replace"} {
+	for _, other := range []string{"publish", "load", "uri-env", "replace", "concurrency"} {
 		if given(other) && !given("worker") {
 			return fmt.Errorf("--%s goes with --worker, which names your service", other)
 		}
@@ -179,9 +182,9 @@ func work(_ context.Context, c *call) error {
 	})
 }
 
-// chaosRerunCommand returns the command line, with secrets redacted.
-func chaosRerunCommand(line []string) string {
-	args := []string{"chaos"}
+// rerunCommand returns a subcommand's line, with secrets redacted.
+func rerunCommand(name string, line []string) string {
+	args := []string{name}
 	for _, word := range line {
 		if flag, uri, _ := strings.Cut(word, "="); strings.TrimLeft(flag, "-") == "mongodb" && uri != "" {
 			word = flag + "=" + redact.URI(uri)

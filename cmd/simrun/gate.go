@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -28,7 +29,10 @@ flags. The last three sections check Fencepost's own engine.
               faults, race, no-race, no-real-runs, short, run, skip, tags,
               shuffle, seed
   chaos       "simrun chaos": scenario, variant, duration, seed, workers,
-              worker, publish, load, database, uri-env, mongodb
+              worker, publish, load, database, uri-env, concurrency, mongodb
+  table       "simrun table" on real processes: mongodb, variant, worker,
+              publish, workers, database, uri-env, concurrency, single-faults,
+              only
   scenarios   "simrun --scenario": names, variants, runs, seed, schedule, guard
   search      "simrun explore": strategy, runs, seed, depth, coverage, exercised
   mutants     "simrun mutants": a list of names, or all. A mutant that can be
@@ -90,15 +94,26 @@ var gateCommands = gate.Commands{
 		return &o.Scenario, err
 	},
 	Stress: func(line []string) (*stress.Config, error) {
-		var joined []string // a switch takes its value only after "="
-		for pair := range slices.Chunk(line, 2) {
-			joined = append(joined, strings.Join(pair, "="))
-		}
-		o, err := parse[*stressOptions](stressCommand, joined)
+		o, err := parse[*stressOptions](stressCommand, joinPairs(line))
 		return &o.Config, err
+	},
+	Table: func(line []string) (*chaosrun.Table, error) {
+		o, err := parse[*tableOptions](tableCommand, joinPairs(line))
+		if err == nil && o.real.MongoDB == "" {
+			err = errors.New("a table of the gate runs real processes; give it worker or mongodb")
+		}
+		return &o.real, err
 	},
 	Chaos: func(line []string) (*chaosrun.Config, error) {
 		o, err := parse[*chaosOptions](chaosCommand, line)
 		return &o.Config, err
 	},
+}
+
+// joinPairs writes each flag with its value as one word: a switch takes its value only after "=".
+func joinPairs(line []string) (joined []string) {
+	for pair := range slices.Chunk(line, 2) {
+		joined = append(joined, strings.Join(pair, "="))
+	}
+	return joined
 }

@@ -2,38 +2,129 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/chaosrun"
+	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
 var tableCommand = &command{
 	use:     "table",
-	summary: "Print the engine's crash table",
+	summary: "Print the crash table of the engine, or of your service",
 	details: `It has a row for each of the five crash windows, for a stalled heartbeat and
-for a dropped notification. Each row is one run of a scenario.`,
+for a dropped notification. Each row is one run of a scenario.
+
+The runs are simulated, unless --mongodb or --worker asks for real processes.
+"simrun help chaos" has the values of --mongodb. Your service can be any worker
+of the protocol. Its handlers post their event to FENCEPOST_HANDLER_URL.`,
 	examples: `  simrun table
-  simrun table --variant at-most-once,unordered,1`,
-	quiet: true,
-	new:   func() action { return &tableOptions{} },
+  simrun table --variant at-most-once,unordered,1
+  simrun table --mongodb local=1
+  simrun table --worker "node worker.mjs" --publish 'order.created={}'`,
+	quiet:     true,
+	graceful:  true,
+	longLived: true,
+	new:       func() action { return &tableOptions{} },
 }
 
 type tableOptions struct {
 	campaign.EngineTable
-	variant string
+	real            chaosrun.Table
+	variant, report string
 }
 
 func (o *tableOptions) define(f *flagSet) {
 	o.Seed = 1
 	o.variant = scenarios.DefaultVariant.String()
+	o.real.Plan.Workers = scenarios.DefaultVariant.Replicas
 	f.text(&o.variant, "variant", "V", `a configuration from "simrun list"`)
 	f.seed(&o.Seed, "random seed")
 	f.json(&o.JSON)
+	f.text(&o.real.MongoDB, "mongodb", "WHICH", "the server for real processes (default model)")
+	defineService(f, &o.real.Config)
+	f.number(&o.real.Plan.Workers, "workers", 1, 100, "number of processes of your service")
+	f.toggle(&o.real.SingleFaults, "single-faults", "also inject each fault at each command of your service")
+	f.text(&o.real.Only, "only", "NAME", "run the rows and single faults whose names begin so")
+	f.report(&o.report)
 }
 
-func (o *tableOptions) check(*call) (err error) {
+func (o *tableOptions) check(c *call) (err error) {
+	given := c.flags.Changed
 	o.Variant, err = scenarios.ParseVariant(o.variant)
-	return err
+	if err != nil {
+		return err
+	}
+	for _, flag := range []string{"publish", "uri-env", "concurrency", "database", "workers", "single-faults"} {
+		if given(flag) && !given("worker") {
+			return fmt.Errorf("--%s goes with --worker, which names your service", flag)
+		}
+	}
+	isReal := given("worker") || given("mongodb")
+	switch {
+	case !isReal && (given("only") || given("report")):
+		return errors.New("--only and --report are for real processes: give --mongodb or --worker")
+	case !isReal:
+		return nil
+	case given("seed"):
+		return errors.New("--seed is for the simulation, and does not go with --mongodb or --worker")
+	case given("worker") && given("variant"):
+		return errors.New("--variant is for the built-in worker; your service has its own configuration")
+	case given("worker") && !given("publish"):
+		return errors.New("--worker needs an event: give --publish TOPIC=JSON")
+	case !given("mongodb"):
+		o.real.MongoDB = "model"
+	}
+	o.real.Variant = o.Variant
+	o.real.Again = rerunCommand("table", withoutFlag(c.line, "only"))
+	return chaosrun.CheckMongoDB(o.real.MongoDB)
 }
 
-func (o *tableOptions) run(_ context.Context, c *call) error { return verdict(o.Run(c.out)) }
+// withoutFlag removes a flag and its value from a command line.
+func withoutFlag(line []string, name string) (rest []string) {
+	for i := 0; i < len(line); i++ {
+		flag, _, hasValue := strings.Cut(line[i], "=")
+		switch {
+		case !slices.Contains([]string{"-" + name, "--" + name}, flag):
+			rest = append(rest, line[i])
+		case !hasValue:
+			i++
+		}
+	}
+	return rest
+}
+
+func (o *tableOptions) run(ctx context.Context, c *call) error {
+	if o.real.MongoDB == "" {
+		c.stop() // the simulation does not watch the context
+		return verdict(o.Run(c.out))
+	}
+	text := c.out
+	if o.JSON {
+		text = c.stderr
+	}
+	result, err := o.real.Run(ctx, text)
+	if err != nil {
+		return err
+	}
+	if o.report != "" {
+		err = o.writeReport(result, text)
+	}
+	if o.JSON {
+		err = errors.Join(err, campaign.WriteJSON(c.out, result.Table))
+	}
+	return verdict(result.Holds(), err)
+}
+
+func (o *tableOptions) writeReport(result *chaosrun.TableReport, out io.Writer) error {
+	results, pages := result.Files("table-")
+	if err := reports.WriteFiles(o.report, results); err != nil {
+		return err
+	}
+	return errors.Join(chaosrun.WritePages(o.report, pages), campaign.PrintReportFiles(out, o.report))
+}

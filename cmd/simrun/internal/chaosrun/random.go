@@ -34,8 +34,8 @@ func (r *randomRun) addRound(round *chaos.Round) error {
 	r.hitWorker = r.hitWorker || slices.ContainsFunc(j.Events, func(e journal.Event) bool {
 		return e.Kind == journal.FaultStruck && strings.HasPrefix(j.ProcessName(e.Process), "worker-")
 	})
-	r.vitals, r.stall = append(r.vitals, round.Vitals), round.Slow
-	result, verdict := r.judge(j, recoveryCheck(round.Settled)), "everything holds"
+	r.vitals = append(r.vitals, round.Vitals)
+	result, verdict := r.judgeRound(round), "everything holds"
 	if result.Failed > 0 {
 		verdict = fmt.Sprint("VIOLATIONS: ", len(violationLines(result.Checks...)))
 		if path, err := r.keep(round, result); err != nil {

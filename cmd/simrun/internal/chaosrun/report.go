@@ -2,6 +2,7 @@ package chaosrun
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -10,8 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/chaos"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -20,8 +23,15 @@ type Report struct {
 	Result reports.Result // of all rounds
 	Pages  []Page
 
-	judged []string      // the invariants that apply; nil for all
-	stall  time.Duration // the longest, of the machine or the database
+	stall time.Duration // the longest, of the machine or the database
+
+	// A scenario has one run, and the outcomes of the events that its fault has hit.
+	run      *scenarios.Run
+	outcomes []scenarios.Outcome
+
+	ofService   bool
+	sawHandlers bool           // of the service, in some round
+	unknown     map[string]int // the service's commands that were not recognized
 }
 
 // Page is the HTML page of a run or a round.
@@ -87,13 +97,23 @@ func (r *Report) inconclusive(reason string) {
 	}
 }
 
-// judge checks the invariants on a journal, after a check that the caller has made.
-func (r *Report) judge(j *journal.Journal, first reports.Check) reports.Result {
+// unlessInconclusive returns the error, unless it only makes the run inconclusive.
+func (r *Report) unlessInconclusive(err error) error {
+	if !errors.Is(err, chaos.ErrInconclusive) {
+		return err
+	}
+	r.inconclusive(err.Error())
+	return nil
+}
+
+// judge checks the invariants with the IDs, or all for nil, after the checks that the caller has
+// made.
+func (r *Report) judge(j *journal.Journal, ids []string, first ...reports.Check) reports.Result {
 	result := r.Result
-	result.Runs, result.Failed, result.Checks = 1, 0, []reports.Check{first}
+	result.Runs, result.Failed, result.Checks = 1, 0, first
 	for _, verdict := range properties.Check(j) {
 		p := verdict.Property
-		if r.judged != nil && !slices.Contains(r.judged, p.ID) {
+		if ids != nil && !slices.Contains(ids, p.ID) {
 			continue
 		}
 		check := reports.Check{ID: p.ID, Name: p.Name, Statement: p.Statement, Notes: verdict.Notes}
@@ -140,6 +160,14 @@ func violationLines(checks ...reports.Check) (lines []string) {
 }
 
 func (r *Report) conclude(out io.Writer) error {
+	r.printRemarks(out, r.Result)
+	_, err := fmt.Fprintf(out, "%s.\nThe faults repeat, their timing does not. Again: %s\n",
+		r.verdict(), r.Result.Reproduce)
+	return err
+}
+
+// printRemarks says what limits the verdict on the results.
+func (r *Report) printRemarks(out io.Writer, results ...reports.Result) {
 	if r.stall > 0 {
 		fmt.Fprintf(out, "The machine or the database stalled for up to %v. "+
 			"Timing checks are relaxed around a stall.\n", r.stall.Round(time.Millisecond))
@@ -147,17 +175,20 @@ func (r *Report) conclude(out io.Writer) error {
 	if r.Result.Note != "" {
 		fmt.Fprintf(out, "Warning: %s.\n", r.Result.Note)
 	}
-	if unchecked := reports.Unchecked(r.Result); unchecked != "" {
+	if r.ofService && !r.sawHandlers {
+		fmt.Fprintf(out, "Handlers were not judged: %s.\n", invisibleHandlers)
+	}
+	if unchecked := reports.Unchecked(results...); unchecked != "" {
 		fmt.Fprintln(out, unchecked)
 	}
-	verdict := "IT HOLDS: no invariant was violated"
+}
+
+func (r *Report) verdict() string {
 	switch r.Result.Status() {
 	case reports.Violated:
-		verdict = "IT DOES NOT HOLD: see the lines with FAIL"
+		return "IT DOES NOT HOLD: see the lines with FAIL"
 	case reports.Skipped:
-		verdict = "INCONCLUSIVE: " + strings.TrimPrefix(r.Result.Skipped, inconclusivePrefix)
+		return "INCONCLUSIVE: " + strings.TrimPrefix(r.Result.Skipped, inconclusivePrefix)
 	}
-	_, err := fmt.Fprintf(out, "%s.\nThe faults repeat, their timing does not. Again: %s\n",
-		verdict, r.Result.Reproduce)
-	return err
+	return "IT HOLDS: no invariant was violated"
 }

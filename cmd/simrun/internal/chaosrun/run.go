@@ -4,7 +4,6 @@ package chaosrun
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -29,39 +28,50 @@ type Config struct {
 	Again    string        // the command that repeats the run; Run redacts it
 }
 
-// Run writes progress and the verdict to out. The executable must be simrun: its commands "work"
-// and "model" are the child processes.
-func (c *Config) Run(ctx context.Context, out io.Writer) (*Report, error) {
+// open starts the database, and returns the options of a run on it. The executable must be simrun:
+// its commands "work" and "model" are the child processes.
+func (c *Config) open(ctx context.Context) (options chaos.Options, db database, err error) {
 	simrun, err := os.Executable()
 	if err != nil {
-		return nil, err
+		return options, db, err
 	}
-	db, err := openDatabase(ctx, c.MongoDB, simrun)
+	db, err = openDatabase(ctx, c.MongoDB, simrun)
 	if err != nil {
-		return nil, err
+		return options, db, err
 	}
-	report := &Report{Result: reports.Result{
-		Kind: "chaos", Name: c.name(), Checks: []reports.Check{},
-		Reproduce: redact.Text(c.Again, db.uri),
-	}}
-	options := chaos.Options{
-		URI: db.uri, Database: c.Database, Self: []string{simrun, "work"},
-		Primary: db.primary, Warn: report.warn,
-	}
+	c.Again = redact.Text(c.Again, db.uri)
+	options = chaos.Options{URI: db.uri, Database: c.Database, Self: []string{simrun, "work"}, Primary: db.primary}
 	if c.Mutant != "" {
 		options.Self = append(options.Self, c.Mutant)
 	}
 	if len(c.Service.Workers) > 0 {
-		options.Service, report.judged = &c.Service, chaos.Judged
+		options.Service = &c.Service
 	}
+	return options, db, nil
+}
+
+func (c *Config) newReport() *Report {
+	return &Report{
+		Result:    reports.Result{Kind: "chaos", Name: c.name(), Checks: []reports.Check{}, Reproduce: c.Again},
+		ofService: len(c.Service.Workers) > 0,
+	}
+}
+
+// Run writes progress and the verdict to out.
+func (c *Config) Run(ctx context.Context, out io.Writer) (*Report, error) {
+	options, db, err := c.open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	report := c.newReport()
+	options.Warn = report.warn
 	c.introduce(out, db.description)
 	err = c.inject(ctx, options, out, report)
 	if err := db.close(); err != nil {
 		report.warn("could not stop the database: " + err.Error())
 	}
-	if errors.Is(err, chaos.ErrInconclusive) {
-		report.inconclusive(err.Error())
-	} else if err != nil {
+	report.countUnknown()
+	if err := report.unlessInconclusive(err); err != nil {
 		if report.Result.Note != "" {
 			err = fmt.Errorf("%w\nWarning: %s", err, report.Result.Note)
 		}
@@ -107,15 +117,32 @@ func (c *Config) inject(ctx context.Context, options chaos.Options, out io.Write
 		random.finish()
 		return nil
 	case options.Service != nil:
-		return chaos.Storm(ctx, options, c.Plan, func(round *chaos.Round) error {
-			return r.addServiceScenario(out, c.Scenario, round)
+		return chaos.WithBench(ctx, options, c.Plan.Workers, func(bench *chaos.Bench) error {
+			return c.tryScenario(bench, out, r)
 		})
 	}
 	result, err := chaos.Scenario(ctx, options, c.Scenario, c.Variant)
 	if err != nil {
 		return err
 	}
-	return r.addScenario(out, result)
+	r.judgeScenario(result)
+	return r.printRun(out, c.Scenario)
+}
+
+// tryScenario waits longer for its fault than a table does: a handler that the run cannot fail may
+// fail by itself.
+func (c *Config) tryScenario(bench *chaos.Bench, out io.Writer, r *Report) error {
+	trial, err := chaos.Row(c.Scenario.Name)
+	if err != nil {
+		return err
+	}
+	trial.Patience = c.Plan.Duration
+	round, err := bench.Try(trial)
+	if err != nil {
+		return err
+	}
+	r.judgeRow(c.Scenario, round)
+	return r.printRun(out, c.Scenario)
 }
 
 func (c *Config) saveRound(round *chaos.Round, record []byte) (path string, err error) {

@@ -49,6 +49,7 @@ type Commands struct {
 	Search   func(args []string) (*campaign.Search, error)
 	Stress   func(args []string) (*stress.Config, error)
 	Chaos    func(args []string) (*chaosrun.Config, error)
+	Table    func(args []string) (*chaosrun.Table, error)
 }
 
 // Read checks the whole file, so that an error in its last line shows before anything runs.
@@ -76,7 +77,7 @@ func (r reader) read(text string) error {
 	if err != nil {
 		return err
 	}
-	file := root.fields("scenarios", "search", "mutants", "chaos", "tests", "report", "strict", "stress")
+	file := root.fields("scenarios", "search", "mutants", "chaos", "tests", "report", "strict", "stress", "table")
 	var empty []stage
 	add := func(name string, read func([]value) []step) {
 		if entries := file[name].items(); len(entries) > 0 {
@@ -93,11 +94,12 @@ func (r reader) read(text string) error {
 	add("search", r.searches)
 	add("mutants", r.mutants)
 	add("chaos", r.chaos)
+	add("table", r.tables)
 	add("tests", r.tests)
 	add("stress", r.stress)
 	r.Report, r.Strict = file["report"].text(), boolean(file["strict"])
 	if *root.err == nil && len(r.stages) == 0 {
-		return errors.New("it lists nothing to check; add one of the sections scenarios, search, mutants, chaos, tests and stress")
+		return errors.New("it lists nothing to check; add one of the sections scenarios, search, mutants, chaos, table, tests and stress")
 	}
 	r.stages = append(r.stages, empty...)
 	return *root.err
@@ -247,10 +249,20 @@ func (r reader) chaos(entries []value) []step {
 	var runs []*chaosrun.Config
 	for _, entry := range entries {
 		fields := entry.fields("scenario", "variant", "duration", "seed", "workers", "worker", "publish",
-			"load", "database", "uri-env", "mongodb")
+			"load", "database", "uri-env", "mongodb", "concurrency")
 		runs = append(runs, parseEntry(entry, fields, r.parse.Chaos))
 	}
 	return []step{func(ctx context.Context) error { return r.runChaos(ctx, runs) }}
+}
+
+func (r reader) tables(entries []value) (steps []step) {
+	for i, entry := range entries {
+		fields := entry.fields("mongodb", "variant", "worker", "publish", "workers", "database", "uri-env",
+			"concurrency", "single-faults", "only")
+		table := parseEntry(entry, fields, r.parse.Table)
+		steps = append(steps, func(ctx context.Context) error { return r.runTable(ctx, table, i+1) })
+	}
+	return steps
 }
 
 func (r reader) tests(entries []value) (steps []step) {

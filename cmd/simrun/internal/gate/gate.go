@@ -235,3 +235,15 @@ func (g *Gate) runChaos(ctx context.Context, runs []*chaosrun.Config) error {
 	}
 	return nil
 }
+
+// runTable runs the table with that number in the file.
+func (g *Gate) runTable(ctx context.Context, table *chaosrun.Table, number int) error {
+	report, err := table.Run(ctx, io.Discard)
+	if err != nil {
+		return err
+	}
+	results, pages := report.Files(fmt.Sprintf("table-%d-", number))
+	g.findings.Results = append(g.findings.Results, results...)
+	g.pages = append(g.pages, pages...)
+	return nil
+}

@@ -21,6 +21,12 @@ tests:
 #     publish: ['order.created={"number": 1}']
 #     mongodb: model                  # or local, env, container
 
+# The crash table of your service, on Fencepost's engine or on Pulse.
+# table:
+#   - worker: node worker.mjs
+#     publish: order.created={}
+#     single-faults: false            # true adds each fault at each command
+
 # Fencepost's own engine, simulated. These checks are deterministic.
 # scenarios:
 #   - names: [all]                    # see "simrun list"
