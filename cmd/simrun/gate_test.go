@@ -34,7 +34,7 @@ func TestGateFileInitAndValidation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := strings.NewReplacer("# chaos:", "chaos:", "# scenarios:", "scenarios:", "# search:", "search:",
+	all := strings.NewReplacer("# chaos:", "chaos:", "# table:", "table:", "# scenarios:", "scenarios:", "# search:", "search:",
 		"# mutants:", "mutants:", "# stress:", "stress:", "\n#   ", "\n  ").Replace(string(text))
 	if _, err := gate.Read(writeGateFile(t, all), gateCommands); err != nil {
 		t.Error(err)
@@ -43,16 +43,17 @@ func TestGateFileInitAndValidation(t *testing.T) {
 		"tests: {packages: [x], budgets: 1s}": `line 1: tests.budgets: unknown key; the keys are packages, budget, timeout`,
 		"search:\n  - strategy: places\n    run: 3": `line 3: search[0].run: unknown key; ` +
 			`the keys are strategy, runs, seed, depth, coverage`,
-		"scenarios: [{names: [monday]}]":                 "line 1: scenarios[0].names[0]: ",
-		"scenarios: [{variants: all}]":                   "names is empty",
-		"# tests: {packages: [x]}":                       "lists nothing to check",
-		"search: [{strategy: guess}]":                    `--strategy "guess"; must be one of: crashes`,
-		"search: [{strategy: orders, coverage: 3}]":      "use places, random",
-		"mutants: [none]":                                "must be one of: scan-skips-first",
-		"chaos: [{scenario: wrong-clocks}]":              "these scenarios fit: no-faults",
-		"tests: {packages: [./...], budget: soon}":       `budget: "soon" must be a positive duration`,
-		"tests: {budget: 1s}":                            "packages is empty",
-		"report: out":                                    "lists nothing to check",
+		"scenarios: [{names: [monday]}]":               "line 1: scenarios[0].names[0]: ",
+		"scenarios: [{variants: all}]":                 "names is empty",
+		"# tests: {packages: [x]}":                     "lists nothing to check",
+		"search: [{strategy: guess}]":                  `--strategy "guess"; must be one of: crashes`,
+		"search: [{strategy: orders, coverage: 3}]":    "use places, random",
+		"mutants: [none]":                              "must be one of: scan-skips-first",
+		"chaos: [{scenario: wrong-clocks}]":            "these scenarios fit: no-faults",
+		"tests: {packages: [./...], budget: soon}":     `budget: "soon" must be a positive duration`,
+		"tests: {budget: 1s}":                          "packages is empty",
+		"report: out":                                  "lists nothing to check",
+		"table: [{variant: 'at-most-once,ordered,1'}]": "give it worker or mongodb",
 		"chaos: 7":                                       `line 1: chaos: write "key: value"`,
 		"mutants: all\n---\nsearch: {}":                  "line 2: a second YAML document",
 		"search:\n  runs: 1\n  coverage: 0.9":            "line 3: search.coverage: 0.9 looks like a fraction; write a percentage: 90",

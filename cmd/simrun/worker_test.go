@@ -1,0 +1,155 @@
+package main
+
+// A user's service for the tests of real processes: our engine, without the comments that name its
+// steps. The test binary becomes this service if its first argument is serviceArgument.
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"net/http"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+	"go.mongodb.org/mongo-driver/v2/x/mongo/driver/connstring"
+
+	"github.com/fencepost-sim/fencepost/chaos"
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
+)
+
+const serviceArgument = "uncommented-service"
+
+// uncommented removes the step from each command.
+type uncommented struct{ store.Store }
+
+func (s uncommented) Run(ctx context.Context, command store.Command) (store.Reply, error) {
+	command.Point = ""
+	return s.Store.Run(ctx, command)
+}
+
+func (s uncommented) Watch(ctx context.Context, watch store.Watch) (store.Stream, error) {
+	watch.Point = ""
+	return s.Store.Watch(ctx, watch)
+}
+
+// testService holds the flags of the service.
+type testService struct {
+	mutant, body, send                            string
+	ordered, atMostOnce, stubborn, silent, abrupt bool
+	unsubscribed                                  bool
+}
+
+func runTestService(args []string) error {
+	var s testService
+	flags := flag.NewFlagSet(serviceArgument, flag.ContinueOnError)
+	flags.StringVar(&s.mutant, "mutant", "", "enable a known bug")
+	flags.StringVar(&s.body, "body", "", "post this, and not the event")
+	flags.StringVar(&s.send, "send", "", "a command in JSON, which is sent again and again")
+	flags.BoolVar(&s.ordered, "ordered", false, "handle one event at a time")
+	flags.BoolVar(&s.atMostOnce, "at-most-once", false, "never retry")
+	flags.BoolVar(&s.stubborn, "stubborn", false, "ignore the handler's context")
+	flags.BoolVar(&s.silent, "silent", false, "do not post events")
+	flags.BoolVar(&s.abrupt, "abrupt", false, "exit at SIGTERM, without Close")
+	flags.BoolVar(&s.unsubscribed, "unsubscribed", false, "open no engine")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	uri, err := connstring.ParseAndValidate(os.Getenv(chaos.URIVariable))
+	if err != nil {
+		return err
+	}
+	client, err := mongo.Connect(options.Client().SetTimeout(5 * time.Second).ApplyURI(uri.Original))
+	if err != nil {
+		return err
+	}
+	db := client.Database(uri.Database)
+	if s.unsubscribed {
+		return s.wait(ctx, db)
+	}
+	eng, err := s.subscribe(ctx, db)
+	if err != nil {
+		return err
+	}
+	if err := s.wait(ctx, db); err != nil || s.abrupt {
+		return err
+	}
+	return eng.Close(context.Background())
+}
+
+// wait returns at SIGTERM.
+func (s testService) wait(ctx context.Context, db *mongo.Database) error {
+	var command bson.D
+	if s.send == "" {
+		<-ctx.Done()
+	} else if err := bson.UnmarshalExtJSON([]byte(s.send), false, &command); err != nil {
+		return err
+	}
+	for ctx.Err() == nil {
+		_ = db.RunCommand(ctx, command).Err() // faults may fail it
+		time.Sleep(100 * time.Millisecond)
+	}
+	return nil
+}
+
+func (s testService) subscribe(ctx context.Context, db *mongo.Database) (*engine.Engine, error) {
+	var commands store.Store = uncommented{mongostore.New(db)}
+	if s.mutant != "" {
+		mutant, err := lookupMutant(s.mutant)
+		if err != nil {
+			return nil, err
+		}
+		commands = mutant.Bug().Decorate("", commands)
+	}
+	eng, err := engine.Open(ctx, engine.Options{
+		Store: commands, ConsumerGroup: "billing", CollectionPrefix: "shop.queue",
+		LockTimeout: 2 * time.Second, PollInterval: 200 * time.Millisecond,
+	})
+	if err != nil {
+		return nil, err
+	}
+	policy := engine.SubscribeOptions{Unordered: !s.ordered, RetryDelay: 50 * time.Millisecond}
+	if s.atMostOnce {
+		policy.Delivery = engine.AtMostOnce
+	}
+	_, err = engine.NewTopic[bson.M]("order.created").Subscribe(ctx, eng, policy, s.handle)
+	return eng, err
+}
+
+func (s testService) handle(ctx context.Context, event engine.Event[bson.M]) error {
+	if s.silent {
+		return nil
+	}
+	if s.stubborn {
+		ctx = context.WithoutCancel(ctx)
+	}
+	body, err := json.Marshal(event)
+	if err != nil {
+		return err
+	}
+	if s.body != "" {
+		body = []byte(s.body)
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, os.Getenv(chaos.HandlerVariable), bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	answer, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return err
+	}
+	if answer.StatusCode != http.StatusNoContent {
+		err = errors.New(answer.Status)
+	}
+	return errors.Join(err, answer.Body.Close())
+}
