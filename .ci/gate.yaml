@@ -14,10 +14,7 @@ search: # between them, the two must exercise every invariant
     exercised: {all: 10, I19: 0, U3: 0, U4: 0, U7: 0}
 mutants: [success-without-token, reap-takes-live, failure-as-success]
 chaos:
-  - scenario: crash-before-handler
-  - scenario: crash-during-handler
-  - scenario: crash-after-side-effect
-  - scenario: crash-after-history-success
-  - scenario: crash-after-history-error
   - duration: 5s
     seed: 7
+table: # on the model, since the action has no mongod; ".ci/run table" uses a real one
+  - mongodb: model

@@ -68,6 +68,22 @@ jobs:
             ~/.cache/fencepost/overlay
           key: go-${{ github.sha }}
 
+  # The crash table on MongoDB's own image. testcontainers starts it, and fails without Docker.
+  table:
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - run: go run ./cmd/simrun table --mongodb container --report table-report
+      - uses: actions/upload-artifact@v7
+        if: failure()
+        with:
+          name: table-report
+          path: table-report
+
   # It needs the network, and a new advisory can fail it without any change.
   govulncheck:
     runs-on: ubuntu-latest
