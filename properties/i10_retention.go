@@ -103,6 +103,9 @@ func checkExpiry(s *State, before, after *Delivery) {
 			after.Expires <= bson.DateTime(event.Position.Sequence.T+protocol.VisibilitySeconds)*1000
 		configured := func(e *Engine) bool {
 			extended := inWindow || isAuditDeadline(after.Expires, event, e.Retention)
+			if e.Prefix == unknownPrefix { // its options are unknown, so any retention may be its own
+				return kept >= 0
+			}
 			return kept == e.Retention || (extended && e.Retention > 0 && kept > e.Retention)
 		}
 		if !slices.ContainsFunc(s.Engines, configured) {
