@@ -280,7 +280,10 @@ func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
 		MaxRetries: integer(write.Document, "maxRetries"),
 		RetryDelay: time.Duration(integer(write.Document, "retryDelayMs")) * time.Millisecond,
 	}
-	policy.Multiplier, _ = document.Get(write.Document, "retryBackoffMultiplier").(float64)
+	policy.Multiplier = float64(integer(write.Document, "retryBackoffMultiplier")) // as JavaScript stores a whole number
+	if multiplier, ok := document.Get(write.Document, "retryBackoffMultiplier").(float64); ok {
+		policy.Multiplier = multiplier
+	}
 	if integer(write.Document, "maxRetryDelayVersion") == integer(write.Document, "configVersion") {
 		policy.MaxDelay = time.Duration(integer(write.Document, "maxRetryDelayMs")) * time.Millisecond
 	}
