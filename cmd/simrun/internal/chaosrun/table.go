@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -156,6 +157,9 @@ func (t *Table) runService(ctx context.Context, options chaos.Options, rows []ch
 	var done []*Report
 	singles := t.newSingles(out)
 	use := func(bench *chaos.Bench) error {
+		if err := warmUp(bench); err != nil {
+			return err
+		}
 		for len(done) < len(rows) {
 			report, settled, err := t.tryRow(bench, rows[len(done)])
 			if err != nil {
@@ -181,16 +185,27 @@ func (t *Table) runService(ctx context.Context, options chaos.Options, rows []ch
 	}
 	for _, row := range rows[len(done):] {
 		report := t.rowReport(row.Name)
-		report.inconclusive(fmt.Sprint("it was not run: ", err))
+		report.inconclusive("it was not run: " + strings.TrimPrefix(err.Error(), inconclusivePrefix))
 		done = append(done, report)
 	}
 	if t.SingleFaults {
 		if !singles.isComplete() {
-			singles.inconclusive(fmt.Sprint("not all were run: ", err))
+			singles.inconclusive("not all were run: " + strings.TrimPrefix(err.Error(), inconclusivePrefix))
 		}
 		done = append(done, singles.finish())
 	}
 	return done, nil
+}
+
+// warmUp delivers an event without a fault. That shows the service's lease, and whether its handler
+// is visible, which a row does not if no handler runs in it.
+func warmUp(bench *chaos.Bench) error {
+	round, err := bench.Try(chaos.Trial{})
+	if err == nil && !round.Settled {
+		return fmt.Errorf("%w: without any fault, no delivery was completed in %v; check the topic of --publish",
+			chaos.ErrInconclusive, round.Lasted.Round(time.Second))
+	}
+	return err
 }
 
 func (t *Table) tryRow(bench *chaos.Bench, row chaos.Trial) (report *Report, settled bool, err error) {
