@@ -35,7 +35,8 @@
 //
 // A handler's context is cancelled, with [ErrLeaseLost] as its cause, before the lease can pass to
 // another worker. A handler that ignores its context, or whose process was paused, can still
-// overlap with its successor. No database can prevent that. But it cannot record an outcome.
+// overlap with its successor. No database can prevent that. But once its attempt has been reaped,
+// it cannot record an outcome.
 //
 // # Clocks
 //
@@ -93,43 +94,17 @@
 //     omits (see Latest and Replaces), or at the next poll of a replica that finds a new Version of
 //     the policy, a restored subscription, or one that an earlier release has stored.
 //
-// The proof assumes that no delivery is removed before its event is that old. You break it if you
-// delete one by hand. So does a replica of Pulse with a much shorter retention, and one of a
-// release up to 87a66d5b while cluster time and the publisher are both half a retention ahead.
-//
-// # Sharing a group with Pulse
-//
-// Pulse (@orion-js/pulse) is the TypeScript library whose collections this engine uses. Replicas of
-// Pulse 4.4.3 can share a group with it, but upgrade consumers before you use new features. Pulse
-// ignores MaxRetryDelay, and also Permanent and RetryAfter when its recovery sees the failure
-// first. Its replicas also differ in this:
-//
-//   - They run a delayed event at once if they discover it, and do not keep an event until a long
-//     retry is due.
-//   - They follow a snooze and a release by Close, but their own Close spends a retry.
-//   - They can silently zero fields that were encoded with a registry or BSON options.
-//   - They have no Timeout, and retry handler_timeout like any error.
-//   - They ignore a pause, and store a removed subscription again or stall. So stop them before you
-//     replace or remove a group, and start the new group without them.
-//   - They follow a retry and a skip, but in a race can fail a retried delivery without running it,
-//     let it expire, or run a skipped event.
-//   - A Pulse replica times leases and orders events by wall clocks, and does not cancel handlers.
-//     It can miss an event that becomes visible late, and expire a delivery so early that the event
-//     runs again.
-//   - If Pulse created the subscription, each Go replica uses its own HistoryRetention.
-//   - An operator's action warns if such a replica has recently worked on the topic, or there are
-//     no attempts to judge by. status and Health warn if the topic's events have a codec or a
-//     delay. An idle replica goes unnoticed.
-//   - Never share a group with Pulse 4.5 or later. Let it finish its deliveries and stop it first.
-//   - Legacy events (Pulse before 4.4) are ordered only among themselves, by their publishers'
-//     clocks, and those of a publisher whose clock is behind can be reordered. If their
-//     notification is lost, they can wait four lock timeouts.
+// The audit takes a missing delivery as proof that the group has never had the event. So it can
+// repeat an event whose delivery is removed before the event is half of HistoryRetention old. That
+// happens if you delete the delivery by hand, or if a replica of Pulse has a much shorter
+// retention. A replica of a release up to 87a66d5b can remove it that early too, but only while
+// both cluster time and the publisher's clock are half a retention ahead.
 //
 // # Stored fields
 //
 // The four collections are orionjs.pulse.events and so on, unless Options.CollectionPrefix is set.
-// Collections and indexes are those of Pulse 4.4.3, the legacy TypeScript library, so Pulse and
-// this engine can share a database. Pulse ignores the fields with a star. Each document has a
+// They are the collections of the TypeScript library Pulse 4.4.3, which ignores the fields with a
+// star. Before you share a group with Pulse, read docs/engine/compatibility.md. Each document has a
 // string _id, a topic and a createdAt; all but events have a consumerGroup. TTL indexes delete by
 // expiresAt.
 //
