@@ -270,3 +270,15 @@ func TestAHeadWithoutAnOrderKeyGetsOneFirst(t *testing.T) {
 		r.fails(err, errNetwork, "")
 	})
 }
+
+func TestAnAttemptThatAScanReturnsTwiceIsClaimedOnce(t *testing.T) {
+	with(t, "", unordered, func(r *rig) {
+		r.backlog(r.topic, 1)
+		r.inject(protocol.AttemptScan, func(apply func() (store.Reply, error)) (store.Reply, error) {
+			reply, err := apply()
+			reply.Documents = slices.Repeat(reply.Documents, 2)
+			return reply, err
+		})
+		r.claimsTogether(2, 1)
+	})
+}
