@@ -74,13 +74,11 @@ func (s *Server) Executed(statement *Statement) (*Entry, error) {
 	m := s.session(statement.Session)
 	switch {
 	case statement.Number < m.number && m.transaction != nil:
-		return nil, mongoerr.New(mongoerr.TransactionTooOld,
-			"Cannot start transaction with { txnNumber: %d } on session %x because a newer transaction "+
-				"with txnNumber %d has already started on this session.", statement.Number, statement.Session, m.number)
+		return nil, tooOld(statement.Number, m.number)
 	case statement.Number < m.number:
 		return nil, mongoerr.New(mongoerr.TransactionTooOld,
-			"Retryable write with txnNumber %d is prohibited on session %x because a newer "+
-				"retryable write with txnNumber %d has already started on this session.", statement.Number, statement.Session, m.number)
+			"Retryable write with txnNumber %d is prohibited because a newer "+
+				"retryable write with txnNumber %d has already started on this session.", statement.Number, m.number)
 	case statement.Number > m.number:
 		s.abortSessionTransaction(m)
 		m.start(statement.Number)

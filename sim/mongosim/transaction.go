@@ -78,7 +78,7 @@ func (s *Server) Begin(now time.Time, session string, number int64) (*Transactio
 	m := s.session(session)
 	switch {
 	case number < m.number:
-		return nil, tooOld(session, number, m.number)
+		return nil, tooOld(number, m.number)
 	case number == m.number:
 		if m.transaction == nil || m.transaction.state != aborted || len(m.statements) > 0 {
 			return nil, mongoerr.New(50911,
@@ -93,10 +93,12 @@ func (s *Server) Begin(now time.Time, session string, number int64) (*Transactio
 	return t, nil
 }
 
-func tooOld(session string, number, newest int64) error {
+// tooOld omits the session's ID, which a real server names. The driver generates that ID at random,
+// so the same plan would give different journals.
+func tooOld(number, newest int64) error {
 	return mongoerr.New(mongoerr.TransactionTooOld,
-		"Cannot start transaction with { txnNumber: %d } on session %x because a newer transaction "+
-			"with txnNumber %d has already started on this session.", number, session, newest)
+		"Cannot start transaction with { txnNumber: %d } because a newer transaction "+
+			"with txnNumber %d has already started on this session.", number, newest)
 }
 
 func (m *sessionState) describe() string {
@@ -121,7 +123,7 @@ func (s *Server) Continue(now time.Time, session string, number int64) (*Transac
 	m := s.session(session)
 	switch {
 	case number < m.number:
-		return nil, tooOld(session, number, m.number)
+		return nil, tooOld(number, m.number)
 	case number > m.number || m.transaction == nil && !m.committed:
 		return nil, transient(mongoerr.New(mongoerr.NoSuchTransaction,
 			"Given transaction number %d does not match any in-progress transactions. "+

@@ -360,3 +360,18 @@ func TestDDLWaitsForOpenTransactions(t *testing.T) {
 		same(t, must(t, s, nil, findAll()).Documents, []bson.D{doc("_id", 1, "x", 2), doc("_id", 2, "x", 2)})
 	}
 }
+
+// A driver's session IDs are random, and errors are part of the journal.
+func TestAStaleTransactionNumberGetsTheSameErrorInEverySession(t *testing.T) {
+	s := New(Options{})
+	var texts []string
+	for _, session := range []string{"a", "b"} {
+		_, _ = s.Executed(&Statement{Session: session, Number: 2})
+		_, ofWrite := s.Executed(&Statement{Session: session, Number: 1})
+		_, ofTransaction := s.Begin(noon, session, 1)
+		texts = append(texts, ofWrite.Error()+ofTransaction.Error())
+	}
+	if texts[0] != texts[1] {
+		t.Errorf("got %q and %q, want the same text", texts[0], texts[1])
+	}
+}
