@@ -88,7 +88,8 @@ func (t Topic[T]) PublishAll(ctx context.Context, e *Engine, messages []Message[
 		headers := map[string]string{}
 		maps.Copy(headers, message.Headers)
 		maps.Copy(headers, traceHeaders) // replaces those of a forwarded event, as Publish does
-		if encoded[i], err = e.encode(t.name, message.Data, PublishOptions{headers, message.Key, message.Delay}); err != nil {
+		encoded[i], err = e.encode(t.name, message.Data, PublishOptions{headers, message.Key, message.Delay})
+		if err != nil {
 			return nil, fmt.Errorf("%w (message %d of %d)", err, i+1, len(messages))
 		}
 	}

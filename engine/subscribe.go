@@ -76,7 +76,8 @@ func untyped[T any](e *Engine, handler Handler[T]) subscription.Handler {
 			Lineage: lineage.Encode(lineage.From(ctx).Groups),
 		}
 		allocations := append(e.codec.Allocations(data), reflect.ValueOf(event.Headers))
-		if ctx = attempt.With[T](ctx, allocations); e.observer == nil {
+		ctx = attempt.With[T](ctx, allocations)
+		if e.observer == nil {
 			return handler(ctx, event)
 		}
 		return e.observer.Handle(ctx, observe.Attempt{
@@ -117,7 +118,8 @@ func (s *Subscription) Options() SubscribeOptions { return s.options }
 func (s *Subscription) Unsubscribe() {
 	first := false
 	s.engine.process.Host.Enter(func() {
-		if first = !s.ended; first { // the topic may have a new subscription by now
+		first = !s.ended
+		if first { // the topic may have a new subscription by now
 			s.ended = true
 			s.engine.topics.Unsubscribe(s.topic)
 		}

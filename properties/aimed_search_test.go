@@ -28,7 +28,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// The search is opt-in: go test ./properties -run AimedSearch -aim .
+// The search is opt-in: go test ./properties -run AimedSearch -aim=.
 var (
 	aimAt    = flag.String("aim", "", "search for runs that kill the listed mutants whose names match this `pattern`")
 	aimSteps = flag.Int("aim-steps", 3_000_000, "how many steps of the simulation a mutant gets; a tenth if it is listed as harmless")

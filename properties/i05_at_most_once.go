@@ -2,8 +2,8 @@ package properties
 
 import "github.com/fencepost-sim/fencepost/sim/journal"
 
-// The delivery is the record of a start. See State.forgotten for when a group has none. A start also
-// counts for the groups that take over, whatever their own policy, if it has obeyed the pause.
+// The delivery is the record of a start. See State.forgotten for when a group has none. A start
+// also counts for the groups that take over, whatever their own policy, if it has obeyed the pause.
 var atMostOnce = Property{
 	ID: "I5", Name: "at-most-once",
 	Statement: "With at-most-once delivery, a handler starts at most once for each event, in a group and those that replace " +

@@ -26,7 +26,8 @@ var terms = map[string]string{"I15": "linearizability"}
 // Plain returns the display form of an ID and name, as in "I18 error reporting" for "I18 heard".
 func Plain(title string) string { return cmp.Or(plainNames[title], title) }
 
-// Label returns a check's display name with its standard term, as in "I15 linear (linearizability)".
+// Label returns a check's display name with its standard term, as in "I15 linear
+// (linearizability)".
 func Label(id, name string) string {
 	if term := terms[id]; term != "" {
 		name += " (" + term + ")"

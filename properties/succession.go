@@ -12,8 +12,8 @@ import (
 )
 
 // A group that replaces another, as the journal shows it. For the invariants the two share one
-// duty: the new group must get what the old one has not finished (I1, I2, I6), and nothing else (I4,
-// I5, I11). It must also wait for the old group's handlers (I3, I7).
+// duty: the new group must get what the old one has not finished (I1, I2, I6), and nothing else
+// (I4, I5, I11). It must also wait for the old group's handlers (I3, I7).
 
 // linkSuccessor updates a subscription's place in a succession from its document.
 func (s *State) linkSuccessor(c *Change[Subscription], stored bson.D) {

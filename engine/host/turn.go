@@ -61,7 +61,8 @@ func (t *turn) release() {
 		t.held = false
 		return
 	}
-	if t.first = p.next; t.first == nil {
+	t.first = p.next
+	if t.first == nil {
 		t.last = nil
 	}
 	close(p.granted)

@@ -100,7 +100,8 @@ func (g *Guard) Begin(ctx context.Context, op Op) (*Execution, *Stored, error) {
 // begin claims the key and starts renewing it, or sets x.err.
 func (x *Execution) begin() {
 	g := x.guard
-	if x.err = g.admit(x.caller, (g.config.FailOpen || x.failOpen) && !x.remember); x.err != nil {
+	x.err = g.admit(x.caller, (g.config.FailOpen || x.failOpen) && !x.remember)
+	if x.err != nil {
 		return
 	}
 	x.claim.Token = g.newToken()
@@ -338,7 +339,8 @@ func (g *Guard) MayRunUnguarded(ctx context.Context, err error) (allowed bool) {
 		return false
 	}
 	g.host.Enter(func() {
-		if allowed = !g.closing; allowed { // Shutdown would not wait for the function
+		allowed = !g.closing
+		if allowed { // Shutdown would not wait for the function
 			g.stats.Unguarded++
 		}
 	})

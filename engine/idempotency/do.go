@@ -116,8 +116,9 @@ func settle[T any](ctx context.Context, x *Execution, codec Codec[T], value T, e
 	switch outcome.Class {
 	case Succeeded:
 		payload, encodeErr := codec.Encode(value)
+		result.Payload = payload
 		// The work is done, so complete the key even if the value cannot be encoded.
-		if result.Payload = payload; encodeErr != nil {
+		if encodeErr != nil {
 			result = claims.Result{Kind: claims.NotStored}
 			outcome.StoreError = fmt.Errorf("idempotency: the result of %s cannot be stored: %w", x.Claim().Key, encodeErr)
 		}

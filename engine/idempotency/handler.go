@@ -97,7 +97,8 @@ func (g *Guard) resolveGroups(ctx context.Context, name, ofEvent string, rebuilt
 		return lineage.Names(name, lineage.Decode(ofEvent)), "", nil
 	}
 	for try := 1; ; try++ {
-		if groups, keyGroup, err = shared.Resolve(rebuilt); err == nil {
+		groups, keyGroup, err = shared.Resolve(rebuilt)
+		if err == nil {
 			return lineage.Names(name, groups), strings.Replace(name, groups[0], keyGroup, 1), nil
 		}
 		if try&(try-1) == 0 {
@@ -125,7 +126,8 @@ func (g *Guard) consumeWaiting(ctx context.Context, key Event, nested bool, func
 		called, handlerErr := false, error(nil)
 		_, err := ConsumerWorker(ctx, g, key, func(ctx context.Context) error {
 			called = true
-			if handlerErr = waiting.Run(func() error { return function(ctx) }); handlerErr != nil {
+			handlerErr = waiting.Run(func() error { return function(ctx) })
+			if handlerErr != nil {
 				return errHandlerFailed // of any class: the engine decides whether to retry
 			}
 			return nil

@@ -101,9 +101,11 @@ func (g *Guard) startSweeper() {
 // store again, and returns any failure. After Shutdown it returns [ErrClosed].
 func (g *Guard) Sweep(ctx context.Context) (err error) {
 	g.host.Enter(func() {
-		if err = ErrClosed; !g.closing {
-			err = g.sweep(ctx)
+		if g.closing {
+			err = ErrClosed
+			return
 		}
+		err = g.sweep(ctx)
 	})
 	return err
 }

@@ -11,7 +11,8 @@ import (
 // tombstones an action before it compensates.
 func (g *Guard) Tombstone(ctx context.Context, key Key) (ran bool, err error) {
 	g.host.Enter(func() {
-		if err = g.admit(ctx, false); err != nil {
+		err = g.admit(ctx, false)
+		if err != nil {
 			return
 		}
 		var found claims.TombstoneResult

@@ -166,7 +166,8 @@ func (d storedDelivery) summary() Delivery {
 		return s
 	}
 	if last.Status == statusPending {
-		if s.State = last.state(d.Now); last.Token == "" {
+		s.State = last.state(d.Now)
+		if last.Token == "" {
 			s.DueAt = last.DueAt
 		}
 	}

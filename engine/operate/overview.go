@@ -59,7 +59,8 @@ func (c *Client) Overview(ctx context.Context, scope Scope) ([]TopicStatus, erro
 	}
 	overview := make([]TopicStatus, len(all))
 	for i, s := range all {
-		if overview[i], err = c.status(ctx, c.shown(ctx, s)); err != nil {
+		overview[i], err = c.status(ctx, c.shown(ctx, s))
+		if err != nil {
 			return nil, err
 		}
 		claims, err := c.query(ctx, c.commandsOf(s.Group).RecentClaims(s.Topic))

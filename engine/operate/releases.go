@@ -11,6 +11,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
+// This file has what only a fleet with older releases or with Pulse needs.
+
 const (
 	// sampledAttempts is how many running and ended attempts are searched for old replicas.
 	sampledAttempts = 50

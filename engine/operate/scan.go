@@ -50,7 +50,8 @@ func (c *Client) scanAll(ctx context.Context, f Filter, after position, limit in
 			after = position{}
 		}
 		more, err := c.scan(ctx, s, f, after, limit-len(found))
-		if found = append(found, more...); err != nil || len(found) == limit {
+		found = append(found, more...)
+		if err != nil || len(found) == limit {
 			return found, err
 		}
 	}
@@ -63,7 +64,8 @@ func (c *Client) scan(
 	for _, query := range c.ranges(s, f, after) {
 		query.Projection, query.Limit = positionFields, int64(limit-len(found))
 		more, err := read[position](ctx, c, query)
-		if found = append(found, more...); err != nil || len(found) == limit {
+		found = append(found, more...)
+		if err != nil || len(found) == limit {
 			return found, err
 		}
 	}

@@ -62,7 +62,8 @@ func (c *Client) Show(ctx context.Context, ref Ref) (Detail, error) {
 	detail.Actions = append(detail.Actions, d.Actions...)
 	slices.SortStableFunc(detail.Actions, func(a, b Action) int { return a.At.Compare(b.At) })
 	if s.Ordered && d.Status == statusPending {
-		if detail.Head, err = c.head(ctx, d.Scope); err != nil {
+		detail.Head, err = c.head(ctx, d.Scope)
+		if err != nil {
 			return Detail{}, err
 		}
 	}

@@ -56,7 +56,8 @@ func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (r Result, 
 		_, err = c.write(ctx, c.skipDelivery(d, reply.Document))
 		return r, err
 	}
-	if d, _, err = c.resolve(ctx, ref, 1); err != nil {
+	d, _, err = c.resolve(ctx, ref, 1)
+	if err != nil {
 		return r, err
 	}
 	if !d.skipped() {
@@ -78,7 +79,8 @@ func (c *Client) resolveOnceDiscovered(ctx context.Context, ref Ref) (storedDeli
 			return d, s, cmp.Or(limitErr, err)
 		}
 		c.host.Enter(func() { err = c.host.Sleep(ctx, pause) })
-		if waited += pause; err != nil {
+		waited += pause
+		if err != nil {
 			return d, s, err
 		}
 	}

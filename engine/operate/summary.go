@@ -38,7 +38,8 @@ const (
 
 // Summarize counts the deliveries that match, and groups their errors.
 func (c *Client) Summarize(ctx context.Context, f Filter) (summary Summary, err error) {
-	if f, err = f.withDefaults(); err != nil {
+	f, err = f.withDefaults()
+	if err != nil {
 		return summary, err
 	}
 	all, err := c.subscriptionsIn(ctx, f.Scope)
@@ -55,7 +56,8 @@ func (c *Client) Summarize(ctx context.Context, f Filter) (summary Summary, err 
 		if len(total) == 0 {
 			continue
 		}
-		if summary.Count = min(summary.Count+total[0].Count, MaxCount); f.State.Retryable() {
+		summary.Count = min(summary.Count+total[0].Count, MaxCount)
+		if f.State.Retryable() {
 			found, err := read[messageCount](ctx, c, countBy(query, byError))
 			if err != nil {
 				return Summary{}, err

@@ -8,8 +8,8 @@
 // it takes the few that differ most (choice.go). Half of the workloads have the smallest limits,
 // and their faults repeat (extremes.go). Some runs get several faults close together (bursts.go).
 // Some workloads last until the engine's periodic work is due (lasting.go), some have tiny
-// pages, batches and queues (small.go), some a timer of several leases (timers.go), and some an event
-// that becomes visible late (visibility.go).
+// pages, batches and queues (small.go), some a timer of several leases (timers.go), and some an
+// event that becomes visible late (visibility.go).
 package sweep
 
 import (

@@ -78,7 +78,7 @@ var ofAPI = []Mutant{
 	{
 		Name: "runs-again-unseen", What: "a handler that was stopped runs again as the same attempt", Caught: "I6",
 		Workload: topics(scenarios.TopicLoad{Options: unordered, Do: scenarios.Work{Time: 40 * time.Second}}),
-		Source:   []Rewrite{{`case r.cancelled:`, `case r.cancelled: if true { x.release(); return nil }`}},
+		Source:   []Rewrite{{`case r.cancelled:`, `case r.cancelled: if true { return outcome{action: releaseUnwanted} }`}},
 		Faults: []faults.Fault{{
 			Kind: faults.Partition, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
 			Position: faults.Before, Occurrence: 1, Span: 18 * time.Second,
@@ -88,8 +88,8 @@ var ofAPI = []Mutant{
 		Name: "one-heartbeat", What: "a lease counts as lost when one heartbeat has failed", Caught: "I14",
 		Workload: topics(scenarios.TopicLoad{Options: unordered, Do: scenarios.Work{Time: 25 * time.Second}}),
 		Source: []Rewrite{{
-			`x.Report(x.renew())`,
-			`err := x.renew(); x.lost = x.lost || err != nil; x.signal.Broadcast(); x.Report(err)`,
+			`gone, err := x.renew()`,
+			`gone, err := x.renew(); if err != nil { gone = true; x.state.on(leaseGone); x.signal.Broadcast() }`,
 		}},
 		Faults: []faults.Fault{{
 			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),

@@ -87,7 +87,7 @@ var ofBatches = []Mutant{
 			Kind: faults.LoseReply, Process: faults.AnyProcess, Point: string(protocol.AttemptSucceed),
 			Position: faults.Unanswered, Occurrence: 1,
 		}},
-		Source: []Rewrite{{`(try > 0 || x.inBatch)`, `try > 0`}},
+		Source: []Rewrite{{`(try > 0 || x.state == inBatch)`, `try > 0`}},
 	},
 	{
 		Name: "batch-released-once", What: "the release of a batch stops after one reply, which overtook the claim", Caught: "I16",

@@ -99,7 +99,7 @@ var ofCombinations = []Mutant{
 			{Options: unordered, Do: scenarios.Work{FailFirst: 1}},
 		}},
 		Faults: []faults.Fault{crash(string(protocol.AttemptFail))},
-		Source: []Rewrite{{`resumed; found.partial {`, `resumed; false {`}},
+		Source: []Rewrite{{"resumed\n\tif found.partial {", `resumed; if false {`}},
 	},
 	{
 		Name: "scan-starts-over", What: "each pass of reconciliation begins with the same waiting events", Caught: "I2",

@@ -33,7 +33,7 @@ func dropStep(step store.Point) func(store.Command) (store.Reply, bool) {
 var ofDailyUse = []Mutant{
 	{
 		Name: "deploy-spends-retry", What: "a handler that Close interrupts is recorded as failed", Caught: "I14",
-		Workload: deploying, Source: []Rewrite{{`case once && r.interrupted:`, `case r.interrupted:`}},
+		Workload: deploying, Source: []Rewrite{{`case r.interrupted && atMostOnce:`, `case r.interrupted:`}},
 	},
 	{
 		Name: "deploy-keeps-lease", What: "the attempt of an interrupted handler is not released", Caught: "I13",
@@ -44,7 +44,7 @@ var ofDailyUse = []Mutant{
 		Workload: topics(scenarios.TopicLoad{
 			Options: engine.SubscribeOptions{Delivery: engine.AtMostOnce}, Do: scenarios.Work{SnoozeUntil: time.Second},
 		}),
-		Source: []Rewrite{{`case once:`, `case false:`}},
+		Source: []Rewrite{{`case r.snoozed() && atMostOnce:`, `case false:`}},
 	},
 	{
 		Name: "snooze-too-short", What: "a snoozed attempt is due too early", Caught: "I6",

@@ -125,7 +125,7 @@ var ofLeases = []Mutant{
 	{
 		Name: "start-unchecked", What: "a handler starts without a last check of the lease", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{}),
-		Source:   []Rewrite{{` || x.lost || cancelled() || x.Now() >= x.deadline`, ``}},
+		Source:   []Rewrite{{` || x.state == lost || cancelled() || x.Now() >= x.deadline`, ``}},
 		Faults: []faults.Fault{{
 			Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.EventRead),
 			Position: faults.After, Occurrence: 1, Span: time.Minute,

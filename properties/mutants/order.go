@@ -20,7 +20,7 @@ var ofOrder = []Mutant{
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{FailFirst: 1, Misleading: true}}),
 		Source: []Rewrite{{
 			`return handler(ctx, event, x.attempt)`,
-			`err := handler(ctx, event, x.attempt); x.lost = x.lost || errors.Is(err, process.ErrLeaseLost); return err`,
+			`err := handler(ctx, event, x.attempt); if errors.Is(err, process.ErrLeaseLost) { x.state.on(leaseGone) }; return err`,
 		}},
 	},
 	{

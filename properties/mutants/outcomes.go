@@ -156,7 +156,7 @@ var ofOutcomes = []Mutant{
 		Workload: scenarios.Workload{Replicas: 2, RollAt: 5 * time.Second, Topics: []scenarios.TopicLoad{
 			{Events: 4, Options: unordered, Do: scenarios.Work{Time: 80 * time.Second}},
 		}},
-		Source: []Rewrite{{`!x.finished && !x.lost`, `!x.finished && !x.lost && !x.Closing`}}, Seeds: 20,
+		Source: []Rewrite{{`!x.state.isOver()`, `!x.state.isOver() && !x.Closing`}}, Seeds: 20,
 	},
 	{
 		Name: "handler-blamed", What: "a handler that was stopped because its lease seemed lost is recorded as failed",

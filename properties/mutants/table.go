@@ -45,7 +45,7 @@ var retryAtMostOnce = []Rewrite{{
 // These rewrites are harmless alone. They remove a mechanism that would mask a mutant.
 var (
 	// noNoticeDelay makes every process scan at once after a notification, so they race more often.
-	noNoticeDelay = Rewrite{`2*p.noticeDelay)); needed {`, `2*p.noticeDelay)); true {`}
+	noNoticeDelay = Rewrite{`= min(maxNoticeDelay, max(minNoticeDelay, 2*p.noticeDelay))`, `= 0`}
 	// noRescan removes the scan after a lost race for the discovery lease.
 	noRescan = Rewrite{`p.hints.ScanAt = p.Now() + maxNoticeDelay`, `p.hints.ScanAt = 0`}
 	// ignoreLateNotices keeps consumers from marking events that the change stream shows late.

@@ -64,7 +64,8 @@ type Guard struct {
 // A collation that passes can still merge other keys, such as composed and decomposed accents. With
 // any collation, keep names and event IDs to visible ASCII.
 func Init(ctx context.Context, database *mongo.Database, o Options) (*Guard, error) {
-	if o.Retention = cmp.Or(o.Retention, 30*24*time.Hour); o.Retention < time.Hour {
+	o.Retention = cmp.Or(o.Retention, 30*24*time.Hour)
+	if o.Retention < time.Hour {
 		return nil, &idempotency.ConfigurationError{
 			Field: "Options.Retention", Value: o.Retention, Allowed: "at least 1h, or 0 for 30 days",
 		}

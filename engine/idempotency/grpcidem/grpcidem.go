@@ -222,7 +222,8 @@ func (i *interceptor) op(ctx context.Context, request any, method string, primar
 	}
 	actor := ""
 	if i.options.Scope == idempotency.ActorScope {
-		if actor, err = i.options.Actor(ctx); err != nil || actor == "" {
+		actor, err = i.options.Actor(ctx)
+		if err != nil || actor == "" {
 			return op, i.guard.Unidentified(idempotency.ErrActorRequired, err)
 		}
 	}

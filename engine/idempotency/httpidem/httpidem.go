@@ -230,7 +230,8 @@ func (m *middleware) key(r *http.Request, primary, alternate []string) (claims.K
 	}
 	actor := ""
 	if m.options.Scope == idempotency.ActorScope {
-		if actor, err = m.options.Actor(r); err != nil || actor == "" {
+		actor, err = m.options.Actor(r)
+		if err != nil || actor == "" {
 			return "", m.guard.Unidentified(idempotency.ErrActorRequired, err)
 		}
 	}

@@ -135,7 +135,8 @@ func (c *canonicalizer) number() bool {
 		return false
 	}
 	if c.peek() == '.' {
-		if c.pos++; !c.digits() {
+		c.pos++
+		if !c.digits() {
 			return false
 		}
 	}
@@ -162,7 +163,8 @@ func (c *canonicalizer) digits() bool {
 
 func (c *canonicalizer) nested(read func() bool) bool {
 	c.pos++ // the opening bracket
-	if c.depth++; c.depth > maxDepth {
+	c.depth++
+	if c.depth > maxDepth {
 		return false
 	}
 	ok := read()
@@ -377,13 +379,15 @@ func (c *canonicalizer) escape() bool {
 		c.pos++
 	} else {
 		var ok bool
-		if r, ok = c.unicode(); !ok {
+		r, ok = c.unicode()
+		if !ok {
 			return false
 		}
 		if utf16.IsSurrogate(r) {
 			c.pos++
 			low, ok := c.unicode()
-			if r = utf16.DecodeRune(r, low); !ok || r == utf8.RuneError || c.source[c.pos-6] != '\\' {
+			r = utf16.DecodeRune(r, low)
+			if !ok || r == utf8.RuneError || c.source[c.pos-6] != '\\' {
 				return false
 			}
 		}

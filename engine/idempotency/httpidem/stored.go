@@ -93,7 +93,8 @@ func acceptsGzip(r *http.Request) bool {
 		for coding := range strings.SplitSeq(value, ",") {
 			name, quality, _ := strings.Cut(coding, ";")
 			refused := strings.TrimRight(strings.TrimSpace(quality), "0.") == "q="
-			if name = strings.ToLower(strings.TrimSpace(name)); (name == "gzip" || name == "*") && !refused {
+			name = strings.ToLower(strings.TrimSpace(name))
+			if (name == "gzip" || name == "*") && !refused {
 				return true
 			}
 		}

@@ -18,7 +18,8 @@ func (f *fixture) sweepAll(batch int) (total claims.SweepPage) {
 		total.Scanned += page.Scanned
 		total.Matched += page.Matched
 		total.Released += page.Released
-		if cursor = page.Next; cursor == "" {
+		cursor = page.Next
+		if cursor == "" {
 			return total
 		}
 		if total.Scanned > 1_000_000 {

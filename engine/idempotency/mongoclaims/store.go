@@ -83,7 +83,8 @@ func Init(ctx context.Context, database *mongo.Database, serviceID string,
 			Field: "Config.Store", Value: config.Store, Allowed: "nil: Init creates the store",
 		}
 	}
-	if config.Store, err = New(database, serviceID, Options{}); err != nil {
+	config.Store, err = New(database, serviceID, Options{})
+	if err != nil {
 		return nil, err
 	}
 	return idempotency.Init(ctx, config)

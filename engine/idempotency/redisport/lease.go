@@ -55,10 +55,12 @@ func (s LeaseStep) Run(ctx context.Context, port Port) (state LeaseState, err er
 		return state, err
 	}
 	state.Held, state.Cursor = reply[0] == "held", reply[3]
-	if state.Left, err = Span(reply[1]); err != nil {
+	state.Left, err = Span(reply[1])
+	if err != nil {
 		return state, err
 	}
-	if state.Fence, err = strconv.ParseUint(reply[2], 10, 64); err != nil {
+	state.Fence, err = strconv.ParseUint(reply[2], 10, 64)
+	if err != nil {
 		return state, fmt.Errorf("redis: the lease's fence: %w", err)
 	}
 	return state, nil

@@ -71,10 +71,12 @@ func (s *Store) Claim(ctx context.Context, key claims.Key, r claims.ClaimRequest
 	}
 	result.State = claimStates[reply[0]]
 	result.Fingerprint = claims.Fingerprint(reply[3])
-	if result.Fence, err = strconv.ParseUint(reply[1], 10, 64); err != nil {
+	result.Fence, err = strconv.ParseUint(reply[1], 10, 64)
+	if err != nil {
 		return result, fmt.Errorf("redis: the claim's fence: %w", err)
 	}
-	if result.LeaseLeft, err = Span(reply[2]); err != nil {
+	result.LeaseLeft, err = Span(reply[2])
+	if err != nil {
 		return result, err
 	}
 	if result.State == claims.Replay {

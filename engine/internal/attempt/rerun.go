@@ -23,7 +23,8 @@ func Reruns[T any](ctx context.Context) func() {
 	var before int
 	var saved []reflect.Value
 	a.locked(func() {
-		if before = len(a.guarded); HasType[T](ctx) && !a.concurrent {
+		before = len(a.guarded)
+		if HasType[T](ctx) && !a.concurrent {
 			for _, allocation := range a.allocations {
 				saved = append(saved, shallowCopy(allocation))
 			}

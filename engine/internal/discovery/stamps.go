@@ -58,7 +58,8 @@ func ConfirmStamps(db Stamper, events []Event, clock *Clock) error {
 	var marked, late []*Event
 	for i := range events {
 		if event := &events[i]; event.Marked {
-			if marked = append(marked, event); clock.isLate(event.Sequence) {
+			marked = append(marked, event)
+			if clock.isLate(event.Sequence) {
 				late = append(late, event)
 			}
 		}

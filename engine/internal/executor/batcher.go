@@ -38,7 +38,8 @@ type batch[R any] struct {
 // longer.
 func (b *batcher[R]) do(p *process.Process, request R, busy bool, linger func(), send func([]R)) {
 	if joined := b.open; joined != nil && p.Sizes.HasRoom(sizes.WorkerBatch, maxBatch, len(joined.requests)) {
-		if joined.requests = append(joined.requests, request); len(joined.requests) == joined.wanted {
+		joined.requests = append(joined.requests, request)
+		if len(joined.requests) == joined.wanted {
 			joined.full.Broadcast()
 		}
 		for !joined.done {
@@ -52,7 +53,8 @@ func (b *batcher[R]) do(p *process.Process, request R, busy bool, linger func(),
 	defer func() {
 		own.done = true
 		own.signal.Broadcast()
-		if b.inFlight--; b.inFlight == 0 {
+		b.inFlight--
+		if b.inFlight == 0 {
 			b.drained.Broadcast()
 		}
 	}()

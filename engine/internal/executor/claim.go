@@ -107,7 +107,8 @@ func (e *Executor) claimOffer(offer *wakeup.Offer, owner string) (x *execution, 
 		}
 	}()
 	first := e.newExecution(offer.Topic, owner, nil)
-	if first.delivery = offer.Delivery; offer.Event.Whole {
+	first.delivery = offer.Delivery
+	if offer.Event.Whole {
 		first.event = &offer.Event
 	}
 	x, err = first.claim(e.Commands.CreateClaimed(e.Host.NewID(), offer.Delivery, offer.Event.Sequence, first.newClaim()))

@@ -238,7 +238,7 @@ func TestFailedBatchesAreReleased(t *testing.T) {
 func TestAClaimWaitsForSuccessesUnlessAHandlerRuns(t *testing.T) {
 	for handlers, want := range []time.Duration{10 * ms, roundTrip} {
 		with(t, "", unordered, func(r *rig) {
-			x := r.leased()
+			x := r.returned()
 			r.inject(protocol.AttemptSucceed, r.delay(9*ms))
 			r.Go("success", func() { _ = x.succeed() })
 			r.sleep(ms)

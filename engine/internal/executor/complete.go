@@ -2,110 +2,36 @@ package executor
 
 import (
 	"context"
+	"fmt"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/lease"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
-	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/engine/internal/process"
 )
 
-// success is one worker's entry in a batch of successful outcomes.
-type success struct {
-	*execution
-	done bool
-	err  error
-}
-
-// succeed records the attempt's success: by a hand-off, in a batch, or alone.
-func (x *execution) succeed() error {
-	own := &success{execution: x}
-	switch {
-	case x.prefetched && x.canHandOff():
-		own.done = x.handOff(x.takePrefetched())
-	case x.prefetched:
-		x.succeedBatch([]*success{own})
-	case x.order == nil:
-		x.successes.do(x.Process, own, x.detached || x.topic.Running > 1, x.linger, func(batch []*success) {
-			if len(batch) == 1 {
-				own.done, own.err = true, x.succeedAlone()
-				return
-			}
-			x.succeedBatch(batch)
-		})
-	}
-	if !own.done {
-		return x.succeedAlone()
-	}
-	return own.err
-}
-
-// succeedDetached records a success in the background, so that the worker can claim its next
-// attempt meanwhile. The lease is renewed until then. At most Workers successes are outstanding,
-// which bounds what a crash runs again, and stops the workers if successes cannot be stored.
-//
-// It is for a backlog of handlers that take time. Instant ones end together, and batch well anyway.
-func (x *execution) succeedDetached() {
-	if x.detachedEnded == nil {
-		x.detachedEnded = x.Host.NewSignal()
-	}
-	for x.detachedCount >= x.Workers {
-		x.detachedEnded.Wait(context.Background(), -1)
-	}
-	x.detached = true
-	x.detachedCount++
-	x.Go("success "+x.attempt.ID, func() {
-		_ = x.Supervise(x.succeed)
-		x.finish()
-		x.detachedCount--
-		x.detachedEnded.Broadcast()
-	})
-}
-
-// linger keeps a batch of successes open for the handlers that still run, if no worker waits for
-// it.
-func (x *execution) linger() {
-	if x.detached && x.handlers > 0 {
-		x.successes.awaitSize(x.Process, x.Workers/2, min(protocol.MaxSuccessDelay, x.LockTimeout/100))
-	}
-}
-
-// succeedAlone records the success with its own command. In an ordered topic it also ends the
-// delivery, which unblocks the next one.
-func (x *execution) succeedAlone() error {
-	ended, err := x.complete(nil)
-	if err != nil {
-		return err
-	}
-	if x.succeeded = true; x.order == nil {
-		x.completeLater(completion{delivery: x.delivery, attempt: ended})
+// record makes the write that the outcome calls for.
+func (x *execution) record(o outcome) error {
+	switch o.action {
+	case recordSuccess:
+		return x.succeed()
+	case recordFailure:
+		return x.fail(o.failure)
+	case recordSnooze:
+		return x.releaseStarted(x.snooze(o.failure.Advice.Delay))
+	case releaseInterrupted:
+		return x.releaseStarted(x.sendRelease)
+	case releaseUnwanted:
+		x.release()
 		return nil
+	case releaseExpired:
+		x.release()
+		return x.leaseLost("the lease expired before the handler started")
+	default: // dropResult
+		return x.leaseLost("the handler's outcome is dropped")
 	}
-	_, err = x.maintenance.AfterSuccess(x.Context, ended)
-	return err
-}
-
-// succeedBatch records successes with one command, whose reply only counts matches. Unless all
-// matched, each worker resends its own write to learn its outcome.
-func (e *Executor) succeedBatch(batch []*success) {
-	for _, s := range batch {
-		s.inBatch = true
-	}
-	reply, err := e.Run(e.Context, e.Commands.SucceedBatch(lifecycle.Map(batch, (*success).held)))
-	if err != nil || int(reply.Matched) < len(batch) {
-		e.Report(err)
-		return
-	}
-	for _, s := range batch {
-		s.done = true
-		s.succeededInBatch(reply.Time)
-	}
-}
-
-func (x *execution) succeededInBatch(written bson.Timestamp) {
-	if x.succeeded = true; x.prefetched {
-		x.topic.Completing = append(x.topic.Completing, x.delivery.ID)
-	}
-	x.completeLater(completion{x.delivery, x.attempt, written})
 }
 
 // fail records the failure, then creates the retry or ends the delivery.
@@ -143,7 +69,7 @@ func (x *execution) complete(why *lifecycle.Failure) (lifecycle.Attempt, error) 
 			ended := lifecycle.DecodeAttempt(reply.Document)
 			x.Telemetry.AttemptEnded(x.Context, ended)
 			return ended, nil
-		case err == nil && (try > 0 || x.inBatch):
+		case err == nil && (try > 0 || x.state == inBatch):
 			return x.verify(status, why)
 		case err == nil:
 			return lifecycle.Attempt{}, x.fencedOut(status)
@@ -179,4 +105,31 @@ func (x *execution) fencedOut(status string) error {
 		what += ", and the event may be handled again"
 	}
 	return x.leaseLost(what)
+}
+
+// releaseStarted is release for an attempt whose handler has run, and so reports a lost lease.
+func (x *execution) releaseStarted(send lease.ReleaseFunc) error {
+	held, err := send(x.Context)
+	if err != nil {
+		x.leases.RetryRelease(send)
+	} else if !held {
+		return x.leaseLost("its release was fenced out")
+	}
+	return err
+}
+
+func (x *execution) snooze(delay time.Duration) lease.ReleaseFunc {
+	return func(ctx context.Context) (held bool, err error) {
+		if err := x.maintenance.KeepEvent(ctx, x.delivery, bson.NewDateTimeFromTime(x.ServerNow()), delay); err != nil {
+			return false, err
+		}
+		reply, err := x.Run(ctx, x.Commands.Snooze(x.held(), delay))
+		x.pollerHints.RetryDueIn(delay, x.topic) // it may be applied even after an error
+		return reply.Matched > 0, err
+	}
+}
+
+func (x *execution) leaseLost(what string) error {
+	x.Telemetry.LeaseLost(x.Context, x.topic.Name)
+	return fmt.Errorf("%w: attempt %d of delivery %s: %s", process.ErrLeaseLost, x.attempt.Number, x.attempt.DeliveryID, what)
 }

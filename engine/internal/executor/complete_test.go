@@ -17,7 +17,7 @@ import (
 func (r *rig) succeedTogether(attempts int, prepare func(*execution)) (errs []error) {
 	var all []*execution
 	for range attempts {
-		all = append(all, r.leased())
+		all = append(all, r.returned())
 		prepare(all[len(all)-1])
 	}
 	errs = make([]error, attempts)
@@ -38,7 +38,6 @@ func TestSuccessesShareCommands(t *testing.T) {
 	}{
 		{"alone", 1, busy, "attempt.succeed delivery.succeed"},
 		{"beside other workers", 2, busy, batched},
-		{"in the background", 2, func(x *execution) { x.detached = true }, batched},
 	} {
 		with(t, c.name, unordered, func(r *rig) {
 			errs := r.succeedTogether(c.attempts, c.prepare)
@@ -60,7 +59,7 @@ func TestSuccessesShareCommands(t *testing.T) {
 		equal(r, "commands", len(r.sentAt(protocol.AttemptSucceed)), 2)
 	})
 	with(t, "an ordered topic ends its delivery at once", ordered, func(r *rig) {
-		x := r.leased()
+		x := r.returned()
 		r.inject(protocol.DeliverySucceed, lostReply)
 		r.fails(x.succeed(), errNetwork, "")
 		r.sends("attempt.succeed delivery.succeed")
@@ -89,7 +88,7 @@ func TestAfterAFailedBatchEachLearnsItsOutcome(t *testing.T) {
 func TestAnOutcomeIsResentForALockTimeout(t *testing.T) {
 	why := lifecycle.Failure{Code: lifecycle.CodeHandlerError}
 	with(t, "in vain", unordered, func(r *rig) {
-		x := r.leased()
+		x := r.returned()
 		r.inject(protocol.AttemptSucceed, slices.Repeat([]fault{lostRequest}, 99)...)
 		r.takes(1500*ms+3*time.Second+6*time.Second+20*time.Second+6*roundTrip, func() { r.fails(x.succeed(), errNetwork, "") })
 		equal(r, "reports", len(r.reports), 5)
@@ -97,7 +96,7 @@ func TestAnOutcomeIsResentForALockTimeout(t *testing.T) {
 	})
 	for _, closed := range []time.Duration{0, time.Second} {
 		with(t, "until Close gives up", unordered, func(r *rig) {
-			x := r.leased()
+			x := r.returned()
 			ctx, cancel := context.WithTimeout(r.Context, closed)
 			defer cancel()
 			r.Context = ctx
@@ -108,13 +107,13 @@ func TestAnOutcomeIsResentForALockTimeout(t *testing.T) {
 	}
 	with(t, "and was applied", unordered, func(r *rig) {
 		r.inject(protocol.AttemptFail, lostReply)
-		r.fails(r.leased().fail(why), nil, "")
+		r.fails(r.returned().fail(why), nil, "")
 		r.sends("attempt.fail attempt.fail attempt.verify subscription.find attempt.retry")
 	})
 	with(t, "and cannot be verified", unordered, func(r *rig) {
 		r.inject(protocol.AttemptFail, lostReply)
 		r.inject(protocol.AttemptVerify, lostRequest)
-		r.fails(r.leased().fail(why), errNetwork, "")
+		r.fails(r.returned().fail(why), errNetwork, "")
 		equal(r, "repair", r.queuedRepair(), true)
 	})
 	with(t, "but was reaped", unordered, func(r *rig) {
@@ -123,7 +122,7 @@ func TestAnOutcomeIsResentForALockTimeout(t *testing.T) {
 			r.set(r.Commands.History, id(1), bson.E{Key: "lockedUntil", Value: bson.DateTime(0)})
 			r.direct(r.Commands.Reap(r.topics.Filter))
 		}))
-		r.fails(r.leased().fail(why), process.ErrLeaseLost, "its error was fenced out")
+		r.fails(r.returned().fail(why), process.ErrLeaseLost, "its error was fenced out")
 		equal(r, "attempts ended", r.metric("attempts.duration"), 0)
 	})
 }
@@ -131,26 +130,36 @@ func TestAnOutcomeIsResentForALockTimeout(t *testing.T) {
 func TestSuccessesInTheBackground(t *testing.T) {
 	with(t, "are bounded", unordered, func(r *rig) {
 		r.Workers = 2
-		all := []*execution{r.leased(), r.leased(), r.leased()}
+		all := []*execution{r.returned(), r.returned(), r.returned()}
 		r.inject(protocol.AttemptSucceed, r.delay(9*ms))
-		r.takes(0, func() { all[0].succeedDetached(); all[1].succeedDetached() })
+		r.takes(0, func() { all[0].succeedInBackground(); all[1].succeedInBackground() })
 		r.sleep(ms)
-		equal(r, "heartbeats end", all[0].finished, false)
-		r.takes(9*ms, all[2].succeedDetached)
+		equal(r, "heartbeats end", all[0].state.isOver(), false)
+		r.takes(9*ms, all[2].succeedInBackground)
 		r.sleep(time.Second)
-		equal(r, "heartbeats end", all[0].finished && r.detachedCount == 0, true)
+		equal(r, "heartbeats end", all[0].state.isOver() && r.backgroundCount == 0, true)
 	})
-	for _, c := range []struct {
-		detached bool
-		handlers int
-		waits    time.Duration
-	}{{true, 1, protocol.MaxSuccessDelay}, {true, 0, 0}, {false, 1, 0}} {
+	with(t, "share a command", unordered, func(r *rig) {
+		for _, x := range []*execution{r.returned(), r.returned()} {
+			x.succeedInBackground()
+		}
+		r.sleep(time.Second)
+		r.sends("attempt.succeed attempt.read delivery.succeed")
+		equal(r, "deliveries", r.status(1)+" "+r.status(2), "success success")
+	})
+	for handlers, waits := range []time.Duration{0, protocol.MaxSuccessDelay} {
 		with(t, "wait for running handlers", unordered, func(r *rig) {
-			x := r.leased()
-			x.detached, r.handlers = c.detached, c.handlers
-			r.takes(c.waits+roundTrip, func() { _ = x.succeed() })
+			x := r.returned()
+			r.handlers = handlers
+			x.succeedInBackground()
+			r.takes(waits+roundTrip, func() { r.backgroundEnded.Wait(r.Context, -1) })
 		})
 	}
+	with(t, "unlike a worker's", unordered, func(r *rig) {
+		x := r.returned()
+		r.handlers = 1
+		r.takes(roundTrip, func() { _ = x.succeed() })
+	})
 }
 
 func TestCompleter(t *testing.T) {

@@ -3,10 +3,7 @@ package executor
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
-
-	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/internal/handlertime"
@@ -29,62 +26,45 @@ type execution struct {
 	owner, token string
 	deadline     time.Duration // monotonic
 	order        *lease.Lease  // the ordering lease; nil in an unordered topic
+	prefetched   bool          // its delivery is from the window of an ordered topic
 	next         *execution    // claimed by the command that recorded this success
 
-	prefetched bool
-	lost       bool // a heartbeat has found the lease gone
-	inBatch    bool // a batch may have recorded its success
-	detached   bool // a task of its own records its success
-	succeeded  bool // its success is recorded
-	finished   bool // no more heartbeats
-	result     *result
-	signal     host.Signal
-}
-
-// result is the outcome of a handler call.
-type result struct {
-	started      bool
-	unsubscribed bool               // not started, because the topic was unsubscribed or Close gave up
-	failure      *lifecycle.Failure // nil for success
-	took         time.Duration
-
-	// Why its context was cancelled before it returned: by a lost lease, its timeout, or Close.
-	cancelled, timedOut, interrupted bool
-}
-
-func (r result) snoozed() bool { return r.failure != nil && r.failure.Advice.Snooze }
-
-func (r result) message() string {
-	if r.failure == nil || r.snoozed() {
-		return ""
-	}
-	return r.failure.Message
+	state  state
+	result *result     // nil until the handler's task has ended
+	signal host.Signal // of a change of the deadline, the result or the state
 }
 
 // run runs the attempt and records its outcome, or leaves a success to another task.
 func (x *execution) run() error {
 	x.Go("heartbeat "+x.attempt.ID, x.heartbeat)
+	inBackground := false
 	defer func() {
-		if !x.detached {
+		if !inBackground {
 			x.finish()
 		}
 	}()
-	if x.event == nil {
-		return x.fail(lifecycle.Failure{
-			Code: lifecycle.CodeEventExpired, Name: "EventExpired", Message: "the event was removed by retention",
-		})
+	decided := eventExpired
+	if x.event != nil {
+		x.handle(*x.event)
+		decided = x.result.outcome(x.state, x.topic.Policy.Delivery == lifecycle.AtMostOnce)
 	}
-	return x.handle(*x.event)
+	x.state.on(handlerEnded)
+	if decided.action == recordSuccess && x.gainsFromBackground() {
+		x.succeedInBackground()
+		inBackground = true
+		return nil
+	}
+	return x.record(decided)
 }
 
 // finish ends the heartbeats.
 func (x *execution) finish() {
-	x.finished = true
+	x.state.on(workDone)
 	x.signal.Broadcast()
 }
 
-// handle runs the handler in a task of its own.
-func (x *execution) handle(event lifecycle.Event) error {
+// handle runs the handler in a task of its own, and returns once x has a result.
+func (x *execution) handle(event lifecycle.Event) {
 	ctx, cancel := context.WithCancelCause(x.HandlerContext())
 	defer cancel(nil)
 	handler, timeout := x.topic.Handler, x.topic.Timeout
@@ -98,7 +78,6 @@ func (x *execution) handle(event lifecycle.Event) error {
 	x.await(cancel, timeout, clock)
 	x.result.took = x.Now() - began
 	x.handlers--
-	return x.record(*x.result)
 }
 
 // call starts the handler unless the lease or the subscription is over. Nothing yields the turn
@@ -112,7 +91,7 @@ func (x *execution) call(ctx context.Context, handler subscription.Handler, even
 	}()
 	cancelled := func() bool { return errors.Is(context.Cause(ctx), process.ErrLeaseLost) }
 	r.unsubscribed = !x.topic.Subscribed || x.HandlerContext().Err() != nil
-	if r.unsubscribed || x.lost || cancelled() || x.Now() >= x.deadline {
+	if r.unsubscribed || x.state == lost || cancelled() || x.Now() >= x.deadline {
 		return
 	}
 	r.started = true
@@ -129,79 +108,4 @@ func (x *execution) call(ctx context.Context, handler subscription.Handler, even
 		defer func() { telemetry.EndSpan(span, r.message()) }()
 		r.failure = guard(func() error { return handler(ctx, event, x.attempt) })
 	})
-}
-
-// record writes the attempt's outcome. A failure after cancellation is not recorded as the
-// handler's error, but by the cause. If a lease that seemed lost is still held, for example after a
-// late heartbeat reply, that is a lost worker.
-func (x *execution) record(r result) error {
-	switch {
-	case !r.started:
-		if x.release(); r.unsubscribed {
-			return nil
-		}
-		return x.leaseLost("the lease expired before the handler started")
-	case x.lost:
-		return x.leaseLost("the handler's outcome is dropped")
-	case r.failure == nil && x.order == nil && r.took >= batchDelay && x.hints.HasKnown():
-		x.succeedDetached()
-		return nil
-	case r.failure == nil:
-		return x.succeed()
-	case r.cancelled:
-		return x.fail(lifecycle.Failure{
-			Code: lifecycle.CodeWorkerLost, Name: "LeaseLost",
-			Message: "the lease was not renewed in time, and the handler was stopped",
-		})
-	case r.timedOut && (!r.snoozed() || x.topic.Policy.Delivery == lifecycle.AtMostOnce):
-		r.failure.Code = lifecycle.CodeHandlerTimeout
-		r.failure.Message = "the handler timed out: " + r.failure.Message // often just "context canceled"
-	case r.snoozed() || r.interrupted:
-		return x.runAgain(r)
-	}
-	return x.fail(*r.failure)
-}
-
-// runAgain makes the attempt claimable again, which spends no retry. An at-most-once attempt fails
-// instead.
-func (x *execution) runAgain(r result) error {
-	switch once := x.topic.Policy.Delivery == lifecycle.AtMostOnce; {
-	case once && r.interrupted:
-		return x.fail(lifecycle.Failure{
-			Code: lifecycle.CodeWorkerLost, Name: "Closed", Message: "the engine was closed, and the handler was stopped",
-		})
-	case once:
-		r.failure.Message += ", but an at-most-once event cannot run again"
-		return x.fail(*r.failure)
-	case r.snoozed():
-		return x.releaseStarted(x.snooze(r.failure.Advice.Delay))
-	}
-	return x.releaseStarted(x.sendRelease)
-}
-
-// releaseStarted is release for an attempt whose handler has run, and so reports a lost lease.
-func (x *execution) releaseStarted(send lease.ReleaseFunc) error {
-	held, err := send(x.Context)
-	if err != nil {
-		x.leases.RetryRelease(send)
-	} else if !held {
-		return x.leaseLost("its release was fenced out")
-	}
-	return err
-}
-
-func (x *execution) snooze(delay time.Duration) lease.ReleaseFunc {
-	return func(ctx context.Context) (held bool, err error) {
-		if err := x.maintenance.KeepEvent(ctx, x.delivery, bson.NewDateTimeFromTime(x.ServerNow()), delay); err != nil {
-			return false, err
-		}
-		reply, err := x.Run(ctx, x.Commands.Snooze(x.held(), delay))
-		x.pollerHints.RetryDueIn(delay, x.topic) // it may be applied even after an error
-		return reply.Matched > 0, err
-	}
-}
-
-func (x *execution) leaseLost(what string) error {
-	x.Telemetry.LeaseLost(x.Context, x.topic.Name)
-	return fmt.Errorf("%w: attempt %d of delivery %s: %s", process.ErrLeaseLost, x.attempt.Number, x.attempt.DeliveryID, what)
 }

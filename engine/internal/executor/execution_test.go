@@ -32,7 +32,10 @@ func TestHandlerStartsOnlyUnderItsLease(t *testing.T) {
 	}{{1, false, true, true}, {0, false, true, false}, {1, true, true, false}, {1, false, false, false}} {
 		e := &Executor{Process: processtest.New(process.Config{})}
 		x := e.newExecution(&subscription.Topic{Subscribed: c.subscribed}, "owner", nil)
-		x.signal, x.lost, x.deadline = e.Host.NewSignal(), c.lost, c.left
+		x.signal, x.deadline = e.Host.NewSignal(), c.left
+		if c.lost {
+			x.state.on(leaseGone)
+		}
 		started := false
 		handler := func(context.Context, lifecycle.Event, lifecycle.Attempt) error { started = true; return nil }
 		if x.call(t.Context(), handler, lifecycle.Event{}); started != c.starts || x.result.started != c.starts {

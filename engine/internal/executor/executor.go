@@ -6,7 +6,8 @@
 //	unordered.go   batched claims
 //	ordered.go     claims under the ordering lease; prefetch.go speeds up a backlog
 //	execution.go   the handler; heartbeat.go renews its lease, and watchdog.go cancels it
-//	complete.go    outcomes; completer.go ends deliveries in batches
+//	state.go       the states of an execution; outcome.go decides what a handler's result means
+//	complete.go    writes that outcome; success.go a success; completer.go ends deliveries in batches
 package executor
 
 import (
@@ -35,13 +36,13 @@ type Executor struct {
 	pollerHints *wakeup.Poller
 
 	states    map[*subscription.Topic]*topicState
-	successes batcher[*success]
+	successes batcher[*execution]
 	completer completer
 
 	handlers, stuckHandlers int // how many are running
 
-	detachedCount int // successes that are being recorded in the background
-	detachedEnded host.Signal
+	backgroundCount int // successes that are being recorded in the background
+	backgroundEnded host.Signal
 }
 
 // topicState is the per-topic state that only workers use.
@@ -68,8 +69,8 @@ func (e *Executor) stateOf(topic *subscription.Topic) *topicState {
 
 // Work is one worker. It runs attempts until the process closes.
 func (e *Executor) Work() {
-	owner, failures := e.Host.NewID(), 0
-	owner = owner[:max(0, len(owner)-len(lifecycle.CodecOwnerSuffix))] + lifecycle.CodecOwnerSuffix
+	owner := lifecycle.NewOwner(e.Host.NewID())
+	failures := 0
 	for !e.Closing || e.hints.HasOffers() {
 		if !e.hints.HasTickets() {
 			e.pollerHints.Flush()
@@ -86,7 +87,8 @@ func (e *Executor) Work() {
 			}
 			return e.execute(x)
 		})
-		if failures++; err == nil || errors.Is(err, process.ErrLeaseLost) {
+		failures++
+		if err == nil || errors.Is(err, process.ErrLeaseLost) {
 			failures = 0
 			continue
 		}
@@ -134,7 +136,8 @@ func (e *Executor) acquire(owner string, ticket wakeup.Ticket) (*execution, erro
 		if err == process.ErrReported {
 			err, batchErr = nil, err
 		}
-		if failures = errors.Join(failures, err); x == nil {
+		failures = errors.Join(failures, err)
+		if x == nil {
 			continue
 		}
 		e.hints.FoundIn(topic)
@@ -154,7 +157,8 @@ func (e *Executor) claimInSlot(topic *subscription.Topic, owner string, ticket w
 		if x != nil {
 			return
 		}
-		if topic.Running--; e.hints.WokenSince(ticket) {
+		topic.Running--
+		if e.hints.WokenSince(ticket) {
 			e.hints.SlotFreed(topic)
 		}
 	}()
@@ -164,7 +168,8 @@ func (e *Executor) claimInSlot(topic *subscription.Topic, owner string, ticket w
 	} else {
 		x, err = e.claimOrdered(topic, owner)
 	}
-	if topic.Hints.EmptyAt = 0; x == nil && err == nil {
+	topic.Hints.EmptyAt = 0
+	if x == nil && err == nil {
 		e.hints.MarkEmpty(topic, version, len(e.topics.Topics))
 	}
 	return x, err

@@ -14,12 +14,16 @@ import (
 func (x *execution) heartbeat() {
 	interval := x.LockTimeout / 3
 	next := min(x.Now()+interval, x.deadline-interval/2) // the claim's reply may have been late
-	for !x.finished && !x.lost && x.Context.Err() == nil {
+	for !x.state.isOver() && x.Context.Err() == nil {
 		if left := next - x.Now(); left > 0 {
 			x.signal.Wait(context.Background(), left)
 			continue
 		}
-		x.Report(x.renew())
+		gone, err := x.renew()
+		x.Report(err)
+		if gone {
+			return
+		}
 		next = x.Now() + interval
 		if last := x.deadline - interval/2; last > x.Now() {
 			next = min(next, last) // after a slow heartbeat, a whole interval would be too late
@@ -32,7 +36,7 @@ func (x *execution) heartbeat() {
 //
 // A lease is lost when no document matches its token. A write that matches but changes nothing,
 // because the dates are equal, still counts as a renewal.
-func (x *execution) renew() (err error) {
+func (x *execution) renew() (gone bool, err error) {
 	sent, held := x.Now(), true
 	if x.order != nil {
 		held, err = x.renewOrder()
@@ -43,7 +47,7 @@ func (x *execution) renew() (err error) {
 		held = reply.Matched > 0
 	}
 	if err != nil {
-		return err
+		return false, err
 	}
 	if held {
 		x.deadline = lease.Deadline(sent, x.LockTimeout)
@@ -51,10 +55,10 @@ func (x *execution) renew() (err error) {
 			x.order.Deadline = max(x.order.Deadline, x.deadline) // a later attempt may have renewed it
 		}
 	} else {
-		x.lost = true
+		x.state.on(leaseGone)
 	}
 	x.signal.Broadcast()
-	return nil
+	return !held, nil
 }
 
 func (x *execution) renewOrder() (held bool, err error) {

@@ -43,7 +43,8 @@ func (x *execution) recordKeyGroup(ctx context.Context, event lifecycle.Event, r
 		}
 	}
 	chosen := x.sharers(event).KeyGroup(reply.Documents, x.attempt.ID, rebuilt)
-	if reply, err = x.Run(ctx, x.Commands.RecordKeyGroup(x.delivery, chosen)); err == nil {
+	reply, err = x.Run(ctx, x.Commands.RecordKeyGroup(x.delivery, chosen))
+	if err == nil {
 		x.delivery.KeyGroup = cmp.Or(lifecycle.DecodeDelivery(reply.Document).KeyGroup, chosen)
 	}
 	return err

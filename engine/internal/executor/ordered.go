@@ -55,7 +55,8 @@ func (e *Executor) claimNext(x *execution, failure error) (next *execution, err 
 	case proceed && e.mustYield(x):
 		e.hints.WakeFor(topic) // for its next turn
 	case proceed:
-		if next, err = e.claimPrefetched(x); next == nil && err == nil {
+		next, err = e.claimPrefetched(x)
+		if next == nil && err == nil {
 			next, head, err = e.claimHead(topic, x.owner, x.order)
 		}
 		topic.Hints.HasMore = next != nil
@@ -94,11 +95,13 @@ func (e *Executor) releaseOrder(topic *subscription.Topic, order *lease.Lease, h
 // claimHead rereads the oldest pending delivery, now under the lease, and claims its attempt.
 func (e *Executor) claimHead(topic *subscription.Topic, owner string, order *lease.Lease) (
 	x *execution, head *lifecycle.Delivery, err error) {
-	if head, err = e.readHead(topic, protocol.OrderHead); head == nil {
+	head, err = e.readHead(topic, protocol.OrderHead)
+	if head == nil {
 		return nil, nil, err
 	}
 	x = e.newExecution(topic, owner, order)
-	if x, err = x.claim(e.Commands.ClaimHead(*head, x.newClaim())); err != nil {
+	x, err = x.claim(e.Commands.ClaimHead(*head, x.newClaim()))
+	if err != nil {
 		return nil, nil, err
 	}
 	return x, head, nil

@@ -63,10 +63,11 @@ func TestAWorkerKeepsTheOrderingLeaseUnlessItMustYield(t *testing.T) {
 		"other left":    {other(func(r *rig) { r.hints.Wake(); r.topics.Topics[1].Subscribed = false }), nil, goesOn},
 	} {
 		with(t, name, ordered, func(r *rig) {
-			x := r.leased()
+			x := r.returned()
 			r.backlog(r.topic, 1)
 			r.topic.Running = 1
 			r.fails(x.succeed(), nil, "")
+			x.finish()
 			c.change(r, x)
 			r.topic.Hints.Wakeups = 0
 			r.sent = nil

@@ -72,11 +72,12 @@ func (x *execution) takePrefetched() *execution {
 // it returns nil, the caller must query for the oldest pending delivery.
 func (e *Executor) claimPrefetched(previous *execution) (*execution, error) {
 	p := previous.window()
-	if !previous.succeeded || !previous.mayPrefetch() {
+	if previous.state != completed || !previous.mayPrefetch() {
 		*p = prefetch{expires: e.prefetchExpiry()}
 		return nil, nil
 	}
-	if p.streak++; p.streak >= prefetchAfter && len(p.next) == 0 {
+	p.streak++
+	if p.streak >= prefetchAfter && len(p.next) == 0 {
 		p.leased = previous.order.Ends
 		if err := e.fillWindow(previous.topic, p); err != nil {
 			return nil, err
@@ -131,9 +132,9 @@ func (e *Executor) fillWindow(topic *subscription.Topic, p *prefetch) error {
 // handOff records the success of a prefetched attempt and claims the next with one command, since
 // durable writes bound an ordered topic's rate. The next handler starts only if both matched.
 // Otherwise its claim is released, and the success is left to be sent alone.
-func (x *execution) handOff(next *execution) (done bool) {
+func (x *execution) handOff(next *execution) {
 	p := x.window()
-	x.inBatch = true
+	x.state.on(batchSent)
 	reply, err := x.Run(x.Context, x.Commands.HandOff(x.held(), next.attempt, next.newClaim(), p.leased))
 	switch {
 	case err != nil:
@@ -146,8 +147,7 @@ func (x *execution) handOff(next *execution) (done bool) {
 		x.next = next
 		p.streak++
 		x.hints.CountClaim()
-		return true
+		return
 	}
 	*p = prefetch{}
-	return false
 }

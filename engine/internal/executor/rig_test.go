@@ -248,6 +248,14 @@ func (r *rig) leased() *execution {
 	return x
 }
 
+// returned is leased, after the handler has returned.
+func (r *rig) returned() *execution {
+	r.t.Helper()
+	x := r.leased()
+	x.state.on(handlerEnded)
+	return x
+}
+
 // together runs a function in as many tasks, which start in order, and waits for them.
 func (r *rig) together(tasks int, run func(i int)) {
 	left, done := tasks, r.Host.NewSignal()

@@ -41,7 +41,7 @@ func TestOnlyASlowSuccessInABacklogIsRecordedInTheBackground(t *testing.T) {
 			}
 			r.fails(x.run(), nil, "")
 			equal(r, "in the background", r.attempt(1).Status == lifecycle.Pending, c.want)
-			equal(r, "heartbeats go on", !x.finished, c.want)
+			equal(r, "heartbeats go on", !x.state.isOver(), c.want)
 			equal(r, "running handlers", r.handlers, 0)
 		})
 	}
@@ -74,7 +74,7 @@ func TestOutcomes(t *testing.T) {
 	}{
 		{"unsubscribed", result{unsubscribed: true}, nil, "attempt.release", nil, "", ""},
 		{"too late to start", result{}, nil, "attempt.release", process.ErrLeaseLost, "before the handler started", ""},
-		{"lost", result{started: true}, func(_ *rig, x *execution) { x.lost = true }, "", process.ErrLeaseLost, "outcome is dropped", ""},
+		{"lost", result{started: true}, func(_ *rig, x *execution) { x.state.on(leaseGone) }, "", process.ErrLeaseLost, "outcome is dropped", ""},
 		{"timed out", result{started: true, timedOut: true, failure: &lifecycle.Failure{Message: "canceled"}}, nil,
 			"attempt.fail subscription.find attempt.retry", nil, "", "the handler timed out: canceled"},
 		{"snoozed", snooze, nil, "attempt.snooze", nil, "", ""},
@@ -91,10 +91,8 @@ func TestOutcomes(t *testing.T) {
 			if c.before != nil {
 				c.before(r, x)
 			}
-			if c.result.failure != nil {
-				c.result.failure = new(*c.result.failure)
-			}
-			r.fails(x.record(c.result), c.err, c.text)
+			decided := c.result.outcome(x.state, r.topic.Policy.Delivery == lifecycle.AtMostOnce)
+			r.fails(x.record(decided), c.err, c.text)
 			r.sleep(lockTimeout)
 			r.sends(c.sends)
 			equal(r, "saved", document.Text(r.attempt(1).Error, "message"), c.saved)
@@ -106,7 +104,7 @@ func TestOutcomes(t *testing.T) {
 		r.inject(protocol.DeliveryFail, lostRequest)
 		r.fails(x.run(), errNetwork, "")
 		equal(r, "code", r.attempt(1).ErrorCode, lifecycle.CodeEventExpired)
-		equal(r, "heartbeats end", x.finished, true)
+		equal(r, "heartbeats end", x.state.isOver(), true)
 	})
 	if got := []string{result{}.message(), snooze.message(), result{failure: &lifecycle.Failure{Message: "m"}}.message()}; got[0]+got[1] != "" ||
 		got[2] != "m" || (result{}).snoozed() {

@@ -114,7 +114,8 @@ func (e *Executor) claimBatch(topic *subscription.Topic, owner string, batch []*
 	e.hints.AtLeast(topic, min(len(q.candidates), e.Workers))
 	claimed, err := e.leaseAll(topic, owner, picked)
 	for i, request := range batch[:len(picked)] {
-		if request.lost = i >= len(claimed); !request.lost {
+		request.lost = i >= len(claimed)
+		if !request.lost {
 			request.execution = claimed[i]
 		}
 	}

@@ -52,7 +52,7 @@ func (w *watchdog) untilDeadline(timeout time.Duration, clock *handlertime.Clock
 	tooLong := w.started + longRunningLeases*w.LockTimeout
 	for w.result == nil {
 		now, wake, reason := w.Now(), w.deadline, longRunning
-		if w.lost || now >= w.deadline {
+		if w.state == lost || now >= w.deadline {
 			return process.ErrLeaseLost
 		}
 		if clock != nil {
@@ -99,7 +99,8 @@ func (w *watchdog) setStuck(reason *stuckReason) {
 		w.stuckHandlers--
 		w.Telemetry.Stuck(w.Context, w.topic.Name, w.stuck.label, -1)
 	}
-	if w.stuck = reason; reason == nil {
+	w.stuck = reason
+	if reason == nil {
 		return
 	}
 	w.stuckHandlers++

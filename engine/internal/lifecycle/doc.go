@@ -98,5 +98,6 @@
 //	KeepAttempts          not retried     no next attempt: reconciliation creates it
 //	CreateAttempt         unique          a claimable attempt
 //
-// The read commands are in queries.go and scans.go.
+// The read commands are in queries.go and scans.go. What only older releases need is in
+// releases.go, here and in the other packages, so a reader of the protocol can skip those files.
 package lifecycle

@@ -1,8 +1,6 @@
 package lifecycle
 
 import (
-	"strings"
-
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
@@ -13,9 +11,6 @@ import (
 // Handlers pass a claim's key to receivers such as payment providers, so it must be the same in
 // every attempt. The key names a group: normally the oldest that shares the event, since that group
 // passes its own after a rollback. The delivery records the choice before the key is first used.
-//
-// Earlier releases recorded nothing. 9163689b passed the oldest group's key, and those before it
-// their own group's. So the choice follows the release that ran the event last.
 
 const keyGroupField = "keyGroup"
 
@@ -36,15 +31,6 @@ func SharersOf(event Event, group string, predecessors []Predecessor) Sharers {
 // Groups lists their names.
 func (s Sharers) Groups() []string { return Map(s, func(p Predecessor) string { return p.Group }) }
 
-// RecordingKeys marks the lockOwner of a worker that records key groups: its UUID gets version 8.
-func RecordingKeys(owner string) string {
-	const version = 14
-	if len(owner) <= version {
-		return owner
-	}
-	return owner[:version] + "8" + owner[version+1:]
-}
-
 // KeyEvidence finds the group's subscription, and the sharers' deliveries and latest attempts.
 func (c *Commands) KeyEvidence(event Event, sharers Sharers, asOf bson.Timestamp) store.Command {
 	ofEvent := match(is("eventId", event.ID), in("consumerGroup", sharers.Groups()))
@@ -58,22 +44,20 @@ func (c *Commands) KeyEvidence(event Event, sharers Sharers, asOf bson.Timestamp
 	}
 }
 
-// KeyGroup chooses by the result of KeyEvidence, for the running attempt. For an event that a
-// handler had rebuilt, 9163689b too passed its own group's key.
+// KeyGroup chooses by the result of KeyEvidence, for the running attempt. The newest group that has
+// used a key decides. rebuilt says that a handler has given its guard an event of its own making.
 func (s Sharers) KeyGroup(evidence []bson.D, running string, rebuilt bool) string {
 	for i, sharer := range s {
 		snoozed := false // which removes the lockOwner
 		for _, found := range evidence {
-			switch owner := document.Text(found, "lockOwner"); {
+			switch {
 			case document.Text(found, "consumerGroup") != sharer.Group:
 			case document.Has(found, keyGroupField):
 				return document.Text(found, keyGroupField)
-			case owner == "" || owner == RecordingKeys(owner) || document.Text(found, "_id") == running:
-				snoozed = snoozed || document.Has(found, "snoozes")
-			case rebuilt || !strings.HasSuffix(owner, CodecOwnerSuffix):
-				return sharer.Group
+			case ranWithoutRecordingKey(found, running):
+				return s.unrecordedKeyGroup(found, rebuilt)
 			default:
-				return s[len(s)-1].Group
+				snoozed = snoozed || document.Has(found, "snoozes")
 			}
 		}
 		if snoozed {

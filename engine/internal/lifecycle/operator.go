@@ -22,11 +22,6 @@ const (
 	PauseRevision = "pauseRevision"
 	// Removing is a boolean field of subscriptions whose history is being deleted.
 	Removing = "removing"
-	// OwnerSuffix ends the lockOwner of workers that follow this protocol. It replaces the last
-	// random digits, so that the owner stays a UUIDv7, as in the legacy Pulse library.
-	OwnerSuffix = "fe9ce002"
-	// CodecOwnerSuffix ends the lockOwner of workers that are known to follow delays and codecs.
-	CodecOwnerSuffix = "c0de" + OwnerSuffix
 )
 
 // keptActions is how many actions a document records.

@@ -12,7 +12,51 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
+// This file has what only a fleet with older releases or with Pulse needs. docs/upgrading.md names
+// the releases.
+//
 // Replicas do not register, so the only evidence of an old one is in the attempts that it claims.
+// A worker therefore marks what it supports in its lockOwner. The marks replace digits of the UUID,
+// so the field keeps the form that Pulse gives it. Nothing is fenced by the owner.
+
+const (
+	// OwnerSuffix ends the lockOwner of workers that obey an operator's pause, retry and skip.
+	OwnerSuffix = "fe9ce002"
+	// CodecOwnerSuffix ends the lockOwner of workers that also follow delays and codecs.
+	CodecOwnerSuffix = "c0de" + OwnerSuffix
+)
+
+// NewOwner makes a worker's lockOwner of a new UUID.
+func NewOwner(id string) string {
+	return id[:max(0, len(id)-len(CodecOwnerSuffix))] + CodecOwnerSuffix
+}
+
+// RecordingKeys marks the lockOwner of a worker that records key groups: its UUID gets version 8.
+// Only the claims of a group that has replaced another have this mark.
+func RecordingKeys(owner string) string {
+	const version = 14
+	if len(owner) <= version {
+		return owner
+	}
+	return owner[:version] + "8" + owner[version+1:]
+}
+
+// ranWithoutRecordingKey reports whether a document is an attempt, other than the running one,
+// whose worker may have passed a guard's key without recording its group.
+func ranWithoutRecordingKey(found bson.D, running string) bool {
+	owner := document.Text(found, "lockOwner")
+	return owner != "" && owner != RecordingKeys(owner) && document.Text(found, "_id") != running
+}
+
+// unrecordedKeyGroup returns the group whose key such an attempt has passed. Release 9163689b
+// passed the oldest group's key, unless a handler had rebuilt the event. The releases before it
+// passed their own group's key.
+func (s Sharers) unrecordedKeyGroup(attempt bson.D, rebuilt bool) string {
+	if rebuilt || !strings.HasSuffix(document.Text(attempt, "lockOwner"), CodecOwnerSuffix) {
+		return document.Text(attempt, "consumerGroup")
+	}
+	return s[len(s)-1].Group
+}
 
 const (
 	// sampledAttempts is how many running, ended and waiting attempts are searched, of each kind.

@@ -76,7 +76,8 @@ func (m *Maintenance) logFailure(level slog.Level, message string, failed lifecy
 
 // insertAttempt accepts a duplicate: another replica has created the same attempt.
 func (m *Maintenance) insertAttempt(ctx context.Context, insert store.Command) (created bool, err error) {
-	if _, err = m.Run(ctx, insert); store.IsDuplicateKey(err) {
+	_, err = m.Run(ctx, insert)
+	if store.IsDuplicateKey(err) {
 		return false, nil
 	}
 	return err == nil, err

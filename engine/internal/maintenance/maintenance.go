@@ -1,5 +1,6 @@
 // Package maintenance moves deliveries on after their attempts, and repairs what crashes leave.
 //
+//	maintenance.go Pass, whose three steps are reconcile, reap and expire
 //	deliveries.go  what follows an attempt: a retry, or the end of the delivery
 //	reconcile.go   completes deliveries whose worker died between two writes
 //	recent.go      finds those first, if many deliveries wait
@@ -45,43 +46,72 @@ func New(topics *subscription.Registry, workers *wakeup.Workers, poller *wakeup.
 	}
 }
 
-// Pass runs once per poll, with the poll's page of pending deliveries. It sends further commands
-// only where that page, or a timer, calls for them. It reports whether there may be more to do.
+// Pass runs once per poll, with the poll's page of pending deliveries. It reports whether there may
+// be more to do, in which case the poller polls again at once.
+//
+// An idle process should cost one command a poll. So each step sends commands only if that page,
+// or a timer, shows a need.
 func (m *Maintenance) Pass(ctx context.Context, pending []lifecycle.Delivery) (more bool) {
-	resumed := m.round.after != ""
+	found, moreToRepair := m.reconcile(ctx, pending)
+	now := m.Now()
+	moreToReap := m.reap(ctx, found)
+	moreToExpire := m.expire(ctx, now)
+	return moreToRepair || moreToReap || moreToExpire
+}
+
+// reconcile makes the write that each incomplete delivery is missing, and wakes the workers if an
+// attempt may be waiting for them.
+func (m *Maintenance) reconcile(ctx context.Context, pending []lifecycle.Delivery) (found findings, more bool) {
+	resumed := m.round.inProgress()
 	if !resumed {
-		m.round.scanned, m.round.topics = m.round.topics, len(m.topics.Subscribed())
+		m.round.begin(len(m.topics.Subscribed()))
 	}
-	found, err := m.reconcile(ctx, m.round.advance(pending, m.pageSize(), m.Host.NewID))
+	found, err := m.repairPages(ctx, pending)
 	m.Report(err)
-	if found.partial = found.partial || resumed; found.partial {
+
+	// The scan of a backlog spans many passes. A crash of just now should not wait for its end.
+	found.partial = found.partial || resumed
+	if found.partial {
 		recent, err := m.repairRecent(ctx)
 		m.Report(err)
 		found = found.merge(recent)
 	} else {
 		m.recent = nil
 	}
-	// A takeover leaves it to the scan to create attempts. If a restart has interrupted that, the
-	// first scan of the topic must not rest on the deliveries that already have theirs.
-	inherited := slices.ContainsFunc(pending, func(d lifecycle.Delivery) bool { return d.InheritedAt != 0 })
-	hurry := inherited && err == nil && m.round.after != "" && m.round.scanned < len(m.topics.Subscribed())
-	now, more := m.Now(), found.repaired || hurry
-	sweep := now >= m.nextSweep
+
 	if found.claimable || found.partial {
 		m.workerHints.Wake()
 	}
-	if found.leased || found.partial {
-		reaped, err := m.reapAll(ctx)
-		m.Report(err)
-		more = more || reaped
+	return found, found.repaired || (err == nil && m.isFinishingTakeover(pending))
+}
+
+// isFinishingTakeover reports whether the first scan of a topic is in the middle of inherited
+// deliveries. A takeover leaves it to that scan to create their attempts. If a restart has
+// interrupted it, the scan must not pause at the deliveries that already have theirs.
+func (m *Maintenance) isFinishingTakeover(pending []lifecycle.Delivery) bool {
+	isFirstScan := m.round.scanned < len(m.topics.Subscribed())
+	isInherited := func(d lifecycle.Delivery) bool { return d.InheritedAt != 0 }
+	return m.round.inProgress() && isFirstScan && slices.ContainsFunc(pending, isInherited)
+}
+
+// reap fails the attempts of lost workers, and creates their retries. It asks for expired leases
+// only if reconciliation has seen a lease, or has not seen every delivery.
+func (m *Maintenance) reap(ctx context.Context, found findings) (more bool) {
+	if !found.leased && !found.partial {
+		return false
 	}
-	m.Retention.expireQueued(ctx)
-	if m.Retention.scanNeeded || m.Retention.behindBacklog || sweep {
-		full, err := m.Retention.scan(ctx, !m.Retention.scanNeeded)
-		m.Report(err)
-		more = more || full
-	}
-	if sweep { // non-urgent work: leftovers, and deliveries without an expiry
+	reaped, err := m.reapExpired(ctx)
+	m.Report(err)
+	return reaped
+}
+
+// expire gives ended deliveries their expiry. Every few lock timeouts it also sweeps up what is not
+// urgent: the deliveries that a dead process had queued for that, and leftover attempts.
+func (m *Maintenance) expire(ctx context.Context, now time.Duration) (more bool) {
+	sweep := now >= m.nextSweep
+	more, err := m.Retention.pass(ctx, sweep)
+	m.Report(err)
+	if sweep {
 		m.nextSweep = now + protocol.SweepLeases*m.LockTimeout
 		m.Report(m.sweepLeftovers(ctx))
 	}

@@ -51,7 +51,8 @@ func TestWorkerGetsOneFullScanToEndItsDelivery(t *testing.T) {
 	}
 	for n := range 100 {
 		for _, page := range [][]lifecycle.Delivery{{delivery(3 * n), delivery(3*n + 1)}, {delivery(3*n + 2)}} {
-			for _, found := range m.round.advance(page, 2, m.Host.NewID) {
+			m.round.advance(page, 2, m.Host.NewID)
+			for _, found := range page {
 				if !m.leaveToWorker(found) {
 					t.Errorf("round %d: %s is ended at once", n, found.ID)
 				}

@@ -8,19 +8,20 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
-// reapAll reaps up to a batch of attempts. A crashed process can leave hundreds of expired leases.
-func (m *Maintenance) reapAll(ctx context.Context) (reaped bool, err error) {
+// reapExpired reaps up to a batch of attempts. A crash can leave hundreds of expired leases.
+func (m *Maintenance) reapExpired(ctx context.Context) (reaped bool, err error) {
 	for count := 0; m.Sizes.HasRoom(sizes.ReapBatch, m.ReconcileBatch, count); count++ {
-		more, err := m.reap(ctx)
-		if reaped = reaped || more; err != nil || !more {
+		more, err := m.reapOne(ctx)
+		reaped = reaped || more
+		if err != nil || !more {
 			return reaped, err
 		}
 	}
 	return reaped, nil
 }
 
-// reap fails one attempt whose lease has expired, then creates its retry or ends its delivery.
-func (m *Maintenance) reap(ctx context.Context) (reaped bool, err error) {
+// reapOne fails one attempt whose lease has expired, then creates its retry or ends its delivery.
+func (m *Maintenance) reapOne(ctx context.Context) (reaped bool, err error) {
 	reply, err := m.Run(ctx, m.Commands.Reap(m.topics.Filter))
 	if reply.Document == nil {
 		return false, err
@@ -54,13 +55,15 @@ func (m *Maintenance) sweepLeftovers(ctx context.Context) error {
 	}
 	overdue := lifecycle.DecodeAttempts(reply.Documents)
 	m.Sizes.CrossedIf(sizes.LeftoverPage, m.sweptTo != "" && len(overdue) > 0)
-	if m.sweptTo = ""; len(overdue) == 0 {
+	m.sweptTo = ""
+	if len(overdue) == 0 {
 		return nil
 	}
 	if len(overdue) == limit {
 		m.sweptTo = overdue[len(overdue)-1].ID
 	}
-	if reply, err = m.Run(ctx, m.Commands.DeliveriesOfOverdue(overdue)); err != nil {
+	reply, err = m.Run(ctx, m.Commands.DeliveriesOfOverdue(overdue))
+	if err != nil {
 		return err
 	}
 	deliveries := lifecycle.DecodeJoined(reply.Documents).Deliveries

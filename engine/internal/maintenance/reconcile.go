@@ -51,20 +51,28 @@ type round struct {
 	topics, scanned int
 }
 
-// advance moves the scan past a page, and returns the page.
-func (r *round) advance(page []lifecycle.Delivery, limit int, newID func() string) []lifecycle.Delivery {
-	first := r.after == ""
+func (r *round) inProgress() bool { return r.after != "" }
+
+// begin starts a scan of a number of topics.
+func (r *round) begin(topics int) {
+	r.scanned = r.topics
+	r.topics = topics
+}
+
+// advance moves the scan past a page. A page that is not full ends the scan.
+func (r *round) advance(page []lifecycle.Delivery, limit int, newID func() string) {
+	first := !r.inProgress()
 	if first {
 		r.graceOver, r.inGrace = r.inGrace, nil
 	}
-	if r.after = ""; len(page) < limit {
-		return page
+	if len(page) < limit {
+		r.after = ""
+		return
 	}
 	if first {
 		r.until = newID()
 	}
 	r.after = page[len(page)-1].EventID
-	return page
 }
 
 // NextPage selects the pending deliveries that the next Pass needs.
@@ -92,13 +100,14 @@ func (f findings) merge(other findings) findings {
 	}
 }
 
-// reconcile repairs the queued deliveries, the given page, and the pages that follow it.
-func (m *Maintenance) reconcile(ctx context.Context, page []lifecycle.Delivery) (findings, error) {
+// repairPages repairs the queued deliveries, the given page, and the pages that follow it.
+func (m *Maintenance) repairPages(ctx context.Context, page []lifecycle.Delivery) (findings, error) {
+	m.round.advance(page, m.pageSize(), m.Host.NewID)
 	all, err := m.repairQueued(ctx)
 	for pages := 1; ; pages++ {
 		found, repairErr := m.repairAll(ctx, page)
 		all, err = all.merge(found), errors.Join(err, repairErr)
-		if m.round.after == "" {
+		if !m.round.inProgress() {
 			return all, err
 		}
 		if !m.Sizes.HasRoom(sizes.ReconcilePass, pagesPerPass, pages) {
@@ -111,7 +120,8 @@ func (m *Maintenance) reconcile(ctx context.Context, page []lifecycle.Delivery) 
 		if scanErr != nil {
 			return all, errors.Join(err, scanErr)
 		}
-		page = m.round.advance(lifecycle.DecodeDeliveries(reply.Documents), m.pageSize(), m.Host.NewID)
+		page = lifecycle.DecodeDeliveries(reply.Documents)
+		m.round.advance(page, m.pageSize(), m.Host.NewID)
 		m.Sizes.CrossedIf(sizes.ReconcilePage, len(page) > 0)
 	}
 }
@@ -224,7 +234,8 @@ func (m *Maintenance) createFirstAttempts(ctx context.Context, deliveries []life
 		for range reply.Inserted {
 			m.Telemetry.Repaired(ctx, ofTopic[0].Topic, "first attempt")
 		}
-		if created = created || reply.Inserted > 0; !store.IsDuplicateKey(insertErr) { // another replica was faster
+		created = created || reply.Inserted > 0
+		if !store.IsDuplicateKey(insertErr) { // another replica was faster
 			err = errors.Join(err, insertErr)
 		}
 	}

@@ -91,6 +91,16 @@ func (r *Retention) enqueue(topic *subscription.Topic, delivery lifecycle.Delive
 	}
 }
 
+// pass sets the expiries of the queue, and scans for other deliveries if there may be any or if
+// sweep is set. It reports whether there may be more.
+func (r *Retention) pass(ctx context.Context, sweep bool) (more bool, err error) {
+	r.expireQueued(ctx)
+	if !r.scanNeeded && !r.behindBacklog && !sweep {
+		return false, nil
+	}
+	return r.scan(ctx, !r.scanNeeded)
+}
+
 // expireQueued sets the expiries that are ready, in a task of its own. In a backlog those writes
 // would take a fifth of the poller's time, and the workers would run out of attempts.
 func (r *Retention) expireQueued(ctx context.Context) {
@@ -107,7 +117,8 @@ func (r *Retention) expireQueued(ctx context.Context) {
 			waiting = append(waiting, delivery)
 		}
 	}
-	if r.queue = waiting; len(ready) == 0 {
+	r.queue = waiting
+	if len(ready) == 0 {
 		return
 	}
 	r.expiring = true
@@ -136,7 +147,8 @@ func (r *Retention) scan(ctx context.Context, abandoned bool) (more bool, err er
 	page := lifecycle.DecodeDeliveries(reply.Documents)
 	r.Sizes.CrossedIf(sizes.ExpiryPage, !first && len(page) > 0)
 	full := len(page) == limit
-	if r.scannedTo = ""; full {
+	r.scannedTo = ""
+	if full {
 		r.scannedTo = page[len(page)-1].ID
 	}
 	ready := slices.DeleteFunc(slices.Clone(page), func(delivery lifecycle.Delivery) bool { return !r.mayExpire(delivery) })
@@ -158,7 +170,8 @@ func (r *Retention) leadCursorPast(ended []lifecycle.Delivery) (behindBacklog bo
 		case feed.Backlog:
 			behindBacklog = behindBacklog || !feed.Knows(event)
 		default:
-			if feed.Owned = true; !feed.Knows(event) {
+			feed.Owned = true
+			if !feed.Knows(event) {
 				feed.Remember(event, 0)
 			}
 		}

@@ -13,7 +13,8 @@ import (
 // such data is meant to be changed concurrently.
 func (c Codec) Allocations(data any) []reflect.Value {
 	f := allocationFinder{reader: c.reader, layouts: map[reflect.Type]layout{}}
-	if f.find(reflect.ValueOf(data)); f.locks {
+	f.find(reflect.ValueOf(data))
+	if f.locks {
 		return nil
 	}
 	return f.found
@@ -51,7 +52,8 @@ func (f *allocationFinder) find(v reflect.Value) {
 		f.add(v)
 		f.find(v.Elem())
 	case kind == reflect.Array || kind == reflect.Slice || kind == reflect.Map:
-		if f.add(v); !isScalar(v.Type().Elem()) {
+		f.add(v)
+		if !isScalar(v.Type().Elem()) {
 			for _, element := range v.Seq2() {
 				f.find(element)
 			}

@@ -34,7 +34,8 @@ func (d dialect) uncoded(data any) []string {
 	const overhead = 10 // of an element of a BSON array
 	entries, size := []string{}, 0
 	for _, entry := range slices.Sorted(maps.Keys(found)) {
-		if size += len(entry) + overhead; size <= maxUncoded {
+		size += len(entry) + overhead
+		if size <= maxUncoded {
 			entries = append(entries, entry)
 		}
 	}
@@ -45,15 +46,13 @@ func typeName(t reflect.Type) string { return t.PkgPath() + "." + t.Name() }
 
 // showsUncoded reports whether the event says that no codec has written the part.
 func (f Format) showsUncoded(p part) bool {
-	if f.Uncoded != nil {
-		name := typeName(p.value.Type()) + "="
-		return slices.ContainsFunc(f.Uncoded, func(entry string) bool {
-			pattern, sameType := strings.CutPrefix(entry, name)
-			return sameType && covers(pattern, p.path)
-		})
+	if f.Uncoded == nil {
+		return f.olderEventShowsUncoded(p)
 	}
-	return f.Codecs != nil && !slices.ContainsFunc(f.Codecs, func(pattern string) bool {
-		return covers(strings.TrimPrefix(pattern, "write-only:"), p.path)
+	name := typeName(p.value.Type()) + "="
+	return slices.ContainsFunc(f.Uncoded, func(entry string) bool {
+		pattern, sameType := strings.CutPrefix(entry, name)
+		return sameType && covers(pattern, p.path)
 	})
 }
 
@@ -89,11 +88,6 @@ func (d dialect) checkDrift(data any, stored bson.RawValue, format Format) error
 	}
 	return fmt.Errorf("%s; %s", slices.Min(changed), advice)
 }
-
-// migrationAdvice is for the events of earlier releases, in which an int64 that is meant for a
-// codec looks like a time.Duration that is not.
-const migrationAdvice = "This event is of an earlier release, and names no types: if the value was meant for the codec, " +
-	"run the migration in docs/upgrading.md#ambiguous-events"
 
 // onlyNormalizes reports whether the part would be the same had the dialect's codec written it.
 func (d dialect) onlyNormalizes(p part) (same bool) {

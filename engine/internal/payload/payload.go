@@ -104,8 +104,7 @@ func Decode[T any](c Codec, stored any, format Format) (data T, err error) {
 	}
 	standard := dialect{JSONTags: format.Encoding == ClientJSONTags, Decoder: c.reader.Decoder}
 	sameTags := standard.JSONTags == c.reader.JSONTags
-	// Release 8f79ceb7 did not say, and took every publisher to be set up like the consumer.
-	hadRegistry := *cmp.Or(format.Registry, new(!c.overridden || standard.JSONTags))
+	hadRegistry := c.publisherHadRegistry(format)
 	switch {
 	case c.reader.Registry == nil, format.Registry == nil && !sameTags:
 		return decode[T](standard, document)
@@ -113,7 +112,8 @@ func Decode[T any](c Codec, stored any, format Format) (data T, err error) {
 		data, err = decode[T](c.reader, document)
 	default:
 		var usedCodecs bool
-		if data, usedCodecs, err = decodeMismatched[T](c.reader, standard, document, hadRegistry); !usedCodecs {
+		data, usedCodecs, err = decodeMismatched[T](c.reader, standard, document, hadRegistry)
+		if !usedCodecs {
 			return data, err
 		}
 	}

@@ -34,7 +34,8 @@ func (p *port) Start(events []lifecycle.Event) (int, bool, error) {
 	if errors.Is(err, errTooLate) {
 		return len(created), false, offerErr
 	}
-	if err = errors.Join(err, offerErr); err == nil {
+	err = errors.Join(err, offerErr)
+	if err == nil {
 		p.adaptNoticeDelay(len(created) > 0)
 	}
 	return len(created), true, err
@@ -49,7 +50,8 @@ func (p *port) createInSlots(events []lifecycle.Event) (created []lifecycle.Deli
 }
 
 func (p *port) freeSlots(n int) {
-	if p.topic.Running -= n; n > 0 {
+	p.topic.Running -= n
+	if n > 0 {
 		p.workerHints.SlotFreed(p.topic)
 	}
 }

@@ -26,7 +26,8 @@ func (p *Poller) discoverLegacy(topics []*subscription.Topic) error {
 	if now < p.nextLegacy && !slices.ContainsFunc(topics, isNew) {
 		return nil
 	}
-	if p.nextLegacy = now + p.PollInterval; p.streaming {
+	p.nextLegacy = now + p.PollInterval
+	if p.streaming {
 		p.nextLegacy = now + protocol.SweepLeases*p.LockTimeout
 	}
 	s := p.beginScan(topics, true, false)

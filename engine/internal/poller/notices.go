@@ -52,15 +52,18 @@ func (p *Poller) scanFor(topic *subscription.Topic, event lifecycle.Event) {
 // adaptNoticeDelay resets the delay if this process was needed to discover an event, and otherwise
 // doubles it.
 func (p *Poller) adaptNoticeDelay(needed bool) {
-	if p.noticeDelay = min(maxNoticeDelay, max(minNoticeDelay, 2*p.noticeDelay)); needed {
+	if needed {
 		p.noticeDelay = 0
+		return
 	}
+	p.noticeDelay = min(maxNoticeDelay, max(minNoticeDelay, 2*p.noticeDelay))
 }
 
 // checkNotices scans for those of the delayed events that no other process has discovered.
 func (p *Poller) checkNotices() error {
 	notices := slices.DeleteFunc(p.notices, func(n notice) bool { return n.topic.Knows(n.event.Position()) })
-	if p.notices = nil; len(notices) == 0 {
+	p.notices = nil
+	if len(notices) == 0 {
 		return nil
 	}
 	discovered, err := p.withAttempts(lifecycle.Map(notices, func(n notice) string { return n.event.ID }))

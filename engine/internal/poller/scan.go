@@ -60,7 +60,8 @@ func (p *Poller) runScan(s *scan) error {
 func (p *Poller) endScan(s *scan, found []lifecycle.Event) (err error) {
 	limit := s.query.Limit
 	if len(found) == limit && len(s.topics) > 1 {
-		if found, err = p.scanEachTopic(s.query); err != nil {
+		found, err = p.scanEachTopic(s.query)
+		if err != nil {
 			return err
 		}
 		limit = p.topics.ScanPage()

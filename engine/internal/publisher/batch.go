@@ -41,7 +41,8 @@ func (p *Publisher) PublishAll(ctx context.Context, topic string, messages []Mes
 // batchLength is how many of the messages fit into one command: at least the first.
 func batchLength(messages []Message) (count int) {
 	for size := 0; count < min(len(messages), maxBatchEvents); count++ {
-		if size += messages[count].Size; count > 0 && size > maxBatchBytes {
+		size += messages[count].Size
+		if count > 0 && size > maxBatchBytes {
 			break
 		}
 	}

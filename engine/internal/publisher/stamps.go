@@ -25,7 +25,8 @@ func (p *Publisher) restamp(ctx context.Context, id string, stamp bson.Timestamp
 		if err != nil || reply.Document == nil {
 			return err
 		}
-		if stamp = lifecycle.DecodeEvent(reply.Document).Sequence; !p.write(sent, reply.Time).IsLate(stamp) {
+		stamp = lifecycle.DecodeEvent(reply.Document).Sequence
+		if !p.write(sent, reply.Time).IsLate(stamp) {
 			return nil
 		}
 	}

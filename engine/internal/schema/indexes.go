@@ -108,7 +108,8 @@ func (s Setup) ensureIndexes(ctx context.Context, c collection) error {
 			break
 		}
 		// Another replica may have built the indexes meanwhile, so check again despite the error.
-		if missing, err = s.missingIndexes(ctx, c); !errors.Is(cause, store.ErrUnknownOutcome) {
+		missing, err = s.missingIndexes(ctx, c)
+		if !errors.Is(cause, store.ErrUnknownOutcome) {
 			break
 		}
 	}

@@ -47,7 +47,8 @@ func (s Setup) Prepare(ctx context.Context) (standalone bool, err error) {
 	if document.Text(hello, "msg") == "isdbgrid" { // a router of a sharded cluster
 		return false, s.checkCluster(ctx)
 	}
-	if standalone = document.Text(hello, "setName") == ""; standalone {
+	standalone = document.Text(hello, "setName") == ""
+	if standalone {
 		s.Log(slog.LevelWarn, "fencepost: this server is a standalone, which is for development only: "+
 			"it keeps history for ever, and every start rescans all events. A replica set of one member does not")
 	}

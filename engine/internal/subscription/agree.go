@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"log/slog"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -37,8 +36,7 @@ func (r *Registry) agree(ctx context.Context, topic string, request Request) (st
 		case wanted.Version < stored.Policy.Version, stored.Policy.Matches(wanted):
 			return stored, nil
 		case stored.Policy.Matches(request.Truncated):
-			r.Log(slog.LevelWarn, "fencepost: the group retries without a delay, since an earlier release has rounded "+
-				"RetryDelay down to zero; raise SubscribeOptions.Version to round it up", slog.String("topic", topic))
+			r.warnOfTruncatedDelay(topic)
 			return stored, nil
 		case wanted.Version == stored.Policy.Version:
 			return stored, refuse("to replace that, use a higher SubscribeOptions.Version")

@@ -151,12 +151,8 @@ func (r *Registry) checkReplaced(ctx context.Context, topic, group string, own *
 		r.Log(slog.LevelWarn, "fencepost: Replaces has no effect, since this group is subscribed already, and the old "+
 			"group is not paused: both get every event; to take over again, stop and remove this group first",
 			slog.String("topic", topic), slog.String("replaces", group))
-	case old.Successor.Group == r.Group && own.Predecessors == nil: // release 8f79ceb7 took over
-		lineage := old.Lineage(group)
-		lineage[0].SeparateKeys = own.PollInterval == 0 // 9163689b would have recorded one
-		reply, err := r.Run(ctx, r.Commands.RecordPredecessors(own.ID, lineage))
-		own.Predecessors = lifecycle.DecodeSubscription(reply.Document).Predecessors
-		return err
+	case old.Successor.Group == r.Group && own.Predecessors == nil:
+		return r.recordOlderTakeover(ctx, own, old.Lineage(group))
 	}
 	return err
 }
@@ -183,10 +179,12 @@ func (h *handover) refuse(allowed string) error {
 func (h *handover) retire(ctx context.Context) error {
 	for range maxAgreeTries {
 		found, err := h.read(ctx, h.commands.FindSubscription(h.topic))
-		if h.old = (lifecycle.Subscription{}); len(found) == 0 {
+		if len(found) == 0 {
+			h.old = lifecycle.Subscription{}
 			return err
 		}
-		switch h.old = lifecycle.DecodeSubscription(found[0]); {
+		h.old = lifecycle.DecodeSubscription(found[0])
+		switch {
 		case h.old.Removing:
 			return h.refuse("a group that is not being removed")
 		case h.old.Paused && h.old.Successor.Group == h.Group:
@@ -327,7 +325,8 @@ func (h *handover) finishedAfterCursor(ctx context.Context, legacy bool) (finish
 		events := lifecycle.DecodeEvents(found)
 		done, err := h.finishedAmong(ctx, lifecycle.Map(events, func(event lifecycle.Event) string { return event.ID }))
 		for _, event := range events {
-			if after = event.Position(); done[event.ID] {
+			after = event.Position()
+			if done[event.ID] {
 				finished = append(finished, after)
 			}
 		}

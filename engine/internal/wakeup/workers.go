@@ -180,7 +180,8 @@ func (w *Workers) Done(t Ticket, found bool) {
 	case t.Offer != nil:
 	case found && t.Topic == nil:
 		w.wakeOne()
-		if w.streak++; w.streak >= backlogStreak && w.lastFruitful.Unordered {
+		w.streak++
+		if w.streak >= backlogStreak && w.lastFruitful.Unordered {
 			w.AtLeast(w.lastFruitful, 2) // a batch, whose scan shows how many there are
 		}
 	case !found:

@@ -55,7 +55,8 @@ const shownErrors = 10
 func (c *console) list(r *http.Request) (v view, err error) {
 	query := r.URL.Query()
 	v = view{template: "list", Title: "Deliveries"}
-	if v.Filter, err = filterOf(query); err == nil {
+	v.Filter, err = filterOf(query)
+	if err == nil {
 		v.Page, err = c.client.List(r.Context(), operate.Query{Filter: v.Filter, After: query.Get("after")})
 	}
 	if err == nil {

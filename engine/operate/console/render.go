@@ -46,8 +46,10 @@ func link(page string, pairs ...string) string { return address(page, url.Values
 
 func address(page string, query url.Values, pairs []string) string {
 	for pair := range slices.Chunk(pairs, 2) {
-		if query.Set(pair[0], pair[1]); pair[1] == "" {
+		if pair[1] == "" {
 			query.Del(pair[0])
+		} else {
+			query.Set(pair[0], pair[1])
 		}
 	}
 	return page + "?" + query.Encode()

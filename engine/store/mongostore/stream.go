@@ -73,7 +73,8 @@ func tokenOf(changes *mongo.ChangeStream) (token bson.D, err error) {
 	if raw == nil {
 		return nil, nil
 	}
-	if err = bson.Unmarshal(raw, &token); err != nil {
+	err = bson.Unmarshal(raw, &token)
+	if err != nil {
 		return nil, fmt.Errorf("decode the resume token: %w", err)
 	}
 	return token, nil
@@ -199,7 +200,8 @@ func (s *stream) close(ctx context.Context) error {
 func (s *stream) interrupt() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed = true; s.cancel != nil {
+	s.closed = true
+	if s.cancel != nil {
 		s.cancel()
 	}
 }

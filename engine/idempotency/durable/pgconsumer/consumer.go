@@ -50,7 +50,8 @@ func (e Event) claimEach(ctx context.Context, claim func(topic string) (bool, er
 		suffixes = append(suffixes, "#"+group)
 	}
 	for _, topic := range lineage.Names(e.Topic, suffixes) {
-		if claimed, err = claim(topic); !claimed || err != nil {
+		claimed, err = claim(topic)
+		if !claimed || err != nil {
 			break
 		}
 	}

@@ -58,7 +58,8 @@ func (c *Consumer) sweepOnce(ctx context.Context, olderThan time.Duration, batch
 		return 0, fmt.Errorf("durable: sweep: %w", err)
 	}
 	defer func() { _ = tx.Rollback(context.WithoutCancel(ctx)) }()
-	if rows, err = tx.Exec(ctx, pgport.Sweep, olderThan.Microseconds(), int64(batch)); err != nil {
+	rows, err = tx.Exec(ctx, pgport.Sweep, olderThan.Microseconds(), int64(batch))
+	if err != nil {
 		return 0, fmt.Errorf("durable: sweep: %w", err)
 	}
 	if err := tx.Commit(ctx); err != nil {

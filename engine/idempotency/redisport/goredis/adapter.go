@@ -86,7 +86,8 @@ func (a *Adapter) Run(ctx context.Context, calls ...redisport.Call) ([]redisport
 	}
 	replies := make([]redisport.Reply, len(calls))
 	for i, command := range commands {
-		if replies[i], err = command.StringSlice(); err != nil {
+		replies[i], err = command.StringSlice()
+		if err != nil {
 			return nil, err
 		}
 	}

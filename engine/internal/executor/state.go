@@ -1,0 +1,49 @@
+package executor
+
+// The life of an execution, as plain data. The worker and the heartbeat report what has happened,
+// and the table says what follows. So a write that overtakes another cannot confuse them: for
+// example, a heartbeat that arrives after the success also finds no lease, and that changes
+// nothing.
+
+// state is where an execution is in its life.
+type state int
+
+const (
+	running   state = iota // the attempt is leased, and its handler has yet to start or to return
+	lost                   // a heartbeat has found the lease gone, so no outcome is recorded
+	recording              // the handler has returned, and its outcome is being written
+	inBatch                // a command for several attempts may have recorded this success
+	succeeded              // the success is recorded
+	completed              // the execution is over, after its success
+	ended                  // the execution is over, in any other way
+)
+
+// trigger is what moves an execution to another state.
+type trigger int
+
+const (
+	leaseGone     trigger = iota // a renewal has matched no document
+	handlerEnded                 // or has never started
+	batchSent                    // a batch or a hand-off contains the success
+	successStored                // the database has confirmed the success
+	workDone                     // nothing more will be written
+)
+
+// transitions has every change of state. Any other trigger leaves the state as it is.
+var transitions = map[state]map[trigger]state{
+	running:   {leaseGone: lost, handlerEnded: recording, workDone: ended},
+	lost:      {workDone: ended},
+	recording: {batchSent: inBatch, successStored: succeeded, workDone: ended},
+	inBatch:   {successStored: succeeded, workDone: ended},
+	succeeded: {workDone: completed},
+}
+
+// on applies the trigger.
+func (s *state) on(t trigger) {
+	if next, ok := transitions[*s][t]; ok {
+		*s = next
+	}
+}
+
+// isOver reports whether the lease needs no more heartbeats.
+func (s state) isOver() bool { return s == completed || s == ended }

@@ -1,0 +1,38 @@
+package executor
+
+import "testing"
+
+func TestTheStatesOfAnExecution(t *testing.T) {
+	for name, c := range map[string]struct {
+		triggers []trigger
+		want     state
+	}{
+		"a success":                      {[]trigger{handlerEnded, successStored, workDone}, completed},
+		"a success in a batch":           {[]trigger{handlerEnded, batchSent, successStored, workDone}, completed},
+		"a failure":                      {[]trigger{handlerEnded, workDone}, ended},
+		"a batch without a result":       {[]trigger{handlerEnded, batchSent, workDone}, ended},
+		"a lost lease stays lost":        {[]trigger{leaseGone, handlerEnded, batchSent, successStored}, lost},
+		"a heartbeat after the success":  {[]trigger{handlerEnded, leaseGone, successStored, leaseGone}, succeeded},
+		"a heartbeat after a batch":      {[]trigger{handlerEnded, batchSent, leaseGone}, inBatch},
+		"no success before the handler":  {[]trigger{batchSent, successStored}, running},
+		"a panic before the handler ran": {[]trigger{workDone, handlerEnded}, ended},
+	} {
+		got := running
+		for _, next := range c.triggers {
+			got.on(next)
+		}
+		if got != c.want {
+			t.Errorf("%s: got the state %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestEveryExecutionCanEnd(t *testing.T) {
+	for from := running; from <= ended; from++ {
+		to := from
+		to.on(workDone)
+		if !to.isOver() {
+			t.Errorf("the state %d goes to %d, in which the heartbeats would go on for ever", from, to)
+		}
+	}
+}
