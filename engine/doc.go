@@ -97,7 +97,7 @@
 // The audit takes a missing delivery as proof that the group has never had the event. So it can
 // repeat an event whose delivery is removed before the event is half of HistoryRetention old. That
 // happens if you delete the delivery by hand, or if a replica of Pulse has a much shorter
-// retention. A replica of a release up to 87a66d5b can remove it that early too, but only while
+// retention. A replica of a release up to 0.11 can remove it that early too, but only while
 // both cluster time and the publisher's clock are half a retention ahead.
 //
 // # Stored fields

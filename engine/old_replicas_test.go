@@ -13,7 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/operate"
 )
 
-// The lock owners of Pulse, and of releases 0182653d and 8f79ceb7.
+// The lock owners of Pulse, and of releases 0.3 and 0.4.
 const pulse, earlier = "01a2af88-05c6-79ef-9ea4-42e179b5ffb0", "01a2af88-05c6-79ef-9ea4-42e1fe9ce002"
 
 func TestConformanceOfTheWarningBeforeAnOldReplicaMeetsADelay(t *testing.T) {

@@ -80,7 +80,7 @@ func TestDataIsEncodedLikeTheClientsOwnDocuments(t *testing.T) {
 		for want, filter := range map[int64]bson.M{
 			4: {"data.amount": "1999", "data.user_id": "u1"},
 			2: {"encoding": bson.M{"$exists": false}},
-			0: {"encoding": bson.M{"$exists": true}, "registry": bson.M{"$exists": false}}, // like 8f79ceb7's
+			0: {"encoding": bson.M{"$exists": true}, "registry": bson.M{"$exists": false}}, // like release 0.4's
 		} {
 			if got, err := database.Collection("orionjs.pulse.events").CountDocuments(ctx, filter); got != want {
 				t.Errorf("%v matches %d events, %v; want %d", filter, got, err, want)

@@ -82,7 +82,7 @@ func (r replica) upgradeRelease(ctx context.Context, p *sim.Process) error {
 	return err
 }
 
-// withoutLineage makes a replica store and see what release 8f79ceb7 does: no predecessors, no poll
+// withoutLineage makes a replica store and see what release 0.4 does: no predecessors, no poll
 // interval, and another mark on its claims. Its guards then pass their own group's keys.
 type withoutLineage struct{ store.Store }
 

@@ -3,7 +3,7 @@
 package main
 
 // An expired timer and a gap of the simulation excuse only the failures that follow from them.
-// Release 1858921c has kept the plans of this module, and has reported the line that it accepts.
+// Release 0.7 has kept the plans of this module, and has reported the line that it accepts.
 
 import (
 	"os"
@@ -104,7 +104,7 @@ func TestTheStockRuntimeDecidesADoubtfulFailure(t *testing.T) {
 	wantClass(t, results, "TestSoundDeadlineInABubble", stress.NotSimulated, "not confirmed")
 }
 
-// What counts as a test's helper or timer must not change the verdicts of release 8bad2db9.
+// What counts as a test's helper or timer must not change the verdicts of release 0.8.
 func TestReleasedVerdictsOnHelpersAndTimersStay(t *testing.T) {
 	inModule(t, "testdata/released/8bad2db9/excuses")
 	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-skip", controlled)

@@ -2,7 +2,7 @@
 
 package main
 
-// Release 8bad2db9 did not search a test beyond its first reading of memory statistics. So nothing
+// Release 0.8 did not search a test beyond its first reading of memory statistics. So nothing
 // that follows only from the fixed figures may make such a test fail.
 
 import (

@@ -67,7 +67,7 @@ func TestReleasedPlansWithSwitchesFindTheirBugs(t *testing.T) {
 	}
 }
 
-// Release 70830611 keeps the same plans, byte for byte.
+// Release 0.9 keeps the same plans, byte for byte.
 func TestReleasedPlansOfTheRealisticMachineFindTheirBugs(t *testing.T) {
 	inReleasedModule(t, "8bad2db9")
 	results, _ := stressResults(t, exitViolated, "--no-real-runs", "--margin=1s", "-skip", "Alternation|DataRace|NextMonth|Sound")
@@ -90,8 +90,8 @@ func TestReleasedPlansOfTheRealisticMachineFindTheirBugs(t *testing.T) {
 	}
 }
 
-// The releases wrote the shards in the module of 8bad2db9. Only the paths of the home folder and of
-// simrun were changed.
+// The releases wrote the shards in the module of release 0.8. Only the paths of the home folder and
+// of simrun were changed.
 func TestReleasedShardsOfStressAreMerged(t *testing.T) {
 	for _, release := range []string{"8bad2db9", "70830611"} {
 		t.Run(release, func(t *testing.T) { mergeReleasedShards(t, release) })

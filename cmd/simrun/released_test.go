@@ -19,10 +19,10 @@ import (
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
-// testdata/released records what 8c02526 accepted and wrote, and a subfolder each later release.
-// Never regenerate them.
+// testdata/released records what release 0.2 accepted and wrote, and a subfolder each later
+// release. Never regenerate them.
 
-// releasedLines reads a file of each release. Those after 8bad2db9 record only what they have
+// releasedLines reads a file of each release. Those after release 0.8 record only what they have
 // added, so the caller names the ones that have the file.
 func releasedLines(t *testing.T, name string, extendedBy ...string) (lines []string) {
 	t.Helper()

@@ -37,7 +37,7 @@ func TestTheLogsAndFailuresOfCommonRunnersAreUnderstood(t *testing.T) {
 	}
 	out := stressOutputOf(t, exitViolated, "-failfast", "./specs")
 	wantInOrder(t, out, "specs_test.go:22: Expected", "counts (all) jobs", "confirmed with the stock Go runtime")
-	// Release 8bad2db9 has reported every failed spec at this line of Ginkgo.
+	// Release 0.8 has reported every failed spec at this line of Ginkgo.
 	out = stressOutputOf(t, exitViolated, "--failure=core_dsl.go:323", "--no-real-runs", "./specs")
 	wantInOrder(t, out, "reproduced in run ", "specs_test.go:22: Expected")
 }

@@ -64,7 +64,7 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 
 // consume calls handle under the claims of all groups that share the event.
 func consume[T any](ctx context.Context, g *Guard, event engine.Event[T], handle func(context.Context) error) error {
-	// A router that converts the data may copy Lineage by reflection. Release 9163689b had no such
+	// A router that converts the data may copy Lineage by reflection. Release 0.5 had no such
 	// field, and so passed the key of a rebuilt event.
 	rebuilt := event.Lineage == "" || !attempt.HasType[T](ctx)
 	groups, keyGroup, err := g.resolveGroups(ctx, event.ConsumerGroup, event.Lineage, rebuilt)

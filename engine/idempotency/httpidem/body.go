@@ -24,7 +24,7 @@ const (
 	startLabel = "s2" // s2:n:digest, of the first n bytes, which is all that the handler read
 	longLabel  = "l2" // l2:n:digest, of all n bytes of a body that is not held in memory
 	formLabel  = "f1" // f1:digest, of a form that outer middleware has parsed
-	rawLabel   = "r1" // r1:n:digest, of the first n raw bytes; only release d7c17bf wrote it
+	rawLabel   = "r1" // r1:n:digest, of the first n raw bytes; only release 0.1 wrote it
 )
 
 // requestBody is what the middleware knows about a request's body.

@@ -13,7 +13,7 @@ import (
 // backoff, a snooze or an operator. A takeover cannot copy the delivery of an event after its
 // cursors, since in an ordered topic that would overtake the events that discovery has yet to find.
 // So the new subscription lists those dates, until its cursors have passed the events. Release
-// 8f79ceb7 ignores the list, and runs the events early.
+// Release 0.4 ignores the list, and runs the events early.
 
 const dueDatesField = "dueDates"
 

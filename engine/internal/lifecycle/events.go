@@ -47,7 +47,7 @@ func (e NewEvent) upsert() store.Statement {
 	if e.Registry != nil && *e.Registry {
 		fields = append(fields, is("registry", true))
 	} else if e.Registry != nil {
-		fields = append(fields, is("codecs", bson.A{})) // which release 9163689b understands too
+		fields = append(fields, is("codecs", bson.A{})) // which release 0.5 understands too
 	}
 	// Without the field, codecs: [] would say of relayed values too that no codec has written them.
 	if len(e.Uncoded) > 0 || e.Registry != nil && !*e.Registry {

@@ -22,7 +22,7 @@ type Predecessor struct {
 	// event, and its name may belong to an unrelated group by now.
 	RemovedAt bson.Timestamp
 	// SeparateKeys says that its successor passes claim keys of its own to receivers, as it has
-	// since release 8f79ceb7 took over.
+	// since release 0.4 took over.
 	SeparateKeys bool
 }
 

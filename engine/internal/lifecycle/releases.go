@@ -48,7 +48,7 @@ func ranWithoutRecordingKey(found bson.D, running string) bool {
 	return owner != "" && owner != RecordingKeys(owner) && document.Text(found, "_id") != running
 }
 
-// unrecordedKeyGroup returns the group whose key such an attempt has passed. Release 9163689b
+// unrecordedKeyGroup returns the group whose key such an attempt has passed. Release 0.5
 // passed the oldest group's key, unless a handler had rebuilt the event. The releases before it
 // passed their own group's key.
 func (s Sharers) unrecordedKeyGroup(attempt bson.D, rebuilt bool) string {
@@ -91,7 +91,7 @@ func (c *Commands) RecentClaims(topic string) store.Command {
 }
 
 // OldReplicaWarnings reads the result of RecentClaims. Each warning continues the topic's name.
-// The claims of 8f79ceb7 look like those of 0182653d, so both get the warning about delays.
+// The claims of release 0.4 look like those of release 0.3, so both get the warning about delays.
 func OldReplicaWarnings(attempts []bson.D) (warnings []string) {
 	var encoded, delayed, early, old bool
 	for _, found := range attempts {
@@ -118,7 +118,7 @@ func OldReplicaWarnings(attempts []bson.D) (warnings []string) {
 	}
 	if early || delayed && old {
 		warnings = append(warnings, "has delayed events, and Pulse or an older Fencepost is handling it: "+
-			"unless it is release 8f79ceb7, such a replica runs them early; upgrade it")
+			"unless it is release 0.4, such a replica runs them early; upgrade it")
 	}
 	return warnings
 }

@@ -11,7 +11,7 @@ import (
 var errOtherTags = errors.New("its publisher has a registry and another UseJSONStructTags; give this client the same setting")
 
 // decodeMismatched is for a consumer with a registry whose publisher had none, or had other tags.
-// Release 9163689b also said "none" of data that it relayed. The event's label decides, unless the
+// Release 0.5 also said "none" of data that it relayed. The event's label decides, unless the
 // other reading accounts for more of the stored values, as a codec does for text in a big.Int.
 func decodeMismatched[T any](own, standard dialect, document bson.Raw, hadRegistry bool) (data T, usedOwn bool, err error) {
 	withOwn, ownErr := decode[T](own, document)

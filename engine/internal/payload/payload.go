@@ -32,13 +32,13 @@ var standardRegistry = map[bool]*bson.Registry{false: bson.NewRegistry(), true: 
 type Format struct {
 	Encoding Encoding
 	// Registry says whether the publisher had a registry of its own. It is nil in the zero value,
-	// and in the events of release 8f79ceb7.
+	// and in the events of release 0.4.
 	Registry *bool
 	// Uncoded lists the defined types that were written without a codec, each with a path, as in
 	// "time.Duration=data.steps.*.wait". It is nil in the events of earlier releases.
 	Uncoded []string
 	// Codecs is what those have instead: the paths at which a codec has written, or nil if the
-	// event does not say. Only release 9163689b stored a list that is not empty.
+	// event does not say. Only release 0.5 stored a list that is not empty.
 	Codecs []string
 }
 

@@ -216,7 +216,7 @@ func TestAnInterfaceGetsTheStoredValueOfACodec(t *testing.T) {
 	}
 }
 
-// Release 8f79ceb7 stored an encoding without codecs.
+// Release 0.4 stored an encoding without codecs.
 func TestEventsWithoutAListOfCodecsAreReadAsBefore(t *testing.T) {
 	const plain, tags = payload.Client, payload.ClientJSONTags
 	registry := store.Codec{Registry: samplecodec.Milliseconds()}

@@ -12,7 +12,7 @@ import (
 const migrationAdvice = "This event is of an earlier release, and names no types: if the value was meant for the codec, " +
 	"run the migration in docs/upgrading.md#ambiguous-events"
 
-// publisherHadRegistry returns Format.Registry. Release 8f79ceb7 did not store that, and took every
+// publisherHadRegistry returns Format.Registry. Release 0.4 did not store that, and took every
 // publisher to be set up like the consumer.
 func (c Codec) publisherHadRegistry(format Format) bool {
 	if format.Registry != nil {

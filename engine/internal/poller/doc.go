@@ -28,7 +28,7 @@
 //  5. It holds the discovery lease from before that query, and the database refuses its write after
 //     the lease. No other replica can create the delivery and let it expire in between.
 //
-// Releases up to 87a66d5b count an expiry only from the delivery's end. That satisfies step 2
+// Releases up to 0.11 count an expiry only from the delivery's end. That satisfies step 2
 // unless cluster time is ahead of the primary's clock by half of the retention. As a precaution for
 // a fleet with such replicas, the audit also leaves an event that is too old by its publisher's
 // clock. That clock can therefore withhold a delivery, but never justify one.

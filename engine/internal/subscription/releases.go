@@ -10,9 +10,9 @@ import (
 // This file has what only the subscriptions that older releases have stored need.
 
 // recordOlderTakeover stores the predecessors of a group that has taken over without recording
-// them, as release 8f79ceb7 did.
+// them, as release 0.4 did.
 func (r *Registry) recordOlderTakeover(ctx context.Context, own *lifecycle.Subscription, lineage []lifecycle.Predecessor) error {
-	// Release 9163689b records a poll interval. Without one, only releases that pass their own
+	// Release 0.5 records a poll interval. Without one, only releases that pass their own
 	// group's key to guards have run here.
 	lineage[0].SeparateKeys = own.PollInterval == 0
 	reply, err := r.Run(ctx, r.Commands.RecordPredecessors(own.ID, lineage))

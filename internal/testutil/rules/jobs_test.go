@@ -340,11 +340,12 @@ func conditionOf(stack []ast.Node) string {
 
 // lifts returns what makes the condition of a skip false.
 func (p testPackage) lifts(condition string) []string {
-	variable, negated := strings.CutPrefix(condition, "!*")
+	variable := strings.Trim(condition, `!*=" `) // of a flag that is false or empty
+	isUnsetFlag := condition == "!*"+variable || condition == "*"+variable+` == ""`
 	switch unset := unsetVariable.FindStringSubmatch(condition); {
 	case harmlessSkips.MatchString(condition):
 		return nil
-	case negated && p.flags[variable] != "":
+	case isUnsetFlag && p.flags[variable] != "":
 		return []string{p.flags[variable]}
 	case unset != nil:
 		return []string{unset[1] + "="}

@@ -1,6 +1,6 @@
 package released
 
-// An application written for release d7c17bf. Each release ran it to record its fixtures.
+// An application written for release 0.1. Each release ran it to record its fixtures.
 
 import (
 	"context"

@@ -48,10 +48,10 @@ var joined = []string{
 	"paused by a guarded handler under traffic: false",
 }
 
-// restoredTTL is the wrong result of all releases up to 8bad2db9.
+// restoredTTL is the wrong result of all releases up to 0.8.
 const restoredTTL = "a guard's TTL index: stays dropped false, reported false"
 
-// silent are the wrong results of all releases up to e135b990.
+// silent are the wrong results of all releases up to 0.6.
 var silent = append([]string{
 	"due after a rerun: 800", "a second guard is reported: false",
 	"without case: claims [abc abc], markers refused false", "a dropped index is restored: false",
@@ -144,7 +144,7 @@ func TestAnApplicationSeesTheSameInEveryRelease(t *testing.T) {
 }
 
 // extract puts release $1 into folder $2, with the observer $3. It gets the checkout's versions of
-// dependencies, which are compiled already. 8f79ceb7 has a few lines that need newer ones.
+// dependencies, which are compiled already. Release 0.4 has a few lines that need newer ones.
 const extract = `set -e
 git archive "$1" | tar -xC "$2"
 tar -c "$3" internal/samplecodec go.mod go.sum | tar -xC "$2"

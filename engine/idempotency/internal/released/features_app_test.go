@@ -1,6 +1,6 @@
 package released
 
-// The features that the engine has had since release 8f79ceb7, as an application uses them.
+// The features that the engine has had since release 0.4, as an application uses them.
 
 import (
 	"context"
@@ -20,7 +20,7 @@ import (
 type transfer struct {
 	Amount *big.Int
 	UserID string `json:"user_id"`
-	// Hold has no codec, which an event records since release 1858921c.
+	// Hold has no codec, which an event records since release 0.7.
 	Hold time.Duration
 }
 

@@ -66,7 +66,7 @@ func TestTheRefusalOfAnAmbiguousEventNamesAMigrationThatDeliversIt(t *testing.T)
 		ctx, database := t.Context(), testmongo.Database(t, uri)
 		eng, handled := openWithMilliseconds(t, database, false), make(chan offer, 1)
 		id := must(engine.NewTopic[bson.M]("offers").Publish(ctx, eng, bson.M{"price": "1999", "valid": int64(5000)}))
-		// Release e135b990 gave this label to the events of a client with BSON options only.
+		// Release 0.6 gave this label to the events of a client with BSON options only.
 		must(database.Collection("orionjs.pulse.events").UpdateByID(ctx, id,
 			bson.M{"$set": bson.M{"codecs": bson.A{}}, "$unset": bson.M{"registry": "", "uncoded": ""}}))
 		must(engine.NewTopic[offer]("offers").Subscribe(ctx, eng, onceFromTheStart, func(_ context.Context, e engine.Event[offer]) error {
