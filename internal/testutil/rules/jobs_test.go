@@ -247,7 +247,7 @@ type testPackage struct {
 
 var (
 	testName     = regexp.MustCompile(`^(Test|Fuzz|Example)`)
-	flagVariable = regexp.MustCompile(`(\w+) += flag\.Bool\("([\w-]+)"`)
+	flagVariable = regexp.MustCompile(`(\w+) += flag\.(?:Bool|String)\("([\w-]+)"`)
 )
 
 func testsIn(repository fs.FS, folder string) (tests []declaredTest, err error) {
