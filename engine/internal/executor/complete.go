@@ -54,8 +54,9 @@ func (x *execution) endLeftover() error {
 
 // complete records a failure, or a success for nil, and returns the ended attempt.
 //
-// After an error it resends the write for a lock timeout, so a failing database never becomes a
-// failed handler. If a resend matches nothing, it checks whether an earlier try was applied.
+// After an error it resends the write for a lock timeout, and never records the database's error as
+// the handler's. If the outage lasts longer, the attempt is reaped like that of a lost worker. If a
+// resend matches nothing, or a batch came first, it checks whether an earlier write was applied.
 func (x *execution) complete(why *lifecycle.Failure) (lifecycle.Attempt, error) {
 	command, status := x.Commands.Succeed(x.held()), lifecycle.Success
 	if why != nil {

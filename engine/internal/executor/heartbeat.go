@@ -32,7 +32,7 @@ func (x *execution) heartbeat() {
 }
 
 // renew extends the ordering lease first, and then the attempt's lease, but not beyond the ordering
-// lease. So even if the process stalls in between, no attempt outlives the ordering lease.
+// lease. So even if the process stalls in between, no handler runs beyond the ordering lease.
 //
 // A lease is lost when no document matches its token. A write that matches but changes nothing,
 // because the dates are equal, still counts as a renewal.

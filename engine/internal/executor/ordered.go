@@ -13,7 +13,8 @@ import (
 )
 
 // The head of an ordered topic is its oldest pending delivery. Only the head runs, and only under
-// the ordering lease. It is never skipped, so an event that waits for its retry blocks the topic.
+// the ordering lease. An event that waits for its retry therefore blocks the topic. The one
+// exception is a delivery whose success is recorded, and which the completer has yet to end.
 
 // claimOrdered acquires the ordering lease, and claims the oldest pending delivery's attempt.
 func (e *Executor) claimOrdered(topic *subscription.Topic, owner string) (*execution, error) {

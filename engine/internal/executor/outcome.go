@@ -39,7 +39,7 @@ const (
 	releaseInterrupted        // Close has stopped the handler
 	releaseUnwanted           // the handler did not start, since this process is leaving the topic
 	releaseExpired            // the handler did not start, since the lease was over
-	dropResult                // the lease is gone, so any write would be fenced out
+	dropResult                // a lease is gone, so the reaper ends the attempt
 )
 
 type outcome struct {

@@ -30,12 +30,12 @@ const (
 
 // prefetch is a window of deliveries. It is valid under one ordering lease.
 type prefetch struct {
-	streak   int // quick successes in a row
-	next     []lifecycle.Delivery
-	events   map[string]*lifecycle.Event  // by ID
-	attempts map[string]lifecycle.Attempt // the first, by delivery ID
-	expires  time.Duration
-	leased   bson.DateTime // the lease of any of these attempts lasts at least until then
+	streak      int // quick successes in a row
+	next        []lifecycle.Delivery
+	events      map[string]*lifecycle.Event  // by ID
+	attempts    map[string]lifecycle.Attempt // the first, by delivery ID
+	expires     time.Duration
+	leasedUntil bson.DateTime // the lease of any of these attempts lasts at least until then
 }
 
 func (p *prefetch) hasNext() bool {
@@ -72,13 +72,13 @@ func (x *execution) takePrefetched() *execution {
 // it returns nil, the caller must query for the oldest pending delivery.
 func (e *Executor) claimPrefetched(previous *execution) (*execution, error) {
 	p := previous.window()
-	if previous.state != completed || !previous.mayPrefetch() {
+	if previous.state != overWithSuccess || !previous.mayPrefetch() {
 		*p = prefetch{expires: e.prefetchExpiry()}
 		return nil, nil
 	}
 	p.streak++
 	if p.streak >= prefetchAfter && len(p.next) == 0 {
-		p.leased = previous.order.Ends
+		p.leasedUntil = previous.order.Ends
 		if err := e.fillWindow(previous.topic, p); err != nil {
 			return nil, err
 		}
@@ -131,11 +131,14 @@ func (e *Executor) fillWindow(topic *subscription.Topic, p *prefetch) error {
 
 // handOff records the success of a prefetched attempt and claims the next with one command, since
 // durable writes bound an ordered topic's rate. The next handler starts only if both matched.
-// Otherwise its claim is released, and the success is left to be sent alone.
+// Otherwise its claim is released, and x stays inBatch, so its success is sent again alone.
+//
+// The server runs the claim even if the success has not matched. Two things keep the order then:
+// the count of matches, and leasedUntil, after which a delayed command claims nothing.
 func (x *execution) handOff(next *execution) {
 	p := x.window()
 	x.state.on(batchSent)
-	reply, err := x.Run(x.Context, x.Commands.HandOff(x.held(), next.attempt, next.newClaim(), p.leased))
+	reply, err := x.Run(x.Context, x.Commands.HandOff(x.held(), next.attempt, next.newClaim(), p.leasedUntil))
 	switch {
 	case err != nil:
 		x.Report(err)

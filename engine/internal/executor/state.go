@@ -9,13 +9,13 @@ package executor
 type state int
 
 const (
-	running   state = iota // the attempt is leased, and its handler has yet to start or to return
-	lost                   // a heartbeat has found the lease gone, so no outcome is recorded
-	recording              // the handler has returned, and its outcome is being written
-	inBatch                // a command for several attempts may have recorded this success
-	succeeded              // the success is recorded
-	completed              // the execution is over, after its success
-	ended                  // the execution is over, in any other way
+	running            state = iota // the attempt is leased, and its handler has yet to start or to return
+	lost                            // a heartbeat has found the lease gone, so no outcome is recorded
+	recording                       // the handler has returned, and its outcome is being written
+	inBatch                         // a command for several attempts may have recorded this success
+	succeeded                       // the attempt has ended with its success; its delivery may not have
+	overWithSuccess                 // the execution is over, after its success
+	overWithoutSuccess              // the execution is over, in any other way
 )
 
 // trigger is what moves an execution to another state.
@@ -31,11 +31,11 @@ const (
 
 // transitions has every change of state. Any other trigger leaves the state as it is.
 var transitions = map[state]map[trigger]state{
-	running:   {leaseGone: lost, handlerEnded: recording, workDone: ended},
-	lost:      {workDone: ended},
-	recording: {batchSent: inBatch, successStored: succeeded, workDone: ended},
-	inBatch:   {successStored: succeeded, workDone: ended},
-	succeeded: {workDone: completed},
+	running:   {leaseGone: lost, handlerEnded: recording, workDone: overWithoutSuccess},
+	lost:      {workDone: overWithoutSuccess},
+	recording: {batchSent: inBatch, successStored: succeeded, workDone: overWithoutSuccess},
+	inBatch:   {successStored: succeeded, workDone: overWithoutSuccess},
+	succeeded: {workDone: overWithSuccess},
 }
 
 // on applies the trigger.
@@ -46,4 +46,4 @@ func (s *state) on(t trigger) {
 }
 
 // isOver reports whether the lease needs no more heartbeats.
-func (s state) isOver() bool { return s == completed || s == ended }
+func (s state) isOver() bool { return s == overWithSuccess || s == overWithoutSuccess }

@@ -7,15 +7,15 @@ func TestTheStatesOfAnExecution(t *testing.T) {
 		triggers []trigger
 		want     state
 	}{
-		"a success":                      {[]trigger{handlerEnded, successStored, workDone}, completed},
-		"a success in a batch":           {[]trigger{handlerEnded, batchSent, successStored, workDone}, completed},
-		"a failure":                      {[]trigger{handlerEnded, workDone}, ended},
-		"a batch without a result":       {[]trigger{handlerEnded, batchSent, workDone}, ended},
+		"a success":                      {[]trigger{handlerEnded, successStored, workDone}, overWithSuccess},
+		"a success in a batch":           {[]trigger{handlerEnded, batchSent, successStored, workDone}, overWithSuccess},
+		"a failure":                      {[]trigger{handlerEnded, workDone}, overWithoutSuccess},
+		"a batch without a result":       {[]trigger{handlerEnded, batchSent, workDone}, overWithoutSuccess},
 		"a lost lease stays lost":        {[]trigger{leaseGone, handlerEnded, batchSent, successStored}, lost},
 		"a heartbeat after the success":  {[]trigger{handlerEnded, leaseGone, successStored, leaseGone}, succeeded},
 		"a heartbeat after a batch":      {[]trigger{handlerEnded, batchSent, leaseGone}, inBatch},
 		"no success before the handler":  {[]trigger{batchSent, successStored}, running},
-		"a panic before the handler ran": {[]trigger{workDone, handlerEnded}, ended},
+		"a panic before the handler ran": {[]trigger{workDone, handlerEnded}, overWithoutSuccess},
 	} {
 		got := running
 		for _, next := range c.triggers {
@@ -28,7 +28,7 @@ func TestTheStatesOfAnExecution(t *testing.T) {
 }
 
 func TestEveryExecutionCanEnd(t *testing.T) {
-	for from := running; from <= ended; from++ {
+	for from := running; from <= overWithoutSuccess; from++ {
 		to := from
 		to.on(workDone)
 		if !to.isOver() {

@@ -10,12 +10,16 @@ import (
 )
 
 // A success takes two writes: the attempt ends, fenced by its token, and then the delivery ends. If
-// the process dies between them, reconciliation ends the delivery. succeedAlone makes both, and is
-// all that correctness needs.
+// the process dies between them, or the second fails, reconciliation ends the delivery.
 //
-// The rest of this file saves round trips, by sharing the first write with other attempts. The
-// reply to a shared command only counts matches. So unless all have matched, the state stays
-// inBatch, and each execution falls back on succeedAlone.
+//	the attempt is                 ended by               its delivery by
+//	of an ordered topic            succeedAlone           succeedAlone
+//	of an ordered topic's window   handOff, succeedBatch  the completer
+//	of an unordered topic          succeedWithOthers      the completer
+//
+// Only the first row is needed for correctness. The others share a command with further attempts,
+// and its reply only counts matches. So unless all have matched, the state stays inBatch, and each
+// execution falls back on succeedAlone.
 
 // succeed records the attempt's success.
 func (x *execution) succeed() error {

@@ -31,7 +31,8 @@ func claimable(selector ...bson.E) bson.D {
 }
 
 // leaseFields grant at least minLeaseEnd, however little is left of the ordering lease. That leaves
-// time to release an attempt that was claimed too late to start.
+// time to release an attempt that was claimed too late to start. Such a lease may outlast the
+// ordering lease, but no handler runs under it: the worker's deadline is the earlier of the two.
 func (c *Commands) leaseFields(claim Claim) bson.D {
 	return bson.D{
 		is("startedAt", "$$NOW"),

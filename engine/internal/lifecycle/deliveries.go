@@ -121,7 +121,8 @@ func (c *Commands) FailDelivery(last Attempt) store.Command {
 }
 
 // SucceedDeliveries ends the deliveries of successful attempts, with one statement for all that get
-// the same values. The reply only counts them.
+// the same values. The reply only counts them. It is not fenced against an operator's retry, since
+// the event has been handled in any case.
 func (c *Commands) SucceedDeliveries(attempts []Attempt) store.Command {
 	var statements []store.Statement
 	for _, alike := range GroupBy(attempts, func(a Attempt) [2]int64 { return [2]int64{a.Number, int64(a.EndedAt)} }) {
