@@ -159,7 +159,7 @@ func randomTopic(s Source, name string, lock time.Duration) scenarios.TopicLoad 
 	return topic
 }
 
-// DrawPlan returns a random schedule and up to six random faults for the workload.
+// DrawPlan returns a random schedule and up to seven random faults for the workload.
 func DrawPlan(s Source, w scenarios.Workload, swarm Swarm) faults.Plan {
 	terrain := terrainOf(w)
 	if hasBacklog(w) {

@@ -1,21 +1,22 @@
 package executor
 
 // The life of an execution, as plain data. The worker and the heartbeat report what has happened,
-// and the table says what follows. So a write that overtakes another cannot confuse them: for
-// example, a heartbeat that arrives after the success also finds no lease, and that changes
-// nothing.
+// and the table says what follows. For example, a heartbeat that arrives just after the success
+// finds no lease either, and in that state it changes nothing.
 
 // state is where an execution is in its life.
 type state int
 
 const (
-	running            state = iota // the attempt is leased, and its handler has yet to start or to return
-	lost                            // a heartbeat has found the lease gone, so no outcome is recorded
-	recording                       // the handler has returned, and its outcome is being written
-	inBatch                         // a command for several attempts may have recorded this success
-	succeeded                       // the attempt has ended with its success; its delivery may not have
-	overWithSuccess                 // the execution is over, after its success
-	overWithoutSuccess              // the execution is over, in any other way
+	running   state = iota // the attempt is leased, and its handler has yet to start or to return
+	lost                   // a heartbeat has found the lease gone, so no outcome is recorded
+	recording              // the handler has returned, and its outcome is being written
+	inBatch                // a command for several attempts may have recorded this success
+	succeeded              // the attempt has ended with its success; its delivery may not have
+
+	// The execution is over, and writes nothing more.
+	overWithSuccess
+	overWithoutSuccess
 )
 
 // trigger is what moves an execution to another state.
