@@ -27,6 +27,12 @@ func prefixesIn(j *journal.Journal) (prefixes []string) {
 // unknownPrefix is that of an uninstrumented service, whose journal has only engines' collections.
 const unknownPrefix = ""
 
+// reportsEngine reports whether the process is known to run this module's engine. Of any other
+// worker, only the protocol can be required.
+func (s *State) reportsEngine(process int) bool {
+	return slices.ContainsFunc(s.Engines, func(e *Engine) bool { return e.Process == process && e.Prefix != unknownPrefix })
+}
+
 // ofEngine reports whether the write is to one of the four collections of an engine.
 func (s *State) ofEngine(write *journal.Write) bool {
 	for _, suffix := range []string{".events", ".subscriptions", ".deliveries", ".history"} {

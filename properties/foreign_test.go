@@ -1,9 +1,16 @@
 package properties_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -33,4 +40,43 @@ func TestOnlyAHandlerWithAContextMustBeCancelledBeforeAReap(t *testing.T) {
 		t.Error("want no demand to cancel a service's handler, got one")
 	}
 	violationIn(t, service, "I3", "whose lease has ended")
+}
+
+// retryShifted moves the dates at which the second attempt was created and is due.
+func retryShifted(created, due time.Duration) edit {
+	shifts := map[string]time.Duration{"createdAt": created, "nextAttemptAt": due}
+	return func(j *journal.Journal) {
+		for i, event := range j.Events {
+			write, ok := event.Data.(*journal.Write)
+			if !ok || document.Integer(document.Get(write.Document, "attempt")) != 2 {
+				continue
+			}
+			shifted := *write
+			shifted.Document = slices.Clone(write.Document)
+			for k, field := range shifted.Document {
+				if date, ok := field.Value.(bson.DateTime); ok {
+					shifted.Document[k].Value = bson.NewDateTimeFromTime(date.Time().Add(shifts[field.Key]))
+				}
+			}
+			j.Events[i].Data = &shifted
+		}
+	}
+}
+
+func TestTheBackoffOfAServiceBeginsBetweenTheFailureAndTheRetrysCreation(t *testing.T) {
+	const accusation = "after a backoff of 1s"
+	const late = 50 * time.Millisecond
+	run := recorded(t, scenarios.Workload{Topics: []scenarios.TopicLoad{{
+		Name: "order.created", Events: 1, Do: scenarios.Work{FailFirst: 1},
+		Options: engine.SubscribeOptions{OffsetReset: engine.Earliest, RetryDelay: time.Second},
+	}}}, scenarios.Bug{})
+	for _, due := range []time.Duration{0, late} {
+		if accusesOf(edited(run, unreported, retryShifted(late, due)), "I6", accusation) {
+			t.Errorf("want a backoff that begins %v after the failure to be accepted, got a violation", due)
+		}
+	}
+	for _, due := range []time.Duration{-time.Millisecond, late + time.Millisecond} {
+		violationIn(t, edited(run, unreported, retryShifted(late, due)), "I6", accusation)
+	}
+	violationIn(t, edited(run, retryShifted(late, late)), "I6", accusation) // the engine's begins at the failure
 }

@@ -220,17 +220,12 @@ func (s *State) holds(token string, event *journal.Event) bool {
 	return token != "" && holder.Process == author.Process && holder.Life == author.Life
 }
 
-// hasContext reports whether the journal shows the handler's context. The protocol has none: a
-// handler of Pulse cannot be cancelled, and only the fence on its outcome stops it.
-func (s *State) hasContext(h *Handler) bool {
-	return slices.ContainsFunc(s.Engines, func(e *Engine) bool { return e.Process == h.Process && e.Prefix != unknownPrefix })
-}
-
 // checkCancelled checks that the context of a reaped attempt's handler was cancelled first, unless
-// its process is frozen, or stalled during the lease.
+// its process is frozen, or stalled during the lease. Only the engine's handlers have a context: a
+// handler of Pulse cannot be cancelled, and only the fence on its outcome stops it.
 func checkCancelled(s *State, attempt *Attempt) {
 	for _, h := range s.Handlers {
-		if !h.Ended && h.DeliveryID == attempt.DeliveryID && h.Number == attempt.Number && !h.Cancelled && s.hasContext(h) &&
+		if !h.Ended && h.DeliveryID == attempt.DeliveryID && h.Number == attempt.Number && !h.Cancelled && s.reportsEngine(h.Process) &&
 			!s.excused(byFreeze, s.Frozen(h.Process)) &&
 			!s.excused(byStall, s.stalledBetween(h.Process, attempt.LockedUntil-s.longestLease(), attempt.LockedUntil)) {
 			s.Violate("expected the handler to be cancelled before attempt %d of delivery %s is reaped; "+

@@ -103,7 +103,7 @@ func (n *numberingChecker) Observe(s *State, event *journal.Event) {
 				now.DeliveryID, delivery.retry.at, now.Due)
 		}
 	} else if subscription != nil {
-		checkPolicy(s, s.policies(subscription, event.Process), earlier, now)
+		checkPolicy(s, s.policies(subscription, event.Process), earlier, now, event.Process)
 	}
 	if delivery == nil {
 		s.Violate("expected attempt %d to belong to a delivery; saw that delivery %s never existed",
@@ -175,19 +175,37 @@ func (s *State) awaitsNextAttempt(p partialState) *Attempt {
 }
 
 // checkPolicy checks a new attempt's number and backoff. It must satisfy one of the policies.
-func checkPolicy(s *State, policies []Policy, earlier []*Attempt, now *Attempt) {
+func checkPolicy(s *State, policies []Policy, earlier []*Attempt, now *Attempt, process int) {
+	leeway := s.backoffLeeway(earlier, now, process)
 	problem := ""
 	for i := len(policies) - 1; i >= 0; i-- { // the current policy is checked last, and reported
-		if problem = policies[i].violation(earlier, now, s.longestLease()); problem == "" {
+		if problem = policies[i].violation(earlier, now, leeway); problem == "" {
 			return
 		}
 	}
 	s.Violate("%s", problem)
 }
 
-// violation explains how the attempt breaks the policy, or returns "". From the second attempt on,
-// worker_lost may add a jitter of up to one lock timeout.
-func (p Policy) violation(earlier []*Attempt, now *Attempt, maxJitter time.Duration) string {
+// backoffLeeway is how much later than the failure plus the backoff a retry may be due. The
+// protocol lets the backoff begin at any time from the failure to the creation of the retry, and
+// the engine begins it at the failure. From the second attempt on, worker_lost may add a jitter of
+// up to one lock timeout.
+func (s *State) backoffLeeway(earlier []*Attempt, retry *Attempt, process int) (leeway time.Duration) {
+	if len(earlier) == 0 {
+		return 0
+	}
+	failed := earlier[len(earlier)-1]
+	if !s.reportsEngine(process) {
+		leeway = max(0, retry.CreatedAt-failed.EndedAt)
+	}
+	if len(earlier) > 1 && failed.Code == "worker_lost" {
+		leeway += s.longestLease()
+	}
+	return leeway
+}
+
+// violation explains how the attempt breaks the policy, or returns "".
+func (p Policy) violation(earlier []*Attempt, now *Attempt, leeway time.Duration) string {
 	if now.Number > p.MaxRetries+1 {
 		return fmt.Sprintf("expected at most %d retries of delivery %s; saw attempt %d",
 			p.MaxRetries, now.DeliveryID, now.Number)
@@ -204,10 +222,7 @@ func (p Policy) violation(earlier []*Attempt, now *Attempt, maxJitter time.Durat
 	case advised.hasDelay:
 		wait = advised.delay
 	}
-	if n == 1 || earlier[n-1].Code != "worker_lost" {
-		maxJitter = 0
-	}
-	if due := (earlier[n-1].EndedAt + wait).Truncate(time.Millisecond); now.Due < due || now.Due > due+maxJitter {
+	if due := (earlier[n-1].EndedAt + wait).Truncate(time.Millisecond); now.Due < due || now.Due > due+leeway {
 		return fmt.Sprintf("expected attempt %d of delivery %s to be due at %v, after a backoff of %v; saw %v",
 			now.Number, now.DeliveryID, due, wait, now.Due)
 	}
