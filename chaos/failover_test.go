@@ -21,3 +21,25 @@ func TestAReplicaSetThatDoesNotRecoverIsNoViolation(t *testing.T) {
 		}
 	})
 }
+
+func TestAServiceMayTakeLongWhileItsBacklogShrinks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &run{context: t.Context(), record: newRecord(), options: Options{Service: &Service{}}, errs: make(chan error, 1)}
+		r.record.groups = []group{{name: "billing", topic: "order"}}
+		r.record.events = []published{{id: "a", topic: "order"}, {id: "b", topic: "order"}, {id: "c", topic: "order"}}
+		errStillWaiting := errors.New("still waiting")
+		go func() {
+			for _, id := range []string{"a", "b"} {
+				time.Sleep(settleTime - time.Second)
+				r.record.mu.Lock()
+				r.record.ended["billing "+id] = true
+				r.record.mu.Unlock()
+			}
+			time.Sleep(settleTime - time.Second)
+			r.fail(errStillWaiting)
+		}()
+		if _, err := r.settle(settleTime, func() bool { return true }); !errors.Is(err, errStillWaiting) {
+			t.Errorf("want the wait to outlast two timeouts, got %v", err)
+		}
+	})
+}

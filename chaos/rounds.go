@@ -151,7 +151,13 @@ func (r *run) startWorkers() error {
 	r.starting.Store(true)
 	defer r.starting.Store(false)
 	r.begin(r.workers()...)
-	return r.awaitWorkers()
+	if err := r.awaitWorkers(); err != nil {
+		return err
+	}
+	if r.options.Service != nil { // the reference worker is never busy for long
+		r.tasks.Go(r.watchStarvation)
+	}
+	return nil
 }
 
 // awaitWorkers waits until all workers run and have subscribed.

@@ -190,15 +190,23 @@ func (r *record) published(topics []scenarios.TopicLoad) []int {
 }
 
 // settle waits until all published events have settled, all running workers are ready, and no fault
-// is active. It reports whether that happened in time.
+// is active. It reports whether that happened in time. A service may be slower than the publisher,
+// so its timeout restarts whenever its backlog is smaller than ever before in this wait.
 func (r *run) settle(timeout time.Duration, published func() bool) (settled bool, err error) {
 	isSettled := func() bool {
 		return published() && r.activeFaults.Load() == 0 && r.unreadyWorker(false) == nil && r.record.countUnsettled() == 0
 	}
+	backlog := r.record.countUnsettled()
+	hasShrunk := func() bool { return r.options.Service != nil && r.record.countUnsettled() < backlog }
 	for deadline := time.Now().Add(timeout); ; {
-		inTime, err := r.wait(time.Until(deadline), func() bool { return r.failovers.Load() > 0 || isSettled() })
+		inTime, err := r.wait(time.Until(deadline), func() bool { return r.failovers.Load() > 0 || hasShrunk() || isSettled() })
 		if err != nil {
 			return false, err
+		}
+		if hasShrunk() {
+			backlog = min(backlog-1, r.record.countUnsettled())
+			deadline = time.Now().Add(timeout)
+			continue
 		}
 		if r.failovers.Load() > 0 {
 			if err := r.awaitFailovers(); err != nil {
@@ -371,7 +379,10 @@ func (r *run) watchStalls() {
 	}
 }
 
+// noteStall keeps the length of the longest stall.
+func (r *run) noteStall(span time.Duration) { r.maxStall.Store(max(r.maxStall.Load(), int64(span))) }
+
 func (r *run) recordStall(span time.Duration) {
-	r.maxStall.Store(max(r.maxStall.Load(), int64(span)))
+	r.noteStall(span)
 	r.record.emit(journal.Advanced, 0, &journal.Advance{Span: span, Ready: 1})
 }

@@ -135,7 +135,7 @@ func (r *Report) judge(j *journal.Journal, ids []string, first ...reports.Check)
 func recoveryCheck(settled bool) reports.Check {
 	check := reports.Check{
 		Name:      "recovery in time",
-		Statement: "Every delivery completes within a minute of the last fault.",
+		Statement: "Every delivery completes within a minute of the last fault, or for a service, of the previous delivery.",
 	}
 	if !settled {
 		check.Violations = []reports.Violation{{
