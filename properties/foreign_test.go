@@ -9,6 +9,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -79,4 +81,50 @@ func TestTheBackoffOfAServiceBeginsBetweenTheFailureAndTheRetrysCreation(t *test
 		violationIn(t, edited(run, unreported, retryShifted(late, due)), "I6", accusation)
 	}
 	violationIn(t, edited(run, retryShifted(late, late)), "I6", accusation) // the engine's begins at the failure
+}
+
+func TestTheLeaseOfAServiceEndsWhenItsRenewalSays(t *testing.T) {
+	run := recorded(t, scenarios.Workload{LockTimeout: lease, Topics: []scenarios.TopicLoad{{
+		Name: "order.created", Events: 1, Do: scenarios.Work{Time: 2 * lease},
+		Options: engine.SubscribeOptions{OffsetReset: engine.Earliest, Unordered: true},
+	}}}, scenarios.Bug{}, faults.Fault{
+		Kind: faults.Crash, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
+		Position: faults.Before, Occurrence: 2, Span: time.Second,
+	})
+	// Each lease now ends long before its request plus the lock timeout, as if the worker had read
+	// its clock early. As for Pulse, the reply to a renewal is only a count.
+	longerTimeout := func(j *journal.Journal) {
+		for i, event := range j.Events {
+			switch data := event.Data.(type) {
+			case *journal.Engine:
+				longer := *data
+				longer.LockTimeout *= 2
+				j.Events[i].Data = &longer
+			case *journal.Answer:
+				if data.Point == string(protocol.AttemptHeartbeat) {
+					j.Events[i].Data = &journal.Answer{Point: data.Point, Documents: 1}
+				}
+			}
+		}
+	}
+	violationIn(t, edited(run, longerTimeout), "I15", "reaps attempt 1")
+	if verdict := verdictOf(edited(run, longerTimeout, unreported), "I15"); verdict.Checked == 0 || len(verdict.Violations) > 0 {
+		t.Errorf("want the reap of an expired lease to be checked and accepted, got %+v", verdict)
+	}
+}
+
+func TestOnlyAStallOfARealProcessExcusesAStartWithoutALease(t *testing.T) {
+	const accusation = "only under a lease"
+	run := recorded(t, scenarios.Workload{LockTimeout: lease, Topics: []scenarios.TopicLoad{{
+		Name: "order.created", Events: 2, Pause: 4 * lease, Options: engine.SubscribeOptions{OffsetReset: engine.Earliest},
+	}}}, scenarios.Bug{})
+	started := eventsOf(t, run, journal.HandlerStarted)[0]
+	late := started.Time + lease
+	run = edited(run, copied(started, late))
+	violationIn(t, edited(run, stall(late)), "I3", accusation)
+	violationIn(t, edited(run, inexact), "I3", accusation)
+	violationIn(t, edited(run, inexact, stall(late+lease)), "I3", accusation)
+	if accusesOf(edited(run, inexact, stall(late)), "I3", accusation) {
+		t.Error("want a start right after a stall to be excused, got a violation")
+	}
 }

@@ -130,6 +130,7 @@ func (h *history) observe(s *State, event *journal.Event) {
 		}
 		if s.Attempt != nil {
 			h.wrote(s.Attempt, event, event.Data.(*journal.Write).Point)
+			h.readLeaseEnd(s, event)
 		}
 	}
 }
@@ -206,6 +207,20 @@ func (s *State) shortestLease(process int) (shortest time.Duration) {
 		}
 	}
 	return shortest
+}
+
+// readLeaseEnd corrects leaseEnd by the lease that a service has written. A worker may compute that
+// date from its own clock, at any time before its request.
+func (h *history) readLeaseEnd(s *State, write *journal.Event) {
+	written := s.Attempt.After
+	if written.Token == "" || s.reportsEngine(write.Process) {
+		return
+	}
+	for _, o := range h.inFlight[write.Task] {
+		if o.token == written.Token {
+			o.until = min(o.until, written.LockedUntil)
+		}
+	}
 }
 
 // returned records a reply. For a command with several statements, the reply says how many matched,

@@ -50,9 +50,11 @@ func (f fencingChecker) Observe(s *State, event *journal.Event) {
 	}
 	if event.Kind == journal.HandlerStarted {
 		checkLeaseOfReplacedGroup(s, s.Handlers[len(s.Handlers)-1])
-		// A real process can be frozen between its lease check and the start.
+		// A real process can be frozen, or stall, between its lease check and the start.
 		stopped := !s.exact() && s.Frozen(event.Process)
-		if h := s.Running(event); h != nil && s.checkedUnless(byFreeze, stopped) && !f.wasGranted(s, h, s.earliest(s.Now)) {
+		stalled := !s.exact() && s.stalledSince(event.Process, s.Now)
+		if h := s.Running(event); h != nil && s.checkedUnless(byFreeze, stopped) &&
+			!f.wasGranted(s, h, s.earliest(s.Now)) && !s.excused(byStall, stalled) {
 			s.Violate("expected handlers to start only under a lease; "+
 				"saw %s start attempt %d of delivery %s without holding its lease",
 				s.Journal.ProcessName(event.Process), h.Number, h.DeliveryID)
