@@ -22,12 +22,13 @@ type singles struct {
 	pending   []chaos.Trial
 	injected  int
 	unreached []string
+	faultless map[string]bool // the labels of the checks that have failed without a fault
 }
 
 func (t *Table) newSingles(out io.Writer) *singles {
 	report := t.newReport()
 	report.Result.Name = "single faults"
-	return &singles{Report: report, table: t, out: out}
+	return &singles{Report: report, table: t, out: out, faultless: map[string]bool{}}
 }
 
 func (s *singles) isComplete() bool { return s.planned && len(s.pending) == 0 }
@@ -87,14 +88,15 @@ func (s *singles) plan(bench *chaos.Bench) error {
 	return nil
 }
 
-// add judges a round, and prints its line with the verdict, unless it has failed.
+// add judges a round, and prints its line with the verdict, unless it has failed. The first
+// violation of each check follows, since the summary has only one for all rounds.
 func (s *singles) add(name string, round *chaos.Round, verdict string) {
 	result := s.judgeRound(round)
 	s.run = nil // only a single round gets its timeline
 	if s.Result.Runs == 0 {
 		s.run = &scenarios.Run{Journal: round.Journal}
 	}
-	var failed []string
+	var failed, details []string
 	file := fmt.Sprintf("fault-%d.html", s.Result.Runs+1)
 	if result.Failed > 0 {
 		s.Pages = append(s.Pages, Page{file, reports.PageOfRecord(&scenarios.Run{Journal: round.Journal}, result)})
@@ -102,6 +104,7 @@ func (s *singles) add(name string, round *chaos.Round, verdict string) {
 	for _, check := range result.Checks {
 		if len(check.Violations) > 0 {
 			failed = append(failed, check.Label())
+			details = append(details, s.explain(check, round)...)
 		}
 		for i := range check.Violations {
 			v := &check.Violations[i]
@@ -115,6 +118,19 @@ func (s *singles) add(name string, round *chaos.Round, verdict string) {
 	}
 	s.Result.Add(result)
 	fmt.Fprintf(s.out, "%s: %s\n", name, verdict)
+	for _, detail := range details {
+		fmt.Fprintf(s.out, "    %s\n", detail)
+	}
+}
+
+// explain returns the line of a failed check's first violation. It returns none if the check has
+// already failed without a fault, since every round would repeat that line.
+func (s *singles) explain(check reports.Check, round *chaos.Round) []string {
+	if s.faultless[check.Label()] {
+		return nil
+	}
+	s.faultless[check.Label()] = len(round.Faults) == 0
+	return violationLines(check)[:1]
 }
 
 // finish says which faults were not injected. That alone is no failure: a worker sends some
