@@ -129,7 +129,8 @@ func (r *record) nextRound(processes []*process) *round {
 }
 
 // carriedSubscriptions returns changes that recreate each subscription's final state: first without
-// leases, then one change per held lease, attributed to its holder.
+// leases, then one change per held lease, attributed to its holder. The change of a dead process
+// has no author, since the new round knows only the incarnations that run.
 func (o *round) carriedSubscriptions(now moment) (last []change) {
 	authors, seen := o.attribution(), map[string]bool{}
 	add := func(c, source *change, document bson.D) {
@@ -137,7 +138,9 @@ func (o *round) carriedSubscriptions(now moment) (last []change) {
 		if carried.write.Document = document; source.by == nil {
 			carried.by = authors.authorOf(source)
 		}
-		if by := carried.by; by != nil {
+		by := carried.by
+		carried.by = nil
+		if by != nil && !by.incarnation.isDead() {
 			carried.by = &call{incarnation: by.incarnation, task: by.task, point: by.point}
 		}
 		last = append(last, carried)
