@@ -35,8 +35,8 @@ type Round struct {
 	Journal *journal.Journal
 	// HandlersVisible says that the journal has all handlers of a service. See HandlerVariable.
 	HandlersVisible bool
-	// Unknown counts the commands on the protocol's collections that were not recognized, by name and
-	// collection.
+	// Unknown counts the commands on the protocol's collections that were not recognized, by name
+	// and collection.
 	Unknown map[string]int
 
 	visits []visit

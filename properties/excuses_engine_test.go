@@ -93,9 +93,14 @@ func lateStartBounds(t *testing.T) []bound {
 		Position: faults.Before, Occurrence: 1, Span: 70 * time.Second,
 	})
 	thaw := eventsOf(t, run, journal.ProcessThawed)[0]
+	thawed := all(inexact, retimed(thaw, thaw.Time-slack-tick))
+	recovered := thaw.Time - lease - slack - 500*time.Millisecond // the last is a driver's time to reconnect
 	return []bound{{
 		"I3", "freeze", run, "without holding its lease", edits{all(inexact, retimed(thaw, thaw.Time-slack))},
 		edits{unedited, all(inexact, retimed(thaw, thaw.Time-slack-tick))},
+	}, {
+		"I3", "stall", run, "without holding its lease", edits{all(thawed, stall(recovered))},
+		edits{stall(thaw.Time), all(thawed, stall(recovered-tick))},
 	}}
 }
 

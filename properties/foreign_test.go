@@ -112,19 +112,3 @@ func TestTheLeaseOfAServiceEndsWhenItsRenewalSays(t *testing.T) {
 		t.Errorf("want the reap of an expired lease to be checked and accepted, got %+v", verdict)
 	}
 }
-
-func TestOnlyAStallOfARealProcessExcusesAStartWithoutALease(t *testing.T) {
-	const accusation = "only under a lease"
-	run := recorded(t, scenarios.Workload{LockTimeout: lease, Topics: []scenarios.TopicLoad{{
-		Name: "order.created", Events: 2, Pause: 4 * lease, Options: engine.SubscribeOptions{OffsetReset: engine.Earliest},
-	}}}, scenarios.Bug{})
-	started := eventsOf(t, run, journal.HandlerStarted)[0]
-	late := started.Time + lease
-	run = edited(run, copied(started, late))
-	violationIn(t, edited(run, stall(late)), "I3", accusation)
-	violationIn(t, edited(run, inexact), "I3", accusation)
-	violationIn(t, edited(run, inexact, stall(late+lease)), "I3", accusation)
-	if accusesOf(edited(run, inexact, stall(late)), "I3", accusation) {
-		t.Error("want a start right after a stall to be excused, got a violation")
-	}
-}
