@@ -35,8 +35,8 @@ type Round struct {
 	Journal *journal.Journal
 	// HandlersVisible says that the journal has all handlers of a service. See HandlerVariable.
 	HandlersVisible bool
-	// Unknown counts the commands on the protocol's collections that were not recognized, by name and
-	// collection.
+	// Unknown counts the commands on the protocol's collections that were not recognized, by name
+	// and collection.
 	Unknown map[string]int
 
 	visits []visit
@@ -151,7 +151,13 @@ func (r *run) startWorkers() error {
 	r.starting.Store(true)
 	defer r.starting.Store(false)
 	r.begin(r.workers()...)
-	return r.awaitWorkers()
+	if err := r.awaitWorkers(); err != nil {
+		return err
+	}
+	if r.options.Service != nil { // the reference worker is never busy for long
+		r.tasks.Go(r.watchStarvation)
+	}
+	return nil
 }
 
 // awaitWorkers waits until all workers run and have subscribed.
