@@ -104,12 +104,7 @@ func violationInOneLine(v finding.Violation) string {
 
 // inOneLine begins with a name that -simtest.finding takes.
 func (f *Finding) inOneLine() string {
-	name := sentenceOf(f.lead)
-	class := f.Severity
-	if f.lead.Severity != outcome.WrongWithoutFault && f.lead.Severity != outcome.DependsOnTime {
-		class += ", " + f.cause.String()
-	}
-	text := fmt.Sprintf("%s (%s)", name, class)
+	text := sentenceOf(f.lead) + f.lead.Label(f.cause)
 	if f.lead.Origin.Shape != outcome.Unrecorded {
 		text += ": " + clip.To(f.lead.Harm, maxHeadline)
 	}

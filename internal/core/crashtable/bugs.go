@@ -71,7 +71,7 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 		Crash: writeOf(plainest.Symptoms()), Name: outcome.NameOf(group.Origins), IsKnown: group.Status == outcome.Known,
 		Harms: plainest.Harms(), Known: group.KnownLine(), Approved: group.ApproveLines(), Ignore: group.IgnoreLines(),
 		Severity: lead.Severity.String(), IsMinor: !lead.Severity.IsImportant(), lead: lead, cause: plainest.Cause(),
-		example: run.ending, recordedAs: group.RecordedAs(), checkedAs: outcome.NameOf(group.WorstOrigins()),
+		example: run.ending, recordedAs: group.RecordedAs(), checkedAs: lead.Origin.Name() + lead.Label(plainest.Cause()),
 		harm: window.Harm{Subjects: plainest.Outcome().Subjects(), Peer: plainest.Cause().Peer, IsLoss: shape == outcome.Stops || shape == outcome.Loses},
 	}
 	if lead.Origin.Shape == outcome.Resent && len(lead.Code) > 0 { // the first write may be a log's
@@ -86,9 +86,13 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 	f.harm.During = plainest.Symptoms()[0].During
 	f.harm.Racers = run.ending.Racers
 	f.Headline, f.others = headlineOf(lead, group)
-	if success, ok := group.SecondSuccess(); ok {
-		f.Headline = clip.To(success, maxHeadline-1)
-		f.others = slices.DeleteFunc(slices.Clone(group.Origins), func(o outcome.Origin) bool { return o.Step == lead.Origin.Step })
+	for _, s := range group.Sightings {
+		// Another run may show another race of the same lines.
+		if success, ok := s.SecondSuccess(lead.Origin.Step); ok && runs[s.Index].trial.Key() == f.FullPlan {
+			f.Headline = clip.To(success.AcceptedTwice(), maxHeadline-1)
+			f.checkedAs = success.Origin.Name() + success.Label(s.Cause())
+			f.others = slices.DeleteFunc(slices.Clone(group.Origins), func(o outcome.Origin) bool { return o.Step == lead.Origin.Step })
+		}
 	}
 	f.Fix = lead.Fix.Text
 	f.FixURL = lead.Fix.URL

@@ -19,8 +19,8 @@ type Focus struct {
 	// FailsFast ends the table at its first important finding, or with a minor one after the likely
 	// plans.
 	FailsFast bool
-	// Finding is a name. It selects the faults of the steps in that name, and ends the table at the
-	// first run that shows the bug. Step selects those of one more step.
+	// Finding is an outcome.Query. It selects the faults of the steps in its name, and ends the
+	// table at the first run that shows the bug. Step selects those of one more step.
 	Finding, Step string
 }
 
@@ -56,14 +56,13 @@ func mentions(name, route string) bool { return strings.Contains(" "+name+" ", "
 // selection is a Focus that has met its table.
 type selection struct {
 	Focus
-	// origins has the names in Finding, and steps the routes that get faults, or nil for all.
-	origins, steps []string
-	// needsNoFault says that Finding ends with that cause.
-	needsNoFault bool
-	// seen has the status of each symptom with one of those origins, and seenAs its name today.
-	// rarer has the names of those that need a fault, although the finding has needed none.
-	seen          []outcome.Status
-	seenAs, rarer []string
+	// query is Finding, and steps has the routes that get faults, or nil for all.
+	query outcome.Query
+	steps []string
+	// seen has the status of each symptom that the query finds, and seenAs its name today. ofOtherCause
+	// has the names of those that differ from the finding only in their cause.
+	seen                 []outcome.Status
+	seenAs, ofOtherCause []string
 	// unplayed has lines about scenes that were asked for, but could not be run.
 	unplayed []string
 	// endedAt says why the table has ended early, or is "".
@@ -72,12 +71,10 @@ type selection struct {
 	isPastLikely bool
 }
 
-var withoutFault = " when: " + outcome.NoFault.String()
-
 func (s *selection) parse() (err error) {
 	if s.Finding != "" {
-		s.Finding, s.needsNoFault = strings.CutSuffix(s.Finding, withoutFault)
-		s.origins, err = outcome.ParseName(s.Finding)
+		s.query, err = outcome.ParseQuery(s.Finding)
+		s.Finding = s.query.Text
 	}
 	return err
 }
@@ -88,7 +85,7 @@ func (s *selection) chooseSteps(plans []Plan, subject *Subject) error {
 	isAnywhere := func(name string) bool {
 		return subject.Approvals.Knows(name) || strings.HasPrefix(name, outcome.FlowFails.Of("").Line)
 	}
-	if s.Step == "" && slices.ContainsFunc(s.origins, isAnywhere) {
+	if s.Step == "" && slices.ContainsFunc(s.query.Names, isAnywhere) {
 		return nil
 	}
 	var all []string
@@ -139,9 +136,9 @@ func (s *selection) note(v *Verdict, hasFailed bool) {
 		for i, symptom := range harm.ending.Symptoms {
 			status := harm.ending.StatusOf(i)
 			switch {
-			case !harm.ending.IsAmong(i, s.origins):
-			case s.needsNoFault && status != outcome.Approved && !slices.Contains(harm.ending.CausesOf(i), outcome.NoFault):
-				s.rarer = append(s.rarer, symptom.Origin.Name())
+			case !s.query.HasName(harm.ending, i):
+			case status != outcome.Approved && !s.query.HasCause(harm.ending, i):
+				s.ofOtherCause = append(s.ofOtherCause, symptom.Origin.Name())
 			default:
 				s.seen = append(s.seen, status)
 				s.seenAs = append(s.seenAs, symptom.Origin.Name())
@@ -197,9 +194,9 @@ func (s *selection) answer(t *Table, hasFailed, isComplete bool) Answer {
 		t.Findings[i].isAsked = slices.ContainsFunc(names, func(name string) bool { return slices.Contains(s.seenAs, name) })
 		isNear := s.steps == nil || slices.ContainsFunc(s.steps, func(route string) bool { return mentions(f.Name, route) })
 		switch {
-		case slices.ContainsFunc(names, func(name string) bool { return slices.Contains(s.rarer, name) }):
+		case slices.ContainsFunc(names, func(name string) bool { return slices.Contains(s.ofOtherCause, name) }):
 			t.Findings[i].isAsked = true
-			others = append(others, fmt.Sprintf("a rarer cause does the same harm: %s when: %s", f.Name, strings.Join(f.Causes, ", ")))
+			others = append(others, fmt.Sprintf("another cause does the same harm: %s when: %s", f.Name, strings.Join(f.Causes, ", ")))
 		case isNear && f.IsKnown:
 			others = append(others, "still known: "+f.Name)
 		case isNear:
@@ -212,14 +209,16 @@ func (s *selection) answer(t *Table, hasFailed, isComplete bool) Answer {
 		return Answer{}
 	case s.isStillThere():
 		text = s.knownStories(t) + "still there: " + s.Finding
-		if len(s.origins) > 1 { // a fix may have removed the other origins
+		if len(s.query.Names) > 1 { // a fix may have removed the other origins
 			text += "\nits first run shows: " + strings.Join(slices.Compact(slices.Sorted(slices.Values(s.seenAs))), "; ")
 		}
 		return Answer{Text: text, IsStillThere: true}
 	case !isComplete || s.IsQuick:
 		text = "not seen, but some of its runs are missing: " + s.Finding
-	case len(s.rarer) > 0:
+	case len(s.ofOtherCause) > 0 && s.query.Cause == outcome.NoFault:
 		text = "gone without a fault: " + s.Finding
+	case len(s.ofOtherCause) > 0:
+		text = "gone for that cause: " + s.Finding
 	case len(s.seen) > 0:
 		text = "only its approved harm is left: " + s.Finding
 	}
@@ -229,7 +228,7 @@ func (s *selection) answer(t *Table, hasFailed, isComplete bool) Answer {
 	if hasFailed && len(others) == 0 {
 		text += "\nThe test fails for something else."
 	}
-	return Answer{Text: text, IsStillThere: len(s.rarer) > 0}
+	return Answer{Text: text, IsStillThere: len(s.ofOtherCause) > 0}
 }
 
 // knownStories tells the bug if it is a known one, of which a test prints only a line.
@@ -251,9 +250,9 @@ func (t *Table) noteSteps(plans []Plan) {
 	for i := range t.Findings {
 		f := &t.Findings[i]
 		example := byKey[f.FullPlan]
-		isNamed := slices.ContainsFunc(example.Steps, func(route string) bool { return mentions(f.Name, route) })
+		isNamed := slices.ContainsFunc(example.Steps, func(route string) bool { return mentions(f.checkedAs, route) })
 		isSpare := slices.ContainsFunc(t.scenes, func(s Scene) bool {
-			return s.Name == example.Scene && (s.IsSpare || (s.IsOptional && !strings.Contains(f.Name, outcome.RacesWith)))
+			return s.Name == example.Scene && (s.IsSpare || (s.IsOptional && !strings.Contains(f.checkedAs, outcome.RacesWith)))
 		})
 		if len(example.Steps) > 0 && (!isNamed || isSpare) {
 			f.step = example.Steps[0]
@@ -263,9 +262,5 @@ func (t *Table) noteSteps(plans []Plan) {
 
 // FocusOn returns what checks whether a finding is fixed.
 func FocusOn(f *Finding) Focus {
-	focus := Focus{Finding: f.checkedAs, Step: f.step}
-	if f.lead.Severity == outcome.WrongWithoutFault {
-		focus.Finding += withoutFault
-	}
-	return focus
+	return Focus{Finding: f.checkedAs, Step: f.step}
 }

@@ -101,7 +101,7 @@ func (t *Filler) runLikely() {
 	plans, _ := t.withoutSlow(t.planner.Plans)
 	first, rest, start := t.Table.likelyRounds(plans)
 	switch {
-	case t.selection.needsNoFault: // runRaces has had the deferred scenes
+	case t.selection.query.IsOfRace(): // runRaces has had the deferred scenes
 		t.runAll("likely plans", t.Shard, first)
 	case t.selection.isOfRace():
 		t.runDeferred(true)

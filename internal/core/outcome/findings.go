@@ -157,20 +157,6 @@ func (f *Finding) finish() {
 	slices.SortFunc(f.Causes, Cause.Compare)
 }
 
-// WorstOrigins leaves out those of an important finding that have only minor harm, since a true fix
-// may leave that.
-func (f *Finding) WorstOrigins() []Origin {
-	isImportant := map[Origin]bool{}
-	for _, sighting := range f.Sightings {
-		for _, s := range sighting.Symptoms() {
-			if s.Severity.IsImportant() {
-				isImportant[s.Origin] = true
-			}
-		}
-	}
-	return slices.DeleteFunc(slices.Clone(f.Origins), func(o Origin) bool { return len(isImportant) > 0 && !isImportant[o] })
-}
-
 // KnownLine records the finding as a bug. It lacks the verb.
 func (f *Finding) KnownLine() string {
 	var causes []Cause
@@ -243,20 +229,22 @@ func (s Sighting) bySteps() (parts []Sighting) {
 
 const ifItRaces = " if it" + RacesWith
 
-// SecondSuccess returns the headline of a finding whose step an overlap lets through twice. The
-// tables that differ only follow from that.
-func (f *Finding) SecondSuccess() (headline string, ok bool) {
-	step := f.Sightings[0].Lead().Origin.Step
-	for _, sighting := range f.Sightings {
-		for _, s := range sighting.Symptoms() {
-			if sighting.verdict.Outcome[s.Of].Kind != AcceptedTwice || s.Origin.Step != step {
-				continue
-			}
-			if s.IsOfTwoUsers {
-				return AcceptedTwice.Of(step).Line + ifItRaces + "another user", true
-			}
-			headline = AcceptedTwice.Of(step).Line + ifItRaces + "itself"
+// SecondSuccess returns the symptom by which a sighting shows that an overlap has let a step through
+// twice. The tables that differ in its run only follow from that.
+func (s Sighting) SecondSuccess(step string) (_ Symptom, ok bool) {
+	for _, symptom := range s.Symptoms() {
+		if s.verdict.Outcome[symptom.Of].Kind == AcceptedTwice && symptom.Origin.Step == step {
+			return symptom, true
 		}
 	}
-	return headline, headline != ""
+	return Symptom{}, false
+}
+
+// AcceptedTwice returns the headline of a result of SecondSuccess.
+func (s Symptom) AcceptedTwice() string {
+	rival := "itself"
+	if s.IsOfTwoUsers {
+		rival = s.Origin.Rival
+	}
+	return AcceptedTwice.Of(s.Origin.Step).Line + ifItRaces + rival
 }

@@ -4,7 +4,6 @@ package outcome
 // line, no function, no column and no value.
 
 import (
-	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -167,52 +166,6 @@ func ParseName(text string) (names []string, err error) {
 		names = append(names, some...)
 	}
 	return names, nil
-}
-
-// IsAmong is IsCalled for all names of a finding. If some of those are about records, a refusal
-// that harms none is what a true fix leaves. If one is a second success, the records only follow
-// from that, and the fix may well leave a note of the failure in the same table.
-func (v *Verdict) IsAmong(symptom int, names []string) bool {
-	isOfSuccess := func(name string) bool { return strings.HasSuffix(name, " "+ASuccess) }
-	if slices.ContainsFunc(names, isOfSuccess) {
-		names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isOfSuccess(name) })
-	}
-	wasCalled := func(f Former) bool {
-		return f.IsRenamed && slices.ContainsFunc(names, func(name string) bool { return keyOf(name) == keyOf(f.Origin.Name()) })
-	}
-	if slices.ContainsFunc(v.Symptoms[symptom].Former, wasCalled) {
-		return true
-	}
-	isAboutRecords := func(name string) bool { return parseKind(name) == 0 }
-	if s := v.Symptoms[symptom]; s.Severity == Refused && s.Origin.Shape == Unrecorded && slices.ContainsFunc(names, isAboutRecords) {
-		return false
-	}
-	return slices.ContainsFunc(names, func(name string) bool { return v.IsCalled(symptom, name) })
-}
-
-// IsCalled reports whether a result of ParseName means the symptom with an index.
-func (v *Verdict) IsCalled(symptom int, name string) bool {
-	s, key := v.Symptoms[symptom], keyOf(name)
-	isNamed := func(u use) bool { return slices.Contains(u.symptoms, symptom) && slices.Contains(u.clauses, key) }
-	names := []string{s.Origin.Name(), v.Outcome[s.Of].Line}
-	isRefusal := s.Severity == Refused || (s.Severity == Stuck && s.Origin.Shape == Unrecorded)
-	if s.Severity != LeftBehind && !isRefusal { // which is what a true fix often leaves
-		names = append(names, s.Origin.sibling().Name())
-		for _, o := range s.origins() {
-			names = append(names, o.Name())
-		}
-	}
-	return slices.ContainsFunc(names, func(own string) bool { return keyOf(own) == key }) || s.has(key) || slices.ContainsFunc(v.uses, isNamed)
-}
-
-// sibling returns the origin in which the same work does the same harm in another way. Half a fix
-// turns one into the other.
-func (o Origin) sibling() Origin {
-	siblings := map[Shape]Shape{
-		Stops: Loses, Loses: Stops, StopsWithExtra: LeavesExtra, LeavesExtra: StopsWithExtra, Resent: Duplicates, Duplicates: Resent,
-	}
-	o.Shape = cmp.Or(siblings[o.Shape], o.Shape)
-	return o
 }
 
 // Knows reports whether a known line has a result of ParseName.

@@ -39,6 +39,15 @@ var severities = [...]struct{ name, meaning string }{
 
 func (s Severity) String() string { return severities[s].name }
 
+func parseSeverity(name string) (_ Severity, ok bool) {
+	for s, words := range severities {
+		if words.name == name {
+			return Severity(s), true
+		}
+	}
+	return 0, false
+}
+
 // Meaning explains the name.
 func (s Severity) Meaning() string { return severities[s].meaning }
 
