@@ -243,10 +243,13 @@ func tellFinding(found *crashtable.Finding, record *runner.Explained, isEarly, i
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s: %s\n%s%s\n", found.Word(), what, found.Crash, found.Extent())
 	fmt.Fprintf(&text, "violated: %s\n", record.Violation.PlainName())
+	if found.Note != "" {
+		fmt.Fprintf(&text, "note      %s\n", found.Note)
+	}
 	switch {
 	case attribute.WantsRecords():
 		text.WriteString(timelineForReport(failure))
-	case found.Crash.IsZero() && isEarly:
+	case found.Crash.IsZero() && isEarly && found.Note == "": // the note explains it
 		_ = writeFailureTimeline(&text, failure, linesOfFinding)
 	}
 	if !breaksOwnGuarantee(failure) {

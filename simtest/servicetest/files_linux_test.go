@@ -114,3 +114,39 @@ func TestFlowDoesNotGoOnAfterAnOrderWithSeveralEnds(t *testing.T) {
 	}
 	mustContain(t, table.String(), "not checked: the later requests after these races")
 }
+
+// A crash after the truncation leaves the file empty, so every later request is refused.
+func TestFileThatACrashEmptiesIsAnImportantFinding(t *testing.T) {
+	twin := func(format string, fixed bool) opener {
+		return func(w *simtest.World) servicetest.Service {
+			name := w.Disk("api").Path("members")
+			s := api(func(_ *simtest.Process, out http.ResponseWriter, r *http.Request) error {
+				members := `"owner"`
+				if r.URL.Path == "/member" {
+					if stored, err := os.ReadFile(name); err != nil || len(stored) == 0 {
+						http.NotFound(out, r)
+						return nil
+					}
+					members += `, "ada"`
+				}
+				text := fmt.Appendf(nil, format, members)
+				if !fixed {
+					return os.WriteFile(name, text, 0o600)
+				}
+				return errors.Join(os.WriteFile(name+".tmp", text, 0o600), os.Rename(name+".tmp", name))
+			})
+			s.Setup = flowOf(posting("/owner"))
+			s.Flow = flowOf(posting("/member"))
+			return s
+		}
+	}
+	options := only(faults.Crash)
+	options.Edition = 2
+	for format, want := range map[string]string{
+		`{"members": [%s]}`: "a retry of POST /member is refused with 404",
+		"members: %s":       "POST /member changes file:members",
+	} {
+		wantFirst(t, options, twin(format, false), want, "stuck")
+		wantFindings(t, options, twin(format, true))
+	}
+}

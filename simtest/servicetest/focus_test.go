@@ -72,7 +72,7 @@ func payAgainInFull(s *session) {
 
 func TestCommandOfAFindingSaysWhetherItIsFixed(t *testing.T) {
 	options := only(faults.Crash)
-	mustContain(t, printed(t, options, paying(payInTwoWrites)), " -simtest.finding '"+halfPaid+"'\n")
+	mustContain(t, printed(t, options, paying(payInTwoWrites)), " -simtest.finding '"+halfPaid+" (told success, crash)'\n")
 	setFlag(t, "simtest.finding", halfPaid)
 	known := changed(paying(payInTwoWrites), func(s *servicetest.Service) { s.Known = []string{halfPaid} })
 	doubling := paying(func(s *session) { s.appendOnceIf("", "parcels", "book") })
@@ -104,7 +104,7 @@ func TestKnownBugIsCheckedInEveryStepAndByItsHarm(t *testing.T) {
 	mustContain(t, printed(t, only(faults.Crash), paying(payAgainInFull))+shown(), "gone: "+halfPaid, "a known bug is gone")
 }
 
-func TestHalfAFixOfARepeatIsNotGone(t *testing.T) {
+func TestHalfAFixOfARepeatFailsAsAnotherFinding(t *testing.T) {
 	setFlag(t, "simtest.finding", "a repeat of POST /pay affects parcels")
 	text := printed(t, only(faults.Crash), paying(func(s *session) {
 		if s.read("orders", "book") == (document{}) {
@@ -112,7 +112,7 @@ func TestHalfAFixOfARepeatIsNotGone(t *testing.T) {
 			s.create("orders", "book")
 		}
 	}))
-	mustContain(t, text, "finding 1: POST /pay repeats parcels", "still there: ")
+	mustContain(t, text, "finding 1: POST /pay repeats parcels", "gone: a repeat of", "in its place, or beside it: POST /pay repeats parcels")
 }
 
 func TestStepSelectsItsFaults(t *testing.T) {

@@ -65,7 +65,7 @@ func TestCommandTellsARarerCauseFromTheRace(t *testing.T) {
 	}
 	const name = "POST /comment repeats redis:pages"
 	options := only(faults.Stall, faults.LoseReply)
-	mustContain(t, printed(t, options, twin(false)), "-simtest.finding '"+name+" when: no fault'")
+	mustContain(t, printed(t, options, twin(false)), "-simtest.finding '"+name+" (wrong without a fault)'")
 	setFlag(t, "simtest.finding", name+" when: no fault")
 	const early = "no race shows that finding any more"
 	shown := followed(t)
@@ -73,7 +73,7 @@ func TestCommandTellsARarerCauseFromTheRace(t *testing.T) {
 	if strings.Contains(shown(), early) {
 		t.Error(shown())
 	}
-	mustContain(t, printed(t, options, twin(true)), "gone without a fault: "+name, "a rarer cause does the same harm: "+name+" when: unknown result")
+	mustContain(t, printed(t, options, twin(true)), "gone without a fault: "+name, "another cause does the same harm: "+name+" when: unknown result")
 	mustContain(t, shown(), early)
 }
 
@@ -155,15 +155,16 @@ func TestLogOfEachStartIsOneMinorFinding(t *testing.T) {
 	found := findingsOf(t, likely(faults.Crash), starting(func(db *redis.Client) error {
 		return errors.Join(do(db, "rpush", "log", "starting").Err(), do(db, "rpush", "log", "started").Err())
 	}))
-	if len(found) != 1 || !found[0].IsMinor || !slices.Equal(found[0].Ignore, []string{"redis:log"}) {
-		t.Errorf("%+v", found)
+	// A record that repeats may as well be a second invoice, which an ignore line would hide.
+	if len(found) != 1 || found[0].Severity != "left behind" || found[0].Ignore != nil {
+		t.Errorf("got %+v, want one finding that is left behind, without an ignore line", found)
 	}
 	late := findingsOf(t, likely(faults.Crash), starting(func(db *redis.Client) error {
 		time.AfterFunc(3*time.Second, func() { do(db, "rpush", "log", "warm") }) // after a retry has arrived
 		return nil
 	}))
-	if len(late) != 1 || !slices.Equal(late[0].Ignore, []string{"redis:log"}) {
-		t.Errorf("%+v", late)
+	if len(late) != 1 || late[0].Name != "the start leaves extra redis:log" || !late[0].IsMinor {
+		t.Errorf("got %+v, want one minor finding of the start", late)
 	}
 	seeded := findingsOf(t, likely(faults.Crash), starting(func(db *redis.Client) error {
 		if holds(db, "exists", "seeded") {
@@ -171,7 +172,7 @@ func TestLogOfEachStartIsOneMinorFinding(t *testing.T) {
 		}
 		return errors.Join(do(db, "rpush", "admins", "root").Err(), do(db, "set", "seeded", 1).Err())
 	}))
-	if len(seeded) != 1 || seeded[0].Ignore != nil {
+	if len(seeded) != 1 || seeded[0].Ignore != nil || strings.Contains(seeded[0].Name, "the start leaves extra") {
 		t.Errorf("a seed that is repeated is no bookkeeping: %+v", seeded)
 	}
 }

@@ -117,7 +117,7 @@ func (f *Finding) inOneLine() string {
 	if f.lead.Collective == outcome.PlainOverlaps {
 		return text + ". Harmless? " + f.linesFor(outcome.Approve)[0]
 	}
-	if f.lead.Bookkeeping != nil {
+	if f.lead.IsBookkeeping && len(f.Ignore) > 0 {
 		return text + ". Only bookkeeping? " + strings.Join(f.ignoreLines(), ", ")
 	}
 	var steps []string

@@ -32,8 +32,6 @@ type observer struct {
 	driver Driver
 	// stage is nil once the run is over.
 	stage func(Moment)
-	// closed is when the workers have got their last SIGTERM.
-	closed time.Duration
 }
 
 // Watch is the main function of the process that drives and judges a run.

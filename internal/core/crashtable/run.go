@@ -112,6 +112,8 @@ type Run struct {
 	shorterSpan time.Duration
 	// untried is a timetable whose control run the verdict has lacked, or nil.
 	untried history.Timetable
+	// closed is when the workers have got their last SIGTERM, or 0.
+	closed time.Duration
 	// next is what the observer does after its step.
 	next []action
 	jumps

@@ -99,6 +99,9 @@ type Cell struct {
 	Seed uint64 `json:"seed,omitempty"`
 	// Page is the file of that run's HTML page, if one was written.
 	Page string `json:"page,omitempty"`
+
+	// closed is when the run of FullPlan has sent its last SIGTERM, or 0.
+	closed time.Duration
 }
 
 // Broken reports whether the cell fails the test.

@@ -87,8 +87,11 @@ func (t *Table) trace(finder *window.Finder, f *Finding) {
 	failure.Outcome = run.Outcome
 	failure.Shrunk = failure.Outcome.Plan.Workload == nil // the other plans of a table are minimal
 	f.isTraced = true
-	// The place of the fault explains neither of these.
+	// The place of the fault explains none of these.
 	switch {
+	case f.isPanic() && t.IsOfApplication() && f.closed > 0 && failure.Violation.Time >= f.closed:
+		f.Note = failure.Violation.Process + " panics during its shutdown, after the SIGTERM that ends the run."
+		return
 	case f.lead.Origin.Shape == outcome.Delayed:
 		return
 	case f.lead.IsOfEachStart():

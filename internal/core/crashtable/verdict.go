@@ -25,6 +25,7 @@ type Verdict struct {
 	harms       []Harm
 	exercised   map[string]bool
 	shorterSpan time.Duration
+	closed      time.Duration
 	remark      string
 	// call is that of its Plan.
 	call callKey
@@ -36,6 +37,7 @@ type Verdict struct {
 func (r *Run) Verdict(trial Trial, violated []string, usual []Harm) Verdict {
 	verdict := Verdict{Trial: trial, Recovery: r.Recovered(), harms: r.Harms, exercised: r.exercised, shorterSpan: r.shorterSpan}
 	verdict.remark = r.Remark
+	verdict.closed = r.closed
 	var broken, added []Harm
 	for _, harm := range r.Harms {
 		switch {
@@ -117,6 +119,7 @@ func Fill(cell *Cell, verdicts []Verdict) {
 	cell.Accepted = worst.Accepted
 	cell.What = worst.Harm.What
 	cell.Ending = worst.Harm.endingLine()
+	cell.closed = worst.closed
 	cell.Plan = worst.line()
 	cell.FullPlan = worst.Plan().String()
 }

@@ -18,11 +18,14 @@ const (
 	SecondSuccess Anomaly = iota + 1
 	// LostUpdate lacks work of a request that was told of its success.
 	LostUpdate
-	// EffectOfLoser has work of a request that was refused.
+	// EffectOfLoser has work of a request that was refused, or keeps even its retries out.
 	EffectOfLoser
 	// PlainOverlap is all the rest, such as two records with the same position.
 	PlainOverlap
 )
+
+// HasHadEffect follows the name of the refused request in the text of an EffectOfLoser.
+const HasHadEffect = "is refused, but has had an effect"
 
 // In returns the outcome as an edition judges it: the differences that only a later edition checks
 // are listed, and need no approval.

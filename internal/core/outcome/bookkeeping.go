@@ -9,7 +9,7 @@ import "slices"
 func (f *Finding) IgnoreLines() (lines []string) {
 	for _, s := range f.Sightings {
 		for _, symptom := range s.Symptoms() {
-			for _, name := range symptom.Bookkeeping {
+			for _, name := range symptom.Ignorable {
 				lines = withOnce(lines, name)
 			}
 		}
@@ -21,14 +21,15 @@ func (f *Finding) IgnoreLines() (lines []string) {
 // AsBookkeeping ranks a symptom as that, and puts it into one finding with all others of its
 // group. names are tables or fields.
 func (s *Symptom) AsBookkeeping(group string, names ...string) {
-	s.Bookkeeping = names
+	s.IsBookkeeping = true
+	s.Ignorable = names
 	s.Severity = LeftBehind
 	s.Fix = Fix{}
 	s.Sites = []string{"bookkeeping " + group}
 }
 
 // IsOfEachStart reports whether any restart leaves the symptom, wherever its program has stopped.
-func (s Symptom) IsOfEachStart() bool { return s.OfStart != "" && s.Bookkeeping != nil }
+func (s Symptom) IsOfEachStart() bool { return s.OfStart != "" && s.IsBookkeeping }
 
 // spreadBookkeeping applies what one run has shown to all. After a fault in the start itself, a
 // further record may be a seed that was half done. It is not if every restart writes one.
@@ -41,13 +42,13 @@ func spreadBookkeeping(verdicts []*Verdict) {
 				continue
 			}
 			ofStart = append(ofStart, &v.Symptoms[i])
-			if s.Bookkeeping != nil {
-				ofEachStart[s.OfStart] = s.Bookkeeping
+			if s.IsBookkeeping {
+				ofEachStart[s.OfStart] = s.Ignorable
 			}
 		}
 	}
 	for _, s := range ofStart {
-		if names := ofEachStart[s.OfStart]; names != nil {
+		if names, ok := ofEachStart[s.OfStart]; ok {
 			s.AsBookkeeping(TheStart, names...)
 		}
 	}

@@ -90,7 +90,7 @@ var wordings = [...]wording{
 	NotSettled:     {class: Unsettled, subject: "the run", format: "does not settle"},
 	SetupFails:     {class: Changed, subject: "the setup", format: "fails"},
 	MigrationFails: {class: Failed, subject: "the migration", format: "fails"},
-	CannotStart:    {class: Failed, format: "cannot start"},
+	CannotStart:    {class: Failed, format: "cannot start%s", details: []string{`( again)?`}},
 	FlowFails:      {class: Failed, subject: "the flow", format: "fails%s%s", details: []string{`( with ".+")?`, afterPattern}},
 	FlowHangs:      {class: Failed, subject: "the flow", format: "does not end%s", details: []string{afterPattern}},
 

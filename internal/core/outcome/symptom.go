@@ -30,11 +30,13 @@ type Symptom struct {
 	Words []string
 	// Collective is PlainRepeats or PlainOverlaps if that clause covers it, and otherwise "".
 	Collective string
-	// IsOfTwoUsers says that it needs another user. With NeedsOwnLine, only an approval that says
-	// so covers it.
+	// IsOfTwoUsers says that it needs another user, or AVariant. With NeedsOwnLine, only an approval
+	// that says so covers it.
 	IsOfTwoUsers, NeedsOwnLine bool
-	// Bookkeeping has the tables or fields to ignore, if it only tells of a retry or of a restart.
-	Bookkeeping []string
+	// IsBookkeeping says that it only tells of a retry or of a restart. Ignorable then has the tables
+	// or fields that can be ignored without hiding anything else.
+	IsBookkeeping bool
+	Ignorable     []string
 	// OfStart identifies its record among all runs, if only a restart writes its source.
 	OfStart string
 	// IsOfRepeat says that the step has it without any fault, if it is sent twice.
@@ -66,14 +68,17 @@ func (s Symptom) origins() []Origin {
 // scope is what its approval has after "in:".
 func (s Symptom) scope() string {
 	if s.IsOfTwoUsers {
-		return s.Origin.Step + " with another user"
+		return s.Origin.withRival()
 	}
 	return s.Origin.Step
 }
 
+func (o Origin) withRival() string { return o.Step + " with " + o.Rival }
+
 // isIn takes the step of a rule, which may be "".
 func (s Symptom) isIn(step string) bool {
-	if step == keyOf(s.scope()) {
+	wasItsScope := func(f Former) bool { return s.IsOfTwoUsers && f.IsRenamed && step == keyOf(f.Origin.withRival()) }
+	if step == keyOf(s.scope()) || slices.ContainsFunc(s.Former, wasItsScope) {
 		return true
 	}
 	isOfStep := func(o Origin) bool { return step == keyOf(o.Step) }

@@ -21,6 +21,8 @@ type Touch struct {
 	// call has changed that, and that its transaction has committed.
 	Target    string
 	IsDurable bool
+	// HasFailed says that its caller has got an error.
+	HasFailed bool
 	// Reply is a store's own short text of it.
 	Reply string
 }
@@ -35,7 +37,7 @@ func Touches(j *journal.Journal) map[int]Touch {
 	for _, s := range t.steps {
 		touches[s.issued] = Touch{
 			Uses: s.contested(), Writes: s.changes || s.Has(operation.Writes), Changes: s.changes, MayWrite: s.mayWrite(),
-			Target: s.target(), IsDurable: durable[s], Reply: s.result,
+			Target: s.target(), IsDurable: durable[s], HasFailed: s.failure != "", Reply: s.result,
 		}
 	}
 	return touches

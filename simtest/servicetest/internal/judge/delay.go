@@ -17,6 +17,17 @@ func OfDelay(o, control outcome.Outcome) []string {
 	return filter(o, isShared).Clauses()
 }
 
+// IsAheadOfDelay reports whether a run lacks only a part of the work that its control run lacks,
+// since it has made a call or changed an amount. A step that is merely late spends nothing.
+func IsAheadOfDelay(o, control outcome.Outcome) bool {
+	isLackedToo := func(d outcome.Difference) bool { return len(d.Records) > 0 && slices.Contains(o.Clauses(), d.Line) }
+	isSpent := func(d outcome.Difference) bool {
+		isCallOrAmount := d.Kind == outcome.CallMissing || d.Kind == outcome.Higher || d.Kind == outcome.Lower
+		return isCallOrAmount && !d.IsNote() && !slices.Contains(o.Subjects(), d.Source)
+	}
+	return slices.ContainsFunc(control, isLackedToo) && slices.ContainsFunc(control, isSpent)
+}
+
 func isOfClient(d outcome.Difference) bool {
 	return slices.Contains([]outcome.Kind{outcome.OtherAnswer, outcome.NoAnswer, outcome.NotSent, outcome.FlowFails, outcome.FlowHangs}, d.Kind)
 }

@@ -327,9 +327,13 @@ func (o overlap) spentByAborts() outcome.Outcome {
 
 func (o overlap) withLoser(d outcome.Difference) outcome.Difference {
 	loser := o.requests[slices.IndexFunc(o.requests[:], request.hasLost)]
-	why := loser.Name + " is refused, but has had an effect"
-	if spent := o.spentByAborts(); len(spent) > 0 {
+	why := loser.Name + " " + outcome.HasHadEffect
+	switch spent := o.spentByAborts(); {
+	case len(spent) > 0:
 		why += ": " + spent.Headline()
+	case o.some(request.isLockedOut):
+		lockedOut := o.requests[slices.IndexFunc(o.requests[:], request.isLockedOut)]
+		why = fmt.Sprintf("%s %s in the end, although each order accepts it", lockedOut.Name, lockedOut.Answer)
 	}
 	d.Diff = slices.Insert(d.Diff, 0, "  "+why)
 	return d

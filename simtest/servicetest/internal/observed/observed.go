@@ -219,8 +219,10 @@ type Restart struct {
 	HasHappened bool
 	// FollowsStartUp says that a fault has hit the first start.
 	FollowsStartUp bool
-	// Targets has those of their writes before their first request.
+	// Targets has that of each of their writes before their first request, and Events its index in
+	// the journal.
 	Targets []string
+	Events  []int `json:",omitempty"`
 }
 
 // Period includes both its ends.

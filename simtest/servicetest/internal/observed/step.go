@@ -45,6 +45,8 @@ type Copy struct {
 	// when its last try ended.
 	Released, Submitted, Answered history.Moment
 	Tries                         int
+	// Tried is when its last try began.
+	Tried time.Duration
 	// IsDone says that the sender has left it at its last answer.
 	IsDone, IsAccepted bool
 	// GivesUp says that the scene has cut its first try short.
@@ -89,6 +91,13 @@ func (s Step) IsAcceptedTwice() bool {
 	return len(slices.DeleteFunc(slices.Clone(s.Copies), func(c Copy) bool { return !c.IsAccepted })) > 1
 }
 
+var errorParameter = regexp.MustCompile(`[?&#]error=[^&]`)
+
+// RedirectsToError reports whether its answer sends the client on with the parameter "error".
+func (s Step) RedirectsToError() bool {
+	return slices.ContainsFunc(s.Reply.Header["Location"], errorParameter.MatchString)
+}
+
 // Call is a call of a program, other than one that it also makes while it is idle.
 type Call struct {
 	injection.Visit
@@ -104,6 +113,10 @@ type Call struct {
 	// call has changed that, and that its transaction has committed.
 	Target    string
 	IsDurable bool
+	// Rows counts those that a statement on tables has read or written.
+	Rows int64
+	// HasFailed says that the program has got an error.
+	HasFailed bool
 	// OnFile describes an operation on a file, with the file's name.
 	OnFile string
 	// IsHandshake says that it only looks after its connection.
@@ -125,6 +138,9 @@ func ContentOf(r history.Reply) string {
 
 // Timestamp matches a time in the format of RFC 3339, or of SQL.
 var Timestamp = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?`)
+
+// HasLogin reports whether the request has credentials or cookies.
+func (r Request) HasLogin() bool { return len(r.Header["Authorization"])+len(r.Header["Cookie"]) > 0 }
 
 var keyName = regexp.MustCompile(`(?i)idempoten[a-z]*[-_.]?(key|id|token)`)
 

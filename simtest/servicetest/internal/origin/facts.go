@@ -42,7 +42,7 @@ type stored int
 const (
 	// otherwise is work that is missing or wrong.
 	otherwise stored = iota + 1
-	// part and allOrNone are for a step that has failed.
+	// part and allOrNone are for a step that has failed. A part may be in memory, and block the retry.
 	part
 	allOrNone
 	// again is all the work, and some of it once more after a retry.
@@ -91,7 +91,7 @@ func (h harm) told() told {
 	switch {
 	case h.origin.Shape == outcome.NeverExpires, h.run.CannotStart, slices.ContainsFunc(h.items, neverEnds):
 		return never
-	case h.refusal() != nil, h.isOfFailedRead(), h.step.RedirectsToError, h.items[0].difference.Kind == outcome.RefusedForLong:
+	case h.isRefused(), h.isOfFailedRead(), h.origin.Step == h.run.FailedRead, h.step.RedirectsToError, h.items[0].difference.Kind == outcome.RefusedForLong:
 		return failure
 	}
 	return success
@@ -108,7 +108,7 @@ func (h harm) stored(t told) stored {
 		return underKey
 	case h.origin.Shape == outcome.Resent:
 		return resent
-	case t == failure && h.isHalfDone():
+	case t == failure && (h.isHalfDone() || h.isBlocked()):
 		return part
 	case t == failure:
 		return allOrNone

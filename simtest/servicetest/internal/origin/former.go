@@ -84,6 +84,19 @@ func (it *item) twinIn(others []*item) *item {
 	return others[slices.IndexFunc(others, func(other *item) bool { return other.Of == it.Of && other.record == it.record })]
 }
 
+// keepNamesOf202f21d9 adds the names of that release. It blamed a delay for half a step, a step for
+// a restart's record in its table, and a repeated call for the surplus record beside it.
+func keepNamesOf202f21d9(items []*item, w Work, run Run, e outcome.Ending) {
+	run.isAs202f21d9 = true
+	printed := w.trace(run, e)
+	for _, it := range items {
+		if twin := it.twinIn(printed); twin.Origin != it.Origin {
+			it.addFormer(outcome.Former{Origin: twin.Origin, IsRenamed: true})
+			it.addFormer(outcome.Former{Origin: twin.Coarse})
+		}
+	}
+}
+
 // keepNamesOfSteps adds the names of release 654910a6. It blamed a read for an equal write of the
 // step before it, and a step for the work of a restart, a missed sleep, a delay or another step.
 func keepNamesOfSteps(items []*item, w Work, run Run, e outcome.Ending) {
@@ -92,6 +105,7 @@ func keepNamesOfSteps(items []*item, w Work, run Run, e outcome.Ending) {
 	run.FailsBeforeSleep = 0
 	run.OfDelay = nil
 	run.isAsReleased = true
+	run.isAs202f21d9 = true
 	printed := w.trace(run, e)
 	withoutEmbedded := printed
 	if w.hasEmbedded() {

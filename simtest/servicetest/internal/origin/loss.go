@@ -176,6 +176,12 @@ func (t *tracer) nameLoss(step int, group []*item) bool {
 	if i := slices.Index(l.isLost, true); i >= 0 {
 		first = writes[i]
 	}
+	var last Write
+	for i, w := range writes {
+		if l.isLost[i] && w.Store != "" && w.worker() == first.worker() {
+			last = w
+		}
+	}
 	origin := t.at(step, first, outcome.Loses, l.sources[0])
 	answer := slices.IndexFunc(group, func(it *item) bool { return it.step == step && it.difference.Kind == outcome.OtherAnswer })
 	switch {
@@ -190,6 +196,7 @@ func (t *tracer) nameLoss(step int, group []*item) bool {
 		it.Origin = origin
 		it.owner = step
 		it.write = first
+		it.lastLost = last
 		it.During = s.during
 	}
 	return true

@@ -36,6 +36,10 @@ type item struct {
 	// owner is the index of the origin's step, and write is the write that has gone wrong there.
 	owner int
 	write Write
+	// lastLost is the last write to a store that the origin has lost, or the zero value.
+	lastLost Write
+	// isCompleted is harm.isCompleted.
+	isCompleted bool
 }
 
 func (it *item) source() string { return it.difference.Source }
@@ -63,12 +67,14 @@ func (w Work) Trace(run Run, e outcome.Ending) (symptoms []outcome.Symptom) {
 	if w.hasEmbedded() {
 		keepReleasedNames(items, w.WithoutEmbedded().trace(run, e))
 	}
+	keepNamesOf202f21d9(items, w, run, e)
 	keepNamesOfSteps(items, w, run, e)
 	t := &tracer{w, run, e}
 	for _, it := range items {
 		it.Former = append(it.Former, t.formerNames(it)...)
 		t.rankPlainOverlap(it)
 		t.tellStepsApart(it)
+		t.nameByEvents(it)
 		isSame := func(s outcome.Symptom) bool {
 			return s.Of == it.Of && s.Origin == it.Origin && s.Coarse == it.Coarse && s.Harm == it.Harm && slices.Equal(s.Words, it.Words)
 		}
@@ -94,6 +100,9 @@ func (w Work) trace(run Run, e outcome.Ending) []*item {
 	ofFaults := t.withoutRepeats(ofSteps)
 	for _, it := range ofFaults {
 		it.step = t.replacerOf(it)
+		if t.onlyStartsAdd(it) { // a fault has hit the start-up
+			it.step = start
+		}
 	}
 	for _, group := range t.bySteps(ofFaults) {
 		t.name(group)

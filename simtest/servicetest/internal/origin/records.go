@@ -41,6 +41,8 @@ func (h harm) isInTwice(it *item) bool {
 	return slices.Contains(h.task.Twice.Clauses(), it.difference.Line)
 }
 
+func (h harm) isCallOfRepeat(it *item) bool { return it.difference.IsCall && h.isInTwice(it) }
+
 func hasChange(it *item, kinds ...outcome.Kind) bool {
 	return countChanges(*it.record, kinds...) > 0
 }
@@ -53,7 +55,7 @@ func (h harm) isPlainRepeat(it *item) bool {
 
 func (h harm) weightOf(it *item) outcome.Weight {
 	switch {
-	case h.isPlainRepeat(it) && !h.breaksKey():
+	case h.isPlainRepeat(it) && !h.breaksKey(), h.origin.Place().Shape == outcome.Stops && h.isCallOfRepeat(it):
 		return outcome.PlainRepeat
 	case h.origin.Step == outcome.TheStart, it.difference.Kind == outcome.AcceptedTwice: // two deletions may both succeed
 		return outcome.Detail

@@ -59,6 +59,7 @@ func (t *tracer) refine(items []*item) {
 			it.Weight = h.weightOf(it)
 			it.Sites = sites
 			it.IsUpdate = h.isUpdate()
+			it.isCompleted = h.isCompleted()
 			if h.isPlainRepeat(it) && !(h.step.HasKey && t.run.Edition.Has(edition.NarrowLines)) {
 				it.Collective = outcome.PlainRepeats
 			}
@@ -98,11 +99,20 @@ func (h harm) refined() outcome.Origin {
 	case slices.ContainsFunc(h.ofEffect(), isExtra) && !slices.ContainsFunc(h.ofEffect(), isMissing):
 		return withExtra(o, o.Effect)
 	case len(h.ofEffect()) == 0 && slices.ContainsFunc(h.records, isExtra): // a retry has made up for the loss
-		extra := filter(h.records, isExtra)[0]
+		extra := h.worstExtra()
 		o.Worker = h.writeOf(extra).worker()
 		return withExtra(o, extra.source())
 	}
 	return o
+}
+
+// worstExtra prefers a surplus record to a call that any second try makes.
+func (h harm) worstExtra() *item {
+	extras := filter(h.records, isExtra)
+	if i := slices.IndexFunc(extras, func(it *item) bool { return !h.isCallOfRepeat(it) }); i >= 0 && !h.run.isAs202f21d9 {
+		return extras[i]
+	}
+	return extras[0]
 }
 
 // lostAmount returns the source of a number that two copies in a row change twice, and that this

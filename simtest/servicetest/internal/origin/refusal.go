@@ -19,6 +19,28 @@ func (h harm) refusal() *item {
 	return nil
 }
 
+// isRefused also holds if the step's answer has another origin than this harm.
+func (h harm) isRefused() bool {
+	isItsAnswer := func(d outcome.Difference) bool { return d.Kind == outcome.OtherAnswer && d.Subject == h.step.Name }
+	return h.refusal() != nil || (!h.step.IsAccepted && slices.ContainsFunc(h.ending.Outcome, isItsAnswer))
+}
+
+// isBlocked reports whether the step's work is missing because a failed try keeps its retry out.
+func (h harm) isBlocked() bool {
+	return h.step.IsRefusedByRemains && !h.hasEachWrite() && slices.ContainsFunc(h.records, h.task.lacks)
+}
+
+// isCompleted reports whether an earlier try has done the work of a step whose retry is refused.
+func (h harm) isCompleted() bool {
+	return h.step.IsRetryRefused && h.hasEachWrite() && !slices.ContainsFunc(h.records, h.task.lacks)
+}
+
+// hasEachWrite is false for a handler whose writes the journal does not show.
+func (h harm) hasEachWrite() bool {
+	writes := slices.DeleteFunc(slices.Clone(h.task.Writes), func(w Write) bool { return w.InBackground || w.IsInferred || w.Read != "" })
+	return len(writes) > 0 && !slices.ContainsFunc(writes, func(w Write) bool { return h.surplus(h.owner, w, false) < 0 })
+}
+
 // isOfFailedRead is like refusal for a request by GET that writes, such as the end of a login.
 func (h harm) isOfFailedRead() bool {
 	return h.run.FailedRead != "" && slices.ContainsFunc(h.items, func(it *item) bool { return it.difference.Kind == outcome.FlowFails })
@@ -30,6 +52,8 @@ func (h harm) isHalfDone() bool {
 	switch {
 	case len(h.records) == 0, all(h.records, h.isSurplus):
 		return false
+	case h.origin.Step == h.run.FailedRead && !h.isOfFailedRead():
+		return len(h.step.OfReads) > 0
 	case !h.step.isRefusedOutright(): // whatever a try has written, it keeps the retry out
 		return h.origin.Shape != outcome.Unrecorded || h.hasStored(anyWork)
 	case failsAtWrite:

@@ -4,7 +4,6 @@ package origin
 
 import (
 	"math"
-	"regexp"
 	"slices"
 	"time"
 
@@ -41,6 +40,8 @@ type Run struct {
 	FailedRead string `json:",omitempty"`
 	// CannotStart says that a program exits with an error at each start.
 	CannotStart bool `json:",omitempty"`
+	// Program names that one.
+	Program string `json:",omitempty"`
 	// FailsBeforeSleep is 0 unless the flow has failed. It then has the number of its next long
 	// sleep, counted from 1.
 	FailsBeforeSleep int `json:",omitempty"`
@@ -48,13 +49,16 @@ type Run struct {
 	Restart observed.Restart `json:",omitzero"`
 	// OfDelay has the clauses that a run without faults has too, if its requests are as late.
 	OfDelay []string `json:",omitempty"`
+	// IsAheadOfDelay says that the run has made a call or changed an amount which that run has not.
+	IsAheadOfDelay bool `json:",omitempty"`
 	// TellsReads says that the steps have their OfReads.
 	TellsReads bool `json:",omitempty"`
 	// Edition decides which lines cover a symptom.
 	Edition edition.Edition `json:",omitempty"`
 
-	// isAsReleased leaves out the rules that release 654910a6 lacked, for its names.
-	isAsReleased bool
+	// isAsReleased leaves out the rules that release 654910a6 lacked, for its names. isAs202f21d9
+	// does the same for that release.
+	isAsReleased, isAs202f21d9 bool
 }
 
 // Step is one of a run.
@@ -71,6 +75,9 @@ type Step struct {
 	IsRefused bool `json:",omitempty"`
 	// IsRefusedInFault says that this answer has followed a call to a store that was still failing.
 	IsRefusedInFault bool `json:",omitempty"`
+	// IsRetryRefused says that this answer is that of a later try, which no fault has hit.
+	// IsRefusedByRemains says that only what an earlier try has left can explain that.
+	IsRetryRefused, IsRefusedByRemains bool `json:",omitempty"`
 	// RedirectsToError says that its answer sends the client on with the parameter "error".
 	RedirectsToError bool `json:",omitempty"`
 	// HasKey says that it sends an idempotency key.
@@ -109,13 +116,16 @@ func RunOf(got *observed.Observation, calls []observed.Call, s scene.Scene, work
 	for i := range sent {
 		step := stepOf(sent, i)
 		step.IsRefusedInFault = step.IsRefused && sent[i].IsSent() && isInFault(sent[i].Copies[0].RefusedAt, got.Disturbance, calls)
+		if step.IsRefused {
+			step.noteRetry(sent[i].Copies[0], calls)
+		}
 		r.Steps = append(r.Steps, step)
 	}
 	if got.Race != nil {
 		r.noteRace(got.Race, s)
 		r.IsStaged = got.Disturbance.HasFault
 		r.IsOfUnlikeSteps = areUnlikeSteps(got.Race.Held, got.Race.Rival)
-		r.Contest = contestOf(got.Race, s.References.Overlap, r.Race)
+		r.Contest = contestOf(got.Race, s, r.Race)
 	}
 	switch {
 	case s.References.IsCut:
@@ -127,7 +137,10 @@ func RunOf(got *observed.Observation, calls []observed.Call, s scene.Scene, work
 	if got.Flow != nil {
 		r.FailsBeforeSleep = len(got.Pauses) + 1
 	}
-	r.CannotStart = got.Restarts != nil
+	if got.Restarts != nil {
+		r.CannotStart = true
+		r.Program = got.Restarts.Subject
+	}
 	turns := turnsOf(sent)
 	for _, t := range turns {
 		overlaps := func(p observed.Period) bool { return p.From < t.to && t.from <= p.To }
@@ -187,12 +200,10 @@ func (r *Run) step(index int) *Step {
 	return &r.Steps[index]
 }
 
-var errorParameter = regexp.MustCompile(`[?&#]error=[^&]`)
-
 func stepOf(all []observed.Step, index int) Step {
 	own := all[index]
 	s := Step{Name: own.Name, Route: own.Route, IsAccepted: own.Answer.IsAccepted, IsRefused: own.Answer.Refusal != 0, Copies: len(own.Copies)}
-	s.RedirectsToError = slices.ContainsFunc(own.Reply.Header["Location"], errorParameter.MatchString)
+	s.RedirectsToError = own.RedirectsToError()
 	s.HasKey = own.Request.HasKey()
 	for _, c := range own.Copies {
 		s.Tries += c.Tries
@@ -206,6 +217,19 @@ func stepOf(all []observed.Step, index int) Step {
 		}
 	}
 	return s
+}
+
+// promptRetry is too short for a login or an offer to expire. The control run of a delay can miss
+// such an expiry by a tick.
+const promptRetry = 5 * time.Second
+
+func (s *Step) noteRetry(refused observed.Copy, calls []observed.Call) {
+	hasFailedCall := slices.ContainsFunc(calls, func(c observed.Call) bool {
+		return c.HasFailed && refused.Tried <= c.Time && c.Event <= refused.Answered.Event
+	})
+	isPrompt := refused.Answered.Time-refused.Submitted.Time < promptRetry
+	s.IsRetryRefused = refused.Tries > 1 && !(s.IsRefusedInFault && hasFailedCall)
+	s.IsRefusedByRemains = s.IsRetryRefused && !hasFailedCall && isPrompt
 }
 
 func failedRead(got *observed.Observation) (route string) {

@@ -49,6 +49,10 @@ func (h harm) sitesOfWrite() (keys []string) {
 	if len(write.Code) > 0 {
 		keys = append(keys, fmt.Sprintln("write", o.Place().Shape, write.Target, h.task.windowBefore(write)))
 	}
+	// Wherever a helper fails whose error is ignored, it lacks its last write.
+	if last := h.items[0].lastLost; o.Shape == outcome.Loses && h.told() == success && len(last.Code) > 0 {
+		keys = append(keys, fmt.Sprintln("lost up to", o.Step, last.Code))
+	}
 	dies := h.ending.Cause().Kind == injection.Crash || h.ending.Cause().Kind == injection.Shutdown
 	if o.Worker != "" && h.isLoss() && dies { // each later crash loses one effect fewer
 		keys = append(keys, fmt.Sprintln("job", o.Step, o.Worker))

@@ -109,7 +109,7 @@ func (s *step) observe() observed.Step {
 	}
 	for _, d := range s.Deliveries {
 		o.Copies = append(o.Copies, observed.Copy{
-			Number: d.ID, Released: d.Offer.At, Submitted: d.Submitted, Answered: d.Answered, Tries: d.Tries,
+			Number: d.ID, Released: d.Offer.At, Submitted: d.Submitted, Answered: d.Answered, Tries: d.Tries, Tried: d.Tried(),
 			IsDone: d.IsDone(), IsAccepted: d.Result == history.Succeeded, GivesUp: d.GivesUp, HasErred: d.HasErred,
 			Error: textOf(d.Failure), Status: traffic.StatusOf(d.Failure), RefusedAt: d.RefusedAt, RefusedWith: d.RefusedWith,
 		})
@@ -195,7 +195,10 @@ func (p *Player) Calls(idleSince time.Duration) (all []observed.Call) {
 		call := observed.Call{
 			Visit: deed.Visit, Op: deed.Op, Moment: history.Moment{Event: deed.Event, Time: deed.Time},
 			Uses: deed.Uses, Writes: deed.Writes, Changes: deed.Changes, IsHandshake: timeline.IsHandshake(deed.Point), Period: deed.Period,
-			MayWrite: deed.MayWrite, Target: deed.Target, IsDurable: deed.IsDurable, OnFile: deed.OnFile,
+			MayWrite: deed.MayWrite, Target: deed.Target, IsDurable: deed.IsDurable, OnFile: deed.OnFile, HasFailed: deed.HasFailed,
+		}
+		if deed.Backend.Is(faultspec.Tables) {
+			call.Rows = deed.Documents
 		}
 		if p.linesOf != nil && (call.IsDurable || call.IsRead() || call.OnFile != "") {
 			for _, line := range p.linesOf(deed.Event) {

@@ -34,8 +34,9 @@ func (p *Player) Restart() (r observed.Restart) {
 		from := p.Run.Now - p.Run.Uptime(worker)
 		to := endOfStart(worker, from, ofClient)
 		for _, call := range p.Run.CallsOf(worker) {
-			if call.IsDurable && from <= call.Time && call.Time < to && !slices.Contains(r.Targets, call.Target) {
+			if call.IsDurable && from <= call.Time && call.Time < to {
 				r.Targets = append(r.Targets, call.Target)
+				r.Events = append(r.Events, call.Event)
 			}
 		}
 	}

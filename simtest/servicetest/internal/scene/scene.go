@@ -182,3 +182,8 @@ type Stage struct {
 	// Cause is that of the outcomes from then on. It is zero for the first start.
 	Cause outcome.Cause
 }
+
+// HasGivenRival reports whether Service.Rivals makes one of its requests.
+func (s Scene) HasGivenRival() bool {
+	return slices.ContainsFunc(s.Actions, func(a Action) bool { return a.As != nil && a.As.IsGiven })
+}

@@ -230,6 +230,7 @@ func (l *learner) learnWork(slow *probe) {
 	if !slow.IsComplete() || l.usual() == nil {
 		return
 	}
+	l.surveyed = slow.Observation
 	l.work = l.workOf(slow.Observation, &l.Library, &l.Approvals.Ignored)
 	if lists := l.Approvals.Ignored.Earlier(l.Library.Form.MasksMore(l.usual().Ends[0])); len(lists) > 0 && l.Approvals.HasLines() {
 		l.earlier = sync.OnceValue(func() []view { return l.earlierViews(slow.Observation, lists) })

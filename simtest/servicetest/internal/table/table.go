@@ -61,6 +61,8 @@ type learned struct {
 	warnings []string
 	// work says what each step does, so that a difference can be traced to one.
 	work origin.Work
+	// surveyed is the run that has shown that work.
+	surveyed *observed.Observation
 	// earlier is nil unless the test has lines that may have been printed while more was compared.
 	earlier func() []view
 	// files is nil if the edition compares none.
