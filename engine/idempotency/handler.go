@@ -64,7 +64,7 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 
 // consume calls handle under the claims of all groups that share the event.
 func consume[T any](ctx context.Context, g *Guard, event engine.Event[T], handle func(context.Context) error) error {
-	// A router that converts the data may copy Lineage by reflection. Release 9163689b had no such
+	// A router that converts the data may copy Lineage by reflection. Release 0.5 had no such
 	// field, and so passed the key of a rebuilt event.
 	rebuilt := event.Lineage == "" || !attempt.HasType[T](ctx)
 	groups, keyGroup, err := g.resolveGroups(ctx, event.ConsumerGroup, event.Lineage, rebuilt)
@@ -97,7 +97,8 @@ func (g *Guard) resolveGroups(ctx context.Context, name, ofEvent string, rebuilt
 		return lineage.Names(name, lineage.Decode(ofEvent)), "", nil
 	}
 	for try := 1; ; try++ {
-		if groups, keyGroup, err = shared.Resolve(rebuilt); err == nil {
+		groups, keyGroup, err = shared.Resolve(rebuilt)
+		if err == nil {
 			return lineage.Names(name, groups), strings.Replace(name, groups[0], keyGroup, 1), nil
 		}
 		if try&(try-1) == 0 {
@@ -125,7 +126,8 @@ func (g *Guard) consumeWaiting(ctx context.Context, key Event, nested bool, func
 		called, handlerErr := false, error(nil)
 		_, err := ConsumerWorker(ctx, g, key, func(ctx context.Context) error {
 			called = true
-			if handlerErr = waiting.Run(func() error { return function(ctx) }); handlerErr != nil {
+			handlerErr = waiting.Run(func() error { return function(ctx) })
+			if handlerErr != nil {
 				return errHandlerFailed // of any class: the engine decides whether to retry
 			}
 			return nil

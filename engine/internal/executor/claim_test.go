@@ -238,7 +238,7 @@ func TestFailedBatchesAreReleased(t *testing.T) {
 func TestAClaimWaitsForSuccessesUnlessAHandlerRuns(t *testing.T) {
 	for handlers, want := range []time.Duration{10 * ms, roundTrip} {
 		with(t, "", unordered, func(r *rig) {
-			x := r.leased()
+			x := r.returned()
 			r.inject(protocol.AttemptSucceed, r.delay(9*ms))
 			r.Go("success", func() { _ = x.succeed() })
 			r.sleep(ms)
@@ -268,5 +268,17 @@ func TestAHeadWithoutAnOrderKeyGetsOneFirst(t *testing.T) {
 		r.inject(protocol.DiscoveryFetch, lostRequest)
 		_, err := r.readHead(r.topic, protocol.OrderPeek)
 		r.fails(err, errNetwork, "")
+	})
+}
+
+func TestAnAttemptThatAScanReturnsTwiceIsClaimedOnce(t *testing.T) {
+	with(t, "", unordered, func(r *rig) {
+		r.backlog(r.topic, 1)
+		r.inject(protocol.AttemptScan, func(apply func() (store.Reply, error)) (store.Reply, error) {
+			reply, err := apply()
+			reply.Documents = slices.Repeat(reply.Documents, 2)
+			return reply, err
+		})
+		r.claimsTogether(2, 1)
 	})
 }

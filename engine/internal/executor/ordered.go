@@ -13,7 +13,8 @@ import (
 )
 
 // The head of an ordered topic is its oldest pending delivery. Only the head runs, and only under
-// the ordering lease. It is never skipped, so an event that waits for its retry blocks the topic.
+// the ordering lease. An event that waits for its retry therefore blocks the topic. The one
+// exception is a delivery whose success is recorded, and which the completer has yet to end.
 
 // claimOrdered acquires the ordering lease, and claims the oldest pending delivery's attempt.
 func (e *Executor) claimOrdered(topic *subscription.Topic, owner string) (*execution, error) {
@@ -55,7 +56,8 @@ func (e *Executor) claimNext(x *execution, failure error) (next *execution, err 
 	case proceed && e.mustYield(x):
 		e.hints.WakeFor(topic) // for its next turn
 	case proceed:
-		if next, err = e.claimPrefetched(x); next == nil && err == nil {
+		next, err = e.claimPrefetched(x)
+		if next == nil && err == nil {
 			next, head, err = e.claimHead(topic, x.owner, x.order)
 		}
 		topic.Hints.HasMore = next != nil
@@ -94,11 +96,13 @@ func (e *Executor) releaseOrder(topic *subscription.Topic, order *lease.Lease, h
 // claimHead rereads the oldest pending delivery, now under the lease, and claims its attempt.
 func (e *Executor) claimHead(topic *subscription.Topic, owner string, order *lease.Lease) (
 	x *execution, head *lifecycle.Delivery, err error) {
-	if head, err = e.readHead(topic, protocol.OrderHead); head == nil {
+	head, err = e.readHead(topic, protocol.OrderHead)
+	if head == nil {
 		return nil, nil, err
 	}
 	x = e.newExecution(topic, owner, order)
-	if x, err = x.claim(e.Commands.ClaimHead(*head, x.newClaim())); err != nil {
+	x, err = x.claim(e.Commands.ClaimHead(*head, x.newClaim()))
+	if err != nil {
 		return nil, nil, err
 	}
 	return x, head, nil

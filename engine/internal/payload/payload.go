@@ -32,13 +32,13 @@ var standardRegistry = map[bool]*bson.Registry{false: bson.NewRegistry(), true: 
 type Format struct {
 	Encoding Encoding
 	// Registry says whether the publisher had a registry of its own. It is nil in the zero value,
-	// and in the events of release 8f79ceb7.
+	// and in the events of release 0.4.
 	Registry *bool
 	// Uncoded lists the defined types that were written without a codec, each with a path, as in
 	// "time.Duration=data.steps.*.wait". It is nil in the events of earlier releases.
 	Uncoded []string
 	// Codecs is what those have instead: the paths at which a codec has written, or nil if the
-	// event does not say. Only release 9163689b stored a list that is not empty.
+	// event does not say. Only release 0.5 stored a list that is not empty.
 	Codecs []string
 }
 
@@ -104,8 +104,7 @@ func Decode[T any](c Codec, stored any, format Format) (data T, err error) {
 	}
 	standard := dialect{JSONTags: format.Encoding == ClientJSONTags, Decoder: c.reader.Decoder}
 	sameTags := standard.JSONTags == c.reader.JSONTags
-	// Release 8f79ceb7 did not say, and took every publisher to be set up like the consumer.
-	hadRegistry := *cmp.Or(format.Registry, new(!c.overridden || standard.JSONTags))
+	hadRegistry := c.publisherHadRegistry(format)
 	switch {
 	case c.reader.Registry == nil, format.Registry == nil && !sameTags:
 		return decode[T](standard, document)
@@ -113,7 +112,8 @@ func Decode[T any](c Codec, stored any, format Format) (data T, err error) {
 		data, err = decode[T](c.reader, document)
 	default:
 		var usedCodecs bool
-		if data, usedCodecs, err = decodeMismatched[T](c.reader, standard, document, hadRegistry); !usedCodecs {
+		data, usedCodecs, err = decodeMismatched[T](c.reader, standard, document, hadRegistry)
+		if !usedCodecs {
 			return data, err
 		}
 	}
