@@ -19,6 +19,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
@@ -34,6 +35,18 @@ func second(options simtest.Options) simtest.Options {
 func third(options simtest.Options) simtest.Options {
 	options.Edition = 3
 	return options
+}
+
+// wantNoFindingInEdition3 runs the whole table of a fixed twin. A long job does so at three seeds.
+func wantNoFindingInEdition3(t *testing.T, open opener) {
+	t.Helper()
+	seeds := []uint64{1}
+	if long.Asked() {
+		seeds = append(seeds, 2, 3)
+	}
+	for _, seed := range seeds {
+		wantFindings(t, third(simtest.Options{Seed: seed}), open)
+	}
 }
 
 func withApprovals(open opener, lines ...string) opener {

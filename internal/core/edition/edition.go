@@ -62,6 +62,14 @@ const (
 	// Upserts counts an upsert of MySQL as a write even if it leaves its row as it was. That can
 	// rename a finding.
 	Upserts
+	// PromptRaces also runs a race in the same second as the step before it.
+	PromptRaces
+	// ReadOnlyFailovers lets a failover leave the open connections to a store read-only.
+	ReadOnlyFailovers
+	// LastTries judges what a failed step leaves if its client does not try again.
+	LastTries
+	// DiskFaults gives plain files I/O errors, a full disk, and a power loss after the answer.
+	DiskFaults
 )
 
 var since = [...]Edition{
@@ -80,6 +88,11 @@ var since = [...]Edition{
 	PartsInLogs:    3,
 	FilesByUse:     3,
 	Upserts:        3,
+
+	PromptRaces:       3,
+	ReadOnlyFailovers: 3,
+	LastTries:         3,
+	DiskFaults:        3,
 }
 
 // Has reports whether a check counts in the edition.

@@ -22,6 +22,8 @@ type workload struct {
 	looksAt time.Duration
 	// answered counts the steps that renewGap has seen with their answer.
 	answered int
+	// secondBegins is when a Send that is scene.OnTheSecond is due. It is 0 until its turn has come.
+	secondBegins time.Duration
 }
 
 // advance takes the workload one step on, and reports whether it is over.
@@ -50,6 +52,8 @@ func (w *workload) advance(now crashtable.Moment) (over bool) {
 	case w.isRecovering(now.Time):
 	case w.isStageDue():
 		p.stages.beginBetweenSteps(w.takeStage())
+	case w.isDue(scene.OnTheSecond) && w.secondBegins == 0:
+		w.awaitSecond(now.Time)
 	case w.isEarly(now.Time):
 	case next >= 0 && p.requestAt(w.actions[next].Place()) != nil:
 		w.send(next)
@@ -63,11 +67,32 @@ func (w *workload) advance(now crashtable.Moment) (over bool) {
 
 func (w *workload) isEarly(now time.Duration) bool { return w.dueIn(now) > w.player.Run.Tick()/2 }
 
-// dueIn returns for how long the timetable of a control run holds the client back, or 0.
+// isDue reports whether the next action has a timing, and the flow has come to its request.
+func (w *workload) isDue(when scene.Timing) bool {
+	return w.isNextAt(when) && w.player.requestAt(w.actions[0].Place()) != nil
+}
+
+func (w *workload) isNextAt(when scene.Timing) bool {
+	return w.isNext(scene.Send) && w.actions[0].When == when
+}
+
+// awaitSecond lets the client's goroutines end their usual tick first. From then on they are quick
+// enough to send several requests in one second.
+func (w *workload) awaitSecond(now time.Duration) {
+	run := w.player.Run
+	awake := run.Start().Add(now + run.Tick())
+	w.secondBegins = awake.Truncate(time.Second).Add(time.Second).Sub(run.Start())
+	run.Hurry(true)
+}
+
+// dueIn returns for how long the wall clock or the timetable of a control run holds the client
+// back, or 0.
 func (w *workload) dueIn(now time.Duration) time.Duration {
 	p := w.player
 	next := w.actions.Index(scene.Send)
 	switch {
+	case now < w.secondBegins:
+		return w.secondBegins - now + crashtable.HurriedTick // isEarly rounds
 	case p.Run.Timetable == nil:
 	case !p.seen.Started.IsSet():
 		return max(0, p.Run.Timetable[history.Setup]-now)
@@ -82,7 +107,10 @@ func (w *workload) dueIn(now time.Duration) time.Duration {
 // nextTurn returns when the last request has had the time for its work.
 func (w *workload) nextTurn() time.Duration {
 	since := w.player.Active
-	if w.isNext(scene.Send) && w.actions[0].When == scene.AfterFault {
+	if w.isNextAt(scene.RightAfter) {
+		return since
+	}
+	if w.isNextAt(scene.AfterFault) {
 		since = max(since, w.player.Run.Calm())
 	}
 	return since + traffic.Gap + w.timeForWork()

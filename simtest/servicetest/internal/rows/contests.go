@@ -30,7 +30,7 @@ func (w Workload) Against(step outline.Step, recipe rival.Recipe) Contest {
 	if !recipe.IsCopy() || w.Edition.Has(edition.CopiesAsRivals) {
 		r.WithHandling = outline.TouchedBy(step.Handling).Conflicts(outline.TouchedBy(step.Handling, step.Background))
 	}
-	return Contest{Race: Race{r, outline.AtEarlier, w}, Recipe: &recipe}
+	return Contest{Race: Race{Race: r, Meeting: outline.AtEarlier, workload: w}, Recipe: &recipe}
 }
 
 // Reversed swaps the roles of the two requests.
@@ -77,7 +77,7 @@ func (c Contest) Entry() Entry {
 	e.MaxHold = c.hold()
 	e.Actions[slices.IndexFunc(e.Actions, scene.Action.IsRival)].Lead = e.MaxHold
 	e.Client.Patience = crashtable.Outlasting(c.longestLease(), e.MaxHold)
-	return e
+	return c.timed(e)
 }
 
 // hold lasts until the rival has its answer, however slow its handler is.

@@ -33,14 +33,18 @@ type Race struct {
 	outline.Race
 	Meeting  outline.Meeting
 	workload Workload
+	// prompt is nil unless the race comes right after the step before it.
+	prompt *prompt
 }
 
 // Meet returns a race with the best of its meetings.
-func (w Workload) Meet(r outline.Race) Race { return Race{r, r.Meetings[0], w} }
+func (w Workload) Meet(r outline.Race) Race {
+	return Race{Race: r, Meeting: r.Meetings[0], workload: w}
+}
 
 // Entries lists the scenes.
 func (r Race) Entries() []Entry {
-	if len(r.WithBackground) == 0 || r.IsWebhook {
+	if len(r.WithBackground) == 0 || r.IsWebhook || r.prompt != nil {
 		return []Entry{r.Overtakes()}
 	}
 	return []Entry{r.Overtakes(), r.IsOvertaken()}
@@ -48,7 +52,7 @@ func (r Race) Entries() []Entry {
 
 // Overtakes returns the scene in which the rival overtakes a call that is held.
 func (r Race) Overtakes() Entry {
-	return r.entry("overtakes", scene.AtFault, func(b baseline, held, rival observed.Step) []crashtable.Span {
+	return r.timed(r.entry("overtakes", scene.AtFault, func(b baseline, held, rival observed.Step) []crashtable.Span {
 		from := held.Released()
 		if r.IsWebhook {
 			issue, ok := outline.IssueOf(b.HostReplies, held, rival)
@@ -65,14 +69,14 @@ func (r Race) Overtakes() Entry {
 		}
 		ofHandling := b.held(from, held.Answered(), r.WithHandling, r.Rival.Lag)
 		return append(b.ofRole(held.Role, ofHandling), ofBackground...)
-	})
+	}))
 }
 
 // IsOvertaken sends the rival before a poll has found the work, so that the rival can be held.
 func (r Race) IsOvertaken() Entry {
-	return r.entry("is-overtaken", scene.AtAnswer, func(b baseline, _, rival observed.Step) []crashtable.Span {
+	return r.timed(r.entry("is-overtaken", scene.AtAnswer, func(b baseline, _, rival observed.Step) []crashtable.Span {
 		return b.ofRole(rival.Role, b.held(rival.Released(), rival.Answered(), r.WithBackground, r.Held.Lag))
-	})
+	}))
 }
 
 func (r Race) entry(verb string, when scene.Timing, holds func(b baseline, held, rival observed.Step) []crashtable.Span) Entry {

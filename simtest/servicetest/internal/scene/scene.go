@@ -89,6 +89,10 @@ const (
 	AfterFault
 	// AtEnd waits until the flow is over.
 	AtEnd
+	// OnTheSecond is InTurn, but then waits until a second of the wall clock begins.
+	OnTheSecond
+	// RightAfter follows the answer to the last Send without a pause, as do the reads before it.
+	RightAfter
 )
 
 // Action is one entry of a scene.

@@ -36,6 +36,8 @@ type learner struct {
 	contested []*probe
 	// discarded has the runs that have ended otherwise than their plain one.
 	discarded []*probe
+	// prompt has the scenes of the races that come right after the step before them.
+	prompt []rows.Entry
 }
 
 // learn implements crashtable.Subject.Learn. A raised dependency can keep a correct program from
@@ -100,8 +102,8 @@ func (l *learner) playReferences() error {
 	deploys, err := l.learnDeploys()
 	if err == nil {
 		l.describeBalance(deploys)
-		races, tried := l.listFurtherRaces()
-		l.entries = slices.Concat(l.workload.Entries(), l.listOtherOrders(), l.listShortBodies(slow), races, contests, tried, deploys)
+		races, tried := l.listFurtherRaces(slow.Observation)
+		l.entries = slices.Concat(l.workload.Entries(), l.listOtherOrders(), l.listShortBodies(slow), races, contests, tried, l.prompt, deploys)
 	}
 	return err
 }

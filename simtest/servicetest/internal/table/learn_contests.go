@@ -44,8 +44,14 @@ func (l *learner) listContests(survey *observed.Observation) (entries []rows.Ent
 	}
 	l.say(crashtable.ListAll("no rival is derived for these steps, but Service.Rivals can give one", alone)...)
 	for _, c := range slices.Concat(best, l.copies(), others, l.neighbours()) {
-		if c.HasHolds() {
-			entries = append(entries, l.addContest(c))
+		if !c.HasHolds() {
+			continue
+		}
+		e := l.addContest(c)
+		entries = append(entries, e)
+		if race, ok := c.Prompt(e, survey); ok {
+			c.Race = race
+			l.prompt = append(l.prompt, l.addContest(c))
 		}
 	}
 	return entries, nil
@@ -57,7 +63,7 @@ func (l *learner) addContest(c rows.Contest) rows.Entry {
 		learn:   func(l *learner, race *furtherRace) error { return l.learnContest(race, c) },
 	}
 	e := c.Entry()
-	e.IsUnlisted = c.Recipe != nil && !l.Edition.Has(c.Recipe.Check)
+	e.IsUnlisted = e.IsUnlisted || (c.Recipe != nil && !l.Edition.Has(c.Recipe.Check))
 	l.further[e.Listed.Name] = race
 	l.further[e.Listed.Apart] = race
 	return e

@@ -34,12 +34,15 @@ type furtherRace struct {
 
 // listFurtherRaces returns their scenes, and names the races that get none. The scenes of tried
 // pairs come last in the table.
-func (l *learner) listFurtherRaces() (entries, tried []rows.Entry) {
+func (l *learner) listFurtherRaces(survey *observed.Observation) (entries, tried []rows.Entry) {
 	if l.test.App.Flow == nil || l.usual() == nil {
 		return nil, nil
 	}
 	l.inOrder = l.orders[0].probes
 
+	for _, r := range l.workload.Races() {
+		l.addPromptRace(l.workload.Meet(r), 1, survey)
+	}
 	var apart []string
 	playable := 0
 	for _, r := range l.workload.Outline.FurtherRaces(l.test.App.Webhooks) {
@@ -51,10 +54,12 @@ func (l *learner) listFurtherRaces() (entries, tried []rows.Entry) {
 			continue
 		}
 		playable++
-		entries = append(entries, l.addFurther(r, playable)...)
+		met := l.workload.Meet(r)
+		entries = append(entries, l.addFurther(met, playable)...)
+		l.addPromptRace(met, playable, survey)
 	}
 	for i, r := range l.workload.Outline.TriedRaces(l.test.App.Webhooks) {
-		tried = append(tried, l.addFurther(r, i+1)...)
+		tried = append(tried, l.addFurther(l.workload.Meet(r), i+1)...)
 		if l.Edition.Has(edition.TriedPairs) {
 			apart = slices.DeleteFunc(apart, func(pair string) bool { return pair == pairOf(r) })
 		}
@@ -71,8 +76,7 @@ func pairOf(r outline.Race) string {
 }
 
 // addFurther takes the race's place in its list, from 1.
-func (l *learner) addFurther(r outline.Race, place int) []rows.Entry {
-	met := l.workload.Meet(r)
+func (l *learner) addFurther(met rows.Race, place int) []rows.Entry {
 	race := &furtherRace{
 		entries: func() []rows.Entry { return met.Entries() },
 		learn:   func(l *learner, race *furtherRace) error { return l.learnFurther(race, &met) },
@@ -84,6 +88,14 @@ func (l *learner) addFurther(r outline.Race, place int) []rows.Entry {
 		l.further[e.Listed.Apart] = race
 	}
 	return entries
+}
+
+// addPromptRace keeps to the best meeting, since another may follow another step.
+func (l *learner) addPromptRace(r rows.Race, place int, survey *observed.Observation) {
+	r.Meetings = r.Meetings[:1]
+	if prompt, ok := r.Prompt(r.Overtakes(), survey); ok {
+		l.prompt = append(l.prompt, l.addFurther(prompt, place)...)
+	}
 }
 
 // checkWebhooks compares what the test has declared with what the flow sends.
