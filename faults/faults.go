@@ -88,6 +88,7 @@ const (
 	Deadlock             Kind = "deadlock"              // makes MySQL roll back a transaction as the victim of a deadlock
 	ReplaceConnections   Kind = "replace-connections"   // makes database/sql replace its connections
 	CutScript            Kind = "cut-script"            // ends a connection to MySQL between two statements of a request
+	ReadOnlyFailover     Kind = "read-only-failover"    // leaves the open connections to a store read-only
 
 	DropMessages Kind = "drop-messages" // drops messages of Redis's Pub/Sub and PostgreSQL's NOTIFY
 
@@ -341,6 +342,8 @@ var UserCode = []Entry{
 	{Kind: ReplaceConnections, What: "the pools of database/sql replace their connections, whose settings are lost",
 		Positions: Positions, Shrinks: "remove"},
 	{Kind: CutScript, What: "MySQL runs the first count statements of the request, and the connection ends",
+		Positions: []Position{Before}, Shrinks: "remove"},
+	{Kind: ReadOnlyFailover, What: "the store fails over: its open connections become read-only, and new ones reach the writer",
 		Positions: []Position{Before}, Shrinks: "remove"},
 }
 

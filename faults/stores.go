@@ -12,11 +12,11 @@ import (
 func init() {
 	faultspec.AddStore(faultspec.Store{
 		Name: "redis", Title: "Redis", Model: faultspec.Keys, Handshakes: []string{"hello", "auth", "select", "ping"},
-		Failover: string(RedisFailover), ExplainFailover: explainRedisFailover, Notifies: true,
+		Failover: string(RedisFailover), ExplainFailover: explainRedisFailover, Demotes: true, Notifies: true,
 	})
 	faultspec.AddStore(faultspec.Store{
 		Name: "postgres", Title: "PostgreSQL", Model: faultspec.Tables, Handshakes: []string{"connect", "ping", "cancel"},
-		Failover: string(PostgresFailover), ExplainFailover: explainPostgresFailover, Notifies: true,
+		Failover: string(PostgresFailover), ExplainFailover: explainPostgresFailover, Demotes: true, Notifies: true,
 	})
 	faultspec.AddStore(faultspec.Store{
 		Name: "kafka", Title: "Kafka", Model: faultspec.Topics,
@@ -26,7 +26,7 @@ func init() {
 	faultspec.AddStore(faultspec.Store{Name: "smtp", Title: "SMTP", Model: faultspec.Outside, Handshakes: []string{"hello", "quit"}})
 	faultspec.AddStore(faultspec.Store{
 		Name: "mysql", Title: "MySQL", Model: faultspec.Tables, Handshakes: []string{"connect", "ping"},
-		Failover: string(MySQLFailover), ExplainFailover: explainMySQLFailover,
+		Failover: string(MySQLFailover), ExplainFailover: explainMySQLFailover, Demotes: true,
 	})
 }
 

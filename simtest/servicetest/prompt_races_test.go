@@ -50,7 +50,6 @@ func TestVersionInWholeSecondsLosesAnUpdate(t *testing.T) {
 	wantFindings(t, second(options), versionedPair(false))
 	found := wantFirst(t, third(options), versionedPair(false), "POST /a races with POST /b on redis:pair", "wrong without a fault")
 	mustContain(t, found.Story(), "The race came right after POST /create")
-	t.Log(found.Story())
 	wantNoFindingInEdition3(t, versionedPair(true))
 
 	// A kept plan needs no edition to name its scene.

@@ -22,13 +22,26 @@ import (
 
 func TestSuite(t *testing.T) {
 	server := simmysql.Start(t, simmysql.Options{Schema: storesuite.Schema()})
-	storesuite.Run(t, storesuite.Store{In: func(w *simtest.World) storesuite.Connect {
-		dsn := server.In(w).DSN()
+	storesuite.Run(t, suiteOn(server, rejectsReadOnly))
+}
+
+// rejectsReadOnly makes the driver close a connection that refuses a write.
+const rejectsReadOnly = "&rejectReadOnly=true"
+
+func suiteOn(server *simmysql.Server, parameters string) storesuite.Store {
+	return storesuite.Store{In: func(w *simtest.World) storesuite.Connect {
+		dsn := server.In(w).DSN() + parameters
 		return func(*simtest.Process) (storesuite.Client, error) {
 			db, err := sql.Open("mysql", dsn)
 			return storesuite.SQL{DB: db}, err
 		}
-	}})
+	}}
+}
+
+func TestReadOnlyFailover(t *testing.T) {
+	server := simmysql.Start(t, simmysql.Options{Schema: storesuite.Schema()})
+	const refusal = "1290 The … server is running with"
+	storesuite.RunReadOnly(t, suiteOn(server, ""), suiteOn(server, rejectsReadOnly), refusal)
 }
 
 // application has one step for each of its paths.

@@ -25,6 +25,7 @@ type session struct {
 	// takesScripts says that the client may send several statements in one request.
 	takesScripts bool
 	prepared     map[uint32]prepared
+	isDemoted    bool // see demoted.go
 
 	running  *request
 	lastText string
@@ -78,6 +79,7 @@ func (c *session) run(r *request, refused bool) {
 		return
 	}
 	if r.runsSQL() {
+		c.keepReadOnly()
 		c.lastText = r.text
 		hooks.Runtime.Outside(func() { s.describeAccess(r) })
 		s.report(r.statement.effects.unreplayed...)
@@ -118,7 +120,7 @@ func (c *session) afterTurn() {
 	r := c.running
 	c.running = nil
 	if r != nil {
-		c.client.Reply(c.replyTo(r, c.conn.takeOutput()))
+		c.client.Reply(c.replyTo(r, c.asReplica(c.conn.takeOutput())))
 	}
 	if c.conn.wait == exited || c.conn.socket < 0 || (r != nil && r.isCut) {
 		c.end()

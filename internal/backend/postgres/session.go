@@ -36,6 +36,8 @@ type session struct {
 	synced  bool      // the backend is ready for a query
 	hungUp  bool      // the client has hung up
 
+	isDemoted bool // see demoted.go
+
 	began    time.Time // of the running batch
 	checkDue int64     // when the server finds that the client of the running batch is gone, or never
 
@@ -65,6 +67,7 @@ func (c *session) run(b *batch, refused bool) {
 		if len(c.locks) > 0 { // the last statement may have released a lock that this one takes again
 			c.store.trackLocks(c)
 		}
+		c.keepReadOnly()
 		c.lastText = cmp.Or(b.text, c.lastText)
 		c.running, c.synced, c.process.committed = b, false, false
 		c.mentionsLocks = c.mentionsLocks || strings.Contains(strings.ToLower(b.text), "lock")

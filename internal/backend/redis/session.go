@@ -26,6 +26,7 @@ type session struct {
 	inMulti    bool
 	isInScript bool // the running script has run a command
 	loading    bool // a refusal at MULTI lasts for the whole transaction
+	isDemoted  bool // see demoted.go
 	invalid    bool // the client has violated the protocol, so the rest of its bytes is not read
 }
 
@@ -78,6 +79,8 @@ func (c *session) run(command []string, refused bool) {
 		c.refuse()
 	case resp.ScanCursor(command) > 0:
 		c.scan()
+	case c.isDemoted:
+		c.runOnReplica()
 	default:
 		c.conn.Send(command)
 	}
@@ -101,6 +104,9 @@ func (c *session) refuse() {
 
 // Reply implements resp.Client.
 func (c *session) Reply(data []byte) {
+	if c.isDemoted {
+		data = asReplica(data)
+	}
 	value, start, end := resp.CutReply(data)
 	if end == 0 {
 		value, _ = resp.Cut(data) // the confirmation of a subscription

@@ -20,7 +20,7 @@ const abort = "abort"
 
 // aborts takes the work of the current span, and all calls of its scene.
 func (p *Planner) aborts(work, all []Deed) {
-	isStep := p.span.Shape == Working && p.span.Effort == Thorough
+	isStep := p.span.isStep()
 	if p.subject.StoreAborts && (isStep || p.span.Shape == Starting) {
 		p.cutScripts(work)
 	}

@@ -29,6 +29,7 @@ func (t *Table) addFindings(runs []example) {
 	}
 	for _, group := range outcome.Group(verdicts) {
 		t.noteFailedCall(group, runs)
+		t.noteDemotion(group, runs)
 	}
 	groups := outcome.Group(verdicts)
 	for _, group := range groups {
@@ -99,19 +100,25 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 	if worst.Extent() > plainest.Extent() {
 		f.Worst = worst.Harms()
 	}
+	var scene Scene
 	if i := slices.IndexFunc(t.scenes, func(s Scene) bool { return s.Name == run.trial.Scene }); i >= 0 {
-		f.Note = t.scenes[i].Note
+		scene = t.scenes[i]
 	}
+	f.Note = scene.Note
 	isOtherWinner := func(s outcome.Sighting) bool { return shape == outcome.Races && !slices.Equal(s.Harms(), f.Harms) }
 	if i := slices.IndexFunc(group.Sightings, isOtherWinner); i >= 0 && f.Worst == nil {
 		f.Note = clip.To("In another run of this race, "+strings.Join(group.Sightings[i].Harms(), "; ")+".", 2*maxHeadline)
 	}
+	f.Note = strings.TrimSpace(scene.Timing + " " + f.Note)
 	isSlow := func(c outcome.Cause) bool { return c.Kind == injection.SlowCall }
 	if shape == outcome.Races && plainest.Cause() == outcome.NoFault && slices.ContainsFunc(run.ending.Causes, isSlow) {
 		f.Note = strings.TrimSpace(f.Note + " A call was held for seconds, so the rival may have found a lock expired.")
 	}
 	if slices.ContainsFunc(run.trial.Faults, replacesConnections) {
 		f.Note = strings.TrimSpace(f.Note + " " + lostSettings)
+	}
+	if slices.ContainsFunc(run.trial.Faults, demotes) {
+		f.Note = strings.TrimSpace(f.Note + " " + staysReadOnly)
 	}
 	if lead.Origin.Shape == outcome.Delayed {
 		f.Note = adviceOnDelay + "."

@@ -23,6 +23,10 @@ func (p *Planner) isLikely(column string, s search.Site, fault faults.Fault) boo
 	switch {
 	case p.span.Effort == Held, p.span.Effort == HeldJobs, column == abort:
 		return true
+	case p.span.Effort == PowerLoss:
+		return fault.Count == int(simdisk.NothingSurvives)
+	case p.span.Effort == LastTry:
+		return isWrite && column == lostRequest
 	case p.span.Effort == Racing:
 		return fault.Kind == faults.Stall && fault.Span == history.BriefStall
 	case s.Has(operation.PartOfCall) && s.Point != simdisk.PointSync: // a commit writes many pages

@@ -104,6 +104,10 @@ type Planner struct {
 	reached map[string]bool
 	// named has those that a worker of another kind dials, for which no replica can stand in.
 	named map[string]bool
+	// demoted has each process and store whose read-only failover is a likely plan. failedOnDisk
+	// has the operations on files whose failure is.
+	demoted      map[[2]string]bool
+	failedOnDisk map[callKey]bool
 	// faulted has the calls that have had every fault. The next three have had fewer.
 	faulted           map[callKey]bool
 	skipped           []skippedCall
@@ -128,6 +132,7 @@ func NewPlanner(subject *Subject, scope Scope, baselines []Baseline, recovery Re
 		usualCalls: map[callKey]bool{}, usualStates: map[history.State]bool{},
 		begun: map[string]bool{}, enlarged: map[callKey]bool{}, reached: map[string]bool{}, named: map[string]bool{},
 		faulted: map[callKey]bool{}, planned: map[planID]bool{}, baselines: baselines,
+		demoted: map[[2]string]bool{}, failedOnDisk: map[callKey]bool{},
 	}
 	for _, window := range subject.windows() {
 		for _, column := range subject.columns() {

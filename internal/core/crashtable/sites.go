@@ -86,6 +86,10 @@ const (
 	KillingDeploys
 	// HeldJobs spans have a job held between its read and its claim, until a poll has had its turn.
 	HeldJobs
+	// LastTry spans have a request broken off between its changes. Its client does not try again.
+	LastTry
+	// PowerLoss spans end with one, if they leave a plain file unsynced.
+	PowerLoss
 )
 
 const (
@@ -100,6 +104,9 @@ const (
 	// maxStartingSteps also counts the repetitions of a call.
 	maxStartingSteps = 32
 )
+
+// isStep reports whether the span has the work of a step, and gives it every fault.
+func (s Span) isStep() bool { return s.Shape == Working && s.Effort == Thorough }
 
 func (s Span) maxCalls() int {
 	switch {

@@ -59,8 +59,8 @@ type Subject struct {
 	Approvals *outcome.Approvals
 	// SharesSQLite says that another connection may hold a lock of SQLite.
 	SharesSQLite bool
-	// StoreAborts adds the faults of edition.StoreAborts.
-	StoreAborts bool
+	// These add the faults of the checks of package edition that have their names.
+	StoreAborts, ReadOnlyFailovers, DiskFaults bool
 	// MayIdle is for how long the workload may wait, on top of the usual limit of a run.
 	MayIdle time.Duration
 	// SlowScene, if set, names a scene whose runs cost so much more that they come last.
@@ -84,6 +84,8 @@ type Scene struct {
 	Start   Start
 	// Note explains a finding whose example is of this scene. It may be empty.
 	Note string
+	// Timing is like Note, but no other note replaces it.
+	Timing string
 	// Control is set for a scene with a deploy. It names the scene of its control run, which has
 	// IsControl, and is in no row.
 	Control   string

@@ -82,7 +82,16 @@ func (p *Planner) inSpans() {
 		}
 		p.enlarged = map[callKey]bool{}
 		work := p.workOf(span, deeds)
+		switch span.Effort {
+		case LastTry:
+			p.breakOff(work)
+			continue
+		case PowerLoss:
+			p.cutPower(work)
+			continue
+		}
 		p.aborts(work, deeds)
+		p.demoteStores(work)
 		p.pauseAtSyncs()
 		if span.OutlastsLeases {
 			p.outlastLeases(work)
@@ -143,6 +152,9 @@ func (p *Planner) atDeed(deed Deed, slow []time.Duration, isBeforeFile bool) {
 	case c.Of(faultspec.Files):
 		if !span.Repeats && span.Effort != Held && span.Effort != HangUps {
 			p.atFile(c, isBeforeFile)
+		}
+		if p.subject.DiskFaults && span.isStep() && deed.isOnPlainFile() {
+			p.failDisk(c)
 		}
 	case span.Shape == Starting:
 		// Each line has had its faults, but each turn of its loop may be another migration.

@@ -92,7 +92,7 @@ func (t *Table) trace(finder *window.Finder, f *Finding) {
 	case f.isPanic() && t.IsOfApplication() && f.closed > 0 && failure.Violation.Time >= f.closed:
 		f.Note = failure.Violation.Process + " panics during its shutdown, after the SIGTERM that ends the run."
 		return
-	case f.lead.Origin.Shape == outcome.Delayed:
+	case f.lead.Origin.Shape == outcome.Delayed, f.lead.Origin.Shape == outcome.Unsynced:
 		return
 	case f.lead.IsOfEachStart():
 		f.Crash = run.Restarted(f.harm)

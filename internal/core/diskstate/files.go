@@ -145,13 +145,13 @@ func recordOf(file simdisk.Listed) (state.Record, error) {
 	defer reader.Close()
 	head, err := io.ReadAll(io.LimitReader(reader, maxText+1))
 	if text := string(head); len(text) <= maxText && utf8.ValidString(text) && !strings.Contains(text, "\x00") {
-		record.Set("content", text)
+		record.Set(state.ContentField, text)
 		return record, err
 	}
 	hash := sha256.New()
 	hash.Write(head)
 	rest, err := io.Copy(hash, reader)
 	record.Set(state.SizeField, strconv.FormatInt(int64(len(head))+rest, 10))
-	record.Set("content", hex.EncodeToString(hash.Sum(nil)))
+	record.Set(state.ContentField, hex.EncodeToString(hash.Sum(nil)))
 	return record, err
 }

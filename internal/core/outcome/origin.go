@@ -46,6 +46,8 @@ const (
 	Unrecorded
 	// Delayed differs in Effect merely because the requests have come late. Its Step is ADelay.
 	Delayed
+	// Unsynced has lost some of the file Effect in a power loss after the step.
+	Unsynced
 )
 
 // RacesWith stands between the two steps in the name of a race.
@@ -116,6 +118,8 @@ func (o Origin) subject() string {
 		return who + " changes "
 	case Delayed:
 		return who + " of the requests affects "
+	case Unsynced:
+		return "a power loss after " + who + " affects "
 	}
 	return ""
 }
@@ -183,7 +187,7 @@ func (a *Approvals) Knows(name string) bool {
 // its own, whereas one transaction covers all the records of a piece of work.
 func (o Origin) Place() Origin {
 	switch o.Shape {
-	case Stops, MeetsVersion, Races, Resent, Overlaps, Truncates, Reorders, Delayed:
+	case Stops, MeetsVersion, Races, Resent, Overlaps, Truncates, Reorders, Delayed, Unsynced:
 		o.Effect = ""
 	case StopsWithExtra:
 		o.Shape = Stops

@@ -23,6 +23,7 @@ const (
 	NotSerializable
 	AtLeastOnce
 	DependsOnTime
+	NotDurable
 )
 
 var severities = [...]struct{ name, meaning string }{
@@ -35,6 +36,7 @@ var severities = [...]struct{ name, meaning string }{
 	NotSerializable:   {"not serializable", "no order ends like this, but it shows no second success and no lost update"},
 	AtLeastOnce:       {"at least once", "a retry does some work again"},
 	DependsOnTime:     {"depends on time", "requests that merely come late end like this too, without any fault"},
+	NotDurable:        {"not durable", "the step is over before its files are synced, so a power loss takes them"},
 }
 
 func (s Severity) String() string { return severities[s].name }

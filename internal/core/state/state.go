@@ -109,6 +109,9 @@ const Schema = "schema"
 // FilePrefix begins the Source of a File. SizeField is the only one of its fields that is printed.
 const FilePrefix, SizeField = "file:", "size"
 
+// ContentField has the text of a File, or else its digest.
+const ContentField = "content"
+
 // ObjectField has the kind of a Definition that earlier releases did not compare, such as a trigger
 // or a sequence. To keep their approvals matching, an outcome names such objects only if the rest
 // of the schema is the same.

@@ -246,6 +246,9 @@ func (c *relayConn) arrive() {
 		if slow, is := c.Injected(faults.SlowCommit); is {
 			w.HoldRun(slow.Span, func() {}) // the commit may outlive its client
 		}
+		if _, is := c.Injected(faults.ReadOnlyFailover); is {
+			c.relay.demote()
+		}
 		c.relay.use(func() { r.Run(slices.Contains(w.refusals, r.Point)) })
 		c.hangUp()
 	}

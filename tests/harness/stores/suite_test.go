@@ -6,10 +6,8 @@ package stores
 
 import (
 	"context"
-	"database/sql"
 	"testing"
 
-	_ "github.com/jackc/pgx/v5/stdlib"
 	"github.com/redis/go-redis/v9"
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
@@ -24,13 +22,7 @@ import (
 
 func TestSuiteOnPostgres(t *testing.T) {
 	server := twins.Postgres(t, simpostgres.Options{Schema: storesuite.Schema()})
-	storesuite.Run(t, storesuite.Store{In: func(w *simtest.World) storesuite.Connect {
-		url := server.In(w).URL()
-		return func(*simtest.Process) (storesuite.Client, error) {
-			db, err := sql.Open("pgx", url)
-			return storesuite.SQL{DB: db}, err
-		}
-	}})
+	storesuite.Run(t, onPostgres(server, true))
 }
 
 func TestSuiteOnRedis(t *testing.T) {

@@ -228,6 +228,9 @@ func (a application) routes(client Client) http.Handler {
 		began := time.Now()
 		err := a.serve(client, out, r)
 		if err != nil && !errors.Is(err, errRefused) {
+			if a.isFixed || !a.bug.keepsReaders {
+				closeReaders(client, err)
+			}
 			out.WriteHeader(http.StatusInternalServerError)
 			return
 		}

@@ -42,13 +42,20 @@ type bug struct {
 	// stores, if set, has the only stores that can have the bug.
 	stores       []string
 	sharesSQLite bool
+	// keepsReaders says that the faulty form keeps the connections that are read-only.
+	keepsReaders bool
+	// isMinor says that the class is. The bug then gets no extra that writes, whose own minor
+	// findings might come first.
+	isMinor bool
 }
+
+func allBugs() []bug { return slices.Concat(bugs, bugsOfAborts, bugsOfFailures) }
 
 func (b bug) fits(store string) bool { return b.stores == nil || slices.Contains(b.stores, store) }
 
 // bugsOn returns those that one of the stores can have.
 func bugsOn(stores []string) []bug {
-	return slices.DeleteFunc(slices.Concat(bugs, bugsOfAborts), func(b bug) bool { return !slices.ContainsFunc(stores, b.fits) })
+	return slices.DeleteFunc(allBugs(), func(b bug) bool { return !slices.ContainsFunc(stores, b.fits) })
 }
 
 var raceOfUsers = regexp.MustCompile(`races with another user`)

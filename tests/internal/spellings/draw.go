@@ -78,7 +78,7 @@ func (d Draw) values() []string {
 }
 
 func (d Draw) bug() bug {
-	all := slices.Concat(bugs, bugsOfAborts)
+	all := allBugs()
 	return all[slices.IndexFunc(all, func(b bug) bool { return b.name == d.Bug })]
 }
 
@@ -92,7 +92,12 @@ func generator(stores []string) *rapid.Generator[Draw] {
 			v = append(v, rapid.Permutation(values).Draw(t, "value")[0])
 		}
 		return Draw{v[0], v[1], v[2], v[3], v[4], v[5], v[6], v[7], v[8], v[9]}
-	}).Filter(func(d Draw) bool { return d.bug().fits(d.Store) })
+	}).Filter(Draw.isPossible)
+}
+
+func (d Draw) isPossible() bool {
+	hasWritingExtra := d.Extra == sessionRow || d.Extra == auditRow || d.Extra == tryCounter
+	return d.bug().fits(d.Store) && !(d.bug().isMinor && hasWritingExtra)
 }
 
 // Sample returns so many draws. Different seeds have independent ones.

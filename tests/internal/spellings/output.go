@@ -56,15 +56,15 @@ func (b block) field(label string) string {
 	return strings.TrimSpace(line)
 }
 
-//go:embed bugs.go aborts.go
+//go:embed bugs.go aborts.go failures.go
 var sourceOfBugs embed.FS
 
-var lineOfBugs = regexp.MustCompile(`\b((?:bugs|aborts)\.go):(\d+)`)
+var lineOfBugs = regexp.MustCompile(`\b((?:bugs|aborts|failures)\.go):(\d+)`)
 
 // code returns the source of each line of the handlers that the block names.
 func (b block) code() (text string) {
 	for _, match := range lineOfBugs.FindAllStringSubmatch(string(b), -1) {
-		source, _ := sourceOfBugs.ReadFile(match[1]) // it is one of those two
+		source, _ := sourceOfBugs.ReadFile(match[1]) // it is one of those
 		number, _ := strconv.Atoi(match[2])          // it has only digits
 		text += strings.Split(string(source), "\n")[number-1] + "\n"
 	}

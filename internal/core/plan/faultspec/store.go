@@ -12,6 +12,9 @@ type Store struct {
 	// fault's count, and may be nil.
 	Failover        string
 	ExplainFailover func(count int) string
+	// Demotes says that a failover can leave its open connections read-only. Its sessions then
+	// implement backend.Demoter.
+	Demotes bool
 	// Notifies says that it pushes notifications, which a fault may drop.
 	Notifies bool
 	// IsEmbedded says that it is a library, which keeps its data on the caller's disk.

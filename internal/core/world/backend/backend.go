@@ -53,6 +53,12 @@ type Notifier interface {
 	IsNotification(data []byte) bool
 }
 
+// Demoter is a Session whose server can become a read replica, and keep the connection.
+type Demoter interface {
+	// Demote makes the session refuse the writes of its further requests, with the server's error.
+	Demote()
+}
+
 // Request is one command or statement.
 type Request struct {
 	// Point is the injection point. Protocol overhead has none.

@@ -62,6 +62,10 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 		return Judgement{Unjudged: errNoReference}
 	case want.IsCut:
 		j.End = l.Usual(want.AnyOf).storedAsComplete(got)
+	case want.Before != "":
+		j.End = destroyed(got, l.Usual(want.Before), l.Usual(want.AnyOf))
+	case want.LosesPower:
+		j.End = l.Usual(want.AnyOf).filesLostIn(got)
 	case want.IsReordered:
 		j.End = l.Usual(want.AnyOf).AgainstListedOrder(got)
 	default:

@@ -12,6 +12,7 @@ type row[T any] struct {
 var classes = []row[outcome.Severity]{
 	{facts{cause: aDeploy}, outcome.WrongInDeploy},
 	{facts{stored: unordered}, outcome.NotSerializable},
+	{facts{stored: unsynced}, outcome.NotDurable},
 	{facts{stored: underKey}, outcome.ToldSuccess},
 	{facts{stored: resent}, outcome.AtLeastOnce},
 	{facts{cause: noFault}, outcome.WrongWithoutFault},

@@ -55,6 +55,8 @@ const (
 	unused
 	// unordered is a minor result of an overlap.
 	unordered
+	// unsynced is all the work, until a power loss takes some files.
+	unsynced
 )
 
 // effect is the one that has gone wrong, as far as that points to a fix.

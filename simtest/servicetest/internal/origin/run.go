@@ -130,6 +130,10 @@ func RunOf(got *observed.Observation, calls []observed.Call, s scene.Scene, work
 	switch {
 	case s.References.IsCut:
 		r.Shape = outcome.Truncates
+	case s.References.Before != "":
+		r.Shape = outcome.Stops
+	case s.References.LosesPower:
+		r.Shape = outcome.Unsynced
 	case s.References.IsReordered:
 		r.Shape = outcome.Reorders
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
 
@@ -41,12 +42,22 @@ func (t *tracer) nameByScene(it *item) {
 		return
 	}
 	f := facts{cause: noFault}
-	if t.run.Shape == outcome.Truncates {
+	switch t.run.Shape {
+	case outcome.Truncates:
 		it.step = len(t.run.Steps) - 1
 		f = facts{cause: aFault, told: failure, stored: part}
 		if it.difference.Check == edition.PartsInLogs { // it looks like the record of a failed try
 			f.stored = unused
 		}
+	case outcome.Stops:
+		it.step = len(t.run.Steps) - 1
+		f = facts{cause: aFault, told: failure, stored: part}
+		if it.record.Noun != state.File {
+			f.effect = secondWrite
+		}
+	case outcome.Unsynced:
+		f = facts{cause: aFault, told: success, stored: unsynced}
+		it.Sites = []string{"no fsync"} // a program that omits it in one step seldom has it in others
 	}
 	it.Origin = outcome.Origin{Shape: t.run.Shape, Step: t.run.step(it.step).Route, Effect: effectOf(it)}
 	it.Coarse = it.Origin

@@ -121,11 +121,14 @@ func (o Outline) WritesFiles(role string) bool {
 }
 
 // WritesPlainFiles reports whether a step changes a file other than by a call of an embedded store.
-func (o Outline) WritesPlainFiles() bool {
+func (o Outline) WritesPlainFiles() bool { return slices.ContainsFunc(o.Steps, Step.WritesPlainFiles) }
+
+// WritesPlainFiles reports whether the step or its work in the background does so.
+func (s Step) WritesPlainFiles() bool {
 	writes := func(c observed.Call) bool {
 		return c.Backend == faultspec.Files && c.Writes && !c.Has(operation.PartOfCall)
 	}
-	return slices.ContainsFunc(o.Steps, func(s Step) bool { return slices.ContainsFunc(slices.Concat(s.Handling, s.Background), writes) })
+	return slices.ContainsFunc(slices.Concat(s.Handling, s.Background), writes)
 }
 
 // DoesAllOf reports whether a request is accepted, and makes each write of another run's request.

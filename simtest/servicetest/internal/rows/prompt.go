@@ -55,7 +55,7 @@ func (r Race) timed(e Entry) Entry {
 	e.Listed.Apart = e.Listed.Name + "-apart"
 	before := r.workload.Outline.Steps[e.Actions[held-1].Step].Name
 	e.Listed.Race += " right after " + before
-	e.Listed.Note = "The race came right after " + before + ", so a time in whole seconds may not have changed since that step."
+	e.Listed.Timing = "The race came right after " + before + ", so a time in whole seconds may not have changed since that step."
 	e.Listed.IsLikely = r.prompt.hasSeconds && (e.Listed.IsLikely || !e.Listed.IsDeferred)
 	e.Listed.IsOptional = e.Listed.IsOptional || !r.prompt.hasSeconds
 	e.Listed.IsDeferred = true

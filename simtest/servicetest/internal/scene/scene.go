@@ -116,6 +116,8 @@ type Action struct {
 	GivesUp, IsDeclined bool
 	// IsCut goes with GivesUp. The body ends early, and there is no other try.
 	IsCut bool
+	// TriesOnce leaves it at the first answer, as a person does who closes the page after an error.
+	TriesOnce bool
 	// Insists tries again after any refusal, as the sender of a webhook does.
 	Insists bool
 	// NeedsAnswer says that the request uses the answer to the last Send.

@@ -103,7 +103,8 @@ func (l *learner) playReferences() error {
 	if err == nil {
 		l.describeBalance(deploys)
 		races, tried := l.listFurtherRaces(slow.Observation)
-		l.entries = slices.Concat(l.workload.Entries(), l.listOtherOrders(), l.listShortBodies(slow), races, contests, tried, l.prompt, deploys)
+		l.entries = slices.Concat(l.workload.Entries(), l.listOtherOrders(), l.listShortBodies(slow), l.listEnds(slow.Observation),
+			races, contests, tried, l.prompt, deploys)
 	}
 	return err
 }

@@ -194,6 +194,8 @@ func (t *Table) subject(test Test, workload rows.Workload) crashtable.Subject {
 	s.Unreached = "a place in Service.Programs or Service.Funcs"
 	s.Approvals = &t.Approvals
 	s.StoreAborts = t.Edition.Has(edition.StoreAborts)
+	s.ReadOnlyFailovers = t.Edition.Has(edition.ReadOnlyFailovers)
+	s.DiskFaults = t.Edition.Has(edition.DiskFaults)
 	s.Learn = func(play crashtable.Player) error {
 		return (&learner{Table: t, test: test, play: play}).learn(workload)
 	}

@@ -64,6 +64,7 @@ func (t *Traffic) ReleaseNext(actions scene.Actions, deliveryOf func(scene.Actio
 		d.BeginAt(send.Replica)
 		d.wait = wait
 		d.Insists = send.Insists
+		d.TriesOnce = send.TriesOnce
 		d.GivesUp = send.GivesUp
 		d.Request.Fails = d.Request.Fails || (send.IsDeclined && len(d.Request.Deliveries) == 0)
 		t.Release(d)

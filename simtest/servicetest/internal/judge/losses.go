@@ -1,0 +1,54 @@
+package judge
+
+// The data that a run has lost, in the scenes that end after one step.
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+)
+
+// destroyed judges a step that has failed, and is not tried again. It may leave none of its work,
+// all of it, or records of its failure. But no source may hold less than it does both before and
+// after the step: the old data is then gone, and the new data is not there.
+func destroyed(got *observed.Observation, before, after *Reference) outcome.Outcome {
+	if sent := got.Sent(); len(sent) == 0 || sent[len(sent)-1].Answer.IsAccepted {
+		return nil
+	}
+	left, old, wanted := amounts(got.State), amounts(before.Plain.State), amounts(after.Plain.State)
+	earlier := before.Ends[0]
+	return filter(before.Form.Compare(earlier, earlier, before.Form.Apply(got.State)), func(d outcome.Difference) bool {
+		isLoss := func(r outcome.Record) bool { return r.IsMissing() || (r.Noun == state.File && !r.IsExtra()) }
+		return !d.IsCall && left[d.Source] < min(old[d.Source], wanted[d.Source]) && slices.ContainsFunc(d.Records, isLoss)
+	})
+}
+
+// amounts counts the records of each source, and the bytes of each file.
+func amounts(listing outcome.Listing) map[string]int {
+	counts := map[string]int{}
+	for _, r := range listing.Records {
+		counts[r.Source]++
+		if r.Kind == state.File {
+			counts[r.Source] += sizeOf(r)
+		}
+	}
+	return counts
+}
+
+// sizeOf takes a file. A text has its content in place of a size.
+func sizeOf(file state.Record) int {
+	if size, err := strconv.Atoi(file.Get(state.SizeField)); err == nil {
+		return size
+	}
+	return len(file.Get(state.ContentField))
+}
+
+// filesLostIn leaves out a file that has come back, as after an unsynced removal of a lock.
+func (r *Reference) filesLostIn(got *observed.Observation) outcome.Outcome {
+	return filter(r.nearestEnd(r.Form.Apply(got.State)), func(d outcome.Difference) bool {
+		return slices.ContainsFunc(d.Records, func(record outcome.Record) bool { return record.Noun == state.File && !record.IsExtra() })
+	})
+}
