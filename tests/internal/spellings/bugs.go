@@ -58,7 +58,11 @@ func bugsOn(stores []string) []bug {
 	return slices.DeleteFunc(allBugs(), func(b bug) bool { return !slices.ContainsFunc(stores, b.fits) })
 }
 
-var raceOfUsers = regexp.MustCompile(`races with another user`)
+// A derived rival has the login of its step. If there is one, the rival is no other user.
+var (
+	raceOfUsers    = regexp.MustCompile(`races with another user`)
+	raceOfVariants = regexp.MustCompile(`races with a variant of itself`)
+)
 
 const needsNoFault, toldSuccess = "wrong without a fault", "told success"
 
