@@ -89,11 +89,3 @@ func (b *batcher[R]) awaitSize(p *process.Process, size int, limit time.Duration
 		own.full.Wait(p.UntilClosing, limit)
 	}
 }
-
-// drain waits until no batch is open or in flight, for at most limit.
-func (b *batcher[R]) drain(p *process.Process, limit time.Duration) {
-	until := p.Now() + limit
-	for ; limit > 0 && (b.open != nil || b.inFlight > 0); limit = until - p.Now() {
-		b.drained.Wait(context.Background(), limit)
-	}
-}

@@ -64,19 +64,3 @@ func TestBatcherReleasesItsWaitersAfterAPanic(t *testing.T) {
 		equal(r, "reports", len(r.reports), 1)
 	})
 }
-
-func TestDrainWaitsForOpenAndSentBatches(t *testing.T) {
-	for limit, want := range map[time.Duration]time.Duration{time.Second: 7 * ms, 4 * ms: 4 * ms, 1: 1} {
-		for _, lingers := range []time.Duration{0, 5 * ms} {
-			with(t, "", unordered, func(r *rig) {
-				var b batcher[int]
-				r.takes(0, func() { b.drain(r.Process, limit) })
-				r.Go("batch", func() {
-					b.do(r.Process, 0, false, func() { r.sleep(lingers) }, func([]int) { r.sleep(8*ms - lingers) })
-				})
-				r.sleep(ms)
-				r.takes(want, func() { b.drain(r.Process, limit) })
-			})
-		}
-	}
-}

@@ -235,19 +235,6 @@ func TestFailedBatchesAreReleased(t *testing.T) {
 	})
 }
 
-func TestAClaimWaitsForSuccessesUnlessAHandlerRuns(t *testing.T) {
-	for handlers, want := range []time.Duration{10 * ms, roundTrip} {
-		with(t, "", unordered, func(r *rig) {
-			x := r.returned()
-			r.inject(protocol.AttemptSucceed, r.delay(9*ms))
-			r.Go("success", func() { _ = x.succeed() })
-			r.sleep(ms)
-			r.handlers = handlers
-			r.takes(want, func() { _, _ = r.claimUnordered(r.topic, "owner") })
-		})
-	}
-}
-
 func TestAHeadWithoutAnOrderKeyGetsOneFirst(t *testing.T) {
 	withoutKey := func(r *rig) {
 		r.backlog(r.topic, 1)

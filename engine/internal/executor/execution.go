@@ -49,7 +49,8 @@ func (x *execution) run() error {
 		decided = x.result.outcome(x.state, x.topic.Policy.Delivery == lifecycle.AtMostOnce)
 	}
 	x.state.on(handlerEnded)
-	if decided.action == recordSuccess && x.gainsFromBackground() {
+	hasBacklog := x.order == nil && x.hints.HasKnown()
+	if decided.action == recordSuccess && hasBacklog {
 		x.succeedInBackground()
 		inBackground = true
 		return nil
@@ -74,9 +75,7 @@ func (x *execution) handle(event lifecycle.Event) {
 	}
 	x.Go("handler "+x.attempt.ID, func() { x.call(ctx, handler, event) })
 	x.handlers++
-	began := x.Now()
 	x.await(cancel, timeout, clock)
-	x.result.took = x.Now() - began
 	x.handlers--
 }
 

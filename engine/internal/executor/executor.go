@@ -8,6 +8,32 @@
 //	execution.go   the handler; heartbeat.go renews its lease, and watchdog.go cancels it
 //	state.go       the states of an execution; outcome.go decides what a handler's result means
 //	complete.go    writes that outcome; success.go a success; completer.go ends deliveries in batches
+//
+// # Shortcuts
+//
+// The protocol needs one claim, one outcome and one end of the delivery for each event. The rest
+// saves round trips. Each line says how many times higher the throughput of a backlog is with the
+// shortcut than without it, in the row of the benchmark in which it gains most. docs/figures.md has
+// the method. Delete a shortcut that stops gaining.
+//
+// In an unordered topic:
+//
+//	claimBatch            2.8  64 workers share the commands that claim.
+//	succeedWithOthers     2.1  They share the command that records their successes.
+//	the completer         2.0  No worker waits for the end of its delivery.
+//	succeedInBackground   2.0  A single worker claims while its last success is being written.
+//	gather's yield        1.6  Four workers that become free together join one batch.
+//	gather's wait, linger 1.3  A fleet's batches do not fragment. Each of the two gains under a
+//	                           tenth while the other is there.
+//
+// In an ordered topic:
+//
+//	claimNext             4.4  The ordering lease is acquired once for many events.
+//	the prefetch window   2.6  Deliveries and events are read for many events at once.
+//	handOff               1.7  One durable write records a success and claims the next attempt.
+//
+// Two are for a process without a backlog. The fast path starts an isolated event in 0.6 times the
+// time. The peek of claimOrdered spares a topic without a head the two writes of its lease.
 package executor
 
 import (

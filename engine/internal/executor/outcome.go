@@ -1,10 +1,6 @@
 package executor
 
-import (
-	"time"
-
-	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
-)
+import "github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 
 // What a handler's result means for its attempt. This file decides, and complete.go writes.
 
@@ -13,7 +9,6 @@ type result struct {
 	started      bool
 	unsubscribed bool               // not started, because the topic was unsubscribed or Close gave up
 	failure      *lifecycle.Failure // nil for success
-	took         time.Duration
 
 	// Why its context was cancelled before it returned: by a lost lease, its timeout, or Close.
 	cancelled, timedOut, interrupted bool

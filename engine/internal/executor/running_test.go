@@ -25,19 +25,18 @@ func works(d time.Duration) func(context.Context) error {
 	}
 }
 
-func TestOnlyASlowSuccessInABacklogIsRecordedInTheBackground(t *testing.T) {
+func TestOnlyASuccessInABacklogIsRecordedInTheBackground(t *testing.T) {
 	for _, c := range []struct {
 		unordered bool
-		work      time.Duration
 		known     int
 		want      bool
-	}{{true, batchDelay, 1, true}, {true, batchDelay - 1, 1, false}, {true, batchDelay, 0, false}, {false, batchDelay, 1, false}} {
+	}{{true, 1, true}, {true, 0, false}, {false, 1, false}} {
 		with(t, "", c.unordered, func(r *rig) {
 			x := r.leased()
 			r.hints.Claimable(r.subscribe("other", unordered), c.known)
-			r.work = func(ctx context.Context) error {
+			r.work = func(context.Context) error {
 				r.Host.Enter(func() { equal(r, "running handlers", r.handlers, 1) })
-				return works(c.work)(ctx)
+				return nil
 			}
 			r.fails(x.run(), nil, "")
 			equal(r, "in the background", r.attempt(1).Status == lifecycle.Pending, c.want)

@@ -94,12 +94,6 @@ func (x *execution) succeededInBatch(written bson.Timestamp) {
 	x.completeLater(completion{x.delivery, x.attempt, written})
 }
 
-// gainsFromBackground reports whether this is a backlog of handlers that take time. Instant ones
-// end together, and batch well anyway.
-func (x *execution) gainsFromBackground() bool {
-	return x.order == nil && x.result.took >= batchDelay && x.hints.HasKnown()
-}
-
 // succeedInBackground records a success in a task of its own, so that the worker can claim its next
 // attempt meanwhile. The lease is renewed until then. At most Workers successes are outstanding,
 // which bounds what a crash runs again, and stops the workers if successes cannot be stored.

@@ -25,8 +25,6 @@ const (
 	// batchTries is how many races for candidates a worker may lose before it claims alone. Then
 	// the server picks the attempt, so there is no race to lose.
 	batchTries = 8
-	// successDelay is the longest that a claim waits for workers that record their success.
-	successDelay = 3 * batchDelay
 )
 
 // claimQueue is the state of a topic's batched claims. Times are monotonic.
@@ -56,8 +54,8 @@ func (e *Executor) claimUnordered(topic *subscription.Topic, owner string) (x *e
 	q := &e.stateOf(topic).claims
 	for try := 0; try < batchTries && e.Now() >= q.aloneUntil; try++ {
 		request := &claimRequest{failed: true}
-		busy := topic.Running > 1 || e.hints.HasKnown() && e.Workers > 1
-		q.do(e.Process, request, busy, e.awaitSuccesses, func(batch []*claimRequest) {
+		busy := topic.Running > 1 || (e.hints.HasKnown() && e.Workers > 1)
+		q.do(e.Process, request, busy, nil, func(batch []*claimRequest) {
 			if e.Now() >= q.expires {
 				q.candidates = nil
 			}
@@ -87,16 +85,6 @@ func (e *Executor) claimUnordered(topic *subscription.Topic, owner string) (x *e
 func (e *Executor) claimOldest(topic *subscription.Topic, owner string) (*execution, error) {
 	x := e.newExecution(topic, owner, nil)
 	return x.claim(e.Commands.ClaimOldest(topic.Name, x.newClaim()))
-}
-
-// awaitSuccesses waits briefly so that workers that are recording a success can join a claim.
-// Handlers never end at quite the same time, so batches would otherwise fragment. It does not wait
-// while a handler runs: the database is not the bottleneck then, and waiting would only idle a
-// worker.
-func (e *Executor) awaitSuccesses() {
-	if e.handlers == 0 {
-		e.successes.drain(e.Process, min(successDelay, e.LockTimeout/100))
-	}
 }
 
 // claimBatch leases a candidate for each request, as far as there are any.
