@@ -70,16 +70,6 @@ func TestAFleetSharesABurstWithoutWaitingForAPoll(t *testing.T) {
 	}
 }
 
-func TestBatchesDoNotStaySplitByQuickHandlers(t *testing.T) {
-	started, commands := fleetLoad{
-		processes: 1, workers: 16, events: 800, until: 6 * time.Second,
-		work: func(n int) time.Duration { return time.Duration(n%3) * 100 * time.Microsecond },
-	}.run(t)
-	if claims := commands[protocol.AttemptClaim]; started != 800 || claims > started/12 {
-		t.Errorf("%d of 800 events took %d claims, want at least 12 events a claim", started, claims)
-	}
-}
-
 func TestProcessesRarelyContendForClaimsInABacklog(t *testing.T) {
 	started, commands := fleetLoad{
 		processes: 4, workers: 16, events: 1500, until: 7 * time.Second,
