@@ -85,3 +85,16 @@ func TestActionsAreShrunkLikeFaults(t *testing.T) {
 		t.Errorf("the shrunk plan is:\n%s", shrunk)
 	}
 }
+
+func TestADropOfAllNotificationsIsTriggeredByTheFirst(t *testing.T) {
+	drop := faults.Fault{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All}
+	never := drop
+	never.Occurrence = 100
+	run, err := scenarios.Workload{PublishAt: time.Second}.Run(faults.Plan{Faults: []faults.Fault{drop, never}}, 1, scenarios.Bug{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := []faults.Fault{never}; !slices.Equal(run.Unstruck, want) {
+		t.Errorf("not triggered: got %v, want %v", run.Unstruck, want)
+	}
+}

@@ -220,11 +220,7 @@ func (s subject) runPlan() (*Report, error) {
 		return nil, err
 	}
 	j := outcome.Journal
-	// A notification fault stays pending as long as it can fire again.
-	pending := slices.DeleteFunc(slices.Clone(outcome.Unstruck), func(f faults.Fault) bool {
-		return f.Point == "" && slices.Contains(search.Injected(j), f)
-	})
-	ineffective, pending := search.Ineffective(j, pending)
+	ineffective, pending := search.Ineffective(j, slices.Clone(outcome.Unstruck))
 	tried := map[faults.Kind]int{}
 	for _, fault := range search.Injected(j) {
 		tried[fault.Kind]++

@@ -19,7 +19,7 @@ var lateEvents = []setting{
 	feature(2, func(l *load) { l.topic().Together = 2 }),
 	{{1, nil}, {1, func(l *load) { l.Workload.Keyed = true }}, {1, func(l *load) { l.Workload.KeyedEven = true }}},
 	// The second delay lasts until the cursor has passed the event.
-	{{1, hideFirstEvent(poll / 6)}, {1, hideFirstEvent(protocol.VisibilitySeconds*time.Second + 3*poll)}},
+	{{1, hideFirstEvent(poll / 6)}, {1, hideFirstEvent(protocol.VisibilitySeconds*time.Second + 8*poll)}},
 	{{1, nil}, {1, dropLateNotification}, {1, dropNotifications}},
 }
 

@@ -89,7 +89,7 @@ var ofLateEvents = []Mutant{
 			Publishers: 2, PublishAt: time.Second, KeyedEven: true, Sizes: map[string]int{"seen-events": 1},
 			Topics: []scenarios.TopicLoad{{Events: 4, Together: 2}},
 		},
-		Faults: append([]faults.Fault{hideFirstEvent(14 * time.Second)}, noNotices...),
+		Faults: append([]faults.Fault{hideFirstEvent(30 * time.Second)}, noNotices...),
 		Source: []Rewrite{{`err == nil && len(unkeyed) > 0 &&`, `err == nil && len(keys) == 0 &&`}}, Seeds: 20,
 	},
 }

@@ -84,7 +84,7 @@ func (r Roles) In(outcome *finding.Outcome) []string {
 
 func fired(outcome *finding.Outcome) []faults.Fault {
 	return slices.DeleteFunc(slices.Clone(outcome.Plan.Faults), func(f faults.Fault) bool {
-		return f.Point != "" && slices.Contains(outcome.Unstruck, f) // that of a notification can stay pending
+		return slices.Contains(outcome.Unstruck, f)
 	})
 }
 

@@ -35,6 +35,7 @@ func (c *relayConn) drops(data []byte) bool {
 			!faultspec.Covers(fault.Occurrence, fault.Count, p.pushed) {
 			continue
 		}
+		planned.Fired = true
 		planned.Done = !faultspec.Covers(fault.Occurrence, fault.Count, p.pushed+1)
 		w.Record(journal.Event{Kind: journal.Withheld, Process: p.index, Data: &journal.Obstacle{Fault: fault}})
 		w.DigestFault(fault)

@@ -11,6 +11,8 @@ type Planned[Fault any] struct {
 	// Done takes the fault out of Pending. The backend sets it: a fault that is due may still not
 	// be injected, as when its process dies first.
 	Done bool
+	// Fired does the same for a fault that has been injected and can be injected again.
+	Fired bool
 
 	occurrence, count, matched int
 }
@@ -41,10 +43,10 @@ func (m Matcher[Fault]) Due(matches func(*Fault) bool) (due []*Planned[Fault]) {
 	return due
 }
 
-// Pending lists the faults that are not done, in the plan's order.
+// Pending lists the faults that have not been injected, in the plan's order.
 func (m Matcher[Fault]) Pending() (pending []Fault) {
 	for _, p := range m {
-		if !p.Done {
+		if !p.Done && !p.Fired {
 			pending = append(pending, p.Fault)
 		}
 	}
