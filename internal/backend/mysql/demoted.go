@@ -1,7 +1,7 @@
 package mysql
 
 // Sessions that a failover has left read-only. The variable read_only would hit the new sessions
-// too. So the transactions of the old ones are read-only, and their error becomes that of a replica.
+// too. So the old sessions get read-only transactions, whose error is replaced by a replica's.
 
 import (
 	"slices"

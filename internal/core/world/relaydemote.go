@@ -14,7 +14,7 @@ func init() {
 	demotes := func(s site, _ *setting) bool { return s.Call && s.Backend.Store().Demotes }
 	in.Define(definition{
 		Kind: faults.ReadOnlyFailover, Cause: in.Outage,
-		Needs: in.Requirement{What: "a call to PostgreSQL, MySQL or Redis", Holds: demotes},
+		Needs: in.Requirement{What: "a call to a store that can become a read replica", Holds: demotes},
 	})
 }
 

@@ -32,7 +32,7 @@ var bugsOfFailures = []bug{
 		finding: regexp.MustCompile(`is not accepted`), class: "told failure", call: "s.write(s.DB.Exec, receipt)",
 	},
 	{
-		// MySQL counts no row for an update that leaves the version as it was, so that is tried again.
+		// MySQL counts no row for an update that keeps the version, so its client tries again.
 		name: "whole-seconds", thing: "list", serve: appendWithVersion, events: []string{"first", "second", "third"},
 		stores:  []string{"postgres", "redis", "mongodb", WithJournal},
 		finding: regexp.MustCompile(`races with another step of its route on .*things`), class: needsNoFault, call: "c.Commit(lock, change)",

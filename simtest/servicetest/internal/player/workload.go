@@ -22,7 +22,7 @@ type workload struct {
 	looksAt time.Duration
 	// answered counts the steps that renewGap has seen with their answer.
 	answered int
-	// secondBegins is when a Send that is scene.OnTheSecond is due. It is 0 until its turn has come.
+	// secondBegins is when a Send with scene.OnTheSecond is due, or 0 before its turn.
 	secondBegins time.Duration
 }
 

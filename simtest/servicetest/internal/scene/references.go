@@ -17,8 +17,8 @@ type References struct {
 	Overlap *Overlap
 	// IsCut says that the last step's body ends early. AnyOf has the states around the whole step.
 	IsCut bool
-	// Before is set if the client does not try the last step again. It is the scene that ends before
-	// that step, and AnyOf the one that ends after it.
+	// Before is set if the client does not try the last step again. It is the scene that ends
+	// before that step, and AnyOf the one that ends after it.
 	Before ID
 	// LosesPower says that the power fails after the last step. Only files are compared with AnyOf.
 	LosesPower bool
