@@ -4,6 +4,7 @@ package origin
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
@@ -52,7 +53,7 @@ func (t *tracer) nameByScene(it *item) {
 	case outcome.Stops:
 		it.step = len(t.run.Steps) - 1
 		f = facts{cause: aFault, told: failure, stored: part}
-		if it.record.Noun != state.File {
+		if !strings.HasPrefix(it.source(), state.FilePrefix) {
 			f.effect = secondWrite
 		}
 	case outcome.Unsynced:
