@@ -141,3 +141,19 @@ func TestANewConnectionLacksTheSettingOfTheFirst(t *testing.T) {
 		return a
 	})
 }
+
+// The answers are those of MariaDB with read_only, to a user who may not override that.
+func TestADemotedSessionRefusesEveryWrite(t *testing.T) {
+	server := simmysql.Start(t, simmysql.Options{Schema: oneTable})
+	const refused = "error 1290"
+	run(t, server, simtest.Options{Plan: "\nread-only-failover process=client point=mysql.select.t"}, func(db *simmysql.Database) {
+		old := connect(db.DSN())
+		for _, turn := range [][2]string{
+			{"select n from t", "0 0"}, {"update t set n = 1", refused}, {"begin", "ok 0 0"}, {"select n from t for update", refused},
+			{"insert into t values (31, 0)", refused}, {"commit", "ok 0 0"}, {"do 1; delete from t", refused}, {"select n from t", "0 0"},
+		} {
+			expect(t, turn[0], old.ask(turn[0]), turn[1])
+		}
+		expect(t, "a new connection's update", connect(db.DSN()).ask("update t set n = 1"), "ok 2 0")
+	})
+}
