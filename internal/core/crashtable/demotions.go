@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 )
@@ -16,6 +17,11 @@ const staysReadOnly = "After a failover, the open connections refuse every write
 	"Close a connection that gets this error."
 
 func demotes(f faults.Fault) bool { return f.Kind == faults.ReadOnlyFailover }
+
+// HasDemoted reports whether that fault has fired.
+func (r *Run) HasDemoted() bool {
+	return slices.ContainsFunc(r.injections, func(in history.Injection) bool { return demotes(in.Fault) })
+}
 
 // demoteStores fails each store over that the work of a step writes, at the first call to it. Only
 // the first such plan of a process and a store is likely: it covers the later steps.

@@ -24,6 +24,8 @@ func RunReadOnly(t *testing.T, keeps, closes Store, refusal string) {
 	}
 	if found := report.CrashTable.Findings; len(found) != 1 {
 		t.Errorf("got %d findings, want one for both steps, in the %s", len(found), report.CrashTable)
+	} else if got, want := found[0].Harms, "POST /first is not accepted"; len(got) != 1 || got[0] != want {
+		t.Errorf("got the harms %q, want only %q, from which the others follow", got, want)
 	}
 	seeds := []uint64{1}
 	if long.Asked() {

@@ -70,6 +70,9 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 		j.End = l.Usual(want.AnyOf).AgainstListedOrder(got)
 	default:
 		j.End = l.againstOrders(got, want.AnyOf)
+		if got.Disturbance.Demotes {
+			j.End = withoutConsequences(j.End, got.Steps)
+		}
 		if want.Overlap != nil && got.Race != nil {
 			j.End = l.ofOverlap(got, want, control, j.End)
 		}
@@ -94,6 +97,19 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 	}
 	j.excuse(excuses)
 	return j
+}
+
+// withoutConsequences keeps only the first step that has failed for good, if there is one. A
+// program that cannot write any more lacks all later work, and an earlier step would be blamed for
+// a record that still is as that step has left it.
+func withoutConsequences(o outcome.Outcome, steps []observed.Step) outcome.Outcome {
+	for _, s := range steps {
+		own := filter(o, func(d outcome.Difference) bool { return d.Kind == outcome.OtherAnswer && d.Subject == s.Name })
+		if len(own) > 0 && !s.Answer.IsAccepted {
+			return own
+		}
+	}
+	return o
 }
 
 func (c Control) isUsual(clause string) bool { return slices.Contains(c.Usual, clause) }

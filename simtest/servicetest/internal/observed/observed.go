@@ -206,6 +206,8 @@ type Disturbance struct {
 	Point string
 	// Hangs says that a call never returns.
 	Hangs bool
+	// Demotes says that a failover has left the open connections to a store read-only.
+	Demotes bool `json:",omitempty"`
 	// Declined names the outside hosts that have declined a call.
 	Declined []string
 	// Over is when the last of all that has ended, or 0.

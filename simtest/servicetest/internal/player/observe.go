@@ -177,7 +177,7 @@ func (p *Player) disturbance() observed.Disturbance {
 		periods = append(periods, observed.Period{From: fault.From.Time, To: fault.To})
 	}
 	return observed.Disturbance{
-		Periods: periods, Point: p.Run.LastPoint(), Hangs: p.Run.Has(history.Hangs),
+		Periods: periods, Point: p.Run.LastPoint(), Hangs: p.Run.Has(history.Hangs), Demotes: p.Run.HasDemoted(),
 		HasFault: len(p.Run.Faults) > 0, IsRealFault: !p.Run.IsUndisturbed(),
 		HitsProcess: isHit || slices.ContainsFunc(slices.Concat(p.app.Workers()...), hasDied),
 		Declined:    slices.Sorted(maps.Keys(p.outside.declinedAt)),
