@@ -222,7 +222,7 @@ func TestOneIgnoredErrorIsOneFinding(t *testing.T) {
 }
 
 func TestProgramThatCannotStartAgainIsNoFailureOfTheSetup(t *testing.T) {
-	open := changed(starting(func(db *redis.Client) error {
+	migrating := changed(starting(func(db *redis.Client) error {
 		if holds(db, "exists", "version") {
 			return nil
 		}
@@ -231,13 +231,24 @@ func TestProgramThatCannotStartAgainIsNoFailureOfTheSetup(t *testing.T) {
 		}
 		return do(db, "set", "version", 2).Err()
 	}), func(s *servicetest.Service) { s.Setup = flowOf(posting("/first")) })
+	loggingItsError := changed(migrating, func(s *servicetest.Service) {
+		run := s.Funcs["api"]
+		s.Funcs["api"] = func(ctx context.Context, p *simtest.Process) error {
+			log.Print(run(ctx, p))
+			return nil
+		}
+	})
 	const name = "api cannot start again"
 	options := only(faults.Crash)
-	found := wantFirst(t, options, open, name, "stuck")
-	wantFindings(t, options, withKnown(open, found.Known))
-	wantFindings(t, options, withKnown(open, "the setup fails when: crash or rarer")) // of release 202f21d9
-	setFlag(t, "simtest.finding", name+" (stuck, crash)")
-	mustContain(t, printed(t, options, open), "still there")
+	for how, open := range map[string]opener{"with an error": migrating, "with the status 0": loggingItsError} {
+		t.Run(how, func(t *testing.T) {
+			found := wantFirst(t, options, open, name, "stuck")
+			wantFindings(t, options, withKnown(open, found.Known))
+			wantFindings(t, options, withKnown(open, "the setup fails when: crash or rarer")) // of release 202f21d9
+			setFlag(t, "simtest.finding", name+" (stuck, crash)")
+			mustContain(t, printed(t, options, open), "still there")
+		})
+	}
 }
 
 // The crash only lets the program start with data, which its shutdown then trips over.

@@ -53,6 +53,9 @@ func bugsOn(stores []string) []bug {
 
 var raceOfUsers = regexp.MustCompile(`races with another user`)
 
+// raceInOneSession is raceOfUsers if the derived rival has the cookie of its step.
+var raceInOneSession = regexp.MustCompile(`races with a variant of itself`)
+
 const needsNoFault, toldSuccess = "wrong without a fault", "told success"
 
 var bugs = []bug{

@@ -64,6 +64,9 @@ func (d Draw) form(isFixed bool) application {
 func (d Draw) wantBug(t *testing.T, store Store, options simtest.Options) block {
 	faulty := d.form(false)
 	want := faulty.bug
+	if want.finding == raceOfUsers && d.Login == withCookie {
+		want.finding = raceInOneSession
+	}
 	output := faulty.output(t, store, options)
 	first := block(firstFinding.FindString(output))
 	t.Log(first)

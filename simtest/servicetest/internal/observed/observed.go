@@ -48,7 +48,7 @@ type Observation struct {
 
 	// Setup, Flow and Stage are nil unless that part has failed.
 	Setup, Flow, Stage *Failure
-	// Restarts is nil unless a program exits with an error at each start.
+	// Restarts is nil unless a program exits with an error at each start, or for good at a restart.
 	Restarts *Failure `json:",omitempty"`
 	// Unreadable says why there is no State, if a store cannot be listed.
 	Unreadable error

@@ -38,7 +38,7 @@ type Run struct {
 	Point string `json:",omitempty"`
 	// FailedRead is the route of a read that a fault has hit, and that was never accepted, or "".
 	FailedRead string `json:",omitempty"`
-	// CannotStart says that a program exits with an error at each start.
+	// CannotStart says that a program does not get through its start any more.
 	CannotStart bool `json:",omitempty"`
 	// Program names that one.
 	Program string `json:",omitempty"`

@@ -4,9 +4,12 @@ package player
 
 import (
 	"cmp"
+	"errors"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
@@ -69,7 +72,7 @@ func (p *Player) observe() *observed.Observation {
 	o.Deadlock = p.Run.Deadlock()
 	o.Hang = p.hang()
 	o.Overcome = p.overcomeHang()
-	o.Restarts = p.crashLoop()
+	o.Restarts = p.failedStart()
 	o.Idle = p.Idle
 	o.IsResumed = p.options.Resumes != nil
 	o.Syncs = p.Run.Syncs
@@ -141,14 +144,26 @@ func (p *Player) hang() *observed.Hang {
 	return &hang
 }
 
-func (p *Player) crashLoop() *observed.Failure {
+// failedStart returns observed.Observation.Restarts.
+func (p *Player) failedStart() *observed.Failure {
 	const fewestLives = 4 // which spares most runs a scan of their journal
 	for _, role := range p.app.Roles() {
 		if p.Run.Current(role).Life >= fewestLives && p.Run.IsCrashLooping(role) {
 			return &observed.Failure{Kind: outcome.CannotStart, Subject: role, Text: clip.To(redact.Text(p.Run.LastWords(role)), 400)}
 		}
+		if p.hasRestarted(role) && p.Run.IsGone(role) && p.isUnreachable(role) { // as if main logs its error and returns
+			return &observed.Failure{Kind: outcome.CannotStart, Subject: role, Text: "it has exited with the status 0"}
+		}
 	}
 	return nil
+}
+
+// isUnreachable reports whether the setup, or a step for a program, has ended without a connection.
+func (p *Player) isUnreachable(role string) bool {
+	isRefused := func(s *step) bool { return s.role == role && errors.Is(s.err, syscall.ECONNREFUSED) }
+	dial, _ := errors.AsType[*url.Error](p.setup.err) // it is nil for any other error
+	isOfSetup := dial != nil && errors.Is(dial, syscall.ECONNREFUSED) && strings.Contains(dial.URL, "//"+role)
+	return isOfSetup || slices.ContainsFunc(p.steps, isRefused)
 }
 
 func (p *Player) overcomeHang() *observed.Hang {
