@@ -12,7 +12,8 @@
 //     it has changed.
 //
 // Those rules go by the writes, and users' lines depend on their result. The harm and the client's
-// answer then refine the name, and give the symptom its severity.
+// answer then refine the name, and give the symptom its severity. Package audit checks what they
+// claim against the journal.
 //
 // The rules are a pure function of plain data. Before you change one, run the yardstick in this
 // package's tests, which has the failing runs of six applications, each labelled with its bug.
