@@ -62,7 +62,7 @@ func TestPlainRepeatIsNotTheRepeatThatWasFixed(t *testing.T) {
 	}
 }
 
-// The fix returns the error of the write. A shutdown does not matter to it, and a crash still does.
+// The fix repeats the second write until it succeeds, which does not help after a crash.
 func TestCommandTellsItsCauseFromAnother(t *testing.T) {
 	twin := func(fixed bool) opener {
 		return onRedisFlow(func(db *redis.Client, _ string) error {
@@ -82,8 +82,8 @@ func TestCommandTellsItsCauseFromAnother(t *testing.T) {
 	mustContain(t, text, "gone for that cause: "+command, "another cause does the same harm: "+name+" when: crash")
 }
 
-// importing marks its batch as busy in memory, and the faulty twin keeps the mark if the write fails.
-// Both twins refuse the batch if they cannot read the tenant.
+// importing marks its batch as busy in memory, and the faulty twin keeps the mark if the write
+// fails. Both twins refuse the batch if they cannot read the tenant.
 func importing(fixed bool) opener {
 	return func(w *simtest.World) servicetest.Service {
 		isBusy := false

@@ -8,6 +8,7 @@ package servicetest_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log"
 	"net/http"
 	"slices"
@@ -18,9 +19,11 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/origin"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 )
 
@@ -41,6 +44,13 @@ func wantFirst(t *testing.T, options simtest.Options, open opener, name, class s
 		t.Fatalf("got %q of the class %q, want %q of the class %q", found[0].Headline, found[0].Severity, name, class)
 	}
 	return found[0]
+}
+
+func TestFalseClaimEndsTheTestWithAnError(t *testing.T) {
+	err := servicetest.Traced(importing(true), func(_ origin.Work, _ origin.Run, e outcome.Ending) {
+		e.Outcome[0].Diff = []string{"POST /batch " + outcome.HasHadEffect}
+	})
+	mustContain(t, fmt.Sprint(err), `has had an effect", but no two requests have raced`)
 }
 
 func TestRefusedRetryOfCompletedWorkSaysSo(t *testing.T) {

@@ -59,8 +59,8 @@ type selection struct {
 	// query is Finding, and steps has the routes that get faults, or nil for all.
 	query outcome.Query
 	steps []string
-	// seen has the status of each symptom that the query finds, and seenAs its name today. ofOtherCause
-	// has the names of those that differ from the finding only in their cause.
+	// seen has the status of each symptom that the query finds, and seenAs its name today.
+	// ofOtherCause has the names of those that differ from the finding only in their cause.
 	seen                 []outcome.Status
 	seenAs, ofOtherCause []string
 	// unplayed has lines about scenes that were asked for, but could not be run.

@@ -229,8 +229,8 @@ func (s Sighting) bySteps() (parts []Sighting) {
 
 const ifItRaces = " if it" + RacesWith
 
-// SecondSuccess returns the symptom by which a sighting shows that an overlap has let a step through
-// twice. The tables that differ in its run only follow from that.
+// SecondSuccess returns the symptom by which a sighting shows that an overlap has let a step
+// through twice. The tables that differ in its run only follow from that.
 func (s Sighting) SecondSuccess(step string) (_ Symptom, ok bool) {
 	for _, symptom := range s.Symptoms() {
 		if s.verdict.Outcome[symptom.Of].Kind == AcceptedTwice && symptom.Origin.Step == step {

@@ -54,7 +54,8 @@ const RacesWith = " races with "
 // AVariant is the rival that has other values than its step, but the same login.
 const AVariant = "a variant of itself"
 
-// ARetryOf and ARetryOfCompleted come before the refusal of a step, if an earlier try has led to it.
+// ARetryOf and ARetryOfCompleted come before the refusal of a step, if an earlier try has led to
+// it.
 const ARetryOf, ARetryOfCompleted = "a retry of ", "a retry of the completed "
 
 // AWriteTo may come before the effects in a name, and does not change what that name covers.

@@ -30,11 +30,11 @@ type Symptom struct {
 	Words []string
 	// Collective is PlainRepeats or PlainOverlaps if that clause covers it, and otherwise "".
 	Collective string
-	// IsOfTwoUsers says that it needs another user, or AVariant. With NeedsOwnLine, only an approval
-	// that says so covers it.
+	// IsOfTwoUsers says that it needs another user, or AVariant. With NeedsOwnLine, only an
+	// approval that says so covers it.
 	IsOfTwoUsers, NeedsOwnLine bool
-	// IsBookkeeping says that it only tells of a retry or of a restart. Ignorable then has the tables
-	// or fields that can be ignored without hiding anything else.
+	// IsBookkeeping says that it only tells of a retry or of a restart. Ignorable then has the
+	// tables or fields that can be ignored without hiding anything else.
 	IsBookkeeping bool
 	Ignorable     []string
 	// OfStart identifies its record among all runs, if only a restart writes its source.

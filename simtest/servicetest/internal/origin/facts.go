@@ -42,7 +42,8 @@ type stored int
 const (
 	// otherwise is work that is missing or wrong.
 	otherwise stored = iota + 1
-	// part and allOrNone are for a step that has failed. A part may be in memory, and block the retry.
+	// part and allOrNone are for a step that has failed. A part may be in memory, and block the
+	// retry.
 	part
 	allOrNone
 	// again is all the work, and some of it once more after a retry.
