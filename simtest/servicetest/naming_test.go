@@ -163,7 +163,7 @@ func TestLogOfEachStartIsOneMinorFinding(t *testing.T) {
 		time.AfterFunc(3*time.Second, func() { do(db, "rpush", "log", "warm") }) // after a retry has arrived
 		return nil
 	}))
-	if len(late) != 1 || late[0].Name != "the start leaves extra redis:log" || !late[0].IsMinor {
+	if len(late) != 1 || late[0].Headline != "the start leaves extra redis:log" || !late[0].IsMinor {
 		t.Errorf("got %+v, want one minor finding of the start", late)
 	}
 	seeded := findingsOf(t, likely(faults.Crash), starting(func(db *redis.Client) error {

@@ -40,7 +40,7 @@ func (h harm) sitesOfWrite() (keys []string) {
 	case outcome.NeverExpires:
 		return []string{fmt.Sprintln("key", o.Effect)}
 	case outcome.Unrecorded:
-		if h.refusal() == nil || !h.step.isRefusedOutright() || h.run.Point == "" {
+		if h.refusal() == nil || !h.step.isRefusedOutright() || h.step.IsRetryRefused || h.run.Point == "" {
 			return nil
 		}
 		// One middleware refuses every route in the same way, if its call fails.
