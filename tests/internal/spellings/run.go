@@ -95,6 +95,10 @@ func (d Draw) wantNoBug(t *testing.T, store Store, options simtest.Options) {
 	if len(findings) > 0 && !findings[0].IsMinor {
 		t.Errorf("it has an important finding:\n%s", describe(findings))
 	}
+	isTheBug := func(f simtest.CrashFinding) bool { return d.bug().finding.MatchString(f.Name) }
+	if d.bug().isMinor && slices.ContainsFunc(findings, isTheBug) {
+		t.Errorf("it has the finding of the faulty form:\n%s", describe(findings))
+	}
 }
 
 func (a application) findings(t *testing.T, store Store, options simtest.Options) []simtest.CrashFinding {
