@@ -8,6 +8,7 @@ package servicetest_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log"
 	"net/http"
 	"slices"
@@ -18,9 +19,11 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/origin"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 )
 
@@ -41,6 +44,13 @@ func wantFirst(t *testing.T, options simtest.Options, open opener, name, class s
 		t.Fatalf("got %q of the class %q, want %q of the class %q", found[0].Headline, found[0].Severity, name, class)
 	}
 	return found[0]
+}
+
+func TestFalseClaimEndsTheTestWithAnError(t *testing.T) {
+	err := servicetest.Traced(importing(true), func(_ origin.Work, _ origin.Run, e outcome.Ending) {
+		e.Outcome[0].Diff = []string{"POST /batch " + outcome.HasHadEffect}
+	})
+	mustContain(t, fmt.Sprint(err), `has had an effect", but no two requests have raced`)
 }
 
 func TestRefusedRetryOfCompletedWorkSaysSo(t *testing.T) {
@@ -222,7 +232,7 @@ func TestOneIgnoredErrorIsOneFinding(t *testing.T) {
 }
 
 func TestProgramThatCannotStartAgainIsNoFailureOfTheSetup(t *testing.T) {
-	open := changed(starting(func(db *redis.Client) error {
+	migrating := changed(starting(func(db *redis.Client) error {
 		if holds(db, "exists", "version") {
 			return nil
 		}
@@ -231,13 +241,24 @@ func TestProgramThatCannotStartAgainIsNoFailureOfTheSetup(t *testing.T) {
 		}
 		return do(db, "set", "version", 2).Err()
 	}), func(s *servicetest.Service) { s.Setup = flowOf(posting("/first")) })
+	loggingItsError := changed(migrating, func(s *servicetest.Service) {
+		run := s.Funcs["api"]
+		s.Funcs["api"] = func(ctx context.Context, p *simtest.Process) error {
+			log.Print(run(ctx, p))
+			return nil
+		}
+	})
 	const name = "api cannot start again"
 	options := only(faults.Crash)
-	found := wantFirst(t, options, open, name, "stuck")
-	wantFindings(t, options, withKnown(open, found.Known))
-	wantFindings(t, options, withKnown(open, "the setup fails when: crash or rarer")) // of release 202f21d9
-	setFlag(t, "simtest.finding", name+" (stuck, crash)")
-	mustContain(t, printed(t, options, open), "still there")
+	for how, open := range map[string]opener{"with an error": migrating, "with the status 0": loggingItsError} {
+		t.Run(how, func(t *testing.T) {
+			found := wantFirst(t, options, open, name, "stuck")
+			wantFindings(t, options, withKnown(open, found.Known))
+			wantFindings(t, options, withKnown(open, "the setup fails when: crash or rarer")) // of release 202f21d9
+			setFlag(t, "simtest.finding", name+" (stuck, crash)")
+			mustContain(t, printed(t, options, open), "still there")
+		})
+	}
 }
 
 // The crash only lets the program start with data, which its shutdown then trips over.

@@ -65,7 +65,7 @@ func (d Draw) wantBug(t *testing.T, store Store, options simtest.Options) block 
 	faulty := d.form(false)
 	want := faulty.bug
 	if want.finding == raceOfUsers && d.Login == withCookie {
-		want.finding = raceOfVariants
+		want.finding = raceInOneSession
 	}
 	output := faulty.output(t, store, options)
 	first := block(firstFinding.FindString(output))
