@@ -14,7 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/locktest"
 )
 
-// Plans that release 70830611 has kept, from its table and from its general search.
+// Plans that release 0.9 has kept, from its table and from its general search.
 
 // errorLog keeps the errors of a Check, and does not fail.
 type errorLog struct {

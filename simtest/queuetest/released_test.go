@@ -2,7 +2,7 @@
 
 package queuetest_test
 
-// Plans that release 70830611 has kept, from its table and from its general search.
+// Plans that release 0.9 has kept, from its table and from its general search.
 
 import (
 	"path/filepath"

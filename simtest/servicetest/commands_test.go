@@ -104,7 +104,7 @@ func TestBlockedRetryIsNotTheRefusalOfAFailedRead(t *testing.T) {
 	options := only(faults.LoseCall)
 	wantFindings(t, options, importing(false), bug, flaw)
 	wantFindings(t, options, importing(true), flaw)
-	wantFindings(t, options, withKnown(importing(false), flaw+" when: failed call or rarer")) // of release 202f21d9
+	wantFindings(t, options, withKnown(importing(false), flaw+" when: failed call or rarer")) // of release 0.14
 	text := wantCommand(t, options, importing, bug+" (stuck, failed call to redis)")
 	mustContain(t, text, "gone: "+bug, "beside it: "+flaw)
 }

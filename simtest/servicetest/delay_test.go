@@ -86,7 +86,7 @@ func TestBugBesideADelayKeepsItsName(t *testing.T) {
 	wantFindings(t, outages, knowing(found[1:], open), found[0].Name)
 }
 
-// Release 654910a6 has printed these lines.
+// Release 0.13 has printed these lines.
 func TestLinesThatBlameAStepStillCoverItsDelay(t *testing.T) {
 	const name, harm = "POST /note is refused with 403", `the flow fails with "the note is not saved" after POST /note; `
 	const scope = " in: POST /note when: unknown result of redis"
@@ -106,7 +106,7 @@ func TestDelayOfIndependentRequestsCanChangeARecord(t *testing.T) {
 		return do(db, "eval", pay, 0).Err()
 	}, "/reserve", "/pay")
 	wantFindings(t, outages, open, "a delay of the requests affects redis:order")
-	// Release 654910a6 has printed that command.
+	// Release 0.13 has printed that command.
 	setFlag(t, "simtest.finding", "POST /pay changes redis:order")
 	setFlag(t, "simtest.step", "POST /reserve")
 	mustContain(t, printed(t, outages, open), "still there")

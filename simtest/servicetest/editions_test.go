@@ -221,7 +221,7 @@ func TestPortOfTheClientIsMaskedAndOldLinesStillMatch(t *testing.T) {
 	options := likely(faults.Crash, faults.Stall)
 	wantFindings(t, options, visits("set"))
 	mustContain(t, wantFindings(t, only(), visits("rpush"), "a repeat of POST /visit affects redis:visits")[0].Harms[0], "repeats its element")
-	// Release 654910a6 has printed this harm.
+	// Release 0.13 has printed this harm.
 	wantFindings(t, only(), withApprovals(visits("rpush"), "redis:visits has another element in: POST /visit when: no fault"))
 }
 

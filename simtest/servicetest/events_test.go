@@ -132,7 +132,7 @@ func TestRivalWithTheSameLoginIsNoOtherUser(t *testing.T) {
 	options.Edition = 2 // whose lines tell a rival from a copy
 	found := wantFirst(t, options, open, "POST /join is accepted twice if it races with a variant of itself", "wrong without a fault")
 	wantFindings(t, options, withApprovals(open, found.Approved...))
-	// Release 202f21d9 has printed these.
+	// Release 0.14 has printed these.
 	wantFindings(t, options, withKnown(open, twoSignUps+" when: no fault or rarer"))
 	wantFindings(t, options, withApprovals(open, "POST /join is accepted twice in: POST /join with another user when: no fault"))
 	setFlag(t, "simtest.finding", twoSignUps+" when: no fault")
@@ -149,7 +149,7 @@ func TestHalfAStepIsNotBlamedOnItsDelay(t *testing.T) {
 		return saveNote(db)
 	})
 	wantFirst(t, outages, open, "POST /note loses redis:note", "stuck")
-	wantFindings(t, outages, withKnown(open, // as release 202f21d9 has named them
+	wantFindings(t, outages, withKnown(open, // as release 0.14 has named them
 		"a delay of the requests affects redis:note, the flow when: unknown result or rarer",
 		"POST /note is refused with 403 when: unknown result or rarer"))
 }
@@ -192,7 +192,7 @@ func TestRecordOfAStartIsNotBlamedOnAStepThatSharesItsTable(t *testing.T) {
 	if !found[0].IsMinor || found[0].Ignore != nil {
 		t.Errorf("got the class %q and the ignore lines %q, want a minor one and none", found[0].Severity, found[0].Ignore)
 	}
-	wantFindings(t, options, withKnown(open, "POST /note repeats events when: crash or rarer")) // of release 202f21d9
+	wantFindings(t, options, withKnown(open, "POST /note repeats events when: crash or rarer")) // of release 0.14
 }
 
 func TestRepeatedCallHidesNoSurplusRecord(t *testing.T) {
@@ -254,7 +254,7 @@ func TestProgramThatCannotStartAgainIsNoFailureOfTheSetup(t *testing.T) {
 		t.Run(how, func(t *testing.T) {
 			found := wantFirst(t, options, open, name, "stuck")
 			wantFindings(t, options, withKnown(open, found.Known))
-			wantFindings(t, options, withKnown(open, "the setup fails when: crash or rarer")) // of release 202f21d9
+			wantFindings(t, options, withKnown(open, "the setup fails when: crash or rarer")) // of release 0.14
 			setFlag(t, "simtest.finding", name+" (stuck, crash)")
 			mustContain(t, printed(t, options, open), "still there")
 		})

@@ -126,7 +126,7 @@ func TestJobThatStaysClaimedAfterARetryHasStoppedHalfway(t *testing.T) {
 	if !slices.ContainsFunc(found[0].Approved, hasBoth) || !found[1].IsMinor {
 		t.Error(printed(t, options, open))
 	}
-	// Release 654910a6 has put the run with both harms under the counter's name.
+	// Release 0.13 has put the run with both harms under the counter's name.
 	wantFindings(t, options, changed(open, func(s *servicetest.Service) {
 		s.Known = []string{counter + " when: failed call or rarer"}
 		s.Approved = slices.DeleteFunc(slices.Clone(found[0].Approved), hasBoth)
@@ -216,7 +216,7 @@ func TestStatisticOfEachStartIsNotBlamedOnAStep(t *testing.T) {
 	mustShow(t, printedWithV(t, likely(faults.Crash), halfDone), `finding 2: the start leaves extra redis:statistics
 		if api starts again, it makes this call
 		code naming_test.go:… do(db, "set", "statistics", users)`)
-	// Release 654910a6 has printed these lines.
+	// Release 0.13 has printed these lines.
 	wantFindings(t, likely(faults.Crash), changed(halfDone, func(s *servicetest.Service) {
 		s.Approved = []string{
 			"redis:profile lacks its element; redis:statistics has another element in: POST /signup when: crash",
@@ -274,7 +274,7 @@ func TestWorkOfASleepThatTheFlowHasMissedDoesNotNameTheFinding(t *testing.T) {
 	if i < 0 || found[i].Name != found[i].Harms[0] || len(found[i].Harms) != 2 {
 		t.Error(printed(t, only(faults.LoseCall), open))
 	}
-	// Release 654910a6 has printed that name.
+	// Release 0.13 has printed that name.
 	setFlag(t, "simtest.finding", "a timed job in worker leaves extra redis:upload")
 	setFlag(t, "simtest.step", "POST /upload")
 	mustContain(t, printed(t, only(faults.LoseCall), open), "still there")
@@ -311,7 +311,7 @@ func TestLostWriteOfAStepIsNotNamedAfterARead(t *testing.T) {
 	if found := findingsOf(t, likely(faults.LoseCall), open); found[0].Name != name {
 		t.Errorf("%+v", found)
 	}
-	// Release 654910a6 has printed that name.
+	// Release 0.13 has printed that name.
 	for _, f := range findingsOf(t, likely(faults.LoseCall), changed(open, func(s *servicetest.Service) { s.Known = []string{"GET /download loses users"} })) {
 		if f.Name == name {
 			t.Error("the old line does not cover it")

@@ -77,7 +77,7 @@ func TestLostReplacementIsNotBlamedOnAStepThatAddsOtherRecords(t *testing.T) {
 }
 
 func TestLinesThatBlameTheLaterStepStillCoverTheReplacement(t *testing.T) {
-	// Release 654910a6 has printed these lines, and one for each step's repeat.
+	// Release 0.13 has printed these lines, and one for each step's repeat.
 	known := []string{
 		"POST /page-up loses redis:votes when: slow call or rarer",
 		"POST /page-up repeats redis:votes when: no fault or rarer",

@@ -159,7 +159,7 @@ func TestCommandSeesATrueFixBesideAnotherFlaw(t *testing.T) {
 	const bug, flaw = "POST /signin loses redis:login", "POST /signin is refused with 403"
 	options := only(faults.LoseCall, faults.Refuse)
 	wantFindings(t, options, signIn(""), bug, flaw)
-	wantFindings(t, options, changed(signIn(""), func(s *servicetest.Service) { // as release c1d4c9e5 named the flaw
+	wantFindings(t, options, changed(signIn(""), func(s *servicetest.Service) { // as release 0.12 named the flaw
 		s.Known = []string{"POST /signin stops halfway and loses redis:login when: failed call or rarer"}
 	}), bug)
 	setFlag(t, "simtest.finding", bug)

@@ -81,7 +81,7 @@ func TestALineThatAlsoApprovesTheQuotesOfARebuiltTableStillMatches(t *testing.T)
 	if statusWith() != simtest.Failed {
 		t.Error("the row of a restart needs no line")
 	}
-	// Release 654910a6 has printed these lines.
+	// Release 0.13 has printed these lines.
 	const harm = "schema.definition has another value; tags has another row"
 	if statusWith(harm+" in: POST /order when: crash", harm+" in: the start when: crash") == simtest.Failed {
 		t.Error("the lines no longer cover that row")

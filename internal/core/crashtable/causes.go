@@ -27,7 +27,7 @@ func (r *Run) EndingOf(o outcome.Outcome, workload []outcome.Cause) outcome.Endi
 	if r.NeedsNoRival(o) && r.IsUndisturbed() { // an approval may still name no fault
 		ending.Causes = append(r.longHolds(), outcome.NoFault)
 	}
-	// In release c1d4c9e5 only a crash or a freeze could interrupt an embedded call, or let a rival
+	// In release 0.12 only a crash or a freeze could interrupt an embedded call, or let a rival
 	// take a lease, so users' lines name that cause.
 	wasCrash := faultspec.BackendOf(r.LastPoint()).Store().IsEmbedded || r.outlastsLease()
 	if wasCrash && !r.IsUndisturbed() && ending.Causes[0].Kind != injection.Crash {

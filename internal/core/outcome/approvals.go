@@ -111,5 +111,5 @@ func keysOfClauses(clauses []string) (keys []string) {
 	return slices.Compact(keys)
 }
 
-// HasBroad reports whether a line names no cause, as all lines of release 2dcb4231 do.
+// HasBroad reports whether a line names no cause, as all lines of release 0.10 do.
 func (a *Approvals) HasBroad() bool { return slices.ContainsFunc(a.rules, (*rule).isBroad) }

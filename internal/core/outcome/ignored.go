@@ -12,7 +12,7 @@ import (
 type Ignored struct {
 	entries []*ignoredName
 	// isAsReleased compares the ports of clients, the quotes in a schema and the unproven times, as
-	// the releases up to 654910a6 did.
+	// the releases up to 0.13 did.
 	isAsReleased bool
 }
 

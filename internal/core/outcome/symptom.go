@@ -9,7 +9,7 @@ import (
 // Symptom is one record of a difference, or a difference that no record shows, with its origin.
 type Symptom struct {
 	Origin Origin
-	// Coarse is the origin by the step's writes alone, whatever the harm is. Release c1d4c9e5 has
+	// Coarse is the origin by the step's writes alone, whatever the harm is. Release 0.12 has
 	// printed that, so a line may name either.
 	Coarse Origin
 	// Former has the other words that releases have printed for it.

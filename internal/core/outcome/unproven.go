@@ -41,6 +41,6 @@ func (f *Form) fixedBy(workloads []*workload) *Form {
 	return &other
 }
 
-// MasksMore reports whether the releases up to 654910a6 have compared a value that the form masks.
+// MasksMore reports whether the releases up to 0.13 have compared a value that the form masks.
 // It takes a state in that form.
 func (f *Form) MasksMore(s *Snapshot) bool { return f.masksMore || s.hasPorts() }

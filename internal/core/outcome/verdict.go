@@ -100,7 +100,7 @@ type use struct {
 }
 
 // Judge approves an ending if the lines that apply to it have all its symptoms between them. old
-// has the run's differences as release 2dcb4231 saw them, for the lines that name no cause.
+// has the run's differences as release 0.10 saw them, for the lines that name no cause.
 func (a *Approvals) Judge(e Ending, old []released.Difference) *Verdict {
 	for i, d := range e.Outcome {
 		if !slices.ContainsFunc(e.Symptoms, func(s Symptom) bool { return s.Of == i }) {
@@ -157,7 +157,7 @@ func (v *Verdict) ruleOf(symptom int) (decisive *rule) {
 	return decisive
 }
 
-// Unjoin leaves a verdict only one line without a cause. Release 2dcb4231 joined none, so it may
+// Unjoin leaves a verdict only one line without a cause. Release 0.10 joined none, so it may
 // have kept a plan for having two approved outcomes at once.
 func (v *Verdict) Unjoin() {
 	if first := slices.IndexFunc(v.uses, use.isBroad); first >= 0 {

@@ -88,7 +88,7 @@ type Record struct {
 	Values []Value
 	// Position counts the elements of a list from 1. It is 0 where the order means nothing.
 	Position int
-	// Extra marks what release 2dcb4231 did not list, so that its approvals go on matching.
+	// Extra marks what release 0.10 did not list, so that its approvals go on matching.
 	Extra bool
 }
 

@@ -2,7 +2,7 @@
 
 package replay
 
-// Release 2dcb4231 wrote the files of these tests. Never regenerate them.
+// Release 0.10 wrote the files of these tests. Never regenerate them.
 
 import (
 	"crypto/sha256"

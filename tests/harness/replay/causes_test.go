@@ -2,7 +2,7 @@
 
 package replay
 
-// Release 87a66d5b wrote the files of these tests, whose lines name causes. Never regenerate them.
+// Release 0.11 wrote the files of these tests, whose lines name causes. Never regenerate them.
 
 import (
 	"strings"

@@ -53,7 +53,7 @@ func TestCorrectApplicationsStayGreen(t *testing.T) {
 	}
 }
 
-// Release 654910a6 has passed it.
+// Release 0.13 has passed it.
 func TestNoSaltOrKeyRepeatsInAnOutage(t *testing.T) {
 	const plan = "fault partition process=issuer point=http.registry.example position=before occurrence=1 span=1m"
 	simtest.Check(t, simtest.Options{Plan: plan}, func(w *simtest.World) {

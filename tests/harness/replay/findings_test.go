@@ -2,7 +2,7 @@
 
 package replay
 
-// Release c1d4c9e5 wrote the files of these tests, whose lines name findings and steps. Never
+// Release 0.12 wrote the files of these tests, whose lines name findings and steps. Never
 // regenerate them.
 
 import (

@@ -13,7 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 )
 
-// The test in testdata/exporter passes at release 1858921c, in a module of OpenTelemetry.
+// The test in testdata/exporter passes at release 0.7, in a module of OpenTelemetry.
 func TestModuleOfTheInfrastructureStaysExemptUnderCheck(t *testing.T) {
 	long.Only(t)
 	twins.NeedRuntime(t)

@@ -1,7 +1,7 @@
 //go:build fencepost_integration
 
 // The worlds of this package stay as they are, because releases wrote the plans in testdata for
-// them: e135b990, unless a file says otherwise. Never regenerate a plan.
+// them: release 0.6, unless a file says otherwise. Never regenerate a plan.
 package replay
 
 import (

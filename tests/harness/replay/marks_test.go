@@ -2,7 +2,7 @@
 
 package replay
 
-// Release 2dcb4231 kept these plans, whose comments select the rules of their runs.
+// Release 0.10 kept these plans, whose comments select the rules of their runs.
 
 import (
 	"context"

@@ -2,7 +2,7 @@
 
 package replay
 
-// Release 202f21d9 wrote the files of these tests, in edition 2. Their lines name overlaps and a
+// Release 0.14 wrote the files of these tests, in edition 2. Their lines name overlaps and a
 // broken upload, and their plans have the rule cache-hashes. Never regenerate them.
 
 import (

@@ -2,7 +2,7 @@
 
 package replay
 
-// Release 654910a6 wrote the files of these tests, whose lines name plain repeats, and races with
+// Release 0.13 wrote the files of these tests, whose lines name plain repeats, and races with
 // another user, past a lease and in memory. Never regenerate them.
 
 import (

@@ -2,7 +2,7 @@
 
 package replay
 
-// Release 8bad2db9 kept these plans, at least one for each faulty twin that queuetest and locktest
+// Release 0.8 kept these plans, at least one for each faulty twin that queuetest and locktest
 // had then.
 
 import (

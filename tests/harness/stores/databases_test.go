@@ -114,7 +114,7 @@ func findingsOf(t *testing.T, build func(*simtest.World) servicetest.Service) (t
 
 const notesTable = "create table if not exists notes (id serial primary key, text text unique, key uuid default gen_random_uuid())"
 
-// With release 654910a6 that statement has always failed, and each name has meant the one database.
+// With release 0.13 that statement has always failed, and each name has meant the one database.
 func TestAProgramThatToleratesAFailedCreateDatabasePassesInEditionOne(t *testing.T) {
 	server := twins.Postgres(t, simpostgres.Options{Schema: notesTable})
 	creating := func(tolerates bool) func(*simtest.World) servicetest.Service {

@@ -59,9 +59,7 @@ func bugsOn(stores []string) []bug {
 }
 
 // A derived rival has the login of its step. If there is one, the rival is no other user.
-var (
-	raceOfUsers = regexp.MustCompile(`races with another user`)
-)
+var raceOfUsers = regexp.MustCompile(`races with another user`)
 
 // raceInOneSession is raceOfUsers if the derived rival has the cookie of its step.
 var raceInOneSession = regexp.MustCompile(`races with a variant of itself`)

@@ -18,7 +18,7 @@ import (
 // Judgement has the differences of one run.
 type Judgement struct {
 	// End is how the run has ended otherwise than its nearest reference. Released is the same in
-	// the words of release 2dcb4231, if the library has masks.
+	// the words of release 0.10, if the library has masks.
 	End      outcome.Outcome
 	Released []released.Difference
 	// Course has what the final state does not show. Each is an outcome of its own, so that they do

@@ -22,7 +22,7 @@ type Library struct {
 	Volatile []string
 	// FlowSteps counts those of the whole flow. It is 0 if there is no flow.
 	FlowSteps int
-	// Masks is set if an approval names no cause, and so may be in the words of release 2dcb4231.
+	// Masks is set if an approval names no cause, and so may be in the words of release 0.10.
 	Masks *released.Masks
 	Hangs Hangs
 

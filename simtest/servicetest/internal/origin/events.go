@@ -1,7 +1,7 @@
 package origin
 
 // Names that say what has happened in the run, where the final state alone would mislead. Each
-// keeps the name that release 202f21d9 has printed.
+// keeps the name that release 0.14 has printed.
 
 import (
 	"slices"

@@ -44,7 +44,7 @@ func ofCopies(it *item) outcome.Origin {
 	return o
 }
 
-// Release c1d4c9e5 has named its findings without the calls of an embedded store.
+// Release 0.12 has named its findings without the calls of an embedded store.
 
 func (w Write) isEmbedded() bool { return faultspec.BackendOf(w.Point).Store().IsEmbedded }
 
@@ -84,10 +84,10 @@ func (it *item) twinIn(others []*item) *item {
 	return others[slices.IndexFunc(others, func(other *item) bool { return other.Of == it.Of && other.record == it.record })]
 }
 
-// keepNamesOf202f21d9 adds the names of that release. It blamed a delay for half a step, a step for
-// a restart's record in its table, and a repeated call for the surplus record beside it.
-func keepNamesOf202f21d9(items []*item, w Work, run Run, e outcome.Ending) {
-	run.isAs202f21d9 = true
+// keepNamesOfRelease14 adds the names of that release. It blamed a delay for half a step, a step
+// for a restart's record in its table, and a repeated call for the surplus record beside it.
+func keepNamesOfRelease14(items []*item, w Work, run Run, e outcome.Ending) {
+	run.isAsRelease14 = true
 	printed := w.trace(run, e)
 	for _, it := range items {
 		if twin := it.twinIn(printed); twin.Origin != it.Origin {
@@ -97,7 +97,7 @@ func keepNamesOf202f21d9(items []*item, w Work, run Run, e outcome.Ending) {
 	}
 }
 
-// keepNamesOfSteps adds the names of release 654910a6. It blamed a read for an equal write of the
+// keepNamesOfSteps adds the names of release 0.13. It blamed a read for an equal write of the
 // step before it, and a step for the work of a restart, a missed sleep, a delay or another step.
 func keepNamesOfSteps(items []*item, w Work, run Run, e outcome.Ending) {
 	run.TellsReads = false
@@ -105,7 +105,7 @@ func keepNamesOfSteps(items []*item, w Work, run Run, e outcome.Ending) {
 	run.FailsBeforeSleep = 0
 	run.OfDelay = nil
 	run.isAsReleased = true
-	run.isAs202f21d9 = true
+	run.isAsRelease14 = true
 	printed := w.trace(run, e)
 	withoutEmbedded := printed
 	if w.hasEmbedded() {

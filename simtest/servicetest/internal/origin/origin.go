@@ -68,7 +68,7 @@ func (w Work) Trace(run Run, e outcome.Ending) (symptoms []outcome.Symptom) {
 	if w.hasEmbedded() {
 		keepReleasedNames(items, w.WithoutEmbedded().trace(run, e))
 	}
-	keepNamesOf202f21d9(items, w, run, e)
+	keepNamesOfRelease14(items, w, run, e)
 	keepNamesOfSteps(items, w, run, e)
 	t := &tracer{w, run, e}
 	for _, it := range items {

@@ -109,7 +109,7 @@ func (h harm) refined() outcome.Origin {
 // worstExtra prefers a surplus record to a call that any second try makes.
 func (h harm) worstExtra() *item {
 	extras := filter(h.records, isExtra)
-	if i := slices.IndexFunc(extras, func(it *item) bool { return !h.isCallOfRepeat(it) }); i >= 0 && !h.run.isAs202f21d9 {
+	if i := slices.IndexFunc(extras, func(it *item) bool { return !h.isCallOfRepeat(it) }); i >= 0 && !h.run.isAsRelease14 {
 		return extras[i]
 	}
 	return extras[0]

@@ -56,9 +56,9 @@ type Run struct {
 	// Edition decides which lines cover a symptom.
 	Edition edition.Edition `json:",omitempty"`
 
-	// isAsReleased leaves out the rules that release 654910a6 lacked, for its names. isAs202f21d9
+	// isAsReleased leaves out the rules that release 0.13 lacked, for its names. isAsRelease14
 	// does the same for that release.
-	isAsReleased, isAs202f21d9 bool
+	isAsReleased, isAsRelease14 bool
 }
 
 // Step is one of a run.

@@ -253,7 +253,7 @@ func (t *Table) workOf(survey *observed.Observation, library *judge.Library, ign
 	return work
 }
 
-// learnReleased prepares the frozen comparison of release 2dcb4231, if a line may need it.
+// learnReleased prepares the frozen comparison of release 0.10, if a line may need it.
 func (l *learner) learnReleased() error {
 	if !l.Approvals.HasBroad() {
 		return nil

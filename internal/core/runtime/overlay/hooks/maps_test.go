@@ -127,7 +127,7 @@ func TestTheOrderOfMapsFollowsOnlyTheSeed(t *testing.T) {
 	}
 }
 
-// Kept plans depend on these orders, which release e135b990 gave on amd64.
+// Kept plans depend on these orders, which release 0.6 gave on amd64.
 func TestKeysWithoutAddressesKeepTheirReleasedOrder(t *testing.T) {
 	if math.MaxInt == math.MaxInt32 {
 		return // its hashes have 32 bits
