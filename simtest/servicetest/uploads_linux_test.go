@@ -162,7 +162,7 @@ func TestNeitherItsNameNorItsFlagsHideABrokenUpload(t *testing.T) {
 		path           string
 		flags, edition int
 	}{
-		{"history/report", whole, 2}, {"uploads/report", os.O_RDWR, 2},
+		{"history/report", whole, 2}, {"uploads/report", os.O_RDWR, 3},
 		{"cache/report", whole, 3}, {"uploads/server.log", whole, 3}, {"uploads/report", os.O_WRONLY | os.O_APPEND, 3},
 	} {
 		open := onDisk(func(disk simtest.Disk, r *http.Request) error {
@@ -176,6 +176,18 @@ func TestNeitherItsNameNorItsFlagsHideABrokenUpload(t *testing.T) {
 		if !slices.ContainsFunc(found, func(f simtest.CrashFinding) bool { return f.Name == want }) {
 			t.Errorf("%+v: got %+v, want %q", c, found, want)
 		}
+	}
+}
+
+// Release 0.14 passes this program, so only a later edition may compare its folder.
+func TestEdition2ComparesNoFolderWithAFileThatIsOpenedForUpdates(t *testing.T) {
+	open := onDisk(func(disk simtest.Disk, _ *http.Request) error {
+		name := disk.Path("thumbnails/" + rand.Text())
+		return errors.Join(writeWith(name, os.O_RDWR, []byte("image")), os.WriteFile(name+".txt", []byte("size"), 0o600))
+	})
+	wantFindings(t, second(likely()), open)
+	if len(findingsOf(t, third(likely()), open)) == 0 {
+		t.Error("edition 3 has no finding, although a repeat leaves more files")
 	}
 }
 

@@ -93,8 +93,8 @@ func (f *Files) compared(all []simdisk.Listed) []simdisk.Listed {
 	var compared []simdisk.Listed
 	for _, file := range all {
 		source := sourceOf(file)
-		inStore := ofStore[folder{file.Host, path.Dir(file.Name)}] && !f.usual[source]
-		if !f.isLearned && (file.IsOpen || inStore) {
+		inStore := ofStore[folder{file.Host, path.Dir(file.Name)}] && !(f.byUse && f.usual[source])
+		if !f.isLearned && (file.IsOpen || (inStore && f.byUse)) {
 			f.skipped[source] = true
 		}
 		isOfOthers := len(file.Writers) > 0 && !slices.ContainsFunc(file.Writers, f.isOwn)
@@ -107,17 +107,17 @@ func (f *Files) compared(all []simdisk.Listed) []simdisk.Listed {
 }
 
 // isDatabase goes by what the first run does with such a file, since a fault may end a run before
-// that shows, or make it write an upload twice.
+// that shows, or make it write an upload twice. Without byUse, the flags alone decide.
 func (f *Files) isDatabase(file simdisk.Listed) bool {
 	switch {
 	case !file.IsUpdatable:
 		return false
-	case file.IsEdited:
+	case file.IsEdited || !f.byUse:
 		return true
 	case f.isLearned:
 		return !f.usual[sourceOf(file)]
 	}
-	return file.IsOpen || (file.IsReopened && !f.byUse)
+	return file.IsOpen
 }
 
 // isScratch reports whether a file counts as a log, a cache or a temporary file. With byUse, only a

@@ -32,8 +32,8 @@ type Listed struct {
 // Use is how the processes of a run have treated a file.
 type Use struct {
 	// IsAppended says that one has opened it like a log, and IsUpdatable like a database: to read
-	// and write it without truncating it. IsReopened says that the file existed by then.
-	IsAppended, IsUpdatable, IsReopened bool
+	// and write it without truncating it.
+	IsAppended, IsUpdatable bool
 	// IsEdited says that one has locked or resized an updatable file, or has written it otherwise
 	// than in sequence from its start.
 	IsEdited bool

@@ -195,7 +195,7 @@ func (p *Process) openForWriting(c *call, at place, flags int) result {
 		delete(p.known, d.id) // of a removed file with the same inode
 	}
 	d.file = p.track(number, d.id, at.name)
-	d.file.noteOpen(p.disk, flags, creates)
+	d.file.noteOpen(p.disk, flags)
 	if creates {
 		p.touch(number)
 		p.overrideUmask(at.real, c.Int(3))

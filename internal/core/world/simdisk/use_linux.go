@@ -10,7 +10,7 @@ import (
 	"syscall"
 )
 
-func (f *file) noteOpen(opener *Disk, flags int, creates bool) {
+func (f *file) noteOpen(opener *Disk, flags int) {
 	if !slices.Contains(f.openers, opener) {
 		f.openers = append(f.openers, opener)
 	}
@@ -19,7 +19,6 @@ func (f *file) noteOpen(opener *Disk, flags int, creates bool) {
 	}
 	if flags&(syscall.O_ACCMODE|syscall.O_TRUNC|syscall.O_EXCL) == syscall.O_RDWR {
 		f.use.IsUpdatable = true
-		f.use.IsReopened = f.use.IsReopened || !creates
 	}
 }
 
