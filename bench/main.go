@@ -99,17 +99,19 @@ func rowsFor(work time.Duration) (rows []*row, err error) {
 	return rows, err
 }
 
-// compare interleaves the rows, so that a change in the machine's load affects them alike.
+// compare interleaves the rows, so that a change in the machine's load affects them alike. Each
+// round reverses their order, since the server may still be busy with the row before.
 func compare(ctx context.Context) error {
 	rows, err := plan()
 	if err != nil {
 		return err
 	}
+	order := slices.Clone(rows)
 	for range *rounds {
 		if err := measureSteady(ctx, rows); err != nil {
 			return fmt.Errorf("%s: %w", manyTopics, err)
 		}
-		for _, r := range rows {
+		for _, r := range order {
 			if r.queue == manyTopics {
 				continue
 			}
@@ -117,6 +119,7 @@ func compare(ctx context.Context) error {
 				return fmt.Errorf("%s, %dx%d: %w", r.label, r.processes, r.workers, err)
 			}
 		}
+		slices.Reverse(order)
 	}
 	fmt.Println("| queue | processes × workers | handler | jobs/s | of the limit | p50 ms | p99 ms | peak live heap of a process, MiB |")
 	fmt.Println("|---|---|---|---|---|---|---|---|")
