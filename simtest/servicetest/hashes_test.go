@@ -15,6 +15,7 @@ import (
 	"hash"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -184,5 +185,27 @@ func TestAWholeTableNeedsFewHashes(t *testing.T) {
 	}
 	if distinct.Load() > 30 || calls.Load() < 200 {
 		t.Errorf("%d of %d hashes are distinct", distinct.Load(), calls.Load())
+	}
+}
+
+// BenchmarkHashCost runs a whole table at bcrypt's lowest cost, and at its default.
+func BenchmarkHashCost(b *testing.B) {
+	for _, cost := range []int{bcrypt.MinCost, bcrypt.DefaultCost} {
+		b.Run(strconv.Itoa(cost), func(b *testing.B) {
+			for b.Loop() {
+				password := []byte(rand.Text()) // so that the cache has nothing of an earlier table
+				signUp := onRedis(func(db *redis.Client, r *http.Request) error {
+					hashed, err := bcrypt.GenerateFromPassword(password, cost)
+					if err != nil {
+						return err
+					}
+					return db.SetNX(r.Context(), strings.TrimPrefix(r.URL.Path, "/"), hashed, 0).Err()
+				}, "/ada", "/bob")
+				report, err := servicetest.Explore(simtest.Options{}, signUp)
+				if err != nil || len(report.Failures) > 0 {
+					b.Fatal(err, report)
+				}
+			}
+		})
 	}
 }
