@@ -78,9 +78,9 @@ func TestPanicAtTheLastShutdownHidesNoRace(t *testing.T) {
 	}
 }
 
-func TestClientBacksOffUnlessThePlanIsOlder(t *testing.T) {
+func TestClientBacksOffUnlessThePlanOrTheEditionIsOlder(t *testing.T) {
 	const plan = "scene in-order\nfault lose-request process=api point=redis.set position=before occurrence=1 count=5\n"
-	triesUnder := func(rules faults.Rules) int64 {
+	triesUnder := func(rules faults.Rules, edition int) int64 {
 		var most atomic.Int64 // the runs of one plan do not overlap
 		open := func(w *simtest.World) servicetest.Service {
 			var tries atomic.Int64
@@ -94,18 +94,21 @@ func TestClientBacksOffUnlessThePlanIsOlder(t *testing.T) {
 				return err
 			}, "/join")(w)
 		}
-		report, err := servicetest.Explore(simtest.Options{Plan: plan + rules.String()}, open)
+		report, err := servicetest.Explore(simtest.Options{Plan: plan + rules.String(), Edition: edition}, open)
 		if err != nil || len(report.Failures) == 0 {
 			t.Fatalf("got the error %v and %+v, want a failure", err, report)
 		}
 		return most.Load()
 	}
 	rules := faults.CurrentRules()
-	if tries := triesUnder(rules); tries > 100 {
+	if tries := triesUnder(rules, 3); tries > 100 {
 		t.Errorf("got %d tries, want at most 100", tries)
 	}
+	if tries := triesUnder(rules, 2); tries < 500 {
+		t.Errorf("edition 2 has got %d tries, want at least 500, as it had", tries)
+	}
 	rules.BackOff = false
-	if tries := triesUnder(rules); tries < 500 {
+	if tries := triesUnder(rules, 3); tries < 500 {
 		t.Errorf("a kept plan has got %d tries, want at least 500, as it had", tries)
 	}
 }

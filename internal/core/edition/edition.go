@@ -70,6 +70,9 @@ const (
 	LastTries
 	// DiskFaults gives plain files I/O errors, a full disk, and a power loss after the answer.
 	DiskFaults
+	// BackOff lets the client wait longer and longer between its retries. A program of edition 2
+	// may rely on each try to renew a login or a lease, and a finding may need many tries.
+	BackOff
 )
 
 var since = [...]Edition{
@@ -93,6 +96,7 @@ var since = [...]Edition{
 	ReadOnlyFailovers: 3,
 	LastTries:         3,
 	DiskFaults:        3,
+	BackOff:           3,
 }
 
 // Has reports whether a check counts in the edition.
