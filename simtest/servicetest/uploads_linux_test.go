@@ -212,6 +212,15 @@ func TestPartOfABodyInALogIsListedAndFailsEdition3(t *testing.T) {
 	}
 }
 
+func TestPartOfABodyInALogThatIsTheOnlyWorkFailsEdition3(t *testing.T) {
+	open := uploading(onRedis(func(db *redis.Client, r *http.Request) error {
+		content, _ := io.ReadAll(r.Body)
+		return do(db, "set", "requests", content).Err()
+	}), "text/plain", uploaded)
+	mustContain(t, printed(t, second(likely()), open), "0 findings", "no finding, but a broken upload can leave a part of its body in")
+	wantFirst(t, third(likely()), open, "PUT /report stores a part of its body in redis:requests", "stuck")
+}
+
 func TestFilesOfAProcessOutsideTheServiceAreOnlyNamed(t *testing.T) {
 	open := func(w *simtest.World) servicetest.Service {
 		path := w.Disk("broker").Path("deliveries")

@@ -73,6 +73,9 @@ const (
 	// BackOff lets the client wait longer and longer between its retries. A program of edition 2
 	// may rely on each try to renew a login or a lease, and a finding may need many tries.
 	BackOff
+	// LoneLogs fails a part of a body in a record that looks like a log, if the step has no other
+	// work that could show whether it has noticed the error.
+	LoneLogs
 )
 
 var since = [...]Edition{
@@ -97,6 +100,7 @@ var since = [...]Edition{
 	LastTries:         3,
 	DiskFaults:        3,
 	BackOff:           3,
+	LoneLogs:          3,
 }
 
 // Has reports whether a check counts in the edition.

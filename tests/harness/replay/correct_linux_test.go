@@ -43,6 +43,7 @@ func TestCorrectApplicationsStayGreen(t *testing.T) {
 		{"the loser takes no ticket", "654910a6", 1, takingTickets(server)},
 		{"a conflict is refused for good", "202f21d9", 2, lockingOptimistically},
 		{"a broken upload is logged", "202f21d9", 2, loggingUploads},
+		{"a broken preview is logged", "202f21d9", 2, loggingPreviews},
 		{"a log, a cache and a database are files", "202f21d9", 2, keepingFiles},
 	} {
 		for edition := 1; edition <= program.lastEdition; edition++ {
@@ -163,6 +164,18 @@ func loggingUploads(w *simtest.World) servicetest.Service {
 			return err
 		}
 		return db.Set(r.Context(), "report", content, 0).Err()
+	}, uploadReport)
+}
+
+// loggingPreviews keeps what has arrived of the last request. Its only work is its answer.
+func loggingPreviews(w *simtest.World) servicetest.Service {
+	return servingRedis(w, func(db *redis.Client, out http.ResponseWriter, r *http.Request) error {
+		content, readErr := io.ReadAll(r.Body)
+		if err := errors.Join(readErr, db.Set(r.Context(), "requests", content, 0).Err()); err != nil {
+			return err
+		}
+		_, err := out.Write(content)
+		return err
 	}, uploadReport)
 }
 

@@ -16,7 +16,8 @@ import (
 func (r *Reference) storedAsComplete(got *observed.Observation) outcome.Outcome {
 	snapshot := r.Form.Apply(got.State)
 	written := map[uint64]bool{}
-	for _, d := range r.Form.Compare(nil, r.Before, snapshot) {
+	changes := r.Form.Compare(nil, r.Before, snapshot)
+	for _, d := range changes {
 		for _, record := range d.Records {
 			written[record.Is] = true
 		}
@@ -27,12 +28,17 @@ func (r *Reference) storedAsComplete(got *observed.Observation) outcome.Outcome 
 	hasPart := func(d outcome.Difference) bool { return slices.ContainsFunc(d.Records, isPart) }
 	all := r.nearestEnd(snapshot)
 	hasStopped := slices.ContainsFunc(all, func(d outcome.Difference) bool { return isWork(d) && !hasPart(d) })
+	hasOtherWork := slices.ContainsFunc(changes, func(d outcome.Difference) bool { return isWork(d) && !d.IsNote() })
 	parts := filter(all, hasPart)
 	for i, d := range parts {
 		// A step that has noticed the error may still log what has arrived, or how much. Edition 2
 		// has let such programs pass.
-		if d.IsNote() && (hasStopped || !slices.ContainsFunc(d.Records, hasOtherContent)) {
+		switch {
+		case !d.IsNote():
+		case hasStopped, !slices.ContainsFunc(d.Records, hasOtherContent):
 			parts[i].Check = edition.PartsInLogs
+		case !hasOtherWork:
+			parts[i].Check = edition.LoneLogs
 		}
 	}
 	return parts
