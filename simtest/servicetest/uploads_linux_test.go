@@ -245,3 +245,18 @@ func TestFilesOfAProcessOutsideTheServiceAreOnlyNamed(t *testing.T) {
 	report := wantOutcomes(t, second(likely()), open)
 	mustContain(t, fmt.Sprint(report.CrashTable.Reference), "cannot be listed: broker:deliveries")
 }
+
+func TestNameThatRelease14GaveToALostFileInAFolderStillCoversIt(t *testing.T) {
+	open := onDisk(func(disk simtest.Disk, _ *http.Request) error {
+		if _, err := os.Stat(disk.Path("uploads/report")); err == nil {
+			return nil
+		}
+		return errors.Join(writeWith(disk.Path("uploads/report"), os.O_WRONLY, nil), writeWith(disk.Path("meta/owner"), os.O_WRONLY, nil))
+	})
+	const printedName = "PUT /report loses file:meta/owner"
+	options := second(only(faults.Crash))
+	wantFindings(t, options, open, "PUT /report stops halfway and loses file:meta/owner")
+	wantFindings(t, options, changed(open, func(s *servicetest.Service) { s.Known = []string{printedName + " when: crash or rarer"} }))
+	setFlag(t, "simtest.finding", printedName)
+	mustContain(t, printed(t, options, open), "still there: "+printedName)
+}

@@ -57,7 +57,7 @@ func (w Work) hasEmbedded() bool {
 // ofServers returns Task.OfServers for a task that is not yet refined.
 func (t Task) ofServers() []Write {
 	t.Writes = slices.DeleteFunc(slices.Clone(t.Writes), Write.isEmbedded)
-	t.refine()
+	t.refine(writerOf)
 	return t.Writes
 }
 
@@ -84,11 +84,28 @@ func (it *item) twinIn(others []*item) *item {
 	return others[slices.IndexFunc(others, func(other *item) bool { return other.Of == it.Of && other.record == it.record })]
 }
 
+// byWholeNames returns Task.ofRelease14 for a task that is not yet refined. That release did not
+// find the call that writes a file in a folder.
+func (t Task) byWholeNames() []Write {
+	t.refine(writerByWholeName)
+	return append([]Write{}, t.Writes...) // never nil
+}
+
+func (w Work) asInRelease14() Work {
+	w.Steps = slices.Clone(w.Steps)
+	for i, task := range w.Steps {
+		if task.ofRelease14 != nil {
+			w.Steps[i].Writes = task.ofRelease14
+		}
+	}
+	return w
+}
+
 // keepNamesOfRelease14 adds the names of that release. It blamed a delay for half a step, a step
 // for a restart's record in its table, and a repeated call for the surplus record beside it.
 func keepNamesOfRelease14(items []*item, w Work, run Run, e outcome.Ending) {
 	run.isAsRelease14 = true
-	printed := w.trace(run, e)
+	printed := w.asInRelease14().trace(run, e)
 	for _, it := range items {
 		if twin := it.twinIn(printed); twin.Origin != it.Origin {
 			it.addFormer(outcome.Former{Origin: twin.Origin, IsRenamed: true})

@@ -46,6 +46,8 @@ type Task struct {
 
 	// defiesTransaction says that its handler sends a statement which none can contain.
 	defiesTransaction bool
+	// ofRelease14 is what Writes was in that release, or nil for a task that has been recorded.
+	ofRelease14 []Write
 }
 
 // Effect is what the writes that do the same thing have in common.
@@ -111,7 +113,8 @@ func WorkOf(survey *observed.Observation, o outline.Outline, form *outcome.Form,
 		})
 		task.defiesTransaction = slices.ContainsFunc(step.Handling, func(c observed.Call) bool { return c.Has(operation.StandsAlone) })
 		task.OfServers = task.ofServers()
-		task.refine()
+		task.ofRelease14 = task.byWholeNames()
+		task.refine(writerOf)
 		after = before
 		end = step.Released().Event
 	}
@@ -171,7 +174,7 @@ func writeOf(c observed.Call, ignored *outcome.Ignored) Write {
 
 // refine adds the writes that only the state shows, and drops those that lead nowhere: the pages of
 // a file, and a key of Redis that is neither compared nor handed on, such as that of a cache.
-func (t *Task) refine() {
+func (t *Task) refine(writerOf func(source string, calls []Write, guess int) int) {
 	calls := t.Writes
 	t.Writes = nil
 	var unexplained []string
@@ -215,15 +218,18 @@ func (t *Task) refine() {
 
 // writerOf returns the index of the last operation on the file that a source is, or else a guess.
 func writerOf(source string, calls []Write, guess int) int {
-	name, isFile := strings.CutPrefix(source, state.FilePrefix)
-	if !isFile {
-		return guess
+	if name, isFile := strings.CutPrefix(source, state.FilePrefix); isFile {
+		// A call of a function has only the base name.
+		guess = writerByWholeName(state.FilePrefix+path.Base(name), calls, guess)
 	}
-	for _, ending := range []string{name, path.Base(name)} { // a call of a function has only the base name
-		for i, w := range slices.Backward(calls) {
-			if strings.HasSuffix(state.General(w.onFile), ending) {
-				return i
-			}
+	return writerByWholeName(source, calls, guess)
+}
+
+func writerByWholeName(source string, calls []Write, guess int) int {
+	name, isFile := strings.CutPrefix(source, state.FilePrefix)
+	for i, w := range slices.Backward(calls) {
+		if isFile && strings.HasSuffix(state.General(w.onFile), name) {
+			return i
 		}
 	}
 	return guess
