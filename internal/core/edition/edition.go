@@ -70,6 +70,12 @@ const (
 	LastTries
 	// DiskFaults gives plain files I/O errors, a full disk, and a power loss after the answer.
 	DiskFaults
+	// BackOff lets the client wait longer and longer between its retries. A program of edition 2
+	// may rely on each try to renew a login or a lease, and a finding may need many tries.
+	BackOff
+	// LoneLogs fails a part of a body in a record that looks like a log, if the step has no other
+	// work that could show whether it has noticed the error.
+	LoneLogs
 )
 
 var since = [...]Edition{
@@ -93,6 +99,8 @@ var since = [...]Edition{
 	ReadOnlyFailovers: 3,
 	LastTries:         3,
 	DiskFaults:        3,
+	BackOff:           3,
+	LoneLogs:          3,
 }
 
 // Has reports whether a check counts in the edition.
