@@ -39,7 +39,7 @@ type Rules struct {
 	// and keys from random numbers that faults do not shift.
 	CacheHashes bool `json:",omitempty"`
 	// BackOff lets the client of an application wait longer and longer between its retries, while a
-	// fault lasts and once the time to recover from it is over. It has no effect before edition 3.
+	// fault lasts and once the time to recover from it is over.
 	BackOff bool `json:",omitempty"`
 }
 

@@ -125,7 +125,7 @@ func (w *World) tableTest() crashtable.Test {
 		Scene: w.table.scene, Workload: w.given, Patient: w.table.patient, WithoutJumps: w.table.withoutJumps, AsKept: asKept,
 		SkipsIdle: w.table.rules.SkipIdle, JoinsApprovals: w.table.rules.JoinApprovals,
 		BlamesRepeats: w.table.rules.BlameRepeats, DeclinesOnce: w.table.rules.DeclineOnce, HasEmbeddedCalls: w.table.rules.EmbeddedCalls,
-		BacksOff:  w.table.rules.BackOff && w.stores.Edition().Has(edition.BackOff),
+		BacksOff: w.table.rules.BackOff, BacksOffEarly: w.stores.Edition().Has(edition.EarlyBackOff),
 		HasFaults: len(w.faults) > 0, Timetable: w.table.timetable,
 		// A limit that fits the fixed workload may leave no time for a checkup.
 		EndsEarly:    asKept || (0 < w.explicitLimit && w.explicitLimit < defaultLimit),

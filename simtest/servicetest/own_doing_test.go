@@ -78,7 +78,7 @@ func TestPanicAtTheLastShutdownHidesNoRace(t *testing.T) {
 	}
 }
 
-func TestClientBacksOffUnlessThePlanOrTheEditionIsOlder(t *testing.T) {
+func TestClientBacksOffUnlessThePlanIsOlder(t *testing.T) {
 	const plan = "scene in-order\nfault lose-request process=api point=redis.set position=before occurrence=1 count=5\n"
 	triesUnder := func(rules faults.Rules, edition int) int64 {
 		var most atomic.Int64 // the runs of one plan do not overlap
@@ -104,8 +104,8 @@ func TestClientBacksOffUnlessThePlanOrTheEditionIsOlder(t *testing.T) {
 	if tries := triesUnder(rules, 3); tries > 100 {
 		t.Errorf("got %d tries, want at most 100", tries)
 	}
-	if tries := triesUnder(rules, 2); tries < 500 {
-		t.Errorf("edition 2 has got %d tries, want at least 500, as it had", tries)
+	if tries := triesUnder(rules, 2); tries < 160 || tries > 200 {
+		t.Errorf("edition 2 has got %d tries, want 160 to 200", tries)
 	}
 	rules.BackOff = false
 	if tries := triesUnder(rules, 3); tries < 500 {

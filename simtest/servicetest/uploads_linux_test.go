@@ -162,7 +162,7 @@ func TestNeitherItsNameNorItsFlagsHideABrokenUpload(t *testing.T) {
 		path           string
 		flags, edition int
 	}{
-		{"history/report", whole, 2}, {"uploads/report", os.O_RDWR, 3},
+		{"history/report", whole, 2}, {"uploads/report", os.O_RDWR, 2}, {"uploads/report", os.O_RDWR, 3},
 		{"cache/report", whole, 3}, {"uploads/server.log", whole, 3}, {"uploads/report", os.O_WRONLY | os.O_APPEND, 3},
 	} {
 		open := onDisk(func(disk simtest.Disk, r *http.Request) error {
@@ -212,13 +212,26 @@ func TestPartOfABodyInALogIsListedAndFailsEdition3(t *testing.T) {
 	}
 }
 
-func TestPartOfABodyInALogThatIsTheOnlyWorkFailsEdition3(t *testing.T) {
-	open := uploading(onRedis(func(db *redis.Client, r *http.Request) error {
-		content, _ := io.ReadAll(r.Body)
-		return do(db, "set", "requests", content).Err()
-	}), "text/plain", uploaded)
-	mustContain(t, printed(t, second(likely()), open), "0 findings", "no finding, but a broken upload can leave a part of its body in")
-	wantFirst(t, third(likely()), open, "PUT /report stores a part of its body in redis:requests", "stuck")
+func TestTheAnswerShowsWhetherAStepWithOnlyALogHasNoticedABrokenBody(t *testing.T) {
+	storing := func(checksError bool) opener {
+		return uploading(onRedis(func(db *redis.Client, r *http.Request) error {
+			content, readErr := io.ReadAll(r.Body)
+			if err := do(db, "set", "requests", content).Err(); err != nil || !checksError {
+				return err
+			}
+			return readErr
+		}), "text/plain", uploaded)
+	}
+	wantFirst(t, second(likely()), storing(false), "PUT /report stores a part of its body in redis:requests", "stuck")
+	mustContain(t, printed(t, second(likely()), storing(true)), "0 findings", "no finding, but a broken upload can leave a part of its body in")
+}
+
+func TestEdition2PassesAPartInAFileForUpdatesIfTheStepFails(t *testing.T) {
+	resumable := onDisk(func(disk simtest.Disk, r *http.Request) error {
+		content, err := io.ReadAll(r.Body)
+		return errors.Join(err, writeWith(disk.Path("uploads/report"), os.O_RDWR, content))
+	})
+	wantFindings(t, second(likely()), resumable)
 }
 
 func TestFilesOfAProcessOutsideTheServiceAreOnlyNamed(t *testing.T) {

@@ -36,6 +36,8 @@ type Test struct {
 	Patient, WithoutJumps bool
 	// These are the plan's faults.Rules.
 	SkipsIdle, JoinsApprovals, BlamesRepeats, DeclinesOnce, HasEmbeddedCalls, BacksOff bool
+	// BacksOffEarly says that the test has edition.EarlyBackOff.
+	BacksOffEarly bool
 	// HasFaults says that the plan has some.
 	HasFaults bool
 	// Timetable is set in the control run of a delay.

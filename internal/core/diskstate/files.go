@@ -97,13 +97,22 @@ func (f *Files) compared(all []simdisk.Listed) []simdisk.Listed {
 		if !f.isLearned && (file.IsOpen || (inStore && f.byUse)) {
 			f.skipped[source] = true
 		}
-		isOfOthers := len(file.Writers) > 0 && !slices.ContainsFunc(file.Writers, f.isOwn)
-		isLeftOut := isOfOthers || inStore || f.skipped[source] || f.isDatabase(file) || f.isScratch(file)
+		isLeftOut := f.isOfOthers(file) || inStore || f.skipped[source] || f.isDatabase(file) || f.isScratch(file)
 		if file.OnDisk && !isLeftOut {
 			compared = append(compared, file)
 		}
 	}
 	return compared
+}
+
+func (f *Files) isOfOthers(file simdisk.Listed) bool {
+	return len(file.Writers) > 0 && !slices.ContainsFunc(file.Writers, f.isOwn)
+}
+
+// isOnlyFlagged reports whether a file was opened like a database, but written like an upload.
+func (f *Files) isOnlyFlagged(file simdisk.Listed) bool {
+	isUpload := !file.IsEdited && !file.IsOpen && !f.isScratch(file)
+	return file.OnDisk && file.IsUpdatable && isUpload && !f.isOfOthers(file)
 }
 
 // isDatabase goes by what the first run does with such a file, since a fault may end a run before

@@ -54,7 +54,7 @@ const (
 	// for a retry.
 	Refusals
 	// PartsInLogs fails a part of a body in a record that looks like a log, also if the step has
-	// left its other work undone.
+	// noticed the error.
 	PartsInLogs
 	// FilesByUse compares each file that a step writes and closes, whatever its name and the flags
 	// with which it was opened.
@@ -70,12 +70,9 @@ const (
 	LastTries
 	// DiskFaults gives plain files I/O errors, a full disk, and a power loss after the answer.
 	DiskFaults
-	// BackOff lets the client wait longer and longer between its retries. A program of edition 2
-	// may rely on each try to renew a login or a lease, and a finding may need many tries.
-	BackOff
-	// LoneLogs fails a part of a body in a record that looks like a log, if the step has no other
-	// work that could show whether it has noticed the error.
-	LoneLogs
+	// EarlyBackOff lets the client back off after a few tries. A program of edition 2 may rely on
+	// each try to renew a login or a lease, and a finding may need many tries.
+	EarlyBackOff
 )
 
 var since = [...]Edition{
@@ -99,8 +96,7 @@ var since = [...]Edition{
 	ReadOnlyFailovers: 3,
 	LastTries:         3,
 	DiskFaults:        3,
-	BackOff:           3,
-	LoneLogs:          3,
+	EarlyBackOff:      3,
 }
 
 // Has reports whether a check counts in the edition.

@@ -46,5 +46,4 @@ const Unserialized = "two overlapping requests can leave what neither order of t
 var unchecked = map[edition.Check]string{
 	edition.Refusals:    "an overlap can get a request refused for good, as neither order does, which shows in",
 	edition.PartsInLogs: "a broken upload can leave a part of its body in",
-	edition.LoneLogs:    "a broken upload can leave a part of its body in",
 }

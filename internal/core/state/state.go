@@ -17,6 +17,8 @@ type Store struct {
 	List func() ([]Record, error)
 	// Unlisted names what the programs have stored so far, but List leaves out.
 	Unlisted func() []string
+	// Uncompared returns the records that List leaves out only because of the test's edition.
+	Uncompared func() []Record
 	// VaryNumbers makes the store's sequences and other counters yield other numbers from now on,
 	// as rollbacks do. That includes those that are created later. Each round, from 1, has numbers
 	// of its own, and so has each counter. A round may come again, since a program may set a

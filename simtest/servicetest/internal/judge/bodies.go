@@ -14,10 +14,26 @@ import (
 
 // storedAsComplete takes the reference that has the states before and after the whole step.
 func (r *Reference) storedAsComplete(got *observed.Observation) outcome.Outcome {
-	snapshot := r.Form.Apply(got.State)
+	parts, others := r.partsIn(r.Before, r.Ends[0], r.Form.Apply(got.State))
+	isAccepted := slices.ContainsFunc(got.Steps, func(s observed.Step) bool { return s.AcceptsPart })
+	hasMissedError := isAccepted && !slices.ContainsFunc(others, isWork)
+	for i, d := range parts {
+		// A step that has noticed the error may still log what has arrived, or how much. Edition 2
+		// has let such programs pass.
+		if d.IsNote() && (!hasMissedError || !slices.ContainsFunc(d.Records, hasOtherContent)) {
+			parts[i].Check = edition.PartsInLogs
+		}
+	}
+	if hasMissedError {
+		return outcome.Of(append(parts, r.partsInUncompared(got)...)...)
+	}
+	return parts
+}
+
+// partsIn splits the differences from the state after the whole body.
+func (r *Reference) partsIn(before, whole, got *outcome.Snapshot) (parts, others outcome.Outcome) {
 	written := map[uint64]bool{}
-	changes := r.Form.Compare(nil, r.Before, snapshot)
-	for _, d := range changes {
+	for _, d := range r.Form.Compare(nil, before, got) {
 		for _, record := range d.Records {
 			written[record.Is] = true
 		}
@@ -25,23 +41,26 @@ func (r *Reference) storedAsComplete(got *observed.Observation) outcome.Outcome 
 	isPart := func(record outcome.Record) bool {
 		return record.Was != 0 && record.Is != 0 && written[record.Is] && looksComplete(record)
 	}
-	hasPart := func(d outcome.Difference) bool { return slices.ContainsFunc(d.Records, isPart) }
-	all := r.nearestEnd(snapshot)
-	hasStopped := slices.ContainsFunc(all, func(d outcome.Difference) bool { return isWork(d) && !hasPart(d) })
-	hasOtherWork := slices.ContainsFunc(changes, func(d outcome.Difference) bool { return isWork(d) && !d.IsNote() })
-	parts := filter(all, hasPart)
-	for i, d := range parts {
-		// A step that has noticed the error may still log what has arrived, or how much. Edition 2
-		// has let such programs pass.
-		switch {
-		case !d.IsNote():
-		case hasStopped, !slices.ContainsFunc(d.Records, hasOtherContent):
-			parts[i].Check = edition.PartsInLogs
-		case !hasOtherWork:
-			parts[i].Check = edition.LoneLogs
+	for _, d := range r.Form.Compare(before, whole, got) {
+		if slices.ContainsFunc(d.Records, isPart) {
+			parts = append(parts, d)
+		} else {
+			others = append(others, d)
 		}
 	}
-	return parts
+	return parts, others
+}
+
+// partsInUncompared takes only a shorter content for a part. The form has not learned the IDs and
+// times of these files, so any other difference may be one of those.
+func (r *Reference) partsInUncompared(got *observed.Observation) outcome.Outcome {
+	files := func(listing outcome.Listing) *outcome.Snapshot {
+		listing.Records = listing.Uncompared
+		return r.Form.Apply(listing)
+	}
+	parts, _ := r.partsIn(files(r.Plain.Before), files(r.Plain.State), files(got.State))
+	isShorter := func(record outcome.Record) bool { return record.IsShorter }
+	return filter(parts, func(d outcome.Difference) bool { return slices.ContainsFunc(d.Records, isShorter) })
 }
 
 func hasOtherContent(r outcome.Record) bool { return slices.Contains(r.Changes, outcome.OtherValue) }

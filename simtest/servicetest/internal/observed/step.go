@@ -29,6 +29,8 @@ type Step struct {
 	Error string
 	// IsDecoded says that a status may only stand for an error of gRPC or GraphQL.
 	IsDecoded bool `json:",omitempty"`
+	// AcceptsPart says that its body has ended early, and was answered with a success.
+	AcceptsPart bool `json:",omitempty"`
 }
 
 // Request is what a step sends. Target is the part of its URL after the host.

@@ -39,6 +39,7 @@ func (p *Player) read() (outcome.Listing, error) {
 		}
 	}
 	listing := outcome.Listing{Records: p.app.anonymous(append(records, stored...)), Start: p.Run.Start(), Lasted: p.Run.Now}
+	listing.Uncompared = p.stores.disks.Uncompared()
 	if saved := p.options.Resumes; saved != nil { // the stores have times from then on
 		listing.Start = saved.began
 		listing.Lasted += p.Run.Start().Sub(saved.began)
@@ -99,6 +100,7 @@ func (s *step) observe() observed.Step {
 		Request: observed.Request{URL: s.asked.URL, Target: s.asked.parsed().RequestURI(), Header: s.asked.Header},
 	}
 	o.IsDecoded = s.asked.call != nil
+	o.AcceptsPart = errors.Is(s.err, traffic.ErrPartAccepted)
 	o.Request.Body = protocol.Decompressed(s.asked.Header, s.asked.Body)
 	o.Reply.Body = protocol.Decompressed(s.reply.Header, s.reply.Body)
 	if call := s.asked.call; call != nil && call.Values != nil {

@@ -42,8 +42,11 @@ func Refusal(status int, text string) error {
 	return &statusError{status, clip.To(strings.TrimSpace(text), 80)}
 }
 
+// isSuccess includes See Other, by which a form says that it is done.
+func isSuccess(status int) bool { return status/100 == 2 || status == http.StatusSeeOther }
+
 // Exchange makes one try. Each has its own connection, or net/http might repeat a request by
-// itself. See Other is how a form says that it is done.
+// itself.
 func Exchange(request *http.Request) (history.Reply, error) {
 	transport := &http.Transport{DisableKeepAlives: true}
 	if request.ProtoMajor == 2 {
@@ -60,7 +63,7 @@ func Exchange(request *http.Request) (history.Reply, error) {
 	}
 	body, err := io.ReadAll(received.Body)
 	answer := history.Reply{Status: received.StatusCode, Header: received.Header, Body: string(body), Trailer: received.Trailer, Cut: err}
-	if answer.Status/100 != 2 && answer.Status != http.StatusSeeOther {
+	if !isSuccess(answer.Status) {
 		return answer, Refusal(answer.Status, protocol.Decompressed(answer.Header, answer.Body))
 	}
 	return answer, err
