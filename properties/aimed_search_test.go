@@ -44,6 +44,8 @@ const (
 	startsPerMutant = 25
 	// childrenPerParent share the run from which their faults are chosen.
 	childrenPerParent = 4
+	// otherSeeds is how many further schedules of a killing run the true engine must pass.
+	otherSeeds = 20
 )
 
 func TestTheAimedSearchKillsNoListedMutant(t *testing.T) {
@@ -71,6 +73,33 @@ func TestTheAimedSearchKillsNoListedMutant(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTheEnginePassesEachKeptKillOnOtherSchedules(t *testing.T) {
+	t.Parallel()
+	for _, c := range keptKills(t) {
+		passesOtherSchedules(t, c)
+	}
+}
+
+// passesOtherSchedules guards against a false kill. Any mutant shifts the schedule, so a plan that
+// breaks the true engine on some schedules seems to kill mutants that have nothing to do with it.
+func passesOtherSchedules(t *testing.T, c explore.Case) bool {
+	c.Plan.Choices = nil
+	for range otherSeeds {
+		c.Seed++
+		run, err := c.Run(scenarios.Bug{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		found := properties.Violations(run.Journal)
+		run.Journal.Recycle()
+		if len(found) > 0 {
+			t.Errorf("the engine without a mutant violates %s\n%s", found[0], savedRun(t, c))
+			return false
+		}
+	}
+	return true
 }
 
 // startsOf probes the sweep and some random runs. Some checks are decisive in none of them, so it
@@ -265,6 +294,9 @@ func (a *aimedSearch) report(c explore.Case, violation properties.Violation) {
 	smallest := a.shrink(c, scenarios.Bug{Decorate: a.mutant.Plant}, violation)
 	if len(properties.Violations(a.simulate(smallest, scenarios.Bug{}).Journal)) == 0 {
 		c = smallest
+	}
+	if !passesOtherSchedules(a.t, c) {
+		return
 	}
 	text := fmt.Sprintf("%s# kills %s\n", savedRun(a.t, c), a.mutant)
 	a.t.Errorf("%s\n\tis listed, but run %d kills it: %s\nremove it from its list; -update keeps this run in %s:\n%s",

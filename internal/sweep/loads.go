@@ -52,7 +52,9 @@ func (l *load) topic() *scenarios.TopicLoad { return &l.Workload.Topics[0] }
 func (l *load) unordered() bool { return len(l.Workload.Topics) > 0 && l.topic().Options.Unordered }
 
 func (l *load) atMostOnce() bool {
-	return len(l.Workload.Topics) > 0 && l.topic().Options.Delivery == engine.AtMostOnce
+	return slices.ContainsFunc(l.Workload.Topics, func(topic scenarios.TopicLoad) bool {
+		return topic.Options.Delivery == engine.AtMostOnce
+	})
 }
 
 // traits is a set of options, with one bit for each but the defaults.
