@@ -165,7 +165,14 @@ func TestSaltsAndKeysDifferWithinARunAndIgnoreOtherRandomNumbers(t *testing.T) {
 	}
 }
 
+// No salt repeats within a run, so a table needs as many hashes as its longest run has tries. The
+// client of edition 2 backs off only after 160 of them.
 func TestAWholeTableNeedsFewHashes(t *testing.T) {
+	wantDistinctHashes(t, 2, 160)
+	wantDistinctHashes(t, 3, 30)
+}
+
+func wantDistinctHashes(t *testing.T, edition int, most int64) {
 	var hashes sync.Map
 	var calls, distinct atomic.Int64
 	signUp := onRedis(func(db *redis.Client, r *http.Request) error {
@@ -179,12 +186,12 @@ func TestAWholeTableNeedsFewHashes(t *testing.T) {
 		}
 		return db.SetNX(r.Context(), strings.TrimPrefix(r.URL.Path, "/"), hashed, 0).Err()
 	}, "/ada")
-	report, err := servicetest.Explore(simtest.Options{}, signUp)
+	report, err := servicetest.Explore(simtest.Options{Edition: edition}, signUp)
 	if err != nil || len(report.Failures) > 0 {
 		t.Fatal(err, report)
 	}
-	if distinct.Load() > 30 || calls.Load() < 200 {
-		t.Errorf("%d of %d hashes are distinct", distinct.Load(), calls.Load())
+	if distinct.Load() > most || calls.Load() < 200 {
+		t.Errorf("edition %d: %d of %d hashes are distinct", edition, distinct.Load(), calls.Load())
 	}
 }
 

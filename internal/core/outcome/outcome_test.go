@@ -51,7 +51,7 @@ type learned struct {
 
 func learn(program func(setting) []state.Record, before []state.Record, ignored *Ignored) learned {
 	sample := func(axis Axis, s setting) Sample {
-		return Sample{Listing{program(s), s.start, time.Minute}, axis}
+		return Sample{Listing{Records: program(s), Start: s.start, Lasted: time.Minute}, axis}
 	}
 	form, references := Learn([][]Sample{{
 		sample(Plain, setting{1, 0, start}),
@@ -65,7 +65,7 @@ func learn(program func(setting) []state.Record, before []state.Record, ignored 
 }
 
 func (l learned) compare(records []state.Record) Outcome {
-	return l.Compare(l.before, l.Ends[0], l.Apply(Listing{records, start, time.Minute}))
+	return l.Compare(l.before, l.Ends[0], l.Apply(Listing{Records: records, Start: start, Lasted: time.Minute}))
 }
 
 func (l learned) expect(t *testing.T, records []state.Record, want string) Outcome {
@@ -281,7 +281,7 @@ func TestSequencesThatCountAlikeInOneWorkloadAreNotLinked(t *testing.T) {
 		row := func(table string, id int) string {
 			return fmt.Sprintf(`%s{"id": %d, "at": %q}`, table, id, start.Add(at).Format(time.RFC3339))
 		}
-		return Sample{Listing{rows(row("users", user), row("pages", page)), start.Add(at), time.Minute}, axis}
+		return Sample{Listing{Records: rows(row("users", user), row("pages", page)), Start: start.Add(at), Lasted: time.Minute}, axis}
 	}
 	fixed := []Sample{sample(Plain, 1, 1, 0), sample(Clock, 1, 1, time.Hour)}
 	renumbered := append(slices.Clip(fixed), sample(Random, 501, 902, 0))
@@ -295,7 +295,7 @@ func TestTimeIsNoConstantMerelyBecauseAWorkloadHasOneClock(t *testing.T) {
 	sample := func(axis Axis, begins time.Duration, user string) Sample {
 		s := setting{start: start.Add(begins)}
 		row := fmt.Sprintf(`{"name": %q, "seen": %q}`, user, s.time(time.Second))
-		return Sample{Listing{rows(row, `{"name": "root", "seen": "2020-01-01T00:00:00Z"}`), s.start, time.Minute}, axis}
+		return Sample{Listing{Records: rows(row, `{"name": "root", "seen": "2020-01-01T00:00:00Z"}`), Start: s.start, Lasted: time.Minute}, axis}
 	}
 	samples := [][]Sample{
 		{sample(Plain, time.Second, "bob")},
@@ -322,7 +322,7 @@ func TestTimeIsNoConstantMerelyBecauseAWorkloadHasOneClock(t *testing.T) {
 func TestColumnThatAWorkloadWithOneClockHasLeftUncheckedStaysSo(t *testing.T) {
 	expiring := func(begins, after time.Duration) Listing {
 		s := setting{start: start.Add(begins)}
-		return Listing{rows(fmt.Sprintf(`{"expires": %q}`, s.time(after))), s.start, time.Minute}
+		return Listing{Records: rows(fmt.Sprintf(`{"expires": %q}`, s.time(after))), Start: s.start, Lasted: time.Minute}
 	}
 	const month = 30 * 24 * time.Hour
 	plain := Sample{expiring(0, month), Plain}
