@@ -86,3 +86,26 @@ func TestLossThatRecoveryRestoresIsNoFinding(t *testing.T) {
 	wantFindings(t, options, twin(false), "POST /edit stops halfway and loses redis:tags")
 	wantFindings(t, options, twin(true))
 }
+
+// A call's key and a record's source mask their digits differently.
+func TestHalfAnEditIsFoundWhateverDigitsItsKeyHas(t *testing.T) {
+	for key, source := range map[string]string{"v1:tags": "v1:tags", "tags:user42": "tags:*", "tags:42": "tags:*"} {
+		open := onRedisFlow(func(db *redis.Client, step string) error {
+			if step == "create" {
+				return do(db, "sadd", key, "old").Err()
+			}
+			if err := do(db, "eval", "return redis.call('set', KEYS[1], 'yes')", 1, "seen").Err(); err != nil {
+				return err
+			}
+			if err := do(db, "eval", "return redis.call('del', KEYS[1])", 1, key).Err(); err != nil {
+				return err
+			}
+			return do(db, "eval", "return redis.call('sadd', KEYS[1], 'new')", 1, key).Err()
+		}, "/edit")
+		open = changed(open, func(s *servicetest.Service) { s.Setup = flowOf(posting("/create")) })
+		t.Run(key, func(t *testing.T) {
+			found := wantFirst(t, third(likely(faults.LoseCall)), open, "POST /edit stops halfway and loses redis:"+source, "stuck")
+			mustContain(t, found.Story(), "has lost an earlier")
+		})
+	}
+}

@@ -322,3 +322,16 @@ func TestWindowHasTheHostThatTheCauseNames(t *testing.T) {
 		harm POST mail.example/send is missing
 		when failed call to mail.example`)
 }
+
+func TestAFindingShowsTheScriptThatHasWrittenItsKey(t *testing.T) {
+	const set = "return redis.call('set', KEYS[1], ARGV[1])"
+	open := onRedis(func(db *redis.Client, r *http.Request) error {
+		if err := db.Eval(r.Context(), set, []string{"seen"}, "yes").Err(); err != nil {
+			return err
+		}
+		return db.Eval(r.Context(), set, []string{"v1:plan"}, r.URL.Path).Err()
+	}, "/active", "/canceled")
+	open = changed(open, func(s *servicetest.Service) { s.OrderIndependent = true })
+	mustShow(t, printed(t, only(faults.Stall), open), `finding 1: another order of POST /active affects redis:v1:plan
+		code window_test.go:… []string{"v1:plan"}…`)
+}

@@ -197,6 +197,15 @@ func IsObject(source, object string) bool {
 	return IsTarget(source, object) || strings.HasSuffix(source, ":"+General(object))
 }
 
+var numberedWord = regexp.MustCompile(`[\pL\d*]*[\d*][\pL\d*]*`)
+
+// MayBeObject is IsObject for a key that has * in place of each number, as in "v*:user*". A source
+// masks only whole words, as in "v1:*", so every word with a number is masked in both.
+func MayBeObject(source, object string) bool {
+	masked := func(name string) string { return General(numberedWord.ReplaceAllString(name, "*")) }
+	return IsObject(source, object) || strings.HasSuffix(masked(source), ":"+masked(object))
+}
+
 var logName = regexp.MustCompile(`(?i)(^|[^a-z])(logs?|audit[a-z]*|history|requests|usage|metrics|stats|hits|refusals|failures|attempts)($|[^a-z])`)
 
 // IsLog reports whether a source is named like a record of requests, and not like their work.

@@ -241,7 +241,7 @@ func codeOf(source string, guess Write, calls []Write) []outcome.Line {
 		return nil
 	}
 	for _, w := range calls {
-		if slices.ContainsFunc(w.written, func(object string) bool { return state.IsObject(source, object) }) {
+		if slices.ContainsFunc(w.written, func(object string) bool { return state.MayBeObject(source, object) }) {
 			return w.Code
 		}
 	}

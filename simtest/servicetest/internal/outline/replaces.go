@@ -54,6 +54,6 @@ func holdsData(object string, before, after []state.Record) bool {
 			isKept := func(other state.Record) bool { return other.Source == r.Source && slices.Equal(other.Values, r.Values) }
 			return r.Kind == state.File && !slices.ContainsFunc(after, isKept)
 		}
-		return state.IsObject(r.Source, object)
+		return state.MayBeObject(r.Source, object)
 	})
 }
