@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
 // KeepForever, as a retention, keeps documents until you delete them.
@@ -135,7 +136,7 @@ func (o Options) withDefaults() (Options, error) {
 		defaultRetention("Options.HistoryRetention", &o.HistoryRetention),
 		defaultDuration("Options.PollInterval", &o.PollInterval, lifecycle.DefaultPollInterval, time.Millisecond),
 		defaultDuration("Options.LockTimeout", &o.LockTimeout, 30*time.Second, minLockTimeout),
-		defaultDuration("Options.LegacyWindow", &o.LegacyWindow, 10*time.Minute, time.Second),
+		defaultDuration("Options.LegacyWindow", &o.LegacyWindow, protocol.DefaultLegacyWindow, time.Second),
 		defaultCount("Options.Workers", &o.Workers, 4),
 		defaultCount("Options.DiscoveryBatch", &o.DiscoveryBatch, 100),
 		defaultCount("Options.ReconcileBatch", &o.ReconcileBatch, 25),

@@ -242,7 +242,7 @@ var Catalogue = []Entry{
 	{Kind: Lag, What: "delay majority commits",
 		Positions: []Position{Before, Unanswered}, Span: "for", Shrinks: "remove; first occurrence"},
 	{Kind: Unlock, What: "an operator unlocks every locked attempt by hand, although its worker lives",
-		Positions: Positions, Breaks: "at-most-once", Shrinks: "remove; first occurrence"},
+		Positions: Positions, Breaks: "at-most-once; with a stall, that no success is repeated", Shrinks: "remove; first occurrence"},
 	{Kind: RedisFailover, What: "Redis fails over to a replica that has not seen the last writes (count; 1 if none is given)",
 		Positions: Positions, Span: "the new clock differs by", Zero: "the same clock", Signed: true,
 		Breaks: "effects that are guarded by Redis", Shrinks: "remove; first occurrence"},

@@ -160,7 +160,7 @@ func (d *retentionChecker) Finish(s *State) {
 		if !delivery.Terminal() || delivery.Gone {
 			continue
 		}
-		since := max(delivery.Ended, s.LastFault)
+		since := max(delivery.Ended, s.LastFault, endOfLegacyWindow(s, delivery))
 		if delivery.Expires == 0 && since+grace+s.stallTime(allProcesses, since, s.Now) < d.closing {
 			s.Violate("expected an expiry on completed delivery %s; saw none", delivery.ID)
 		}
@@ -171,4 +171,17 @@ func (d *retentionChecker) Finish(s *State) {
 			}
 		}
 	}
+}
+
+// endOfLegacyWindow is when the cursor may pass a delivery's event, or 0 if that is no legacy
+// event. A delivery that expired earlier could be created again.
+func endOfLegacyWindow(s *State, delivery *Delivery) (end time.Duration) {
+	event := s.EventOf(delivery.EventID)
+	if event == nil || !event.Position.Legacy() {
+		return 0
+	}
+	for _, e := range s.Engines {
+		end = max(end, s.virtual(event.Position.CreatedAt)+e.legacyWindow)
+	}
+	return end
 }

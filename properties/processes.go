@@ -1,9 +1,11 @@
 package properties
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -45,7 +47,8 @@ type Engine struct {
 	Retention     time.Duration // of history; zero for no expiry
 	KeepsEvents   time.Duration // retention of events; zero for no expiry
 	Limits        []Limit       // by topic
-	closing       bool          // the journal has its own Close
+	legacyWindow  time.Duration
+	closing       bool // the journal has its own Close
 }
 
 // Limit is how many handlers of a topic may run at once in a process.
@@ -58,7 +61,7 @@ func (s *State) opened(process int, engine *journal.Engine) {
 	s.Engines = append(s.Engines, &Engine{
 		Process: process, Life: s.lives[process], Group: engine.Group, Prefix: engine.Prefix,
 		LockTimeout: engine.LockTimeout, PollInterval: engine.PollInterval, Retention: engine.HistoryRetention,
-		KeepsEvents: engine.EventRetention,
+		KeepsEvents: engine.EventRetention, legacyWindow: cmp.Or(engine.LegacyWindow, protocol.DefaultLegacyWindow),
 	})
 }
 

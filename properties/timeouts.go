@@ -28,7 +28,9 @@ func checkTimeout(s *State, event *journal.Event) {
 	s.checked()
 	ran := s.Now - h.Started
 	// A clock may drift by a tenth, and a process that cannot run cannot measure or cancel either.
-	tolerance := h.timeout/10 + s.stallTime(h.Process, h.Started, s.Now)
+	// The timer is set before the handler's task runs, so a stall may use it up before the start.
+	timerSet := min(h.Started, s.Now-h.timeout)
+	tolerance := h.timeout/10 + s.stallTime(h.Process, timerSet, s.Now)
 	due := max(h.Started+h.timeout, s.thawed[h.Process])
 	switch {
 	case causeTimeout.begins(h.cause) && ran < h.timeout-tolerance:

@@ -10,6 +10,8 @@ const (
 	// time. It exceeds a transaction's default lifetime, since older releases do not check against
 	// it.
 	StuckWindow = 2 * time.Minute
+	// DefaultLegacyWindow is the default of engine.Options.LegacyWindow.
+	DefaultLegacyWindow = 10 * time.Minute
 	// AuditWindow is how late an event may become visible, for polling to find it although its
 	// publisher has died. The audit stays that far behind cluster time.
 	AuditWindow = 2 * time.Minute

@@ -41,6 +41,8 @@ func Vary(random *rand.Rand, c explore.Case, j *journal.Journal, point store.Poi
 	default:
 		l.addFaultNear(random, j, point)
 	}
+	// An unlock by hand gives an attempt two workers, so with a delay even a success is repeated.
+	l.Plan.Faults = slices.DeleteFunc(l.Plan.Faults, func(f faults.Fault) bool { return f.Kind == faults.Unlock })
 	return l.Case
 }
 

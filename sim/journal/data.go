@@ -8,6 +8,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
 )
 
@@ -25,13 +26,18 @@ type Engine struct {
 	LockTimeout, PollInterval time.Duration
 	HistoryRetention          time.Duration // zero means forever, here and below
 	EventRetention            time.Duration
+	LegacyWindow              time.Duration // zero means the default
 }
 
 // OpenedEngine converts an observed engine to its journal form.
 func OpenedEngine(opened observe.Engine) *Engine {
+	if opened.LegacyWindow == protocol.DefaultLegacyWindow { // as in the journals of older releases
+		opened.LegacyWindow = 0
+	}
 	return &Engine{
 		Group: opened.Group, Prefix: opened.CollectionPrefix, LockTimeout: opened.LockTimeout, PollInterval: opened.PollInterval,
 		HistoryRetention: max(0, opened.HistoryRetention), EventRetention: max(0, opened.EventRetention),
+		LegacyWindow: opened.LegacyWindow,
 	}
 }
 

@@ -28,7 +28,8 @@ func (e *Engine) AppendFields(line []byte) []byte {
 	line = corejournal.AppendSpan(line, "lockTimeout", e.LockTimeout)
 	line = corejournal.AppendSpan(line, "pollInterval", e.PollInterval)
 	line = corejournal.AppendSpan(line, "historyRetention", e.HistoryRetention)
-	return corejournal.AppendSpan(line, "eventRetention", e.EventRetention)
+	line = corejournal.AppendSpan(line, "eventRetention", e.EventRetention)
+	return corejournal.AppendSpan(line, "legacyWindow", e.LegacyWindow)
 }
 
 // AppendFields implements Data.

@@ -49,6 +49,7 @@ type Engine struct {
 	PollInterval     time.Duration
 	HistoryRetention time.Duration // negative means forever, also for EventRetention
 	EventRetention   time.Duration
+	LegacyWindow     time.Duration
 	Lifetime         Lifetime // nil unless the host is a Tracker
 	// Close is for the host's own shutdown, so Lifetime does not see the call.
 	Close func(context.Context) error

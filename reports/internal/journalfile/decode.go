@@ -30,7 +30,7 @@ type fields struct {
 	Step, Task, Ready, Life, Concurrency, Member, Undone, Engine int
 	Clock, Documents, MaxRetries, Attempt, Fence                 int64
 
-	Time, Span, Slack, Lease, RetryDelay                        time.Duration
+	Time, Span, Slack, Lease, RetryDelay, LegacyWindow          time.Duration
 	LockTimeout, PollInterval, HistoryRetention, EventRetention time.Duration
 
 	Kind, Process, Name, Error, Reason, Point, Command, Collection, Script, Key string
@@ -123,7 +123,7 @@ func (f *fields) data(kind journal.Kind) journal.Data {
 		return &journal.Engine{
 			Group: f.Group, Prefix: f.Prefix,
 			LockTimeout: f.LockTimeout, PollInterval: f.PollInterval,
-			HistoryRetention: f.HistoryRetention, EventRetention: f.EventRetention,
+			HistoryRetention: f.HistoryRetention, EventRetention: f.EventRetention, LegacyWindow: f.LegacyWindow,
 		}
 	case journal.EngineClosing, journal.EngineClosed:
 		return &journal.Closing{
