@@ -35,7 +35,7 @@ const (
 )
 
 // notCovered is the length of notCoveredList. It may only fall.
-const notCovered = 41
+const notCovered = 39
 
 func TestTheMutantsThatAreNotCoveredOnlyBecomeFewer(t *testing.T) {
 	if got := len(readList(t, notCoveredList)); got != notCovered {
