@@ -207,6 +207,9 @@ func (a application) decode(r *http.Request) (map[string]string, error) {
 		}
 		return values, err
 	}
+	if err := r.ParseForm(); err != nil { // ErrNotMultipart would hide that a form is cut short
+		return nil, err
+	}
 	if err := r.ParseMultipartForm(1 << 16); err != nil && !errors.Is(err, http.ErrNotMultipart) {
 		return nil, err
 	}
