@@ -55,8 +55,9 @@ type State struct {
 	deliveries    map[string]*Delivery
 	attempts      map[string]*Attempt
 	byDelivery    map[string][]*Attempt
-	lives         map[int]int  // process → incarnation
-	tasks         map[int]int  // task → incarnation of its process
+	lives         map[int]int // process → incarnation
+	tasks         map[int]int // task → incarnation of its process
+	taskStarts    map[int]time.Duration
 	closingTasks  map[int]bool // those of the engines that user code has begun to close
 	claimers      map[string]Claimer
 	sentAt        map[int]time.Duration // by task: when it issued its last command
@@ -85,7 +86,7 @@ func newState(j *journal.Journal) *State {
 		deliveries: map[string]*Delivery{}, attempts: map[string]*Attempt{}, byDelivery: map[string][]*Attempt{},
 		lives: map[int]int{}, tasks: map[int]int{}, claimers: map[string]Claimer{}, faulted: map[int]bool{},
 		disturbed: map[int]time.Duration{}, leases: map[int]*leaseRisk{}, deposed: -1, frozen: map[int]bool{},
-		left: map[int]bool{}, thawed: map[int]time.Duration{}, closingTasks: map[int]bool{},
+		left: map[int]bool{}, thawed: map[int]time.Duration{}, closingTasks: map[int]bool{}, taskStarts: map[int]time.Duration{},
 		frozenAt: map[int]time.Duration{}, drift: map[int]time.Duration{}, origins: map[groupTopic]string{},
 		committing: map[int]bool{}, sentAt: map[int]time.Duration{},
 		service: service{periods: map[groupTopic]servicePeriod{}}, partial: map[string]partialState{},
@@ -146,6 +147,7 @@ func (s *State) apply(event *journal.Event) {
 		s.lives[event.Process] = event.Data.(*journal.Life).Number
 	case journal.TaskStarted:
 		s.tasks[event.Task] = s.lives[event.Process]
+		s.taskStarts[event.Task] = event.Time
 	case journal.ProcessFrozen:
 		s.frozen[event.Process], s.frozenAt[event.Process] = true, event.Time
 	case journal.ProcessThawed:

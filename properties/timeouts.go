@@ -26,12 +26,12 @@ func checkTimeout(s *State, event *journal.Event) {
 		return
 	}
 	s.checked()
-	ran := s.Now - h.Started
+	// The timer is set with the handler's task, so a pause before its first step counts too.
+	timerSet := s.taskStarts[h.Task]
+	ran := s.Now - timerSet
 	// A clock may drift by a tenth, and a process that cannot run cannot measure or cancel either.
-	// The timer is set before the handler's task runs, so a stall may use it up before the start.
-	timerSet := min(h.Started, s.Now-h.timeout)
 	tolerance := h.timeout/10 + s.stallTime(h.Process, timerSet, s.Now)
-	due := max(h.Started+h.timeout, s.thawed[h.Process])
+	due := max(timerSet+h.timeout, s.thawed[h.Process])
 	switch {
 	case causeTimeout.begins(h.cause) && ran < h.timeout-tolerance:
 		s.Violate("expected the handler of attempt %d of delivery %s to get its timeout of %v; saw it cancelled after %v",
