@@ -55,8 +55,11 @@ var ofLaterTurns = []Mutant{
 		Faults: []faults.Fault{
 			inject(faults.VisibilityGap, protocol.Publish, 3, 20*time.Second),
 			inject(faults.Crash, protocol.EventRestamp, 1, time.Second),
-			{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All},
 		},
-		Source: []Rewrite{{`if complete, err := a.deliverMissed(page);`, `if isLaterPage { page = nil }; if complete, err := a.deliverMissed(page);`}},
+		// It opens no change stream, which saves the third fault that would drop the notification.
+		Source: []Rewrite{
+			{`if complete, err := a.deliverMissed(page);`, `if isLaterPage { page = nil }; if complete, err := a.deliverMissed(page);`},
+			{`var progressed time.Duration`, `var progressed time.Duration; if true { return }`},
+		},
 	},
 }
