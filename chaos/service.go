@@ -13,7 +13,6 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -48,20 +47,6 @@ var Judged = []string{"I1", "I2", "I3", "I4", "I6", "I15"}
 // JudgedWithHandlers lists them for a program whose handlers call the address in HandlerVariable.
 // The others need the program's options, or describe only the engine of this module.
 var JudgedWithHandlers = []string{"I1", "I2", "I3", "I4", "I5", "I6", "I7", "I9", "I10", "I11", "I14", "I15"}
-
-// Window returns the fault that reproduces a crash scenario on a service, for Plan.Faults.
-//
-// Deprecated: Use Row, whose trial also leads the service to the fault.
-func Window(scenario string) (faults.Fault, error) {
-	if scenario == "crash-before-handler" { // the row has one fault for each kind of claim
-		return crashAt(faults.After, protocol.EventRead), nil
-	}
-	row, err := Row(scenario)
-	if err != nil {
-		return faults.Fault{}, err
-	}
-	return row.faults[0], nil
-}
 
 // version returns the i-th worker's command.
 func (s *Service) version(p *process, i int) string {

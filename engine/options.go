@@ -100,9 +100,6 @@ type Options struct {
 
 	// Host provides clocks, tasks and IDs; simulations replace it. Default host.New.
 	Host host.Host
-
-	// Deprecated: ignored. Publishers detect events that become visible late.
-	VisibilityWindow time.Duration
 }
 
 const (

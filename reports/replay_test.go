@@ -29,9 +29,9 @@ func TestReleasedRunsOpenFromTheirJournals(t *testing.T) {
 		"failover-rollback":       "member 2 is elected primary",
 		"dropped-notification":    "notification about E1: drop-notifications",
 	} {
-		for _, file := range []string{name + ".2.txt.gz", name + ".3.txt.gz"} {
+		for _, file := range []string{"d7c17bf/runs/" + name + ".txt.gz", "8c02526/runs/" + name + ".txt.gz"} {
 			t.Run(file, func(t *testing.T) {
-				packed, _ := os.ReadFile("testdata/released/" + file)
+				packed, _ := os.ReadFile("../tests/stored/testdata/" + file)
 				in, err := gzip.NewReader(bytes.NewReader(packed))
 				if err != nil {
 					t.Fatal(err)

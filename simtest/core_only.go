@@ -8,7 +8,6 @@ import (
 	"context"
 	"io"
 	"net"
-	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
@@ -31,17 +30,6 @@ type (
 	through = *struct{}
 	clients struct{}
 )
-
-// Now is the virtual time of the last step, since the start. It may lag in a process that a timer
-// has woken, so measure durations there with package time.
-func (w *World) Now() time.Duration { return w.core.Now() }
-
-// ServerNow is the true wall clock.
-func (w *World) ServerNow() time.Time { return w.core.ServerNow() }
-
-// LastFault returns when the last fault with a duration ended. The delays of faults.Latency count
-// only in the condition that ends the run, so do not wait for calm there while a process polls.
-func (w *World) LastFault() time.Duration { return w.core.LastFault() }
 
 // Journal returns the record of the run.
 func (w *World) Journal() *Journal { return w.core.Journal() }

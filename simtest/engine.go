@@ -33,8 +33,8 @@ import (
 // World is the simulated environment of one run. Add processes to it with [World.Go], and
 // invariants with [World.Always], [World.Finally] or a helper such as [World.AtMostOnce].
 type World struct {
-	*sim.World
 	runState
+	sim     *sim.World
 	clients *mongodriver.Clients
 	ended   sim.Ended
 	// lastPrefixes are those of the engines that were open before the final shutdown.
@@ -54,17 +54,33 @@ func publicFailure(f *finding.Failure) *Failure { return explore.FailureOf(f) }
 func coreFailure(f *Failure) *finding.Failure   { return f.Core() }
 
 func (w *World) open(c world.Config, through through) (err error) {
-	w.World, err = sim.New(sim.Config{Plan: c.Plan, Seed: c.Seed, Start: c.Start, Limit: c.Limit, InBubble: true, Kernel: c.Kernel, Through: through})
+	w.sim, err = sim.New(sim.Config{Plan: c.Plan, Seed: c.Seed, Start: c.Start, Limit: c.Limit, InBubble: true, Kernel: c.Kernel, Through: through})
 	if err == nil {
-		w.core, w.clients = world.Of(w.World), mongodriver.In(w.World)
+		w.core, w.clients = world.Of(w.sim), mongodriver.In(w.sim)
 	}
 	return err
 }
 
+// Journal returns the record of the run.
+func (w *World) Journal() *Journal { return w.sim.Journal() }
+
+// Documents returns the majority-committed documents of a collection, which cannot be rolled back.
+// The caller must not modify them.
+func (w *World) Documents(collection string) []bson.D { return w.sim.Documents(collection) }
+
+// Add adds a process that lives on after main has returned, until the end of the run, as one that
+// has only subscribed does. It panics if main is nil, or another process has the name.
+func (w *World) Add(name string, main sim.Main) *sim.Process { return w.sim.Add(name, main) }
+
+// Expect declares consumer groups that will subscribe to every topic during the run. The fault
+// delete-events spares events that they have not discovered. Without Expect it knows a group only
+// once it has subscribed.
+func (w *World) Expect(groups ...string) { w.sim.Expect(groups...) }
+
 func (w *World) close() { w.clients.Close() }
 
 func (w *World) addProcess(name string, main func(context.Context, *Process) error) {
-	w.World.Go(name, func(ctx context.Context, started *sim.Process) error {
+	w.sim.Go(name, func(ctx context.Context, started *sim.Process) error {
 		p := w.newProcess(name)
 		p.sim = started
 		return main(ctx, p)
@@ -90,7 +106,7 @@ func (p *Process) Store() Store { return mongodriver.Store(p.sim, p.Mongo()) }
 
 // delivered reports whether every delivery that a subscription is owed has ended.
 func (w *World) delivered() bool {
-	prefixes := w.Prefixes()
+	prefixes := w.sim.Prefixes()
 	for _, prefix := range prefixes {
 		for _, subscription := range w.Documents(prefix + ".subscriptions") {
 			if !w.settled(prefix, subscription) {
@@ -108,14 +124,14 @@ func (w *World) settled(prefix string, subscription bson.D) bool {
 	latest := document.Text(subscription, "offsetReset") == "latest"
 	return !slices.ContainsFunc(w.Documents(prefix+".events"), func(event bson.D) bool {
 		id := document.Text(event, "_id")
-		owed := document.Text(event, "topic") == topic && (!latest || w.ended.Newer(w.World, group, topic, id))
-		return owed && !w.ended.Has(w.World, group, id)
+		owed := document.Text(event, "topic") == topic && (!latest || w.ended.Newer(w.sim, group, topic, id))
+		return owed && !w.ended.Has(w.sim, group, id)
 	})
 }
 
 // hasPendingRetry reports whether an operator has reopened a delivery that a group can go on with.
 func (w *World) hasPendingRetry() bool {
-	if prefixes := w.Prefixes(); len(prefixes) > 0 {
+	if prefixes := w.sim.Prefixes(); len(prefixes) > 0 {
 		w.lastPrefixes = prefixes
 	}
 	for _, prefix := range w.lastPrefixes {
@@ -167,7 +183,7 @@ func checkEngineBaseline(j *journal.Journal) error {
 	return fmt.Errorf("%w: %s", ErrNothingHappens, problem)
 }
 
-func (w *World) hasOpenEngine() bool { return len(w.Prefixes()) > 0 }
+func (w *World) hasOpenEngine() bool { return len(w.sim.Prefixes()) > 0 }
 
 // judgeEngine checks the engine's own invariants.
 func judgeEngine(outcome *finding.Outcome) []finding.Violation {

@@ -69,9 +69,9 @@ func sixteenCalls(w *World) {
 }
 
 func TestABugIsOneFindingHoweverManyFaultsLeadToIt(t *testing.T) {
-	for _, strategy := range []Strategy{"", Swarm} {
+	for _, strategy := range []string{"", "swarm"} {
 		var found []string
-		for _, failure := range mustExplore(t, Options{KeepGoing: true, Strategy: strategy, Runs: 20}, sixteenCalls).Failures {
+		for _, failure := range mustExplore(t, Options{KeepGoing: true, strategy: strategy, Runs: 20}, sixteenCalls).Failures {
 			found = append(found, failure.Violation.Property)
 		}
 		if slices.Sort(found); !slices.Equal(found, []string{delivered, "the receipt is sent"}) {
@@ -82,8 +82,8 @@ func TestABugIsOneFindingHoweverManyFaultsLeadToIt(t *testing.T) {
 
 func TestAnAcceptedFindingDoesNotHideAnother(t *testing.T) {
 	mail := Finding{Invariant: delivered, Point: "http.ma*", Reason: "mail is best effort"}
-	for _, strategy := range []Strategy{"", Swarm} {
-		report := mustExplore(t, Options{Accept: []Finding{mail}, Strategy: strategy, Without: noPartitions}, twoBugs)
+	for _, strategy := range []string{"", "swarm"} {
+		report := mustExplore(t, Options{Accept: []Finding{mail}, strategy: strategy, Without: noPartitions}, twoBugs)
 		if got := slices.Compact(causes(report)); !slices.Equal(got, []string{"http.sms"}) {
 			t.Errorf("%q: %q", strategy, got)
 		}

@@ -58,7 +58,7 @@ func (w *World) Insert(collection string, documents ...any) {
 			err = bson.Unmarshal(raw, &document)
 		}
 		if err == nil {
-			err = w.World.Insert(collection, document)
+			err = w.sim.Insert(collection, document)
 		}
 		if err != nil {
 			panic(fmt.Sprintf("simtest: World.Insert: %T into %s: %v", one, collection, err))
@@ -135,6 +135,6 @@ func dialMongo(ctx context.Context, _ *simos.Process, network, address string) (
 func (w *World) hasUnusedURI() bool { return w.clients.Unheard() }
 
 func (w *World) saveDocuments() (restore func(*World) error) {
-	oplog := slices.Clone(w.Model().OplogSince(0))
-	return func(later *World) error { return later.Model().Replay(oplog) }
+	oplog := slices.Clone(w.sim.Model().OplogSince(0))
+	return func(later *World) error { return later.sim.Model().Replay(oplog) }
 }

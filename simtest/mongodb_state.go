@@ -15,8 +15,8 @@ import (
 )
 
 func (w *World) listDocuments() (records []state.Record, err error) {
-	for _, database := range w.Model().DatabaseNames() {
-		for _, collection := range w.Model().CollectionNames(database) {
+	for _, database := range w.sim.Model().DatabaseNames() {
+		for _, collection := range w.sim.Model().CollectionNames(database) {
 			source := collection
 			if database != sim.Database {
 				source = database + "/" + collection
@@ -52,7 +52,7 @@ func withoutAuditStart(document bson.D) bson.D {
 // listIndexes includes those that are still being built, since the server finishes them without
 // their client.
 func (w *World) listIndexes(database, collection, source string) (records []state.Record) {
-	for _, description := range w.Model().Indexes(database, collection) {
+	for _, description := range w.sim.Model().Indexes(database, collection) {
 		record := state.Record{Kind: state.Definition, Source: state.Schema, Extra: true}
 		record.Set("collection", source)
 		for _, field := range description {
@@ -72,9 +72,9 @@ func (w *World) listIndexes(database, collection, source string) (records []stat
 }
 
 func (w *World) committed(database, collection string) []bson.D {
-	documents, err := w.Model().MajorityDocuments(database, collection)
+	documents, err := w.sim.Model().MajorityDocuments(database, collection)
 	if err != nil { // its indexes are still being built
-		return w.Model().Documents(database, collection)
+		return w.sim.Model().Documents(database, collection)
 	}
 	return documents
 }
@@ -82,11 +82,11 @@ func (w *World) committed(database, collection string) []bson.D {
 // databaseOf returns the database that Documents reads. A program that does not use the default one
 // at all would otherwise seem to have stored nothing.
 func (w *World) databaseOf(collection string) string {
-	all := w.Model().DatabaseNames()
+	all := w.sim.Model().DatabaseNames()
 	if slices.Contains(all, sim.Database) {
 		return sim.Database
 	}
-	all = slices.DeleteFunc(all, func(name string) bool { return !slices.Contains(w.Model().CollectionNames(name), collection) })
+	all = slices.DeleteFunc(all, func(name string) bool { return !slices.Contains(w.sim.Model().CollectionNames(name), collection) })
 	if len(all) == 1 {
 		return all[0]
 	}

@@ -49,11 +49,6 @@ type Options struct {
 	// shutdown, a failed call and a lost reply at each write. The test then passes only in part.
 	// Default FENCEPOST_QUICK.
 	Quick bool
-	// Pairs tries a hundred times as many pairs of faults. With an engine it also injects a second
-	// crash after each first one, which takes minutes.
-	//
-	// Deprecated: Use Long and Budget. Random plans have pairs of faults too.
-	Pairs bool
 	// Plan, if set, is the only plan to run. Paste it from a failure, or write it in the syntax of
 	// [faults.Parse]. Check fails if one of its faults is not triggered or has no effect.
 	Plan string
@@ -92,10 +87,6 @@ type Options struct {
 	// see [sim.Config].
 	Through through
 
-	// Strategy tries only one kind of plan. Default FENCEPOST_STRATEGY.
-	//
-	// Deprecated: The default sequence interleaves them. Use Budget and Long to search harder.
-	Strategy Strategy
 	// Long continues a complete search with random plans until Budget is spent.
 	// Default FENCEPOST_LONG.
 	Long bool
@@ -134,6 +125,7 @@ type Options struct {
 	firstStart    *preparation      // of an application
 	kept          bool              // Plan is a kept one, for which Accept holds as in a search
 	rules         *faults.Rules     // those that Plan states, which also hold for the runs that explain it
+	strategy      string            // the only kind of plan to try, for the tests of that kind
 	defaultBudget bool              // neither Budget nor its variable is set
 	records       string            // the verb under which findings are added to the file of approved outcomes
 }
@@ -160,30 +152,6 @@ func (o Options) progress(line string) {
 		o.log(line)
 	}
 }
-
-// Strategy selects how a search chooses its plans.
-type Strategy string
-
-// The strategies.
-const (
-	// Places injects each default fault alone at each injection point.
-	Places Strategy = "places"
-	// AllPairs adds every fault in recovery code, every single change of the schedule, and every
-	// pair of faults.
-	AllPairs Strategy = "all-pairs"
-	// Exhaustive is the same as AllPairs. In simrun explore the word means another strategy.
-	//
-	// Deprecated: Use AllPairs.
-	Exhaustive Strategy = "exhaustive"
-	// Random tries plans of several faults under random schedules.
-	Random Strategy = "random"
-	// PCT is Random with priority scheduling, which finds bugs of few ordering constraints.
-	PCT Strategy = "pct"
-	// Swarm tries plans with many faults across the workload, of a random subset of the kinds.
-	Swarm Strategy = "swarm"
-	// Coverage mutates the plans that led to new sequences of calls.
-	Coverage Strategy = "coverage"
-)
 
 const (
 	// NoRuns, as Options.Runs, leaves only the single faults.
@@ -237,7 +205,6 @@ func (o Options) resolved() (Options, error) {
 		plan, _ := faults.Parse(o.Plan) // runPlan reports an error
 		o.rules = plan.Rules
 	}
-	o.Strategy = cmp.Or(o.Strategy, Strategy(os.Getenv("FENCEPOST_STRATEGY")))
 	o.Shard = cmp.Or(o.Shard, os.Getenv("FENCEPOST_SHARD"))
 	parseSeed := func(text string) (uint64, error) { return strconv.ParseUint(text, 10, 64) }
 	err := cmp.Or(
@@ -275,9 +242,6 @@ func (o Options) check() error {
 		return invalid("Options.ClockSkew", o.ClockSkew, "positive, NoSkew, or 0 for the default of 30s")
 	case !validShard:
 		return invalid("Options.Shard or FENCEPOST_SHARD", o.Shard, "I/N with I from 0 to N-1, such as 0/8")
-	case o.Strategy != "" && search.ByName(string(o.Strategy)).Name == "":
-		names := fmt.Sprint("one of ", search.Names())
-		return invalid("Options.Strategy or FENCEPOST_STRATEGY", o.Strategy, names)
 	}
 	for _, kind := range o.Without {
 		if _, known := faults.Lookup(kind); !known {

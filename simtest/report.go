@@ -43,10 +43,6 @@ type Report struct {
 	// Failures has one entry for each violation in each failing run. They are not shrunk yet.
 	// [Describe] formats one.
 	Failures []Failure
-	// Unstruck is the same as NotTriggered.
-	//
-	// Deprecated: Use NotTriggered.
-	Unstruck []faults.Fault
 	// NotTriggered lists the faults of Options.Plan whose injection point the run never reached.
 	NotTriggered []faults.Fault `json:"-"`
 	// Journal records the run of Options.Plan. It is nil after a search.

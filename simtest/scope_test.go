@@ -140,8 +140,8 @@ func threeCallers(w *World) {
 
 func TestDriversAndExclusionsGetNoFaultsInAnyStrategy(t *testing.T) {
 	exclude := []Exclusion{{Peer: "mail"}, {Process: "b", Kinds: []faults.Kind{faults.Crash}}}
-	for _, strategy := range []Strategy{"", Swarm, Random} {
-		_, planned := searched(t, Options{Strategy: strategy, Runs: 30, Exclude: exclude, Budget: time.Hour}, threeCallers)
+	for _, strategy := range []string{"", "swarm", "random"} {
+		_, planned := searched(t, Options{strategy: strategy, Runs: 30, Exclude: exclude, Budget: time.Hour}, threeCallers)
 		hit := map[string]bool{}
 		for _, f := range planned {
 			if hit[f.Process] = true; f.Point == "http.mail" || f.Kind == faults.Partition || strings.Contains(f.Peers, "mail") ||

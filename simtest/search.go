@@ -64,7 +64,7 @@ func (h *searcher) search(baseline *journal.Journal) error {
 	if h.Err = s.checkBaseline(baseline); report.engine {
 		h.Err = checkEngineBaseline(baseline)
 	}
-	named := search.ByName(string(o.Strategy))
+	named := search.ByName(o.strategy)
 	afterSearch := func() {}
 	if h.table != nil {
 		afterSearch = h.fillTable()
@@ -76,8 +76,6 @@ func (h *searcher) search(baseline *journal.Journal) error {
 	case h.table != nil && o.Runs == 0:
 	case named.Stages != nil:
 		named.Stages(&h.Searcher, o.Runs)
-	case o.Pairs:
-		h.Standard(o.Runs, 100*o.Runs)
 	default:
 		h.Standard(o.Runs, 0)
 	}
@@ -212,14 +210,10 @@ func (h *searcher) countCauses() int {
 // everyCrash crashes an engine in every window, since it promises to survive each. That is bounded
 // only by a budget that the user has set.
 func (h *searcher) everyCrash() {
-	o := h.subject.options
 	h.Deadline = h.subject.budget.Enter(budget.Enumerating)
 	h.report.Windows = len(search.Windows(h.Baseline))
 	if missed := h.EveryCrash(); missed > 0 {
 		h.report.Cut = fmt.Sprintf("%d crashes never reached their injection point, since runs differ", missed)
-	}
-	if o.Pairs {
-		h.SecondCrashes()
 	}
 }
 

@@ -129,16 +129,6 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 		run = func() (*Report, error) { return &Report{Runs: 1, failures: []finding.Failure{*fatal}}, nil }
 	}
 	report, err := run()
-	if err == nil && s.seen.isTable.Load() && len(report.NotTriggered) > 0 && len(report.failures) == 0 && options.rules == nil {
-		// A plan of an earlier release may aim at the shutdown, which the checkup has moved.
-		rules := faults.CurrentRules()
-		rules.Checkup = false
-		early := options
-		early.Plan += "\n" + rules.String()
-		if again, err := Explore(early, build); err == nil && len(again.NotTriggered) == 0 {
-			return again, nil
-		}
-	}
 	err = s.seen.withRefusals(err)
 	unreached := s.seen.dialWarning() // only now: a host may be dialed only in recovery
 	if report != nil {
@@ -227,7 +217,7 @@ func (s subject) runPlan() (*Report, error) {
 	}
 	report := &Report{
 		Runs: 1, failures: s.failures("the plan", outcome), Journal: (*Journal)(j), Tried: tried,
-		NotTriggered: pending, Unstruck: pending, Ineffective: ineffective,
+		NotTriggered: pending, Ineffective: ineffective,
 	}
 	if s.seen.isApplication.Load() && len(report.failures) == 0 && !s.options.kept {
 		report.warn(s.doubtPlan(plan))

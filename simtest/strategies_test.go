@@ -39,7 +39,7 @@ func mustExplore(t *testing.T, options Options, build func(*World)) *Report {
 
 func TestEveryStrategyFindsAWriteThatIsRepeated(t *testing.T) {
 	for _, strategy := range search.Names() {
-		report := mustExplore(t, Options{Strategy: Strategy(strategy)}, func(w *World) {
+		report := mustExplore(t, Options{strategy: strategy}, func(w *World) {
 			w.Go("a", insertNote)
 			w.Finally("one note", func() error {
 				if n := len(w.Documents("notes")); n > 1 {
@@ -56,7 +56,7 @@ func TestEveryStrategyFindsAWriteThatIsRepeated(t *testing.T) {
 
 // One process has to overtake twelve calls of the other, which random choices hardly ever do.
 func TestPCTFindsAnOrderWithoutAnyFault(t *testing.T) {
-	options := Options{Strategy: PCT}
+	options := Options{strategy: "pct"}
 	for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
 		options.Without = append(options.Without, entry.Kind)
 	}
@@ -82,10 +82,10 @@ func TestPCTFindsAnOrderWithoutAnyFault(t *testing.T) {
 }
 
 func TestTwoShardsTogetherTryThePlansOfOneSearch(t *testing.T) {
-	plans := func(strategy Strategy, shard string) map[string]bool {
+	plans := func(strategy string, shard string) map[string]bool {
 		var mutex sync.Mutex
 		tried := map[string]bool{}
-		mustExplore(t, Options{Strategy: strategy, Shard: shard, Runs: 40, Budget: time.Hour}, func(w *World) {
+		mustExplore(t, Options{strategy: strategy, Shard: shard, Runs: 40, Budget: time.Hour}, func(w *World) {
 			mutex.Lock()
 			defer mutex.Unlock()
 			tried[fmt.Sprint(w.faults)] = true
@@ -93,7 +93,7 @@ func TestTwoShardsTogetherTryThePlansOfOneSearch(t *testing.T) {
 		})
 		return tried
 	}
-	for _, strategy := range []Strategy{"", PCT} {
+	for _, strategy := range []string{"", "pct"} {
 		whole, first, second := plans(strategy, ""), plans(strategy, "0/2"), plans(strategy, "1/2")
 		if len(first) == len(whole) || len(second) == len(whole) {
 			t.Errorf("%q: a shard ran all %d plans", strategy, len(whole))
@@ -135,7 +135,7 @@ func TestAFaultWithoutEffectIsReported(t *testing.T) {
 }
 
 func TestABadEnvironmentVariableIsRefused(t *testing.T) {
-	for name, value := range map[string]string{"SHARD": "2/2", "BUDGET": "5", "STRATEGY": "fast", "SEED": "-1"} {
+	for name, value := range map[string]string{"SHARD": "2/2", "BUDGET": "5", "SEED": "-1"} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("FENCEPOST_"+name, value)
 			if _, err := Explore(Options{}, harmless); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), name) {

@@ -63,7 +63,7 @@ func TestASeedGivesTheSameSwarmOnAnyNumberOfCores(t *testing.T) {
 	plans := func(cores int, seed uint64) (all []string) {
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(cores))
 		var mutex sync.Mutex
-		mustExplore(t, Options{Strategy: Swarm, Runs: 20, Seed: seed, Budget: time.Hour}, func(w *World) {
+		mustExplore(t, Options{strategy: "swarm", Runs: 20, Seed: seed, Budget: time.Hour}, func(w *World) {
 			mutex.Lock()
 			defer mutex.Unlock()
 			all = append(all, fmt.Sprint(w.faults))
@@ -78,7 +78,7 @@ func TestASeedGivesTheSameSwarmOnAnyNumberOfCores(t *testing.T) {
 }
 
 func TestASwarmTriesEveryKindAndCallSiteEarly(t *testing.T) {
-	report := mustExplore(t, Options{Strategy: Swarm, Runs: 40, Budget: time.Hour}, threeCallers)
+	report := mustExplore(t, Options{strategy: "swarm", Runs: 40, Budget: time.Hour}, threeCallers)
 	for _, kind := range []faults.Kind{faults.Crash, faults.Freeze, faults.Partition, faults.LoseCall, faults.LoseReply, faults.Stall} {
 		if report.InWorkload[kind] == 0 {
 			t.Errorf("no %s in %v", kind, report.InWorkload)

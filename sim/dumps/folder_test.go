@@ -104,7 +104,7 @@ func TestDroppedCollectionsStayDropped(t *testing.T) {
 }
 
 func TestADumpOfRelease8c02526LoadsWhole(t *testing.T) {
-	const released = "testdata/8c02526"
+	const released = "../../tests/stored/testdata/8c02526/dump"
 	folder := t.TempDir()
 	check(t, dumps.Write(loaded(t, released), folder))
 	files, err := os.ReadDir(released + "/shop")
@@ -123,8 +123,8 @@ func TestADumpOfRelease8c02526LoadsWhole(t *testing.T) {
 func FuzzLoad(f *testing.F) {
 	f.Add(oneDocument, sampleMetadata)
 	f.Add("", `{"type": "view", "options": {"viewOn": "d", "pipeline": [{"$set": {"a": "$b"}}]}}`)
-	data, errData := os.ReadFile("testdata/8c02526/shop/orders.bson")
-	metadata, err := os.ReadFile("testdata/8c02526/shop/orders.metadata.json")
+	data, errData := os.ReadFile("../../tests/stored/testdata/8c02526/dump/shop/orders.bson")
+	metadata, err := os.ReadFile("../../tests/stored/testdata/8c02526/dump/shop/orders.metadata.json")
 	check(f, errors.Join(errData, err))
 	f.Add(string(data), string(metadata))
 	f.Fuzz(func(t *testing.T, data, metadata string) {

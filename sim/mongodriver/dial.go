@@ -50,7 +50,7 @@ func (c *Clients) nextHost() host {
 	return host{kernel, fmt.Sprintf("p%d%s", number, domain)}
 }
 
-// For code that creates its own client; see package simtest/connect.
+// For code that creates its own client; see simtest.Main.
 func init() { topology.DefaultDialer = Dialer{topology.DefaultDialer} }
 
 // URI returns a connection string by which ordinary code in the process's current incarnation

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/testutil/ratchet"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/locktest"
 )
@@ -43,9 +42,6 @@ func TestReleasedPlans(t *testing.T) {
 			locktest.Check(log, tableOnly, c.claims, c.open)
 			if failed := strings.Count(log.text.String(), "fails again: "); failed != len(plans) || failed == 0 {
 				t.Fatalf("%d of %d plans fail again:\n%s", failed, len(plans), &log.text)
-			}
-			for _, plan := range plans {
-				ratchet.SawPlan(t, plan)
 			}
 		})
 	}

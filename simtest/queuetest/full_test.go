@@ -12,7 +12,6 @@ import (
 
 // Only a long outage shows the bug of this queue.
 func TestLargeFaultsNeedAWholeSearchOrAFullTable(t *testing.T) {
-	t.Setenv("FENCEPOST_STRATEGY", "random") // the shortest search
 	for name, c := range map[string]struct {
 		runs              int
 		full, wellBehaved bool

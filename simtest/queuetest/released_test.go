@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/internal/testutil/ratchet"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/queuetest"
 )
@@ -39,9 +38,6 @@ func TestReleasedPlans(t *testing.T) {
 			check(r)
 			if failed := strings.Count(r.text.String(), "fails again: "); failed != len(plans) || failed == 0 {
 				t.Fatalf("%d of %d plans fail again:\n%s", failed, len(plans), &r.text)
-			}
-			for _, plan := range plans {
-				ratchet.SawPlan(t, plan)
 			}
 		})
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testserver"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testserver"
 )
 
 func TestTheProbeTellsASlowStatementFromAnIdleSession(t *testing.T) {

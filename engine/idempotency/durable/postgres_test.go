@@ -16,9 +16,9 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable/pgtest"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginepg"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testserver"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testserver"
 	"github.com/fencepost-sim/fencepost/sim/pgsim"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testserver"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testserver"
 )
 
 func TestPartitionedSweepKeepsFreshClaimsWithDocumentedGrants(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"reflect"
 	"strings"
 	"sync"
 	"testing"
@@ -18,7 +17,6 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/lease"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/worker"
 	"github.com/fencepost-sim/fencepost/sim/redissim"
 )
 
@@ -385,15 +383,6 @@ func TestInvalidOptionsAreRejected(t *testing.T) {
 
 // realTTL is wall-clock time: a machine that stalls this long correctly loses the lease.
 const realTTL = 1200 * time.Millisecond
-
-func TestWorkerAliasesLease(t *testing.T) {
-	if reflect.TypeFor[worker.SingleActiveLease]() != reflect.TypeFor[lease.Single]() {
-		t.Error("the types differ")
-	}
-	if reflect.ValueOf(worker.NewSingleActiveLease).Pointer() != reflect.ValueOf(lease.New).Pointer() {
-		t.Error("the constructors differ")
-	}
-}
 
 func TestLateGrantStartsNoWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

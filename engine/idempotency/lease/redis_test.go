@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testserver"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/lease"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testserver"
 )
 
 func TestRealRedisKeepsLease(t *testing.T) {

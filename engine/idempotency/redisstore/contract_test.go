@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testserver"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport/goredis"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisstore"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testserver"
 )
 
 // patient keeps a slow machine from failing a call.

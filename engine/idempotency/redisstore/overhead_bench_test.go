@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testserver"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisstore"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testserver"
 )
 
 // BenchmarkOverhead times a PING, a first call of an empty function, and its replay in one loop, so

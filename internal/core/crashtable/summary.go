@@ -134,9 +134,6 @@ func (t *Table) KnownBugs() (lines []string) {
 			lines = append(lines, "known bug: "+cmp.Or(strings.Join(f.recordedAs, "; "), f.Known))
 		}
 	}
-	if len(t.Findings) == 0 { // the results of earlier releases have none
-		return t.linesOf("known bug:", func(e Ending) bool { return e.Known })
-	}
 	return lines
 }
 

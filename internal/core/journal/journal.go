@@ -187,11 +187,7 @@ type Scheduling struct {
 	// reached.
 	Switches []faults.Switch
 	Missed   int
-	// Overtaken is always empty.
-	//
-	// Deprecated: A violation names the timer that has expired.
-	Overtaken string
-	Spawned   int // the goroutines that processes have started
+	Spawned  int // the goroutines that processes have started
 	// Visits counts the operations at which a goroutine could have been switched. It measures the
 	// cost of a run independently of the machine's load.
 	Visits int `json:",omitempty"`

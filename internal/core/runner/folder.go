@@ -163,7 +163,7 @@ func (f Folder) readFolder(root, folder string) ([]Plan, error) {
 		if err != nil {
 			return nil, err
 		}
-		trial, err := parseKept(text)
+		trial, err := ParseKept(text)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
@@ -196,8 +196,8 @@ var (
 	unquotedProcess = regexp.MustCompile(`^(fault \S+ process=)([^"'“‘][^=#]*[^=#\s])( (?:point|occurrence)=.*)`)
 )
 
-// parseKept reads the seed and the plan of a file.
-func parseKept(text string) (trial search.Trial, err error) {
+// ParseKept reads the seed and the plan of a file.
+func ParseKept(text string) (trial search.Trial, err error) {
 	// Comments stand in for the other lines, so that errors have the file's line numbers.
 	lines := slices.Repeat([]string{"#"}, strings.Count(text, "\n")+1)
 	seeded := false

@@ -18,7 +18,7 @@ var forUsers = []string{
 	"engine/idempotency/lease", "engine/idempotency/metrics", "engine/idempotency/once", "engine/idempotency/redisstore",
 	"engine/idempotency/redistest", "engine/idempotency/enginemongo", "engine/idempotency/mongoclaims",
 	"engine/operate", "engine/operate/console", "simtest/simredis", "simtest/simpostgres", "simtest/simmysql",
-	"mongotest", "reports", "sim", "simtest", "simtest/connect", "simtest/mongov1",
+	"mongotest", "reports", "sim", "simtest", "simtest/mongov1",
 }
 
 // TestTheDocumentationOfAPackageBeginsWithAnExample looks at what "go doc" prints first.

@@ -98,14 +98,11 @@ func TestThePartsOfAPackageHaveEachOfItsTestsOnce(t *testing.T) {
 	}
 }
 
-// In this script, the only go command that fails is the check of the ratchet.
 const threeSteps = `set -euo pipefail
-unset RATCHET_FOLDER
 source .ci/common
-go() { [ "$1" != test ]; }
 step_broken() { false; echo "the step went on"; }
 step_sound() { echo "it got $1"; }
-step_simulated() { true; }
+step_simulated() { false; }
 run_steps "$@"`
 
 func TestAFailedStepFailsTheScriptAfterTheOthersHaveRun(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
-	"github.com/fencepost-sim/fencepost/internal/testutil/ratchet"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
@@ -42,7 +41,6 @@ func KeptPlanFails(t *testing.T, invariant string, build func(*simtest.World)) {
 		}
 		if strings.Contains(check.Errors.String(), path+" fails again: ") {
 			foundItsBug.Store(path, true)
-			ratchet.SawPlan(t, path)
 		}
 		t.Cleanup(func() { // a test may have several twins, each with a plan of its own
 			if _, found := foundItsBug.Load(path); !found {

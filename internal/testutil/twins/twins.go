@@ -16,7 +16,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
-	"github.com/fencepost-sim/fencepost/internal/testutil/ratchet"
 	"github.com/fencepost-sim/fencepost/internal/testutil/searchbench"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
@@ -162,6 +161,5 @@ func confirm(t *testing.T, invariant string, build func(*simtest.World), failure
 	if err != nil {
 		t.Fatalf("%v: %s", err, simtest.Describe(failure))
 	}
-	ratchet.SawTwin(t)
 	KeptPlanFails(t, invariant, build)
 }

@@ -6,8 +6,8 @@ import (
 	"context"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/scenarios/programs/jitter"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/tests/harness/programs/jitter"
 )
 
 // A generator from outside the run follows the seed, and does not touch its own state.

@@ -76,8 +76,7 @@ func TestAnAcceptedRaceHidesNoOther(t *testing.T) {
 	}
 	accept := []simtest.Finding{{Invariant: noRace, Message: "races.accepted", Reason: "it is a statistic"}}
 	for second, want := range map[bool]int{false: 0, true: 1} {
-		//lint:ignore SA1019 the named strategies must keep working
-		report, err := simtest.Explore(simtest.Options{Accept: accept, Strategy: simtest.Swarm, Runs: 5}, world(second))
+		report, err := simtest.Explore(simtest.Options{Accept: accept, Runs: 5}, world(second))
 		if err != nil || len(report.Failures) != want || !second && report.Accepted[0].Runs < 5 {
 			t.Fatal(err, report)
 		}

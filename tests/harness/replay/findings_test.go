@@ -11,18 +11,6 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 )
 
-// The release wrote the lines with FENCEPOST_APPROVE=known.
-func TestKnownHotel(t *testing.T) {
-	servicetest.Check(t, tableOnly, openHotel)
-	wantReleasedFile(t, "72687b32")
-}
-
-// The release wrote the lines with FENCEPOST_APPROVE=1.
-func TestApprovedHotel(t *testing.T) {
-	servicetest.Check(t, tableOnly, openHotel)
-	wantReleasedFile(t, "f919e993")
-}
-
 func TestUnapprovedHotel(t *testing.T) {
 	check := &recorder{TB: t}
 	servicetest.Check(check, tableOnly, openHotel)

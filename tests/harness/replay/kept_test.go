@@ -19,7 +19,6 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/fencepost-sim/fencepost/internal/testutil/ratchet"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
@@ -44,7 +43,6 @@ func failsAgain(t *testing.T, invariant string, build func(*simtest.World)) {
 	if len(plans) != 1 || !strings.HasPrefix(before, plans[0]) || !strings.Contains(after, invariant) {
 		t.Fatalf("want a violation of %q by the one plan in %q, got:\n%s", invariant, plans, &check.errors)
 	}
-	ratchet.SawPlan(t, plans[0])
 }
 
 func post(address string) error {

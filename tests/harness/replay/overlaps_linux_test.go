@@ -46,18 +46,6 @@ func secondEdition() simtest.Options {
 	return options
 }
 
-// The release wrote the lines with FENCEPOST_APPROVE=known.
-func TestKnownBoard(t *testing.T) {
-	servicetest.Check(t, secondEdition(), openBoard)
-	wantReleasedFile(t, "f6556cc6")
-}
-
-// The release wrote the lines with FENCEPOST_APPROVE=1.
-func TestApprovedBoard(t *testing.T) {
-	servicetest.Check(t, secondEdition(), openBoard)
-	wantReleasedFile(t, "af46241b")
-}
-
 func TestUnapprovedBoard(t *testing.T) {
 	check := &recorder{TB: t}
 	servicetest.Check(check, secondEdition(), openBoard)

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/testutil/ratchet"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/locktest"
@@ -94,7 +93,6 @@ func (r *recorder) wantKeptPlans(invariant string) {
 			r.TB.Errorf("%s no longer violates %q:\n%s", path, violated, output)
 			continue
 		}
-		ratchet.SawPlan(r.TB, path)
 	}
 	if !strings.Contains(output, " fails again: "+invariant) {
 		r.TB.Errorf("no kept plan violates %q:\n%s", invariant, output)

@@ -67,8 +67,7 @@ func BenchmarkSearch(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			runs := 0
 			for b.Loop() {
-				//lint:ignore SA1019 the named strategies must keep working
-				report, err := simtest.Explore(simtest.Options{Strategy: simtest.Swarm, Runs: 50, Budget: time.Hour}, build)
+				report, err := simtest.Explore(simtest.Options{Runs: 50, Budget: time.Hour}, build)
 				if err != nil || len(report.Failures) > 0 {
 					b.Fatal(report, err)
 				}

@@ -274,20 +274,17 @@ func TestATakeoverNeverHappens(t *testing.T) {
 func TestNoPlanLosesMoreProcessesThanTheTestAllows(t *testing.T) {
 	twins.NeedRuntime(t)
 	for allowed, wantFailure := range map[int]bool{2: false, 3: true} {
-		for _, strategy := range []simtest.Strategy{"", simtest.Swarm} {
-			//lint:ignore SA1019 the named strategies must keep working
-			report, err := simtest.Explore(simtest.Options{Strategy: strategy, Runs: 300, Budget: time.Hour}, func(w *simtest.World) {
-				done, finished := w.AtLeastOnce("the job is done", "job"), false
-				w.Serve("queue.example", http.NotFoundHandler())
-				w.MayLose(allowed, "a", "b", "c")
-				w.Until(func() bool { return finished })
-				for _, name := range []string{"a", "b", "c"} {
-					w.Go(name, worker(done, &finished, time.Second))
-				}
-			})
-			if err != nil || len(report.Failures) > 0 != wantFailure {
-				t.Errorf("%d may be lost, strategy %q: %v, %v", allowed, strategy, report, err)
+		report, err := simtest.Explore(simtest.Options{Runs: 300, Budget: time.Hour}, func(w *simtest.World) {
+			done, finished := w.AtLeastOnce("the job is done", "job"), false
+			w.Serve("queue.example", http.NotFoundHandler())
+			w.MayLose(allowed, "a", "b", "c")
+			w.Until(func() bool { return finished })
+			for _, name := range []string{"a", "b", "c"} {
+				w.Go(name, worker(done, &finished, time.Second))
 			}
+		})
+		if err != nil || len(report.Failures) > 0 != wantFailure {
+			t.Errorf("%d may be lost: %v, %v", allowed, report, err)
 		}
 	}
 }

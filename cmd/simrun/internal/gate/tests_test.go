@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"io"
 	"regexp"
 	"runtime"
@@ -24,33 +25,14 @@ func failureOf(output string) reports.Violation {
 	return tested.results[0].Checks[0].Violations[0]
 }
 
-func TestSimtestFailureIncludesItsPlan(t *testing.T) {
-	const flags = ` -run '^TestPay$' -simtest.seed=7 -simtest.plan 'fault crash'`
-	got := failureOf("    a_test.go:1: a helper's log\n        with details\n" +
-		"    a_test.go:2: charged twice\n        \n        reproduce go test pay" + flags + "\n")
-	if got.What != "a_test.go:2: charged twice" || !strings.HasSuffix(got.Reproduce, flags) {
-		t.Errorf("got %q, %q", got.What, got.Reproduce)
-	}
-}
 
-func TestAReproduceLineKeepsTheFlagsOfTheBuild(t *testing.T) {
-	for _, build := range []string{"", " -race=true", " -race=true -tags=a,b", " '-tags=a,b'"} {
-		const plan = " -simtest.seed=7 -simtest.plan 'fault crash'"
-		got := failureOf("    a_test.go:2: raced\n        reproduce go test pay" + build + " -run '^TestPay$'" + plan + "\n")
-		if !strings.HasSuffix(got.Reproduce, "'^TestPay$'"+build+plan) {
-			t.Errorf("%q: %s", build, got.Reproduce)
-		}
-	}
-}
 
 func TestEachFailureOfATestIsPrintedWithItsPlan(t *testing.T) {
 	tested := &testResults{output: map[string][]byte{}, running: map[string][]string{}}
-	for _, output := range []string{
-		"    a_test.go:2: charged twice\n        \n        reproduce go test pay -simtest.seed=1\n",
-		"    a_test.go:2: never recovers\n        \n        reproduce go test pay -simtest.seed=2\n",
-		"    a_test.go:2: faults tried: crash 3\n",
-	} {
-		tested.add(testEvent{Action: "output", Package: "pay", Test: "TestPay", Output: output})
+	for i, text := range []string{"charged twice", "never recovers"} {
+		record, _ := json.Marshal(runner.Record{Text: text, Flags: []string{fmt.Sprint("-simtest.seed=", i+1)}})
+		tested.add(testEvent{Action: "attr", Package: "pay", Test: "TestPay", Key: attribute.Record, Value: base64.StdEncoding.EncodeToString(record)})
+		tested.add(testEvent{Action: "output", Package: "pay", Test: "TestPay", Output: "    a_test.go:2: " + text + "\n"})
 	}
 	tested.add(testEvent{Action: "fail", Package: "pay", Test: "TestPay"})
 	r := reader{Gate: &Gate{}}

@@ -32,9 +32,6 @@ func (t *testResults) violations(event testEvent, output, rerun string) []report
 			all = append(all, violation)
 		}
 	}
-	if all == nil {
-		all = t.releasedViolations(event, output, rerun)
-	}
 	if all == nil || panics.MatchString(output) {
 		what := reason(output, t.folder(event.Package))
 		all = append([]reports.Violation{{What: what, Lines: t.lines(event, what), Reproduce: rerun}}, all...)

@@ -20,8 +20,8 @@ func readBeyondLimit(t *testing.T, content string) (string, error) {
 }
 
 func TestAShardOfAnySizeIsRead(t *testing.T) {
-	for _, name := range []string{"shard-0.json", "70830611/stress-shard-0.json"} {
-		saved, err := os.ReadFile("../../testdata/released/" + name)
+	for _, name := range []string{"8c02526/shard-0.json", "70830611/stress-shard-0.json"} {
+		saved, err := os.ReadFile("../../../../tests/stored/testdata/" + name)
 		if err != nil {
 			t.Fatal(err)
 		}

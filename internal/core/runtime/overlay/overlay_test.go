@@ -62,12 +62,12 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/simtest/connect"
+	"github.com/fencepost-sim/fencepost/launch"
 	"github.com/google/uuid"
 	"go.mongodb.org/mongo-driver/v2/x/mongo/driver/topology"
 )
 
-func TestMain(m *testing.M) { connect.Main(m) }
+func TestMain(m *testing.M) { launch.Main(m) }
 
 type Program struct{ Package string }
 
@@ -87,6 +87,21 @@ func TestBuild(t *testing.T) {
 		}
 	}
 	t.Log("dialer:", topology.Changed(), "runtime:", patched, uuid.Must(uuid.NewV7()))
+}
+`,
+	// This stands in for simtest.Main, which needs the whole module.
+	"fencepost/launch/launch.go": `package launch
+
+import (
+	"os"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
+)
+
+func Main(m *testing.M) {
+	overlay.Rebuild()
+	os.Exit(m.Run())
 }
 `,
 	// The first driver is in the module graph, but not in the app's go.mod.
@@ -112,7 +127,7 @@ func enterApp(t *testing.T) {
 		must(t, os.MkdirAll(filepath.Dir(filepath.Join(folder, name)), 0o700))
 		must(t, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600))
 	}
-	for _, name := range []string{"internal/core/runtime/overlay", "internal/core/runtime/antithesis", "internal/core/runtime/revision", "simtest/connect"} {
+	for _, name := range []string{"internal/core/runtime/overlay", "internal/core/runtime/antithesis", "internal/core/runtime/revision"} {
 		must(t, os.CopyFS(filepath.Join(folder, "fencepost", name), os.DirFS("../../../../"+name)))
 	}
 	sums, err := os.ReadFile("../../../../go.sum")
@@ -255,10 +270,10 @@ import (
 	"testing"
 
 	"example.com/lib"
-	"github.com/fencepost-sim/fencepost/simtest/connect"
+	"github.com/fencepost-sim/fencepost/launch"
 )
 
-func TestMain(m *testing.M) { connect.Main(m) }
+func TestMain(m *testing.M) { launch.Main(m) }
 
 func TestBuild(t *testing.T) {
 	t.Log("built:", Source, lib.Version, Linked, reflect.ValueOf(new(runtime.Frames)).MethodByName("SimHooks").IsValid())

@@ -68,13 +68,3 @@ func (p *Process) settingTimer() (site uintptr, owner hooks.SimTimerOwner) {
 	}
 	return site, hooks.SimTimerOfCode
 }
-
-// Overtaken returns the line of the test's own timer that a pause has outlasted, or "".
-//
-// Deprecated: use Expired.
-func (k *Kernel) Overtaken() string {
-	if timer := k.Expired(); timer.ForTest {
-		return timer.Source.String()
-	}
-	return ""
-}

@@ -35,7 +35,7 @@ var infrastructure = []string{
 }
 
 // ownSubjects are the folders of this module whose code is under test, like a user's.
-var ownSubjects = []string{"examples/", "scenarios/programs/", "tests/harness/programs/", "tests/internal/"}
+var ownSubjects = []string{"examples/", "tests/harness/programs/", "tests/internal/"}
 
 // ofUser reports whether a frame is of the code under test, or of a library that it uses.
 func ofUser(frame runtime.Frame) bool {

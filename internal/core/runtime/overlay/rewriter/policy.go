@@ -56,7 +56,6 @@ var sharedModules = []string{
 // subjects are the folders of the harness's module that hold programs under test.
 var subjects = []string{
 	harness + "/examples",
-	harness + "/scenarios/programs", // holds the released package jitter
 	harness + "/tests/harness/programs",
 	harness + "/tests/thirdparty/knownbugs",
 	harness + "/tests/thirdparty/libraries",

@@ -1,7 +1,0 @@
-package idemtest
-
-// Deprecated: use [LoseRequest] and [LoseReply].
-const (
-	BeforeApply = LoseRequest
-	AfterApply  = LoseReply
-)

@@ -1,7 +1,0 @@
-package redistest
-
-// Deprecated: use [LoseRequest] and [LoseReply].
-const (
-	TimeoutBefore = LoseRequest
-	TimeoutAfter  = LoseReply
-)

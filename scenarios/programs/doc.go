@@ -1,4 +1,0 @@
-// Package programs is empty, and keeps a released import path valid.
-//
-// Deprecated: its tests are in tests/harness/programs.
-package programs

@@ -1,4 +1,0 @@
-// Package races is empty, and keeps a released import path valid.
-//
-// Deprecated: its tests are in tests/harness/races.
-package races

@@ -1,4 +1,0 @@
-// Package reported is empty, and keeps a released import path valid.
-//
-// Deprecated: its tests are in tests/harness/reported.
-package reported

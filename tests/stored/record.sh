@@ -1,0 +1,25 @@
+#!/usr/bin/env bash
+# Records what the checked-out tree stores, in testdata/COMMIT. Needs redis-server, PostgreSQL and
+# an empty MongoDB replica set.
+# Usage: FENCEPOST_TEST_MONGODB_URI=... tests/stored/record.sh
+set -euo pipefail
+cd "$(dirname "$0")"
+: "${FENCEPOST_TEST_MONGODB_URI:?must name an empty replica set}"
+FIXTURES=$PWD/testdata/$(git rev-parse --short=8 HEAD)
+export FIXTURES
+mkdir "$FIXTURES"
+cp app_test.go features_app_test.go testdata/recorder
+trap 'rm "$FIXTURES"/../recorder/*app_test.go' EXIT
+go test -vet=off -count=1 -timeout=2m ./testdata/recorder
+
+cd ../..
+mkdir "$FIXTURES/runs"
+go run ./cmd/simrun --scenario crash-after-side-effect --quiet --save "$FIXTURES/runs/crash-after-side-effect.txt"
+gzip "$FIXTURES"/runs/*.txt
+
+# The applications fail, which keeps their plans. Then their findings are recorded as known.
+upgrade() { go run ./cmd/simrun test -count=1 ./tests/harness/replay -run '^TestUpgrade$' -record; }
+FENCEPOST_KEEP=1 upgrade > /dev/null || true
+FENCEPOST_APPROVE=known upgrade
+mkdir "$FIXTURES/applications"
+mv tests/harness/replay/testdata/simtest/TestUpgrade-* "$FIXTURES/applications"
