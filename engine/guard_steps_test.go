@@ -106,12 +106,16 @@ func TestConformanceOfASecondGuard(t *testing.T) {
 				if err := guard(second)(ctx, nested); err == nil || !strings.Contains(err.Error(), "inside its guard") {
 					s.Errorf("%s: a guard inside itself: %v", group, err)
 				}
+				if err := second(ctx, event); err == nil || !strings.Contains(err.Error(), "event.ConsumerGroup +=") {
+					s.Errorf("%s: a second step under one key: %v", group, err)
+				}
+				event.ConsumerGroup += "/email"
 				return second(ctx, event)
 			})
 			s.publish(eng, "x")
 			s.until("it succeeds", func() bool { return s.count("deliveries", succeededIn(group)) == 1 })
 			subscription.Unsubscribe()
-			if ran.count() != 1 || reports.count() != before+1 || !strings.Contains(reports.list(), "event.ConsumerGroup +=") {
+			if ran.count() != 2 || reports.count() != before {
 				s.Errorf("%s: %d steps ran, with the reports %q", group, ran.count(), reports.list())
 			}
 		}
@@ -152,18 +156,26 @@ func TestConformanceOfARerun(t *testing.T) {
 	})
 }
 
-func TestConformanceOfAWaitForAnEnclosingClaim(t *testing.T) {
+func TestConformanceOfTwoGuardsOfOneService(t *testing.T) {
 	withMongoGuards(t, func(s *fixture, claims, _ guardFunc, _ *calls) {
-		ctx, cancel := context.WithCancelCause(s.ctx)
-		defer time.AfterFunc(time.Minute, func() { cancel(nil) }).Stop()
-		inner, err := mongoclaims.Init(s.ctx, s.platform.(*realPlatform).database, "billing", idempotency.Config{OnError: cancel})
+		other, err := mongoclaims.Init(s.ctx, s.platform.(*realPlatform).database, "billing", idempotency.Config{})
 		if err != nil {
 			s.Fatal(err)
 		}
-		defer inner.Shutdown(s.ctx)
-		err = claims(engineidem.Handler(inner, s.calls().handler(0)))(ctx, engine.Event[string]{ID: "1", Topic: "jobs", ConsumerGroup: "a"})
-		if report := context.Cause(ctx); !strings.Contains(fmt.Sprint(report), "event.ConsumerGroup +=") {
-			s.Errorf("%v; reported: %v", err, report)
-		}
+		defer other.Shutdown(s.ctx)
+		charge, mail := claims(s.calls().handler(0)), engineidem.Handler(other, s.calls().handler(0))
+		eng, attempts := s.engine(s.settings("a")), s.calls()
+		s.subscribe(eng, engine.SubscribeOptions{}, attempts.handlerThat(func(ctx context.Context, event engine.Event[string]) error {
+			nestedErr := claims(mail)(ctx, event)
+			secondErr := errors.Join(charge(ctx, event), mail(ctx, event))
+			for _, err := range []error{nestedErr, secondErr} {
+				if !strings.Contains(fmt.Sprint(err), "event.ConsumerGroup +=") {
+					s.Errorf("attempt %d: got %v", event.Attempt, err)
+				}
+			}
+			return nil
+		}))
+		s.publish(eng, "x")
+		s.until("it succeeds", func() bool { return s.count("deliveries", succeededIn("a")) == 1 })
 	})
 }

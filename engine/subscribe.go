@@ -41,7 +41,7 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 	e.process.Host.Enter(func() {
 		s.topic, err = e.topics.Subscribe(ctx, t.name, subscription.Request{
 			Policy: options.policy(e.options.HistoryRetention), Replaces: options.Replaces,
-			MaxConcurrency: options.MaxConcurrency, Timeout: options.Timeout, Handler: untyped(e, handler),
+			MaxConcurrency: options.MaxConcurrency, Timeout: options.Timeout, Handler: e.withGuardLimits(options.Timeout, untyped(e, handler)),
 			Truncated: options.truncatedPolicy(e.options.HistoryRetention),
 		})
 		if err == nil {

@@ -46,7 +46,7 @@ func (x *Execution) releaseInBackground() {
 func (x *Execution) retryInBackground(name string, step func(late *Execution) (retry bool), onDone func(late *Execution)) {
 	g := x.guard
 	late := &Execution{
-		guard: g, claim: x.claim, caller: x.caller, fingerprint: x.fingerprint, remember: x.remember,
+		guard: g, claim: x.claim, caller: x.caller, fingerprint: x.fingerprint, remember: x.remember, ttl: x.ttl,
 		result: x.result, started: g.host.Monotonic(), err: x.err,
 	}
 	g.background++
@@ -88,8 +88,7 @@ func (g *Guard) endBackgroundOp() {
 
 // store calls Store.Complete once.
 func (x *Execution) store() error {
-	config := &x.guard.config
-	return config.Store.Complete(x.caller, x.claim, x.fingerprint, x.result, config.TTL)
+	return x.guard.config.Store.Complete(x.caller, x.claim, x.fingerprint, x.result, x.ttl)
 }
 
 // reclaimIfLost runs after Store.Complete, and reports whether a failure is worth retrying.

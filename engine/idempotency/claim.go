@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
+	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 )
 
 // Op describes an operation that must take effect once.
@@ -28,6 +29,9 @@ type Op struct {
 	// FailOpen claims the key even if the store fails its check, and so may lose data.
 	// Config.FailOpen does the same for every operation.
 	FailOpen bool
+
+	// retained keeps the record for Config.Retention, in place of Config.TTL.
+	retained bool
 }
 
 // Stored is the outcome of an earlier execution.
@@ -43,19 +47,22 @@ type Execution struct {
 	claim    Claim
 	takeover bool
 	caller   context.Context // from Begin, then from Complete or Release without cancellation
+	waiter   context.Context // of a caller for whom the claim is held beyond MaxHold, or nil
 	context  claimContext
 	cancel   context.CancelCauseFunc
 
 	receiverKey Key                // what ClaimFromContext returns in place of claim.Key, if set
 	fingerprint claims.Fingerprint // the request's, later the one to store
+	ttl         time.Duration
 	remember    bool
 	failOpen    bool
 	result      claims.Result // to store
 	response    claims.ClaimResult
 	err         error // of the latest store call
 
-	started     time.Duration // these three are readings of the host's monotonic clock
+	started     time.Duration // these four are readings of the host's monotonic clock
 	deadline    time.Duration // this process must stop acting on the claim by then
+	holdFrom    time.Duration // MaxHold counts from then
 	nextRenewal time.Duration
 	renewing    bool
 	lost        bool
@@ -80,12 +87,18 @@ func (g *Guard) Begin(ctx context.Context, op Op) (*Execution, *Stored, error) {
 	if op.Key == "" {
 		return nil, nil, &ConfigurationError{"Op.Key", op.Key, "a non-empty key"}
 	}
-	if op.Detached { // even if the caller cancelled before the claim is sent
-		ctx = context.WithoutCancel(ctx)
-	}
 	x := &Execution{
 		guard: g, claim: Claim{Key: op.Key}, caller: ctx, fingerprint: op.Fingerprint, remember: op.Remember,
-		failOpen: op.FailOpen,
+		failOpen: op.FailOpen, ttl: g.config.TTL,
+	}
+	if op.Detached { // even if the caller cancelled before the claim is sent
+		x.caller = context.WithoutCancel(ctx)
+	}
+	if !g.capsHold && boundsItself(ctx, op) {
+		x.waiter = ctx
+	}
+	if op.retained {
+		x.ttl = g.config.Retention
 	}
 	g.host.Enter(x.begin)
 	switch {
@@ -95,6 +108,14 @@ func (g *Guard) Begin(ctx context.Context, op Op) (*Execution, *Stored, error) {
 		return nil, &Stored{x.response.Fingerprint, x.response.Result}, nil
 	}
 	return x, nil, nil
+}
+
+// boundsItself reports whether the caller has its own way to give up on a stuck function: it is an
+// attempt of the engine, has a deadline, or serves a client that can disconnect.
+func boundsItself(ctx context.Context, op Op) bool {
+	_, isAttempt := attempt.LimitsOf(ctx)
+	_, hasDeadline := ctx.Deadline()
+	return isAttempt || hasDeadline || (op.Detached && ctx.Done() != nil)
 }
 
 // begin claims the key and starts renewing it, or sets x.err.
@@ -143,7 +164,7 @@ func (x *Execution) begin() {
 func (x *Execution) sendClaim() {
 	config := &x.guard.config
 	x.response, x.err = config.Store.Claim(x.caller, x.claim.Key, claims.ClaimRequest{
-		Token: x.claim.Token, Lease: config.Lease, TTL: config.TTL, Fingerprint: x.fingerprint,
+		Token: x.claim.Token, Lease: config.Lease, TTL: x.ttl, Fingerprint: x.fingerprint,
 		Pin: config.Stale == Pin, Remember: x.remember,
 	})
 }
@@ -192,6 +213,7 @@ func ClaimFromContext(ctx context.Context) (Claim, bool) {
 func (x *Execution) startRenewing() {
 	g := x.guard
 	x.deadline, x.nextRenewal = g.deadline(x.started), x.started+g.config.Lease/renewalsPerLease
+	x.holdFrom = x.started
 	x.context.execution = x
 	x.context.Context, x.cancel = context.WithCancelCause(x.caller)
 	g.stats.Claimed++
@@ -298,9 +320,9 @@ func (x *Execution) sendRelease() { x.err = x.guard.config.Store.Release(x.calle
 func (x *Execution) settle(step func()) {
 	x.finish()
 	backoff, start := settleBackoff, x.guard.host.Monotonic()
-	for attempt := 1; ; attempt++ {
+	for try := 1; ; try++ {
 		x.guard.host.GiveWay(step)
-		if x.err == nil || errors.Is(x.err, ErrLostClaim) || attempt == maxSettleAttempts ||
+		if x.err == nil || errors.Is(x.err, ErrLostClaim) || try == maxSettleAttempts ||
 			x.guard.host.Monotonic()-start >= settleTimeout {
 			break
 		}

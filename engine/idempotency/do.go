@@ -7,6 +7,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/annex"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/samevalue"
 )
 
 // Outcome describes how a guarded call was handled.
@@ -19,12 +20,14 @@ type Outcome struct {
 	// error, or because of StoreError.
 	Stored bool
 	// StoreError is why a success or a rejection was not stored: ErrLostClaim, ErrUnavailable or an
-	// encoding error.
+	// error of a value that the codec does not read back.
 	StoreError error
 	Unguarded  bool // the function ran without a claim, under Config.FailOpen
 }
 
-// Codec encodes results for the store and decodes them for replays.
+// Codec encodes results for the store and decodes them for replays. The guard decodes each result
+// once before it stores it. If that yields another value, it reports the difference to
+// Config.OnError, and retries get [ErrResultNotStored].
 type Codec[T any] interface {
 	Encode(value T) ([]byte, error)
 	Decode(stored []byte) (T, error)
@@ -77,7 +80,7 @@ func Do[T any](
 	}()
 	value, err = function(execution.Context())
 	returned = true
-	defer execution.Abandon() // if the classifier or the codec panics
+	defer execution.Abandon() // if the classifier panics
 	return value, settle(ctx, execution, codec, value, err, classify(execution.Context(), g, err)), err
 }
 
@@ -109,18 +112,42 @@ func replay[T any](result claims.Result, codec Codec[T]) (value T, outcome Outco
 	return value, outcome, err
 }
 
+// encodeChecked encodes a value, and fails unless a replay would yield the same one. A panic of the
+// codec is an error too, since the key of a success must be completed.
+func encodeChecked[T any](codec Codec[T], value T) (payload []byte, err error) {
+	defer func() {
+		if panicked := recover(); panicked != nil {
+			host.Rethrow(panicked)
+			err = fmt.Errorf("the codec panics: %v", panicked)
+		}
+	}()
+	payload, err = codec.Encode(value)
+	if _, checksItself := codec.(annex.Source); err != nil || checksItself {
+		return payload, err
+	}
+	replayed, err := codec.Decode(payload)
+	if err != nil {
+		return nil, fmt.Errorf("the codec cannot read it back: %w", err)
+	}
+	if path, differs := samevalue.Difference(value, replayed); differs {
+		return nil, fmt.Errorf("a replay would differ in result%s; export the field, give it a concrete type, or use another codec", path)
+	}
+	return payload, nil
+}
+
 // settle stores the outcome or releases the key, depending on class.
 func settle[T any](ctx context.Context, x *Execution, codec Codec[T], value T, err error, class Class) Outcome {
 	outcome := Outcome{Claim: x.Claim(), Takeover: x.Takeover(), Class: class}
 	result := claims.Result{Kind: claims.Success}
 	switch outcome.Class {
 	case Succeeded:
-		payload, encodeErr := codec.Encode(value)
+		payload, encodeErr := encodeChecked(codec, value)
 		result.Payload = payload
 		// The work is done, so complete the key even if the value cannot be encoded.
 		if encodeErr != nil {
 			result = claims.Result{Kind: claims.NotStored}
 			outcome.StoreError = fmt.Errorf("idempotency: the result of %s cannot be stored: %w", x.Claim().Key, encodeErr)
+			x.guard.Report(outcome.StoreError)
 		}
 	case Application:
 		result = encodeRejection(err)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"reflect"
 	"time"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 )
 
 // Sentinel errors. Their messages are the error codes that HTTP and gRPC clients see.
@@ -35,6 +37,12 @@ var (
 	ErrResultNotStored = errors.New("idempotency_result_not_stored")
 	// ErrCompensated means that a saga action arrived after its compensation.
 	ErrCompensated = errors.New("idempotency_compensated")
+	// ErrActionUnknown means that a compensation has found no record of its action, which may or
+	// may not have run. See Step.IfUnknown.
+	ErrActionUnknown = errors.New("idempotency_action_unknown")
+	// ErrTooOld means that a handler has run for an event so long ago that its record may have
+	// expired. The delivery fails at once. If an operator then retries it, the handler runs.
+	ErrTooOld = attempt.ErrTooOld
 	// ErrClosed means that the guard was shut down.
 	ErrClosed = fmt.Errorf("%w: the guard is shut down", ErrUnavailable)
 	// ErrConfiguration is wrapped by every *ConfigurationError.

@@ -28,14 +28,19 @@ const (
 type Config struct {
 	// Store holds the claims. The Init functions of redisstore and mongoclaims set it.
 	Store claims.Store
-	// TTL is how long a key's record is kept, counted from its claim and again from its completion.
-	// Default 24 h.
+	// TTL is how long the record of a request or of a call of Do is kept, counted from its claim
+	// and again from its completion. Default 24 h.
 	TTL time.Duration
+	// Retention replaces TTL for events, webhooks and saga steps, which can come again after days.
+	// Default 30 days, or TTL if that is longer.
+	Retention time.Duration
 	// Lease is how long a claim lasts without a heartbeat. It is renewed every Lease/3. Default 30
 	// s.
 	Lease time.Duration
-	// MaxHold limits how long a claim is renewed, so that a stuck handler does not block its key
+	// MaxHold limits how long a claim is renewed, so that a stuck function does not block its key
 	// forever. It also limits the background retries of storing an outcome. Default 15 minutes.
+	// Unless it is set, it counts only from when the caller has given up, if the caller is an
+	// attempt of the engine, has a deadline, or serves a client that can hang up.
 	MaxHold time.Duration
 	// Classifier classifies the errors of guarded functions. Default: NewClassifier with no
 	// options.
@@ -61,6 +66,8 @@ type Config struct {
 type Guard struct {
 	config Config
 	host   host.Host
+	// capsHold says that the user has set MaxHold, which then counts from the claim.
+	capsHold bool
 
 	// changed is broadcast when a renewal ends, and for every event that Shutdown waits for.
 	changed         host.Signal
@@ -77,6 +84,7 @@ type Guard struct {
 	nextCheck, nextReport time.Duration
 	started               bool
 	closing               bool
+	reportedSnooze        bool // of an event that came after Shutdown
 	sweeping              bool
 	stopSweeper           context.CancelCauseFunc
 	secret                string // random prefix of this guard's token seeds
@@ -103,6 +111,9 @@ const (
 	maxDuration = 366 * 24 * time.Hour
 )
 
+// defaultRetention equals that of the transactional guards.
+const defaultRetention = 30 * 24 * time.Hour
+
 // New validates config and returns a guard, without contacting the store. Call [Guard.Start] next.
 // While the store fails its check (see [claims.Checker]), calls fail with [ErrUnavailable].
 func New(config Config) (*Guard, error) {
@@ -112,8 +123,10 @@ func New(config Config) (*Guard, error) {
 	if config.Stale > Pin {
 		return nil, &ConfigurationError{"Config.Stale", config.Stale, "Reexecute or Pin"}
 	}
+	capsHold := config.MaxHold != 0
 	for _, err := range []error{
 		normalizeDuration("Config.TTL", &config.TTL, 24*time.Hour, time.Millisecond, maxDuration),
+		normalizeDuration("Config.Retention", &config.Retention, max(defaultRetention, config.TTL), time.Millisecond, maxDuration),
 		normalizeDuration("Config.Lease", &config.Lease, 30*time.Second, minLease, 24*time.Hour),
 		normalizeDuration("Config.MaxHold", &config.MaxHold, 15*time.Minute, minLease, maxDuration),
 		config.Sweeper.applyDefaults(),
@@ -135,7 +148,7 @@ func New(config Config) (*Guard, error) {
 	_, hasCheck := config.Store.(claims.Checker)
 	return &Guard{
 		config: config, host: config.Host, changed: config.Host.NewSignal(), releaseQueued: config.Host.NewSignal(),
-		storeChecked: !hasCheck,
+		storeChecked: !hasCheck, capsHold: capsHold,
 	}, nil
 }
 

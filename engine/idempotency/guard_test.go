@@ -70,7 +70,7 @@ func TestDefaultsMatchDocs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	documented.Defaults(t, g.Config(), 3)
+	documented.Defaults(t, g.Config(), 4)
 	documented.Defaults(t, g.Config().Sweeper, 4)
 }
 
@@ -918,25 +918,17 @@ type panickingCodec struct{ once.Codec[int] }
 
 func (panickingCodec) Encode(int) ([]byte, error) { panic("no code") }
 
-func TestCodecPanicAbandonsClaim(t *testing.T) {
+func TestCodecPanicKeepsTheKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := open(t, idempotency.Config{DisableSweeper: true})
 		runs := 0
 		charge := func(context.Context) (int, error) { runs++; return runs, nil }
-		func() {
-			defer func() {
-				if value := recover(); value != "no code" {
-					t.Errorf("recovered %v", value)
-				}
-			}()
-			_, _, _ = once.Do(t.Context(), g, op, panickingCodec{}, charge)
-		}()
-		if _, _, err := once.Do(t.Context(), g, op, once.JSON[int](), charge); !errors.Is(err, idempotency.ErrInFlight) || runs != 1 {
-			t.Errorf("at once: %v after %d runs; want that what was done could not be released", err, runs)
+		if value, outcome, err := once.Do(t.Context(), g, op, panickingCodec{}, charge); value != 1 || err != nil || outcome.StoreError == nil {
+			t.Errorf("got %d, %+v, %v", value, outcome, err)
 		}
-		time.Sleep(30 * time.Second)
-		if _, outcome, err := once.Do(t.Context(), g, op, once.JSON[int](), charge); err != nil || !outcome.Takeover {
-			t.Errorf("after the lease: %+v, %v", outcome, err)
+		time.Sleep(time.Minute)
+		if _, _, err := once.Do(t.Context(), g, op, once.JSON[int](), charge); !errors.Is(err, idempotency.ErrResultNotStored) || runs != 1 {
+			t.Errorf("after the lease: %v after %d runs", err, runs)
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -34,11 +35,14 @@ const pollInterval = time.Second
 // SubscribeOptions.Timeout. An outage or a long wait is reported to Config.OnError at growing
 // intervals.
 //
-// An event has one key in a guard. A second handler under the same guard is therefore skipped,
-// which is reported to Config.OnError; see [engine.Event.ConsumerGroups] for a key of its own.
+// The claim is held for as long as the attempt lives. The record is kept for Config.Retention. If
+// there is none, and a handler has run for the event before that, the delivery fails with
+// [ErrTooOld]. An event that has only waited is handled at any age.
 //
-// Close the engine before the guard. A guard that is shut down fails every event, which uses up its
-// retries.
+// An event has one key in a service. A second guarded step therefore returns an error; see
+// [engine.Event.ConsumerGroups] for a key of its own.
+//
+// A guard that is shut down snoozes its events, so that another process handles them.
 //
 // Handler panics with a [*ConfigurationError] if g or handler is nil.
 func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
@@ -48,9 +52,9 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 	case handler == nil:
 		panic(&ConfigurationError{Field: "handler", Value: nil, Allowed: "a handler"})
 	}
-	step := &attempt.Step{Report: g.Report}
+	step, records := &attempt.Step{}, g.records()
 	return func(ctx context.Context, event engine.Event[T]) error {
-		key := attempt.Key{Records: g, Group: event.ConsumerGroup, Topic: event.Topic, Event: event.ID}
+		key := attempt.Key{Records: records, Group: event.ConsumerGroup, Topic: event.Topic, Event: event.ID}
 		return step.Run(ctx, key, func(ctx context.Context) (skipped bool, err error) {
 			skipped = true
 			err = consume(ctx, g, event, func(ctx context.Context) error {
@@ -60,6 +64,18 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 			return skipped, err
 		})
 	}
+}
+
+// records identifies where the guard keeps its records, so that two guards of one service are known
+// to share keys.
+func (g *Guard) records() any {
+	if store, ok := g.config.Store.(interface{ Address() string }); ok {
+		return store.Address()
+	}
+	if reflect.ValueOf(g.config.Store).Comparable() {
+		return g.config.Store
+	}
+	return g
 }
 
 // consume calls handle under the claims of all groups that share the event.
@@ -73,6 +89,9 @@ func consume[T any](ctx context.Context, g *Guard, event engine.Event[T], handle
 	}
 	enclosing := ctx.Value(claimKey{})
 	run := func(ctx context.Context) error {
+		if err := attempt.CheckRetention(ctx, g.config.Retention); err != nil {
+			return err
+		}
 		// Under FailOpen there may be no claim, or only that of an enclosing guard.
 		if x := ctx.Value(claimKey{}); keyGroup != "" && x != enclosing {
 			x.(*Execution).receiverKey = Event{Group: keyGroup, Topic: event.Topic, ID: event.ID}.Key()
@@ -135,6 +154,9 @@ func (g *Guard) consumeWaiting(ctx context.Context, key Event, nested bool, func
 		if errors.Is(err, errHandlerFailed) {
 			return handlerErr
 		}
+		if !called && errors.Is(err, ErrClosed) {
+			return g.snooze()
+		}
 		wait := retryDelay(err)
 		if called || wait == 0 || !g.Pause(ctx, wait) {
 			return err
@@ -148,6 +170,26 @@ func (g *Guard) consumeWaiting(ctx context.Context, key Event, nested bool, func
 			g.Report(fmt.Errorf("idempotency: event %s waits: %w", key.ID, err))
 		}
 	}
+}
+
+// closedSnooze is how long an event waits after it has met a guard that is shut down.
+const closedSnooze = 5 * time.Second
+
+// snoozedError is a snooze that also wraps ErrClosed.
+type snoozedError struct{ error }
+
+func (e snoozedError) Unwrap() []error { return []error{e.error, ErrClosed} }
+
+// snooze gives an event back without spending a retry. Waiting within the attempt would block the
+// Close of the engine, which probably comes next.
+func (g *Guard) snooze() error {
+	g.host.Enter(func() {
+		if !g.reportedSnooze {
+			g.reportedSnooze = true
+			g.report(fmt.Errorf("idempotency: events are snoozed until the engine closes: %w", ErrClosed))
+		}
+	})
+	return snoozedError{engine.Snooze(closedSnooze)}
 }
 
 // retryDelay returns how long to wait before claiming again, or zero if a retry cannot succeed.

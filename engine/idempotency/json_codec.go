@@ -10,8 +10,10 @@ import (
 	"strconv"
 )
 
-// JSON returns a Codec that uses encoding/json. A replay has the value of the first call, as far as
-// JSON holds it: not unexported fields, invalid UTF-8, or the Go type of what is in an interface.
+// JSON returns a Codec that uses encoding/json. A result is not stored if JSON does not hold all of
+// it: an unexported or omitted field with a value, invalid UTF-8, or a value in an interface that
+// comes back as another type, such as an int. A time keeps its instant, and an empty slice or map
+// may come back as nil.
 //
 // A number in an interface is replayed as a float64, unless that would change its value, as with a
 // large ID. It is then an int64, a uint64 or a [json.Number], whichever is the first to hold it.

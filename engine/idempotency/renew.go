@@ -52,7 +52,10 @@ func (g *Guard) renewDue(interval time.Duration) (next time.Duration) {
 			continue
 		}
 		next = min(next, x.deadline)
-		if x.renewing || now-x.started >= g.config.MaxHold {
+		if x.waiter != nil && x.waiter.Err() == nil {
+			x.holdFrom = now
+		}
+		if x.renewing || now-x.holdFrom >= g.config.MaxHold {
 			continue
 		}
 		if now < x.nextRenewal {

@@ -6,9 +6,9 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 )
 
-// Tombstone blocks all further claims of a key for Config.TTL, and reports whether the key was ever
-// claimed. It returns an [*InFlightError] if the key is held. It is for adapters: [SagaStep]
-// tombstones an action before it compensates.
+// Tombstone blocks all further claims of a key for Config.Retention, and reports whether it has
+// found the record of a claim. It returns an [*InFlightError] if the key is held. It is for
+// adapters: [SagaStep] tombstones an action before it compensates.
 func (g *Guard) Tombstone(ctx context.Context, key Key) (ran bool, err error) {
 	g.host.Enter(func() {
 		err = g.admit(ctx, false)
@@ -16,7 +16,7 @@ func (g *Guard) Tombstone(ctx context.Context, key Key) (ran bool, err error) {
 			return
 		}
 		var found claims.TombstoneResult
-		g.trackedCall(func() { found, err = g.config.Store.Tombstone(ctx, key, g.config.TTL) })
+		g.trackedCall(func() { found, err = g.config.Store.Tombstone(ctx, key, g.config.Retention) })
 		switch {
 		case err != nil:
 			err = unavailable(err)

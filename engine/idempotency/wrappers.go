@@ -29,15 +29,15 @@ func ConsumerWorker(ctx context.Context, g *Guard, e Event, function func(contex
 			return Outcome{}, &ConfigurationError{Field: field.name, Value: field.value, Allowed: "a non-empty string"}
 		}
 	}
-	return run(ctx, g, e.Key(), function)
+	return run(ctx, g, Op{Key: e.Key(), retained: true}, function)
 }
 
 // run is Do for functions without a result.
-func run(ctx context.Context, g *Guard, key Key, function func(context.Context) error) (Outcome, error) {
+func run(ctx context.Context, g *Guard, op Op, function func(context.Context) error) (Outcome, error) {
 	if function == nil {
 		return Outcome{}, &ConfigurationError{Field: "function", Value: nil, Allowed: "a function"}
 	}
-	_, outcome, err := Do(ctx, g, Op{Key: key}, noResultCodec{}, func(ctx context.Context) (struct{}, error) {
+	_, outcome, err := Do(ctx, g, op, noResultCodec{}, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, function(ctx)
 	})
 	return outcome, err
@@ -57,14 +57,15 @@ func (d Delivery) Key() Key {
 	return Key("hook:" + framed.Digest("fencepost.idempotency.webhook.v1", d.Provider, d.ID))
 }
 
-// Webhook runs function once per provider and delivery ID. See [Do] for its errors.
+// Webhook runs function once per provider and delivery ID. See [Do] for its errors. The function
+// goes on if ctx is cancelled, as when the provider hangs up: set its deadlines inside it.
 func Webhook(ctx context.Context, g *Guard, d Delivery, function func(context.Context) error) (Outcome, error) {
 	for _, field := range []struct{ name, value string }{{"Delivery.Provider", d.Provider}, {"Delivery.ID", d.ID}} {
 		if field.value == "" {
 			return Outcome{}, &ConfigurationError{Field: field.name, Value: field.value, Allowed: "a non-empty string"}
 		}
 	}
-	outcome, err := run(ctx, g, d.Key(), function)
+	outcome, err := run(ctx, g, Op{Key: d.Key(), Detached: true, retained: true}, function)
 	var rejected *ReplayedRejection
 	if d.AcknowledgeRejections && errors.As(err, &rejected) && outcome.Replayed {
 		err = nil
@@ -86,7 +87,24 @@ type Step struct {
 	Saga  string
 	Step  string
 	Phase Phase
+	// IfUnknown says what a compensation does if the guard has no record of its action. Default
+	// FailIfUnknown. It is not part of the key.
+	IfUnknown UnknownPolicy
 }
+
+// UnknownPolicy is what a compensation does without a record of its action. The action may never
+// have started, or its record may have expired or been lost, and the guard cannot tell which.
+type UnknownPolicy uint8
+
+const (
+	// FailIfUnknown returns [ErrActionUnknown]. Find out whether the action ran, and repeat the
+	// call with one of the other policies.
+	FailIfUnknown UnknownPolicy = iota
+	// RunIfUnknown runs the compensation. Use it if that checks whether there is anything to undo.
+	RunIfUnknown
+	// SkipIfUnknown returns the zero value, with Outcome.Replayed set.
+	SkipIfUnknown
+)
 
 // Key returns the step's key. All keys of a saga hash to the same Redis Cluster slot.
 func (s Step) Key() Key {
@@ -102,6 +120,8 @@ func (s Step) check() error {
 		return &ConfigurationError{Field: "Step.Step", Value: s.Step, Allowed: "a non-empty string"}
 	case s.Phase != Action && s.Phase != Compensate:
 		return &ConfigurationError{Field: "Step.Phase", Value: s.Phase, Allowed: "Action or Compensate"}
+	case s.IfUnknown > SkipIfUnknown:
+		return &ConfigurationError{Field: "Step.IfUnknown", Value: s.IfUnknown, Allowed: "FailIfUnknown, RunIfUnknown or SkipIfUnknown"}
 	}
 	return nil
 }
@@ -110,15 +130,13 @@ func (s Step) check() error {
 //
 // A compensation first tombstones its action, so an action that arrives later gets
 // [ErrCompensated]. If the action is running, the compensation gets an [*InFlightError] and should
-// be retried. If the action never started, function is skipped, and SagaStep returns the zero value
-// with Outcome.Replayed set.
+// be retried. Without a record of the action, it gets [ErrActionUnknown]; see Step.IfUnknown.
 //
 // An action counts as started once it is claimed, even if it then crashed or failed with a
 // [Transport] error. The compensation must find out whether there is anything to undo.
 //
-// An action whose record expired, or was lost as in a Redis failover, counts as never started. Set
-// Config.TTL, which counts from the last claim, longer than a saga can last. Actions never run
-// without the store, even under Config.FailOpen.
+// Records are kept for Config.Retention. Actions never run without the store, even under
+// Config.FailOpen. The function goes on if ctx is cancelled: set its deadlines inside it.
 func SagaStep[T any](
 	ctx context.Context, g *Guard, s Step, codec Codec[T], function func(context.Context) (T, error),
 ) (value T, outcome Outcome, err error) {
@@ -129,13 +147,17 @@ func SagaStep[T any](
 		return value, outcome, err
 	}
 	if s.Phase == Compensate {
-		ran, err := g.Tombstone(ctx, Step{s.Saga, s.Step, Action}.Key())
+		ran, err := g.Tombstone(ctx, Step{Saga: s.Saga, Step: s.Step, Phase: Action}.Key())
 		if err != nil {
 			return value, outcome, err
 		}
-		if !ran {
+		switch {
+		case !ran && s.IfUnknown == FailIfUnknown:
+			return value, outcome, fmt.Errorf("%w: step %q of saga %q has no record of its action, which may have run; "+
+				"set Step.IfUnknown to run or skip the compensation", ErrActionUnknown, s.Step, s.Saga)
+		case !ran && s.IfUnknown == SkipIfUnknown:
 			return value, Outcome{Replayed: true, Stored: true, Class: Succeeded}, nil
 		}
 	}
-	return Do(ctx, g, Op{Key: s.Key(), Remember: s.Phase == Action}, codec, function)
+	return Do(ctx, g, Op{Key: s.Key(), Remember: s.Phase == Action, Detached: true, retained: true}, codec, function)
 }

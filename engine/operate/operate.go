@@ -10,40 +10,7 @@
 // action. After an error that wraps [store.ErrUnknownOutcome], repeat the call.
 //
 // In a transaction, say when an action takes effect: wrap its context in [Immediately] or
-// [OnCommit].
-//
-// # Without a wrapper
-//
-// An action joins your own transaction on the client of Options.Store, and runs outside that of
-// another client. It also joins the transaction of an enginemongo guard, except for Pause and
-// Resume, which take effect at once and stay if the handler fails. So an event can run before the
-// handler that has resumed its topic commits.
-//
-// The handler sees its own pause. A rerun after an unrelated conflict counts it as Changed again,
-// unless anyone else has called Pause or Resume since. A later attempt may not, so end a temporary
-// pause with defer and context.WithoutCancel. A call that does not join waits for any transaction
-// that has locked its subscription. It may then be refused; under a guard it tries again by itself.
-//
-// Under a guard, these calls join after all:
-//
-//   - Resume after a skip, a retry or a removal in the same subscription, unless it ends a pause
-//     that this attempt has begun. Or else a replica could handle an event before its skip commits.
-//     If the handler fails, the topic stays paused.
-//   - Pause or Resume after one that has joined, or after any removal, unless this run has already
-//     paused or resumed that subscription outside. A write outside could deadlock by then. If the
-//     handler fails, the guard repeats the last such call for each subscription outside, unless
-//     anyone else has called either since. That includes a Resume that has failed for the state of
-//     the transaction, but not one whose context was cancelled, nor a Pause that has failed.
-//
-// A call that joins can conflict, as [OnCommit] describes. Remove also writes the subscriptions of
-// the group's successors. The handler's own pause may be the cause, as in Pause and then Remove, so
-// all calls of the reruns join, as in the second item. What the first run has paused or resumed
-// stays so, but Overview and Show hide that from a rerun until it calls either, and that call
-// counts as Changed again. If the first run has resumed a topic, and a request with another By or
-// Reason has paused it since, the rerun's Resume does nothing.
-//
-// If an attempt fails after such a conflict, the next one under the same Guard joins and locks as a
-// rerun would. A Guard remembers the last 1,024 of those attempts.
+// [OnCommit]. An action without either returns [ErrInvalid]. A query needs no wrapper.
 package operate
 
 import (

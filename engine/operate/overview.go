@@ -59,7 +59,7 @@ func (c *Client) Overview(ctx context.Context, scope Scope) ([]TopicStatus, erro
 	}
 	overview := make([]TopicStatus, len(all))
 	for i, s := range all {
-		overview[i], err = c.status(ctx, c.shown(ctx, s))
+		overview[i], err = c.status(ctx, s)
 		if err != nil {
 			return nil, err
 		}

@@ -24,7 +24,7 @@ func (c *Client) Resume(ctx context.Context, scope Scope, request Request) (Resu
 }
 
 func (c *Client) setPaused(ctx context.Context, scope Scope, request Request, paused bool) (Result, error) {
-	if err := request.Validate(); err != nil {
+	if err := c.checkAction(ctx, request); err != nil {
 		return Result{}, err
 	}
 	if guard := attempt.TransactionOf(ctx); guard != nil && !request.DryRun {
@@ -37,20 +37,20 @@ func (c *Client) setPaused(ctx context.Context, scope Scope, request Request, pa
 	if err != nil {
 		return r, err
 	}
-	return r.counting(c.shown(ctx, s).Paused != paused), nil
+	return r.counting(s.Paused != paused), nil
 }
 
 // preparePause reads the subscription, and returns the warnings of a pause or its end.
 func (c *Client) preparePause(ctx context.Context, scope Scope, paused bool) (s subscription, r Result, err error) {
 	s, err = c.subscription(ctx, scope)
-	switch shown := c.shown(ctx, s); {
+	switch {
 	case err != nil:
 	case paused:
 		err = c.warnOfOldReplicas(ctx, s, &r, "ignores a pause")
 	case s.Removing:
 		err = refused("%s is partly removed; remove it again", s.describe())
-	case shown.Successor.Group != "":
-		err = c.warnOfRollback(ctx, shown, &r)
+	case s.Successor.Group != "":
+		err = c.warnOfRollback(ctx, s, &r)
 	}
 	return s, r, err
 }

@@ -30,7 +30,7 @@ const (
 // Stop or unsubscribe the group's replicas first: a subscribed one stores the subscription again,
 // and resumes it. After an error, call it again; no replica completes this action.
 func (c *Client) Remove(ctx context.Context, scope Scope, request Request) (r Result, err error) {
-	if err := request.Validate(); err != nil {
+	if err := c.checkAction(ctx, request); err != nil {
 		return r, err
 	}
 	s, err := c.subscription(ctx, scope)

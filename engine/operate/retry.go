@@ -25,7 +25,7 @@ const retryBatch = 200
 //
 // If the delivery waits for a backoff, a snooze or a delay, Retry ends that wait instead.
 func (c *Client) Retry(ctx context.Context, ref Ref, request Request) (r Result, err error) {
-	if err := request.Validate(); err != nil {
+	if err := c.checkAction(ctx, request); err != nil {
 		return r, err
 	}
 	d, s, err := c.resolve(ctx, ref, 1)
@@ -63,7 +63,6 @@ func (c *Client) runNow(ctx context.Context, s subscription, d storedDelivery, r
 	r.warnOfSuccessor(s)
 	reply := store.Reply{Matched: 1}
 	if attempt := d.last(); !request.DryRun {
-		c.noteAction(ctx, s)
 		reply, err = c.write(ctx, store.Command{
 			Point: protocol.RetryNow, Kind: store.Update, Collection: c.history,
 			Filter:   append(attempt.unclaimed(), is("nextAttemptAt", attempt.DueAt)),
@@ -85,7 +84,7 @@ func (d storedDelivery) ranNow() bool {
 // [Result.Until] of a dry run or of an interrupted call, to leave out what has failed since.
 func (c *Client) RetryAll(ctx context.Context, f Filter, request Request) (r Result, err error) {
 	f, err = f.withDefaults()
-	if err := cmp.Or(err, request.Validate()); err != nil {
+	if err := cmp.Or(err, c.checkAction(ctx, request)); err != nil {
 		return r, err
 	}
 	if !f.State.Retryable() {
@@ -173,7 +172,6 @@ func (c *Client) retry(
 		r.Changed += len(chosen)
 		return nil
 	}
-	c.noteAction(ctx, s)
 	reply, err := c.write(ctx, reopen)
 	if err != nil {
 		return err

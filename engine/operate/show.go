@@ -52,7 +52,6 @@ func (c *Client) Show(ctx context.Context, ref Ref) (Detail, error) {
 	if err != nil {
 		return Detail{}, err
 	}
-	s = c.shown(ctx, s)
 	detail := Detail{Delivery: d.summary(), Paused: s.Paused, ReplacedBy: s.Successor.Group, Attempts: []Attempt{}}
 	for _, attempt := range slices.Backward(d.Attempts) {
 		attempt.State = attempt.state(d.Now)

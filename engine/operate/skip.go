@@ -22,7 +22,7 @@ import (
 //
 // It refuses while a worker holds the attempt: the handler could overlap with the next one.
 func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (r Result, err error) {
-	if err := request.Validate(); err != nil {
+	if err := c.checkAction(ctx, request); err != nil {
 		return r, err
 	}
 	d, s, err := c.resolveOnceDiscovered(ctx, ref)
@@ -46,7 +46,6 @@ func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (r Result, 
 		r.Changed = 1
 		return r, nil
 	}
-	c.noteAction(ctx, s)
 	reply, err := c.write(ctx, c.skipAttempt(d.last(), request))
 	if err != nil {
 		return r, err

@@ -56,6 +56,18 @@ func OnCommit(ctx context.Context) context.Context {
 	return protocol.WithTiming(ctx, protocol.OnCommit)
 }
 
+// checkAction validates the request of an action, and refuses one in a transaction that does not
+// say when it takes effect.
+func (c *Client) checkAction(ctx context.Context, request Request) error {
+	transactional, ok := c.store.(store.Transactional)
+	inTransaction := (ok && transactional.InTransaction(ctx)) || attempt.TransactionOf(ctx) != nil
+	if inTransaction && protocol.TimingOf(ctx) == protocol.DefaultTiming {
+		return fmt.Errorf("%w: an action in a transaction must say when it takes effect: "+
+			"pass operate.OnCommit(ctx) or operate.Immediately(ctx)", ErrInvalid)
+	}
+	return request.Validate()
+}
+
 // run sends a command. The store applies the timing of the context.
 func (c *Client) run(ctx context.Context, command store.Command) (store.Reply, error) {
 	if _, ok := c.store.(store.Transactional); !ok && protocol.TimingOf(ctx) == protocol.OnCommit {
@@ -82,7 +94,6 @@ func (c *Client) tryOnCommit(ctx context.Context, guard *attempt.Transaction, sc
 	if err != nil {
 		return r, err
 	}
-	guard.NoteAction(c.keyOf(s))
 	err = guard.Write(c.keyOf(s), c.lockOf(s.match()), func() (err error) {
 		s, err = c.writePaused(ctx, s, request, paused)
 		return err

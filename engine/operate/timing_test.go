@@ -64,6 +64,17 @@ func inEachKindOfTransaction(t *testing.T, test func(shop, transactionRunner, ti
 	}
 }
 
+func TestABareActionInATransactionIsRefused(t *testing.T) {
+	inEachKindOfTransaction(t, func(s shop, transact transactionRunner, action timedAction) {
+		must(0, transact(s, func(inside context.Context) error {
+			s.fails(operate.ErrInvalid, "operate.OnCommit")(action.act(inside))
+			s.fails(operate.ErrInvalid, "operate.OnCommit")(s.Client.RetryAll(inside, operate.Filter{}, request))
+			return nil
+		}))
+		s.changes(1, 0)(action.act(s.Context()))
+	})
+}
+
 func TestImmediatelyActsAtOnceAndOutlastsAnAbort(t *testing.T) {
 	inEachKindOfTransaction(t, func(s shop, transact transactionRunner, action timedAction) {
 		err := transact(s, func(inside context.Context) error {

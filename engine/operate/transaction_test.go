@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 
 	"github.com/fencepost-sim/fencepost/engine"
@@ -31,10 +30,10 @@ func TestActionsTakeEffectOnlyIfTheirTransactionCommits(t *testing.T) {
 			actions int
 		}{{errAborted, 0}, {nil, 2}} {
 			_, err := session.WithTransaction(ctx, func(ctx context.Context) (any, error) {
-				if _, err := c.Skip(ctx, head, request); err != nil {
+				if _, err := c.Skip(operate.OnCommit(ctx), head, request); err != nil {
 					return nil, err
 				}
-				if _, err := c.Retry(ctx, head, request); err != nil { // it must see the skip
+				if _, err := c.Retry(operate.OnCommit(ctx), head, request); err != nil { // it must see the skip
 					return nil, err
 				}
 				if _, err := c.Overview(ctx, operate.Scope{}); err != nil { // it must not abort
@@ -61,7 +60,7 @@ func TestActionsRunBesideTheTransactionOfAnotherClient(t *testing.T) {
 			if _, err := s.Client.Show(ctx, head); err != nil {
 				return nil, err
 			}
-			if _, err := s.Client.Skip(ctx, head, request); err != nil {
+			if _, err := s.Client.Skip(operate.Immediately(ctx), head, request); err != nil {
 				return nil, err
 			}
 			return nil, errAborted
@@ -99,37 +98,6 @@ func (s shop) isPaused(ctx context.Context, scope operate.Scope) bool {
 	return must(s.Client.Overview(ctx, scope))[0].Paused
 }
 
-func TestPauseAndResumeDoNotJoinTheTransactionOfAGuard(t *testing.T) {
-	inShop(t, func(ctx context.Context, s shop) {
-		head := billing(s.Entries[0])
-		scope := must(s.Client.Show(ctx, head)).Scope
-		err := s.guarded(func(inside context.Context) error {
-			s.changes(1, 0)(s.Client.Pause(inside, scope, request))
-			if !s.isPaused(inside, scope) {
-				s.Error("the handler does not see its pause")
-			}
-			s.changes(1, 0)(s.Client.Skip(inside, head, request))
-			return errAborted
-		})
-		if !errors.Is(err, errAborted) || !s.isPaused(ctx, scope) {
-			s.Errorf("the pause has not outlasted the handler, which ended with %v", err)
-		}
-		if actions := must(s.Client.Show(ctx, head)).Actions; len(actions) != 0 {
-			s.Errorf("the skip has outlasted the transaction: %+v", actions)
-		}
-
-		err = s.guarded(func(inside context.Context) error {
-			// Discovery writes the subscription likewise.
-			must(s.collection("subscriptions").UpdateMany(ctx, bson.M{}, bson.M{"$inc": bson.M{"traffic": 1}}))
-			_, err := s.Client.Resume(inside, scope, request)
-			return err
-		})
-		if err != nil || s.isPaused(ctx, scope) {
-			s.Errorf("not resumed under traffic: %v", err)
-		}
-	})
-}
-
 func TestPauseJoinsATransactionThatAGuardedHandlerStarts(t *testing.T) {
 	inShop(t, func(ctx context.Context, s shop) {
 		scope := must(s.Client.Show(ctx, billing(s.Entries[0]))).Scope
@@ -137,7 +105,7 @@ func TestPauseJoinsATransactionThatAGuardedHandlerStarts(t *testing.T) {
 		defer session.EndSession(ctx)
 		err := s.guarded(func(inside context.Context) error {
 			_, err := session.WithTransaction(inside, func(own context.Context) (any, error) {
-				if _, err := s.Client.Pause(own, scope, request); err != nil {
+				if _, err := s.Client.Pause(operate.OnCommit(own), scope, request); err != nil {
 					return nil, err
 				}
 				return nil, errAborted
@@ -147,55 +115,6 @@ func TestPauseJoinsATransactionThatAGuardedHandlerStarts(t *testing.T) {
 		if !errors.Is(err, errAborted) || s.isPaused(ctx, scope) {
 			s.Errorf("the pause has outlasted its transaction, which ended with %v", err)
 		}
-	})
-}
-
-func TestAGuardedRerunDoesNotClaimThePauseOfAnotherOperator(t *testing.T) {
-	inShop(t, func(ctx context.Context, s shop) {
-		s.Shop.Close()
-		isFirst := true
-		must(0, s.guardedWithin(2, func(inside context.Context) error {
-			if !isFirst {
-				s.changes(0, 1)(s.Client.Pause(inside, outage.Billing, request))
-				return nil
-			}
-			isFirst = false
-			s.changes(1, 0)(s.Client.Pause(inside, outage.Billing, request))
-			s.changes(0, 1)(s.Client.Pause(ctx, outage.Billing, request))
-			return errTransient
-		}))
-	})
-}
-
-func TestAGuardedRerunCountsEveryRealChange(t *testing.T) {
-	inShop(t, func(ctx context.Context, s shop) {
-		s.Shop.Close()
-		end := error(errTransient)
-		must(0, s.guardedWithin(2, func(inside context.Context) error {
-			defer func() { end = nil }()
-			s.changes(1, 0)(s.Client.Pause(inside, outage.Billing, request))
-			s.changes(0, 1)(s.Client.Pause(ctx, outage.Billing, request))
-			s.changes(1, 0)(s.Client.Resume(inside, outage.Billing, request))
-			return end
-		}))
-	})
-}
-
-func TestAGuardedRerunTellsADatabaseFromItsCopy(t *testing.T) {
-	inShop(t, func(ctx context.Context, s shop) {
-		s.Shop.Close()
-		copied := s.database.Client().Database(s.database.Name() + "2")
-		defer copied.Drop(ctx)
-		subscriptions := s.collection("subscriptions")
-		must(copied.Collection(subscriptions.Name()).InsertOne(ctx, must(subscriptions.FindOne(ctx, outage.Billing).Raw())))
-		ofCopy := must(operate.New(operate.Options{Store: mongostore.New(copied)}))
-		end := error(errTransient)
-		must(0, s.guardedWithin(2, func(inside context.Context) error {
-			defer func() { end = nil }()
-			s.changes(1, 0)(s.Client.Pause(inside, outage.Billing, request))
-			s.changes(1, 0)(ofCopy.Pause(inside, outage.Billing, request))
-			return end
-		}))
 	})
 }
 
@@ -218,7 +137,7 @@ func TestAGuardedResumeTriesAgainIfAnotherOperatorGetsInBetween(t *testing.T) {
 		overtake := sync.OnceFunc(func() { s.changes(0, 1)(s.Client.Pause(ctx, outage.Billing, request)) })
 		client := must(operate.New(operate.Options{Store: beforeResume{mongostore.New(s.database), overtake}}))
 		must(0, s.guarded(func(inside context.Context) error {
-			s.changes(1, 0)(client.Resume(inside, outage.Billing, request))
+			s.changes(1, 0)(client.Resume(operate.Immediately(inside), outage.Billing, request))
 			return nil
 		}))
 		if s.isPaused(ctx, outage.Billing) {
@@ -246,9 +165,9 @@ func TestAGuardShiftsNoOccurrenceOfAnOperatorsRead(t *testing.T) {
 		counter := &countingReads{Store: mongostore.New(s.database)}
 		client := must(operate.New(operate.Options{Store: counter}))
 		act := func(ctx context.Context) error {
-			must(client.Pause(ctx, outage.Ledger, request))
+			must(client.Pause(operate.Immediately(ctx), outage.Ledger, request))
 			must(client.Overview(ctx, outage.Ledger))
-			must(client.Resume(ctx, outage.Ledger, request))
+			must(client.Resume(operate.Immediately(ctx), outage.Ledger, request))
 			return nil
 		}
 		must(0, act(ctx))

@@ -142,10 +142,10 @@ func (a *actor) checkResult(call Call, p promise, result operate.Result, err err
 }
 
 func timed(ctx context.Context, call Call) context.Context {
-	switch call.get("timing") {
-	case "immediately":
+	switch timing := call.get("timing"); {
+	case timing == "immediately":
 		return operate.Immediately(ctx)
-	case "on-commit":
+	case timing == "on-commit" || call.get("transaction") != "none": // a bare action is refused there
 		return operate.OnCommit(ctx)
 	}
 	return ctx

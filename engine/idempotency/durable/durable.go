@@ -18,8 +18,9 @@
 // an asynchronous replica, it loses both together. A redelivery restores both, but an event
 // acknowledged before the failover is not redelivered.
 //
-// Effects outside the transaction can repeat. Claims are deleted after Options.Retention, so a
-// later redelivery is consumed again, unless Options.RefuseOlder is set.
+// Effects outside the transaction can repeat. Claims are deleted after Options.Retention, and a
+// later redelivery by the engine fails with [ErrTooOld]. For another broker, keep Retention above
+// its redelivery window, or set Options.RefuseOlder.
 //
 // The table has no consumer column. If several consumers of a topic share a database, each must
 // append its name to the topic, as in "orders#billing".

@@ -23,8 +23,8 @@ func EventOf[T any](event engine.Event[T]) Event { return pgconsumer.EventOf(eve
 // unreachable. Once handler has been called, the attempt returns the error of Consumer.Consume.
 //
 // A rerun after a serialization failure gets the engine's event as it was before the first run;
-// enginemongo.Handler has the limits. A second handler on the same table is skipped, which is
-// reported to Options.OnError; see [engine.Event.ConsumerGroups] for a claim of its own.
+// enginemongo.Handler has the limits. A second handler on the same table returns an error;
+// see [engine.Event.ConsumerGroups] for a claim of its own.
 //
 // Handler panics with an [*idempotency.ConfigurationError] if c or handler is nil.
 func Handler[T any](c *Consumer, handler func(ctx context.Context, tx pgport.Tx, event engine.Event[T]) error) engine.Handler[T] {

@@ -35,6 +35,11 @@ type Executor struct{ *Consumer }
 // If the context has no deadline, the executor gives up a statement of its own after two minutes,
 // unless pg_stat_activity shows that the server still runs it. Behind a pooler, it can tell that
 // only of COMMIT. The function's own statements are bounded by its context alone.
+//
+// The server ends the transaction of a dead host after a minute, by TCP keepalives. It ends that of
+// a frozen process, or of one behind a proxy, once it has been idle for a minute longer than the
+// function may run: the context's deadline, else the engine's Timeout, else 30 minutes. An
+// idle_in_transaction_session_timeout of your own replaces that limit.
 func NewPgxExecutor(pool *pgxpool.Pool, options Options) (*Executor, error) {
 	if pool == nil {
 		return nil, &idempotency.ConfigurationError{Field: "pool", Value: nil, Allowed: "a pgx pool"}
@@ -109,7 +114,7 @@ func (d pgxDB) Address() string {
 }
 
 func (d pgxDB) Begin(ctx context.Context, isolation pgport.Isolation) (pgport.Tx, error) {
-	tx, err := d.begin(ctx, pgx.TxOptions{IsoLevel: pgx.TxIsoLevel(isolation)})
+	tx, err := d.begin(ctx, pgx.TxOptions{BeginQuery: beginQuery(ctx, isolation)})
 	if err != nil {
 		return nil, serverError(err)
 	}

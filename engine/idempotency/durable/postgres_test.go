@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -53,10 +54,11 @@ func TestOnRealPostgres(t *testing.T) {
 		t.Parallel() // it waits for the whole rollback timeout
 		testSilentServer(t, connection)
 	})
+	t.Run("the server ends the transaction of a dead owner", func(t *testing.T) { testOwnersLimits(t, connection) })
 	t.Run("manual sweep", func(t *testing.T) { testManualSweep(t, database(t, connection+"&default_query_exec_mode=exec")) })
 }
 
-func TestARerunGetsAFreshEventAndASecondHandlerIsReported(t *testing.T) {
+func TestARerunGetsAFreshEventAndASecondHandlerFails(t *testing.T) {
 	data, reports := []int{1000}, ""
 	ctx := attempt.With[[]int](t.Context(), []reflect.Value{reflect.ValueOf(data)})
 	pool, err := pgxpool.New(ctx, testserver.Postgres(t))
@@ -89,7 +91,39 @@ func TestARerunGetsAFreshEventAndASecondHandlerIsReported(t *testing.T) {
 	if due != 900 || data[0] != 900 || runs != 2 || reports != "" || err != nil {
 		t.Errorf("%d is due after %d runs: %v; reported %q", due, runs, err, reports)
 	}
-	if err := enginepg.PgxHandler(second, bill)(ctx, event); runs != 2 || !strings.Contains(reports, "is skipped") || err != nil {
+	if err := enginepg.PgxHandler(second, bill)(ctx, event); runs != 2 || err == nil || !strings.Contains(err.Error(), "has the same key") {
 		t.Errorf("a second handler: %d runs, %v; reported %q", runs, err, reports)
+	}
+}
+
+func testOwnersLimits(t *testing.T, connection string) {
+	const show = `SELECT concat_ws(' ', current_setting('tcp_keepalives_idle'), current_setting('tcp_keepalives_interval'),
+		current_setting('tcp_keepalives_count'), current_setting('idle_in_transaction_session_timeout'))`
+	inAttempt := func(timeout time.Duration) context.Context {
+		return attempt.WithLimits(t.Context(), attempt.Limits{Timeout: timeout, CheckRetention: func(time.Duration) error { return nil }})
+	}
+	for _, c := range []struct {
+		ctx            context.Context
+		settings, want string
+	}{
+		{t.Context(), "", "30 10 3 31min"},
+		{inAttempt(2 * time.Hour), "", "30 10 3 121min"},
+		{inAttempt(0), "", "30 10 3 0"},
+		{t.Context(), "&tcp_keepalives_idle=5&idle_in_transaction_session_timeout=7s", "5 10 3 7s"},
+	} {
+		pool := database(t, connection+"&pool_max_conns=1"+c.settings)
+		x, err := durable.NewPgxExecutor(pool, durable.Options{Isolation: pgport.Serializable})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var before, inside, after string
+		beforeErr := pool.QueryRow(c.ctx, show).Scan(&before)
+		_, err = x.Consume(c.ctx, durable.Event{ID: "1", Topic: "orders"}, func(ctx context.Context, tx pgx.Tx) error {
+			return tx.QueryRow(ctx, show).Scan(&inside)
+		})
+		err = errors.Join(beforeErr, err, pool.QueryRow(c.ctx, show).Scan(&after))
+		if err != nil || inside != c.want || after != before {
+			t.Errorf("the limits are %q, want %q; outside %q and then %q; %v", inside, c.want, before, after, err)
+		}
 	}
 }

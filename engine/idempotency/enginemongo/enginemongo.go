@@ -38,11 +38,11 @@ import (
 type Options struct {
 	// Collection holds the markers. Default "consumed_events".
 	Collection string
-	// Retention is how long a marker is kept. An event that is redelivered later is handled again.
-	// Default 30 days, at least 1 hour.
+	// Retention is how long a marker is kept. An event that comes again later fails with
+	// idempotency.ErrTooOld. Default 30 days, at least 1 hour.
 	Retention time.Duration
-	// OnError receives the errors that make an attempt wait, and reports of a skipped second
-	// handler. It must not block. Default: log them to slog.Default.
+	// OnError receives the errors that make an attempt wait. It must not block. Default: log them
+	// to slog.Default.
 	OnError func(error)
 	// Host provides timers. Default host.New.
 	Host host.Host
@@ -122,8 +122,8 @@ const retryDelay = time.Second
 // commit gets through. The context ends neither a commit nor an abort earlier. The client's timeout
 // does in newer drivers, such as 2.10, so keep it above the time of a commit.
 //
-// An event has one marker. A second handler under the same guard is therefore skipped, which is
-// reported to Options.OnError; see [engine.Event.ConsumerGroups] for a marker of its own.
+// An event has one marker. A second handler on the same collection therefore returns an error;
+// see [engine.Event.ConsumerGroups] for a marker of its own.
 //
 // Handler panics with a *idempotency.ConfigurationError if an argument is nil.
 func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
@@ -133,8 +133,8 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 	case handler == nil:
 		panic(&idempotency.ConfigurationError{Field: "handler", Allowed: "a handler"})
 	}
-	step := &attempt.Step{Report: g.options.OnError}
 	records := namespace{g.markers.Database().Client(), g.markers.Database().Name(), g.markers.Name()}
+	step := &attempt.Step{Address: records.database + "." + records.collection}
 	return func(ctx context.Context, event engine.Event[T]) error {
 		if event.ID == "" {
 			return &idempotency.ConfigurationError{Field: "Event.ID", Value: "", Allowed: "a non-empty string"}
@@ -151,6 +151,9 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 			skipped = true
 			err = g.consumeWaiting(ctx, key, markers, func(ctx context.Context) error {
 				skipped = false
+				if err := attempt.CheckRetention(ctx, g.options.Retention); err != nil {
+					return err
+				}
 				resetEvent()
 				return handler(ctx, event)
 			})

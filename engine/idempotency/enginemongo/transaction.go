@@ -62,7 +62,7 @@ func (g *Guard) consume(ctx context.Context, key attempt.Key, markers []bson.D, 
 		g.abort(ctx, session) // after a panic
 		session.EndSession(ctx)
 		if !committed {
-			g.fail(ctx, key, transaction)
+			g.transactions.Fail(key, transaction)
 		}
 	}()
 	run := func(inside context.Context) error { return transaction.Run(inside, handle) }
@@ -91,16 +91,6 @@ func (g *Guard) consume(ctx context.Context, key attempt.Key, markers []bson.D, 
 		if err := g.sleep(ctx, backoff(event, try)); err != nil {
 			return err
 		}
-	}
-}
-
-// fail also repeats pauses if the attempt was cancelled, since a topic might stay paused otherwise.
-func (g *Guard) fail(ctx context.Context, key attempt.Key, transaction *attempt.Transaction) {
-	err := calltimeout.Run(context.WithoutCancel(ctx), g.callLimit, func(ctx context.Context) error {
-		return g.transactions.Fail(ctx, key, transaction)
-	})
-	if err != nil {
-		g.options.OnError(fmt.Errorf("enginemongo: event %s has failed, and so has a pause or its end: %w", key.Event, err))
 	}
 }
 

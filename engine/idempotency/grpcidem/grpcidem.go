@@ -72,7 +72,9 @@ const (
 // Options configures an interceptor.
 type Options struct {
 	// Methods are the full names of the guarded methods, as "/package.Service/Method". Other
-	// methods pass through, as do streaming ones; see Check.
+	// methods pass through. A name that the generated code of its service does not have as a unary
+	// method is invalid. If no generated code has the service, a method whose name is nearly the
+	// same is guarded, and reported to the guard's OnError; see also Check.
 	Methods []string
 	// AllMethods guards every method instead.
 	AllMethods bool
@@ -123,19 +125,27 @@ func UnaryServerInterceptor(g *idempotency.Guard, options Options) grpc.UnarySer
 			Field: "Options.Methods", Value: options.Methods, Allowed: "full method names, or none and AllMethods",
 		})
 	}
-	return (&interceptor{guard: g, options: options}).intercept
+	unverified, err := verifyMethods(options.Methods)
+	if err != nil {
+		panic(err)
+	}
+	return (&interceptor{guard: g, options: options, unverified: unverified}).intercept
 }
 
 type interceptor struct {
 	guard     *idempotency.Guard
 	options   Options
 	latencies sync.Map // method name → *latency.Estimator
+	// unverified has the names in options.Methods whose service has no generated code.
+	unverified []string
+	// misspelt caches isMisspelt, by method name.
+	misspelt sync.Map
 }
 
 func (i *interceptor) intercept(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	incoming, _ := metadata.FromIncomingContext(ctx)
 	primary, alternate := incoming.Get(KeyMetadata), incoming.Get(AlternateKeyMetadata)
-	guarded := i.options.AllMethods || slices.Contains(i.options.Methods, info.FullMethod)
+	guarded := i.options.AllMethods || slices.Contains(i.options.Methods, info.FullMethod) || i.isMisspelt(info.FullMethod)
 	switch hasKey := len(primary)+len(alternate) > 0; {
 	case guarded && !hasKey && i.options.RequireKey:
 		return nil, statusOf(idempotency.ErrKeyRequired)
@@ -188,9 +198,9 @@ func stoppedByLostClaim(ctx context.Context, err error) bool {
 	return stopped && errors.Is(context.Cause(ctx), idempotency.ErrLostClaim)
 }
 
-// Check verifies that every name in options.Methods is a registered unary method, since a misspelt
-// or streaming one would be silently unguarded. Call it with the *grpc.Server after registering the
-// services. The error is an [*idempotency.ConfigurationError].
+// Check verifies that every name in options.Methods is a registered unary method, also if its
+// service has no generated code. Call it with the *grpc.Server after registering the services. The
+// error is an [*idempotency.ConfigurationError].
 func Check(services interface {
 	GetServiceInfo() map[string]grpc.ServiceInfo
 }, options Options) error {
@@ -275,6 +285,9 @@ func (m messageCodec) Encode(response any) ([]byte, error) {
 	packed, err := anypb.New(message)
 	if err != nil {
 		return nil, err
+	}
+	if _, err := packed.UnmarshalNew(); err != nil {
+		return nil, fmt.Errorf("grpcidem: the response cannot be read back: %w", err)
 	}
 	stored, err := proto.Marshal(packed)
 	return append(stored, m.Annex()...), err

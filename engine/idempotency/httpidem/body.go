@@ -7,8 +7,11 @@ import (
 	"encoding/hex"
 	"hash"
 	"io"
+	"math"
 	"net/http"
 	"net/url"
+	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -25,12 +28,16 @@ const (
 	longLabel  = "l2" // l2:n:digest, of all n bytes of a body that is not held in memory
 	formLabel  = "f1" // f1:digest, of a form that outer middleware has parsed
 	rawLabel   = "r1" // r1:n:digest, of the first n raw bytes; only release 0.1 wrote it
+
+	partsLabel      = "m1" // m1:n:digest, of a whole multipart body; see partsHash
+	partsStartLabel = "n1" // n1:n:digest, of as much of it as the handler read
 )
 
 // requestBody is what the middleware knows about a request's body.
 type requestBody struct {
 	mediaType, query string
 	contentType      string
+	boundary         string // of a multipart body
 	// fingerprint is computed before the handler runs. It is empty for large bodies.
 	fingerprint claims.Fingerprint
 	form        claims.Fingerprint // replaces it, if set; see hashParsedForm
@@ -42,30 +49,35 @@ type requestBody struct {
 	partial  *hashingReader // hashes rest as the handler reads it
 	closed   atomic.Bool
 	skip     bool
+	withheld bool  // the client sends the body only once it is read
+	limit    int64 // Options.MaxHashedBody
 }
 
 // readBody buffers a body of up to MaxHashedBody. Of a larger one it holds at most the limit plus
 // one chunk. A read error is left for the handler to see.
 func (m *middleware) readBody(r *http.Request) *requestBody {
-	b := &requestBody{original: r.Body, skip: m.options.SkipBody}
+	b := &requestBody{original: r.Body, skip: m.options.SkipBody, limit: m.options.MaxHashedBody}
 	if b.skip {
 		return b
 	}
 	b.contentType = r.Header.Get("Content-Type")
 	b.mediaType, b.query = mediaType(b.contentType), sortedQuery(r.URL.RawQuery)
+	b.boundary = boundaryOf(b.contentType)
 	// ContentLength 0 is not reliable: middleware may have replaced the body.
 	if r.Body == nil || r.Body == http.NoBody {
 		b.fingerprint = b.wholeFingerprint(nil)
 		return b
 	}
-	if r.ContentLength > m.options.MaxHashedBody {
+	// A read would send 100 Continue, which the handler may want to withhold.
+	b.withheld = strings.EqualFold(r.Header.Get("Expect"), "100-continue") && r.PostForm == nil
+	if r.ContentLength > m.options.MaxHashedBody || b.withheld {
 		b.rest = r.Body
 		return b
 	}
 	read, chunks, err := readUpTo(r.Body, r.ContentLength, m.options.MaxHashedBody)
 	switch {
-	case err != nil: // read the body again, and fall back to the original error
-		b.rest = io.MultiReader(append(chunks, r.Body, errReader{err})...)
+	case err != nil:
+		b.rest = io.MultiReader(append(chunks, &resumedReader{r.Body, err})...)
 	case chunks != nil:
 		b.rest = io.MultiReader(append(chunks, r.Body)...)
 	default:
@@ -73,14 +85,28 @@ func (m *middleware) readBody(r *http.Request) *requestBody {
 		if len(read) == 0 && len(r.PostForm) > 0 { // outer middleware consumed the body to parse the form
 			read = []byte(r.PostForm.Encode())
 		}
-		b.fingerprint = b.wholeFingerprint(read)
+		b.fingerprint = b.fingerprintOf(read)
 	}
 	return b
 }
 
-type errReader struct{ err error }
+// resumedReader reads on after an error, since the handler may have extended the read deadline. It
+// repeats the error if the body only ends, as one does that has reported its truncation once.
+type resumedReader struct {
+	body io.Reader
+	err  error // nil once more has arrived
+}
 
-func (f errReader) Read([]byte) (int, error) { return 0, f.err }
+func (r *resumedReader) Read(p []byte) (int, error) {
+	n, err := r.body.Read(p)
+	if n > 0 {
+		r.err = nil
+	}
+	if err == io.EOF && r.err != nil {
+		return 0, r.err
+	}
+	return n, err
+}
 
 // chunkSize is the first read size for a body of unknown length. Chunks are joined only at EOF, so
 // a large body costs no more memory than the limit.
@@ -139,11 +165,24 @@ func (b *requestBody) attach(r *http.Request) *http.Request {
 	}
 	if b.rest != nil {
 		b.partial = &hashingReader{from: b.rest, hash: b.beginStream(), length: r.ContentLength}
+		if b.boundary != "" {
+			b.partial.hash = b.beginParts()
+		}
+		if b.withheld {
+			b.partial.keep = b.limit
+		}
 	}
 	b.whole.Reset(b.buffered)
 	r.Body = b
+	if reflect.TypeOf(b.original) == maxBytesReaderType {
+		r.Body = http.MaxBytesReader(nil, b, math.MaxInt64)
+	}
 	return r
 }
+
+// maxBytesReaderType is the type by which Request.ParseForm knows that the body has a limit. It
+// applies one of 10 MB to any other.
+var maxBytesReaderType = reflect.TypeOf(http.MaxBytesReader(nil, nil, 0))
 
 // Read implements io.Reader for the handler.
 func (b *requestBody) Read(p []byte) (int, error) {
@@ -162,6 +201,13 @@ func (b *requestBody) Close() error {
 	return b.original.Close()
 }
 
+// bodyHash fingerprints a body that is not held in memory.
+type bodyHash interface {
+	io.Writer
+	// seal returns the fingerprint of the n bytes written. ended says that they are the whole body.
+	seal(n int64, ended bool) claims.Fingerprint
+}
+
 // hashingReader hashes what is read through it, until it is sealed.
 //
 // Reads can outlive the handler, as in a proxy whose backend responds early. Hence the mutex, which
@@ -169,9 +215,11 @@ func (b *requestBody) Close() error {
 type hashingReader struct {
 	from   io.Reader
 	length int64 // the declared length, if positive
+	keep   int64 // a body of up to this size is also kept, for its canonical form
 
 	mu     sync.Mutex
-	hash   *streamHash
+	hash   bodyHash
+	kept   []byte
 	n      int64
 	sawEOF bool
 	sealed bool
@@ -186,20 +234,24 @@ func (h *hashingReader) Read(p []byte) (int, error) {
 	}
 	_, _ = h.hash.Write(p[:n]) // never fails
 	h.n += int64(n)
+	if h.n <= h.keep {
+		h.kept = append(h.kept, p[:n]...)
+	}
 	h.sawEOF = h.sawEOF || err == io.EOF
 	return n, err
 }
 
 // seal returns the fingerprint and fails later reads, so that every byte delivered is in it.
-func (h *hashingReader) seal() claims.Fingerprint {
+func (h *hashingReader) seal(ofWhole func([]byte) claims.Fingerprint) claims.Fingerprint {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.sealed = true
 	// A multipart parser stops at the last boundary, and HTTP/2 signals EOF only after that.
-	if h.sawEOF || (h.n > 0 && h.n == h.length) {
-		return h.hash.fingerprint(longLabel, h.n)
+	ended := h.sawEOF || (h.n > 0 && h.n == h.length)
+	if ended && h.keep > 0 && h.n <= h.keep {
+		return ofWhole(h.kept)
 	}
-	return h.hash.fingerprint(startLabel, h.n)
+	return h.hash.seal(h.n, ended)
 }
 
 // finalFingerprint returns the fingerprint to store with the response, or "" to keep the claim's.
@@ -208,7 +260,7 @@ func (b *requestBody) finalFingerprint() claims.Fingerprint {
 	if b.partial == nil || b.form != "" {
 		return ""
 	}
-	return b.partial.seal()
+	return b.partial.seal(b.fingerprintOf)
 }
 
 // preamble appends the length-prefixed digest inputs that precede the body.
@@ -223,6 +275,16 @@ func (b *requestBody) newHash(kind string) hash.Hash {
 	h := sha256.New()
 	_, _ = h.Write(b.preamble(nil, kind)) // never fails
 	return h
+}
+
+// fingerprintOf returns the fingerprint to store for a body that is held in memory.
+func (b *requestBody) fingerprintOf(body []byte) claims.Fingerprint {
+	if b.boundary == "" || b.mediaType == "multipart/form-data" {
+		return b.wholeFingerprint(body)
+	}
+	parts := b.beginParts()
+	_, _ = parts.Write(body) // never fails
+	return parts.seal(int64(len(body)), true)
 }
 
 // wholeFingerprint hashes a whole body: JSON with sorted keys and no whitespace, forms by their
@@ -258,22 +320,25 @@ const maxRecomputedBody = 16 << 20
 func (b *requestBody) matches(stored claims.Fingerprint) (bool, error) {
 	label, rest, _ := strings.Cut(string(stored), ":")
 	switch {
-	case stored == "" || b.skip:
+	case stored == "" || b.skip || stored == b.fingerprint:
 		return true, nil
 	case label == formLabel:
 		return b.form == stored, nil
-	case label == startLabel || label == longLabel || label == rawLabel:
+	case slices.Contains([]string{startLabel, longLabel, rawLabel, partsLabel, partsStartLabel}, label):
 		length, _, _ := strings.Cut(rest, ":")
 		n, err := strconv.ParseInt(length, 10, 64)
 		if err != nil {
 			return false, err
 		}
+		if label == partsLabel || label == partsStartLabel {
+			return b.partsMatch(stored, label, n)
+		}
 		return b.streamMatches(stored, label, n)
-	case label == wholeLabel && b.fingerprint == "":
+	case label == wholeLabel && b.fingerprint.Label() != wholeLabel:
 		body, err := io.ReadAll(io.LimitReader(b.reader(), maxRecomputedBody+1))
 		return err == nil && len(body) <= maxRecomputedBody && b.wholeFingerprint(body) == stored, err
 	case label == wholeLabel:
-		return b.fingerprint == stored, nil
+		return false, nil
 	}
 	return true, nil // an algorithm that this release does not know
 }

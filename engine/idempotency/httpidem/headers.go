@@ -3,16 +3,18 @@ package httpidem
 import (
 	"net/http"
 	"slices"
+	"strings"
 )
 
 // HeaderPolicy reports whether a response header is stored and replayed. It receives the canonical
 // header name.
 type HeaderPolicy func(name string) bool
 
-// stores also keeps a removal that the policy does not cover: it has no value to leak.
+// stores also keeps a removal that the policy does not cover: it has no value to leak. It keeps
+// Content-Encoding too, without which the body is unreadable.
 func (p HeaderPolicy) stores(f headerField) bool {
-	name := http.CanonicalHeaderKey(f.name)
-	return p(name) || len(f.values) == 0 && !slices.Contains(neverStored, name)
+	name := http.CanonicalHeaderKey(strings.TrimPrefix(f.name, http.TrailerPrefix))
+	return p(name) || name == "Content-Encoding" || (len(f.values) == 0 && !slices.Contains(neverStored, name))
 }
 
 // defaultAllowed are the headers that AllowList always stores.

@@ -8,9 +8,10 @@
 //
 // # What a client sees
 //
-// The first POST, PUT, PATCH or DELETE with a key runs the handler. A 2xx response is stored before
-// it is sent, and is replayed to every retry within the guard's TTL, with Idempotency-Replayed:
-// true. Any other status, or a panic, releases the key, so a retry runs the handler again.
+// The first POST, PUT, PATCH or DELETE with a key runs the handler. A success is stored before it
+// is sent, and is replayed to every retry within the guard's TTL, with Idempotency-Replayed: true.
+// A success is a 2xx, or a redirect to the result: 301, 302 or 303. Any other status, or a panic
+// before a success, releases the key, so a retry runs the handler again.
 //
 // Keys are scoped by tenant, actor, method and path. A retry must have the same query, media type,
 // body and uploads. Options.Scope and Options.PerHost are part of the key, so all servers of a
@@ -21,6 +22,7 @@
 //
 //   - 400: the key is malformed, or the tenant or actor is missing.
 //   - 409, with Retry-After: the first request is still running.
+//   - 409, with a "detail": the first request succeeded, but its response cannot be replayed.
 //   - 422: the key was used for a different request.
 //   - 503: the store is unreachable, or the retry's body is truncated.
 //
@@ -33,10 +35,9 @@
 // A stored response is replayed to its actor even if the actor's permission has since been revoked.
 // Options.Revalidate can deny the replay.
 //
-// A response that is too large, too slow, streamed, or shorter than its Content-Length is delivered
-// but not stored, so a retry runs the handler again. Options.PinUncached rejects the retry instead.
-// The request's context ends with the claim, so a keyed stream is cut off after Config.MaxHold plus
-// one lease.
+// A success that is too large, too slow, streamed, hijacked or shorter than its Content-Length is
+// delivered but not stored. Its retries get 409. So does a retry that does not accept the stored
+// Content-Encoding, unless that is gzip or deflate, which are decoded for it.
 //
 // A response counts as a stream if it has a streaming media type, such as text/event-stream or
 // application/x-ndjson, or if the handler sets "X-Accel-Buffering: no". Any other response is
@@ -49,13 +50,13 @@
 // The handler keeps running when the client disconnects, or when a deadline set by outer middleware
 // passes. Set context deadlines inside this middleware.
 //
-// Up to Options.MaxHashedBody of the body is read before the handler is called, so a client that
-// sends Expect: 100-continue always gets 100 Continue.
+// Up to Options.MaxHashedBody of the body is read before the handler is called, unless the client
+// sends Expect: 100-continue. The handler then decides whether the body is sent.
 //
 // Decompress request bodies outside this middleware. A client that recompresses for each attempt
 // may send different bytes, since gzip can include a timestamp, and would get 422.
 //
-// The status, headers and body are stored. Trailers are not.
+// The status, headers, body and trailers are stored.
 //
 // Install it once per route. If it is nested with the same guard, the inner one finds the key in
 // flight and responds with 409.
@@ -90,7 +91,8 @@ type Options struct {
 	PerHost bool
 	// Scope determines which callers share keys. Default ActorScope.
 	Scope idempotency.BucketScope
-	// CacheableStatus reports whether a response with this status is stored. Default: 2xx.
+	// CacheableStatus reports whether a response with this status is stored. Default: 2xx, 301,
+	// 302 and 303. A success that it excludes still keeps its key, unless ReleaseUncached is set.
 	CacheableStatus func(status int) bool
 	// MaxHashedBody is the largest request body that is buffered and compared in canonical form.
 	// Larger ones are compared by the bytes that the handler read. Default 1 MiB. A retry buffers
@@ -104,9 +106,13 @@ type Options struct {
 	// DrainTimeout is how long a response is buffered, from the handler's first write. If the
 	// handler has not returned by then, the response is sent and not stored. Default 5 s.
 	DrainTimeout time.Duration
-	// PinUncached rejects retries of a success that could not be stored, with 409
-	// idempotency_result_not_stored. A panic after writing a 2xx counts as a success.
-	PinUncached bool
+	// PinUncached and ReleaseUncached choose what happens to the key of a success that is not
+	// stored. Set at most one. PinUncached, the default, rejects its retries with 409
+	// idempotency_result_not_stored. A panic after writing a success counts as one.
+	//
+	// ReleaseUncached is the rule of @nodii/idempotency: a retry runs the handler again, and by
+	// default only a 2xx is stored.
+	PinUncached, ReleaseUncached bool
 	// ReplayHeaders selects which of the handler's headers are stored. Default:
 	// AllExcept("Set-Cookie").
 	ReplayHeaders HeaderPolicy
@@ -132,6 +138,12 @@ const (
 	StoredHeader       = "Idempotency-Stored"   // "false" if a response could not be stored
 )
 
+// isSuccess reports whether a status says that the handler has done its work. 307 and 308 do not:
+// they ask the client to send the same request elsewhere.
+func isSuccess(status int) bool {
+	return status/100 == 2 || (status >= http.StatusMovedPermanently && status <= http.StatusSeeOther)
+}
+
 func (o Options) withDefaults() (Options, error) {
 	if o.Tenant == nil {
 		o.Tenant = func(r *http.Request) (string, error) { return idempotency.TenantFrom(r.Context()) }
@@ -143,7 +155,10 @@ func (o Options) withDefaults() (Options, error) {
 		o.Scope = idempotency.ActorScope
 	}
 	if o.CacheableStatus == nil {
-		o.CacheableStatus = func(status int) bool { return status/100 == 2 }
+		o.CacheableStatus = isSuccess
+		if o.ReleaseUncached {
+			o.CacheableStatus = func(status int) bool { return status/100 == 2 }
+		}
 	}
 	if o.MaxHashedBody == 0 {
 		o.MaxHashedBody = 1 << 20
@@ -161,6 +176,8 @@ func (o Options) withDefaults() (Options, error) {
 	switch {
 	case o.Scope != idempotency.ActorScope && o.Scope != idempotency.TenantScope:
 		return o, &idempotency.ConfigurationError{Field: "Options.Scope", Value: o.Scope, Allowed: "ActorScope or TenantScope"}
+	case o.PinUncached && o.ReleaseUncached:
+		return o, &idempotency.ConfigurationError{Field: "Options.ReleaseUncached", Value: true, Allowed: "false if PinUncached is set"}
 	case o.MaxHashedBody < 1 || o.MaxHashedBody > maxSize:
 		return o, &idempotency.ConfigurationError{Field: "Options.MaxHashedBody", Value: o.MaxHashedBody, Allowed: "1 to 64 MiB"}
 	case o.MaxCachedResponse < 1 || o.MaxCachedResponse > maxSize:
@@ -317,7 +334,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, key claims.Ke
 }
 
 // run calls the handler, stores the response or releases the key, and only then responds, so that a
-// 2xx that a client has seen can be replayed.
+// success that a client has seen can be replayed.
 func (m *middleware) run(w http.ResponseWriter, r *http.Request, body *requestBody, execution *idempotency.Execution) {
 	rec := newRecorder(w, &m.options)
 	inner := body.attach(r.WithContext(execution.Context()))
@@ -330,7 +347,7 @@ func (m *middleware) run(w http.ResponseWriter, r *http.Request, body *requestBo
 		value := recover() // also http.ErrAbortHandler; nil for runtime.Goexit
 		host.Rethrow(value)
 		defer execution.Abandon() // in case an option's callback panics
-		if status := rec.abandon(); status != 0 {
+		if status := rec.abandon(); status != 0 || rec.hijacked {
 			m.settle(r.Context(), rec, status, false, body.finalFingerprint(), execution)
 		} else {
 			_ = execution.Release(r.Context()) // the error goes to OnError
@@ -360,8 +377,9 @@ func (m *middleware) settle(
 	case cacheable && complete:
 		result := claims.Result{Kind: claims.Success, Payload: rec.encode()}
 		return execution.Complete(ctx, fingerprint, result) == nil
-	case (cacheable || rec.hijacked) && m.options.PinUncached:
-		return execution.Complete(ctx, fingerprint, claims.Result{Kind: claims.NotStored}) == nil
+	case (cacheable || isSuccess(status) || rec.hijacked) && !m.options.ReleaseUncached:
+		result := claims.Result{Kind: claims.NotStored, Payload: []byte(rec.whyNotStored())}
+		return execution.Complete(ctx, fingerprint, result) == nil
 	}
 	_ = execution.Release(ctx) // the error goes to OnError
 	return true
@@ -370,9 +388,9 @@ func (m *middleware) settle(
 // replay sends the stored response if its fingerprint matches the request.
 func (m *middleware) replay(w http.ResponseWriter, r *http.Request, body *requestBody, stored idempotency.Stored) {
 	same, err := body.matches(stored.Fingerprint)
-	_, tooLarge := errors.AsType[*http.MaxBytesError](err) // a mismatch: the first request was within the limit
+	_, exceeds := errors.AsType[*http.MaxBytesError](err) // a mismatch: the first request was within the limit
 	switch {
-	case err != nil && !tooLarge: // not 422: the client might pay again under a new key
+	case err != nil && !exceeds: // not 422: the client might pay again under a new key
 		writeProblem(w, fmt.Errorf("%w: the body cannot be read: %w", idempotency.ErrUnavailable, err))
 		return
 	case !same:
@@ -385,7 +403,11 @@ func (m *middleware) replay(w http.ResponseWriter, r *http.Request, body *reques
 			return
 		}
 	}
-	if err := sendStored(w, r, stored.Result.Payload); err != nil { // includes a NotStored result
+	if stored.Result.Kind == claims.NotStored {
+		writeProblem(w, notReplayable(stored.Result.Payload))
+		return
+	}
+	if err := sendStored(w, r, stored.Result.Payload); err != nil {
 		writeProblem(w, err)
 	}
 }

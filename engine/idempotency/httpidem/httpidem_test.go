@@ -304,10 +304,11 @@ func TestErrorPrecedence(t *testing.T) {
 	s.expect(503, "idempotency_unavailable", 1)
 }
 
-func TestOnly2xxIsStored(t *testing.T) {
+func TestOnlyASuccessIsStored(t *testing.T) {
 	for code, stored := range map[int]bool{
 		200: true, 201: true, 202: true, 204: true, 299: true,
-		301: false, 304: false, 400: false, 401: false, 404: false, 409: false, 422: false, 429: false, 500: false, 503: false,
+		301: true, 302: true, 303: true,
+		304: false, 307: false, 308: false, 400: false, 401: false, 404: false, 409: false, 422: false, 429: false, 500: false, 503: false,
 	} {
 		s := serve(t, httpidem.Options{}, status(code))
 		s.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }

@@ -16,6 +16,12 @@ var ErrKeyRequired = idempotency.ErrKeyRequired
 // ErrReplayForbidden means that Options.Revalidate denied a replay.
 var ErrReplayForbidden = errors.New("idempotency_replay_forbidden")
 
+// notReplayable is an idempotency.ErrResultNotStored with a reason for the client.
+type notReplayable string
+
+func (e notReplayable) Error() string { return string(e) }
+func (notReplayable) Unwrap() error   { return idempotency.ErrResultNotStored }
+
 // problems maps guard errors to responses. The first match wins.
 var problems = []struct {
 	err    error
@@ -65,11 +71,13 @@ func writeProblem(w http.ResponseWriter, err error) {
 	case known.status == http.StatusServiceUnavailable:
 		header.Set("Retry-After", retryUnavailable)
 	}
+	detail, _ := errors.AsType[notReplayable](err)
 	text, _ := json.Marshal(struct { // cannot fail
 		Title  string `json:"title"`
 		Status int    `json:"status"`
 		Code   string `json:"code"`
-	}{known.title, known.status, known.err.Error()})
+		Detail string `json:"detail,omitempty"`
+	}{known.title, known.status, known.err.Error(), string(detail)})
 	w.WriteHeader(known.status)
 	_, _ = w.Write(text) // the client may be gone
 }

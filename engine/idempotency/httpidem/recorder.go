@@ -2,6 +2,7 @@ package httpidem
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"maps"
 	"net"
@@ -28,7 +29,8 @@ type recorder struct {
 	status      int            // zero before WriteHeader
 	length      int64          // the declared Content-Length, or negative
 	body        []byte
-	passthrough bool // writes go straight to the client
+	passthrough bool   // writes go straight to the client
+	obstacle    string // why the response cannot be stored, if known
 	hijacked    bool
 	finished    bool // the handler has returned or panicked
 	timer       *time.Timer
@@ -69,7 +71,8 @@ func (w *recorder) writeHeader(status int) {
 		w.status = status
 		w.sent.take(w.header)
 		w.length = w.declaredLength()
-		if w.unstorable() {
+		w.obstacle = w.obstacleInHeaders()
+		if w.obstacle != "" {
 			w.startPassthrough()
 			return
 		}
@@ -78,8 +81,8 @@ func (w *recorder) writeHeader(status int) {
 }
 
 // streamingTypes are the media types that are never buffered. gRPC-Web is not listed, because its
-// unary and streaming responses share a type. gRPC is, because its status is in trailers, which are
-// not stored; use grpcidem for it.
+// unary and streaming responses share a type. gRPC is, because it responds with 200 to a failure
+// too; use grpcidem for it.
 var streamingTypes = []string{
 	"text/event-stream", "application/x-ndjson", "application/jsonl", "application/json-seq",
 	"application/grpc", "application/grpc+proto", "application/grpc+json", "application/connect+json",
@@ -89,16 +92,20 @@ var streamingTypes = []string{
 // bufferingHeader, set to "no", tells proxies not to buffer a response.
 const bufferingHeader = "X-Accel-Buffering"
 
-// unstorable reports whether the headers rule out storing the response. bufferingHeader counts only
-// if the handler set it: outer middleware may set it on every response.
-func (w *recorder) unstorable() bool {
-	if w.status == http.StatusSwitchingProtocols || slices.Contains(streamingTypes, mediaType(w.sent.get("Content-Type"))) {
-		return true
+const tooLarge = "it was too large"
+
+// obstacleInHeaders returns why the headers rule out storing the response, or "". bufferingHeader
+// counts only if the handler set it: outer middleware may set it on every response.
+func (w *recorder) obstacleInHeaders() string {
+	switch {
+	case w.status == http.StatusSwitchingProtocols,
+		slices.Contains(streamingTypes, mediaType(w.sent.get("Content-Type"))),
+		strings.EqualFold(w.sent.get(bufferingHeader), "no") && w.outer.Get(bufferingHeader) == "":
+		return "it was a stream"
+	case w.length > w.options.MaxCachedResponse:
+		return tooLarge
 	}
-	if strings.EqualFold(w.sent.get(bufferingHeader), "no") && w.outer.Get(bufferingHeader) == "" {
-		return true
-	}
-	return w.length > w.options.MaxCachedResponse
+	return ""
 }
 
 // declaredLength returns the Content-Length, or -1. Like net/http, it ignores a non-numeric one.
@@ -123,6 +130,7 @@ func (w *recorder) Write(p []byte) (int, error) {
 		w.writeHeader(http.StatusOK)
 	}
 	if !w.passthrough && int64(len(w.body)+len(p)) > w.options.MaxCachedResponse {
+		w.obstacle = tooLarge
 		w.startPassthrough()
 	}
 	switch {
@@ -161,6 +169,7 @@ func (w *recorder) onDrainTimeout() {
 	if w.finished || w.passthrough {
 		return
 	}
+	w.obstacle = "it took too long to write"
 	w.passthroughAndFlush()
 }
 
@@ -226,6 +235,18 @@ func (w *recorder) abandon() (status int) {
 	return w.status
 }
 
+// whyNotStored returns the text with which retries are refused. It is stored in place of the
+// response, and begins with a letter, which no release takes for a storedVersion.
+func (w *recorder) whyNotStored() string {
+	switch {
+	case w.hijacked:
+		return "The handler took over the connection."
+	case !w.options.CacheableStatus(w.status):
+		return fmt.Sprintf("The response had status %d, which is not stored.", w.status)
+	}
+	return fmt.Sprintf("The response had status %d, but %s.", w.status, cmp.Or(w.obstacle, "it was cut short"))
+}
+
 // markNotStored warns the client that a retry will not get this response. It has no effect once the
 // headers are sent.
 func (w *recorder) markNotStored() {
@@ -243,7 +264,26 @@ func (w *recorder) encode() []byte {
 		})
 		own = append(own, w.deleted()...)
 	}
-	return encodeResponse(w.status, own, w.options.ReplayHeaders, w.body)
+	return encodeResponse(w.status, append(own, w.trailers()...), w.options.ReplayHeaders, w.body)
+}
+
+// trailers returns the handler's trailers as headers with http.TrailerPrefix. net/http sends those
+// as trailers, so a replay needs no knowledge of them.
+func (w *recorder) trailers() (fields []headerField) {
+	for _, declared := range w.sent.values("Trailer") {
+		for name := range strings.SplitSeq(declared, ",") {
+			name = http.CanonicalHeaderKey(strings.TrimSpace(name))
+			if values := w.header[name]; len(values) > 0 {
+				fields = append(fields, headerField{http.TrailerPrefix + name, values})
+			}
+		}
+	}
+	for name, values := range w.header {
+		if strings.HasPrefix(name, http.TrailerPrefix) && !slices.Equal(values, w.sent.values(name)) {
+			fields = append(fields, headerField{name, values})
+		}
+	}
+	return fields
 }
 
 // deleted returns the outer middleware's headers that the handler removed, as fields without

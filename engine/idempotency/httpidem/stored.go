@@ -1,12 +1,8 @@
 package httpidem
 
 import (
-	"bytes"
-	"compress/gzip"
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -66,14 +62,9 @@ func sendStored(w http.ResponseWriter, r *http.Request, encoded []byte) error {
 	if d.corrupt || status < 200 || status > 999 {
 		return fmt.Errorf("%w: the stored response is corrupt", idempotency.ErrResultNotStored)
 	}
-	body := d.rest
-	if fields.Get("Content-Encoding") == "gzip" && !acceptsGzip(r) {
-		plain, err := gunzip(body)
-		if err != nil {
-			return fmt.Errorf("%w: the stored response is corrupt: %w", idempotency.ErrResultNotStored, err)
-		}
-		fields.Del("Content-Encoding")
-		body = plain
+	body, err := encodeAsAccepted(r, fields, d.rest)
+	if err != nil {
+		return err
 	}
 	header := w.Header()
 	for name, values := range fields {
@@ -85,36 +76,6 @@ func sendStored(w http.ResponseWriter, r *http.Request, encoded []byte) error {
 		_, _ = w.Write(body) // the client may be gone
 	}
 	return nil
-}
-
-// acceptsGzip reports whether the request accepts gzip (RFC 9110, section 12.5.3).
-func acceptsGzip(r *http.Request) bool {
-	for _, value := range r.Header.Values("Accept-Encoding") {
-		for coding := range strings.SplitSeq(value, ",") {
-			name, quality, _ := strings.Cut(coding, ";")
-			refused := strings.TrimRight(strings.TrimSpace(quality), "0.") == "q="
-			name = strings.ToLower(strings.TrimSpace(name))
-			if (name == "gzip" || name == "*") && !refused {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// maxUnzippedSize limits the decompressed size of a stored response.
-const maxUnzippedSize = 64 << 20
-
-func gunzip(body []byte) ([]byte, error) {
-	reader, err := gzip.NewReader(bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	plain, err := io.ReadAll(io.LimitReader(reader, maxUnzippedSize+1))
-	if err == nil && len(plain) > maxUnzippedSize {
-		err = errors.New("it is larger than 64 MiB")
-	}
-	return plain, err
 }
 
 type decoder struct {

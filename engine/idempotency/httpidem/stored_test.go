@@ -46,7 +46,7 @@ func TestStoredFormatIsStable(t *testing.T) {
 		},
 		{
 			"multipart/form-data; boundary=X0", "/payments", large, 10, 100,
-			"l2:63:aa889fb425d1c415c2058f60315c29043ed700473f1518c2158ffb223ceacb47",
+			"m1:61:5dc322562b2e1d1db28d5901dd3e66be8d10259be993230aef42990c1ec8a742",
 		},
 	} {
 		store := &testguard.RecordingStore{}

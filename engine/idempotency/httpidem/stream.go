@@ -11,8 +11,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 )
 
-// streamHash hashes a body incrementally. It skips multipart boundaries, which clients randomize
-// for each attempt.
+// streamHash hashes a body incrementally. It skips the boundaries of a form, but only to compare
+// one with the record of an earlier release: see partsHash for new ones.
 type streamHash struct {
 	hash     hash.Hash
 	boundary []byte // or nil
@@ -43,6 +43,14 @@ func (h *streamHash) Write(p []byte) (int, error) {
 	_, _ = h.hash.Write(h.pending[:safe])
 	h.pending = append([]byte(nil), h.pending[safe:]...)
 	return len(p), nil
+}
+
+// seal implements bodyHash.
+func (h *streamHash) seal(n int64, ended bool) claims.Fingerprint {
+	if ended {
+		return h.fingerprint(longLabel, n)
+	}
+	return h.fingerprint(startLabel, n)
 }
 
 // fingerprint finalizes the hash.

@@ -23,13 +23,16 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
 )
 
+// releasing lets a retry run the handler again, which shows that a response was not stored.
+var releasing = httpidem.Options{ReleaseUncached: true}
+
 func TestResponsesUpTo256KiBAreStored(t *testing.T) {
 	const limit = 256 << 10
 	for size, stored := range map[int]bool{limit - 1: true, limit: true, limit + 1: false, 4 * limit: false} {
 		for _, write := range []int{size, 1000} {
 			for _, announced := range []bool{false, true} {
 				text := pattern(size)
-				s := serve(t, httpidem.Options{}, func(w http.ResponseWriter, _ *http.Request) {
+				s := serve(t, releasing, func(w http.ResponseWriter, _ *http.Request) {
 					if announced {
 						w.Header().Set("Content-Length", fmt.Sprint(size))
 					}
@@ -68,7 +71,7 @@ func TestSlowResponseIsSentAndNotStored(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			runs := 0
 			var recorded *httptest.ResponseRecorder
-			call := serveInBubble(t, httpidem.Options{}, func(w http.ResponseWriter, _ *http.Request) {
+			call := serveInBubble(t, releasing, func(w http.ResponseWriter, _ *http.Request) {
 				runs++
 				time.Sleep(time.Minute) // DrainTimeout starts at the first write
 				_, _ = io.WriteString(w, "first ")
@@ -156,7 +159,7 @@ func TestStreamsAreNeitherBufferedNorStored(t *testing.T) {
 	} {
 		t.Run(line, func(t *testing.T) {
 			proceed := make(chan struct{})
-			s := serve(t, httpidem.Options{}, func(w http.ResponseWriter, _ *http.Request) {
+			s := serve(t, releasing, func(w http.ResponseWriter, _ *http.Request) {
 				name, value, _ := strings.Cut(line, ": ")
 				w.Header().Set(name, value)
 				for i := range 3 {
@@ -343,7 +346,7 @@ func TestHijackedConnectionCanBePinned(t *testing.T) {
 }
 
 func TestHijackReleasesKey(t *testing.T) {
-	s := serve(t, httpidem.Options{}, func(w http.ResponseWriter, _ *http.Request) {
+	s := serve(t, releasing, func(w http.ResponseWriter, _ *http.Request) {
 		connection, buffered, err := w.(http.Hijacker).Hijack()
 		if err != nil {
 			t.Error(err)
@@ -408,7 +411,7 @@ func TestHijackSkipsCacheableStatus(t *testing.T) {
 func TestResponseShorterThanContentLengthIsNotStored(t *testing.T) {
 	texts := []string{"", "he", "hello"}
 	var s *service
-	s = serve(t, httpidem.Options{}, func(w http.ResponseWriter, _ *http.Request) {
+	s = serve(t, releasing, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", "5")
 		if text := texts[s.runs.Load()-1]; text != "" {
 			_, _ = io.WriteString(w, text)
@@ -534,7 +537,7 @@ func TestPanicReleasesKeyAndPropagates(t *testing.T) {
 	for _, value := range []any{"boom", http.ErrAbortHandler} {
 		g := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}})
 		runs := 0
-		mounted := authenticate(httpidem.New(g, httpidem.Options{})(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		mounted := authenticate(httpidem.New(g, releasing)(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			if runs++; runs == 1 {
 				w.WriteHeader(http.StatusCreated)
 				panic(value)
@@ -645,7 +648,7 @@ func TestOptionPanicDoesNotBlockShutdown(t *testing.T) {
 
 func TestUnflushedStreamIsNotStored(t *testing.T) {
 	for _, contentType := range []string{"text/event-stream", "application/x-ndjson"} {
-		s := serve(t, httpidem.Options{}, func(w http.ResponseWriter, _ *http.Request) {
+		s := serve(t, releasing, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", contentType)
 			fmt.Fprintln(w, "{}")
 		})

@@ -12,7 +12,7 @@
 // TTL indexes remove old records. If you drop or change that of a running guard, the guard leaves
 // it so, and after its next sweep reports it once to OnError, as an engine.IndexError. The next
 // Init creates a dropped index again, and fails on a changed one. Dropping the index does not make
-// claims last longer, since expired ones are ignored. Raise TTL for that.
+// claims last longer, since expired ones are ignored. Raise TTL or Retention for that.
 package mongoclaims
 
 import (
@@ -88,6 +88,11 @@ func Init(ctx context.Context, database *mongo.Database, serviceID string,
 		return nil, err
 	}
 	return idempotency.Init(ctx, config)
+}
+
+// Address is the same for the stores of one service in one collection.
+func (s *Store) Address() string {
+	return "mongodb " + s.collection.Database().Name() + "." + s.collection.Name() + " " + s.service
 }
 
 // Check creates the TTL index, unless it exists, and reads the collection's collation. The guard

@@ -33,6 +33,8 @@ type (
 	Step = idempotency.Step
 	// Phase is Action or Compensate.
 	Phase = idempotency.Phase
+	// UnknownPolicy is what a compensation does without a record of its action.
+	UnknownPolicy = idempotency.UnknownPolicy
 	// ReplayedRejection is the stored application error of an earlier execution.
 	ReplayedRejection = idempotency.ReplayedRejection
 	// ClassifierOption overrides the default classification of errors.
@@ -43,6 +45,13 @@ type (
 const (
 	Action     = idempotency.Action
 	Compensate = idempotency.Compensate
+)
+
+// The values of Step.IfUnknown.
+const (
+	FailIfUnknown = idempotency.FailIfUnknown
+	RunIfUnknown  = idempotency.RunIfUnknown
+	SkipIfUnknown = idempotency.SkipIfUnknown
 )
 
 // JSON stores results with encoding/json. See [idempotency.JSON] for what a replay keeps.

@@ -138,11 +138,11 @@ func TestSagaStepRunsEachPhaseOnce(t *testing.T) {
 	})
 }
 
-func TestEarlyCompensationIsSkippedAndBlocksAction(t *testing.T) {
+func TestEarlyCompensationFailsAndBlocksAction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, actions, compensations := open(t, idempotency.Config{}), 0, 0
 		for range 2 {
-			if value, outcome, err := sagaStep(t, g, once.Compensate, &compensations); err != nil || value != 0 || !outcome.Replayed {
+			if value, outcome, err := sagaStep(t, g, once.Compensate, &compensations); !errors.Is(err, idempotency.ErrActionUnknown) {
 				t.Errorf("compensation: %d, %+v, %v", value, outcome, err)
 			}
 		}

@@ -41,6 +41,9 @@ func NewStore(port Port, serviceID string) (*Store, error) {
 	return &Store{port: port, prefix: "idem:" + serviceID + ":", sweepKey: "idem:" + serviceID}, nil
 }
 
+// Address is the same for the stores of one service.
+func (s *Store) Address() string { return "redis " + s.prefix }
+
 // Check implements claims.Checker.
 func (s *Store) Check(ctx context.Context) error { return s.port.Check(ctx) }
 

@@ -2,7 +2,7 @@ package attempt
 
 // A guard's key names the event and not the handler. So of two handlers under one guard, the second
 // finds the first one's record and is skipped. Other keys would repeat the effects that are already
-// recorded, so the mistake is reported instead.
+// recorded, so the attempt fails instead.
 
 import (
 	"context"
@@ -19,10 +19,9 @@ type Key struct {
 
 // Step is one guarded handler. Its address tells it from the others.
 type Step struct {
-	// Report passes an error to the guard's OnError.
-	Report func(error)
 	// Address, if set, says where the guard seems to keep its records. Two guards with one address
-	// can still have different ones, so it leads to a report, and never to a refusal.
+	// can still have different ones, so it never keeps a handler from running: it only turns a skip
+	// into an error.
 	Address string
 }
 
@@ -37,7 +36,7 @@ type depthKey struct{}
 // Remedy is the advice for two steps that share a key.
 const Remedy = `guard both steps as one handler, or give the second its own key, as with event.ConsumerGroup += "/email"`
 
-// Run calls guard, which returns whether it has skipped its handler as a duplicate. Run reports a
+// Run calls guard, which returns whether it has skipped its handler as a duplicate. Run fails a
 // skip if another step of the attempt has used the key. It refuses a key that an enclosing guard
 // holds, since guard would wait for itself.
 func (s *Step) Run(ctx context.Context, key Key, guard func(context.Context) (skipped bool, err error)) error {
@@ -58,8 +57,8 @@ func (s *Step) Run(ctx context.Context, key Key, guard func(context.Context) (sk
 	defer a.locked(func() { a.running-- })
 	skipped, err := guard(ctx)
 	if skipped && err == nil && a.sharesKey(key, s) {
-		s.Report(fmt.Errorf("fencepost: a handler is skipped for event %s of topic %s, because another one has the same guard and key; %s",
-			key.Event, key.Topic, Remedy))
+		return fmt.Errorf("fencepost: a step has not run for event %s of topic %s, because another one has the same key; %s",
+			key.Event, key.Topic, Remedy)
 	}
 	return err
 }

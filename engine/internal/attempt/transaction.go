@@ -1,11 +1,8 @@
 package attempt
 
-// A transactional guard runs its handler in a transaction that the handler has not asked for. A
-// pause cannot finish there: discovery moves the subscription's cursor with every new event, so
-// each rerun would conflict again. So it bypasses the transaction.
-//
-// The other actions commit with the handler. A pause that is tied to one of those has to join after
-// all, and the reruns then see to it that it can finish: see Joins and Write.
+// A transactional guard runs its handler in a transaction that the handler has not asked for. An
+// operator's action in it writes a subscription, either inside or outside, and the engine writes
+// the same document with every new event. This file tracks those writes; see Write for conflicts.
 
 import (
 	"context"
@@ -33,38 +30,23 @@ type Transaction struct {
 	Session
 	owner *attempt // its lock protects the rest
 
-	lessons
-	// hasActed says that some run has come to an action that always joins; see NoteAction.
-	hasActed bool
-	// joined has the last pause or end of a pause of each subscription, if that has joined.
-	joined []joinedPause
+	// contended has the writes of subscriptions that have conflicted in this or an earlier run.
+	contended []contendedWrite
 	// yields counts the locks that runs have given up; see Yield.
 	yields int
 	run    transactionRun
-}
-
-// lessons is what a rerun needs to know of the runs before it.
-type lessons struct {
-	// contended has the writes of subscriptions that have conflicted.
-	contended []contendedWrite
-	// switched has the subscriptions that runs have left paused or resumed.
-	switched switches
 }
 
 // transactionRun is the state of one call of the handler.
 type transactionRun struct {
 	// bypassed is what it has written outside, which its snapshot does not show.
 	bypassed []Subscription
-	// actedOn has the subscriptions of its actions that always join.
-	actedOn []Subscription
 	// written has the subscriptions that it has begun to write in the transaction.
 	written []Subscription
 	// conflict is the error with which such a write has aborted the transaction.
 	conflict error
 	// yielded has the subscriptions that the next run must not begin by locking.
 	yielded []Subscription
-	// unseen is what earlier runs have switched, and this one has not paused or resumed yet.
-	unseen switches
 }
 
 type transactionKey struct{}
@@ -80,12 +62,7 @@ func TransactionOf(ctx context.Context) *Transaction {
 // Run calls the handler. It returns the conflict of a Write whatever the handler has made of that,
 // since a handler has no reason to expect one with its own pause.
 func (t *Transaction) Run(ctx context.Context, handle func(context.Context) error) (err error) {
-	t.owner.locked(func() {
-		if !t.joinsAll() {
-			t.switched.abandon()
-		}
-		t.run = transactionRun{unseen: slices.Clone(t.switched)}
-	})
+	t.owner.locked(func() { t.run = transactionRun{} })
 	if err := t.lockContended(ctx); err != nil {
 		return err
 	}
@@ -96,4 +73,15 @@ func (t *Transaction) Run(ctx context.Context, handle func(context.Context) erro
 		}
 	}()
 	return handle(context.WithValue(ctx, transactionKey{}, t))
+}
+
+// NoteBypass is called after a write outside.
+func (t *Transaction) NoteBypass(s Subscription) {
+	t.owner.locked(func() { t.run.bypassed = append(t.run.bypassed, s) })
+}
+
+// IsBypassed reports whether this run has written a subscription outside.
+func (t *Transaction) IsBypassed(s Subscription) (is bool) {
+	t.owner.locked(func() { is = slices.Contains(t.run.bypassed, s) })
+	return is
 }

@@ -22,7 +22,7 @@ type contendedWrite struct {
 	err       error // of the last conflict
 }
 
-// Write makes the writes of a removal, or of a pause that joins.
+// Write makes the writes of a removal, a pause or its end in the transaction.
 func (t *Transaction) Write(s Subscription, lock Lock, write func() error) error {
 	t.owner.locked(func() { t.run.written = append(t.run.written, s) })
 	err := write()

@@ -11,13 +11,13 @@ import (
 // the next attempt of its event begins as a rerun does, or else all of them would fail.
 type Transactions struct {
 	lock
-	// failed has the lessons of such attempts, and order their keys, oldest first.
-	failed map[Key]lessons
+	// failed has the conflicts of such attempts, and order their keys, oldest first.
+	failed map[Key][]contendedWrite
 	order  []Key
 }
 
-// maxFailed bounds the lessons, since an event need not come back to this guard. An attempt whose
-// lessons were dropped learns them again, as it does on another replica.
+// maxFailed bounds the memory, since an event need not come back to this guard. An attempt whose
+// conflicts were forgotten meets them again, as it does on another replica.
 const maxFailed = 1024
 
 // Begin is called before the first run.
@@ -25,31 +25,26 @@ func (all *Transactions) Begin(ctx context.Context, key Key, session Session) *T
 	t := &Transaction{Session: session, owner: from(ctx)}
 	all.locked(func() {
 		if earlier, exists := all.failed[key]; exists {
-			t.lessons = earlier
-			all.forget(key) // if this attempt only pauses, the next one must bypass
+			t.contended = earlier
+			all.forget(key)
 		}
 	})
 	return t
 }
 
-// Fail is called when no run has committed, and none follows. It repeats the pauses that have
-// joined.
-func (all *Transactions) Fail(ctx context.Context, key Key, t *Transaction) error {
-	err := t.repeatJoined(ctx)
-	t.owner.locked(func() {
-		if t.joinsAll() && t.hasActed {
-			t.switched.abandon()
-			// These are copies, since a goroutine of the handler may outlive it.
-			all.remember(key, lessons{slices.Clone(t.contended), slices.Clone(t.switched)})
-		}
-	})
-	return err
+// Fail is called when no run has committed, and none follows.
+func (all *Transactions) Fail(key Key, t *Transaction) {
+	var contended []contendedWrite // a copy, since a goroutine of the handler may outlive it
+	t.owner.locked(func() { contended = slices.Clone(t.contended) })
+	if len(contended) > 0 {
+		all.remember(key, contended)
+	}
 }
 
-func (all *Transactions) remember(key Key, learned lessons) {
+func (all *Transactions) remember(key Key, learned []contendedWrite) {
 	all.locked(func() {
 		if all.failed == nil {
-			all.failed = map[Key]lessons{}
+			all.failed = map[Key][]contendedWrite{}
 		}
 		all.forget(key)
 		if len(all.order) == maxFailed {

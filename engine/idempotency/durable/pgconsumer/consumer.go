@@ -15,6 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
+	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 	"github.com/fencepost-sim/fencepost/engine/internal/lineage"
 )
 
@@ -24,7 +25,7 @@ var (
 	ErrRetry = errors.New("durable: transaction must be retried")
 	// ErrTooOld means that an event is older than Options.Retention, so its claim may have been
 	// deleted.
-	ErrTooOld = errors.New("durable: event is older than the retention of claims")
+	ErrTooOld = idempotency.ErrTooOld
 	// ErrSchema means that the claims table exists with an incompatible schema.
 	ErrSchema = errors.New("durable: table consumed_events has an unexpected schema")
 )
@@ -92,6 +93,7 @@ type Options struct {
 	// 30 days.
 	Retention time.Duration
 	// RefuseOlder makes Consume return ErrTooOld for an event whose Time is older than Retention.
+	// It is for other brokers: an event of the engine is always refused if it has run before that.
 	RefuseOlder bool
 	// OnError receives the sweeper's errors, and those that Event.Wait retries. It must not block.
 	// Default: log them to slog.Default.
@@ -211,6 +213,9 @@ func (c *Consumer) consumeOnce(ctx context.Context, e Event, function func(ctx c
 	}
 	if !claimed {
 		return Duplicate, nil
+	}
+	if err := attempt.CheckRetention(ctx, c.options.Retention); err != nil {
+		return 0, err
 	}
 	if function != nil {
 		if err := function(ctx, tx); err != nil {

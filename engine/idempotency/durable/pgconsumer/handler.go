@@ -25,7 +25,7 @@ func Handler[T any](c *Consumer, handler func(ctx context.Context, tx pgport.Tx,
 	case handler == nil:
 		panic(&idempotency.ConfigurationError{Field: "handler", Value: nil, Allowed: "a handler"})
 	}
-	step := &attempt.Step{Report: c.report}
+	step := &attempt.Step{}
 	if db, ok := c.db.(interface{ Address() string }); ok {
 		step.Address = db.Address()
 	}

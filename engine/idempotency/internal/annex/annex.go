@@ -5,7 +5,8 @@ package annex
 // not know them, such as older releases, skip them.
 type Fields []byte
 
-// Source is a codec whose annex is appended to the google.rpc.Status of a rejection.
+// Source is a codec whose annex is appended to the google.rpc.Status of a rejection. Its Decode
+// hands the annex to the caller, so the guard calls it only for a replay.
 type Source interface {
 	Annex() Fields
 }

@@ -82,6 +82,7 @@ func (a *Adapter) Run(ctx context.Context, calls ...redisport.Call) ([]redisport
 		commands, err = a.send(ctx, calls, redis.Scripter.Eval, func(*redis.Script) string { return "" })
 	}
 	if err != nil {
+		a.leaveReplica(ctx, calls[0].Key, err)
 		return nil, err
 	}
 	replies := make([]redisport.Reply, len(calls))
@@ -92,6 +93,15 @@ func (a *Adapter) Run(ctx context.Context, calls ...redisport.Call) ([]redisport
 		}
 	}
 	return replies, nil
+}
+
+// leaveReplica makes the client drop its connection to a server that a failover has made a replica.
+// go-redis does that by itself after a READONLY error, but Redis 6.2 wraps that of a script in a
+// general ERR. So this provokes a plain one, with a write that changes nothing.
+func (a *Adapter) leaveReplica(ctx context.Context, key string, err error) {
+	if strings.Contains(err.Error(), "-READONLY ") {
+		_ = a.client.HDel(ctx, key, "no such field").Err() // the caller has the error that matters
+	}
 }
 
 type evaluate func(c redis.Scripter, ctx context.Context, script string, keys []string, args ...any) *redis.Cmd

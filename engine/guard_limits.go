@@ -1,0 +1,95 @@
+package engine
+
+// What guards are told about an attempt. Package attempt has the reasons.
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/internal/lineage"
+	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+)
+
+// withGuardLimits adds the attempt's limits to the context of each call of handler.
+func (e *Engine) withGuardLimits(timeout time.Duration, handler subscription.Handler) subscription.Handler {
+	return func(ctx context.Context, event lifecycle.Event, running lifecycle.Attempt) error {
+		check := func(retention time.Duration) error { return e.checkGuardRetention(ctx, event, running, retention) }
+		return handler(attempt.WithLimits(ctx, attempt.Limits{Timeout: timeout, CheckRetention: check}), event, running)
+	}
+}
+
+// checkGuardRetention implements attempt.CheckRetention. An event that has only waited passes,
+// however old it is.
+func (e *Engine) checkGuardRetention(ctx context.Context, event lifecycle.Event, running lifecycle.Attempt,
+	retention time.Duration) error {
+	// Most events are young, and need no query. The other half allows for wrong clocks.
+	if e.process.Host.Now().Sub(event.CreatedAt.Time()) < retention/2 {
+		return nil
+	}
+	groups := bson.A{e.options.ConsumerGroup}
+	for _, group := range lineage.From(ctx).Groups {
+		groups = append(groups, group)
+	}
+	var reply store.Reply
+	var err error
+	e.process.Host.Enter(func() {
+		reply, err = e.process.Run(ctx, store.Command{
+			Point: protocol.HistoryFind, Kind: store.Find, Collection: e.process.Commands.History,
+			Filter: bson.D{is("eventId", event.ID), is("consumerGroup", bson.D{is("$in", groups)})},
+			Projection: append(bson.D{is("now", "$$NOW")}, lifecycle.Ascending(
+				"deliveryId", "attempt", "status", "createdAt", "startedAt", "snoozes", "error", lifecycle.RetriedAfter)...),
+		})
+	})
+	if err != nil {
+		return fmt.Errorf("fencepost: reading the history of event %s for its guard: %w", event.ID, err)
+	}
+	if !ranBefore(reply.Documents, event, running, retention) {
+		return nil
+	}
+	return Permanent(fmt.Errorf("%w: event %s has run more than %v ago, so its guard cannot tell whether it had its effect; "+
+		"check that, and retry the delivery to run it anyway", attempt.ErrTooOld, event.ID, retention))
+}
+
+// ranBefore reports whether a handler may have run for the event more than retention ago. An
+// operator who retries a refused attempt accepts the risk of all runs up to it.
+func ranBefore(history []bson.D, event lifecycle.Event, running lifecycle.Attempt, retention time.Duration) bool {
+	var now, accepted bson.DateTime
+	var runs []bson.DateTime
+	var own []lifecycle.Attempt
+	for _, stored := range history {
+		now, _ = document.Get(stored, "now").(bson.DateTime)
+		a := lifecycle.DecodeAttempt(stored)
+		if a.DeliveryID == running.DeliveryID {
+			own = append(own, a)
+		}
+		switch {
+		case document.Integer(document.Get(stored, "snoozes")) > 0: // only its last start is stored
+			runs = append(runs, a.CreatedAt)
+		case a.Status != lifecycle.Pending && a.StartedAt != 0:
+			runs = append(runs, a.StartedAt)
+		}
+	}
+	if int64(len(own)) < running.Number { // some attempts have expired
+		runs = append(runs, event.CreatedAt)
+	}
+	for _, a := range own {
+		isRefusal := strings.Contains(document.Text(a.Error, "message"), attempt.ErrTooOld.Error())
+		isRetried := slices.ContainsFunc(own, func(later lifecycle.Attempt) bool { return later.RetriedAfter >= a.Number })
+		if isRefusal && isRetried {
+			accepted = max(accepted, a.StartedAt)
+		}
+	}
+	return slices.ContainsFunc(runs, func(at bson.DateTime) bool {
+		return at > accepted && now.Time().Sub(at.Time()) >= retention
+	})
+}
