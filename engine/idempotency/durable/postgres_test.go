@@ -117,7 +117,7 @@ func testOwnersLimits(t *testing.T, connection string) {
 			t.Fatal(err)
 		}
 		var before, inside, after string
-		beforeErr := pool.QueryRow(c.ctx, show).Scan(&before)
+		beforeErr := errors.Join(x.Migrate(c.ctx), pool.QueryRow(c.ctx, show).Scan(&before))
 		_, err = x.Consume(c.ctx, durable.Event{ID: "1", Topic: "orders"}, func(ctx context.Context, tx pgx.Tx) error {
 			return tx.QueryRow(ctx, show).Scan(&inside)
 		})

@@ -11,19 +11,19 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testserver"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisstore"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testserver"
 )
 
 // A failover can move a name and keep the connections. On Redis 6.2, go-redis does not notice that
 // by itself.
 func TestAGuardLeavesAServerThatHasBecomeAReplica(t *testing.T) {
-	first, second := testserver.Redis(t), testserver.Redis(t)
+	first, second := testserver.Redis(t), testserver.Redis(t, "--repl-diskless-sync-delay", "0")
 	var primary atomic.Pointer[string]
 	primary.Store(&first)
 	client := redis.NewClient(&redis.Options{
-		Addr: first, ContextTimeoutEnabled: true,
+		Addr: first, ContextTimeoutEnabled: true, PoolSize: 1,
 		Dialer: func(ctx context.Context, network, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, network, *primary.Load())
 		},
