@@ -8,8 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"go.mongodb.org/mongo-driver/v2/mongo"
-
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
 	"github.com/fencepost-sim/fencepost/engine/operate"
@@ -71,10 +69,7 @@ func TestActionsRunBesideTheTransactionOfAnotherClient(t *testing.T) {
 	})
 }
 
-var (
-	errAborted   = errors.New("aborted")
-	errTransient = mongo.CommandError{Labels: []string{"TransientTransactionError"}}
-)
+var errAborted = errors.New("aborted")
 
 // guarded runs a handler in the transaction of a guard. It fails the test at a rerun.
 func (s shop) guarded(handle func(context.Context) error) error { return s.guardedWithin(1, handle) }
