@@ -51,11 +51,11 @@ func repairedTopic(delay time.Duration, repairs ...repair) func(*simtest.World) 
 			client := must(operate.New(operate.Options{Store: p.Store()}))
 			handle := func(ctx context.Context, command engine.Event[string]) error {
 				for _, repair := range repairs {
-					if _, err := repair(client, ctx, operate.Ref{Group: scope.Group, EventID: command.Data}, request); err != nil {
+					if _, err := repair(client, operate.OnCommit(ctx), operate.Ref{Group: scope.Group, EventID: command.Data}, request); err != nil {
 						return err
 					}
 				}
-				_, err := client.Resume(ctx, scope, request)
+				_, err := client.Resume(operate.OnCommit(ctx), scope, request)
 				isRepaired = err == nil
 				return err
 			}

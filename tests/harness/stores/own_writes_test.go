@@ -51,8 +51,8 @@ func adminThatEdits(inTransaction, alsoOperates bool) func(context.Context, *sim
 				client := must(operate.New(operate.Options{Store: p.Store()}))
 				waiting := operate.Scope{Group: "shop", Topic: "orders"}
 				request := operate.Request{By: "admin", Reason: "an edit"}
-				must(client.Pause(ctx, waiting, request))
-				must(client.Resume(ctx, waiting, request))
+				must(client.Pause(operate.OnCommit(ctx), waiting, request))
+				must(client.Resume(operate.OnCommit(ctx), waiting, request))
 			}
 			deliveries := p.Database().Collection("orionjs.pulse.deliveries")
 			return deliveries.UpdateOne(ctx, bson.M{"status": "pending"}, bson.M{"$set": bson.M{"note": "seen"}})
