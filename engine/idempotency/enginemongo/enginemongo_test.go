@@ -14,6 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
+	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
 	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
 	"github.com/fencepost-sim/fencepost/mongotest"
@@ -219,5 +220,25 @@ func TestInitWorksInsideATransaction(t *testing.T) {
 	})
 	if err != nil {
 		t.Error(err)
+	}
+}
+
+func TestOnlyAnEventWithoutAMarkerCanBeTooOld(t *testing.T) {
+	guard, err := enginemongo.Init(t.Context(), testmongo.Database(t, mongotest.Start(t)), enginemongo.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	runs := 0
+	handler := enginemongo.Handler(guard, func(context.Context, event) error {
+		runs++
+		return nil
+	})
+	order := event{ID: "1", Topic: "orders", ConsumerGroup: "billing"}
+	late := attempt.WithLimits(t.Context(), attempt.Limits{CheckRetention: func(time.Duration) error { return idempotency.ErrTooOld }})
+	if err := handler(late, order); !errors.Is(err, idempotency.ErrTooOld) || runs != 0 {
+		t.Errorf("without a marker: %d runs, %v", runs, err)
+	}
+	if err := errors.Join(handler(t.Context(), order), handler(late, order)); err != nil || runs != 1 {
+		t.Errorf("with a marker: %d runs, %v", runs, err)
 	}
 }
