@@ -63,7 +63,8 @@ func TestAReplayHasAnEncodingThatItsRequestAccepts(t *testing.T) {
 		{"br", "br;q=0.5", "br", deflated.String(), http.StatusOK},
 		{"br", "identity", "", "does not accept", http.StatusConflict},
 	} {
-		s := serve(t, httpidem.Options{ReplayHeaders: httpidem.AllExcept("Content-Encoding")}, func(w http.ResponseWriter, _ *http.Request) {
+		s := serve(t, httpidem.Options{ReplayHeaders: httpidem.AllExcept("Content-Encoding")}, func(w http.ResponseWriter, r *http.Request) {
+			r.Header.Del("Accept-Encoding") // as compression middleware does
 			w.Header().Set("Content-Encoding", c.stored)
 			_, _ = w.Write(deflated.Bytes())
 		})
@@ -71,6 +72,24 @@ func TestAReplayHasAnEncodingThatItsRequestAccepts(t *testing.T) {
 		retry := s.do(header("Accept-Encoding", c.accepted))
 		if retry.status != c.status || retry.header.Get("Content-Encoding") != c.encoding || !strings.Contains(retry.body, c.body) {
 			t.Errorf("%s for %s: got %+v", c.stored, c.accepted, retry)
+		}
+	}
+}
+
+func TestAnEncodingThatWasNotNegotiatedIsReplayedAsItIs(t *testing.T) {
+	var deflated bytes.Buffer
+	writer := zlib.NewWriter(&deflated)
+	_, _ = io.WriteString(writer, "paid")
+	_ = writer.Close()
+	for _, coding := range []string{"deflate", "br", "UTF-8"} {
+		s := serve(t, httpidem.Options{}, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Encoding", coding)
+			_, _ = w.Write(deflated.Bytes())
+		})
+		first := s.expect(http.StatusOK, "", 1, header("Accept-Encoding", "gzip"))
+		retry := s.expect(http.StatusOK, "", 1, header("Accept-Encoding", "gzip"))
+		if retry.body != first.body || retry.header.Get("Content-Encoding") != coding || len(retry.header) != len(first.header)+1 {
+			t.Errorf("%s: got %+v after %+v", coding, retry, first)
 		}
 	}
 }

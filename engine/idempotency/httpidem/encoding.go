@@ -15,16 +15,35 @@ import (
 	"strings"
 )
 
-// encodeAsAccepted decodes a stored body, and updates its header, unless the request accepts all of
-// its codings.
+// unnegotiatedMark is stored with a response whose first request did not accept its coding either.
+// Such a handler encodes for every client, and its clients expect that. The mark is a header
+// without values, which no release sends.
+const unnegotiatedMark = "Idempotency-Unnegotiated-Encoding"
+
+// markUnnegotiated adds unnegotiatedMark to the header of a response, if it applies.
+func markUnnegotiated(acceptEncoding []string, header []headerField) []headerField {
+	for _, f := range header {
+		if strings.EqualFold(f.name, "Content-Encoding") && !acceptsAll(acceptEncoding, listElements(f.values)) {
+			return append(slices.Clip(header), headerField{name: unnegotiatedMark})
+		}
+	}
+	return header
+}
+
+// encodeAsAccepted decodes a stored body, and updates its header, if its codings were negotiated
+// and the request does not accept them all.
 func encodeAsAccepted(r *http.Request, header http.Header, body []byte) ([]byte, error) {
+	if _, marked := header[unnegotiatedMark]; marked {
+		delete(header, unnegotiatedMark)
+		return body, nil
+	}
 	var codings []string
 	for _, name := range slices.Sorted(maps.Keys(header)) {
 		if strings.EqualFold(name, "Content-Encoding") {
 			codings = append(codings, listElements(header[name])...)
 		}
 	}
-	if len(body) == 0 || !slices.ContainsFunc(codings, func(coding string) bool { return !accepts(r, coding) }) {
+	if len(body) == 0 || acceptsAll(r.Header.Values("Accept-Encoding"), codings) {
 		return body, nil
 	}
 	for _, coding := range slices.Backward(codings) {
@@ -51,10 +70,14 @@ func listElements(values []string) []string {
 	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
 }
 
-// accepts reports whether the request accepts a content coding (RFC 9110, section 12.5.3).
-func accepts(r *http.Request, coding string) bool {
+func acceptsAll(acceptEncoding, codings []string) bool {
+	return !slices.ContainsFunc(codings, func(coding string) bool { return !accepts(acceptEncoding, coding) })
+}
+
+// accepts reports whether an Accept-Encoding allows a content coding (RFC 9110, section 12.5.3).
+func accepts(acceptEncoding []string, coding string) bool {
 	accepted := coding == "identity"
-	for _, element := range listElements(r.Header.Values("Accept-Encoding")) {
+	for _, element := range listElements(acceptEncoding) {
 		name, quality, _ := strings.Cut(element, ";")
 		refused := strings.TrimRight(quality, "0.") == "q="
 		switch name {

@@ -37,7 +37,8 @@
 //
 // A success that is too large, too slow, streamed, hijacked or shorter than its Content-Length is
 // delivered but not stored. Its retries get 409. So does a retry that does not accept the stored
-// Content-Encoding, unless that is gzip or deflate, which are decoded for it.
+// Content-Encoding, unless that is gzip or deflate, which are decoded for it. An encoding that the
+// first request did not accept either is replayed as it is.
 //
 // A response counts as a stream if it has a streaming media type, such as text/event-stream or
 // application/x-ndjson, or if the handler sets "X-Accel-Buffering: no". Any other response is
@@ -337,6 +338,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, key claims.Ke
 // success that a client has seen can be replayed.
 func (m *middleware) run(w http.ResponseWriter, r *http.Request, body *requestBody, execution *idempotency.Execution) {
 	rec := newRecorder(w, &m.options)
+	rec.acceptEncoding = r.Header["Accept-Encoding"]
 	inner := body.attach(r.WithContext(execution.Context()))
 	returned := false
 	defer func() {

@@ -21,6 +21,8 @@ import (
 type recorder struct {
 	client  http.ResponseWriter
 	options *Options
+	// acceptEncoding is the request's, from before the handler: compression middleware deletes it.
+	acceptEncoding []string
 
 	mu          sync.Mutex
 	outer       http.Header    // what middleware had set before the handler
@@ -264,6 +266,7 @@ func (w *recorder) encode() []byte {
 		})
 		own = append(own, w.deleted()...)
 	}
+	own = markUnnegotiated(w.acceptEncoding, own)
 	return encodeResponse(w.status, append(own, w.trailers()...), w.options.ReplayHeaders, w.body)
 }
 
