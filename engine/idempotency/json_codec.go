@@ -15,8 +15,9 @@ import (
 // comes back as another type, such as an int. A time keeps its instant, and an empty slice or map
 // may come back as nil.
 //
-// A number in an interface is replayed as a float64, unless that would change its value, as with a
-// large ID. It is then an int64, a uint64 or a [json.Number], whichever is the first to hold it.
+// A number in an interface is read back as a float64, unless that would change its value, as with a
+// large ID. It is then an int64, a uint64 or a [json.Number], whichever is the first to hold it. So
+// map[string]any{"cents": 4999} is not stored: use a struct.
 // What a MarshalJSON method writes without a fraction or an exponent counts as an integer.
 //
 // A type with an UnmarshalJSON method decides about its own numbers, and that of bson.D rounds

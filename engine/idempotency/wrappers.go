@@ -130,7 +130,8 @@ func (s Step) check() error {
 //
 // A compensation first tombstones its action, so an action that arrives later gets
 // [ErrCompensated]. If the action is running, the compensation gets an [*InFlightError] and should
-// be retried. Without a record of the action, it gets [ErrActionUnknown]; see Step.IfUnknown.
+// be retried. Without a record of the action or of its own outcome, it gets [ErrActionUnknown]; see
+// Step.IfUnknown.
 //
 // An action counts as started once it is claimed, even if it then crashed or failed with a
 // [Transport] error. The compensation must find out whether there is anything to undo.
@@ -153,11 +154,25 @@ func SagaStep[T any](
 		}
 		switch {
 		case !ran && s.IfUnknown == FailIfUnknown:
-			return value, outcome, fmt.Errorf("%w: step %q of saga %q has no record of its action, which may have run; "+
-				"set Step.IfUnknown to run or skip the compensation", ErrActionUnknown, s.Step, s.Saga)
+			return replayCompensation(ctx, g, s, codec)
 		case !ran && s.IfUnknown == SkipIfUnknown:
 			return value, Outcome{Replayed: true, Stored: true, Class: Succeeded}, nil
 		}
 	}
 	return Do(ctx, g, Op{Key: s.Key(), Remember: s.Phase == Action, Detached: true, retained: true}, codec, function)
+}
+
+// replayCompensation returns the stored outcome of a compensation whose action is unknown, or else
+// ErrActionUnknown. There is one if an earlier call has set RunIfUnknown.
+func replayCompensation[T any](ctx context.Context, g *Guard, s Step, codec Codec[T]) (value T, outcome Outcome, err error) {
+	execution, stored, err := g.Begin(ctx, Op{Key: s.Key(), Detached: true, retained: true})
+	switch {
+	case err != nil:
+		return value, outcome, err
+	case stored != nil:
+		return replay(stored.Result, codec)
+	}
+	_ = execution.Release(ctx) // the error goes to OnError
+	return value, outcome, fmt.Errorf("%w: step %q of saga %q has no record of its action, which may have run; "+
+		"set Step.IfUnknown to run or skip the compensation", ErrActionUnknown, s.Step, s.Saga)
 }

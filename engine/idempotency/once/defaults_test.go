@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"math/big"
+	"net"
 	"net/netip"
 	"strings"
 	"testing"
@@ -84,6 +85,26 @@ func TestACompensationRunsOrFails(t *testing.T) {
 	}
 }
 
+func TestACompensationThatHasRunIsReplayedThoughItsActionIsUnknown(t *testing.T) {
+	g, runs := open(t, idempotency.Config{}), 0
+	compensate := func(policy once.UnknownPolicy) (int, once.Outcome, error) {
+		step := once.Step{Saga: "1", Step: "charge", Phase: once.Compensate, IfUnknown: policy}
+		return once.SagaStep(t.Context(), g, step, once.JSON[int](), func(context.Context) (int, error) {
+			runs++
+			return 4999, nil
+		})
+	}
+	if _, _, err := compensate(once.FailIfUnknown); !errors.Is(err, idempotency.ErrActionUnknown) {
+		t.Fatal(err)
+	}
+	if _, _, err := compensate(once.RunIfUnknown); err != nil {
+		t.Fatal(err)
+	}
+	if value, outcome, err := compensate(once.FailIfUnknown); value != 4999 || !outcome.Replayed || err != nil || runs != 1 {
+		t.Errorf("%d, %+v, %v, after %d runs", value, outcome, err, runs)
+	}
+}
+
 func TestAClaimIsHeldUntilTheCallersDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := open(t, idempotency.Config{})
@@ -147,13 +168,14 @@ func TestAResultThatOnlyChangesItsRepresentationIsStored(t *testing.T) {
 		Amount  *big.Int
 		Rate    *big.Rat
 		Address netip.Addr
+		Peer    net.IP
 		Raw     json.RawMessage
 		Lines   []int `json:",omitempty"`
 		Hash    [2]byte
 		private int
 	}{
 		time.Now(), map[time.Time]int{time.Now(): 1}, big.NewInt(0), big.NewRat(3, 1), netip.MustParseAddr("192.0.2.1"),
-		json.RawMessage(`{ "a": "<" }`), []int{}, [2]byte{1, 2}, 0,
+		net.IP{192, 0, 2, 1}, json.RawMessage(`{ "a": "<" }`), []int{}, [2]byte{1, 2}, 0,
 	})
 	if err != nil {
 		t.Error(err)

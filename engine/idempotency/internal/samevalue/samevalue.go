@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"net"
 	"reflect"
 	"time"
 
@@ -132,6 +133,8 @@ func byMeaning(a, b reflect.Value) (same, decided bool) {
 		x, errX := json.Marshal(first)
 		y, errY := json.Marshal(b.Interface())
 		return errX == nil && errY == nil && bytes.Equal(x, y), true
+	case *net.IP: // an IPv4 address has 4 or 16 bytes
+		return first.Equal(b.Interface().(net.IP)), true
 	case proto.Message:
 		if reflect.TypeOf(first.ProtoReflect().Interface()) == a.Addr().Type() { // and not one that embeds a message
 			return proto.Equal(first, b.Addr().Interface().(proto.Message)), true
