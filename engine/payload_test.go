@@ -113,7 +113,7 @@ func TestLargestEventLeavesRoomForARestamp(t *testing.T) {
 	})
 }
 
-// deploysOf returns a database as the two deploys of docs/upgrading.md see it: first with the
+// deploysOf returns a database as the two deploys that introduce a registry see it: first with the
 // default codec, and then with that of a client that stores durations as milliseconds.
 func deploysOf(t *testing.T, uri string) (recipe, next *mongo.Database) {
 	client, err := mongo.Connect(options.Client().ApplyURI(uri).SetRegistry(samplecodec.Milliseconds()))

@@ -52,7 +52,7 @@ func (p *Plan) parseLine(line string) error {
 	case words[0] == "scene":
 		return p.parseScene(words)
 	case words[0] == "rules":
-		return p.parseRules(words[1:])
+		return nil // older files have this line, which no longer has an effect
 	case words[0] == "choose":
 		var choice Choice
 		err := parseIntFields("choice", words[1:], map[string]*int{"step": &choice.Step, "take": &choice.Take})

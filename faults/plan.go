@@ -62,8 +62,6 @@ type Plan struct {
 	// Scene names the short workload of a crash table that the run plays, such as "backlog".
 	// Without one, the run plays the workload of the general search.
 	Scene string `json:",omitempty"`
-	// Rules are those under which the plan runs. With nil they are the current ones.
-	Rules *Rules `json:",omitempty"`
 }
 
 // Size returns the number of faults and choices, which shrinking minimizes.
@@ -139,7 +137,6 @@ func (f Fault) String() string {
 // String formats the plan as text that [Parse] accepts.
 func (p Plan) String() string {
 	var b strings.Builder
-	b.WriteString(p.Rules.String())
 	switch p.Schedule {
 	case "", Listed:
 	case Priorities:

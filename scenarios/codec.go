@@ -18,7 +18,7 @@ type Codec string
 const (
 	// Milliseconds gives every client a registry that stores a time.Duration as milliseconds.
 	Milliseconds Codec = "milliseconds"
-	// CodecRollout is the middle of the recipe in docs/upgrading.md: every second process, from the
+	// CodecRollout is the middle of introducing a registry: every second process, from the
 	// first, still publishes with the defaults.
 	CodecRollout Codec = "rollout"
 	// CodecInConsumers gives the consumers the registry of Milliseconds. The publishers have only

@@ -135,7 +135,6 @@ func (w *World) failedSpecs(suite finding.Violation) []finding.Violation {
 		v.Site = v.At.String()
 		v.Property = "the assertion at " + v.Site
 		v.What = strings.TrimSpace(failure.Message + "\n" + failure.Spec)
-		v.Formerly = suite.Headline() + "\n" + suite.What
 		v.Bare = false
 		specs = append(specs, v)
 	}

@@ -39,7 +39,8 @@ type worldSearch struct {
 
 func (s *worldSearch) runner() *runner.Runner {
 	fresh := s.check.fresh(s.t)
-	if resolved, _ := s.options.resolved(); resolved.records != "" { // Find reports an error
+	resolved, _ := s.options.resolved() // Find reports an error
+	if resolved.records != "" {
 		fresh = nil // it would read the file that this test has changed
 	}
 	if fresh != nil {
@@ -51,16 +52,18 @@ func (s *worldSearch) runner() *runner.Runner {
 		fresh.Passing = s.passing
 		fresh.Preparation = func() time.Duration { return s.report.searched.seen.learning }
 	}
+	// A kept plan that fails would end the test before a finding is checked, or its file rewritten.
+	_, lines, _ := runner.FolderOf(s.t.Name()).ReadBeside(runner.ApprovedFile) // servicetest reports an error
+	rewrites := resolved.records != "" && lines != ""
 	r := &runner.Runner{
 		Search:       s,
 		Given:        s.options.Plan != "",
-		SkipKept:     *focusFinding != "", // that of another bug would fail before there is an answer
+		SkipKept:     *focusFinding != "" || rewrites,
 		Plans:        runner.FolderOf(s.t.Name()),
 		ShrinkBudget: s.shrinkBudget,
 		Shrinking:    s.announceShrinking,
 		Fresh:        fresh,
 	}
-	r.Plans.StatesRules = true
 	if os.Getenv(keepVariable) != "" {
 		r.Keep = r.Plans
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 )
@@ -79,7 +78,6 @@ type tableRun struct {
 	// withoutJumps and timetable are those of crashtable.Test.
 	withoutJumps bool
 	timetable    history.Timetable
-	rules        faults.Rules
 	usual        *history.Usual
 }
 
@@ -120,15 +118,11 @@ func (e *unknownScene) Error() string {
 }
 
 func (w *World) tableTest() crashtable.Test {
-	asKept := !w.table.rules.Checkup && w.table.scene != crashtable.Generated
 	return crashtable.Test{
-		Scene: w.table.scene, Workload: w.given, Patient: w.table.patient, WithoutJumps: w.table.withoutJumps, AsKept: asKept,
-		SkipsIdle: w.table.rules.SkipIdle, JoinsApprovals: w.table.rules.JoinApprovals,
-		BlamesRepeats: w.table.rules.BlameRepeats, DeclinesOnce: w.table.rules.DeclineOnce, HasEmbeddedCalls: w.table.rules.EmbeddedCalls,
-		BacksOff: w.table.rules.BackOff, BacksOffEarly: w.stores.Edition().Has(edition.EarlyBackOff),
+		Scene: w.table.scene, Workload: w.given, Patient: w.table.patient, WithoutJumps: w.table.withoutJumps,
 		HasFaults: len(w.faults) > 0, Timetable: w.table.timetable,
 		// A limit that fits the fixed workload may leave no time for a checkup.
-		EndsEarly:    asKept || (0 < w.explicitLimit && w.explicitLimit < defaultLimit),
+		EndsEarly:    0 < w.explicitLimit && w.explicitLimit < defaultLimit,
 		MayStop:      w.table.options.mayStop,
 		HasOwnChecks: func() bool { return len(w.always)+len(w.finalChecks)+w.otherInvariants > 1 }, // the table is one
 		HasOwnEnd:    func() bool { return w.hasUntil || len(w.returned) > 1 || len(w.tallies) > 0 },

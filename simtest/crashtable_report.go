@@ -14,7 +14,6 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/attribute"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/page"
@@ -118,10 +117,6 @@ func (s *worldSearch) printTable(omittedReplays int) {
 	text := s.tableText(omittedReplays)
 	if table.Page != "" {
 		text += "\npage      " + s.check.pagePath("crash table")
-	}
-	own, _ := edition.Of(s.report.searched.options.Edition) // the options are valid
-	if notice := own.Notice(); notice != "" && table.IsOfApplication() && s.report.Status != Failed {
-		text += "\n" + notice
 	}
 	s.t.Log(text)
 	for _, line := range table.KnownBugs() {

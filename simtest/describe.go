@@ -136,11 +136,11 @@ func replayOptions(failure *finding.Failure) string {
 		}
 	}
 	full := failure.Outcome.Plan
-	undisturbed := faults.Plan{Scene: full.Scene, Workload: full.Workload, Rules: full.Rules}
+	undisturbed := faults.Plan{Scene: full.Scene, Workload: full.Workload}
 	switch {
 	case strings.Contains(plan, "`"):
 		return fmt.Sprintf("Options{%s, Plan: %q}%s", fields, plan, through)
-	case plan == undisturbed.String() && (undisturbed.Scene != "" || undisturbed.Rules != nil):
+	case plan == undisturbed.String() && undisturbed.Scene != "":
 		return fmt.Sprintf("This happens without any fault, with Options{%s, Plan: %q}%s.", fields, strings.TrimSpace(plan), through)
 	case plan != "":
 		return fmt.Sprintf("Options{%s, Plan: `\n%s`}%s", fields, plan, through)

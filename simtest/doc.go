@@ -87,7 +87,6 @@
 //	-simtest.seed N, -simtest.plan LINE   run one plan, and show what it prints; LINE may repeat
 //	-simtest.keepgoing                    go on after a violation, to reach a later one
 //	-simtest.check N                      run only the test's Nth Check
-//	-simtest.edition N                    override the edition, as FENCEPOST_EDITION does
 //	-simtest.finding NAME                 say whether that finding of an application is fixed
 //	-simtest.step ROUTE                   inject only the faults of that step of an application
 //	-simtest.break STEP                   stop a debugger before that step of the plan's run

@@ -12,7 +12,6 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
@@ -39,7 +38,6 @@ type execution struct {
 	runner.Request
 	// usual is what the subject of a table does without faults, once that is known.
 	usual *history.Usual
-	rules faults.Rules
 }
 
 func (s subject) executionOf(request runner.Request) execution {
@@ -50,8 +48,7 @@ func (s subject) executionOf(request runner.Request) execution {
 		s.options.Limit = 0 // the user's would cut the extra time short
 	}
 	s.options.Limit = cmp.Or(request.Limit, s.options.Limit)
-	rules := cmp.Or(request.Plan.Rules, s.options.rules).OrCurrent()
-	return execution{subject: s, Request: request, usual: usual, rules: rules}
+	return execution{subject: s, Request: request, usual: usual}
 }
 
 func (e execution) run() (result, error) {
@@ -125,7 +122,6 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 	w.table.scene = plan.Scene
 	w.table.timetable = s.Timetable
 	w.table.options = s.options
-	w.table.rules = s.rules
 	w.table.usual = s.usual
 	if plan.Scene != "" && w.explicitLimit < defaultLimit {
 		w.explicitLimit = 0 // it was chosen for another workload, and the observer ends a scene
@@ -135,8 +131,7 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 	defer func() { err = cmp.Or(err, w.storage.Close()) }()
 	defer kernel.End()
 	defer s.supervise(w, kernel)(&outcome)
-	w.stores = stores{world: w, kernel: kernel, seed: seed, lacksTimers: !s.rules.StoreTimers}
-	w.stores.edition, _ = edition.Of(s.options.Edition) // the options are valid
+	w.stores = stores{world: w, kernel: kernel, seed: seed}
 	defer w.stores.each((*world.Relay).Close)
 	config := world.Config{Plan: plan, Seed: seed, Start: w.start, Limit: cmp.Or(w.explicitLimit, defaultLimit), InBubble: true, Kernel: kernel}
 	if err := w.open(config, s.options.Through); err != nil {
@@ -205,8 +200,6 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 	outcome = &finding.Outcome{Seed: seed, Plan: plan, Journal: w.core.Journal(), Deviations: w.core.Deviations(), Unstruck: w.core.Unstruck()}
 	outcome.MetAccepted = len(w.accepted.met) > 0
 	outcome.Repeats = w.repeats
-	outcome.StoreTimers = len(w.stores.relays) > 0 && w.stores.RunsTimers()
-	outcome.ChecksUp = w.table.run != nil && !w.table.run.AsKept
 	// The user's invariants first: the rest may follow from them.
 	outcome.Violations = slices.Concat(w.violations, judgeEngine(outcome), w.races)
 	if w.table.run != nil {
@@ -243,12 +236,11 @@ func (w *World) kernelConfig(s *simulation) simos.Config {
 		Seed: s.Seed, Schedule: s.Schedule, Quiet: s.options.Plan == "" || s.Rerun,
 		Panic: violates(noPanic, s.options.AllowPanics), Deadlock: violates(noDeadlock, false),
 		Stores: &w.stores, NotSimulated: func(key, text string) { w.limits = append(w.limits, notes.Note{Key: key, Text: text}) },
-		PowerLoss: slices.ContainsFunc(w.faults, losesWrites),
-		Refused:   w.refusedCall,
-		Abort:     func(problem string) { abort(problem, "") },
-		Misuse:    func(what string) { abort(what, "\n"+misuseAdvice) },
-		// A plan of stress states no rules.
-		CachesHashes: s.rules.CacheHashes && s.test == nil,
+		PowerLoss:    slices.ContainsFunc(w.faults, losesWrites),
+		Refused:      w.refusedCall,
+		Abort:        func(problem string) { abort(problem, "") },
+		Misuse:       func(what string) { abort(what, "\n"+misuseAdvice) },
+		CachesHashes: s.test == nil,
 		Served: func(from *simos.Process, host string) http.RoundTripper {
 			if contact := world.InstanceOf(from); contact != nil && w.servers[host] != nil {
 				return &transport{w, contact}

@@ -23,7 +23,7 @@ func (s *worldSearch) printKept(result runner.Result) (stale []string) {
 		if record.From.Moved != "" {
 			plan += " (" + record.From.Moved + ")"
 		}
-		record.Text = plan + " fails again: " + describeRecord(&record) + earlyEndNote(record.Failure)
+		record.Text = plan + " fails again: " + describeRecord(&record)
 		record.Text += s.check.replayLine(&record) + s.check.writeReport(&record, nil)
 		failWith(t, withIssuers(record))
 	}

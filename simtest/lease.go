@@ -160,7 +160,6 @@ func (w *World) withLimitHint(v finding.Violation, stuck stuckCause) finding.Vio
 		v.What += hint
 		return v
 	}
-	v.Formerly = v.What + hint
 	headline := clip.FirstLine(v.What)
 	v.What = headline + over + ", and " + stuck.String() + lease + v.What[len(headline):]
 	return v

@@ -53,7 +53,7 @@ func withoutAuditStart(document bson.D) bson.D {
 // their client.
 func (w *World) listIndexes(database, collection, source string) (records []state.Record) {
 	for _, description := range w.sim.Model().Indexes(database, collection) {
-		record := state.Record{Kind: state.Definition, Source: state.Schema, Extra: true}
+		record := state.Record{Kind: state.Definition, Source: state.Schema}
 		record.Set("collection", source)
 		for _, field := range description {
 			switch field.Key {

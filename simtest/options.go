@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
@@ -27,33 +26,22 @@ import (
 //
 // Where a field names an environment variable, that variable applies if the field is zero.
 type Options struct {
-	// Edition selects the checks, as the go line of a module selects the language. A new check
-	// belongs to the next edition, so it fails no test until you raise this number. So far only the
-	// table of an application, and CREATE DATABASE in simpostgres, depend on it.
-	//
-	// Default that of [SetEdition], or else 1. Unlike the other variables, FENCEPOST_EDITION
-	// overrides the field. It takes a number, or "latest".
-	Edition int
 	// Seed is the random seed. Default 1, or FENCEPOST_SEED.
 	Seed uint64
 	// Runs scales how many random plans and follow-ups complete a search. Default 100, for about
 	// 450 in all; NoRuns for none. With NoRuns, no search follows a crash table.
 	Runs int
-	// FullTable makes a crash table run all its error bursts, long outages, store races and
-	// generated workloads, which can triple its time. Otherwise those get up to half of the budget
-	// of the search that follows, and are off if Runs is below its default. The table of an
-	// application is always full, as is one with the claim WellBehaved. A Budget that you set still
-	// bounds any table but that of an application.
-	FullTable bool
-	// Quick runs only the likely part of an application's table: repeats, races, and a crash, a
-	// shutdown, a failed call and a lost reply at each write. The test then passes only in part.
-	// Default FENCEPOST_QUICK.
+	// Quick runs only a part of a crash table, and the test then passes only in part. Of an
+	// application it runs the likely part: repeats, races, and a crash, a shutdown, a failed call
+	// and a lost reply at each write. Of any other table it leaves out the error bursts, long
+	// outages, store races and generated workloads, which can triple its time. Default
+	// FENCEPOST_QUICK.
 	Quick bool
 	// Plan, if set, is the only plan to run. Paste it from a failure, or write it in the syntax of
 	// [faults.Parse]. Check fails if one of its faults is not triggered or has no effect.
 	Plan string
 	// Budget bounds the search, in real time. Default 20 s, or FENCEPOST_BUDGET. The default begins
-	// only after a crash table (but see FullTable), or after the crash at every step of an engine.
+	// only after a crash table, or after the crash at every step of an engine.
 	// Shrinking all failures gets what the search has left, and half a budget or 5 s on top.
 	Budget time.Duration
 	// Limit is the virtual time at which a run is shut down, at least 1 ms. Default 4 hours with an
@@ -124,7 +112,6 @@ type Options struct {
 	prepared      *preparation      // see sharingPreparation
 	firstStart    *preparation      // of an application
 	kept          bool              // Plan is a kept one, for which Accept holds as in a search
-	rules         *faults.Rules     // those that Plan states, which also hold for the runs that explain it
 	strategy      string            // the only kind of plan to try, for the tests of that kind
 	defaultBudget bool              // neither Budget nor its variable is set
 	records       string            // the verb under which findings are added to the file of approved outcomes
@@ -201,9 +188,7 @@ func parseVerb(text string) (string, error) {
 // resolved validates the options and fills in their defaults.
 func (o Options) resolved() (Options, error) {
 	if o.Plan != "" {
-		o.Seed = cmp.Or(o.Seed, 1)      // a plan belongs to its seed
-		plan, _ := faults.Parse(o.Plan) // runPlan reports an error
-		o.rules = plan.Rules
+		o.Seed = cmp.Or(o.Seed, 1) // a plan belongs to its seed
 	}
 	o.Shard = cmp.Or(o.Shard, os.Getenv("FENCEPOST_SHARD"))
 	parseSeed := func(text string) (uint64, error) { return strconv.ParseUint(text, 10, 64) }
@@ -216,8 +201,7 @@ func (o Options) resolved() (Options, error) {
 		fromEnvironment(&o.records, "FENCEPOST_APPROVE", "true, false or known", parseVerb),
 	)
 	err = cmp.Or(err, o.check())
-	_, wrongEdition := edition.Of(o.Edition)
-	if wrong := cmp.Or(worker.CheckSettings(), wrongEdition); wrong != nil && err == nil {
+	if wrong := worker.CheckSettings(); wrong != nil && err == nil {
 		err = fmt.Errorf("%w: %w", ErrInvalid, wrong)
 	}
 	o.Seed, o.Runs = cmp.Or(o.Seed, 1), max(0, cmp.Or(o.Runs, defaultRuns))

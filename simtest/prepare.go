@@ -154,9 +154,6 @@ func (p *preparation) saving(build func(*World)) func(*World) {
 
 func (p *preparation) run(o Options) error {
 	options := Options{Isolate: o.Isolate, IsolateAll: o.IsolateAll, Lease: o.Lease, Accept: o.Accept}
-	rules := faults.CurrentRules()
-	rules.CacheHashes = false // it runs once, and the kept plans of all releases start from its result
-	options.rules = &rules
 	if o.Limit > ordinaryLimit { // a shorter one is meant for the workload
 		options.Limit = o.Limit
 	}

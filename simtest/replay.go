@@ -165,7 +165,7 @@ func (c checkID) command(run []string) (command string, flags []string) {
 			}
 		}
 	}
-	run = slices.Concat(run, editionFlags(), ownSwitches())
+	run = slices.Concat(run, ownSwitches())
 	words := slices.Concat([]string{"test", tested}, build, []string{"-run", shell.RunPattern(c.test)}, run)
 	switch {
 	case os.Getenv(shell.LauncherVariable) != "": // any other command would need another build

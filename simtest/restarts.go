@@ -32,8 +32,7 @@ func (w *World) checkRestarts() {
 		own := diagnose.LastErrorOf(j, func(event int) bool { return j.Events[event].Process == i+1 })
 		if slices.Contains(w.programs, name) || slices.ContainsFunc(w.scripts, func(s *script) bool { return s.process.Name() == name }) {
 			what := fmt.Sprintf("%s keeps failing%s%s", name, diagnose.LastWords(j, i+1), diagnose.LastOutput(j, i+1))
-			formerly := fmt.Sprintf("%s keeps failing%s%s", name, own, diagnose.LastOutput(j, i+1))
-			w.stopped = !w.record(finding.Violation{Property: programsRecover, What: what, Formerly: formerly, Process: name})
+			w.stopped = !w.record(finding.Violation{Property: programsRecover, What: what, Process: name})
 		} else if w.violatedAt == nil && w.completed() {
 			key := name + " keeps failing after a fault"
 			w.warnings = append(w.warnings, notes.Note{Key: key, Text: key + ", and no invariant notices that; add one with World.Finally" + own})

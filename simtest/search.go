@@ -77,7 +77,7 @@ func (h *searcher) search(baseline *journal.Journal) error {
 	case named.Stages != nil:
 		named.Stages(&h.Searcher, o.Runs)
 	default:
-		h.Standard(o.Runs, 0)
+		h.Standard(o.Runs)
 	}
 	afterSearch()
 	if h.Cut != "" {
@@ -115,12 +115,10 @@ func (h *searcher) fillTable() (afterSearch func()) {
 		FailuresOf: h.failuresOf,
 		Record:     func(failures []finding.Failure) bool { return h.recorder(failures)() },
 		Print:      s.options.progress,
-		Full:       s.options.FullTable,
-		Further:    s.options.Runs >= defaultRuns,
+		Focus:      crashtable.Focus{IsQuick: s.options.Quick},
 	}
 	detach := func() {}
 	if h.table.Learn != nil {
-		filler.Focus.IsQuick = s.options.Quick
 		detach = s.options.watcher.attach(filler)
 	}
 	filler.Fill()
@@ -146,7 +144,7 @@ func (h *searcher) fillTable() (afterSearch func()) {
 func (h *searcher) budgetText() string {
 	shorter := "World.Until ends runs earlier"
 	if h.table != nil {
-		shorter = "Options{Runs: NoRuns, FullTable: true} runs only the crash table"
+		shorter = "Options{Runs: NoRuns} runs only the crash table"
 	}
 	text := fmt.Sprintf("the budget of %v was spent after %s. %s, Options.Budget gives more time.", h.subject.options.Budget, h.Cut, shorter)
 	if h.table != nil && h.report.Cut != "" {

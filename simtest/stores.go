@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/text/notes"
@@ -22,15 +21,12 @@ type stores struct {
 	world     *World
 	kernel    *simos.Kernel
 	seed      uint64
-	edition   edition.Edition
 	relays    []*world.Relay
 	failovers []faults.Kind
 	addresses []string
 	listed    []state.Store
 	hosts     []*store.Host
 	configs   []store.Config
-	// lacksTimers says that the plan runs without faults.Rules.StoreTimers.
-	lacksTimers bool
 	// isSeeded is the result of IsSeeded.
 	isSeeded bool
 	// attaching, if set, sees each store first, and returns what to attach in its place.
@@ -68,8 +64,7 @@ func (s *stores) Attach(server store.Store, config store.Config) func() net.Conn
 		server = s.attaching(server, config.Address)
 	}
 	relay := s.world.core.Relay(server, config.Failover, s.Fail)
-	relay.WithoutTimers = s.lacksTimers
-	relay.KeepDeadSessions = config.KeepDeadSessions && !s.lacksTimers
+	relay.KeepDeadSessions = config.KeepDeadSessions
 	if s.relays = append(s.relays, relay); config.Search {
 		s.failovers = append(s.failovers, config.Failover)
 	}
@@ -123,10 +118,7 @@ func (s *stores) servers() (names []notes.Note) {
 	return names
 }
 
-func (s *stores) RunsTimers() bool { return !s.lacksTimers }
-func (s *stores) IsSeeded() bool   { return s.isSeeded }
-
-func (s *stores) Edition() edition.Edition { return s.edition }
+func (s *stores) IsSeeded() bool { return s.isSeeded }
 
 // sessionKeepers returns the kinds of the stores that keep dead sessions.
 func (s *stores) sessionKeepers() (kinds []faultspec.Backend) {

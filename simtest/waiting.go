@@ -19,7 +19,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/budget"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
-	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/text/notes"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
@@ -37,10 +36,6 @@ type waits struct {
 }
 
 func (e execution) simulate() (result, error) {
-	if !e.rules.WaitForJobs {
-		only, _, err := e.simulateOnce(waits{})
-		return only, err
-	}
 	// Hooks count what they see, so they must see one run. If a second is likely, the first is only
 	// a probe.
 	likely := e.seen.baselineWaits.Load() || (e.Rerun && e.seen.someRunWaits.Load())
@@ -166,22 +161,4 @@ func (s subject) hasMissingJob(outcome *finding.Outcome) bool {
 	return slices.ContainsFunc(outcome.Violations, func(v finding.Violation) bool {
 		return v.Missing && s.filter().Entry(finding.Failure{Outcome: outcome, Violation: v}) < 0
 	})
-}
-
-// earlyEndNote explains the failure of an old kept plan that would pass with the wait.
-func earlyEndNote(failure *finding.Failure) string {
-	s, ok := failure.Subject.(subject)
-	plan := failure.Outcome.Plan
-	rules := plan.Rules.OrCurrent()
-	if !ok || rules.WaitForJobs || !failure.Violation.Missing {
-		return ""
-	}
-	rules.WaitForJobs = true
-	plan.Rules = &rules
-	outcome, err := s.run(runner.Aside(plan, failure.Outcome.Seed))
-	if err != nil || len(outcome.Violations) > 0 {
-		return ""
-	}
-	return "\nlate      This plan was kept when runs did not wait for missing jobs, and replays that way. With the wait it passes, " +
-		"as it does with wait-for-jobs among its rules. Delete it unless the shutdown has to finish the job.\n"
 }

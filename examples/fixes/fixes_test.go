@@ -19,10 +19,10 @@ import (
 
 func TestMain(m *testing.M) { simtest.Main(m) }
 
-// onlyCrashes saves time, unless the step of CI asks for the whole tables.
-func onlyCrashes() (options simtest.Options) {
+// crashesAndRaces saves time, unless the step of CI asks for the whole tables.
+func crashesAndRaces() (options simtest.Options) {
 	for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
-		if entry.Kind != faults.Crash && !long.Asked() {
+		if entry.Kind != faults.Crash && entry.Kind != faults.Stall && !long.Asked() {
 			options.Without = append(options.Without, entry.Kind)
 		}
 	}
@@ -32,7 +32,7 @@ func onlyCrashes() (options simtest.Options) {
 func TestEachBugLinksToTheFixThatRemovesIt(t *testing.T) {
 	server := twins.Postgres(t, simpostgres.Options{Schema: schema})
 	findingsOf := func(t *testing.T, p program) []simtest.CrashFinding {
-		report, err := servicetest.Explore(onlyCrashes(), func(w *simtest.World) servicetest.Service { return p.service(server.In(w).URL()) })
+		report, err := servicetest.Explore(crashesAndRaces(), func(w *simtest.World) servicetest.Service { return p.service(server.In(w).URL()) })
 		if err != nil {
 			t.Fatal(err)
 		}

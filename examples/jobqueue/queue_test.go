@@ -24,7 +24,7 @@ var bug = flag.Bool("bug", false, "test the queue with its bug")
 func TestMain(m *testing.M) { simtest.Main(m) }
 
 var (
-	claims    = queuetest.Claims{Delivery: queuetest.AtLeastOnce, Recovery: 15 * time.Second, LongestJob: 5 * time.Second, WellBehaved: true}
+	claims    = queuetest.Claims{Delivery: queuetest.AtLeastOnce, Recovery: 15 * time.Second, LongestJob: 5 * time.Second}
 	tableOnly = simtest.Options{Runs: simtest.NoRuns}
 )
 

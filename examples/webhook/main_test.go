@@ -20,7 +20,7 @@ var bug = flag.Bool("bug", false, "test the receiver with its bug")
 func TestMain(m *testing.M) { simtest.Main(m) }
 
 var (
-	claims    = servicetest.Claims{Recovery: 12 * time.Second, Deduplicates: true, WellBehaved: true}
+	claims    = servicetest.Claims{Recovery: 12 * time.Second, Deduplicates: true}
 	tableOnly = simtest.Options{Runs: simtest.NoRuns}
 )
 

@@ -50,7 +50,7 @@ func holdRenewing(ctx context.Context, db *redis.Client, faulty bool, work lockt
 // release has had such a burst from the same line, in another window.
 func TestEveryWindowGetsItsLargeFaults(t *testing.T) {
 	for _, faulty := range []bool{true, false} {
-		options := simtest.Options{Runs: simtest.NoRuns, FullTable: true}
+		options := simtest.Options{Runs: simtest.NoRuns}
 		report, err := locktest.Explore(options, locktest.Claims{Recovery: 15 * time.Second, Cancels: true}, func(w *simtest.World) locktest.Lock {
 			addr := simredis.New(w, simredis.Options{}).Addr()
 			return locktest.Lock{Hold: func(ctx context.Context, _ *simtest.Process, work locktest.Work) error {

@@ -15,15 +15,9 @@ import (
 // CheckUp implements crashtable.Driver.
 func (d *driver) CheckUp() { d.checks = true }
 
-// beginCheckup waits until no fault excuses anything. A kept plan waits only for Recovery after its
-// fault has fired, as it did when it was kept.
+// beginCheckup waits until no fault excuses anything.
 func (d *driver) beginCheckup(now crashtable.Moment) {
-	recent := func(i history.Interval) bool {
-		if d.run.AsKept {
-			return now.Time <= max(i.To, i.From.Time+d.Recovery)
-		}
-		return now.Time <= i.Until
-	}
+	recent := func(i history.Interval) bool { return now.Time <= i.Until }
 	switch {
 	case slices.ContainsFunc(d.run.Faults, recent):
 		d.run.CancelCheckup() // the fault may have hit the scene's last turn

@@ -39,12 +39,6 @@ type Claims struct {
 	// CallTimeout is how long the lock waits for a call that never returns. After that, all other
 	// claims hold. With 0, such a call may do any harm, which the table shows in lower case.
 	CallTimeout time.Duration
-	// WellBehaved makes the checks that fit every subject fail the test, which otherwise show in
-	// lower case. A process exits after SIGTERM, repeats no call without a pause, piles up no
-	// connections, and is as fast after a fault as before. A waiter gets a released lock before its
-	// lease ends. That lease is Options.Lease, or else the longest within Recovery that the lock's
-	// commands show. The claim implies Options.FullTable.
-	WellBehaved bool
 }
 
 // The invariants, for [simtest.Finding].
@@ -61,8 +55,11 @@ const (
 	BecomesFree = "the lock becomes free"
 	// KeepsLock is the claim of that name.
 	KeepsLock = "a healthy holder keeps the lock"
-	// WellBehaved is the claim of that name. The outcome, such as "spins", is the subject of most
-	// of its findings.
+	// WellBehaved is always checked. A process exits after SIGTERM, repeats no call without a
+	// pause, piles up no connections, and is as fast after a fault as before. A waiter gets a
+	// released lock before its lease ends. That lease is Options.Lease, or else the longest within
+	// Recovery that the lock's commands show.
+	// The outcome, such as "spins", is the subject of most of its findings.
 	WellBehaved = crashtable.WellBehaved
 )
 
@@ -101,8 +98,8 @@ func (c Claims) guarantees() []crashtable.Guarantee {
 	g.Add(c.SharedClient, "SharedClient")
 	g.AddLatency("KeepsLock", c.latency())
 	g.AddCallTimeout(c.CallTimeout)
-	g.AddWellBehaved(c.WellBehaved)
-	g.AddChecked(c.WellBehaved, "WellBehaved at a release", handsOn, "Options.Lease, since no command shows a lease between 2 s and Recovery")
+	g.AddWellBehaved()
+	g.AddChecked(true, "WellBehaved at a release", handsOn, "Options.Lease, since no command shows a lease between 2 s and Recovery")
 	return g
 }
 
@@ -124,6 +121,6 @@ func (c Claims) invariants() map[history.Guarantee]string {
 		history.RaisesTokens: RisingTokens,
 		history.KeepsHolds:   KeepsLock,
 		history.Cancels:      crashtable.Claim(c.Cancels, Cancels),
-		history.Behaves:      crashtable.Claim(c.WellBehaved, WellBehaved),
+		history.Behaves:      WellBehaved,
 	}
 }

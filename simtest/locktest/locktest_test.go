@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) { simtest.Main(m) }
 
-var tableOnly = simtest.Options{Runs: simtest.NoRuns, FullTable: true}
+var tableOnly = simtest.Options{Runs: simtest.NoRuns}
 
 func explore(t *testing.T, options simtest.Options, claims locktest.Claims, b bug) *simtest.Report {
 	t.Helper()
@@ -191,7 +191,7 @@ func TestCutLinkMakesAHolderStale(t *testing.T) {
 
 func TestLateReplyOfAnAcquisitionMakesAHolderStale(t *testing.T) {
 	claims := locktest.Claims{Recovery: toyClaims.Recovery, LongestHold: 2 * time.Second}
-	report, err := locktest.Explore(tableOnly, claims, func(w *simtest.World) locktest.Lock {
+	report, err := locktest.Explore(accepting(tableOnly, "unfreed"), claims, func(w *simtest.World) locktest.Lock {
 		options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, ReadTimeout: -1}
 		return locktest.Lock{Hold: func(ctx context.Context, _ *simtest.Process, work locktest.Work) error {
 			db, token := redis.NewClient(new(options)), rand.Text()
@@ -251,4 +251,10 @@ func TestInvalidInputIsNamed(t *testing.T) {
 			t.Errorf("want %q, got %v", want, err)
 		}
 	}
+}
+
+// accepting lets a twin have a flaw of its manners that its test is not about.
+func accepting(options simtest.Options, outcome string) simtest.Options {
+	options.Accept = []simtest.Finding{{Invariant: locktest.WellBehaved, Subject: outcome, Reason: "the twin is kept simple"}}
+	return options
 }

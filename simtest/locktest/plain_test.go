@@ -45,7 +45,7 @@ func openPlain(b bug) func(*simtest.World) locktest.Lock {
 }
 
 func TestBrokenLockFailsWithoutCancels(t *testing.T) {
-	claims := locktest.Claims{Recovery: 10 * time.Second, LongestHold: 3 * time.Second, CallTimeout: time.Second, WellBehaved: true}
+	claims := locktest.Claims{Recovery: 10 * time.Second, LongestHold: 3 * time.Second, CallTimeout: time.Second}
 	for b, want := range map[bug]string{none: "", timeoutMeansAcquired: locktest.OneHolder, neverReleases: locktest.WellBehaved} {
 		report, err := locktest.Explore(tableOnly, claims, openPlain(b))
 		if err != nil {
@@ -63,7 +63,7 @@ func TestBrokenLockFailsWithoutCancels(t *testing.T) {
 
 // The brokered lock is never released, and its packets show no lease.
 func TestHandoverNeedsTheLease(t *testing.T) {
-	claims := locktest.Claims{Recovery: toyClaims.Recovery, LongestHold: 5 * time.Second, WellBehaved: true}
+	claims := locktest.Claims{Recovery: toyClaims.Recovery, LongestHold: 5 * time.Second}
 	for lease, want := range map[time.Duration]string{0: "not checked: WellBehaved at a release", lease: "UNFREED"} {
 		report, err := locktest.Explore(simtest.Options{Runs: simtest.NoRuns, Lease: lease, Shard: "0/8"}, claims, openBrokered)
 		if err != nil || !strings.Contains(report.CrashTable.String(), want) {

@@ -161,7 +161,7 @@ func exploreGated(t *testing.T, options simtest.Options, claims locktest.Claims,
 
 func TestCorrectSharedLockKeepsAndExercisesEveryClaim(t *testing.T) {
 	long.Only(t)
-	report := exploreGated(t, simtest.Options{Runs: 5, FullTable: true}, sharedClaims, none)
+	report := exploreGated(t, simtest.Options{Runs: 5}, sharedClaims, none)
 	for _, failure := range report.Failures[:min(1, len(report.Failures))] {
 		t.Fatal(simtest.Describe(&failure))
 	}

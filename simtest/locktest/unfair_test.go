@@ -63,10 +63,10 @@ func TestUnfairElectionIsShownAndMustStillGetALeader(t *testing.T) {
 	}
 }
 
-func TestProcessThatSitsOutAfterARestartIsOnlyLate(t *testing.T) {
+func TestProcessThatSitsOutAfterARestartIsOnlySlow(t *testing.T) {
 	options := tableOnly
 	options.Without = []faults.Kind{faults.Terminate, faults.Freeze, faults.Partition, faults.Stall, faults.SetClock}
-	report, err := locktest.Explore(options, toyClaims, func(w *simtest.World) locktest.Lock {
+	report, err := locktest.Explore(accepting(options, "slow"), toyClaims, func(w *simtest.World) locktest.Lock {
 		l := toy{addr: simredis.New(w, simredis.Options{}).Addr()}
 		return locktest.Lock{Hold: func(ctx context.Context, p *simtest.Process, work locktest.Work) error {
 			if p.Life() > 1 && !pause(ctx, 2*time.Minute) {
@@ -78,7 +78,7 @@ func TestProcessThatSitsOutAfterARestartIsOnlyLate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if label := report.CrashTable.Cell("while holding", "crash").Label(); len(report.Failures) > 0 || !strings.HasPrefix(label, "late") {
+	if label := report.CrashTable.Cell("while holding", "crash").Label(); len(report.Failures) > 0 || !strings.HasPrefix(strings.ToLower(label), "slow") {
 		t.Errorf("%s, with the %s", report.Status, report.CrashTable)
 	}
 }

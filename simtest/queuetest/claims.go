@@ -73,11 +73,6 @@ type Claims struct {
 	// CallTimeout is how long the queue waits for a call that never returns. After that, all other
 	// claims hold. With 0, such a call may do any harm, which the table shows in lower case.
 	CallTimeout time.Duration
-	// WellBehaved makes the checks that fit every subject fail the test, which otherwise show in
-	// lower case. A worker exits after SIGTERM, repeats no call without a pause, piles up no
-	// connections, and is as fast after a fault as before. With Drain, its shutdown drops no job
-	// that it has fetched. The claim implies Options.FullTable.
-	WellBehaved bool
 }
 
 // The invariants, for [simtest.Finding].
@@ -108,8 +103,10 @@ const (
 	NotEarly = "no delayed job starts early"
 	// KeepsJobs is the claim of that name.
 	KeepsJobs = "a healthy worker keeps its job"
-	// WellBehaved is the claim of that name. The outcome, such as "spins", is the subject of most
-	// of its findings.
+	// WellBehaved is always checked. A worker exits after SIGTERM, repeats no call without a
+	// pause, piles up no connections, and is as fast after a fault as before. With Drain, its
+	// shutdown drops no job that it has fetched.
+	// The outcome, such as "spins", is the subject of most of its findings.
 	WellBehaved = crashtable.WellBehaved
 )
 
@@ -174,7 +171,7 @@ func (c Claims) guarantees() []crashtable.Guarantee {
 	g.Add(c.Delays, "Delays")
 	g.AddLatency("KeepsJobs", c.latency())
 	g.AddCallTimeout(c.CallTimeout)
-	g.AddWellBehaved(c.WellBehaved)
+	g.AddWellBehaved()
 	return g
 }
 
@@ -212,7 +209,7 @@ func (c Claims) invariants() map[history.Guarantee]string {
 		history.Excludes:        crashtable.Claim(c.NoOverlap, NoOverlap),
 		history.Fences:          crashtable.Claim(c.Fencing, Fencing),
 		history.HasOneSuccessor: crashtable.Claim(c.OneNextAttempt, OneNextAttempt),
-		history.Behaves:         crashtable.Claim(c.WellBehaved, WellBehaved),
+		history.Behaves:         WellBehaved,
 	}
 }
 

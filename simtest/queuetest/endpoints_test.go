@@ -135,7 +135,6 @@ func TestSmallWorkloadsFindADoubleChargeWithoutAFault(t *testing.T) {
 func TestOtherStylesOfEndpointAreNotAccused(t *testing.T) {
 	long.Only(t)
 	claims := dedupClaims
-	claims.WellBehaved = true
 	for _, style := range []bug{hasShortTimeout, compresses, asksForAQuote, replaysErrors} {
 		t.Run(string(style), func(t *testing.T) {
 			mustPass(t, exploreService(t, only(faults.LoseCall, faults.Terminate), claims, openLocking(style)))

@@ -76,7 +76,6 @@ func TestEngineKeepsItsCrashTable(t *testing.T) {
 			claims.Recovery = 20 * time.Second
 			claims.NoOverlap = true
 			claims.Fencing = true
-			claims.WellBehaved = true
 			claims.OneNextAttempt = true
 			report := explore(t, tableOnly, claims, openEngine(c.subscription))
 			mustPass(t, report)

@@ -43,7 +43,7 @@ const (
 
 var leasedClaims = queuetest.Claims{
 	Delivery: queuetest.AtLeastOnce, Recovery: 15 * time.Second, LongestJob: 4 * time.Second,
-	Drain: 10 * time.Second, OneNextAttempt: true, WellBehaved: true,
+	Drain: 10 * time.Second, OneNextAttempt: true,
 }
 
 const leaseNext = `local now = tonumber(redis.call('time')[1])
@@ -201,15 +201,13 @@ func TestBackoffAfterALargeFaultIsOnlyLate(t *testing.T) {
 	wantLabel(t, report, "claimed", "long outage", "late")
 }
 
-func TestBadMannersFailOnlyUnderTheClaim(t *testing.T) {
+func TestBadMannersFail(t *testing.T) {
 	for b, want := range map[bug]string{pollsBusily: "without a pause", neverExits: "after SIGTERM"} {
 		claims, options := leasedClaims, simtest.Options{Plan: "scene retry"}
 		failures := explore(t, options, claims, openLeased(b)).Failures
 		if len(failures) != 1 || !strings.Contains(failures[0].Violation.What, want) {
 			t.Errorf("%s: %v", b, failures)
 		}
-		claims.WellBehaved = false
-		mustPass(t, explore(t, options, claims, openLeased(b)))
 	}
 }
 

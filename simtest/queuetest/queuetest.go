@@ -18,7 +18,7 @@
 //
 // Package servicetest does the same for an application, an endpoint or an outbox.
 //
-// The table's plans run first, and a failure stops none of them; see Options.FullTable for the
+// The table's plans run first, and a failure stops none of them; Options.Quick leaves out the
 // costly ones. The general search of [simtest.Check] follows, unless Options.Runs is
 // [simtest.NoRuns]. Failures are shrunk, kept and accepted as in any simulation test.
 package queuetest

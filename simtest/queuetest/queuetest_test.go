@@ -16,7 +16,7 @@ import (
 
 func TestMain(m *testing.M) { simtest.Main(m) }
 
-var tableOnly = simtest.Options{Runs: simtest.NoRuns, FullTable: true}
+var tableOnly = simtest.Options{Runs: simtest.NoRuns}
 
 func explore(t *testing.T, options simtest.Options, claims queuetest.Claims, open func(*simtest.World) queuetest.Queue) *simtest.Report {
 	t.Helper()

@@ -157,11 +157,12 @@ func TestClaimThatNoRunExercisesIsNamedWithItsSetting(t *testing.T) {
 	report := explore(t, only(faults.Freeze), claims, openToy(none, 2))
 	mustPass(t, report)
 	notes := report.CrashTable.Notes()
-	if len(notes) != 2 {
+	if len(notes) != 3 {
 		t.Fatal(notes)
 	}
 	mustContain(t, notes[0], "not checked: Recovery of each worker alone", "its crash or SIGTERM")
 	mustContain(t, notes[1], "not checked: Fencing", "which MaxAttempts: 2 prevents")
+	mustContain(t, notes[2], "not checked: WellBehaved at the last SIGTERM")
 }
 
 func TestCellWithAnExcludedPlanIsPartial(t *testing.T) {

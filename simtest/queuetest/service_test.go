@@ -288,7 +288,7 @@ func TestCorrectServicesPass(t *testing.T) {
 		"ledger":   {strictClaims, openLedger(none), "ok"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			report := exploreService(t, simtest.Options{Runs: *searchRuns, FullTable: true}, c.claims, c.open)
+			report := exploreService(t, simtest.Options{Runs: *searchRuns}, c.claims, c.open)
 			mustPass(t, report)
 			wantLabel(t, report, "at the effect", "crash", c.afterCrash)
 			wantLabel(t, report, "before the effect", "no fault", "ok")

@@ -49,7 +49,9 @@ func redial(ctx context.Context, pause time.Duration) {
 func TestLoopThatSpinsDuringAFaultIsNamed(t *testing.T) {
 	costly := func(pause time.Duration) string {
 		report := explore(t, only(faults.Crash), listClaims, func(w *simtest.World) queuetest.Queue { return openRedialing(w, pause) })
-		mustPass(t, report)
+		if spins := len(report.Failures) > 0; spins != (pause == 0) {
+			t.Errorf("with a pause of %v: %s", pause, report.CrashTable)
+		}
 		return report.Costly
 	}
 	mustContain(t, costly(0), "worker-", "at net.dial.monitor", "crash process=monitor")

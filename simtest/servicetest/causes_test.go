@@ -129,27 +129,6 @@ func TestKeyThatStaysBlockedAfterAFailedCallIsAnOutcome(t *testing.T) {
 	}
 }
 
-func TestPlanKeptForTwoApprovedOutcomesAtOnceStillFails(t *testing.T) {
-	open := changed(onRedis(func(db *redis.Client, r *http.Request) error {
-		db.Set(r.Context(), "mail", 1, 0)
-		db.Set(r.Context(), "text", 1, 0)
-		return nil
-	}, "/pay"), func(s *servicetest.Service) {
-		s.Approved = []string{"redis:mail lacks its element", "redis:text lacks its element"}
-	})
-	const released = "rules wait-for-jobs checkup store-timers\n"
-	for _, c := range []struct {
-		rules string
-		lost  int
-		want  simtest.Status
-	}{{released, 1, simtest.Passed}, {released, 2, simtest.Failed}, {"", 2, simtest.Passed}} {
-		plan := fmt.Sprint(c.rules, "scene in-order\nlose-request process=api point=redis.set count=", c.lost)
-		if report, err := servicetest.Explore(simtest.Options{Plan: plan}, open); err != nil || report.Status != c.want {
-			t.Errorf("want %s for %q, got %v, %v", c.want, plan, report, err)
-		}
-	}
-}
-
 func TestAStalledCallIsSlowOnlyIfItSucceeds(t *testing.T) {
 	open := onRedis(func(db *redis.Client, r *http.Request) error {
 		began := time.Now()

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/table"
@@ -54,9 +53,7 @@ func tableOnly(options simtest.Options) simtest.Options {
 }
 
 func newTable(options simtest.Options, open func(*simtest.World) Service) *table.Table {
-	own, _ := edition.Of(options.Edition) // package simtest reports an error
 	return &table.Table{
-		Edition:    own,
 		Open:       func(w *simtest.World) (table.Test, error) { return open(w).test() },
 		IsSearched: tableOnly(options).Runs != simtest.NoRuns,
 	}

@@ -28,11 +28,6 @@ type Claims struct {
 	// CallTimeout is how long the service waits for a call that never returns. After that, all
 	// other claims hold. With 0, such a call may do any harm, which the table shows in lower case.
 	CallTimeout time.Duration
-	// WellBehaved makes the checks that fit every subject fail the test, which otherwise show in
-	// lower case. A process exits after SIGTERM, repeats no call without a pause, piles up no
-	// connections, and is as fast after a fault as before. With Deduplicates, its shutdown repeats
-	// no effect. The claim implies Options.FullTable.
-	WellBehaved bool
 }
 
 // The invariants of a service, for [simtest.Finding].
@@ -46,8 +41,11 @@ const (
 	// ReplicasRecover says that once the faults are over, each replica that lives serves requests,
 	// and does its background work.
 	ReplicasRecover = "every replica serves later requests"
-	// WellBehaved is the claim of that name. The outcome, such as "spins", is the subject of most
-	// of its findings.
+	// WellBehaved is always checked. A process exits after SIGTERM, repeats no call without a
+	// pause, piles up no connections, and is as fast after a fault as before. With Deduplicates,
+	// its shutdown repeats no effect. In an application, no idle connection keeps a lock or a
+	// transaction; see also Service.WellBehaved. The outcome, such as "spins", is the subject of
+	// most of its findings.
 	WellBehaved = crashtable.WellBehaved
 )
 
@@ -66,7 +64,7 @@ func (c Claims) guarantees() crashtable.Guarantees {
 	g.Add(c.Deduplicates, "Deduplicates")
 	g.Add(c.NeverRepeats, "NeverRepeats")
 	g.AddCallTimeout(c.CallTimeout)
-	g.AddWellBehaved(c.WellBehaved)
+	g.AddWellBehaved()
 	return g
 }
 
@@ -84,7 +82,7 @@ func (c Claims) subject(workers [][]string, effects []history.NamedEffect) crash
 			history.Finishes:    EffectsHappen,
 			history.Recovers:    ReplicasRecover,
 			history.HappensOnce: EffectsHappenOnce,
-			history.Behaves:     crashtable.Claim(c.WellBehaved, WellBehaved),
+			history.Behaves:     WellBehaved,
 		},
 	}
 }

@@ -93,10 +93,6 @@ func TestHostDeclinesOnceHoweverManyStepsHaveNotCalledIt(t *testing.T) {
 		return "", mail("7")
 	}})
 	wantOutcomes(t, only(), open)
-	const released = "rules wait-for-jobs checkup store-timers skip-idle join-approvals\nscene host-fails"
-	if report, err := servicetest.Explore(simtest.Options{Plan: released}, open); err != nil || report.Status != simtest.Failed {
-		t.Error("a kept plan no longer finds its bug:", report, err)
-	}
 }
 
 // An offer expires sooner than the client would give up on the copy, which gets the status 500.

@@ -104,7 +104,6 @@ func TestBlockedRetryIsNotTheRefusalOfAFailedRead(t *testing.T) {
 	options := only(faults.LoseCall)
 	wantFindings(t, options, importing(false), bug, flaw)
 	wantFindings(t, options, importing(true), flaw)
-	wantFindings(t, options, withKnown(importing(false), flaw+" when: failed call or rarer")) // of release 0.14
 	text := wantCommand(t, options, importing, bug+" (stuck, failed call to redis)")
 	mustContain(t, text, "gone: "+bug, "beside it: "+flaw)
 }
@@ -129,7 +128,6 @@ func TestHeadlineAndCommandAreOfTheRaceThatIsShown(t *testing.T) {
 		}, "POST /doc", "POST /doc?key=left", "POST /doc?key=right")
 	}
 	options := only(faults.Stall)
-	options.Edition = 2
 	found := findingsOf(t, options, twin(false))[0]
 	const name = "POST /doc races with another user on redis:doc"
 	if found.Headline != name || !strings.Contains(found.Harms[0], "redis:doc") {

@@ -86,17 +86,6 @@ func TestBugBesideADelayKeepsItsName(t *testing.T) {
 	wantFindings(t, outages, knowing(found[1:], open), found[0].Name)
 }
 
-// Release 0.13 has printed these lines.
-func TestLinesThatBlameAStepStillCoverItsDelay(t *testing.T) {
-	const name, harm = "POST /note is refused with 403", `the flow fails with "the note is not saved" after POST /note; `
-	const scope = " in: POST /note when: unknown result of redis"
-	open := withToken(saveNote)
-	wantFindings(t, outages, changed(open, func(s *servicetest.Service) { s.Known = []string{name + " when: unknown result or rarer"} }))
-	wantFindings(t, outages, withApprovals(open, harm+name+scope, harm+"redis:note lacks its element; "+name+scope))
-	setFlag(t, "simtest.finding", name)
-	mustContain(t, printed(t, outages, open), "still there")
-}
-
 func TestDelayOfIndependentRequestsCanChangeARecord(t *testing.T) {
 	open := onRedis(func(db *redis.Client, r *http.Request) error {
 		if r.URL.Path == "/reserve" {
@@ -106,10 +95,6 @@ func TestDelayOfIndependentRequestsCanChangeARecord(t *testing.T) {
 		return do(db, "eval", pay, 0).Err()
 	}, "/reserve", "/pay")
 	wantFindings(t, outages, open, "a delay of the requests affects redis:order")
-	// Release 0.13 has printed that command.
-	setFlag(t, "simtest.finding", "POST /pay changes redis:order")
-	setFlag(t, "simtest.step", "POST /reserve")
-	mustContain(t, printed(t, outages, open), "still there")
 }
 
 // The setup waits until an outage of the start is over, so the flow reads the clock late too.

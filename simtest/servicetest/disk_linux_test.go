@@ -60,33 +60,30 @@ func saving(save func(path, text string) error, paths ...string) opener {
 
 func TestIgnoredErrorOfTheDiskIsFound(t *testing.T) {
 	faulty := saving(saver{ignoresWriteError: true}.save, "/report")
-	wantFindings(t, second(simtest.Options{Quick: true}), faulty)
 	for _, options := range []simtest.Options{likely(faults.DiskFull), only(faults.IOError)} {
-		found := wantFirst(t, third(options), faulty, "POST /report changes file:report", "told success")
+		found := wantFirst(t, options, faulty, "POST /report changes file:report", "told success")
 		mustContain(t, found.Story(), "failed call to disk")
 	}
-	wantNoFindingInEdition3(t, saving(saver{}.save, "/report", "/notes"))
+	wantNoFinding(t, saving(saver{}.save, "/report", "/notes"))
 }
 
 func TestMissingSyncIsOneMinorFinding(t *testing.T) {
 	options := likely(faults.Crash, faults.PowerLoss)
 	for _, faulty := range []saver{{skipsSync: true}, {skipsFolder: true}} {
 		open := saving(faulty.save, "/report", "/photo")
-		wantFindings(t, second(options), open)
-		found := findingsOf(t, third(options), open)
+		found := findingsOf(t, options, open)
 		if len(found) != 1 || found[0].Severity != "not durable" || !found[0].IsMinor {
-			t.Fatalf("%+v: got %d findings, want a minor one of the class not durable:\n%s", faulty, len(found), printed(t, third(options), open))
+			t.Fatalf("%+v: got %d findings, want a minor one of the class not durable:\n%s", faulty, len(found), printed(t, options, open))
 		}
 		mustContain(t, found[0].Name, "a power loss after POST /report affects file:report", "a power loss after POST /photo affects file:photo")
-		wantFindings(t, third(options), knowing(found, open))
-		wantFindings(t, third(options), approving(found, open))
-		wantFindings(t, third(likely(faults.PowerLoss)), open) // a test without crashes expects none
+		wantFindings(t, options, knowing(found, open))
+		wantFindings(t, options, approving(found, open))
+		wantFindings(t, likely(faults.PowerLoss), open) // a test without crashes expects none
 	}
 }
 
 func TestFailedWriteInPlaceDestroysTheFile(t *testing.T) {
 	inPlace := saving(func(path, text string) error { return os.WriteFile(path, []byte(text), 0o600) }, "/notes")
 	options := likely(faults.IOError)
-	wantFindings(t, second(options), inPlace)
-	wantFirst(t, third(options), inPlace, "POST /notes stops halfway and loses file:notes", "stuck")
+	wantFirst(t, options, inPlace, "POST /notes stops halfway and loses file:notes", "stuck")
 }

@@ -61,11 +61,11 @@ func TestRefusedRetryOfCompletedWorkSaysSo(t *testing.T) {
 		}
 		return err
 	}, "/book")
-	const released = "POST /book is refused with 403"
+	const name = "a retry of the completed POST /book is refused with 403"
 	options := only(faults.Crash)
-	wantFirst(t, options, open, "a retry of the completed "+released, "told failure")
-	wantFindings(t, options, withKnown(open, released+" when: crash or rarer"))
-	setFlag(t, "simtest.finding", released)
+	wantFirst(t, options, open, name, "told failure")
+	wantFindings(t, options, withKnown(open, name+" when: crash or rarer"))
+	setFlag(t, "simtest.finding", name)
 	mustContain(t, printed(t, options, open), "still there")
 }
 
@@ -97,7 +97,6 @@ func TestLoserThatHasStoredNothingHasHadNoEffect(t *testing.T) {
 		return s
 	}
 	options := onlyRaces
-	options.Edition = 2
 	text := printedWithV(t, options, open)
 	mustContain(t, text, "is refused with 403 in the end, although each order accepts it")
 	if strings.Contains(text, "has had an effect") {
@@ -129,14 +128,8 @@ func TestRivalWithTheSameLoginIsNoOtherUser(t *testing.T) {
 		}
 	})
 	options := onlyRaces
-	options.Edition = 2 // whose lines tell a rival from a copy
 	found := wantFirst(t, options, open, "POST /join is accepted twice if it races with a variant of itself", "wrong without a fault")
 	wantFindings(t, options, withApprovals(open, found.Approved...))
-	// Release 0.14 has printed these.
-	wantFindings(t, options, withKnown(open, twoSignUps+" when: no fault or rarer"))
-	wantFindings(t, options, withApprovals(open, "POST /join is accepted twice in: POST /join with another user when: no fault"))
-	setFlag(t, "simtest.finding", twoSignUps+" when: no fault")
-	mustContain(t, printed(t, options, open), "still there")
 }
 
 // If the write fails until the token has expired, the mail is sent for nothing. A request that is
@@ -149,9 +142,6 @@ func TestHalfAStepIsNotBlamedOnItsDelay(t *testing.T) {
 		return saveNote(db)
 	})
 	wantFirst(t, outages, open, "POST /note loses redis:note", "stuck")
-	wantFindings(t, outages, withKnown(open, // as release 0.14 has named them
-		"a delay of the requests affects redis:note, the flow when: unknown result or rarer",
-		"POST /note is refused with 403 when: unknown result or rarer"))
 }
 
 // The control run of a delay is a tick too early to see that token expire.
@@ -192,7 +182,6 @@ func TestRecordOfAStartIsNotBlamedOnAStepThatSharesItsTable(t *testing.T) {
 	if !found[0].IsMinor || found[0].Ignore != nil {
 		t.Errorf("got the class %q and the ignore lines %q, want a minor one and none", found[0].Severity, found[0].Ignore)
 	}
-	wantFindings(t, options, withKnown(open, "POST /note repeats events when: crash or rarer")) // of release 0.14
 }
 
 func TestRepeatedCallHidesNoSurplusRecord(t *testing.T) {
@@ -254,7 +243,6 @@ func TestProgramThatCannotStartAgainIsNoFailureOfTheSetup(t *testing.T) {
 		t.Run(how, func(t *testing.T) {
 			found := wantFirst(t, options, open, name, "stuck")
 			wantFindings(t, options, withKnown(open, found.Known))
-			wantFindings(t, options, withKnown(open, "the setup fails when: crash or rarer")) // of release 0.14
 			setFlag(t, "simtest.finding", name+" (stuck, crash)")
 			mustContain(t, printed(t, options, open), "still there")
 		})

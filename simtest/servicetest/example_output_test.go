@@ -7,5 +7,5 @@ func Example_output() {
 	Example()
 	// Output:
 	// POST /users loses POST mail.example/welcome when: failed call or rarer
-	// a repeat of POST /users affects POST mail.example/welcome when: no fault or rarer
+	// plain repeats
 }

@@ -39,7 +39,7 @@ func TestWrittenFilesAreNamedAsNotChecked(t *testing.T) {
 		}, "/pay")
 	})
 	mustContain(t, fmt.Sprint(report.CrashTable.Reference), "cannot be listed: api:shop.db (database/sql has no SQLite driver), "+
-		"api:/tmp/*, api:audit.log, api:receipt-*.pdf, and more files of api")
+		"api:audit.log", "file:receipt-*.pdf: 1 new file")
 }
 
 func TestManyWritesToAFileAreNoSpin(t *testing.T) {
@@ -141,9 +141,8 @@ func TestFileThatACrashEmptiesIsAnImportantFinding(t *testing.T) {
 		}
 	}
 	options := only(faults.Crash)
-	options.Edition = 2
 	for format, want := range map[string]string{
-		`{"members": [%s]}`: "a retry of POST /member is refused with 404",
+		`{"members": [%s]}`: "POST /member stops halfway and loses file:members",
 		"members: %s":       "POST /member changes file:members",
 	} {
 		wantFirst(t, options, twin(format, false), want, "stuck")

@@ -167,7 +167,7 @@ func TestOutageIsRarerThanOneFailedCall(t *testing.T) {
 	mustContain(t, worse[0].Note, "A known line covers this bug in other runs")
 	mustContain(t, printed(t, options, knowing(worse, trying(3))), `now needs a rarer cause, so write "outage or rarer"`)
 	wantFindings(t, options, changed(trying(3), func(s *servicetest.Service) {
-		s.Approved = []string{"redis:notice lacks its element when: failed call to redis"} // as release 0.11 wrote it
+		s.Approved = []string{"redis:notice lacks its element when: failed call to redis"}
 	}))
 }
 
@@ -184,18 +184,15 @@ func TestRepeatIsOneFindingAndWhatElseIsMissingAnother(t *testing.T) {
 	}
 	both := appending("debits", "credits")
 	found := wantFindings(t, only(faults.Crash), both, "POST /transfer stops halfway and leaves extra debits", "a repeat of POST /transfer affects credits, debits")
-	wantFindings(t, only(faults.Crash), changed(both, func(s *servicetest.Service) {
-		s.Known = []string{"POST /transfer stops halfway and loses credits when: crash or rarer"} // as release 0.12 wrote it
-	}), found[1].Name)
 	wantFindings(t, only(faults.Crash), approving(found[1:], both), found[0].Name)
 	wantFindings(t, only(faults.Crash), knowing(found[1:], both), found[0].Name)
 }
 
-func TestPlanKeptForARetryStillFails(t *testing.T) {
+func TestAnOlderPlanIsJudgedAsAnyOther(t *testing.T) {
 	open := changed(mailsFirst, func(s *servicetest.Service) { s.Approved = []string{repeatedMail + " when: no fault"} })
 	const plan = "scene in-order\ncrash process=api point=http.mail.example position=unanswered span=1s"
 	const released = "rules wait-for-jobs checkup store-timers skip-idle join-approvals\n"
-	for plan, want := range map[string]simtest.Status{plan: simtest.Passed, released + plan: simtest.Failed} {
+	for plan, want := range map[string]simtest.Status{plan: simtest.Passed, released + plan: simtest.Passed} {
 		if report, err := servicetest.Explore(simtest.Options{Plan: plan}, open); err != nil || report.Status != want {
 			t.Errorf("want %s for %q, got %v, %v", want, plan, report, err)
 		}

@@ -194,7 +194,7 @@ func TestCrashAtEachChangeOfAFile(t *testing.T) {
 				serve(context.Background(), nil)
 			}}}
 		})
-	}, "redis:role lacks its element; POST /pay is not accepted when: crash")
+	}, "redis:role lacks its element; POST /pay is not accepted; file:state.content is not set when: crash")
 }
 
 func TestClientHangsUpAtEachCall(t *testing.T) {
@@ -313,7 +313,7 @@ func TestStepsOfAFlowRaceUnlessOneNeedsTheOthersAnswer(t *testing.T) {
 		return changed(flowing{
 			serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
 				count, _ := db.Get(ctx, "count").Int()
-				return "receipt7", db.Set(ctx, "count", count+1, 0).Err()
+				return rand.Text(), db.Set(ctx, "count", count+1, 0).Err()
 			},
 			flow: func(ask asker) error {
 				answer, _ := ask("POST", "/first")

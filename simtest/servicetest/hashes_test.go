@@ -27,7 +27,6 @@ import (
 	oldpbkdf2 "golang.org/x/crypto/pbkdf2"
 	"golang.org/x/crypto/scrypt"
 
-	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 )
@@ -101,15 +100,13 @@ func (h countedHash) Sum(to []byte) []byte {
 	return h.Hash.Sum(to)
 }
 
-func TestAKeyIsDerivedOnceUnlessThePlanIsOlderThanTheCache(t *testing.T) {
+func TestAKeyIsDerivedOnce(t *testing.T) {
 	const iterations = 1000
 	password := rand.Text()
-	released := faults.CurrentRules()
-	released.CacheHashes = false
 	for i, c := range []struct {
 		plan     string
 		computes bool
-	}{{"\n", true}, {"\n", false}, {released.String(), true}} {
+	}{{"\n", true}, {"\n", false}} {
 		var sums atomic.Int64
 		inProcess(t, c.plan, func() {
 			pbkdf2.Key(func() hash.Hash { return countedHash{sha256.New(), &sums} }, password, []byte("salt"), iterations, 16)
@@ -165,14 +162,9 @@ func TestSaltsAndKeysDifferWithinARunAndIgnoreOtherRandomNumbers(t *testing.T) {
 	}
 }
 
-// No salt repeats within a run, so a table needs as many hashes as its longest run has tries. The
-// client of edition 2 backs off only after 160 of them.
+// No salt repeats within a run, so a table needs as many hashes as its longest run has tries.
 func TestAWholeTableNeedsFewHashes(t *testing.T) {
-	wantDistinctHashes(t, 2, 160)
-	wantDistinctHashes(t, 3, 30)
-}
-
-func wantDistinctHashes(t *testing.T, edition int, most int64) {
+	const most = 30
 	var hashes sync.Map
 	var calls, distinct atomic.Int64
 	signUp := onRedis(func(db *redis.Client, r *http.Request) error {
@@ -186,12 +178,12 @@ func wantDistinctHashes(t *testing.T, edition int, most int64) {
 		}
 		return db.SetNX(r.Context(), strings.TrimPrefix(r.URL.Path, "/"), hashed, 0).Err()
 	}, "/ada")
-	report, err := servicetest.Explore(simtest.Options{Edition: edition}, signUp)
+	report, err := servicetest.Explore(simtest.Options{}, signUp)
 	if err != nil || len(report.Failures) > 0 {
 		t.Fatal(err, report)
 	}
 	if distinct.Load() > most || calls.Load() < 200 {
-		t.Errorf("edition %d: %d of %d hashes are distinct", edition, distinct.Load(), calls.Load())
+		t.Errorf("%d of %d hashes are distinct", distinct.Load(), calls.Load())
 	}
 }
 

@@ -87,7 +87,7 @@ func TestHoldInTheOrderOfTheFlowIsASlowCall(t *testing.T) {
 	if len(found) != 1 || strings.Contains(found[0].Name, "/start") || !slices.Equal(found[0].Causes, []string{"slow call to redis"}) {
 		t.Fatal(found, table)
 	}
-	// Release 0.11 has written the other cause.
+	// A line may name either cause.
 	for _, cause := range []string{"slow call to redis", "no fault"} {
 		line := strings.Replace(found[0].Ending, "slow call to redis", cause, 1)
 		approved := changed(open, func(s *servicetest.Service) { s.Approved = []string{line} })

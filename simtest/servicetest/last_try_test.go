@@ -44,11 +44,10 @@ func TestHalfAnEditIsFoundAlthoughARetryRepairsIt(t *testing.T) {
 	}
 	const remove, add = "delete from tags where name <> 'new'", "insert into tags values ('new') on conflict do nothing"
 	options := likely(faults.LoseCall)
-	wantFindings(t, second(options), edit(remove, add))
-	found := wantFirst(t, third(options), edit(remove, add), "POST /tags stops halfway and loses tags", "stuck")
+	found := wantFirst(t, options, edit(remove, add), "POST /tags stops halfway and loses tags", "stuck")
 	mustContain(t, found.Story(), "tags has lost an earlier row", "did not try again", "one transaction")
-	wantNoFindingInEdition3(t, edit("begin", remove, add, "commit"))
-	wantNoFindingInEdition3(t, edit(add, remove)) // half of this edit loses nothing
+	wantNoFinding(t, edit("begin", remove, add, "commit"))
+	wantNoFinding(t, edit(add, remove)) // half of this edit loses nothing
 }
 
 // The step notes its intent first, so a poll can complete it.
@@ -82,7 +81,7 @@ func TestLossThatRecoveryRestoresIsNoFinding(t *testing.T) {
 		}
 		return changed(program.open, func(s *servicetest.Service) { s.Setup = flowOf(posting("/create")) })
 	}
-	options := third(only(faults.LoseCall, faults.Crash))
+	options := only(faults.LoseCall, faults.Crash)
 	wantFindings(t, options, twin(false), "POST /edit stops halfway and loses redis:tags")
 	wantFindings(t, options, twin(true))
 }
@@ -104,7 +103,7 @@ func TestHalfAnEditIsFoundWhateverDigitsItsKeyHas(t *testing.T) {
 		}, "/edit")
 		open = changed(open, func(s *servicetest.Service) { s.Setup = flowOf(posting("/create")) })
 		t.Run(key, func(t *testing.T) {
-			found := wantFirst(t, third(likely(faults.LoseCall)), open, "POST /edit stops halfway and loses redis:"+source, "stuck")
+			found := wantFirst(t, likely(faults.LoseCall), open, "POST /edit stops halfway and loses redis:"+source, "stuck")
 			mustContain(t, found.Story(), "has lost an earlier")
 		})
 	}

@@ -23,7 +23,8 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 )
 
-// wantManners requires that only the faulty twin has the harm, and fails only if it claims not to.
+// wantManners requires that only the faulty twin has the harm, and fails if it claims not to. A
+// connection that keeps something needs no claim.
 func wantManners(t *testing.T, twin func(fixed bool) opener, want string) {
 	t.Helper()
 	explore := func(fixed, isClaimed bool) *simtest.Report {
@@ -36,7 +37,9 @@ func wantManners(t *testing.T, twin func(fixed bool) opener, want string) {
 	if report := explore(true, true); report.Status == simtest.Failed {
 		t.Error("the correct twin fails:", report.CrashTable)
 	}
-	if report := explore(false, false); report.Status == simtest.Failed || !strings.Contains(report.CrashTable.Summary(0), "WellBehaved: "+want) {
+	needsClaim := !strings.HasPrefix(want, "an idle connection")
+	report := explore(false, false)
+	if (report.Status != simtest.Failed) != needsClaim || strings.Contains(report.CrashTable.Summary(0), "WellBehaved: "+want) != needsClaim {
 		t.Error("without the claim:", report.Status, report.CrashTable)
 	}
 	if report := explore(false, true); len(report.Failures) == 0 || !strings.Contains(report.Failures[0].Violation.What, want) {

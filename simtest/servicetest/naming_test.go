@@ -63,7 +63,7 @@ func TestCommandTellsARarerCauseFromTheRace(t *testing.T) {
 			return do(db, "rpush", "pages", "home").Err()
 		}, "/comment")
 	}
-	const name = "POST /comment repeats redis:pages"
+	const name = "POST /comment races with itself on redis:pages"
 	options := only(faults.Stall, faults.LoseReply)
 	mustContain(t, printed(t, options, twin(false)), "-simtest.finding '"+name+" (wrong without a fault)'")
 	setFlag(t, "simtest.finding", name+" when: no fault")
@@ -73,7 +73,7 @@ func TestCommandTellsARarerCauseFromTheRace(t *testing.T) {
 	if strings.Contains(shown(), early) {
 		t.Error(shown())
 	}
-	mustContain(t, printed(t, options, twin(true)), "gone without a fault: "+name, "another cause does the same harm: "+name+" when: unknown result")
+	mustContain(t, printed(t, options, twin(true)), "gone: "+name, "beside it: POST /comment repeats redis:pages (at least once, unknown result of redis)")
 	mustContain(t, shown(), early)
 }
 
@@ -126,11 +126,6 @@ func TestJobThatStaysClaimedAfterARetryHasStoppedHalfway(t *testing.T) {
 	if !slices.ContainsFunc(found[0].Approved, hasBoth) || !found[1].IsMinor {
 		t.Error(printed(t, options, open))
 	}
-	// Release 0.13 has put the run with both harms under the counter's name.
-	wantFindings(t, options, changed(open, func(s *servicetest.Service) {
-		s.Known = []string{counter + " when: failed call or rarer"}
-		s.Approved = slices.DeleteFunc(slices.Clone(found[0].Approved), hasBoth)
-	}))
 }
 
 // starting runs a function at each start of an API whose one step is correct.
@@ -216,15 +211,6 @@ func TestStatisticOfEachStartIsNotBlamedOnAStep(t *testing.T) {
 	mustShow(t, printedWithV(t, likely(faults.Crash), halfDone), `finding 2: the start leaves extra redis:statistics
 		if api starts again, it makes this call
 		code naming_test.go:… do(db, "set", "statistics", users)`)
-	// Release 0.13 has printed these lines.
-	wantFindings(t, likely(faults.Crash), changed(halfDone, func(s *servicetest.Service) {
-		s.Approved = []string{
-			"redis:profile lacks its element; redis:statistics has another element in: POST /signup when: crash",
-			"redis:statistics has another element in: POST /signup when: crash",
-		}
-	}))
-	setFlag(t, "simtest.finding", "POST /signup leaves extra redis:statistics")
-	mustContain(t, printed(t, only(faults.Crash), halfDone), "still there")
 }
 
 func TestRestartThatUndoesTheSetupIsNoBookkeeping(t *testing.T) {
@@ -274,10 +260,6 @@ func TestWorkOfASleepThatTheFlowHasMissedDoesNotNameTheFinding(t *testing.T) {
 	if i < 0 || found[i].Name != found[i].Harms[0] || len(found[i].Harms) != 2 {
 		t.Error(printed(t, only(faults.LoseCall), open))
 	}
-	// Release 0.13 has printed that name.
-	setFlag(t, "simtest.finding", "a timed job in worker leaves extra redis:upload")
-	setFlag(t, "simtest.step", "POST /upload")
-	mustContain(t, printed(t, only(faults.LoseCall), open), "still there")
 }
 
 func TestProgramThatCannotStartAgainIsStuck(t *testing.T) {
@@ -310,12 +292,6 @@ func TestLostWriteOfAStepIsNotNamedAfterARead(t *testing.T) {
 	const name = "POST /upload loses users"
 	if found := findingsOf(t, likely(faults.LoseCall), open); found[0].Name != name {
 		t.Errorf("%+v", found)
-	}
-	// Release 0.13 has printed that name.
-	for _, f := range findingsOf(t, likely(faults.LoseCall), changed(open, func(s *servicetest.Service) { s.Known = []string{"GET /download loses users"} })) {
-		if f.Name == name {
-			t.Error("the old line does not cover it")
-		}
 	}
 }
 
@@ -364,7 +340,7 @@ func TestRoutesThatActOnOneReadAreOneRace(t *testing.T) {
 		return err
 	}
 	open := postingToPostgres(server, func() sqlHandler { return vote }, "/up", "/down")
-	wantFindings(t, second(onlyRaces), open, "POST /down races with itself on votes; POST /up races with itself on votes")
+	wantFindings(t, onlyRaces, open, "POST /down races with itself on votes; POST /up races with itself on votes")
 }
 
 // The first request is held with its lock, so the second has the stale read.
@@ -421,8 +397,5 @@ func TestFlowWithAFixedIDDoesNotAccuseTheIDsOfTheStart(t *testing.T) {
 		s.Flow = flowOf(posting("/posts/1"))
 		return s
 	}
-	if len(findingsOf(t, only(faults.Crash), open)) == 0 {
-		t.Error("no crash has cost a number")
-	}
-	wantFindings(t, second(only(faults.Crash)), open)
+	wantFindings(t, only(faults.Crash), open)
 }

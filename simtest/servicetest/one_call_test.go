@@ -40,8 +40,7 @@ func TestEachIgnoredErrorIsOneFinding(t *testing.T) {
 		"POST /like loses redis:like:*",
 		"POST /view loses redis:view:*",
 		"POST /like leaves extra redis:like:*; POST /view leaves extra redis:view:*",
-		"a repeat of POST /like affects redis:like:*",
-		"a repeat of POST /view affects redis:view:*")
+		"a repeat of POST /like affects redis:like:*; a repeat of POST /view affects redis:view:*")
 	// The read also fails in a second copy, whose harm is not that of a repeat.
 	for _, repeat := range found[3:] {
 		if !slices.Equal(repeat.Causes, []string{"no fault"}) {
@@ -76,37 +75,14 @@ func TestLostReplacementIsNotBlamedOnAStepThatAddsOtherRecords(t *testing.T) {
 	}
 }
 
-func TestLinesThatBlameTheLaterStepStillCoverTheReplacement(t *testing.T) {
-	// Release 0.13 has printed these lines, and one for each step's repeat.
-	known := []string{
-		"POST /page-up loses redis:votes when: slow call or rarer",
-		"POST /page-up repeats redis:votes when: no fault or rarer",
-		"POST /post-down leaves extra redis:votes when: failed call or rarer",
-		"POST /post-up races with POST /post-down on redis:last:post, redis:votes when: no fault or rarer",
-	}
-	approved := []string{
-		"redis:votes lacks its element in: POST /page-up when: slow call to redis, failed call to redis",
-		"redis:votes repeats its element in: POST /page-up when: no fault, slow call to redis",
-	}
-	options := only(faults.LoseCall, faults.Stall)
-	for _, s := range []servicetest.Service{{Known: known}, {Known: known[2:], Approved: approved}} {
-		open := changed(voting, func(own *servicetest.Service) {
-			own.Known = slices.Concat(s.Known, []string{
-				"a repeat of POST /page-up affects redis:votes when: no fault or rarer",
-				"a repeat of POST /post-up affects redis:last:post, redis:votes when: no fault or rarer",
-			})
-			own.Approved = slices.Concat(s.Approved, []string{"plain repeats in: POST /post-down"})
-		})
-		wantFindings(t, options, open)
-	}
-}
-
 func TestTryThatGoesOnAfterItsRetryIsARaceAndNoLoss(t *testing.T) {
 	found := findingsOf(t, only(faults.Stall), voting)
 	isLoss := func(f simtest.CrashFinding) bool {
 		return strings.Contains(f.Name, " loses ") || strings.Contains(f.Name, "halfway")
 	}
-	isRace := func(f simtest.CrashFinding) bool { return f.Name == "POST /post-down races with itself on redis:votes" }
+	isRace := func(f simtest.CrashFinding) bool {
+		return strings.Contains(f.Name, "POST /post-down races with itself on redis:votes")
+	}
 	if slices.ContainsFunc(found, isLoss) || !slices.ContainsFunc(found, isRace) {
 		t.Error(printedWithV(t, only(faults.Stall), voting))
 	}
@@ -131,9 +107,7 @@ func TestLateTryThatTakesAVoteBackIsAPlainRepeat(t *testing.T) {
 	}
 	slices.Sort(names)
 	want := []string{
-		"a repeat of POST /page-up affects redis:votes",
-		"a repeat of POST /post-down affects redis:votes",
-		"a repeat of POST /post-up affects redis:votes",
+		"a repeat of POST /page-up affects redis:votes; a repeat of POST /post-down affects redis:votes; a repeat of POST /post-up affects redis:votes",
 	}
 	if !slices.Equal(names, want) {
 		t.Errorf("%q", names)

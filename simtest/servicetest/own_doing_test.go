@@ -38,7 +38,7 @@ func TestRandomValueOfASavedSetupIsNoDifference(t *testing.T) {
 		s.SendsOnce = true // so the flow ends at a fault
 	})
 	harms := ""
-	for _, f := range findingsOf(t, second(likely(faults.Crash)), open) {
+	for _, f := range findingsOf(t, likely(faults.Crash), open) {
 		if all := strings.Join(f.Harms, "; "); strings.Contains(all, "POST /notes") {
 			harms += all
 		}
@@ -66,7 +66,7 @@ func TestPanicAtTheLastShutdownHidesNoRace(t *testing.T) {
 		}
 		return s
 	}
-	options := second(onlyRaces)
+	options := onlyRaces
 	options.KeepGoing = true
 	report, err := servicetest.Explore(options, open)
 	if err != nil {
@@ -78,37 +78,26 @@ func TestPanicAtTheLastShutdownHidesNoRace(t *testing.T) {
 	}
 }
 
-func TestClientBacksOffUnlessThePlanIsOlder(t *testing.T) {
+func TestClientBacksOff(t *testing.T) {
 	const plan = "scene in-order\nfault lose-request process=api point=redis.set position=before occurrence=1 count=5\n"
-	triesUnder := func(rules faults.Rules, edition int) int64 {
-		var most atomic.Int64 // the runs of one plan do not overlap
-		open := func(w *simtest.World) servicetest.Service {
-			var tries atomic.Int64
-			return onRedis(func(db *redis.Client, _ *http.Request) error {
-				isRetry := tries.Add(1) > 1
-				most.Store(max(most.Load(), tries.Load()))
-				err := do(db, "set", "member", "ada").Err()
-				if isRetry {
-					return errors.Join(err, errors.New("the name is taken"))
-				}
-				return err
-			}, "/join")(w)
-		}
-		report, err := servicetest.Explore(simtest.Options{Plan: plan + rules.String(), Edition: edition}, open)
-		if err != nil || len(report.Failures) == 0 {
-			t.Fatalf("got the error %v and %+v, want a failure", err, report)
-		}
-		return most.Load()
+	var most atomic.Int64 // the runs of one plan do not overlap
+	open := func(w *simtest.World) servicetest.Service {
+		var tries atomic.Int64
+		return onRedis(func(db *redis.Client, _ *http.Request) error {
+			isRetry := tries.Add(1) > 1
+			most.Store(max(most.Load(), tries.Load()))
+			err := do(db, "set", "member", "ada").Err()
+			if isRetry {
+				return errors.Join(err, errors.New("the name is taken"))
+			}
+			return err
+		}, "/join")(w)
 	}
-	rules := faults.CurrentRules()
-	if tries := triesUnder(rules, 3); tries > 100 {
+	report, err := servicetest.Explore(simtest.Options{Plan: plan}, open)
+	if err != nil || len(report.Failures) == 0 {
+		t.Fatalf("got the error %v and %+v, want a failure", err, report)
+	}
+	if tries := most.Load(); tries > 100 {
 		t.Errorf("got %d tries, want at most 100", tries)
-	}
-	if tries := triesUnder(rules, 2); tries < 160 || tries > 200 {
-		t.Errorf("edition 2 has got %d tries, want 160 to 200", tries)
-	}
-	rules.BackOff = false
-	if tries := triesUnder(rules, 3); tries < 500 {
-		t.Errorf("a kept plan has got %d tries, want at least 500, as it had", tries)
 	}
 }

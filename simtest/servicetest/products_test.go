@@ -73,25 +73,23 @@ func TestSkippedPollsHideNoLoss(t *testing.T) {
 }
 
 func TestProgramThatFailsAtEveryStartIsRestartedLessOften(t *testing.T) {
-	startsUnder := func(rules string) (starts int) {
-		open := changed(mailsFirst, func(s *servicetest.Service) {
-			s.Recovery = 80 * time.Second
-			s.Funcs["worker"] = func(ctx context.Context, _ *simtest.Process) error {
-				if starts++; mail("") != nil {
-					return errors.New("the mail is down")
-				}
-				<-ctx.Done()
-				return nil
+	starts := 0
+	open := changed(mailsFirst, func(s *servicetest.Service) {
+		s.Recovery = 80 * time.Second
+		s.Funcs["worker"] = func(ctx context.Context, _ *simtest.Process) error {
+			if starts++; mail("") != nil {
+				return errors.New("the mail is down")
 			}
-		})
-		plan := rules + "scene in-order\nlose-request process=worker point=http.mail.example count=1000"
-		if _, err := servicetest.Explore(simtest.Options{Plan: plan}, open); err != nil {
-			t.Fatal(err)
+			<-ctx.Done()
+			return nil
 		}
-		return starts
+	})
+	plan := "scene in-order\nlose-request process=worker point=http.mail.example count=1000"
+	if _, err := servicetest.Explore(simtest.Options{Plan: plan}, open); err != nil {
+		t.Fatal(err)
 	}
-	if now, kept := startsUnder(""), startsUnder("rules wait-for-jobs checkup store-timers\n"); 3*now > kept {
-		t.Errorf("%d starts, and %d under the rules of a kept plan", now, kept)
+	if starts < 2 || starts > 30 {
+		t.Errorf("got %d starts, want at most 30", starts)
 	}
 }
 

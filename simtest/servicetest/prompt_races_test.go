@@ -47,13 +47,11 @@ func versionedPair(fixed bool) opener {
 
 func TestVersionInWholeSecondsLosesAnUpdate(t *testing.T) {
 	options := likely(faults.Stall)
-	wantFindings(t, second(options), versionedPair(false))
-	found := wantFirst(t, third(options), versionedPair(false), "POST /a races with POST /b on redis:pair", "wrong without a fault")
+	found := wantFirst(t, options, versionedPair(false), "POST /a races with POST /b on redis:pair", "wrong without a fault")
 	mustContain(t, found.Story(), "The race came right after POST /create")
-	wantNoFindingInEdition3(t, versionedPair(true))
+	wantNoFinding(t, versionedPair(true))
 
-	// A kept plan needs no edition to name its scene.
-	replay := second(simtest.Options{Plan: found.FullPlan})
+	replay := simtest.Options{Plan: found.FullPlan}
 	if report, err := servicetest.Explore(replay, versionedPair(false)); err != nil || len(report.Failures) == 0 {
 		t.Errorf("got no failure and the error %v, want the plan to fail again:\n%s", err, found.FullPlan)
 	}

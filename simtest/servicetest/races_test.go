@@ -47,10 +47,11 @@ func withoutFault(t *testing.T, open opener) (names []string, table *simtest.Cra
 	return names, report.CrashTable
 }
 
-// wantRace requires that the faulty twin has just this finding without a fault, and the other none.
-func wantRace(t *testing.T, twin func(fixed bool) opener, want string) {
+// wantRace requires that the faulty twin has just these findings without a fault, and the other
+// none.
+func wantRace(t *testing.T, twin func(fixed bool) opener, want ...string) {
 	t.Helper()
-	if names, table := withoutFault(t, twin(false)); !slices.Equal(names, []string{want}) {
+	if names, table := withoutFault(t, twin(false)); !slices.Equal(names, want) {
 		t.Errorf("got %q, want %q in the %s", names, want, table)
 	}
 	if names, table := withoutFault(t, twin(true)); len(names) > 0 {
@@ -228,16 +229,17 @@ func TestRaceBelongsToBothOfItsSteps(t *testing.T) {
 func TestFlowGoesOnAfterTwoReadsHaveRaced(t *testing.T) {
 	wantRace(t, func(fixed bool) opener {
 		return flowing{flow: script("GET /file text", "GET /file text", "GET /file gone"), serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {
+			if fixed {
+				const take = "local n = redis.call('incr', 'count') redis.call('expire', 'count', 3600) return n > 2 and 'gone' or 'text'"
+				return db.Eval(ctx, take, nil).Text()
+			}
 			count, _ := db.Get(ctx, "count").Int()
-			switch {
-			case count >= 2:
+			if count >= 2 {
 				return "gone", nil
-			case fixed:
-				return "text", errors.Join(db.Incr(ctx, "count").Err(), db.Expire(ctx, "count", time.Hour).Err())
 			}
 			return "text", db.Set(ctx, "count", count+1, time.Hour).Err()
 		}}.open
-	}, "GET /file races with itself on the answer")
+	}, "GET /file races with itself on the answer", "an overlap of GET /file affects the answer")
 }
 
 func TestWriteOfAReadIsNamedAfterThatRead(t *testing.T) {

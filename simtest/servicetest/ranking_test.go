@@ -60,7 +60,7 @@ func likely(kinds ...faults.Kind) simtest.Options {
 
 func TestSuccessThatWasALieComesFirstAndDebrisGetsALine(t *testing.T) {
 	text := printed(t, likely(faults.LoseCall, faults.Crash), helpdesk)
-	mustShow(t, text, `6 findings: 2 told success, 1 left behind, 3 at least once
+	mustShow(t, text, `4 findings: 2 told success, 1 left behind, 1 at least once
 		finding 1: POST /reply loses redis:attachment
 		class told success: …
 		code ranking_test.go:… if err := do(db, "set", "attachment", "invoice").Err(); err != nil {
@@ -68,8 +68,7 @@ func TestSuccessThatWasALieComesFirstAndDebrisGetsALine(t *testing.T) {
 		finding 2: … loses a write to redis:seen
 		also POST … loses redis:seen; POST … loses redis:seen
 		finding 3: … stops halfway and leaves extra redis:tickets (left behind, failed call to redis): …; also in POST …
-		These steps have a further effect if they are sent twice: POST /chat, POST /mail, POST /reply.
-		harmless? approve plain repeats in: POST /chat …`)
+		finding 4: a repeat of POST /mail affects …; also in POST /chat, POST /reply. Harmless? approve plain repeats`)
 	if strings.Count(text, "\nreproduce ") != 2 || strings.Count(text, "\n") > 60 || strings.Contains(text, "hunter2") {
 		t.Error(text)
 	}
@@ -86,7 +85,7 @@ func TestFailFastWaitsForAFindingThatMatters(t *testing.T) {
 
 func TestLineForPlainRepeatsCoversNothingElse(t *testing.T) {
 	options := likely(faults.LoseCall)
-	for line, repeats := range map[string]int{"plain repeats in: POST /chat": 2, "plain repeats": 0} {
+	for line, repeats := range map[string]int{"plain repeats in: POST /chat": 1, "plain repeats": 0} {
 		left := findingsOf(t, options, changed(helpdesk, func(s *servicetest.Service) { s.Approved = []string{line} }))
 		others := slices.DeleteFunc(slices.Clone(left), func(f simtest.CrashFinding) bool { return f.Severity == "at least once" })
 		if len(others) != 3 || len(left) != 3+repeats {
@@ -159,9 +158,6 @@ func TestCommandSeesATrueFixBesideAnotherFlaw(t *testing.T) {
 	const bug, flaw = "POST /signin loses redis:login", "POST /signin is refused with 403"
 	options := only(faults.LoseCall, faults.Refuse)
 	wantFindings(t, options, signIn(""), bug, flaw)
-	wantFindings(t, options, changed(signIn(""), func(s *servicetest.Service) { // as release 0.12 named the flaw
-		s.Known = []string{"POST /signin stops halfway and loses redis:login when: failed call or rarer"}
-	}), bug)
 	setFlag(t, "simtest.finding", bug)
 	mustContain(t, printed(t, options, signIn("return the error")), "gone: "+bug, "beside it: "+flaw)
 	mustContain(t, printed(t, options, signIn("one retry")), "still there: "+bug)
@@ -255,8 +251,8 @@ func TestTwoCopiesDoNotTaintTheFindingOfACrash(t *testing.T) {
 	}.open
 	found := findingsOf(t, likely(faults.Crash, faults.Stall), open)
 	i := slices.IndexFunc(found, func(f simtest.CrashFinding) bool { return strings.Contains(f.Name, "in worker repeats") })
-	if len(found) != 2 || i < 0 || slices.Contains(found[i].Causes, "no fault") {
-		t.Fatalf("want the repeat, and the crash of the worker: %+v", found)
+	if len(found) != 3 || i < 0 || slices.Contains(found[i].Causes, "no fault") {
+		t.Fatalf("want the race, the repeat, and the crash of the worker: %+v", found)
 	}
 	mustContain(t, found[i].Fix, "idempotency key")
 }

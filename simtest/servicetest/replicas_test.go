@@ -34,7 +34,6 @@ func TestEachReplicaServesEachStep(t *testing.T) {
 				flow: script("POST /draft", "GET /text draft", "POST /final", "GET /text final"),
 			})(w)
 			s.Replicas = map[string]int{"api": 2}
-			s.Balanced = true
 			return s
 		}
 	}, `the flow fails with "wrong answer" after GET /text when: no fault`)
@@ -56,10 +55,6 @@ func TestStickySessionIsNotAccused(t *testing.T) {
 		s.Replicas = map[string]int{"api": 2}
 		return s
 	}
-	mustContain(t, printed(t, only(), sticky), "0 findings", "set Service.Balanced")
-	balanced := changed(sticky, func(s *servicetest.Service) { s.Balanced = true })
-	mustContain(t, printed(t, only(), balanced), "POST /save is refused with 403")
-
-	single := changed(balanced, func(s *servicetest.Service) { s.Replicas = nil })
-	mustContain(t, printed(t, only(), single), "Service.Balanced needs")
+	mustContain(t, printed(t, only(), sticky), "POST /save is refused with 403", "Service.Sticky")
+	wantFindings(t, only(), changed(sticky, func(s *servicetest.Service) { s.Sticky = true }))
 }

@@ -157,25 +157,23 @@ func TestFormThatRefusesWithAPage(t *testing.T) {
 	wantContest(t, func(fixed bool) opener { return redeeming(fixed, "the code is spent") }, twoSignUps)
 }
 
-func TestWorkThatIsSkippedSilentlyIsNoRefusal(t *testing.T) {
-	wantFindings(t, onlyRaces, redeeming(false, ""))
+func TestWorkThatIsSkippedSilentlyMustNotHappenTwice(t *testing.T) {
+	wantFindings(t, onlyRaces, redeeming(false, ""), "POST /join races with another user on redis:accounts")
 }
 
-func TestCounterThatNeitherRequestChoosesIsNoLostUpdate(t *testing.T) {
+func TestCounterThatNoOrderChoosesTwiceIsAFinding(t *testing.T) {
 	wantFindings(t, onlyRaces, oncePerName(func(db *redis.Client, _ *http.Request, _ string) error {
 		agent := "kim"
 		if holds(db, "get", "kim") {
 			agent = "lee"
 		}
 		return do(db, "incr", agent).Err()
-	}, "POST /tickets?name=ada"))
+	}, "POST /tickets?name=ada"), "POST /tickets races with another user on redis:kim, redis:lee")
 }
 
 func TestLinesCoverARival(t *testing.T) {
 	open := invitation(false, signUp)
-	for _, line := range []string{twoSignUps, "POST /join repeats a success"} {
-		wantFindings(t, onlyRaces, changed(open, func(s *servicetest.Service) { s.Known = []string{line} }))
-	}
+	wantFindings(t, onlyRaces, withKnown(open, twoSignUps))
 	wantFindings(t, onlyRaces, changed(open, func(s *servicetest.Service) { s.Rivals = map[string]func(*http.Request){"POST /join": nil} }))
 }
 
@@ -251,7 +249,7 @@ func refreshing(guard func() func(db *redis.Client, refresh func() error) (strin
 	}, "POST /refresh?name=ada")
 }
 
-func TestRequestThatLeavesTheWorkToItsRivalLosesNoUpdate(t *testing.T) {
+func TestRequestThatLeavesTheWorkToItsRivalNeedsOneLine(t *testing.T) {
 	type guard = func(*redis.Client, func() error) (string, error)
 	for name, newGuard := range map[string]func() guard{
 		"a flag in memory": func() guard {
@@ -275,15 +273,16 @@ func TestRequestThatLeavesTheWorkToItsRivalLosesNoUpdate(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			wantFindings(t, onlyRaces, refreshing(newGuard))
-			mustContain(t, printed(t, onlyRaces, refreshing(newGuard)), "can leave what neither order of them leaves in: redis:kim")
+			// Only its owner knows that one refresh is as good as two.
+			found := wantFindings(t, onlyRaces, refreshing(newGuard), "POST /refresh races with another user on redis:kim")
+			wantFindings(t, onlyRaces, withApprovals(refreshing(newGuard), found[0].Approved[0]))
 		})
 	}
 }
 
-func TestWriteThatMatchesNothingIsLostUnlessTheClientIsTold(t *testing.T) {
+func TestWriteThatMatchesNothingIsLostEvenIfTheClientIsTold(t *testing.T) {
 	server := twins.Postgres(t, simpostgres.Options{Schema: "create table feeds (id int, revision int); insert into feeds values (1, 0); create table seen (name text primary key)"})
-	wantContest(t, func(fixed bool) opener {
+	refreshing := func(tells bool) opener {
 		return func(w *simtest.World) servicetest.Service {
 			url := server.In(w).URL()
 			s := api(func(_ *simtest.Process, out http.ResponseWriter, r *http.Request) error {
@@ -302,7 +301,7 @@ func TestWriteThatMatchesNothingIsLostUnlessTheClientIsTold(t *testing.T) {
 					return err
 				}
 				updated, err := conn.Exec(ctx, "update feeds set revision = $1 + 1 where revision = $1", revision)
-				if err == nil && updated.RowsAffected() == 0 && fixed {
+				if err == nil && updated.RowsAffected() == 0 && tells {
 					fmt.Fprint(out, "just refreshed")
 				}
 				return err
@@ -311,16 +310,12 @@ func TestWriteThatMatchesNothingIsLostUnlessTheClientIsTold(t *testing.T) {
 			s.Recovery = 10 * time.Second
 			return s
 		}
-	}, "POST /refresh races with another user on feeds")
-}
-
-func TestOtherDifferencesOfTwoUsersAreOnlyListed(t *testing.T) {
-	open := oncePerName(func(db *redis.Client, _ *http.Request, name string) error {
-		position, _ := do(db, "hlen", "cards").Int()
-		return do(db, "hset", "cards", name, position).Err()
-	}, "POST /cards?name=ada")
-	wantFindings(t, onlyRaces, open)
-	mustContain(t, printed(t, onlyRaces, open), "no finding, but two overlapping requests can leave what neither order of them leaves in: redis:cards")
+	}
+	for _, tells := range []bool{false, true} { // the user counts as seen, so a retry makes up for nothing
+		if names, table := contestsOf(t, 1, refreshing(tells)); !slices.Equal(names, []string{"POST /refresh races with another user on feeds"}) {
+			t.Errorf("got %q in the %s", names, table)
+		}
+	}
 }
 
 func TestCheckThatKnowsOnlyOneUserStaysGreen(t *testing.T) {
@@ -358,7 +353,9 @@ func TestLockThatExpiresUnderItsHolder(t *testing.T) {
 	}
 	wantContest(t, twin, twoSignUps)
 	mustShow(t, printed(t, onlyRaces, twin(false)), "when slow call to redis")
-	wantFindings(t, onlyRaces, changed(twin(false), func(s *servicetest.Service) { s.Approved = []string{"POST /join is accepted twice when: crash"} }))
+	wantFindings(t, onlyRaces, changed(twin(false), func(s *servicetest.Service) {
+		s.Approved = []string{"POST /join is accepted twice in: POST /join with another user when: slow call"}
+	}))
 }
 
 func TestStepsThatShareOnlyMemory(t *testing.T) {

@@ -26,13 +26,14 @@ type Service struct {
 	// "api" are api, api-2 and so on. The client tries them in turn, and programs reach the first.
 	// The references run only the first.
 	Replicas map[string]int
-	// Balanced says that any request of a flow may go to any replica, as behind a load balancer
-	// without sticky sessions. In some run each step then goes to another replica than the rest of
-	// the flow, and with DeployedFrom to the other version.
-	Balanced bool
-	// SharesSQLite says that several connections may want the same lock of SQLite, as those of a
-	// sql.DB without SetMaxOpenConns(1) do. The table then injects the fault sqlite-busy.
-	SharesSQLite bool
+	// Sticky says that all requests of a flow go to one replica, as with sticky sessions. Otherwise
+	// each step goes in some run to another replica than the rest of the flow, and with
+	// DeployedFrom to the other version.
+	Sticky bool
+	// ReadOnlyFailover says that a failover of a store can leave its open connections on a read
+	// replica, as with Aurora or ElastiCache. The table then injects the fault read-only-failover.
+	// Stock PostgreSQL cannot have it, since a primary must restart to become a standby.
+	ReadOnlyFailover bool
 
 	// Migrate is a command that must exit with 0 before the programs start, and again in a deploy
 	// before their new version does. It runs on the host of the first program, by name, that is to
@@ -73,6 +74,12 @@ type Service struct {
 	// after no answer, a status of 500 or more, 408, 409, 425 or 429, until Recovery has passed. It
 	// ignores the deadline of a request. The flow gets the last answer.
 	//
+	// A call of Connect is named after its method, as in "Orders/Pay", and one such as GetOrder or
+	// ListOrders is a read. An operation of GraphQL in JSON is named as in "mutation Pay", and a
+	// query is a read. Its answer with errors and no data counts as the status 500, unless its
+	// first error has a well-known code such as BAD_USER_INPUT. One with partial data is retried if
+	// it has an error that no run without faults has.
+	//
 	// An error of the flow is an outcome, and so is a failed assertion on the test's t. Flow runs
 	// once in every run, in the client's process, which gets no faults.
 	Flow func(ctx context.Context, client *http.Client) error
@@ -95,14 +102,6 @@ type Service struct {
 	OrderIndependent bool
 	// SendsOnce is for a sender that never tries again, and sends no copies.
 	SendsOnce bool
-	// GraphQL names each request that has an operation in JSON after that, as in "mutation Pay",
-	// and makes a query a read. An answer with errors and no data counts as the status 500, unless
-	// its first error has a well-known code such as BAD_USER_INPUT. An answer with partial data is
-	// retried if it has an error that no run without faults has.
-	GraphQL bool
-	// Connect names each call of a Connect client after its method, as in "Orders/Pay", and makes
-	// a method such as GetOrder or ListOrders a read. Its errors are recognized either way.
-	Connect bool
 
 	// Hosts names outside HTTP services, such as "bank.example". Each answers with the status 200
 	// and an empty object, unless it has a handler in Replies. Calls that get a status below 400
@@ -124,10 +123,13 @@ type Service struct {
 	// CallTimeout is how long the programs wait for a call that never returns. With 0 no call
 	// hangs.
 	CallTimeout time.Duration
-	// Deduplicates, NeverRepeats and WellBehaved are as in [Claims]. The first two need Effects.
-	// WellBehaved also forbids a deadlock or a status of 500 that a mere race causes, and a lock or
-	// a transaction that an idle connection keeps.
-	Deduplicates, NeverRepeats, WellBehaved bool
+	// Deduplicates and NeverRepeats are as in [Claims], and need Effects.
+	Deduplicates, NeverRepeats bool
+	// WellBehaved adds three things to the invariant of that name, which a correct application may
+	// have: a deadlock or a status of 500 that a mere race causes and a retry overcomes, and
+	// hundreds of calls in a row without a pause, as of a bulk import. Without it they are only
+	// listed.
+	WellBehaved bool
 	// Effects counts, by name, the effects that every accepted request must have. No approval
 	// excuses one that is missing. Each function gets a request's name, and runs as a check does.
 	Effects map[string]func(request string) int
@@ -151,7 +153,7 @@ type Service struct {
 const OutcomesAreApproved = "every outcome is approved"
 
 func (s Service) claims() Claims {
-	return Claims{Recovery: s.Recovery, CallTimeout: s.CallTimeout, Deduplicates: s.Deduplicates, NeverRepeats: s.NeverRepeats, WellBehaved: s.WellBehaved}
+	return Claims{Recovery: s.Recovery, CallTimeout: s.CallTimeout, Deduplicates: s.Deduplicates, NeverRepeats: s.NeverRepeats}
 }
 
 // application returns the part of the Service that is played.
@@ -159,8 +161,8 @@ func (s Service) application() player.Application {
 	hosts := slices.AppendSeq(slices.Clone(s.Hosts), maps.Keys(s.Replies))
 	slices.Sort(hosts)
 	app := player.Application{
-		Programs: s.Programs, Funcs: s.Funcs, Replicas: s.Replicas, Balanced: s.Balanced, Migrate: s.Migrate, OldPrograms: s.OldPrograms,
-		Setup: s.Setup, Flow: s.Flow, Final: s.Final, SendsOnce: s.SendsOnce, GraphQL: s.GraphQL, Connect: s.Connect,
+		Programs: s.Programs, Funcs: s.Funcs, Replicas: s.Replicas, Sticky: s.Sticky, Migrate: s.Migrate, OldPrograms: s.OldPrograms,
+		Setup: s.Setup, Flow: s.Flow, Final: s.Final, SendsOnce: s.SendsOnce,
 		Hosts: slices.Compact(hosts), Replies: s.Replies, IdempotencyKeys: s.IdempotencyKeys, Webhooks: s.Webhooks,
 		Recovery: s.Recovery, Effects: s.Effects, Caches: s.Caches, Rivals: s.Rivals,
 	}
@@ -180,7 +182,10 @@ func (s Service) test() (table.Test, error) {
 	}
 	subject := s.claims().subject(app.Workers(), nil)
 	subject.Invariants[history.EndsAlike] = OutcomesAreApproved
-	subject.SharesSQLite = s.SharesSQLite
+	if !s.WellBehaved {
+		subject.Allowed = []string{history.Deadlocks, history.Errs, history.Spins}
+	}
+	subject.ReadOnlyFailovers = s.ReadOnlyFailover
 	return table.Test{
 		App: app, Subject: subject, DeployedFrom: s.DeployedFrom, SetupOnce: s.SetupOnce, OrderIndependent: s.OrderIndependent,
 		Ignore: s.Ignore, Approved: s.Approved, Known: s.Known,

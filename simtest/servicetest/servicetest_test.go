@@ -328,7 +328,7 @@ func TestOutcomeFailsUntilItsFileApprovesIt(t *testing.T) {
 	}
 	t.Setenv("FENCEPOST_KEEP", "1")
 	t.Setenv("FENCEPOST_APPROVE", "0")
-	expect("approve " + repeatedMail + " in: POST /pay when: no fault\n")
+	expect("approve plain repeats\n")
 	os.RemoveAll("testdata")
 	expect("its approve lines into " + path)
 	expect("fails again: " + servicetest.OutcomesAreApproved)

@@ -127,8 +127,10 @@ func TestTheRivalOfALargeStepGetsAShortLine(t *testing.T) {
 	}
 	text := strings.Join(report.CrashTable.Reference, "\n")
 	mustContain(t, text, "with another value for id, name, id.2, ", " more")
-	if len(text) > 2000 {
-		t.Errorf("the reference has %d characters", len(text))
+	for line := range strings.Lines(text) {
+		if len(line) > 500 {
+			t.Errorf("a line has %d characters: %s", len(line), line)
+		}
 	}
 }
 

@@ -63,9 +63,8 @@ func TestPartOfABodyMustNotLookComplete(t *testing.T) {
 			return errors.Join(err, do(db, "set", "report", fmt.Sprintf(`{"size": %d, "status": %q}`, size, status)).Err())
 		}), parts.FormDataContentType(), form.String())
 	}
-	wantFindings(t, second(likely()), storing("stored"), "PUT /report stores a part of its body in redis:report")
-	wantFindings(t, second(likely()), storing("failed"))
-	wantFindings(t, likely(), storing("stored"))
+	wantFindings(t, likely(), storing("stored"), "PUT /report stores a part of its body in redis:report")
+	wantFindings(t, likely(), storing("failed"))
 }
 
 func TestUploadThatIsRenamedAfterAnErrorIsFound(t *testing.T) {
@@ -83,12 +82,12 @@ func TestUploadThatIsRenamedAfterAnErrorIsFound(t *testing.T) {
 			return errors.Join(err, os.WriteFile(disk.Path("last.log"), nil, 0o600))
 		})
 	}
-	text := printed(t, second(only(faults.Crash)), renaming(false))
+	text := printed(t, only(faults.Crash), renaming(false))
 	if !strings.Contains(text, "finding 1: PUT /report stores a part of its body in file:report") || strings.Contains(text, "secret") {
 		t.Error(text)
 	}
 	mustContain(t, text, `err = errors.Join(err, os.Rename(`)
-	wantFindings(t, second(only(faults.Crash)), renaming(true))
+	wantFindings(t, only(faults.Crash), renaming(true))
 }
 
 func TestFileIsComparedWithoutItsIDsAndTimes(t *testing.T) {
@@ -106,29 +105,19 @@ func TestFileIsComparedWithoutItsIDsAndTimes(t *testing.T) {
 			return errors.Join(os.WriteFile(temporary, content, 0o600), os.Rename(temporary, path))
 		})
 	}
-	if found := findingsOf(t, second(only(faults.Crash)), writing(true)); len(found) != 1 || found[0].IsMinor {
+	if found := findingsOf(t, only(faults.Crash), writing(true)); len(found) != 1 || found[0].IsMinor {
 		t.Errorf("%+v", found)
 	}
-	wantFindings(t, second(only(faults.Crash)), writing(false))
-	wantFindings(t, only(faults.Crash), writing(true))
+	wantFindings(t, only(faults.Crash), writing(false))
 }
 
-func TestLogsAndTheFilesOfAStoreOrOfTheStartAreOnlyNamed(t *testing.T) {
+func TestAnOpenLogAndTheFilesOfTheStartAreOnlyNamed(t *testing.T) {
 	open := func(w *simtest.World) servicetest.Service {
 		disk := w.Disk("api")
-		disk.WriteFile("store/lock", nil)
 		var output *os.File
-		write := func(name string, flags int) error {
-			file, err := os.OpenFile(disk.Path(name), os.O_CREATE|flags, 0o600)
-			if err != nil {
-				return err
-			}
-			_, err = fmt.Fprintln(file, "one more")
-			return errors.Join(err, file.Close())
-		}
 		s := api(func(*simtest.Process, http.ResponseWriter, *http.Request) error {
 			_, err := fmt.Fprintln(output, "a request")
-			return errors.Join(err, write("journal", os.O_WRONLY|os.O_APPEND), write("store/lock", os.O_RDWR), write("store/"+rand.Text(), os.O_WRONLY))
+			return err
 		}, "/pay")
 		serve := s.Funcs["api"]
 		s.Funcs["api"] = func(ctx context.Context, p *simtest.Process) (err error) {
@@ -139,8 +128,8 @@ func TestLogsAndTheFilesOfAStoreOrOfTheStartAreOnlyNamed(t *testing.T) {
 		}
 		return s
 	}
-	report := wantOutcomes(t, second(only(faults.Crash)), open)
-	mustContain(t, fmt.Sprint(report.CrashTable.Reference), "cannot be listed: api:journal, api:life, api:output, api:store/*, and more files of api")
+	report := wantOutcomes(t, only(faults.Crash), open)
+	mustContain(t, fmt.Sprint(report.CrashTable.Reference), "cannot be listed: api:life, api:output")
 }
 
 // writeWith is os.WriteFile with other flags, which also makes the folder.
@@ -159,18 +148,17 @@ func writeWith(path string, flags int, content []byte) error {
 func TestNeitherItsNameNorItsFlagsHideABrokenUpload(t *testing.T) {
 	const whole = os.O_WRONLY | os.O_TRUNC
 	for _, c := range []struct {
-		path           string
-		flags, edition int
+		path  string
+		flags int
 	}{
-		{"history/report", whole, 2}, {"uploads/report", os.O_RDWR, 2}, {"uploads/report", os.O_RDWR, 3},
-		{"cache/report", whole, 3}, {"uploads/server.log", whole, 3}, {"uploads/report", os.O_WRONLY | os.O_APPEND, 3},
+		{"history/report", whole}, {"uploads/report", os.O_RDWR},
+		{"cache/report", whole}, {"uploads/server.log", whole}, {"uploads/report", os.O_WRONLY | os.O_APPEND},
 	} {
 		open := onDisk(func(disk simtest.Disk, r *http.Request) error {
 			content, _ := io.ReadAll(r.Body)
 			return writeWith(disk.Path(c.path), c.flags, content)
 		})
 		options := likely()
-		options.Edition = c.edition
 		want := "PUT /report stores a part of its body in file:" + c.path
 		found := findingsOf(t, options, open)
 		if !slices.ContainsFunc(found, func(f simtest.CrashFinding) bool { return f.Name == want }) {
@@ -179,19 +167,17 @@ func TestNeitherItsNameNorItsFlagsHideABrokenUpload(t *testing.T) {
 	}
 }
 
-// Release 0.14 passes this program, so only a later edition may compare its folder.
-func TestEdition2ComparesNoFolderWithAFileThatIsOpenedForUpdates(t *testing.T) {
+func TestAFolderIsComparedAlthoughAFileIsOpenedForUpdates(t *testing.T) {
 	open := onDisk(func(disk simtest.Disk, _ *http.Request) error {
 		name := disk.Path("thumbnails/" + rand.Text())
 		return errors.Join(writeWith(name, os.O_RDWR, []byte("image")), os.WriteFile(name+".txt", []byte("size"), 0o600))
 	})
-	wantFindings(t, second(likely()), open)
-	if len(findingsOf(t, third(likely()), open)) == 0 {
-		t.Error("edition 3 has no finding, although a repeat leaves more files")
+	if len(findingsOf(t, likely(), open)) == 0 {
+		t.Error("there is no finding, although a repeat leaves more files")
 	}
 }
 
-func TestPartOfABodyInALogIsListedAndFailsEdition3(t *testing.T) {
+func TestPartOfABodyInALogIsOnlyListed(t *testing.T) {
 	storing := func(checksError bool) opener {
 		return uploading(onRedis(func(db *redis.Client, r *http.Request) error {
 			content, readErr := io.ReadAll(r.Body)
@@ -205,11 +191,8 @@ func TestPartOfABodyInALogIsListedAndFailsEdition3(t *testing.T) {
 		}), "text/plain", uploaded)
 	}
 	const name = "PUT /report stores a part of its body in redis:requests"
-	wantFindings(t, second(likely()), storing(false), name)
-	mustContain(t, printed(t, second(likely()), storing(true)), "0 findings", "no finding, but a broken upload can leave a part of its body in")
-	if found := wantFindings(t, third(likely()), storing(true), name)[0]; !found.IsMinor {
-		t.Errorf("got the class %s, want a minor one", found.Severity)
-	}
+	wantFindings(t, likely(), storing(false), name)
+	mustContain(t, printed(t, likely(), storing(true)), "0 findings", "no finding, but a broken upload can leave a part of its body in")
 }
 
 func TestTheAnswerShowsWhetherAStepWithOnlyALogHasNoticedABrokenBody(t *testing.T) {
@@ -222,16 +205,8 @@ func TestTheAnswerShowsWhetherAStepWithOnlyALogHasNoticedABrokenBody(t *testing.
 			return readErr
 		}), "text/plain", uploaded)
 	}
-	wantFirst(t, second(likely()), storing(false), "PUT /report stores a part of its body in redis:requests", "stuck")
-	mustContain(t, printed(t, second(likely()), storing(true)), "0 findings", "no finding, but a broken upload can leave a part of its body in")
-}
-
-func TestEdition2PassesAPartInAFileForUpdatesIfTheStepFails(t *testing.T) {
-	resumable := onDisk(func(disk simtest.Disk, r *http.Request) error {
-		content, err := io.ReadAll(r.Body)
-		return errors.Join(err, writeWith(disk.Path("uploads/report"), os.O_RDWR, content))
-	})
-	wantFindings(t, second(likely()), resumable)
+	wantFirst(t, likely(), storing(false), "PUT /report stores a part of its body in redis:requests", "stuck")
+	mustContain(t, printed(t, likely(), storing(true)), "0 findings", "no finding, but a broken upload can leave a part of its body in")
 }
 
 func TestFilesOfAProcessOutsideTheServiceAreOnlyNamed(t *testing.T) {
@@ -255,21 +230,6 @@ func TestFilesOfAProcessOutsideTheServiceAreOnlyNamed(t *testing.T) {
 			return answer.Body.Close()
 		}, "/hook")
 	}
-	report := wantOutcomes(t, second(likely()), open)
+	report := wantOutcomes(t, likely(), open)
 	mustContain(t, fmt.Sprint(report.CrashTable.Reference), "cannot be listed: broker:deliveries")
-}
-
-func TestNameThatRelease14GaveToALostFileInAFolderStillCoversIt(t *testing.T) {
-	open := onDisk(func(disk simtest.Disk, _ *http.Request) error {
-		if _, err := os.Stat(disk.Path("uploads/report")); err == nil {
-			return nil
-		}
-		return errors.Join(writeWith(disk.Path("uploads/report"), os.O_WRONLY, nil), writeWith(disk.Path("meta/owner"), os.O_WRONLY, nil))
-	})
-	const printedName = "PUT /report loses file:meta/owner"
-	options := second(only(faults.Crash))
-	wantFindings(t, options, open, "PUT /report stops halfway and loses file:meta/owner")
-	wantFindings(t, options, changed(open, func(s *servicetest.Service) { s.Known = []string{printedName + " when: crash or rarer"} }))
-	setFlag(t, "simtest.finding", printedName)
-	mustContain(t, printed(t, options, open), "still there: "+printedName)
 }

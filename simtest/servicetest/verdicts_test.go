@@ -173,8 +173,7 @@ func TestDeadlockThatATimeoutEndsIsListed(t *testing.T) {
 					time.Sleep(time.Second)
 					return pool.Ping(ctx) // which needs a second connection
 				})
-			})
-			s.Flow = flowOf(posting("/a"))
+			}, "/a", "/b")
 			return s
 		})
 		if err != nil {

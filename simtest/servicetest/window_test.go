@@ -83,7 +83,7 @@ func TestOneBugIsToldOnceWithItsCauses(t *testing.T) {
 		usual fix one transaction: …
 		known POST /pay stops halfway and loses redis:order when: failed call or rarer
 		1 finding in …
-		not checked: 9 fault types. …`)
+		not checked: 9 fault types…`)
 	if strings.Count(text, "SET order") != 1 || strings.Count(text, "\n") > 20 {
 		t.Errorf("want one short finding:\n%s", text)
 	}

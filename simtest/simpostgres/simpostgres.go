@@ -71,8 +71,7 @@ type Options struct {
 	Setup func(ctx context.Context, url string) error
 	// Database names the database of Schema, Setup and URL. The server then refuses a database that
 	// does not exist, as in production. Without it that database is postgres, and so is every
-	// unknown one. Set it if your programs have several, or create their own: in edition 1, CREATE
-	// DATABASE fails without it.
+	// unknown one. Set it if your programs have several.
 	Database string
 	// Addr is the host and port in the simulated network. Set it for code with a fixed address, or
 	// for a second server. Default postgres.invalid:5432.

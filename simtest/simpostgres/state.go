@@ -25,7 +25,7 @@ const storeName = "PostgreSQL at "
 func (db *Database) store() state.Store {
 	return state.Store{
 		Name: storeName + db.server.address, List: db.list, Held: db.attached.Held, Waits: db.attached.Waits,
-		SkipNumbers: db.skipNumbers, VaryNumbers: db.varyNumbers,
+		VaryNumbers: db.varyNumbers,
 	}
 }
 
@@ -50,7 +50,7 @@ func (s *schema) read(query querier) (records []state.Record, err error) {
 	if err != nil || len(relations) == 0 {
 		return nil, err
 	}
-	blanks := []state.Record{{Kind: state.Definition, Source: state.Schema, Extra: true}}
+	blanks := []state.Record{{Kind: state.Definition, Source: state.Schema}}
 	texts := make([][]string, 1+len(relations)) // for each of blanks
 	var selects []string
 	version := relations[0][2]
@@ -60,8 +60,8 @@ func (s *schema) read(query querier) (records []state.Record, err error) {
 		selects = append(selects, "select '0', d from information_schema.fencepost_definitions() d")
 	}
 	for i, r := range relations {
-		name, kind := r[0], r[1]
-		blanks = append(blanks, state.Record{Kind: state.Row, Source: name, Extra: kind == "m"})
+		name := r[0]
+		blanks = append(blanks, state.Record{Kind: state.Row, Source: name})
 		selects = append(selects, fmt.Sprintf("select '%d', to_json(r.*)::text from %s r", 1+i, name))
 	}
 	rows, err := query(fmt.Sprint(strings.Join(selects, " union all "), " limit ", state.MaxRecords+1))
@@ -138,7 +138,7 @@ func (db *Database) listOthers() (all []state.Record, err error) {
 			}
 			all = append(all, r)
 		}
-		itself := state.Record{Kind: state.Definition, Source: state.Schema, Extra: true}
+		itself := state.Record{Kind: state.Definition, Source: state.Schema}
 		itself.Set("", fmt.Sprintf(`{%q: "database", "object_name": %q, "object_text": ""}`, state.ObjectField, pattern))
 		all = append(all, itself)
 	}
@@ -200,14 +200,6 @@ func (db *Database) sourceOf(table string) string {
 		return table
 	}
 	return db.server.address + "/" + table
-}
-
-// skipNumbers ignores an error, after which the numbers merely stay unmasked.
-func (db *Database) skipNumbers() {
-	_ = db.try(func(ctx context.Context) error {
-		_, err := db.conn.Exec(ctx, `select nextval(s.oid) from (select oid `+ownRelations+` and relkind = 'S') s, generate_series(1, 50)`)
-		return err
-	})
 }
 
 // varyNumbers ignores an error, after which the numbers are merely compared as they are.

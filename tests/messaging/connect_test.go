@@ -76,15 +76,8 @@ func flowByConnect(protocol connect.ClientOption) func(context.Context, *http.Cl
 func TestCallsOfConnectAreSteps(t *testing.T) {
 	for name, protocol := range connectProtocols {
 		t.Run(name, func(t *testing.T) {
-			wantOnlyRace(t, serveClubByConnect, servicetest.Service{Flow: flowByConnect(protocol), Connect: true}, "Club/Join")
+			wantOnlyRace(t, serveClubByConnect, servicetest.Service{Flow: flowByConnect(protocol)}, "Club/Join")
 		})
-	}
-}
-
-func TestConnectKeepsItsPathsWithoutTheOption(t *testing.T) {
-	table := exploreClub(t, only(faults.LoseCall), true, serveClubByConnect, servicetest.Service{Flow: flowByConnect(connect.WithGRPC())})
-	if len(table.Findings) > 0 || !strings.Contains(table.Summary(0), "POST /club.v1.Club/GetCount is repeated and raced as a step. Service.Connect") {
-		t.Error(table)
 	}
 }
 
@@ -112,7 +105,7 @@ func TestCallOfConnectWaitsForTheCompressedIDThatItUses(t *testing.T) {
 			}
 			return err
 		}
-		text := exploreClub(t, only(faults.Stall), true, serve, servicetest.Service{Flow: flow, SendsOnce: true, Connect: true}).String()
+		text := exploreClub(t, only(faults.Stall), true, serve, servicetest.Service{Flow: flow, SendsOnce: true}).String()
 		if strings.Contains(text, "when: no fault") || !strings.Contains(text, "Club/Open and Club/Close") {
 			t.Error(name, text)
 		}
@@ -177,7 +170,7 @@ func TestPartialDataIsRetriedUnlessItIsUsual(t *testing.T) {
 		}
 		return nil
 	}
-	service := servicetest.Service{Flow: flow, GraphQL: true}
+	service := servicetest.Service{Flow: flow}
 	wantOnlyRace(t, serve, service, "mutation Join")
 	if text := exploreClub(t, only(), true, serve, service).String(); !strings.Contains(text, "mutation Join(2) is accepted") {
 		t.Error(text)

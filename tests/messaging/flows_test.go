@@ -220,12 +220,5 @@ func flowByGraphQL(_ context.Context, client *http.Client) error {
 }
 
 func TestOperationsOfGraphQLAreSteps(t *testing.T) {
-	wantOnlyRace(t, serveGraphQL, servicetest.Service{Flow: flowByGraphQL, GraphQL: true}, "mutation join")
-}
-
-func TestGraphQLKeepsItsPathWithoutTheOption(t *testing.T) {
-	text := exploreClub(t, only(), true, serveGraphQL, servicetest.Service{Flow: flowByGraphQL}).String()
-	if !strings.Contains(text, "POST /graphql(3) is accepted") || !strings.Contains(text, "Service.GraphQL reads those") {
-		t.Error(text)
-	}
+	wantOnlyRace(t, serveGraphQL, servicetest.Service{Flow: flowByGraphQL}, "mutation join")
 }

@@ -18,7 +18,7 @@ func TestMain(m *testing.M) { simtest.Main(m) }
 
 type mainFunc = func(context.Context, *simtest.Process) error
 
-var tableOnly = simtest.Options{Runs: simtest.NoRuns, FullTable: true, Isolate: true}
+var tableOnly = simtest.Options{Runs: simtest.NoRuns, Isolate: true}
 
 // only leaves out the columns that a test does not look at.
 func only(kinds ...faults.Kind) simtest.Options {

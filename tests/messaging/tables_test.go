@@ -307,7 +307,7 @@ func mailer(reportsErrors bool) func(*simtest.World) servicetest.Endpoint {
 }
 
 func TestAMailIsTheEffectOfAnEndpoint(t *testing.T) {
-	options, claims := simtest.Options{Runs: simtest.NoRuns, FullTable: true}, servicetest.Claims{Recovery: 10 * time.Second}
+	options, claims := simtest.Options{Runs: simtest.NoRuns}, servicetest.Claims{Recovery: 10 * time.Second}
 	correct, err := servicetest.ExploreEndpoint(options, claims, mailer(true))
 	if err != nil {
 		t.Fatal(err)

@@ -17,14 +17,14 @@ import (
 	"github.com/fencepost-sim/fencepost/tests/internal/storesuite"
 )
 
-// checkNewTwins is checkTwins for a fault of edition 2, which a likely run must find.
+// checkNewTwins is checkTwins for a fault that a likely run must find.
 func checkNewTwins(t *testing.T, schema, story string, twin func(isFixed bool) application) {
 	t.Helper()
 	faulty, fixed := twin(false), twin(true)
 	faulty.server = simmysql.Start(t, simmysql.Options{Schema: schema})
 	fixed.server = faulty.server
-	storesuite.MustFind(t, simtest.Options{Quick: true, Edition: 2}, faulty.service, story)
-	servicetest.Check(t, simtest.Options{Edition: 2}, fixed.service)
+	storesuite.MustFind(t, simtest.Options{Quick: true}, faulty.service, story)
+	servicetest.Check(t, simtest.Options{}, fixed.service)
 }
 
 // The faulty twin repeats only the statement, as is right after a lock's timeout.
@@ -123,9 +123,6 @@ func TestAMigrationFileStopsBetweenItsStatements(t *testing.T) {
 		return a
 	}
 	checkNewTwins(t, oneTable, "finding 1: …\nwhen …unknown result…", twinOf)
-	faulty := twinOf(false)
-	faulty.server = simmysql.Start(t, simmysql.Options{Schema: oneTable})
-	servicetest.Check(t, simtest.Options{Edition: 1, Quick: true}, faulty.service)
 }
 
 func TestANewConnectionLacksTheSettingOfTheFirst(t *testing.T) {

@@ -190,13 +190,11 @@ func TestAnEventThatNeverRunsIsNamedBeforeTheFailure(t *testing.T) {
 	mustContain(t, fmt.Sprint(err), "simtest: invalid: not simulated: MySQL's ON SCHEDULE never runs", "some are left")
 }
 
-func TestAnUpsertThatChangesNothingIsAWriteInEdition3(t *testing.T) {
+func TestAnUpsertThatChangesNothingIsAWrite(t *testing.T) {
 	server := simmysql.Start(t, simmysql.Options{Schema: "create table t (id int primary key); insert into t values (1)"})
-	for edition, want := range map[int]bool{2: false, 3: true} {
-		report := run(t, server, simtest.Options{Plan: "\n", Edition: edition}, func(db *simmysql.Database) {
-			expect(t, "the client's count", connect(db.DSN()).do("insert into t values (1) on duplicate key update id = id"), "ok 0 0")
-		})
-		journal := string(must(json.Marshal(report.Journal.Events)))
-		expect(t, fmt.Sprint("whether it commits in edition ", edition), strings.Contains(journal, "(committed)"), want)
-	}
+	report := run(t, server, simtest.Options{Plan: "\n"}, func(db *simmysql.Database) {
+		expect(t, "the client's count", connect(db.DSN()).do("insert into t values (1) on duplicate key update id = id"), "ok 0 0")
+	})
+	journal := string(must(json.Marshal(report.Journal.Events)))
+	expect(t, "whether it commits", strings.Contains(journal, "(committed)"), true)
 }

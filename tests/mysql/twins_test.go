@@ -22,7 +22,7 @@ import (
 
 func TestSuite(t *testing.T) {
 	server := simmysql.Start(t, simmysql.Options{Schema: storesuite.Schema()})
-	storesuite.Run(t, suiteOn(server, rejectsReadOnly))
+	storesuite.Run(t, suiteOn(server, ""))
 }
 
 // rejectsReadOnly makes the driver close a connection that refuses a write.

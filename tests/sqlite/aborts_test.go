@@ -18,7 +18,7 @@ const withJournal = "_pragma=busy_timeout(1000)"
 
 // orderByHand writes its own transaction. The faulty twin takes a failed commit for its end.
 func orderByHand(db *sql.DB, step int, isFixed bool) error {
-	db.SetMaxOpenConns(1)
+	db.SetMaxOpenConns(2) // nothing can lock out the only connection
 	if step == 2 {
 		_, err := db.Exec("insert or ignore into labels values (1)")
 		return err
@@ -45,12 +45,10 @@ func TestABusyCommitLeavesItsTransactionOpen(t *testing.T) {
 		twinOf := func(isFixed bool) application {
 			a := twin{paths: []string{"/order", "/label"}, serve: orderByHand}.application(driver, isFixed)
 			a.pragmas = withJournal
-			a.isShared = true
 			return a
 		}
-		likely := simtest.Options{Isolate: true, Quick: true, Edition: 2}
+		likely := simtest.Options{Isolate: true, Quick: true}
 		storesuite.MustFind(t, likely, twinOf(false).service, "finding 1: …\n…commit…\nwhen …failed call…")
-		mustPass(t, "edition 1", twinOf(false).explore(t, simtest.Options{Quick: true, Edition: 1}))
 		mustPass(t, "the fixed twin", twinOf(true).explore(t, likely))
 	})
 }
@@ -117,12 +115,8 @@ func TestANewConnectionLacksThePragmaOfTheFirst(t *testing.T) {
 		}
 		return a
 	}
-	likely := simtest.Options{Isolate: true, Quick: true, Edition: 2}
+	likely := simtest.Options{Isolate: true, Quick: true}
 	storesuite.MustFind(t, likely, twinOf("", 0).service, "finding 1: …items…\nnote …The pool has replaced its connection…")
-	// A double click opens a second connection too, so edition 1 may find the bug anyway.
-	if got := stories(twinOf("", 0).explore(t, simtest.Options{Quick: true, Edition: 1})); strings.Contains(got, "has replaced") {
-		t.Errorf("edition 1 has the fault:\n%s", got)
-	}
 	mustPass(t, "a pragma in the DSN", twinOf("&_pragma=foreign_keys(on)", 0).explore(t, likely))
 	mustPass(t, "a pool of one connection", twinOf("", 1).explore(t, likely))
 }

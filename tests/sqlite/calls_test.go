@@ -122,14 +122,6 @@ func TestAFailedStatementReplays(t *testing.T) {
 	})
 }
 
-func TestAReleasedPlanHasNoStatements(t *testing.T) {
-	const released = "rules wait-for-jobs checkup store-timers skip-idle join-approvals blame-repeats decline-once\n"
-	a := twin{paths: oneStep, serve: order}.application("sqlite", false)
-	if all := accounts(a.explore(t, simtest.Options{Plan: released + noFault})); len(all) > 0 {
-		t.Errorf("it has %q", all)
-	}
-}
-
 func TestAReleasedLineStillCoversItsFinding(t *testing.T) {
 	a := twin{paths: oneStep, serve: order}.application("sqlite", false)
 	a.known = []string{"POST /order loses labels when: crash"}

@@ -34,9 +34,8 @@ type application struct {
 	serve          func(db *sql.DB, step int) error
 	known          []string
 	// pragmas replaces the parameters of the DSN, and start may be nil.
-	pragmas  string
-	start    func(db *sql.DB) error
-	isShared bool
+	pragmas string
+	start   func(db *sql.DB) error
 }
 
 func (a application) service(w *simtest.World) servicetest.Service {
@@ -75,7 +74,7 @@ func (a application) service(w *simtest.World) servicetest.Service {
 		return nil
 	}
 	funcs := map[string]func(context.Context, *simtest.Process) error{"api": api}
-	return servicetest.Service{Funcs: funcs, Flow: flow, Recovery: 6 * time.Second, Known: a.known, SharesSQLite: a.isShared}
+	return servicetest.Service{Funcs: funcs, Flow: flow, Recovery: 6 * time.Second, Known: a.known}
 }
 
 func (a application) explore(t *testing.T, options simtest.Options) *simtest.Report {

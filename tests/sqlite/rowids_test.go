@@ -31,7 +31,7 @@ func TestRowIDsAreComparedByWhatTheyReferTo(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			withEachDriver(t, func(t *testing.T, driver string) {
-				options := simtest.Options{Edition: 2, Quick: true}
+				options := simtest.Options{Quick: true}
 				if found := stories(posting(driver, "id from tags where name = ?1").explore(t, options)); found != "" {
 					t.Errorf("the correct twin is accused:\n%s", found)
 				}

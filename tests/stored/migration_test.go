@@ -21,13 +21,13 @@ import (
 )
 
 // printedMigration finds the collection and the arguments of the manual's shell command.
-var printedMigration = regexp.MustCompile(`(?s)\n### Ambiguous events\n.*?\ndb\.getCollection\("(.*?)"\)\.updateMany\((.*?)\)\n`)
+var printedMigration = regexp.MustCompile(`(?s)\n## Ambiguous events\n.*?\ndb\.getCollection\("(.*?)"\)\.updateMany\((.*?)\)\n`)
 
 // migrate runs the migration of an ambiguous event as the manual prints it.
 func migrate(t *testing.T, database *mongo.Database, eventID string) {
-	printed := printedMigration.FindStringSubmatch(string(must(os.ReadFile("../../docs/upgrading.md"))))
+	printed := printedMigration.FindStringSubmatch(string(must(os.ReadFile("../../docs/engine/old-events.md"))))
 	if printed == nil {
-		t.Fatal("docs/upgrading.md has no migration under Ambiguous events")
+		t.Fatal("docs/engine/old-events.md has no migration under Ambiguous events")
 	}
 	var call struct{ Arguments [2]bson.D }
 	check(bson.UnmarshalExtJSON([]byte(`{"arguments": [`+strings.Replace(printed[2], "EVENT_ID", eventID, 1)+`]}`), false, &call))
@@ -73,7 +73,7 @@ func TestTheRefusalOfAnAmbiguousEventNamesAMigrationThatDeliversIt(t *testing.T)
 			handled <- e.Data
 			return nil
 		}))
-		if refusal := awaitRefusal(t, database); !strings.Contains(refusal, id) || !strings.Contains(refusal, "docs/upgrading.md#ambiguous-events") {
+		if refusal := awaitRefusal(t, database); !strings.Contains(refusal, id) || !strings.Contains(refusal, "docs/engine/old-events.md#ambiguous-events") {
 			t.Errorf("the refusal names no event or no migration: %s", refusal)
 		}
 		migrate(t, database, id)

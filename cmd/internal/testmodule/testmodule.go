@@ -18,7 +18,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 )
 
@@ -43,7 +42,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	simtest.SetEdition(` + fmt.Sprint(edition.Latest) + `) // which checks the tests have; a later release adds none until you raise it
 	simtest.Main(m)
 }
 `

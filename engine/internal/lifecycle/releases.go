@@ -12,8 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// This file has what only a fleet with older releases or with Pulse needs. docs/upgrading.md names
-// the releases.
+// This file has what only a fleet with older releases or with Pulse needs.
 //
 // Replicas do not register, so the only evidence of an old one is in the attempts that it claims.
 // A worker therefore marks what it supports in its lockOwner. The marks replace digits of the UUID,

@@ -10,7 +10,7 @@ import (
 // migrationAdvice is for an event without Format.Uncoded, in which an int64 that is meant for a
 // codec looks like a time.Duration that is not.
 const migrationAdvice = "This event is of an earlier release, and names no types: if the value was meant for the codec, " +
-	"run the migration in docs/upgrading.md#ambiguous-events"
+	"run the migration in docs/engine/old-events.md#ambiguous-events"
 
 // publisherHadRegistry returns Format.Registry. Release 0.4 did not store that, and took every
 // publisher to be set up like the consumer.

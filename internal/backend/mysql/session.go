@@ -8,7 +8,6 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/backend/mysql/wire"
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
@@ -154,9 +153,7 @@ func (c *session) replyTo(r *request, answer []byte) backend.Reply {
 	if err == nil {
 		hooks.Runtime.Outside(func() { c.store.server.correctAccess(r, c.conn.tables) })
 	}
-	if c.store.world.Edition().Has(edition.Upserts) {
-		r.countUpsert(results)
-	}
+	r.countUpsert(results)
 	c.store.noteZones(r.statement.effects, err)
 	c.store.noteDefiner(err)
 	r.summarize(results, &reply)

@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
@@ -36,15 +34,6 @@ func (d database) holdsData() bool  { return d.allowsConnections && !d.isTemplat
 
 // databaseCommand needs only the first words: CREATE DATABASE and DROP DATABASE must be sent alone.
 var databaseCommand = regexp.MustCompile(`^(create|alter|drop) database\b`)
-
-// noTemplate is the answer to CREATE DATABASE in a test that has only one database.
-const noTemplate = `template database "template1" does not exist`
-
-func (s *store) refusesDatabase(b *batch) bool {
-	creates := b.source != nil && b.source.isOnDatabase && strings.HasPrefix(strings.ToLower(b.source.text), "create")
-	hasOnlyOne := s.cluster.takesAnyName && len(s.cluster.databases) == len(templates)+1
-	return creates && hasOnlyOne && !s.world.Edition().Has(edition.Databases)
-}
 
 func (c *session) runsDatabaseCommand() bool {
 	return c.running != nil && c.running.source != nil && c.running.source.isOnDatabase

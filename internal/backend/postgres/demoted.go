@@ -4,6 +4,8 @@ package postgres
 // answers it with SQLSTATE 25006, as a standby does.
 
 import (
+	"regexp"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -12,7 +14,25 @@ import (
 // Demote implements backend.Demoter.
 func (c *session) Demote() { c.isDemoted = true }
 
-// keepReadOnly runs before each request, since RESET ALL or BEGIN READ WRITE would undo a setting.
+// modeOfWriter matches a command that asks for a mode of transaction which no standby has.
+var modeOfWriter = regexp.MustCompile(`(?i)^(?:begin|start\s+transaction|set\s+transaction)\b[^;]*?\b(serializable|read\s+write)\b`)
+
+// refusalOfMode returns the message with which a standby refuses such a command, or "". A client
+// that begins its transactions in that way never gets as far as 25006.
+func (c *session) refusalOfMode(b *batch) string {
+	if !c.isDemoted || c.status == 'E' || b.source == nil {
+		return ""
+	}
+	switch match := modeOfWriter.FindStringSubmatch(b.source.text); {
+	case match == nil:
+		return ""
+	case strings.EqualFold(match[1], "serializable"):
+		return "cannot use serializable mode in a hot standby"
+	}
+	return "cannot set transaction read-write mode during recovery"
+}
+
+// keepReadOnly runs before each request, since RESET ALL would undo the setting.
 func (c *session) keepReadOnly() {
 	if !c.isDemoted || !c.synced || c.status == 'E' {
 		return

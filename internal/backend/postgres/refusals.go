@@ -26,7 +26,6 @@ var limits = []struct {
 	{regexp.MustCompile(`^55000 .*wal_level`), "there is no replication"},
 	{regexp.MustCompile(`^(0A000 extension .* is not available|58P01 could not open extension control file)`), "install it on this machine"},
 	{regexp.MustCompile(`^(42704 collation .* does not exist|42809 invalid (LC_\w+ )?locale name)`), "install that locale on this machine"},
-	{regexp.MustCompile(`^3D000 ` + noTemplate), "CREATE DATABASE needs simpostgres.Options.Database, or edition 2"},
 	{regexp.MustCompile(`^22023 new (collation|LC_CTYPE) .* is incompatible`), "template1 has the C locale, so add TEMPLATE template0"},
 }
 

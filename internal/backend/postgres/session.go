@@ -59,8 +59,8 @@ func (c *session) run(b *batch, refused bool) {
 		c.reject()
 	case refused:
 		c.refuse(b, errorMessage("ERROR", "53200", "out of memory"))
-	case c.store.refusesDatabase(b):
-		c.refuse(b, errorMessage("ERROR", "3D000", noTemplate))
+	case c.refusalOfMode(b) != "":
+		c.refuse(b, errorMessage("ERROR", "0A000", c.refusalOfMode(b)))
 	case c.skipsPing(b):
 		c.random.Uint64() // or the later requests would get other seeds
 	default:
@@ -190,7 +190,7 @@ func (c *session) inspect(m message) message {
 func (c *session) Hangup() {
 	if c.hungUp = true; c.running == nil {
 		c.end()
-	} else if p := c.process; p != nil && p.checkInterval > 0 && c.store.world.RunsTimers() {
+	} else if p := c.process; p != nil && p.checkInterval > 0 {
 		lastCheck := c.began.Add(time.Since(c.began).Truncate(p.checkInterval))
 		c.checkDue = lastCheck.Add(p.checkInterval).UnixMicro()
 	}

@@ -19,9 +19,9 @@ import (
 // The overlay's database/sql/sim.go declares the same two types.
 type (
 	watchedSession = interface {
-		// Issue returns nil for a statement that is no call. blocksPool says that the caller has
-		// reserved the only connection of its pool.
-		Issue(ctx context.Context, query string, args []any, blocksPool bool) watchedCall
+		// Issue returns nil for a statement that is no call. isSole says that the pool can have
+		// only this connection, and isReserved that the caller has reserved it.
+		Issue(ctx context.Context, query string, args []any, isSole, isReserved bool) watchedCall
 		// Boundaries returns the queries that stand for the methods of a transaction.
 		Boundaries() (begin, commit, rollback string)
 	}
@@ -61,6 +61,8 @@ type Backend struct {
 	// round counts the calls of VaryNumbers.
 	round  int
 	hasGap map[tableID]bool
+	// writers has the sessions that have written each file, with the latest last.
+	writers map[string][]*session
 }
 
 func open(conn driver.Conn) watchedSession {

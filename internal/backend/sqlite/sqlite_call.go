@@ -45,7 +45,8 @@ type call struct {
 	hasWritten, hasEndedJournal bool
 }
 
-func (s *session) Issue(ctx context.Context, query string, args []any, blocksPool bool) watchedCall {
+func (s *session) Issue(ctx context.Context, query string, args []any, isSole, isReserved bool) watchedCall {
+	blocksPool := isSole && isReserved
 	if world.InstanceOf(simos.Current()) != s.inst { // a check has borrowed the pool
 		return nil
 	}
@@ -63,6 +64,9 @@ func (s *session) Issue(ctx context.Context, query string, args []any, blocksPoo
 	c.blocksPool = blocksPool
 	if blocksPool || s.hasOtherWork() {
 		c.op.Does |= operation.BlocksOthers
+	}
+	if !isSole || s.hasRival {
+		c.op.Does |= operation.HasRivals
 	}
 	c.EmbeddedCall = s.inst.Issue(c.statement.Point, c.statement.Text, &c.op)
 	c.hold = c.Inject(faults.Before)
@@ -117,6 +121,9 @@ func (c *call) visitFile(op simdisk.Operation) {
 	switch op.Point {
 	case simdisk.PointWrite:
 		c.hasWritten = true
+		if c.session.writes(op.Detail) {
+			c.op.Does |= operation.HasRivals
+		}
 		if isOfWAL {
 			c.walWrites++
 		}

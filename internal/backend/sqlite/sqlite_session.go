@@ -31,6 +31,8 @@ type session struct {
 	// transaction is nil while each statement commits by itself.
 	transaction  *transaction
 	totalChanges int64
+	// hasRival says that another session has written one of its files during its life.
+	hasRival bool
 	// round is the last of the backend that it has acted on.
 	round int
 
@@ -67,6 +69,24 @@ func (s *session) noteLocks() {
 	if s.running > 0 || s.transaction != nil {
 		b.locking = append(b.locking, s)
 	}
+}
+
+// writes notes a write to a file, and returns hasRival. Two sessions that take turns are open at
+// the same time, even if each is the only one of its pool.
+func (s *session) writes(file string) bool {
+	b := s.backend
+	earlier := b.writers[file]
+	if i := slices.Index(earlier, s); i >= 0 {
+		for _, other := range earlier[i+1:] {
+			s.hasRival, other.hasRival = true, true
+		}
+		earlier = slices.Delete(earlier, i, i+1)
+	}
+	if b.writers == nil {
+		b.writers = map[string][]*session{}
+	}
+	b.writers[file] = append(earlier, s)
+	return s.hasRival
 }
 
 // hasOtherWork reports whether the process may hold a lock besides this session's transaction.

@@ -20,8 +20,6 @@ const (
 	// Exhausting is Enumerating for plans that no budget may cut, since each run can have an
 	// outcome of its own. No slow run is abandoned either.
 	Exhausting
-	// Borrowing gets half of the time that the search would have had.
-	Borrowing
 )
 
 // Budget is the time of one search. It is safe for concurrent use once its fields are set.
@@ -32,13 +30,11 @@ type Budget struct {
 	// TestEnds is when go test -timeout ends the test, or zero.
 	TestEnds time.Time
 
-	mutex   sync.Mutex
-	stage   Stage
-	entered time.Time
+	mutex sync.Mutex
+	stage Stage
 	// end is when the budget is spent. Where a stage has lifted it, the search moves it on.
 	end      time.Time
 	isLifted bool
-	borrowed time.Duration
 	// cutOff is when the report needs the time that is left, or zero.
 	cutOff time.Time
 }
@@ -48,23 +44,15 @@ func (b *Budget) Enter(stage Stage) time.Time {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
 	now := time.Now()
-	if b.stage == Borrowing {
-		b.borrowed += now.Sub(b.entered)
-	}
 	if b.stage == 0 || (stage == Searching && b.isLifted) {
-		b.end = now.Add(b.Length - b.borrowed)
+		b.end = now.Add(b.Length)
 		b.isLifted = false
 	}
 	b.stage = stage
-	b.entered = now
 	b.isLifted = b.isLifted || stage == Exhausting || (stage == Enumerating && b.IsDefault)
 	deadline := b.cutOff
 	if !b.isLifted {
 		deadline = earlier(b.end, b.cutOff)
-	}
-	if stage == Borrowing {
-		left := earlier(now.Add(b.Length), deadline).Sub(now)
-		return now.Add(left / 2)
 	}
 	return deadline
 }

@@ -6,27 +6,6 @@ import (
 	"time"
 )
 
-func TestLargeFaultsTakeTheirTimeFromTheSearch(t *testing.T) {
-	for name, c := range map[string]struct {
-		isDefault bool
-		left      time.Duration // for the search, after single faults of 8 s
-	}{
-		"default budget": {true, 20 * time.Second},
-		"given budget":   {false, 12 * time.Second},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			b := &Budget{Length: 20 * time.Second, IsDefault: c.isDefault}
-			b.Enter(Enumerating)
-			time.Sleep(8 * time.Second)
-			share := time.Until(b.Enter(Borrowing))
-			time.Sleep(share)
-			if rest := time.Until(b.Enter(Searching)); share != c.left/2 || rest != c.left/2 {
-				t.Errorf("%s: of %v, they get %v and the search %v", name, c.left, share, rest)
-			}
-		})
-	}
-}
-
 func TestOnlyTheTimeoutEndsAnExhaustiveStage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &Budget{Length: time.Second, TestEnds: time.Now().Add(10 * time.Minute)}

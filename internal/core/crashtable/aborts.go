@@ -21,17 +21,19 @@ const abort = "abort"
 // aborts takes the work of the current span, and all calls of its scene.
 func (p *Planner) aborts(work, all []Deed) {
 	isStep := p.span.isStep()
-	if p.subject.StoreAborts && (isStep || p.span.Shape == Starting) {
+	if p.subject.compares() && (isStep || p.span.Shape == Starting) {
 		p.cutScripts(work)
 	}
 	if !p.subject.compares() || !isStep {
 		return
 	}
-	if p.subject.StoreAborts {
-		p.abortAt(work, operation.MayDeadlock, faults.Deadlock, 0)
+	p.abortAt(work, operation.MayDeadlock, faults.Deadlock, 0)
+	// Nothing can lock out the only connection to a file.
+	hasRivals := slices.ContainsFunc(work, func(d Deed) bool { return d.Has(operation.HasRivals) })
+	if hasRivals {
 		p.abortAt(work, operation.AwaitsReaders, faults.SQLiteBusyCommit, p.subject.Rules.Outage())
-		p.replaceConnections(work, all)
 	}
+	p.replaceConnections(work, all)
 	locks := p.locksBefore(slices.DeleteFunc(slices.Clone(all), Deed.IsEmbedded))
 	for _, deed := range work {
 		if deed.Has(operation.Abortable) {
@@ -40,9 +42,10 @@ func (p *Planner) aborts(work, all []Deed) {
 		if visit, ok := locks[deed.Event]; ok {
 			site := injection.SiteAt(visit, deed.Time)
 			site.Call = true
-			p.add(abort, site, faults.SQLiteBusy, faults.Before, 0)
-			if !p.subject.SharesSQLite && p.Permits(site.Fault(faults.SQLiteBusy, faults.Before), site) {
-				p.Table.note("not checked: SQLite's busy error. If your program can have several connections, set Service.SharesSQLite")
+			if hasRivals {
+				p.add(abort, site, faults.SQLiteBusy, faults.Before, 0)
+			} else if !slices.ContainsFunc(all, Deed.IsEmbedded) {
+				p.Table.note("not checked: SQLite's busy error, since only database/sql shows whether there can be several connections")
 			}
 		}
 	}

@@ -63,6 +63,9 @@ func Advice(t *Table, folder runner.Folder) string {
 	if text != "" {
 		text += "\nFENCEPOST_APPROVE=1 writes them."
 	}
+	if cmp.Or(t.review, &outcome.Review{}).Stale() > 0 {
+		text += "\nFENCEPOST_APPROVE=known turns the lines that match nothing into comments."
+	}
 	if len(t.missingLines(outcome.Know)) > 0 {
 		path, _, _ := folder.ReadBeside(runner.ApprovedFile) // the test has reported an error
 		text += "\nTo pass with a finding, copy its known line or its approve lines into " + path +
@@ -76,18 +79,21 @@ func Record(t *Table, folder runner.Folder, verb string) string {
 	missing := t.missingLines(verb)
 	review := cmp.Or(t.review, &outcome.Review{})
 	text := review.Narrower()
-	if len(missing) == 0 && text == "" {
+	if len(missing) == 0 && text == "" && review.Stale() == 0 {
 		return ""
 	}
 	path, file, err := folder.ReadBeside(runner.ApprovedFile)
 	if err == nil {
-		err = folder.WriteBeside(runner.ApprovedFile, outcome.Appended(review.Narrowed(file), missing))
+		err = folder.WriteBeside(runner.ApprovedFile, outcome.Appended(review.Rewritten(file), missing))
 	}
 	if err != nil {
 		return "\n\nThe findings could not be recorded: " + err.Error()
 	}
 	if text != "" {
 		text += "\nThey are now in " + path + "."
+	}
+	if review.Stale() > 0 {
+		text += "\n\nIn " + path + ", a comment has replaced " + counted(review.Stale(), "line") + " that no run has needed."
 	}
 	if len(missing) > 0 {
 		text += "\n\nThese lines were added to " + path + ". Review them, and commit the file:\n" + strings.Join(missing, "\n")

@@ -73,23 +73,14 @@ func InBrief(t *Table, command string) (text string) {
 		}
 	}
 	details := "For the details of these, add -v"
-	var repeating []string
 	for i, f := range t.failing() {
-		if f.hasPlainRepeat {
-			repeating = append(repeating, f.lead.Origin.Step)
-		}
-		if !HasBlock(t, f) && !(f.IsMinor && f.lead.Collective == outcome.PlainRepeats) {
+		if !HasBlock(t, f) {
 			text += fmt.Sprintf("finding %d: %s\n", i+1, f.inOneLine())
 			details = "For the details of these, add -v, or run: " + command
 		}
 	}
 	if text != "" {
 		text += details + "\n"
-	}
-	if len(repeating) > 0 {
-		line := outcome.Approve + " " + outcome.PlainRepeats
-		text += "These steps have a further effect if they are sent twice: " + strings.Join(repeating, ", ") + ".\n"
-		text += labelled(outcome.ApproveLabel, fmt.Sprintf("%s in: %s  # one line for each, or without \"in:\" for all", line, repeating[0]))
 	}
 	return text
 }
@@ -128,6 +119,12 @@ func (f *Finding) inOneLine() string {
 	}
 	if len(steps) > 0 {
 		text += "; also in " + strings.Join(steps, ", ")
+	}
+	if f.lead.IsPlainRepeat() {
+		text += ". Harmless? " + f.linesFor(outcome.Approve)[0]
+	}
+	if strings.HasSuffix(f.Headline, afterDemotion) {
+		text += ";" + afterDemotion
 	}
 	return text
 }

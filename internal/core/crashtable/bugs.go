@@ -118,6 +118,7 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 		f.Note = strings.TrimSpace(f.Note + " " + lostSettings)
 	}
 	if slices.ContainsFunc(run.trial.Faults, demotes) {
+		f.Headline = clip.To(f.Headline, maxHeadline-1-len(afterDemotion)) + afterDemotion
 		f.Note = strings.TrimSpace(f.Note + " " + staysReadOnly)
 	}
 	if lead.Origin.Shape == outcome.Delayed {
@@ -142,7 +143,6 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 	}
 	plans, outcomes := map[string]bool{}, map[string]bool{}
 	for _, s := range group.Sightings {
-		f.hasPlainRepeat = f.hasPlainRepeat || s.Lead().Collective == outcome.PlainRepeats
 		plans[runs[s.Index].trial.Key()] = true
 		outcomes[runs[s.Index].Subject] = true
 		f.Cells = append(f.Cells, t.Cells[runs[s.Index].cell])

@@ -90,7 +90,7 @@ func (r *Run) serve(isServed func(*pendingCall) bool, read func(causes []*histor
 // DelayReply makes the answer of an HTTP handler take time, in which its host serves other calls.
 func (r *Run) DelayReply(delay time.Duration) {
 	task := r.ServedTask()
-	if task == 0 || r.AsKept {
+	if task == 0 {
 		time.Sleep(delay)
 		return
 	}

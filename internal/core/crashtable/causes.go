@@ -27,12 +27,6 @@ func (r *Run) EndingOf(o outcome.Outcome, workload []outcome.Cause) outcome.Endi
 	if r.NeedsNoRival(o) && r.IsUndisturbed() { // an approval may still name no fault
 		ending.Causes = append(r.longHolds(), outcome.NoFault)
 	}
-	// In release 0.12 only a crash or a freeze could interrupt an embedded call, or let a rival
-	// take a lease, so users' lines name that cause.
-	wasCrash := faultspec.BackendOf(r.LastPoint()).Store().IsEmbedded || r.outlastsLease()
-	if wasCrash && !r.IsUndisturbed() && ending.Causes[0].Kind != injection.Crash {
-		ending.Causes = append(ending.Causes, outcome.Cause{Kind: injection.Crash})
-	}
 	for _, usual := range r.Usual.Endings {
 		if usual.Outcome.Line() == o.Line() {
 			return outcome.Ending{Outcome: o, Causes: usual.Causes}

@@ -21,12 +21,11 @@ const adviceOnDelay = "Look for something that expires, or for a time that cross
 // delayedRun names a control run. Many faults lead to the same timetable, and so share one.
 type delayedRun struct {
 	timetable string
-	rules     faults.Rules
 	seed      uint64
 }
 
 func delayedRunOf(trial search.Trial, timetable history.Timetable) delayedRun {
-	return delayedRun{fmt.Sprint(timetable), trial.Plan.Rules.OrCurrent(), trial.Seed}
+	return delayedRun{fmt.Sprint(timetable), trial.Seed}
 }
 
 // delayedFor returns history.Usual.Delayed.
@@ -57,7 +56,7 @@ func (u *Usuals) LearnDelay(trial search.Trial, run *Run, simulate Simulate) boo
 		return false
 	}
 	play := func(timetable history.Timetable) outcome.Outcome {
-		request := runner.Aside(faults.Plan{Scene: run.Subject.PlainScene, Rules: trial.Plan.Rules}, trial.Seed)
+		request := runner.Aside(faults.Plan{Scene: run.Subject.PlainScene}, trial.Seed)
 		request.Timetable = timetable
 		control, err := simulate(request)
 		if err != nil || control.Run == nil { // then it explains nothing

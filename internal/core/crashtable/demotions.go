@@ -13,8 +13,11 @@ import (
 )
 
 // staysReadOnly explains a finding whose example has that fault.
-const staysReadOnly = "After a failover, the open connections refuse every write, and only new ones reach the writer. " +
-	"Close a connection that gets this error."
+const staysReadOnly = "The open connections refuse every write, and only new ones reach the writer. Close a connection " +
+	"that gets this error, or limit its lifetime. If your store cannot fail over like this, remove Service.ReadOnlyFailover."
+
+// afterDemotion ends the headline of such a finding.
+const afterDemotion = " after a read-only failover"
 
 func demotes(f faults.Fault) bool { return f.Kind == faults.ReadOnlyFailover }
 

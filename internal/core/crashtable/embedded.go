@@ -13,12 +13,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 )
 
-// Embed sets world.World.Embedded, unless the plan was kept before such a store had calls.
-func (r *Run) Embed(backend any) {
-	if r.HasEmbeddedCalls {
-		r.world.Embedded = backend
-	}
-}
+// Embed sets world.World.Embedded.
+func (r *Run) Embed(backend any) { r.world.Embedded = backend }
 
 func withoutEmbedded(calls []call) []call {
 	return slices.DeleteFunc(slices.Clone(calls), call.IsEmbedded)

@@ -1,24 +1,19 @@
 package crashtable
 
 // The large faults and the generated workloads of a crash table. They can cost more than all its
-// other runs, and a test has to fit its -timeout. So unless it asks for the full table, they get
-// only time that the general search would have had.
+// other runs, so a quick table leaves them out.
 
 import (
-	"fmt"
 	"slices"
 
-	"github.com/fencepost-sim/fencepost/internal/core/budget"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
-func (t *Filler) isFull() bool { return t.Full || t.Subject.NeedsFullTable() }
+// isFull always holds for an application, whose Focus selects among all plans.
+func (t *Filler) isFull() bool { return !t.Focus.IsQuick || t.Subject.compares() }
 
 // runFurther returns the plans that it adds to those of the planner.
 func (t *Filler) runFurther(table *Table, plans []Plan) []Plan {
-	if !t.isFull() {
-		defer t.borrowBudget()()
-	}
 	large := slices.DeleteFunc(slices.Clone(plans), func(plan Plan) bool { return !table.IsLarge(plan) })
 	t.runAll("large faults", t.Shard, large)
 	workloads := t.planner.Workloads()
@@ -54,20 +49,4 @@ func (t *Filler) runSlow(plans []Plan) []Plan {
 	shorter := t.followUps(t.Table, plans)
 	t.runAll("shorter faults in the first start", search.Shard{}, shorter)
 	return slices.Concat(plans, shorter)
-}
-
-// borrowBudget gives the next stages half of the search's time. If they need more, the search
-// follows all the same, and the test passes only in part.
-func (t *Filler) borrowBudget() (restore func()) {
-	if t.Cut != "" {
-		return func() {}
-	}
-	t.Deadline = t.Budget.Enter(budget.Borrowing)
-	return func() {
-		t.Deadline = t.Budget.Enter(t.stage())
-		if t.Cut != "" {
-			t.Lacks = fmt.Sprintf("the crash table had used half of the search's time after %s. Options.FullTable lifts that limit.", t.Cut)
-			t.Cut = ""
-		}
-	}
 }

@@ -2,12 +2,8 @@ package crashtable
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
-
-	"github.com/fencepost-sim/fencepost/internal/core/budget"
-	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
 func TestASlowTablePrintsEachKindOfFindingOnce(t *testing.T) {
@@ -31,15 +27,4 @@ func TestASlowTablePrintsEachKindOfFindingOnce(t *testing.T) {
 	expect(newsAfter, "found: job-1 is lost", flags)
 	add("twice", "job-1 runs twice")
 	expect(newsAfter, "found: job-1 runs twice", flags)
-}
-
-func TestTheSearchFollowsLargeFaultsThatWereCutShort(t *testing.T) {
-	table := &Filler{Searcher: &search.Searcher{}, Subject: &Subject{}, Budget: &budget.Budget{Length: time.Hour}}
-	table.Budget.Enter(table.stage())
-	restore := table.borrowBudget()
-	table.Cut = "1 of 9 large faults"
-	restore()
-	if table.Stopped() || !strings.Contains(table.Lacks, "after 1 of 9 large faults") {
-		t.Errorf("the search must go on, and the report say what is missing: %q", table.Lacks)
-	}
 }

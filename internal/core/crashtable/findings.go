@@ -62,8 +62,6 @@ type Finding struct {
 	lead   outcome.Symptom
 	cause  outcome.Cause
 	others []outcome.Origin
-	// hasPlainRepeat says that some of its harm is that of a plain repeat.
-	hasPlainRepeat bool
 	// isAsked says that Focus.Finding names it.
 	isAsked bool
 	// failure is that run's, once the table is traced. isTraced says that it has its journal.

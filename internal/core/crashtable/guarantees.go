@@ -41,10 +41,10 @@ const (
 // WellBehaved is the invariant of the checks that fit every subject.
 const WellBehaved = "processes are well behaved"
 
-// AddWellBehaved adds the claim of that name.
-func (g *Guarantees) AddWellBehaved(claimed bool) {
-	g.Add(claimed, "WellBehaved")
-	g.AddChecked(claimed, "WellBehaved at the last SIGTERM", exits,
+// AddWellBehaved adds the claim of that name, which every subject has.
+func (g *Guarantees) AddWellBehaved() {
+	g.Add(true, "WellBehaved")
+	g.AddChecked(true, "WellBehaved at the last SIGTERM", exits,
 		"options that neither exclude nor accept a crash or SIGTERM, and a world without its own Client or Until")
 }
 

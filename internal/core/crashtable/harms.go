@@ -79,7 +79,7 @@ func (r *Run) checkAll() {
 // checkSpinning ends a run that spins without any fault. The world slows such a run down, so its
 // other harm may be of our own making, and every run of its table would take very long.
 func (r *Run) checkSpinning() {
-	if len(r.Faults) > 0 || r.AsKept {
+	if len(r.Faults) > 0 {
 		return
 	}
 	known := len(r.Harms)
@@ -125,7 +125,7 @@ func (r *Run) add(found history.Harm) {
 		Outcome: found.Outcome, Subject: found.Subject, What: found.What, Evidence: found.Evidence,
 		ofManners: found.Subject == found.Outcome, inCheckup: r.FirstCheckup.IsSet() || found.Ending != nil, ending: found.Ending,
 	}
-	if !r.HangsWithoutTimeout() || found.Ending != nil {
+	if (!r.HangsWithoutTimeout() || found.Ending != nil) && !slices.Contains(r.Subject.Allowed, found.Outcome) {
 		harm.Invariant = r.Subject.Invariants[found.Breaks]
 	}
 	if slices.ContainsFunc(r.Harms, func(h Harm) bool { return h.IsLike(harm) && h.Subject == harm.Subject }) {

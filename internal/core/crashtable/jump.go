@@ -46,7 +46,7 @@ func (r *Run) IsSuspended() bool {
 // so a timer fires late by at most its own length. It ends before the next fault does.
 func (r *Run) SkipPolls() {
 	idle := r.Now - r.pollsSince.Time
-	if !r.SkipsIdle || r.Recovery < minRecovery || !r.MayJump() || idle < watchesPolls {
+	if r.Recovery < minRecovery || !r.MayJump() || idle < watchesPolls {
 		return
 	}
 	if !window.OnlyPolls(r.world.Journal(), r.pollsSince.Event) {
@@ -65,11 +65,7 @@ func (r *Run) SkipPolls() {
 }
 
 // SlowRestarts lets the delay of a restart grow while a program fails at every start.
-func (r *Run) SlowRestarts() {
-	if r.SkipsIdle {
-		r.world.MaxRestartDelay = r.Recovery / 8
-	}
-}
+func (r *Run) SlowRestarts() { r.world.MaxRestartDelay = r.Recovery / 8 }
 
 // Jump makes the observer suspend the workers for a while. Ticks pause too.
 func (r *Run) Jump(span time.Duration) {

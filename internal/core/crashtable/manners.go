@@ -30,8 +30,8 @@ func (t *Table) listManners(verdicts []Verdict, seed uint64) {
 	}
 	for _, v := range verdicts {
 		for _, harm := range v.harms {
-			isListed := slices.Contains([]string{history.Retains, history.Deadlocks, history.Errs}, harm.Outcome)
-			line := "would fail with WellBehaved: " + harm.What
+			isListed := slices.Contains([]string{history.Spins, history.Deadlocks, history.Errs}, harm.Outcome)
+			line := "would fail with Service.WellBehaved: " + harm.What
 			if isListed && harm.Invariant == "" && !slices.Contains(t.Remarks, line) {
 				t.Remarks = append(t.Remarks, line, "  for its timeline, add "+flagsOf(v.Trial, seed))
 			}

@@ -310,7 +310,7 @@ func (p *Planner) addFaults(column string, sites []search.Site, all []faults.Fau
 	}
 	cell := &p.Table.Cells[plan.Cell]
 	for i, fault := range all {
-		if p.isUnclaimed(column, fault) || !p.Permits(fault, sites[i]) {
+		if p.isUnclaimed(column) || !p.Permits(fault, sites[i]) {
 			cell.Excluded = true
 			return
 		}
@@ -332,10 +332,7 @@ func (p *Planner) callAt(s search.Site) callKey {
 }
 
 // isUnclaimed reports whether a correct application may rely on never meeting a fault.
-func (p *Planner) isUnclaimed(column string, fault faults.Fault) bool {
-	if fault.Kind == faults.SQLiteBusy || fault.Kind == faults.SQLiteBusyCommit {
-		return !p.subject.SharesSQLite
-	}
+func (p *Planner) isUnclaimed(column string) bool {
 	return column == hang && p.subject.compares() && p.subject.Rules.CallTimeout == 0
 }
 

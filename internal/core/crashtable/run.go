@@ -34,17 +34,12 @@ type Test struct {
 	Workload *faults.Workload
 	// Patient extends every deadline. WithoutJumps skips no idle time after the fault.
 	Patient, WithoutJumps bool
-	// These are the plan's faults.Rules.
-	SkipsIdle, JoinsApprovals, BlamesRepeats, DeclinesOnce, HasEmbeddedCalls, BacksOff bool
-	// BacksOffEarly says that the test has edition.EarlyBackOff.
-	BacksOffEarly bool
 	// HasFaults says that the plan has some.
 	HasFaults bool
 	// Timetable is set in the control run of a delay.
 	Timetable history.Timetable
-	// AsKept replays a plan that was kept before every run had a checkup, in the way that it ran
-	// then. EndsEarly, which it implies, ends the run with its workload.
-	AsKept, EndsEarly bool
+	// EndsEarly ends the run with its workload, without a checkup.
+	EndsEarly bool
 	// MayStop reports whether the options allow the shutdown and the loss of a worker.
 	MayStop func(worker string) bool
 	// HasOwnChecks reports whether the adapter has added invariants, and HasOwnEnd whether it may
@@ -137,7 +132,6 @@ const (
 // NewRun returns the run of a world that has begun at start.
 func NewRun(subject Subject, test Test, usual history.Usual, w *world.World, start time.Time) *Run {
 	rules := subject.Rules
-	rules.Strict = test.AsKept
 	rules.Aimed = test.IsScripted()
 	if test.Patient {
 		rules.Patience = rules.LongWait()

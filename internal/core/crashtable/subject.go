@@ -16,7 +16,7 @@ type Subject struct {
 	// Scenes lists the fixed workloads, whose windows are the rows. Grammar generates the others.
 	Scenes  []Scene
 	Grammar Grammar
-	// Unlisted has the scenes of other editions. They run only if a plan names them.
+	// Unlisted has the scenes that are known to pass. They run only if a plan names them.
 	Unlisted []Scene
 	// PlainScene, if set, names the scene that sends each request once and in order.
 	PlainScene string
@@ -35,6 +35,8 @@ type Subject struct {
 	Safety, Liveness, Manners []history.Checker
 	// Invariants names the guarantees that the user has claimed.
 	Invariants map[history.Guarantee]string
+	// Allowed has the outcomes that are shown, but break none of those.
+	Allowed []string
 	// Workers names the processes under test, in groups of replicas, and Helpers the front end's
 	// other ones. Any further process is the user's, and counts as a server.
 	Workers [][]string
@@ -57,10 +59,8 @@ type Subject struct {
 	Prepare func(scene string, play Player) (Prepared, error)
 	// Approvals are the user's lines about the outcomes of those comparisons.
 	Approvals *outcome.Approvals
-	// SharesSQLite says that another connection may hold a lock of SQLite.
-	SharesSQLite bool
-	// These add the faults of the checks of package edition that have their names.
-	StoreAborts, ReadOnlyFailovers, DiskFaults bool
+	// ReadOnlyFailovers says that a failover can leave the open connections to a store read-only.
+	ReadOnlyFailovers bool
 	// MayIdle is for how long the workload may wait, on top of the usual limit of a run.
 	MayIdle time.Duration
 	// SlowScene, if set, names a scene whose runs cost so much more that they come last.
@@ -145,10 +145,6 @@ func (s *Subject) HasScene(name string) bool {
 // compares reports whether runs are compared with references. The workload is then all that the
 // subject can be asked, so there is no checkup, and no claim excuses a call that hangs.
 func (s *Subject) compares() bool { return s.Learn != nil }
-
-// NeedsFullTable reports whether a pass rests on the large faults too. An application must have all
-// its outcomes listed, and a spin or a leak often shows only in a long outage.
-func (s *Subject) NeedsFullTable() bool { return s.compares() || s.Invariants[history.Behaves] != "" }
 
 func (s *Subject) workers() []string { return slices.Concat(s.Workers...) }
 

@@ -153,7 +153,7 @@ func (p *Planner) atDeed(deed Deed, slow []time.Duration, isBeforeFile bool) {
 		if !span.Repeats && span.Effort != Held && span.Effort != HangUps {
 			p.atFile(c, isBeforeFile)
 		}
-		if p.subject.DiskFaults && span.isStep() && deed.isOnPlainFile() {
+		if p.subject.compares() && span.isStep() && deed.isOnPlainFile() {
 			p.failDisk(c)
 		}
 	case span.Shape == Starting:

@@ -28,7 +28,7 @@ type store struct {
 // none of the run's random numbers, goroutines and time.
 func Store(storage *simdisk.Storage, files *Files) state.Store {
 	s := &store{storage: storage, files: files, databases: map[string]*database{}}
-	return state.Store{Name: "the disks", List: s.list, Unlisted: s.unlisted, Uncompared: s.uncompared, Held: s.held}
+	return state.Store{Name: "the disks", List: s.list, Unlisted: s.unlisted, Held: s.held}
 }
 
 func (s *store) held() (held []state.Hold) {
@@ -59,22 +59,6 @@ func (s *store) list() (records []state.Record, err error) {
 		}
 	})
 	return records, err
-}
-
-// uncompared skips a file that cannot be read, since that must not fail a test of this edition.
-func (s *store) uncompared() (records []state.Record) {
-	if s.files == nil || s.files.byUse {
-		return nil
-	}
-	hooks.Runtime.Outside(func() {
-		updatable := slices.DeleteFunc(s.storage.List(), func(file simdisk.Listed) bool { return !s.files.isOnlyFlagged(file) })
-		for _, file := range withoutDatabases(updatable) {
-			if record, err := recordOf(file); err == nil {
-				records = append(records, record)
-			}
-		}
-	})
-	return records
 }
 
 // plain returns the files that are compared as such.

@@ -16,7 +16,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
 )
@@ -24,8 +23,6 @@ import (
 // Files says which are compared. The first run learns that, and it is read-only after Learn. A nil
 // *Files compares none.
 type Files struct {
-	// byUse says that the test has edition.FilesByUse.
-	byUse bool
 	// isOwn reports whether a host is one of the application's.
 	isOwn     func(host string) bool
 	isLearned bool
@@ -38,8 +35,8 @@ type Files struct {
 
 // NewFiles returns one for the first run. A file is left out if only hosts for which isOwn does not
 // hold have written it, such as a broker.
-func NewFiles(e edition.Edition, isOwn func(host string) bool) *Files {
-	return &Files{byUse: e.Has(edition.FilesByUse), isOwn: isOwn, skipped: map[string]bool{}, usual: map[string]bool{}}
+func NewFiles(isOwn func(host string) bool) *Files {
+	return &Files{isOwn: isOwn, skipped: map[string]bool{}, usual: map[string]bool{}}
 }
 
 // Learn takes the states of that run, from the one before its first step. It skips the files that
@@ -93,8 +90,8 @@ func (f *Files) compared(all []simdisk.Listed) []simdisk.Listed {
 	var compared []simdisk.Listed
 	for _, file := range all {
 		source := sourceOf(file)
-		inStore := ofStore[folder{file.Host, path.Dir(file.Name)}] && !(f.byUse && f.usual[source])
-		if !f.isLearned && (file.IsOpen || (inStore && f.byUse)) {
+		inStore := ofStore[folder{file.Host, path.Dir(file.Name)}] && !f.usual[source]
+		if !f.isLearned && (file.IsOpen || inStore) {
 			f.skipped[source] = true
 		}
 		isLeftOut := f.isOfOthers(file) || inStore || f.skipped[source] || f.isDatabase(file) || f.isScratch(file)
@@ -109,19 +106,13 @@ func (f *Files) isOfOthers(file simdisk.Listed) bool {
 	return len(file.Writers) > 0 && !slices.ContainsFunc(file.Writers, f.isOwn)
 }
 
-// isOnlyFlagged reports whether a file was opened like a database, but written like an upload.
-func (f *Files) isOnlyFlagged(file simdisk.Listed) bool {
-	isUpload := !file.IsEdited && !file.IsOpen && !f.isScratch(file)
-	return file.OnDisk && file.IsUpdatable && isUpload && !f.isOfOthers(file)
-}
-
 // isDatabase goes by what the first run does with such a file, since a fault may end a run before
-// that shows, or make it write an upload twice. Without byUse, the flags alone decide.
+// that shows, or make it write an upload twice.
 func (f *Files) isDatabase(file simdisk.Listed) bool {
 	switch {
 	case !file.IsUpdatable:
 		return false
-	case file.IsEdited || !f.byUse:
+	case file.IsEdited:
 		return true
 	case f.isLearned:
 		return !f.usual[sourceOf(file)]
@@ -129,10 +120,10 @@ func (f *Files) isDatabase(file simdisk.Listed) bool {
 	return file.IsOpen
 }
 
-// isScratch reports whether a file counts as a log, a cache or a temporary file. With byUse, only a
-// file that no step leaves without a fault can be one.
+// isScratch reports whether a file counts as a log, a cache or a temporary file. Only a file
+// that no step leaves without a fault can be one.
 func (f *Files) isScratch(file simdisk.Listed) bool {
-	if f.byUse && (!f.isLearned || f.usual[sourceOf(file)]) {
+	if !f.isLearned || f.usual[sourceOf(file)] {
 		return false
 	}
 	return file.IsAppended || transient.MatchString(file.Name)
@@ -145,7 +136,7 @@ const maxText = 64 << 10
 
 // recordOf gives a text no size, since that would vary with the digits of a masked time.
 func recordOf(file simdisk.Listed) (state.Record, error) {
-	record := state.Record{Kind: state.File, Source: sourceOf(file), Extra: true}
+	record := state.Record{Kind: state.File, Source: sourceOf(file)}
 	record.Set(state.KeyField, file.Name)
 	reader, err := os.Open(file.Path)
 	if err != nil {

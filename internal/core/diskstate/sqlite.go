@@ -163,7 +163,7 @@ func readDatabase(conn *sql.DB) (*database, error) {
 		return nil, err
 	}
 	for _, d := range definitions {
-		record := state.Record{Kind: state.Definition, Source: state.Schema, Extra: true}
+		record := state.Record{Kind: state.Definition, Source: state.Schema}
 		record.Set(d.kind, d.name)
 		text := strings.Replace(d.sql, AddedKeyword, "", 1)
 		record.Values = append(record.Values, state.Value{Name: "definition", Text: text, Type: state.SQL})
@@ -198,7 +198,7 @@ func (db *database) addUserVersion(conn *sql.DB) error {
 	if err := conn.QueryRow("pragma user_version").Scan(&version); err != nil || version == "0" {
 		return err
 	}
-	record := state.Record{Kind: state.Definition, Source: state.Schema, Extra: true}
+	record := state.Record{Kind: state.Definition, Source: state.Schema}
 	record.Set(state.ObjectField, "pragma")
 	record.Set("object_name", "user_version")
 	record.Set("object_text", version)
@@ -237,7 +237,7 @@ func rowsOf(conn *sql.DB, table string, limit int) (records []state.Record, _ er
 		if err != nil {
 			return nil, err
 		}
-		record := state.Record{Kind: state.Row, Source: source, Extra: true}
+		record := state.Record{Kind: state.Row, Source: source}
 		record.Set("", string(text))
 		records = append(records, record)
 	}

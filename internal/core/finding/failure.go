@@ -36,9 +36,6 @@ type Outcome struct {
 	Took time.Duration
 	// Measures says that an ordinary test has read memory statistics, at whatever point.
 	Measures bool
-	// ChecksUp says that the run is that of a crash table, and ends with a checkup. StoreTimers
-	// says that it has stores, on whose connections TCP's timers run. Plan.Rules decides both.
-	ChecksUp, StoreTimers bool
 	// Source is the subject's own record of the run, if it keeps one.
 	Source interface{ Listed() faults.Plan }
 }

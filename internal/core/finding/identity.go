@@ -193,7 +193,7 @@ func (id Identity) Match(v Violation) Match {
 		id.Process != "" && !samePattern(id.Process, v.Process),
 		!id.Window.MayBe(v.Window):
 		return NoMatch
-	case id.Message == "", id.MessageIsIn(v.Site + ": " + v.What), v.Formerly != "" && id.MessageIsIn(v.Formerly):
+	case id.Message == "", id.MessageIsIn(v.Site + ": " + v.What):
 		return id.matchLines(v)
 	case id.MayBeReworded && slices.ContainsFunc(v.Lines(), id.At.Contain):
 		return Reworded
@@ -213,7 +213,7 @@ func (id Identity) matchLines(v Violation) Match {
 		return InStack
 	}
 	// A log has the same message, and may have been read at any line that this names.
-	named := LinesIn(v.What + "\n" + v.Formerly)
+	named := LinesIn(v.What)
 	inFile := func(line Source) bool { return line.File() == id.At.File }
 	switch {
 	case slices.ContainsFunc(named, id.At.Contain):

@@ -86,8 +86,6 @@ type Violation struct {
 	// Window says what has led to a repeated job, and is a part of the finding's identity. It takes
 	// further runs to tell, so it is empty during the run, and if nobody needs to know.
 	Window Window `json:",omitempty"`
-	// Formerly is What as earlier releases have worded it, which users' entries may quote.
-	Formerly string `json:"-"`
 }
 
 // Effect is a place in a journal.

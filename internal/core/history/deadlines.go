@@ -45,9 +45,7 @@ func (f *Facts) HangsWithoutTimeout() bool { return f.CallTimeout == 0 && f.Has(
 // subject may have a timeout that it does not claim. After a fault that wears clients out, only
 // lasting harm counts.
 func (f *Facts) IsOverdue(since, now time.Duration) bool {
-	if !f.Strict {
-		since = max(since, f.declined)
-	}
+	since = max(since, f.declined)
 	if f.HangsWithoutTimeout() && !f.IsQuiet(f.Calm()+f.Outage(), now) {
 		return false
 	}

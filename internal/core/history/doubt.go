@@ -100,7 +100,7 @@ func DoubtOf(injections []Injection, rules Rules) Doubt {
 		interval := intervalOf(in, rules)
 		isRace := injection.TraitsOf(in.Fault.Kind).Has(injection.Interleaves) && in.Fault.Span <= RaceSpan
 		switch {
-		case isRace && !rules.Strict:
+		case isRace:
 		case in.Origin == Staged:
 			d.Stops = append(d.Stops, interval)
 		case in.Origin == Latent:
@@ -159,9 +159,6 @@ func traitsOf(in Injection, rules Rules) Trait {
 	add(Tolerated, does(injection.Slows) && fault.Span <= rules.Latency)
 	ofRequest := does(injection.OneCall|injection.Holds) && fault.Position == faults.Before
 	add(Straggles, ofRequest && (t&Hangs != 0 || fault.Span < rules.Recovery))
-	if rules.Strict {
-		return t
-	}
 	long := fault.Span > 2*rules.Recovery && t&(Graceful|Hangs|Corrupts|Lasts|OneCall) == 0
 	add(Wears, long || (t&OneCall != 0 && fault.Count > 1))
 	add(Exhausts, long && t&Kills == 0)

@@ -13,9 +13,6 @@ type Rules struct {
 	Recovery, CallTimeout, Latency time.Duration
 	// Patience extends every deadline, to tell what is late from what never happens.
 	Patience time.Duration
-	// Strict allows no backoff after a long fault or a Decline. Plans that were kept without a
-	// checkup need it.
-	Strict bool
 	// Aimed says that the table has chosen the end of each fault, and not a random search.
 	Aimed bool
 

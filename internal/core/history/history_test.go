@@ -161,7 +161,6 @@ func TestCheckersOnWrittenHistories(t *testing.T) {
 		"lost in a long crash":   {Served, Rules{}, "1 c ask r; 2 c accepted r; 3 a crash span=150s; 1300 c waits", "LOST"},
 		"an undone effect":       {Served, Rules{}, served + "2 c accepted r; 3 b undo r; 14 c waits", "LOST"},
 		"a second lease":         {Served, Rules{}, "1 c ask r; 1 a lose-request; 10 h declines; 19 c refused r", ""},
-		"as its plan was kept":   {Served, Rules{Strict: true}, "1 c ask r; 1 a lose-request; 10 h declines; 19 c refused r", "STUCK"},
 		"stuck after a decline":  {Served, Rules{}, "1 c ask r; 1 a lose-request; 10 h declines; 21 c refused r", "STUCK"},
 		"a second retry":         {Served, Rules{}, "1 c ask r; 2 c accepted r; 2 a crash; 11 h declines; 20 c waits", ""},
 		"lost after a decline":   {Served, Rules{}, "1 c ask r; 2 c accepted r; 2 a crash; 11 h declines; 22 c waits", "LOST"},

@@ -2,13 +2,6 @@ package outcome
 
 // What two overlapping requests have done that no sequential order of them does.
 
-import (
-	"cmp"
-	"slices"
-
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
-)
-
 // Anomaly is the same for all differences that one overlap has caused. It is 0 for any other.
 type Anomaly int
 
@@ -27,23 +20,5 @@ const (
 // HasHadEffect follows the name of the refused request in the text of an EffectOfLoser.
 const HasHadEffect = "is refused, but has had an effect"
 
-// In returns the outcome as an edition judges it: the differences that only a later edition checks
-// are listed, and need no approval.
-func (o Outcome) In(e edition.Edition) Outcome {
-	o = slices.Clone(o)
-	for i, d := range o {
-		if !e.Has(d.Check) {
-			o[i].Tolerated = cmp.Or(unchecked[d.Check], Unserialized)
-		}
-	}
-	return o
-}
-
 // Unserialized is Difference.Tolerated for the result of an overlap.
 const Unserialized = "two overlapping requests can leave what neither order of them leaves in"
-
-// unchecked has Difference.Tolerated for the other checks that an edition may lack.
-var unchecked = map[edition.Check]string{
-	edition.Refusals:    "an overlap can get a request refused for good, as neither order does, which shows in",
-	edition.PartsInLogs: "a broken upload can leave a part of its body in",
-}

@@ -110,6 +110,3 @@ func keysOfClauses(clauses []string) (keys []string) {
 	slices.Sort(keys)
 	return slices.Compact(keys)
 }
-
-// HasBroad reports whether a line names no cause, as all lines of release 0.10 do.
-func (a *Approvals) HasBroad() bool { return slices.ContainsFunc(a.rules, (*rule).isBroad) }

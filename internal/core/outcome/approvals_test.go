@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 )
 
@@ -54,23 +53,9 @@ func TestApprovalCoversOnlyItsOutcomeAndItsCauses(t *testing.T) {
 		{afterDecline, NotApproved},
 		{alsoWithoutFault, Approved},
 	} {
-		if got := a.Judge(c.Ending, nil).Status; got != c.want {
+		if got := a.Judge(c.Ending).Status; got != c.want {
 			t.Errorf("%s: got %d, want %d", c.Line(), got, c.want)
 		}
-	}
-}
-
-func TestReleasedLineApprovesItsSourcesInAnyWording(t *testing.T) {
-	a := parsed(t, "approve orders.note is set; orders.tries is higher")
-	old := []released.Difference{{Source: "orders", Line: "orders.tries is higher"}, {Source: "orders", Line: "orders.note is set"}}
-	reworded := Difference{Class: Changed, Source: "orders", Line: "orders.note is set and tries is higher"}
-	v := a.Judge(ending(declined, reworded), old)
-	if v.Status != Approved || a.Judge(ending(crash, reworded), old[:1]).Status == Approved || a.Judge(ending(crash, reworded, repeated), old).Status == Approved {
-		t.Error("it must cover the run that it covered, and nothing that is newly compared")
-	}
-	const want = "approve orders.note is set and tries is higher when: failed call to mail.example"
-	if got := a.Review([]*Verdict{v}).Narrowed("anything"); got != want {
-		t.Errorf("got %q", got)
 	}
 }
 
@@ -78,7 +63,7 @@ func TestTwoOutcomesAtOnceNeedNoThirdLine(t *testing.T) {
 	var list List
 	var listed []bool
 	for _, e := range []Ending{ending(crash, lost), ending(crash, repeated), ending(crash, lost, repeated), ending(declined, lost, repeated)} {
-		listed = append(listed, list.Add(new(Approvals).Judge(e, nil)))
+		listed = append(listed, list.Add(new(Approvals).Judge(e)))
 	}
 	if !slices.Equal(listed, []bool{true, true, false, true}) {
 		t.Error(listed)
@@ -104,7 +89,7 @@ func TestBadLineIsNamed(t *testing.T) {
 func TestPlainRolloutCoversEachWayOfDeploying(t *testing.T) {
 	ways := []Cause{RolloutAtOnce, RolloutFirstOf("api"), RolloutFirstOf("worker"), RolloutSideBySide}
 	covers := func(written string, way Cause) bool {
-		return parsed(t, "approve api cannot start when: "+written).Judge(ending(way, CannotStart.Of("api")), nil).Status == Approved
+		return parsed(t, "approve api cannot start when: "+written).Judge(ending(way, CannotStart.Of("api"))).Status == Approved
 	}
 	for _, way := range ways {
 		if !covers("rollout", way) || covers("rollback", way) {
@@ -115,5 +100,19 @@ func TestPlainRolloutCoversEachWayOfDeploying(t *testing.T) {
 				t.Errorf("%q misjudges %q", written, way)
 			}
 		}
+	}
+}
+
+func TestAStaleLineCoversNothingAndBecomesACommentWithItsReason(t *testing.T) {
+	const stale = "known POST /pay loses receipts when: crash or rarer # until we have an outbox"
+	file := "# Reviewed in May.\n" + stale + "\napprove " + repeated.Line + " when: crash\n"
+	a := parsed(t, file)
+	other := Difference{Class: Changed, Source: "orders", Line: "orders.note is set"}
+	verdicts := []*Verdict{a.Judge(ending(crash, repeated)), a.Judge(ending(crash, other))}
+	if verdicts[0].Status != Approved || verdicts[1].Status != NotApproved {
+		t.Errorf("got the statuses %d and %d", verdicts[0].Status, verdicts[1].Status)
+	}
+	if got, want := a.Review(verdicts).Rewritten(file), strings.Replace(file, stale, StalePrefix+stale, 1); got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -84,7 +84,7 @@ func (c Cause) Compare(other Cause) int {
 }
 
 // covers takes an outage for a failed call too: harm that is acceptable after one failed call is
-// so after many. The lines of release 0.11, which had one cause for both, rely on that.
+// so after many.
 func (c Cause) covers(other Cause) bool {
 	isOfKind := cmp.Or(c.Kind, other.Kind) == other.Kind || (c.Kind == injection.FailedCall && other.Kind == injection.Outage)
 	return isOfKind && strings.EqualFold(cmp.Or(c.Peer, other.Peer), other.Peer)

@@ -106,7 +106,7 @@ func (d decoder) member(t *thing, parent, key string) (_ *thing, path string) {
 
 func (d decoder) value(t *thing, path string, value state.Value) {
 	text := fromHex(value.Text)
-	if hasBackticks(value) && !d.isAsReleased {
+	if hasBackticks(value) {
 		text = strings.ReplaceAll(text, "`", `"`)
 	}
 	trimmed := strings.TrimSpace(text)
@@ -121,7 +121,7 @@ func (d decoder) value(t *thing, path string, value state.Value) {
 	switch {
 	case strings.HasPrefix(value.Type, "multipart/") && d.multipart(t, path, value):
 	case !d.opaque[column{d.source, path}] && isText(text):
-		t.set(path, d.withoutPorts(path, text))
+		t.set(path, withoutPorts(path, text))
 	default:
 		d.bytes(t, path, text)
 	}
@@ -175,7 +175,7 @@ func (d decoder) json(t *thing, path string, value json.RawMessage) {
 		d.value(t, path, state.Value{Text: text})
 	case 'n':
 	default:
-		t.set(path, d.withoutPorts(path, strings.TrimSpace(string(value))))
+		t.set(path, withoutPorts(path, strings.TrimSpace(string(value))))
 	}
 }
 

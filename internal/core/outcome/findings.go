@@ -89,6 +89,9 @@ func Group(verdicts []*Verdict) (all []*Finding) {
 	for index, v := range verdicts {
 		for i, s := range v.Symptoms {
 			at := key{placeOf(s.Origin), v.StatusOf(i)}
+			if s.IsPlainRepeat() {
+				at.place = Origin{Shape: Resent}
+			}
 			if at.status == Approved {
 				continue
 			}
@@ -157,8 +160,13 @@ func (f *Finding) finish() {
 	slices.SortFunc(f.Causes, Cause.Compare)
 }
 
+func (f *Finding) isOfPlainRepeats() bool { return f.Sightings[0].Symptoms()[0].IsPlainRepeat() }
+
 // KnownLine records the finding as a bug. It lacks the verb.
 func (f *Finding) KnownLine() string {
+	if f.isOfPlainRepeats() {
+		return PlainRepeats
+	}
 	var causes []Cause
 	for _, cause := range f.Causes {
 		if !slices.ContainsFunc(causes, cause.isAsRareAs) {
@@ -183,6 +191,9 @@ func (f *Finding) RecordedAs() (lines []string) {
 // ApproveLines say that each of the finding's harms is harmless. They lack the verb. A run that has
 // two of those harms at once needs no third line.
 func (f *Finding) ApproveLines() (lines []string) {
+	if f.isOfPlainRepeats() {
+		return []string{PlainRepeats}
+	}
 	var sightings []Sighting
 	for _, s := range f.Sightings {
 		sightings = append(sightings, s.bySteps()...)
@@ -193,7 +204,7 @@ func (f *Finding) ApproveLines() (lines []string) {
 	var approvals Approvals
 	causes := map[string][]Cause{}
 	for _, s := range sightings {
-		judged := approvals.Judge(s.verdict.Ending, nil)
+		judged := approvals.Judge(s.verdict.Ending)
 		if !slices.ContainsFunc(s.symptoms, func(i int) bool { return judged.StatusOf(i) != Approved }) {
 			continue
 		}

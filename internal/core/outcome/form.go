@@ -84,8 +84,6 @@ type replaced struct {
 // Listing is the state that a run has left.
 type Listing struct {
 	Records []state.Record
-	// Uncompared has the files that only a later edition compares. No snapshot has them.
-	Uncompared []state.Record `json:",omitempty"`
 	// Start is the run's wall clock at its beginning. Lasted is how far any clock has moved since.
 	Start  time.Time
 	Lasted time.Duration

@@ -11,9 +11,6 @@ import (
 // has none.
 type Ignored struct {
 	entries []*ignoredName
-	// isAsReleased compares the ports of clients, the quotes in a schema and the unproven times, as
-	// the releases up to 0.13 did.
-	isAsReleased bool
 }
 
 type ignoredName struct {
@@ -60,20 +57,13 @@ func (i *Ignored) matches(name string) (found bool) {
 }
 
 // Earlier returns the shorter lists that the user may have had when a line was printed: each start
-// of this list, and this list without one entry. If the releases have compared more of the state,
-// each list also comes in a form that does as they did.
-func (i *Ignored) Earlier(hasMaskedMore bool) (all []*Ignored) {
+// of this list, and this list without one entry.
+func (i *Ignored) Earlier() (all []*Ignored) {
 	for k := range i.entries {
 		all = append(all, &Ignored{entries: i.entries[:k]})
 		if rest := i.entries[k+1:]; len(rest) > 0 {
 			all = append(all, &Ignored{entries: slices.Concat(i.entries[:k], rest)})
 		}
-	}
-	if !hasMaskedMore {
-		return all
-	}
-	for _, list := range append(slices.Clone(all), i) {
-		all = append(all, &Ignored{entries: list.entries, isAsReleased: true})
 	}
 	return all
 }
@@ -93,7 +83,7 @@ func (a *Approvals) HasLines() bool { return len(a.rules) > 0 }
 // Reconsider takes the ending that the verdict's run has if less is ignored. A symptom is covered
 // if the lines cover all that differs in its source there, apart from what is ignored now.
 func (a *Approvals) Reconsider(v *Verdict, earlier Ending) {
-	then := a.Judge(earlier, nil)
+	then := a.Judge(earlier)
 	subjects, earlierSubjects := v.Outcome.Subjects(), then.Outcome.Subjects()
 	for i, s := range v.Symptoms {
 		var counterparts []int

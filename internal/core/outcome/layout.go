@@ -5,7 +5,6 @@ package outcome
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/state"
@@ -17,10 +16,6 @@ type layout struct {
 	// keys has the names of the members of each object.
 	keys   map[column]*names
 	opaque map[column]bool
-	// isAsReleased is that of Ignored.
-	isAsReleased bool
-	// masksMore says that some sample has a time or a quote which that form would compare.
-	masksMore bool
 }
 
 // set is a set of texts.
@@ -116,7 +111,6 @@ func (l *layout) learn(w *workload) {
 		sources[i] = set{}
 		for _, r := range run.whole {
 			sources[i][r.Source] = true
-			l.masksMore = l.masksMore || slices.ContainsFunc(r.Values, hasBackticks)
 		}
 	}
 	l.sources.learn(sources)

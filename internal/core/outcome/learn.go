@@ -60,7 +60,6 @@ func Learn(samples [][]Sample, ignored *Ignored) (*Form, []Reference) {
 		ignored: ignored, fixed: map[column]set{}, ids: map[column]set{}, slots: map[place]*slot{},
 		varying: map[column]bool{}, worded: map[column]bool{}, unchecked: map[column]bool{}, shuffled: map[column]bool{},
 	}
-	f.isAsReleased = ignored != nil && ignored.isAsReleased
 	var workloads []*workload
 	for _, ofOne := range samples {
 		w := newWorkload(ofOne)
@@ -73,9 +72,7 @@ func Learn(samples [][]Sample, ignored *Ignored) (*Form, []Reference) {
 	for _, w := range workloads {
 		f.learnRest(w)
 	}
-	if !f.isAsReleased { // only now, since a column that was unchecked could turn a test red
-		f.unfixTimes(workloads)
-	}
+	f.unfixTimes(workloads)
 	f.remember(workloads)
 	var references []Reference
 	for _, w := range workloads {

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 )
@@ -48,10 +47,8 @@ type Difference struct {
 	// Tolerated, if set, says why the difference needs no approval. It stays in its outcome, since
 	// an approval that names it with others applies only to a run that has them all.
 	Tolerated string `json:",omitempty"`
-	// Anomaly is set if the overlap of two requests has caused the difference. Check is the one
-	// that makes it fail a test.
-	Anomaly Anomaly       `json:",omitempty"`
-	Check   edition.Check `json:",omitempty"`
+	// Anomaly is set if the overlap of two requests has caused the difference.
+	Anomaly Anomaly `json:",omitempty"`
 	// HasWork says that a second success stands for differences in the work too.
 	HasWork bool `json:",omitempty"`
 	// IsOfHang says that the run has a request that never gets an answer. Diff says why.

@@ -76,7 +76,7 @@ func (l learned) expect(t *testing.T, records []state.Record, want string) Outco
 	}
 	var a Approvals
 	ending := Ending{Outcome: got, Causes: []Cause{NoFault}}
-	if err := a.Parse("approve " + ending.Line()); len(got) > 0 && (err != nil || a.Judge(ending, nil).Status != Approved) {
+	if err := a.Parse("approve " + ending.Line()); len(got) > 0 && (err != nil || a.Judge(ending).Status != Approved) {
 		t.Errorf("%q cannot be approved: %v", got.Line(), err)
 	}
 	return got
@@ -308,10 +308,6 @@ func TestTimeIsNoConstantMerelyBecauseAWorkloadHasOneClock(t *testing.T) {
 	later := sample(Plain, 5*time.Second, "bob").Listing
 	if got := differences(nil, later); got != "" {
 		t.Errorf("a later run differs: %s", got)
-	}
-	released := (&Ignored{}).Earlier(true)[0]
-	if got := differences(released, later); got != "t.seen has another value" {
-		t.Errorf("in the form of release 654910a6, a later run has %q", got)
 	}
 	later.Records[1] = rows(`{"name": "root", "seen": "2026-01-01T00:00:06Z"}`)[0]
 	if differences(nil, later) == "" {

@@ -16,24 +16,12 @@ var (
 	portField     = regexp.MustCompile(`(?:^|[^a-z])port$|Port$|PORT$`)
 )
 
-func (l *layout) withoutPorts(path, text string) string {
+func withoutPorts(path, text string) string {
 	switch {
-	case l.isAsReleased:
-		return text
 	case strings.Contains(text, ":4"), strings.Contains(text, "ort 4"), strings.Contains(text, "ort=4"):
 		return clientAddress.ReplaceAllString(text, "${1}"+aPort)
 	case len(text) == len("40001") && ephemeralPort.MatchString(text) && portField.MatchString(path):
 		return aPort
 	}
 	return text
-}
-
-// hasPorts reports whether some record has the port of a client.
-func (s *Snapshot) hasPorts() bool {
-	for text := range s.classes {
-		if strings.Contains(text, aPort) {
-			return true
-		}
-	}
-	return false
 }

@@ -11,13 +11,13 @@ import (
 
 // Query is the parsed value of -simtest.finding.
 type Query struct {
-	// Text is that value, without the suffix by which releases have asked for a race.
+	// Text is that value, without the suffix "when: no fault".
 	Text string
 	// Names has those of the origins.
 	Names []string
 	// Cause is the zero value if any will do.
 	Cause Cause
-	// class is nil for a bare name, which may also be that of a harm or of an earlier release.
+	// class is nil for a bare name, which may also be that of a harm.
 	class *Severity
 }
 
@@ -85,12 +85,6 @@ func (v *Verdict) isAmong(symptom int, names []string) bool {
 	if slices.ContainsFunc(names, isOfSuccess) {
 		names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isOfSuccess(name) })
 	}
-	wasCalled := func(f Former) bool {
-		return f.IsRenamed && slices.ContainsFunc(names, func(name string) bool { return keyOf(name) == keyOf(f.Origin.Name()) })
-	}
-	if slices.ContainsFunc(v.Symptoms[symptom].Former, wasCalled) {
-		return true
-	}
 	isAboutRecords := func(name string) bool { return parseKind(name) == 0 }
 	if s := v.Symptoms[symptom]; s.Severity == Refused && s.Origin.Shape == Unrecorded && slices.ContainsFunc(names, isAboutRecords) {
 		return false
@@ -98,17 +92,10 @@ func (v *Verdict) isAmong(symptom int, names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return v.isCalled(symptom, name) })
 }
 
-// isCalled reports whether a bare name means the symptom with an index. What a true fix often
-// leaves answers only to today's name.
+// isCalled reports whether a bare name means the symptom with an index.
 func (v *Verdict) isCalled(symptom int, name string) bool {
 	s, key := v.Symptoms[symptom], keyOf(name)
 	isNamed := func(u use) bool { return slices.Contains(u.symptoms, symptom) && slices.Contains(u.clauses, key) }
 	names := []string{s.Origin.Name(), v.Outcome[s.Of].Line}
-	isRefusal := s.Severity == Refused || (s.Severity == Stuck && s.Origin.Shape == Unrecorded)
-	if s.Severity != LeftBehind && s.Origin.Shape != Resent && !isRefusal {
-		for _, o := range s.origins() {
-			names = append(names, o.Name())
-		}
-	}
 	return slices.ContainsFunc(names, func(own string) bool { return keyOf(own) == key }) || s.has(key) || slices.ContainsFunc(v.uses, isNamed)
 }

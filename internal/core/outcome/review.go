@@ -18,6 +18,8 @@ type Review struct {
 	// narrower has what to write in place of each line without a cause.
 	narrower map[*line][]string
 	broad    []*line
+	// stale has the lines of the file that no run has needed at all.
+	stale []*line
 }
 
 // Review takes every verdict of a table.
@@ -71,6 +73,9 @@ func (r *Review) addUnused(rules, unused []*rule, verdicts []*Verdict) {
 	l := rules[0].line
 	subject := l.String()
 	isPart := len(unused) < len(rules)
+	if !isPart && l.number > 0 {
+		r.stale = append(r.stale, l)
+	}
 	if isPart {
 		var parts []string
 		for _, one := range unused {
@@ -162,10 +167,20 @@ func (r Review) Narrower() string {
 	return strings.Join(lines, "\n")
 }
 
-// Narrowed returns the text of the file with the narrower lines. They take the place of the old
-// one, and keep its comment. Those for an entry of the Service follow at the end.
-func (r Review) Narrowed(file string) string {
+// StalePrefix turns a stale line into a comment.
+const StalePrefix = "# matches nothing: "
+
+// Stale counts the lines of the file that cover nothing.
+func (r Review) Stale() int { return len(r.stale) }
+
+// Rewritten returns the text of the file with the narrower lines. They take the place of the old
+// one, and keep its comment. Those for an entry of the Service follow at the end. A stale line
+// becomes a comment, so that its reason is at hand for the line that replaces it.
+func (r Review) Rewritten(file string) string {
 	lines := strings.Split(file, "\n")
+	for _, l := range r.stale {
+		lines[l.number-1] = StalePrefix + lines[l.number-1]
+	}
 	var added []string
 	for _, l := range r.broad {
 		narrower := slices.Clone(r.narrower[l])

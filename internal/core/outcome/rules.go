@@ -25,7 +25,7 @@ type rule struct {
 	line    *line
 }
 
-// isBroad holds for the lines of release 0.10, which name nothing but a harm.
+// isBroad holds for a line that names nothing but a harm.
 func (r *rule) isBroad() bool {
 	return r.cause == Cause{} && r.step == "" && !r.namesOrigin && !slices.ContainsFunc(r.clauses, isCollective)
 }

@@ -1,7 +1,6 @@
 package outcome
 
 import (
-	"slices"
 	"strings"
 	"time"
 )
@@ -9,11 +8,8 @@ import (
 // Symptom is one record of a difference, or a difference that no record shows, with its origin.
 type Symptom struct {
 	Origin Origin
-	// Coarse is the origin by the step's writes alone, whatever the harm is. Release 0.12 has
-	// printed that, so a line may name either.
-	Coarse Origin
-	// Former has the other words that releases have printed for it.
-	Former   []Former
+	// Coarse is the origin by the step's writes alone, whatever the harm is. No line names it.
+	Coarse   Origin
 	Severity Severity
 	Weight   Weight
 	Fix      Fix
@@ -30,9 +26,9 @@ type Symptom struct {
 	Words []string
 	// Collective is PlainRepeats or PlainOverlaps if that clause covers it, and otherwise "".
 	Collective string
-	// IsOfTwoUsers says that it needs another user, or AVariant. With NeedsOwnLine, only an
-	// approval that says so covers it.
-	IsOfTwoUsers, NeedsOwnLine bool
+	// IsOfTwoUsers says that it needs another user, or AVariant. Only an approval that says so
+	// covers it.
+	IsOfTwoUsers bool
 	// IsBookkeeping says that it only tells of a retry or of a restart. Ignorable then has the
 	// tables or fields that can be ignored without hiding anything else.
 	IsBookkeeping bool
@@ -47,22 +43,10 @@ type Symptom struct {
 	During []Period `json:"-"`
 }
 
-// Former is what a release has called a symptom. Users' lines have those words.
-type Former struct {
-	Origin Origin
-	// Harm is "" if the release had today's clause.
-	Harm string
-	// IsRenamed says that the release has printed that very name in the command of its finding.
-	IsRenamed bool
-}
-
-// origins lists those by which a known line may name the symptom.
-func (s Symptom) origins() []Origin {
-	all := []Origin{s.Origin, s.Coarse}
-	for _, f := range s.Former {
-		all = append(all, f.Origin)
-	}
-	return all
+// IsPlainRepeat reports whether the symptom only shows that its step has no idempotency key. All
+// those of a test are one finding, since one decision about its API covers them.
+func (s Symptom) IsPlainRepeat() bool {
+	return s.Collective == PlainRepeats && !s.IsBookkeeping && !s.Severity.IsImportant()
 }
 
 // scope is what its approval has after "in:".
@@ -77,12 +61,7 @@ func (o Origin) withRival() string { return o.Step + " with " + o.Rival }
 
 // isIn takes the step of a rule, which may be "".
 func (s Symptom) isIn(step string) bool {
-	wasItsScope := func(f Former) bool { return s.IsOfTwoUsers && f.IsRenamed && step == keyOf(f.Origin.withRival()) }
-	if step == keyOf(s.scope()) || slices.ContainsFunc(s.Former, wasItsScope) {
-		return true
-	}
-	isOfStep := func(o Origin) bool { return step == keyOf(o.Step) }
-	return !s.NeedsOwnLine && (step == "" || slices.ContainsFunc(s.origins(), isOfStep))
+	return step == keyOf(s.scope()) || (step == "" && !s.IsOfTwoUsers)
 }
 
 // Period is a stretch of a run's time.

@@ -20,7 +20,6 @@ func (f *Form) unfixTimes(workloads []*workload) {
 			_, words := proven.value(c, text)
 			if slices.ContainsFunc(words, func(word replaced) bool { return word.mark == aTime }) {
 				delete(texts, text)
-				f.masksMore = true
 			}
 		}
 	}
@@ -40,7 +39,3 @@ func (f *Form) fixedBy(workloads []*workload) *Form {
 	}
 	return &other
 }
-
-// MasksMore reports whether the releases up to 0.13 have compared a value that the form masks.
-// It takes a state in that form.
-func (f *Form) MasksMore(s *Snapshot) bool { return f.masksMore || s.hasPorts() }

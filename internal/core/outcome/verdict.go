@@ -2,11 +2,7 @@ package outcome
 
 // Whether the user's lines cover the way in which a run has ended.
 
-import (
-	"slices"
-
-	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
-)
+import "slices"
 
 // Ending is an outcome with its causes.
 type Ending struct {
@@ -54,13 +50,11 @@ func (e Ending) selected(r *rule) (symptoms []int) {
 	names := func(s Symptom, clause string) bool {
 		switch {
 		case r.namesOrigin:
-			return slices.ContainsFunc(s.origins(), func(o Origin) bool { return keyOf(o.Name()) == clause })
+			return keyOf(s.Origin.Name()) == clause
 		case !s.isIn(r.step):
 			return false
 		case isCollective(clause):
 			return s.Collective == clause
-		case slices.ContainsFunc(s.Former, func(f Former) bool { return keyOf(f.Harm) == clause }):
-			return true
 		case r.step != "":
 			return s.has(clause)
 		}
@@ -99,9 +93,8 @@ type use struct {
 	cause    Cause
 }
 
-// Judge approves an ending if the lines that apply to it have all its symptoms between them. old
-// has the run's differences as release 0.10 saw them, for the lines that name no cause.
-func (a *Approvals) Judge(e Ending, old []released.Difference) *Verdict {
+// Judge approves an ending if the lines that apply to it have all its symptoms between them.
+func (a *Approvals) Judge(e Ending) *Verdict {
 	for i, d := range e.Outcome {
 		if !slices.ContainsFunc(e.Symptoms, func(s Symptom) bool { return s.Of == i }) {
 			e.Symptoms = append(slices.Clip(e.Symptoms), Symptom{Origin: Origin{Shape: Unrecorded, Effect: d.Line}, Of: i, Harm: d.Line})
@@ -109,11 +102,7 @@ func (a *Approvals) Judge(e Ending, old []released.Difference) *Verdict {
 	}
 	v := &Verdict{Ending: e}
 	for _, r := range a.rules {
-		applied := r
-		if r.isBroad() && len(old) > 0 {
-			applied = r.inNewWords(e.Outcome, old)
-		}
-		v.apply(r, e.selected(applied))
+		v.apply(r, e.selected(r))
 	}
 	v.uses = largest(v.uses)
 	v.conclude()
@@ -157,16 +146,6 @@ func (v *Verdict) ruleOf(symptom int) (decisive *rule) {
 	return decisive
 }
 
-// Unjoin leaves a verdict only one line without a cause. Release 0.10 joined none, so it may
-// have kept a plan for having two approved outcomes at once.
-func (v *Verdict) Unjoin() {
-	if first := slices.IndexFunc(v.uses, use.isBroad); first >= 0 {
-		kept := v.uses[first]
-		v.uses = append(slices.DeleteFunc(v.uses, use.isBroad), kept)
-		v.conclude()
-	}
-}
-
 // largest drops the use of a harm that is only a part of another, so that its line gains no cause
 // by it.
 func largest(uses []use) []use {
@@ -187,30 +166,13 @@ func (e Ending) outcomeOf(symptoms []int) (o Outcome) {
 	return o
 }
 
-// inNewWords returns a rule that has today's clauses for the sources which it approved in the old
-// words. Any other rule stays as it is.
-func (r *rule) inNewWords(o Outcome, old []released.Difference) *rule {
-	var lines, sources []string
-	for _, d := range old {
-		lines = append(lines, d.Line)
-		sources = append(sources, d.Source)
-	}
-	if !slices.Equal(r.clauses, keysOfClauses(lines)) {
-		return r
-	}
-	isOther := func(d Difference) bool { return !slices.Contains(sources, d.Source) }
-	translated := *r
-	translated.clauses = keysOfClauses(slices.DeleteFunc(slices.Clone(o), isOther).Clauses())
-	return &translated
-}
-
 // List has the endings of a table that need a line. The zero value is empty.
 type List struct{ lines Approvals }
 
 // Add takes the verdicts with the fewest clauses first. It reports false for one that the earlier
 // ones cover, alone or together: a run that has two outcomes at once needs no third line.
 func (l *List) Add(v *Verdict) bool {
-	covered := l.lines.Judge(v.Ending, nil)
+	covered := l.lines.Judge(v.Ending)
 	isHidden := func(u use) bool { return u.status >= v.Status }
 	if isCovered(covered) && slices.ContainsFunc(covered.uses, isHidden) {
 		return false

@@ -35,12 +35,12 @@ func (k Known) Describes(v finding.Violation) bool {
 	sameSite := k.Site == "" || k.Site == v.Site
 	sameSubject := k.Subject == "" || k.Subject == v.Subject || k.Subject == finding.Pattern(v.Subject)
 	sameWindow := k.Window == "" || (v.First != finding.Effect{} && v.Window.MayBe(finding.Window(k.Window)))
-	sameText := finding.Mentions(v.What, k.Message) || finding.Mentions(v.Formerly, k.Message)
+	sameText := finding.Mentions(v.What, k.Message)
 	return sameInvariant && sameSite && sameSubject && sameWindow && sameText
 }
 
 func (k Known) isPartOf(v finding.Violation) bool {
-	return finding.Mentions(v.Headline()+"\n"+v.What, k.Message) || (v.Formerly != "" && finding.Mentions(v.Formerly, k.Message))
+	return finding.Mentions(v.Headline()+"\n"+v.What, k.Message)
 }
 
 // atHelper returns an assertion as it is reported if nothing calls t.Helper.

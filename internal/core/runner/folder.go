@@ -39,9 +39,6 @@ func InPackage(path string) string {
 // Folder has the kept plans of one test.
 type Folder struct {
 	Test string
-	// StatesRules says that the test's runs depend on faults.Rules, as those of a Check do and
-	// those of stress do not. Every plan that is read or saved then states its rules.
-	StatesRules bool
 	// roots are the folders that have keptFolder. Plans are saved in the first.
 	roots []string
 }
@@ -126,7 +123,7 @@ func (p *Plan) IsFor(v finding.Violation) bool {
 }
 
 // Read returns the plans of the test, including those in a folder whose name lacks its hash, as
-// earlier releases wrote it.
+// older files have it.
 func (f Folder) Read() ([]Plan, error) {
 	folders := []string{folderOfTest(f.Test)}
 	if old := slug(f.Test); old != FileName(f.Test) && len(old) <= 255 {
@@ -166,9 +163,6 @@ func (f Folder) readFolder(root, folder string) ([]Plan, error) {
 		trial, err := ParseKept(text)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
-		}
-		if f.StatesRules && trial.Plan.Rules == nil {
-			trial.Plan.Rules = rulesOfOldFile(text)
 		}
 		plans = append(plans, Plan{Trial: trial, Path: path, text: text})
 	}
@@ -233,9 +227,6 @@ func (f Folder) Save(failure *finding.Failure, plan faults.Plan) (string, error)
 	}
 	path := filepath.Join(folderOfTest(f.Test), name+".txt")
 	comment := strings.ReplaceAll(strings.Join(strings.Fields(failure.Violation.String()), " "), "\x00", "")
-	if f.StatesRules {
-		plan.Rules = new(plan.Rules.OrCurrent())
-	}
 	text := fmt.Sprintf("# %s\n# test: %s\n%sseed %d\n%s", comment, f.Test, callComments(outcome), outcome.Seed, plan)
 	file := filepath.Join(f.roots[0], path)
 	if err := os.MkdirAll(filepath.Dir(file), 0o777); err != nil {

@@ -90,27 +90,6 @@ func (x *Searcher) EveryCrash() (missed int) {
 	return x.Runs - x.Tried[all[0].Kind] - earlier
 }
 
-// SecondCrashes follows the first crash of each cell with one in each later cell.
-func (x *Searcher) SecondCrashes() {
-	if x.Stopped() {
-		return
-	}
-	firsts := FirstOfEachCell(x.windows(x.Baseline), 0)
-	pairs := make([][]Trial, len(firsts))
-	x.Err = Each(len(firsts), func(i int) error {
-		j, _, err := x.Run(x.trialWith(firsts[i].Crash()), Hooks{})
-		if err != nil {
-			return err
-		}
-		defer j.Recycle()
-		for _, second := range FirstOfEachCell(x.windows(j), LastFaultStep(j)) {
-			pairs[i] = append(pairs[i], x.trialWith(firsts[i].Crash(), second.Crash()))
-		}
-		return nil
-	})
-	x.interleave(listed("pairs of crashes", slices.Concat(pairs...)))
-}
-
 // LastFaultStep returns the step at which the last fault of a run fired, or 0.
 func LastFaultStep(j *journal.Journal) int {
 	for _, event := range slices.Backward(j.Events) {

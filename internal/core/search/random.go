@@ -24,11 +24,6 @@ func (x *Searcher) schedule(number int) Trial {
 	return x.varied(source, all)
 }
 
-func (x *Searcher) pair(number int) Trial {
-	source := Seeded(x.Seed, number)
-	return x.trialWith(x.randomFault(source), x.randomFault(source))
-}
-
 // randomFault returns a single fault, or as often a sampled one.
 func (x *Searcher) randomFault(source Source) faults.Fault {
 	if len(x.sampled) > 0 && coin(source, "sampled") {

@@ -109,6 +109,6 @@ func (s *Shrinker[Subject]) tryEach(plans ...faults.Plan) bool {
 // rules, but without faults and with the default order of tasks.
 func WithoutFaults(plan faults.Plan) faults.Plan {
 	return faults.Plan{
-		Workload: plan.Workload, Goroutines: plan.Goroutines, Machine: plan.Machine, Scene: plan.Scene, Rules: plan.Rules,
+		Workload: plan.Workload, Goroutines: plan.Goroutines, Machine: plan.Machine, Scene: plan.Scene,
 	}
 }

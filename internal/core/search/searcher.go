@@ -105,9 +105,8 @@ func (x *Searcher) Offers(kind faults.Kind) bool {
 		slices.ContainsFunc(x.sampled, has) || slices.ContainsFunc(x.noise, has)
 }
 
-// Standard runs the default sequence. runs scales the quotas, and pairs adds so many pairs of
-// faults.
-func (x *Searcher) Standard(runs, pairs int) {
+// Standard runs the default sequence. runs scales the quotas.
+func (x *Searcher) Standard(runs int) {
 	schedules, many, followUps := quotas(runs, len(x.Singles))
 	singles := x.alone("single faults", x.Singles)
 	random := []*source{
@@ -115,7 +114,7 @@ func (x *Searcher) Standard(runs, pairs int) {
 		{name: manyFaults, weight: manyFaultsWeight, quota: many, trial: x.newSwarm().trial},
 	}
 	singles.weight = singlesWeight
-	sources := []*source{singles, x.followUps(singles, followUps+pairs), random[0], random[1]}
+	sources := []*source{singles, x.followUps(singles, followUps), random[0], random[1]}
 	if len(x.Scripts) > 0 {
 		sources = append(sources, x.overlaps(random[0], overlapsPerRun*runs)...)
 	}
@@ -124,8 +123,6 @@ func (x *Searcher) Standard(runs, pairs int) {
 	}
 	if len(x.Singles) == 0 {
 		random[1].quota, random = 0, random[:1]
-	} else if pairs > 0 {
-		sources = append(sources, &source{name: "pairs of faults", weight: 1, quota: pairs, trial: x.pair})
 	}
 	for _, s := range random {
 		if x.Long {

@@ -11,7 +11,7 @@ import (
 // Named is a strategy that users can choose. Each subject has its own function in Stages.
 type Named[Func any] struct {
 	Name   string
-	Alias  string // a name from an earlier release
+	Alias  string // another name, which gate files may have
 	Does   string // for help
 	Stages Func
 }
@@ -41,12 +41,11 @@ func (t Table[Func]) ByName(name string) (none Named[Func]) {
 	return none
 }
 
-// Names and ByName are those of a test's strategies.
+// Names and ByName are those of the strategies with which our tests try one kind of plan.
 var Names, ByName = strategies.Names, strategies.ByName
 
 // runs is the number of random plans.
 var strategies = Table[func(x *Searcher, runs int)]{
-	{Name: "all-pairs", Alias: "exhaustive", Stages: (*Searcher).allPairs},
 	{Name: "random", Stages: func(x *Searcher, runs int) { x.only("random plans", x.space().Random(runs)) }},
 	// Up to three ordering constraints cover nearly all bugs.
 	{Name: "pct", Stages: func(x *Searcher, runs int) { x.only("PCT schedules", x.space().PCT(runs, 3, x.Baseline.Steps())) }},
@@ -54,7 +53,7 @@ var strategies = Table[func(x *Searcher, runs int)]{
 	{Name: "swarm", Stages: func(x *Searcher, runs int) {
 		x.only(manyFaults, Strategy[Trial]{Count: runs, Case: x.newSwarm().trial})
 	}},
-	{Name: "places", Stages: func(x *Searcher, _ int) { x.Standard(0, 0) }},
+	{Name: "places", Stages: func(x *Searcher, _ int) { x.Standard(0) }},
 }
 
 func (x *Searcher) only(name string, s Strategy[Trial]) {
@@ -63,26 +62,6 @@ func (x *Searcher) only(name string, s Strategy[Trial]) {
 		random.extra = Endless
 	}
 	x.interleave(random)
-}
-
-func (x *Searcher) allPairs(int) {
-	var changes []Trial
-	_, _, x.Err = x.Run(x.trialWith(), Hooks{Watch: func(step int, ready []int) {
-		for take := 1; take < len(ready); take++ {
-			trial := x.trialWith()
-			trial.Plan.Choices = []faults.Choice{{Step: step, Take: take}}
-			changes = append(changes, trial)
-		}
-	}})
-	singles := x.alone("single faults", x.Singles)
-	x.interleave(singles, x.followUps(singles, Endless), listed("changes of the schedule", changes))
-	x.interleave(&source{name: "pairs of faults", weight: 1, quota: len(x.Singles) * (len(x.Singles) - 1) / 2, trial: func(i int) Trial {
-		second := 1
-		for ; i >= second; second++ {
-			i -= second
-		}
-		return x.trialWith(x.Singles[i], x.Singles[second])
-	}})
 }
 
 // guided mutates the plans that have led to new sequences of calls.

@@ -17,15 +17,11 @@ type Store struct {
 	List func() ([]Record, error)
 	// Unlisted names what the programs have stored so far, but List leaves out.
 	Unlisted func() []string
-	// Uncompared returns the records that List leaves out only because of the test's edition.
-	Uncompared func() []Record
 	// VaryNumbers makes the store's sequences and other counters yield other numbers from now on,
 	// as rollbacks do. That includes those that are created later. Each round, from 1, has numbers
 	// of its own, and so has each counter. A round may come again, since a program may set a
 	// counter.
 	VaryNumbers func(round int)
-	// SkipNumbers advances the existing sequences by 50. Only package outcome/released needs it.
-	SkipNumbers func()
 	// Evict deletes the keys for which isCache holds, as a cache may at any time.
 	Evict func(isCache func(key string) bool)
 	// Lease returns the longest time for which the store lets a dead client keep its work, with the
@@ -90,8 +86,6 @@ type Record struct {
 	Values []Value
 	// Position counts the elements of a list from 1. It is 0 where the order means nothing.
 	Position int
-	// Extra marks what release 0.10 did not list, so that its approvals go on matching.
-	Extra bool
 }
 
 // Value is a part of a record, as it is stored. Package outcome decodes it.
@@ -114,9 +108,8 @@ const FilePrefix, SizeField = "file:", "size"
 // ContentField has the text of a File, or else its digest.
 const ContentField = "content"
 
-// ObjectField has the kind of a Definition that earlier releases did not compare, such as a trigger
-// or a sequence. To keep their approvals matching, an outcome names such objects only if the rest
-// of the schema is the same.
+// ObjectField has the kind of a Definition that is no table or index, such as a trigger or a
+// sequence. An outcome names such objects only if the rest of the schema is the same.
 const ObjectField = "object"
 
 // KeyField has the whole key or path of a record whose Source is General. It is never printed.

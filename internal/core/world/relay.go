@@ -15,10 +15,7 @@ import (
 type Relay struct {
 	// KeepDeadSessions is that of backend.Config.
 	KeepDeadSessions bool
-	// WithoutTimers turns TCP's timers off, for a plan that was kept without them.
-	WithoutTimers bool
 
-	toldOfTimers  bool // the timeline says that they are off
 	world         *World
 	store         backend.Store
 	kind, address string // known once a process has sent a request

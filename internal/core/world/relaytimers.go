@@ -140,15 +140,9 @@ func (c *relayConn) setTimer(e *tcpEnd, at time.Duration, fail func()) {
 	r := c.relay
 	w := r.world
 	w.CancelTimer(e.timer)
-	switch {
-	case at == Never:
-	case !r.WithoutTimers:
+	if at != Never {
 		e.timer = w.After(at-w.now, fail)
 		r.services.Post(func() {}) // the scheduler may be asleep until a later timer
-	case !r.toldOfTimers:
-		r.toldOfTimers = true
-		w.Narrate(c.owner.process.index, "this plan was kept without TCP's timers, which could end a connection to a store. "+
-			"If your fix relies on them, delete the plan")
 	}
 }
 

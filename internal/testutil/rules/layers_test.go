@@ -31,7 +31,7 @@ var layers = [][]string{
 	{"internal/core/search"},
 	{"internal/core/world"},
 	{"internal/core/journal", "internal/core/runtime", "internal/core/plan", "faults"},
-	{"internal/core/text", "internal/core/attribute", "internal/core/unreached", "internal/core/figures", "internal/core/state", "internal/core/budget", "internal/core/edition"},
+	{"internal/core/text", "internal/core/attribute", "internal/core/unreached", "internal/core/figures", "internal/core/state", "internal/core/budget"},
 }
 
 // upward lists the released packages whose API needs a higher layer than that of their folder.

@@ -13,7 +13,7 @@ import (
 )
 
 // releasedLinks are printed by released binaries, so these pages and headings must not move.
-var releasedLinks = []string{"docs/faults.md", "docs/upgrading.md#ambiguous-events"}
+var releasedLinks = []string{"docs/faults.md", "docs/engine/old-events.md#ambiguous-events"}
 
 var (
 	codeBlock    = regexp.MustCompile("(?ms)^```.*?^```$")

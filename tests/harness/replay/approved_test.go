@@ -2,8 +2,6 @@
 
 package replay
 
-// Release 0.10 wrote the files of these tests. Never regenerate them.
-
 import (
 	"testing"
 

@@ -2,8 +2,6 @@
 
 package replay
 
-// Release 0.11 wrote the files of these tests, whose lines name causes. Never regenerate them.
-
 import (
 	"testing"
 

@@ -2,9 +2,6 @@
 
 package replay
 
-// Release 0.12 wrote the files of these tests, whose lines name findings and steps. Never
-// regenerate them.
-
 import (
 	"testing"
 

@@ -1,7 +1,7 @@
 //go:build fencepost_integration
 
-// The worlds of this package stay as they are, because releases wrote the plans in testdata for
-// them: release 0.6, unless a file says otherwise. Never regenerate a plan.
+// The worlds of this package stay as they are, because the plans in testdata, and the applications'
+// files in tests/stored, were written for them.
 package replay
 
 import (

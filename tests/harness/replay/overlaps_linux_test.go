@@ -2,9 +2,6 @@
 
 package replay
 
-// Release 0.14 wrote the files of these tests, in edition 2. Their lines name overlaps and a
-// broken upload, and their plans have the rule cache-hashes. Never regenerate them.
-
 import (
 	"context"
 	"io"
@@ -40,14 +37,8 @@ func openBoard(w *simtest.World) servicetest.Service {
 	})
 }
 
-func secondEdition() simtest.Options {
-	options := tableOnly
-	options.Edition = 2
-	return options
-}
-
 func TestUnapprovedBoard(t *testing.T) {
 	check := &recorder{TB: t}
-	servicetest.Check(check, secondEdition(), openBoard)
+	servicetest.Check(check, tableOnly, openBoard)
 	check.wantKeptPlans(servicetest.OutcomesAreApproved)
 }

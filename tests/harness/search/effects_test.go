@@ -10,7 +10,6 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -347,28 +346,6 @@ func TestARunDoesNotWaitInVain(t *testing.T) {
 	if len(report.Failures) > 0 || longest.Load() > 0 {
 		t.Errorf("a run took %v; failures: %v", time.Duration(longest.Load()), report.Failures)
 	}
-}
-
-func TestAnOldPlanOfAMissingJobDoesNotWait(t *testing.T) {
-	folder := keepPlans(t)
-	options := simtest.Options{Runs: simtest.NoRuns}
-	ended := func(w *simtest.World) { // its failure does not mention the limit
-		outbox(true)(w)
-		w.Until(func() bool { return true })
-	}
-	checked(t, options, ended)
-	plans, _ := filepath.Glob(filepath.Join(folder, "*.txt"))
-	if len(plans) != 1 {
-		t.Fatalf("%s has the plans %q", folder, plans)
-	}
-	if text := checked(t, options, outbox(true)); strings.Contains(text, "fails again") {
-		t.Errorf("a new plan does not wait:\n%s", text)
-	}
-	const old = "# each letter is posted, at step 12 (2µs): /letter: 0 times\nseed 1\n"
-	if err := os.WriteFile(plans[0], []byte(old), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	wantAll(t, checked(t, options, outbox(true)), "fails again", "With the wait it passes")
 }
 
 func TestAFaultThatDoesNotFitTheLimitStillBreaksAnInvariant(t *testing.T) {

@@ -63,17 +63,6 @@ func TestTheHeadlineNamesAStuckClientAndItsLastAnswer(t *testing.T) {
 	}
 }
 
-func TestAnEntryMayQuoteTheFormerHeadline(t *testing.T) {
-	entry := simtest.Finding{Invariant: "each ticket is sold", Message: "since the condition of World.Until never held", Reason: "known"}
-	options := simtest.Options{Limit: time.Minute, Runs: simtest.NoRuns, Accept: []simtest.Finding{entry}}
-	report := explore(t, options, func(w *simtest.World) {
-		stuckBuyer(w, "desk", "ticket").Did(nil, "another")
-	})
-	if len(report.Failures) > 0 || report.Accepted[0].Runs == 0 {
-		t.Errorf("failures: %v; accepted: %v", report.Failures, report.Accepted)
-	}
-}
-
 var starts atomic.Int64
 
 func withoutTable() {

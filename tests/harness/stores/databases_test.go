@@ -114,29 +114,7 @@ func findingsOf(t *testing.T, build func(*simtest.World) servicetest.Service) (t
 
 const notesTable = "create table if not exists notes (id serial primary key, text text unique, key uuid default gen_random_uuid())"
 
-// With release 0.13 that statement has always failed, and each name has meant the one database.
-func TestAProgramThatToleratesAFailedCreateDatabasePassesInEditionOne(t *testing.T) {
-	server := twins.Postgres(t, simpostgres.Options{Schema: notesTable})
-	creating := func(tolerates bool) func(*simtest.World) servicetest.Service {
-		return func(w *simtest.World) servicetest.Service {
-			url := server.In(w).URL()
-			return serving(func(ctx context.Context, _ string) error {
-				if err := execIn(ctx, url, "postgres", "create database app"); err != nil && !tolerates {
-					return err
-				}
-				return execIn(ctx, url, "app", "insert into notes (text) values ('a') on conflict do nothing")
-			}, "/notes")
-		}
-	}
-	if found := findingsOf(t, creating(true)); found != "" {
-		t.Errorf("the correct application has:\n%s", found)
-	}
-	_, err := servicetest.Explore(simtest.Options{Quick: true}, creating(false))
-	beginsWithRefusal(t, err, "needs simpostgres.Options.Database, or edition 2", "Service.Flow fails")
-}
-
 func TestADatabaseThatAStepCreatesIsCompared(t *testing.T) {
-	t.Setenv("FENCEPOST_EDITION", "2")
 	server := twins.Postgres(t, simpostgres.Options{})
 	findings := func(insert string) string {
 		return findingsOf(t, func(w *simtest.World) servicetest.Service {
@@ -284,7 +262,6 @@ func TestTheResultNamesDatabasesThatAreOne(t *testing.T) {
 }
 
 func TestNoTransactionIsAdvisedAroundCreateDatabase(t *testing.T) {
-	t.Setenv("FENCEPOST_EDITION", "2")
 	server := twins.Postgres(t, simpostgres.Options{Schema: "create table tenants (id int primary key); create table plans (id int)"})
 	adviceFor := func(second string) string {
 		report := must(servicetest.Explore(simtest.Options{Quick: true}, func(w *simtest.World) servicetest.Service {

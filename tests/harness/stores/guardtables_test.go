@@ -46,7 +46,7 @@ func keyedRequest(id string) *http.Request {
 func serviceTable(t *testing.T, claims queuetest.ServiceClaims, open func(*simtest.World) queuetest.Service) *simtest.CrashTable {
 	t.Helper()
 	// The default budget would cut the table short on a busy machine.
-	options := simtest.Options{Runs: simtest.NoRuns, FullTable: true, Budget: 15 * time.Minute}
+	options := simtest.Options{Runs: simtest.NoRuns, Budget: 15 * time.Minute}
 	report := must(queuetest.ExploreService(options, claims, open))
 	t.Log(report.CrashTable)
 	if len(report.Failures) > 0 {
@@ -100,7 +100,7 @@ func TestClaimGuardsRepeatAnEffectOnlyAsDocumented(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			table := serviceTable(t, queuetest.ServiceClaims{Recovery: 15 * time.Second, Deduplicates: true, WellBehaved: true}, open)
+			table := serviceTable(t, queuetest.ServiceClaims{Recovery: 15 * time.Second, Deduplicates: true}, open)
 			// The manual's causes: a crash, a pause or a store out of reach before the result is
 			// stored, and a handler that fails after its effect.
 			want := map[string][]string{
@@ -123,7 +123,7 @@ func TestEnginemongoNeverRepeatsAnEffect(t *testing.T) {
 	orders := engine.NewTopic[invoice]("orders")
 	options := engine.Options{ConsumerGroup: "billing", LockTimeout: 10 * time.Second, Logger: silent}
 	// A dead worker's transaction blocks its event until the server aborts it, after 60 s.
-	serviceTable(t, queuetest.ServiceClaims{Recovery: 90 * time.Second, NeverRepeats: true, WellBehaved: true}, func(w *simtest.World) queuetest.Service {
+	serviceTable(t, queuetest.ServiceClaims{Recovery: 90 * time.Second, NeverRepeats: true}, func(w *simtest.World) queuetest.Service {
 		return queuetest.Service{
 			Handler: func(ctx context.Context, p *simtest.Process) (http.Handler, error) {
 				eng, err := p.Engine(ctx, options)
@@ -161,7 +161,7 @@ func TestDurableNeverRepeatsAnEffect(t *testing.T) {
 		defer pool.Close()
 		return durable.Migrate(ctx, pool)
 	}})
-	serviceTable(t, queuetest.ServiceClaims{Recovery: 10 * time.Second, NeverRepeats: true, WellBehaved: true}, func(w *simtest.World) queuetest.Service {
+	serviceTable(t, queuetest.ServiceClaims{Recovery: 10 * time.Second, NeverRepeats: true}, func(w *simtest.World) queuetest.Service {
 		db := server.In(w)
 		return queuetest.Service{
 			Handler: func(ctx context.Context, _ *simtest.Process) (http.Handler, error) {

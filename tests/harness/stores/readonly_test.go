@@ -41,7 +41,7 @@ func onPostgres(server *simpostgres.Server, closesReaders bool) storesuite.Store
 			staysOpen := config.OnPgError
 			if closesReaders {
 				config.OnPgError = func(conn *pgconn.PgConn, err *pgconn.PgError) bool {
-					return err.Code != "25006" && staysOpen(conn, err)
+					return err.Code != "25006" && err.Code != "0A000" && staysOpen(conn, err)
 				}
 			}
 			return storesuite.SQL{DB: stdlib.OpenDB(*config)}, nil
@@ -183,8 +183,18 @@ func TestDemotedPostgresRefusesEveryWrite(t *testing.T) {
 			if err := old.QueryRow(ctx, read, pgx.QueryExecModeDescribeExec, 1).Scan(&setting); err != nil || setting != "on" {
 				return fmt.Errorf("got the setting %q and the error %v, want on", setting, err)
 			}
+			// These are the answers of a standby of PostgreSQL 15.
+			for begin, want := range map[string]string{
+				"begin read write": "cannot set transaction read-write mode during recovery",
+				"BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY": "cannot use serializable mode in a hot standby",
+			} {
+				_, err := old.Exec(ctx, begin)
+				if refusal, ok := errors.AsType[*pgconn.PgError](err); !ok || refusal.Code != "0A000" || refusal.Message != want || old.PgConn().TxStatus() != 'I' {
+					return fmt.Errorf("%s: got the error %v, want 0A000 and no transaction", begin, err)
+				}
+			}
 			const write = "update head set n = $1"
-			for _, first := range []string{"select 1", "reset all", "begin read write"} {
+			for _, first := range []string{"select 1", "reset all", "begin"} {
 				if _, err := old.Exec(ctx, first); err != nil {
 					return err
 				}

@@ -22,7 +22,7 @@ import (
 
 func TestSuiteOnPostgres(t *testing.T) {
 	server := twins.Postgres(t, simpostgres.Options{Schema: storesuite.Schema()})
-	storesuite.Run(t, onPostgres(server, true))
+	storesuite.Run(t, onPostgres(server, false))
 }
 
 func TestSuiteOnRedis(t *testing.T) {

@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -240,35 +238,6 @@ func TestTCPTimersEndADeadClientOfRedis(t *testing.T) {
 				return db.Close()
 			})
 		})
-	}
-}
-
-// The bug needs a reply that outlives the probes.
-func TestTCPTimersSpareAnOlderKeptPlan(t *testing.T) {
-	t.Chdir(t.TempDir())
-	folder := filepath.Join("testdata/simtest", t.Name())
-	must(0, os.MkdirAll(folder, 0o777))
-	for name, mark := range map[string]string{"old.txt": "", "new.txt": "# TCP's timers run on connections to stores\n"} {
-		text := fmt.Sprintf("# no late reply\n# test: %s\n%sseed 1\n%s10s\n", t.Name(), mark, cutOff)
-		must(0, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o666))
-	}
-	check := &twins.Recorder{TB: t}
-	simtest.Check(check, simtest.Options{}, func(w *simtest.World) {
-		address := simredis.New(w, simredis.Options{}).Addr()
-		var late error
-		w.Finally("no late reply", func() error { return late })
-		w.Client("a", func(ctx context.Context, _ *simtest.Process) error {
-			began := time.Now()
-			db := probingRedis(address)
-			if err := db.BLPop(ctx, 3*time.Second, "jobs").Err(); err == redis.Nil && secondsSince(began) > 10 {
-				late = err
-			}
-			return db.Close()
-		})
-	})
-	contains(t, check.Errors.String(), "old.txt fails again", "kept without TCP's timers")
-	if strings.Contains(check.Errors.String(), "new.txt fails again") {
-		t.Error(&check.Errors)
 	}
 }
 

@@ -18,7 +18,7 @@ var bugsOfAborts = []bug{
 		finding: regexp.MustCompile(`loses .*users`), class: toldSuccess, call: "s.write(tx.Exec, w)",
 	},
 	{
-		name: "open-transaction", thing: "item", serve: orderByHand, stores: []string{WithJournal}, sharesSQLite: true,
+		name: "open-transaction", thing: "item", serve: orderByHand, stores: []string{WithJournal}, start: allowReader,
 		finding: regexp.MustCompile(`loses .*receipts`), class: toldSuccess, call: `exec("commit")`,
 	},
 	{
@@ -45,6 +45,12 @@ func orderThroughDeadlock(c *call) error {
 		}
 	}
 	return tx.Commit()
+}
+
+// allowReader lets the pool have a second connection, since nothing can lock out the only one.
+func allowReader(c Client) error {
+	c.(SQL).DB.SetMaxOpenConns(2)
+	return nil
 }
 
 // orderByHand takes a busy commit for a late one in its faulty form.

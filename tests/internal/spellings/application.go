@@ -68,7 +68,7 @@ func (a application) service(w *simtest.World, store Store) servicetest.Service 
 		Flow:     a.flow,
 		Recovery: 80 * time.Second, // MongoDB ends the transaction of a dead client after a minute
 		Hosts:    []string{bank}, IdempotencyKeys: map[string]string{bank: keyHeader},
-		SharesSQLite: a.bug.sharesSQLite,
+		ReadOnlyFailover: a.bug.keepsReaders,
 	}
 	if a.Refusal == byFinalConflict {
 		s.Final = []int{http.StatusConflict}
@@ -231,7 +231,7 @@ func (a application) routes(client Client) http.Handler {
 		began := time.Now()
 		err := a.serve(client, out, r)
 		if err != nil && !errors.Is(err, errRefused) {
-			if a.isFixed || !a.bug.keepsReaders {
+			if a.isFixed && a.bug.keepsReaders {
 				closeReaders(client, err)
 			}
 			out.WriteHeader(http.StatusInternalServerError)

@@ -40,8 +40,7 @@ type bug struct {
 	// start, if set, runs at each start of the process.
 	start func(Client) error
 	// stores, if set, has the only stores that can have the bug.
-	stores       []string
-	sharesSQLite bool
+	stores []string
 	// keepsReaders says that the faulty form keeps the connections that are read-only.
 	keepsReaders bool
 	// isMinor says that the class is. The bug then gets no extra that writes, whose own minor

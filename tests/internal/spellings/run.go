@@ -26,7 +26,6 @@ type Stores map[string]Store
 // tell the two apart. It takes the likely runs of one draw for each bug. As a slow test it takes
 // the whole tables of draws that cover all pairs.
 func Run(t *testing.T, stores Stores, options simtest.Options) {
-	t.Setenv("FENCEPOST_EDITION", "latest")
 	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
 	names := slices.Sorted(maps.Keys(stores))
 	var draws []Draw

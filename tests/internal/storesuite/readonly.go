@@ -14,11 +14,18 @@ import (
 // The finding must quote refusal, and be one for both steps.
 func RunReadOnly(t *testing.T, keeps, closes Store, refusal string) {
 	writes := twin{paths: []string{"/first", "/second"}, serve: func(a *app, step int) error { return a.Write(Value{Names[step], 1}) }}
-	faulty := writes.on(keeps, false)
-	servicetest.Check(t, simtest.Options{Edition: 2, Quick: true}, faulty)
-	MustFind(t, simtest.Options{Edition: 3, Quick: true}, faulty,
-		"finding 1: POST /first is not accepted\n…"+refusal+"…\n…only new ones reach the writer…")
-	report, err := servicetest.Explore(simtest.Options{Edition: 3}, faulty)
+	demoting := func(store Store, isFixed bool) func(*simtest.World) servicetest.Service {
+		return func(w *simtest.World) servicetest.Service {
+			s := writes.on(store, isFixed)(w)
+			s.ReadOnlyFailover = true
+			return s
+		}
+	}
+	servicetest.Check(t, simtest.Options{Quick: true}, writes.on(keeps, false)) // its store cannot fail over like that
+	faulty := demoting(keeps, false)
+	MustFind(t, simtest.Options{Quick: true}, faulty,
+		"finding 1: POST /first is not accepted after a read-only failover\n…"+refusal+"…\n…only new ones reach the writer…")
+	report, err := servicetest.Explore(simtest.Options{}, faulty)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,6 +39,6 @@ func RunReadOnly(t *testing.T, keeps, closes Store, refusal string) {
 		seeds = append(seeds, 2, 3)
 	}
 	for _, seed := range seeds {
-		servicetest.Check(t, simtest.Options{Edition: 3, Seed: seed}, writes.on(closes, true))
+		servicetest.Check(t, simtest.Options{Seed: seed}, demoting(closes, true))
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
@@ -46,8 +45,7 @@ type Store struct {
 	IsLibrary bool
 }
 
-// Run gives each fixed twin its whole table. A long job does so at three seeds, also in the latest
-// edition.
+// Run gives each fixed twin its whole table. A long job does so at three seeds.
 func Run(t *testing.T, store Store) { run(t, store, slices.Concat(races, failedCalls)) }
 
 // RunRaces is Run for the bugs that need no fault.
@@ -57,9 +55,6 @@ func run(t *testing.T, store Store, twins []twin) {
 	all := []simtest.Options{{Seed: 1}}
 	if long.Asked() {
 		all = append(all, simtest.Options{Seed: 2}, simtest.Options{Seed: 3})
-		for seed := range uint64(3) {
-			all = append(all, simtest.Options{Seed: seed + 1, Edition: int(edition.Latest)})
-		}
 	}
 	for _, twin := range twins {
 		if store.IsLibrary && twin.cause == unknownResult {

@@ -25,8 +25,6 @@ func failureOf(output string) reports.Violation {
 	return tested.results[0].Checks[0].Violations[0]
 }
 
-
-
 func TestEachFailureOfATestIsPrintedWithItsPlan(t *testing.T) {
 	tested := &testResults{output: map[string][]byte{}, running: map[string][]string{}}
 	for i, text := range []string{"charged twice", "never recovers"} {

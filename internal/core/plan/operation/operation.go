@@ -64,6 +64,8 @@ const (
 
 	// StandsAlone marks a statement that no transaction can contain, such as CREATE DATABASE.
 	StandsAlone
+	// HasRivals marks a call of an embedded store whose file other connections can lock.
+	HasRivals
 )
 
 // Has reports whether the operation has the effect.

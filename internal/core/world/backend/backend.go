@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
@@ -138,10 +137,6 @@ type World interface {
 	NotSimulated(key, text string)
 	// Refusals says what the simulation has refused or changed in this run so far.
 	Refusals() []string
-	// RunsTimers is false for a plan that was kept while no timer ended a connection to a store.
-	RunsTimers() bool
-	// Edition is that of the test.
-	Edition() edition.Edition
 	// IsSeeded is true while a world is built whose stores have been saved with its seeds in them.
 	IsSeeded() bool
 	// Servers counts the attached stores whose failover of this kind is searched.

@@ -43,7 +43,8 @@ type Config struct {
 	Abort func(problem string)
 	// PowerLoss says that the plan has a fault which takes back writes to files.
 	PowerLoss bool
-	// CachesHashes is faults.Rules.CacheHashes.
+	// CachesHashes computes each password hash and RSA key once for all runs, and generates salts
+	// and keys from random numbers that faults do not shift.
 	CachesHashes bool
 	// Served returns the transport to a host that is an http.Handler, or nil.
 	Served func(from *Process, host string) http.RoundTripper

@@ -6,7 +6,6 @@ package judge
 import (
 	"slices"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
@@ -18,14 +17,10 @@ func (r *Reference) storedAsComplete(got *observed.Observation) outcome.Outcome 
 	isAccepted := slices.ContainsFunc(got.Steps, func(s observed.Step) bool { return s.AcceptsPart })
 	hasMissedError := isAccepted && !slices.ContainsFunc(others, isWork)
 	for i, d := range parts {
-		// A step that has noticed the error may still log what has arrived, or how much. Edition 2
-		// has let such programs pass.
+		// A step that has noticed the error may still log what has arrived, or how much.
 		if d.IsNote() && (!hasMissedError || !slices.ContainsFunc(d.Records, hasOtherContent)) {
-			parts[i].Check = edition.PartsInLogs
+			parts[i].Tolerated = "a broken upload can leave a part of its body in"
 		}
-	}
-	if hasMissedError {
-		return outcome.Of(append(parts, r.partsInUncompared(got)...)...)
 	}
 	return parts
 }
@@ -49,18 +44,6 @@ func (r *Reference) partsIn(before, whole, got *outcome.Snapshot) (parts, others
 		}
 	}
 	return parts, others
-}
-
-// partsInUncompared takes only a shorter content for a part. The form has not learned the IDs and
-// times of these files, so any other difference may be one of those.
-func (r *Reference) partsInUncompared(got *observed.Observation) outcome.Outcome {
-	files := func(listing outcome.Listing) *outcome.Snapshot {
-		listing.Records = listing.Uncompared
-		return r.Form.Apply(listing)
-	}
-	parts, _ := r.partsIn(files(r.Plain.Before), files(r.Plain.State), files(got.State))
-	isShorter := func(record outcome.Record) bool { return record.IsShorter }
-	return filter(parts, func(d outcome.Difference) bool { return slices.ContainsFunc(d.Records, isShorter) })
 }
 
 func hasOtherContent(r outcome.Record) bool { return slices.Contains(r.Changes, outcome.OtherValue) }

@@ -43,7 +43,7 @@ func explained(o outcome.Outcome, lines []string) outcome.Outcome {
 // words, which the user's lines may have.
 func (l *Library) addHang(j *Judgement, got *observed.Observation, want scene.References) {
 	tellsIt := func(d outcome.Difference) bool {
-		return (d.Kind == outcome.OtherAnswer || d.Kind == outcome.FlowFails) && d.Check == 0 && d.Tolerated == ""
+		return (d.Kind == outcome.OtherAnswer || d.Kind == outcome.FlowFails) && d.Anomaly != outcome.PlainOverlap && d.Tolerated == ""
 	}
 	standsForScene := !got.Disturbance.HasFault && (want.Schedules != "" || got.Race != nil)
 	switch {

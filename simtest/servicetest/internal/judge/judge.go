@@ -10,17 +10,14 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
-	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
 
 // Judgement has the differences of one run.
 type Judgement struct {
-	// End is how the run has ended otherwise than its nearest reference. Released is the same in
-	// the words of release 0.10, if the library has masks.
-	End      outcome.Outcome
-	Released []released.Difference
+	// End is how the run has ended otherwise than its nearest reference.
+	End outcome.Outcome
 	// Course has what the final state does not show. Each is an outcome of its own, so that they do
 	// not multiply the lines to approve.
 	Course []outcome.Outcome
@@ -69,7 +66,7 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 	case want.IsReordered:
 		j.End = l.Usual(want.AnyOf).AgainstListedOrder(got)
 	default:
-		j.End = l.againstOrders(got, want.AnyOf)
+		j.End = withoutAllowedRetries(l.againstOrders(got, want.AnyOf), got.Steps)
 		if got.Disturbance.Demotes {
 			j.End = withoutConsequences(j.End, got.Steps)
 		}
@@ -82,9 +79,6 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 		l.addHang(&j, got, want)
 		if loop := got.Restarts; loop != nil && len(j.End) > 0 { // as a difference, it would void the user's lines
 			j.End[0].Diff = slices.Insert(j.End[0].Diff, 0, "  "+DifferenceOf(loop).Line+": "+loop.Text)
-		}
-		if len(j.End) > 0 {
-			j.Released = l.asReleased(got, want.AnyOf)
 		}
 	}
 	if want.Mixture != nil && want.Mixture.IsControl {

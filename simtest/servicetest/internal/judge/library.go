@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
-	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
@@ -22,9 +21,7 @@ type Library struct {
 	Volatile []string
 	// FlowSteps counts those of the whole flow. It is 0 if there is no flow.
 	FlowSteps int
-	// Masks is set if an approval names no cause, and so may be in the words of release 0.10.
-	Masks *released.Masks
-	Hangs Hangs
+	Hangs     Hangs
 
 	references map[scene.ID][]*Reference
 	// lessons has the arguments of each call of Learn that has ignored something.
@@ -60,9 +57,6 @@ type Reference struct {
 	// request changes, and then those of its second.
 	Start, Alone *outcome.Snapshot
 	work         [2][]string
-
-	// Released goes with Library.Masks.
-	Released released.Snapshot
 }
 
 // Learn finds the form in which the samples of each reference are equal, and adds the references.
@@ -76,8 +70,7 @@ func (l *Library) Learn(ignored *outcome.Ignored, all ...*Reference) *outcome.Fo
 		r.Reference = learned[i]
 		l.addIn(form, r)
 	}
-	masksMore := func(r *Reference) bool { return form.MasksMore(r.Ends[0]) }
-	if ignored != nil && (len(ignored.Names()) > 0 || slices.ContainsFunc(all, masksMore)) {
+	if ignored != nil && len(ignored.Names()) > 0 {
 		l.lessons = append(l.lessons, all)
 		return form
 	}
@@ -214,11 +207,11 @@ func (r *Reference) nearestEnd(got *outcome.Snapshot) outcome.Outcome {
 	return smallest(all)
 }
 
-func smallest[D ~[]E, E outcome.Difference | released.Difference](all []D) D {
+func smallest(all []outcome.Outcome) outcome.Outcome {
 	if len(all) == 0 {
 		return nil
 	}
-	return slices.MinFunc(all, func(a, b D) int { return len(a) - len(b) })
+	return slices.MinFunc(all, func(a, b outcome.Outcome) int { return len(a) - len(b) })
 }
 
 // halfway returns the states before the flow and after some of its steps, in a run that has begun

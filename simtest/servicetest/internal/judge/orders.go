@@ -7,9 +7,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
-	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
@@ -39,7 +37,7 @@ func (l *Library) againstOrders(got *observed.Observation, id scene.ID) outcome.
 	if len(o) > 0 && isInterleaving(snapshot, l.possibleOrders(got, id)) {
 		for i := range o {
 			o[i].Anomaly = outcome.PlainOverlap
-			o[i].Check = edition.Serializable
+			o[i].Tolerated = outcome.Unserialized
 		}
 	}
 	hasValues := func(d outcome.Difference) bool { return len(d.Diff) > 0 }
@@ -113,23 +111,6 @@ func (l *Library) nearest(got *observed.Observation, snapshot *outcome.Snapshot,
 		all = append(all, r.nearestEnd(snapshot))
 	}
 	return smallest(all)
-}
-
-// asReleased is againstOrders for the approvals that name no cause. It is nil if there are none.
-func (l *Library) asReleased(got *observed.Observation, id scene.ID) []released.Difference {
-	if l.Masks == nil {
-		return nil
-	}
-	snapshot := l.Masks.Apply(got.State.Records)
-	var all [][]released.Difference
-	for _, r := range l.possibleOrders(got, id) {
-		all = append(all, released.Compare(r.Released, snapshot))
-	}
-	nearest := smallest(all)
-	for _, d := range unrecorded(got) {
-		nearest = append(nearest, released.Difference{Line: d.Line})
-	}
-	return nearest
 }
 
 // MayGoOn reports whether the rest of a flow must end as usual after a race. Orders that leave the

@@ -10,7 +10,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
@@ -49,6 +48,9 @@ func (l *Library) ofOverlap(got *observed.Observation, want scene.References, co
 		return tolerated(all)
 	case o.IsContest:
 		others = filter(others, control.hasHold)
+	}
+	if o.isAllowedRepeat() {
+		return others
 	}
 	if left, isAborted := o.leftByAborts(); isAborted && len(left) == 0 {
 		return o.ofCleanAborts(caused)
@@ -91,7 +93,6 @@ func (o overlap) ofCleanAborts(all outcome.Outcome) outcome.Outcome {
 	}
 	for k := range all {
 		all[k].Anomaly = outcome.PlainOverlap
-		all[k].Check = edition.Refusals
 	}
 	refused := o.requests[i]
 	why := fmt.Sprintf("  %s gets the status %d, which no order gives it, and which asks for no retry", refused.Name, refused.status())
@@ -99,15 +100,11 @@ func (o overlap) ofCleanAborts(all outcome.Outcome) outcome.Outcome {
 	return all
 }
 
-// explain gives the differences their anomaly, and the check under which each fails.
+// explain gives the differences their anomaly.
 func (o overlap) explain(all outcome.Outcome) outcome.Outcome {
 	anomaly := o.anomalyOf(all)
-	for i, d := range all {
+	for i := range all {
 		all[i].Anomaly = anomaly
-		all[i].Check = edition.Serializable
-		if o.failsFirstEdition(d) {
-			all[i].Check = 0
-		}
 	}
 	if o.IsContest && anomaly == outcome.SecondSuccess && o.turnsOneAway() {
 		all = o.acceptedTwice(all)
@@ -348,10 +345,8 @@ func (o overlap) acceptedTwice(all outcome.Outcome) outcome.Outcome {
 	}
 	d.Source = held.Route
 	d.Anomaly = outcome.SecondSuccess
-	d.Check = all[0].Check
 	d = d.Because("one after the other, only one of the two is accepted")
 	for _, other := range all {
-		d.Check = min(d.Check, other.Check)
 		d.HasWork = d.HasWork || (isWork(other) && !other.IsNote())
 		if len(other.Diff) == 0 && other.Kind != outcome.OtherAnswer {
 			d = d.Because(other.Line)

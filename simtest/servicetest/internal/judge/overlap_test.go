@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
@@ -155,59 +154,55 @@ func TestOverlapIsJudgedByItsOrders(t *testing.T) {
 		got     result
 		overlap scene.Overlap
 		want    outcome.Anomaly
-		since   edition.Edition
 	}{
-		{"an order", code(thanks, sorry), result{ada: sorry, bob: thanks, rows: bobWins}, twoUsers, allowed, 0},
-		{"a second success by its status", code(ok, "422 "), result{ada: ok, bob: ok, rows: bothWin}, twoUsers, outcome.SecondSuccess, 1},
-		{"by a page", code(thanks, sorry), result{ada: thanks, bob: thanks, rows: bothWin}, twoUsers, outcome.SecondSuccess, 1},
-		{"by a code", code(`200 {"code": 0}`, `200 {"code": 7}`), result{ada: `200 {"code": 0}`, bob: `200 {"code": 0}`, rows: bothWin}, twoUsers, outcome.SecondSuccess, 1},
-		{"that is skipped silently", code(ok, ok), result{ada: ok, bob: ok, rows: bothWin}, twoUsers, outcome.SecondSuccess, 2},
-		{"that only the answers show", flag, result{ada: thanks, bob: thanks, rows: flag.both}, twoUsers, outcome.SecondSuccess, 2},
-		{"a record that both create", tag, result{ada: ok, bob: ok, rows: rows(`tags {"uses": 1}`, `tags {"uses": 1}`)}, twoUsers, outcome.SecondSuccess, 2},
-		{"a loser that pays", code(ok, "409 "), result{ada: "409 ", bob: ok, rows: loserPays}, twoUsers, outcome.EffectOfLoser, 2},
-		{"and is refused by a page", code(thanks, sorry), result{ada: sorry, bob: thanks, rows: loserPays}, twoUsers, outcome.EffectOfLoser, 1},
-		{"a loser with another status", code(ok, "422 "), result{ada: "409 ", bob: ok, rows: bobWins}, twoUsers, outcome.PlainOverlap, 2},
-		{"a loser that notes its failure", code(ok, "401 "), result{ada: "401 ", bob: ok, rows: append(slices.Clip(bobWins), of("accounts", "failure"))}, twoUsers, outcome.PlainOverlap, 2},
-		{"a lost update", shop(ok, ok), result{ada: ok, bob: ok, rows: sold("9"), writes: 2}, twoUsers, outcome.LostUpdate, 1},
-		{"with mixed answers", counting, result{ada: counting.first, bob: counting.first, rows: sold("9"), writes: 2}, twoUsers, outcome.LostUpdate, 1},
-		{"after a retry", shop(ok, ok), result{ada: ok, bob: ok, rows: sold("9"), writes: 2, hasRetried: true}, twoUsers, outcome.LostUpdate, 2},
-		{"that is skipped silently", shop(ok, ok), result{ada: ok, bob: ok, rows: sold("9"), writes: 1}, twoUsers, outcome.LostUpdate, 2},
-		{"a conflict that a page tells", shop(thanks, thanks), result{ada: sorry, bob: thanks, rows: soldToBob, writes: 1}, twoUsers, outcome.PlainOverlap, 2},
-		{"and that it notes", shop(thanks, thanks), result{ada: sorry, bob: thanks, rows: append(slices.Clip(soldToBob), of("conflicts", "ada")), writes: 1}, twoUsers, outcome.PlainOverlap, 2},
-		{"half of the work, with a new answer", tagged, result{ada: `201 {"tags": 0}`, bob: tagged.first, rows: rows(of("posts", "ada"), of("posts", "bob"), of("tags", "bob")), writes: 1}, twoUsers, outcome.LostUpdate, 2},
-		{"a wrong total in the answer", counting, result{ada: `200 {"left": 7}`, bob: counting.first, rows: sold("7"), writes: 2}, neighbours, outcome.LostUpdate, 1},
-		{"a refusal in other words", code(thanks, sorry), result{ada: "200 <p>too late</p>", bob: thanks, rows: bobWins}, twoUsers, outcome.PlainOverlap, 2},
-		{"a copy with the first answer", flag, result{ada: thanks, bob: thanks, rows: flag.both}, scene.Overlap{IsContest: true, Rival: scene.Itself}, outcome.PlainOverlap, 2},
-		{"an abort", shop(ok, ok), result{ada: "409 ", bob: ok, rows: soldToBob}, twoUsers, allowed, 0},
-		{"with a status that asks for no retry", shop(ok, ok), result{ada: "404 ", bob: ok, rows: soldToBob}, neighbours, outcome.PlainOverlap, 3},
-		{"that some order gives", code(ok, "422 "), result{ada: "422 ", bob: "422 ", rows: rows(stock("1"))}, twoUsers, allowed, 0},
-		{"a loser that takes nothing", tickets, result{ada: ok, bob: ok, rows: rows(ticket("1", "bob"), ticket("2", "")), writes: 2}, twoUsers, outcome.PlainOverlap, 2},
-		{"an abort of a neighbour", shop(ok, ok), result{ada: "409 ", bob: ok, rows: soldToBob}, neighbours, allowed, 0},
-		{"of both", shop(ok, ok), result{ada: "409 ", bob: "409 ", rows: rows(stock("10"))}, twoUsers, allowed, 0},
-		{"that is logged", shop(ok, ok), result{ada: "409 ", bob: ok, rows: logged(stock("9"), of("sales", "bob"))}, twoUsers, outcome.PlainOverlap, 2},
-		{"that is counted", counted, result{ada: "409 ", bob: ok, rows: append(slices.Clip(soldToBob), misses("1"))}, twoUsers, outcome.PlainOverlap, 2},
-		{"that is charged", counted, result{ada: "409 ", bob: ok, rows: append(slices.Clip(soldToBob), misses("900"))}, twoUsers, outcome.EffectOfLoser, 2},
-		{"a conflict that a page tells, and that is counted", counted, result{ada: sorry, bob: ok, rows: append(slices.Clip(soldToBob), misses("1")), writes: 1}, twoUsers, outcome.PlainOverlap, 2},
-		{"that has lowered the stock", shop(ok, ok), result{ada: "409 ", bob: ok, rows: logged(stock("8"), of("sales", "bob"))}, twoUsers, outcome.EffectOfLoser, 2},
-		{"a retry that stays refused", shop(ok, ok), result{ada: "409 ", bob: ok, rows: soldToBob, hasRetried: true}, neighbours, outcome.EffectOfLoser, 1},
-		{"a retry that is logged", shop(ok, ok), result{ada: ok, bob: ok, rows: append(sold("8"), of("log", "ada")), hasRetried: true}, twoUsers, outcome.PlainOverlap, 2},
-		{"a locked row that is skipped", bins, result{ada: ok, bob: ok, rows: rows(bin("1", "9"), bin("2", "9")), writes: 2}, twoUsers, outcome.PlainOverlap, 2},
-		{"one position for two", cards, result{ada: ok, bob: ok, rows: rows(card("ada", "1"), card("bob", "1"))}, twoUsers, outcome.PlainOverlap, 2},
-		{"for two steps of one user", cards, result{ada: ok, bob: ok, rows: rows(card("ada", "1"), card("bob", "1"))}, neighbours, outcome.LostUpdate, 1},
-		{"one count in both answers", counting, result{ada: counting.second, bob: counting.second, rows: sold("8"), writes: 2}, twoUsers, outcome.PlainOverlap, 2},
-		{"a page with the elapsed time", shop("200 took 0s", "200 took 0s"), result{ada: "200 took 1.5s", bob: "200 took 0s", rows: sold("8")}, twoUsers, allowed, 0},
+		{"an order", code(thanks, sorry), result{ada: sorry, bob: thanks, rows: bobWins}, twoUsers, allowed},
+		{"a second success by its status", code(ok, "422 "), result{ada: ok, bob: ok, rows: bothWin}, twoUsers, outcome.SecondSuccess},
+		{"by a page", code(thanks, sorry), result{ada: thanks, bob: thanks, rows: bothWin}, twoUsers, outcome.SecondSuccess},
+		{"by a code", code(`200 {"code": 0}`, `200 {"code": 7}`), result{ada: `200 {"code": 0}`, bob: `200 {"code": 0}`, rows: bothWin}, twoUsers, outcome.SecondSuccess},
+		{"that is skipped silently", code(ok, ok), result{ada: ok, bob: ok, rows: bothWin}, twoUsers, outcome.SecondSuccess},
+		{"that only the answers show", flag, result{ada: thanks, bob: thanks, rows: flag.both}, twoUsers, outcome.SecondSuccess},
+		{"a record that both create", tag, result{ada: ok, bob: ok, rows: rows(`tags {"uses": 1}`, `tags {"uses": 1}`)}, twoUsers, outcome.SecondSuccess},
+		{"a loser that pays", code(ok, "409 "), result{ada: "409 ", bob: ok, rows: loserPays}, twoUsers, outcome.EffectOfLoser},
+		{"and is refused by a page", code(thanks, sorry), result{ada: sorry, bob: thanks, rows: loserPays}, twoUsers, outcome.EffectOfLoser},
+		{"a loser with another status", code(ok, "422 "), result{ada: "409 ", bob: ok, rows: bobWins}, twoUsers, outcome.PlainOverlap},
+		{"a loser that notes its failure", code(ok, "401 "), result{ada: "401 ", bob: ok, rows: append(slices.Clip(bobWins), of("accounts", "failure"))}, twoUsers, outcome.PlainOverlap},
+		{"a lost update", shop(ok, ok), result{ada: ok, bob: ok, rows: sold("9"), writes: 2}, twoUsers, outcome.LostUpdate},
+		{"with mixed answers", counting, result{ada: counting.first, bob: counting.first, rows: sold("9"), writes: 2}, twoUsers, outcome.LostUpdate},
+		{"after a retry", shop(ok, ok), result{ada: ok, bob: ok, rows: sold("9"), writes: 2, hasRetried: true}, twoUsers, outcome.LostUpdate},
+		{"that is skipped silently", shop(ok, ok), result{ada: ok, bob: ok, rows: sold("9"), writes: 1}, twoUsers, outcome.LostUpdate},
+		{"a conflict that a page tells", shop(thanks, thanks), result{ada: sorry, bob: thanks, rows: soldToBob, writes: 1}, twoUsers, outcome.PlainOverlap},
+		{"and that it notes", shop(thanks, thanks), result{ada: sorry, bob: thanks, rows: append(slices.Clip(soldToBob), of("conflicts", "ada")), writes: 1}, twoUsers, outcome.PlainOverlap},
+		{"half of the work, with a new answer", tagged, result{ada: `201 {"tags": 0}`, bob: tagged.first, rows: rows(of("posts", "ada"), of("posts", "bob"), of("tags", "bob")), writes: 1}, twoUsers, outcome.LostUpdate},
+		{"a wrong total in the answer", counting, result{ada: `200 {"left": 7}`, bob: counting.first, rows: sold("7"), writes: 2}, neighbours, outcome.LostUpdate},
+		{"a refusal in other words", code(thanks, sorry), result{ada: "200 <p>too late</p>", bob: thanks, rows: bobWins}, twoUsers, outcome.PlainOverlap},
+		{"a copy with the first answer", flag, result{ada: thanks, bob: thanks, rows: flag.both}, scene.Overlap{IsContest: true, Rival: scene.Itself}, outcome.PlainOverlap},
+		{"an abort", shop(ok, ok), result{ada: "409 ", bob: ok, rows: soldToBob}, twoUsers, allowed},
+		{"with a status that asks for no retry", shop(ok, ok), result{ada: "404 ", bob: ok, rows: soldToBob}, neighbours, outcome.PlainOverlap},
+		{"that some order gives", code(ok, "422 "), result{ada: "422 ", bob: "422 ", rows: rows(stock("1"))}, twoUsers, allowed},
+		{"a loser that takes nothing", tickets, result{ada: ok, bob: ok, rows: rows(ticket("1", "bob"), ticket("2", "")), writes: 2}, twoUsers, outcome.PlainOverlap},
+		{"an abort of a neighbour", shop(ok, ok), result{ada: "409 ", bob: ok, rows: soldToBob}, neighbours, allowed},
+		{"of both", shop(ok, ok), result{ada: "409 ", bob: "409 ", rows: rows(stock("10"))}, twoUsers, allowed},
+		{"that is logged", shop(ok, ok), result{ada: "409 ", bob: ok, rows: logged(stock("9"), of("sales", "bob"))}, twoUsers, outcome.PlainOverlap},
+		{"that is counted", counted, result{ada: "409 ", bob: ok, rows: append(slices.Clip(soldToBob), misses("1"))}, twoUsers, outcome.PlainOverlap},
+		{"that is charged", counted, result{ada: "409 ", bob: ok, rows: append(slices.Clip(soldToBob), misses("900"))}, twoUsers, outcome.EffectOfLoser},
+		{"a conflict that a page tells, and that is counted", counted, result{ada: sorry, bob: ok, rows: append(slices.Clip(soldToBob), misses("1")), writes: 1}, twoUsers, outcome.PlainOverlap},
+		{"that has lowered the stock", shop(ok, ok), result{ada: "409 ", bob: ok, rows: logged(stock("8"), of("sales", "bob"))}, twoUsers, outcome.EffectOfLoser},
+		{"a retry that stays refused", shop(ok, ok), result{ada: "409 ", bob: ok, rows: soldToBob, hasRetried: true}, neighbours, outcome.EffectOfLoser},
+		{"a retry that is logged", shop(ok, ok), result{ada: ok, bob: ok, rows: append(sold("8"), of("log", "ada")), hasRetried: true}, twoUsers, outcome.PlainOverlap},
+		{"a locked row that is skipped", bins, result{ada: ok, bob: ok, rows: rows(bin("1", "9"), bin("2", "9")), writes: 2}, twoUsers, outcome.PlainOverlap},
+		{"one position for two", cards, result{ada: ok, bob: ok, rows: rows(card("ada", "1"), card("bob", "1"))}, twoUsers, outcome.PlainOverlap},
+		{"for two steps of one user", cards, result{ada: ok, bob: ok, rows: rows(card("ada", "1"), card("bob", "1"))}, neighbours, outcome.LostUpdate},
+		{"one count in both answers", counting, result{ada: counting.second, bob: counting.second, rows: sold("8"), writes: 2}, twoUsers, outcome.PlainOverlap},
+		{"a page with the elapsed time", shop("200 took 0s", "200 took 0s"), result{ada: "200 took 1.5s", bob: "200 took 0s", rows: sold("8")}, twoUsers, allowed},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got := c.app.judge(c.got, c.overlap, Control{})
-			anomaly, since := allowed, edition.Edition(0)
-			for e := edition.Latest; e > 0; e-- {
-				if slices.ContainsFunc(got.In(e), func(d outcome.Difference) bool { return d.Tolerated == "" }) {
-					anomaly = got[0].Anomaly
-					since = e
-				}
+			anomaly := allowed
+			if slices.ContainsFunc(got, func(d outcome.Difference) bool { return d.Tolerated == "" }) {
+				anomaly = got[0].Anomaly
 			}
-			if anomaly != c.want || since != c.since || (c.want == allowed && len(got) > 0) {
-				t.Errorf("got the anomaly %d since edition %d, want %d since %d: %s", anomaly, since, c.want, c.since, got.Line())
+			if anomaly != c.want || (c.want == allowed && len(got) > 0) {
+				t.Errorf("got the anomaly %d, want %d: %s", anomaly, c.want, got.Line())
 			}
 		})
 	}

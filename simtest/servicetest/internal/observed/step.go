@@ -35,6 +35,7 @@ type Step struct {
 
 // Request is what a step sends. Target is the part of its URL after the host.
 type Request struct {
+	Method            string `json:",omitempty"`
 	URL, Target, Body string
 	Header            map[string][]string
 }

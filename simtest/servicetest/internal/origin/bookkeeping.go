@@ -97,7 +97,7 @@ func (t *tracer) isOfRestart(it *item) bool {
 // onlyStartsAdd reports whether an item is a surplus record in a source that each start writes, and
 // that the steps have written as often as usual. What a repeat of a step leaves too is that step's.
 func (t *tracer) onlyStartsAdd(it *item) bool {
-	if t.run.isAsRelease14 || it.record == nil || !isExtra(it) || it.difference.IsCall {
+	if it.record == nil || !isExtra(it) || it.difference.IsCall {
 		return false
 	}
 	isItsTarget := func(target string) bool { return state.IsTarget(it.source(), target) }

@@ -10,7 +10,7 @@ const theFlow = "the flow"
 
 // withoutDelay applies rule 0 to what the control run has shown, and returns the other items.
 func (t *tracer) withoutDelay(items []*item) []*item {
-	if t.run.IsAheadOfDelay && !t.run.isAsRelease14 {
+	if t.run.IsAheadOfDelay {
 		return items
 	}
 	isOfDelay := func(it *item) bool { return slices.Contains(t.run.OfDelay, it.difference.Line) }

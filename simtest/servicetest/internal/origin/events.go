@@ -1,7 +1,6 @@
 package origin
 
-// Names that say what has happened in the run, where the final state alone would mislead. Each
-// keeps the name that release 0.14 has printed.
+// Names that say what has happened in the run, where the final state alone would mislead.
 
 import (
 	"slices"
@@ -23,7 +22,7 @@ func (t *tracer) nameByEvents(it *item) {
 	case o.Rival == scene.AnotherUser && t.run.Contest.HasOneLogin:
 		o.Rival = outcome.AVariant
 	}
-	it.rename(o)
+	it.Origin = o
 }
 
 // isRefusalOfRetry tells the doing of an earlier try from that of a call which has just failed.
@@ -35,12 +34,4 @@ func (t *tracer) isRefusalOfRetry(it *item) bool {
 	return s.IsRetryRefused && slices.ContainsFunc(t.ending.Outcome, func(d outcome.Difference) bool {
 		return d.Kind == outcome.OtherAnswer && d.Subject == s.Name && t.clauseOf(d) == it.Origin.Effect
 	})
-}
-
-// rename lets the lines and the commands with the item's present name keep working.
-func (it *item) rename(o outcome.Origin) {
-	if o != it.Origin {
-		it.Former = append(it.Former, outcome.Former{Origin: it.Origin, IsRenamed: true})
-		it.Origin = o
-	}
 }

@@ -118,7 +118,7 @@ func (t *tracer) lossOf(step int, group []*item) (l loss) {
 // neverFollows reports whether a worker has not come from one of its writes to the next, which has
 // an index. A count misses that if an earlier try has made equal writes, as to release a claim.
 func (t *tracer) neverFollows(step, index int) bool {
-	if step == start || index == 0 || t.run.isAsReleased {
+	if step == start || index == 0 {
 		return false
 	}
 	writes := t.task(step).Writes
@@ -146,7 +146,7 @@ func (t *tracer) haveTriesRaced(step int) bool {
 	handling := slices.DeleteFunc(slices.Clone(t.task(step).Writes), func(w Write) bool { return w.InBackground || w.IsInferred })
 	isFrozen := t.ending.Cause().Kind == injection.Crash && !t.run.Restart.HasHappened
 	mayOverlap := isFrozen || t.ending.Cause().Kind == injection.SlowCall
-	if t.run.isAsReleased || !t.run.IsPaced || !mayOverlap || retries == 0 || len(handling) == 0 {
+	if !t.run.IsPaced || !mayOverlap || retries == 0 || len(handling) == 0 {
 		return false
 	}
 	last := handling[len(handling)-1]

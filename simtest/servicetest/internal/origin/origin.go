@@ -11,7 +11,7 @@
 //     repeated is an origin of its own, since each may need a fix of its own. So is the first that
 //     it has changed.
 //
-// Those rules go by the writes, and users' lines depend on their result. The harm and the client's
+// Those rules go by the writes. The harm and the client's
 // answer then refine the name, and give the symptom its severity. Package audit checks what they
 // claim against the journal.
 //
@@ -65,14 +65,8 @@ func (t *tracer) task(step int) Task {
 // Trace returns the symptoms of an ending, in the order of its differences.
 func (w Work) Trace(run Run, e outcome.Ending) (symptoms []outcome.Symptom) {
 	items := w.trace(run, e)
-	if w.hasEmbedded() {
-		keepReleasedNames(items, w.WithoutEmbedded().trace(run, e))
-	}
-	keepNamesOfRelease14(items, w, run, e)
-	keepNamesOfSteps(items, w, run, e)
 	t := &tracer{w, run, e}
 	for _, it := range items {
-		it.Former = append(it.Former, t.formerNames(it)...)
 		t.rankPlainOverlap(it)
 		t.tellStepsApart(it)
 		t.nameByEvents(it)
@@ -192,7 +186,7 @@ func (t *tracer) stepOf(it *item) int {
 // replacerOf completes rule 2 for a record that is missing or extra. A step that deletes a record
 // and makes another seems only to change one, so stepOf prefers any step that adds to the source.
 func (t *tracer) replacerOf(it *item) int {
-	if t.run.isAsReleased || it.record == nil || isChanged(it) || t.task(it.step).fit(it) == makesTheRecord {
+	if it.record == nil || isChanged(it) || t.task(it.step).fit(it) == makesTheRecord {
 		return it.step
 	}
 	leavesIt := func(own outcome.Record) bool { return own.Was == max(it.record.Was, it.record.Is) }

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
@@ -52,7 +51,6 @@ func (t *tracer) nameContest(it *item) {
 		return
 	}
 	it.IsOfTwoUsers = c.Rival == scene.AnotherUser
-	it.NeedsOwnLine = it.IsOfTwoUsers && t.run.Edition.Has(edition.NarrowLines)
 	// One check lets both a copy and another user through, so they are one finding.
 	it.Sites = []string{ofCopies(it).Name(), oneCheck(c.Step)}
 	if write := t.writeOf(it); len(write.Code) > 0 { // several routes may share the handler
@@ -64,25 +62,32 @@ func (t *tracer) nameContest(it *item) {
 	}
 }
 
+// ofCopies returns the origin that the harm of a contest has if two copies do it.
+func ofCopies(it *item) outcome.Origin {
+	o := it.Origin
+	o.Rival = itself
+	switch it.difference.Kind {
+	case outcome.AcceptedTwice:
+		return outcome.Origin{Shape: outcome.Duplicates, Step: o.Step, Effect: aSuccess}
+	case outcome.Repeats:
+		return outcome.Origin{Shape: outcome.Duplicates, Step: o.Step, Effect: it.source()}
+	}
+	return o
+}
+
 // rankPlainOverlap puts the minor results of all overlaps of a step into one finding.
 func (t *tracer) rankPlainOverlap(it *item) {
-	// What a mere repeat or a slow call explains keeps that name.
-	isOfRace := it.Origin.Shape == outcome.Races || it.difference.Check != 0
-	if it.difference.Anomaly != outcome.PlainOverlap || !isOfRace {
+	if it.difference.Anomaly != outcome.PlainOverlap {
 		return
 	}
 	if it.record == nil {
 		it.Weight = outcome.Detail
-	}
-	if it.difference.Check == 0 { // releases have named it as any other race
-		it.Former = append(it.Former, outcome.Former{Origin: it.Origin}, outcome.Former{Origin: it.Coarse})
 	}
 	it.Origin = outcome.Origin{Shape: outcome.Overlaps, Step: it.Origin.Step, Effect: effectOf(it)}
 	it.Coarse = outcome.Origin{Shape: outcome.Overlaps, Step: it.Coarse.Step, Effect: it.Origin.Effect}
 	it.classify(facts{stored: unordered})
 	it.Collective = outcome.PlainOverlaps
 	it.IsOfTwoUsers = false
-	it.NeedsOwnLine = false
 	it.Sites = t.writeOf(it).sitesOfRace() // an important race after the same read has the same cause
 }
 
@@ -96,10 +101,9 @@ func areUnlikeSteps(a, b observed.Step) bool {
 // tellStepsApart keeps the race of two such steps apart from that of a double click, unless both
 // harm the same data.
 func (t *tracer) tellStepsApart(it *item) {
-	if !t.run.IsOfUnlikeSteps || it.Origin.Rival != itself || !t.run.Edition.Has(edition.TriedPairs) {
+	if !t.run.IsOfUnlikeSteps || it.Origin.Rival != itself {
 		return
 	}
-	it.Former = append(it.Former, outcome.Former{Origin: it.Origin}, outcome.Former{Origin: it.Coarse})
 	it.Sites = append(t.writeOf(it).sitesOfRace(), it.Origin.Name())
 	it.Origin.Rival = otherStep
 	it.Coarse = it.Origin

@@ -3,7 +3,6 @@ package origin
 import (
 	"slices"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
@@ -60,7 +59,7 @@ func (t *tracer) refine(items []*item) {
 			it.Sites = sites
 			it.IsUpdate = h.isUpdate()
 			it.isCompleted = h.isCompleted()
-			if h.isPlainRepeat(it) && !(h.step.HasKey && t.run.Edition.Has(edition.NarrowLines)) {
+			if h.isPlainRepeat(it) && !h.step.HasKey {
 				it.Collective = outcome.PlainRepeats
 			}
 		}
@@ -109,7 +108,7 @@ func (h harm) refined() outcome.Origin {
 // worstExtra prefers a surplus record to a call that any second try makes.
 func (h harm) worstExtra() *item {
 	extras := filter(h.records, isExtra)
-	if i := slices.IndexFunc(extras, func(it *item) bool { return !h.isCallOfRepeat(it) }); i >= 0 && !h.run.isAsRelease14 {
+	if i := slices.IndexFunc(extras, func(it *item) bool { return !h.isCallOfRepeat(it) }); i >= 0 {
 		return extras[i]
 	}
 	return extras[0]

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
@@ -53,12 +52,6 @@ type Run struct {
 	IsAheadOfDelay bool `json:",omitempty"`
 	// TellsReads says that the steps have their OfReads.
 	TellsReads bool `json:",omitempty"`
-	// Edition decides which lines cover a symptom.
-	Edition edition.Edition `json:",omitempty"`
-
-	// isAsReleased leaves out the rules that release 0.13 lacked, for its names. isAsRelease14
-	// does the same for that release.
-	isAsReleased, isAsRelease14 bool
 }
 
 // Step is one of a run.

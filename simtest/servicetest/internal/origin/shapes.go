@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
@@ -47,9 +46,6 @@ func (t *tracer) nameByScene(it *item) {
 	case outcome.Truncates:
 		it.step = len(t.run.Steps) - 1
 		f = facts{cause: aFault, told: failure, stored: part}
-		if it.difference.Check == edition.PartsInLogs { // it looks like the record of a failed try
-			f.stored = unused
-		}
 	case outcome.Stops:
 		it.step = len(t.run.Steps) - 1
 		f = facts{cause: aFault, told: failure, stored: part}
@@ -206,7 +202,7 @@ func (t *tracer) duplicated(step int, it *item) outcome.Origin {
 func (t *tracer) isBeyondRepeat(step int, it *item) bool {
 	s := t.run.step(step)
 	ignoresError := s.IsResent && !s.IsBroken && t.ending.Cause().IsFailureOfCall()
-	return ignoresError && !t.run.isAsReleased && !slices.Contains(t.task(step).Twice.Clauses(), it.difference.Line)
+	return ignoresError && !slices.Contains(t.task(step).Twice.Clauses(), it.difference.Line)
 }
 
 // at returns an origin in the piece of work that makes a write.

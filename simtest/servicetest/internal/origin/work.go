@@ -34,8 +34,6 @@ type Work struct {
 type Task struct {
 	// Writes has those that the answer waits for, and then the others.
 	Writes []Write
-	// OfServers is what Writes would be if an embedded store had no calls.
-	OfServers []Write `json:"-"`
 	// Undone is how the state would differ without the step. So a record that the step makes is
 	// missing in it.
 	Undone outcome.Outcome
@@ -46,8 +44,6 @@ type Task struct {
 
 	// defiesTransaction says that its handler sends a statement which none can contain.
 	defiesTransaction bool
-	// ofRelease14 is what Writes was in that release, or nil for a task that has been recorded.
-	ofRelease14 []Write
 }
 
 // Effect is what the writes that do the same thing have in common.
@@ -112,8 +108,6 @@ func WorkOf(survey *observed.Observation, o outline.Outline, form *outcome.Form,
 			write.IsTimed = write.InBackground && o.SleepsAfter(i+1) && !slices.ContainsFunc(step.Background, isThis)
 		})
 		task.defiesTransaction = slices.ContainsFunc(step.Handling, func(c observed.Call) bool { return c.Has(operation.StandsAlone) })
-		task.OfServers = task.ofServers()
-		task.ofRelease14 = task.byWholeNames()
 		task.refine(writerOf)
 		after = before
 		end = step.Released().Event

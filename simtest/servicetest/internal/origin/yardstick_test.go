@@ -60,7 +60,7 @@ func findingsOf(t *testing.T, runs []labelledRun, lines ...string) []*outcome.Fi
 	}
 	var verdicts []*outcome.Verdict
 	for _, run := range runs {
-		verdicts = append(verdicts, approvals.Judge(run.Ending, nil))
+		verdicts = append(verdicts, approvals.Judge(run.Ending))
 	}
 	return slices.DeleteFunc(outcome.Group(verdicts), func(f *outcome.Finding) bool { return f.Status == outcome.Known })
 }
@@ -95,7 +95,7 @@ func TestEachBugIsOneFinding(t *testing.T) {
 			}
 		}
 		t.Logf("%d bugs, %d outcomes with their causes", len(unfound), len(endings))
-		findings := findingsOf(t, runs)
+		findings := withRepeatsByStep(findingsOf(t, runs))
 		slices.SortStableFunc(findings, func(a, b *outcome.Finding) int { return len(bugsOf(a, runs)) - len(bugsOf(b, runs)) })
 		for _, f := range findings {
 			own := slices.DeleteFunc(bugsOf(f, runs), func(bug string) bool { return !unfound[bug] })
@@ -125,4 +125,24 @@ func TestTheLinesOfAFindingCoverItAndNoOther(t *testing.T) {
 			}
 		}
 	})
+}
+
+// withRepeatsByStep divides the finding of the plain repeats, since each step has its own label.
+func withRepeatsByStep(findings []*outcome.Finding) (all []*outcome.Finding) {
+	for _, f := range findings {
+		if f.KnownLine() != outcome.PlainRepeats {
+			all = append(all, f)
+			continue
+		}
+		parts := map[string]*outcome.Finding{}
+		for _, s := range f.Sightings {
+			step := s.Lead().Origin.Step
+			if parts[step] == nil {
+				parts[step] = &outcome.Finding{}
+				all = append(all, parts[step])
+			}
+			parts[step].Sightings = append(parts[step].Sightings, s)
+		}
+	}
+	return all
 }

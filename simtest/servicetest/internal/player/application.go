@@ -20,7 +20,7 @@ type Application struct {
 	Programs    map[string]simtest.Program
 	Funcs       map[string]func(context.Context, *simtest.Process) error
 	Replicas    map[string]int
-	Balanced    bool
+	Sticky      bool
 	Migrate     simtest.Program
 	OldPrograms map[string]simtest.Program
 	// From is the deployed revision, or nil.
@@ -30,8 +30,6 @@ type Application struct {
 	Requests    []Request
 	Final       []int
 	SendsOnce   bool
-	GraphQL     bool
-	Connect     bool
 
 	// Hosts is sorted, and includes those of Replies.
 	Hosts           []string

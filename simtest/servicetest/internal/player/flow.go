@@ -123,7 +123,7 @@ func (t flowTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	var s *step
-	p.Run.Inspect(func(crashtable.Moment) { s, err = p.flow.add(p.app.withMeaning(asked)) })
+	p.Run.Inspect(func(crashtable.Moment) { s, err = p.flow.add(asked.withMeaning()) })
 	if err != nil {
 		return nil, err
 	}

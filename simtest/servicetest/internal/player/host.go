@@ -91,7 +91,7 @@ func (h *host) declines() bool {
 		return false
 	}
 	h.count++
-	if h.player.app.Flow != nil && h.player.Run.DeclinesOnce { // the work of its earlier steps is over
+	if h.player.app.Flow != nil { // the work of its earlier steps is over
 		h.count = due
 	}
 	h.declined = append(h.declined, observed.Period{From: h.player.Run.Now, To: h.player.Run.Now})

@@ -39,7 +39,6 @@ func (p *Player) read() (outcome.Listing, error) {
 		}
 	}
 	listing := outcome.Listing{Records: p.app.anonymous(append(records, stored...)), Start: p.Run.Start(), Lasted: p.Run.Now}
-	listing.Uncompared = p.stores.disks.Uncompared()
 	if saved := p.options.Resumes; saved != nil { // the stores have times from then on
 		listing.Start = saved.began
 		listing.Lasted += p.Run.Start().Sub(saved.began)
@@ -97,7 +96,7 @@ func (p *Player) observe() *observed.Observation {
 func (s *step) observe() observed.Step {
 	o := observed.Step{
 		Name: s.Name, Route: s.asked.route(), Place: s.place, Role: s.role, Reply: s.reply, Error: textOf(s.err),
-		Request: observed.Request{URL: s.asked.URL, Target: s.asked.parsed().RequestURI(), Header: s.asked.Header},
+		Request: observed.Request{Method: s.asked.Method, URL: s.asked.URL, Target: s.asked.parsed().RequestURI(), Header: s.asked.Header},
 	}
 	o.IsDecoded = s.asked.call != nil
 	o.AcceptsPart = errors.Is(s.err, traffic.ErrPartAccepted)

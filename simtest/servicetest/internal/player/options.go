@@ -21,8 +21,6 @@ type Options struct {
 	// Slower is added to the time that an outside host takes.
 	Slower time.Duration
 	Gap    Gap
-	// VariesRowIDs extends GapAtRequests to the disks.
-	VariesRowIDs bool
 	// Files says which plain files belong to the state.
 	Files *diskstate.Files
 	// Saves is filled by the run whose stores are saved. Resumes is set in those that begin with

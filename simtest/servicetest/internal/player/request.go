@@ -28,10 +28,8 @@ type Request struct {
 	Prepare           func(r *http.Request)
 	Send              func(ctx context.Context, p *simtest.Process) error
 
-	// call is nil for plain HTTP. keepsPath says that it neither names the request nor makes it a
-	// read.
-	call      *protocol.Call
-	keepsPath bool
+	// call is nil for plain HTTP.
+	call *protocol.Call
 	// routeOfStep is set for a rival, whose path may differ.
 	routeOfStep string
 	// isCut is that of scene.Action.
@@ -44,7 +42,7 @@ func (r Request) Host() string { return r.parsed().Hostname() }
 // route stands for the request in outcomes.
 func (r Request) route() string {
 	name := cmp.Or(r.routeOfStep, state.Safe(r.Name))
-	if name == "" && r.call != nil && !r.keepsPath {
+	if name == "" && r.call != nil {
 		return r.call.Name
 	}
 	if name == "" && r.Send == nil {
@@ -54,20 +52,18 @@ func (r Request) route() string {
 }
 
 func (r Request) isRead() bool {
-	if r.call != nil && !r.keepsPath {
+	if r.call != nil {
 		return r.call.IsRead
 	}
 	return traffic.IsRead(r.Method)
 }
 
-// withMeaning recognizes a call of Connect's clients, and an operation of GraphQL if the test asks
-// for that. New names and fewer steps would not fit a test's lines and kept plans.
-func (a Application) withMeaning(r Request) Request {
+// withMeaning recognizes a call of Connect's clients, and an operation of GraphQL.
+func (r Request) withMeaning() Request {
 	if r.call == nil {
 		r.call = protocol.RPC(r.parsed().Path, r.Header)
-		r.keepsPath = r.call != nil && !a.Connect
 	}
-	if a.GraphQL && r.call == nil {
+	if r.call == nil {
 		r.call = protocol.GraphQL(r.Body)
 	}
 	return r

@@ -27,8 +27,6 @@ const (
 	// GapAtStart may keep a Setup from finding the rows that it has made.
 	GapAtStart
 	GapAtRequests
-	// ReleasedGap is the one that package released expects.
-	ReleasedGap
 )
 
 type stores struct {
@@ -43,7 +41,7 @@ func newStores(run *crashtable.Run, caches []string, options Options) stores {
 	s := stores{run: run, disks: diskstate.Store(run.Storage, options.Files)}
 	embedded := new(sqlite.Backend)
 	run.Embed(embedded)
-	if options.VariesRowIDs && options.Gap == GapAtRequests { // there is no table at the start
+	if options.Gap == GapAtRequests { // there is no table at the start
 		s.disks.VaryNumbers = embedded.VaryNumbers
 	}
 	var patterns []string
@@ -99,10 +97,7 @@ func (s stores) evictCaches() {
 
 func (s stores) leave(gap Gap) {
 	for _, store := range s.all() {
-		switch {
-		case gap == ReleasedGap && store.SkipNumbers != nil:
-			store.SkipNumbers()
-		case gap != ReleasedGap && store.VaryNumbers != nil:
+		if store.VaryNumbers != nil {
 			store.VaryNumbers(int(gap))
 		}
 	}

@@ -125,7 +125,7 @@ func (w *workload) begin(now crashtable.Moment) {
 		p.seen.Before, _ = p.read() // the reading at the end reports an error
 		p.seen.HeldBefore = countByKind(p.stores.held())
 	}
-	if gap := p.options.Gap; gap == GapAtRequests || gap == ReleasedGap {
+	if gap := p.options.Gap; gap == GapAtRequests {
 		p.stores.leave(gap)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
@@ -19,7 +18,7 @@ type Evidence struct {
 	Before, After []state.Record
 }
 
-// firstOfKind is how many rivals for other records edition 1 has, and how many that keep a value.
+// firstOfKind is how many rivals for other records every step gets, and how many that keep a value.
 const firstOfKind = 2
 
 // Derive returns the recipes for a step, the most promising first.
@@ -71,10 +70,10 @@ func recipesOf(names, others []field, suffix string) (all []Recipe) {
 	return all
 }
 
-// laterFrom leaves the recipes from an index on to edition 2.
+// laterFrom marks the recipes from an index on as further ones.
 func laterFrom(index int, recipes []Recipe) []Recipe {
 	for i := index; i < len(recipes); i++ {
-		recipes[i].Check = edition.SharedValues
+		recipes[i].IsFurther = true
 	}
 	return recipes
 }

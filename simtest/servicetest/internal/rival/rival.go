@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
@@ -27,8 +26,8 @@ type Recipe struct {
 	Sibling *Sibling
 	// IsGiven says that Service.Rivals makes the request.
 	IsGiven bool
-	// Check says from which edition a table has the rival.
-	Check edition.Check
+	// IsFurther says that a step with too many rivals may go without this one.
+	IsFurther bool
 }
 
 // Sibling puts another existing record into a field.

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
@@ -39,7 +38,7 @@ func TestRivalsVaryWhatIsMadeUpAndKeepWhatExists(t *testing.T) {
 		step := Request{c.target, c.body, http.Header{"Content-Type": {c.kind}, "Idempotency-Key": {"k1"}}}
 		var got []string
 		for _, recipe := range Derive(Evidence{step, "Location: /from-an-answer", before, after}) {
-			if !edition.Edition(1).Has(recipe.Check) {
+			if recipe.IsFurther {
 				continue
 			}
 			other := recipe.Apply(step, before)

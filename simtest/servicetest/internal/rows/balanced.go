@@ -2,7 +2,7 @@ package rows
 
 // The scenes in which a load balancer spreads a flow over the replicas. Each sends one step, or
 // else all reads, to another replica than the rest. Every request thus meets what each other
-// request has written elsewhere. Sticky sessions rule that out, so the test has to ask for it.
+// request has written elsewhere. Sticky sessions rule that out.
 
 import (
 	"fmt"
@@ -42,9 +42,6 @@ func (d detour) apply(s *scene.Scene) {
 	}
 }
 
-// HasReplicasToBalance reports whether several replicas could serve some request of a flow.
-func (w Workload) HasReplicasToBalance() bool { return w.hasFlow() && len(w.detours()) > 0 }
-
 // detours leaves out a program with files, whose replicas cannot stand in for each other.
 func (w Workload) detours() (detours []detour) {
 	add := func(step int, role string) {
@@ -66,7 +63,7 @@ func (w Workload) detours() (detours []detour) {
 func (w Workload) acrossReplicas() (all []Entry) {
 	for _, d := range w.detours() {
 		e := entry(d.name(), "across replicas", w.Scene(inSequence(w.steps())))
-		e.Listed.Note = "The requests have gone to different replicas."
+		e.Listed.Note = "The requests have gone to different replicas. If your sessions are sticky, set Service.Sticky."
 		d.apply(&e.Scene)
 		all = append(all, e)
 	}
@@ -78,7 +75,7 @@ func (w Workload) acrossReplicas() (all []Entry) {
 func (d Deploys) acrossVersions() (all []Position) {
 	const oldReplica, newReplica = 0, 1
 	detours := []detour{{wholeFlow, oldReplica}, {wholeFlow, newReplica}}
-	for step := allReads; step < d.Steps && d.App.Balanced; step++ {
+	for step := allReads; step < d.Steps && !d.App.Sticky; step++ {
 		detours = append(detours, detour{step, newReplica})
 	}
 	for _, part := range detours {

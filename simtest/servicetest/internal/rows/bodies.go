@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"regexp"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
@@ -30,6 +29,5 @@ func (w Workload) CutShort(s outline.Step) (_ Entry, ok bool) {
 	e.Listed.Note = "The connection broke in the middle of the body. This is the state before any retry."
 	e.Listed.IsDeferred = true
 	e.Listed.IsLikely = !parsed.MatchString(contentType)
-	e.IsUnlisted = !w.Edition.Has(edition.ShortBodies)
 	return e, len(s.Request.Body) > 1 && !framed.MatchString(contentType)
 }

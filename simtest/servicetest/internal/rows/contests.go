@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rival"
@@ -23,13 +22,10 @@ type Contest struct {
 	HoldsRival bool
 }
 
-// Against returns the contest of a step with a rival. In edition 1, other scenes have the brief
-// holds of a copy.
+// Against returns the contest of a step with a rival.
 func (w Workload) Against(step outline.Step, recipe rival.Recipe) Contest {
 	r := outline.Race{Held: step, Rival: step}
-	if !recipe.IsCopy() || w.Edition.Has(edition.CopiesAsRivals) {
-		r.WithHandling = outline.TouchedBy(step.Handling).Conflicts(outline.TouchedBy(step.Handling, step.Background))
-	}
+	r.WithHandling = outline.TouchedBy(step.Handling).Conflicts(outline.TouchedBy(step.Handling, step.Background))
 	return Contest{Race: Race{Race: r, Meeting: outline.AtEarlier, workload: w}, Recipe: &recipe}
 }
 
@@ -88,7 +84,7 @@ func (c Contest) hold() time.Duration {
 
 // IsDoubleClick reports whether the contest is the row TwoAtOnce of its step.
 func (c Contest) IsDoubleClick() bool {
-	return c.Recipe != nil && c.Recipe.IsCopy() && c.workload.Edition.Has(edition.CopiesAsRivals)
+	return c.Recipe != nil && c.Recipe.IsCopy()
 }
 
 // addRival ends the flow at the contest with another user, of whom its assertions know nothing.
@@ -107,7 +103,7 @@ func (c Contest) addRival(e *Entry) {
 	e.Listed.RepliesOf = ""
 	e.Listed.Apart = e.Listed.Name + "-apart"
 	e.Listed.IsOptional = !c.Recipe.IsGiven
-	e.Listed.IsLikely = !c.Recipe.IsCopy() && (c.Recipe.Kept == "" || c.workload.Edition.Has(edition.SharedValues))
+	e.Listed.IsLikely = !c.Recipe.IsCopy()
 	e.References.Overlap.Rival = scene.AnotherUser
 	if c.Recipe.IsCopy() {
 		e.References.Overlap.Rival = scene.Itself

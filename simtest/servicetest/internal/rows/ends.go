@@ -5,7 +5,6 @@ package rows
 
 import (
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
@@ -42,7 +41,6 @@ func (w Workload) LastTry(s outline.Step, isLikely bool) Entry {
 	e.References.Before = "before " + e.References.AnyOf
 	e.Listed.Note = "The client got an error, and did not try again. The earlier data is gone, and the new data is not there."
 	e.Listed.IsLikely = isLikely
-	e.IsUnlisted = !w.Edition.Has(edition.LastTries)
 	return e
 }
 
@@ -52,6 +50,5 @@ func (w Workload) PowerLoss(s outline.Step) Entry {
 	e.References.LosesPower = true
 	e.Listed.Note = "Sync each file, and its folder after a creation or a rename, or approve this if the data can be restored."
 	e.Listed.IsLikely = true
-	e.IsUnlisted = !w.Edition.Has(edition.DiskFaults)
 	return e
 }

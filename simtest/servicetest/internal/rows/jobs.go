@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
 )
@@ -21,7 +20,6 @@ func (w Workload) racingJobs() Entry {
 	e := entry("jobs-overlap", inRace, w.Paced(inSequence(w.steps())), eachBackground)
 	e.Staging = crashtable.ForRival
 	e.Listed.Note = "The job was held between its read and its claim, until the next poll had found it too."
-	e.IsUnlisted = !w.Edition.Has(edition.RacingJobs)
 	return e
 }
 

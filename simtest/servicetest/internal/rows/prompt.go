@@ -6,7 +6,6 @@ package rows
 import (
 	"slices"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
@@ -59,6 +58,5 @@ func (r Race) timed(e Entry) Entry {
 	e.Listed.IsLikely = r.prompt.hasSeconds && (e.Listed.IsLikely || !e.Listed.IsDeferred)
 	e.Listed.IsOptional = e.Listed.IsOptional || !r.prompt.hasSeconds
 	e.Listed.IsDeferred = true
-	e.IsUnlisted = e.IsUnlisted || !r.workload.Edition.Has(edition.PromptRaces)
 	return e
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
@@ -109,7 +108,6 @@ func (r Race) entry(verb string, when scene.Timing, holds func(b baseline, held,
 		e.Listed.Name += "-tried"
 		e.Listed.IsLikely = e.Listed.IsLikely || r.Held.Route == r.Rival.Route
 		e.Listed.IsOptional = true
-		e.IsUnlisted = !r.workload.Edition.Has(edition.TriedPairs)
 	}
 	e.Listed.Apart = e.Listed.Name + "-apart"
 	return e

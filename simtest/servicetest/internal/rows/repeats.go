@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
@@ -79,13 +78,6 @@ func (w Workload) copiesOfSteps() (all []Entry) {
 			late.Listed.Note = "The copy arrives after the later steps, as a delayed retry does."
 			all = append(all, late)
 		}
-	}
-	for step := range steps {
-		twice := entry(nameOf(step, "twice-at-once"), TwoAtOnce, w.overlapping(withCopy(steps, step, scene.WithLast)), heldCopies)
-		twice.Staging = crashtable.ForRival
-		twice.Listed.Apart = nameOf(step, "again")
-		twice.IsUnlisted = w.Edition.Has(edition.CopiesAsRivals)
-		all = append(all, twice)
 	}
 	return all
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
@@ -48,8 +47,7 @@ type Entry struct {
 	Staging crashtable.Staging
 	// MaxHold is that of crashtable.Run.
 	MaxHold time.Duration
-	// IsUnlisted says that only other editions have the scene, so that it runs only in a given
-	// plan.
+	// IsUnlisted says that the scene is known to pass, so that it runs only in a given plan.
 	IsUnlisted bool
 	// targets select the calls that get faults.
 	targets []target
@@ -57,8 +55,7 @@ type Entry struct {
 
 // Workload is what the scenes of an application follow from.
 type Workload struct {
-	App     player.Application
-	Edition edition.Edition
+	App player.Application
 	// Outline is empty until the first run has shown it.
 	Outline outline.Outline
 	// HasHosts includes mail servers.
@@ -148,7 +145,7 @@ func (w Workload) Entries() []Entry {
 	if w.hasJobs() {
 		all = append(all, w.racingJobs())
 	}
-	if w.hasFlow() && w.App.Balanced {
+	if w.hasFlow() && !w.App.Sticky {
 		all = append(all, w.acrossReplicas()...)
 	}
 	if len(w.App.Caches) > 0 {

@@ -85,10 +85,9 @@ func wantCourse(t *testing.T, e Entry, want string) {
 
 func TestAFlowRepeatsEachStepInAScene(t *testing.T) {
 	w := flowOf(login, order)
-	wantScenes(t, w, "in-order hangs-up jobs-overlap step-1-again step-1-again-at-the-end step-1-twice-at-once step-2-again step-2-twice-at-once")
+	wantScenes(t, w, "in-order hangs-up jobs-overlap step-1-again step-1-again-at-the-end step-2-again")
 	wantCourse(t, named(t, w.Entries(), "step-1-again"), "1, 1, 2")
 	wantCourse(t, named(t, w.Entries(), "step-1-again-at-the-end"), "1, 2, 1")
-	wantCourse(t, named(t, w.Entries(), "step-2-twice-at-once"), "1, 2, 2 at once")
 
 	w.App.SendsOnce = true
 	wantScenes(t, w, "in-order hangs-up jobs-overlap")
@@ -112,7 +111,7 @@ func TestHostsCachesAndASavedStartEachAddAScene(t *testing.T) {
 	w.HasHosts = true
 	w.SetupOnce = true
 	w.App.Caches = []string{"session:*"}
-	wantScenes(t, w, "in-order hangs-up step-1-again step-1-twice-at-once host-fails cold-cache first-start")
+	wantScenes(t, w, "in-order hangs-up step-1-again host-fails cold-cache first-start")
 	wantCourse(t, named(t, w.Entries(), "cold-cache"), "evict, 1, evict, 1, evict")
 }
 
@@ -120,9 +119,10 @@ func TestOnlyBalancedReplicasWithoutFilesShareAFlow(t *testing.T) {
 	w := flowOf(login, order)
 	w.App.SendsOnce = true
 	w.App.Replicas = map[string]int{observedtest.API: 2}
+	w.App.Sticky = true
 	wantScenes(t, w, "in-order hangs-up jobs-overlap")
 
-	w.App.Balanced = true
+	w.App.Sticky = false
 	wantScenes(t, w, "in-order hangs-up jobs-overlap step-1-on-replica-2 step-2-on-replica-2")
 	if sends := named(t, w.Entries(), "step-2-on-replica-2").Actions; sends[0].Replica != 0 || sends[1].Replica != 1 {
 		t.Errorf("got %+v", sends)

@@ -55,7 +55,6 @@ type Controlled struct{ Deploy, Control ID }
 // Overlap describes two such requests.
 type Overlap struct {
 	// IsContest says that the race is with another user or a copy, over memory, or past a lease.
-	// Edition 1 fails only some results of those.
 	IsContest bool
 	// Rival names the second request in a finding. It is "" for another request of the flow.
 	Rival string

@@ -12,8 +12,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/backend/sqlite"
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
-	"github.com/fencepost-sim/fencepost/internal/core/outcome/released"
-	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/origin"
@@ -91,7 +89,7 @@ func (l *learner) playReferences() error {
 	l.learnFirstStart()
 	ended, err := l.learnGoingOn()
 	l.skipRaces(endsAtRace, ended)
-	if err := cmp.Or(err, l.learnRepeats(), l.learnReleased(), l.learnCache()); err != nil {
+	if err := cmp.Or(err, l.learnRepeats(), l.learnCache()); err != nil {
 		return err
 	}
 	l.learnWork(slow)
@@ -101,7 +99,6 @@ func (l *learner) playReferences() error {
 	}
 	deploys, err := l.learnDeploys()
 	if err == nil {
-		l.describeBalance(deploys)
 		races, tried := l.listFurtherRaces(slow.Observation)
 		l.entries = slices.Concat(l.workload.Entries(), l.listOtherOrders(), l.listShortBodies(slow), l.listEnds(slow.Observation),
 			races, contests, tried, l.prompt, deploys)
@@ -235,7 +232,7 @@ func (l *learner) learnWork(slow *probe) {
 	}
 	l.surveyed = slow.Observation
 	l.work = l.workOf(slow.Observation, &l.Library, &l.Approvals.Ignored)
-	if lists := l.Approvals.Ignored.Earlier(l.Library.Form.MasksMore(l.usual().Ends[0])); len(lists) > 0 && l.Approvals.HasLines() {
+	if lists := l.Approvals.Ignored.Earlier(); len(lists) > 0 && l.Approvals.HasLines() {
 		l.earlier = sync.OnceValue(func() []view { return l.earlierViews(slow.Observation, lists) })
 	}
 }
@@ -251,33 +248,6 @@ func (t *Table) workOf(survey *observed.Observation, library *judge.Library, ign
 		}
 	}
 	return work
-}
-
-// learnReleased prepares the frozen comparison of release 0.10, if a line may need it.
-func (l *learner) learnReleased() error {
-	if !l.Approvals.HasBroad() {
-		return nil
-	}
-	masks := released.NewMasks(l.Approvals.Ignored.Names())
-	for _, o := range l.orders {
-		if o.race != nil {
-			continue
-		}
-		probes, err := l.probeAll(l.workload.Scene(rows.Each(o.Order)), releasedVariations, &probe{Observation: o.Plain})
-		if err != nil {
-			return err
-		}
-		var states [][]state.Record
-		for _, p := range probes {
-			states = append(states, p.State.Records)
-		}
-		masks.Learn(states)
-	}
-	for _, o := range l.orders {
-		o.Released = masks.Apply(o.Plain.State.Records)
-	}
-	l.Library.Masks = masks
-	return nil
 }
 
 // learnCache learns what the client is told while the caches work.

@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
@@ -30,7 +29,7 @@ func (l *learner) listContests(survey *observed.Observation) (entries []rows.Ent
 	for _, step := range l.workload.Outline.Steps {
 		routes = append(routes, step.Route)
 		rivals := l.rivalsOf(step, survey)
-		if !slices.ContainsFunc(rivals, func(c rows.Contest) bool { return l.Edition.Has(c.Recipe.Check) }) {
+		if len(rivals) == 0 {
 			alone = append(alone, step.Name)
 		}
 		first := min(1, len(rivals))
@@ -63,7 +62,6 @@ func (l *learner) addContest(c rows.Contest) rows.Entry {
 		learn:   func(l *learner, race *furtherRace) error { return l.learnContest(race, c) },
 	}
 	e := c.Entry()
-	e.IsUnlisted = e.IsUnlisted || (c.Recipe != nil && !l.Edition.Has(c.Recipe.Check))
 	l.further[e.Listed.Name] = race
 	l.further[e.Listed.Apart] = race
 	return e
@@ -81,11 +79,11 @@ func (l *learner) rivalsOf(step outline.Step, survey *observed.Observation) (all
 	case !isListed:
 		recipes := rival.Derive(evidenceOf(step.Step, survey))
 		for i, recipe := range recipes {
-			if i < maxRivals || recipe.Check == 0 {
+			if i < maxRivals || !recipe.IsFurther {
 				all = append(all, l.workload.Against(step, recipe))
 			}
 		}
-		if left := len(recipes) - len(all); left > 0 && l.Edition.Has(edition.SharedValues) {
+		if left := len(recipes) - len(all); left > 0 {
 			l.skipRaces("not raced, since the step has too many values", []string{fmt.Sprintf("%s and its last %d rivals", step.Name, left)})
 		}
 	}

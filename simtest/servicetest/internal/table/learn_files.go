@@ -4,17 +4,13 @@ package table
 
 import (
 	"github.com/fencepost-sim/fencepost/internal/core/diskstate"
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
 // surveyWithFiles returns a survey whose states have the same files as those of any later run.
 func (l *learner) surveyWithFiles() (*probe, error) {
-	if !l.Edition.Has(edition.Files) {
-		return l.survey()
-	}
-	l.files = diskstate.NewFiles(l.Edition, l.workload.App.Runs)
+	l.files = diskstate.NewFiles(l.workload.App.Runs)
 	slow, err := l.survey()
 	if err != nil {
 		return nil, err

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
@@ -60,9 +59,7 @@ func (l *learner) listFurtherRaces(survey *observed.Observation) (entries, tried
 	}
 	for i, r := range l.workload.Outline.TriedRaces(l.test.App.Webhooks) {
 		tried = append(tried, l.addFurther(l.workload.Meet(r), i+1)...)
-		if l.Edition.Has(edition.TriedPairs) {
-			apart = slices.DeleteFunc(apart, func(pair string) bool { return pair == pairOf(r) })
-		}
+		apart = slices.DeleteFunc(apart, func(pair string) bool { return pair == pairOf(r) })
 	}
 	slices.Sort(apart)
 	apart = slices.Compact(apart)

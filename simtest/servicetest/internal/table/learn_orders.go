@@ -5,7 +5,6 @@ package table
 import (
 	"slices"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
@@ -21,7 +20,7 @@ func (l *learner) learnOrders() error {
 	l.Library = judge.Library{Hangs: judge.Hangs{}}
 	variations := allVariations(l.test.App.Roles())
 	for i := range variations {
-		variations[i].records.Before = l.Edition.Has(edition.RowIDs)
+		variations[i].records.Before = true
 	}
 	if l.test.App.Flow != nil {
 		l.Library.FlowSteps = len(l.workload.Outline.Steps)

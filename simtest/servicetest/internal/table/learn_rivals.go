@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rival"
@@ -60,7 +59,7 @@ func (l *learner) admitRival(c rows.Contest) (reason string, err error) {
 
 // isScarce reports whether the step gets less if its rival keeps one more of its values.
 func (l *learner) isScarce(follower outline.Step, free freedom) bool {
-	if l.Edition.Has(edition.SharedValues) && len(free.fields) > 0 {
+	if len(free.fields) > 0 {
 		return free.follower.Answer.IsAccepted && !follower.DoesAllOf(free.follower)
 	}
 	return !follower.Answer.IsAccepted
@@ -92,9 +91,6 @@ func (l *learner) addFree(c rows.Contest, free freedom, candidates []string) (fr
 		return free, err
 	}
 	candidates = candidates[:min(len(candidates), maxRivals)]
-	if !l.Edition.Has(edition.SharedValues) {
-		candidates = candidates[:min(len(candidates), maxNarrowed)]
-	}
 	half := len(candidates) / 2
 	free, err = l.addFree(c, free, candidates[:half])
 	if err != nil {
@@ -103,14 +99,10 @@ func (l *learner) addFree(c rows.Contest, free freedom, candidates []string) (fr
 	return l.addFree(c, free, candidates[half:])
 }
 
-// maxNarrowed is how many fields edition 1 varies if it cannot vary all. Its rival shares the
-// others, and kept plans rely on that.
-const maxNarrowed = 5
-
 // takesPlace reports whether a rival is served as its step is. If it does less, and is told
 // something else, a page may have refused it.
 func (l *learner) takesPlace(own, step outline.Step) bool {
-	isToldAlike := l.Library.AreToldAlike(own.Step, step.Step) || !l.Edition.Has(edition.SharedValues)
+	isToldAlike := l.Library.AreToldAlike(own.Step, step.Step)
 	return own.DoesAllOf(step) || (own.DoesSomeOf(step) && isToldAlike)
 }
 

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
@@ -51,7 +50,6 @@ func (p *probe) options(t *Table, run *crashtable.Run) player.Options {
 		},
 	}
 	options.Files = t.files
-	options.VariesRowIDs = t.Edition.Has(edition.RowIDs)
 	options.Records.Before = p.records.Before || p.axis == outcome.Plain
 	options.Records.RaceStates = p.axis == outcome.Plain && p.scene.References.Overlap != nil
 	if p.goesOn { // as early as any other run, before a cache that this order leaves stale expires

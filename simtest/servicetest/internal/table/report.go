@@ -10,8 +10,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
-	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/protocol"
-	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
 )
 
 // report describes some references.
@@ -40,30 +38,6 @@ func (l *learner) describeClient(survey *observed.Observation) {
 	if l.test.App.Flow != nil && len(survey.Bypassed) > 0 {
 		l.note("not checked: the flow reaches " + strings.Join(survey.Bypassed, " and ") +
 			" without its client, so those calls are not retried, repeated or raced. For gRPC, use package grpcflow")
-	}
-	isReadOfConnect := func(s observed.Step) bool {
-		call := protocol.RPC(s.Request.Target, s.Request.Header)
-		return call != nil && call.IsRead
-	}
-	if i := slices.IndexFunc(survey.Steps, isReadOfConnect); i >= 0 && l.test.App.Flow != nil {
-		l.note(survey.Steps[i].Route + " is repeated and raced as a step. Service.Connect makes it a read, and names each step after its method")
-	}
-	isGraphQL := func(s observed.Step) bool { return protocol.GraphQL(s.Request.Body) != nil }
-	if !l.test.App.GraphQL && slices.ContainsFunc(survey.Steps, isGraphQL) {
-		l.note("not checked: the errors in GraphQL's answers. Service.GraphQL reads those, and names each step after its operation")
-	}
-}
-
-// describeBalance takes the scenes with a deploy.
-func (l *learner) describeBalance(deploys []rows.Entry) {
-	isSideBySide := func(e rows.Entry) bool { return len(e.Versions.Surge) > 0 }
-	isPossible := l.workload.HasReplicasToBalance() || slices.ContainsFunc(deploys, isSideBySide)
-	const what = "not checked: a client whose requests go to different replicas. "
-	switch {
-	case isPossible && !l.test.App.Balanced:
-		l.note(what + "Unless your sessions are sticky, set Service.Balanced")
-	case !isPossible && l.test.App.Balanced:
-		l.note(what + "Service.Balanced needs a Flow, to a program that has Replicas or DeployedFrom and writes no files")
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/diskstate"
-	"github.com/fencepost-sim/fencepost/internal/core/edition"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/simtest"
@@ -42,7 +41,6 @@ type Table struct {
 	Open func(*simtest.World) (Test, error)
 	// IsSearched says that the general search follows the table. That confirms no jumps.
 	IsSearched bool
-	Edition    edition.Edition
 	Approvals  outcome.Approvals
 	// Tracing, if set, gets all that origins are derived from. The yardstick keeps that.
 	Tracing func(origin.Work, origin.Run, outcome.Ending)
@@ -65,8 +63,7 @@ type learned struct {
 	surveyed *observed.Observation
 	// earlier is nil unless the test has lines that may have been printed while more was compared.
 	earlier func() []view
-	// files is nil if the edition compares none.
-	files *diskstate.Files
+	files   *diskstate.Files
 	// vacuous says that no request is accepted.
 	vacuous error
 
@@ -112,7 +109,7 @@ func (t *Table) build(w *simtest.World) error {
 		return err
 	}
 	test.App.From = t.workload.App.From
-	workload := rows.Workload{App: test.App, Edition: t.Edition, HasHosts: len(test.App.Hosts)+len(w.Stores().Hosts()) > 0, SetupOnce: test.SetupOnce}
+	workload := rows.Workload{App: test.App, HasHosts: len(test.App.Hosts)+len(w.Stores().Hosts()) > 0, SetupOnce: test.SetupOnce}
 	run := w.CrashTable(t.subject(test, workload))
 	if t.probe != nil {
 		t.probe.refusals = w.Stores().Refusals
@@ -193,9 +190,6 @@ func (t *Table) subject(test Test, workload rows.Workload) crashtable.Subject {
 	}
 	s.Unreached = "a place in Service.Programs or Service.Funcs"
 	s.Approvals = &t.Approvals
-	s.StoreAborts = t.Edition.Has(edition.StoreAborts)
-	s.ReadOnlyFailovers = t.Edition.Has(edition.ReadOnlyFailovers)
-	s.DiskFaults = t.Edition.Has(edition.DiskFaults)
 	s.Learn = func(play crashtable.Player) error {
 		return (&learner{Table: t, test: test, play: play}).learn(workload)
 	}

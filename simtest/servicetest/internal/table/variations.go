@@ -84,10 +84,3 @@ func allVariations(processes []string) []variation {
 	}
 	return all
 }
-
-// releasedVariations follow the plain run for package released.
-var releasedVariations = []variation{
-	varied(outcome.Random, 2, 2).later(firstShift, 1, 23*time.Millisecond),
-	varied(outcome.Random, 3, 3).later(secondShift, 3, 59*time.Millisecond),
-	varied(outcome.Random, 4, 4).withGap(player.ReleasedGap),
-}

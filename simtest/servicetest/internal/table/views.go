@@ -53,7 +53,7 @@ func (r *trial) reconsider(verdict *outcome.Verdict, partOf func(judge.Judgement
 	hooks.Runtime.Outside(func() {
 		for _, v := range r.earlier() {
 			for _, o := range partOf(r.libraryIn(v).Judge(r.seen, r.entry.References, r.control())) {
-				r.Approvals.Reconsider(verdict, r.traced(ending.InWordsOf(o.In(r.Edition)), run, v.work))
+				r.Approvals.Reconsider(verdict, r.traced(ending.InWordsOf(o), run, v.work))
 			}
 			if verdict.Status != outcome.NotApproved {
 				return

@@ -11,30 +11,17 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 )
 
-// backoff says how many tries follow each other at the usual delay, and how often that may double.
-type backoff struct{ quickTries, maxDoublings int }
-
-var (
-	earlyBackoff = backoff{quickTries: 8, maxDoublings: 4}
-	// lateBackoff begins after as many tries as fit into the long outage, so it changes only a run
-	// whose fault does not end by itself.
-	lateBackoff = backoff{quickTries: 160, maxDoublings: 6}
-)
+// quickTries is how many tries follow each other at the usual delay, and maxDoublings how often
+// that delay may then double.
+const quickTries, maxDoublings = 8, 4
 
 func (t *Traffic) retryDelay() time.Duration { return max(time.Second, t.Recovery/16) }
 
-// awaitRetry sleeps after a number of failed tries. If the client backs off, the wait doubles with
+// awaitRetry sleeps after a number of failed tries. After the first few, the wait doubles with
 // each further try, except while the application recovers. An application may need several tries
 // for that, as when each finds one dead connection of a pool.
 func (t *Traffic) awaitRetry(ctx context.Context, d *Delivery, tries int) error {
-	b := lateBackoff
-	if t.BacksOffEarly {
-		b = earlyBackoff
-	}
-	delays := 1
-	if t.BacksOff {
-		delays <<= min(max(0, tries-b.quickTries), b.maxDoublings)
-	}
+	delays := 1 << min(max(0, tries-quickTries), maxDoublings)
 	for {
 		err := crashtable.Sleep(ctx, t.retryDelay())
 		delays--

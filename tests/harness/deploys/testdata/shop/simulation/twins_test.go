@@ -51,7 +51,7 @@ func service(api, worker simtest.Program) servicetest.Service {
 	return servicetest.Service{
 		Programs: map[string]simtest.Program{"api": api, "worker": worker},
 		Flow:     posting("/order", "/pay"), Hosts: []string{"mail.example"}, Recovery: 10 * time.Second,
-		DeployedFrom: "v1", Balanced: true,
+		DeployedFrom: "v1",
 	}
 }
 
@@ -249,7 +249,7 @@ func TestVersionsSideBySideTakeEachOthersWork(t *testing.T) {
 	const lost = "POST mail.example/send is missing when: "
 	wantOutcomes(t, only(), changed(onPostgres(t, "field-1", "field"), func(s *servicetest.Service) {
 		s.Approved = []string{lost + "rollout of worker first"}
-		s.Balanced = false
+		s.Sticky = true
 	}), lost+"rollout side by side")
 }
 
@@ -259,8 +259,7 @@ func TestStickyClientStaysWithItsVersion(t *testing.T) {
 	const refused = "POST /pay is not accepted when: "
 	balanced := changed(onPostgres(t, "", "status"), func(s *servicetest.Service) { s.Approved = []string{refused + "rollback"} })
 	wantOutcomes(t, only(), balanced, refused+"rollout side by side")
-	_, text := wantOutcomes(t, only(), changed(balanced, func(s *servicetest.Service) { s.Balanced = false }))
-	mustContain(t, text, "set Service.Balanced")
+	wantOutcomes(t, only(), changed(balanced, func(s *servicetest.Service) { s.Sticky = true }))
 }
 
 func TestMigrationMayAddRecordsButNoCopies(t *testing.T) {

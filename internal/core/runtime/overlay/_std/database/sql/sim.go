@@ -9,7 +9,7 @@ import (
 // The backend that calls SimWatch declares the same two types, and documents them.
 type (
 	simSession = interface {
-		Issue(ctx context.Context, query string, args []any, blocksPool bool) simCall
+		Issue(ctx context.Context, query string, args []any, isSole, isReserved bool) simCall
 		Boundaries() (begin, commit, rollback string)
 	}
 	simCall = interface {
@@ -92,8 +92,8 @@ func (dc *driverConn) simLoan(ctx context.Context, release func(error)) *simLoan
 // start begins a call. While a fault holds it back, its connection is in the pool, as if its
 // goroutine had come later. After an error the loan has no connection.
 func (l *simLoan) start(ctx context.Context, query string, args []any) (err error) {
-	blocksPool := l.dc.simIsReserved && l.dc.db.Stats().MaxOpenConnections == 1
-	l.call = l.dc.simSession.Issue(ctx, query, args, blocksPool)
+	isSole := l.dc.db.Stats().MaxOpenConnections == 1
+	l.call = l.dc.simSession.Issue(ctx, query, args, isSole, l.dc.simIsReserved)
 	switch {
 	case l.call == nil:
 		withLock(l.dc, func() { l.dc.simLatest = nil })

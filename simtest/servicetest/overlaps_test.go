@@ -2,7 +2,7 @@
 
 package servicetest_test
 
-// What each edition adds, and that a test without it keeps its verdict.
+// Overlaps, repeats and orders: what is a finding, and which lines cover it.
 
 import (
 	"context"
@@ -27,25 +27,15 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
 
-func second(options simtest.Options) simtest.Options {
-	options.Edition = 2
-	return options
-}
-
-func third(options simtest.Options) simtest.Options {
-	options.Edition = 3
-	return options
-}
-
-// wantNoFindingInEdition3 runs the whole table of a fixed twin. A long job does so at three seeds.
-func wantNoFindingInEdition3(t *testing.T, open opener) {
+// wantNoFinding runs the whole table of a fixed twin. A long job does so at three seeds.
+func wantNoFinding(t *testing.T, open opener) {
 	t.Helper()
 	seeds := []uint64{1}
 	if long.Asked() {
 		seeds = append(seeds, 2, 3)
 	}
 	for _, seed := range seeds {
-		wantFindings(t, third(simtest.Options{Seed: seed}), open)
+		wantFindings(t, simtest.Options{Seed: seed}, open)
 	}
 }
 
@@ -64,45 +54,31 @@ func cards(overwrites bool) opener {
 	}, "POST /cards?name=ada")
 }
 
-func TestOtherResultOfAnOverlapIsOneMinorFindingInEdition2(t *testing.T) {
+func TestOtherResultOfAnOverlapIsOneMinorFinding(t *testing.T) {
 	const name, line = "an overlap of POST /cards affects redis:cards", "plain overlaps in: POST /cards when: no fault"
-	mustContain(t, printed(t, onlyRaces, cards(false)), "This test has edition 1. Edition 3 checks more: try it with FENCEPOST_EDITION=3")
-	found := wantFindings(t, second(onlyRaces), cards(false), name)[0]
+	found := wantFindings(t, onlyRaces, cards(false), name)[0]
 	if !found.IsMinor || !slices.Equal(found.Approved, []string{line}) {
 		t.Errorf("%s%q", found.Story(), found.Approved)
 	}
-	if text := printed(t, third(onlyRaces), withApprovals(cards(false), line)); !strings.Contains(text, "0 findings") || strings.Contains(text, "edition") {
+	if text := printed(t, onlyRaces, withApprovals(cards(false), line)); !strings.Contains(text, "0 findings") {
 		t.Error(text)
 	}
 	known := changed(cards(true), func(s *servicetest.Service) { s.Known = []string{found.Known} })
 	for _, open := range []opener{withApprovals(cards(true), line), known} {
-		if left := findingsOf(t, second(onlyRaces), open); len(left) == 0 || left[0].IsMinor || left[0].IsKnown {
+		if left := findingsOf(t, onlyRaces, open); len(left) == 0 || left[0].IsMinor || left[0].IsKnown {
 			t.Errorf("the line hides a lost update: %+v", left)
 		}
 	}
 }
 
-func TestOverrideOfTheEditionIsInThePrintedCommand(t *testing.T) {
-	t.Setenv("FENCEPOST_EDITION", "latest")
-	mustContain(t, printed(t, onlyRaces, cards(false)), "class     not serializable", "-simtest.edition=latest")
-	t.Setenv("FENCEPOST_EDITION", "1")
-	wantFindings(t, second(onlyRaces), cards(false))
-	t.Setenv("FENCEPOST_EDITION", "next")
-	if _, err := servicetest.Explore(onlyRaces, cards(false)); !errors.Is(err, simtest.ErrInvalid) || !strings.Contains(err.Error(), "FENCEPOST_EDITION") {
-		t.Error(err)
-	}
-}
-
-func TestApprovalOfADoubleClickCoversTwoUsersOnlyInEdition1(t *testing.T) {
+func TestApprovalOfADoubleClickDoesNotCoverTwoUsers(t *testing.T) {
 	open := invitation(false, signUp)
 	for _, line := range []string{"POST /join is accepted twice", "POST /join is accepted twice in: POST /join when: no fault"} {
-		wantFindings(t, onlyRaces, withApprovals(open, line))
-		wantFindings(t, second(onlyRaces), withApprovals(open, line), twoSignUps)
+		wantFindings(t, onlyRaces, withApprovals(open, line), twoSignUps)
 	}
 	known := changed(open, func(s *servicetest.Service) { s.Known = []string{"POST /join repeats a success"} })
-	own := wantFindings(t, second(onlyRaces), known, twoSignUps)[0].Approved
+	own := wantFindings(t, onlyRaces, known, twoSignUps)[0].Approved
 	mustContain(t, own[0], "in: POST /join with another user")
-	wantFindings(t, second(onlyRaces), withApprovals(open, own...))
 	wantFindings(t, onlyRaces, withApprovals(open, own...))
 }
 
@@ -113,13 +89,8 @@ func TestDoubleClickThatNoSequenceExplainsIsNoRepeat(t *testing.T) {
 		}
 		return do(db, "rpush", "likes", "ada").Err()
 	}, "/like"), "plain repeats")
-	found := wantFindings(t, second(onlyRaces), toggle, "POST /like races with itself on redis:likes")
+	found := wantFindings(t, onlyRaces, toggle, "POST /like races with itself on redis:likes")
 	mustContain(t, found[0].Severity, "wrong without a fault")
-
-	kept := second(simtest.Options{Plan: "scene step-1-twice-at-once\nstall process=api point=redis.rpush position=before span=1s"})
-	if replay, err := servicetest.Explore(kept, toggle); err != nil || replay.Status != simtest.Failed {
-		t.Error("a plan of edition 1 does not find its bug:", replay, err)
-	}
 }
 
 func TestFlowGoesOnAfterADoubleClick(t *testing.T) {
@@ -134,7 +105,7 @@ func TestFlowGoesOnAfterADoubleClick(t *testing.T) {
 			return "", do(db, "expire", "credit", 3600).Err() // so it is not compared
 		}
 	}, "POST /bonus", "GET /credit 1")
-	wantFindings(t, second(onlyRaces), open, "POST /bonus races with itself on the answer")
+	wantFindings(t, onlyRaces, open, "POST /bonus races with itself on the answer")
 }
 
 func TestEachValueOfAStepCanBeScarce(t *testing.T) {
@@ -160,12 +131,11 @@ func TestEachValueOfAStepCanBeScarce(t *testing.T) {
 		}, request)
 	}
 	const name = "POST /book races with another user on the answer"
-	wantFindings(t, second(onlyRaces), twin(false, request), name)
-	// Edition 1 shares a sixth field with the rival that varies the others.
+	wantFindings(t, onlyRaces, twin(false, request), name)
 	wantFindings(t, onlyRaces, twin(false, strings.Replace(request, "&seat", "&login=zoe&seat", 1)), name)
 	_, table := contestsOf(t, 1, twin(true, request))
 	mustContain(t, table.String(), "costs the second user nothing more: POST /book with the same meal")
-	report, err := servicetest.Explore(second(onlyRaces), twin(true, request))
+	report, err := servicetest.Explore(onlyRaces, twin(true, request))
 	if err != nil || report.Status == simtest.Failed {
 		t.Fatal(report, err)
 	}
@@ -202,14 +172,13 @@ func TestRepeatUnderOneKeyIsImportant(t *testing.T) {
 	if found.IsMinor || !strings.Contains(found.Fix, "the request's key") {
 		t.Error(found.Story())
 	}
-	wantFindings(t, options, payingWithKey(false, "plain repeats"))
-	wantFindings(t, second(options), payingWithKey(false, "plain repeats"), name)
-	if found := wantFindings(t, second(options), payingWithKey(true), "a repeat of POST /pay affects redis:log")[0]; !found.IsMinor || found.Fix != "" {
+	wantFindings(t, options, payingWithKey(false, "plain repeats"), name)
+	if found := wantFindings(t, options, payingWithKey(true), "a repeat of POST /pay affects redis:log")[0]; !found.IsMinor || found.Fix != "" {
 		t.Error(found.Story())
 	}
 }
 
-func TestPortOfTheClientIsMaskedAndOldLinesStillMatch(t *testing.T) {
+func TestPortOfTheClientIsMasked(t *testing.T) {
 	visits := func(command string) opener {
 		return forUsers(func() userHandler {
 			return func(db *redis.Client, r *http.Request) (string, error) {
@@ -221,8 +190,6 @@ func TestPortOfTheClientIsMaskedAndOldLinesStillMatch(t *testing.T) {
 	options := likely(faults.Crash, faults.Stall)
 	wantFindings(t, options, visits("set"))
 	mustContain(t, wantFindings(t, only(), visits("rpush"), "a repeat of POST /visit affects redis:visits")[0].Harms[0], "repeats its element")
-	// Release 0.13 has printed this harm.
-	wantFindings(t, only(), withApprovals(visits("rpush"), "redis:visits has another element in: POST /visit when: no fault"))
 }
 
 func TestCopyThatGetsASecondTokenRanksBeforeALostWrite(t *testing.T) {
@@ -233,7 +200,7 @@ func TestCopyThatGetsASecondTokenRanksBeforeALostWrite(t *testing.T) {
 		do(db, "set", "used", 1)
 		return do(db, "rpush", "tokens", "new").Err()
 	}, "/redeem")
-	found := findingsOf(t, second(likely(faults.Stall, faults.LoseCall)), redeem)
+	found := findingsOf(t, likely(faults.Stall, faults.LoseCall), redeem)
 	if len(found) < 2 || found[0].Headline != "POST /redeem is accepted twice if it races with itself" {
 		t.Errorf("%+v", found)
 	}
@@ -264,13 +231,12 @@ func kicked(begin func(db *redis.Client) bool) opener {
 func TestJobThatAPollOvertakesNeedsNoFault(t *testing.T) {
 	isDue := func(db *redis.Client) bool { return do(db, "get", "job").Val() == "due" }
 	blind := kicked(func(db *redis.Client) bool { return isDue(db) && do(db, "set", "job", "done").Err() == nil })
-	if found := wantFindings(t, second(onlyRaces), blind, "POST /jobs in api repeats redis:mails")[0]; found.Causes[0] != "no fault" {
+	if found := wantFindings(t, onlyRaces, blind, "POST /jobs in api repeats redis:mails")[0]; found.Causes[0] != "no fault" {
 		t.Error(found.Story())
 	}
-	wantFindings(t, onlyRaces, blind)
-	wantFindings(t, second(onlyRaces), kicked(func(db *redis.Client) bool { return isDue(db) && do(db, "getset", "job", "done").Val() == "due" }))
+	wantFindings(t, onlyRaces, kicked(func(db *redis.Client) bool { return isDue(db) && do(db, "getset", "job", "done").Val() == "due" }))
 	// Only a call that outlasts the lease could repeat this job, and that is a fault.
-	wantFindings(t, second(onlyRaces), kicked(func(db *redis.Client) bool {
+	wantFindings(t, onlyRaces, kicked(func(db *redis.Client) bool {
 		return do(db, "set", "lock", 1, "nx", "ex", 2).Err() == nil && isDue(db) && do(db, "set", "job", "done").Err() == nil
 	}))
 }
@@ -320,8 +286,8 @@ func TestJobIsHeldBetweenTwoTransactionsThatLockIt(t *testing.T) {
 			return s
 		}
 	}
-	wantFindings(t, second(onlyRaces), claiming("update jobs set status = 'done'"), "POST /jobs in api repeats mails")
-	wantFindings(t, second(onlyRaces), claiming("update jobs set status = 'done' where status = 'due'"))
+	wantFindings(t, onlyRaces, claiming("update jobs set status = 'done'"), "POST /jobs in api repeats mails")
+	wantFindings(t, onlyRaces, claiming("update jobs set status = 'done' where status = 'due'"))
 }
 
 func TestTwoStepsOfOneRouteAreNoDoubleClick(t *testing.T) {
@@ -330,15 +296,7 @@ func TestTwoStepsOfOneRouteAreNoDoubleClick(t *testing.T) {
 		return "", do(db, "set", "sum", sum+1).Err()
 	}}.open
 	once := changed(open, func(s *servicetest.Service) { s.SendsOnce = true })
-	const released = "POST /set races with itself on redis:sum"
-	wantFindings(t, second(onlyRaces), once, "POST /set races with another step of its route on redis:sum")
-	wantFindings(t, onlyRaces, once, released)
-	known := changed(once, func(s *servicetest.Service) { s.Known = []string{released} })
-	for _, f := range findingsOf(t, second(onlyRaces), known) {
-		if !f.IsKnown {
-			t.Errorf("the line of edition 1 does not cover %s", f.Name)
-		}
-	}
+	wantFindings(t, onlyRaces, once, "POST /set races with another step of its route on redis:sum")
 }
 
 // twoUpdates loses one if its steps overlap. Each answers with a new cookie and a new token.
@@ -372,13 +330,12 @@ func twoUpdates(needsCookie, sendsToken bool) opener {
 }
 
 func TestPairThatSharesOnlyACookieIsTried(t *testing.T) {
-	wantFindings(t, second(onlyRaces), twoUpdates(false, false), "POST /first races with POST /second on redis:sum")
-	wantFindings(t, onlyRaces, twoUpdates(false, false))
+	wantFindings(t, onlyRaces, twoUpdates(false, false), "POST /first races with POST /second on redis:sum")
 	for why, open := range map[string]opener{
 		"the later request fails without the answer": twoUpdates(true, false),
 		"the later request seems to use an answer":   twoUpdates(false, true),
 	} {
-		mustContain(t, fmt.Sprint(wantOutcomes(t, second(onlyRaces), open).CrashTable.Reference), "not raced, since "+why)
+		mustContain(t, fmt.Sprint(wantOutcomes(t, onlyRaces, open).CrashTable.Reference), "not raced, since "+why)
 	}
 }
 
@@ -429,16 +386,13 @@ func movingHouse(isFixed bool, statusInGap int) opener {
 	}
 }
 
-func TestRefusalThatNoOrderGivesIsListedAndFailsEdition3(t *testing.T) {
+func TestRefusalThatNoOrderGivesIsAFinding(t *testing.T) {
 	faulty := movingHouse(false, http.StatusNotFound)
-	for _, options := range []simtest.Options{onlyRaces, second(onlyRaces)} {
-		mustContain(t, printed(t, options, faulty), "0 findings", "no finding, but an overlap can get a request refused for good")
-	}
-	found := findingsOf(t, third(onlyRaces), faulty)
+	found := findingsOf(t, onlyRaces, faulty)
 	if len(found) != 1 || !slices.Contains(found[0].Causes, "no fault") {
 		t.Fatalf("got %+v, want one finding without a fault", found)
 	}
-	mustContain(t, printed(t, third(onlyRaces), faulty), "POST /orders gets the status 404, which no order gives it")
-	wantFindings(t, third(onlyRaces), movingHouse(true, http.StatusNotFound))
-	wantFindings(t, third(onlyRaces), movingHouse(false, http.StatusConflict))
+	mustContain(t, printed(t, onlyRaces, faulty), "POST /orders gets the status 404, which no order gives it")
+	wantFindings(t, onlyRaces, movingHouse(true, http.StatusNotFound))
+	wantFindings(t, onlyRaces, movingHouse(false, http.StatusConflict))
 }

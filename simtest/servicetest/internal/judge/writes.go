@@ -1,7 +1,6 @@
 package judge
 
-// The results of an overlap that fail a test of edition 1. This set is frozen: a correct program
-// that has passed must go on passing, although it joins its rival's work or skips a locked row.
+// What the calls of an overlap show about its writes.
 
 import (
 	"slices"
@@ -12,24 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
-	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
-
-func (o overlap) failsFirstEdition(d outcome.Difference) bool {
-	isMore := d.Kind == outcome.HasAnother || d.Kind == outcome.HasLost
-	switch {
-	case !o.IsContest:
-		return d.Kind != outcome.OtherReply && d.Anomaly != outcome.PlainOverlap
-	case o.race.Accepted() < 2:
-		return false
-	case o.refusesOne():
-		return true
-	case isMore && o.Rival == scene.AnotherUser && o.isOfPrize(d) && o.turnsOneAway():
-		return true
-	}
-	isDoneTwice := o.Rival == scene.Itself && d.Kind == outcome.Repeats && o.haveBothWritten(d)
-	return isDoneTwice || o.isOverwritten(d)
-}
 
 // isOverwritten is isLostUpdate if the calls confirm it.
 func (o overlap) isOverwritten(d outcome.Difference) bool {
