@@ -4,6 +4,7 @@ package messaging
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
@@ -82,11 +83,11 @@ func TestCallsOfConnectAreSteps(t *testing.T) {
 }
 
 func TestCallOfConnectWaitsForTheCompressedIDThatItUses(t *testing.T) {
-	id := strings.Repeat("order7", 40) // long enough to be compressed
 	serve := func(c *club) error {
 		return serveConnect(map[string]func(context.Context, string) (string, error){
 			"Open": func(ctx context.Context, _ string) (string, error) {
 				c.db.HSet(ctx, "order", "id", 7)
+				id := strings.Repeat(rand.Text(), 10) // long enough to be compressed
 				return id, c.db.HSet(ctx, "order", "status", "open").Err()
 			},
 			"Close": func(ctx context.Context, _ string) (string, error) {
@@ -170,7 +171,7 @@ func TestPartialDataIsRetriedUnlessItIsUsual(t *testing.T) {
 		}
 		return nil
 	}
-	service := servicetest.Service{Flow: flow}
+	service := servicetest.Service{Flow: flow, Approved: []string{"plain overlaps"}} // the count is read after the join
 	wantOnlyRace(t, serve, service, "mutation Join")
 	if text := exploreClub(t, only(), true, serve, service).String(); !strings.Contains(text, "mutation Join(2) is accepted") {
 		t.Error(text)

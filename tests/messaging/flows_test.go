@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"slices"
@@ -82,7 +83,8 @@ func wantOnlyRace(t *testing.T, serve func(*club) error, service servicetest.Ser
 		t.Error(table)
 	}
 	table = exploreClub(t, only(faults.Stall), false, serve, service)
-	if want := step + " races with itself on redis:members"; len(table.Findings) != 1 || table.Findings[0].Name != want {
+	// A body in JSON also gets a derived rival, which the same finding names.
+	if want := step + " races with another step of its route on redis:members"; len(table.Findings) != 1 || !strings.Contains(table.Findings[0].Name, want) {
 		t.Errorf("want %q in the %s", want, table)
 	}
 }
@@ -157,7 +159,7 @@ func TestCallOfGRPCWaitsForTheNumberThatItUses(t *testing.T) {
 			} else if c.db.Exists(ctx, "order").Val() == 1 {
 				c.db.HSet(ctx, "order", "status", "closed", "paid", true)
 			}
-			return stream.SendMsg(wrapperspb.Int64(7))
+			return stream.SendMsg(wrapperspb.Int64(rand.Int64N(1 << 40)))
 		})).Serve(listener)
 	}
 	flow := func(ctx context.Context, _ *http.Client) error {

@@ -14,11 +14,13 @@ import (
 
 func TestMain(m *testing.M) { simtest.Main(m) }
 
-func serve(context.Context, *simtest.Process) error {
+func serve(ctx context.Context, _ *simtest.Process) error {
 	routes := http.NewServeMux()
 	routes.HandleFunc("/welcome", func(http.ResponseWriter, *http.Request) { _ = mail("/welcome") })
 	routes.HandleFunc("/invoice", func(http.ResponseWriter, *http.Request) { _ = mail("/invoice") })
-	return http.ListenAndServe(":80", routes)
+	go http.ListenAndServe(":80", routes)
+	<-ctx.Done()
+	return nil
 }
 
 func mail(path string) error {
