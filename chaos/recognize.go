@@ -37,7 +37,9 @@ var signatures = map[string][]signature{
 		{protocol.EventRestamp, "set:sequence"},
 		{protocol.EventSettle, "unset:unsettled"},
 		{protocol.EventDoubt, "set:unsettled"},
-		{protocol.EventKeep, "set:expiresAt"},
+		{protocol.EventKeep, "set:keptUntil"},
+		{protocol.EventDelete, "deletes"},
+		{protocol.CollectScan, "reads where:keptUntil"},
 		{protocol.EventRead, "reads equal:_id"},
 		{protocol.DiscoveryFetch, "reads where:_id"},
 		{protocol.DiscoveryScan, "reads"},
@@ -131,7 +133,7 @@ func recognize(command store.Command) store.Point {
 type traits map[string]bool
 
 func traitsOf(command store.Command) traits {
-	t := traits{"creates": command.Kind == store.Insert || command.Upsert}
+	t := traits{"creates": command.Kind == store.Insert || command.Upsert, "deletes": command.Kind == store.Delete}
 	if command.Kind == store.Find || command.Kind == store.Aggregate {
 		t["reads"] = true
 		t.addFilter(command.Filter)

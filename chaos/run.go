@@ -81,7 +81,7 @@ func start(ctx context.Context, options Options, workload scenarios.Workload) (r
 	r = &run{options: options, workload: workload, context: ctx, errs: make(chan error, 1)}
 	name := options.Database
 	if name == "" {
-		name = "fencepost_chaos_" + bson.NewObjectID().Hex()
+		name = "chaos_" + bson.NewObjectID().Hex() // Atlas's smallest clusters allow 38 bytes
 	}
 	if r.database, err = connect(ctx, options.URI, name); err != nil {
 		return nil, err

@@ -172,14 +172,14 @@ func TestTheAuditReadsAllItsPagesWithoutWaitingForAPoll(t *testing.T) {
 func TestTheAuditStartsInASubscriptionOfAnEarlierRelease(t *testing.T) {
 	withAuditRig(t, faults.Plan{}, func(r *auditRig) {
 		r.storeLate(9, 30*time.Second) // before the group's start
-		r.must(r.join(engine.Options{}, engine.SubscribeOptions{}).Close(r.ctx))
+		r.must(r.join(engine.Options{}, engine.SubscribeOptions{OffsetReset: engine.Latest}).Close(r.ctx))
 		fields := bson.D{{Key: "auditSequence", Value: 1}, {Key: "auditEventId", Value: 1}, {Key: "auditVersion", Value: 1}}
 		_, err := r.p.Store().Run(r.ctx, store.Command{
 			Kind: store.Update, Collection: "orionjs.pulse.subscriptions", Filter: bson.D{},
 			Update: bson.D{{Key: "$unset", Value: fields}},
 		})
 		r.must(err)
-		r.missOne(r.join(engine.Options{}, engine.SubscribeOptions{}))
+		r.missOne(r.join(engine.Options{}, engine.SubscribeOptions{OffsetReset: engine.Latest}))
 		r.wait(restOfBound)
 		r.expectOnce("billing 1", "billing 2")
 	})

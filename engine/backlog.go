@@ -30,8 +30,8 @@ type Backlog struct {
 	Waiting int
 	// Running events are leased to a worker. A dead worker counts until its attempt is reaped.
 	Running int
-	// Failed events have failed permanently or were skipped. They count while their history is
-	// kept.
+	// Failed events have failed permanently, and count until an operator retries or dismisses them.
+	// Skipped ones count while their history is kept.
 	Failed int
 	// Age is the age of the oldest unfinished event, or zero. For undiscovered events it can be a
 	// few seconds too high. An event that is not due has no age, and a delayed one's counts from
@@ -100,7 +100,7 @@ func (e *Engine) backlogQuery(topic *subscription.Topic) store.Command {
 		countStage("last", bson.D{is("lastDue", bson.D{is("$max", "$nextAttemptAt")})}),
 	})
 	union(c.History, countStages("running", "", append(c.PendingIn(topic.Name), is("lockToken", bson.D{is("$gt", "")}))))
-	union(c.Deliveries, countStages("failed", "", bson.D{ofGroup, ofTopic, is("status", lifecycle.Error)}))
+	union(c.Deliveries, countStages("failed", "", bson.D{ofGroup, ofTopic, is("status", lifecycle.Error), is(lifecycle.DismissedAt, nil)}))
 	return store.Command{Point: protocol.BacklogCount, Kind: store.Aggregate, Collection: c.Deliveries, Pipeline: pipeline}
 }
 

@@ -112,8 +112,8 @@ func TestSubscriptionsHaveTheDocumentedDefaults(t *testing.T) {
 			return
 		}
 		want := engine.SubscribeOptions{
-			Unordered: true, OffsetReset: engine.Latest, Delivery: engine.AtLeastOnce, MaxRetries: 3,
-			RetryDelay: time.Second, RetryMultiplier: 2,
+			Unordered: true, OffsetReset: engine.Latest, Delivery: engine.AtLeastOnce, MaxRetries: 25,
+			RetryDelay: time.Second, RetryMultiplier: 2, MaxRetryDelay: time.Hour, Timeout: 30 * time.Minute,
 			MaxConcurrency: 4,
 		}
 		if got := subscription.Options(); got != want {

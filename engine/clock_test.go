@@ -91,7 +91,7 @@ func TestEventExpiryUsesTheServerClock(t *testing.T) {
 	})
 	w.Run()
 	event := onlyEvent(t, w)
-	expires, _ := document.Get(event, "expiresAt").(bson.DateTime)
+	expires, _ := document.Get(event, "keptUntil").(bson.DateTime)
 	if left := expires.Time().Sub(w.ServerNow()); left < 8*time.Minute || left > 10*time.Minute {
 		t.Errorf("the event expires %v after the run", left)
 	}
@@ -139,7 +139,7 @@ func TestSuspendDoesNotShortenEventRetention(t *testing.T) {
 	})
 	w.Run()
 	event := onlyEvent(t, w)
-	expires, _ := document.Get(event, "expiresAt").(bson.DateTime)
+	expires, _ := document.Get(event, "keptUntil").(bson.DateTime)
 	published, _ := document.Get(event, "createdAt").(bson.DateTime)
 	if kept := expires.Time().Sub(published.Time()).Round(time.Minute); kept != 2*time.Hour {
 		t.Errorf("the event is kept for %v, want 2h", kept)

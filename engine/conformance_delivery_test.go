@@ -135,7 +135,7 @@ func TestConformanceDelivery(t *testing.T) {
 	conform(t, "latest skips old events, and resumes after unsubscribing", func(s *fixture) {
 		eng, seen := s.engine(s.settings("a")), s.calls()
 		s.publish(eng, "old")
-		latest := engine.SubscribeOptions{}
+		latest := engine.SubscribeOptions{OffsetReset: engine.Latest}
 		subscription := s.subscribe(eng, latest, seen.handler(0))
 		s.publish(eng, "new-")
 		s.until("the first", func() bool { return seen.count() == 1 })

@@ -333,7 +333,7 @@ func TestConformanceRecovery(t *testing.T) {
 		seen := s.calls()
 		for range 6 {
 			s.subscribe(s.engine(options), with(concurrent, func(o *engine.SubscribeOptions) {
-				o.RetryDelay = 10 * time.Millisecond
+				o.RetryDelay, o.MaxRetries = 10*time.Millisecond, 3
 			}), seen.handler(0))
 		}
 		s.until("all to end", func() bool { return s.count("deliveries", withStatus("pending")) == 0 })

@@ -13,7 +13,7 @@
 //	err = eng.Close(ctx)
 //
 // Start with [Open], [Topic.Subscribe] and [Topic.Publish]. [Engine.History] and [Engine.Backlog]
-// show what has happened and what is waiting. Package engine/operate retries, skips and pauses.
+// show what has happened and what is waiting. Package engine/operate retries, dismisses and pauses.
 //
 // A publisher stores an event once. Every consumer group that subscribes to its topic gets one
 // delivery of it. A delivery has one or more numbered attempts, each a document in the history
@@ -27,6 +27,10 @@
 // whose lease has expired ([CodeWorkerLost]), and makes the writes that a dead worker left out.
 //
 // # Guarantees
+//
+// Once Publish has returned nil, each subscribed group handles the event, or it waits, or it is
+// listed as failed and can be retried. Time deletes only what is finished, unless
+// [Options.ExpireUnfinished] is set.
 //
 // Delivery is at least once, unless the subscription asks for [AtMostOnce]. After a crash the
 // engine cannot know whether a handler's side effect happened, so the handler runs again with the
@@ -110,7 +114,9 @@
 //
 // events, one for each publication:
 //
-//	data, headers, expiresAt
+//	data, headers
+//	keptUntil*       when its retention ends, or when it is next reviewed if a group holds it
+//	expiresAt        instead of that, from Pulse or with ExpireUnfinished
 //	encoding*        client or client-json-tags, if the publisher has a registry or BSON options
 //	registry*        true if it has a registry
 //	codecs*          empty if it has none. In older events, a list of paths stands for registry
@@ -125,6 +131,8 @@
 //	ordered, offsetReset, delivery, maxRetries, retryDelayMs, retryBackoffMultiplier,
 //	historyRetentionMs*, configVersion*      the policy
 //	maxRetryDelayMs*, maxRetryDelayVersion*  the backoff cap, and the configVersion it belongs to
+//	extendedRetries*         the default maxRetries and maxRetryDelayMs, which replace those of Pulse
+//	                         in the policy with its configVersion
 //	cursorSequence, cursorSequenceEventId    the cursor
 //	cursorCreatedAt, cursorEventId           the cursor of legacy events
 //	skipped*                 events after the cursor that the group omits: see Latest, Replaces
@@ -133,6 +141,7 @@
 //	auditSequence*, auditEventId*, auditVersion*   how far the audit is, under which configVersion
 //	auditFrom*, auditFromVersion*                  where it has started, likewise
 //	discoveredAt*            when the group last scanned
+//	eventRetentionMs*, expiringAt*   the retention of that replica, and when it last met a TTL
 //	undiscovered*            from, until, foundBy: see UndiscoveredError
 //	discoveryLockOwner, discoveryLockToken, discoveryLockedUntil   the discovery lease
 //	orderedLockOwner, orderedLockToken, orderedLockedUntil         the ordering lease
@@ -145,11 +154,14 @@
 //	removing*                an operator has begun to remove it
 //	updatedAt
 //
+// A removal also leaves one document for its topic there, with removedAt* and no consumerGroup.
+//
 // deliveries, one for each group and event:
 //
-//	eventId, eventCreatedAt, updatedAt, expiresAt
+//	eventId, eventCreatedAt, updatedAt
+//	expiresAt                      in the year 9999 while a failure is kept
 //	status                         pending, success or error
-//	finalAttempt, endedAt, error   copied from the last attempt
+//	finalAttempt, endedAt, error   copied from the last attempt; an operator adds error.dismissedAt*
 //	eventSequence*                 the event's first stamp, which orders the topic
 //	eventRestamped*                its current stamp, if that is another
 //	eventLegacy*                   it has none
@@ -163,6 +175,7 @@
 //
 //	deliveryId, eventId, attempt, status, nextAttemptAt, retriedAfter*, snoozes*, actions*,
 //	inherited*, expiresAt
+//	suspect*   it follows a lost worker, so a process runs one such attempt at a time
 //	lockOwner, lockToken, lockedAt, lockedUntil, heartbeatAt   the lease; a batch shares a token
 //	startedAt, endedAt, durationMs
 //	error   code, name, message, stack, permanent*, retryAfterMs*

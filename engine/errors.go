@@ -50,7 +50,7 @@ func (e *ConfigurationError) Unwrap() error { return ErrConfiguration }
 //
 //   - It builds a dropped unique index again, and adds nothing to the collection meanwhile. Health
 //     fails until the index is built.
-//   - It leaves a TTL index dropped, so nothing in the collection expires.
+//   - It leaves a TTL index dropped, so nothing in the collection expires by its expiresAt.
 //   - It builds any other dropped index again.
 //   - It leaves a hidden or changed index as it is. Health fails only if that no longer enforces a
 //     unique key.
@@ -87,8 +87,23 @@ func (e *IndexError) Unwrap() []error {
 	return []error{ErrIndex, e.Cause}
 }
 
+// BlockedError reports that an ordered topic waits for an event that keeps failing. It goes on when
+// the event succeeds or runs out of retries, or an operator skips it.
+type BlockedError struct {
+	Topic, EventID string
+	Failures       int
+	LastError      string
+	RetryAt        time.Time // by the database's clock
+}
+
+func (e *BlockedError) Error() string {
+	return fmt.Sprintf("fencepost: ordered topic %s is blocked by event %s, whose attempt %d has failed and is retried at %s: %s",
+		e.Topic, e.EventID, e.Failures, e.RetryAt.UTC().Format(time.RFC3339), e.LastError)
+}
+
 // UndiscoveredError reports that events of a topic may have expired undelivered, because no replica
-// of the group scanned for longer than Options.EventRetention. One process passes it to its
+// of the group scanned for longer than Options.EventRetention. That takes a publisher that sets a
+// TTL: Pulse, or one with Options.ExpireUnfinished. One process passes the error to its
 // Options.OnError. The subscription keeps it in the field "undiscovered".
 type UndiscoveredError struct {
 	ConsumerGroup, Topic string

@@ -20,7 +20,7 @@ func TestStuckHandlerIsLoggedMeteredAndUnhealthy(t *testing.T) {
 		timeout, stuckAt time.Duration
 		reason, warning  string
 	}{
-		{0, 40 * time.Second, "long_running", "running very long"},
+		{engine.NoTimeout, 40 * time.Second, "long_running", "running very long"},
 		{50 * time.Second, 51 * time.Second, "ignores_cancellation", "ignores the cancellation"},
 	} {
 		meter, log := &telemetrytest.Meter{}, &strings.Builder{}

@@ -9,6 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -29,13 +30,10 @@ func (s noopHeartbeatStore) Run(ctx context.Context, command store.Command) (sto
 	return reply, err
 }
 
-// A heartbeat's reply is so late that the worker gives up a lease that it still holds.
+// The replies to two heartbeats are so late that the worker gives up a lease that it still holds.
 func TestSuccessAfterCancellationIsRecorded(t *testing.T) {
-	late := faults.Fault{
-		Kind: faults.Stall, Process: "process", Point: string(protocol.AttemptHeartbeat), Position: faults.Unanswered,
-		Occurrence: 1, Span: 25 * time.Second,
-	}
-	w, err := sim.New(sim.Config{Limit: 5 * time.Minute, Plan: faults.Plan{Faults: []faults.Fault{late}}})
+	late := scenarios.SilentHeartbeats(protocol.AttemptHeartbeat, faults.Unanswered, 25*time.Second)
+	w, err := sim.New(sim.Config{Limit: 5 * time.Minute, Plan: faults.Plan{Faults: late}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -50,16 +50,22 @@ type Options struct {
 	// Set it while some consumers lack them.
 	PublishWithDefaults bool
 
-	// EventRetention is how long an event is kept after its publication and delay. A retry or a
-	// snooze keeps it for at least half as long after it is due. Default 7 days; KeepForever turns
-	// expiry off. Give all processes the same value: a consumer uses its own to keep events, and to
-	// detect an UndiscoveredError.
+	// EventRetention is how long an event is kept at least, after its publication and delay. It stays
+	// beyond that until every subscribed group has handled it, or an operator has skipped or
+	// dismissed it. Running engines delete it then, so a database without one keeps its events.
+	// It must exceed the longest publication. Default 7 days; KeepForever keeps every event.
 	EventRetention time.Duration
-	// HistoryRetention is how long a delivery and its attempts are kept after it has ended. It must
-	// exceed the longest publication: if a publisher gets its reply later than that, its event is
-	// delivered again. Below an hour, polling cannot find the late event of a dead publisher.
-	// Default 7 days; KeepForever turns expiry off.
+	// HistoryRetention is how long a delivery and its attempts are kept after it has succeeded, or
+	// was skipped or dismissed. A failed one stays until it is retried or dismissed. It must exceed
+	// the longest publication: if a publisher gets its reply later than that, its event is delivered
+	// again. Below an hour, polling cannot find the late event of a dead publisher. Default 7 days;
+	// KeepForever turns expiry off.
 	HistoryRetention time.Duration
+	// ExpireUnfinished loses work to bound the storage, as Pulse does: an event is deleted after
+	// EventRetention even if a group has not handled it, and a failed delivery after
+	// HistoryRetention. Set it in the publishers and in all consumers of a topic. A process without
+	// it protects the events of its topics.
+	ExpireUnfinished bool
 	// PollInterval is how often a process scans for work and runs recovery without a notification.
 	// Default 3 s, at least 1 ms, at most 24 h.
 	PollInterval time.Duration
@@ -104,7 +110,6 @@ type Options struct {
 
 const (
 	defaultPrefix  = "orionjs.pulse"
-	week           = 7 * 24 * time.Hour
 	oneDay         = 24 * time.Hour
 	minLockTimeout = 30 * time.Millisecond
 	century        = lifecycle.MaxDuration
@@ -157,7 +162,7 @@ func (o Options) withDefaults() (Options, error) {
 func defaultRetention(field string, value *time.Duration) error {
 	switch {
 	case *value == 0:
-		*value = week
+		*value = lifecycle.DefaultRetention
 	case *value == KeepForever:
 	case *value < 0 || *value > century:
 		return &ConfigurationError{field, *value, "positive and at most 100 years, or KeepForever"}

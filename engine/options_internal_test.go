@@ -23,7 +23,7 @@ func TestDefaultsMatchTheirComments(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	documented.Defaults(t, subscription, 4)
+	documented.Defaults(t, subscription, 5)
 }
 
 func TestNoRetriesAndNoDelayBecomeZero(t *testing.T) {

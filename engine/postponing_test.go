@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"strings"
 	"testing"
 	"time"
 
@@ -70,7 +68,7 @@ func TestSnoozeSpendsNoRetry(t *testing.T) {
 	}
 }
 
-func TestEventIsKeptForItsDelaySnoozeAndRetry(t *testing.T) {
+func TestAWaitingEventHasNoTTLAndItsRetentionFollowsItsDelay(t *testing.T) {
 	const wait = time.Hour
 	conform(t, "kept", func(s *fixture) {
 		options := s.settings("billing")
@@ -90,68 +88,16 @@ func TestEventIsKeptForItsDelaySnoozeAndRetry(t *testing.T) {
 		}}}})
 		s.until("three attempts wait", func() bool { return s.count("history", waiting) == 3 })
 		for _, event := range s.find("events", nil) {
-			want := wait + options.EventRetention
-			if document.Get(event, "data") == "done" {
-				want = options.EventRetention
+			want := options.EventRetention
+			if document.Get(event, "data") == "delay" {
+				want += wait
 			}
-			if kept := dateOf(event, "expiresAt").Sub(dateOf(event, "createdAt")); (kept - want).Abs() > time.Minute {
-				s.Errorf("%v is kept for %v, want %v", document.Get(event, "data"), kept, want)
+			kept := dateOf(event, "keptUntil").Sub(dateOf(event, "createdAt"))
+			if (kept-want).Abs() > time.Minute || document.Has(event, "expiresAt") {
+				s.Errorf("want no TTL, and %v of retention: %v", want, event)
 			}
 		}
 	})
-}
-
-func TestOrderedRetriesThatOutlastTheRetentionGetAWarning(t *testing.T) {
-	for options, warned := range map[engine.SubscribeOptions]bool{
-		{MaxRetries: 19}:                           false, // 6.1 days
-		{MaxRetries: 20}:                           true,
-		{MaxRetries: 20, Unordered: true}:          false,
-		{MaxRetries: 25, MaxRetryDelay: time.Hour}: false,
-	} {
-		inside(t, func(ctx context.Context, p *sim.Process) {
-			var log strings.Builder
-			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Logger: slog.New(slog.NewTextHandler(&log, nil))})
-			if err == nil {
-				_, err = orders.Subscribe(ctx, eng, options, handle)
-			}
-			if err != nil || strings.Contains(log.String(), "EventRetention") != warned {
-				t.Errorf("%+v: %v, logged %s", options, err, &log)
-			}
-		})
-	}
-}
-
-func TestWaitThatEndangersTheEventsBehindItGetsOneWarning(t *testing.T) {
-	for name, c := range map[string]struct {
-		unordered bool
-		delay     time.Duration
-		outcome   error
-		warnings  int
-	}{
-		"delay":         {delay: time.Hour, warnings: 1},
-		"snooze":        {outcome: engine.Snooze(time.Hour), warnings: 1},
-		"short snoozes": {outcome: engine.Snooze(20 * time.Second), warnings: 1},
-		"retry":         {outcome: engine.RetryAfter(errors.New("busy"), time.Hour), warnings: 1},
-		"short delay":   {delay: 50 * time.Second},
-		"unordered":     {delay: time.Hour, unordered: true},
-	} {
-		var log strings.Builder
-		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
-			eng := s.engine(engine.Options{
-				ConsumerGroup: "billing", EventRetention: 2 * time.Minute, Logger: slog.New(slog.NewTextHandler(&log, nil)),
-			})
-			s.subscribe(eng, engine.SubscribeOptions{Unordered: c.unordered}, func(context.Context, engine.Event[string]) error {
-				return c.outcome
-			})
-			if _, err := jobs.Publish(s.ctx, eng, "head", engine.PublishOptions{Delay: c.delay}); err != nil {
-				s.Fatal(err)
-			}
-			_ = s.pause(s.ctx, 100*time.Second) // before anything expires
-		})
-		if strings.Count(log.String(), "blocks this ordered topic") != c.warnings {
-			t.Errorf("%s: want %d warnings: %s", name, c.warnings, &log)
-		}
-	}
 }
 
 func TestHandlerThatCloseCancelsRunsAgainForFree(t *testing.T) {
@@ -183,7 +129,7 @@ func TestInvalidDelaysAndTimeoutsAreRefused(t *testing.T) {
 		}
 		_, err = orders.Publish(ctx, eng, 1, engine.PublishOptions{Delay: 101 * 365 * 24 * time.Hour})
 		wantConfigurationError(t, err, "Delay")
-		_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Timeout: -1}, handle)
+		_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Timeout: -2}, handle)
 		wantConfigurationError(t, err, "SubscribeOptions.Timeout")
 	})
 }

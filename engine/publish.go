@@ -10,6 +10,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/payload"
 	"github.com/fencepost-sim/fencepost/engine/internal/publisher"
 	"github.com/fencepost-sim/fencepost/engine/internal/telemetry"
 	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
@@ -25,8 +26,8 @@ type PublishOptions struct {
 	Key string
 	// Delay makes handlers start no earlier than this long after the event is stored, by the
 	// database's clock. Its retention counts from then. In an ordered topic the event keeps its
-	// position, so later ones wait with it, and expire if it exceeds their retention. Consumers of
-	// earlier releases ignore the delay. Default, and if negative: none. At most 100 years.
+	// position, so later ones wait with it. Consumers of Pulse ignore the delay.
+	// Default, and if negative: none. At most 100 years.
 	Delay time.Duration
 }
 
@@ -34,9 +35,10 @@ type PublishOptions struct {
 // subscribed group gets it. If ctx belongs to a transaction of the store's client, the event is
 // stored if and only if that commits.
 //
-// If the outcome of the write is unknown, as after a lost connection, Publish resends the event
-// under the same ID, which cannot store it twice. If it still fails, the event may or may not be
-// stored. Publishing again then creates a second event, unless it has a PublishOptions.Key.
+// If the outcome of the write is unknown, as after a lost connection or ten seconds of silence,
+// Publish resends the event under the same ID, which cannot store it twice. If three tries fail,
+// which takes at most about three minutes, the event may or may not be stored. Publishing again
+// then creates a second event, unless it has a PublishOptions.Key.
 //
 // A stored event is delivered even if Publish has failed or its process has died. If the write was
 // slow and its notification is lost too, that takes up to three minutes and a poll, and the write
@@ -52,7 +54,7 @@ func (t Topic[T]) Publish(ctx context.Context, e *Engine, data T, options ...Pub
 	}
 	ctx, span := e.process.Telemetry.StartPublish(ctx, t.name, merged.Headers)
 	defer func() { endSpan(span, err) }()
-	message, err := e.encode(t.name, data, merged)
+	message, err := encode(e, t.name, data, merged)
 	if err != nil {
 		return "", err
 	}
@@ -88,7 +90,7 @@ func (t Topic[T]) PublishAll(ctx context.Context, e *Engine, messages []Message[
 		headers := map[string]string{}
 		maps.Copy(headers, message.Headers)
 		maps.Copy(headers, traceHeaders) // replaces those of a forwarded event, as Publish does
-		encoded[i], err = e.encode(t.name, message.Data, PublishOptions{headers, message.Key, message.Delay})
+		encoded[i], err = encode(e, t.name, message.Data, PublishOptions{headers, message.Key, message.Delay})
 		if err != nil {
 			return nil, fmt.Errorf("%w (message %d of %d)", err, i+1, len(messages))
 		}
@@ -112,11 +114,11 @@ const (
 )
 
 // encode also checks the size of the event.
-func (e *Engine) encode(topic string, data any, options PublishOptions) (publisher.Message, error) {
+func encode[T any](e *Engine, topic string, data T, options PublishOptions) (publisher.Message, error) {
 	if options.Delay > century {
 		return publisher.Message{}, &ConfigurationError{"Delay", options.Delay, "at most 100 years"}
 	}
-	encoded, format, err := e.codec.Encode(data)
+	encoded, format, err := payload.Encode(e.codec, data)
 	if err != nil {
 		return publisher.Message{}, fmt.Errorf("fencepost: topic %s: data cannot be stored as BSON: %w", topic, err)
 	}

@@ -303,7 +303,7 @@ func wantNoData(t *testing.T) func(store.Point, []bson.D) {
 func TestChangeStreamCarriesOnlyNewEvents(t *testing.T) {
 	slow := faults.Fault{
 		Kind: faults.VisibilityGap, Process: "process", Point: string(protocol.Publish), Position: faults.Before, Occurrence: 1,
-		Span: 20 * time.Second,
+		Span: 8 * time.Second,
 	}
 	w, err := sim.New(sim.Config{Limit: 20 * time.Minute, Plan: faults.Plan{Faults: []faults.Fault{slow}}})
 	if err != nil {

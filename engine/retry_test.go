@@ -45,7 +45,7 @@ func TestRetriesFollowTheHandlersAdviceAndTheCap(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				options := engine.SubscribeOptions{Unordered: true, RetryDelay: 10 * time.Second, MaxRetryDelay: 25 * time.Second}
+				options := engine.SubscribeOptions{Unordered: true, MaxRetries: 3, RetryDelay: 10 * time.Second, MaxRetryDelay: 25 * time.Second}
 				_, err = orders.Subscribe(ctx, eng, options, func(context.Context, engine.Event[int]) error {
 					starts = append(starts, int(w.Now().Seconds()))
 					return c.err
@@ -83,7 +83,7 @@ func TestTheCapBelongsToOneVersionOfThePolicy(t *testing.T) {
 			{1, time.Minute, time.Minute}, {1, time.Hour, refused}, {0, 0, time.Minute},
 			{2, 0, 0}, {2, 0, 0},
 		} {
-			options := engine.SubscribeOptions{Version: c.version, MaxRetryDelay: c.requested}
+			options := engine.SubscribeOptions{Version: c.version, MaxRetries: 3, MaxRetryDelay: c.requested}
 			s, err := orders.Subscribe(ctx, eng, options, func(context.Context, engine.Event[int]) error { return nil })
 			got := time.Duration(refused)
 			if !errors.Is(err, engine.ErrConfiguration) {

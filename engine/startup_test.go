@@ -3,7 +3,6 @@ package engine_test
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -202,7 +201,7 @@ func TestReplicasThatStartTogetherCreateEveryIndexOnce(t *testing.T) {
 			}
 		}
 		// with _id_
-		want := map[string]int{"events": 6, "subscriptions": 4, "deliveries": 7, "history": 9}
+		want := map[string]int{"events": 7, "subscriptions": 4, "deliveries": 7, "history": 9}
 		for name, n := range want {
 			reply, err := p.Store().Run(ctx, store.Command{Kind: store.ListIndexes, Collection: "orionjs.pulse." + name})
 			if err != nil || len(reply.Documents) != n {
@@ -262,11 +261,7 @@ func TestChangeStreamsRequiredFailsOnAStandalone(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.Add("process", func(ctx context.Context, p *sim.Process) error {
-			var logged []string
-			_, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", ChangeStreams: mode, Logger: slog.New(logRecorder{&logged})})
-			if len(logged) == 0 || !strings.HasPrefix(logged[0], "WARN fencepost: this server is a standalone") {
-				t.Errorf("%s: no warning is logged: %q", mode, logged)
-			}
+			_, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", ChangeStreams: mode})
 			if fails {
 				wantConfigurationError(t, err, "Options.ChangeStreams")
 			} else if err != nil {
@@ -336,25 +331,26 @@ func TestOpenReturnsEveryAuthorizationError(t *testing.T) {
 
 // A group subscribes behind an unsettled event, and then changes its policy.
 func TestSubscribeReturnsEveryAuthorizationError(t *testing.T) {
-	for version, commands := range []int{11, 2} {
+	for version, commands := range []int{12, 2} {
 		for nth, more := 1, true; more; nth++ {
 			inside(t, func(ctx context.Context, p *sim.Process) {
 				sent := 0
 				isNth := func(c store.Command) bool {
-					if !strings.HasPrefix(string(c.Point), "startup.") {
-						sent++
+					if strings.HasPrefix(string(c.Point), "startup.") || c.Point == protocol.CollectScan {
+						return false
 					}
+					sent++
 					return sent == nth
 				}
 				former, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 				err = errors.Join(err, insertUnsettled(ctx, p, p.World().ServerNow(), 1))
 				if err == nil && version > 0 {
-					_, err = orders.Subscribe(ctx, former, engine.SubscribeOptions{}, handle)
+					_, err = orders.Subscribe(ctx, former, engine.SubscribeOptions{OffsetReset: engine.Latest}, handle)
 					err = errors.Join(err, former.Close(ctx))
 				}
 				eng, failure := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: refusingStore{p.Store(), 13, isNth}})
 				if err = errors.Join(err, failure); err == nil {
-					_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Version: version}, handle)
+					_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Version: version, OffsetReset: engine.Latest}, handle)
 				}
 				if more = sent >= nth; more != store.HasCode(err, 13) || !more && (err != nil || sent != commands) {
 					t.Errorf("version %d: command %d of %d is forbidden, and Subscribe returns %v", version, nth, sent, err)

@@ -33,19 +33,23 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 	if options.Replaces == e.options.ConsumerGroup {
 		return nil, &ConfigurationError{"SubscribeOptions.Replaces", options.Replaces, "a group other than the engine's own"}
 	}
+	asked := options
 	options, err := options.withDefaults(e.options.Workers)
 	if err != nil {
 		return nil, err
 	}
 	s := &Subscription{engine: e, options: options}
+	policy, truncated := options.storedPolicies(asked, e.options.HistoryRetention)
+	timeout := max(0, options.Timeout)
+	firstGetsAll := asked.OffsetReset == "" && options.Replaces == ""
 	e.process.Host.Enter(func() {
 		s.topic, err = e.topics.Subscribe(ctx, t.name, subscription.Request{
-			Policy: options.policy(e.options.HistoryRetention), Replaces: options.Replaces,
-			MaxConcurrency: options.MaxConcurrency, Timeout: options.Timeout, Handler: e.withGuardLimits(options.Timeout, untyped(e, handler)),
-			Truncated: options.truncatedPolicy(e.options.HistoryRetention),
+			Policy: policy, Truncated: truncated, Replaces: options.Replaces, FirstGetsAll: firstGetsAll,
+			MaxConcurrency: options.MaxConcurrency, Timeout: timeout, Handler: e.withGuardLimits(timeout, untyped(e, handler)),
 		})
 		if err == nil {
-			s.options.adopt(s.topic.Policy)
+			s.options.adopt(s.topic.Policy.InForce())
+			e.collector.RunSoon()
 			e.poller.PollNow() // for events, and for what crashes left behind
 		}
 	})
@@ -55,7 +59,7 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 	if e.observer != nil {
 		e.observer.Subscribed(observe.Subscription{
 			Group: e.options.ConsumerGroup, Topic: t.name, Latest: options.OffsetReset == Latest && options.Replaces == "",
-			Concurrency: s.options.MaxConcurrency, MaxRetries: s.options.MaxRetries, RetryDelay: s.options.RetryDelay,
+			FirstGetsAll: firstGetsAll, Concurrency: s.options.MaxConcurrency, MaxRetries: s.options.MaxRetries, RetryDelay: s.options.RetryDelay,
 		})
 	}
 	return s, nil

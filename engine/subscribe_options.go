@@ -22,12 +22,15 @@ const (
 )
 
 // OffsetReset says where a new subscription begins. It has no effect once the group has one.
+//
+// By default a topic's only group begins with the events that no group has had, so a publisher may
+// start before its consumer. A further group begins at Latest.
 type OffsetReset string
 
 const (
 	// Latest begins with the events that become visible after the group's first Subscribe,
 	// including those of transactions that were open then. If more than 10,000 events were
-	// published in the seconds before, the group also gets the oldest of those. The default.
+	// published in the seconds before, the group also gets the oldest of those.
 	Latest OffsetReset = "latest"
 	// Earliest begins with the oldest event that retention has kept.
 	Earliest OffsetReset = "earliest"
@@ -38,6 +41,18 @@ const NoRetries = -1
 
 // NoDelay, as RetryDelay, retries at once.
 const NoDelay time.Duration = -1
+
+// NoTimeout, as Timeout, lets a handler run for as long as it takes.
+const NoTimeout time.Duration = -1
+
+const (
+	defaultTimeout = 30 * time.Minute
+	// The default retries take about 14 hours, which outlasts an outage of a handler's dependency.
+	defaultRetries  = 25
+	defaultMaxDelay = time.Hour
+	// retriesOfPulse is the default of a replica of Pulse, which may share the group.
+	retriesOfPulse = 3
+)
 
 // SubscribeOptions configures a subscription. The zero value of a field selects its default.
 //
@@ -56,34 +71,36 @@ type SubscribeOptions struct {
 	//
 	// An event that takes five seconds or more to become visible can be delivered out of order.
 	Unordered bool
-	// OffsetReset defaults to Latest.
+	// OffsetReset says where a new group begins. Its type describes the default.
 	OffsetReset OffsetReset
 	// Delivery defaults to AtLeastOnce.
 	Delivery Guarantee
-	// MaxRetries is how many attempts may follow the first. Default 3, at most 1,000,000; NoRetries
-	// for none. Always none with AtMostOnce.
+	// MaxRetries is how many attempts may follow the first. Default 25, which with the other
+	// defaults take about 14 hours. At most 1,000,000; NoRetries for none. Always none with
+	// AtMostOnce.
 	MaxRetries int
 	// RetryDelay is the wait before the second attempt. Default 1 s; NoDelay for none. It is
 	// rounded down to milliseconds. One below 1 ms counts as 1 ms, and the backoff is then capped
 	// at the longest wait that these options ask for.
 	RetryDelay time.Duration
 	// RetryMultiplier multiplies the wait before each further attempt. Default 2. The longest wait
-	// may not exceed 100 years. If a retry loses its worker, the next waits up to a LockTimeout
-	// longer: see "Poison events" in docs/engine/README.md.
+	// may not exceed 100 years.
 	RetryMultiplier float64
 	// MaxConcurrency is how many handlers of this topic run at once in this process. Default
 	// Options.Workers; always 1 for an ordered topic.
 	MaxConcurrency int
-	// MaxRetryDelay caps the backoff. It must be at least RetryDelay and 1 ms. Default: no cap.
+	// MaxRetryDelay caps the backoff. It must be at least RetryDelay and 1 ms. Default: no cap if
+	// MaxRetries is set, and otherwise an hour, or RetryDelay if that is longer.
 	MaxRetryDelay time.Duration
 	// Timeout cancels a handler's context, with the cause ErrHandlerTimeout. If the handler then
 	// fails, its attempt has CodeHandlerTimeout and is retried as usual; it may snooze instead. The
-	// context has no deadline, so its Err is context.Canceled: test context.Cause. Default: none.
+	// context has no deadline, so its Err is context.Canceled: test context.Cause. Default
+	// 30 minutes; NoTimeout for none.
 	//
 	// The time in which a guard of engine/idempotency waits does not count, and each rerun after a
 	// write conflict starts anew.
 	//
-	// A handler counts as stuck after four lock timeouts if there is no Timeout or its guard still
+	// A handler counts as stuck after four lock timeouts with NoTimeout or if its guard still
 	// waits, and a tenth of one after its context was cancelled. That is logged and metered. It
 	// keeps its worker.
 	Timeout time.Duration
@@ -116,8 +133,9 @@ func (o SubscribeOptions) withDefaults(workers int) (SubscribeOptions, error) {
 	if o.Version < 0 || o.Version > 1_000_000_000 {
 		return o, &ConfigurationError{"SubscribeOptions.Version", o.Version, "0 to 1000000000"}
 	}
-	if o.Timeout < 0 || o.Timeout > century {
-		return o, &ConfigurationError{"SubscribeOptions.Timeout", o.Timeout, "positive and at most 100 years, or 0 for none"}
+	o.Timeout = cmp.Or(o.Timeout, defaultTimeout)
+	if (o.Timeout < 0 && o.Timeout != NoTimeout) || o.Timeout > century {
+		return o, &ConfigurationError{"SubscribeOptions.Timeout", o.Timeout, "positive and at most 100 years, or NoTimeout"}
 	}
 	if err := o.retryDefaults(); err != nil {
 		return o, err
@@ -141,7 +159,8 @@ func (o *SubscribeOptions) retryDefaults() error {
 	}
 	switch {
 	case o.MaxRetries == 0:
-		o.MaxRetries = 3
+		o.MaxRetries = defaultRetries
+		o.MaxRetryDelay = cmp.Or(o.MaxRetryDelay, max(defaultMaxDelay, o.RetryDelay))
 	case o.MaxRetries == NoRetries:
 		o.MaxRetries = 0
 	case o.MaxRetries < 0 || o.MaxRetries > 1_000_000:
@@ -176,6 +195,21 @@ func (o *SubscribeOptions) validateLongestDelay() error {
 			fmt.Sprintf("%v × %v^%d", o.RetryDelay, o.RetryMultiplier, exponent), "at most 100 years, unless MaxRetryDelay caps it"}
 	}
 	return nil
+}
+
+// storedPolicies returns the policy, and the same with its durations rounded down. asked are the
+// options before their defaults were filled in. The default retries are stored as an extension of
+// Pulse's.
+func (o SubscribeOptions) storedPolicies(asked SubscribeOptions, retention time.Duration) (policy, truncated lifecycle.Policy) {
+	var extension lifecycle.Extension
+	if asked.MaxRetries == 0 && o.Delivery == AtLeastOnce {
+		inForce := o.policy(retention)
+		extension = lifecycle.Extension{MaxRetries: inForce.MaxRetries, MaxDelay: inForce.MaxDelay}
+		o.MaxRetries, o.MaxRetryDelay = retriesOfPulse, asked.MaxRetryDelay
+	}
+	policy = o.policy(retention)
+	policy.Extension = extension
+	return policy, o.truncatedPolicy(retention)
 }
 
 // policy rounds up a delay that would otherwise leave the multiplier nothing to grow. It rounds up

@@ -321,7 +321,7 @@ func TestLatestSubscribesDespiteConcurrentSettling(t *testing.T) {
 			err = others.add(ctx, "event-0")
 		}
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, handle)
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Latest}, handle)
 		}
 		if err != nil || others.queries == 0 {
 			t.Errorf("after %d queries: %v", others.queries, err)
@@ -362,7 +362,7 @@ func TestLatestWithMoreRecentEventsThanTheSkipListHolds(t *testing.T) {
 		for n := 1; n <= 4 && err == nil; n++ {
 			if n == 4 {
 				err = p.Sleep(ctx, 2*time.Second)
-				_, failure := orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(_ context.Context, event engine.Event[int]) error {
+				_, failure := orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Latest}, func(_ context.Context, event engine.Event[int]) error {
 					handled = append(handled, event.Data)
 					return nil
 				})
@@ -414,7 +414,7 @@ func TestLatestSkipsAnEventRestampedByAnotherGroup(t *testing.T) {
 		})
 		err = errors.Join(err, insertUnsettled(ctx, p, p.World().ServerNow(), 1))
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(context.Context, engine.Event[int]) error {
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Latest}, func(context.Context, engine.Event[int]) error {
 				handled++
 				return nil
 			})
@@ -503,7 +503,7 @@ func TestRestoredSubscriptionKeepsItsFields(t *testing.T) {
 		publish(1)
 		var handled []int
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{MaxRetries: 7},
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{MaxRetries: 7, OffsetReset: engine.Latest},
 				func(_ context.Context, event engine.Event[int]) error {
 					handled = append(handled, event.Data)
 					return nil

@@ -11,7 +11,10 @@ import (
 // Topic names a kind of event, and fixes the Go type of its data.
 //
 // Data is encoded like the documents of the store's database, with its registry and BSON options.
-// Publishing fails if BSON would drop a value's content, such as that of a big.Int without a codec.
+// Publishing fails, and names the field, if a handler would get another value: for a private field
+// that is set, a number that would be rounded, a type that cannot be decoded, or a cycle. The tag
+// bson:"-" omits a field. A time keeps its instant to the millisecond, and a value in an interface
+// arrives as one of BSON's types.
 type Topic[T any] struct {
 	name string
 }

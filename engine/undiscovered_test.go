@@ -18,7 +18,7 @@ import (
 
 // runWithDowntime crashes a group's only worker after a minute, publishes an event during its
 // downtime, and returns the reported errors.
-func runWithDowntime(t *testing.T, downtime, retention time.Duration) (reports []string, handled int, w *sim.World) {
+func runWithDowntime(t *testing.T, downtime time.Duration, expire bool) (reports []string, handled int, w *sim.World) {
 	t.Helper()
 	w, err := sim.New(sim.Config{Limit: time.Hour, Plan: faults.Plan{Faults: []faults.Fault{{
 		Kind: faults.Crash, Process: "worker", Point: string(protocol.ReconcileScan), Position: faults.After,
@@ -27,7 +27,7 @@ func runWithDowntime(t *testing.T, downtime, retention time.Duration) (reports [
 	if err != nil {
 		t.Fatal(err)
 	}
-	options := engine.Options{ConsumerGroup: "billing", EventRetention: retention}
+	options := engine.Options{ConsumerGroup: "billing", EventRetention: 5 * time.Minute, ExpireUnfinished: expire}
 	w.Add("worker", func(ctx context.Context, p *sim.Process) error {
 		eng, err := p.Open(ctx, options)
 		if err != nil {
@@ -57,8 +57,8 @@ func runWithDowntime(t *testing.T, downtime, retention time.Duration) (reports [
 	return reports, handled, w
 }
 
-func TestDowntimeLongerThanEventRetentionIsReported(t *testing.T) {
-	reports, handled, w := runWithDowntime(t, 20*time.Minute, 5*time.Minute)
+func TestEventsThatMayHaveExpiredUndiscoveredAreReported(t *testing.T) {
+	reports, handled, w := runWithDowntime(t, 20*time.Minute, true)
 	if handled != 0 || len(reports) != 1 || !strings.Contains(reports[0], "from 2026-01-01T00:00:") ||
 		!strings.Contains(reports[0], " to 2026-01-01T00:1") ||
 		!strings.Contains(reports[0], "may have expired before group billing discovered them") {
@@ -67,6 +67,12 @@ func TestDowntimeLongerThanEventRetentionIsReported(t *testing.T) {
 	stored := w.Model().Documents(sim.Database, "orionjs.pulse.subscriptions")
 	if !document.Has(stored[0], "undiscovered") {
 		t.Errorf("stored is %v", stored)
+	}
+}
+
+func TestAnEventWaitsForAGroupThatIsDownForLongerThanTheRetention(t *testing.T) {
+	if reports, handled, _ := runWithDowntime(t, 20*time.Minute, false); handled != 1 || len(reports) != 0 {
+		t.Errorf("%d handled, reported %q", handled, reports)
 	}
 }
 
@@ -97,7 +103,7 @@ func runWithoutDowntime(t *testing.T, retention time.Duration) {
 }
 
 func TestDowntimeShorterThanEventRetentionReportsNothing(t *testing.T) {
-	if reports, handled, _ := runWithDowntime(t, 3*time.Minute, 5*time.Minute); handled != 1 || len(reports) != 0 {
+	if reports, handled, _ := runWithDowntime(t, 3*time.Minute, true); handled != 1 || len(reports) != 0 {
 		t.Errorf("%d handled, reported %q", handled, reports)
 	}
 }

@@ -226,7 +226,7 @@ func TestAShortRetryDoesNotWaitForALongOne(t *testing.T) {
 			ConsumerGroup: "billing", ChangeStreams: engine.ChangeStreamsDisabled, PollInterval: time.Hour,
 		})
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true, RetryDelay: 10 * time.Second},
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true, MaxRetries: 3, RetryDelay: 10 * time.Second},
 				func(context.Context, engine.Event[int]) error { return errors.New("not yet") })
 		}
 		for _, wait := range []time.Duration{35 * time.Second, 0} { // the first waits from 30 s to 70 s

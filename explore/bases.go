@@ -108,7 +108,7 @@ func Bases() []Base {
 			Topics: []scenarios.TopicLoad{{Events: 2, Pause: 3 * time.Second}},
 		}},
 		{Name: "visible too late", Workload: scenarios.Workload{Replicas: 2, Publishers: 2},
-			Plan: oneFault(faults.VisibilityGap, faults.Before, protocol.Publish, 20*time.Second)},
+			Plan: oneFault(faults.VisibilityGap, faults.Before, protocol.Publish, 8*time.Second)},
 		{Name: "lost answer to a publication", Workload: load(scenarios.TopicLoad{}),
 			Plan: oneFault(faults.LoseReply, faults.Unanswered, protocol.Publish, 0)},
 		{Name: "snooze", Workload: beyondRetention(scenarios.TopicLoad{Do: scenarios.Work{SnoozeUntil: 40 * time.Second}})},
@@ -145,9 +145,9 @@ var shortRetention = scenarios.Workload{
 	Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Time: 6 * time.Second}}},
 }
 
-// beyondRetention returns a workload whose events must be kept longer for a wait of 40 s.
+// beyondRetention returns a workload whose events wait for 40 s, which is beyond their retention.
 func beyondRetention(topic scenarios.TopicLoad) scenarios.Workload {
-	return scenarios.Workload{Replicas: 2, EventRetention: 75 * time.Second, Topics: []scenarios.TopicLoad{topic}}
+	return scenarios.Workload{Replicas: 2, EventRetention: 20 * time.Second, CloseAt: 2 * time.Minute, Topics: []scenarios.TopicLoad{topic}}
 }
 
 // replaced is a workload whose group is replaced while an event before its cursor is delayed, and

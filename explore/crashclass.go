@@ -6,6 +6,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -52,7 +53,8 @@ func crashClasses(j *journal.Journal, pending []faults.Fault) map[crashPoint]cra
 		case journal.Issued:
 			c := command{event.Step, event.Data.(*journal.Command)}
 			issued[task{event.Process, event.Task}] = c
-			if slices.ContainsFunc(pending, func(f faults.Fault) bool { return f.Point == c.Point }) {
+			drewID := c.Point == string(protocol.Publish) // which changes the IDs of the process's next life
+			if drewID || slices.ContainsFunc(pending, func(f faults.Fault) bool { return f.Point == c.Point }) {
 				effects[event.Process]++
 			}
 			record(event, faults.Before)

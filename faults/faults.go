@@ -429,7 +429,7 @@ func (f Fault) Validate() error {
 		return err
 	}
 	if f.Kind == GRPCError && (f.Count < 0 || f.Count > maxGRPCCode) {
-		return fmt.Errorf("%w: %s: count %d must be a status code from 1 to %d, or 0 for Unavailable", ErrInvalid, f.Kind, f.Count, maxGRPCCode)
+		return fmt.Errorf("%w: %s: count %d must be a status code from 1 to %d; the default is Unavailable", ErrInvalid, f.Kind, f.Count, maxGRPCCode)
 	}
 	if entry.Stream {
 		if f.Count != All && f.Count < 1 {

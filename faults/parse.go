@@ -112,8 +112,14 @@ func ParseFault(words []string) (Fault, error) {
 	if !spec.Has("count") && entry.Stream {
 		fault.Count = 1
 	}
+	if spec.Has("count") && spec.Count == 0 && !slices.Contains(countSelects, fault.Kind) && !entry.Stream {
+		return fault, fmt.Errorf("%w: %s: count 0 would mean the default; give a positive count, or none", ErrInvalid, fault.Kind)
+	}
 	return fault, fault.Validate()
 }
+
+// countSelects has the kinds whose count selects one of several outcomes, of which 0 is the first.
+var countSelects = []Kind{PowerLoss, Prioritize, FlipBit, TruncateFile}
 
 // parseIntFields parses words like step=3 into the named fields.
 func parseIntFields(what string, words []string, fields map[string]*int) (err error) {

@@ -72,6 +72,8 @@ func TestMalformedPlansNameTheLineTheFieldAndTheMistake(t *testing.T) {
 		{"fault crash process=w point=x position=after occurrence=many", `fault field "occurrence=many"`},
 		{"fault freeze process=w point=x position=after", "span must be a duration other than zero"},
 		{"fault lose-reply process=w point=x position=unanswered span=1s", "span 1s is given, but this kind takes none"},
+		{"fault redis-failover point=redis.get count=0", "count 0 would mean the default"},
+		{"fault lose-reply point=http.POST count=0", "count 0 would mean the default"},
 		{"fault drop-notifications process=w count=0", "count 0 must be positive, or all"},
 		{"fault crash process=w colour=red", `fault field "colour=red"`},
 		{"schedule alphabetic", `schedule "alphabetic" must be one of listed, seeded`},

@@ -31,8 +31,9 @@ type Event struct {
 	visible          time.Duration // Stored, by cluster time
 	lateBy           time.Duration // the longest that one of its stamps took to become visible
 	created          time.Duration // by its publisher's clock
-	Expires          bson.DateTime
-	keptUntil        bson.DateTime // Expires, as retries have extended it
+	Expires          bson.DateTime // the end of its retention, as it was published
+	hasTTL           bool          // now
+	marked           bool          // every scan finds it
 	delay, notBefore time.Duration
 	waitEnded        bool   // by an operator, in some group
 	key              string // of its publication, if a workload gave it one
@@ -43,7 +44,7 @@ type Event struct {
 	markedLate       int           // step of its first update, which marks it as having become visible late
 	restampedAt      time.Duration // when its publisher last gave it a new stamp, or zero
 	Acknowledged     bool
-	Gone             bool // deleted by the TTL monitor
+	Gone             bool // deleted by the TTL monitor or a collector
 }
 
 // Subscription is a group's policy and position for a topic.
@@ -58,6 +59,7 @@ type Subscription struct {
 	replaced       time.Duration // when the previous policy was replaced
 	subscribedStep int           // step at which Subscribe first returned it
 	since          time.Duration
+	isFirst        bool // no other group had subscribed to its topic, or been removed from it
 	latest         bool // it starts with the events published from then on
 	Cursors        Cursors
 	Skipped        []Position // events that already existed when the group started at the latest
@@ -186,7 +188,13 @@ type Delivery struct {
 	Gone         bool
 	retry        retry
 	finalAttempt int64
+	kept         bool          // its expiry is protocol.Never, and Expires is zero
+	skipped      bool          // by an operator
+	dismissedAt  bson.DateTime // by an operator, or zero
 }
+
+// failed reports whether the delivery has failed, and no operator has given up on it.
+func (d *Delivery) failed() bool { return d.Status == "error" && !d.skipped && d.dismissedAt == 0 }
 
 // Terminal reports whether the delivery has completed.
 func (d *Delivery) Terminal() bool { return d != nil && d.Status != "pending" }
@@ -210,6 +218,7 @@ type Attempt struct {
 	EndedAt      time.Duration
 	advice       advice
 	dueSince     time.Duration // when Due was last written
+	suspect      bool          // a process runs only one such attempt at a time
 	lapsed       bool          // expiredInTakeover was true before one of its writes
 	Took         time.Duration
 	Expires      bson.DateTime
@@ -244,7 +253,7 @@ func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 			visible: max(event.Time, s.jumpedTo), step: event.Step, Acknowledged: s.inTransaction[write.Key],
 			prefix: strings.TrimSuffix(write.Collection, ".events"), author: s.Author(event),
 		}
-		stored.Expires, _ = document.Get(write.Document, "expiresAt").(bson.DateTime)
+		stored.Expires, _ = cmp.Or(document.Get(write.Document, "expiresAt"), document.Get(write.Document, "keptUntil")).(bson.DateTime)
 		headers, _ := document.Get(write.Document, "headers").(bson.D)
 		stored.key = document.Text(headers, protocol.KeyHeader)
 		stored.created = s.virtual(document.Get(write.Document, "createdAt"))
@@ -260,7 +269,8 @@ func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 	if s.Author(event) == stored.author && write.Point == string(protocol.EventRestamp) {
 		stored.restampedAt = event.Time
 	}
-	stored.keptUntil, _ = document.Get(write.Document, "expiresAt").(bson.DateTime)
+	stored.hasTTL = document.Has(write.Document, "expiresAt")
+	stored.marked = document.Has(write.Document, "unsettled")
 	if stamp, ok := document.Get(write.Document, "sequence").(bson.Timestamp); ok && stamp != stored.Position.Sequence {
 		stored.lateBy = max(stored.lateBy, max(event.Time, s.jumpedTo)-s.stampedAt(stamp))
 	}
@@ -275,6 +285,9 @@ func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 
 func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
 	group, topic := document.Text(write.Document, "consumerGroup"), document.Text(write.Document, "topic")
+	if group == "" { // the record of a removal
+		return
+	}
 	i := slices.IndexFunc(s.Subscriptions, func(known *Subscription) bool {
 		return known.ID == write.Key || known.gone && known.Group == group && known.Topic == topic
 	})
@@ -290,6 +303,7 @@ func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
 	default:
 		s.Subscription.After = &Subscription{
 			ID: write.Key, Group: group, Topic: topic,
+			isFirst:    !slices.ContainsFunc(s.Subscriptions, func(other *Subscription) bool { return other.Topic == topic }),
 			Ordered:    document.Get(write.Document, "ordered") == true,
 			AtMostOnce: document.Text(write.Document, "delivery") == "at-most-once",
 		}
@@ -307,6 +321,11 @@ func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
 	}
 	if integer(write.Document, "maxRetryDelayVersion") == integer(write.Document, "configVersion") {
 		policy.MaxDelay = time.Duration(integer(write.Document, "maxRetryDelayMs")) * time.Millisecond
+	}
+	extension, _ := document.Get(write.Document, "extendedRetries").(bson.D)
+	if extension != nil && integer(extension, "configVersion") == integer(write.Document, "configVersion") {
+		policy.MaxRetries = integer(extension, "maxRetries")
+		policy.MaxDelay = time.Duration(integer(extension, "maxRetryDelayMs")) * time.Millisecond
 	}
 	if policy != now.Policy {
 		now.former, now.replaced, now.Policy = now.Policy, event.Time, policy
@@ -337,6 +356,13 @@ func (s *State) wroteDelivery(event *journal.Event, write *journal.Write) {
 		Topic: document.Text(write.Document, "topic"), Status: document.Text(write.Document, "status"), Created: event.Time,
 	}
 	now.Expires, _ = document.Get(write.Document, "expiresAt").(bson.DateTime)
+	if now.Expires == protocol.Never {
+		now.Expires = 0
+		now.kept = true
+	}
+	failure, _ := document.Get(write.Document, "error").(bson.D)
+	now.skipped = document.Text(failure, "code") == "skipped"
+	now.dismissedAt, _ = document.Get(failure, "dismissedAt").(bson.DateTime)
 	now.EndedAt, _ = document.Get(write.Document, "endedAt").(bson.DateTime)
 	now.CreatedAt = s.virtual(document.Get(write.Document, "createdAt"))
 	now.finalAttempt = integer(write.Document, "finalAttempt")
@@ -372,6 +398,7 @@ func (s *State) wroteAttempt(event *journal.Event, write *journal.Write) {
 		Took: time.Duration(integer(d, "durationMs")) * time.Millisecond,
 	}
 	now.Expires, _ = document.Get(d, "expiresAt").(bson.DateTime)
+	now.suspect = document.Has(d, "suspect")
 	if failure, ok := document.Get(d, "error").(bson.D); ok {
 		now.Code, now.advice = document.Text(failure, "code"), storedAdvice(failure)
 	}
@@ -466,6 +493,9 @@ func (s *State) delivered(group, event string) bool {
 func (s *State) Deserves(subscription *Subscription, event *Event) bool {
 	if event.Topic != subscription.Topic || subscription.subscribedStep == 0 {
 		return false
+	}
+	if event.Gone && event.Expires != 0 && s.virtual(event.Expires) <= s.latest(subscription.since) && subscription.predecessor == nil {
+		return false // its retention had ended before the group asked for it
 	}
 	if subscription.predecessor != nil {
 		return s.inherits(subscription, event)

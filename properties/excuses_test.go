@@ -68,7 +68,7 @@ func TestEveryExcuseEndsAtItsBound(t *testing.T) {
 	rows := map[string]int{"I15 step limit": 1} // TestOnlyAnExhaustedSearchExcusesAContradiction
 	for _, b := range slices.Concat(
 		lostLeaseBounds(t), lateStartBounds(t), errorBounds(t), closingBounds(t), releaseBounds(t), progressBounds(t),
-		orderBounds(t), claimBounds(t), overlapBounds(t), effectBounds(t),
+		lossBounds(t), orderBounds(t), claimBounds(t), overlapBounds(t), effectBounds(t),
 	) {
 		rows[b.id+" "+b.reason]++
 		t.Run(fmt.Sprintf("%s %s, %s", b.id, b.reason, b.violation), b.check)

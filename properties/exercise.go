@@ -82,6 +82,7 @@ const (
 	byDataLoss    = "data loss"
 	byLateEvent   = "late event"
 	byLegacyScan  = "legacy scan"
+	byOption      = "option"
 	byStepLimit   = "step limit"
 )
 

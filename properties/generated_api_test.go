@@ -26,6 +26,7 @@ var notDrawn = map[string]string{
 	"engine.Options.Tracer":              "it only observes; package telemetrytest checks the spans and their headers",
 	"engine.Options.PublishWithDefaults": "it needs clients with codecs, which the random plans have",
 	"engine.Options.LegacyWindow":        "it needs legacy publishers, which the random plans have",
+	"engine.BlockedError.Error":          "it only formats its fields",
 	"engine.ConfigurationError.Error":    "it only formats its fields",
 	"engine.ConfigurationError.Unwrap":   "errors.Is calls it for each refusal",
 	"engine.IndexError.Error":            "it only formats its fields",

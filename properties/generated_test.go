@@ -247,20 +247,22 @@ func (r *generatedResult) try(c generatedCase) ([]search.Site, error) {
 
 // outcomes are those that the model must have checked, so that no call is only ever refused.
 var outcomes = map[string]string{
-	"publish":   "stored aborted failed",
-	"subscribe": "created joined upgraded adopted took-over refused",
-	"retry":     "changed unchanged refused not-found invalid",
-	"skip":      "changed unchanged refused not-found invalid",
-	"retry-all": "changed unchanged invalid",
-	"pause":     "changed unchanged not-found invalid",
-	"resume":    "changed unchanged invalid",
-	"remove":    "changed refused not-found invalid",
-	"list":      "answered invalid",
-	"show":      "answered not-found invalid",
-	"overview":  "answered",
-	"history":   "answered",
-	"backlog":   "answered",
-	"misuse":    "invalid not-found",
+	"publish":     "stored aborted failed",
+	"subscribe":   "created joined upgraded adopted took-over refused",
+	"retry":       "changed unchanged refused not-found invalid",
+	"skip":        "changed unchanged refused not-found invalid",
+	"retry-all":   "changed unchanged invalid",
+	"dismiss":     "changed refused not-found",
+	"dismiss-all": "changed unchanged",
+	"pause":       "changed unchanged not-found invalid",
+	"resume":      "changed unchanged invalid",
+	"remove":      "changed refused not-found invalid",
+	"list":        "answered invalid",
+	"show":        "answered not-found invalid",
+	"overview":    "answered",
+	"history":     "answered",
+	"backlog":     "answered",
+	"misuse":      "invalid not-found",
 }
 
 func TestGeneratedCallsKeepEveryInvariant(t *testing.T) {

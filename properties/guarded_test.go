@@ -225,6 +225,7 @@ func TestTheMongoDBGuardHasOneEffectInEveryCrashWindow(t *testing.T) {
 
 func TestTheMongoDBGuardFailsAHandlerThatOutlastsItsTransaction(t *testing.T) {
 	slow := guarded(scenarios.MongoDB, scenarios.Work{Time: 2 * time.Minute}).Workload
+	slow.Topics[0].Options.MaxRetries = 3
 	run, err := slow.Run(faults.Plan{}, 1, scenarios.Bug{})
 	if err != nil {
 		t.Fatal(err)

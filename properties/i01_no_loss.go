@@ -2,20 +2,24 @@ package properties
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// A paused topic must deliver only after it is resumed. A group that replaces another must deliver
-// what that has not finished. An unacknowledged event must get its delivery within the audit's
-// bound. No other event than a late one of those may need the audit.
+// This invariant holds the engine to what its user was told, and excuses no default: losses.go has
+// what time may delete. Waiting work is not lost, however long the run; I8 says when it is overdue.
+//
+// A group that replaces another must deliver what that has not finished. An unacknowledged event
+// must get its delivery within the audit's bound. No other event than a late one of those may need
+// the audit.
 var noLoss = Property{
 	ID: "I1", Name: "no-loss",
-	Statement: "Every acknowledged event is stored. Every stored event, acknowledged or not, is delivered to every " +
-		"subscribed group, unless the topic stays paused. An unacknowledged one must have become visible " +
-		"within the limits of the audit.",
+	Statement: "Once Publish has returned nil, each subscribed group handles the event, or it waits, or it is listed " +
+		"as failed and can be retried. Only an operator, or an option that asks for a loss, excuses that. Any other " +
+		"stored event is delivered too, if it became visible within the limits of the audit.",
 	New: func() Checker { return &noLossChecker{open: map[int]bool{}} },
 }
 
@@ -37,6 +41,9 @@ func (l *noLossChecker) Observe(s *State, event *journal.Event) {
 		checkNotMissed(s, c.After)
 	}
 	switch event.Kind {
+	case journal.Deleted, journal.Expired:
+		checkDeletion(s, event)
+		return
 	case journal.Subscribed:
 		l.subscribed = event.Time
 		return
@@ -82,17 +89,12 @@ func (l *noLossChecker) Finish(s *State) {
 			continue
 		}
 		for _, subscription := range s.Subscriptions {
-			if !s.Deserves(subscription, event) || subscription.paused {
-				continue
-			}
-			if !event.Acknowledged {
+			switch {
+			case !s.Deserves(subscription, event) || subscription.successor != "":
+			case event.Acknowledged:
+				checkAccountedFor(s, subscription, event)
+			case !subscription.paused:
 				l.checkUnacknowledged(s, subscription, event)
-				continue
-			}
-			s.checked()
-			if !delivered(s, subscription.Group, event.ID) {
-				s.Violate("expected acknowledged event %s to reach group %s; saw no completed delivery",
-					event.ID, subscription.Group)
 			}
 		}
 	}
@@ -130,11 +132,59 @@ func firstDelivery(s *State, group, event string) *Delivery {
 	return s.Deliveries[i]
 }
 
-func delivered(s *State, group, event string) bool {
-	for _, delivery := range s.Deliveries {
-		if delivery.Group == group && delivery.EventID == event && delivery.Terminal() {
-			return true
+// checkAccountedFor requires that an acknowledged event has a delivery, or that a scan will still
+// find it. What has become of a delivery or of a deleted event was judged when it happened.
+func checkAccountedFor(s *State, subscription *Subscription, event *Event) {
+	s.checked()
+	if event.Gone || event.marked || firstDelivery(s, subscription.Group, event.ID) != nil {
+		return
+	}
+	if subscription.Cursors.passed(event.Position) || slices.Contains(subscription.Skipped, event.Position) {
+		s.Violate("expected acknowledged event %s to reach group %s; saw the group pass it without a delivery",
+			event.ID, subscription.Group)
+	}
+}
+
+// checkDeletion judges a document that has just been deleted.
+func checkDeletion(s *State, deletion *journal.Event) {
+	write := deletion.Data.(*journal.Write)
+	if !s.ofEngine(write) || deletion.Kind == journal.Deleted && write.Point != string(protocol.EventDelete) {
+		return // somebody has deleted it by hand, or has removed its group
+	}
+	if event := s.EventOf(write.Key); event != nil && event.Acknowledged && strings.HasSuffix(write.Collection, ".events") {
+		for _, subscription := range s.Subscriptions {
+			if s.Deserves(subscription, event) && !subscription.gone {
+				checkEventWasFinished(s, subscription, event)
+			}
 		}
 	}
-	return false
+	if d := s.DeliveryOf(write.Key); d != nil && d.failed() && deletion.Kind == journal.Expired {
+		if s.checkedUnless(byOption, !s.keepsUnfinished(d.Group) && s.mayBeUnprotected(d.Group, d.Topic, d.Ended)) {
+			s.Violate("expected the failure of event %s in group %s to be listed until an operator acts; saw it expire",
+				d.EventID, d.Group)
+		}
+	}
+}
+
+func checkEventWasFinished(s *State, subscription *Subscription, event *Event) {
+	state := "undiscovered"
+	for _, d := range s.Deliveries {
+		switch {
+		case d.Group != subscription.Group || d.EventID != event.ID:
+		case d.failed() && !d.Gone:
+			state = "failed"
+		case d.Terminal() || d.retry.givenUp:
+			s.checked()
+			return
+		default:
+			state = d.Status
+		}
+	}
+	// The options require a retention that exceeds the longest publication.
+	outlasted := event.Expires != 0 && event.publishing >= s.virtual(event.Expires)
+	asked := event.hasTTL && s.publisherSetsTTL(event) && s.mayBeUnprotected(subscription.Group, event.Topic, event.Stored)
+	if s.checkedUnless(byOption, asked || outlasted) {
+		s.Violate("expected event %s to be kept until group %s has finished it; saw it deleted while it was %s",
+			event.ID, subscription.Group, state)
+	}
 }

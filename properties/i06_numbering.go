@@ -14,7 +14,7 @@ import (
 //
 // Attempts are numbered from 1 without gaps. Each starts one handler, and another only after that
 // has snoozed or Close has interrupted it. None follows a completed delivery, or is claimed before
-// it is due. A repeatedly lost worker adds up to a lock timeout to the backoff. An operator's retry
+// it is due. A repeatedly lost worker may add a lock timeout to the backoff. An operator's retry
 // grants exactly one attempt, due at once, and the delivery cannot complete without it. If a
 // retry that the policy allows gets there first, that is the attempt.
 var numbering = Property{

@@ -2,6 +2,7 @@ package properties
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/calls"
@@ -101,6 +102,8 @@ const (
 	stepsPerPoll = 10 // with its change stream
 	// Each poll also reconciles the pending deliveries, at worst one in each batch.
 	stepsPerPendingDelivery = 3
+	// In an ordered topic whose head waits, it also takes and releases the ordering lease.
+	stepsPerWaitingTopic = 20
 	// The scans for rare work run once in protocol.SweepLeases.
 	stepsPerRareScan = 20
 	// A guard's sweeper has its own interval, which no workload sets below sweepInterval.
@@ -117,6 +120,14 @@ func idleSteps(s *State) int {
 	for _, delivery := range s.Deliveries {
 		if !delivery.Terminal() {
 			poll += stepsPerPendingDelivery
+		}
+	}
+	for _, subscription := range s.Subscriptions {
+		waits := func(d *Delivery) bool {
+			return !d.Terminal() && d.Group == subscription.Group && d.Topic == subscription.Topic
+		}
+		if subscription.Ordered && slices.ContainsFunc(s.Deliveries, waits) {
+			poll += stepsPerWaitingTopic
 		}
 	}
 	engines := make([]int, len(s.Journal.Processes)+1) // by process

@@ -1,6 +1,7 @@
 package properties
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -10,16 +11,16 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// A completed delivery and its attempts soon get one expiry: completion plus retention, or the end
-// of the event's visibility window or of the audit's reach, if that is later. An event's retention
-// may count from cluster time.
+// A finished delivery and its attempts soon get one expiry: its completion or dismissal plus the
+// retention, or the end of the event's visibility window or of the audit's reach, if that is later.
 // A subscription lists the events that it skips only until its cursor has passed them.
 // A retry removes the expiry: from the delivery at once, from its attempts before the next one.
-// An event's retention begins after its delay, and it is kept until each attempt is due.
+// An event's retention begins after its delay, and may count from cluster time. I1 says what must
+// outlast it.
 var retention = Property{
 	ID: "I10", Name: "retention",
-	Statement: "Events and history are kept for the configured retention, and pending " +
-		"deliveries never expire.",
+	Statement: "Events and history are kept for the configured retention, and what is finished is deleted after it. " +
+		"Pending deliveries never expire.",
 	SkipsCommands: true,
 	New:           func() Checker { return &retentionChecker{} },
 }
@@ -49,8 +50,8 @@ func (d *retentionChecker) Observe(s *State, event *journal.Event) {
 	if c := s.Attempt; c != nil && c.Before == nil {
 		checkKept(s, s.DeliveryOf(c.After.DeliveryID))
 	}
-	if c := s.Attempt; c != nil && (c.Before == nil || snoozed(event)) {
-		checkEventOutlasts(s, c.After)
+	if event.Kind == journal.Deleted {
+		checkRetained(s, event.Data.(*journal.Write))
 	}
 	if c := s.Attempt; c != nil && c.After.Expires != 0 {
 		if delivery := s.DeliveryOf(c.After.DeliveryID); delivery != nil && s.underWay(delivery) {
@@ -70,11 +71,46 @@ func (s *State) underWay(d *Delivery) bool {
 	return !d.Terminal() && int64(len(s.AttemptsOf(d.ID))) > d.retry.after
 }
 
-func checkEventOutlasts(s *State, attempt *Attempt) {
-	event := s.EventOf(attempt.EventID)
-	if event != nil && !event.Gone && event.keptUntil != 0 && attempt.Due > max(s.latest(s.Now), s.virtual(event.keptUntil)) {
-		s.Violate("expected event %s to be kept until attempt %d is due at %v; saw it expire at %v",
-			event.ID, attempt.Number, attempt.Due, s.virtual(event.keptUntil))
+// checkRetained judges the deletion of an event by a collector.
+func checkRetained(s *State, write *journal.Write) {
+	event := s.EventOf(write.Key)
+	if event == nil || write.Point != string(protocol.EventDelete) {
+		return
+	}
+	s.checked()
+	if event.Expires == 0 || s.virtual(event.Expires) > s.latest(s.Now) {
+		s.Violate("expected event %s to be kept for its retention; saw it deleted before the end of that", event.ID)
+	}
+}
+
+// checkCollected judges an event that is still stored at the end of the run.
+func (d *retentionChecker) checkCollected(s *State, event *Event) {
+	if event.Expires == 0 || event.hasTTL || event.marked {
+		return
+	}
+	finished := max(s.virtual(event.Expires), s.LastFault, s.lastAction)
+	for _, subscription := range s.Subscriptions {
+		if subscription.Topic == event.Topic && !subscription.Cursors.passed(event.Position) {
+			return
+		}
+		finished = max(finished, s.servedSince(subscription.Group, subscription.Topic))
+	}
+	for _, delivery := range s.Deliveries {
+		if delivery.EventID != event.ID {
+			continue
+		}
+		if !delivery.Terminal() || delivery.failed() {
+			return
+		}
+		finished = max(finished, delivery.Ended)
+	}
+	var grace time.Duration
+	for _, e := range s.Engines {
+		review := cmp.Or(e.KeepsEvents/protocol.ReviewsPerRetention, 24*time.Hour)
+		grace = max(grace, review+2*(protocol.CollectInterval+e.PollInterval))
+	}
+	if finished+grace+s.stallTime(allProcesses, finished, s.Now) < d.closing {
+		s.Violate("expected finished event %s to be deleted within %v after its retention; saw it stay", event.ID, grace)
 	}
 }
 
@@ -87,6 +123,7 @@ func checkKept(s *State, d *Delivery) {
 
 func checkExpiry(s *State, before, after *Delivery) {
 	switch {
+	case before != nil && before.failed() && after.Expires == 0: // a failure is protected, or dismissed
 	case before != nil && after.Terminal() && before.Expires != 0 && after.Expires != before.Expires:
 		s.Violate("expected the expiry of delivery %s to be final; saw it changed or removed",
 			after.ID)
@@ -97,7 +134,8 @@ func checkExpiry(s *State, before, after *Delivery) {
 		s.Violate("expected the retention of delivery %s to count from its end; saw no date for that", after.ID)
 	default:
 		s.checked()
-		kept := time.Duration(after.Expires-after.EndedAt) * time.Millisecond
+		kept := time.Duration(after.Expires-max(after.EndedAt, after.dismissedAt)) * time.Millisecond
+		sinceEnd := time.Duration(after.Expires-after.EndedAt) * time.Millisecond
 		event := s.events[after.EventID]
 		inWindow := event != nil &&
 			after.Expires <= bson.DateTime(event.Position.Sequence.T+protocol.VisibilitySeconds)*1000
@@ -106,7 +144,7 @@ func checkExpiry(s *State, before, after *Delivery) {
 			if e.Prefix == unknownPrefix { // its options are unknown, so any retention may be its own
 				return kept >= 0
 			}
-			return kept == e.Retention || (extended && e.Retention > 0 && kept > e.Retention)
+			return kept == e.Retention || (sinceEnd == e.Retention && !e.keepsUnfinished) || (extended && e.Retention > 0 && kept > e.Retention)
 		}
 		if !slices.ContainsFunc(s.Engines, configured) {
 			s.Violate("expected delivery %s to be kept for the configured retention; saw %v",
@@ -143,6 +181,9 @@ func checkEventExpiry(s *State, event *Event) {
 func (d *retentionChecker) Finish(s *State) {
 	for _, event := range s.Events {
 		checkEventExpiry(s, event)
+		if !event.Gone {
+			d.checkCollected(s, event)
+		}
 	}
 	var grace time.Duration
 	for _, e := range s.Engines {
@@ -157,15 +198,16 @@ func (d *retentionChecker) Finish(s *State) {
 	}
 	grace += min(s.jump, protocol.StuckWindow)
 	for _, delivery := range s.Deliveries {
-		if !delivery.Terminal() || delivery.Gone {
+		if !delivery.Terminal() || delivery.Gone || (delivery.kept && delivery.failed()) {
 			continue
 		}
-		since := max(delivery.Ended, s.LastFault, endOfLegacyWindow(s, delivery))
+		since := max(delivery.Ended, s.virtual(delivery.dismissedAt), s.LastFault, endOfLegacyWindow(s, delivery))
 		if delivery.Expires == 0 && since+grace+s.stallTime(allProcesses, since, s.Now) < d.closing {
 			s.Violate("expected an expiry on completed delivery %s; saw none", delivery.ID)
 		}
 		for _, attempt := range s.AttemptsOf(delivery.ID) {
-			if delivery.Expires != 0 && !attempt.Gone && attempt.Status != "pending" && attempt.Expires != delivery.Expires {
+			protected := delivery.failed() && attempt.Expires == 0 // a collector keeps the attempts first
+			if delivery.Expires != 0 && !attempt.Gone && attempt.Status != "pending" && attempt.Expires != delivery.Expires && !protected {
 				s.Violate("expected attempt %d to expire with delivery %s; saw a different expiry",
 					attempt.Number, delivery.ID)
 			}

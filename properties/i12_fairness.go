@@ -126,9 +126,10 @@ func (s *State) hasWorkAndSlot(w subscriber, slots int) bool {
 		})
 }
 
-// unclaimed reports whether the attempt is of that group and topic, and waits for a claim.
+// unclaimed reports whether the attempt is of that group and topic, and waits for a claim. A suspect
+// one may have to wait for another to end.
 func (a *Attempt) unclaimed(group, topic string) bool {
-	return a.Status == "pending" && a.Token == "" && !a.Gone && a.Topic == topic && a.Group == group
+	return a.Status == "pending" && a.Token == "" && !a.Gone && !a.suspect && a.Topic == topic && a.Group == group
 }
 
 func (s *State) running(process int, topic string) (handlers int) {

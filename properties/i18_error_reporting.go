@@ -138,9 +138,9 @@ func hasCaller(point string) bool {
 // inBackground reports whether the step belongs to the engine's background loops.
 func inBackground(point string) bool {
 	part, _, _ := strings.Cut(point, ".")
-	return point == "event.read" || point == "event.keep" ||
+	return point == "event.read" || point == "event.keep" || point == "event.delete" ||
 		slices.Contains([]string{
-			"discovery", "cursor", "delivery", "attempt", "order", "retention", "reap", "reconcile", "leftover", "stream",
+			"discovery", "cursor", "delivery", "attempt", "order", "retention", "reap", "reconcile", "leftover", "stream", "collect",
 		}, part)
 }
 
@@ -165,7 +165,7 @@ func (u *errorReportingChecker) reported(s *State, process int, report string) {
 	u.outcomes = slices.DeleteFunc(u.outcomes, func(h *Handler) bool {
 		return h.Process == process && (names(protocol.AttemptSucceed) || names(protocol.AttemptFail) ||
 			names(protocol.AttemptVerify) || // the worker could not find out whether its outcome is stored
-			causeSnoozed.in(h.Error) && (names(protocol.EventKeep) || names(protocol.AttemptSnooze)) ||
+			causeSnoozed.in(h.Error) && names(protocol.AttemptSnooze) ||
 			strings.Contains(report, fmt.Sprintf("attempt %d of delivery %s: ", h.Number, h.DeliveryID)))
 	})
 }

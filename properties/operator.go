@@ -41,6 +41,8 @@ type retry struct {
 	// afterTakeover says that the delivery had ended when another group took over, and that this or
 	// an earlier retry came later.
 	afterTakeover bool
+	// givenUp says that an operator had skipped or dismissed the delivery, which lets its event go.
+	givenUp bool
 }
 
 // grants reports whether the attempt is the one that the reopening has asked for.
@@ -59,6 +61,11 @@ func reopened(c *Change[Delivery], event *journal.Event) bool {
 func skipped(c *Change[Attempt], event *journal.Event) bool {
 	return c != nil && c.Before != nil && c.Before.Status == "pending" && c.After.Code == "skipped" &&
 		operatorStep(event)
+}
+
+// dismissed reports whether the change gives up on a failed delivery.
+func dismissed(c *Change[Delivery]) bool {
+	return c != nil && c.Before != nil && c.Before.dismissedAt == 0 && c.After.dismissedAt != 0
 }
 
 // ranNow reports whether the change is an operator's end of an unclaimed attempt's wait.
@@ -83,6 +90,7 @@ func (s *State) applyOperatorAction(event *journal.Event, write *journal.Write) 
 		now.retry = retry{
 			after: int64(len(s.AttemptsOf(now.ID))), at: s.virtual(document.Get(write.Document, "updatedAt")),
 			afterTakeover: now.retry.afterTakeover || s.endedBeforeTakeover(s.Delivery.Before),
+			givenUp:       now.retry.givenUp || !s.Delivery.Before.failed(),
 		}
 		// The policy's own retry may have been created since the operator read the failure.
 		failed := s.Delivery.Before.finalAttempt
@@ -95,7 +103,7 @@ func (s *State) applyOperatorAction(event *journal.Event, write *journal.Write) 
 		if d := s.DeliveryOf(s.Attempt.After.DeliveryID); d != nil && d.retry.grants(s.Attempt.After) {
 			d.retry.overtaken = true
 		}
-	case skipped(s.Attempt, event), ranNow(s.Attempt, event):
+	case skipped(s.Attempt, event), ranNow(s.Attempt, event), dismissed(s.Delivery):
 		s.lastAction = s.Now
 	}
 }
@@ -108,6 +116,8 @@ func checkRecorded(s *State, event *journal.Event) {
 		kind = "retry"
 	case skipped(s.Attempt, event):
 		kind = "skip"
+	case dismissed(s.Delivery):
+		kind = "dismiss"
 	case c == nil || c.Before == nil || c.Before.paused == c.After.paused:
 		return
 	case c.After.paused:

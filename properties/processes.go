@@ -39,16 +39,17 @@ type Handler struct {
 
 // Engine is an opened engine of a process.
 type Engine struct {
-	Process, Life int
-	Group         string
-	Prefix        string
-	LockTimeout   time.Duration
-	PollInterval  time.Duration
-	Retention     time.Duration // of history; zero for no expiry
-	KeepsEvents   time.Duration // retention of events; zero for no expiry
-	Limits        []Limit       // by topic
-	legacyWindow  time.Duration
-	closing       bool // the journal has its own Close
+	Process, Life   int
+	Group           string
+	Prefix          string
+	LockTimeout     time.Duration
+	PollInterval    time.Duration
+	Retention       time.Duration // of history; zero for no expiry
+	KeepsEvents     time.Duration // retention of events; zero for no expiry
+	Limits          []Limit       // by topic
+	legacyWindow    time.Duration
+	keepsUnfinished bool // it has not asked for ExpireUnfinished
+	closing         bool // the journal has its own Close
 }
 
 // Limit is how many handlers of a topic may run at once in a process.
@@ -62,6 +63,7 @@ func (s *State) opened(process int, engine *journal.Engine) {
 		Process: process, Life: s.lives[process], Group: engine.Group, Prefix: engine.Prefix,
 		LockTimeout: engine.LockTimeout, PollInterval: engine.PollInterval, Retention: engine.HistoryRetention,
 		KeepsEvents: engine.EventRetention, legacyWindow: cmp.Or(engine.LegacyWindow, protocol.DefaultLegacyWindow),
+		keepsUnfinished: engine.KeepsUnfinished,
 	})
 }
 
@@ -121,7 +123,8 @@ func (s *State) subscribed(event *journal.Event, subscription *journal.Subscript
 	switch stored := s.SubscriptionOf(subscription.Group, subscription.Topic); {
 	case stored == nil:
 	case stored.subscribedStep == 0:
-		stored.subscribedStep, stored.since, stored.latest = event.Step, event.Time, subscription.Latest
+		stored.subscribedStep, stored.since = event.Step, event.Time
+		stored.latest = subscription.Latest && !(subscription.FirstGetsAll && stored.isFirst)
 	case stored.latest && stored.recreated.task == event.Task: // the subscriber saw a new group
 		stored.subscribedStep = max(stored.subscribedStep, stored.recreated.step)
 	}

@@ -164,7 +164,7 @@ func (t *engineView) describeWrite(write *journal.Write) string {
 	case protocol.AttemptSnooze:
 		return "snoozes " + what
 	case protocol.EventKeep:
-		return "postpones the expiry of " + t.name(write.Key)
+		return "keeps " + t.name(write.Key) + " for the groups that have not finished it"
 	case protocol.SubscriptionRetire:
 		return "pauses group " + document.Text(d, "consumerGroup") + ", to replace it"
 	case protocol.SubscriptionInherit:

@@ -38,8 +38,8 @@ var daily = []Scenario{
 	{
 		Name:  "snooze",
 		Title: "a handler snoozes beyond its event's retention",
-		Story: "Events are kept for 30 s. The handler snoozes for 100 s, so its worker extends the " +
-			"event's expiry first. The same attempt then runs again, and no retry is " +
+		Story: "Events are kept for 30 s. The handler snoozes for 100 s, and its event stays " +
+			"meanwhile. The same attempt then runs again, and no retry is " +
 			"spent. At most once: the delivery fails instead.",
 		Workload: Workload{
 			EventRetention: 30 * time.Second,

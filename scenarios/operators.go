@@ -40,9 +40,29 @@ func (w Workload) addOperators(world *sim.World) {
 	if w.rollsBack() {
 		world.Add("rollback", w.rollBack)
 	}
-	if w.operators.busy = w.OperateAt > 0; w.operators.busy {
+	w.operators.busy = w.OperateAt+w.ReviewAt > 0
+	switch {
+	case w.OperateAt > 0:
 		world.Add("operator", w.operate)
+	case w.ReviewAt > 0:
+		world.Add("operator", w.review)
 	}
+}
+
+// review retries or dismisses what has failed in the first group.
+func (w Workload) review(ctx context.Context, p *sim.Process) error {
+	scope := operate.Scope{Group: groupNames[0]}
+	wait := func(ctx context.Context, _ *operate.Client) error { return p.Sleep(ctx, w.ReviewAt-p.World().Now()) }
+	act := retry(scope, operate.Failed)
+	if w.Dismisses {
+		act = func(ctx context.Context, client *operate.Client) error {
+			_, err := client.DismissAll(ctx, operate.Filter{Scope: scope}, onCall)
+			return err
+		}
+	}
+	err := w.follow(ctx, p, &w.operators.actions, []step{wait, act})
+	w.operators.busy = err != nil
+	return err
 }
 
 // follow takes the steps from *next on.

@@ -28,6 +28,7 @@ type progress struct {
 func (w Workload) publish(ctx context.Context, p *sim.Process, clients *mongodriver.Clients, progress *progress) error {
 	options := w.options(0)
 	options.ChangeStreams = engine.ChangeStreamsDisabled
+	options.ExpireUnfinished = w.ExpireUnfinished || w.ExpiringPublishers
 	if progress.legacy {
 		options.Store = legacyPublisher{p.Store()}
 	}

@@ -78,6 +78,9 @@ func (r replica) consume(ctx context.Context, p *sim.Process) error {
 	if r.Mixed && r.number%2 == 1 {
 		options.LockTimeout /= 3
 	}
+	if r.ExpiringReplica && r.number == 0 {
+		options.ExpireUnfinished = true
+	}
 	if r.PulseLike && r.number == 0 {
 		options.Store = pulseLike{p.Store()}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
@@ -104,15 +105,12 @@ var deliveries = []Scenario{
 	{
 		Name:  "heartbeat-stall",
 		Title: "a worker's heartbeat hangs, it loses its lease, and its late success is fenced out",
-		Story: "The handler works for 45 s and ignores its context. Its first heartbeat hangs, so its lease of " +
+		Story: "The handler works for 36 s and ignores its context. Two heartbeats hang, so its lease of " +
 			"30 s expires: the attempt becomes worker_lost and another worker runs the next one. When the " +
 			"stale handler returns, its success carries a token that no longer matches, and is refused. At " +
 			"most once: the delivery ends without another run.",
-		Workload: Workload{ClientTimeout: noTimeout, Topics: []TopicLoad{{Do: Work{Time: 45 * time.Second, Stubborn: true}}}},
-		Faults: []faults.Fault{{
-			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
-			Position: faults.Before, Occurrence: 1, Span: 2 * time.Minute,
-		}},
+		Workload: Workload{ClientTimeout: noTimeout, Topics: []TopicLoad{{Do: Work{Time: 36 * time.Second, Stubborn: true}}}},
+		Faults:   SilentHeartbeats(protocol.AttemptHeartbeat, faults.Before, 2*time.Minute),
 		Expect: func(v Variant) Expectation {
 			expected := afterLostWorker(1, 1)(v)
 			expected.Fenced = true
@@ -122,16 +120,13 @@ var deliveries = []Scenario{
 	{
 		Name:  "slow-heartbeat",
 		Title: "a heartbeat is applied, and its reply comes too late",
-		Story: "The handler works for a minute. The reply to its first heartbeat takes 25 s, so " +
+		Story: "The handler works for a minute. The replies to two heartbeats take 25 s, so " +
 			"the worker must assume that its lease is lost, and cancels the handler's " +
 			"context. The lease was in fact renewed, so the worker itself records the " +
 			"attempt: as worker_lost, not as a handler error.",
 		Workload: Workload{ClientTimeout: noTimeout, Topics: []TopicLoad{{Do: Work{Time: time.Minute}}}},
-		Faults: []faults.Fault{{
-			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
-			Position: faults.Unanswered, Occurrence: 1, Span: 25 * time.Second,
-		}},
-		Expect: afterLostWorker(1, 0),
+		Faults:   SilentHeartbeats(protocol.AttemptHeartbeat, faults.Unanswered, 25*time.Second),
+		Expect:   afterLostWorker(1, 0),
 	},
 	{
 		Name:     "dropped-notification",
@@ -336,14 +331,14 @@ var deliveries = []Scenario{
 	},
 	{
 		Name:  "visible-too-late",
-		Title: "the server stalls for 20 s between an event's timestamp and its write",
+		Title: "the server stalls for 9 s between an event's timestamp and its write",
 		Story: "The reply shows when the event was stamped and when it was written. A cursor may " +
 			"have passed the timestamp in between, so Publish restamps the event before it " +
 			"returns.",
 		Workload: Workload{ClientTimeout: noTimeout, Publishers: 2, Topics: []TopicLoad{{Events: 2, Pause: 7 * time.Second}}},
 		Faults: []faults.Fault{{
 			Kind: faults.VisibilityGap, Process: "publisher", Point: string(protocol.Publish),
-			Position: faults.Before, Occurrence: 1, Span: 20 * time.Second,
+			Position: faults.Before, Occurrence: 1, Span: 9 * time.Second,
 		}},
 		Expect: once,
 	},
@@ -525,6 +520,15 @@ func crash(point string, position faults.Position) faults.Fault {
 		Kind: faults.Crash, Process: faults.AnyProcess, Point: point, Position: position,
 		Occurrence: 1, Span: 5 * time.Second,
 	}
+}
+
+// SilentHeartbeats stalls the first two heartbeats. A worker gives up on one and sends the next in
+// time, so it takes two to cost a lease.
+func SilentHeartbeats(point store.Point, position faults.Position, span time.Duration) []faults.Fault {
+	first := faults.Fault{Kind: faults.Stall, Process: faults.AnyProcess, Point: string(point), Position: position, Occurrence: 1, Span: span}
+	second := first
+	second.Occurrence = 2
+	return []faults.Fault{first, second}
 }
 
 func once(Variant) Expectation {

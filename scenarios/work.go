@@ -22,6 +22,10 @@ type Work struct {
 	Later time.Duration
 	// FailFirst is how many attempts fail before they have the effect.
 	FailFirst int
+	// FailUntil is the virtual time before which every attempt fails, as in an outage.
+	FailUntil time.Duration
+	// HangFirst is how many attempts wait for an answer that never comes, until they are cancelled.
+	HangFirst int
 	// Misleading failures wrap ErrLeaseLost, as errors from another lease library might.
 	Misleading bool
 	// FailBy is how those attempts fail. Default: ByError.
@@ -64,6 +68,12 @@ func (k Work) task(world *sim.World, eng *engine.Engine) task {
 	return func(ctx context.Context, event engine.Event[Order], perform effect) error {
 		if left := k.SnoozeUntil - world.Now(); left > 0 && k.affects(event.Data) {
 			return engine.Snooze(max(min(left, cmp.Or(k.SnoozeStep, left)), time.Second))
+		}
+		if world.Now() < k.FailUntil && k.affects(event.Data) {
+			return k.failure()
+		}
+		if event.Attempt <= k.HangFirst && k.affects(event.Data) {
+			return sim.Sleep(ctx, 1000*time.Hour)
 		}
 		if k.Fenced {
 			perform = fencedEffect

@@ -70,6 +70,9 @@ type Workload struct {
 	EventRetention   time.Duration
 	DiscoveryBatch   int
 	ReconcileBatch   int
+	// ExpireUnfinished is the option of all engines. ExpiringPublishers gives it only to the
+	// publishers, and ExpiringReplica only to the first replica, which then behave as Pulse does.
+	ExpireUnfinished, ExpiringPublishers, ExpiringReplica bool
 	// Sizes shrinks pages, batches and queues of the engines, as in {"audit-page": 2}. Package
 	// internal/protocol/sizes has the names. Default: the sizes of production.
 	Sizes map[string]int
@@ -109,6 +112,8 @@ type Workload struct {
 	// Latest makes new subscriptions begin with what is published after them. Default: with the
 	// oldest event.
 	Latest bool
+	// DefaultStart leaves OffsetReset unset instead. It needs a single group.
+	DefaultStart bool
 	// RollAt is when worker-1 closes while the others continue, as in a rolling deployment.
 	// Default: never.
 	RollAt time.Duration
@@ -135,6 +140,10 @@ type Workload struct {
 	// OperateAt is when the process "operator" begins to skip, pause, resume and retry in the first
 	// topic. Default: never.
 	OperateAt time.Duration
+	// ReviewAt is when the process "operator" instead retries the failed deliveries of the first
+	// group, or with Dismisses dismisses them. Default: never.
+	ReviewAt  time.Duration
+	Dismisses bool
 	// Codec is how the processes' clients encode data. Default: as package bson does.
 	Codec Codec
 	// LeaveAt is when worker-1 unsubscribes from everything, to subscribe again a lock timeout
@@ -214,8 +223,13 @@ func (w Workload) withDefaults() Workload {
 		if topic.Name == "" {
 			topic.Name = "order.created"
 		}
-		if topic.Options.OffsetReset = engine.Earliest; w.Latest {
+		switch {
+		case w.DefaultStart:
+			topic.Options.OffsetReset = ""
+		case w.Latest:
 			topic.Options.OffsetReset = engine.Latest
+		default:
+			topic.Options.OffsetReset = engine.Earliest
 		}
 		topic.Events = max(1, topic.Events)
 	}
@@ -280,7 +294,7 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 			}
 			sum = sum.Flags(p.finished)
 		}
-		if w.OperateAt > 0 || w.rollsBack() {
+		if w.OperateAt+w.ReviewAt > 0 || w.rollsBack() {
 			sum = sum.Numbers(int64(w.operators.rollback), int64(w.operators.actions), int64(w.operators.rolledBackAt))
 		}
 		if w.Aftermath != "" {
@@ -320,6 +334,7 @@ func (w Workload) options(group int) engine.Options {
 		PollInterval:     w.PollInterval,
 		HistoryRetention: w.HistoryRetention,
 		EventRetention:   w.EventRetention,
+		ExpireUnfinished: w.ExpireUnfinished,
 		DiscoveryBatch:   w.DiscoveryBatch,
 		ReconcileBatch:   w.ReconcileBatch,
 		LegacyWindow:     w.LegacyWindow,

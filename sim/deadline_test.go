@@ -86,7 +86,7 @@ func TestEveryCallHonorsItsDeadline(t *testing.T) {
 			return err
 		},
 		"subscription.latest": func(ctx context.Context, _ *sim.Process, eng *engine.Engine) error {
-			_, err := topic.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(context.Context, engine.Event[int]) error { return nil })
+			_, err := topic.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Latest}, func(context.Context, engine.Event[int]) error { return nil })
 			return err
 		},
 		"backlog.count": func(ctx context.Context, _ *sim.Process, eng *engine.Engine) error {

@@ -34,7 +34,7 @@ func (h *simulatedHost) recordCall(kind journal.Kind, data journal.Data) {
 func (h *simulatedHost) Subscribed(sub observe.Subscription) {
 	h.recordCall(journal.Subscribed, &journal.Subscription{
 		Group: sub.Group, Topic: sub.Topic, Concurrency: sub.Concurrency, MaxRetries: int64(sub.MaxRetries),
-		RetryDelay: sub.RetryDelay, Latest: sub.Latest,
+		RetryDelay: sub.RetryDelay, Latest: sub.Latest, FirstGetsAll: sub.FirstGetsAll,
 	})
 }
 

@@ -25,7 +25,7 @@ func runWithFaults(t *testing.T, kinds ...faults.Kind) *journal.Journal {
 			Occurrence: 1, Span: 8 * time.Second,
 		})
 	}
-	return runWorld(t, sim.Config{Plan: plan}, engine.SubscribeOptions{}, noopHandler)
+	return runWorld(t, sim.Config{Plan: plan, ClientTimeout: -1}, engine.SubscribeOptions{}, noopHandler)
 }
 
 // times returns when events of the kind occurred.

@@ -16,7 +16,30 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/opsformat"
 )
 
-func (a *app) retry() *cobra.Command {
+// deliveryAction is an action on one delivery, or on all that match.
+type deliveryAction struct {
+	kind, summary, example string
+	states                 []operate.State // that --all can select
+	one                    func(*operate.Client, context.Context, operate.Ref, operate.Request) (operate.Result, error)
+	all                    func(*operate.Client, context.Context, operate.Filter, operate.Request) (operate.Result, error)
+}
+
+var (
+	retryAction = deliveryAction{
+		kind: "retry", summary: "Give failed deliveries their next attempt, or run a waiting one now",
+		example: `  fencepost retry --all --group billing --error 503 --reason "provider is back"`,
+		states:  []operate.State{operate.Failed, operate.Skipped, operate.Dismissed},
+		one:     (*operate.Client).Retry, all: (*operate.Client).RetryAll,
+	}
+	dismissAction = deliveryAction{
+		kind: "dismiss", summary: "Give up on failed deliveries, so that they and their events can expire",
+		example: `  fencepost dismiss --all --group billing --error "unknown account" --reason "closed accounts"`,
+		states:  []operate.State{operate.Failed},
+		one:     (*operate.Client).Dismiss, all: (*operate.Client).DismissAll,
+	}
+)
+
+func (a *app) onDeliveries(action deliveryAction) *cobra.Command {
 	var (
 		selected selection
 		ref      operate.Ref
@@ -24,8 +47,7 @@ func (a *app) retry() *cobra.Command {
 		all, yes bool
 	)
 	command := &cobra.Command{
-		Use: "retry {EVENT | --all}", Short: "Give failed deliveries their next attempt, or run a waiting one now",
-		Example: `  fencepost retry --all --group billing --error 503 --reason "provider is back"`,
+		Use: action.kind + " {EVENT | --all}", Short: action.summary, Example: action.example,
 		Args: func(command *cobra.Command, args []string) error {
 			if len(args) > 1 || all == (len(args) == 1) {
 				return errors.New("expected either one event ID or --all")
@@ -39,43 +61,43 @@ func (a *app) retry() *cobra.Command {
 		},
 		RunE: a.connected(func(ctx context.Context, c *operate.Client, args []string) error {
 			if all {
-				return a.retryAll(ctx, c, selected.Filter, request, yes)
+				return a.onAll(ctx, c, action, selected.Filter, request, yes)
 			}
 			ref.Group, ref.EventID = selected.Group, args[0]
-			result, err := c.Retry(ctx, ref, request)
-			return a.report("retry", request, result, err)
+			result, err := action.one(c, ctx, ref, request)
+			return a.report(action.kind, request, result, err)
 		}),
 	}
-	selected.addFlags(command, operate.Failed, operate.Skipped)
+	selected.addFlags(command, action.states...)
 	attemptFlag(command, &ref)
 	requestFlags(command, &request)
-	command.Flags().BoolVar(&all, "all", false, "retry all that match")
+	command.Flags().BoolVar(&all, "all", false, action.kind+" all that match")
 	command.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
 	command.MarkFlagsMutuallyExclusive("all", "attempt")
 	return command
 }
 
-func (a *app) retryAll(
-	ctx context.Context, c *operate.Client, filter operate.Filter, request operate.Request, yes bool,
+func (a *app) onAll(
+	ctx context.Context, c *operate.Client, action deliveryAction, filter operate.Filter, request operate.Request, yes bool,
 ) error {
 	if !yes && !request.DryRun {
-		plan, err := c.RetryAll(ctx, filter, operate.Request{DryRun: true})
+		plan, err := action.all(c, ctx, filter, operate.Request{DryRun: true})
 		if err != nil || plan.Changed == 0 {
-			return a.report("retry", operate.Request{DryRun: true}, plan, err)
+			return a.report(action.kind, operate.Request{DryRun: true}, plan, err)
 		}
 		a.printCaveats(plan)
-		fmt.Fprintln(a.errOut, opsformat.Outcome("retry", plan, true))
+		fmt.Fprintln(a.errOut, opsformat.Outcome(action.kind, plan, true))
 		if err := a.confirm(ctx); err != nil {
 			return err
 		}
 		filter.Until = plan.Until
 	}
-	result, err := c.RetryAll(ctx, filter, request)
+	result, err := action.all(c, ctx, filter, request)
 	if err != nil && !result.Until.IsZero() && !request.DryRun {
-		return fmt.Errorf("%w\nRetried at least %s. To go on, repeat the command with --until %s",
-			err, opsformat.Deliveries(result.Changed), result.Until.Format(time.RFC3339Nano))
+		return fmt.Errorf("%w\n%s at least %s. To go on, repeat the command with --until %s",
+			err, opsformat.PastTense[action.kind], opsformat.Deliveries(result.Changed), result.Until.Format(time.RFC3339Nano))
 	}
-	return a.report("retry", request, result, err)
+	return a.report(action.kind, request, result, err)
 }
 
 func (a *app) confirm(ctx context.Context) error {

@@ -74,7 +74,7 @@ func (a *app) run(ctx context.Context, args []string) int {
 func (a *app) root() *cobra.Command {
 	root := &cobra.Command{
 		Use: "fencepost",
-		Long: "Inspect an engine's deliveries, and retry, skip, pause, resume or remove them.\n\n" +
+		Long: "Inspect an engine's deliveries, and retry, skip, dismiss, pause, resume or remove them.\n\n" +
 			"Set " + uriVariable + " to the engine's database, such as mongodb://localhost/shop.\n" +
 			"Exit codes: 0 done, 1 failed or not found, 2 invalid usage, 3 refused in whole or in part.",
 		SilenceErrors: true, SilenceUsage: true,
@@ -90,7 +90,7 @@ func (a *app) root() *cobra.Command {
 	flags.DurationVar(&a.timeout, "timeout", 15*time.Second, "time limit of each database command")
 	flags.BoolVar(&a.json, "json", false, "print JSON")
 	root.AddCommand(
-		a.status(), a.list(), a.show(), a.retry(), a.skip(), a.remove(), a.console(),
+		a.status(), a.list(), a.show(), a.onDeliveries(retryAction), a.skip(), a.onDeliveries(dismissAction), a.remove(), a.console(),
 		a.topicAction("pause", "Stop a group from starting handlers of a topic", (*operate.Client).Pause),
 		a.topicAction("resume", "End a pause", (*operate.Client).Resume),
 	)

@@ -55,7 +55,7 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 	step, records := &attempt.Step{}, g.records()
 	return func(ctx context.Context, event engine.Event[T]) error {
 		key := attempt.Key{Records: records, Group: event.ConsumerGroup, Topic: event.Topic, Event: event.ID}
-		return step.Run(ctx, key, func(ctx context.Context) (skipped bool, err error) {
+		return step.Run(ctx, key, event.Data, func(ctx context.Context) (skipped bool, err error) {
 			skipped = true
 			err = consume(ctx, g, event, func(ctx context.Context) error {
 				skipped = false

@@ -38,7 +38,7 @@ func (r Request) record(kind string) bson.E { return lifecycle.RecordAction(kind
 
 // Action is the record of what an operator did.
 type Action struct {
-	Kind   string    `json:"kind" bson:"kind"` // retry, skip, pause, resume or remove
+	Kind   string    `json:"kind" bson:"kind"` // retry, skip, dismiss, pause, resume or remove
 	By     string    `json:"by" bson:"by"`
 	Reason string    `json:"reason" bson:"reason"`
 	At     time.Time `json:"at" bson:"at"`
@@ -55,7 +55,7 @@ type Result struct {
 	// OnlyCopies is set if Remove found no subscription, only the copies of an interrupted
 	// takeover.
 	OnlyCopies bool `json:"onlyCopies,omitempty"`
-	// Until is the bound that RetryAll used.
+	// Until is the bound that RetryAll or DismissAll used.
 	Until time.Time `json:"until,omitzero"`
 }
 

@@ -176,7 +176,7 @@ func TestEachSafeguardHasAMutantThatIsKilled(t *testing.T) {
 	} {
 		all := incidents()
 		in := all[slices.IndexFunc(all, func(in incident) bool { return in.name == m.incident })]
-		in.mutate = m.mutate
+		in.mutate, in.expires = m.mutate, m.killer == "I10 "
 		kills := func(fault faults.Fault) bool {
 			if fault.Kind != faults.LateCommand && fault.Kind != faults.Freeze {
 				return false

@@ -18,7 +18,8 @@ const (
 	Running   State = "running"   // a worker holds its lease
 	Abandoned State = "abandoned" // its lease has expired, and no replica has reaped it yet
 	Retrying  State = "retrying"  // waits after a failure, also one in a replaced group
-	Failed    State = "failed"    // ended with an error
+	Failed    State = "failed"    // ended with an error, and is kept until an operator acts
+	Dismissed State = "dismissed" // has failed, and an operator has given up on it
 	Skipped   State = "skipped"   // ended by an operator
 	Succeeded State = "succeeded"
 	// Pending selects every delivery that has not ended. As a delivery's own state, it means that
@@ -28,14 +29,14 @@ const (
 
 // States lists all states.
 func States() []State {
-	return []State{Failed, Retrying, Abandoned, Running, Queued, Pending, Skipped, Succeeded}
+	return []State{Failed, Retrying, Abandoned, Running, Queued, Pending, Skipped, Dismissed, Succeeded}
 }
 
 // Retryable reports whether a delivery in this state has ended without success.
-func (s State) Retryable() bool { return s == Failed || s == Skipped }
+func (s State) Retryable() bool { return s == Failed || s == Skipped || s == Dismissed }
 
 // CodeSkipped is the [Failure.Code] of an attempt that an operator has skipped.
-const CodeSkipped = "skipped"
+const CodeSkipped = lifecycle.CodeSkipped
 
 // Failure is why an attempt failed.
 type Failure struct {
@@ -44,6 +45,8 @@ type Failure struct {
 	Message   string `json:"message" bson:"message"`
 	Stack     string `json:"stack,omitempty" bson:"stack"`
 	Permanent bool   `json:"permanent,omitempty" bson:"permanent"`
+	// DismissedAt is when an operator gave up on the delivery.
+	DismissedAt time.Time `json:"dismissedAt,omitzero" bson:"dismissedAt"`
 }
 
 // Delivery is one group's work on one event.
@@ -126,6 +129,8 @@ func outcome(status string, failure *Failure) State {
 		return Pending
 	case failure != nil && failure.Code == CodeSkipped:
 		return Skipped
+	case failure != nil && !failure.DismissedAt.IsZero():
+		return Dismissed
 	}
 	return Failed
 }

@@ -11,6 +11,8 @@ import (
 	"unicode/utf8"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 )
 
 // Filter selects deliveries.
@@ -18,8 +20,8 @@ type Filter struct {
 	Scope
 	// State defaults to Failed.
 	State State
-	// ErrorContains is a text in the error's message or code, in any case. It needs the state
-	// Failed or Skipped.
+	// ErrorContains is a text in the error's message or code, in any case. It needs a state
+	// that is Retryable.
 	ErrorContains string
 	// Since (inclusive) and Until (exclusive) bound when the delivery ended.
 	Since, Until time.Time
@@ -32,7 +34,7 @@ func (f Filter) withDefaults() (Filter, error) {
 	case !slices.Contains(States(), f.State):
 		problem = fmt.Sprintf("state %q is not one of %v", f.State, States())
 	case f.ErrorContains != "" && !f.State.Retryable():
-		problem = "only failed and skipped deliveries can be searched by error"
+		problem = "only failed, skipped and dismissed deliveries can be searched by error"
 	case !utf8.ValidString(f.ErrorContains) || strings.ContainsRune(f.ErrorContains, 0):
 		problem = "the error text must be UTF-8 without NUL"
 	case bounded && !f.State.Retryable() && f.State != Succeeded:
@@ -49,7 +51,9 @@ func (f Filter) withDefaults() (Filter, error) {
 func (f Filter) conditions() (all bson.D) {
 	switch f.State {
 	case Failed:
-		all = bson.D{is("status", statusError), is("error.code", doc("$ne", CodeSkipped))}
+		all = slices.Clone(lifecycle.IsFailed)
+	case Dismissed:
+		all = bson.D{is("status", statusError), is(lifecycle.DismissedAt, doc("$exists", true))}
 	case Skipped:
 		all = bson.D{is("status", statusError), is("error.code", CodeSkipped)}
 	case Succeeded:

@@ -1,5 +1,6 @@
-// Package operate inspects an engine's deliveries, and retries, skips, pauses and removes them.
-// It talks only to the database, so it needs no running engine. See docs/engine/operating.md.
+// Package operate inspects an engine's deliveries, and retries, skips, dismisses, pauses and
+// removes them. It talks only to the database, so it needs no running engine. See
+// docs/engine/operating.md.
 //
 //	client, err := operate.New(operate.Options{Store: mongostore.New(database)})
 //	...

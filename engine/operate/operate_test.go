@@ -249,7 +249,7 @@ func TestRemoveDeletesOneSubscriptionAndCanBeRepeated(t *testing.T) {
 		must(0, s.Close())
 		count := func(topic any) (n int64) {
 			for _, name := range []string{"subscriptions", "deliveries", "history"} {
-				n += must(s.collection(name).CountDocuments(ctx, bson.M{"topic": topic}))
+				n += must(s.collection(name).CountDocuments(ctx, bson.M{"topic": topic, "consumerGroup": bson.M{"$exists": true}}))
 			}
 			return n
 		}

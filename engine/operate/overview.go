@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -33,14 +34,17 @@ type TopicStatus struct {
 	// OldestAge is the age of the oldest event that has not ended, in whole seconds. An event whose
 	// first attempt is delayed or snoozed has no age until that is due.
 	OldestAge int64 `json:"oldestAgeSeconds"`
+	// HeldAge is OldestAge with the failed deliveries. The group keeps events of that age from being
+	// deleted. It gets a warning once that exceeds their retention.
+	HeldAge int64 `json:"heldAgeSeconds"`
 	// Head is the event that an ordered topic handles next, or now.
 	Head string `json:"head,omitempty"`
 	// HeadDueAt is when the head is due, if later events wait for its delay or snooze.
 	HeadDueAt time.Time `json:"headDueAt,omitzero"`
 	// Actions are the latest pauses and resumes, oldest first.
 	Actions []Action `json:"actions,omitempty"`
-	// Warnings name what an older replica at work would get wrong, and what an unfinished takeover
-	// has left. Each continues the topic's name.
+	// Warnings name what a replica of Pulse at work would get wrong, what an unfinished takeover has
+	// left, and why old events are kept. Each continues the topic's name.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
@@ -71,9 +75,27 @@ func (c *Client) Overview(ctx context.Context, scope Scope) ([]TopicStatus, erro
 		if err != nil {
 			return nil, err
 		}
-		overview[i].Warnings = append(lifecycle.OldReplicaWarnings(claims), copies...)
+		overview[i].Warnings = slices.Concat(lifecycle.OldReplicaWarnings(claims), copies, warnOfHeldEvents(s, overview[i]))
 	}
 	return overview, nil
+}
+
+// warnOfHeldEvents says what an operator can do about a group that keeps events beyond their
+// retention.
+func warnOfHeldEvents(s subscription, t TopicStatus) []string {
+	retention := cmp.Or(time.Duration(s.RetentionMs)*time.Millisecond, lifecycle.DefaultRetention)
+	var remedy string
+	switch {
+	case time.Duration(t.HeldAge)*time.Second <= retention:
+		return nil
+	case s.Successor.Group != "":
+		remedy = "remove the group, which " + s.Successor.Group + " has replaced"
+	case t.HeldAge > t.OldestAge:
+		remedy = "retry or dismiss its failed deliveries"
+	default:
+		remedy = "let the group handle them, or remove it"
+	}
+	return []string{"holds events beyond their retention, which keeps them from being deleted: " + remedy}
 }
 
 // counter is one part of the query of an overview.
@@ -114,6 +136,9 @@ func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error
 		if row.Count > 0 {
 			into := counters[row.Counter].into
 			*into = min(*into+row.Count, MaxCount)
+			if into == &t.Failed && !row.FirstCreated.IsZero() {
+				t.HeldAge = int64(s.Now.Sub(row.FirstCreated).Seconds())
+			}
 		} else if s.Ordered {
 			t.Head = row.EventID
 		}
@@ -136,6 +161,7 @@ func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error
 		oldest = lifecycle.DecodeDueWork(groups, now).Age
 	}
 	t.OldestAge = max(t.OldestAge, int64(oldest.Seconds()))
+	t.HeldAge = max(t.HeldAge, t.OldestAge)
 	t.Queued = max(t.Queued, pending-t.Running-t.Abandoned-t.Retrying)
 	if err == nil && t.Head != "" && notDue > 0 && pending+t.Undiscovered > 1 {
 		var head []Attempt
@@ -156,6 +182,8 @@ type statusRow struct {
 	Created   time.Time      `bson:"eventCreatedAt"`
 	Sequence  bson.Timestamp `bson:"eventSequence"`
 	NotBefore time.Time      `bson:"notBefore"`
+	// FirstCreated is the earliest publication among the deliveries of a count.
+	FirstCreated time.Time `bson:"firstCreated"`
 }
 
 func (c *Client) statusQuery(s subscription, counters []counter) store.Command {
@@ -171,7 +199,7 @@ func (c *Client) statusQuery(s subscription, counters []counter) store.Command {
 				doc("$limit", int32(MaxCount)),
 				doc("$group", bson.D{
 					is("_id", nil), is("counter", doc("$first", int32(i))),
-					is("count", doc("$sum", int32(1))),
+					is("count", doc("$sum", int32(1))), is("firstCreated", doc("$min", "$eventCreatedAt")),
 					is("eventSequence", doc("$min", doc("$ifNull", bson.A{"$firstSequence", "$sequence"}))),
 				}),
 			)),

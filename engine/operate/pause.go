@@ -12,7 +12,7 @@ import (
 )
 
 // Pause stops a group from starting handlers of a topic. Each replica obeys from its next poll on.
-// Running handlers finish. Publishing, discovery and the expiry of events go on.
+// Running handlers finish. Publishing and discovery go on, and the events wait.
 // In a transaction, wrap the context in [Immediately] or [OnCommit].
 func (c *Client) Pause(ctx context.Context, scope Scope, request Request) (Result, error) {
 	return c.setPaused(ctx, scope, request, true)

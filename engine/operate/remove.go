@@ -22,7 +22,8 @@ const (
 )
 
 // Remove deletes a group's subscription to a topic, with its deliveries and their attempts. Events
-// stay. It cannot be undone. The topic must be paused, as it is once another group has replaced it.
+// stay, but a later group does not get them by default. It cannot be undone. The topic must be
+// paused, as it is once another group has replaced it.
 //
 // Of a group whose takeover was interrupted and rolled back, it deletes the copied deliveries,
 // and changes nothing if there are none.
@@ -109,6 +110,9 @@ func (c *Client) remove(ctx context.Context, s subscription, request Request) er
 		}
 	}
 	if _, err := c.write(ctx, lifecycle.RecordRemoval(c.subscriptions, s.Group, s.Topic)); err != nil {
+		return err
+	}
+	if _, err := c.write(ctx, lifecycle.RecordLastRemoval(c.subscriptions, s.Topic)); err != nil {
 		return err
 	}
 	for _, collection := range []string{c.deliveries, c.history} { // replicas repair the reverse

@@ -12,14 +12,11 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
-	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
-// retryBatch is how many deliveries share the commands of a bulk retry.
-const retryBatch = 200
-
-// Retry gives a failed or skipped delivery its next attempt, with the same event ID. Retries that
-// its policy has left still apply; it gets no new ones. Concurrent calls create one attempt.
+// Retry gives a failed, skipped or dismissed delivery its next attempt, with the same event ID.
+// Retries that its policy has left still apply; it gets no new ones. Concurrent calls create one
+// attempt.
 //
 // It refuses an expired event and an at-most-once subscription.
 //
@@ -88,47 +85,13 @@ func (c *Client) RetryAll(ctx context.Context, f Filter, request Request) (r Res
 		return r, err
 	}
 	if !f.State.Retryable() {
-		return r, fmt.Errorf("%w: a bulk retry takes failed or skipped deliveries, not %s ones; "+
+		return r, fmt.Errorf("%w: a bulk retry takes failed, skipped or dismissed deliveries, not %s ones; "+
 			"retry a waiting one by its event ID", ErrInvalid, f.State)
 	}
-	all, err := c.subscriptionsIn(ctx, f.Scope)
-	if err != nil {
-		return r, err
-	}
-	if now := all[0].Now; f.Until.IsZero() || f.Until.After(now) {
-		f.Until = now
-	}
-	r.Until = f.Until
-	for _, s := range all {
-		if err := c.retryTopic(ctx, s, f, request, &r); err != nil {
-			return r, err
-		}
-	}
-	return r, nil
-}
-
-func (c *Client) retryTopic(ctx context.Context, s subscription, f Filter, request Request, r *Result) error {
-	limit := c.sizes.Of(sizes.RetryBatch, retryBatch)
-	for after := (position{}); ; {
-		found, err := c.scan(ctx, s, f, after, limit)
-		if err != nil || len(found) == 0 {
-			return err
-		}
-		c.sizes.CrossedIf(sizes.RetryBatch, after.ID != "")
-		if after.ID == "" {
-			if err := c.warnOfRetry(ctx, s, r); err != nil {
-				return err
-			}
-		}
-		batch, err := c.load(ctx, f, found)
-		if err == nil {
-			err = c.retry(ctx, s, batch, request, r)
-		}
-		if err != nil || len(found) < limit {
-			return err
-		}
-		after = found[len(found)-1]
-	}
+	err = c.inBatches(ctx, f, &r, c.warnOfRetry, func(s subscription, batch []storedDelivery) error {
+		return c.retry(ctx, s, batch, request, &r)
+	})
+	return r, err
 }
 
 func (c *Client) warnOfRetry(ctx context.Context, s subscription, r *Result) error {

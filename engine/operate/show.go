@@ -41,7 +41,7 @@ type Detail struct {
 	Head     string    `json:"head,omitempty"`
 	Event    *Event    `json:"event"`             // nil if it has expired
 	Attempts []Attempt `json:"attempts"`          // the latest 100, oldest first
-	Actions  []Action  `json:"actions,omitempty"` // retries and skips, oldest first
+	Actions  []Action  `json:"actions,omitempty"` // retries, skips and dismissals, oldest first
 }
 
 const detailAttempts = 100

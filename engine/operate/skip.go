@@ -95,7 +95,7 @@ func (c *Client) timeToDiscover(ctx context.Context, ref Ref) (limit time.Durati
 		return 0, err
 	}
 	event := lifecycle.DecodeEvent(found[0])
-	all, err := read[subscription](ctx, c, store.Command{Collection: c.subscriptions, Filter: Scope{ref.Group, event.Topic}.match()})
+	all, err := read[subscription](ctx, c, store.Command{Collection: c.subscriptions, Filter: Scope{ref.Group, event.Topic}.match(isOfAGroup)})
 	for _, s := range all {
 		if event.Marked || event.Sequence.After(s.Cursor) {
 			limit = max(limit, 2*cmp.Or(time.Duration(s.PollMs)*time.Millisecond, lifecycle.DefaultPollInterval))

@@ -45,18 +45,20 @@ func (s Scope) describe() string {
 
 type subscription struct {
 	Scope     `bson:",inline"`
-	ID        string         `bson:"_id"`
-	Ordered   bool           `bson:"ordered"`
-	Guarantee string         `bson:"delivery"`
-	Paused    bool           `bson:"paused"`
-	Revision  int64          `bson:"pauseRevision"`
-	PollMs    int64          `bson:"pollIntervalMs"`
-	Removing  bool           `bson:"removing"`
-	Successor Scope          `bson:"successor"` // without a topic
-	UpdatedAt time.Time      `bson:"updatedAt"`
-	Actions   []Action       `bson:"actions"`
-	Cursor    bson.Timestamp `bson:"cursorSequence"`
-	Now       time.Time      `bson:"now"`
+	ID        string `bson:"_id"`
+	Ordered   bool   `bson:"ordered"`
+	Guarantee string `bson:"delivery"`
+	Paused    bool   `bson:"paused"`
+	Revision  int64  `bson:"pauseRevision"`
+	PollMs    int64  `bson:"pollIntervalMs"`
+	// RetentionMs is the EventRetention of its replicas, or zero if none has recorded one.
+	RetentionMs int64          `bson:"eventRetentionMs"`
+	Removing    bool           `bson:"removing"`
+	Successor   Scope          `bson:"successor"` // without a topic
+	UpdatedAt   time.Time      `bson:"updatedAt"`
+	Actions     []Action       `bson:"actions"`
+	Cursor      bson.Timestamp `bson:"cursorSequence"`
+	Now         time.Time      `bson:"now"`
 	// Excluded events predate a group that subscribed at Latest, or its predecessor has finished
 	// them.
 	Excluded []struct {
@@ -83,11 +85,14 @@ func (c *Client) subscriptionsIn(ctx context.Context, scope Scope) ([]subscripti
 	return nil, fmt.Errorf("%w: no subscription for %s", ErrNotFound, scope.describe())
 }
 
+// isOfAGroup leaves out what lifecycle.RecordLastRemoval stores among the subscriptions.
+var isOfAGroup = is("removedAt", doc("$exists", false))
+
 func (c *Client) readSubscriptions(ctx context.Context, scope Scope) ([]subscription, error) {
 	return read[subscription](ctx, c, store.Command{
 		Collection: c.subscriptions,
 		Pipeline: []bson.D{
-			doc("$match", scope.match()), doc("$sort", ascending("consumerGroup", "topic")), withNow,
+			doc("$match", append(scope.match(), isOfAGroup)), doc("$sort", ascending("consumerGroup", "topic")), withNow,
 		},
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/sim"
 )
@@ -30,6 +31,8 @@ type incident struct {
 	// check returns what is wrong at the end, or "".
 	check  func(o outcome) string
 	mutate func(*store.Command)
+	// expires gives the replicas ExpireUnfinished, so that a failure gets a TTL.
+	expires bool
 }
 
 type step struct {
@@ -102,7 +105,9 @@ var (
 )
 
 func (in incident) work(ctx context.Context, p *sim.Process) error {
-	e, err := p.Open(ctx, engineOptions)
+	options := engineOptions
+	options.ExpireUnfinished = in.expires
+	e, err := p.Open(ctx, options)
 	if err == nil {
 		in.options.OffsetReset = engine.Earliest
 		_, err = jobTopic.Subscribe(ctx, e, in.options, in.handle)
@@ -132,7 +137,11 @@ func (in incident) audit(ctx context.Context, p *sim.Process, ids []string, o *o
 	}
 	must(0, sleepUntil(ctx, p, auditAt))
 	for _, name := range []string{"subscriptions", "deliveries", "history"} {
-		o.stored += len(p.World().Documents("orionjs.pulse." + name))
+		for _, stored := range p.World().Documents("orionjs.pulse." + name) {
+			if document.Text(stored, "consumerGroup") == jobs.Group {
+				o.stored++
+			}
+		}
 	}
 	if o.audited = in.stopAt > 0; o.audited { // the group may be gone
 		return nil

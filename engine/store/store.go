@@ -87,6 +87,10 @@ type Command struct {
 	// that matched nothing, so a retry can report no match and the delayed original still apply.
 	NoRetry bool
 
+	// Timeout, unless zero, is how long to wait for the reply. The outcome is unknown after it. The
+	// engine sets it where it would rather try another connection than wait for a silent one.
+	Timeout time.Duration
+
 	Documents []bson.D // for Insert
 	// Statements batches several updates in one Update, instead of the fields above.
 	Statements []Statement

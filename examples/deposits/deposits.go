@@ -50,8 +50,8 @@ func Handler(database *mongo.Database) engine.Handler[Deposit] {
 var errProcessed = errors.New("the event was processed before")
 
 // markProcessed records that this consumer group has processed the event. It returns errProcessed
-// if the record exists. A TTL index on "at" can delete old records. The TTL must exceed the
-// engine's EventRetention: until then, the event can be redelivered.
+// if the record exists. The records have no TTL, since an operator can retry a failed event at any
+// time.
 func markProcessed(ctx context.Context, database *mongo.Database, event engine.Event[Deposit]) error {
 	for _, group := range event.ConsumerGroups() { // more than one after SubscribeOptions.Replaces
 		_, err := database.Collection("processed").InsertOne(ctx, bson.D{

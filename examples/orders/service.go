@@ -24,8 +24,7 @@ func start(ctx context.Context, options engine.Options, charge engine.Handler[Or
 	if err != nil {
 		return nil, err
 	}
-	// The default of three retries gives up after 7 s, which is shorter than many outages.
-	if _, err := orders.Subscribe(ctx, eng, engine.SubscribeOptions{MaxRetries: 30}, charge); err != nil {
+	if _, err := orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, charge); err != nil {
 		return nil, errors.Join(err, eng.Close(ctx))
 	}
 	return eng, nil

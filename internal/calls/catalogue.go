@@ -57,6 +57,7 @@ var Kinds = []*Kind{
 		param("discovery-batch", "default 1 2", "engine.Options.DiscoveryBatch"),
 		param("reconcile-batch", "default 4", "engine.Options.ReconcileBatch"),
 		param("small-sizes", "no yes", ""),
+		param("expire-unfinished", "no yes", "engine.Options.ExpireUnfinished"),
 	}},
 	{Name: "publish", Weight: 12, Uses: "engine.NewTopic engine.Topic.Name engine.Topic.Publish engine.Topic.PublishAll", Params: []Param{
 		topicParam,
@@ -130,5 +131,12 @@ var Kinds = []*Kind{
 		param("to", "no yes", "engine.HistoryQuery.To"),
 		param("limit", "default 3", "engine.HistoryQuery.Limit engine.HistoryQuery.After"),
 	}},
-	{Name: "backlog", Weight: 1, Uses: "engine.Engine.Backlog engine.Engine.Health", Params: []Param{replicaParam}},
+	{Name: "backlog", Weight: 1, Uses: "engine.Engine.Backlog engine.Engine.Health engine.Engine.Ready", Params: []Param{replicaParam}},
+	{Name: "dismiss", Weight: 2, Uses: "operate.Client.Dismiss", Params: []Param{
+		groupParam, topicParam, param("target", "failed skipped retrying succeeded unknown", ""), fenceParam, repeatParam,
+		dryRunParam, transactionParam,
+	}, Masks: []string{"dry-run=yes", "transaction=abort", "target=unknown", "attempt=later"}},
+	{Name: "dismiss-all", Weight: 1, Uses: "operate.Client.DismissAll", Params: []Param{
+		groupParam, topicParam, scopeParam, containsParam, dryRunParam, transactionParam,
+	}, Masks: []string{"dry-run=yes", "transaction=abort", "contains=absent"}},
 }

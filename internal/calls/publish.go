@@ -253,9 +253,12 @@ func (p publication) checkDates(stored bson.D, m message) {
 	if got := time.Duration(integer(stored, "delayMs")) * time.Millisecond; got != delay {
 		p.broken("expected event %s of %q to have a delay of %v; saw %v", id, p.call, delay, got)
 	}
-	expires, retention := date(stored, "expiresAt"), cmp.Or(p.options().EventRetention, week)
+	if expires := document.Has(stored, "expiresAt"); expires && !p.options().ExpireUnfinished {
+		p.broken("expected event %s of %q to have no TTL; saw %v", id, p.call, stored)
+	}
+	expires, retention := keptUntil(stored), cmp.Or(p.options().EventRetention, week)
 	if earlier := withID(p.before, id); earlier != nil {
-		if !date(earlier, "delayedAt").Equal(date(stored, "delayedAt")) || expires.Before(date(earlier, "expiresAt")) {
+		if !date(earlier, "delayedAt").Equal(date(stored, "delayedAt")) || expires.Before(keptUntil(earlier)) {
 			p.broken("expected %q to leave event %s as it was; saw %v", p.call, id, stored)
 		}
 		return
@@ -264,6 +267,10 @@ func (p publication) checkDates(stored bson.D, m message) {
 	if retention != engine.KeepForever && expires.Before(p.began.Add(delay+retention-time.Second)) {
 		p.broken("expected event %s of %q to be kept for %v after its delay; saw it expire at %v", id, p.call, retention, expires.UTC())
 	}
+}
+
+func keptUntil(event bson.D) time.Time {
+	return cmp.Or(date(event, "keptUntil"), date(event, "expiresAt"))
 }
 
 func (p publication) checkNothingBut(ids []string) {

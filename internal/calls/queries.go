@@ -6,6 +6,7 @@ package calls
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -171,8 +172,12 @@ func (a *actor) overview(ctx context.Context, call Call) error {
 }
 
 func (a *actor) backlog(ctx context.Context, call Call) error {
-	if err := a.engine.Health(ctx); err != nil && !a.disturbed() {
-		a.broken("expected %s to be healthy without a fault; saw %v", a.process.Name(), err)
+	if err := a.engine.Ready(ctx); err != nil && !a.disturbed() {
+		a.broken("expected %s to be ready without a fault; saw %v", a.process.Name(), err)
+	}
+	err := a.engine.Health(ctx)
+	if _, blocked := errors.AsType[*engine.BlockedError](err); err != nil && !blocked && !a.disturbed() {
+		a.broken("expected %s to be healthy without a fault, unless a topic is blocked; saw %v", a.process.Name(), err)
 	}
 	var got, want answer
 	before := a.snapshot()

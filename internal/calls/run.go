@@ -148,6 +148,7 @@ var callsOfReplicas = map[string]func(*actor, context.Context, Call) error{
 var callsOfCaller = map[string]func(*actor, context.Context, Call) error{
 	"publish": (*actor).publish, "wait": (*actor).wait, "misuse": (*actor).misuse,
 	"retry": (*actor).retry, "skip": (*actor).skip, "retry-all": (*actor).retryAll,
+	"dismiss": (*actor).dismiss, "dismiss-all": (*actor).dismissAll,
 	"pause": (*actor).pause, "resume": (*actor).resume, "remove": (*actor).remove,
 	"list": (*actor).list, "show": (*actor).show, "overview": (*actor).overview, "history": (*actor).history,
 }
@@ -213,6 +214,7 @@ func (r *run) options() engine.Options {
 	return engine.Options{
 		CollectionPrefix: withoutDefault(r.open.get("prefix")),
 		EventRetention:   r.open.duration("event-retention"),
+		ExpireUnfinished: r.open.is("expire-unfinished"),
 		HistoryRetention: r.open.duration("history-retention"),
 		PollInterval:     r.open.duration("poll"),
 		LockTimeout:      r.open.duration("lock"),

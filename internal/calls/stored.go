@@ -58,7 +58,7 @@ func isConflict(err error) bool {
 // subscriptionsIn returns the stored subscriptions that a scope selects.
 func (r *run) subscriptionsIn(scope operate.Scope) (found []bson.D) {
 	for _, stored := range r.documents("subscriptions") {
-		if selects(scope, scopeOf(stored)) {
+		if document.Has(stored, "consumerGroup") && selects(scope, scopeOf(stored)) {
 			found = append(found, stored)
 		}
 	}
@@ -125,6 +125,8 @@ func (d delivery) state(now time.Time) operate.State {
 		return operate.Succeeded
 	case status == "error" && document.Text(nested(d.stored, "error"), "code") == operate.CodeSkipped:
 		return operate.Skipped
+	case status == "error" && document.Has(nested(d.stored, "error"), "dismissedAt"):
+		return operate.Dismissed
 	case status == "error":
 		return operate.Failed
 	case !isPending(d.last):

@@ -60,11 +60,13 @@ func (a *actor) subscribeOptions(call Call) engine.SubscribeOptions {
 func policyOf(o engine.SubscribeOptions) engine.SubscribeOptions {
 	policy := engine.SubscribeOptions{
 		Version: o.Version, Unordered: o.Unordered, OffsetReset: cmp.Or(o.OffsetReset, engine.Latest),
-		Delivery: cmp.Or(o.Delivery, engine.AtLeastOnce), MaxRetries: max(0, cmp.Or(o.MaxRetries, 3)),
+		Delivery: cmp.Or(o.Delivery, engine.AtLeastOnce), MaxRetries: max(0, cmp.Or(o.MaxRetries, 25)),
 		RetryDelay: max(0, cmp.Or(o.RetryDelay, time.Second)), RetryMultiplier: cmp.Or(o.RetryMultiplier, 2), MaxRetryDelay: o.MaxRetryDelay,
 	}
 	if o.Delivery == engine.AtMostOnce {
 		policy.MaxRetries = 0
+	} else if o.MaxRetries == 0 {
+		policy.MaxRetryDelay = cmp.Or(o.MaxRetryDelay, time.Hour)
 	}
 	return policy
 }
@@ -79,6 +81,10 @@ func storedPolicy(stored bson.D) engine.SubscribeOptions {
 	}
 	if integer(stored, "maxRetryDelayVersion") == policy.Version {
 		policy.MaxRetryDelay = time.Duration(integer(stored, "maxRetryDelayMs")) * time.Millisecond
+	}
+	if extended := nested(stored, "extendedRetries"); extended != nil && integer(extended, "configVersion") == policy.Version {
+		policy.MaxRetries = integer(extended, "maxRetries")
+		policy.MaxRetryDelay = time.Duration(integer(extended, "maxRetryDelayMs")) * time.Millisecond
 	}
 	return policy
 }
@@ -157,7 +163,7 @@ func (a *actor) join(ctx context.Context, topic string, o engine.SubscribeOption
 		a.broken("expected %v to have the policy %+v; saw %+v", scope, want, got)
 	}
 	want.MaxConcurrency = limit
-	want.Timeout = o.Timeout
+	want.Timeout = cmp.Or(o.Timeout, 30*time.Minute)
 	want.Replaces = o.Replaces
 	if got := subscription.Options(); got != want || subscription.Topic() != topic {
 		a.broken("expected the options %+v of topic %s; saw %+v of %s", want, topic, got, subscription.Topic())

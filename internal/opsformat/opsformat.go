@@ -67,13 +67,14 @@ func Deliveries(n int) string {
 	return fmt.Sprintf("%d deliveries", n)
 }
 
-var pastTense = map[string]string{
-	"retry": "Retried", "skip": "Skipped", "pause": "Paused", "resume": "Resumed", "remove": "Removed",
+// PastTense has the verb of each kind of action.
+var PastTense = map[string]string{
+	"retry": "Retried", "skip": "Skipped", "dismiss": "Dismissed", "pause": "Paused", "resume": "Resumed", "remove": "Removed",
 }
 
 // Outcome says what an action of that kind did, or would do.
 func Outcome(kind string, r operate.Result, dryRun bool) string {
-	verb, object := pastTense[kind], Deliveries(r.Changed)
+	verb, object := PastTense[kind], Deliveries(r.Changed)
 	switch {
 	case r.Changed+r.Unchanged == 0:
 		return "Nothing to " + kind + "."
@@ -92,7 +93,7 @@ func Outcome(kind string, r operate.Result, dryRun bool) string {
 		object = "the subscription and its history"
 	}
 	if r.Unchanged > 0 {
-		object += fmt.Sprintf("; another operator retried %d", r.Unchanged)
+		object += fmt.Sprintf("; another operator has acted on %d", r.Unchanged)
 	}
 	return verb + " " + object + "."
 }

@@ -15,6 +15,7 @@ const (
 	RetryNow      store.Point = "operator.retry.now"
 	SkipAttempt   store.Point = "operator.skip.attempt"
 	SkipDelivery  store.Point = "operator.skip.delivery"
+	Dismiss       store.Point = "operator.dismiss"
 	TopicPause    store.Point = "operator.pause"
 	TopicResume   store.Point = "operator.resume"
 	RemoveBegin   store.Point = "operator.remove.begin"
@@ -37,6 +38,7 @@ func OperatorSteps() []Step {
 		{RetryNow, true, "an attempt that is due; a poll finds it"},
 		{SkipAttempt, true, "a skipped attempt under a pending delivery; reconciliation ends it"},
 		{SkipDelivery, true, "a terminal delivery without retention dates; reconciliation sets them"},
+		{Dismiss, true, "a terminal delivery without retention dates; reconciliation sets them"},
 		{TopicPause, true, "nothing"},
 		{TopicResume, true, "nothing"},
 		{RemoveBegin, true, "a subscription that cannot be resumed; the operator removes it again"},

@@ -26,9 +26,16 @@ const (
 	EventRestamp  store.Point = "event.restamp"
 	EventSettle   store.Point = "event.settle"
 	EventDoubt    store.Point = "event.doubt"
-	EventKeep     store.Point = "event.keep"
+
+	// The collector deletes the events that are past their retention and that every group has
+	// finished.
+	CollectScan       store.Point = "collect.scan"
+	CollectDeliveries store.Point = "collect.deliveries"
+	EventKeep         store.Point = "event.keep"
+	EventDelete       store.Point = "event.delete"
 
 	SubscriptionFind    store.Point = "subscription.find"
+	SubscriptionGroups  store.Point = "subscription.groups"
 	SubscriptionLatest  store.Point = "subscription.latest"
 	SubscriptionCreate  store.Point = "subscription.create"
 	SubscriptionReplace store.Point = "subscription.replace"
@@ -125,9 +132,13 @@ var steps = []Step{
 	{EventRestamp, true, "an event that is found by its new stamp"},
 	{EventSettle, true, "an event that keeps its stamp; discovery finds it"},
 	{EventDoubt, true, "a marked event; discovery finds it"},
-	{EventKeep, true, "an event that is kept longer; recovery creates the attempt that needs it"},
+	{Point: CollectScan},
+	{Point: CollectDeliveries},
+	{EventKeep, true, "nothing"},
+	{EventDelete, true, "nothing"},
 
 	{Point: SubscriptionFind},
+	{Point: SubscriptionGroups},
 	{Point: SubscriptionLatest},
 	{SubscriptionCreate, true, "a subscription without a consumer; the next Subscribe adopts it"},
 	{SubscriptionReplace, true, "a newer policy without a consumer of its own; the others follow it"},

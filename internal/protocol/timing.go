@@ -2,6 +2,9 @@ package protocol
 
 import "time"
 
+// Never is the last day of the year 9999, in milliseconds since 1970.
+const Never = 253_402_214_400_000
+
 // Timing bounds that the engine guarantees and the invariants check.
 const (
 	// VisibilitySeconds is how long cursors stay behind an event's timestamp.
@@ -29,6 +32,10 @@ const (
 	CandidateLifetime = time.Second
 	// CloseGrace is how long Close waits for the handlers that it has cancelled.
 	CloseGrace = time.Second
+	// CollectInterval is the longest time between two passes of a process's collector of events.
+	CollectInterval = 5 * time.Minute
+	// ReviewsPerRetention is how often within its retention an event that a group holds is reviewed.
+	ReviewsPerRetention = 8
 	// SweepLeases is the number of lock timeouts between scans for rare work, such as legacy
 	// events.
 	SweepLeases = 4

@@ -37,7 +37,7 @@ func (l *load) spanOf(action faults.Kind) time.Duration {
 // takesActions is false for a load that calls the API at times of its own, as small ones do.
 func (l *load) takesActions() bool {
 	w := l.Workload
-	return w.ReplaceAt+w.OperateAt+w.RollAt+w.LeaveAt == 0 && !w.Audit && l.lease() >= lease && !l.isSmall()
+	return w.ReplaceAt+w.OperateAt+w.ReviewAt+w.RollAt+w.LeaveAt == 0 && !w.Audit && l.lease() >= lease && !l.isSmall()
 }
 
 // suits reports whether an action has something to do in the load, and is safe there.

@@ -9,6 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -224,7 +225,7 @@ var decisiveRuns = []decisiveRun{
 		faults: []string{
 			"late-command process=worker-1 point=discovery.mark position=before occurrence=2 span=1m",
 			"visibility-gap process=publisher point=event.publish position=before occurrence=7 span=40s",
-			"crash process=publisher point=event.restamp position=before span=1s",
+			"crash process=publisher point=event.publish position=before occurrence=8 span=1s",
 			"drop-notifications process=worker-1 count=15",
 			"drop-notifications process=worker-2 count=3",
 		},
@@ -236,6 +237,64 @@ var decisiveRuns = []decisiveRun{
 		},
 		faults: []string{"drop-notifications process=worker-1 count=2"},
 	},
+	{
+		why:      "a topic's first group starts late, when another topic has a group",
+		workload: scenarios.Workload{DefaultStart: true, JoinAt: 20 * time.Second, Topics: topics{{Name: "first"}, {Name: "second"}}},
+	},
+	{
+		why:      "a collector cannot read the groups of an event that waits for one that is down",
+		workload: scenarios.Workload{PublishAt: 5 * time.Second, EventRetention: 3 * time.Second, StayFor: time.Minute},
+		faults: []string{
+			"crash process=worker-1 point=reconcile.scan position=after span=40s",
+			"lose-request process=publisher point=subscription.groups",
+		},
+	},
+	{
+		why: "events that are kept for ever fill the collector's page",
+		workload: scenarios.Workload{
+			JoinAt: time.Second, EventRetention: engine.KeepForever, Sizes: onePerPage, Topics: topics{{Events: 2}},
+		},
+	},
+	{
+		why: "events with a TTL wait in two topics, of which a replica has one",
+		workload: scenarios.Workload{
+			JoinAt: time.Second, ExpiringPublishers: true, Replicas: 2, Partial: true, Sizes: onePerPage,
+			Topics: topics{{Name: "first", Events: 2}, {Name: "second", Events: 2}},
+		},
+		faults: []string{"late-command process=any point=event.keep span=2s"}, schedules: 2,
+	},
+	{
+		why:      "the removal of an event's TTL arrives after that of another replica",
+		workload: scenarios.Workload{JoinAt: time.Second, ExpiringPublishers: true, Replicas: 2, StayFor: 10 * time.Second},
+		faults:   []string{"late-command process=any point=event.keep span=2s"},
+	},
+	{
+		why: "many events with a TTL wait for longer than it",
+		workload: scenarios.Workload{
+			ExpiringPublishers: true, EventRetention: 20 * time.Minute, PollInterval: time.Minute, CloseAt: time.Hour,
+			Topics: topics{{Events: 8, Together: 8, Do: scenarios.Work{SnoozeUntil: 30 * time.Minute}}},
+		},
+	},
+	{why: "many failures with a TTL wait for longer than it", workload: failuresWithTTL(8, 40*time.Minute, false)},
+	{
+		why: "the removal of a failure's TTL arrives after its retry", workload: failuresWithTTL(1, 130*time.Second, false),
+		faults: []string{"late-command process=worker-2 point=retention.delivery span=1m"},
+	},
+	{
+		why: "the removal of a failure's TTL arrives after its dismissal", workload: failuresWithTTL(1, 130*time.Second, true),
+		faults: []string{"late-command process=worker-2 point=retention.delivery span=1m"},
+	},
+}
+
+var onePerPage = map[string]int{string(sizes.CollectPage): 1}
+
+// failuresWithTTL has events fail in a replica with ExpireUnfinished, which one without it replaces.
+func failuresWithTTL(events int, reviewAt time.Duration, dismisses bool) scenarios.Workload {
+	return scenarios.Workload{
+		Replicas: 2, Standby: 1, Deploy: true, RollAt: 2 * time.Minute, ExpiringReplica: true, ReviewAt: reviewAt, Dismisses: dismisses,
+		HistoryRetention: 20 * time.Minute, PollInterval: 20 * time.Second, RunUntil: reviewAt + 5*time.Minute, CloseAt: time.Hour,
+		Topics: topics{{Events: events, Together: events, Do: scenarios.Work{FailUntil: time.Minute, Permanent: true}}},
+	}
 }
 
 // Decisive returns the runs that were written for single conditions. They belong to no round.

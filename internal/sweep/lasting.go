@@ -97,7 +97,7 @@ func joinAfterTheFirstEvents(l *load) {
 func orphanAnEvent(l *load) {
 	l.topic().Events = 3
 	l.inPublisher(faults.VisibilityGap, faults.Before, protocol.Publish, 2, 3*slowPoll)
-	l.inPublisher(faults.Crash, faults.Before, protocol.EventRestamp, 1, time.Second)
+	l.inPublisher(faults.Crash, faults.Before, protocol.Publish, 3, time.Second) // its second try
 	dropNotifications(l)
 }
 

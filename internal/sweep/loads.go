@@ -139,6 +139,7 @@ var drawn = []setting{
 	// A guard makes workers record which group's key they pass on after a takeover.
 	feature(16, func(l *load) { l.Workload.Guard = scenarios.Redis }),
 	{{28, nil}, {1, upgrade}, {1, rollBack}}, // deploys that take longer than an action
+	feature(10, retainBriefly),
 }
 
 // combinations counts those of the settings.
@@ -155,11 +156,12 @@ func loadsOf(seed uint64) (all []*load) {
 	for number := range combinations(enumerated) {
 		all = append(all, drawLoad(rand.New(rand.NewPCG(seed, uint64(number))), number, drawn))
 	}
-	return slices.Concat(all, fixedLoads(seed), extremeLoads(seed), lastingLoads(seed), timedLoads(seed))
+	return slices.Concat(all, fixedLoads(seed), extremeLoads(seed), lastingLoads(seed), timedLoads(seed),
+		collectorLoads(seed))
 }
 
-// neededBases reach the steps that no drawn load does: the user's queries, and the two writes that
-// keep an event beyond its retention.
+// neededBases reach the steps that no drawn load does: the user's queries, and the review of an
+// event that waits beyond its retention.
 var neededBases = []string{"audit", "snooze", "long backoff"}
 
 // fixedLoads returns the neededBases.

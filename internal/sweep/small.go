@@ -36,6 +36,7 @@ var pileUps = []setting{
 		{1, rollBack},
 		{1, removeCopies},
 		{2, awaitAudit},
+		{1, collectMany},
 	},
 }
 

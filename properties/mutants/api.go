@@ -60,7 +60,7 @@ var ofAPI = []Mutant{
 	},
 	{
 		Name: "expires-early", What: "events are kept for a day, whatever their publisher's EventRetention", Caught: "I10",
-		Source: []Rewrite{{`p.ServerNow()), p.EventRetention)`, `p.ServerNow()), min(p.EventRetention, 86_400e9))`}},
+		Source: []Rewrite{{`After(due, p.EventRetention)`, `After(due, min(p.EventRetention, 86_400e9))`}},
 	},
 	{
 		Name: "last-message-first", What: "PublishAll stores the messages from the last to the first", Caught: "I7",

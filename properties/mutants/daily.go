@@ -79,10 +79,6 @@ var ofDailyUse = []Mutant{
 		}},
 	},
 	{
-		Name: "event-not-kept", What: "an event can expire while its attempt is snoozed", Caught: "I10",
-		Workload: snoozing, Swallow: dropStep(protocol.EventKeep),
-	},
-	{
 		Name: "delay-ignored", What: "a delayed event is due at once", Caught: "I6",
 		Workload: topics(scenarios.TopicLoad{Delay: time.Minute}),
 		Source:   []Rewrite{{`NotBefore: event.NotBefore,`, ``}},

@@ -101,7 +101,7 @@ var ofLeases = []Mutant{
 		What: "a worker under an older ordering lease assumes a full lease for the next attempt", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{Events: 2, Do: scenarios.Work{Time: 9 * time.Second, Later: 2 * time.Minute}}),
 		Source:   []Rewrite{{`min(x.deadline, x.order.Deadline)`, `max(x.deadline, x.order.Deadline)`}},
-		Faults:   []faults.Fault{stall(protocol.OrderHeartbeat, 2*time.Minute)},
+		Faults:   scenarios.SilentHeartbeats(protocol.OrderHeartbeat, faults.Before, 2*time.Minute),
 	},
 	{
 		Name: "heartbeats-slow-down", What: "heartbeats back off after a failure until the lease is lost", Caught: "I14",
@@ -134,7 +134,7 @@ var ofLeases = []Mutant{
 	{
 		Name: "lease-shorter-than-believed", What: "the lease ends before its holder stops", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{Time: 45 * time.Second, Stubborn: true}}),
-		Faults:   []faults.Fault{stall(protocol.AttemptHeartbeat, 2*time.Minute)},
+		Faults:   scenarios.SilentHeartbeats(protocol.AttemptHeartbeat, faults.Before, 2*time.Minute),
 		Command: at(func(c store.Command) store.Command {
 			set, _ := document.Get(c.Pipeline[0], "$set").(bson.D)
 			half := bson.D{{Key: "$add", Value: bson.A{"$$NOW", int64(15_000)}}}
@@ -176,7 +176,7 @@ var ofLeases = []Mutant{
 	{
 		Name: "order-renewed-for-another", What: "an ordering lease is renewed without checking its token", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{Time: 45 * time.Second, Stubborn: true}}),
-		Faults:   []faults.Fault{stall(protocol.OrderHeartbeat, 40*time.Second)},
+		Faults:   scenarios.SilentHeartbeats(protocol.OrderHeartbeat, faults.Before, 40*time.Second),
 		Command:  at(withoutFilter("orderedLockToken"), protocol.OrderHeartbeat), Seeds: 20,
 	},
 	notUnique(Mutant{
@@ -196,8 +196,8 @@ var ofLeases = []Mutant{
 	},
 	{
 		Name: "completion-without-status", What: "completion does not check whether the attempt is still pending", Caught: "I4",
-		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{Time: 45 * time.Second, Stubborn: true}}),
-		Faults:   []faults.Fault{stall(protocol.AttemptHeartbeat, 2*time.Minute)},
+		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{Time: 36 * time.Second, Stubborn: true}}),
+		Faults:   scenarios.SilentHeartbeats(protocol.AttemptHeartbeat, faults.Before, 2*time.Minute),
 		Command:  at(withoutFilter("status"), protocol.AttemptSucceed, protocol.AttemptFail),
 	},
 	{
@@ -232,7 +232,7 @@ var ofLeases = []Mutant{
 		Name: "giving-up-unlocks",
 		What: "a worker that gives up unlocks the attempt instead of ending it, under at-most-once", Caught: "I5",
 		Workload: topics(scenarios.TopicLoad{Options: single, Do: scenarios.Work{Time: 45 * time.Second}}),
-		Faults:   []faults.Fault{stall(protocol.AttemptHeartbeat, 2*time.Minute)},
+		Faults:   scenarios.SilentHeartbeats(protocol.AttemptHeartbeat, faults.Before, 2*time.Minute),
 		Command: at(func(c store.Command) store.Command {
 			set, _ := document.Get(c.Pipeline[0], "$set").(bson.D)
 			failure, ok := document.Get(set, "error").(bson.D)

@@ -220,7 +220,7 @@ var ofOutcomes = []Mutant{
 			"case err == nil:\n\t\t\treturn lifecycle.Attempt{}, x.fencedOut(status)",
 			`case err == nil: return lifecycle.Attempt{}, nil`,
 		}},
-		Faults: []faults.Fault{stall(protocol.AttemptHeartbeat, 2*time.Minute)},
+		Faults: scenarios.SilentHeartbeats(protocol.AttemptHeartbeat, faults.Before, 2*time.Minute),
 	},
 	{
 		Name: "headers-lost", What: "a handler does not get the headers that were published", Caught: "I14",

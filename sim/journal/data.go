@@ -27,6 +27,8 @@ type Engine struct {
 	HistoryRetention          time.Duration // zero means forever, here and below
 	EventRetention            time.Duration
 	LegacyWindow              time.Duration // zero means the default
+	// KeepsUnfinished is false with ExpireUnfinished, and for a worker that does not report it.
+	KeepsUnfinished bool
 }
 
 // OpenedEngine converts an observed engine to its journal form.
@@ -37,7 +39,7 @@ func OpenedEngine(opened observe.Engine) *Engine {
 	return &Engine{
 		Group: opened.Group, Prefix: opened.CollectionPrefix, LockTimeout: opened.LockTimeout, PollInterval: opened.PollInterval,
 		HistoryRetention: max(0, opened.HistoryRetention), EventRetention: max(0, opened.EventRetention),
-		LegacyWindow: opened.LegacyWindow,
+		LegacyWindow: opened.LegacyWindow, KeepsUnfinished: !opened.ExpireUnfinished,
 	}
 }
 
@@ -61,6 +63,7 @@ type Subscription struct {
 	MaxRetries   int64
 	RetryDelay   time.Duration
 	Latest       bool // a new group gets only events published later
+	FirstGetsAll bool // unless it is the first of its topic
 }
 
 // Publication is the result of a publish, as the caller saw it.

@@ -29,7 +29,8 @@ func (e *Engine) AppendFields(line []byte) []byte {
 	line = corejournal.AppendSpan(line, "pollInterval", e.PollInterval)
 	line = corejournal.AppendSpan(line, "historyRetention", e.HistoryRetention)
 	line = corejournal.AppendSpan(line, "eventRetention", e.EventRetention)
-	return corejournal.AppendSpan(line, "legacyWindow", e.LegacyWindow)
+	line = corejournal.AppendSpan(line, "legacyWindow", e.LegacyWindow)
+	return appendFlag(line, "keepsUnfinished", e.KeepsUnfinished)
 }
 
 // AppendFields implements Data.
@@ -64,7 +65,8 @@ func (s *Subscription) AppendFields(line []byte) []byte {
 	line = corejournal.AppendString(line, "topic", s.Topic)
 	line = corejournal.AppendNumber(line, "concurrency", int64(s.Concurrency))
 	line = corejournal.AppendNumber(line, "maxRetries", s.MaxRetries)
-	return appendFlag(corejournal.AppendSpan(line, "retryDelay", s.RetryDelay), "latest", s.Latest)
+	line = appendFlag(corejournal.AppendSpan(line, "retryDelay", s.RetryDelay), "latest", s.Latest)
+	return appendFlag(line, "firstGetsAll", s.FirstGetsAll)
 }
 
 // AppendFields implements Data.

@@ -95,6 +95,7 @@ func (s *driverStore) Run(ctx context.Context, c store.Command) (store.Reply, er
 		return store.Reply{}, context.Cause(ctx)
 	}
 	current := &step{point: string(c.Point), kind: string(c.Kind), op: port.OpOf(&c), statements: len(c.Statements) > 0}
+	c.Timeout = 0 // it would run on the real clock, and make the run depend on the machine
 	return s.inner.Run(context.WithValue(ctx, stepKey{}, current), c)
 }
 

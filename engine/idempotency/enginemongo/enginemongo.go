@@ -146,7 +146,7 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 			})
 		}
 		key := attempt.Key{Records: records, Group: event.ConsumerGroup, Topic: event.Topic, Event: event.ID}
-		return step.Run(ctx, key, func(ctx context.Context) (skipped bool, err error) {
+		return step.Run(ctx, key, event.Data, func(ctx context.Context) (skipped bool, err error) {
 			resetEvent := attempt.Reruns[T](ctx)
 			skipped = true
 			err = g.consumeWaiting(ctx, key, markers, func(ctx context.Context) error {

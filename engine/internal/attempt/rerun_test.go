@@ -89,8 +89,8 @@ func TestARerunLeavesAnEventAloneThatOthersMayChange(t *testing.T) {
 	twice(attempt.Reruns[*locked](deliver(t, withLock)), &withLock.Runs)
 	twice(attempt.Reruns[string](deliver(t, converted)), converted)
 	ctx := deliver(t, shared)
-	_ = new(attempt.Step).Run(ctx, attempt.Key{Group: "charge"}, func(context.Context) (bool, error) {
-		return false, new(attempt.Step).Run(ctx, attempt.Key{Group: "mail"}, func(ctx context.Context) (bool, error) { // beside, not inside
+	_ = new(attempt.Step).Run(ctx, attempt.Key{Group: "charge"}, nil, func(context.Context) (bool, error) {
+		return false, new(attempt.Step).Run(ctx, attempt.Key{Group: "mail"}, nil, func(ctx context.Context) (bool, error) { // beside, not inside
 			twice(attempt.Reruns[*int](ctx), shared)
 			return false, nil
 		})

@@ -7,6 +7,7 @@ package attempt
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 )
 
@@ -28,6 +29,7 @@ type Step struct {
 type guardedCall struct {
 	key  Key
 	step *Step
+	data any // of the event that the step was given
 }
 
 // depthKey is the context's key for the number of enclosing guards.
@@ -37,9 +39,9 @@ type depthKey struct{}
 const Remedy = `guard both steps as one handler, or give the second its own key, as with event.ConsumerGroup += "/email"`
 
 // Run calls guard, which returns whether it has skipped its handler as a duplicate. Run fails a
-// skip if another step of the attempt has used the key. It refuses a key that an enclosing guard
-// holds, since guard would wait for itself.
-func (s *Step) Run(ctx context.Context, key Key, guard func(context.Context) (skipped bool, err error)) error {
+// skip if the attempt has used the key for another step, or for other data. It refuses a key that
+// an enclosing guard holds, since guard would wait for itself.
+func (s *Step) Run(ctx context.Context, key Key, data any, guard func(context.Context) (skipped bool, err error)) error {
 	if ctx.Value(key) != nil {
 		return fmt.Errorf("fencepost: event %s of topic %s is guarded again inside its guard; %s", key.Event, key.Topic, Remedy)
 	}
@@ -49,23 +51,27 @@ func (s *Step) Run(ctx context.Context, key Key, guard func(context.Context) (sk
 	if s.Address != "" {
 		key.Records = s.Address
 	}
+	call := guardedCall{key, s, data}
 	a.locked(func() {
-		a.guarded = append(a.guarded, guardedCall{key, s})
+		a.guarded = append(a.guarded, call)
 		a.concurrent = a.concurrent || a.running > depth
 		a.running++
 	})
 	defer a.locked(func() { a.running-- })
 	skipped, err := guard(ctx)
-	if skipped && err == nil && a.sharesKey(key, s) {
+	if skipped && err == nil && a.sharesKey(call) {
 		return fmt.Errorf("fencepost: a step has not run for event %s of topic %s, because another one has the same key; %s",
 			key.Event, key.Topic, Remedy)
 	}
 	return err
 }
 
-func (a *attempt) sharesKey(key Key, step *Step) (shares bool) {
+func (a *attempt) sharesKey(call guardedCall) (shares bool) {
 	a.locked(func() {
-		shares = slices.ContainsFunc(a.guarded, func(call guardedCall) bool { return call.key == key && call.step != step })
+		same := slices.DeleteFunc(slices.Clone(a.guarded), func(other guardedCall) bool { return other.key != call.key })
+		shares = len(same) > 1 && slices.ContainsFunc(same, func(other guardedCall) bool {
+			return other.step != call.step || !reflect.DeepEqual(other.data, call.data)
+		})
 	})
 	return shares
 }

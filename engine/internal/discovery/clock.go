@@ -20,14 +20,16 @@ const (
 //
 // Cluster time never goes back. After a primary whose clock was ahead, its seconds are stuck until
 // real time catches up, and only its counter runs. A stamp's age then follows from when this
-// process read an earlier or a later cluster time.
+// process read an earlier or a later cluster time. A standalone server has no cluster time at all,
+// and is treated alike.
 type Clock struct {
 	Time bson.Timestamp // the newest that a query has returned
 
-	readings []reading      // of the last StuckWindow, oldest first
-	old      bson.Timestamp // stamps before it were issued a StuckWindow before Time was read
-	recent   bson.Timestamp // stamps after it were issued within slowestWrite of that
-	stuckAt  uint32         // the second that is known to be ahead of the primary's clock
+	readings  []reading      // of the last StuckWindow, oldest first
+	old       bson.Timestamp // stamps before it were issued a StuckWindow before Time was read
+	recent    bson.Timestamp // stamps after it were issued within slowestWrite of that
+	stuckAt   uint32         // the second that is known to be ahead of the primary's clock
+	estimated bool           // the readings are estimates of a standalone's clock, and Time is zero
 }
 
 type reading struct {
@@ -40,14 +42,25 @@ func (c *Clock) Observe(at bson.Timestamp, sent, received time.Duration) {
 	if at.After(c.Time) {
 		c.Time = at
 	}
+	c.read(c.Time, sent, received)
+}
+
+// ObserveStandalone is Observe for a server that stamps by its wall clock, with an estimate of
+// that. The margin of slowestWrite covers the error.
+func (c *Clock) ObserveStandalone(estimate time.Time, sent, received time.Duration) {
+	c.estimated = true
+	c.read(bson.Timestamp{T: uint32(estimate.Unix())}, sent, received)
+}
+
+func (c *Clock) read(at bson.Timestamp, sent, received time.Duration) {
 	for len(c.readings) > 0 && sent-c.readings[0].received >= protocol.StuckWindow {
 		c.old, c.readings = c.readings[0].at, c.readings[1:]
 		c.old.I++
 	}
 	if n := len(c.readings); n == 0 || received-c.readings[n-1].received >= readingInterval {
-		c.readings = append(c.readings, reading{c.Time, sent, received})
+		c.readings = append(c.readings, reading{at, sent, received})
 	}
-	c.recent = c.Time
+	c.recent = at
 	for _, r := range c.readings {
 		if received-r.sent < slowestWrite {
 			c.recent = r.at
@@ -65,7 +78,7 @@ func (c *Clock) ConfirmStuck() { c.stuckAt = c.Time.T }
 
 // Horizon returns a stamp such that every earlier event was visible at Time, or will be restamped.
 func (c *Clock) Horizon() bson.Timestamp {
-	if c.stuckAt != 0 && c.stuckAt == c.Time.T {
+	if c.estimated || (c.stuckAt != 0 && c.stuckAt == c.Time.T) {
 		return c.old
 	}
 	return WindowStart(c.Time, 0).Sequence

@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -23,6 +24,9 @@ type Scan struct {
 	full       bool // it reached its limit
 	rescanned  bool // it covers everything from the cursor to the frontier
 }
+
+// now is a time that had passed when the scan began, also on a standalone server.
+func (s *Scan) now() bson.Timestamp { return cmp.Or(s.AsOf, s.Horizon) }
 
 // Empty reports whether the scan found nothing new.
 func (s *Scan) Empty() bool { return len(s.fresh)+len(s.stragglers) == 0 }

@@ -42,6 +42,8 @@ func WindowStart(at bson.Timestamp, legacy time.Duration) Position {
 // Stamper writes marked events. A write matches an event only while it is marked and has the stamp
 // that the caller knows.
 type Stamper interface {
+	// NeedNewStamps returns those of a topic's late events that are to be restamped.
+	NeedNewStamps(late []*Event, asOf bson.Timestamp) ([]*Event, error)
 	Restamp(events []*Event) (matched int, write Write, err error)
 	// ReadStamps returns stamps by event ID, as of a cluster time or later.
 	ReadStamps(events []*Event, asOf bson.Timestamp) (map[string]bson.Timestamp, error)
@@ -67,7 +69,7 @@ func ConfirmStamps(db Stamper, events []Event, clock *Clock) error {
 	if len(marked) == 0 {
 		return nil
 	}
-	if err := restamp(db, late); err != nil {
+	if err := restamp(db, late, clock.Time); err != nil {
 		return err
 	}
 	matched, err := db.Unmark(marked)
@@ -78,7 +80,14 @@ func ConfirmStamps(db Stamper, events []Event, clock *Clock) error {
 }
 
 // restamp repeats until each new stamp became visible in time.
-func restamp(db Stamper, late []*Event) error {
+func restamp(db Stamper, late []*Event, visible bson.Timestamp) error {
+	if len(late) == 0 {
+		return nil
+	}
+	late, err := db.NeedNewStamps(late, visible)
+	if err != nil {
+		return err
+	}
 	for len(late) > 0 {
 		matched, write, err := db.Restamp(late)
 		if err != nil {

@@ -304,3 +304,5 @@ func (r *replica) SwapCursor(from, to Position) (Position, error) {
 	})
 	return r.stored.Cursor, err
 }
+
+func (*replica) NeedNewStamps(late []*Event, _ bson.Timestamp) ([]*Event, error) { return late, nil }

@@ -27,7 +27,7 @@ func (x *execution) newClaim() lifecycle.Claim {
 	if x.topic.Predecessors != nil {
 		owner = lifecycle.RecordingKeys(owner)
 	}
-	return lifecycle.Claim{Owner: owner, Token: x.token, OrderEnds: x.orderEnds()}
+	return lifecycle.Claim{Owner: owner, Token: x.token, OrderEnds: x.orderEnds(), NoSuspect: x.hasSuspect}
 }
 
 func (x *execution) orderEnds() bson.DateTime {
@@ -74,7 +74,8 @@ func (x *execution) attach(found lifecycle.Joined) {
 }
 
 // admit is the last check of every claim: this process must still want the attempt, and its
-// delivery must be pending. If not, it releases or ends the attempt and returns nil.
+// delivery must be pending. If not, it releases or ends the attempt and returns nil. A suspect
+// attempt that is admitted keeps other suspects out until run returns.
 func (x *execution) admit() (*execution, error) {
 	switch {
 	case !x.wants(x.topic):
@@ -82,6 +83,12 @@ func (x *execution) admit() (*execution, error) {
 		return nil, nil
 	case x.delivery.Status != lifecycle.Pending: // or gone
 		return nil, x.endLeftover()
+	case x.attempt.Suspect && x.hasSuspect: // two claims have raced
+		x.release()
+		x.hints.WakeFor(x.topic) // for its other attempts
+		return nil, nil
+	case x.attempt.Suspect:
+		x.hasSuspect = true
 	}
 	return x, nil
 }

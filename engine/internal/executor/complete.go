@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"go.mongodb.org/mongo-driver/v2/bson"
-
 	"github.com/fencepost-sim/fencepost/engine/internal/lease"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/process"
@@ -64,7 +62,7 @@ func (x *execution) complete(why *lifecycle.Failure) (lifecycle.Attempt, error) 
 	}
 	until := x.Now() + x.LockTimeout // not x.deadline, which heartbeats could extend for ever
 	for try := 0; ; try++ {
-		reply, err := x.Run(x.Context, command)
+		reply, err := x.Run(x.Context, x.hurried(command, try))
 		switch {
 		case reply.Document != nil:
 			ended := lifecycle.DecodeAttempt(reply.Document)
@@ -121,9 +119,6 @@ func (x *execution) releaseStarted(send lease.ReleaseFunc) error {
 
 func (x *execution) snooze(delay time.Duration) lease.ReleaseFunc {
 	return func(ctx context.Context) (held bool, err error) {
-		if err := x.maintenance.KeepEvent(ctx, x.delivery, bson.NewDateTimeFromTime(x.ServerNow()), delay); err != nil {
-			return false, err
-		}
 		reply, err := x.Run(ctx, x.Commands.Snooze(x.held(), delay))
 		x.pollerHints.RetryDueIn(delay, x.topic) // it may be applied even after an error
 		return reply.Matched > 0, err

@@ -42,6 +42,10 @@ func (x *execution) run() error {
 		if !inBackground {
 			x.finish()
 		}
+		if x.attempt.Suspect {
+			x.hasSuspect = false
+			x.hints.Wake()
+		}
 	}()
 	decided := eventExpired
 	if x.event != nil {

@@ -65,7 +65,8 @@ type Executor struct {
 	successes batcher[*execution]
 	completer completer
 
-	handlers, stuckHandlers int // how many are running
+	handlers, stuckHandlers int  // how many are running
+	hasSuspect              bool // a worker has an attempt that may kill the process
 
 	backgroundCount int // successes that are being recorded in the background
 	backgroundEnded host.Signal

@@ -2,6 +2,7 @@ package executor
 
 import (
 	"context"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lease"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
@@ -43,7 +44,7 @@ func (x *execution) renew() (gone bool, err error) {
 	}
 	if held {
 		var reply store.Reply
-		reply, err = x.Run(x.Context, x.Commands.Heartbeat(x.held(), x.orderEnds()))
+		reply, err = x.Run(x.Context, x.hurried(x.Commands.Heartbeat(x.held(), x.orderEnds()), 0))
 		held = reply.Matched > 0
 	}
 	if err != nil {
@@ -62,9 +63,20 @@ func (x *execution) renew() (gone bool, err error) {
 }
 
 func (x *execution) renewOrder() (held bool, err error) {
-	reply, err := x.Run(x.Context, x.Commands.RenewLease(lifecycle.OrderingLease, x.topic.ID, x.order.Token, x.LockTimeout))
+	reply, err := x.Run(x.Context, x.hurried(x.Commands.RenewLease(lifecycle.OrderingLease, x.topic.ID, x.order.Token, x.LockTimeout), 0))
 	if reply.Document != nil { // a later renewal may have overtaken this one
 		x.order.Ends = max(x.order.Ends, lifecycle.OrderingLease.EndIn(reply.Document))
 	}
 	return reply.Document != nil, err
+}
+
+// minTimeout keeps a very short lease from giving up on replies that are merely slow.
+const minTimeout = time.Second
+
+// hurried is for a write that must arrive while a lease lasts. It is given up early enough for
+// another try, so that one silent connection does not repeat a healthy handler. Each earlier try
+// doubles the wait, in case the database is slow instead.
+func (e *Executor) hurried(command store.Command, earlierTries int) store.Command {
+	command.Timeout = max(e.LockTimeout/4, minTimeout) << min(earlierTries, 2)
+	return command
 }

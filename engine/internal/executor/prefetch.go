@@ -138,7 +138,7 @@ func (e *Executor) fillWindow(topic *subscription.Topic, p *prefetch) error {
 func (x *execution) handOff(next *execution) {
 	p := x.window()
 	x.state.on(batchSent)
-	reply, err := x.Run(x.Context, x.Commands.HandOff(x.held(), next.attempt, next.newClaim(), p.leasedUntil))
+	reply, err := x.Run(x.Context, x.hurried(x.Commands.HandOff(x.held(), next.attempt, next.newClaim(), p.leasedUntil), 0))
 	switch {
 	case err != nil:
 		x.Report(err)

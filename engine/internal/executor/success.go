@@ -74,7 +74,7 @@ func (e *Executor) succeedBatch(batch []*execution) {
 	for _, x := range batch {
 		x.state.on(batchSent)
 	}
-	reply, err := e.Run(e.Context, e.Commands.SucceedBatch(lifecycle.Map(batch, (*execution).held)))
+	reply, err := e.Run(e.Context, e.hurried(e.Commands.SucceedBatch(lifecycle.Map(batch, (*execution).held)), 0))
 	if err != nil || int(reply.Matched) < len(batch) {
 		e.Report(err)
 		return

@@ -123,7 +123,7 @@ func (e *Executor) scanCandidates(topic *subscription.Topic, q *claimQueue, batc
 	}
 	// A worker without a candidate concludes that nothing is due, so the page covers the batch.
 	limit := max(batch, e.Sizes.Of(sizes.CandidatePage, min(candidateBatches*size, maxCandidates)))
-	reply, err := e.Run(e.Context, e.Commands.Candidates(topic.Name, limit))
+	reply, err := e.Run(e.Context, e.Commands.Candidates(topic.Name, limit, e.hasSuspect))
 	e.Sizes.CrossedIf(sizes.CandidatePage, len(reply.Documents) == limit)
 	// A concurrent scan may have refilled the buffer, and this result may include attempts claimed
 	// since.
@@ -136,7 +136,7 @@ func (e *Executor) scanCandidates(topic *subscription.Topic, q *claimQueue, batc
 // leaseAll leases those of the attempts that are still claimable, and reads their events.
 func (e *Executor) leaseAll(topic *subscription.Topic, owner string, attempts []lifecycle.Attempt) ([]*execution, error) {
 	token, deadline := e.Host.NewID(), lease.Deadline(e.Now(), e.LockTimeout)
-	reply, err := e.Run(e.Context, e.Commands.ClaimBatch(attempts, lifecycle.Claim{Owner: owner, Token: token}))
+	reply, err := e.Run(e.Context, e.Commands.ClaimBatch(attempts, lifecycle.Claim{Owner: owner, Token: token, NoSuspect: e.hasSuspect}))
 	if err != nil {
 		e.releaseBatch(attempts, token, len(attempts))
 		return nil, err

@@ -34,14 +34,20 @@ func (c *Commands) RepairFirstAttempts(ids []string, deliveries []Delivery) stor
 	}
 }
 
+// suspectField marks a retry whose predecessor has lost its worker although it was a retry too. An
+// event that kills its process also interrupts those that run beside it, and they would be retried
+// together until all had failed. So a process runs only one suspect at a time.
+const suspectField = "suspect"
+
 // CreateRetry inserts the attempt after a failed one. The delay counts from the failure, so the due
 // date does not depend on which process creates the retry, or when.
 func (c *Commands) CreateRetry(id string, delivery Delivery, failed Attempt, delay time.Duration) store.Command {
 	delivery.RetriedAfter = max(delivery.RetriedAfter, failed.RetriedAfter) // it was read earlier
-	return store.Command{
-		Point: protocol.AttemptRetry, Kind: store.Insert, Collection: c.History,
-		Documents: []bson.D{c.newAttempt(id, delivery, failed.Number+1, failed.EndedAt, After(failed.EndedAt, delay))},
+	retry := c.newAttempt(id, delivery, failed.Number+1, failed.EndedAt, After(failed.EndedAt, delay))
+	if failed.ErrorCode == CodeWorkerLost && failed.Number > 1 {
+		retry = append(retry, is(suspectField, true))
 	}
+	return store.Command{Point: protocol.AttemptRetry, Kind: store.Insert, Collection: c.History, Documents: []bson.D{retry}}
 }
 
 func (c *Commands) newAttempt(id string, delivery Delivery, number int64, now, due bson.DateTime) bson.D {

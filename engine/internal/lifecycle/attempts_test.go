@@ -41,7 +41,7 @@ func failedWith(code, name, message string) doc {
 
 func TestClaims(t *testing.T) {
 	under := func(ends bson.DateTime) store.Command {
-		return commands.ClaimHead(Delivery{ID: "d"}, Claim{"owner", "token", ends})
+		return commands.ClaimHead(Delivery{ID: "d"}, Claim{Owner: "owner", Token: "token", OrderEnds: ends})
 	}
 	until := func(ends bson.DateTime) doc { return granted.with(doc{"lockedUntil": ends}) }
 	earlier := waiting.with(doc{"nextAttemptAt": now - 1})
@@ -189,7 +189,7 @@ func TestExpiryOfAttempts(t *testing.T) {
 func TestQueriesOfAttempts(t *testing.T) {
 	overdue := waiting.with(doc{"nextAttemptAt": now - 60_000})
 	checkQueries(t, []query{
-		{name: "candidates", command: commands.Candidates("topic", 2), base: waiting,
+		{name: "candidates", command: commands.Candidates("topic", 2, false), base: waiting,
 			hits: []doc{{"nextAttemptAt": now - 1}, {"_id": "b", "createdAt": now - 10}}, beyond: []doc{{"_id": "c"}},
 			misses: slices.Concat(notClaimable, elsewhere), fields: []string{"_id", "deliveryId", "eventId", "topic", "attempt"}},
 		{name: "of events", command: commands.AttemptsOfEvents([]string{"e"}), base: running, hits: []doc{{}},

@@ -19,14 +19,19 @@ type Claim struct {
 	Owner, Token string
 	// OrderEnds is the end of the topic's ordering lease, or zero in an unordered topic.
 	OrderEnds bson.DateTime
+	// NoSuspect says that the process already runs a suspect attempt.
+	NoSuspect bool
 }
 
 // claim leases those of the selected attempts that are claimable.
 func (c *Commands) claim(claim Claim, selector ...bson.E) (filter bson.D, pipeline []bson.D) {
-	return claimable(selector...), setStage(c.leaseFields(claim)...)
+	return claimable(claim.NoSuspect, selector...), setStage(c.leaseFields(claim)...)
 }
 
-func claimable(selector ...bson.E) bson.D {
+func claimable(noSuspect bool, selector ...bson.E) bson.D {
+	if noSuspect {
+		selector = append(selector, is(suspectField, absent))
+	}
 	return append(selector, isPending, is("lockToken", absent), isDue)
 }
 

@@ -115,9 +115,14 @@ func (c *Commands) SucceedDelivery(last Attempt) store.Command {
 	return c.endDelivery(protocol.DeliverySucceed, last, endedBy(last, Success))
 }
 
-// FailDelivery ends the delivery of a failed attempt, and returns it.
-func (c *Commands) FailDelivery(last Attempt) store.Command {
-	return c.endDelivery(protocol.DeliveryFail, last, endedBy(last, Error, is("error", last.Error)))
+// FailDelivery ends the delivery of a failed attempt, and returns it. With keep, it does not expire
+// unless an operator has skipped it.
+func (c *Commands) FailDelivery(last Attempt, keep bool) store.Command {
+	fields := bson.D{is("error", last.Error)}
+	if keep && last.ErrorCode != CodeSkipped {
+		fields = append(fields, is("expiresAt", Never))
+	}
+	return c.endDelivery(protocol.DeliveryFail, last, endedBy(last, Error, fields...))
 }
 
 // SucceedDeliveries ends the deliveries of successful attempts, with one statement for all that get

@@ -91,7 +91,7 @@ func TestEndsOfDeliveries(t *testing.T) {
 	checkUpdates(t, []update{
 		{name: "succeed", command: commands.SucceedDelivery(last), target: open.with(doc{"retriedAfter": int64(1)}),
 			changes: succeeded, misses: reopened},
-		{name: "fail", command: commands.FailDelivery(last), target: open,
+		{name: "fail", command: commands.FailDelivery(last, false), target: open,
 			changes: succeeded.with(doc{"status": "error", "error": last.Error}), misses: reopened},
 		{name: "succeed in a batch", command: commands.SucceedDeliveries([]Attempt{last, alike}), target: open,
 			changes: succeeded, also: []doc{{"_id": "d2"}}, misses: closed},

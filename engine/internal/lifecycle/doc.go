@@ -52,16 +52,19 @@
 //	InsertDeliveries      unique, deadline      the same
 //	SucceedDelivery       pending, not retried  no expiry: retention sets it
 //	SucceedDeliveries     pending               the same
-//	FailDelivery          pending, not retried  the same
+//	FailDelivery          pending, not retried  nothing, unless it was skipped or is to expire
 //	ExpireAttempts        not retried           a delivery without an expiry: retention sets it
 //	ExpireLeftover        not retried           nothing
 //	ExpireDeliveries      not retried           nothing
+//	KeepFailedAttempts    the expiry read       a failure with a TTL: the collector finds it again
+//	KeepFailures          failed                nothing
 //
 // Subscriptions (subscriptions.go, cursors.go):
 //
 //	CreateSubscription    unique             no consumer: the next Subscribe adopts it
 //	RestoreSubscription   unique             nothing
 //	ReplacePolicy         the version read   a newer policy: the other replicas follow it
+//	ExtendPolicy          the version read   the same
 //	AcquireLease          expired            a lease without a holder: it expires
 //	RenewLease            token              a later expiry
 //	ReleaseLease          token              nothing
@@ -86,11 +89,16 @@
 //	PublishInTransaction  unique          an open transaction: the server aborts it
 //	AwaitPublished        none            nothing
 //	AwaitAllPublished     none            nothing
-//	KeepEvent             an earlier expiry   no retry yet: reconciliation creates it
 //	Restamp               stamp           an event that discovery finds by its new stamp
 //	Mark                  stamp           a marked event: every scan finds it
 //	RestampMarked         stamp, marked   a marked event
 //	Unmark                stamp, marked   an event with a confirmed stamp
+//
+// The collector (collection.go):
+//
+//	ProtectEvents         a TTL           nothing
+//	PostponeEvents        past its date   nothing
+//	DeleteEvents          stamp           nothing
 //
 // An operator's retry (operator.go) begins with a write of package operate, which reopens the
 // delivery. That package also has the writes of its other actions. Any replica completes the retry:

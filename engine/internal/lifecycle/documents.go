@@ -81,9 +81,9 @@ func DecodeEvents(stored []bson.D) []Event { return Map(stored, DecodeEvent) }
 
 // Subscription is a consumer group's state for one topic. It never expires.
 type Subscription struct {
-	ID     string
-	Policy Policy
-	Paused bool
+	ID, Group, Topic string
+	Policy           Policy
+	Paused           bool
 
 	PauseRevision int64
 	Removing      bool // an operator has begun to remove it
@@ -109,6 +109,10 @@ func DecodeSubscription(stored bson.D) Subscription {
 		switch field.Key {
 		case "_id":
 			s.ID, _ = field.Value.(string)
+		case "consumerGroup":
+			s.Group, _ = field.Value.(string)
+		case "topic":
+			s.Topic, _ = field.Value.(string)
 		case Paused:
 			s.Paused, _ = field.Value.(bool)
 		case PauseRevision:
@@ -158,7 +162,10 @@ func (s Subscription) CursorOf(feed *discovery.Feed) Position {
 type Delivery struct {
 	ID, EventID, Topic, Status    string
 	CreatedAt, UpdatedAt, EndedAt bson.DateTime
+	ExpiresAt                     bson.DateTime
 	RetriedAfter                  int64
+	Skipped                       bool          // an operator has ended it
+	DismissedAt                   bson.DateTime // when an operator gave up on its failure, or zero
 
 	OrderKey       bson.Timestamp // zero if the legacy Pulse library created it
 	Restamped      bson.Timestamp // the event's stamp, if that differs from OrderKey
@@ -188,6 +195,12 @@ func DecodeDelivery(stored bson.D) (d Delivery) {
 			d.UpdatedAt, _ = field.Value.(bson.DateTime)
 		case "endedAt":
 			d.EndedAt, _ = field.Value.(bson.DateTime)
+		case "expiresAt":
+			d.ExpiresAt, _ = field.Value.(bson.DateTime)
+		case "error":
+			failure, _ := field.Value.(bson.D)
+			d.Skipped = document.Text(failure, "code") == CodeSkipped
+			d.DismissedAt, _ = document.Get(failure, "dismissedAt").(bson.DateTime)
 		case "eventRestamped":
 			d.Restamped, _ = field.Value.(bson.Timestamp)
 		case "eventSequence":
@@ -222,7 +235,10 @@ func deliveryID(d Delivery) string { return d.ID }
 // Ended is when the delivery ended. Early versions of the legacy Pulse library stored no endedAt.
 func (d Delivery) Ended() bson.DateTime { return cmp.Or(d.EndedAt, d.UpdatedAt) }
 
-// FirstDue is roughly when the delivery could first run. Its event's retention counts from then.
+// Failed reports whether the delivery waits for an operator, who may retry or dismiss it.
+func (d Delivery) Failed() bool { return d.Status == Error && !d.Skipped && d.DismissedAt == 0 }
+
+// FirstDue is roughly when the delivery could first run.
 func (d Delivery) FirstDue() bson.DateTime {
 	return max(d.NotBefore, d.Published())
 }
@@ -250,6 +266,7 @@ type Attempt struct {
 	ErrorCode                            string
 	Error                                bson.D // a stored Failure
 	RetriedAfter                         int64
+	Suspect                              bool // see suspectField
 }
 
 // DecodeAttempt decodes a document of the history collection.
@@ -270,6 +287,8 @@ func DecodeAttempt(stored bson.D) (a Attempt) {
 			a.Status, _ = field.Value.(string)
 		case RetriedAfter:
 			a.RetriedAfter = document.Integer(field.Value)
+		case suspectField:
+			a.Suspect, _ = field.Value.(bool)
 		case "lockToken":
 			a.LockToken, _ = field.Value.(string)
 		case "createdAt":

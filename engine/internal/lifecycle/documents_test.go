@@ -1,7 +1,6 @@
 package lifecycle
 
 import (
-	"math"
 	"reflect"
 	"testing"
 	"time"
@@ -102,26 +101,8 @@ func TestWhatEndsADeliveryWithoutARetry(t *testing.T) {
 		{Policy{MaxRetries: 1}, Attempt{Number: 1, Error: bson.D{is("permanent", true)}}},
 		{Policy{MaxRetries: 1}, Attempt{Number: 2}},
 	} {
-		if delay, retry := c.policy.RetryAfter(c.failed, time.Second); retry || delay != 0 {
+		if delay, retry := c.policy.RetryAfter(c.failed); retry || delay != 0 {
 			t.Errorf("%+v: a retry after %v", c, delay)
-		}
-	}
-}
-
-// The last two would take years if every retry were added up.
-func TestRetriesOutlast(t *testing.T) {
-	doubling := Policy{MaxRetries: 3, RetryDelay: 1, Multiplier: 2}
-	for _, c := range []struct {
-		policy Policy
-		limit  time.Duration
-		want   bool
-	}{
-		{doubling, 7 * time.Millisecond, false}, {doubling, 7*time.Millisecond - 1, true}, {doubling, 3 * time.Millisecond, true},
-		{Policy{MaxRetries: 1, RetryDelay: 4, Multiplier: 2}, 4 * time.Millisecond, false},
-		{Policy{MaxRetries: math.MaxInt64}, 0, false}, {Policy{MaxRetries: math.MaxInt64, RetryDelay: 1, Multiplier: 1}, time.Second, true},
-	} {
-		if got := c.policy.RetriesOutlast(c.limit); got != c.want {
-			t.Errorf("%+v: got %v", c, got)
 		}
 	}
 }

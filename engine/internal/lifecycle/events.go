@@ -21,7 +21,10 @@ type NewEvent struct {
 	Uncoded   []string
 	Headers   map[string]string
 	CreatedAt bson.DateTime
-	ExpiresAt bson.DateTime // zero for never
+	// KeptUntil is the end of its retention, or zero for never. With Expires the TTL index deletes it
+	// then, and otherwise the collector does, once every group has finished it.
+	KeptUntil bson.DateTime
+	Expires   bool
 	Delay     time.Duration
 	// Marked is set if the publisher cannot check when the event becomes visible. Discovery then
 	// checks instead.
@@ -57,8 +60,12 @@ func (e NewEvent) upsert() store.Statement {
 		header := func(name string) bson.E { return is(name, e.Headers[name]) }
 		fields = append(fields, is("headers", bson.D(Map(slices.Sorted(maps.Keys(e.Headers)), header))))
 	}
-	if e.ExpiresAt != 0 {
-		fields = append(fields, is("expiresAt", e.ExpiresAt))
+	switch {
+	case e.KeptUntil == 0:
+	case e.Expires:
+		fields = append(fields, is("expiresAt", e.KeptUntil))
+	default:
+		fields = append(fields, is(keptUntilField, e.KeptUntil))
 	}
 	if e.Marked {
 		fields = append(fields, isMarked)
@@ -118,16 +125,6 @@ func (c *Commands) AwaitAllPublished(ids []string) store.Command {
 	return store.Command{
 		Point: protocol.PublishVerify, Kind: store.Update, Collection: c.Events,
 		Filter: bson.D{in("_id", ids)}, Update: noChange, Multi: true,
-	}
-}
-
-// KeepEvent postpones an event's expiry to a retention after an attempt is due, unless half of that
-// is left anyway. It never shortens the expiry, and gives none to an event that is kept for ever.
-func (c *Commands) KeepEvent(id string, due bson.DateTime, retention time.Duration) store.Command {
-	return store.Command{
-		Point: protocol.EventKeep, Kind: store.Update, Collection: c.Events, Hint: indexID,
-		Filter: bson.D{is("_id", id), is("expiresAt", bson.D{is("$lt", After(due, retention/2))})},
-		Update: set(is("expiresAt", After(due, retention))),
 	}
 }
 

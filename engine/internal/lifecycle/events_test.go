@@ -25,7 +25,7 @@ func plainEvent(id string) NewEvent {
 
 func TestPublishing(t *testing.T) {
 	stored, full := stamped.with(doc{"sequence": serverStamp}), plainEvent("f")
-	full.Encoding, full.Headers, full.ExpiresAt, full.Delay = "client", map[string]string{"b": "2", "a": "1"}, 1, time.Millisecond
+	full.Encoding, full.Headers, full.KeptUntil, full.Delay = "client", map[string]string{"b": "2", "a": "1"}, 1, time.Millisecond
 	db := newDatabase(t)
 	for _, c := range []store.Command{commands.Publish(plainEvent("e")), commands.AwaitPublished("e")} {
 		if reply := db.run(c); !(doc{"_id": "e", "sequence": serverStamp}).equals(reply.Document) {
@@ -41,7 +41,7 @@ func TestPublishing(t *testing.T) {
 	}
 	db.holds(commands.Events, stored, stored.with(doc{
 		"_id": "f", "encoding": "client", "headers": bson.D{is("a", "1"), is("b", "2")},
-		"expiresAt": bson.DateTime(1), "delayMs": int64(1), "delayedAt": now,
+		"keptUntil": bson.DateTime(1), "delayMs": int64(1), "delayedAt": now,
 	}), stored.with(doc{"_id": "g", "unsettled": true}))
 }
 
@@ -52,8 +52,10 @@ func TestUpdatesOfEvents(t *testing.T) {
 	changed := []doc{{"_id": "other"}, {"sequence": stamp(6)}}
 	unmarked := append(changed, doc{"unsettled": nil})
 	checkUpdates(t, []update{
-		{name: "keep", command: commands.KeepEvent("e", now, time.Second), target: stamped.with(doc{"expiresAt": now + 499}),
-			changes: doc{"expiresAt": now + 1000}, misses: []doc{{"_id": "other"}, {"expiresAt": now + 500}, {"expiresAt": nil}}},
+		{name: "protect", command: commands.ProtectEvents([]Event{event}), target: stamped.with(doc{"expiresAt": now + 9}),
+			changes: doc{"expiresAt": nil, "keptUntil": now + 9}, misses: []doc{{"_id": "other"}, {"expiresAt": nil}}},
+		{name: "postpone", command: commands.PostponeEvents([]Event{event}, now, time.Second), target: stamped.with(doc{"keptUntil": now}),
+			changes: doc{"keptUntil": now + 1000}, misses: []doc{{"_id": "other"}, {"keptUntil": now + 1}, {"keptUntil": nil}}},
 		{name: "restamp", command: commands.Restamp("e", stamp(5)), target: stamped, changes: restamped, misses: changed},
 		{name: "restamp again", command: commands.Restamp("e", stamp(5)), target: stamped.with(doc{"firstSequence": stamp(4)}),
 			changes: doc{"sequence": serverStamp}},
@@ -105,7 +107,7 @@ func TestQueriesOfEvents(t *testing.T) {
 		{name: "restamped", command: commands.RestampedEvents(false, "topic", stamp(10), stamp(5), discovery.Moved{Key: stamp(3), At: stamp(20)}),
 			base: stamped.with(moved(5, 11)), hits: []doc{{}, moved(3, 21).with(doc{"_id": "a"})}, fields: metadata,
 			misses: []doc{otherTopic, moved(6, 21), moved(5, 10), moved(3, 20), moved(3, 21).with(otherTopic)}},
-		{name: "newest", command: commands.NewestEventsFrom(false, "topic", from, 2), base: stamped,
+		{name: "newest", command: commands.NewestEventsFrom(false, "topic", from, Position{}, 2), base: stamped,
 			hits: []doc{at("a", 6), at("f", 5)}, beyond: []doc{{}}, misses: passed[1:], fields: positions},
 		{name: "newest before", command: commands.NewestEventBefore(true, "topic", Position{CreatedAt: now}), base: legacy,
 			hits: []doc{{}}, beyond: []doc{{"_id": "d"}}, misses: []doc{{"createdAt": now}, at("e", 5)}, fields: legacyPositions},

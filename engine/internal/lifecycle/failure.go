@@ -17,6 +17,7 @@ const (
 	CodeEventExpired    = "event_expired"
 	CodeAlreadyTerminal = "delivery_already_terminal"
 	CodeDeliveryMissing = "delivery_missing"
+	CodeSkipped         = "skipped"
 )
 
 // Failure is the error record of an attempt.

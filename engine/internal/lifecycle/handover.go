@@ -148,7 +148,7 @@ func (p Policy) Unfinished(last Attempt) bool {
 	case Success:
 		return false
 	case Error:
-		_, retry := p.RetryAfter(last, MaxDuration)
+		_, retry := p.RetryAfter(last)
 		return retry
 	}
 	return last.LockToken == "" || p.Delivery != AtMostOnce

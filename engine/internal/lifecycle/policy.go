@@ -20,6 +20,9 @@ const (
 	KeepForever = -1
 )
 
+// DefaultRetention is that of events and of history.
+const DefaultRetention = 7 * 24 * time.Hour
+
 // MaxDuration bounds delays and retentions.
 const MaxDuration = 100 * 365 * 24 * time.Hour
 
@@ -34,6 +37,34 @@ type Policy struct {
 	Multiplier  float64 // of RetryDelay, for each further attempt
 	MaxDelay    int64   // milliseconds; zero for no cap
 	Retention   int64   // of history: milliseconds, KeepForever, or zero in a legacy Pulse policy
+	Extension   Extension
+}
+
+// Extension is the default number of retries and their cap, which replace MaxRetries and MaxDelay.
+// It is zero if the group has chosen a number. It is stored apart, because a replica of Pulse
+// refuses a group unless maxRetries is its own default of 3.
+type Extension struct{ MaxRetries, MaxDelay int64 }
+
+const extensionField = "extendedRetries"
+
+func (p Policy) extension() bson.E {
+	return is(extensionField, bson.D{
+		is("configVersion", p.Version), is("maxRetries", p.Extension.MaxRetries), is("maxRetryDelayMs", p.Extension.MaxDelay),
+	})
+}
+
+// InForce returns the policy with its extension applied.
+func (p Policy) InForce() Policy {
+	if p.Extension != (Extension{}) {
+		p.MaxRetries, p.MaxDelay = p.Extension.MaxRetries, p.Extension.MaxDelay
+	}
+	return p.Unextended()
+}
+
+// Unextended returns the policy as a replica that does not know the extension reads it.
+func (p Policy) Unextended() Policy {
+	p.Extension = Extension{}
+	return p
 }
 
 func decodePolicy(subscription bson.D) Policy {
@@ -50,6 +81,12 @@ func decodePolicy(subscription bson.D) Policy {
 	}
 	if integer("maxRetryDelayVersion") == p.Version {
 		p.MaxDelay = integer("maxRetryDelayMs")
+	}
+	if stored, ok := document.Get(subscription, extensionField).(bson.D); ok {
+		number := func(key string) int64 { return document.Integer(document.Get(stored, key)) }
+		if number("configVersion") == p.Version {
+			p.Extension = Extension{number("maxRetries"), number("maxRetryDelayMs")}
+		}
 	}
 	return p
 }
@@ -68,6 +105,9 @@ func (p Policy) versionedFields() bson.D {
 		// leaves a stale cap behind when it replaces the policy.
 		fields = append(fields, is("maxRetryDelayMs", p.MaxDelay), is("maxRetryDelayVersion", p.Version))
 	}
+	if p.Extension != (Extension{}) {
+		fields = append(fields, p.extension())
+	}
 	return fields
 }
 
@@ -81,10 +121,11 @@ func (p Policy) Matches(wanted Policy) bool {
 	if p.Retention == 0 {
 		wanted.Retention = 0
 	}
-	return p == wanted
+	return p.InForce() == wanted.InForce()
 }
 
 func (p Policy) String() string {
+	p = p.InForce()
 	text := fmt.Sprintf("ordered: %v, offsetReset: %s, delivery: %s, maxRetries: %d, retryDelayMs: %d, "+
 		"retryBackoffMultiplier: %v", p.Ordered, p.OffsetReset, p.Delivery, p.MaxRetries, p.RetryDelay, p.Multiplier)
 	if p.MaxDelay > 0 {
@@ -103,7 +144,8 @@ func (p Policy) String() string {
 // RetryAfter decides what follows a failed attempt: a retry after the delay, or the end of the
 // delivery. It uses only stored data, so the worker and any replica that recovers from its crash
 // decide alike.
-func (p Policy) RetryAfter(failed Attempt, lockTimeout time.Duration) (delay time.Duration, retry bool) {
+func (p Policy) RetryAfter(failed Attempt) (delay time.Duration, retry bool) {
+	p = p.InForce()
 	advice := decodeAdvice(failed.Error)
 	switch {
 	case failed.ErrorCode == CodeEventExpired || advice.Permanent || p.Delivery == AtMostOnce || failed.Number > p.MaxRetries:
@@ -111,7 +153,7 @@ func (p Policy) RetryAfter(failed Attempt, lockTimeout time.Duration) (delay tim
 	case advice.HasDelay:
 		return advice.Delay, true
 	}
-	return p.backoff(failed.Number) + poisonJitter(failed, lockTimeout), true
+	return p.backoff(failed.Number), true
 }
 
 // backoff is the delay between attempts n and n+1.
@@ -119,24 +161,6 @@ func (p Policy) backoff(n int64) time.Duration {
 	factor := min(math.Pow(p.Multiplier, float64(n-1)), math.MaxFloat64) // 0 × Inf would be NaN
 	limit := cmp.Or(p.MaxDelay, MaxDuration.Milliseconds())
 	return time.Duration(min(float64(p.RetryDelay)*factor, float64(limit))) * time.Millisecond
-}
-
-// RetriesOutlast reports whether the backoffs of all retries add up to more than the limit.
-func (p Policy) RetriesOutlast(limit time.Duration) bool {
-	for n := int64(1); n <= p.MaxRetries && p.RetryDelay > 0 && limit >= 0; n++ {
-		limit -= p.backoff(n)
-	}
-	return limit < 0
-}
-
-// poisonJitter spreads out the retries of events that repeatedly lose their worker. An event that
-// crashes its process also interrupts those that run concurrently. Without jitter they would all be
-// retried together and use up their retries.
-func poisonJitter(failed Attempt, lockTimeout time.Duration) time.Duration {
-	if failed.ErrorCode != CodeWorkerLost || failed.Number < 2 {
-		return 0
-	}
-	return time.Duration(Hash(failed.ID)) * time.Millisecond % lockTimeout
 }
 
 // Hash derives a pseudo-random number from an ID.

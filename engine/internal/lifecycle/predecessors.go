@@ -71,12 +71,6 @@ func (c *Commands) RecordPredecessors(subscription string, all []Predecessor) st
 	}
 }
 
-// SubscribedTo matches the subscriptions of all groups to a topic. The bound on the group lets the
-// server use the index that begins with it.
-func SubscribedTo(topic string, conditions ...bson.E) bson.D {
-	return append(bson.D{is("consumerGroup", bson.D{is("$gte", "")}), is("topic", topic)}, conditions...)
-}
-
 // RecordRemoval tells the groups that have replaced one that it is being removed.
 func RecordRemoval(subscriptions, group, topic string) store.Command {
 	entry := bson.D{is("consumerGroup", group), is("removedAt", absent)}

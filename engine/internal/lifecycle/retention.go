@@ -51,3 +51,36 @@ func (c *Commands) ExpireDeliveries(expiries []Expiry) store.Command {
 		Statements: expire(expiries, "_id", is("expiresAt", absent)), Unordered: true, Hint: indexID,
 	}
 }
+
+// Never is the expiry of a failed delivery. It is a date because every replica, also one of Pulse,
+// gives an expiry to an ended delivery that has none.
+const Never bson.DateTime = protocol.Never
+
+// DismissedAt is the field in which an operator gives up on a failed delivery. It is part of the
+// error, which a retry removes.
+const DismissedAt = "error.dismissedAt"
+
+// IsFailed matches the deliveries for which Delivery.Failed holds.
+var IsFailed = bson.D{is("status", Error), is("error.code", bson.D{is("$ne", CodeSkipped)}), is(DismissedAt, absent)}
+
+// KeepFailedAttempts removes the expiry that the attempts of failed deliveries share with them.
+func (c *Commands) KeepFailedAttempts(failed []Delivery) store.Command {
+	keep := func(d Delivery) store.Statement {
+		return store.Statement{
+			Filter: bson.D{is("deliveryId", d.ID), is("expiresAt", d.ExpiresAt)}, Update: bson.D{unset("expiresAt")}, Multi: true,
+		}
+	}
+	return store.Command{
+		Point: protocol.RetentionAttempts, Kind: store.Update, Collection: c.History,
+		Statements: Map(failed, keep), Unordered: true, Hint: IndexAttempts,
+	}
+}
+
+// KeepFailures takes the expiry from deliveries that have failed in a replica which does not keep
+// them. It must follow KeepFailedAttempts, because the collector finds only the deliveries.
+func (c *Commands) KeepFailures(failed []Delivery) store.Command {
+	return store.Command{
+		Point: protocol.RetentionDelivery, Kind: store.Update, Collection: c.Deliveries, Multi: true, Hint: indexID,
+		Filter: append(bson.D{among("_id", failed, deliveryID)}, IsFailed...), Update: set(is("expiresAt", Never)),
+	}
+}

@@ -213,20 +213,27 @@ func (c *Commands) RestampedEvents(legacy bool, topic string, after, key bson.Ti
 	}))
 }
 
-// NewestEventsFrom lists the positions of a topic's events from a time on, newest first.
-func (c *Commands) NewestEventsFrom(legacy bool, topic string, from Position, limit int) store.Command {
-	return c.newestEvents(feedOf(legacy), topic, "$gte", from, limit)
+// NewestEventsFrom lists the positions of a topic's events from a time on, newest first. It ends at
+// upTo, unless that is zero.
+func (c *Commands) NewestEventsFrom(legacy bool, topic string, from, upTo Position, limit int) store.Command {
+	f := feedOf(legacy)
+	bounds := bson.D{is("$gte", f.value(from))}
+	if upTo != (Position{}) {
+		bounds = append(bounds, is("$lte", f.value(upTo)))
+	}
+	return c.newestEvents(f, topic, bounds, limit)
 }
 
 // NewestEventBefore finds the position of a topic's last event before a time.
 func (c *Commands) NewestEventBefore(legacy bool, topic string, until Position) store.Command {
-	return c.newestEvents(feedOf(legacy), topic, "$lt", until, 1)
+	f := feedOf(legacy)
+	return c.newestEvents(f, topic, bson.D{is("$lt", f.value(until))}, 1)
 }
 
-func (c *Commands) newestEvents(f *feed, topic, comparison string, bound Position, limit int) store.Command {
+func (c *Commands) newestEvents(f *feed, topic string, bounds bson.D, limit int) store.Command {
 	return store.Command{
 		Point: protocol.SubscriptionLatest, Kind: store.Find, Collection: c.Events,
-		Filter:     slices.Concat(f.only, bson.D{is("topic", topic), is(f.field, bson.D{is(comparison, f.value(bound))})}),
+		Filter:     slices.Concat(f.only, bson.D{is("topic", topic), is(f.field, bounds)}),
 		Projection: Ascending(f.field), Sort: bson.D{is(f.field, int32(-1)), is("_id", int32(-1))}, Limit: int64(limit),
 	}
 }

@@ -47,16 +47,29 @@ func (c *Commands) insertSubscription(topic string, s Subscription, now bson.Dat
 
 var touch = is("$currentDate", bson.D{is("updatedAt", true)})
 
-// ReplacePolicy is a compare-and-swap on the policy's version.
-func (c *Commands) ReplacePolicy(stored Subscription, wanted Policy) store.Command {
+// isUnchanged is the fence of a compare-and-swap on the policy's version.
+func isUnchanged(stored Subscription) bson.D {
 	version := is("configVersion", stored.Policy.Version)
 	if stored.Policy.Version == 0 { // Pulse 4.4.3 stores none
 		version = is("configVersion", bson.D{is("$in", bson.A{nil, int64(0)})})
 	}
+	return bson.D{is("_id", stored.ID), version}
+}
+
+// ReplacePolicy stores a newer version of the policy.
+func (c *Commands) ReplacePolicy(stored Subscription, wanted Policy) store.Command {
 	fields := append(bson.D{is("offsetReset", wanted.OffsetReset)}, wanted.versionedFields()...)
 	return store.Command{
 		Point: protocol.SubscriptionReplace, Kind: store.Update, Collection: c.Subscriptions,
-		Filter: bson.D{is("_id", stored.ID), version}, Update: append(set(fields...), touch),
+		Filter: isUnchanged(stored), Update: append(set(fields...), touch),
+	}
+}
+
+// ExtendPolicy adds the extension to a policy that was stored without one.
+func (c *Commands) ExtendPolicy(stored Subscription, wanted Policy) store.Command {
+	return store.Command{
+		Point: protocol.SubscriptionReplace, Kind: store.Update, Collection: c.Subscriptions,
+		Filter: isUnchanged(stored), Update: append(set(wanted.extension()), touch),
 	}
 }
 
@@ -118,20 +131,26 @@ func (c *Commands) ReleaseLease(l *TopicLease, subscription, token string) store
 }
 
 // RecordScan stores that the group has seen all events up to a scan that began age ago, and returns
-// the subscription. If the previous record is older than the retention of events, it also stores a
-// Gap with the token.
-func (c *Commands) RecordScan(subscription, token string, age, retention time.Duration) store.Command {
+// the subscription. expiring says that the topic has events with a TTL. If it has lately had such
+// events, and the previous record is older than their retention, it also stores a Gap with the
+// token.
+func (c *Commands) RecordScan(subscription, token string, age, retention time.Duration, expiring bool) store.Command {
 	ago := func(d time.Duration) bson.D { return bson.D{is("$subtract", bson.A{"$$NOW", d.Milliseconds()})} }
+	var expiringAt any = "$expiringAt"
+	if expiring {
+		expiringAt = "$$NOW"
+	}
 	missed := bson.D{is("$and", bson.A{
 		bson.D{is("$gt", bson.A{"$discoveredAt", nil})},
 		bson.D{is("$lt", bson.A{"$discoveredAt", ago(retention)})},
+		bson.D{is("$lt", bson.A{"$discoveredAt", bson.D{is("$add", bson.A{expiringAt, retention.Milliseconds()})}})},
 	})}
 	gap := bson.D{is("from", "$discoveredAt"), is("until", ago(retention)), is("foundBy", token)}
 	return store.Command{
 		Point: protocol.DiscoveryMark, Kind: store.FindAndModify, Collection: c.Subscriptions,
 		Filter: bson.D{is("_id", subscription)},
-		Pipeline: setStage(extended("discoveredAt", ago(age)),
-			is("undiscovered", bson.D{is("$cond", bson.A{missed, gap, "$undiscovered"})})),
+		Pipeline: setStage(extended("discoveredAt", ago(age)), is("expiringAt", expiringAt),
+			is("eventRetentionMs", retention.Milliseconds()), is("undiscovered", bson.D{is("$cond", bson.A{missed, gap, "$undiscovered"})})),
 	}
 }
 

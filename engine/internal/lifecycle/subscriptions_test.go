@@ -34,6 +34,7 @@ func TestNewSubscriptions(t *testing.T) {
 	db.holds(commands.Subscriptions, subscribed)
 
 	restored := progress
+	restored.Group, restored.Topic = "group", "topic"
 	restored.Policy.MaxDelay = 1
 	created := restored
 	created.Moved = discovery.Moved{}
@@ -55,8 +56,10 @@ func TestUpdatesOfSubscriptions(t *testing.T) {
 	replaced := doc{"configVersion": int64(2), "offsetReset": "latest", "updatedAt": now}
 	leased, otherID := subscribed.with(discovering), doc{"_id": "other"}
 	notOurs := []doc{otherID, {"discoveryLockToken": "other"}}
-	scanned := func(ago bson.DateTime) doc { return subscribed.with(doc{"discoveredAt": now - ago}) }
-	record := commands.RecordScan("s", "token", time.Millisecond, time.Second)
+	scanned := func(ago bson.DateTime) doc {
+		return subscribed.with(doc{"discoveredAt": now - ago, "expiringAt": now, "eventRetentionMs": int64(1000)})
+	}
+	record := commands.RecordScan("s", "token", time.Millisecond, time.Second, true)
 	checkUpdates(t, []update{
 		{name: "policy", command: commands.ReplacePolicy(progress, newer), target: subscribed, changes: replaced,
 			misses: []doc{otherID, {"configVersion": int64(3)}, {"configVersion": nil}}},
@@ -68,7 +71,10 @@ func TestUpdatesOfSubscriptions(t *testing.T) {
 			changes: doc{"discoveryLockedUntil": now + 1000}, misses: notOurs},
 		{name: "release", command: commands.ReleaseLease(DiscoveryLease, "s", "token"), target: leased,
 			changes: doc{"discoveryLockOwner": nil, "discoveryLockToken": nil, "discoveryLockedUntil": nil}, misses: notOurs},
-		{name: "first scan", command: record, target: subscribed, changes: doc{"discoveredAt": now - 1}, misses: []doc{otherID}},
+		{name: "first scan", command: record, target: subscribed, misses: []doc{otherID},
+			changes: doc{"discoveredAt": now - 1, "expiringAt": now, "eventRetentionMs": int64(1000)}},
+		{name: "a long gap without a TTL", command: commands.RecordScan("s", "token", time.Millisecond, time.Second, false),
+			target: scanned(5000).with(doc{"expiringAt": now - 6000}), changes: doc{"discoveredAt": now - 1}},
 		{name: "scan in time", command: record, target: scanned(1000).with(doc{"undiscovered": "kept"}), changes: doc{"discoveredAt": now - 1}},
 		{name: "scan after a gap", command: record, target: scanned(1001), changes: doc{
 			"discoveredAt": now - 1, "undiscovered": bson.D{is("from", now-1001), is("until", now-1000), is("foundBy", "token")},

@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"time"
-
-	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
@@ -31,16 +28,13 @@ func (m *Maintenance) AfterFailure(ctx context.Context, delivery lifecycle.Deliv
 	if err := m.topics.Refresh(ctx, topic); err != nil {
 		return false, err
 	}
-	delay, retry := topic.Policy.RetryAfter(failed, m.LockTimeout)
+	delay, retry := topic.Policy.RetryAfter(failed)
 	if !retry {
-		changed, err = m.endDelivery(ctx, m.Commands.FailDelivery(failed))
+		changed, err = m.endDelivery(ctx, m.Commands.FailDelivery(failed, !m.ExpireUnfinished))
 		if changed || errors.Is(err, store.ErrUnknownOutcome) { // a duplicate is better than none
 			m.logFailure(slog.LevelError, "fencepost: delivery failed permanently", failed)
 		}
 		return changed, err
-	}
-	if err := m.KeepEvent(ctx, delivery, failed.EndedAt, delay); err != nil {
-		return false, err
 	}
 	changed, err = m.insertAttempt(ctx, m.Commands.CreateRetry(m.Host.NewID(), delivery, failed, delay))
 	m.pollerHints.RetryDueIn(delay, topic) // it may exist even after an error
@@ -48,21 +42,6 @@ func (m *Maintenance) AfterFailure(ctx context.Context, delivery lifecycle.Deliv
 		m.logFailure(slog.LevelWarn, "fencepost: attempt failed", failed, slog.Duration("next", delay))
 	}
 	return changed, err
-}
-
-// longDelay is the delay from which KeepEvent does not trust that the publisher has this process's
-// retention. One more command hardly matters then.
-const longDelay = time.Minute
-
-// KeepEvent keeps a delivery's event for an attempt that is due a delay after the given time. It
-// must precede the write that schedules the attempt: nothing would repeat it afterwards.
-func (m *Maintenance) KeepEvent(ctx context.Context, delivery lifecycle.Delivery, from bson.DateTime, delay time.Duration) error {
-	due := lifecycle.After(from, delay)
-	if m.EventRetention < 0 || delay < longDelay && due < lifecycle.After(delivery.FirstDue(), m.EventRetention/2) {
-		return nil
-	}
-	_, err := m.Run(ctx, m.Commands.KeepEvent(delivery.EventID, due, m.EventRetention))
-	return err
 }
 
 // logFailure logs a failed attempt. Only the replica that creates the retry or ends the delivery

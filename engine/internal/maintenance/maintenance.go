@@ -5,7 +5,8 @@
 //	reconcile.go   completes deliveries whose worker died between two writes
 //	recent.go      finds those first, if many deliveries wait
 //	reap.go        ends attempts whose lease has expired, and leftover attempts
-//	retention.go   sets the expiry of ended deliveries
+//	retention.go   sets the expiry of finished deliveries
+//	collector.go   deletes finished events, and protects unfinished work from a TTL
 //
 // Any replica may do any of it. All writes are idempotent or fenced, so replicas converge.
 package maintenance
@@ -26,6 +27,7 @@ import (
 type Maintenance struct {
 	*process.Process
 	Retention *Retention
+	Collector *Collector
 
 	topics      *subscription.Registry
 	workerHints *wakeup.Workers
@@ -42,7 +44,8 @@ type Maintenance struct {
 func New(topics *subscription.Registry, workers *wakeup.Workers, poller *wakeup.Poller) *Maintenance {
 	return &Maintenance{
 		Process: topics.Process, Retention: &Retention{Process: topics.Process, topics: topics},
-		topics: topics, workerHints: workers, pollerHints: poller,
+		Collector: &Collector{Process: topics.Process, topics: topics},
+		topics:    topics, workerHints: workers, pollerHints: poller,
 	}
 }
 

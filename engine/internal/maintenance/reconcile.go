@@ -3,10 +3,7 @@ package maintenance
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"slices"
-
-	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
@@ -89,14 +86,12 @@ type findings struct {
 	claimable bool // an attempt waits to be claimed, now or later
 	ready     bool // an attempt was due when it was created, or has succeeded
 	partial   bool // there are further pending deliveries, of which nothing is known
-
-	due bson.DateTime // when the last of the claimable attempts is due
 }
 
 func (f findings) merge(other findings) findings {
 	return findings{
 		f.repaired || other.repaired, f.leased || other.leased, f.claimable || other.claimable, f.ready || other.ready,
-		f.partial || other.partial, max(f.due, other.due),
+		f.partial || other.partial,
 	}
 }
 
@@ -162,27 +157,15 @@ func (m *Maintenance) RepairHead(ctx context.Context, topic *subscription.Topic,
 	if now < topic.Timers.RepairHead && topic.Timers.LastHead == head.ID {
 		return nil
 	}
+	if topic.Timers.LastHead != head.ID {
+		topic.Timers.HeadSince = now
+	}
 	topic.Timers.RepairHead, topic.Timers.LastHead = now+m.PollInterval, head.ID
 	found, err := m.repairAll(ctx, []lifecycle.Delivery{head})
 	if found.ready {
 		m.workerHints.Wake()
 	}
-	m.warnOfLongBlock(topic, head, found.due)
 	return err
-}
-
-// warnOfLongBlock logs, once for each head, a wait that endangers the events behind it. A delay,
-// a snooze or a retry keeps only its own event. Half the retention leaves an operator time to act
-// on repeated short waits.
-func (m *Maintenance) warnOfLongBlock(topic *subscription.Topic, head lifecycle.Delivery, due bson.DateTime) {
-	limit := lifecycle.After(head.Published(), m.EventRetention/2)
-	if m.EventRetention < 0 || due <= limit || topic.Timers.WarnedHead == head.ID {
-		return
-	}
-	topic.Timers.WarnedHead = head.ID
-	m.Log(slog.LevelWarn, "fencepost: a waiting event blocks this ordered topic for over half of EventRetention, "+
-		"and those behind it can expire; retry or skip it",
-		slog.String("topic", topic.Name), slog.String("event", head.EventID), slog.Time("due", due.Time().UTC()))
 }
 
 func (m *Maintenance) repairAll(ctx context.Context, pending []lifecycle.Delivery) (found findings, err error) {
@@ -199,9 +182,6 @@ func (m *Maintenance) repairAll(ctx context.Context, pending []lifecycle.Deliver
 		found.ready = found.ready || attempt.Status == lifecycle.Success
 		if free := attempt.LockToken == ""; attempt.Status == lifecycle.Pending {
 			found = found.merge(findings{leased: !free, claimable: free, ready: free && attempt.DueAt <= attempt.CreatedAt})
-			if free {
-				found.due = max(found.due, attempt.DueAt)
-			}
 		}
 	}
 	var unattempted []lifecycle.Delivery

@@ -18,7 +18,8 @@ import (
 // s.
 const queuedBatches = 100
 
-// Retention gives an ended delivery and all its attempts one expiry date.
+// Retention gives an ended delivery and all its attempts one expiry date. A failed one gets none
+// until an operator has dismissed it.
 //
 // A delivery is what keeps its event from being discovered again, so it gets its expiry only after
 // the group's cursor has passed the event. A process queues the deliveries that it ends. A scan
@@ -67,7 +68,8 @@ func (r *Retention) keepsForever(topic *subscription.Topic) bool {
 func (r *Retention) expiryOf(delivery lifecycle.Delivery) lifecycle.Expiry {
 	topic := r.topics.Find(delivery.Topic)
 	kept, _ := r.of(topic)
-	at := max(delivery.Ended()+bson.DateTime(kept), lifecycle.FastPathDeadline(delivery.EventPosition().Sequence))
+	finished := max(delivery.Ended(), delivery.DismissedAt)
+	at := max(finished+bson.DateTime(kept), lifecycle.FastPathDeadline(delivery.EventPosition().Sequence))
 	if topic.Policy.Audits() && !delivery.Legacy {
 		at = max(at, topic.Policy.AuditDeadline(delivery.OrderKey))
 	}
@@ -81,9 +83,14 @@ func (r *Retention) mayExpire(delivery lifecycle.Delivery) bool {
 	return delivery.OrderKey.IsZero() || feed.Cursor.Passed(delivery.EventPosition())
 }
 
+// isKept reports whether the delivery stays until an operator retries or dismisses it.
+func (r *Retention) isKept(delivery lifecycle.Delivery) bool {
+	return delivery.Failed() && !r.ExpireUnfinished
+}
+
 func (r *Retention) enqueue(topic *subscription.Topic, delivery lifecycle.Delivery) {
 	switch {
-	case r.keepsForever(topic):
+	case r.keepsForever(topic), r.isKept(delivery):
 	case r.Sizes.HasRoom(sizes.ExpiryQueue, queuedBatches*r.DiscoveryBatch, len(r.queue)):
 		r.queue = append(r.queue, delivery)
 	default:
@@ -151,11 +158,19 @@ func (r *Retention) scan(ctx context.Context, abandoned bool) (more bool, err er
 	if full {
 		r.scannedTo = page[len(page)-1].ID
 	}
+	failed := slices.DeleteFunc(slices.Clone(page), func(delivery lifecycle.Delivery) bool { return !r.isKept(delivery) })
+	if len(failed) > 0 { // in a replica that has yet to give them an expiry
+		if _, err := r.Run(ctx, r.Commands.KeepFailures(failed)); err != nil {
+			r.scanNeeded = true
+			return false, err
+		}
+		page = slices.DeleteFunc(page, r.isKept)
+	}
 	ready := slices.DeleteFunc(slices.Clone(page), func(delivery lifecycle.Delivery) bool { return !r.mayExpire(delivery) })
 	r.behindBacklog = r.leadCursorPast(page) || r.behindBacklog && !first
 	r.scanNeeded, r.scanWithCursor = full, len(ready) < len(page)
 	err = r.expire(ctx, ready)
-	return full && len(ready) > 0 && err == nil, err
+	return full && len(ready)+len(failed) > 0 && err == nil, err
 }
 
 // leadCursorPast makes this process advance the cursor past the events of ended deliveries. The
@@ -202,7 +217,7 @@ func (r *Retention) expire(ctx context.Context, deliveries []lifecycle.Delivery)
 // value). The write also matches the delivery's other attempts, so it uses the delivery's date.
 func (r *Retention) ExpireLeftover(ctx context.Context, attempt lifecycle.Attempt, delivery lifecycle.Delivery) error {
 	topic := r.topics.Find(attempt.Topic)
-	if r.keepsForever(topic) {
+	if r.keepsForever(topic) || r.isKept(delivery) {
 		return nil
 	}
 	delivery.RetriedAfter = max(delivery.RetriedAfter, attempt.RetriedAfter)

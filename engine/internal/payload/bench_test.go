@@ -28,13 +28,13 @@ func BenchmarkCodec(b *testing.B) {
 	sent := order{"o", "c", time.Unix(1, 0), wait, []line{{"a", 1, wait}, {"b", 2, wait}, {"c", 3, wait}}, map[string]string{"k": "v"}}
 	for name, client := range map[string]store.Codec{"default": {}, "registry": {Registry: samplecodec.Milliseconds()}} {
 		codec := codecOf(client)
-		encoded, format, err := codec.Encode(sent)
+		encoded, format, err := payload.Encode(codec, sent)
 		var stored bson.D // as the store returns it
 		if err != nil || encoded.Unmarshal(&stored) != nil {
 			b.Fatal(err)
 		}
 		for step, run := range map[string]func() error{
-			"encode": func() error { _, _, err := codec.Encode(sent); return err },
+			"encode": func() error { _, _, err := payload.Encode(codec, sent); return err },
 			"decode": func() error { _, err := payload.Decode[order](codec, stored, format); return err },
 		} {
 			b.Run(name+"/"+step, func(b *testing.B) {

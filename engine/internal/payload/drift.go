@@ -215,7 +215,7 @@ func (w walker) walk(p part) {
 		if !v.IsNil() {
 			w.visit(p)
 		}
-	case v.Type() != reflect.TypeFor[bson.D]() && (lossFinder{w.registry(), w.JSONTags}).hasOwnEncoder(v):
+	case v.Type() != reflect.TypeFor[bson.D]() && w.hasOwnEncoder(v):
 	case kind == reflect.Pointer || kind == reflect.Interface:
 		p.value = v.Elem()
 		w.walk(p)

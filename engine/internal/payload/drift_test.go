@@ -20,7 +20,7 @@ import (
 // relay publishes with a registry that has no codec of richRegistry, and consumes with that one.
 func relay[T any](t *testing.T, sent any) (T, error) {
 	t.Helper()
-	stored, format, err := codecOf(store.Codec{Registry: samplecodec.BigInts()}).Encode(sent)
+	stored, format, err := payload.Encode(codecOf(store.Codec{Registry: samplecodec.BigInts()}), sent)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +81,7 @@ func TestACodecThatOnlyNormalizesReadsWhatWasWrittenWithoutIt(t *testing.T) {
 		func(e email) string { return strings.ToLower(string(e)) }, func(s string) email { return email(strings.ToLower(s)) })
 	samplecodec.Convert(registry,
 		func(a *alias) string { return string(*a) }, func(s string) *alias { return new(alias(strings.TrimSpace(s))) })
-	stored, format, _ := codecOf(store.Codec{Registry: samplecodec.BigInts()}).Encode(contact{"Ada@Shop", new(alias(" bob "))})
+	stored, format, _ := payload.Encode(codecOf(store.Codec{Registry: samplecodec.BigInts()}), contact{"Ada@Shop", new(alias(" bob "))})
 	got, err := payload.Decode[contact](codecOf(store.Codec{Registry: registry}), stored, format)
 	if err != nil || got.To != "ada@shop" || *got.Cc != "bob" {
 		t.Errorf("got %+v, %v", got, err)
@@ -116,7 +116,7 @@ func TestACodecThatOneValueNeedsMayNotChangeAnother(t *testing.T) {
 	}
 	registry := samplecodec.Convert(samplecodec.BigInts(), time.Duration.Milliseconds, func(n int64) time.Duration { return time.Duration(n) * time.Millisecond })
 	for sent, fits := range map[any]bool{wait: false, int64(5000): true} {
-		stored, format, _ := codecOf(store.Codec{Encoder: (*bson.Encoder).NilMapAsEmpty}).Encode(bson.M{"amount": "1999", "wait": sent})
+		stored, format, _ := payload.Encode(codecOf(store.Codec{Encoder: (*bson.Encoder).NilMapAsEmpty}), bson.M{"amount": "1999", "wait": sent})
 		if got, err := payload.Decode[invoice](codecOf(store.Codec{Registry: registry}), stored, format); (err == nil) != fits || fits && got.Wait != wait {
 			t.Errorf("%T: got %+v, %v", sent, got, err)
 		}
@@ -128,7 +128,7 @@ func TestTheListOfUncodedValuesIsBounded(t *testing.T) {
 	for i := range 1000 {
 		data[strconv.Itoa(i)] = wait
 	}
-	_, format, err := codecOf(store.Codec{Registry: samplecodec.BigInts()}).Encode(data)
+	_, format, err := payload.Encode(codecOf(store.Codec{Registry: samplecodec.BigInts()}), data)
 	if size := len(strings.Join(format.Uncoded, "")); size == 0 || size > 2<<10 || err != nil {
 		t.Errorf("%d bytes, %v", size, err)
 	}
@@ -141,13 +141,15 @@ func TestTheCheckOfDriftDoesNotVisitEachLine(t *testing.T) {
 	}
 	lines := slices.Repeat([]line{{wait, []string{"a"}}}, 500)
 	codec := codecOf(store.Codec{Registry: samplecodec.BigInts()})
-	stored, format, _ := codec.Encode(lines)
+	stored, format, _ := payload.Encode(codec, lines)
 	unlisted := format
 	unlisted.Uncoded = nil
 	decoding := func(f payload.Format) float64 {
 		return testing.AllocsPerRun(1, func() { _, _ = payload.Decode[[]line](codec, stored, f) })
 	}
-	encoding := func(c payload.Codec) float64 { return testing.AllocsPerRun(1, func() { _, _, _ = c.Encode(lines) }) }
+	encoding := func(c payload.Codec) float64 {
+		return testing.AllocsPerRun(1, func() { _, _, _ = payload.Encode(c, lines) })
+	}
 	if extra := decoding(format) - decoding(unlisted) + encoding(codec) - encoding(codecOf(store.Codec{})); extra > 250 {
 		t.Errorf("%v more allocations for 500 lines", extra)
 	}

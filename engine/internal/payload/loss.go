@@ -1,14 +1,21 @@
 package payload
 
 import (
+	"cmp"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
+	"math"
+	"math/big"
 	"reflect"
+	"slices"
 	"strings"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// lossError names a part of a value that BSON would drop without an error.
+// lossError names a part of a value that a handler would not get as it was published.
 type lossError struct {
 	path   string
 	reason string
@@ -16,56 +23,127 @@ type lossError struct {
 
 func (e *lossError) Error() string { return "data" + e.path + " would be lost: " + e.reason }
 
+// under prefixes the path. It returns nil for nil.
 func (e *lossError) under(step string) *lossError {
-	e.path = step + e.path
+	if e != nil {
+		e.path = step + e.path
+	}
 	return e
 }
 
-// lossFinder walks a value as the encoder does. It looks for the two kinds of struct that the
-// encoder skips: one without exported fields, such as big.Int, and an embedded unexported one.
-// Unexported fields beside exported ones are private by Go's convention, and are no loss.
-type lossFinder struct {
-	registry *bson.Registry
-	jsonTags bool
-}
-
-// plainTypes have the registry's generic encoder of each kind that can contain a struct.
-var plainTypes = map[reflect.Kind]reflect.Type{
-	reflect.Struct:    reflect.TypeFor[struct{}](),
-	reflect.Pointer:   reflect.TypeFor[*struct{}](),
-	reflect.Slice:     reflect.TypeFor[[]struct{}](),
-	reflect.Array:     reflect.TypeFor[[1]struct{}](),
-	reflect.Map:       reflect.TypeFor[map[string]struct{}](),
-	reflect.Interface: reflect.TypeFor[any](),
-}
-
-func (f lossFinder) find(v reflect.Value) *lossError {
-	if plainTypes[v.Kind()] == nil || f.hasOwnEncoder(v) {
-		return nil
+// checkRoundTrip decodes the document as a consumer with the same type and the same client would,
+// and compares the result with the value that was sent.
+func (d dialect) checkRoundTrip(sent reflect.Value, document bson.Raw) *lossError {
+	received := reflect.New(reflect.StructOf([]reflect.StructField{{Name: "Data", Type: sent.Type(), Tag: `bson:"data"`}}))
+	if document.Lookup("data").Type == bson.TypeNull { // Decode returns the zero value
+		return d.compare(sent, received.Elem().Field(0))
 	}
-	switch v.Kind() {
-	case reflect.Pointer, reflect.Interface:
-		return f.find(v.Elem())
+	if err := d.decodeInto(received.Interface(), document); err != nil {
+		return &lossError{reason: fmt.Sprintf("a %v cannot be read back: %v; "+
+			`use a concrete type, register a codec, or tag the field bson:"-"`, sent.Type(), err)}
+	}
+	return d.compare(sent, received.Elem().Field(0))
+}
+
+// compare returns the first difference that matters. Nil and empty are alike, and so are two times
+// within a millisecond, which is all that BSON keeps.
+func (d dialect) compare(sent, got reflect.Value) *lossError {
+	t := sent.Type()
+	switch {
+	case t == reflect.TypeFor[json.Number]():
+		return d.checkNumber(json.Number(sent.String()))
+	case t.Kind() == reflect.Pointer && d.hasOwnEncoder(sent) == d.hasOwnEncoder(sent.Elem()):
+	case t == reflect.TypeFor[bson.D](), t == reflect.TypeFor[any]():
+	case d.hasOwnDecoder(t): // it may normalize, so it alone knows what is equal
+		return nil
+	case d.hasOwnEncoder(sent):
+		return d.compareEncoded(sent, got)
+	}
+	switch t.Kind() {
+	case reflect.Interface:
+		// The handler gets BSON's generic types, such as bson.D, so what matters is that all of the
+		// value is stored.
+		if sent.IsNil() {
+			return nil
+		}
+		return d.compare(sent.Elem(), sent.Elem())
+	case reflect.Pointer:
+		if sent.IsNil() {
+			return nil
+		}
+		return d.compare(sent.Elem(), orZero(got.Elem(), t.Elem()))
 	case reflect.Struct:
-		return f.findInStruct(v)
+		return d.compareFields(sent, got)
+	case reflect.Map:
+		return d.compareEntries(sent, got)
+	case reflect.Slice, reflect.Array:
+		return d.compareElements(sent, got)
+	case reflect.Float32, reflect.Float64:
+		if math.IsNaN(sent.Float()) {
+			return nil
+		}
 	}
-	if plainTypes[v.Type().Elem().Kind()] == nil {
+	if !sent.Comparable() || !sent.Equal(got) { // the values may be secrets, so they are not shown
+		return &lossError{reason: "it is not read back with the same value; check its tag, and whether another field has its name"}
+	}
+	return nil
+}
+
+func orZero(v reflect.Value, t reflect.Type) reflect.Value {
+	if !v.IsValid() {
+		return reflect.Zero(t)
+	}
+	return v
+}
+
+// checkNumber refuses a number that BSON's integers and doubles cannot hold.
+func (d dialect) checkNumber(sent json.Number) *lossError {
+	const precision = 4096        // bits
+	document, _ := d.encode(sent) // it was just encoded as a part of the data
+	got, err := decode[json.Number](d, document)
+	exact, _, sentErr := big.ParseFloat(sent.String(), 10, precision, big.ToZero)
+	stored, _, gotErr := big.ParseFloat(got.String(), 10, precision, big.ToZero)
+	if errors.Join(err, sentErr, gotErr) == nil && exact.Cmp(stored) != 0 {
+		return &lossError{reason: "BSON would round this number; use a string or a bson.Decimal128"}
+	}
+	return nil
+}
+
+// compareEncoded is for a type that has an encoder, but no decoder to match it.
+func (d dialect) compareEncoded(sent, got reflect.Value) *lossError {
+	if sent.CanAddr() { // for a marshaler with a pointer receiver
+		copied := reflect.New(got.Type())
+		copied.Elem().Set(got)
+		sent, got = sent.Addr(), copied
+	}
+	if !maps.Equal(d.leavesOf(sent.Interface()), d.leavesOf(got.Interface())) {
+		return &lossError{reason: fmt.Sprintf("%v has an encoder, but no decoder that reads its output", sent.Type())}
+	}
+	return nil
+}
+
+func (d dialect) compareElements(sent, got reflect.Value) *lossError {
+	if sent.Len() != got.Len() {
+		return &lossError{reason: "it is not read back with the same length; check its tag, and whether another field has its name"}
+	}
+	if sent.Type().Elem() == reflect.TypeFor[byte]() {
 		return nil
 	}
-	if v.Kind() == reflect.Map {
-		return f.findInMap(v)
-	}
-	for i := range v.Len() {
-		if lost := f.find(v.Index(i)); lost != nil {
+	for i := range sent.Len() {
+		if lost := d.compare(sent.Index(i), got.Index(i)); lost != nil {
 			return lost.under(fmt.Sprintf("[%d]", i))
 		}
 	}
 	return nil
 }
 
-func (f lossFinder) findInMap(v reflect.Value) (first *lossError) {
-	for key, element := range v.Seq2() {
-		lost := f.find(element)
+func (d dialect) compareEntries(sent, got reflect.Value) (first *lossError) {
+	if sent.Len() != got.Len() {
+		return &lossError{reason: "not all of its keys are read back; two may have the same text"}
+	}
+	for key, element := range sent.Seq2() {
+		// A key that has a marshaler, such as a time, need not come back identical.
+		lost := d.compare(element, cmp.Or(got.MapIndex(key), element))
 		if lost == nil {
 			continue
 		}
@@ -77,27 +155,39 @@ func (f lossFinder) findInMap(v reflect.Value) (first *lossError) {
 	return first
 }
 
-func (f lossFinder) findInStruct(v reflect.Value) *lossError {
-	t, opaque := v.Type(), true
+func (d dialect) compareFields(sent, got reflect.Value) *lossError {
+	t := sent.Type()
 	for i := range t.NumField() {
-		field := t.Field(i)
-		opaque = opaque && !field.IsExported()
-		switch {
-		case tagOf(field, f.jsonTags) == "-":
-			opaque = false
+		var lost *lossError
+		switch field := t.Field(i); {
+		case tagOf(field, d.JSONTags) == "-":
 		case field.IsExported():
-			if lost := f.find(v.Field(i)); lost != nil {
-				return lost.under("." + field.Name)
-			}
-		case field.Anonymous && hasExportedContent(reflect.Indirect(v.Field(i))):
-			return &lossError{"." + field.Name, "BSON ignores an embedded type that is not exported; export it"}
+			lost = d.compare(sent.Field(i), got.Field(i))
+		case sent.Field(i).IsZero() || isRuntimeState(t, field.Type):
+		case field.Anonymous:
+			lost = &lossError{reason: "BSON ignores an embedded type that is not exported; export it"}
+		case !slices.ContainsFunc(reflect.VisibleFields(t), reflect.StructField.IsExported):
+			// Such a type is seldom the user's own, so its fields would mean nothing to them.
+			return &lossError{reason: fmt.Sprintf("%v has no exported fields; "+
+				`convert it, register a codec for it with the client, or tag the field bson:"-"`, t)}
+		default:
+			lost = &lossError{reason: `BSON ignores a field that is not exported; export it, or tag it bson:"-"`}
+		}
+		if lost != nil {
+			return lost.under("." + t.Field(i).Name)
 		}
 	}
-	if opaque && !v.IsZero() && !hasOnlyRuntimeState(t) {
-		return &lossError{"", fmt.Sprintf("%v has no exported fields; register a codec for it with the client, "+
-			`use another type, or tag the field bson:"-"`, t)}
-	}
 	return nil
+}
+
+// isRuntimeState reports whether a private field is no part of its struct's value: a lock, or the
+// bookkeeping of a protobuf message.
+func isRuntimeState(owner, field reflect.Type) bool {
+	isLock := func(t reflect.Type) bool { return t.PkgPath() == "sync" && strings.HasSuffix(t.Name(), "Mutex") }
+	if field.Kind() == reflect.Pointer {
+		field = field.Elem()
+	}
+	return isLock(owner) || isLock(field) || reflect.PointerTo(owner).Implements(reflect.TypeFor[interface{ ProtoMessage() }]())
 }
 
 func tagOf(field reflect.StructField, jsonTags bool) string {
@@ -109,48 +199,4 @@ func tagOf(field reflect.StructField, jsonTags bool) string {
 		return string(field.Tag)
 	}
 	return tag
-}
-
-// hasOwnEncoder reports whether a marshaler or a registered codec is responsible for the value.
-func (f lossFinder) hasOwnEncoder(v reflect.Value) bool {
-	own, err := f.registry.LookupEncoder(v.Type())
-	if err != nil {
-		return false // an interface, whose dynamic value is encoded
-	}
-	if reflect.TypeOf(own) == pointerMethodEncoder {
-		return v.CanAddr()
-	}
-	generic, _ := f.registry.LookupEncoder(plainTypes[v.Kind()])
-	return differ(reflect.ValueOf(own), reflect.ValueOf(generic))
-}
-
-// pointerMethodEncoder is the type of the encoder for a type whose marshaler has a pointer
-// receiver. It falls back to the generic encoder for a value without an address.
-var pointerMethodEncoder = func() reflect.Type {
-	encoder, _ := standardRegistry[false].LookupEncoder(reflect.TypeFor[pointerMarshaler]())
-	return reflect.TypeOf(encoder)
-}()
-
-type pointerMarshaler struct{}
-
-func (*pointerMarshaler) MarshalBSON() ([]byte, error) { return nil, nil }
-
-func hasExportedContent(v reflect.Value) bool {
-	if v.Kind() != reflect.Struct {
-		return false
-	}
-	for i := range v.NumField() {
-		field := v.Type().Field(i)
-		if field.IsExported() && !v.Field(i).IsZero() ||
-			field.Anonymous && hasExportedContent(reflect.Indirect(v.Field(i))) {
-			return true
-		}
-	}
-	return false
-}
-
-// hasOnlyRuntimeState is true for locks, and for protobuf messages without fields.
-func hasOnlyRuntimeState(t reflect.Type) bool {
-	isLock := t.PkgPath() == "sync" && strings.HasSuffix(t.Name(), "Mutex")
-	return isLock || reflect.PointerTo(t).Implements(reflect.TypeFor[interface{ ProtoMessage() }]())
 }

@@ -71,13 +71,18 @@ func New(client store.Codec, writeDefaults bool) Codec {
 	return c
 }
 
-// Encode returns data as BSON. It refuses a value whose content BSON would drop.
-func (c Codec) Encode(data any) (bson.RawValue, Format, error) {
+// Encode returns data as BSON. It refuses a value that a handler of a T would not get as it is.
+func Encode[T any](c Codec, data T) (bson.RawValue, Format, error) {
+	// The encoder gets a copy, which has no address. A T that is an interface keeps that type.
+	value := reflect.ValueOf(struct{ Data T }{data}).Field(0)
+	if lost := c.writer.checkDepth(value, 0); lost != nil {
+		return bson.RawValue{}, Format{}, lost
+	}
 	document, err := c.writer.encode(data)
 	if err != nil {
 		return bson.RawValue{}, Format{}, err
 	}
-	if lost := (lossFinder{c.writer.registry(), c.writer.JSONTags}).find(reflect.ValueOf(data)); lost != nil {
+	if lost := c.writer.checkRoundTrip(value, document); lost != nil {
 		return bson.RawValue{}, Format{}, lost
 	}
 	encoded, err := document.LookupErr("data")
@@ -144,6 +149,14 @@ func (d dialect) encode(data any) (bson.Raw, error) {
 }
 
 func decode[T any](d dialect, document bson.Raw) (data T, err error) {
+	var decoded struct {
+		Data T `bson:"data"`
+	}
+	err = d.decodeInto(&decoded, document)
+	return decoded.Data, err
+}
+
+func (d dialect) decodeInto(target any, document bson.Raw) error {
 	decoder := bson.NewDecoder(bson.NewDocumentReader(bytes.NewReader(document)))
 	decoder.SetRegistry(d.registry())
 	if d.JSONTags {
@@ -152,9 +165,5 @@ func decode[T any](d dialect, document bson.Raw) (data T, err error) {
 	if d.Decoder != nil {
 		d.Decoder(decoder)
 	}
-	var decoded struct {
-		Data T `bson:"data"`
-	}
-	err = decoder.Decode(&decoded)
-	return decoded.Data, err
+	return decoder.Decode(target)
 }

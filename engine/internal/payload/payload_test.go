@@ -1,7 +1,9 @@
 package payload_test
 
 import (
+	"encoding/json"
 	"errors"
+	"fmt"
 	"math/big"
 	"net/netip"
 	"reflect"
@@ -33,7 +35,9 @@ type base struct{ ID string }
 
 func TestEncodeRefusesContentThatBSONWouldDrop(t *testing.T) {
 	type date time.Time
-	amount := big.NewInt(1999)
+	type node struct{ Next *node }
+	amount, ring, loop := big.NewInt(1999), &node{}, bson.M{}
+	ring.Next, loop["self"] = ring, loop
 	for want, data := range map[string]any{
 		"data would be lost: big.Int":   amount,
 		"data.From would be lost":       struct{ From netip.Addr }{netip.MustParseAddr("10.1.2.3")},
@@ -45,10 +49,42 @@ func TestEncodeRefusesContentThatBSONWouldDrop(t *testing.T) {
 		"data.Due would be lost":        struct{ Due date }{date(time.Unix(1, 0))},
 		"data.Price would be lost":      struct{ Price cents }{cents{5}},
 		"data.base would be lost: BSON": struct{ base }{base{"a"}},
+		"data.cents would be lost":      struct{ Units, cents int }{49, 99},
+		"data.Next.Next":                ring,
+		"data[self][self]":              loop,
+		"data[id] would be lost: BSON":  bson.M{"id": json.Number("12345678901234567890123")},
 	} {
-		if _, _, err := codecOf(store.Codec{}).Encode(data); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := payload.Encode(codecOf(store.Codec{}), data); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%T: got %v, want %q", data, err, want)
 		}
+	}
+}
+
+func refusalOf[T any](data T) error {
+	_, _, err := payload.Encode(codecOf(store.Codec{}), data)
+	return err
+}
+
+type colour struct{ Name string }
+
+func (c colour) String() string { return c.Name }
+
+// written has an encoder, and no decoder.
+type written struct{ Cents int }
+
+func (w written) MarshalBSON() ([]byte, error) { return bson.Marshal(bson.M{"amount": w.Cents}) }
+
+func TestEncodeRefusesWhatAHandlerOfTheTypeCouldNotRead(t *testing.T) {
+	for want, err := range map[string]error{
+		"shade":                    refusalOf(struct{ Shade fmt.Stringer }{colour{"red"}}),
+		"data.Price would be lost": refusalOf(struct{ Price written }{written{5}}),
+	} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	if err := refusalOf(struct{ At time.Time }{time.Now().In(time.FixedZone("", 3600))}); err != nil {
+		t.Errorf("a time keeps its instant to the millisecond: %v", err)
 	}
 }
 
@@ -62,12 +98,12 @@ func TestEncodeAcceptsWhatLosesNothing(t *testing.T) {
 		nil, 1, []byte("a"), struct{}{}, (*big.Int)(nil), new(big.Int), locked,
 		time.Unix(1, 0), bson.NewDecimal128(1, 2), bson.NewObjectID(), bson.A{bson.M{"at": time.Unix(1, 0)}},
 		&struct{ Price cents }{cents{5}}, []cents{{5}}, struct{ base }{},
-		struct{ Public, private int }{1, 2},
+		struct{ Public, private int }{1, 0}, json.Number("0.1"), json.Number("9007199254740993"),
 		struct {
 			Cache *big.Int `bson:"-"`
 		}{big.NewInt(1)},
 	} {
-		got, _, err := codecOf(store.Codec{}).Encode(data)
+		got, _, err := payload.Encode(codecOf(store.Codec{}), data)
 		want, _ := bson.Marshal(bson.D{{Key: "data", Value: data}})
 		if err != nil || !got.Equal(bson.Raw(want).Lookup("data")) {
 			t.Errorf("%T: got %v, %v", data, got, err)
@@ -86,7 +122,7 @@ func TestConsumersDecodeAsThePublisherEncoded(t *testing.T) {
 		codecOf(store.Codec{Registry: bson.NewRegistry(), JSONTags: true}),
 	}
 	for i, publisher := range codecs {
-		stored, format, err := publisher.Encode(user{"u1"})
+		stored, format, err := payload.Encode(publisher, user{"u1"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -128,7 +164,7 @@ func TestConsumersUseTheirRegistryUnlessTheDefaultsEncoded(t *testing.T) {
 	sent := job{5 * time.Second, map[string][]*time.Duration{"a": {new(time.Minute)}}}
 	for from, publisher := range clients {
 		for _, data := range []any{sent, &sent} {
-			stored, format, err := codecOf(publisher.Codec).Encode(data)
+			stored, format, err := payload.Encode(codecOf(publisher.Codec), data)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -152,7 +188,7 @@ func TestAnOverriddenRegistryNeedsNoDecoderForItsEncoder(t *testing.T) {
 	registry.RegisterTypeEncoder(reflect.TypeFor[cents](), bson.ValueEncoderFunc(func(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) error {
 		return w.WriteDouble(float64(v.Int()))
 	}))
-	stored, format, err := codecOf(store.Codec{Registry: registry}).Encode(cents(5))
+	stored, format, err := payload.Encode(codecOf(store.Codec{Registry: registry}), cents(5))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,7 +211,7 @@ func TestOnlyAnEmptyRegistryCountsAsTheDefaults(t *testing.T) {
 	} {
 		registry := bson.NewRegistry()
 		register(registry)
-		_, format, err := codecOf(store.Codec{Registry: registry}).Encode(1)
+		_, format, err := payload.Encode(codecOf(store.Codec{Registry: registry}), 1)
 		if err != nil || reflect.DeepEqual(format, payload.Format{}) != (name == "nothing") {
 			t.Errorf("%s: got %+v, %v", name, format, err)
 		}
@@ -184,7 +220,7 @@ func TestOnlyAnEmptyRegistryCountsAsTheDefaults(t *testing.T) {
 
 func TestRelayedDataIsDecodedWithTheConsumersRegistry(t *testing.T) {
 	codec := codecOf(store.Codec{Registry: samplecodec.Milliseconds()})
-	stored, format, err := codec.Encode(bson.M{"wait": int64(5000)})
+	stored, format, err := payload.Encode(codec, bson.M{"wait": int64(5000)})
 	if got, _ := payload.Decode[struct{ Wait time.Duration }](codec, stored, format); got.Wait != wait || err != nil {
 		t.Errorf("got %v, %v", got, err)
 	}
@@ -196,7 +232,7 @@ func TestAnInterfaceGetsTheStoredValueOfACodec(t *testing.T) {
 		Extra map[string]any
 	}
 	with, without := codecOf(store.Codec{Registry: samplecodec.Milliseconds()}), codecOf(store.Codec{})
-	stored, format, err := with.Encode(job{"a", map[string]any{"wait": 5 * time.Second}})
+	stored, format, err := payload.Encode(with, job{"a", map[string]any{"wait": 5 * time.Second}})
 	if err != nil {
 		t.Fatal(err)
 	}

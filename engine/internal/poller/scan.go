@@ -83,8 +83,8 @@ func (p *Poller) endScan(s *scan, found []lifecycle.Event) (err error) {
 	return nil
 }
 
-// topicsPerCommand bounds the stages of one pipeline.
-const topicsPerCommand = 50
+// topicsPerCommand bounds the stages of one pipeline. Atlas's smallest clusters allow 50.
+const topicsPerCommand = 40
 
 func (p *Poller) scanEachTopic(query lifecycle.Scan) (events []lifecycle.Event, err error) {
 	for topics := range sizes.Chunk(p.Sizes, sizes.ScanTopics, topicsPerCommand, query.Topics) {
@@ -105,7 +105,7 @@ func (p *Poller) readEvents(query store.Command, asOf bson.Timestamp) ([]bson.D,
 	if err != nil {
 		return nil, err
 	}
-	p.clock.Observe(reply.Time, sent, p.Now())
+	p.Observe(&p.clock, reply, sent)
 	return reply.Documents, nil
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -126,14 +127,25 @@ type serverClock struct {
 
 // Hello asks the server about itself, and sets the clock of ServerNow.
 func (p *Process) Hello(ctx context.Context) (bson.D, error) {
-	p.clock.baseAt, p.clock.lastSecond = p.Now(), 0
+	sent := p.Now()
 	reply, err := p.Run(ctx, store.Command{Point: protocol.Hello, Kind: store.Hello})
+	if err != nil {
+		return nil, err
+	}
+	p.clock = serverClock{base: p.Host.Now(), baseAt: sent}
 	if now, ok := document.Get(reply.Document, "localTime").(bson.DateTime); ok {
 		p.clock.base = now.Time()
-	} else {
-		p.clock.base = p.Host.Now()
 	}
-	return reply.Document, err
+	return reply.Document, nil
+}
+
+// Observe records a reply that has just arrived in a clock of discovery.
+func (p *Process) Observe(clock *discovery.Clock, reply store.Reply, sent time.Duration) {
+	if p.Standalone {
+		clock.ObserveStandalone(p.ServerNow(), sent, p.Now())
+		return
+	}
+	clock.Observe(reply.Time, sent, p.Now())
 }
 
 // ServerNow estimates the server's clock, which decides when events expire. If a publisher used its

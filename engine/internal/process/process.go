@@ -38,6 +38,7 @@ type Config struct {
 	Group, CollectionPrefix string
 
 	EventRetention, HistoryRetention        time.Duration // negative to keep for ever
+	ExpireUnfinished                        bool
 	PollInterval, LockTimeout, LegacyWindow time.Duration
 	Workers, DiscoveryBatch, ReconcileBatch int
 
@@ -60,6 +61,8 @@ type Process struct {
 	// UntilClosing is for the change stream and for backoff. It is cancelled when Close is called.
 	UntilClosing context.Context
 	Closing      bool
+	// Standalone says that the server has neither change streams nor a cluster time.
+	Standalone bool
 	// ClusterTime is that of the last reply that had one.
 	ClusterTime bson.Timestamp
 	// Indexes does nothing until the database is prepared.

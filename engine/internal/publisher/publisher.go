@@ -79,8 +79,9 @@ func (p *Publisher) newEvent(topic string, message Message) lifecycle.NewEvent {
 		CreatedAt: bson.NewDateTimeFromTime(p.Host.Now()), Delay: message.Delay,
 	}
 	if p.EventRetention > 0 {
-		event.ExpiresAt = lifecycle.After(bson.NewDateTimeFromTime(p.ServerNow()), p.EventRetention)
-		event.ExpiresAt = lifecycle.After(event.ExpiresAt, message.Delay)
+		due := lifecycle.After(bson.NewDateTimeFromTime(p.ServerNow()), message.Delay)
+		event.KeptUntil = lifecycle.After(due, p.EventRetention)
+		event.Expires = p.ExpireUnfinished
 	}
 	return event
 }
@@ -118,13 +119,17 @@ func (p *Publisher) storeOne(ctx context.Context, event lifecycle.NewEvent) (sta
 	return lifecycle.DecodeEvent(reply.Document).Sequence, reply.Time, err
 }
 
-// maxTries bounds how often a publication is sent while its outcome is unknown.
-const maxTries = 3
+// timeouts has the deadline of each try of a publication. They grow, since a large write or a
+// failover takes long. The last try is left to the store's own limit.
+var timeouts = [...]time.Duration{10 * time.Second, 30 * time.Second, 0}
 
-func (p *Publisher) send(ctx context.Context, command store.Command) (store.Reply, error) {
-	reply, err := p.Run(ctx, command)
-	for try := 1; try < maxTries && errors.Is(err, store.ErrUnknownOutcome) && ctx.Err() == nil; try++ {
+// send repeats an idempotent command while its outcome is unknown.
+func (p *Publisher) send(ctx context.Context, command store.Command) (reply store.Reply, err error) {
+	for _, command.Timeout = range timeouts {
 		reply, err = p.Run(ctx, command)
+		if !errors.Is(err, store.ErrUnknownOutcome) || ctx.Err() != nil {
+			break
+		}
 	}
 	return reply, err
 }

@@ -52,6 +52,13 @@ type Stamper struct {
 	Send    func(store.Command) (store.Reply, error)
 }
 
+// NeedNewStamps implements discovery.Stamper.
+func (s Stamper) NeedNewStamps(late []*lifecycle.Event, asOf bson.Timestamp) ([]*lifecycle.Event, error) {
+	reply, err := s.Send(s.Process.Commands.GroupsOf([]string{late[0].Topic}, asOf))
+	groups, _ := lifecycle.DecodeGroups(reply.Documents)
+	return lifecycle.NeedNewStamps(late, groups), err
+}
+
 // Restamp implements discovery.Stamper.
 func (s Stamper) Restamp(events []*lifecycle.Event) (int, discovery.Write, error) {
 	sent := s.Process.Now()

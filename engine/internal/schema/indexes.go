@@ -51,6 +51,7 @@ var (
 			Name: "fencepost_events_moved", Keys: keys("topic", "firstSequence", "sequence"),
 			Partial: bson.D{is("firstSequence", bson.D{is("$exists", true)})},
 		},
+		{Name: lifecycle.IndexKept, Keys: keys("keptUntil", "topic", "expiresAt")},
 		{Name: "pulse_events_expires_at_ttl", Keys: keys("expiresAt"), ExpireAfterSeconds: atDate},
 	}
 	subscriptionIndexes = []store.Index{

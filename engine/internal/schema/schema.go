@@ -47,12 +47,11 @@ func (s Setup) Prepare(ctx context.Context) (standalone bool, err error) {
 	if document.Text(hello, "msg") == "isdbgrid" { // a router of a sharded cluster
 		return false, s.checkCluster(ctx)
 	}
-	standalone = document.Text(hello, "setName") == ""
-	if standalone {
-		s.Log(slog.LevelWarn, "fencepost: this server is a standalone, which is for development only: "+
-			"it keeps history for ever, and every start rescans all events. A replica set of one member does not")
+	if arbiters, _ := document.Get(hello, "arbiters").(bson.A); len(arbiters) > 0 {
+		s.Log(slog.LevelWarn, "fencepost: this replica set has an arbiter, which cannot confirm a write: "+
+			"Publish fails and no event is handled while a majority of the members do not hold data")
 	}
-	return standalone, nil
+	return document.Text(hello, "setName") == "", nil
 }
 
 func (s Setup) createCollections(ctx context.Context) error {

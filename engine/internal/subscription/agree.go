@@ -24,10 +24,11 @@ func (r *Registry) agree(ctx context.Context, topic string, request Request) (st
 			"what consumer group "+r.Group+" has stored: "+stored.Policy.String()+"; "+remedy)
 	}
 	for range maxAgreeTries {
-		stored, err = r.findOrCreate(ctx, topic, wanted, request.Replaces)
+		stored, err = r.findOrCreate(ctx, topic, request)
 		if err == nil && stored.Policy.Retention == 0 { // the legacy Pulse library stored it
-			err = r.refuseNewerPulse(ctx, topic)
+			err = r.refuseNewerPulse(ctx, topic, "Options.ConsumerGroup", r.Group)
 		}
+		write, next := r.Commands.ReplacePolicy, wanted
 		switch {
 		case err != nil:
 			return stored, err
@@ -35,14 +36,17 @@ func (r *Registry) agree(ctx context.Context, topic string, request Request) (st
 			return stored, refuse("ordered and delivery can only change with another consumer group: see SubscribeOptions.Replaces")
 		case wanted.Version < stored.Policy.Version, stored.Policy.Matches(wanted):
 			return stored, nil
+		case stored.Policy.Matches(wanted.Unextended()) && stored.Policy.Extension == (lifecycle.Extension{}):
+			write, next = r.Commands.ExtendPolicy, stored.Policy
+			next.Extension = wanted.Extension
 		case stored.Policy.Matches(request.Truncated):
 			r.warnOfTruncatedDelay(topic)
 			return stored, nil
 		case wanted.Version == stored.Policy.Version:
 			return stored, refuse("to replace that, use a higher SubscribeOptions.Version")
 		}
-		if reply, err := r.Run(ctx, r.Commands.ReplacePolicy(stored, wanted)); err != nil || reply.Matched > 0 {
-			stored.Policy = wanted
+		if reply, err := r.Run(ctx, write(stored, next)); err != nil || reply.Matched > 0 {
+			stored.Policy = next
 			stored.Audited = lifecycle.Position{}
 			return stored, err
 		}
@@ -51,8 +55,8 @@ func (r *Registry) agree(ctx context.Context, topic string, request Request) (st
 }
 
 // findOrCreate relies on the unique index to make racing replicas agree on one subscription.
-func (r *Registry) findOrCreate(ctx context.Context, topic string, wanted lifecycle.Policy, replaces string) (
-	lifecycle.Subscription, error) {
+func (r *Registry) findOrCreate(ctx context.Context, topic string, request Request) (lifecycle.Subscription, error) {
+	wanted, replaces := request.Policy, request.Replaces
 	find := r.Commands.FindSubscription(topic)
 	if stored, err := r.FindOne(ctx, find); stored != nil || err != nil {
 		own := lifecycle.DecodeSubscription(stored)
@@ -68,7 +72,7 @@ func (r *Registry) findOrCreate(ctx context.Context, topic string, wanted lifecy
 			return created, err
 		}
 	} else if wanted.OffsetReset != lifecycle.Earliest {
-		if err := r.startAtLatest(ctx, topic, &created); err != nil {
+		if err := r.start(ctx, topic, request.FirstGetsAll, &created); err != nil {
 			return created, err
 		}
 	}
@@ -101,11 +105,12 @@ func (r *Registry) recordPollInterval(ctx context.Context, stored *lifecycle.Sub
 // refuseNewerPulse fails if Pulse 4.5 or later (the TypeScript library that shares these
 // collections) has left unfinished deliveries. They would be lost silently: the cursor has passed
 // their events, and this engine does not know their statuses.
-func (r *Registry) refuseNewerPulse(ctx context.Context, topic string) error {
-	unfinished, err := r.FindOne(ctx, r.Commands.NewerPulseDeliveries(topic))
+func (r *Registry) refuseNewerPulse(ctx context.Context, topic, option, group string) error {
+	query := r.Commands.OfGroup(group).NewerPulseDeliveries(topic)
+	unfinished, err := r.FindOne(ctx, query)
 	if err != nil || unfinished == nil {
 		return err
 	}
-	return r.Invalid("Options.ConsumerGroup", r.Group,
+	return r.Invalid(option, group,
 		"a group without deliveries of topic "+topic+" that Pulse 4.5 or later has not ended; let it end them first")
 }

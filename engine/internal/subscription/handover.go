@@ -79,7 +79,17 @@ func (r *Registry) takeOver(ctx context.Context, topic, group string, created *l
 		slices.Reverse(finished) // newest first
 		created.Skipped = append(finished, created.Skipped...)
 	}
+	if err := h.refuseUnfinishedPulse(ctx); err != nil { // Pulse ignores the pause
+		return err
+	}
 	return h.requireStillRetired(ctx)
+}
+
+func (h *handover) refuseUnfinishedPulse(ctx context.Context) error {
+	if h.old.Policy.Retention != 0 { // Pulse has not stored the subscription
+		return nil
+	}
+	return h.refuseNewerPulse(ctx, h.topic, "SubscribeOptions.Replaces", h.group)
 }
 
 // requireStillRetired fails if an operator has rolled back during the takeover: what it has read
@@ -184,6 +194,9 @@ func (h *handover) retire(ctx context.Context) error {
 			return err
 		}
 		h.old = lifecycle.DecodeSubscription(found[0])
+		if err := h.refuseUnfinishedPulse(ctx); err != nil {
+			return err
+		}
 		switch {
 		case h.old.Removing:
 			return h.refuse("a group that is not being removed")

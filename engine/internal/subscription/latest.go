@@ -11,6 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/publisher"
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
@@ -28,21 +29,47 @@ const (
 	confirmPage = 1000
 )
 
-// startAtLatest sets the cursors and the skipped events of a new subscription.
-func (r *Registry) startAtLatest(ctx context.Context, topic string, created *lifecycle.Subscription) error {
+// start sets the cursors and the skipped events of a new subscription. It begins after the events
+// that exist. But with firstGetsAll, a topic's only group begins after those that a removed group
+// has had, or else with the oldest.
+func (r *Registry) start(ctx context.Context, topic string, firstGetsAll bool, created *lifecycle.Subscription) error {
+	if firstGetsAll {
+		reply, err := r.Run(ctx, r.Commands.GroupsOf([]string{topic}, r.ClusterTime))
+		groups, removed := lifecycle.DecodeGroups(reply.Documents)
+		switch {
+		case err != nil:
+			return err
+		case len(groups) > 0:
+		case removed.IsZero():
+			return nil
+		default:
+			upTo := lifecycle.Position{Sequence: removed, CreatedAt: bson.DateTime(removed.T) * 1000}
+			return r.startAfter(ctx, topic, reply.Time, upTo, created)
+		}
+	}
 	now, err := r.confirmStamps(ctx, topic)
 	if err != nil {
 		return err
 	}
+	return r.startAfter(ctx, topic, now, lifecycle.Position{}, created)
+}
+
+// startAfter omits the events up to a position, or for the zero Position all that are visible now.
+func (r *Registry) startAfter(ctx context.Context, topic string, now bson.Timestamp, upTo lifecycle.Position,
+	created *lifecycle.Subscription) error {
 	positions := func(query store.Command) ([]lifecycle.Position, error) {
 		query.After = now
 		reply, err := r.Run(ctx, query)
 		return lifecycle.Map(lifecycle.DecodeEvents(reply.Documents), lifecycle.Event.Position), err
 	}
-	window := discovery.WindowStart(now, r.LegacyWindow)
+	settled := cmp.Or(upTo.Sequence, now)
+	if r.Standalone { // its window is measured in elapsed time
+		settled.T = cmp.Or(settled.T, uint32(r.ServerNow().Unix())) - uint32(protocol.StuckWindow.Seconds())
+	}
+	window := discovery.WindowStart(settled, r.LegacyWindow)
 	for _, cursor := range []*lifecycle.Position{&created.LegacyCursor, &created.Cursor} {
 		legacy := cursor == &created.LegacyCursor
-		recent, err := positions(r.Commands.NewestEventsFrom(legacy, topic, window, maxSkipped))
+		recent, err := positions(r.Commands.NewestEventsFrom(legacy, topic, window, upTo, maxSkipped))
 		if err != nil {
 			return err
 		}
@@ -73,7 +100,7 @@ func (r *Registry) confirmStamps(ctx context.Context, topic string) (bson.Timest
 		reply, err := r.Run(ctx, r.Commands.EventsToConfirm(topic, start, limit))
 		r.Sizes.CrossedIf(sizes.ConfirmPage, start != nil && len(reply.Documents) == limit)
 		if err == nil {
-			clock.Observe(reply.Time, sent, r.Now())
+			r.Observe(&clock, reply, sent)
 			err = discovery.ConfirmStamps(stamper, lifecycle.DecodeEvents(reply.Documents), &clock)
 		}
 		start = cmp.Or(start, &reply.Time)

@@ -67,8 +67,10 @@ const indexPages = 10
 
 // Request holds the validated arguments of a subscription.
 type Request struct {
-	Policy         lifecycle.Policy
-	Replaces       string // a consumer group, or empty
+	Policy   lifecycle.Policy
+	Replaces string // a consumer group, or empty
+	// FirstGetsAll makes a topic's first group start with the events that no group has had.
+	FirstGetsAll   bool
 	MaxConcurrency int
 	Timeout        time.Duration
 	Handler        Handler
@@ -102,7 +104,7 @@ func (r *Registry) Subscribe(ctx context.Context, name string, request Request) 
 	if err != nil {
 		return nil, err
 	}
-	r.warnOfRisks(name, stored)
+	r.warnIfReplaced(name, stored)
 	if r.Closing {
 		return nil, process.ErrClosed
 	}
@@ -112,12 +114,7 @@ func (r *Registry) Subscribe(ctx context.Context, name string, request Request) 
 	return topic, nil
 }
 
-func (r *Registry) warnOfRisks(topic string, stored lifecycle.Subscription) {
-	// A retry keeps its own event, but not those that wait behind it.
-	if r.EventRetention > 0 && stored.Policy.Ordered && stored.Policy.RetriesOutlast(r.EventRetention) {
-		r.Log(slog.LevelWarn, "fencepost: retries can block this ordered topic until the events behind them expire; "+
-			"lower MaxRetries or MaxRetryDelay, or raise EventRetention", slog.String("topic", topic))
-	}
+func (r *Registry) warnIfReplaced(topic string, stored lifecycle.Subscription) {
 	if stored.Paused && stored.Successor.Group != "" {
 		r.Log(slog.LevelWarn, "fencepost: topic is paused, because another group has replaced this one",
 			slog.String("topic", topic), slog.String("successor", stored.Successor.Group))

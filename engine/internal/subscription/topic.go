@@ -60,6 +60,7 @@ type Hints struct {
 	QuietUntil    time.Duration  // the topic is only probed until this time
 	LegacyScanned bool           // legacy events were scanned since Subscribe
 	LegacyBlocked bool           // a legacy scan found the discovery lease taken
+	Expiring      bool           // the collector has found events with a TTL since the last RecordScan
 	Auditing      bool           // the topic is queued for the audit
 }
 
@@ -68,8 +69,8 @@ type Timers struct {
 	RecordScan time.Duration
 	CheckFleet time.Duration
 	RepairHead time.Duration
-	LastHead   string // the delivery that RepairHead is for
-	WarnedHead string // the last delivery that was logged for blocking the topic
+	LastHead   string        // the delivery that RepairHead is for
+	HeadSince  time.Duration // since when LastHead has held up the topic
 }
 
 // NewTopic returns a topic that is not subscribed yet.
@@ -93,7 +94,8 @@ func (t *Topic) Knows(event lifecycle.Position) bool { return t.FeedOf(event).Kn
 
 // Learn adopts a stored policy if it is newer, and this process can follow it.
 func (t *Topic) Learn(stored lifecycle.Policy) {
-	if stored.Version > t.Policy.Version && stored.Compatible(t.Policy) {
+	isExtended := stored.Version == t.Policy.Version && stored.Extension != (lifecycle.Extension{})
+	if (stored.Version > t.Policy.Version || isExtended) && stored.Compatible(t.Policy) {
 		t.Policy = stored
 	}
 }

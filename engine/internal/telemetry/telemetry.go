@@ -22,9 +22,9 @@ type Telemetry struct {
 	metered bool
 	tracer  trace.Tracer
 
-	published, ended, lost, reaped, repaired metric.Int64Counter
-	attempts                                 metric.Float64Histogram
-	stuck                                    metric.Int64UpDownCounter
+	published, held, ended, lost, reaped, repaired metric.Int64Counter
+	attempts                                       metric.Float64Histogram
+	stuck                                          metric.Int64UpDownCounter
 }
 
 // New creates the instruments. The meter and the tracer may be nil.
@@ -39,6 +39,8 @@ func New(group string, meter metric.Meter, tracer trace.Tracer) (t *Telemetry, e
 		return c
 	}
 	t.published = create("fencepost.events.published", "{event}", "Events that this process has published.")
+	t.held = create("fencepost.events.held", "{event}",
+		"Reviews of events past their retention that a group has not finished, by that group.")
 	t.ended = create("fencepost.deliveries.ended", "{delivery}", "Deliveries that this process has ended, by outcome.")
 	t.lost = create("fencepost.leases.lost", "{lease}", "Leases of attempts that this process has lost.")
 	t.reaped = create("fencepost.attempts.reaped", "{attempt}", "Attempts of lost workers that this process has ended.")
@@ -73,6 +75,14 @@ func (t *Telemetry) add(ctx context.Context, c counter, n int64, topic string, m
 // Published counts events.
 func (t *Telemetry) Published(ctx context.Context, topic string, events int) {
 	t.add(ctx, t.published, int64(events), topic)
+}
+
+// Held counts an event that a group keeps beyond its retention. That need not be the process's own
+// group, which may have no running replica to report it.
+func (t *Telemetry) Held(ctx context.Context, topic, group string) {
+	holder := *t
+	holder.group = group
+	holder.add(ctx, t.held, 1, topic)
 }
 
 // AttemptEnded records an attempt's duration. Its outcome is "success" or the code of its failure.

@@ -122,6 +122,10 @@ func TestPagesAndActions(t *testing.T) {
 		{path: "resume" + topic, form: form, status: 303},
 		{path: "retry-all", status: 200, text: `action="?until=`},
 		{path: "retry-all", form: form, status: 200, text: "Retried 7 deliveries"},
+		{path: "delivery" + order + "&group=mail", status: 200, text: ">dismiss…</a>"},
+		{path: "dismiss-all?group=mail", status: 200, text: "would dismiss 1"},
+		{path: "dismiss" + order + "&group=mail", form: form, status: 303},
+		{path: "list?state=dismissed", status: 200, text: "Matches: <b>1</b>"},
 	} {
 		x.options.AllowActions = true
 		x.options.Authenticate = func(*http.Request) (string, bool) { return "oncall", true }

@@ -71,6 +71,8 @@ func counts(t operate.TopicStatus) []count {
 // verbs lists the actions that a delivery's page offers.
 func verbs(d operate.Detail) []string {
 	switch {
+	case d.State == operate.Failed:
+		return []string{"retry", "dismiss"}
 	case d.State.Retryable():
 		return []string{"retry"}
 	case d.DueAt.After(time.Now()):

@@ -22,12 +22,10 @@ func limitOf(client *mongo.Client) time.Duration {
 	return max(*timeout, *timeout+calltimeout.Default) // the sum may overflow
 }
 
-// mayTakeLong reports whether giving up could fail a call that would succeed. The engine repeats
-// its own commands, but not those of a publisher or an operator, nor a search of the history.
-// PublishStamps is bounded, since discovery sends it too, with a context that does not end.
+// mayTakeLong reports whether giving up could fail a call that would succeed: an operator's
+// command, a search of the history, or the build of an index.
 func mayTakeLong(c *store.Command) bool {
-	isOfOperator := c.Point == protocol.HistoryFind || protocol.IsOperatorStep(c.Point)
-	return c.Point == protocol.Publish || isOfOperator || c.Kind == store.CreateIndexes
+	return c.Point == protocol.HistoryFind || protocol.IsOperatorStep(c.Point) || c.Kind == store.CreateIndexes
 }
 
 // within bounds a call that translates its own errors.

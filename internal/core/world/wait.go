@@ -60,6 +60,9 @@ func (w *World) TimesOut(ctx context.Context, wait time.Duration) (after time.Du
 	}
 	deadline, limited := ctx.Value(clientDeadlineKey{}).(time.Duration)
 	after = max(0, deadline-w.now)
+	if own, ok := ctx.Deadline(); ok && w.config.InBubble && time.Until(own) <= after {
+		return after, false // the caller's deadline comes first
+	}
 	return after, limited && (wait < 0 || after < wait)
 }
 

@@ -49,6 +49,7 @@ type Engine struct {
 	PollInterval     time.Duration
 	HistoryRetention time.Duration // negative means forever, also for EventRetention
 	EventRetention   time.Duration
+	ExpireUnfinished bool
 	LegacyWindow     time.Duration
 	Lifetime         Lifetime // nil unless the host is a Tracker
 	// Close is for the host's own shutdown, so Lifetime does not see the call.
@@ -71,6 +72,8 @@ type Subscription struct {
 	MaxRetries   int
 	RetryDelay   time.Duration
 	Latest       bool // a new group gets what is published from now on
+	// FirstGetsAll says that Latest does not apply to the first group of a topic.
+	FirstGetsAll bool
 }
 
 // Attempt identifies one handler call.

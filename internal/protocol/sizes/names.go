@@ -46,6 +46,7 @@ var (
 	ExpiryQueue   = define("expiry-queue")
 	ExpiryPage    = define("expiry-page")
 	ExpiryBatch   = define("expiry-batch")
+	CollectPage   = define("collect-page")
 )
 
 // The sizes of new subscriptions and of operators.

@@ -32,6 +32,7 @@ type fields struct {
 
 	Time, Span, Slack, Lease, RetryDelay, LegacyWindow          time.Duration
 	LockTimeout, PollInterval, HistoryRetention, EventRetention time.Duration
+	KeepsUnfinished, FirstGetsAll                               bool
 
 	Kind, Process, Name, Error, Reason, Point, Command, Collection, Script, Key string
 	Group, Prefix, Topic, Event, Delivery, Claim, Token, Store, Text, Result    string
@@ -124,6 +125,7 @@ func (f *fields) data(kind journal.Kind) journal.Data {
 			Group: f.Group, Prefix: f.Prefix,
 			LockTimeout: f.LockTimeout, PollInterval: f.PollInterval,
 			HistoryRetention: f.HistoryRetention, EventRetention: f.EventRetention, LegacyWindow: f.LegacyWindow,
+			KeepsUnfinished: f.KeepsUnfinished,
 		}
 	case journal.EngineClosing, journal.EngineClosed:
 		return &journal.Closing{
@@ -133,7 +135,7 @@ func (f *fields) data(kind journal.Kind) journal.Data {
 	case journal.Subscribed, journal.Unsubscribed:
 		return &journal.Subscription{
 			Group: f.Group, Topic: f.Topic, Concurrency: f.Concurrency,
-			MaxRetries: f.MaxRetries, RetryDelay: f.RetryDelay, Latest: f.Latest,
+			MaxRetries: f.MaxRetries, RetryDelay: f.RetryDelay, Latest: f.Latest, FirstGetsAll: f.FirstGetsAll,
 		}
 	case journal.Published:
 		return &journal.Publication{

@@ -33,7 +33,7 @@ func Handler[T any](c *Consumer, handler func(ctx context.Context, tx pgport.Tx,
 		e := EventOf(event)
 		e.Wait = true // only the handler's own failures use up retries
 		key := attempt.Key{Records: c, Group: event.ConsumerGroup, Topic: event.Topic, Event: event.ID}
-		return step.Run(ctx, key, func(ctx context.Context) (skipped bool, err error) {
+		return step.Run(ctx, key, event.Data, func(ctx context.Context) (skipped bool, err error) {
 			resetEvent := attempt.Reruns[T](ctx)
 			outcome, err := c.Consume(ctx, e, func(ctx context.Context, tx pgport.Tx) error {
 				resetEvent()

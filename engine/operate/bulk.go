@@ -1,0 +1,54 @@
+package operate
+
+import (
+	"context"
+
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
+)
+
+// actionBatch is how many deliveries share the commands of a bulk action.
+const actionBatch = 200
+
+// inBatches applies an action to the ended deliveries that match, oldest first. It records the
+// filter's upper bound in the result, which is now at the latest. warn, unless nil, is called for
+// each subscription that has a match.
+func (c *Client) inBatches(ctx context.Context, f Filter, r *Result,
+	warn func(context.Context, subscription, *Result) error, act func(subscription, []storedDelivery) error,
+) error {
+	all, err := c.subscriptionsIn(ctx, f.Scope)
+	if err != nil {
+		return err
+	}
+	if now := all[0].Now; f.Until.IsZero() || f.Until.After(now) {
+		f.Until = now
+	}
+	r.Until = f.Until
+	limit := c.sizes.Of(sizes.RetryBatch, actionBatch)
+	for _, s := range all {
+		for after, more := (position{}), true; more; {
+			found, err := c.scan(ctx, s, f, after, limit)
+			if err != nil {
+				return err
+			}
+			if len(found) == 0 {
+				break
+			}
+			c.sizes.CrossedIf(sizes.RetryBatch, after.ID != "")
+			if after.ID == "" && warn != nil {
+				if err := warn(ctx, s, r); err != nil {
+					return err
+				}
+			}
+			batch, err := c.load(ctx, f, found)
+			if err == nil {
+				err = act(s, batch)
+			}
+			if err != nil {
+				return err
+			}
+			after = found[len(found)-1]
+			more = len(found) == limit
+		}
+	}
+	return nil
+}

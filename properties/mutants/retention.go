@@ -1,0 +1,57 @@
+package mutants
+
+import (
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/sweep"
+)
+
+// waiting gives a mutant the workload in which work waits for that reason.
+func waiting(reason string, m Mutant) Mutant {
+	wait := sweep.WaitFor(reason)
+	m.Workload, m.Faults = wait.Workload, wait.Faults
+	return m
+}
+
+// ofRetention lose an event without any fault, or keep a finished one.
+var ofRetention = []Mutant{
+	waiting("a pause", Mutant{
+		Name: "waiting-event-expires", What: "every event gets a TTL, which nothing removes", Caught: "I1",
+		Source: []Rewrite{{`event.Expires = p.ExpireUnfinished`, `event.Expires = true`}, {`if len(protected) > 0 {`, `if false {`}},
+	}),
+	waiting("a delay", Mutant{
+		Name: "pending-event-collected", What: "the collector deletes an event whose delivery is pending", Caught: "I1",
+		Source: []Rewrite{{`return d.Status == Pending || d.Failed()`, `return d.Failed()`}},
+	}),
+	waiting("a group that is down", Mutant{
+		Name: "undiscovered-event-collected", What: "the collector deletes an event that a group has yet to discover", Caught: "I1",
+		Reply: replies(func(r store.Reply) store.Reply { return store.Reply{Time: r.Time} }, protocol.SubscriptionGroups),
+	}),
+	waiting("a failure that is retried", Mutant{
+		Name: "failed-event-collected", What: "the collector deletes the event of a failed delivery", Caught: "I1",
+		Source: []Rewrite{{`return d.Status == Pending || d.Failed()`, `return d.Status == Pending`}},
+	}),
+	waiting("a failure that is retried", Mutant{
+		Name: "failure-expires", What: "a failed delivery expires like a successful one", Caught: "I1",
+		Source: []Rewrite{
+			{`FailDelivery(failed, !m.ExpireUnfinished)`, `FailDelivery(failed, false)`},
+			{`return delivery.Failed() && !r.ExpireUnfinished`, `return false`}, {`if len(protected) > 0 {`, `if false {`},
+		},
+	}),
+	waiting("a failure in a replica that lets it expire", Mutant{
+		Name: "failure-keeps-ttl", What: "a failure keeps the TTL that another replica has given it", Caught: "I1",
+		Source: []Rewrite{{`c.protectFailures(work.Failures)`, `c.protectFailures(nil)`}},
+	}),
+	waiting("a publisher that sets a TTL", Mutant{
+		Name: "event-keeps-ttl", What: "an event keeps the TTL that its publisher has given it", Caught: "I1",
+		Swallow: dropStep(protocol.EventKeep),
+	}),
+	waiting("a group that starts after its publisher", Mutant{
+		Name: "first-group-skips", What: "a topic's first group begins after the events that wait for it", Caught: "I1",
+		Source: []Rewrite{{`case len(groups) > 0:`, `case true:`}},
+	}),
+	waiting("a failure that is dismissed", Mutant{
+		Name: "finished-event-stays", What: "an event is never deleted", Caught: "I10",
+		Swallow: dropStep(protocol.EventDelete),
+	}),
+}

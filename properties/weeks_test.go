@@ -1,0 +1,96 @@
+package properties_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/sweep"
+	"github.com/fencepost-sim/fencepost/properties"
+	"github.com/fencepost-sim/fencepost/scenarios"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// I1 with default options, while work waits for longer than any retention.
+
+func TestNoEventIsLostOverWeeks(t *testing.T) {
+	t.Parallel()
+	for _, wait := range sweep.Waits() {
+		for _, unordered := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, unordered=%v", wait.Name, unordered), func(t *testing.T) {
+				t.Parallel()
+				workload := wait.Workload
+				workload.Topics = slices.Clone(workload.Topics)
+				workload.Topics[0].Options.Unordered = unordered
+				for seed, crashAt := range crashPoints {
+					plan := faults.Plan{Faults: slices.Clone(wait.Faults), Schedule: faults.Seeded}
+					if crashAt != "" {
+						plan.Faults = append(plan.Faults, faults.Fault{
+							Kind: faults.Crash, Process: faults.AnyProcess, Point: string(crashAt), Position: faults.After,
+							Occurrence: 1, Span: 5 * time.Second,
+						})
+					}
+					run, err := workload.Run(plan, uint64(seed+1), scenarios.Bug{})
+					if err != nil {
+						t.Fatal(err)
+					}
+					checkAllFinished(t, run, wait.Status)
+					run.Journal.Recycle()
+				}
+			})
+		}
+	}
+}
+
+// crashPoints has the step after which each run has a crash. The first has none.
+var crashPoints = []store.Point{"", protocol.DeliveryCreate, protocol.AttemptFail, protocol.CollectDeliveries, protocol.EventKeep}
+
+func checkAllFinished(t *testing.T, run *scenarios.Run, status string) {
+	t.Helper()
+	for _, violation := range properties.Violations(run.Journal) {
+		t.Errorf("%s\nworkload %s\nseed %d\n%s", violation, run.Workload, run.Seed, run.Plan)
+	}
+	outcomes := scenarios.Outcomes(run.Journal)
+	if len(outcomes) == 0 {
+		t.Error("no event was published")
+	}
+	for _, outcome := range outcomes {
+		if outcome.Status != status {
+			t.Errorf("event %s ends as %q after the attempts %v, want %q\n%s", outcome.EventID, outcome.Status, outcome.Attempts, status, run.Plan)
+		}
+	}
+}
+
+func TestAnEventThatIsNotDueAtTheEndOfARunIsNotLost(t *testing.T) {
+	workload := scenarios.Workload{CloseAt: time.Minute, Topics: []scenarios.TopicLoad{{Delay: 24 * time.Hour}}}
+	run := recorded(t, workload, scenarios.Bug{})
+	if verdict := verdictOf(run, "I1"); verdict.Status() != properties.Held {
+		t.Errorf("I1 is %s: %v", verdict.Status(), verdict.Violations)
+	}
+}
+
+// lossBounds takes runs that lose events as ExpireUnfinished asks, and denies that it was set.
+func lossBounds(t *testing.T) (bounds []bound) {
+	keeps := func(is bool) edit {
+		return func(j *journal.Journal) {
+			for i, e := range j.Events {
+				if opened, ok := e.Data.(*journal.Engine); ok {
+					changed := *opened
+					changed.KeepsUnfinished = is
+					j.Events[i].Data = &changed
+				}
+			}
+		}
+	}
+	for reason, violation := range map[string]string{"a pause": "saw it deleted while", "a failure that is retried": "saw it expire"} {
+		wait := sweep.WaitFor(reason)
+		wait.Workload.ExpireUnfinished = true
+		run := edited(recorded(t, wait.Workload, scenarios.Bug{}, wait.Faults...), keeps(true))
+		bounds = append(bounds, bound{"I1", "option", run, violation, edits{keeps(false)}, edits{unedited}})
+	}
+	return bounds
+}
