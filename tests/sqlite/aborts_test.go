@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/tests/internal/storesuite"
 )
@@ -138,5 +139,35 @@ func wantConnectionKept(t *testing.T, parameter string) {
 	report := a.explore(t, simtest.Options{Plan: noFault + "replace-connections process=api point=sqlite.select"})
 	if err != nil || len(report.NotTriggered) > 0 {
 		t.Error(err, report.NotTriggered)
+	}
+}
+
+func TestSQLiteIsBusyOnlyIfThereCanBeASecondConnection(t *testing.T) {
+	for name, c := range map[string]struct {
+		connections           int
+		hasOtherPool, mayLock bool
+	}{"one connection": {1, false, false}, "the default pool": {0, false, true}, "two pools": {1, true, true}} {
+		a := application{driver: "sqlite", schema: schema, paths: []string{"/a", "/b", "/c"}}
+		a.serve = func(db *sql.DB, step int) error {
+			db.SetMaxOpenConns(c.connections)
+			if step == 2 && c.hasOtherPool {
+				var path string
+				err := db.QueryRow("select file from pragma_database_list").Scan(&path)
+				if err != nil {
+					return err
+				}
+				if db, err = sql.Open("sqlite", path); err != nil {
+					return err
+				}
+				defer db.Close()
+				db.SetMaxOpenConns(1)
+			}
+			_, err := db.Exec("insert or ignore into orders values (?)", step)
+			return err
+		}
+		report := a.explore(t, simtest.Options{Quick: true})
+		if isInjected := report.Tried[faults.SQLiteBusy] > 0; isInjected != c.mayLock {
+			t.Errorf("%s: want %t for sqlite-busy among %v", name, c.mayLock, report.Tried)
+		}
 	}
 }

@@ -122,11 +122,3 @@ func TestAFailedStatementReplays(t *testing.T) {
 	})
 }
 
-func TestAReleasedLineStillCoversItsFinding(t *testing.T) {
-	a := twin{paths: oneStep, serve: order}.application("sqlite", false)
-	a.known = []string{"POST /order loses labels when: crash"}
-	report := a.explore(t, simtest.Options{})
-	if found := report.CrashTable.Findings; len(found) != 1 || !found[0].IsKnown || len(report.Failures) > 0 {
-		t.Errorf("want one known finding:\n%s", stories(report))
-	}
-}

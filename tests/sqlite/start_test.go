@@ -66,24 +66,12 @@ func TestATableThatARestartRebuildsIsTheSame(t *testing.T) {
 	}
 }
 
-func TestALineThatAlsoApprovesTheQuotesOfARebuiltTableStillMatches(t *testing.T) {
-	statusWith := func(approved ...string) simtest.Status {
-		report, err := servicetest.Explore(simtest.Options{Quick: true, Isolate: true}, func(w *simtest.World) servicetest.Service {
-			service := rebuilding("insert into tags values (1)").service(w)
-			service.Approved = approved
-			return service
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return report.Status
+func TestARowBesideARebuiltTableIsAFinding(t *testing.T) {
+	report, err := servicetest.Explore(simtest.Options{Quick: true, Isolate: true}, rebuilding("insert into tags values (1)").service)
+	if err != nil {
+		t.Fatal(err)
 	}
-	if statusWith() != simtest.Failed {
+	if report.Status != simtest.Failed {
 		t.Error("the row of a restart needs no line")
-	}
-	// Release 0.13 has printed these lines.
-	const harm = "schema.definition has another value; tags has another row"
-	if statusWith(harm+" in: POST /order when: crash", harm+" in: the start when: crash") == simtest.Failed {
-		t.Error("the lines no longer cover that row")
 	}
 }

@@ -175,7 +175,7 @@ func TestAHoldCausesNoError(t *testing.T) {
 				}
 				return nil
 			}}
-			report := a.explore(t, simtest.Options{Without: []faults.Kind{faults.IOError, faults.Freeze, faults.Terminate}})
+			report := a.explore(t, simtest.Options{Without: []faults.Kind{faults.IOError, faults.SQLiteBusy, faults.Freeze, faults.Terminate}})
 			if report.Status != simtest.Passed {
 				t.Errorf("%d connections: %s in the %s", connections, report.Status, report.CrashTable)
 			}
@@ -210,7 +210,7 @@ func setFlagInHaste(db *sql.DB, step int) error {
 }
 
 func TestACrashHasAWindowBetweenTwoStatements(t *testing.T) {
-	got := twin{paths: oneStep, serve: order}.application("sqlite", false).check(t, faults.IOError)
+	got := twin{paths: oneStep, serve: order}.application("sqlite", false).check(t, faults.IOError, faults.SQLiteBusy)
 	window := regexp.MustCompile(`twins_test.go:\d+ +insert or ignore into orders.*done\s+twins_test.go:\d+ +insert into labels`)
 	if !window.MatchString(got) || strings.Contains(got, "finding 2") {
 		t.Error(got)
