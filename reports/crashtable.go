@@ -4,9 +4,12 @@ package reports
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
 // CrashTable is the same type as simtest.CrashTable.
@@ -16,6 +19,32 @@ type CrashTable = crashtable.Table
 type TestTable struct {
 	Test  string     `json:"test"`
 	Table CrashTable `json:"table"`
+}
+
+// WriteEngineTable writes the results of the table's runs, a page for each, and an index.html that
+// leads with the table.
+func WriteEngineTable(folder string, table *CrashTable, runs []*scenarios.Run) error {
+	if err := os.MkdirAll(folder, 0o777); err != nil {
+		return err
+	}
+	var results []Result
+	for _, run := range runs {
+		result := Checked(run, scenarios.Bug{})
+		result.Page = run.Scenario.Name + ".html"
+		p := PageOf(run, scenarios.Bug{}, result)
+		p.HasIndex = true
+		if err := writeFile(filepath.Join(folder, result.Page), p.Write); err != nil {
+			return err
+		}
+		results = append(results, result)
+	}
+	results[0].CrashTables = []TestTable{{Test: "the engine", Table: *table}}
+	if err := WriteFiles(folder, results); err != nil {
+		return err
+	}
+	o := overviewOf(reportOf(results))
+	o.Table = table
+	return writeFile(filepath.Join(folder, "index.html"), o.write)
 }
 
 // markdown returns the table, and the commands of the cells that have an outcome.

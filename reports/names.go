@@ -11,7 +11,8 @@ import (
 )
 
 // names assigns short names to a run's IDs in order of appearance: E1 for an event, T1 for an
-// attempt's fencing token, O1 and D1 for the tokens of a topic's ordering and discovery leases.
+// attempt's fencing token, O1 and D1 for the tokens of a topic's ordering and discovery leases, and
+// W1 for a worker.
 type names struct {
 	short  map[string]string
 	ids    []string // in order
@@ -20,8 +21,11 @@ type names struct {
 	about  map[int]string    // by task, the event of its current Store call
 }
 
-// tokens are the fields that hold a fencing token, and the letter of their names.
-var tokens = []struct{ field, letter string }{{"lockToken", "T"}, {"orderedLockToken", "O"}, {"discoveryLockToken", "D"}}
+// tokens are the fields that hold a fencing token or its owner, and the letter of their names.
+var tokens = []struct{ field, letter string }{
+	{"lockToken", "T"}, {"orderedLockToken", "O"}, {"discoveryLockToken", "D"},
+	{"lockOwner", "W"}, {"orderedLockOwner", "W"}, {"discoveryLockOwner", "W"},
+}
 
 func namesOf(j *journal.Journal) *names {
 	n := &names{short: map[string]string{}, counts: map[string]int{}, events: map[string]string{}, about: map[int]string{}}
@@ -51,11 +55,11 @@ func (n *names) observe(write *journal.Write) {
 		n.number(write.Key, "E")
 	case kind == "deliveries":
 		n.events[write.Key] = event
-		n.name(write.Key, "delivery of "+n.number(event, "E")+n.groupSuffix(group))
+		n.nameDocument(write.Key, "delivery of "+n.number(event, "E")+n.groupSuffix(group))
 	case kind == "history":
 		n.events[write.Key] = event
 		attempt, _ := document.Get(write.Document, "attempt").(int64)
-		n.name(write.Key, fmt.Sprintf("%s attempt %d%s", n.number(event, "E"), attempt, n.groupSuffix(group)))
+		n.nameDocument(write.Key, fmt.Sprintf("%s attempt %d%s", n.number(event, "E"), attempt, n.groupSuffix(group)))
 	case kind == "subscriptions" && group != "":
 		n.name(write.Key, group+" ← "+document.Text(write.Document, "topic"))
 	}
@@ -79,6 +83,18 @@ func (n *names) number(id, letter string) string {
 		n.name(id, fmt.Sprint(letter, n.counts[letter]))
 	}
 	return n.short[id]
+}
+
+// nameDocument tells apart the documents that a bug or a rollback has created twice.
+func (n *names) nameDocument(id, short string) {
+	if n.short[id] != "" {
+		return
+	}
+	n.counts[short]++
+	if count := n.counts[short]; count > 1 {
+		short += fmt.Sprintf(" #%d", count)
+	}
+	n.name(id, short)
 }
 
 func (n *names) name(id, short string) {

@@ -24,6 +24,9 @@ type overview struct {
 	Kinds             []kindOfResults
 	Skipped           []Result
 
+	// Table is the engine's crash table, if each row has a page that is named after its scenario.
+	Table *CrashTable
+
 	Rows        []matrixRow
 	Recovery    []bucket
 	Slowest     string
@@ -81,9 +84,11 @@ func overviewOf(all report) *overview {
 		o.count(&results[i])
 		o.Runs, failed = o.Runs+results[i].Runs, failed+results[i].Failed
 		for _, check := range results[i].Checks {
+			unlisted := check.Unlisted
 			for _, v := range check.Violations {
 				if !v.isToldByCause() {
-					o.add(check, v, results[i].Name)
+					o.add(check, v, results[i].Name).Times += unlisted
+					unlisted = 0
 					violated[check.Label()] = true
 				}
 			}
@@ -91,11 +96,7 @@ func overviewOf(all report) *overview {
 	}
 	failures := len(violated)
 	o.mergeByRun()
-	what := page.Plural(len(results), "result")
-	if o.Runs > 0 {
-		what = page.Plural(o.Runs, "run")
-	}
-	o.Verdict, o.Headline = "Everything holds", fmt.Sprintf("%s, and nothing was violated.", what)
+	o.Verdict, o.Headline = "Everything holds", describeSuccess(results)
 	switch {
 	case len(o.Causes) > 0 && o.Causes[0].Fails:
 		o.Status = Violated
@@ -117,6 +118,31 @@ func overviewOf(all report) *overview {
 	return o
 }
 
+// describeSuccess is the headline of results that all hold. That of a mutant holds because an
+// invariant was violated, so its runs are told apart.
+func describeSuccess(results []Result) string {
+	mutants, runs := 0, 0
+	for i := range results {
+		if results[i].Kind == "mutant" {
+			mutants++
+		} else {
+			runs += results[i].Runs
+		}
+	}
+	killed := ""
+	if mutants > 0 {
+		killed = fmt.Sprintf("%d of %s killed.", mutants, page.Plural(mutants, "mutant"))
+	}
+	if mutants > 0 && mutants == len(results) {
+		return killed
+	}
+	what := page.Plural(len(results)-mutants, "result")
+	if runs > 0 {
+		what = page.Plural(runs, "run")
+	}
+	return strings.TrimSpace(what + ", and nothing was violated. " + killed)
+}
+
 // withoutLocation returns the violation's message without its file:line prefix.
 func withoutLocation(v *Violation) string {
 	if len(v.Lines) == 0 {
@@ -129,7 +155,7 @@ func withoutLocation(v *Violation) string {
 func shorten(text string) string { return (&names{}).Abbreviate(text) }
 
 // add merges a violation into the group of its check. A test has a group for each invariant.
-func (o *overview) add(check Check, v Violation, name string) {
+func (o *overview) add(check Check, v Violation, name string) *violationGroup {
 	isOwn := func(g violationGroup) bool { return g.Title == check.Label() && g.Violation.Invariant == v.Invariant }
 	i := slices.IndexFunc(o.Groups, isOwn)
 	if i < 0 {
@@ -144,6 +170,7 @@ func (o *overview) add(check Check, v Violation, name string) {
 		group.Violation = v
 		group.Name = name
 	}
+	return group
 }
 
 // Cause is the title of the cause of the group's example, or "".
@@ -164,6 +191,7 @@ func (o *overview) mergeByRun() {
 			continue
 		}
 		groups[same].Title += ", " + g.Title
+		groups[same].Times += g.Times
 	}
 	o.Groups = groups
 }

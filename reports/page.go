@@ -29,6 +29,8 @@ type Page struct {
 	Evidence []int
 	// Table is the crash table of the run's test, or nil.
 	Table *CrashTable
+	// HasIndex says that the page lies beside an index.html, to which it links.
+	HasIndex bool
 }
 
 // PageOf returns the page of a run and its result from Checked. bug is the mutant planted in it.
@@ -99,17 +101,14 @@ func (p *Page) Write(out io.Writer) error {
 	core := page.Page{
 		Title: p.Result.Name, Reproduce: p.Result.Reproduce, Status: string(p.Result.Status()), Hash: p.Run.StoredHash,
 		Run: run.Outcome, Subject: run.Subject, Checks: pageChecks(p.Result.Checks), Evidence: p.Evidence, Table: p.Table,
+		Sentences: sentencesOf(j, sentence), HasIndex: p.HasIndex,
 		Protocol: page.Protocol{Names: names, Draw: drawEngine(j, names), Lede: describeOutcome(j), Window: windowOf(j)},
-	}
-	for i := range j.Events {
-		text := names.Abbreviate(sentence(&j.Events[i]))
-		if write, is := j.Events[i].Data.(*journal.Write); is { // drop the ID, now a duplicate name
-			text = strings.Replace(text, ", "+names.short[write.Key]+")", ")", 1)
-		}
-		core.Sentences = append(core.Sentences, text)
 	}
 	if s := p.Run.Scenario; s != nil {
 		core.Title, core.Variant, core.Headline = s.Name, p.Run.Variant.String(), s.Title
+		if p.Result.Status() == Holds {
+			core.Account = accountOf(p.Run, p.Result.Checks, core.Sentences)
+		}
 	}
 	if p.Failure != nil {
 		v := p.Failure.Violation

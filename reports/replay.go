@@ -20,6 +20,8 @@ const (
 	replayMagic = "fencepost-replay"
 	// buildComment is a comment so that older releases can read the file.
 	buildComment = "# build "
+	// mutantComment is one for the same reason.
+	mutantComment = "# mutant "
 )
 
 // ErrReplayFile is wrapped by every error about a replay file that cannot be read.
@@ -41,6 +43,8 @@ type Replay struct {
 	Lines []string
 	// Build identifies the program that wrote the journal, if that is known.
 	Build string
+	// Mutant names the bug that was planted in the run, if any.
+	Mutant string
 
 	stalled []stalledProcess
 	format2 bool // Lines are in the encoding of format 2
@@ -93,6 +97,9 @@ func (r *Replay) inputs() string {
 	fmt.Fprintln(w, replayMagic, r.format())
 	if r.Build != "" {
 		fmt.Fprintln(w, buildComment+r.Build)
+	}
+	if r.Mutant != "" {
+		fmt.Fprintln(w, mutantComment+r.Mutant)
 	}
 	if r.Scenario != "" {
 		fmt.Fprintf(w, "scenario %s\nvariant %s\n", r.Scenario, r.Variant)

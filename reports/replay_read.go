@@ -17,19 +17,42 @@ import (
 
 // IsReplay reports whether the file begins like a saved run of any format.
 func IsReplay(path string) bool {
-	file, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer file.Close()
-	head, _ := textfile.Decode(io.LimitReader(file, 64<<10), textfile.Plan)
-	for _, line := range textfile.Lines(head) {
+	for _, line := range textfile.Lines(headOf(path)) {
 		return strings.Fields(line)[0] == replayMagic
 	}
 	return false
 }
 
-var buildLine = regexp.MustCompile(`(?m)^` + buildComment + `(\w+)`)
+// headOf returns the start of a regular file, or "". It leaves a pipe unread.
+func headOf(path string) string {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return ""
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return ""
+	}
+	defer file.Close()
+	head, _ := textfile.Decode(io.LimitReader(file, 64<<10), textfile.Plan)
+	return head
+}
+
+var (
+	buildLine  = regexp.MustCompile(`(?m)^` + buildComment + `(\w+)`)
+	mutantLine = regexp.MustCompile(`(?m)^` + mutantComment + `([\w-]+)\s*$`)
+)
+
+// MutantOf returns the name of the mutant in a saved run. It is empty if there is none, or if the
+// file cannot be read.
+func MutantOf(path string) string { return commentIn(headOf(path), mutantLine) }
+
+// commentIn returns the value of a comment in the file's header, or "".
+func commentIn(text string, comment *regexp.Regexp) string {
+	if match := comment.FindStringSubmatch(text[:min(len(text), 1024)]); match != nil {
+		return match[1]
+	}
+	return ""
+}
 
 // ReadReplay reads a saved run of format 2 or 3. Errors name the line.
 func ReadReplay(in io.Reader) (*Replay, error) {
@@ -43,9 +66,8 @@ func ReadReplay(in io.Reader) (*Replay, error) {
 			return nil, fmt.Errorf("%w: line %d: %w", ErrReplayFile, number, err)
 		}
 	}
-	if match := buildLine.FindStringSubmatch(text[:min(len(text), 1024)]); match != nil {
-		r.Build = match[1]
-	}
+	r.Build = commentIn(text, buildLine)
+	r.Mutant = commentIn(text, mutantLine)
 	r.stalled = readStalled(text)
 	r.Plan, err = faults.Parse(r.plan.String())
 	switch {

@@ -57,6 +57,9 @@ type Check struct {
 	Statement  string      `json:"statement,omitempty"`
 	Violations []Violation `json:"violations"`
 	Notes      []string    `json:"notes,omitempty"` // exemptions that a conditional invariant applied
+	// Unlisted is the number of violations that were counted, less the length of Violations. A
+	// search lists only one for each invariant.
+	Unlisted int `json:"-"`
 	// Exercise is what an invariant checked, in the result of one run. Runs is in how many runs it
 	// checked something, in that of several.
 	Exercise *properties.Exercise `json:"exercise,omitempty"`
@@ -166,6 +169,24 @@ func (r *Result) Add(other Result) {
 	}
 }
 
+// CountViolations counts the violations of a further run, without listing them.
+func (r *Result) CountViolations(s *Summary) {
+	for i := range r.Checks {
+		check := &r.Checks[i]
+		if check.Name == asExpected {
+			check.Unlisted += len(s.Unexpected)
+		}
+		for _, p := range s.Properties {
+			if p.ID == check.ID {
+				check.Unlisted += len(p.Violations)
+			}
+		}
+	}
+}
+
+// asExpected names the check of a scenario's outcome.
+const asExpected = "as expected"
+
 // Checked checks a run against all invariants and its scenario's expectations. bug is the mutant
 // planted in it.
 func Checked(run *scenarios.Run, bug scenarios.Bug) Result {
@@ -179,7 +200,7 @@ func Checked(run *scenarios.Run, bug scenarios.Bug) Result {
 	}
 	reporter := violationReporter{name: cmp.Or(result.Name, result.Kind), run: run, bug: bug, reproduce: summary.Reproduce}
 	if summary.Compared {
-		check := Check{Name: "as expected", Statement: "The run comes out as its scenario says.", Violations: []Violation{}}
+		check := Check{Name: asExpected, Statement: "The run comes out as its scenario says.", Violations: []Violation{}}
 		for _, difference := range summary.Unexpected {
 			check.Violations = append(check.Violations, reporter.violation(properties.Violation{
 				Property: check.Name, Step: summary.Steps, Time: lastTime(run), What: difference,

@@ -31,6 +31,9 @@ type Summary struct {
 	Unexpected []string            `json:"unexpected"`
 	Properties []PropertyResult    `json:"properties"`
 	Reproduce  string              `json:"reproduce"`
+
+	// names is set if a check has failed.
+	names *names
 }
 
 // PropertyResult is the verdict of one property.
@@ -71,6 +74,9 @@ func Summarize(run *scenarios.Run) *Summary {
 		s.Holds = s.Holds && result.Holds
 		s.Properties = append(s.Properties, result)
 	}
+	if !s.Holds {
+		s.names = namesOf(run.Journal)
+	}
 	return s
 }
 
@@ -98,6 +104,17 @@ func Reproduce(run *scenarios.Run) string {
 	return line
 }
 
+// ReproduceFile is the command line that replays a saved run. mutant may be empty.
+func ReproduceFile(path, mutant string) string {
+	if strings.HasPrefix(path, "-") {
+		path = "./" + path
+	}
+	if mutant != "" {
+		return shell.Simrun("replay", path, "--mutant", mutant)
+	}
+	return shell.Simrun("replay", path)
+}
+
 // WriteJSON writes the summary as one JSON object.
 func (s *Summary) WriteJSON(out io.Writer) error {
 	encoder := json.NewEncoder(out)
@@ -108,11 +125,13 @@ func (s *Summary) WriteJSON(out io.Writer) error {
 // WriteText writes the verdicts as text.
 func (s *Summary) WriteText(out io.Writer) error {
 	var b strings.Builder
+	names := cmp.Or(s.names, &names{})
 	for _, event := range s.Events {
+		name := strings.TrimSpace(names.short[event.EventID] + " " + event.EventID)
 		fmt.Fprintf(&b, "%s  group %s: handler starts: %d, side effects: %d, idempotency keys: %d, attempts: %s, delivery: %s\n",
-			event.EventID, event.Group, event.Starts, event.Effects, len(event.Keys), numbered(event.Attempts), event.Status)
+			name, event.Group, event.Starts, event.Effects, len(event.Keys), numbered(event.Attempts), event.Status)
 		if event.Executions > 0 {
-			fmt.Fprintf(&b, "%s  executions under the guard: %d\n", event.EventID, event.Executions)
+			fmt.Fprintf(&b, "%s  executions under the guard: %d\n", name, event.Executions)
 		}
 	}
 	b.WriteString("\n")
@@ -133,7 +152,7 @@ func (s *Summary) WriteText(out io.Writer) error {
 		b.WriteString("  ok    as the scenario expects\n")
 	}
 	for _, difference := range s.Unexpected {
-		fmt.Fprintf(&b, "  FAIL  %s\n", difference)
+		fmt.Fprintf(&b, "  FAIL  %s\n", names.Abbreviate(difference))
 	}
 	sorted := slices.Clone(s.Properties)
 	slices.SortStableFunc(sorted, func(a, b PropertyResult) int { return properties.CompareIDs(a.ID, b.ID) })
@@ -145,7 +164,7 @@ func (s *Summary) WriteText(out io.Writer) error {
 			fmt.Fprintf(&b, "  note  %-5s %s\n", p.ID, note)
 		}
 		for _, violation := range p.Violations {
-			fmt.Fprintf(&b, "  FAIL  %s\n", violation)
+			fmt.Fprintf(&b, "  FAIL  %s\n", names.Abbreviate(violation))
 		}
 	}
 	fmt.Fprintf(&b, "\njournal   %s (%d steps)\n", s.Hash, s.Steps)

@@ -23,14 +23,20 @@ import (
 // Sweep aggregates many runs: the crash windows hit, recovery times, and what was never reached. It
 // is safe for concurrent use, and its output does not depend on the order of the runs.
 type Sweep struct {
-	// Bug is the mutant planted in all runs.
-	Bug scenarios.Bug
+	// Mutant is planted in the runs that Add gets.
+	Mutant Mutant
 
 	mutex     sync.Mutex
 	windows   map[window]*crashes
 	covered   *explore.Covered
 	recovered []time.Duration
 	slowest   *example
+}
+
+// Mutant is a planted bug, with its name for simrun's --mutant. The zero value plants none.
+type Mutant struct {
+	Name string
+	Bug  scenarios.Bug
 }
 
 // window is where a process died, under which guarantee.
@@ -48,16 +54,20 @@ type crashes struct {
 // example is a run that can be replayed.
 type example struct {
 	run      scenarios.Run // without its journal
+	mutant   Mutant
 	violated bool
 	steps    int
 	took     time.Duration
 }
 
 // Add adds a run. It does not retain the journal of a run that can be replayed.
-func (s *Sweep) Add(outcome *explore.Outcome) {
+func (s *Sweep) Add(outcome *explore.Outcome) { s.AddOfMutant(outcome, s.Mutant) }
+
+// AddOfMutant is Add for a run with a mutant of its own.
+func (s *Sweep) AddOfMutant(outcome *explore.Outcome, mutant Mutant) {
 	covered := explore.NewCovered()
 	covered.Add(outcome.Journal)
-	current := example{run: *outcome.Run, violated: len(outcome.Violations) > 0, steps: outcome.Journal.Steps()}
+	current := example{run: *outcome.Run, mutant: mutant, violated: len(outcome.Violations) > 0, steps: outcome.Journal.Steps()}
 	if current.run.StoredHash == "" { // it can be run again
 		current.run.Journal, current.run.Deviations = nil, nil
 	}
@@ -147,7 +157,9 @@ func (s *Sweep) WriteFiles(folder string, results []Result, found []Found) error
 	for _, f := range found {
 		id := strings.ToLower(cmp.Or(idOf(f.Violation.Property), "promise"))
 		name := fmt.Sprintf("found-%s-%s.html", id, f.Outcome.Journal.Hash()[:8])
-		if err := writeFile(filepath.Join(folder, name), PageOfFailure(strings.TrimSpace("found in "+f.Name), f).Write); err != nil {
+		p := PageOfFailure(strings.TrimSpace("found in "+f.Name), f)
+		p.HasIndex = true
+		if err := writeFile(filepath.Join(folder, name), p.Write); err != nil {
 			return err
 		}
 		link(results, f, name)
@@ -186,6 +198,7 @@ func link(results []Result, f Found, page string) {
 		violation := f.describe()
 		violation.Page = page
 		first.Violations = slices.Insert(first.Violations, 0, violation)
+		first.Unlisted-- // it stands for one that is counted already
 	}
 }
 
@@ -199,7 +212,7 @@ func (s *Sweep) overview(folder string, results []Result) (*overview, error) {
 	}
 	var pages []func() error
 	addPage := func(name string, e example) string {
-		pages = append(pages, func() error { return e.write(filepath.Join(folder, name), s.Bug) })
+		pages = append(pages, func() error { return e.write(folder, name) })
 		return name
 	}
 	o.Rows = s.rows(addPage)
@@ -216,14 +229,33 @@ func (s *Sweep) overview(folder string, results []Result) (*overview, error) {
 }
 
 // write replays the run and writes its page.
-func (e example) write(path string, bug scenarios.Bug) error {
+func (e example) write(folder, name string) error {
+	bug := e.mutant.Bug
 	run, err := e.withJournal(bug)
 	if err != nil {
 		return err
 	}
 	run.Scenario, run.Variant, run.Guard = e.run.Scenario, e.run.Variant, e.run.Guard
-	result := Checked(run, bug)
-	return writeFile(path, PageOf(run, bug, result).Write)
+	if Reproduce(run) == "" {
+		path := filepath.Join(folder, "runs", strings.TrimSuffix(name, ".html")+".txt")
+		if err := e.save(path, run); err != nil {
+			return err
+		}
+		run.Command = ReproduceFile(path, e.mutant.Name)
+	}
+	p := PageOf(run, bug, Checked(run, bug))
+	p.HasIndex = true
+	return writeFile(filepath.Join(folder, name), p.Write)
+}
+
+// save writes the run's inputs. A report has hundreds of examples, so it leaves out their journals.
+func (e example) save(path string, run *scenarios.Run) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
+		return err
+	}
+	saved := NewRegression(run)
+	saved.Mutant = e.mutant.Name
+	return writeFile(path, saved.Write)
 }
 
 // columns of the matrix.

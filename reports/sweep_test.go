@@ -16,7 +16,7 @@ import (
 // writeSweep crashes a process at each attempt step of one base run, and writes the report.
 func writeSweep(t *testing.T, bug scenarios.Bug) (folder string) {
 	t.Helper()
-	sweep := &reports.Sweep{Bug: bug}
+	sweep := &reports.Sweep{Mutant: reports.Mutant{Bug: bug}}
 	crashes, err := explore.Exhaustive{
 		Bases: explore.Bases()[:1], Seed: 1, Bug: bug, Limits: explore.Limits{Observe: sweep.Add},
 		Wanted: func(w explore.Window) bool { return w.Occurrence == 1 && strings.HasPrefix(w.Point, "attempt.") },
@@ -39,7 +39,8 @@ func writeSweep(t *testing.T, bug scenarios.Bug) (folder string) {
 
 var linked = regexp.MustCompile(`href="([^"#:]+)"`)
 
-// The sweep runs twice: its pages must not depend on which run finishes first.
+// The sweep runs twice: its pages must not depend on which run finishes first. Their commands
+// name files in their own folder.
 func TestSweepLinksToExampleOfEachCrashWindow(t *testing.T) {
 	one, two := writeSweep(t, scenarios.Bug{}), writeSweep(t, scenarios.Bug{})
 	text, err := os.ReadFile(filepath.Join(one, "index.html"))
@@ -55,7 +56,7 @@ func TestSweepLinksToExampleOfEachCrashWindow(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if again, err := os.ReadFile(filepath.Join(two, link[1])); err != nil || string(again) != string(first) {
+		if again, err := os.ReadFile(filepath.Join(two, link[1])); err != nil || strings.ReplaceAll(string(again), two, one) != string(first) {
 			t.Errorf("%s differs, %v", link[1], err)
 		}
 	}
@@ -67,7 +68,7 @@ func TestSweepLinksToExampleOfEachCrashWindow(t *testing.T) {
 
 func TestSweepGroupsViolationsByRun(t *testing.T) {
 	run, bug := sample.Mutant(t, "success-without-token")
-	sweep, outcome, subject := &reports.Sweep{Bug: bug}, explore.Judge(run), explore.Load{Workload: run.Workload, Bug: bug}
+	sweep, outcome, subject := &reports.Sweep{Mutant: reports.Mutant{Bug: bug}}, explore.Judge(run), explore.Load{Workload: run.Workload, Bug: bug}
 	sweep.Add(outcome)
 	var found []reports.Found
 	for _, violation := range outcome.Violations {

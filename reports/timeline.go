@@ -1,9 +1,13 @@
 package reports
 
 import (
+	"fmt"
 	"io"
+	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/page"
+	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -22,6 +26,53 @@ func FullTimeline(out io.Writer, j *journal.Journal) error {
 		}
 		return page.DescribeMinorEvent(event, "written again", names)
 	})
+}
+
+// Abbreviate replaces the IDs in a text with the names that the timeline has for them.
+func Abbreviate(j *journal.Journal, text string) string { return namesOf(j).Abbreviate(text) }
+
+// PathToViolation writes the lines of the timeline that lead to the run's earliest violation. It
+// writes nothing if there is none.
+func PathToViolation(out io.Writer, j *journal.Journal) error {
+	var all []properties.Violation
+	for _, verdict := range properties.Check(j) {
+		all = append(all, verdict.Violations...)
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	first := slices.MinFunc(all, func(a, b properties.Violation) int { return a.Step - b.Step })
+	names, sentences := namesOf(j), sentencesOf(j, Sentence(j))
+	path := &journal.Journal{Processes: j.Processes}
+	var lines []string
+	for _, i := range leadingTo(j, first, nil, names, sentences) {
+		path.Events = append(path.Events, j.Events[i])
+		lines = append(lines, sentences[i])
+	}
+	if len(lines) == 0 {
+		return nil
+	}
+	fmt.Fprintf(out, "These steps lead to the violation at step %d:\n", first.Step)
+	err := path.Tell(out, func(*journal.Event) string {
+		line := lines[0]
+		lines = lines[1:]
+		return line
+	})
+	fmt.Fprintln(out)
+	return err
+}
+
+// sentencesOf describes each event, with short names for its IDs.
+func sentencesOf(j *journal.Journal, sentence func(*journal.Event) string) (all []string) {
+	names := namesOf(j)
+	for i := range j.Events {
+		text := names.Abbreviate(sentence(&j.Events[i]))
+		if write, ok := j.Events[i].Data.(*journal.Write); ok { // drop the ID, now a duplicate name
+			text = strings.Replace(text, ", "+names.short[write.Key]+")", ")", 1)
+		}
+		all = append(all, text)
+	}
+	return all
 }
 
 // Sentence returns the function that describes events for Timeline. Call it on the events in order.

@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
+	"github.com/fencepost-sim/fencepost/reports"
 )
 
 var replayCommand = &command{
@@ -39,6 +40,10 @@ func (o *replayOptions) check(c *call) error {
 		return errors.New("give either --at STEP, or --from STEP with --to STEP")
 	case o.To > 0 && o.From >= o.To:
 		return fmt.Errorf("--from %d must be less than --to %d", o.From, o.To)
+	}
+	if c.flags.mutant == nil && o.At == 0 && o.To == 0 {
+		// A source mutant needs a build of its own. The replay reports an unknown name.
+		c.flags.mutant, _ = lookupMutant(reports.MutantOf(c.args[0]))
 	}
 	return nil
 }

@@ -24,6 +24,7 @@ The runs are simulated, unless --mongodb or --worker asks for real processes.
 "simrun help chaos" has the values of --mongodb. Your service can be any worker
 of the protocol. Its handlers post their event to FENCEPOST_HANDLER_URL.`,
 	examples: `  simrun table
+  simrun table --report out
   simrun table --variant at-most-once,unordered,1
   simrun table --mongodb local=1
   simrun table --worker "node worker.mjs" --publish 'order.created={}'`,
@@ -35,8 +36,8 @@ of the protocol. Its handlers post their event to FENCEPOST_HANDLER_URL.`,
 
 type tableOptions struct {
 	campaign.EngineTable
-	real            chaosrun.Table
-	variant, report string
+	real    chaosrun.Table
+	variant string
 }
 
 func (o *tableOptions) define(f *flagSet) {
@@ -51,7 +52,7 @@ func (o *tableOptions) define(f *flagSet) {
 	f.number(&o.real.Plan.Workers, "workers", 1, 100, "number of processes of your service")
 	f.toggle(&o.real.SingleFaults, "single-faults", "also inject each fault at each command of your service")
 	f.text(&o.real.Only, "only", "NAME", "run the rows and single faults whose names begin so")
-	f.report(&o.report)
+	f.report(&o.Report)
 }
 
 func (o *tableOptions) check(c *call) (err error) {
@@ -67,8 +68,8 @@ func (o *tableOptions) check(c *call) (err error) {
 	}
 	isReal := given("worker") || given("mongodb")
 	switch {
-	case !isReal && (given("only") || given("report")):
-		return errors.New("--only and --report are for real processes: give --mongodb or --worker")
+	case !isReal && given("only"):
+		return errors.New("--only is for real processes: give --mongodb or --worker")
 	case !isReal:
 		return nil
 	case given("seed"):
@@ -112,7 +113,7 @@ func (o *tableOptions) run(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	if o.report != "" {
+	if o.Report != "" {
 		err = o.writeReport(result, text)
 	}
 	if o.JSON {
@@ -123,8 +124,8 @@ func (o *tableOptions) run(ctx context.Context, c *call) error {
 
 func (o *tableOptions) writeReport(result *chaosrun.TableReport, out io.Writer) error {
 	results, pages := result.Files("table-")
-	if err := reports.WriteFiles(o.report, results); err != nil {
+	if err := reports.WriteFiles(o.Report, results); err != nil {
 		return err
 	}
-	return errors.Join(chaosrun.WritePages(o.report, pages), campaign.PrintReportFiles(out, o.report))
+	return errors.Join(chaosrun.WritePages(o.Report, pages), campaign.PrintReportFiles(out, o.Report))
 }

@@ -35,6 +35,8 @@ type Page struct {
 	Table *crashtable.Table
 	// Crash is the crash window of the failure, if it has one.
 	Crash window.Window
+	// HasIndex says that the page lies beside an index.html, to which it links.
+	HasIndex bool
 	Protocol
 }
 
@@ -48,6 +50,15 @@ type Protocol struct {
 	// InvariantID is the short name of the violated invariant, such as I3.
 	InvariantID, Explanation string
 	Headline, Lede, Window   string
+	Account                  *Account
+}
+
+// Account leads the page of a run that holds.
+type Account struct {
+	Events     []int  // the journal indexes of the turning points
+	Omitted    int    // how many later ones are left out
+	Repeat     string // why a side effect has happened again
+	Guarantees []Check
 }
 
 // Names gives short names to the IDs of a run.
@@ -129,6 +140,9 @@ type pageData struct {
 	Reproduce            string
 	Hash                 string
 	Steps                int
+	HasIndex             bool
+	Account              *Account
+	Turns                []storyEntry // the events of the account
 
 	Story     []storyEntry
 	Lanes     []lane
@@ -158,6 +172,7 @@ func (p *Page) Write(out io.Writer) error {
 		Plan:      strings.FieldsFunc(p.Run.Plan.String(), func(r rune) bool { return r == '\n' }),
 		Reproduce: p.Reproduce, Hash: cmp.Or(p.Hash, j.Hash()), Steps: j.Steps(), Units: scale.units,
 		Kinds: map[string]bool{}, Output: outputOf(j), Table: p.Table, Crash: p.Crash,
+		HasIndex: p.HasIndex, Account: p.Account, Turns: p.turns(sentences),
 		Lanes: lanes.byProcess(j, scale, p.Evidence), Instants: scale.instants(), Window: p.Window, Race: p.Race,
 	}
 	for _, lane := range d.Lanes {

@@ -71,6 +71,25 @@ func (p *Page) story(callers *finding.Callers, sentences []string) (story []stor
 	return append(story, end)
 }
 
+// turns describes the events of the account.
+func (p *Page) turns(sentences []string) (entries []storyEntry) {
+	if p.Account == nil {
+		return nil
+	}
+	j := p.Run.Journal
+	for _, i := range p.Account.Events {
+		event := &j.Events[i]
+		entry := storyEntry{
+			Step: event.Step, Time: FormatDuration(event.Time), Process: j.ProcessName(event.Process), Text: sentences[i],
+		}
+		if IsFaultEvent(event) {
+			entry.Kind = "trouble"
+		}
+		entries = append(entries, entry)
+	}
+	return entries
+}
+
 // IsFaultEvent reports whether the event is a fault, its direct effect or its end.
 func IsFaultEvent(event *journal.Event) bool {
 	switch event.Kind {

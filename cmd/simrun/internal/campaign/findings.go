@@ -81,9 +81,9 @@ func (r *Scenario) writeReport(tally *variantTally) error {
 // saveShrunk puts the failures of scenarios beside their report.
 func saveShrunk(folder string, failures []explore.Failure) (found []reports.Found, err error) {
 	known := engineSearch(func() ([]explore.Failure, error) { return failures, nil })
-	records, err := known.run(runFolder{folder, func(finding.Violation) string { return "found" }})
+	records, err := known.run(runFolder{path: folder, prefix: func(finding.Violation) string { return "found" }})
 	for _, record := range records {
-		found = append(found, reports.Found{Failure: explore.FailureOf(record.Failure), Reproduce: reproduceFile(record.Kept, nil)})
+		found = append(found, reports.Found{Failure: explore.FailureOf(record.Failure), Reproduce: reports.ReproduceFile(record.Kept, "")})
 	}
 	return found, err
 }
@@ -119,6 +119,7 @@ func (t *variantTally) add(run runResult) {
 	result.Count(run.exercised)
 	if result.Runs++; run.failed != nil {
 		result.Failed++
+		result.CountViolations(reports.Summarize(run.failed))
 	}
 }
 

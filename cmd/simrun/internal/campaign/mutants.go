@@ -45,11 +45,13 @@ func RunMutants(ctx context.Context, selected []*mutants.Mutant, shrink bool, st
 func MutantResults(tested []planting.Result) (results []reports.Result) {
 	for _, r := range tested {
 		check := reports.Check{Name: "is found", Statement: "The mutant is killed by the invariant that targets it."}
+		note := fmt.Sprintf("Killed by %s in run %d.", r.Caught, r.Runs)
 		if r.Survived != "" {
 			check.Violations = []reports.Violation{{What: r.Survived}}
+			note = ""
 		}
 		results = append(results, reports.Result{
-			Kind: "mutant", Name: r.Name, Runs: r.Runs, Checks: []reports.Check{check},
+			Kind: "mutant", Name: r.Name, Runs: r.Runs, Note: note, Checks: []reports.Check{check},
 			Reproduce: shell.Simrun("mutants", "--only", r.Name),
 		})
 	}
@@ -174,6 +176,14 @@ func BugOf(m *mutants.Mutant) scenarios.Bug {
 		return scenarios.Bug{}
 	}
 	return m.Bug()
+}
+
+// reported returns the mutant as package reports knows it. m may be nil.
+func reported(m *mutants.Mutant) reports.Mutant {
+	if m == nil {
+		return reports.Mutant{}
+	}
+	return reports.Mutant{Name: m.Name, Bug: m.Bug()}
 }
 
 // BuildMutants builds the program with the source mutants. Tests replace it to share one build.

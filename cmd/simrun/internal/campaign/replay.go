@@ -14,6 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 	"github.com/fencepost-sim/fencepost/properties/mutants"
+	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -32,29 +33,20 @@ var buildID = sync.OnceValue(func() string {
 	return hex.EncodeToString(digest.Sum(nil))
 })
 
-func writeReplay(path string, run *scenarios.Run) error {
+func writeReplay(path string, run *scenarios.Run, mutant *mutants.Mutant) error {
 	saved := reports.NewReplay(run)
 	saved.Build = buildID()
+	saved.Mutant = reported(mutant).Name
 	return writeFile(path, saved.Write)
-}
-
-// reproduceFile is the command line that replays a file.
-func reproduceFile(path string, mutant *mutants.Mutant) string {
-	if strings.HasPrefix(path, "-") {
-		path = "./" + path
-	}
-	if mutant != nil {
-		return shell.Simrun("replay", path, "--mutant", mutant.Name)
-	}
-	return shell.Simrun("replay", path)
 }
 
 // savedRun is a replay file and the result of rerunning its plan with this build.
 type savedRun struct {
 	file    *reports.Replay
-	shown   *scenarios.Run // as it was saved
-	rerun   *scenarios.Run // nil if this build cannot run the plan
-	differs error          // why rerun is not shown
+	shown   *scenarios.Run  // as it was saved
+	rerun   *scenarios.Run  // nil if this build cannot run the plan
+	differs error           // why rerun is not shown
+	mutant  *mutants.Mutant // nil for none
 	// oversized says that the file's journal was not read.
 	oversized bool
 }
@@ -75,6 +67,7 @@ func inputsOfOversized(path string) (inputs string, ok bool) {
 	return inputs, ok && err == nil
 }
 
+// openRun reads a saved run. If mutant is nil, it takes the one that the file names.
 func openRun(path string, mutant *mutants.Mutant) (_ *savedRun, err error) {
 	text, oversized := inputsOfOversized(path)
 	if !oversized {
@@ -83,11 +76,11 @@ func openRun(path string, mutant *mutants.Mutant) (_ *savedRun, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &savedRun{oversized: oversized}
+	s := &savedRun{oversized: oversized, mutant: mutant}
 	if s.file, err = reports.ReadReplay(strings.NewReader(text)); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	s.rerun, s.differs = s.file.Again(BugOf(mutant))
+	s.rerun, s.differs = s.runAgain()
 	if err := s.file.Verify(); err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrDiffers, path, errors.Join(err, s.differs))
 	}
@@ -98,8 +91,23 @@ func openRun(path string, mutant *mutants.Mutant) (_ *savedRun, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	s.shown.Command = reproduceFile(path, mutant)
+	s.shown.Command = reports.ReproduceFile(path, reported(s.mutant).Name)
 	return s, nil
+}
+
+// runAgain runs the plan with the mutant, which it looks up unless one was given.
+func (s *savedRun) runAgain() (*scenarios.Run, error) {
+	if s.mutant == nil && s.file.Mutant != "" {
+		named, err := SelectMutants(s.file.Mutant)
+		if err != nil {
+			return nil, fmt.Errorf("there is no mutant %q", s.file.Mutant)
+		}
+		s.mutant = named[0]
+	}
+	if s.mutant != nil && !planting.Here(s.mutant) {
+		return nil, fmt.Errorf("mutant %[1]s rewrites the source, and has to be built: add --mutant %[1]s", s.mutant.Name)
+	}
+	return s.file.Again(BugOf(s.mutant))
 }
 
 // Replay runs the plan of a saved run again. Steps, report and trace show the saved journal.
@@ -116,7 +124,7 @@ func (l *Replay) Run(path string, out io.Writer) (holds bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if err := errors.Join(reportRun(l.Report, s.shown, l.Mutant), writeTrace(l.Trace, s.shown)); err != nil {
+	if err := errors.Join(reportRun(l.Report, s.shown, s.mutant), writeTrace(l.Trace, s.shown)); err != nil {
 		return false, err
 	}
 	if shown, err := l.show(out, s.shown); shown || err != nil {
@@ -140,7 +148,8 @@ func (l *Replay) Run(path string, out io.Writer) (holds bool, err error) {
 	summary := reports.Summarize(s.rerun)
 	name := strings.Trim(summary.Scenario+", "+summary.Variant, ", ")
 	fmt.Fprintf(out, "replayed %s, seed %d: %s\n\n", name, s.file.Seed, compared)
-	return summary.Holds, errors.Join(summary.WriteText(out), PrintReportFiles(out, l.Report))
+	err = reports.PathToViolation(out, s.rerun.Journal)
+	return summary.Holds, errors.Join(err, summary.WriteText(out), PrintReportFiles(out, l.Report))
 }
 
 // show prints the requested step or range of steps, and reports whether one was requested.

@@ -14,6 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/properties/mutants"
 )
 
 // engineSearch is a search of the engine. It implements runner.Search.
@@ -68,6 +69,7 @@ type runFolder struct {
 	path string
 	// prefix returns what precedes the run's hash in the name of a file.
 	prefix func(finding.Violation) string
+	mutant *mutants.Mutant // nil for none
 }
 
 func (folder runFolder) Save(failure *finding.Failure, _ faults.Plan) (string, error) {
@@ -76,5 +78,5 @@ func (folder runFolder) Save(failure *finding.Failure, _ faults.Plan) (string, e
 	}
 	run := explore.FailureOf(failure).Outcome.Run
 	path := filepath.Join(folder.path, folder.prefix(failure.Violation)+"-"+run.Journal.Hash()[:8]+".txt")
-	return path, writeReplay(path, run)
+	return path, writeReplay(path, run, folder.mutant)
 }

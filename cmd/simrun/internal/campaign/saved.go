@@ -28,7 +28,7 @@ func Pages(path string, mutant *mutants.Mutant) (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	run, bug := saved.shown, BugOf(mutant)
+	run, bug := saved.shown, BugOf(saved.mutant)
 	var page bytes.Buffer
 	if err := reports.PageOf(run, bug, reports.Checked(run, bug)).Write(&page); err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func ReportSaved(folders []string, to string, mutant *mutants.Mutant, out io.Wri
 	if err := os.MkdirAll(to, 0o777); err != nil {
 		return false, err
 	}
-	seen, bug := &reports.Sweep{Bug: BugOf(mutant)}, BugOf(mutant)
+	seen := &reports.Sweep{}
 	taken := map[string]bool{"index": true}
 	var results []reports.Result
 	for _, path := range paths {
@@ -63,11 +63,13 @@ func ReportSaved(folders []string, to string, mutant *mutants.Mutant, out io.Wri
 			results = append(results, reports.Result{Kind: "run", Name: name, Skipped: err.Error()})
 			continue
 		}
-		run := saved.shown
-		seen.Add(explore.Judge(run))
+		run, bug := saved.shown, BugOf(saved.mutant)
+		seen.AddOfMutant(explore.Judge(run), reported(saved.mutant))
 		result := reports.Checked(run, bug)
 		result.Kind, result.Name, result.Page = "run", name, pageName(name, taken)
-		if err := writeFile(filepath.Join(to, result.Page), reports.PageOf(run, bug, result).Write); err != nil {
+		page := reports.PageOf(run, bug, result)
+		page.HasIndex = true
+		if err := writeFile(filepath.Join(to, result.Page), page.Write); err != nil {
 			return false, err
 		}
 		results = append(results, result)

@@ -83,7 +83,7 @@ func (r *Scenario) saveRun(run *scenarios.Run) error {
 	if r.Save == "" {
 		return nil
 	}
-	return writeReplay(r.Save, run)
+	return writeReplay(r.Save, run, nil)
 }
 
 // wrap breaks a text into lines.

@@ -104,14 +104,14 @@ func (x *Search) search(ctx context.Context, stderr io.Writer) (*searchResult, e
 		}
 		bar.Say("shrinking failures")
 		return result.failures, nil
-	}).run(runFolder{x.Save, savedPrefix})
+	}).run(runFolder{x.Save, savedPrefix, x.Mutant})
 	if err != nil {
 		return nil, err
 	}
 	for _, record := range records {
 		result.Found = append(result.Found, shrunkFailure{
 			Violation: record.Violation.String(), Where: record.Failure.Name, Plan: strings.Split(strings.TrimSpace(record.Plan), "\n"),
-			File: record.Kept, Reproduce: reproduceFile(record.Kept, x.Mutant), failure: explore.FailureOf(record.Failure),
+			File: record.Kept, Reproduce: reports.ReproduceFile(record.Kept, reported(x.Mutant).Name), failure: explore.FailureOf(record.Failure),
 		})
 	}
 	return result, nil
@@ -141,7 +141,7 @@ func (x *Search) runStrategy(ctx context.Context) (*searchResult, error) {
 // Run runs the search and prints the result.
 func (x *Search) Run(ctx context.Context, out, stderr io.Writer) (holds bool, err error) {
 	if x.Report != "" {
-		x.seen = &reports.Sweep{Bug: BugOf(x.Mutant)}
+		x.seen = &reports.Sweep{Mutant: reported(x.Mutant)}
 	}
 	result, err := x.search(ctx, stderr)
 	if err != nil {
@@ -165,7 +165,8 @@ func (r *searchResult) writeText(out io.Writer) error {
 	var b strings.Builder
 	for _, f := range r.Found {
 		fmt.Fprintf(&b, "FAIL  %s\n      found in: %s; shrunk to %d faults and %d choices:\n",
-			f.Violation, f.Where, len(f.failure.Outcome.Plan.Faults), len(f.failure.Outcome.Plan.Choices))
+			reports.Abbreviate(f.failure.Outcome.Journal, f.Violation), f.Where,
+			len(f.failure.Outcome.Plan.Faults), len(f.failure.Outcome.Plan.Choices))
 		fmt.Fprintf(&b, "      %s\n\n", strings.Join(f.Plan, "\n      "))
 		if err := reports.Timeline(&b, f.failure.Outcome.Journal); err != nil {
 			return err

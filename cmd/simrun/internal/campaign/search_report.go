@@ -27,13 +27,17 @@ func (x *Search) result(result *searchResult) (searched reports.Result, found []
 		found = append(found, reports.Found{Failure: f.failure, Reproduce: f.Reproduce})
 	}
 	runs := map[*explore.Outcome]bool{} // one can violate several properties
+	violations := map[string]int{}
 	for _, failure := range result.failures {
+		violations[failure.Violation.Property]++
 		runs[failure.Outcome] = true
 	}
 	name := fmt.Sprintf("%s, seed %d", x.Strategy, x.Seed)
 	searched = reports.Searched(name, result.Runs, len(runs), found)
 	for i := range searched.Checks {
-		if check := &searched.Checks[i]; !result.uncounted {
+		check := &searched.Checks[i]
+		check.Unlisted = violations[check.Title()] - len(check.Violations)
+		if !result.uncounted {
 			check.Runs = new(result.Exercised[check.ID])
 		}
 	}

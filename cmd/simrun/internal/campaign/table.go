@@ -4,6 +4,7 @@ package campaign
 // heartbeat or a dropped notification.
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -35,11 +36,13 @@ type EngineTable struct {
 	Variant scenarios.Variant
 	Seed    uint64
 	JSON    bool
+	Report  string // a folder
 }
 
 // Run prints the table.
 func (e *EngineTable) Run(out io.Writer) (holds bool, err error) {
 	table := newEngineTable()
+	var runs []*scenarios.Run
 	for _, name := range tableScenarios {
 		scenario, err := scenarios.Lookup(name)
 		if err != nil {
@@ -50,13 +53,19 @@ func (e *EngineTable) Run(out io.Writer) (holds bool, err error) {
 			return false, err
 		}
 		table.Cells = append(table.Cells, rowOf(run)...)
+		runs = append(runs, run)
+	}
+	if e.Report != "" {
+		if err := reports.WriteEngineTable(e.Report, table, runs); err != nil {
+			return false, err
+		}
 	}
 	holds = !slices.ContainsFunc(table.Cells, crashtable.Cell.Broken)
 	if e.JSON {
 		return holds, WriteJSON(out, table)
 	}
 	_, err = fmt.Fprintf(out, "%s\n\nThese commands replay the rows, with their timelines:\n%s", table, table.Commands())
-	return holds, err
+	return holds, errors.Join(err, PrintReportFiles(out, e.Report))
 }
 
 func newEngineTable() *crashtable.Table { return &crashtable.Table{Title: "engine", Key: tableKey} }

@@ -55,6 +55,7 @@ func (r *Report) Write(dir string) error {
 func WritePages(dir string, pages []Page) error {
 	for _, p := range pages {
 		var html bytes.Buffer
+		p.page.HasIndex = p.file != "index.html"
 		if err := p.page.Write(&html); err != nil {
 			return err
 		}

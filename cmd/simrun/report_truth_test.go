@@ -1,0 +1,87 @@
+package main
+
+import (
+	"html"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+var (
+	commandOfPage  = regexp.MustCompile(`<div id="again">\s*<pre>[^<]*simrun ([^<]*)</pre>`)
+	timesInIndex   = regexp.MustCompile(`<span>(\d+)×, in`)
+	timesInSummary = regexp.MustCompile(`(\d+) violations`)
+)
+
+func TestTheReportOfAMutantsSearchAgreesWithTheTerminal(t *testing.T) {
+	t.Parallel()
+	report, saved := t.TempDir(), t.TempDir()
+	exit, out, stderr := simrun("explore", "--runs", "20", "--seed", "3", "--mutant", "failure-as-success",
+		"--save", saved, "--report", report)
+	if exit != exitViolated {
+		t.Fatal(exit, out, stderr)
+	}
+	shown := 0
+	for _, match := range timesInIndex.FindAllStringSubmatch(readFile(t, filepath.Join(report, "index.html")), -1) {
+		times, _ := strconv.Atoi(match[1])
+		shown += times
+	}
+	if counted := timesInSummary.FindStringSubmatch(out)[1]; strconv.Itoa(shown) != counted || shown < 2 {
+		t.Errorf("the index has %d violations, and the terminal %s", shown, counted)
+	}
+
+	pages, _ := filepath.Glob(filepath.Join(report, "*-*.html"))
+	if !strings.Contains(strings.Join(pages, " "), "crash-") {
+		t.Fatalf("no crash window has an example: %v", pages)
+	}
+	for _, path := range pages {
+		page := readFile(t, path)
+		command := commandOfPage.FindStringSubmatch(page)
+		if command == nil || !strings.Contains(page, `href="index.html"`) {
+			t.Fatalf("%s lacks its command, or the link to its index", path)
+		}
+		exit, out, stderr := simrun(strings.Fields(html.UnescapeString(command[1]))...)
+		if fails := strings.Contains(page, `<body class="violated"`); fails != (exit == exitViolated) || stderr != "" {
+			t.Errorf("%s: exit %d, %s\n%s", command[1], exit, stderr, out)
+		}
+	}
+
+	files, _ := filepath.Glob(filepath.Join(saved, "*.txt"))
+	exit, out, stderr = simrun("replay", files[0]) // without --mutant
+	if exit != exitViolated {
+		t.Fatal(exit, out, stderr)
+	}
+	wantInOrder(t, out, "steps are the same", "lead to the violation", "handler starts: E", "--mutant failure-as-success")
+	if !regexp.MustCompile(`FAIL .*\bE\d`).MatchString(out) {
+		t.Errorf("no violation names its event as the timeline does:\n%s", out)
+	}
+}
+
+func TestTheReportOfAMutantSaysThatItWasKilled(t *testing.T) {
+	folder := t.TempDir()
+	simrun("mutants", "--only", "publish-stores-nothing", "--report", folder)
+	index := readFile(t, filepath.Join(folder, "index.html"))
+	wantParts(t, index, "1 of 1 mutant killed.", "Killed by I")
+	wantNone(t, index, "nothing was violated")
+}
+
+func TestTheReportOfTheTableLeadsToEachRun(t *testing.T) {
+	folder := t.TempDir()
+	if exit, out, stderr := simrun("table", "--report", folder); exit != exitHolds {
+		t.Fatal(exit, out, stderr)
+	}
+	index := readFile(t, filepath.Join(folder, "index.html"))
+	rows := regexp.MustCompile(`href="([\w-]+\.html)">[\w-]+</a></th><td`).FindAllStringSubmatch(index, -1)
+	if len(rows) != 7 {
+		t.Fatalf("the table has %d rows", len(rows))
+	}
+	for _, row := range rows {
+		wantParts(t, readFile(t, filepath.Join(folder, row[1])), `href="index.html"`)
+	}
+	page := readFile(t, filepath.Join(folder, "crash-after-side-effect.html"))
+	wantInOrder(t, page, "What happened", "SIDE EFFECT", "FAULT", "SIDE EFFECT", "happened 2 times",
+		"Convergence", "Fencing", "Exactly one next attempt", "What each process did")
+	wantParts(t, page, `"W1"`, `"W2"`)
+}
