@@ -1,6 +1,6 @@
 package stored
 
-// An application written for release 0.1. Each release ran it to record its fixtures.
+// The application that each release has run to record its data.
 
 import (
 	"context"
@@ -120,7 +120,8 @@ func (a *app) do(key idempotency.Key, f func(context.Context) (string, error)) (
 
 func (a *app) saga(step string, phase idempotency.Phase) (string, error) {
 	value, _, err := idempotency.SagaStep(a.ctx, a.guard,
-		idempotency.Step{Saga: "trip", Step: step, Phase: phase}, idempotency.JSON[string](), a.charge)
+		idempotency.Step{Saga: "trip", Step: step, Phase: phase, IfUnknown: idempotency.SkipIfUnknown},
+		idempotency.JSON[string](), a.charge)
 	return value, err
 }
 

@@ -17,9 +17,10 @@ mkdir "$FIXTURES/runs"
 go run ./cmd/simrun --scenario crash-after-side-effect --quiet --save "$FIXTURES/runs/crash-after-side-effect.txt"
 gzip "$FIXTURES"/runs/*.txt
 
-# The applications fail, which keeps their plans. Then their findings are recorded as known.
-upgrade() { go run ./cmd/simrun test -count=1 ./tests/harness/replay -run '^TestUpgrade$' -record; }
-FENCEPOST_KEEP=1 upgrade > /dev/null || true
-FENCEPOST_APPROVE=known upgrade
-mkdir "$FIXTURES/applications"
-mv tests/harness/replay/testdata/simtest/TestUpgrade-* "$FIXTURES/applications"
+# The applications fail in both runs, which write their known lines and then keep their plans.
+for setting in FENCEPOST_APPROVE=known FENCEPOST_KEEP=1; do
+  env "$setting" go run ./cmd/simrun test -count=1 ./tests/harness/replay -run '^TestUpgrade$' -record > /dev/null || true
+  mkdir -p "$FIXTURES/applications"
+  cp -R tests/harness/replay/testdata/simtest/TestUpgrade-* "$FIXTURES/applications"
+  rm -r tests/harness/replay/testdata/simtest/TestUpgrade-*
+done
