@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 
 	"github.com/spf13/cobra"
 
@@ -55,6 +56,12 @@ func (a *app) show() *cobra.Command {
 		RunE: a.connected(func(ctx context.Context, c *operate.Client, args []string) error {
 			ref.EventID = args[0]
 			detail, err := c.Show(ctx, ref)
+			if errors.Is(err, operate.ErrNotFound) {
+				// The exit status still says that there is no delivery.
+				if event, eventErr := c.Event(ctx, ref.EventID); eventErr == nil {
+					return errors.Join(err, output(a, undelivered{ref.EventID, event}, printUndelivered))
+				}
+			}
 			if err != nil {
 				return err
 			}

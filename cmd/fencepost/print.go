@@ -87,6 +87,9 @@ func printStatus(w io.Writer, topics []operate.TopicStatus) {
 		for _, warning := range t.Warnings {
 			notes = append(notes, "Warning: "+name+" "+warning)
 		}
+		if t.Stuck != "" && !t.Blocked() {
+			notes = append(notes, name+" "+t.Stuck)
+		}
 		if t.Blocked() {
 			note := name + " is blocked by event " + t.Head
 			if !t.HeadDueAt.IsZero() {
@@ -116,7 +119,7 @@ func printPage(w io.Writer, page operate.Page) {
 	for _, d := range page.Deliveries {
 		failure := cmp.Or(d.Error, &operate.Failure{Message: "-"})
 		row(w, d.EventID, d.Group, d.Topic, string(d.State), strconv.Itoa(d.Attempt),
-			opsformat.Time(cmp.Or(d.EndedAt, d.DueAt)), opsformat.Shorten(80, failure.Message))
+			opsformat.Time(cmp.Or(d.EndedAt, d.DueAt)), opsformat.Shorten(60, failure.Message))
 	}
 	if page.Next != "" {
 		fmt.Fprintln(w, "\nFor the next page, add --after", page.Next)
@@ -166,6 +169,21 @@ func printDetail(w io.Writer, d operate.Detail) {
 	}
 	printBlock(w, "Headers", opsformat.JSON(d.Event.Headers))
 	printBlock(w, "Payload", opsformat.JSON(d.Event.Data))
+}
+
+// undelivered is what show prints of an event without a delivery.
+type undelivered struct {
+	EventID string         `json:"eventId"`
+	Event   *operate.Event `json:"event"`
+}
+
+func printUndelivered(w io.Writer, u undelivered) {
+	row(w, "Event", u.EventID)
+	row(w, "Topic", u.Event.Topic)
+	row(w, "Published", opsformat.Time(u.Event.PublishedAt))
+	row(w, "Note", opsformat.NoDelivery)
+	printBlock(w, "Headers", opsformat.JSON(u.Event.Headers))
+	printBlock(w, "Payload", opsformat.JSON(u.Event.Data))
 }
 
 func printBlock(w io.Writer, title, text string) {

@@ -57,6 +57,9 @@ type Result struct {
 	OnlyCopies bool `json:"onlyCopies,omitempty"`
 	// Until is the bound that RetryAll or DismissAll used.
 	Until time.Time `json:"until,omitzero"`
+	// Selection is a checksum of the failures that RetryAll or DismissAll has matched. Compare that
+	// of two dry runs to see whether a confirmation still holds.
+	Selection uint64 `json:"-"`
 }
 
 // Refusal counts the deliveries that were left out for one reason.

@@ -2,6 +2,9 @@ package operate
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
 
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
@@ -40,7 +43,10 @@ func (c *Client) inBatches(ctx context.Context, f Filter, r *Result,
 				}
 			}
 			batch, err := c.load(ctx, f, found)
-			if err == nil {
+			for _, d := range batch {
+				r.Selection += d.checksum()
+			}
+			if err == nil && len(batch) > 0 {
 				err = act(s, batch)
 			}
 			if err != nil {
@@ -51,4 +57,10 @@ func (c *Client) inBatches(ctx context.Context, f Filter, r *Result,
 		}
 	}
 	return nil
+}
+
+// checksum identifies one failure of the delivery.
+func (d storedDelivery) checksum() uint64 {
+	sum := sha256.Sum256(fmt.Append(nil, d.ID, " ", d.FinalAttempt))
+	return binary.BigEndian.Uint64(sum[:])
 }

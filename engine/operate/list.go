@@ -23,6 +23,8 @@ type Filter struct {
 	// ErrorContains is a text in the error's message or code, in any case. It needs a state
 	// that is Retryable.
 	ErrorContains string
+	// ErrorKey is the Key of an [ErrorGroup]. It needs such a state too.
+	ErrorKey string
 	// Since (inclusive) and Until (exclusive) bound when the delivery ended.
 	Since, Until time.Time
 }
@@ -33,7 +35,7 @@ func (f Filter) withDefaults() (Filter, error) {
 	switch bounded := !f.Since.IsZero() || !f.Until.IsZero(); {
 	case !slices.Contains(States(), f.State):
 		problem = fmt.Sprintf("state %q is not one of %v", f.State, States())
-	case f.ErrorContains != "" && !f.State.Retryable():
+	case f.ErrorContains+f.ErrorKey != "" && !f.State.Retryable():
 		problem = "only failed, skipped and dismissed deliveries can be searched by error"
 	case !utf8.ValidString(f.ErrorContains) || strings.ContainsRune(f.ErrorContains, 0):
 		problem = "the error text must be UTF-8 without NUL"
@@ -62,7 +64,9 @@ func (f Filter) conditions() (all bson.D) {
 		all = doc("status", statusPending)
 	}
 	if f.ErrorContains != "" {
-		text := bson.Regex{Pattern: regexp.QuoteMeta(f.ErrorContains), Options: "i"}
+		// A browser sends each line break of a form as CR LF.
+		lines := strings.NewReplacer("\r\n", `\r?\n`, "\n", `\r?\n`)
+		text := bson.Regex{Pattern: lines.Replace(regexp.QuoteMeta(f.ErrorContains)), Options: "i"}
 		all = append(all, is("$or", bson.A{doc("error.message", text), doc("error.code", text)}))
 	}
 	var ended bson.D
@@ -137,5 +141,6 @@ func (c *Client) load(ctx context.Context, f Filter, found []position) ([]stored
 		return nil, nil
 	}
 	ids := among("_id", found, func(p position) string { return cmp.Or(p.DeliveryID, p.ID) })
-	return read[storedDelivery](ctx, c, c.joinAttempts(append(f.conditions(), ids), summaryAttempts))
+	stored, err := read[storedDelivery](ctx, c, c.joinAttempts(append(f.conditions(), ids), summaryAttempts))
+	return slices.DeleteFunc(stored, func(d storedDelivery) bool { return !f.selects(d.Error) }), err
 }

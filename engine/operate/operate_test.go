@@ -212,8 +212,8 @@ func TestSummaryCountsMatchesAndGroupsErrors(t *testing.T) {
 		if top.Count != outage.Orders || !strings.HasPrefix(top.Message, "charging order …: ") || !strings.Contains(top.Message, "503") {
 			s.Errorf("the most frequent error: %+v", top)
 		}
-		if found := must(s.Client.Summarize(ctx, operate.Filter{ErrorContains: top.Search})); found.Count != top.Count {
-			s.Errorf("%q finds %+v", top.Search, found)
+		if found := must(s.Client.Summarize(ctx, operate.Filter{ErrorKey: top.Key})); found.Count != top.Count {
+			s.Errorf("%q finds %+v", top.Key, found)
 		}
 		if queued := must(s.Client.Summarize(ctx, operate.Filter{State: operate.Queued})); queued.Count != outage.Orders-1 || queued.Errors != nil {
 			s.Errorf("queued: %+v", queued)

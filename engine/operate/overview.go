@@ -21,6 +21,11 @@ type TopicStatus struct {
 	Ordered    bool `json:"ordered"`
 	AtMostOnce bool `json:"atMostOnce"`
 	Paused     bool `json:"paused"`
+	// Removing is set if a removal was interrupted. Such a topic cannot be resumed.
+	Removing bool `json:"removing,omitempty"`
+	// Stuck says why the topic makes no progress, or is empty. It continues the topic's name. A
+	// pause is no reason.
+	Stuck string `json:"stuck,omitempty"`
 	// Undiscovered events have no delivery yet. They pile up while no replica runs.
 	// Events without a sequence, from Pulse before 4.4, do not count.
 	Undiscovered int `json:"undiscovered"`
@@ -34,8 +39,8 @@ type TopicStatus struct {
 	// OldestAge is the age of the oldest event that has not ended, in whole seconds. An event whose
 	// first attempt is delayed or snoozed has no age until that is due.
 	OldestAge int64 `json:"oldestAgeSeconds"`
-	// HeldAge is OldestAge with the failed deliveries. The group keeps events of that age from being
-	// deleted. It gets a warning once that exceeds their retention.
+	// HeldAge is OldestAge with the failed deliveries. The group keeps events of that age from
+	// being deleted. It gets a warning once that exceeds their retention.
 	HeldAge int64 `json:"heldAgeSeconds"`
 	// Head is the event that an ordered topic handles next, or now.
 	Head string `json:"head,omitempty"`
@@ -43,8 +48,8 @@ type TopicStatus struct {
 	HeadDueAt time.Time `json:"headDueAt,omitzero"`
 	// Actions are the latest pauses and resumes, oldest first.
 	Actions []Action `json:"actions,omitempty"`
-	// Warnings name what a replica of Pulse at work would get wrong, what an unfinished takeover has
-	// left, and why old events are kept. Each continues the topic's name.
+	// Warnings name what a replica of Pulse at work would get wrong, what an unfinished takeover
+	// has left, and why old events are kept. Each continues the topic's name.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
@@ -63,7 +68,8 @@ func (c *Client) Overview(ctx context.Context, scope Scope) ([]TopicStatus, erro
 	}
 	overview := make([]TopicStatus, len(all))
 	for i, s := range all {
-		overview[i], err = c.status(ctx, s)
+		var p progress
+		overview[i], err = c.status(ctx, s, &p)
 		if err != nil {
 			return nil, err
 		}
@@ -71,6 +77,8 @@ func (c *Client) Overview(ctx context.Context, scope Scope) ([]TopicStatus, erro
 		if err != nil {
 			return nil, err
 		}
+		p.claims = claims
+		overview[i].Stuck = whyStuck(s, overview[i], p)
 		copies, err := c.warnOfCopies(ctx, s)
 		if err != nil {
 			return nil, err
@@ -107,10 +115,10 @@ type counter struct {
 
 func matching(filter bson.D) bson.A { return bson.A{doc("$match", filter)} }
 
-func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error) {
+func (c *Client) status(ctx context.Context, s subscription, p *progress) (TopicStatus, error) {
 	t := TopicStatus{
 		Scope: s.Scope, Ordered: s.Ordered, AtMostOnce: s.atMostOnce(), Paused: s.Paused,
-		Actions: s.Actions,
+		Removing: s.Removing, Actions: s.Actions,
 	}
 	counters, err := c.undiscovered(ctx, s, &t.Undiscovered)
 	if err != nil {
@@ -136,6 +144,14 @@ func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error
 		if row.Count > 0 {
 			into := counters[row.Counter].into
 			*into = min(*into+row.Count, MaxCount)
+			switch into {
+			case &t.Running:
+				p.running = s.Now.Sub(cmp.Or(row.FirstStarted, s.Now))
+			case &t.Queued, &t.Retrying:
+				p.waitsSince(s, row.FirstDue)
+			case &t.Undiscovered:
+				p.waitsSince(s, time.Unix(int64(row.Sequence.T), 0))
+			}
 			if into == &t.Failed && !row.FirstCreated.IsZero() {
 				t.HeldAge = int64(s.Now.Sub(row.FirstCreated).Seconds())
 			}
@@ -184,6 +200,9 @@ type statusRow struct {
 	NotBefore time.Time      `bson:"notBefore"`
 	// FirstCreated is the earliest publication among the deliveries of a count.
 	FirstCreated time.Time `bson:"firstCreated"`
+	// FirstDue and FirstStarted are the earliest among the attempts of a count.
+	FirstDue     time.Time `bson:"firstDue"`
+	FirstStarted time.Time `bson:"firstStarted"`
 }
 
 func (c *Client) statusQuery(s subscription, counters []counter) store.Command {
@@ -200,6 +219,7 @@ func (c *Client) statusQuery(s subscription, counters []counter) store.Command {
 				doc("$group", bson.D{
 					is("_id", nil), is("counter", doc("$first", int32(i))),
 					is("count", doc("$sum", int32(1))), is("firstCreated", doc("$min", "$eventCreatedAt")),
+					is("firstDue", doc("$min", "$nextAttemptAt")), is("firstStarted", doc("$min", "$startedAt")),
 					is("eventSequence", doc("$min", doc("$ifNull", bson.A{"$firstSequence", "$sequence"}))),
 				}),
 			)),

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -18,9 +19,15 @@ type position struct {
 	DeliveryID string          `json:"-" bson:"deliveryId"` // of an attempt
 	EventID    string          `json:"e" bson:"eventId"`
 	Sequence   *bson.Timestamp `json:"s" bson:"eventSequence"` // Pulse 4.4 stores none
+	Error      *Failure        `json:"-" bson:"error"`         // only its code and message
 }
 
 var positionFields = ascending("consumerGroup", "topic", "deliveryId", "eventId", "eventSequence")
+
+var errorFields = slices.Concat(positionFields, ascending("error.code", "error.message"))
+
+// errorBatch is how many errors are read at once, to be grouped.
+const errorBatch = 1000
 
 func (p position) token() string {
 	text, _ := json.Marshal(p) // strings and integers always encode
@@ -58,11 +65,37 @@ func (c *Client) scanAll(ctx context.Context, f Filter, after position, limit in
 	return found, err
 }
 
+// scan returns the next matches. There are fewer than limit only at the end.
 func (c *Client) scan(
 	ctx context.Context, s subscription, f Filter, after position, limit int,
 ) (found []position, err error) {
+	if f.ErrorKey == "" {
+		return c.scanIndex(ctx, s, f, after, limit)
+	}
+	for { // the server does not know the groups of errors
+		batch, err := c.scanIndex(ctx, s, f, after, errorBatch)
+		for _, p := range batch {
+			if len(found) < limit && f.selects(p.Error) {
+				found = append(found, p)
+			}
+			after = p
+		}
+		if err != nil || len(found) == limit || len(batch) < errorBatch {
+			return found, err
+		}
+	}
+}
+
+// scanIndex is scan without the filter's ErrorKey.
+func (c *Client) scanIndex(
+	ctx context.Context, s subscription, f Filter, after position, limit int,
+) (found []position, err error) {
+	fields := positionFields
+	if f.State.Retryable() {
+		fields = errorFields
+	}
 	for _, query := range c.ranges(s, f, after) {
-		query.Projection, query.Limit = positionFields, int64(limit-len(found))
+		query.Projection, query.Limit = fields, int64(limit-len(found))
 		more, err := read[position](ctx, c, query)
 		found = append(found, more...)
 		if err != nil || len(found) == limit {

@@ -25,9 +25,11 @@ type Ref struct {
 
 // Event is a published event. Data and Headers are relaxed Extended JSON.
 type Event struct {
-	Data      json.RawMessage `json:"data"`
-	Headers   json.RawMessage `json:"headers,omitempty"`
-	ExpiresAt time.Time       `json:"expiresAt,omitzero"`
+	Topic       string          `json:"topic"`
+	PublishedAt time.Time       `json:"publishedAt"`
+	Data        json.RawMessage `json:"data"`
+	Headers     json.RawMessage `json:"headers,omitempty"`
+	ExpiresAt   time.Time       `json:"expiresAt,omitzero"`
 }
 
 // Detail is a delivery with its event and history.
@@ -80,6 +82,16 @@ func (c *Client) Find(ctx context.Context, eventID string) ([]Delivery, error) {
 	return found, err
 }
 
+// Event returns a stored event, or [ErrNotFound]. Unlike [Client.Show], it needs no delivery, so it
+// also finds an event that is undiscovered.
+func (c *Client) Event(ctx context.Context, eventID string) (*Event, error) {
+	event, err := c.event(ctx, eventID)
+	if err == nil && event == nil {
+		err = fmt.Errorf("%w: no event %q; it may be past its retention", ErrNotFound, eventID)
+	}
+	return event, err
+}
+
 func (c *Client) find(ctx context.Context, ref Ref, attempts int32) ([]storedDelivery, []subscription, error) {
 	switch {
 	case ref.EventID == "":
@@ -126,6 +138,8 @@ func (c *Client) resolve(ctx context.Context, ref Ref, attempts int32) (d stored
 
 type storedEvent struct {
 	ID        string        `bson:"_id"`
+	Topic     string        `bson:"topic"`
+	CreatedAt time.Time     `bson:"createdAt"`
 	Data      bson.RawValue `bson:"data"`
 	Headers   bson.RawValue `bson:"headers"`
 	ExpiresAt time.Time     `bson:"expiresAt"`
@@ -138,7 +152,10 @@ func (c *Client) event(ctx context.Context, id string) (*Event, error) {
 	}
 	data, dataErr := extendedJSON(found[0].Data)
 	headers, headersErr := extendedJSON(found[0].Headers)
-	return &Event{data, headers, found[0].ExpiresAt}, errors.Join(dataErr, headersErr)
+	event := &Event{
+		Topic: found[0].Topic, PublishedAt: found[0].CreatedAt, Data: data, Headers: headers, ExpiresAt: found[0].ExpiresAt,
+	}
+	return event, errors.Join(dataErr, headersErr)
 }
 
 func extendedJSON(value bson.RawValue) (json.RawMessage, error) {

@@ -3,9 +3,8 @@ package operate
 import (
 	"cmp"
 	"context"
-	"regexp"
+	"maps"
 	"slices"
-	"strings"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -16,25 +15,12 @@ import (
 type Summary struct {
 	// Count stops at [MaxCount].
 	Count int `json:"count"`
-	// Errors groups failed and skipped deliveries, most frequent first. It covers the 10,000 most
-	// frequent messages of each subscription.
+	// AtMostOnce is how many of them belong to at-most-once subscriptions, which refuse a retry.
+	AtMostOnce int `json:"atMostOnce,omitempty"`
+	// Errors groups failed, skipped and dismissed deliveries, most frequent first. It covers the
+	// first [MaxCount] of each subscription.
 	Errors []ErrorGroup `json:"errors,omitempty"`
 }
-
-// ErrorGroup counts the deliveries whose errors differ only in IDs and long numbers.
-type ErrorGroup struct {
-	Code string `json:"code"`
-	// Message is the start of the error, with "…" for what varies.
-	Message string `json:"message"`
-	// Search is the longest text that all have in common, for [Filter.ErrorContains].
-	Search string `json:"search"`
-	Count  int    `json:"count"`
-}
-
-const (
-	maxMessages   = 10_000
-	messageLength = 200 // characters that tell errors apart
-)
 
 // Summarize counts the deliveries that match, and groups their errors.
 func (c *Client) Summarize(ctx context.Context, f Filter) (summary Summary, err error) {
@@ -46,82 +32,61 @@ func (c *Client) Summarize(ctx context.Context, f Filter) (summary Summary, err 
 	if err != nil {
 		return summary, err
 	}
-	var messages []messageCount
+	groups := map[string]ErrorGroup{}
 	for _, s := range all {
-		query := c.ranges(s, f, position{})[0]
-		total, err := read[messageCount](ctx, c, countBy(query, nil))
+		var count int
+		if f.State.Retryable() {
+			count, err = c.groupErrors(ctx, s, f, groups)
+		} else {
+			count, err = c.count(ctx, c.ranges(s, f, position{})[0])
+		}
 		if err != nil {
 			return Summary{}, err
 		}
-		if len(total) == 0 {
-			continue
-		}
-		summary.Count = min(summary.Count+total[0].Count, MaxCount)
-		if f.State.Retryable() {
-			found, err := read[messageCount](ctx, c, countBy(query, byError))
-			if err != nil {
-				return Summary{}, err
-			}
-			messages = append(messages, found...)
+		summary.Count = min(summary.Count+count, MaxCount)
+		if s.atMostOnce() {
+			summary.AtMostOnce = min(summary.AtMostOnce+count, MaxCount)
 		}
 	}
-	summary.Errors = groupErrors(messages)
+	summary.Errors = slices.SortedFunc(maps.Values(groups), func(a, b ErrorGroup) int {
+		return cmp.Or(b.Count-a.Count, cmp.Compare(a.Message, b.Message), cmp.Compare(a.Key, b.Key))
+	})
 	return summary, nil
 }
 
-type messageCount struct {
-	Failure *Failure `bson:"_id"`
-	Count   int      `bson:"count"`
+// groupErrors adds a subscription's matches to the groups, and counts them. It uses the scan of the
+// actions, so a group's key selects exactly the deliveries that the group has counted.
+func (c *Client) groupErrors(
+	ctx context.Context, s subscription, f Filter, groups map[string]ErrorGroup,
+) (count int, err error) {
+	for after := (position{}); count < MaxCount; {
+		found, err := c.scan(ctx, s, f, after, errorBatch)
+		if err != nil {
+			return count, err
+		}
+		for _, p := range found {
+			group := groupOf(p.Error)
+			group.Count = groups[group.Key].Count + 1
+			groups[group.Key] = group
+			after = p
+		}
+		count += len(found)
+		if len(found) < errorBatch {
+			break
+		}
+	}
+	return count, nil
 }
 
-var byError = bson.D{
-	is("code", "$error.code"),
-	is("message", doc("$substrCP", bson.A{doc("$ifNull", bson.A{"$error.message", ""}), int32(0), int32(messageLength)})),
-}
-
-// countBy counts the matches of a query for each value of the key.
-func countBy(query store.Command, key any) store.Command {
-	return store.Command{Collection: query.Collection, Pipeline: []bson.D{
+// count counts the matches of a query, up to MaxCount.
+func (c *Client) count(ctx context.Context, query store.Command) (int, error) {
+	rows, err := read[statusRow](ctx, c, store.Command{Collection: query.Collection, Pipeline: []bson.D{
 		doc("$match", query.Filter),
 		doc("$limit", int32(MaxCount)),
-		doc("$group", bson.D{is("_id", key), is("count", doc("$sum", int32(1)))}),
-		doc("$sort", descending("count")),
-		doc("$limit", int32(maxMessages)),
-	}}
-}
-
-var word = regexp.MustCompile(`[[:alnum:]][[:alnum:]-]*`)
-
-// maskIDs replaces the words that have four or more digits. Status codes have three.
-func maskIDs(message string) string {
-	return word.ReplaceAllStringFunc(message, func(w string) string {
-		digits := 0
-		for _, r := range w {
-			if '0' <= r && r <= '9' {
-				digits++
-			}
-		}
-		if digits < 4 {
-			return w
-		}
-		return "…"
-	})
-}
-
-func groupErrors(messages []messageCount) (groups []ErrorGroup) {
-	index := map[[2]string]int{}
-	for _, m := range messages {
-		code, masked := m.Failure.Code, maskIDs(m.Failure.Message)
-		i, known := index[[2]string{code, masked}]
-		if !known {
-			i, index[[2]string{code, masked}] = len(groups), len(groups)
-			longest := slices.MaxFunc(strings.Split(masked, "…"), func(a, b string) int { return len(a) - len(b) })
-			groups = append(groups, ErrorGroup{Code: code, Message: masked, Search: cmp.Or(strings.TrimSpace(longest), code)})
-		}
-		groups[i].Count += m.Count
+		doc("$group", bson.D{is("_id", nil), is("count", doc("$sum", int32(1)))}),
+	}})
+	if len(rows) == 0 {
+		return 0, err
 	}
-	slices.SortFunc(groups, func(a, b ErrorGroup) int {
-		return cmp.Or(b.Count-a.Count, cmp.Compare(a.Message, b.Message), cmp.Compare(a.Code, b.Code))
-	})
-	return groups
+	return rows[0].Count, nil
 }

@@ -120,12 +120,18 @@ func EscapeBidi(text string) string {
 	return safe.String()
 }
 
-// Shorten truncates a text to limit characters.
+// Shorten keeps limit characters of a text, and says how many it leaves out. It cuts the middle,
+// since a wrapped error ends with its cause.
 func Shorten(limit int, text string) string {
-	for i := range text {
-		if limit--; limit < 0 {
-			return text[:i] + "…"
-		}
+	const room = len(" … 100 characters left out … ")
+	runes := []rune(text)
+	if len(runes) <= limit+room {
+		return text
 	}
-	return text
+	head, tail := runes[:limit/2], runes[len(runes)-limit/2:]
+	return fmt.Sprintf("%s … %d characters left out … %s", string(head), len(runes)-len(head)-len(tail), string(tail))
 }
+
+// NoDelivery explains an event that is stored without a delivery.
+const NoDelivery = "No replica has discovered this event yet, no group subscribes to its topic, " +
+	"or its deliveries have expired."

@@ -72,6 +72,8 @@ func (k keyboard) follow(name string) {
 	k.t.Fatalf("Tab does not reach %q", name)
 }
 
+const token = "0123456789abcdef"
+
 // serveConsole mounts the console under a path, as an application would.
 func serveConsole(t *testing.T) (shop *outage.Shop, address string) {
 	shop, err := outage.Start(t.Context(), mongostore.New(testmongo.Database(t, mongotest.Start(t))))
@@ -79,13 +81,13 @@ func serveConsole(t *testing.T) (shop *outage.Shop, address string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = shop.Close() })
-	handler, err := console.New(shop.Client, console.Options{AllowActions: true, Operator: "oncall"})
+	handler, err := console.New(shop.Client, console.Options{AllowActions: true, Token: token})
 	if err != nil {
 		t.Fatal(err)
 	}
 	server := httptest.NewServer(http.StripPrefix("/queue", handler))
 	t.Cleanup(server.Close)
-	return shop, server.URL + "/queue/"
+	return shop, "http://oncall:" + token + "@" + server.Listener.Addr().String() + "/queue/"
 }
 
 func TestConsoleFindsAndRetriesAFailedEventByKeyboard(t *testing.T) {

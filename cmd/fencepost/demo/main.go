@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"flag"
 	"fmt"
 	"io"
@@ -36,7 +37,7 @@ func main() {
 	}
 }
 
-const welcome = `Console: http://%s/
+const welcome = `Console: http://demo:%s@%s/
 
 The payment provider was down, and is back: retry billing's failed orders.
 One bad entry blocks the ledger: skip it. The command line works too:
@@ -63,7 +64,8 @@ func run(ctx context.Context, port int, out io.Writer) error {
 		return err
 	}
 	defer shop.Close()
-	handler, err := console.New(shop.Client, console.Options{AllowActions: true, Operator: "demo"})
+	token := rand.Text()
+	handler, err := console.New(shop.Client, console.Options{AllowActions: true, Token: token})
 	if err != nil {
 		return err
 	}
@@ -71,7 +73,7 @@ func run(ctx context.Context, port int, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, welcome, listener.Addr(), uri)
+	fmt.Fprintf(out, welcome, token, listener.Addr(), uri)
 	server := &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second}
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
 	if err := server.Serve(listener); ctx.Err() == nil {

@@ -21,16 +21,14 @@ const (
 		"base-uri 'none'; frame-ancestors 'none'"
 )
 
-func (o Options) protected() bool { return o.Token != "" || o.Authenticate != nil }
-
 func (o Options) validate() error {
 	switch {
 	case o.Token != "" && o.Authenticate != nil:
 		return errors.New("set either Token or Authenticate")
 	case o.Token != "" && len(o.Token) < minToken:
 		return fmt.Errorf("the token must have at least %d characters", minToken)
-	case len(o.Hosts) > 0 && !o.protected():
-		return errors.New("host names need a token")
+	case o.Token == "" && o.Authenticate == nil:
+		return errors.New("the console shows payloads, so it needs Options.Token or Options.Authenticate")
 	}
 	for _, name := range o.Hosts {
 		if name == "" || strings.Contains(name, "/") {
@@ -74,15 +72,11 @@ func (c *console) guard(next http.Handler) http.Handler {
 	})
 }
 
-// checkSource stops remote clients of an unprotected console, DNS rebinding and forged forms.
+// checkSource stops DNS rebinding and forged forms.
 func (c *console) checkSource(r *http.Request) error {
 	name := hostname(r.Host)
 	listed := slices.ContainsFunc(c.Hosts, func(h string) bool { return hostname(h) == name })
-	proxied := r.Header.Get("Forwarded")+r.Header.Get("X-Forwarded-For")+r.Header.Get("X-Real-Ip") != ""
-	switch {
-	case !c.protected() && (proxied || !loopback(hostname(r.RemoteAddr))):
-		return errors.New("without a token, the console answers only direct requests on loopback")
-	case loopback(name), listed, c.protected() && net.ParseIP(name) != nil:
+	if listed || name == "localhost" || net.ParseIP(name) != nil {
 		return c.origins.Check(r)
 	}
 	return fmt.Errorf("the host name %q is not allowed; see --host or Options.Hosts", name)
@@ -90,14 +84,9 @@ func (c *console) checkSource(r *http.Request) error {
 
 func hostname(address string) string { return strings.ToLower((&url.URL{Host: address}).Hostname()) }
 
-func loopback(name string) bool { return name == "localhost" || net.ParseIP(name).IsLoopback() }
-
 func (c *console) authenticate(r *http.Request) (name string, ok bool) {
 	if c.Authenticate != nil {
 		return c.Authenticate(r)
-	}
-	if c.Token == "" {
-		return "", true
 	}
 	given, bearer := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	if !bearer {

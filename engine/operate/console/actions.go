@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
@@ -56,10 +57,23 @@ func on[Target any](
 
 var errReadOnly = errors.New("actions need --allow-actions, or Options.AllowActions")
 
+// actionTimeout ends an action whose database does not answer.
+const actionTimeout = 15 * time.Minute
+
 type form struct {
 	operate.Request
 	Address, Button, Effect string
 	SignedIn                bool
+	// ID tells a repeat of the form from a new one. Counted is the countedBy of its dry run.
+	ID, Counted string
+}
+
+// countedBy identifies what the dry run of a bulk action has counted. Other actions get "".
+func countedBy(plan operate.Result) string {
+	if plan.Until.IsZero() {
+		return ""
+	}
+	return fmt.Sprintf("%d-%x", plan.Changed, plan.Selection)
 }
 
 func (c *console) confirm(a action) page {
@@ -67,29 +81,40 @@ func (c *console) confirm(a action) page {
 		if !c.AllowActions {
 			return view{}, errReadOnly
 		}
-		query := r.URL.Query()
-		// Fix both bounds, so that the action touches only what was counted.
-		if f, err := filterOf(query); err == nil && !f.Since.IsZero() {
-			query.Set("since", f.Since.UTC().Format(time.RFC3339Nano))
-		}
-		result, err := a.run(c.client, r.Context(), query, operate.Request{DryRun: true})
-		if err != nil {
-			return view{}, err
-		}
-		if !result.Until.IsZero() {
-			query.Set("until", result.Until.UTC().Format(time.RFC3339Nano))
-		}
-		v := view{Title: opsformat.Outcome(a.kind, result, true), Result: result}
-		if result.Changed > 0 {
-			name, _, _ := r.BasicAuth()
-			v.Form = a.form(r, query, operate.Request{By: cmp.Or(login(r), name, c.Operator)})
-		}
-		return v, nil
+		name, _, _ := r.BasicAuth()
+		return c.plan(r.Context(), r, a, operate.Request{By: cmp.Or(login(r), name, c.Operator)})
 	}
 }
 
-func (a action) form(r *http.Request, query url.Values, request operate.Request) *form {
-	return &form{request, "?" + query.Encode(), capital(a.kind), a.effect, login(r) != ""}
+// plan does a dry run, and asks for confirmation if the action would change something.
+func (c *console) plan(ctx context.Context, r *http.Request, a action, request operate.Request) (view, error) {
+	query := r.URL.Query()
+	// Fix both bounds, so that later failures do not change the selection.
+	filter, err := filterOf(query)
+	if err == nil && !filter.Since.IsZero() {
+		query.Set("since", filter.Since.UTC().Format(time.RFC3339Nano))
+	}
+	result, err := a.run(c.client, ctx, query, operate.Request{DryRun: true})
+	if err != nil {
+		return view{}, err
+	}
+	v := view{Title: opsformat.Outcome(a.kind, result, true), Result: result}
+	if !result.Until.IsZero() {
+		query.Set("until", result.Until.UTC().Format(time.RFC3339Nano))
+		filter.Until = result.Until
+		v.Summary, err = c.client.Summarize(ctx, filter)
+	}
+	if err == nil && result.Changed > 0 {
+		v.Form = a.form(r, query, request, countedBy(result))
+	}
+	return v, err
+}
+
+func (a action) form(r *http.Request, query url.Values, request operate.Request, counted string) *form {
+	return &form{
+		Request: request, Address: "?" + query.Encode(), Button: capital(a.kind), Effect: a.effect,
+		SignedIn: login(r) != "", ID: rand.Text(), Counted: counted,
+	}
 }
 
 func (c *console) perform(a action) page {
@@ -100,25 +125,48 @@ func (c *console) perform(a action) page {
 		if err := r.ParseForm(); err != nil {
 			return view{}, fmt.Errorf("%w: %w", operate.ErrInvalid, err)
 		}
-		query := r.URL.Query()
-		request := operate.Request{
-			By: cmp.Or(login(r), r.PostForm.Get("by")), Reason: r.PostForm.Get("reason"),
-		}
-		result, err := a.run(c.client, r.Context(), query, request)
-		switch status, _ := classify(err); {
-		case status == http.StatusBadGateway:
-			const notice = "The action may have taken effect, in whole or in part. It is safe to repeat."
-			return view{Notice: notice, Form: a.form(r, query, request)}, err
-		case status == http.StatusBadRequest:
-			return view{Form: a.form(r, query, request)}, err
-		case err != nil:
-			return view{}, err
-		case result.Changed == 0 || !result.Until.IsZero():
-			return view{Title: opsformat.Outcome(a.kind, result, false), Result: result}, nil
-		case query.Has("event"):
-			next := link("delivery", "group", query.Get("group"), "event", query.Get("event"), "follow", "1")
-			return view{redirect: next}, nil
-		}
-		return view{redirect: "./"}, nil
+		return c.sent.once(r, func() (view, error) {
+			// On a second click the browser abandons the first request, whose action must go on.
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), actionTimeout)
+			defer cancel()
+			return c.apply(ctx, r, a)
+		})
 	}
+}
+
+const (
+	noticeChanged = "This request has changed nothing, because the matches are no longer those that you confirmed. " +
+		"The form may have been sent before, or another operator has acted."
+	noticeUnknown = "The action may have taken effect, in whole or in part. It is safe to repeat."
+)
+
+func (c *console) apply(ctx context.Context, r *http.Request, a action) (view, error) {
+	query, counted := r.URL.Query(), r.PostForm.Get("counted")
+	request := operate.Request{By: cmp.Or(login(r), r.PostForm.Get("by")), Reason: r.PostForm.Get("reason")}
+	if counted != "" {
+		plan, err := a.run(c.client, ctx, query, operate.Request{DryRun: true})
+		if err != nil {
+			return view{Form: a.form(r, query, request, counted)}, err
+		}
+		if countedBy(plan) != counted {
+			v, err := c.plan(ctx, r, a, request)
+			v.Notice = noticeChanged
+			return v, err
+		}
+	}
+	result, err := a.run(c.client, ctx, query, request)
+	switch status, _ := classify(err); {
+	case status == http.StatusBadGateway:
+		return view{Notice: noticeUnknown, Form: a.form(r, query, request, counted)}, err
+	case status == http.StatusBadRequest:
+		return view{Form: a.form(r, query, request, counted)}, err
+	case err != nil:
+		return view{}, err
+	case result.Changed == 0 || !result.Until.IsZero():
+		return view{Title: opsformat.Outcome(a.kind, result, false), Result: result}, nil
+	case query.Has("event"):
+		next := link("delivery", "group", query.Get("group"), "event", query.Get("event"), "follow", "1")
+		return view{redirect: next}, nil
+	}
+	return view{redirect: "./"}, nil
 }

@@ -13,17 +13,18 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/operate"
 )
 
-// Options configure a console. The zero value is read-only and answers only on loopback.
+// Options configure a console. They must have a Token or Authenticate, since even on loopback a
+// request can come from anyone, through a proxy.
 type Options struct {
-	// AllowActions enables retry, skip, pause and resume.
+	// AllowActions enables retry, dismiss, skip, pause and resume.
 	AllowActions bool
-	// Token, of at least 16 characters, admits other machines. Every request must then carry it as
-	// a bearer token or as the password of HTTP Basic authentication.
+	// Token has at least 16 characters. Every request must carry it as a bearer token or as the
+	// password of HTTP Basic authentication.
 	Token string
 	// Authenticate replaces Token in an application that has its own login. The name that it
 	// returns is recorded with actions.
 	Authenticate func(*http.Request) (name string, ok bool)
-	// Hosts are the DNS names under which it is reached. They need Token or Authenticate.
+	// Hosts are the DNS names under which it is reached, besides localhost.
 	Hosts []string
 	// Operator is the name that forms suggest.
 	Operator string
@@ -33,6 +34,7 @@ type console struct {
 	Options
 	client  *operate.Client
 	origins http.CrossOriginProtection
+	sent    submissions
 }
 
 //go:embed pages.html console.css
@@ -50,7 +52,7 @@ func New(client *operate.Client, o Options) (http.Handler, error) {
 	mux := http.NewServeMux()
 	mux.Handle("GET /{$}", c.serve(c.overview))
 	mux.Handle("GET /list", c.serve(c.list))
-	mux.Handle("GET /delivery", c.serve(c.delivery))
+	mux.Handle("GET /delivery", c.serve(c.lookUp))
 	for name, action := range actions {
 		mux.Handle("GET /"+name, c.serve(c.confirm(action)))
 		mux.Handle("POST /"+name, c.serve(c.perform(action)))

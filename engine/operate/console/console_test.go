@@ -19,6 +19,8 @@ import (
 
 const token = "0123456789abcdef"
 
+func anyone(*http.Request) (string, bool) { return "oncall", true }
+
 func start(t *testing.T) *outage.Shop {
 	shop, err := outage.Start(t.Context(), mongostore.New(testmongo.Database(t, mongotest.Start(t))))
 	if err != nil {
@@ -40,6 +42,9 @@ type exchange struct {
 
 func (x exchange) check(t *testing.T, shop *outage.Shop) {
 	t.Helper()
+	if x.options.Token == "" && x.options.Authenticate == nil {
+		x.options.Authenticate = anyone
+	}
 	handler, err := console.New(shop.Client, x.options)
 	if err != nil {
 		t.Fatal(err)
@@ -72,8 +77,7 @@ func TestAccess(t *testing.T) {
 	for _, x := range []exchange{
 		{status: 200, text: "read-only"},
 		{host: "other.test", status: 403},
-		{remote: far, status: 403},
-		{header: "X-Forwarded-For: 192.0.2.1", status: 403},
+		{options: locked, status: 401}, // on loopback too
 		{path: "retry-all", form: form, status: 403, text: "--allow-actions"},
 		{options: open, path: "retry-all?" + form, status: 200, text: "would retry 7"},
 		{options: open, path: "retry-all", form: form, header: "Origin: http://localhost:1", status: 403},
@@ -84,11 +88,11 @@ func TestAccess(t *testing.T) {
 		{options: locked, header: bearer, host: "Queue.test:443", remote: far, status: 200},
 		{options: locked, header: basic, path: "retry-all", status: 200, text: `value="oncall"`},
 		{options: console.Options{Authenticate: func(*http.Request) (string, bool) { return "", false }}, status: 403},
-		{status: 200, text: "8 deliveries failed, 1 topic is blocked"}, // none of the above has acted
+		{status: 200, text: "8 deliveries failed; ledger.entry in billing is blocked"}, // none of the above has acted
 	} {
 		x.check(t, shop)
 	}
-	for _, o := range []console.Options{{Token: "short"}, {Hosts: []string{"queue.test"}}} {
+	for _, o := range []console.Options{{}, {Token: "short"}, {Hosts: []string{"queue.test"}}} {
 		if _, err := console.New(shop.Client, o); !errors.Is(err, operate.ErrInvalid) {
 			t.Errorf("%+v: %v", o, err)
 		}

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -21,14 +22,18 @@ func (c *console) overview(r *http.Request) (view, error) {
 	return view{template: "overview", Title: headline(topics), Topics: topics}, nil
 }
 
+// headline counts the failures, and names each topic that is stuck or paused.
 func headline(topics []operate.TopicStatus) string {
-	var failed, blocked, paused int
+	failed := 0
+	var parts []string
 	for _, t := range topics {
 		failed += t.Failed
+		name := t.Topic + " in " + t.Group
+		if t.Stuck != "" {
+			parts = append(parts, name+" "+t.Stuck)
+		}
 		if t.Paused {
-			paused++
-		} else if t.Blocked() {
-			blocked++
+			parts = append(parts, name+" is paused")
 		}
 	}
 	title := opsformat.Deliveries(failed) + " failed"
@@ -37,20 +42,8 @@ func headline(topics []operate.TopicStatus) string {
 	} else if failed >= operate.MaxCount {
 		title = "At least " + title
 	}
-	return title + topicsThatAre("blocked", blocked) + topicsThatAre("paused", paused)
+	return strings.Join(append([]string{title}, parts...), "; ")
 }
-
-func topicsThatAre(what string, n int) string {
-	switch n {
-	case 0:
-		return ""
-	case 1:
-		return ", 1 topic is " + what
-	}
-	return fmt.Sprintf(", %d topics are %s", n, what)
-}
-
-const shownErrors = 10
 
 func (c *console) list(r *http.Request) (v view, err error) {
 	query := r.URL.Query()
@@ -62,12 +55,28 @@ func (c *console) list(r *http.Request) (v view, err error) {
 	if err == nil {
 		v.Title = capital(string(v.Filter.State)) + " deliveries"
 		v.Summary, err = c.client.Summarize(r.Context(), v.Filter)
-		v.Summary.Errors = v.Summary.Errors[:min(len(v.Summary.Errors), shownErrors)]
+	}
+	if err == nil && c.AllowActions {
+		v.Offers, err = c.offersOfList(r.Context(), v.Filter, v.Summary)
 	}
 	return v, err
 }
 
 func capital(word string) string { return strings.ToUpper(word[:1]) + word[1:] }
+
+// lookUp shows an event's delivery, or else the event alone.
+func (c *console) lookUp(r *http.Request) (view, error) {
+	v, err := c.delivery(r)
+	if !errors.Is(err, operate.ErrNotFound) || r.URL.Query().Get("group") != "" {
+		return v, err
+	}
+	ref, _ := refOf(r.URL.Query())
+	event, err := c.client.Event(r.Context(), ref.EventID)
+	if err != nil {
+		return view{}, err
+	}
+	return view{template: "event", Title: "Event " + ref.EventID, Event: event}, nil
+}
 
 func (c *console) delivery(r *http.Request) (view, error) {
 	ref, err := refOf(r.URL.Query())
@@ -88,9 +97,28 @@ func (c *console) delivery(r *http.Request) (view, error) {
 	if err != nil {
 		return view{}, err
 	}
+	v := view{template: "delivery", Title: "Event " + d.EventID, Detail: d, Refresh: nextLoad(r.URL.Query(), d)}
+	if c.AllowActions {
+		v.Offers, err = c.offersOfDelivery(r.Context(), d)
+	}
+	return v, err
+}
+
+const (
+	// maxLoads limits the loads of a page that follows a delivery. They are two seconds apart.
+	maxLoads = 15
+	// soon is how far off an attempt may be, for a page to wait for it.
+	soon = 10 * time.Second
+)
+
+// nextLoad returns the address of the page's reload, or "" if no change is near.
+func nextLoad(query url.Values, d operate.Detail) string {
+	loads, _ := strconv.Atoi(query.Get("follow"))
 	ended := d.State.Retryable() || d.State == operate.Succeeded
-	follow := r.URL.Query().Has("follow") && !ended && !d.Paused
-	return view{template: "delivery", Title: "Event " + d.EventID, Detail: d, Refresh: follow}, nil
+	if loads < 1 || loads >= maxLoads || ended || d.Paused || time.Until(d.DueAt) > soon {
+		return ""
+	}
+	return address("delivery", query, []string{"follow", strconv.Itoa(loads + 1)})
 }
 
 func scopeOf(query url.Values) operate.Scope {
@@ -102,7 +130,7 @@ func filterOf(query url.Values) (operate.Filter, error) {
 	until, untilErr := opsformat.ParseTime(query.Get("until"), time.Now())
 	return operate.Filter{
 		Scope: scopeOf(query), State: cmp.Or(operate.State(query.Get("state")), operate.Failed),
-		ErrorContains: query.Get("error"), Since: since, Until: until,
+		ErrorContains: query.Get("error"), ErrorKey: query.Get("like"), Since: since, Until: until,
 	}, cmp.Or(sinceErr, untilErr)
 }
 

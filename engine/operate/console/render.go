@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"fmt"
 	"html/template"
 	"io"
 	"maps"
 	"net/http"
 	"net/url"
 	"slices"
-	"time"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
@@ -23,7 +24,7 @@ type view struct {
 
 	Title        string
 	AllowActions bool
-	Refresh      bool
+	Refresh      string // the address to load next, if any
 	Query        url.Values
 	Notice       string
 	Problem      string
@@ -33,8 +34,33 @@ type view struct {
 	Page    operate.Page
 	Summary operate.Summary
 	Detail  operate.Detail
+	Event   *operate.Event // without a delivery
+	Offers  offers
 	Form    *form
 	Result  operate.Result
+}
+
+// shownErrors is how many groups of errors a page lists.
+const shownErrors = 10
+
+// Errors returns the most frequent groups.
+func (v view) Errors() []operate.ErrorGroup {
+	return v.Summary.Errors[:min(len(v.Summary.Errors), shownErrors)]
+}
+
+// OtherErrors describes the groups that Errors leaves out, or is empty.
+func (v view) OtherErrors() string {
+	others, deliveries := v.Summary.Errors[len(v.Errors()):], 0
+	for _, group := range others {
+		deliveries += group.Count
+	}
+	switch len(others) {
+	case 0:
+		return ""
+	case 1:
+		return "1 more row is left out, with " + opsformat.Deliveries(deliveries) + "."
+	}
+	return fmt.Sprintf("%d more rows are left out, with %s.", len(others), opsformat.Deliveries(deliveries))
 }
 
 // With links to a page with this page's parameters, some of them replaced.
@@ -68,26 +94,12 @@ func counts(t operate.TopicStatus) []count {
 	}
 }
 
-// verbs lists the actions that a delivery's page offers.
-func verbs(d operate.Detail) []string {
-	switch {
-	case d.State == operate.Failed:
-		return []string{"retry", "dismiss"}
-	case d.State.Retryable():
-		return []string{"retry"}
-	case d.DueAt.After(time.Now()):
-		return []string{"retry", "skip"}
-	case !d.DueAt.IsZero() || d.Head == d.EventID:
-		return []string{"skip"}
-	}
-	return nil
-}
-
 var pages = template.Must(template.New("").Funcs(template.FuncMap{
-	"link": link, "verbs": verbs, "counts": counts, "states": operate.States,
+	"link": link, "contains": strings.Contains, "counts": counts, "states": operate.States,
 	"age": opsformat.Age, "count": opsformat.Count, "time": opsformat.Time, "json": opsformat.JSON,
 	"shorten": opsformat.Shorten, "deliveries": opsformat.Deliveries,
-	"latest": func(all []operate.Action) []operate.Action { return all[max(0, len(all)-1):] },
+	"noDelivery": func() string { return opsformat.NoDelivery },
+	"latest":     func(all []operate.Action) []operate.Action { return all[max(0, len(all)-1):] },
 }).ParseFS(files, "pages.html"))
 
 // page builds a view. With an error, a view that names its template is shown under the message.
