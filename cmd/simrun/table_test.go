@@ -46,5 +46,5 @@ func TestOnlyTheReportOfAGateHasTheEnginesTable(t *testing.T) {
 		t.Fatal(exit, out, stderr)
 	}
 	wantNone(t, out, "crash table")
-	wantParts(t, readFile(t, "out/summary.md"), "Crash table of the engine", "| heartbeat-stall | 77s |", "--scenario heartbeat-stall")
+	wantParts(t, readFile(t, "out/summary.md"), "Crash table of the engine", "| heartbeat-stall | 62s |", "--scenario heartbeat-stall")
 }
