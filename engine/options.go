@@ -50,16 +50,16 @@ type Options struct {
 	// Set it while some consumers lack them.
 	PublishWithDefaults bool
 
-	// EventRetention is how long an event is kept at least, after its publication and delay. It stays
-	// beyond that until every subscribed group has handled it, or an operator has skipped or
-	// dismissed it. Running engines delete it then, so a database without one keeps its events.
-	// It must exceed the longest publication. Default 7 days; KeepForever keeps every event.
+	// EventRetention is how long an event is kept at least, after its publication and delay. It
+	// stays beyond that until every subscribed group has handled it, or an operator has skipped or
+	// dismissed it. Running engines delete it then, so a database without one keeps its events. It
+	// must exceed the longest publication. Default 7 days; KeepForever keeps every event.
 	EventRetention time.Duration
 	// HistoryRetention is how long a delivery and its attempts are kept after it has succeeded, or
 	// was skipped or dismissed. A failed one stays until it is retried or dismissed. It must exceed
-	// the longest publication: if a publisher gets its reply later than that, its event is delivered
-	// again. Below an hour, polling cannot find the late event of a dead publisher. Default 7 days;
-	// KeepForever turns expiry off.
+	// the longest publication: if a publisher gets its reply later than that, its event is
+	// delivered again. Below an hour, polling cannot find the late event of a dead publisher.
+	// Default 7 days; KeepForever turns expiry off.
 	HistoryRetention time.Duration
 	// ExpireUnfinished loses work to bound the storage, as Pulse does: an event is deleted after
 	// EventRetention even if a group has not handled it, and a failed delivery after

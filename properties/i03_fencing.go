@@ -246,8 +246,8 @@ func leftover(attempt *Attempt) bool {
 
 func (fencingChecker) Finish(*State) {}
 
-// checkHandOff checks that a hand-off leases the next attempt only while the lease of the one before
-// lasts. A later one belongs to no worker, and costs an at-most-once event its only attempt.
+// checkHandOff checks that a hand-off leases the next attempt only while the lease of the one
+// before lasts. A later one belongs to no worker, and costs an at-most-once event its only attempt.
 func checkHandOff(s *State, next *Attempt, event *journal.Event) {
 	if next.Token == "" || pointOf(event) != string(protocol.OrderHandoff) {
 		return

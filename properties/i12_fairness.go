@@ -126,8 +126,8 @@ func (s *State) hasWorkAndSlot(w subscriber, slots int) bool {
 		})
 }
 
-// unclaimed reports whether the attempt is of that group and topic, and waits for a claim. A suspect
-// one may have to wait for another to end.
+// unclaimed reports whether the attempt is of that group and topic, and waits for a claim. A
+// suspect one may have to wait for another to end.
 func (a *Attempt) unclaimed(group, topic string) bool {
 	return a.Status == "pending" && a.Token == "" && !a.Gone && !a.suspect && a.Topic == topic && a.Group == group
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
-	"github.com/fencepost-sim/fencepost/internal/sweep"
 	"github.com/fencepost-sim/fencepost/properties"
+	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -19,7 +19,7 @@ import (
 
 func TestNoEventIsLostOverWeeks(t *testing.T) {
 	t.Parallel()
-	for _, wait := range sweep.Waits() {
+	for _, wait := range mutants.Waits() {
 		for _, unordered := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, unordered=%v", wait.Name, unordered), func(t *testing.T) {
 				t.Parallel()
@@ -39,6 +39,9 @@ func TestNoEventIsLostOverWeeks(t *testing.T) {
 						t.Fatal(err)
 					}
 					checkAllFinished(t, run, wait.Status)
+					if ends := eventsOf(t, run.Journal, journal.HandlerEnded); crashAt == "" && ends[len(ends)-1].Time < wait.Lasts {
+						t.Errorf("the last handler ends at %v, so nothing has waited for %v", ends[len(ends)-1].Time, wait.Lasts)
+					}
 					run.Journal.Recycle()
 				}
 			})
@@ -87,7 +90,7 @@ func lossBounds(t *testing.T) (bounds []bound) {
 		}
 	}
 	for reason, violation := range map[string]string{"a pause": "saw it deleted while", "a failure that is retried": "saw it expire"} {
-		wait := sweep.WaitFor(reason)
+		wait := mutants.WaitFor(reason)
 		wait.Workload.ExpireUnfinished = true
 		run := edited(recorded(t, wait.Workload, scenarios.Bug{}, wait.Faults...), keeps(true))
 		bounds = append(bounds, bound{"I1", "option", run, violation, edits{keeps(false)}, edits{unedited}})

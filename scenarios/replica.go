@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,7 +35,7 @@ func (r replica) topics() (topics []TopicLoad) {
 		if r.upgraded() {
 			topic.Options.Version = 1
 			if topic.Options.Delivery != engine.AtMostOnce {
-				topic.Options.MaxRetries++
+				topic.Options.MaxRetries = cmp.Or(topic.Options.MaxRetries+1, 3) // zero would be 14 hours of them
 			}
 			if topic.Options.RetryDelay > 0 {
 				topic.Options.RetryDelay += 50 * time.Millisecond

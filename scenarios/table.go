@@ -17,6 +17,9 @@ var All = withClientTimeout(slices.Concat(deliveries, daily, guarded))
 const (
 	// RecommendedTimeout is the client timeout that the engine's guide recommends.
 	RecommendedTimeout = 5 * time.Second
+	// NoDeadlines, as Workload.ClientTimeout, is a Store that ignores the commands' own timeouts
+	// too.
+	NoDeadlines time.Duration = -1
 	// noTimeout is for scenarios whose story needs a command that hangs for longer.
 	noTimeout time.Duration = -1
 )

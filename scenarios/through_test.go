@@ -76,7 +76,7 @@ func TestScenariosThroughTheDriverMatchTheModel(t *testing.T) {
 	variants := scenarios.Variants()
 	for i := range scenarios.All {
 		scenario := scenarios.All[i]
-		scenario.Workload.ClientTimeout = -1 // the driver has none in virtual time
+		scenario.Workload.ClientTimeout = scenarios.NoDeadlines // the driver has none in virtual time
 		for j, variant := range variants {
 			opposite := len(variants) - 1 - j
 			if i%len(variants) != j && i%len(variants) != opposite && !long.Asked() {
@@ -120,7 +120,7 @@ func TestRandomPlansGoThroughTheDriverAndMatchTheModel(t *testing.T) {
 				t.Parallel()
 				source := seededSource{rand.New(rand.NewPCG(seed, 1))}
 				workload := explore.DrawWorkload(source)
-				workload.ClientTimeout = -1 // only the model can have one
+				workload.ClientTimeout = scenarios.NoDeadlines // only the model can have one
 				plan := explore.DrawPlan(source, workload, explore.Everything())
 				model, err := workload.Run(plan, seed, scenarios.Bug{})
 				if err != nil {

@@ -8,7 +8,7 @@ import (
 )
 
 // version is reported by builds from a checkout: the current or the next release.
-const version = "v0.15.0"
+const version = "v0.16.0"
 
 var versionCommand = &command{
 	use:      "version",

@@ -34,7 +34,8 @@ const (
 	CloseGrace = time.Second
 	// CollectInterval is the longest time between two passes of a process's collector of events.
 	CollectInterval = 5 * time.Minute
-	// ReviewsPerRetention is how often within its retention an event that a group holds is reviewed.
+	// ReviewsPerRetention is how often within its retention an event that a group holds is
+	// reviewed.
 	ReviewsPerRetention = 8
 	// SweepLeases is the number of lock timeouts between scans for rare work, such as legacy
 	// events.

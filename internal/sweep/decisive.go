@@ -288,7 +288,8 @@ var decisiveRuns = []decisiveRun{
 
 var onePerPage = map[string]int{string(sizes.CollectPage): 1}
 
-// failuresWithTTL has events fail in a replica with ExpireUnfinished, which one without it replaces.
+// failuresWithTTL has events fail in a replica with ExpireUnfinished, which one without it
+// replaces.
 func failuresWithTTL(events int, reviewAt time.Duration, dismisses bool) scenarios.Workload {
 	return scenarios.Workload{
 		Replicas: 2, Standby: 1, Deploy: true, RollAt: 2 * time.Minute, ExpiringReplica: true, ReviewAt: reviewAt, Dismisses: dismisses,

@@ -45,7 +45,7 @@ var ofAPI = []Mutant{
 	{
 		Name: "published-twice", What: "a publication whose outcome is unknown is made again under another ID", Caught: "I17",
 		Source: []Rewrite{
-			{`try < maxTries`, `try < 1`},
+			{`= range timeouts {`, `= range timeouts[:1] {`},
 			{
 				`err := p.storeOne(ctx, event)`,
 				`err := p.storeOne(ctx, event)

@@ -25,14 +25,14 @@ var ofDiscovery = []Mutant{
 	},
 	{
 		Name: "slow-write-trusted", What: "a publisher times its write by a cluster time that is stuck", Caught: "I1",
-		Workload: scenarios.Workload{Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}}},
+		Workload: scenarios.Workload{Publishers: 2, ClientTimeout: scenarios.NoDeadlines, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}}},
 		Faults:   []faults.Fault{jumpAhead, inject(faults.VisibilityGap, protocol.Publish, 1, 3*time.Minute)},
 		Source:   []Rewrite{{` || w.Took >= slowestWrite`, ``}},
 	},
 	{
 		Name: "old-mark-trusted", What: "discovery judges a marked event by a cluster time that is stuck", Caught: "I1",
 		Workload: scenarios.Workload{
-			Groups: 2, Keyed: true, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}},
+			Groups: 2, Keyed: true, Publishers: 2, ClientTimeout: scenarios.NoDeadlines, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}},
 		},
 		Faults: []faults.Fault{jumpAhead, inject(faults.VisibilityGap, protocol.Publish, 1, 3*time.Minute)},
 		Source: []Rewrite{{` || !stamp.After(c.recent)`, ``}}, Seeds: 50,
@@ -79,7 +79,7 @@ var ofDiscovery = []Mutant{
 		Source: []Rewrite{{`more = len(page) == pageSize`, `more = false`}},
 	},
 	{
-		Name: "refused-and-remembered", What: "the fast path remembers an event whose delivery was refused", Caught: "I1",
+		Name: "refused-and-remembered", What: "the fast path remembers an event whose delivery was refused", Caught: "I2",
 		Workload: scenarios.Workload{PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Options: unordered}}},
 		Faults:   []faults.Fault{stall(protocol.DeliveryCreate, 10*time.Second)},
 		Source:   []Rewrite{{`return len(created), false, offerErr`, `return len(created), true, offerErr`}},

@@ -95,7 +95,7 @@ var ofEvents = []Mutant{
 	{
 		Name: "late-answer-trusted", What: "a publisher does not check the delay between its event's stamp and write", Caught: "I1",
 		Workload: scenarios.Workload{
-			Replicas: 2, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}},
+			Replicas: 2, Publishers: 2, ClientTimeout: scenarios.NoDeadlines, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}},
 		},
 		Source: []Rewrite{
 			{`p.write(sent, visible).IsLate(stamp)`, `p.write(sent, visible).IsLate(stamp) && false`},
@@ -109,7 +109,7 @@ var ofEvents = []Mutant{
 	{
 		Name: "no-audit", What: "only its notification finds a late event whose publisher has died", Caught: "I1",
 		Workload: scenarios.Workload{
-			Replicas: 2, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}},
+			Replicas: 2, Publishers: 2, ClientTimeout: scenarios.NoDeadlines, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}},
 		},
 		// It opens no change stream, which saves the third fault that would drop the notification.
 		Source: []Rewrite{
@@ -131,7 +131,7 @@ var ofEvents = []Mutant{
 		Name: "one-new-stamp", What: "an event that became visible late is restamped, and the new stamp is not checked",
 		Caught: "I1",
 		Workload: scenarios.Workload{
-			Replicas: 2, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 12, Pause: 5 * time.Second}},
+			Replicas: 2, Publishers: 2, ClientTimeout: scenarios.NoDeadlines, Topics: []scenarios.TopicLoad{{Events: 12, Pause: 5 * time.Second}},
 		},
 		Source: []Rewrite{{`!p.write(sent, reply.Time).IsLate(stamp) {`, `sent >= 0 {`}, ignoreLateNotices},
 		Faults: []faults.Fault{
@@ -151,7 +151,7 @@ var ofEvents = []Mutant{
 			Latest: true, JoinAt: 1500 * time.Millisecond, PublishAt: time.Second, Publishers: 2,
 			Topics: []scenarios.TopicLoad{{Events: 3, Pause: time.Second}},
 		},
-		Source: []Rewrite{{`topic, "$lt", until, 1)`, `topic, "$gte", until, 1)`}},
+		Source: []Rewrite{{`is("$lt", f.value(until))`, `is("$gte", f.value(until))`}},
 		Faults: []faults.Fault{{
 			Kind: faults.VisibilityGap, Process: "publisher", Point: string(protocol.Publish),
 			Position: faults.Before, Occurrence: 1, Span: 2 * time.Second,
@@ -160,7 +160,7 @@ var ofEvents = []Mutant{
 	{
 		Name: "legacy-trusted", What: "the cursor moves to the newest legacy event, as if publishers had one clock", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, LegacyPublishers: 2},
-		Source:   []Rewrite{{`old = event.CreatedAt < WindowStart(s.AsOf, f.LegacyWindow).CreatedAt`, `old = true`}},
+		Source:   []Rewrite{{`old = event.CreatedAt < WindowStart(s.now(), f.LegacyWindow).CreatedAt`, `old = true`}},
 		Faults: []faults.Fault{
 			{
 				Kind: faults.SetClock, Process: "publisher", Point: string(protocol.ListCollections),
@@ -270,7 +270,7 @@ var ofEvents = []Mutant{
 	{
 		Name: "old-options-told", What: "a replica with an older policy gets its own options, not those in force", Caught: "I17",
 		Workload: scenarios.Workload{Replicas: 2, Upgrade: true, LeaveAt: time.Second, PublishAt: time.Minute},
-		Source:   []Rewrite{{`s.options.adopt(s.topic.Policy)`, ``}},
+		Source:   []Rewrite{{`s.options.adopt(s.topic.Policy.InForce())`, ``}},
 	},
 	{
 		Name: "stored-and-failed",
@@ -295,7 +295,7 @@ var ofEvents = []Mutant{
 	{
 		Name: "together-and-late", What: "PublishAll does not check that its events became visible in time", Caught: "I1",
 		Workload: scenarios.Workload{
-			Replicas: 2, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 6, Together: 2, Pause: 5 * time.Second}},
+			Replicas: 2, Publishers: 2, ClientTimeout: scenarios.NoDeadlines, Topics: []scenarios.TopicLoad{{Events: 6, Together: 2, Pause: 5 * time.Second}},
 		},
 		Source: []Rewrite{{`if !write.IsLate(event.Sequence) {`, `if true {`}, ignoreLateNotices},
 		Faults: []faults.Fault{{

@@ -65,7 +65,7 @@ var ofGuarantees = []Mutant{
 	},
 	{
 		Name: "failure-forgotten", What: "a failed delivery expires, and a late discoverer creates it again", Caught: "I4",
-		Workload: scenarios.Workload{Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{
+		Workload: scenarios.Workload{Replicas: 2, ExpireUnfinished: true, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{
 			Options: unordered, Do: scenarios.Work{FailFirst: 1, Permanent: true},
 		}}},
 		Faults:  []faults.Fault{stall(protocol.DeliveryCreate, 150*time.Second)},
@@ -86,7 +86,7 @@ var ofLateEvents = []Mutant{
 	{
 		Name: "mixed-batch-not-restamped", What: "a slow batch gets no new stamps if one of its events has a key", Caught: "I1",
 		Workload: scenarios.Workload{
-			Publishers: 2, PublishAt: time.Second, KeyedEven: true, Sizes: map[string]int{"seen-events": 1},
+			Publishers: 2, ClientTimeout: scenarios.NoDeadlines, PublishAt: time.Second, KeyedEven: true, Sizes: map[string]int{"seen-events": 1},
 			Topics: []scenarios.TopicLoad{{Events: 4, Together: 2}},
 		},
 		Faults: append([]faults.Fault{hideFirstEvent(30 * time.Second)}, noNotices...),
@@ -112,7 +112,7 @@ var ofTimers = []Mutant{
 		Faults: []faults.Fault{
 			{
 				Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.OrderHeartbeat),
-				Position: faults.Unanswered, Occurrence: 1, Span: 8 * time.Second,
+				Position: faults.Unanswered, Occurrence: 1, Span: 7 * time.Second,
 			},
 			{
 				Kind: faults.Partition, Process: faults.AnyProcess, Point: string(protocol.OrderHeartbeat),

@@ -78,7 +78,7 @@ var ofLeases = []Mutant{
 				Kind: faults.Drift, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim),
 				Position: faults.Before, Occurrence: 1, Span: -5 * time.Minute,
 			},
-			stall(protocol.AttemptHeartbeat, 5*time.Minute),
+			inject(faults.Partition, protocol.AttemptHeartbeat, 1, 5*time.Minute),
 		},
 	},
 	{
@@ -88,10 +88,10 @@ var ofLeases = []Mutant{
 		Faults: []faults.Fault{
 			{
 				Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
-				Position: faults.Unanswered, Occurrence: 1, Span: 15 * time.Second,
+				Position: faults.Unanswered, Occurrence: 1, Span: 7 * time.Second,
 			},
 			{
-				Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
+				Kind: faults.Partition, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
 				Position: faults.Before, Occurrence: 2, Span: 2 * time.Minute,
 			},
 		},

@@ -98,7 +98,7 @@ var ofOrder = []Mutant{
 		Faults: []faults.Fault{
 			{
 				Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.OrderHeartbeat),
-				Position: faults.Unanswered, Occurrence: 1, Span: 12 * time.Second,
+				Position: faults.Unanswered, Occurrence: 1, Span: 7 * time.Second,
 			},
 			{
 				Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),

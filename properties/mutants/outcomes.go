@@ -5,6 +5,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -163,10 +164,7 @@ var ofOutcomes = []Mutant{
 		Caught:   "I14",
 		Workload: topics(scenarios.TopicLoad{Options: single, Do: scenarios.Work{Time: time.Minute}}),
 		Source:   []Rewrite{{`case r.cancelled`, `case false`}},
-		Faults: []faults.Fault{{
-			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
-			Position: faults.Unanswered, Occurrence: 1, Span: 18 * time.Second,
-		}},
+		Faults:   scenarios.SilentHeartbeats(protocol.AttemptHeartbeat, faults.Unanswered, 25*time.Second),
 	},
 	{
 		Name:   "old-order-lease",
@@ -194,7 +192,7 @@ var ofOutcomes = []Mutant{
 	},
 	{
 		Name: "give-up-early", What: "the last retry is not made", Caught: "I6",
-		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{FailFirst: 9}}),
+		Workload: topics(scenarios.TopicLoad{Options: engine.SubscribeOptions{MaxRetries: 3}, Do: scenarios.Work{FailFirst: 9}}),
 		Source:   []Rewrite{{`failed.Number > p.MaxRetries`, `failed.Number >= p.MaxRetries`}},
 	},
 	{
@@ -214,7 +212,7 @@ var ofOutcomes = []Mutant{
 		Name: "fenced-out-in-silence",
 		What: "no error reports that a handler has returned too late, and that its outcome does not count", Caught: "I18",
 		Workload: scenarios.Workload{Replicas: 2, StayFor: 5 * time.Minute, Topics: []scenarios.TopicLoad{
-			{Options: unordered, Do: scenarios.Work{Time: 45 * time.Second, Stubborn: true}},
+			{Options: unordered, Do: scenarios.Work{Time: 36 * time.Second, Stubborn: true}},
 		}},
 		Source: []Rewrite{{
 			"case err == nil:\n\t\t\treturn lifecycle.Attempt{}, x.fencedOut(status)",

@@ -3,12 +3,11 @@ package mutants
 import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
-	"github.com/fencepost-sim/fencepost/internal/sweep"
 )
 
 // waiting gives a mutant the workload in which work waits for that reason.
 func waiting(reason string, m Mutant) Mutant {
-	wait := sweep.WaitFor(reason)
+	wait := WaitFor(reason)
 	m.Workload, m.Faults = wait.Workload, wait.Faults
 	return m
 }
@@ -48,7 +47,7 @@ var ofRetention = []Mutant{
 	}),
 	waiting("a group that starts after its publisher", Mutant{
 		Name: "first-group-skips", What: "a topic's first group begins after the events that wait for it", Caught: "I1",
-		Source: []Rewrite{{`case len(groups) > 0:`, `case true:`}},
+		Source: []Rewrite{{`case len(groups) > 0:`, `case len(groups) >= 0:`}},
 	}),
 	waiting("a failure that is dismissed", Mutant{
 		Name: "finished-event-stays", What: "an event is never deleted", Caught: "I10",

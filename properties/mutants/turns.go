@@ -49,7 +49,7 @@ var ofLaterTurns = []Mutant{
 	{
 		Name: "later-page-not-audited", What: "the audit passes its later pages without checking them", Caught: "I1",
 		Workload: scenarios.Workload{
-			Sizes: sizeOfOne(sizes.AuditPage), Publishers: 2, PublishAt: 10 * time.Second,
+			Sizes: sizeOfOne(sizes.AuditPage), Publishers: 2, ClientTimeout: scenarios.NoDeadlines, PublishAt: 10 * time.Second,
 			Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}},
 		},
 		Faults: []faults.Fault{

@@ -21,8 +21,8 @@ type NewEvent struct {
 	Uncoded   []string
 	Headers   map[string]string
 	CreatedAt bson.DateTime
-	// KeptUntil is the end of its retention, or zero for never. With Expires the TTL index deletes it
-	// then, and otherwise the collector does, once every group has finished it.
+	// KeptUntil is the end of its retention, or zero for never. With Expires the TTL index deletes
+	// it then, and otherwise the collector does, once every group has finished it.
 	KeptUntil bson.DateTime
 	Expires   bool
 	Delay     time.Duration

@@ -58,9 +58,11 @@ var offLimits = []string{
 // exceptions are keyed by package and declaration, so that they survive the renaming of a file.
 var exceptions = map[string]string{
 	"engine/idempotency/durable Rollback: use of context.WithTimeout": "the pgx adapter, which pgsim replaces",
+	"engine/idempotency/durable idleLimit: use of time.Until":         "the same",
 
-	"internal/core/world File: use of time.Sleep":  "on a goroutine of the user's, in virtual time",
-	"internal/core/world flush: use of time.Sleep": "the same",
+	"internal/core/world File: use of time.Sleep":     "on a goroutine of the user's, in virtual time",
+	"internal/core/world flush: use of time.Sleep":    "the same",
+	"internal/core/world TimesOut: use of time.Until": "only in a bubble, whose time is virtual",
 
 	"engine/internal/attempt type: use of sync.Mutex":    "for a handler's own goroutines; no holder yields the turn",
 	"engine/internal/attempt locked: use of sync.Lock":   "the same",
