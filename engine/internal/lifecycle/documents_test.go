@@ -2,12 +2,15 @@ package lifecycle
 
 import (
 	"reflect"
+	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
 // Every field has a distinct value, so swapped fields fail the test. Numbers come in each BSON type
@@ -104,5 +107,13 @@ func TestWhatEndsADeliveryWithoutARetry(t *testing.T) {
 		if delay, retry := c.policy.RetryAfter(c.failed); retry || delay != 0 {
 			t.Errorf("%+v: a retry after %v", c, delay)
 		}
+	}
+}
+
+func TestALongErrorKeepsItsStartAndItsCause(t *testing.T) {
+	message := document.Text(Failure{Message: "charging: " + strings.Repeat("é", 5000) + ": timeout"}.document(), "message")
+	if len(message) > maxMessage || !utf8.ValidString(message) || !strings.HasPrefix(message, "charging") ||
+		!strings.Contains(message, "…") || !strings.HasSuffix(message, ": timeout") {
+		t.Errorf("%d bytes: %q", len(message), message)
 	}
 }

@@ -37,7 +37,7 @@ func (f Failure) document() bson.D {
 	fields := bson.D{
 		is("code", f.Code),
 		is("name", truncate(f.Name, maxName)),
-		is("message", truncate(f.Message, maxMessage)),
+		is("message", withoutMiddle(f.Message, maxMessage)),
 	}
 	if f.Stack != "" {
 		fields = append(fields, is("stack", truncate(f.Stack, maxStack)))
@@ -51,6 +51,15 @@ func truncate(text string, limit int) string {
 		return text
 	}
 	return strings.ToValidUTF8(text[:limit-len("…")], "") + "…"
+}
+
+// withoutMiddle shortens an error's message and keeps its end, where a wrapped error has its cause.
+func withoutMiddle(text string, limit int) string {
+	text = strings.ToValidUTF8(text, "\uFFFD")
+	if len(text) <= limit {
+		return text
+	}
+	return truncate(text, limit/2) + strings.ToValidUTF8(text[len(text)-limit/2:], "")
 }
 
 // LeftoverFailure is the failure of an attempt whose delivery has ended or is gone. For a missing

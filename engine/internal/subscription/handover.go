@@ -290,12 +290,15 @@ func (h *handover) copiesOf(ctx context.Context, pending []lifecycle.Delivery) (
 			inherited := lifecycle.NewDelivery(h.Host.NewID(), event)
 			inherited.KeyGroup = delivery.KeyGroup
 			copies = append(copies, inherited)
-		case at != event.NotBefore && max(at, event.NotBefore).Time().After(h.ServerNow()):
+		case at != event.NotBefore && max(at, event.NotBefore).Time().After(h.ServerNow().Add(-clockMargin)):
 			h.dueDates[event.ID] = lifecycle.DueDate{Event: event.Position(), At: at, Inherited: event.Inherited}
 		}
 	}
 	return copies, err
 }
+
+// clockMargin allows for an estimate of the server's clock that is ahead by a slow round trip.
+const clockMargin = time.Second
 
 func (h *handover) cursor(legacy bool) lifecycle.Position {
 	if legacy {
