@@ -1,7 +1,6 @@
 package payload
 
 import (
-	"fmt"
 	"reflect"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -20,35 +19,12 @@ func (d dialect) checkDepth(v reflect.Value, depth int) *lossError {
 	if depth == maxDepth {
 		return &lossError{reason: `it refers to itself, or is nested deeper than MongoDB allows; tag a field that points back bson:"-"`}
 	}
-	// The path names only the first steps, which show the cycle.
-	visit := func(inner reflect.Value, step func() string) *lossError {
-		lost := d.checkDepth(inner, depth+1)
-		if lost != nil && depth < shownDepth {
-			lost.under(step())
-		}
-		return lost
-	}
-	switch t := v.Type(); v.Kind() {
-	case reflect.Pointer, reflect.Interface:
-		return d.checkDepth(v.Elem(), depth+1)
-	case reflect.Struct:
-		for i := range t.NumField() {
-			field := t.Field(i)
-			if !field.IsExported() || tagOf(field, d.JSONTags) == "-" {
-				continue
+	for inner, step := range d.partsOf(v, isContainer) {
+		if lost := d.checkDepth(inner, depth+1); lost != nil {
+			if depth < shownDepth { // the first steps show the cycle
+				lost.under(step())
 			}
-			if lost := visit(v.Field(i), func() string { return "." + field.Name }); lost != nil {
-				return lost
-			}
-		}
-	default:
-		if !isContainer(t.Elem().Kind()) {
-			return nil
-		}
-		for key, element := range v.Seq2() {
-			if lost := visit(element, func() string { return fmt.Sprintf("[%v]", key) }); lost != nil {
-				return lost
-			}
+			return lost
 		}
 	}
 	return nil

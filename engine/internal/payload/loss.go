@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"math/big"
 	"reflect"
@@ -34,15 +33,21 @@ func (e *lossError) under(step string) *lossError {
 // checkRoundTrip decodes the document as a consumer with the same type and the same client would,
 // and compares the result with the value that was sent.
 func (d dialect) checkRoundTrip(sent reflect.Value, document bson.Raw) *lossError {
-	received := reflect.New(reflect.StructOf([]reflect.StructField{{Name: "Data", Type: sent.Type(), Tag: `bson:"data"`}}))
-	if document.Lookup("data").Type == bson.TypeNull { // Decode returns the zero value
-		return d.compare(sent, received.Elem().Field(0))
-	}
-	if err := d.decodeInto(received.Interface(), document); err != nil {
+	got, err := d.decodeAs(sent.Type(), document)
+	if err != nil {
 		return &lossError{reason: fmt.Sprintf("a %v cannot be read back: %v; "+
 			`use a concrete type, register a codec, or tag the field bson:"-"`, sent.Type(), err)}
 	}
-	return d.compare(sent, received.Elem().Field(0))
+	return d.compare(sent, got)
+}
+
+// decodeAs is decode for a type that is known only at run time. As in Decode, null is the zero value.
+func (d dialect) decodeAs(t reflect.Type, document bson.Raw) (got reflect.Value, err error) {
+	received := reflect.New(reflect.StructOf([]reflect.StructField{{Name: "Data", Type: t, Tag: `bson:"data"`}}))
+	if document.Lookup("data").Type != bson.TypeNull {
+		err = d.decodeInto(received.Interface(), document)
+	}
+	return received.Elem().Field(0), err
 }
 
 // compare returns the first difference that matters. Nil and empty are alike, and so are two times
@@ -54,12 +59,20 @@ func (d dialect) compare(sent, got reflect.Value) *lossError {
 		return d.checkNumber(json.Number(sent.String()))
 	case t.Kind() == reflect.Pointer && d.hasOwnEncoder(sent) == d.hasOwnEncoder(sent.Elem()):
 	case t == reflect.TypeFor[bson.D](), t == reflect.TypeFor[any]():
-	case d.hasOwnDecoder(t): // it may normalize, so it alone knows what is equal
-		return nil
 	case d.hasOwnEncoder(sent):
+		lost := d.checkPromoted(sent)
+		if lost != nil || d.hasOwnDecoder(t) { // a decoder may normalize, so it alone knows what is equal
+			return lost
+		}
 		return d.compareEncoded(sent, got)
+	case d.hasOwnDecoder(t):
+		return d.checkOnlyDecoded(sent)
 	}
-	switch t.Kind() {
+	return d.compareByKind(sent, got)
+}
+
+func (d dialect) compareByKind(sent, got reflect.Value) *lossError {
+	switch t := sent.Type(); t.Kind() {
 	case reflect.Interface:
 		// The handler gets BSON's generic types, such as bson.D, so what matters is that all of the
 		// value is stored.
@@ -105,19 +118,6 @@ func (d dialect) checkNumber(sent json.Number) *lossError {
 	stored, _, gotErr := big.ParseFloat(got.String(), 10, precision, big.ToZero)
 	if errors.Join(err, sentErr, gotErr) == nil && exact.Cmp(stored) != 0 {
 		return &lossError{reason: "BSON would round this number; use a string or a bson.Decimal128"}
-	}
-	return nil
-}
-
-// compareEncoded is for a type that has an encoder, but no decoder to match it.
-func (d dialect) compareEncoded(sent, got reflect.Value) *lossError {
-	if sent.CanAddr() { // for a marshaler with a pointer receiver
-		copied := reflect.New(got.Type())
-		copied.Elem().Set(got)
-		sent, got = sent.Addr(), copied
-	}
-	if !maps.Equal(d.leavesOf(sent.Interface()), d.leavesOf(got.Interface())) {
-		return &lossError{reason: fmt.Sprintf("%v has an encoder, but no decoder that reads its output", sent.Type())}
 	}
 	return nil
 }

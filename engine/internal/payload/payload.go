@@ -7,6 +7,7 @@ package payload
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"reflect"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -80,7 +81,7 @@ func Encode[T any](c Codec, data T) (bson.RawValue, Format, error) {
 	}
 	document, err := c.writer.encode(data)
 	if err != nil {
-		return bson.RawValue{}, Format{}, err
+		return bson.RawValue{}, Format{}, fmt.Errorf("data%s: %w", c.writer.pathOf(err, value), err)
 	}
 	if lost := c.writer.checkRoundTrip(value, document); lost != nil {
 		return bson.RawValue{}, Format{}, lost

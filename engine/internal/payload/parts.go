@@ -1,0 +1,67 @@
+package payload
+
+import (
+	"fmt"
+	"iter"
+	"reflect"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+)
+
+// partsOf yields what the generic encoder writes of a container, each part with its step of a path.
+// It omits the elements of a collection unless their kind is wanted.
+func (d dialect) partsOf(v reflect.Value, wanted func(reflect.Kind) bool) iter.Seq2[reflect.Value, func() string] {
+	return func(yield func(reflect.Value, func() string) bool) {
+		switch t := v.Type(); v.Kind() {
+		case reflect.Pointer, reflect.Interface:
+			if !v.IsNil() {
+				yield(v.Elem(), func() string { return "" })
+			}
+		case reflect.Struct:
+			for i := range t.NumField() {
+				field := t.Field(i)
+				if field.IsExported() && tagOf(field, d.JSONTags) != "-" && !yield(v.Field(i), func() string { return "." + field.Name }) {
+					return
+				}
+			}
+		case reflect.Map, reflect.Slice, reflect.Array:
+			if !wanted(t.Elem().Kind()) {
+				return
+			}
+			for key, element := range v.Seq2() {
+				if !yield(element, func() string { return fmt.Sprintf("[%v]", key) }) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// encodePart encodes a part of the data by itself, with the marshaler that it has in its place.
+func (d dialect) encodePart(v reflect.Value) (bson.Raw, error) {
+	if v.CanAddr() {
+		v = v.Addr()
+	}
+	return d.encode(v.Interface())
+}
+
+// pathOf returns the path of the innermost part that the encoder refuses with the error, since the
+// driver's errors name no field.
+func (d dialect) pathOf(refusal error, v reflect.Value) (first string) {
+	if d.hasOwnEncoder(v) && v.Kind() != reflect.Pointer && v.Type() != reflect.TypeFor[bson.D]() {
+		return ""
+	}
+	for inner, step := range d.partsOf(v, func(reflect.Kind) bool { return true }) {
+		if _, err := d.encodePart(inner); err == nil || err.Error() != refusal.Error() {
+			continue
+		}
+		path := step() + d.pathOf(refusal, inner)
+		if v.Kind() != reflect.Map {
+			return path
+		}
+		if first == "" || path < first { // the error must not depend on map order
+			first = path
+		}
+	}
+	return first
+}
