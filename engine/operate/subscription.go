@@ -80,7 +80,7 @@ func (c *Client) subscriptionsIn(ctx context.Context, scope Scope) ([]subscripti
 		return found, err
 	case scope == Scope{}:
 		return nil, fmt.Errorf("%w: collection %s has no subscriptions; "+
-			"check the database name and the collection prefix", ErrNotFound, c.subscriptions)
+			"start a consumer, or check the database name and the collection prefix", ErrNotFound, c.subscriptions)
 	}
 	return nil, fmt.Errorf("%w: no subscription for %s", ErrNotFound, scope.describe())
 }

@@ -41,7 +41,7 @@ func (d dialect) checkRoundTrip(sent reflect.Value, document bson.Raw) *lossErro
 	return d.compare(sent, got)
 }
 
-// decodeAs is decode for a type that is known only at run time. As in Decode, null is the zero value.
+// decodeAs is decode for a type that is known only at run time. Null is the zero value.
 func (d dialect) decodeAs(t reflect.Type, document bson.Raw) (got reflect.Value, err error) {
 	received := reflect.New(reflect.StructOf([]reflect.StructField{{Name: "Data", Type: t, Tag: `bson:"data"`}}))
 	if document.Lookup("data").Type != bson.TypeNull {

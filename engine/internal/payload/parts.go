@@ -48,7 +48,7 @@ func (d dialect) encodePart(v reflect.Value) (bson.Raw, error) {
 // pathOf returns the path of the innermost part that the encoder refuses with the error, since the
 // driver's errors name no field.
 func (d dialect) pathOf(refusal error, v reflect.Value) (first string) {
-	if d.hasOwnEncoder(v) && v.Kind() != reflect.Pointer && v.Type() != reflect.TypeFor[bson.D]() {
+	if d.hasOwnEncoder(v) && v.Type() != reflect.TypeFor[bson.D]() {
 		return ""
 	}
 	for inner, step := range d.partsOf(v, func(reflect.Kind) bool { return true }) {
