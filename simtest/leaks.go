@@ -22,6 +22,9 @@ const noLeaks = "no goroutine leaks"
 //
 // It does not report a goroutine that keeps waking up, an empty select, or a wait for something
 // that a variable outside the main function refers to. It needs the deterministic runtime.
+//
+// It is not a default check, because it also reports correct programs that leave a goroutine to end
+// with the process, such as a command that returns from main while its worker waits for more jobs.
 func (w *World) NoLeaks(exceptions ...LeakException) {
 	w.otherInvariants++
 	if !simos.Available() {

@@ -100,6 +100,10 @@ type Options struct {
 	// environment, as [World.Exec] does. Without it all processes share them, and the result names
 	// each variable of your module that one of them writes. Variables of test files are always
 	// shared.
+	//
+	// It is not the default, because it fails a correct program that the test configures through a
+	// package variable: an isolated process initializes its packages anew, and does not see what
+	// the test has assigned. Make such an assignment in the process's main function.
 	Isolate bool
 	// IsolateAll is Isolate for all packages that the tests import. Isolate covers only the package
 	// that declares a main function, with its imports. That is too little if a helper package
