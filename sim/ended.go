@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
@@ -15,7 +16,9 @@ type Ended struct {
 	ended map[string]bool // by group and event
 	// the step of the first subscription, by group and topic
 	subscribed map[string]int
-	stored     map[string]int // the step at which each event was stored
+	stored     map[string]int    // the step at which each event was stored
+	firstGroup map[string]string // by topic
+	getsAll    map[string]bool   // by group and topic
 }
 
 // Has reports whether the group's delivery of the event has ended.
@@ -25,11 +28,11 @@ func (d *Ended) Has(w *World, group, event string) bool {
 }
 
 // Newer reports whether the event was stored after the group's first subscription to the topic had
-// returned.
+// returned. For a topic's first group with the default start, every event counts as newer.
 func (d *Ended) Newer(w *World, group, topic, event string) bool {
 	d.catchUp(w)
 	since, subscribed := d.subscribed[group+" "+topic]
-	return subscribed && d.stored[event] > since
+	return subscribed && (d.stored[event] > since || d.getsAll[group+" "+topic])
 }
 
 // Subscribed reports whether the group has a subscription to the topic.
@@ -41,6 +44,7 @@ func (d *Ended) Subscribed(w *World, group, topic string) bool {
 func (d *Ended) catchUp(w *World) {
 	if d.ended == nil {
 		d.ended, d.subscribed, d.stored = map[string]bool{}, map[string]int{}, map[string]int{}
+		d.firstGroup, d.getsAll = map[string]string{}, map[string]bool{}
 	}
 	for ; d.read < len(w.journal.Events); d.read++ {
 		d.observe(&w.journal.Events[d.read])
@@ -53,6 +57,7 @@ func (d *Ended) observe(event *journal.Event) {
 		subscription := event.Data.(*journal.Subscription)
 		if key := subscription.Group + " " + subscription.Topic; d.subscribed[key] == 0 {
 			d.subscribed[key] = event.Step
+			d.getsAll[key] = subscription.FirstGetsAll && d.firstGroup[subscription.Topic] == subscription.Group
 		}
 	case journal.Wrote:
 		d.observeWrite(event.Step, event.Data.(*journal.Write))
@@ -65,6 +70,9 @@ func (d *Ended) observeWrite(step int, write *journal.Write) {
 		if d.stored[write.Key] == 0 {
 			d.stored[write.Key] = step
 		}
+	case strings.HasSuffix(write.Collection, ".subscriptions"):
+		topic := document.Text(write.Document, "topic")
+		d.firstGroup[topic] = cmp.Or(d.firstGroup[topic], document.Text(write.Document, "consumerGroup"))
 	case strings.HasSuffix(write.Collection, ".deliveries") && document.Text(write.Document, "status") != "pending":
 		d.ended[document.Text(write.Document, "consumerGroup")+" "+document.Text(write.Document, "eventId")] = true
 	}

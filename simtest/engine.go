@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -57,6 +58,7 @@ func (w *World) open(c world.Config, through through) (err error) {
 	w.sim, err = sim.New(sim.Config{Plan: c.Plan, Seed: c.Seed, Start: c.Start, Limit: c.Limit, InBubble: true, Kernel: c.Kernel, Through: through})
 	if err == nil {
 		w.core, w.clients = world.Of(w.sim), mongodriver.In(w.sim)
+		w.core.AllowOvertime(w.overtimeForRetries)
 	}
 	return err
 }
@@ -118,7 +120,7 @@ func (w *World) delivered() bool {
 }
 
 // settled reports whether a group has finished the events that it is owed. With Latest, those are
-// the events newer than its first subscription.
+// the events newer than its first subscription, unless it is the topic's first group.
 func (w *World) settled(prefix string, subscription bson.D) bool {
 	group, topic := document.Text(subscription, "consumerGroup"), document.Text(subscription, "topic")
 	latest := document.Text(subscription, "offsetReset") == "latest"
@@ -127,6 +129,21 @@ func (w *World) settled(prefix string, subscription bson.D) bool {
 		owed := document.Text(event, "topic") == topic && (!latest || w.ended.Newer(w.sim, group, topic, id))
 		return owed && !w.ended.Has(w.sim, group, id)
 	})
+}
+
+// overtimeForRetries extends the default limit while an engine retries an event, since its default
+// retries outlast that.
+func (w *World) overtimeForRetries() time.Duration {
+	const step, most = time.Hour, 20 * time.Hour
+	isRetry := func(attempt bson.D) bool {
+		return document.Text(attempt, "status") == "pending" && document.Integer(document.Get(attempt, "attempt")) > 1
+	}
+	retries := func(prefix string) bool { return slices.ContainsFunc(w.Documents(prefix+".history"), isRetry) }
+	if w.explicitLimit != 0 || w.overtime == most || !w.hasOpenEngine() || !slices.ContainsFunc(w.sim.Prefixes(), retries) {
+		return 0
+	}
+	w.overtime += step
+	return step
 }
 
 // hasPendingRetry reports whether an operator has reopened a delivery that a group can go on with.

@@ -45,9 +45,10 @@ type Options struct {
 	// Shrinking all failures gets what the search has left, and half a budget or 5 s on top.
 	Budget time.Duration
 	// Limit is the virtual time at which a run is shut down, at least 1 ms. Default 4 hours with an
-	// engine. Without one it is 5 minutes, or three times the longest lease or fault. A run with
-	// many faults, or with a [Workload], gets time to recover on top. It does not cut a scene of a
-	// crash table short, but below 4 hours the table's other runs may then lack their checkup.
+	// engine, and up to 24 while that retries an event. Without one it is 5 minutes, or three times
+	// the longest lease or fault. A run with many faults, or with a [Workload], gets time to
+	// recover on top. It does not cut a scene of a crash table short, but below 4 hours the table's
+	// other runs may then lack their checkup.
 	//
 	// If you set it, a long fault could leave correct code no time to recover. Under such a fault
 	// the search counts a violation at the limit only if a longer run has it too. It also runs the

@@ -204,7 +204,7 @@ func (a *actor) setPaused(ctx context.Context, call Call, scope operate.Scope, p
 		p.record = "pause"
 		action = a.clientFor(call).Pause
 	}
-	was := a.documents("subscriptions")
+	was := a.subscriptionsIn(operate.Scope{})
 	switch stored := a.subscription(scope); {
 	case stored == nil:
 		p = p.outcome(notFound)

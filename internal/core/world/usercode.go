@@ -186,9 +186,16 @@ func (w *World) LimitTo(limit time.Duration, more func() time.Duration) {
 	w.shortLimit, w.extendLimit = limit, more
 }
 
+// AllowOvertime lets more say, at Config.Limit, how much longer the run may go on.
+func (w *World) AllowOvertime(more func() time.Duration) { w.overtime = more }
+
 func (w *World) limitReached() {
+	extend := w.overtime
 	if w.shortLimit > 0 {
-		if more := w.extendLimit(); more > 0 {
+		extend = w.extendLimit
+	}
+	if extend != nil {
+		if more := extend(); more > 0 {
 			w.limit = w.After(more, w.limitReached)
 			return
 		}

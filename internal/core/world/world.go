@@ -92,9 +92,10 @@ type World struct {
 	// RestartsNoMore lets a run end although a process fails at every start.
 	RestartsNoMore bool
 
-	Hooks  Hooks
-	Checks Checks
-	config Config
+	Hooks    Hooks
+	Checks   Checks
+	config   Config
+	overtime func() time.Duration // see AllowOvertime
 	// shortLimit replaces config.Limit; see LimitTo.
 	shortLimit  time.Duration
 	extendLimit func() time.Duration
