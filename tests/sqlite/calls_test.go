@@ -121,4 +121,3 @@ func TestAFailedStatementReplays(t *testing.T) {
 		}
 	})
 }
-
