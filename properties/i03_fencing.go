@@ -80,7 +80,7 @@ func (f fencingChecker) Observe(s *State, event *journal.Event) {
 	s.checked()
 	before, now := s.Attempt.Before, s.Attempt.After
 	if before.Token == "" {
-		checkHandOff(s, now, event)
+		f.checkHandOff(s, now, event)
 		if now.Status != "pending" && !leftover(now) && !skipped(s.Attempt, event) {
 			s.Violate("expected only a lease holder to complete an attempt; "+
 				"saw %s complete attempt %d of delivery %s (%s), which is not leased",
@@ -248,13 +248,13 @@ func (fencingChecker) Finish(*State) {}
 
 // checkHandOff checks that a hand-off leases the next attempt only while the lease of the one
 // before lasts. A later one belongs to no worker, and costs an at-most-once event its only attempt.
-func checkHandOff(s *State, next *Attempt, event *journal.Event) {
-	if next.Token == "" || pointOf(event) != string(protocol.OrderHandoff) {
+func (f fencingChecker) checkHandOff(s *State, next *Attempt, event *journal.Event) {
+	if next.Token == "" || event.Data.(*journal.Write).Point != string(protocol.OrderHandoff) {
 		return
 	}
 	for _, a := range s.Attempts {
-		isBefore := a != next && a.Topic == next.Topic && a.Group == next.Group && a.StartedAt <= next.StartedAt
-		isUnlocked := a.Token == "" && s.leases[allProcesses] != nil && s.leases[allProcesses].until != longAgo // by hand, which hides its lease
+		isBefore := a.ID != next.ID && a.Topic == next.Topic && a.Group == next.Group && a.StartedAt <= next.StartedAt
+		isUnlocked := len(f.unlocked[a.DeliveryID]) > 0 // by hand, which hides its lease
 		if isBefore && (isUnlocked || a.Gone || (s.Claimer(a.Token) == s.Author(event) && a.LockedUntil > s.earliest(next.StartedAt))) {
 			return
 		}

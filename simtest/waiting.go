@@ -129,18 +129,7 @@ func (l lacking) any() bool { return l.jobs || l.retry }
 func (e execution) lacksOf(w *World) lacking {
 	jobs := e.lacksJobs(w, e.Plan)
 	mayPass := jobs || len(w.violations) == 0
-	return lacking{jobs: jobs, retry: mayPass && e.lacksRetry(w, e.Plan)}
-}
-
-// lacksRetry is lacksJobs for the attempt that an operator's retry has granted.
-func (s subject) lacksRetry(w *World, plan faults.Plan) bool {
-	if w.hasUntil || !w.finished || !w.hasPendingRetry() {
-		return false
-	}
-	outcome := &finding.Outcome{Plan: plan, Unstruck: w.core.Unstruck(), Journal: w.core.Journal()}
-	return !slices.ContainsFunc(judgeEngine(outcome), func(v finding.Violation) bool {
-		return s.filter().Entry(finding.Failure{Outcome: outcome, Violation: v}) >= 0
-	})
+	return lacking{jobs: jobs, retry: mayPass && !w.hasUntil && w.finished && w.hasPendingRetry()}
 }
 
 // lacksJobs reports whether a run that is over should have waited. It need not for a job whose loss

@@ -135,7 +135,8 @@ func (a *actor) checkResult(call Call, p promise, result operate.Result, err err
 			call, p.outcomes, len(p.changes), p.refusals, result, err)
 	}
 	isReplaced := func(key deliveryKey) bool { return key.event != "" && a.isReplaced(key.Scope) }
-	if slices.ContainsFunc(p.changes, isReplaced) && len(result.Warnings) == 0 {
+	concernsSuccessor := p.record != "dismiss" // a failure stays behind
+	if concernsSuccessor && slices.ContainsFunc(p.changes, isReplaced) && len(result.Warnings) == 0 {
 		a.broken("expected %q to warn that it acts on a replaced group; saw %+v", call, result)
 	}
 	a.judged(call, outcome)

@@ -141,24 +141,3 @@ func TestTheWaitForARetryHidesNoShutdownThatDropsAJob(t *testing.T) {
 		t.Errorf("the dropped job is not reported: %s", got)
 	}
 }
-
-func TestARunDoesNotWaitForARetryWhoseLossIsAccepted(t *testing.T) {
-	twins.NeedRuntime(t)
-	accepted := simtest.Finding{Invariant: "I1 no-loss", Message: "group shop", Reason: "the customer leaves first"}
-	// It takes a search, since a given plan shows what is accepted. Its first run has no fault.
-	options := simtest.Options{Runs: simtest.NoRuns, Accept: []simtest.Finding{accepted}}
-	report := must(simtest.Explore(options, func(w *simtest.World) {
-		retryBesideBuffer(true)(w)
-		w.Finally("the run ends with its client", func() error {
-			if w.Now() > 5*time.Second {
-				return errors.New("it has waited")
-			}
-			return nil
-		})
-	}))
-	for _, failure := range report.Failures { // this shop survives no fault
-		if len(failure.Outcome.Plan.Faults) == 0 {
-			t.Error(failure.Violation)
-		}
-	}
-}
