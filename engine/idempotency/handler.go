@@ -143,7 +143,7 @@ func (g *Guard) consumeWaiting(ctx context.Context, key Event, nested bool, func
 	defer waiting.End()
 	for try := 1; ; try++ {
 		called, handlerErr := false, error(nil)
-		_, err := ConsumerWorker(ctx, g, key, func(ctx context.Context) error {
+		_, err := consumeOnce(ctx, g, key, func(ctx context.Context) error {
 			called = true
 			handlerErr = waiting.Run(func() error { return function(ctx) })
 			if handlerErr != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/framed"
+	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 )
 
 // Event identifies one event for one consumer group.
@@ -22,8 +23,18 @@ func (e Event) Key() Key {
 
 // ConsumerWorker runs function once per event and consumer group. For a duplicate it returns nil,
 // so that the caller acknowledges it, or the stored [*ReplayedRejection]. See [Do] for other
-// errors.
-func ConsumerWorker(ctx context.Context, g *Guard, e Event, function func(context.Context) error) (Outcome, error) {
+// errors. In a handler of the engine, a second call for one event returns an error, since it would
+// be taken for a duplicate.
+func ConsumerWorker(ctx context.Context, g *Guard, e Event, function func(context.Context) error) (outcome Outcome, err error) {
+	key := attempt.Key{Records: g.records(), Group: e.Group, Topic: e.Topic, Event: e.ID}
+	err = new(attempt.Step).Run(ctx, key, nil, func(ctx context.Context) (skipped bool, err error) {
+		outcome, err = consumeOnce(ctx, g, e, function)
+		return outcome.Replayed, err
+	})
+	return outcome, err
+}
+
+func consumeOnce(ctx context.Context, g *Guard, e Event, function func(context.Context) error) (Outcome, error) {
 	for _, field := range []struct{ name, value string }{{"Event.Group", e.Group}, {"Event.Topic", e.Topic}, {"Event.ID", e.ID}} {
 		if field.value == "" {
 			return Outcome{}, &ConfigurationError{Field: field.name, Value: field.value, Allowed: "a non-empty string"}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"runtime"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
+	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 )
 
 func TestConsumerWorkerRunsOncePerGroupTopicAndEvent(t *testing.T) {
@@ -277,4 +279,20 @@ func TestJSONCodecIgnoresUnknownFields(t *testing.T) {
 	if got, err := once.JSON[receipt]().Decode([]byte(`{"Number":7,"Currency":"EUR"}`)); err != nil || got.Number != 7 {
 		t.Errorf("%+v, %v", got, err)
 	}
+}
+
+func TestASecondConsumerWorkerOfOneAttemptFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, e := open(t, idempotency.Config{}), once.Event{Group: "g", Topic: "t", ID: "1"}
+		work := func(context.Context) error { return nil }
+		for delivery := range 2 {
+			ctx := attempt.With[int](t.Context(), nil)
+			if outcome, err := once.ConsumerWorker(ctx, g, e, work); err != nil || outcome.Replayed != (delivery == 1) {
+				t.Errorf("the first step: %+v, %v", outcome, err)
+			}
+			if _, err := once.ConsumerWorker(ctx, g, e, work); err == nil || !strings.Contains(err.Error(), "has the same key") {
+				t.Errorf("the second step returns %v", err)
+			}
+		}
+	})
 }
