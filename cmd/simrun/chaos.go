@@ -9,12 +9,12 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/chaos"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
-	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/chaosrun"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/player"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -38,12 +38,12 @@ Values of --mongodb:
 }
 
 type chaosOptions struct {
-	chaosrun.Config
+	chaos.Config
 	scenario, variant, report string
 }
 
 func (s *chaosOptions) define(f *flagSet) {
-	s.Plan = chaos.Plan{Workers: 4, Duration: 30 * time.Second, Seed: 1}
+	s.Plan = player.Plan{Workers: 4, Duration: 30 * time.Second, Seed: 1}
 	s.MongoDB, s.Save, s.variant = "model", "found", scenarios.DefaultVariant.String()
 	f.text(&s.scenario, "scenario", "NAME", "inject this scenario's fault, not random ones", scenarioNames()...)
 	f.text(&s.variant, "variant", "V", "the scenario's configuration")
@@ -60,14 +60,14 @@ func (s *chaosOptions) define(f *flagSet) {
 }
 
 // defineService defines the flags that describe a user's service.
-func defineService(f *flagSet, s *chaosrun.Config) {
+func defineService(f *flagSet, s *chaos.Config) {
 	f.custom("worker", "COMMAND", "", "your service; repeat it to mix versions", func(command string) error {
 		s.Service.Workers = append(s.Service.Workers, command)
 		return notBlank(command, "a shell command that runs your service")
 	})
 	f.custom("publish", "TOPIC=JSON", "", "event to publish as load; repeatable", func(text string) error {
 		topic, data, _ := strings.Cut(text, "=")
-		s.Service.Events = append(s.Service.Events, chaos.Event{Topic: topic, Data: data})
+		s.Service.Events = append(s.Service.Events, player.Event{Topic: topic, Data: data})
 		var document bson.D
 		if err := bson.UnmarshalExtJSON([]byte(data), false, &document); err != nil || strings.TrimSpace(topic) == "" {
 			return errors.New(`must be a topic and a JSON object, such as order.created={"number": 1}`)
@@ -87,7 +87,7 @@ func (s *chaosOptions) check(c *call) (err error) {
 	if s.Plan.Duration < time.Second {
 		return fmt.Errorf("--duration must be at least 1s, not %v", s.Plan.Duration)
 	}
-	if err := chaosrun.CheckMongoDB(s.MongoDB); err != nil {
+	if err := chaos.CheckMongoDB(s.MongoDB); err != nil {
 		return err
 	}
 	given := c.flags.Changed
@@ -116,9 +116,9 @@ func (s *chaosOptions) check(c *call) (err error) {
 		return err
 	}
 	if given("worker") {
-		_, err = chaos.Row(s.Scenario.Name)
+		_, err = player.Row(s.Scenario.Name)
 	} else {
-		err = chaos.Fits(s.Scenario, s.Variant)
+		err = player.Fits(s.Scenario, s.Variant)
 	}
 	if err != nil {
 		return fmt.Errorf("--scenario: %w", err)
@@ -174,7 +174,7 @@ func work(_ context.Context, c *call) error {
 		}
 		bug = campaign.BugOf(mutant)
 	}
-	return chaos.Work(func(inner store.Store) store.Store {
+	return player.Work(func(inner store.Store) store.Store {
 		if bug.Decorate == nil {
 			return inner
 		}

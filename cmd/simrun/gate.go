@@ -10,11 +10,11 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
-	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/chaosrun"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/gate"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/revision"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos"
 )
 
 var gateCommand = &command{
@@ -97,14 +97,14 @@ var gateCommands = gate.Commands{
 		o, err := parse[*stressOptions](stressCommand, joinPairs(line))
 		return &o.Config, err
 	},
-	Table: func(line []string) (*chaosrun.Table, error) {
+	Table: func(line []string) (*chaos.Table, error) {
 		o, err := parse[*tableOptions](tableCommand, joinPairs(line))
 		if err == nil && o.real.MongoDB == "" {
 			err = errors.New("a table of the gate runs real processes; give it worker or mongodb")
 		}
 		return &o.real, err
 	},
-	Chaos: func(line []string) (*chaosrun.Config, error) {
+	Chaos: func(line []string) (*chaos.Config, error) {
 		o, err := parse[*chaosOptions](chaosCommand, line)
 		return &o.Config, err
 	},

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/chaos"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/player"
 	"github.com/fencepost-sim/fencepost/sim/dumps"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 	"github.com/fencepost-sim/fencepost/sim/wire"
@@ -51,7 +51,7 @@ var modelCommand = &command{
 
 func (o *serveOptions) run(ctx context.Context, c *call) error {
 	if o.child {
-		chaos.EndWithParent()
+		player.EndWithParent()
 	}
 	out, stderr := c.out, c.stderr
 	server := wire.NewServer(wire.Options{

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
-	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/chaosrun"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -36,7 +36,7 @@ of the protocol. Its handlers post their event to FENCEPOST_HANDLER_URL.`,
 
 type tableOptions struct {
 	campaign.EngineTable
-	real    chaosrun.Table
+	real    chaos.Table
 	variant string
 }
 
@@ -83,7 +83,7 @@ func (o *tableOptions) check(c *call) (err error) {
 	}
 	o.real.Variant = o.Variant
 	o.real.Again = rerunCommand("table", withoutFlag(c.line, "only"))
-	return chaosrun.CheckMongoDB(o.real.MongoDB)
+	return chaos.CheckMongoDB(o.real.MongoDB)
 }
 
 // withoutFlag removes a flag and its value from a command line.
@@ -122,10 +122,10 @@ func (o *tableOptions) run(ctx context.Context, c *call) error {
 	return verdict(result.Holds(), err)
 }
 
-func (o *tableOptions) writeReport(result *chaosrun.TableReport, out io.Writer) error {
+func (o *tableOptions) writeReport(result *chaos.TableReport, out io.Writer) error {
 	results, pages := result.Files("table-")
 	if err := reports.WriteFiles(o.Report, results); err != nil {
 		return err
 	}
-	return errors.Join(chaosrun.WritePages(o.Report, pages), campaign.PrintReportFiles(out, o.Report))
+	return errors.Join(chaos.WritePages(o.Report, pages), campaign.PrintReportFiles(out, o.Report))
 }

@@ -20,10 +20,10 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 	"go.mongodb.org/mongo-driver/v2/x/mongo/driver/connstring"
 
-	"github.com/fencepost-sim/fencepost/chaos"
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/player"
 )
 
 const serviceArgument = "uncommented-service"
@@ -65,7 +65,7 @@ func runTestService(args []string) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	uri, err := connstring.ParseAndValidate(os.Getenv(chaos.URIVariable))
+	uri, err := connstring.ParseAndValidate(os.Getenv(player.URIVariable))
 	if err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func (s testService) handle(ctx context.Context, event engine.Event[bson.M]) err
 	if s.body != "" {
 		body = []byte(s.body)
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, os.Getenv(chaos.HandlerVariable), bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, os.Getenv(player.HandlerVariable), bytes.NewReader(body))
 	if err != nil {
 		return err
 	}

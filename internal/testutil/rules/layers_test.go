@@ -17,7 +17,7 @@ import (
 var layers = [][]string{
 	{"cmd", "examples", "tests", module},
 	{"internal/testutil"},
-	{"simtest", "mongotest", "chaos"},
+	{"simtest", "mongotest", "internal/enginetest"},
 	{"reports"},
 	{"explore", "internal/sweep"},
 	{"properties"},

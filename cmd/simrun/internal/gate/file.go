@@ -18,9 +18,9 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
-	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/chaosrun"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/reports"
@@ -48,8 +48,8 @@ type Commands struct {
 	Scenario func(args []string) (*campaign.Scenario, error)
 	Search   func(args []string) (*campaign.Search, error)
 	Stress   func(args []string) (*stress.Config, error)
-	Chaos    func(args []string) (*chaosrun.Config, error)
-	Table    func(args []string) (*chaosrun.Table, error)
+	Chaos    func(args []string) (*chaos.Config, error)
+	Table    func(args []string) (*chaos.Table, error)
 }
 
 // Read checks the whole file, so that an error in its last line shows before anything runs.
@@ -246,7 +246,7 @@ func (r reader) mutants(names []value) []step {
 }
 
 func (r reader) chaos(entries []value) []step {
-	var runs []*chaosrun.Config
+	var runs []*chaos.Config
 	for _, entry := range entries {
 		fields := entry.fields("scenario", "variant", "duration", "seed", "workers", "worker", "publish",
 			"load", "database", "uri-env", "mongodb", "concurrency")

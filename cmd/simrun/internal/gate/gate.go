@@ -14,10 +14,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
-	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/chaosrun"
 	"github.com/fencepost-sim/fencepost/internal/core/text/inert"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos"
 	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
 	"github.com/fencepost-sim/fencepost/reports"
@@ -32,7 +32,7 @@ type Gate struct {
 	stderr   io.Writer
 	findings campaign.Findings
 	kept     []string // saved plans of failed tests
-	pages    []chaosrun.Page
+	pages    []chaos.Page
 }
 
 // stage is one section of the file.
@@ -55,7 +55,7 @@ func (g *Gate) Run(ctx context.Context, out, stderr io.Writer) (passed bool, err
 		printStage(out, "strict", []reports.Result{strict}, 0)
 	}
 	if g.Report != "" {
-		err = errors.Join(g.findings.Write(g.Report), chaosrun.WritePages(g.Report, g.pages),
+		err = errors.Join(g.findings.Write(g.Report), chaos.WritePages(g.Report, g.pages),
 			campaign.PrintReportFiles(out, g.Report))
 	}
 	for _, path := range g.kept {
@@ -208,8 +208,8 @@ func (g *Gate) runMutants(ctx context.Context, all []*mutants.Mutant) error {
 }
 
 // runChaos runs built-in scenarios in parallel, since they mostly wait for leases to expire.
-func (g *Gate) runChaos(ctx context.Context, runs []*chaosrun.Config) error {
-	done := make([]*chaosrun.Report, len(runs))
+func (g *Gate) runChaos(ctx context.Context, runs []*chaos.Config) error {
+	done := make([]*chaos.Report, len(runs))
 	var parallel errgroup.Group
 	parallel.SetLimit(4)
 	for i, s := range runs {
@@ -237,7 +237,7 @@ func (g *Gate) runChaos(ctx context.Context, runs []*chaosrun.Config) error {
 }
 
 // runTable runs the table with that number in the file.
-func (g *Gate) runTable(ctx context.Context, table *chaosrun.Table, number int) error {
+func (g *Gate) runTable(ctx context.Context, table *chaos.Table, number int) error {
 	report, err := table.Run(ctx, io.Discard)
 	if err != nil {
 		return err

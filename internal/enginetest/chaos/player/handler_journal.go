@@ -1,0 +1,197 @@
+package player
+
+// The call of a service's handler shows less than the reference worker reports. This file completes
+// a journal with what the database knows: a handler's delivery, a worker's lock timeout, and why a
+// handler stopped early.
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// caller is one version of a service on one topic.
+type caller struct{ command, topic string }
+
+func (l *incarnation) caller(topic string) caller {
+	return caller{strings.Join(l.command.Args, " "), topic}
+}
+
+func (r *record) noteCaller(l *incarnation, topic string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.callers[l.caller(topic)] = true
+}
+
+// seesHandlers reports whether a finished round shows all handlers of a service. It does not if one
+// version, or one topic, has never made the call. The authors of the changes must be known.
+func (r *record) seesHandlers(finished *round) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	isUnseen := func(c change) bool {
+		d := c.write.Document
+		return c.by != nil && kindOf(c.write.Collection) == "history" && slices.Contains(c.fields, "status") &&
+			document.Text(d, "status") == "success" && !r.callers[c.by.incarnation.caller(document.Text(d, "topic"))]
+	}
+	return len(r.callers) > 0 && !slices.ContainsFunc(finished.changes, isUnseen)
+}
+
+// withoutHandlers removes the handlers from a journal's events, if only some of them are visible.
+func withoutHandlers(events []journal.Event) []journal.Event {
+	return slices.DeleteFunc(events, func(e journal.Event) bool {
+		return e.Kind == journal.HandlerStarted || e.Kind == journal.EffectPerformed || e.Kind == journal.HandlerEnded
+	})
+}
+
+// completeHandlers completes the events of a journal whose handlers are all visible.
+func completeHandlers(events []journal.Event) []journal.Event {
+	events = withDeliveries(events)
+	setLockTimeouts(events)
+	for i := 0; i < len(events); i++ {
+		if events[i].Kind == journal.HandlerStarted {
+			events = withEarlyEnd(events, i)
+		}
+	}
+	return events
+}
+
+// withDeliveries gives each handler its delivery. It removes those of an earlier round's events.
+func withDeliveries(events []journal.Event) []journal.Event {
+	byEvent := map[[2]string]string{} // by group and event
+	byTask := map[int]string{}
+	var kept []journal.Event
+	for _, event := range events {
+		switch data := event.Data.(type) {
+		case *journal.Write:
+			if d := data.Document; kindOf(data.Collection) == "deliveries" {
+				byEvent[[2]string{document.Text(d, "consumerGroup"), document.Text(d, "eventId")}] = data.Key
+			}
+		case *journal.Attempt:
+			if event.Kind == journal.HandlerStarted {
+				byTask[event.Task] = byEvent[[2]string{data.Group, data.Event}]
+			}
+			data.Delivery = byTask[event.Task]
+			if data.Delivery == "" {
+				continue
+			}
+		case *journal.Effect:
+			data.Delivery = byTask[event.Task]
+			if data.Delivery == "" {
+				continue
+			}
+		}
+		kept = append(kept, event)
+	}
+	return kept
+}
+
+// setLockTimeouts gives each worker the longest lease that it has written.
+func setLockTimeouts(events []journal.Event) {
+	current := map[int][]*journal.Engine{} // by process: the engines of its present incarnation
+	for i, event := range events {
+		switch data := event.Data.(type) {
+		case *journal.Life:
+			delete(current, event.Process)
+		case *journal.Engine:
+			if data.Prefix == "" { // it is inferred, and shared with other rounds
+				own := *data
+				events[i].Data = &own
+				current[event.Process] = append(current[event.Process], &own)
+			}
+		case *journal.Write:
+			for _, opened := range current[event.Process] {
+				opened.LockTimeout = max(opened.LockTimeout, leaseOf(data.Document))
+			}
+		}
+	}
+}
+
+// leaseOf returns the length of an attempt's latest lease, or zero.
+func leaseOf(attempt bson.D) time.Duration {
+	from, renewed := document.Get(attempt, "heartbeatAt").(bson.DateTime)
+	until, leased := document.Get(attempt, "lockedUntil").(bson.DateTime)
+	if !renewed || !leased {
+		return 0
+	}
+	return until.Time().Sub(from.Time())
+}
+
+// withEarlyEnd corrects the end of the handler that starts at the index. A worker may cancel a
+// handler, which then ends before its call does, or without reading the answer. The run learns of
+// that late or never, so it takes the worker's word for a cancellation.
+func withEarlyEnd(events []journal.Event, start int) []journal.Event {
+	started := events[start]
+	attempt := *started.Data.(*journal.Attempt)
+	end, outcome := -1, -1
+	closing := false
+	for i := start; i < len(events) && (end < 0 || outcome < 0); i++ {
+		event := events[i]
+		switch {
+		case event.Process != started.Process:
+		case event.Kind == journal.ProcessClosing:
+			closing = true
+		case event.Kind == journal.HandlerEnded && event.Task == started.Task:
+			end = i
+		case outcome < 0 && endsAttempt(event, attempt):
+			outcome = i
+		}
+	}
+	if end < 0 || outcome < 0 {
+		return events
+	}
+	cause := cancellationOf(events[outcome].Data.(*journal.Write).Document, closing)
+	if cause == nil && events[end].Data.(*journal.Attempt).Error != errHungUp.Error() {
+		return events
+	}
+	at := min(end, outcome)
+	event := func(kind journal.Kind, problem error) journal.Event {
+		data := attempt
+		data.Error = problem.Error()
+		return journal.Event{Kind: kind, Time: events[at].Time, Process: started.Process, Task: started.Task, Data: &data}
+	}
+	ending := []journal.Event{event(journal.HandlerEnded, errHungUp)}
+	if cause != nil {
+		ending = slices.Insert(ending, 0, event(journal.HandlerCancelled, cause))
+	}
+	return slices.Insert(slices.Delete(events, end, end+1), at, ending...)
+}
+
+// endsAttempt reports whether the event is the write with which a worker ends or releases its own
+// attempt.
+func endsAttempt(event journal.Event, attempt journal.Attempt) bool {
+	write, ok := event.Data.(*journal.Write)
+	if !ok || !slices.Contains(ownEndings, write.Point) {
+		return false
+	}
+	d := write.Document
+	return document.Text(d, "deliveryId") == attempt.Delivery && document.Integer(document.Get(d, "attempt")) == attempt.Number
+}
+
+var ownEndings = []string{string(protocol.AttemptFail), string(protocol.AttemptRelease)}
+
+// cancellationOf returns why a worker has cancelled a handler, according to the attempt as the
+// worker has left it, or nil.
+func cancellationOf(attempt bson.D, closing bool) error {
+	switch errorCode(attempt) {
+	case engine.CodeWorkerLost:
+		return errHungUp
+	case engine.CodeHandlerTimeout:
+		return engine.ErrHandlerTimeout
+	}
+	if closing && !document.Has(attempt, "lockToken") {
+		return engine.ErrClosed
+	}
+	return nil
+}
+
+func errorCode(attempt bson.D) string {
+	failure, _ := document.Get(attempt, "error").(bson.D)
+	return document.Text(failure, "code")
+}

@@ -1,0 +1,29 @@
+package player
+
+import (
+	"testing"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+func TestALeaseIsCarriedIntoTheNextRoundWithItsHolderOnlyIfThatRuns(t *testing.T) {
+	for dead, wantProcess := range map[bool]int{false: 2, true: 0} {
+		holder := &incarnation{process: &process{index: 2}, dead: dead}
+		finished := round{changes: []change{{
+			kind: journal.Wrote, by: &call{incarnation: holder},
+			write: journal.Write{Collection: "shop.subscriptions", Key: "s", Document: bson.D{{Key: "discoveryLockToken", Value: "t"}}},
+		}}}
+		carried := finished.carriedSubscriptions(moment{})
+		if len(carried) != 2 || document.Text(carried[1].write.Document, "discoveryLockToken") != "t" {
+			t.Fatalf("want the subscription and then its lease, got %+v", carried)
+		}
+		for _, c := range carried {
+			if got := c.event().Process; got != wantProcess {
+				t.Errorf("dead %v: want process %d as the author, got %d", dead, wantProcess, got)
+			}
+		}
+	}
+}

@@ -1,0 +1,265 @@
+package player
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/scenarios"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// Plan configures a chaos run with random faults.
+type Plan struct {
+	Workers  int
+	Duration time.Duration // how long faults are injected
+	Seed     uint64        // determines the sequence of faults
+	// Faults, if set, are injected once each instead of random ones, and then the run ends.
+	Faults []faults.Fault
+}
+
+// Round is a part of a chaos run. It ends when all events published in it have settled.
+type Round struct {
+	Number  int
+	Settled bool // false if some event did not settle in time
+	Lasted  time.Duration
+	Events  int
+	Faults  []faults.Fault
+	Slow    time.Duration // the longest machine stall so far, if significant
+	Lease   time.Duration // of the workers; assumed, until a service has taken one
+	Vitals  Vitals        // of the worker that is never killed, if there is one
+	Journal *journal.Journal
+	// HandlersVisible says that the journal has all handlers of a service. See HandlerVariable.
+	HandlersVisible bool
+	// Unknown counts the commands on the protocol's collections that were not recognized, by name
+	// and collection.
+	Unknown map[string]int
+
+	visits []visit
+}
+
+// roundTime is how long a round injects faults. settleTime is how long events may take to settle
+// afterwards.
+const (
+	roundTime  = 15 * time.Second
+	settleTime = time.Minute
+)
+
+// randomRunWorkload is the workload of Storm. One topic's handlers run long enough to renew their
+// leases; most others fail their first attempt.
+func randomRunWorkload() scenarios.Workload {
+	const endless = 1 << 30
+	ordered := engine.SubscribeOptions{OffsetReset: engine.Earliest, RetryDelay: 10 * time.Millisecond, MaxRetries: 100, RetryMultiplier: 1}
+	unordered := ordered
+	unordered.Unordered, unordered.RetryDelay = true, 500*time.Millisecond
+	return scenarios.Workload{
+		LockTimeout: 2 * time.Second, PollInterval: 200 * time.Millisecond,
+		Workers: 16, HistoryRetention: time.Minute,
+		Topics: []scenarios.TopicLoad{
+			{Name: "order.created", Options: ordered, Events: endless, Pause: 250 * time.Millisecond, Do: scenarios.Work{FailFirst: 1}},
+			{Name: "order.logged", Options: ordered, Events: endless, Together: 10, Pause: time.Second}, // prefetches
+			{
+				Name: "order.packed", Options: unordered, Events: endless, Pause: 200 * time.Millisecond,
+				Do: scenarios.Work{Time: 2400 * time.Millisecond},
+			},
+			{Name: "order.paid", Options: unordered, Events: endless, Pause: 4 * time.Millisecond, Do: scenarios.Work{FailFirst: 1}},
+			{Name: "order.sent", Options: unordered, Events: endless, Pause: 4 * time.Millisecond, Do: scenarios.Work{FailFirst: 1}},
+			{Name: "order.billed", Options: unordered, Events: endless, Pause: 4 * time.Millisecond, Do: scenarios.Work{FailFirst: 1}},
+		},
+	}
+}
+
+// Storm injects random faults into running processes and passes each round to judge. An error from
+// judge ends the run.
+func Storm(ctx context.Context, options Options, plan Plan, judge func(*Round) error) (err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	load := randomRunWorkload()
+	if options.Service != nil {
+		load = scenarios.Workload{}
+	}
+	r, err := start(ctx, options, load)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, r.release(cancel)) }()
+	r.addProcesses(plan.Workers)
+	// Only the others crash. No worker of a service is exempt, as one may do all the work.
+	r.processes[0].neverKilled = plan.Workers > 2 && options.Service == nil
+	r.plan(plan.Faults...)
+	if err := r.startProcesses(); err != nil {
+		return err
+	}
+	if options.Service != nil && options.Service.Replace {
+		r.tasks.Go(func() { r.replace(plan.Duration) })
+	}
+	var mix faultMix
+	if len(plan.Faults) == 0 {
+		mix = r.faultMix()
+	}
+	random, until := rand.New(rand.NewPCG(plan.Seed, 0)), time.Now().Add(plan.Duration)
+	drops := rand.New(rand.NewPCG(plan.Seed, 1)) // of their own, so a seed keeps its other faults
+	for number := 1; ; number++ {
+		began := time.Now()
+		last := time.Until(until) <= roundTime*3/2 || len(plan.Faults) > 0
+		end := until
+		if !last {
+			end = began.Add(roundTime)
+		}
+		if len(plan.Faults) > 0 {
+			r.awaitFaults(end)
+		} else {
+			r.injectRandom(mix, random, drops, end)
+		}
+		round, err := r.finish(last, r.recoveryLimit())
+		if err != nil {
+			return err
+		}
+		round.Number, round.Lasted = number, time.Since(began)
+		// Unsettled events would disturb the next round.
+		if err := judge(round); err != nil || last || !round.Settled {
+			return err
+		}
+		r.restart(r.source())
+	}
+}
+
+// recoveryLimit is how long events may take to settle.
+func (r *run) recoveryLimit() time.Duration { return settleTime + 10*r.lease() }
+
+// source is the process that publishes, and workers are all others.
+func (r *run) source() *process    { return r.processes[len(r.processes)-1] }
+func (r *run) workers() []*process { return r.processes[:len(r.processes)-1] }
+
+// startTime is how long workers may take to subscribe; some are compiled first.
+const startTime = 2 * time.Minute
+
+// startProcesses starts the workers, and the publisher once they are ready to receive faults.
+func (r *run) startProcesses() error {
+	if err := r.startWorkers(); err != nil {
+		return err
+	}
+	r.begin(r.source())
+	return r.awaitLoad()
+}
+
+func (r *run) startWorkers() error {
+	r.starting.Store(true)
+	defer r.starting.Store(false)
+	r.begin(r.workers()...)
+	if err := r.awaitWorkers(); err != nil {
+		return err
+	}
+	if r.options.Service != nil { // the reference worker is never busy for long
+		r.tasks.Go(r.watchStarvation)
+	}
+	return nil
+}
+
+// awaitWorkers waits until all workers run and have subscribed.
+func (r *run) awaitWorkers() error {
+	var unready *process
+	_, err := r.wait(startTime, func() bool {
+		unready = r.unreadyWorker(true)
+		return unready == nil || r.record.pollsAnotherQueue()
+	})
+	if err != nil || unready == nil {
+		return err
+	}
+	return fmt.Errorf("%w: %s %s%s", ErrWorker, unready.name, r.whyNotSubscribed(), unready.stderr.quoted(r.options.URI))
+}
+
+// awaitLoad waits for the first event. The publisher may start slowly, or exit without publishing.
+func (r *run) awaitLoad() error {
+	_, err := r.wait(startTime, func() bool { return r.record.count() > 0 || r.source().isDone() })
+	return err
+}
+
+// firstFaultGrace is extra time for the first fault to fire. Without it, a short run on a busy
+// machine might inject none.
+const firstFaultGrace = 10 * time.Second
+
+// injectRandom injects one fault after another until the deadline.
+func (r *run) injectRandom(mix faultMix, random, drops *rand.Rand, until time.Time) {
+	for end := until.Add(firstFaultGrace); r.runningBefore(end); end = until {
+		pause, fault := mix.next(random)
+		sleep(r.context, pause)
+		for hitsPrimary(fault.Kind) && r.failovers.Load() > 0 && r.runningBefore(end) {
+			sleep(r.context, pollInterval)
+		}
+		r.faults.add(fault)
+		if drop, ok := nextDrop(drops); ok {
+			r.drops.add(drop)
+		}
+		for waited := time.Duration(0); r.runningBefore(end) && len(r.faults.remaining()) > 0; waited += pollInterval {
+			if sleep(r.context, pollInterval); waited >= maxPointWait {
+				r.faults.allowAnyPoint()
+			}
+		}
+	}
+	r.faults.clear()
+	r.drops.clear()
+}
+
+// awaitFaults waits until all faults have fired, or until the deadline.
+func (r *run) awaitFaults(until time.Time) {
+	for r.runningBefore(until) && len(r.faults.remaining()) > 0 {
+		sleep(r.context, pollInterval)
+	}
+	r.faults.clear()
+}
+
+func (r *run) runningBefore(until time.Time) bool {
+	return time.Now().Before(until) && r.context.Err() == nil && len(r.errs) == 0
+}
+
+// maxPointWait is how long a fault waits for its injection point. After that it fires at the next
+// eligible one.
+const maxPointWait = 500 * time.Millisecond
+
+// finish stops the publisher, waits for all events to settle and ends the round. The last round
+// also stops the workers.
+func (r *run) finish(last bool, timeout time.Duration) (*Round, error) {
+	source := r.source()
+	source.terminate(true)
+	settled, err := r.settle(timeout, func() bool { return source.alive(0) == nil })
+	if err != nil {
+		return nil, err
+	}
+	vitals := r.vitals()
+	reason := "everything has ended"
+	if last {
+		reason = r.close()
+	}
+	events := r.record.count()
+	finished, err := r.nextRound(reason)
+	if err != nil {
+		return nil, err
+	}
+	round := &Round{
+		Settled: settled, Events: events, Faults: finished.injected, Slow: time.Duration(r.maxStall.Load()),
+		Lease: r.lease(), Vitals: vitals, Unknown: finished.unknown, visits: finished.visits,
+	}
+	if r.options.Service != nil {
+		finished.complete = func(events []journal.Event) []journal.Event {
+			round.HandlersVisible = r.record.seesHandlers(finished)
+			if round.HandlersVisible {
+				return completeHandlers(events)
+			}
+			return withoutHandlers(events)
+		}
+	}
+	round.Journal = r.journal(finished)
+	return round, nil
+}
+
+// count returns the number of events in this round.
+func (r *record) count() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.events)
+}

@@ -1,0 +1,135 @@
+package player
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+// Faster is the factor by which all durations are shortened from the simulation, where waiting is
+// free: a lease lasts 2 s instead of 30.
+const Faster = 15
+
+// ErrUnfit is wrapped by errors about scenarios that cannot run on real processes.
+var ErrUnfit = errors.New("chaos: not for real processes")
+
+// Scenario runs a simulation scenario on real processes. The result can be checked and rendered
+// like a simulated run. An error means that the scenario or the database is unusable.
+func Scenario(ctx context.Context, options Options, scenario *scenarios.Scenario, variant scenarios.Variant) (result *Result, err error) {
+	if err := Fits(scenario, variant); err != nil {
+		return nil, err
+	}
+	plan := scenario.Plan(variant, faults.Listed)
+	workload := speedUp(scenario.Workload.In(variant))
+	for i := range plan.Faults {
+		plan.Faults[i].Span = (plan.Faults[i].Span / Faster).Round(time.Millisecond)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	r, err := start(ctx, options, workload)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, r.release(cancel)) }()
+	if slices.ContainsFunc(plan.Faults, func(f faults.Fault) bool { return hitsPrimary(f.Kind) }) {
+		if why := r.database.whyNoStepDown(ctx); why != "" {
+			return nil, fmt.Errorf("%w: %s", ErrInconclusive, why)
+		}
+	}
+	r.plan(plan.Faults...)
+	r.addProcesses(workload.Replicas)
+	r.begin(r.workers()...)
+	if len(r.drops.remaining()) > 0 {
+		if err := r.awaitStreams(); err != nil {
+			return nil, err
+		}
+	}
+	r.begin(r.source())
+	settled, err := r.settle(time.Minute, r.isPublished)
+	if err != nil {
+		return nil, err
+	}
+	finished, err := r.nextRound(r.close())
+	if err != nil {
+		return nil, err
+	}
+	return &Result{Settled: settled, Slow: time.Duration(r.maxStall.Load()), Run: &scenarios.Run{
+		Scenario: scenario, Variant: variant, Workload: workload, Plan: plan, Journal: r.journal(finished),
+		Unstruck: slices.Concat(r.faults.remaining(), r.drops.remaining()),
+	}}, nil
+}
+
+// Result is the outcome of a run.
+type Result struct {
+	*scenarios.Run
+	Settled bool          // all events settled in time
+	Slow    time.Duration // the longest machine stall, if significant
+}
+
+// Fits returns an error if the scenario needs a fault or workload that real processes do not
+// support. The error lists the scenarios that fit.
+func Fits(s *scenarios.Scenario, variant scenarios.Variant) error {
+	problem := whyUnsupported(s, variant)
+	if problem == "" {
+		return nil
+	}
+	var fitting []string
+	for i := range scenarios.All {
+		if whyUnsupported(&scenarios.All[i], variant) == "" {
+			fitting = append(fitting, scenarios.All[i].Name)
+		}
+	}
+	return fmt.Errorf("%w: %s has %s; these scenarios fit: %s", ErrUnfit, s.Name, problem, strings.Join(fitting, ", "))
+}
+
+func whyUnsupported(s *scenarios.Scenario, variant scenarios.Variant) (problem string) {
+	for _, fault := range s.Plan(variant, faults.Listed).Faults {
+		if !slices.Contains(supportedKinds, fault.Kind) {
+			return "the fault " + string(fault.Kind)
+		}
+	}
+	for _, topic := range s.Workload.Topics {
+		if topic.Delay > 0 || topic.Do.SnoozeUntil > 0 {
+			return "a delay or a snooze in virtual time"
+		}
+	}
+	other := s.Workload
+	other.ClientTimeout = 0 // workers always have the recommended one
+	other.Topics, other.Workers, other.LockTimeout, other.PollInterval, other.PublishAt = nil, 0, 0, 0, 0
+	other.Standby, other.DiscoveryBatch, other.ReconcileBatch, other.Replicas = 0, 0, 0, 0
+	if rest := other.String(); rest != "{}" {
+		return "a load that needs the simulation: " + rest
+	}
+	return ""
+}
+
+// speedUp divides the workload's durations by Faster, after applying the engine's defaults.
+func speedUp(w scenarios.Workload) scenarios.Workload {
+	defaults := func(d *time.Duration, otherwise time.Duration) {
+		if *d == 0 {
+			*d = otherwise
+		}
+		*d /= Faster
+	}
+	defaults(&w.LockTimeout, 30*time.Second)
+	defaults(&w.PollInterval, 3*time.Second)
+	w.PublishAt /= Faster
+	w.Topics = slices.Clone(w.Topics)
+	for i := range w.Topics {
+		topic := &w.Topics[i]
+		topic.Pause /= Faster
+		topic.Do.Time /= Faster
+		topic.Options.Timeout /= Faster
+		if topic.Options.RetryDelay != engine.NoDelay {
+			defaults(&topic.Options.RetryDelay, time.Second)
+		}
+	}
+	return w
+}

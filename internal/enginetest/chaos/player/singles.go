@@ -1,0 +1,114 @@
+package player
+
+// Single faults, as in the simulation: a round without a fault shows which steps a service takes,
+// and then each fault is injected once at each of them.
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+// visit is a step that a worker has taken.
+type visit struct {
+	point   string
+	command bool // false for a step of a handler
+	// effective is false for a write that has matched nothing, as most polls do.
+	effective, writes bool
+}
+
+// singleFault is a kind of fault at one position. Its span is in halves of a lease.
+type singleFault struct {
+	kind       faults.Kind
+	position   faults.Position
+	halfLeases int
+	at         func(visit) bool
+}
+
+func atAny(visit) bool       { return true }
+func atCommand(v visit) bool { return v.command }
+func atWrite(v visit) bool   { return v.writes }
+func atChange(v visit) bool  { return v.writes && v.effective }
+
+// singleFaults leaves out what equals another entry: a crash after a read is one before it.
+var singleFaults = []singleFault{
+	{faults.Crash, faults.Before, 0, atAny},
+	{faults.Crash, faults.After, 0, atChange},
+	{Restart, faults.Before, 0, atAny},
+	{faults.Freeze, faults.After, 3, func(v visit) bool { return v.effective }},
+	{faults.Stall, faults.Before, 3, atCommand},
+	{faults.Partition, faults.Before, 3, atCommand},
+	{faults.LoseCall, faults.Before, 0, atCommand},
+	{faults.LoseReply, faults.Unanswered, 0, atChange},
+	{faults.LateCommand, faults.Before, 1, atWrite},
+	{faults.Conflict, faults.Before, 0, atWrite},
+	{faults.Refuse, faults.Before, 0, atCommand},
+}
+
+// singlePatience lets a fault wait for a command that the worker sends only now and then.
+const singlePatience = 4 * time.Second
+
+// Scenes returns the trials without a fault. Together they lead a worker through its usual steps.
+func (b *Bench) Scenes() []Trial {
+	// By pigeonhole, some worker is offered more events than it may run at once.
+	workers := len(b.run.processes) - 1
+	backlog := workers * (max(1, b.run.options.Service.Concurrency) + 1)
+	return []Trial{
+		{Name: "a backlog", events: backlog, script: script{hold: backlogHold}},
+		{Name: "a failing handler", script: script{fails: true}},
+		{Name: "a slow handler", script: script{leases: 2}},
+	}
+}
+
+// SingleFaults returns the trials for the scenes, given the round of each. A command gets its
+// faults in the first scene that has sent it, and a handler in every scene.
+func (b *Bench) SingleFaults(scenes []Trial, rounds []*Round) (trials []Trial) {
+	lease := b.run.lease()
+	planned := map[faults.Fault]bool{}
+	for i, scene := range scenes {
+		for _, v := range rounds[i].visits {
+			for _, single := range singleFaults {
+				fault := single.faultAt(v.point, lease)
+				if !single.at(v) || (v.command && planned[fault]) {
+					continue
+				}
+				planned[fault] = true
+				trial := scene
+				trial.Name = fmt.Sprintf("%s %s %s, with %s", fault.Kind, fault.Position, fault.Point, scene.Name)
+				trial.faults = []faults.Fault{fault}
+				trial.Patience = singlePatience
+				trials = append(trials, trial)
+			}
+		}
+	}
+	return trials
+}
+
+func (s singleFault) faultAt(point string, lease time.Duration) faults.Fault {
+	span := time.Duration(s.halfLeases) * lease / 2
+	if s.kind == faults.Crash {
+		span = restartAfter
+	}
+	return faults.Fault{Kind: s.kind, Process: faults.AnyProcess, Point: point, Position: s.position, Occurrence: 1, Span: span}
+}
+
+// noteVisit remembers a step of a worker. Steps that only a starting worker takes are left out,
+// since no trial reaches them again, and so is the end of a handler, which its next command covers.
+func (r *record) noteVisit(l *incarnation, v visit) {
+	atStart := strings.HasPrefix(v.point, "startup.") || strings.HasPrefix(v.point, "subscription.")
+	if l.name == publisher || v.point == "" || v.point == protocol.HandlerEnd || atStart {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	i := slices.IndexFunc(r.visits, func(known visit) bool { return known.point == v.point })
+	if i < 0 {
+		r.visits = append(r.visits, v)
+	} else if v.effective {
+		r.visits[i] = v
+	}
+}

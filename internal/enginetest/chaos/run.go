@@ -1,0 +1,155 @@
+// Package chaos runs a chaos test for "simrun chaos" or the gate: it starts the database, has
+// package player inject faults, and turns the journals into a verdict.
+package chaos
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/player"
+	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+// Config describes a chaos run.
+type Config struct {
+	Scenario *scenarios.Scenario // nil for random faults
+	Variant  scenarios.Variant
+	Plan     player.Plan
+	Service  player.Service // without Workers, the built-in worker runs
+	Database string         // empty for a temporary one
+	MongoDB  string         // see CheckMongoDB
+	Mutant   string         // enabled in the built-in worker
+	Save     string         // the directory for the records of failed rounds
+	Again    string         // the command that repeats the run; Run redacts it
+}
+
+// open starts the database, and returns the options of a run on it. The executable must be simrun:
+// its commands "work" and "model" are the child processes.
+func (c *Config) open(ctx context.Context) (options player.Options, db database, err error) {
+	simrun, err := os.Executable()
+	if err != nil {
+		return options, db, err
+	}
+	db, err = openDatabase(ctx, c.MongoDB, simrun)
+	if err != nil {
+		return options, db, err
+	}
+	c.Again = redact.Text(c.Again, db.uri)
+	options = player.Options{URI: db.uri, Database: c.Database, Self: []string{simrun, "work"}, Primary: db.primary}
+	if c.Mutant != "" {
+		options.Self = append(options.Self, c.Mutant)
+	}
+	if len(c.Service.Workers) > 0 {
+		options.Service = &c.Service
+	}
+	return options, db, nil
+}
+
+func (c *Config) newReport() *Report {
+	return &Report{
+		Result:    reports.Result{Kind: "chaos", Name: c.name(), Checks: []reports.Check{}, Reproduce: c.Again},
+		ofService: len(c.Service.Workers) > 0,
+	}
+}
+
+// Run writes progress and the verdict to out.
+func (c *Config) Run(ctx context.Context, out io.Writer) (*Report, error) {
+	options, db, err := c.open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	report := c.newReport()
+	options.Warn = report.warn
+	c.introduce(out, db.description)
+	err = c.inject(ctx, options, out, report)
+	if err := db.close(); err != nil {
+		report.warn("could not stop the database: " + err.Error())
+	}
+	report.countUnknown()
+	if err := report.unlessInconclusive(err); err != nil {
+		if report.Result.Note != "" {
+			err = fmt.Errorf("%w\nWarning: %s", err, report.Result.Note)
+		}
+		return nil, err
+	}
+	return report, report.conclude(out)
+}
+
+func (c *Config) name() string {
+	switch {
+	case c.Scenario == nil:
+		return "drawn faults" // released in results.json
+	case len(c.Service.Workers) > 0:
+		return c.Scenario.Name
+	}
+	return c.Scenario.Name + " " + c.Variant.String()
+}
+
+func (c *Config) introduce(out io.Writer, database string) {
+	switch s := c.Scenario; {
+	case s == nil:
+		fmt.Fprintf(out, "%d workers and a publisher, real processes on %s, for %v. Random seed: %d.\n\n",
+			c.Plan.Workers, database, c.Plan.Duration, c.Plan.Seed)
+	case len(c.Service.Workers) > 0:
+		fmt.Fprintf(out, "%s: %s\n%d processes of your service on %s\n\n",
+			s.Name, s.Title, c.Plan.Workers, database)
+	default:
+		fmt.Fprintf(out, "%s: %s\n%s, real processes on %s\n\n%s\n\n",
+			s.Name, s.Title, c.Variant, database, wrap(s.Story, 100))
+		fmt.Fprintf(out, "All times are %d times shorter than in the simulation: "+
+			"a lease lasts 2 s, not 30.\n\n", player.Faster)
+	}
+}
+
+func (c *Config) inject(ctx context.Context, options player.Options, out io.Writer, r *Report) error {
+	switch {
+	case c.Scenario == nil:
+		options.Say = out
+		random := &randomRun{Report: r, out: out, save: c.saveRound}
+		if err := player.Storm(ctx, options, c.Plan, random.addRound); err != nil {
+			return err
+		}
+		random.finish()
+		return nil
+	case options.Service != nil:
+		return player.WithBench(ctx, options, c.Plan.Workers, func(bench *player.Bench) error {
+			return c.tryScenario(bench, out, r)
+		})
+	}
+	result, err := player.Scenario(ctx, options, c.Scenario, c.Variant)
+	if err != nil {
+		return err
+	}
+	r.judgeScenario(result)
+	return r.printRun(out, c.Scenario)
+}
+
+// tryScenario waits longer for its fault than a table does: a handler that the run cannot fail may
+// fail by itself.
+func (c *Config) tryScenario(bench *player.Bench, out io.Writer, r *Report) error {
+	trial, err := player.Row(c.Scenario.Name)
+	if err != nil {
+		return err
+	}
+	trial.Patience = c.Plan.Duration
+	round, err := bench.Try(trial)
+	if err != nil {
+		return err
+	}
+	r.judgeRow(c.Scenario, round)
+	return r.printRun(out, c.Scenario)
+}
+
+func (c *Config) saveRound(round *player.Round, record []byte) (path string, err error) {
+	if err := os.MkdirAll(c.Save, 0o777); err != nil {
+		return "", fmt.Errorf("--save: %w", err)
+	}
+	path = filepath.Join(c.Save, fmt.Sprintf("chaos-seed-%d-round-%d-%s.txt",
+		c.Plan.Seed, round.Number, round.Journal.Hash()[:8]))
+	return path, os.WriteFile(path, record, 0o666)
+}

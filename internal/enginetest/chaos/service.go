@@ -1,0 +1,110 @@
+package chaos
+
+// Judges the rounds of a user's service, of which less is known than of the built-in worker.
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/player"
+	"github.com/fencepost-sim/fencepost/properties"
+	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/scenarios"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// judgeRound checks what the round shows. It returns the result without adding it to the report.
+func (r *Report) judgeRound(round *player.Round, more ...reports.Check) reports.Result {
+	checks := append([]reports.Check{recoveryCheck(round.Settled)}, more...)
+	r.stall = max(r.stall, round.Slow)
+	if !r.ofService {
+		return r.judge(round.Journal, nil, checks...)
+	}
+	if r.unknown == nil {
+		r.unknown = map[string]int{}
+	}
+	for command, count := range round.Unknown {
+		r.unknown[command] += count
+	}
+	if !round.HandlersVisible {
+		return r.judge(round.Journal, player.Judged, checks...)
+	}
+	r.sawHandlers = true
+	return r.judge(round.Journal, player.JudgedWithHandlers, append(checks, closingCheck(round.Journal))...)
+}
+
+// invisibleHandlers explains what a service's run lacks without the call of its handlers.
+const invisibleHandlers = "not every handler posts its event to " + player.HandlerVariable
+
+// countUnknown puts the commands that were not recognized into the result.
+func (r *Report) countUnknown() {
+	var counts []string
+	for _, command := range slices.Sorted(maps.Keys(r.unknown)) {
+		counts = append(counts, fmt.Sprintf("%s (%d)", command, r.unknown[command]))
+	}
+	if len(counts) > 0 {
+		r.warn("these commands were not recognized, and got no fault: " + strings.Join(counts, ", "))
+	}
+	r.unknown = nil
+}
+
+// judgeRow makes the report that of one row of a service's table.
+func (r *Report) judgeRow(s *scenarios.Scenario, round *player.Round) {
+	outcome, differences := compareWithScenario(s, round)
+	var checks []reports.Check
+	switch {
+	case len(round.Faults) == 0:
+		r.inconclusive(whyNotInjected(s, round))
+	case round.HandlersVisible:
+		checks = append(checks, r.expectedCheck(differences, round.Slow, round.Lease))
+	}
+	r.Result = r.judgeRound(round, checks...)
+	r.keepRun(&scenarios.Run{Journal: round.Journal}, outcome)
+}
+
+func whyNotInjected(s *scenarios.Scenario, round *player.Round) string {
+	const reason = "no worker reached the injection point"
+	switch {
+	case s.Name == "dropped-notification":
+		return reason + ": none got a notification from a change stream"
+	case !round.HandlersVisible:
+		return reason + ", and " + invisibleHandlers
+	}
+	return reason
+}
+
+// compareWithScenario finds the event that the fault has hit: one that has ended as the scenario
+// expects, or else the one with the most attempts. The invariants judge the others.
+func compareWithScenario(s *scenarios.Scenario, round *player.Round) (hit scenarios.Outcome, differences []string) {
+	var state *properties.State
+	properties.Fold(round.Journal, func(now *properties.State, _ *journal.Event) { state = now })
+	outcomes := scenarios.Outcomes(round.Journal)
+	slices.SortStableFunc(outcomes, func(a, b scenarios.Outcome) int { return cmp.Compare(len(b.Attempts), len(a.Attempts)) })
+	differences = []string{"events: 0, expected at least 1"}
+	for i, outcome := range outcomes {
+		variant := scenarios.DefaultVariant
+		if policy := state.SubscriptionOf(outcome.Group, outcome.Topic); policy != nil && (policy.AtMostOnce || policy.MaxRetries == 0) {
+			variant.Delivery = engine.AtMostOnce
+		}
+		want := s.Expect(variant)
+		got := describe(outcome.Starts, outcome.Effects, outcome.Attempts, outcome.Status)
+		wanted := describe(want.Starts, want.Effects, want.Attempts, want.Status)
+		if got == wanted {
+			return outcome, nil
+		}
+		if i == 0 {
+			hit = outcome
+			differences = []string{"expected " + wanted + "; saw " + got}
+		}
+	}
+	return hit, differences
+}
+
+func describe(starts, effects int, attempts []string, status string) string {
+	return fmt.Sprintf("handler starts: %d, side effects: %d, attempts: [%s], delivery: %s",
+		starts, effects, strings.Join(attempts, ", "), cmp.Or(status, "none"))
+}
