@@ -58,7 +58,7 @@ func (n *names) observe(write *journal.Write) {
 		n.nameDocument(write.Key, "delivery of "+n.number(event, "E")+n.groupSuffix(group))
 	case kind == "history":
 		n.events[write.Key] = event
-		attempt, _ := document.Get(write.Document, "attempt").(int64)
+		attempt := document.Integer(document.Get(write.Document, "attempt"))
 		n.nameDocument(write.Key, fmt.Sprintf("%s attempt %d%s", n.number(event, "E"), attempt, n.groupSuffix(group)))
 	case kind == "subscriptions" && group != "":
 		n.name(write.Key, group+" ← "+document.Text(write.Document, "topic"))

@@ -145,7 +145,7 @@ func (t *engineView) describeWrite(write *journal.Write) string {
 	d := write.Document
 	what := ""
 	if id := document.Text(d, "eventId"); id != "" {
-		number, _ := document.Get(d, "attempt").(int64)
+		number := document.Integer(document.Get(d, "attempt"))
 		what = fmt.Sprintf("%s, attempt %d", t.name(id), number)
 	}
 	isNew := !t.written[write.Key]

@@ -123,13 +123,7 @@ func (o *outcomes) of(event, group string) *Outcome {
 }
 
 func attemptNumber(attempt bson.D) int64 {
-	for _, field := range attempt {
-		if field.Key == "attempt" {
-			n, _ := field.Value.(int64)
-			return n
-		}
-	}
-	return 0
+	return document.Integer(document.Get(attempt, "attempt"))
 }
 
 func attemptResult(attempt bson.D) string {

@@ -105,7 +105,7 @@ jobs:
       matrix:
         step: ${{ fromJSON(needs.list.outputs.long) }}
     env:
-      FENCEPOST_MONGODB_IMAGE: mongo:8
+      FENCEPOST_MONGODB_IMAGE: mongo:7
     steps:
       - uses: actions/checkout@v6
         with:

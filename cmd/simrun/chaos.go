@@ -11,6 +11,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos"
@@ -26,7 +27,7 @@ var chaosCommand = &command{
 Values of --mongodb:
   model               the MongoDB model, in a process of its own
   local, local=1      a temporary replica set of 3 members, or 1; needs mongod
-  container[=IMAGE]   MongoDB in Docker (default mongo:8)
+  container[=IMAGE]   MongoDB in Docker (default mongo:7)
   env[=NAME]          the URI in FENCEPOST_TEST_MONGODB_URI, or in NAME
   mongodb://...       your replica set; a database is created and dropped`,
 	examples: `  simrun chaos --scenario crash-after-side-effect
@@ -77,6 +78,12 @@ func defineService(f *flagSet, s *chaos.Config) {
 	f.number(&s.Service.Concurrency, "concurrency", 1, 1000, "handlers of a topic that one process may run at once")
 	f.text(&s.Service.URIVariable, "uri-env", "NAME", "variable for your service's URI (default FENCEPOST_MONGODB_URI)")
 	f.text(&s.Database, "database", "NAME", "database to use and keep; it must have no events yet")
+	f.custom("known", "LINE", "", "a failure that does not fail the run; repeatable", s.Known.Add)
+	var approvals outcome.Approvals
+	f.custom("ignore", "NAME", "", "collection or field that is not compared; repeatable", func(name string) error {
+		s.Service.Ignored = &approvals.Ignored
+		return approvals.Add(outcome.Ignore, name)
+	})
 }
 
 func (s *chaosOptions) check(c *call) (err error) {
@@ -128,7 +135,7 @@ func (s *chaosOptions) check(c *call) (err error) {
 
 // checkService rejects a service without load, and service flags without a service.
 func (s *chaosOptions) checkService(given func(flag string) bool) error {
-	for _, other := range []string{"publish", "load", "uri-env", "replace", "concurrency"} {
+	for _, other := range []string{"publish", "load", "uri-env", "replace", "concurrency", "known", "ignore"} {
 		if given(other) && !given("worker") {
 			return fmt.Errorf("--%s goes with --worker, which names your service", other)
 		}

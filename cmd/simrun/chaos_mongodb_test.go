@@ -54,7 +54,7 @@ func mongoClient(t *testing.T, uri string) *mongo.Client {
 
 func expectNoChaosDatabase(t *testing.T, uri string) {
 	t.Helper()
-	filter := bson.M{"name": bson.M{"$regex": "^fencepost_chaos"}}
+	filter := bson.M{"name": bson.M{"$regex": "^chaos_"}}
 	if left, err := mongoClient(t, uri).ListDatabaseNames(t.Context(), filter); err != nil || len(left) > 0 {
 		t.Errorf("databases left behind: %v, %v", left, err)
 	}

@@ -29,10 +29,11 @@ flags. The last three sections check Fencepost's own engine.
               faults, race, no-race, no-real-runs, short, run, skip, tags,
               shuffle, seed
   chaos       "simrun chaos": scenario, variant, duration, seed, workers,
-              worker, publish, load, database, uri-env, concurrency, mongodb
+              worker, publish, load, database, uri-env, concurrency, mongodb,
+              known, ignore
   table       "simrun table" on real processes: mongodb, variant, worker,
-              publish, workers, database, uri-env, concurrency, single-faults,
-              only
+              publish, publisher, queue, workers, database, uri-env,
+              concurrency, single-faults, parallel, only, known, ignore
   scenarios   "simrun --scenario": names, variants, runs, seed, schedule, guard
   search      "simrun explore": strategy, runs, seed, depth, coverage, exercised
   mutants     "simrun mutants": a list of names, or all. A mutant that can be

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"slices"
 	"strings"
 
@@ -21,8 +23,9 @@ var tableCommand = &command{
 for a dropped notification. Each row is one run of a scenario.
 
 The runs are simulated, unless --mongodb or --worker asks for real processes.
-"simrun help chaos" has the values of --mongodb. Your service can be any worker
-of the protocol. Its handlers post their event to FENCEPOST_HANDLER_URL.`,
+"simrun help chaos" has the values of --mongodb. Your service can be a worker of
+any queue on MongoDB. Each run must leave its own collections as a run without
+faults does. A worker of the protocol is checked for the invariants too.`,
 	examples: `  simrun table
   simrun table --report out
   simrun table --variant at-most-once,unordered,1
@@ -49,6 +52,16 @@ func (o *tableOptions) define(f *flagSet) {
 	f.json(&o.JSON)
 	f.text(&o.real.MongoDB, "mongodb", "WHICH", "the server for real processes (default model)")
 	defineService(f, &o.real.Config)
+	f.custom("publisher", "COMMAND", "", "program that publishes FENCEPOST_EVENTS events, and exits", func(command string) error {
+		o.real.Service.Publisher = command
+		return notBlank(command, "a shell command that publishes to your queue")
+	})
+	f.custom("queue", "NAME", "", "collection of your queue (default: those that it polls); repeatable", func(pattern string) error {
+		o.real.Service.Queue = append(o.real.Service.Queue, pattern)
+		_, err := path.Match(pattern, "")
+		return cmp.Or(err, notBlank(pattern, "the name of a collection, in which * matches anything"))
+	})
+	f.number(&o.real.Parallel, "parallel", 1, 100, "runs at once, each in its own database (default: as the machine allows)")
 	f.number(&o.real.Plan.Workers, "workers", 1, 100, "number of processes of your service")
 	f.toggle(&o.real.SingleFaults, "single-faults", "also inject each fault at each command of your service")
 	f.text(&o.real.Only, "only", "NAME", "run the rows and single faults whose names begin so")
@@ -61,7 +74,9 @@ func (o *tableOptions) check(c *call) (err error) {
 	if err != nil {
 		return err
 	}
-	for _, flag := range []string{"publish", "uri-env", "concurrency", "database", "workers", "single-faults"} {
+	for _, flag := range []string{
+		"publish", "publisher", "queue", "uri-env", "concurrency", "database", "workers", "single-faults", "parallel", "known", "ignore",
+	} {
 		if given(flag) && !given("worker") {
 			return fmt.Errorf("--%s goes with --worker, which names your service", flag)
 		}
@@ -76,8 +91,10 @@ func (o *tableOptions) check(c *call) (err error) {
 		return errors.New("--seed is for the simulation, and does not go with --mongodb or --worker")
 	case given("worker") && given("variant"):
 		return errors.New("--variant is for the built-in worker; your service has its own configuration")
-	case given("worker") && !given("publish"):
-		return errors.New("--worker needs an event: give --publish TOPIC=JSON")
+	case given("worker") && given("publish") == given("publisher"):
+		return errors.New("--worker needs an event: give --publish TOPIC=JSON or --publisher COMMAND, but not both")
+	case given("database") && o.real.Parallel > 1:
+		return errors.New("--parallel needs a database for each run, and does not go with --database")
 	case !given("mongodb"):
 		o.real.MongoDB = "model"
 	}
@@ -116,8 +133,8 @@ func (o *tableOptions) run(ctx context.Context, c *call) error {
 	if o.Report != "" {
 		err = o.writeReport(result, text)
 	}
-	if o.JSON {
-		err = errors.Join(err, campaign.WriteJSON(c.out, result.Table))
+	if o.JSON && len(result.Tables) > 0 {
+		err = errors.Join(err, campaign.WriteJSON(c.out, result.Tables[0]))
 	}
 	return verdict(result.Holds(), err)
 }

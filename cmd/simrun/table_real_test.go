@@ -28,7 +28,10 @@ func service(t *testing.T, flags ...string) string {
 // wantTable runs "simrun table" on a service, checks its exit status and returns its output.
 func wantTable(t *testing.T, wantExit int, worker string, flags ...string) string {
 	t.Helper()
-	line := append([]string{"table", "--worker", worker, "--workers", "2", "--publish", "order.created={}"}, flags...)
+	line := append([]string{"table", "--worker", worker, "--workers", "2"}, flags...)
+	if !slices.Contains(flags, "--publisher") {
+		line = append(line, "--publish", "order.created={}")
+	}
 	exit, out, stderr := simrun(line...)
 	if exit != wantExit {
 		t.Errorf("%q: want exit %d, got %d:\n%s%s", flags, wantExit, exit, out, stderr)
@@ -115,14 +118,11 @@ func TestARowWhoseFaultWasNotInjectedIsNoPass(t *testing.T) {
 	wantNone(t, out, " ok")
 }
 
-func TestAWorkerThatCannotBeFollowedIsRefusedWithTheReason(t *testing.T) {
+func TestAServiceThatCannotBeJudgedIsRefusedWithTheReason(t *testing.T) {
 	t.Parallel()
 	for want, flags := range map[string][]string{
-		"it has sent find jobs, and no command of the protocol": {"-unsubscribed", "-send", `{"find": "jobs"}`},
-		`it takes a lease with "findAndModify shop.queue.deliveries"`: {
-			"-send", `{"findAndModify": "shop.queue.deliveries", "query": {"_id": 1}, "update": {"$set": {"lockToken": "t"}}}`,
-		},
-		`with id, topic, consumerGroup and attempt: got id "", topic ""`: {"-body", `{"number": 1}`},
+		"it polls jobs, and has no PREFIX.subscriptions; give --publisher COMMAND": {"-jobs"},
+		`with id, topic, consumerGroup and attempt: got id "", topic ""`:           {"-body", `{"number": 1}`},
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()

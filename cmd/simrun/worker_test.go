@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/x/mongo/driver/connstring"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/player"
@@ -43,9 +45,14 @@ func (s uncommented) Watch(ctx context.Context, watch store.Watch) (store.Stream
 
 // testService holds the flags of the service.
 type testService struct {
-	mutant, body, send                            string
+	mutant, body, send, flaw                      string
 	ordered, atMostOnce, stubborn, silent, abrupt bool
-	unsubscribed                                  bool
+	// write is how the handler writes to the ledger. See writeLine.
+	write string
+	// jobs makes the service a worker of the queue in jobs_test.go, and publish its publisher.
+	jobs, publish bool
+	retention     time.Duration
+	topics        string
 }
 
 func runTestService(args []string) error {
@@ -59,7 +66,12 @@ func runTestService(args []string) error {
 	flags.BoolVar(&s.stubborn, "stubborn", false, "ignore the handler's context")
 	flags.BoolVar(&s.silent, "silent", false, "do not post events")
 	flags.BoolVar(&s.abrupt, "abrupt", false, "exit at SIGTERM, without Close")
-	flags.BoolVar(&s.unsubscribed, "unsubscribed", false, "open no engine")
+	flags.StringVar(&s.write, "write", "", "insert, upsert, first-attempt or guarded")
+	flags.BoolVar(&s.jobs, "jobs", false, "work on a queue that does not follow the protocol")
+	flags.StringVar(&s.flaw, "flaw", "", "a bug of that queue")
+	flags.BoolVar(&s.publish, "publish", false, "publish to that queue")
+	flags.DurationVar(&s.retention, "retention", 0, "of the history")
+	flags.StringVar(&s.topics, "topics", "order.created", "separated by commas")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -74,8 +86,11 @@ func runTestService(args []string) error {
 		return err
 	}
 	db := client.Database(uri.Database)
-	if s.unsubscribed {
-		return s.wait(ctx, db)
+	switch {
+	case s.publish:
+		return s.publishJobs(ctx, db)
+	case s.jobs:
+		return s.workOnJobs(ctx, db)
 	}
 	eng, err := s.subscribe(ctx, db)
 	if err != nil {
@@ -113,7 +128,7 @@ func (s testService) subscribe(ctx context.Context, db *mongo.Database) (*engine
 	}
 	eng, err := engine.Open(ctx, engine.Options{
 		Store: commands, ConsumerGroup: "billing", CollectionPrefix: "shop.queue",
-		LockTimeout: 2 * time.Second, PollInterval: 200 * time.Millisecond,
+		LockTimeout: 2 * time.Second, PollInterval: 200 * time.Millisecond, HistoryRetention: s.retention,
 	})
 	if err != nil {
 		return nil, err
@@ -122,11 +137,47 @@ func (s testService) subscribe(ctx context.Context, db *mongo.Database) (*engine
 	if s.atMostOnce {
 		policy.Delivery = engine.AtMostOnce
 	}
-	_, err = engine.NewTopic[bson.M]("order.created").Subscribe(ctx, eng, policy, s.handle)
-	return eng, err
+	handler := func(ctx context.Context, event engine.Event[bson.M]) error {
+		if err := s.post(ctx, event); err != nil {
+			return err
+		}
+		return s.writeLine(ctx, db, event.ID, event.Attempt)
+	}
+	if s.write == "guarded" {
+		guard, err := enginemongo.Init(ctx, db, enginemongo.Options{})
+		if err != nil {
+			return nil, err
+		}
+		handler = enginemongo.Handler(guard, handler)
+	}
+	for topic := range strings.SplitSeq(s.topics, ",") {
+		if _, err := engine.NewTopic[bson.M](topic).Subscribe(ctx, eng, policy, handler); err != nil {
+			return nil, err
+		}
+	}
+	return eng, nil
 }
 
-func (s testService) handle(ctx context.Context, event engine.Event[bson.M]) error {
+// writeLine writes an event's line of the ledger. Only an upsert is correct without a guard: an
+// insert doubles the line on a retry, and "first-attempt" takes a retry for a duplicate.
+func (s testService) writeLine(ctx context.Context, db *mongo.Database, event string, attempt int) (err error) {
+	ledger := db.Collection("ledger")
+	line := bson.M{"event": event, "kind": "charge", "at": time.Now(), "process": os.Getpid()}
+	switch s.write {
+	case "insert", "guarded":
+		_, err = ledger.InsertOne(ctx, line)
+	case "upsert":
+		_, err = ledger.UpdateOne(ctx, bson.M{"_id": event}, bson.M{"$setOnInsert": line}, options.UpdateOne().SetUpsert(true))
+	case "first-attempt":
+		if attempt == 1 {
+			_, err = ledger.InsertOne(ctx, line)
+		}
+	}
+	return err
+}
+
+// post makes the handler visible.
+func (s testService) post(ctx context.Context, event engine.Event[bson.M]) error {
 	if s.silent {
 		return nil
 	}

@@ -16,8 +16,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 )
 
-// Image is the default image.
-const Image = "mongo:8"
+// Image is the default image. MongoDB 8 refuses to start on some kernels from Linux 6.19 on.
+const Image = "mongo:7"
 
 // ErrNoDocker is wrapped by the error of Start if Docker is unavailable.
 var ErrNoDocker = errors.New("no Docker runs here")

@@ -21,10 +21,11 @@ type randomRun struct {
 	out  io.Writer
 	save func(round *player.Round, record []byte) (path string, err error)
 
-	events    int
-	injected  []faults.Fault
-	hitWorker bool
-	vitals    []player.Vitals // after each round
+	events     int
+	injected   []faults.Fault
+	hitWorker  bool
+	uncompared []string        // the service's own collections
+	vitals     []player.Vitals // after each round
 }
 
 func (r *randomRun) addRound(round *player.Round) error {
@@ -35,7 +36,12 @@ func (r *randomRun) addRound(round *player.Round) error {
 		return e.Kind == journal.FaultStruck && strings.HasPrefix(j.ProcessName(e.Process), "worker-")
 	})
 	r.vitals = append(r.vitals, round.Vitals)
-	result, verdict := r.judgeRound(round), "everything holds"
+	result, accepted := r.judgeRound(round, "")
+	verdict := "everything holds"
+	if len(accepted) > 0 {
+		verdict = "only known failures"
+	}
+	r.uncompared = round.Data.Unlisted
 	if result.Failed > 0 {
 		verdict = fmt.Sprint("VIOLATIONS: ", len(violationLines(result.Checks...)))
 		if path, err := r.keep(round, result); err != nil {
@@ -53,6 +59,7 @@ func (r *randomRun) addRound(round *player.Round) error {
 	for _, check := range result.Checks {
 		if lines := violationLines(check); len(lines) > 0 {
 			fmt.Fprintf(r.out, "  FAIL  %s\n", lines[0]) // The file has the others.
+			printStory(r.out, check)
 		}
 	}
 	return err
@@ -93,6 +100,9 @@ func resources(v player.Vitals) (text string) {
 
 // finish adds the checks that span all rounds.
 func (r *randomRun) finish() {
+	if len(r.uncompared) > 0 {
+		r.warn(`random faults have no reference, so only "simrun table" compares ` + strings.Join(r.uncompared, ", "))
+	}
 	steady := reports.Check{Name: "steady", Statement: "A long-lived worker leaks no resources."}
 	for _, grown := range player.Grown(r.vitals) {
 		steady.Violations = append(steady.Violations, reports.Violation{What: grown})

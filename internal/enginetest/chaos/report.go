@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -26,12 +27,17 @@ type Report struct {
 	stall time.Duration // the longest, of the machine or the database
 
 	// A scenario has one run, and the outcomes of the events that its fault has hit.
+	window   string // the row of a table
 	run      *scenarios.Run
 	outcomes []scenarios.Outcome
 
 	ofService   bool
-	sawHandlers bool           // of the service, in some round
-	unknown     map[string]int // the service's commands that were not recognized
+	sawHandlers bool     // of the service, in some round
+	collections []string // the service's own, which are compared
+	isForeign   bool     // the service does not follow the protocol
+	known       *Known
+	accepted    []reports.Check // the failed checks that are known
+	unknown     map[string]int  // the service's commands that were not recognized
 }
 
 // Page is the HTML page of a run or a round.
@@ -99,12 +105,25 @@ func (r *Report) inconclusive(reason string) {
 }
 
 // unlessInconclusive returns the error, unless it only makes the run inconclusive.
-func (r *Report) unlessInconclusive(err error) error {
-	if !errors.Is(err, player.ErrInconclusive) {
+func (r *Report) unlessInconclusive(ctx context.Context, err error) error {
+	why := whyInconclusive(ctx, err)
+	if why == "" {
 		return err
 	}
-	r.inconclusive(err.Error())
+	r.inconclusive(why)
 	return nil
+}
+
+// whyInconclusive returns "" for no error, and for one that leaves nothing to report. After Ctrl-C
+// the runs so far still count.
+func whyInconclusive(ctx context.Context, err error) string {
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return "interrupted"
+	case errors.Is(err, player.ErrInconclusive):
+		return strings.TrimPrefix(err.Error(), inconclusivePrefix)
+	}
+	return ""
 }
 
 // judge checks the invariants with the IDs, or all for nil, after the checks that the caller has
@@ -112,7 +131,11 @@ func (r *Report) unlessInconclusive(err error) error {
 func (r *Report) judge(j *journal.Journal, ids []string, first ...reports.Check) reports.Result {
 	result := r.Result
 	result.Runs, result.Failed, result.Checks = 1, 0, first
-	for _, verdict := range properties.Check(j) {
+	var verdicts []properties.Verdict
+	if ids == nil || len(ids) > 0 {
+		verdicts = properties.Check(j)
+	}
+	for _, verdict := range verdicts {
 		p := verdict.Property
 		if ids != nil && !slices.Contains(ids, p.ID) {
 			continue
@@ -176,7 +199,7 @@ func (r *Report) printRemarks(out io.Writer, results ...reports.Result) {
 	if r.Result.Note != "" {
 		fmt.Fprintf(out, "Warning: %s.\n", r.Result.Note)
 	}
-	if r.ofService && !r.sawHandlers {
+	if r.ofService && !r.sawHandlers && !r.isForeign {
 		fmt.Fprintf(out, "Handlers were not judged: %s.\n", invisibleHandlers)
 	}
 	if unchecked := reports.Unchecked(results...); unchecked != "" {
@@ -191,5 +214,8 @@ func (r *Report) verdict() string {
 	case reports.Skipped:
 		return "INCONCLUSIVE: " + strings.TrimPrefix(r.Result.Skipped, inconclusivePrefix)
 	}
-	return "IT HOLDS: no invariant was violated"
+	if len(r.accepted) > 0 {
+		return "IT HOLDS, apart from its known failures"
+	}
+	return "IT HOLDS: no check has failed"
 }

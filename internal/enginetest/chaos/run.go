@@ -8,6 +8,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync"
 
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/player"
@@ -25,7 +27,9 @@ type Config struct {
 	MongoDB  string         // see CheckMongoDB
 	Mutant   string         // enabled in the built-in worker
 	Save     string         // the directory for the records of failed rounds
-	Again    string         // the command that repeats the run; Run redacts it
+	Known    Known
+	Parallel int    // how many trials run at once; zero for the default
+	Again    string // the command that repeats the run; Run redacts it
 }
 
 // open starts the database, and returns the options of a run on it. The executable must be simrun:
@@ -54,6 +58,7 @@ func (c *Config) newReport() *Report {
 	return &Report{
 		Result:    reports.Result{Kind: "chaos", Name: c.name(), Checks: []reports.Check{}, Reproduce: c.Again},
 		ofService: len(c.Service.Workers) > 0,
+		known:     &c.Known,
 	}
 }
 
@@ -64,20 +69,43 @@ func (c *Config) Run(ctx context.Context, out io.Writer) (*Report, error) {
 		return nil, err
 	}
 	report := c.newReport()
-	options.Warn = report.warn
+	var warnings warnings
+	options.Warn = warnings.add
 	c.introduce(out, db.description)
 	err = c.inject(ctx, options, out, report)
 	if err := db.close(); err != nil {
 		report.warn("could not stop the database: " + err.Error())
 	}
+	warnings.moveTo(report)
 	report.countUnknown()
-	if err := report.unlessInconclusive(err); err != nil {
+	if err := report.unlessInconclusive(ctx, err); err != nil {
 		if report.Result.Note != "" {
 			err = fmt.Errorf("%w\nWarning: %s", err, report.Result.Note)
 		}
 		return nil, err
 	}
 	return report, report.conclude(out)
+}
+
+// warnings collects those of runs that go on side by side.
+type warnings struct {
+	mu  sync.Mutex
+	all []string
+}
+
+func (w *warnings) add(warning string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !slices.Contains(w.all, warning) {
+		w.all = append(w.all, warning)
+	}
+}
+
+// moveTo needs all runs to have ended.
+func (w *warnings) moveTo(r *Report) {
+	for _, warning := range w.all {
+		r.warn(warning)
+	}
 }
 
 func (c *Config) name() string {
@@ -117,9 +145,7 @@ func (c *Config) inject(ctx context.Context, options player.Options, out io.Writ
 		random.finish()
 		return nil
 	case options.Service != nil:
-		return player.WithBench(ctx, options, c.Plan.Workers, func(bench *player.Bench) error {
-			return c.tryScenario(bench, out, r)
-		})
+		return c.tryScenario(ctx, options, out, r)
 	}
 	result, err := player.Scenario(ctx, options, c.Scenario, c.Variant)
 	if err != nil {
@@ -131,17 +157,27 @@ func (c *Config) inject(ctx context.Context, options player.Options, out io.Writ
 
 // tryScenario waits longer for its fault than a table does: a handler that the run cannot fail may
 // fail by itself.
-func (c *Config) tryScenario(bench *player.Bench, out io.Writer, r *Report) error {
+func (c *Config) tryScenario(ctx context.Context, options player.Options, out io.Writer, r *Report) error {
 	trial, err := player.Row(c.Scenario.Name)
 	if err != nil {
 		return err
 	}
 	trial.Patience = c.Plan.Duration
-	round, err := bench.Try(trial)
+	service, err := c.openService(ctx, options)
 	if err != nil {
 		return err
 	}
-	r.judgeRow(c.Scenario, round)
+	defer service.close()
+	if queue := service.pool.first.Queue(); queue != nil {
+		return fmt.Errorf(`the scenarios are those of the protocol, which your service does not follow: %s; use "simrun table --worker"`,
+			queue.Foreign)
+	}
+	round, checks, err := service.try(trial)
+	if err != nil {
+		return err
+	}
+	r.collections = service.collections
+	r.judgeRow(c.Scenario, round, checks)
 	return r.printRun(out, c.Scenario)
 }
 

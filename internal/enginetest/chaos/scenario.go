@@ -63,12 +63,17 @@ func (r *Report) printRun(out io.Writer, s *scenarios.Scenario) error {
 			fmt.Fprintf(out, "handler starts: %d, side effects: %d, idempotency keys: %d, attempts: %s, delivery: %s\n\n",
 				e.Starts, e.Effects, len(e.Keys), strings.Join(e.Attempts, ", "), e.Status)
 		}
-	case s.Name == "crash-after-side-effect" && r.Result.Skipped == "":
+	case s.Name == "crash-after-side-effect" && r.Result.Skipped == "" && len(r.collections) == 0:
 		fmt.Fprint(out, "The handler ran twice for one event. Only your service knows whether its effect happened twice.\n\n")
 	}
 	fmt.Fprint(out, reports.PassedLines(r.Result.Checks))
-	for _, line := range violationLines(r.Result.Checks...) {
-		fmt.Fprintf(out, "  FAIL  %s\n", line)
+	for _, check := range r.Result.Checks {
+		for _, line := range violationLines(check) {
+			fmt.Fprintf(out, "  FAIL  %s\n", line)
+		}
+		if isViolated(check) {
+			printStory(out, check)
+		}
 	}
 	_, err := fmt.Fprint(out, "\n", recoveryOf(r.run.Journal))
 	return err

@@ -17,12 +17,13 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// judgeRound checks what the round shows. It returns the result without adding it to the report.
-func (r *Report) judgeRound(round *player.Round, more ...reports.Check) reports.Result {
-	checks := append([]reports.Check{recoveryCheck(round.Settled)}, more...)
+// judgeRound checks what the round shows, after the checks that the caller has made. It returns the
+// result without adding it to the report, and apart from it the failures that are known.
+func (r *Report) judgeRound(round *player.Round, window string, more ...reports.Check) (result reports.Result, accepted []reports.Check) {
+	checks := append(slices.Clone(more), recoveryCheck(round.Settled))
 	r.stall = max(r.stall, round.Slow)
 	if !r.ofService {
-		return r.judge(round.Journal, nil, checks...)
+		return r.judge(round.Journal, nil, checks...), nil
 	}
 	if r.unknown == nil {
 		r.unknown = map[string]int{}
@@ -30,15 +31,36 @@ func (r *Report) judgeRound(round *player.Round, more ...reports.Check) reports.
 	for command, count := range round.Unknown {
 		r.unknown[command] += count
 	}
-	if !round.HandlersVisible {
-		return r.judge(round.Journal, player.Judged, checks...)
+	if round.TriedFairness {
+		checks = append(checks, fairnessCheck(round.Starved))
 	}
-	r.sawHandlers = true
-	return r.judge(round.Journal, player.JudgedWithHandlers, append(checks, closingCheck(round.Journal))...)
+	ids := player.Judged
+	switch {
+	case round.Foreign:
+		r.isForeign = true
+		ids = []string{}
+	case round.HandlersVisible:
+		r.sawHandlers = true
+		ids = player.JudgedWithHandlers
+		checks = append(checks, closingCheck(round.Journal))
+	}
+	result = r.judge(round.Journal, ids, checks...)
+	explain(&result, round, window)
+	accepted = r.acceptKnown(&result, window)
+	return result, accepted
+}
+
+func fairnessCheck(starved string) reports.Check {
+	check := reports.Check{Name: "fairness", Statement: "A topic whose handler keeps failing does not keep the others waiting."}
+	if starved != "" {
+		check.Violations = []reports.Violation{{What: starved}}
+	}
+	return check
 }
 
 // invisibleHandlers explains what a service's run lacks without the call of its handlers.
-const invisibleHandlers = "not every handler posts its event to " + player.HandlerVariable
+const invisibleHandlers = "not every handler posts its event to " + player.HandlerVariable +
+	", or a guard or a fault has come between a handler and that call"
 
 // countUnknown puts the commands that were not recognized into the result.
 func (r *Report) countUnknown() {
@@ -53,16 +75,17 @@ func (r *Report) countUnknown() {
 }
 
 // judgeRow makes the report that of one row of a service's table.
-func (r *Report) judgeRow(s *scenarios.Scenario, round *player.Round) {
+func (r *Report) judgeRow(s *scenarios.Scenario, round *player.Round, checks []reports.Check) {
 	outcome, differences := compareWithScenario(s, round)
-	var checks []reports.Check
 	switch {
 	case len(round.Faults) == 0:
 		r.inconclusive(whyNotInjected(s, round))
 	case round.HandlersVisible:
 		checks = append(checks, r.expectedCheck(differences, round.Slow, round.Lease))
 	}
-	r.Result = r.judgeRound(round, checks...)
+	result, _ := r.judgeRound(round, s.Name, checks...)
+	result.Note = r.Result.Note
+	r.Result = result
 	r.keepRun(&scenarios.Run{Journal: round.Journal}, outcome)
 }
 

@@ -1,149 +1,232 @@
 package chaos
 
-// Runs each single fault on a service, and sums them up in one report.
+// Runs each single fault on a service, and sums them up: one report for the runs, and one for each
+// cause of a failure.
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
+	"sync"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/player"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// singles is the progress of the single faults, which may take several benches.
+// singles is the progress of the single faults.
 type singles struct {
 	*Report
-	table *Table
-	out   io.Writer
+	table   *Table
+	service *service
+	out     io.Writer
 
-	planned   bool
-	pending   []player.Trial
-	injected  int
-	unreached []string
-	faultless map[string]bool // the labels of the checks that have failed without a fault
+	mu      sync.Mutex
+	planned int // trials so far
+	runs    []singleRun
 }
 
-func (t *Table) newSingles(out io.Writer) *singles {
+// singleRun is a trial that has been judged.
+type singleRun struct {
+	number int // of its trial in the plan
+	name   string
+	// window is the command of the fault, or the name of a run without an injection point.
+	window string
+	fault  string // its kind and position; empty if it has no injection point
+	// unreached says why the fault was not injected.
+	unreached            string
+	hasFault, isCompared bool
+	failed, accepted     []reports.Check
+	page                 *reports.Page // of a failed run
+}
+
+func (t *Table) newSingles(service *service, out io.Writer) *singles {
 	report := t.newReport()
 	report.Result.Name = "single faults"
-	return &singles{Report: report, table: t, out: out, faultless: map[string]bool{}}
+	return &singles{Report: report, table: t, service: service, out: out}
 }
 
-func (s *singles) isComplete() bool { return s.planned && len(s.pending) == 0 }
-
-// resume goes on with the trials until none is left, or the service does not recover.
-func (s *singles) resume(bench *player.Bench) error {
-	if !s.planned {
-		if err := s.plan(bench); err != nil {
-			return err
-		}
+// runAll runs the scenes, which have no fault, and then the faults at the commands that they show.
+// A foreign queue has no rows, so its table always has the crashes.
+func (s *singles) runAll() error {
+	scenes := s.service.pool.first.Scenes()
+	if !s.table.SingleFaults {
+		scenes = scenes[:1]
 	}
-	for len(s.pending) > 0 {
-		trial := s.pending[0]
-		round, err := bench.Try(trial)
-		if err != nil {
-			return err
-		}
-		s.pending = s.pending[1:]
-		verdict := "ok"
-		if len(round.Faults) > 0 {
-			s.injected++
-		} else {
-			verdict = "not reached"
-			s.unreached = append(s.unreached, trial.Name)
-		}
-		s.add(trial.Name, round, verdict)
-		if !round.Settled {
-			return errUnsettled
-		}
+	rounds, err := s.tryEach(scenes)
+	if err != nil {
+		return err
 	}
-	return nil
+	if slices.ContainsFunc(rounds, func(round *player.Round) bool { return !round.Settled }) {
+		return errUnsettled // no fault could be judged
+	}
+	trials := player.SingleFaults(scenes, rounds)
+	if s.table.SingleFaults {
+		trials = append(player.Hazards(len(s.table.Service.Events)), trials...) // they take longest
+	} else {
+		trials = slices.DeleteFunc(trials, func(trial player.Trial) bool {
+			fault, _ := trial.Fault()
+			return fault.Kind != faults.Crash
+		})
+	}
+	_, err = s.tryEach(s.table.selected(trials))
+	return err
 }
 
-// plan runs the scenes, which have no fault. If one does not settle, no fault could be judged.
-func (s *singles) plan(bench *player.Bench) error {
-	scenes := bench.Scenes()
-	var rounds []*player.Round
-	for _, scene := range scenes {
-		round, err := bench.Try(scene)
-		if err != nil {
-			return err
-		}
-		if strings.HasPrefix(scene.Name, s.table.Only) || !round.Settled {
-			s.add(scene.Name, round, "ok")
-		}
-		if !round.Settled {
-			s.planned = true
-			return errUnsettled
-		}
-		rounds = append(rounds, round)
+// tryEach runs trials side by side. A scene that --only leaves out is reported only if it does not
+// settle.
+func (s *singles) tryEach(trials []player.Trial) ([]*player.Round, error) {
+	first := s.planned
+	s.planned += len(trials)
+	rounds := make([]*player.Round, len(trials))
+	var group errgroup.Group
+	group.SetLimit(s.table.benches())
+	for i, trial := range trials {
+		group.Go(func() error {
+			round, checks, err := s.service.try(trial)
+			if err != nil {
+				return err
+			}
+			if strings.HasPrefix(trial.Name, s.table.Only) || !round.Settled {
+				s.add(first+i, trial, round, checks)
+			}
+			round.Journal = nil // hundreds of them would fill the memory
+			round.Data = player.Data{}
+			rounds[i] = round
+			return nil
+		})
 	}
-	s.planned = true
-	s.pending = s.table.selected(bench.SingleFaults(scenes, rounds))
-	if len(s.pending) == 0 && s.Result.Runs == 0 && len(s.table.selected(player.Rows())) == 0 {
-		return fmt.Errorf("--only %q: no row and no single fault of this service begins with it", s.table.Only)
-	}
-	return nil
+	return rounds, group.Wait()
 }
 
-// add judges a round, and prints its line with the verdict, unless it has failed. The first
-// violation of each check follows, since the summary has only one for all rounds.
-func (s *singles) add(name string, round *player.Round, verdict string) {
-	result := s.judgeRound(round)
+// add judges a round, and prints its verdict.
+func (s *singles) add(number int, trial player.Trial, round *player.Round, checks []reports.Check) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	run := singleRun{number: number, name: trial.Name, window: trial.Name, unreached: round.Unreached, hasFault: len(round.Faults) > 0}
+	if fault, ok := trial.Fault(); ok {
+		run.window = fault.Point
+		run.fault = fmt.Sprintf("%s %s", fault.Kind, fault.Position)
+	}
+	if round.Journal != nil {
+		s.judgeSingle(&run, round, checks)
+	}
+	s.runs = append(s.runs, run)
+	fmt.Fprintf(s.out, "[%d/%d] %s: %s\n", len(s.runs), s.planned, run.name, run.verdict())
+}
+
+func (s *singles) judgeSingle(run *singleRun, round *player.Round, checks []reports.Check) {
+	result, accepted := s.judgeRound(round, run.window, checks...)
+	run.accepted = accepted
+	run.isCompared = len(checks) > 0
 	s.run = nil // only a single round gets its timeline
 	if s.Result.Runs == 0 {
 		s.run = &scenarios.Run{Journal: round.Journal}
 	}
-	var failed, details []string
-	file := fmt.Sprintf("fault-%d.html", s.Result.Runs+1)
 	if result.Failed > 0 {
-		s.Pages = append(s.Pages, Page{file, reports.PageOfRecord(&scenarios.Run{Journal: round.Journal}, result)})
+		run.page = reports.PageOfRecord(&scenarios.Run{Journal: round.Journal}, result)
 	}
 	for _, check := range result.Checks {
 		if len(check.Violations) > 0 {
-			failed = append(failed, check.Label())
-			details = append(details, s.explain(check, round)...)
-		}
-		for i := range check.Violations {
-			v := &check.Violations[i]
-			v.What = name + ": " + v.What
-			v.Page = file
-			v.Reproduce = s.table.only(name)
+			run.failed = append(run.failed, check)
 		}
 	}
-	if len(failed) > 0 {
-		verdict = "FAIL " + strings.Join(failed, ", ")
-	}
+	result.Checks = slices.DeleteFunc(slices.Clone(result.Checks), isViolated)
 	s.Result.Add(result)
-	fmt.Fprintf(s.out, "%s: %s\n", name, verdict)
-	for _, detail := range details {
-		fmt.Fprintf(s.out, "    %s\n", detail)
-	}
 }
 
-// explain returns the line of a failed check's first violation. It returns none if the check has
-// already failed without a fault, since every round would repeat that line.
-func (s *singles) explain(check reports.Check, round *player.Round) []string {
-	if s.faultless[check.Label()] {
-		return nil
+func isViolated(check reports.Check) bool { return len(check.Violations) > 0 }
+
+func (run *singleRun) verdict() string {
+	labels := func(checks []reports.Check) string {
+		var all []string
+		for _, check := range checks {
+			all = append(all, check.Label())
+		}
+		return strings.Join(all, ", ")
 	}
-	s.faultless[check.Label()] = len(round.Faults) == 0
-	return violationLines(check)[:1]
+	switch {
+	case len(run.failed) > 0:
+		return "FAIL " + labels(run.failed)
+	case len(run.accepted) > 0:
+		return "known: " + labels(run.accepted)
+	case run.unreached != "":
+		return "not reached"
+	}
+	return "ok"
 }
 
-// finish says which faults were not injected. That alone is no failure: a worker sends some
-// commands only now and then.
-func (s *singles) finish() *Report {
+// finish returns the report of the runs, and then one for each cause. A fault that was not injected
+// is no failure: a worker sends some commands only now and then.
+func (s *singles) finish() []*Report {
+	slices.SortFunc(s.runs, func(a, b singleRun) int { return cmp.Compare(a.number, b.number) })
 	s.countUnknown()
-	if len(s.unreached) > 0 {
-		s.warn(fmt.Sprintf("%d faults were not injected, since their command was not sent again: %s",
-			len(s.unreached), strings.Join(s.unreached, "; ")))
+	injected := 0
+	unreached := map[string][]string{} // by reason
+	for _, run := range s.runs {
+		if run.unreached != "" {
+			unreached[run.unreached] = append(unreached[run.unreached], run.name)
+		} else if run.hasFault {
+			injected++
+		}
+		// A check that has failed in one run has not passed.
+		for _, failed := range slices.Concat(run.failed, run.accepted) {
+			s.Result.Checks = slices.DeleteFunc(s.Result.Checks, func(check reports.Check) bool { return check.Statement == failed.Statement })
+		}
 	}
-	if s.injected == 0 && len(s.unreached) > 0 {
+	count := 0
+	for _, reason := range slices.Sorted(maps.Keys(unreached)) {
+		count += len(unreached[reason])
+		s.warn(fmt.Sprintf("not reached (%s): %s", reason, strings.Join(unreached[reason], "; ")))
+	}
+	if injected == 0 && count > 0 {
 		s.inconclusive("no fault was injected")
 	}
-	fmt.Fprintf(s.out, "\n%d single faults were injected. %d of %d runs failed.\n\n", s.injected, s.Result.Failed, s.Result.Runs)
-	return s.Report
+	fmt.Fprintf(s.out, "\n%d single faults were injected. %d of %d runs failed.\n\n", injected, s.Result.Failed, s.Result.Runs)
+	s.Result.Failed = 0 // the causes count them
+	return append([]*Report{s.Report}, s.causes()...)
+}
+
+// causes groups the failed checks by their line. A check that fails without a fault too is one
+// cause, whatever the window.
+func (s *singles) causes() (all []*Report) {
+	faultless := map[string]bool{}
+	for _, run := range s.runs {
+		for _, check := range run.failed {
+			faultless[keyOf(&check)] = faultless[keyOf(&check)] || run.fault == ""
+		}
+	}
+	byLine := map[string]*Report{}
+	for _, run := range s.runs {
+		for _, check := range run.failed {
+			line, v := lineOf(&check, run.window), check.Violations[0]
+			if faultless[keyOf(&check)] {
+				v.Story = strings.Replace(v.Story, acceptance(line), acceptance(keyOf(&check)), 1)
+				line = keyOf(&check)
+			}
+			v.What += "; " + run.name
+			v.Reproduce = s.table.only(run.name)
+			cause := byLine[line]
+			if cause == nil {
+				v.Page = "cause.html"
+				check.Violations = nil
+				cause = s.table.newReport()
+				cause.Result.Name = line
+				cause.Result.Reproduce = v.Reproduce
+				cause.Result.Checks = []reports.Check{check}
+				cause.Pages = []Page{{v.Page, run.page}}
+				byLine[line] = cause
+				all = append(all, cause)
+			}
+			cause.Result.Failed++
+			cause.Result.Checks[0].Violations = append(cause.Result.Checks[0].Violations, v)
+		}
+	}
+	return all
 }

@@ -3,13 +3,13 @@ package chaos
 // The crash table on real processes: of the built-in worker, or of a user's service.
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
-	"time"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -28,13 +28,18 @@ type Table struct {
 	SingleFaults bool
 	// Only selects the rows and single faults whose names begin with it.
 	Only string
+	// Progress, if set, gets the line of each finished run, in place of the output.
+	Progress io.Writer
 }
 
 // TableReport is the outcome of a table.
 type TableReport struct {
-	Table crashtable.Table
-	// Reports has one for each row, and then one for all single faults.
+	// Tables has that of the rows, and then that of the single faults. Either may be missing.
+	Tables []crashtable.Table
+	// Reports has one for each row, one for all single faults, and one for each cause among those.
 	Reports []*Report
+
+	scope []string // see service.scope
 }
 
 // Holds is false after a violation, and if a row is inconclusive.
@@ -42,7 +47,7 @@ func (t *TableReport) Holds() bool {
 	return !slices.ContainsFunc(t.Reports, func(r *Report) bool { return !r.Holds() })
 }
 
-// Files returns the results, of which the first has the table, and the pages of the failed runs.
+// Files returns the results, of which the first has the tables, and the pages of the failed runs.
 // Call it once: it puts the prefix before the name of each page.
 func (t *TableReport) Files(prefix string) (results []reports.Result, pages []Page) {
 	for i, r := range t.Reports {
@@ -50,40 +55,39 @@ func (t *TableReport) Files(prefix string) (results []reports.Result, pages []Pa
 		results = append(results, r.Result)
 		pages = append(pages, r.Pages...)
 	}
-	if len(t.Table.Cells) > 0 {
-		results[0].CrashTables = []reports.TestTable{{Test: "the " + t.Table.Title, Table: t.Table}}
+	for _, table := range t.Tables {
+		results[0].CrashTables = append(results[0].CrashTables, reports.TestTable{Test: "the " + table.Title, Table: table})
 	}
+	notes := slices.DeleteFunc(append(slices.Clone(t.scope), results[0].Note), func(note string) bool { return note == "" })
+	results[0].Note = strings.Join(notes, "; ")
 	return results, pages
 }
 
 // rowTries is how often a row runs while a stall of the machine makes it inconclusive.
 const rowTries = 3
 
-// Run writes progress, the table and the verdict to out.
+// Run writes progress, the tables and the verdict to out. After Ctrl-C, it reports the runs so far.
 func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 	rows := t.selected(player.Rows())
-	if len(rows) == 0 && !t.SingleFaults {
+	if len(rows) == 0 && len(t.Service.Workers) == 0 {
 		return nil, fmt.Errorf("--only %q: no row begins with it", t.Only)
 	}
 	options, db, err := t.open(ctx)
 	if err != nil {
 		return nil, err
 	}
-	result := &TableReport{Table: crashtable.Table{Title: "engine on real processes", Key: tableKey}}
-	warnings := make(chan string, len(rows)*rowTries+1)
-	options.Warn = func(warning string) {
-		select {
-		case warnings <- warning:
-		default: // the first ones are enough
-		}
-	}
+	var warnings warnings
+	options.Warn = warnings.add
+	result := &TableReport{}
 	if options.Service == nil {
 		fmt.Fprintf(out, "%s, real processes on %s\n\n", t.Variant, db.description)
 		result.Reports, err = t.runBuiltIn(ctx, options, rows)
+		if err == nil {
+			result.addRows("engine on real processes", nil)
+		}
 	} else {
-		result.Table.Title = "service"
 		fmt.Fprintf(out, "%d processes of your service on %s\n\n", t.Plan.Workers, db.description)
-		result.Reports, err = t.runService(ctx, options, rows, out)
+		err = t.runService(ctx, options, rows, cmp.Or(t.Progress, out), result)
 	}
 	if err := db.close(); err != nil {
 		options.Warn("could not stop the database: " + err.Error())
@@ -91,13 +95,28 @@ func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 	if err != nil {
 		return nil, err
 	}
-	for len(warnings) > 0 {
-		result.Reports[0].warn(<-warnings)
+	if unmatched := t.Known.unmatched(); len(unmatched) > 0 && t.Only == "" && ctx.Err() == nil {
+		options.Warn("these known failures have not occurred: " + strings.Join(unmatched, ", "))
 	}
-	for i, row := range rows {
-		result.Table.Cells = append(result.Table.Cells, result.Reports[i].cells(row.Name)...)
-	}
+	warnings.moveTo(result.Reports[0])
 	return result, result.print(out)
+}
+
+// addRows adds the table of the reports so far, which are those of the rows.
+func (t *TableReport) addRows(title string, collections []string) {
+	table := crashtable.Table{Title: title, Key: tableKey}
+	for _, r := range t.Reports {
+		collections = withHarmed(slices.Clip(collections), slices.Concat(r.Result.Checks, r.accepted))
+	}
+	if len(collections) > 0 {
+		table.Key += "\n" + collectionsKey
+	}
+	for _, r := range t.Reports {
+		table.Cells = append(table.Cells, r.cells(collections)...)
+	}
+	if len(table.Cells) > 0 {
+		t.Tables = append(t.Tables, table)
+	}
 }
 
 func (t *Table) selected(trials []player.Trial) []player.Trial {
@@ -109,7 +128,10 @@ func (t *Table) rowReport(name string) *Report {
 	config := t.Config
 	config.Scenario = &scenarios.Scenario{Name: name}
 	config.Again = t.only(name)
-	return config.newReport()
+	report := config.newReport()
+	report.known = &t.Known
+	report.window = name
+	return report
 }
 
 // only returns the command that repeats one trial.
@@ -142,91 +164,92 @@ func (t *Table) runScenario(ctx context.Context, options player.Options, name st
 	report := t.rowReport(name)
 	result, err := player.Scenario(ctx, options, scenario, t.Variant)
 	if err != nil {
-		return report, report.unlessInconclusive(err)
+		return report, report.unlessInconclusive(ctx, err)
 	}
 	report.judgeScenario(result)
 	return report, nil
 }
 
-// errUnsettled ends a bench on which pending deliveries would disturb the next trial.
-var errUnsettled = errors.New("the service has not recovered")
-
-// runService runs the rows, and then the single faults. If the service does not recover from one,
-// the rest get new processes and a new database, unless the user has named the database.
-func (t *Table) runService(ctx context.Context, options player.Options, rows []player.Trial, out io.Writer) ([]*Report, error) {
-	var done []*Report
-	singles := t.newSingles(out)
-	use := func(bench *player.Bench) error {
-		if err := warmUp(bench); err != nil {
+// runService runs the rows, and then the single faults.
+func (t *Table) runService(ctx context.Context, options player.Options, rows []player.Trial, out io.Writer, result *TableReport) error {
+	service, err := t.openService(ctx, options)
+	if err != nil {
+		report := t.newReport()
+		report.Result.Name = "the service"
+		report.ofService = false // nothing is known of its handlers
+		result.Reports = []*Report{report}
+		return report.unlessInconclusive(ctx, err)
+	}
+	defer service.close()
+	result.scope = service.scope()
+	isForeign := service.pool.first.Queue() != nil
+	if !isForeign {
+		result.Reports, err = t.runRows(ctx, service, rows, out)
+		if err != nil {
 			return err
 		}
-		for len(done) < len(rows) {
-			report, settled, err := t.tryRow(bench, rows[len(done)])
+		result.addRows("service", service.collections)
+	}
+	if t.SingleFaults || isForeign {
+		singles := t.newSingles(service, out)
+		if err := singles.runAll(); err != nil {
+			why := whyInconclusive(ctx, err)
+			if why == "" {
+				return err
+			}
+			singles.inconclusive("not all were run: " + why)
+		}
+		if len(singles.runs) > 0 || !singles.Holds() {
+			result.Reports = append(result.Reports, singles.finish()...)
+		}
+		if len(singles.runs) > 0 {
+			result.Tables = append(result.Tables, singles.windows())
+		}
+	}
+	if len(result.Reports) == 0 {
+		return fmt.Errorf("--only %q: no row and no single fault of this service begins with it", t.Only)
+	}
+	return nil
+}
+
+// runRows runs as many rows at once as a reference has samples. More benches would have to start
+// meanwhile, and their load could spoil a row.
+func (t *Table) runRows(ctx context.Context, service *service, rows []player.Trial, out io.Writer) ([]*Report, error) {
+	done := make([]*Report, len(rows))
+	var judging sync.Mutex // of the known lines, and of out
+	var parallel errgroup.Group
+	parallel.SetLimit(min(samples, t.benches()))
+	for i, row := range rows {
+		parallel.Go(func() error {
+			scenario, err := scenarios.Lookup(row.Name)
 			if err != nil {
 				return err
 			}
-			done = append(done, report)
-			if !settled {
-				return errUnsettled
+			for range rowTries {
+				report := t.rowReport(row.Name)
+				done[i] = report
+				round, checks, err := service.try(row)
+				if err != nil {
+					return report.unlessInconclusive(ctx, err)
+				}
+				judging.Lock()
+				report.collections = service.collections
+				report.judgeRow(scenario, round, checks)
+				report.countUnknown()
+				fmt.Fprintf(out, "%s: %s\n", row.Name, report.asRun().verdict())
+				judging.Unlock()
+				if !round.Settled || !report.isSpoiled() {
+					break
+				}
 			}
-		}
-		if t.SingleFaults {
-			return singles.resume(bench)
-		}
-		return nil
+			return nil
+		})
 	}
-	isComplete := func() bool { return len(done) == len(rows) && (!t.SingleFaults || singles.isComplete()) }
-	err := player.WithBench(ctx, options, t.Plan.Workers, use)
-	for errors.Is(err, errUnsettled) && t.Database == "" && !isComplete() {
-		err = player.WithBench(ctx, options, t.Plan.Workers, use)
+	err := parallel.Wait()
+	if len(rows) > 0 {
+		fmt.Fprintln(out)
 	}
-	if err != nil && !errors.Is(err, errUnsettled) && !errors.Is(err, player.ErrInconclusive) {
-		return nil, err
-	}
-	for _, row := range rows[len(done):] {
-		report := t.rowReport(row.Name)
-		report.inconclusive("it was not run: " + strings.TrimPrefix(err.Error(), inconclusivePrefix))
-		done = append(done, report)
-	}
-	if t.SingleFaults {
-		if !singles.isComplete() {
-			singles.inconclusive("not all were run: " + strings.TrimPrefix(err.Error(), inconclusivePrefix))
-		}
-		done = append(done, singles.finish())
-	}
-	return done, nil
-}
-
-// warmUp delivers an event without a fault. That shows the service's lease, and whether its handler
-// is visible, which a row does not if no handler runs in it.
-func warmUp(bench *player.Bench) error {
-	round, err := bench.Try(player.Trial{})
-	if err == nil && !round.Settled {
-		return fmt.Errorf("%w: without any fault, no delivery was completed in %v; check the topic of --publish",
-			player.ErrInconclusive, round.Lasted.Round(time.Second))
-	}
-	return err
-}
-
-func (t *Table) tryRow(bench *player.Bench, row player.Trial) (report *Report, settled bool, err error) {
-	scenario, err := scenarios.Lookup(row.Name)
-	if err != nil {
-		return nil, false, err
-	}
-	for range rowTries {
-		round, err := bench.Try(row)
-		if err != nil {
-			return nil, false, err
-		}
-		report = t.rowReport(row.Name)
-		report.judgeRow(scenario, round)
-		report.countUnknown()
-		settled = round.Settled
-		if !settled || !report.isSpoiled() {
-			break
-		}
-	}
-	return report, settled, nil
+	return done, err
 }
 
 // isSpoiled reports whether a run is inconclusive, perhaps only because the machine stalled.

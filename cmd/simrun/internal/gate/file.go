@@ -115,6 +115,9 @@ func (r reader) skip(section string) step {
 	}
 }
 
+// repeatable has the flags whose key takes a list.
+var repeatable = []string{"worker", "publish", "queue", "known", "ignore"}
+
 // parseEntry passes the fields to a command as flags, and blames an error on the first field that
 // it mentions.
 func parseEntry[T any](entry value, fields map[string]value, parse func([]string) (*T, error)) *T {
@@ -122,7 +125,7 @@ func parseEntry[T any](entry value, fields map[string]value, parse func([]string
 	var sources []value
 	for _, flag := range slices.Sorted(maps.Keys(fields)) {
 		values := []value{fields[flag]}
-		if flag == "worker" || flag == "publish" {
+		if slices.Contains(repeatable, flag) {
 			values = fields[flag].items()
 		}
 		for _, v := range values {
@@ -249,7 +252,7 @@ func (r reader) chaos(entries []value) []step {
 	var runs []*chaos.Config
 	for _, entry := range entries {
 		fields := entry.fields("scenario", "variant", "duration", "seed", "workers", "worker", "publish",
-			"load", "database", "uri-env", "mongodb", "concurrency")
+			"load", "database", "uri-env", "mongodb", "concurrency", "known", "ignore")
 		runs = append(runs, parseEntry(entry, fields, r.parse.Chaos))
 	}
 	return []step{func(ctx context.Context) error { return r.runChaos(ctx, runs) }}
@@ -258,7 +261,7 @@ func (r reader) chaos(entries []value) []step {
 func (r reader) tables(entries []value) (steps []step) {
 	for i, entry := range entries {
 		fields := entry.fields("mongodb", "variant", "worker", "publish", "workers", "database", "uri-env",
-			"concurrency", "single-faults", "only")
+			"concurrency", "single-faults", "only", "publisher", "queue", "parallel", "known", "ignore")
 		table := parseEntry(entry, fields, r.parse.Table)
 		steps = append(steps, func(ctx context.Context) error { return r.runTable(ctx, table, i+1) })
 	}

@@ -80,7 +80,7 @@ func (g *Gate) writeUnfinished(cause error) error {
 	}
 	why, _, _ := strings.Cut(cause.Error(), "\n")
 	g.findings.Results = append(g.findings.Results, reports.Result{Kind: "gate", Name: "the remaining checks", Skipped: redact.Text(why)})
-	return g.findings.Write(g.Report)
+	return errors.Join(g.findings.Write(g.Report), chaos.WritePages(g.Report, g.pages))
 }
 
 func (g *Gate) runStages(ctx context.Context, out io.Writer) (err error) {
@@ -139,6 +139,11 @@ func describeStage(out io.Writer, name string, results []reports.Result, took ti
 			}
 			for _, violation := range shown {
 				fmt.Fprintf(out, "  FAIL  %s: %s: %s\n", result.Name, check.Label(), violation.What)
+				if result.Kind == "chaos" { // the values that differ, and the line that accepts the failure
+					for line := range strings.Lines(violation.Story) {
+						fmt.Fprint(out, "        ", line)
+					}
+				}
 				if line := cmp.Or(violation.Reproduce, result.Reproduce); line != "" {
 					fmt.Fprintf(out, "        reproduce %s\n", line)
 				}
@@ -238,6 +243,7 @@ func (g *Gate) runChaos(ctx context.Context, runs []*chaos.Config) error {
 
 // runTable runs the table with that number in the file.
 func (g *Gate) runTable(ctx context.Context, table *chaos.Table, number int) error {
+	table.Progress = g.stderr
 	report, err := table.Run(ctx, io.Discard)
 	if err != nil {
 		return err

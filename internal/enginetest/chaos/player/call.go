@@ -57,9 +57,10 @@ func (r *record) recordCall(l *incarnation, request wire.Frame, body bson.D) *ca
 	command := commandOf(body)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if prefix := prefixOf(command.Collection); prefix != "" && !slices.Contains(r.prefixes, prefix) && isStep(body) {
-		r.prefixes = append(r.prefixes, prefix)
+	if isStep(body) {
+		r.addPrefix(command.Collection)
 	}
+	r.usesTransactions = r.usesTransactions || inTransaction(body)
 	number := retryKey(body)
 	if earlier := r.sent[number]; earlier != nil {
 		earlier.resent, earlier.reservedIndex = true, r.add(journal.Event{})
@@ -107,11 +108,42 @@ func (c *call) event(kind journal.Kind, data journal.Data) journal.Event {
 func retryKey(body bson.D) string {
 	session, _ := document.Get(body, "lsid").(bson.D)
 	id, _ := document.Get(session, "id").(bson.Binary)
-	number, numbered := document.Get(body, "txnNumber").(int64)
-	if !numbered || document.Has(body, "autocommit") {
+	if !document.Has(body, "txnNumber") || inTransaction(body) {
 		return ""
 	}
-	return fmt.Sprintf("%x %d", id.Data, number)
+	return fmt.Sprintf("%x %d", id.Data, document.Integer(document.Get(body, "txnNumber")))
+}
+
+func inTransaction(body bson.D) bool { return document.Has(body, "autocommit") }
+
+// namespaceOf returns where a command works. The bulkWrite of MongoDB 8.0 can write to several
+// collections, and counts as its first operation.
+func namespaceOf(body bson.D) (database, collection string) {
+	switch body[0].Key {
+	case "bulkWrite":
+		all := bulkNamespaces(body)
+		operation := first(body, "ops")
+		if len(operation) == 0 {
+			return "", ""
+		}
+		if i := document.Integer(operation[0].Value); i >= 0 && i < int64(len(all)) {
+			database, collection, _ = strings.Cut(all[i], ".")
+		}
+		return database, collection
+	case "getMore":
+		return document.Text(body, "$db"), document.Text(body, "collection")
+	}
+	return document.Text(body, "$db"), document.Text(body, body[0].Key)
+}
+
+// bulkNamespaces returns each database.collection of a bulkWrite, and nil for another command.
+func bulkNamespaces(body bson.D) (all []string) {
+	infos, _ := document.Get(body, "nsInfo").(bson.A)
+	for _, info := range infos {
+		info, _ := info.(bson.D)
+		all = append(all, document.Text(info, "ns"))
+	}
+	return all
 }
 
 // storeKinds maps the names of commands to their kinds.
@@ -123,9 +155,21 @@ var storeKinds = map[string]store.Kind{
 // commandOf parses a command from its wire form.
 func commandOf(body bson.D) store.Command {
 	name := body[0].Key
-	c := store.Command{Point: store.Point(document.Text(body, "comment")), Kind: storeKinds[name], Collection: document.Text(body, name)}
+	c := store.Command{Point: store.Point(document.Text(body, "comment")), Kind: storeKinds[name]}
+	_, c.Collection = namespaceOf(body)
 	var update any
 	switch name {
+	case "bulkWrite":
+		operation := first(body, "ops")
+		if len(operation) > 0 {
+			c.Kind = storeKinds[operation[0].Key]
+		}
+		c.Filter, _ = document.Get(operation, "filter").(bson.D)
+		update = document.Get(operation, "updateMods")
+		c.Upsert = document.Get(operation, "upsert") == true
+		if inserted, ok := document.Get(operation, "document").(bson.D); ok {
+			c.Documents = []bson.D{inserted}
+		}
 	case "findAndModify":
 		c.Filter, _ = document.Get(body, "query").(bson.D)
 		update = document.Get(body, "update")
@@ -250,6 +294,9 @@ func (r *record) returned(c *call, reply bson.D) {
 // answerOf converts a reply to the caller's result, or an error text.
 func answerOf(point string, reply bson.D) (answer *journal.Answer, problem string) {
 	answer = &journal.Answer{Point: point, Documents: document.Integer(document.Get(reply, "n"))}
+	for _, count := range []string{"nInserted", "nMatched", "nUpserted", "nDeleted"} { // of a bulkWrite
+		answer.Documents += document.Integer(document.Get(reply, count))
+	}
 	failure := reply
 	if errors := first(reply, "writeErrors"); errors != nil {
 		failure = errors
@@ -261,6 +308,10 @@ func answerOf(point string, reply bson.D) (answer *journal.Answer, problem strin
 			answer.Result = journal.Duplicate
 		}
 		return answer, fmt.Sprintf("(%d) %s", code, document.Text(failure, "errmsg"))
+	}
+	// An upsert that asks for the old document returns none.
+	if last, ok := document.Get(reply, "lastErrorObject").(bson.D); ok {
+		answer.Documents = document.Integer(document.Get(last, "n"))
 	}
 	if value, found := document.Get(reply, "value").(bson.D); found {
 		answer.Document, answer.Documents = value, 1

@@ -120,6 +120,9 @@ func (r *record) recordChange(n *notification) {
 	key := fmt.Sprint(n.Key.ID)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.foreign != "" {
+		return
+	}
 	if len(r.prefixes) > 0 && !slices.Contains(r.prefixes, prefixOf(n.Namespace.Coll)) {
 		return // the service's own collection, whose name only ends like an engine's
 	}
@@ -217,6 +220,9 @@ func (r *record) trackProgress(w *journal.Write, isNew bool) {
 func (r *record) countUnsettled() (count int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.foreign != "" {
+		return 0 // see awaitData
+	}
 	for r.settled < len(r.events) && !r.isUnsettled(r.events[r.settled]) {
 		r.settled++
 	}

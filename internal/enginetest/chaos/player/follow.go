@@ -1,50 +1,90 @@
 package player
 
-// A run follows a worker by the steps of its commands. This file names the commands that have no
-// comment, counts those that remain unknown, and refuses a worker that cannot be followed.
+// A run follows a worker by the names of its commands, which are its injection points. A command of
+// the protocol is named by its step. Any other is named by its kind: what it does to which
+// collection.
 
 import (
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// named returns the command with its step as the comment. The server still gets the original. The
-// error says that the command moves a lease in a way that the invariants would misjudge.
-func (r *record) named(l *incarnation, body bson.D) (bson.D, error) {
+const commitCommand = "commitTransaction"
+
+// named returns the command with its name as the comment. The server still gets the original.
+func (r *record) named(l *incarnation, body bson.D) bson.D {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if isStep(body) {
 		l.namesSteps = true
+		return body
 	}
-	if l.namesSteps { // so its other commands are the application's own
-		return body, nil
+	verb, command, collection := body[0].Key, commandOf(body), r.collectionOf(body)
+	name := func(point string) bson.D { return withPath(body, []string{"comment"}, point, false) }
+	switch {
+	case verb == commitCommand:
+		return name(verb)
+	case verb == "getMore": // a queue may wait on a change stream, and never poll
+		l.notePoll(verb, collection, r.now())
+		return body
+	case protocol.IsOperatorStep(command.Point) || !isDataCommand(body):
+		return body
 	}
-	command := commandOf(body)
-	if command.Collection == "" || protocol.IsOperatorStep(command.Point) || !isDataCommand(body) {
-		return body, nil
-	}
+	l.notePoll(verb, collection, r.now())
 	point := recognize(command)
-	ofProtocol := signatures[kindOf(command.Collection)] != nil && slices.Contains(r.prefixes, prefixOf(command.Collection))
-	switch description := body[0].Key + " " + command.Collection; {
-	case point == protocol.SubscriptionFind, ofProtocol && point != "":
-		return withPath(body, []string{"comment"}, string(point), false), nil
-	case !ofProtocol:
-		r.foreign.add(description, r.now())
-	case traitsOf(command)["set:lockToken"]:
-		return nil, fmt.Errorf("%w: %s cannot be followed: it takes a lease with %q, and the protocol leases only attempts, in %s.history",
-			ErrWorker, l.name, description, prefixOf(command.Collection))
-	default:
-		r.unknown[description]++
+	if point == protocol.SubscriptionFind && !l.namesSteps {
+		r.addPrefix(command.Collection)
 	}
-	return body, nil
+	switch ofProtocol := r.isOfProtocol(command.Collection); {
+	case r.foreign != "" || !ofProtocol:
+		return name(kindOfCommand(verb, collection, command))
+	case l.namesSteps: // the application reads the engine's collections
+	case point != "":
+		return name(string(point))
+	case traitsOf(command)["set:lockToken"]: // the invariants would misjudge that lease
+		r.foreign = fmt.Sprintf("it takes a lease with %q, as Pulse does from 4.5.14 on, and the protocol leases only attempts",
+			verb+" "+collection)
+	default:
+		r.unknown[verb+" "+collection]++
+	}
+	return body
+}
+
+// collectionOf returns the collection of a command. One outside the run's database has the form
+// database/collection.
+func (r *record) collectionOf(body bson.D) string { return r.qualified(namespaceOf(body)) }
+
+func (r *record) qualified(database, collection string) string {
+	if database != r.database && collection != "" {
+		return database + "/" + collection
+	}
+	return collection
+}
+
+func isElsewhere(collection string) bool { return strings.Contains(collection, "/") }
+
+// addPrefix notes that the protocol's collections have the prefix of this one. The caller holds the
+// lock.
+func (r *record) addPrefix(collection string) {
+	if prefix := prefixOf(collection); prefix != "" && !slices.Contains(r.prefixes, prefix) {
+		r.prefixes = append(r.prefixes, prefix)
+	}
+}
+
+// isOfProtocol reports whether a collection is one of the protocol's four. The caller holds the
+// lock.
+func (r *record) isOfProtocol(collection string) bool {
+	return signatures[kindOf(collection)] != nil && slices.Contains(r.prefixes, prefixOf(collection))
 }
 
 // isDataCommand reports whether a command reads or writes documents. Opening a change stream does
@@ -57,55 +97,32 @@ func isDataCommand(body bson.D) bool {
 	return name == "find" || slices.Contains(writeCommands, name)
 }
 
-// repetition says how often, and from when to when, a command was sent.
-type repetition struct {
-	count       int
-	first, last time.Duration
-}
-
-// foreignCommands holds the commands outside the protocol's collections, by name and collection.
-type foreignCommands map[string]repetition
-
-func (f foreignCommands) add(description string, now time.Duration) {
-	seen, ok := f[description]
-	if !ok {
-		seen.first = now
+// kindOfCommand names a command outside the protocol, as in "update jobs (-lockedAt, status)". A
+// queue claims, renews and ends a job with the same verb, so the name has the fields that an update
+// removes and sets. Beyond the first few, a checksum stands for them.
+func kindOfCommand(verb, collection string, command store.Command) string {
+	const shown = 3
+	name := verb + " " + state.Safe(collection)
+	if command.Kind != store.Update && command.Kind != store.FindAndModify {
+		return name
 	}
-	seen.count++
-	seen.last = now
-	f[description] = seen
-}
-
-// A command that is sent minPolls times, over pollingTime, is a worker's poll for work.
-const (
-	minPolls    = 3
-	pollingTime = 5 * time.Second
-)
-
-// pollsAnotherQueue reports whether the workers do nothing but poll collections of another
-// protocol. Workers that still migrate or warm up have sent a new kind of command more recently.
-func (r *record) pollsAnotherQueue() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	polls := false
-	for _, seen := range r.foreign {
-		if r.now()-seen.first < pollingTime {
-			return false
+	fields := map[string]bool{}
+	for trait := range traitsOf(command) {
+		switch does, field, _ := strings.Cut(trait, ":"); {
+		case does == "unset" || does == "null":
+			fields["-"+state.General(field)] = true
+		case does == "set" && !strings.Contains(field, "="):
+			fields[state.General(field)] = true
 		}
-		polls = polls || (seen.count >= minPolls && seen.last-seen.first >= pollingTime)
 	}
-	return polls && len(r.prefixes) == 0
-}
-
-// whyNotSubscribed tells from a process's commands why it is not ready.
-func (r *run) whyNotSubscribed() string {
-	r.record.mu.Lock()
-	foreign := slices.Sorted(maps.Keys(r.record.foreign))
-	followed := len(r.record.prefixes) > 0
-	r.record.mu.Unlock()
-	if len(foreign) == 0 || followed {
-		return fmt.Sprintf("did not subscribe within %v; check that it uses the connection string that it is given", startTime)
+	maps.DeleteFunc(fields, func(field string, _ bool) bool { return fields["-"+field] })
+	sorted := slices.Sorted(maps.Keys(fields))
+	if len(sorted) > shown {
+		sum := crc32.ChecksumIEEE([]byte(strings.Join(sorted, " ")))
+		sorted = append(sorted[:shown], fmt.Sprintf("~%04x", sum&0xffff))
 	}
-	return fmt.Sprintf("cannot be followed: it has sent %s, and no command of the protocol, "+
-		"which begins with a find in PREFIX.subscriptions", strings.Join(foreign, ", "))
+	if len(sorted) == 0 {
+		return name
+	}
+	return name + " (" + strings.Join(sorted, ", ") + ")"
 }

@@ -30,9 +30,17 @@ type postedEvent struct {
 	Attempt                  int64
 }
 
-func readPostedEvent(request *http.Request) (event postedEvent, err error) {
+// readPostedEvent needs only the ID and the topic of a foreign worker, and counts its attempts.
+func (r *record) readPostedEvent(request *http.Request) (event postedEvent, err error) {
 	if err := json.NewDecoder(request.Body).Decode(&event); err != nil {
 		return event, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.foreign != "" && event.ID != "" && event.Topic != "" {
+		r.handled[event.ID]++
+		event.Attempt = r.handled[event.ID]
+		return event, nil
 	}
 	if event.ID == "" || event.Topic == "" || event.ConsumerGroup == "" || event.Attempt < 1 {
 		return event, fmt.Errorf("got id %q, topic %q, consumerGroup %q and attempt %d",
@@ -50,6 +58,8 @@ type script struct {
 	leases int
 	// untilLost holds the call, and stalled commands, until an attempt has been reaped.
 	untilLost bool
+	// failsTopic applies to every attempt. See failingTopic.
+	failsTopic bool
 }
 
 // backlogHold is long enough for handlers to overlap if their worker allows that.
@@ -77,7 +87,7 @@ var errEffectLost = errors.New("the request for the side effect, or its reply, w
 
 // serveHandler answers a handler's call.
 func (r *run) serveHandler(w http.ResponseWriter, request *http.Request, l *incarnation) {
-	event, err := readPostedEvent(request)
+	event, err := r.record.readPostedEvent(request)
 	if err != nil {
 		if !l.isDead() && request.Context().Err() == nil {
 			r.fail(fmt.Errorf("%w: %s must post its event to %s as JSON, with id, topic, consumerGroup and attempt: %w",
@@ -105,10 +115,13 @@ func (r *run) handle(ctx context.Context, l *incarnation, event postedEvent) err
 			Event: event.ID, Topic: event.Topic, Group: event.ConsumerGroup, Number: event.Attempt, Error: errorText(problem),
 		}
 	}
-	do := script{}
-	if event.Attempt == 1 {
-		do = r.scriptOf(n)
+	do := r.scriptOf(n)
+	if do.failsTopic && r.record.failsCall(event.Topic, r.lease()) {
+		do = script{fails: true, hold: backlogHold}
+	} else if event.Attempt > 1 {
+		do = script{}
 	}
+	defer r.record.noteActivity()
 	if !r.recordStep(l, task, journal.HandlerStarted, protocol.HandlerStart, attempt(nil)) {
 		return errHungUp
 	}
@@ -116,6 +129,7 @@ func (r *run) handle(ctx context.Context, l *incarnation, event postedEvent) err
 	effect := &journal.Effect{Name: "charge", Key: event.ID, Number: event.Attempt}
 	switch {
 	case do.fails:
+		sleep(ctx, do.hold)
 		problem = scenarios.ErrDeclined
 	case !r.recordStep(l, task, journal.EffectPerformed, protocol.Effect, effect):
 		problem = errEffectLost

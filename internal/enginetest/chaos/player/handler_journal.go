@@ -12,6 +12,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -28,6 +29,48 @@ func (r *record) noteCaller(l *incarnation, topic string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.callers[l.caller(topic)] = true
+	r.topics[topic] = true
+}
+
+func (r *record) noteOwnCommand(point string, failed bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.ownPoints[point] = true
+	r.ownFailed = r.ownFailed || failed
+}
+
+// hidesHandlers reports whether the calls may misrepresent handlers that also send commands of
+// their own. Such a handler starts before its call or fails after it, if a fault can reach those
+// commands. In a guard it skips the call, or repeats it.
+func (o *round) hidesHandlers() bool {
+	if len(o.ownPoints) == 0 {
+		return false
+	}
+	reachesOwn := func(f faults.Fault) bool {
+		switch f.Kind {
+		case faults.Crash, faults.Drop, faults.SetClock, Restart:
+			return false
+		case faults.Refuse, faults.Stall:
+			return o.ownPoints[f.Point]
+		}
+		return true
+	}
+	type attempt struct {
+		group, event string
+		number       int64
+	}
+	calls := map[attempt]int{}
+	for _, entry := range o.entries {
+		if started, ok := entry.event.Data.(*journal.Attempt); ok && entry.event.Kind == journal.HandlerStarted {
+			calls[attempt{started.Group, started.Event, started.Number}]++
+		}
+	}
+	isGuarded := func(c change) bool {
+		d := c.write.Document
+		ended := attempt{document.Text(d, "consumerGroup"), document.Text(d, "eventId"), document.Integer(document.Get(d, "attempt"))}
+		return kindOf(c.write.Collection) == "history" && document.Text(d, "status") == "success" && calls[ended] != 1
+	}
+	return o.ownFailed || slices.ContainsFunc(o.injected, reachesOwn) || slices.ContainsFunc(o.changes, isGuarded)
 }
 
 // seesHandlers reports whether a finished round shows all handlers of a service. It does not if one
@@ -40,7 +83,7 @@ func (r *record) seesHandlers(finished *round) bool {
 		return c.by != nil && kindOf(c.write.Collection) == "history" && slices.Contains(c.fields, "status") &&
 			document.Text(d, "status") == "success" && !r.callers[c.by.incarnation.caller(document.Text(d, "topic"))]
 	}
-	return len(r.callers) > 0 && !slices.ContainsFunc(finished.changes, isUnseen)
+	return len(r.callers) > 0 && !slices.ContainsFunc(finished.changes, isUnseen) && !finished.hidesHandlers()
 }
 
 // withoutHandlers removes the handlers from a journal's events, if only some of them are visible.

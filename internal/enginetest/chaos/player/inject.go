@@ -10,7 +10,6 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
-	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -51,6 +50,13 @@ func (p *faultQueue) expectOne(armed bool) {
 	p.waitsForEvent = !armed
 }
 
+// arm lets the faults of expectOne fire, since the publisher has begun to write.
+func (p *faultQueue) arm() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.waitsForEvent = false
+}
+
 func isBefore(position faults.Position) bool { return position == faults.Before }
 func isAfter(position faults.Position) bool  { return position != faults.Before }
 func anyPosition(faults.Position) bool       { return true }
@@ -59,9 +65,6 @@ func anyPosition(faults.Position) bool       { return true }
 func (p *faultQueue) due(process *process, point string, at func(faults.Position) bool) (due []faults.Fault) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if point == string(protocol.Publish) {
-		p.waitsForEvent = false
-	}
 	if p.waitsForEvent || (p.onlyOne && process.name == publisher) {
 		return nil
 	}
@@ -105,20 +108,20 @@ func (p *faultQueue) remaining() []faults.Fault {
 	return p.planned.Pending()
 }
 
-// outcome is the effect of faults on an operation.
-type outcome uint8
+// effect is what faults do to an operation.
+type effect uint8
 
 const (
-	answered   outcome = iota
-	lost               // the caller gets no reply
-	conflicted         // the operation fails without running, as a write conflict
-	refused            // likewise, for a missing permission
-	abandoned          // the operation runs after the caller has given up
+	answered   effect = iota
+	lost              // the caller gets no reply
+	conflicted        // the operation fails without running, as a write conflict
+	refused           // likewise, for a missing permission
+	abandoned         // the operation runs after the caller has given up
 )
 
 // withFaults runs the operation, injecting the faults that are due before and after it. hangUp
 // closes the caller's connection. In a trial, no fault follows an operation without effect.
-func (l *incarnation) withFaults(point string, task int, operation func() (effective bool), hangUp func()) outcome {
+func (l *incarnation) withFaults(point string, task int, operation func() (effective bool), hangUp func()) effect {
 	result := answered
 	for _, fault := range l.run.faults.due(l.process, point, isBefore) {
 		if result == answered {
@@ -147,12 +150,9 @@ func (l *incarnation) withFaults(point string, task int, operation func() (effec
 
 // inject applies one fault. A crash after the reply is injected before its delivery, which is
 // equivalent: the process has not acted on the reply yet.
-func (l *incarnation) inject(fault faults.Fault, task int, hangUp func()) outcome {
+func (l *incarnation) inject(fault faults.Fault, task int, hangUp func()) effect {
 	r, recorded := l.run, &journal.Fault{Fault: fault}
-	r.record.mu.Lock()
-	r.record.injected = append(r.record.injected, fault)
-	r.record.add(journal.Event{Kind: journal.FaultStruck, Process: l.index, Task: task, Data: recorded})
-	r.record.mu.Unlock()
+	r.record.recordFault(l, task, recorded)
 	r.printFault(l.name, fault)
 	switch fault.Kind {
 	case faults.Crash:
@@ -184,6 +184,15 @@ func (l *incarnation) inject(fault faults.Fault, task int, hangUp func()) outcom
 		l.terminate(false)
 	}
 	return answered
+}
+
+func (r *record) recordFault(l *incarnation, task int, fault *journal.Fault) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.injected = append(r.injected, fault.Fault)
+	r.injectedAt = r.now()
+	r.interrupted = l.lastQueueWrite
+	r.add(journal.Event{Kind: journal.FaultStruck, Process: l.index, Task: task, Data: fault})
 }
 
 // stall holds a command for the fault's span. A stall without a span lasts until the lease that it

@@ -26,6 +26,7 @@ type process struct {
 	launch      func(l *incarnation) *exec.Cmd
 	opaque      bool // it sends no reports
 	neverKilled bool // exempt from crashes and restarts
+	runsOnce    bool // its failure ends the run
 	stderr      tail // of all incarnations
 
 	mu               sync.Mutex // guards the fields below, and the incarnations' state
@@ -57,7 +58,9 @@ type incarnation struct {
 	namesSteps     bool            // a command of it has named its step in the comment
 	subscribeIndex int             // record entry reserved after its last subscription reply
 	setupEvents    []journal.Event // EngineOpened and Subscribed, repeated in each round
-	closed         bool            // it has reported that its engine closed
+	lastQueueWrite string
+	polls          map[poll]repetition
+	closed         bool // it has reported that its engine closed
 }
 
 // restartDelay applies to a process that exited on its own.
@@ -86,6 +89,9 @@ func (p *process) supervise(ctx context.Context) error {
 			p.done = true
 			return nil
 		}
+		if p.runsOnce { // another run of it would publish some events twice
+			return fmt.Errorf("%w: %s: %v%s", ErrWorker, p.name, exitErr, p.stderr.quoted(p.run.options.URI))
+		}
 		if failures++; l.hasWorked() {
 			failures = 0
 		}
@@ -102,7 +108,7 @@ func (l *incarnation) hasWorked() bool {
 	l.mu.Lock()
 	sentCommand := l.sentCommand
 	l.mu.Unlock()
-	return sentCommand && (!l.run.starting.Load() || l.run.record.countSetupEvents(l) > 1)
+	return sentCommand && (!l.run.starting.Load() || l.run.record.isReady(l, 1))
 }
 
 // spawn starts an incarnation with its own proxy.

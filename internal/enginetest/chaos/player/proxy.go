@@ -1,7 +1,6 @@
 package player
 
 import (
-	"fmt"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -69,6 +68,11 @@ func (k *proxyConn) forward(request wire.Frame) (keepOpen bool) {
 	if err != nil {
 		return false
 	}
+	isOwn, err := k.run.noteOwnWrites(body)
+	if err != nil {
+		k.run.fail(err)
+		return false
+	}
 	if request.OneWay() {
 		return k.ensureConnected() && k.send(request)
 	}
@@ -79,8 +83,8 @@ func (k *proxyConn) forward(request wire.Frame) (keepOpen bool) {
 	k.mu.Lock()
 	k.sentCommand = true
 	k.mu.Unlock()
-	body, err = k.run.record.named(k.incarnation, body)
-	if err != nil {
+	body = k.run.record.named(k.incarnation, body)
+	if err := k.run.refuseForeign(); err != nil {
 		k.run.fail(err)
 		return false
 	}
@@ -88,29 +92,54 @@ func (k *proxyConn) forward(request wire.Frame) (keepOpen bool) {
 		return k.forwardUntracked(request)
 	}
 	if dbName := document.Text(body, "$db"); isStep(body) && dbName != k.run.database.Name() && dbName != "admin" {
-		k.run.fail(fmt.Errorf("%w: %s works on the database %q, but its connection string names %q; set --database",
-			ErrWorker, k.name, dbName, k.run.database.Name()))
+		k.run.fail(k.run.wrongDatabase(k.name, dbName))
 		return false
 	}
+	return k.forwardTracked(request, body, isOwn && k.name != publisher)
+}
+
+// forwardTracked relays a command that has an injection point. isOwn says that a worker sends it
+// to a collection of the service, and not of its queue.
+func (k *proxyConn) forwardTracked(request wire.Frame, body bson.D, isOwn bool) (keepOpen bool) {
 	k.run.busy.RLock()
 	defer k.run.busy.RUnlock()
 	c := k.run.record.recordCall(k.incarnation, request, body)
+	if trial := k.run.trial.Load(); trial != nil && k.name == publisher && c.writes {
+		k.run.faults.arm()
+		if trial.skews {
+			k.skewClock(request, body, c.point)
+		}
+	}
 	var reply wire.Frame
 	var replyBody bson.D
+	var err error
 	k.writing.Store(c.writes)
 	result := k.withFaults(c.point, c.task, func() (effective bool) {
 		sent := time.Now()
 		if reply, replyBody = k.exchange(request); replyBody != nil {
 			k.run.record.applied(c, replyBody)
 		}
-		if took := time.Since(sent); took > k.run.lease()/4 { // a heartbeat may have been as slow
+		if took := time.Since(sent); !isOwn && took > k.run.lease()/4 { // a heartbeat may have been as slow
 			k.run.recordStall(took)
 		}
 		effective = k.run.record.hasEffect(c)
-		k.run.record.noteVisit(k.incarnation, visit{point: c.point, command: true, effective: effective, writes: c.writes})
+		writes := c.writes || c.point == commitCommand
+		if isOwn && writes && effective {
+			k.run.record.noteActivity()
+		} else if writes && effective {
+			k.run.record.noteQueueWrite(k.incarnation, c.point)
+		}
+		k.run.record.noteVisit(k.incarnation, visit{
+			point: c.point, command: true, effective: effective, writes: writes, own: isOwn,
+			inTransaction: c.writes && inTransaction(body),
+		})
 		return effective
 	}, func() { _ = k.client.Close() })
 	k.writing.Store(false)
+	if isOwn {
+		_, problem := answerOf(c.point, replyBody)
+		k.run.record.noteOwnCommand(c.point, problem != "")
+	}
 	if refusal := refusals[result]; refusal != nil {
 		if reply, err = request.Reply(refusal); err != nil {
 			return false
@@ -129,10 +158,10 @@ func (k *proxyConn) forward(request wire.Frame) (keepOpen bool) {
 }
 
 // refusals has the replies to commands that a fault fails without running them.
-var refusals = map[outcome]bson.D{
+var refusals = map[effect]bson.D{
 	conflicted: {
 		{Key: "ok", Value: 0.0}, {Key: "errmsg", Value: "injected write conflict"}, {Key: "code", Value: int32(112)},
-		{Key: "codeName", Value: "WriteConflict"},
+		{Key: "codeName", Value: "WriteConflict"}, {Key: "errorLabels", Value: bson.A{"TransientTransactionError"}},
 	},
 	refused: {
 		{Key: "ok", Value: 0.0}, {Key: "errmsg", Value: "injected refusal"}, {Key: "code", Value: int32(codeUnauthorized)},
@@ -155,7 +184,8 @@ func (k *proxyConn) forwardUntracked(request wire.Frame) (keepOpen bool) {
 }
 
 // forwardHello rewrites hello to describe the proxy as a single-member replica set, so that the
-// driver does not bypass it.
+// driver does not bypass it. Without a topologyVersion the driver polls: the proxy does not stream
+// replies, and Node's driver would take a single one for a failed heartbeat.
 func (k *proxyConn) forwardHello(request wire.Frame) (keepOpen bool) {
 	_, hello := k.exchange(request)
 	if hello == nil {
@@ -164,7 +194,7 @@ func (k *proxyConn) forwardHello(request wire.Frame) (keepOpen bool) {
 	address := k.client.LocalAddr().String()
 	primary := isWritable(hello)
 	hello = slices.DeleteFunc(hello, func(e bson.E) bool {
-		return slices.Contains([]string{"hosts", "passives", "arbiters", "primary", "me", "compression"}, e.Key)
+		return slices.Contains([]string{"hosts", "passives", "arbiters", "primary", "me", "compression", "topologyVersion"}, e.Key)
 	})
 	if !k.run.database.isRouter() {
 		hello = append(hello, bson.D{{Key: "hosts", Value: bson.A{address}}, {Key: "me", Value: address}}...)

@@ -19,6 +19,9 @@ type weightedFault struct {
 
 type faultMix []weightedFault
 
+// refusalSpan is the span of a refusal in the journal. The proxy refuses a single command.
+const refusalSpan = time.Millisecond
+
 var defaultMix = faultMix{
 	{faults.Crash, 8, 50 * time.Millisecond, time.Second},
 	{faults.Freeze, 4, 500 * time.Millisecond, 5 * time.Second}, // a lease lasts 2 s
@@ -27,7 +30,7 @@ var defaultMix = faultMix{
 	{faults.LoseReply, 4, 0, 0},
 	{faults.Partition, 3, 100 * time.Millisecond, 4 * time.Second},
 	{faults.LateCommand, 2, 10 * time.Millisecond, time.Second},
-	{faults.Conflict, 1, 0, 0},
+	{faults.Refuse, 1, refusalSpan, refusalSpan},
 	{faults.Failover, 1, time.Second, 2 * time.Second},
 	{Restart, 2, 0, 0},
 }
@@ -73,6 +76,7 @@ func (mix faultMix) next(random *rand.Rand) (pause time.Duration, fault faults.F
 	if entry, known := faults.Lookup(chosen.kind); known {
 		fault.Position = entry.Positions[random.IntN(len(entry.Positions))]
 	}
+	fault.Span = chosen.shortest
 	if span := chosen.longest - chosen.shortest; span > 0 {
 		fault.Span = (chosen.shortest + time.Duration(random.Int64N(int64(span)))).Round(10 * time.Millisecond)
 	}
@@ -102,7 +106,7 @@ func injectionPoints(kind faults.Kind) (points []string) {
 		}
 	}
 	switch kind {
-	case faults.Conflict, faults.LateCommand:
+	case faults.Refuse, faults.LateCommand:
 		return points // these apply only to database commands
 	case faults.LoseCall, faults.LoseReply:
 		return append(points, protocol.Effect)

@@ -50,6 +50,7 @@ var signatures = map[string][]signature{
 		{protocol.SubscriptionCreate, "creates"},
 		{protocol.SubscriptionRetire, "set:successor"},
 		{protocol.SubscriptionReplace, "set:configVersion"},
+		{protocol.SubscriptionReplace, "only:pollIntervalMs"},
 		{protocol.OrderLease, "set:orderedLockToken"},
 		{protocol.OrderHeartbeat, "set:orderedLockedUntil"},
 		{protocol.OrderRelease, "unset:orderedLockToken"},
@@ -128,6 +129,7 @@ func recognize(command store.Command) store.Point {
 //	equal:F         its filter compares the field with one string
 //	set:F, set:F=V  it writes the field; it writes that constant
 //	only:F          it writes no other field
+//	null:F          it sets the field to null
 //	unset:F         it removes the field
 //	stage:S         its aggregation has the stage
 type traits map[string]bool
@@ -199,6 +201,8 @@ func (t traits) addFields(fields bson.D) {
 		switch field.Value.(type) {
 		case string, int32, int64, float64:
 			t[fmt.Sprint("set:", field.Key, "=", field.Value)] = true
+		case nil:
+			t["null:"+field.Key] = true
 		}
 	}
 	if len(fields) == 1 {

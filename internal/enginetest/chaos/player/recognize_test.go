@@ -80,12 +80,11 @@ func TestCommandsInTheFormOfPulseAreNamed(t *testing.T) {
 		`{"findAndModify": "p.history", "query": {"lockToken": "t", "lockedUntil": {"$lte": 1}}, "update": {"$set": {"status": "error"}}}`: protocol.Reap,
 		`{"update": "p.deliveries", "updates": [{"q": {}, "u": {"$set": {"status": "success", "expiresAt": 1}}}]}`:                         protocol.DeliverySucceed,
 		`{"update": "p.deliveries", "updates": [{"q": {}, "u": {"$set": {"updatedAt": 1}}}]}`:                                              deliveryTouch,
-		`{"insert": "shop.events", "documents": [{"_id": "the application's own"}]}`:                                                       "",
+		`{"insert": "shop.events", "documents": [{"_id": "the application's own"}]}`:                                                       "insert shop.events",
 		`{"aggregate": "p.events", "pipeline": [{"$changeStream": {}}]}`:                                                                   "",
 	} {
-		body, err := r.named(l, parseCommand(t, text))
-		if got := document.Text(body, "comment"); err != nil || got != string(want) {
-			t.Errorf("%s: want %q, got %q, %v", text, want, got, err)
+		if got := document.Text(r.named(l, parseCommand(t, text)), "comment"); got != string(want) {
+			t.Errorf("%s: want %q, got %q", text, want, got)
 		}
 	}
 	if len(r.unknown) > 0 {
@@ -98,9 +97,8 @@ func TestAWorkerThatNamesItsStepsKeepsItsOwnCommands(t *testing.T) {
 	r.prefixes = []string{"p"}
 	for _, text := range []string{`{"find": "p.history", "comment": "attempt.scan"}`, `{"find": "p.events", "filter": {"_id": "e"}}`} {
 		sent := parseCommand(t, text)
-		body, err := r.named(l, sent)
-		if err != nil || len(body) != len(sent) {
-			t.Errorf("want %v unchanged, got %v, %v", sent, body, err)
+		if body := r.named(l, sent); len(body) != len(sent) {
+			t.Errorf("want %v unchanged, got %v", sent, body)
 		}
 	}
 }

@@ -18,14 +18,21 @@ import (
 // record holds a run's observations in order. Each is recorded before any process can react to it,
 // so causes precede their effects.
 type record struct {
-	mu       sync.Mutex
-	began    time.Time      // truncated to milliseconds, the precision of BSON dates
-	tasks    map[string]int // task numbers, by incarnation and name
-	lastTask int
-	sent     map[string]*call // by retryKey
-	prefixes []string         // of the collections that engines have sent a step to
-	foreign  foreignCommands
-	callers  map[caller]bool // that have called the handler's address
+	mu               sync.Mutex
+	began            time.Time      // truncated to milliseconds, the precision of BSON dates
+	tasks            map[string]int // task numbers, by incarnation and name
+	lastTask         int
+	sent             map[string]*call // by retryKey
+	prefixes         []string         // of the collections that engines have sent a step to
+	database         string           // the run's
+	foreign          string           // why the workers do not follow the protocol; empty if they do
+	queue            *Queue           // set once a foreign queue is known
+	callers          map[caller]bool  // that have called the handler's address
+	topics           map[string]bool  // of those calls
+	usesTransactions bool
+	// activeAt is the time of the last own write or call of a handler, and injectedAt that of the
+	// last fault.
+	activeAt, injectedAt time.Duration
 	*round
 	feed
 }
@@ -41,12 +48,21 @@ type round struct {
 	unknown  map[string]int // commands that no signature fits, by name and collection
 	reason   string         // why it ended
 
+	ownPoints   map[string]bool  // of the commands that workers have sent to their own collections
+	ownFailed   bool             // one of those has failed
+	handled     map[string]int64 // the calls of a foreign worker's handler, by event
+	interrupted string           // see noteQueueWrite
+	takeover    time.Duration
+	failing     failingTopic
+
 	lostAttempt bool // an attempt was recorded as worker_lost
 	// complete, if set, rewrites the events before they become the journal.
 	complete func([]journal.Event) []journal.Event
 }
 
-func newRound() *round { return &round{unknown: map[string]int{}} }
+func newRound() *round {
+	return &round{unknown: map[string]int{}, ownPoints: map[string]bool{}, handled: map[string]int64{}}
+}
 
 // entry is one observation. An entry without a kind is a placeholder.
 type entry struct {
@@ -59,7 +75,7 @@ func newRecord() *record {
 	return &record{
 		began: now.Add(-time.Duration(now.Nanosecond() % int(time.Millisecond))), tasks: map[string]int{},
 		sent: map[string]*call{}, round: newRound(), feed: newFeed(),
-		foreign: foreignCommands{}, callers: map[caller]bool{},
+		topics: map[string]bool{}, callers: map[caller]bool{},
 	}
 }
 

@@ -1,10 +1,13 @@
 package player
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
@@ -38,6 +41,20 @@ type Round struct {
 	// Unknown counts the commands on the protocol's collections that were not recognized, by name
 	// and collection.
 	Unknown map[string]int
+	// Foreign says that the workers do not follow the protocol, so that no invariant applies.
+	Foreign bool
+	// Data is listed only after a trial. A random run names its collections as unlisted.
+	Data Data
+	// Unreached says why a trial has not had its fault or its hazard. Journal is nil if the trial
+	// has not run at all.
+	Unreached string
+	// TriedFairness says that one topic has kept failing. Starved describes how it has kept the
+	// others waiting, if it has.
+	TriedFairness bool
+	Starved       string
+	// Recovery is the time from the last fault to the takeover of its job, or to the last own write
+	// or call of a handler if that is later.
+	Recovery time.Duration
 
 	visits []visit
 }
@@ -128,8 +145,20 @@ func Storm(ctx context.Context, options Options, plan Plan, judge func(*Round) e
 	}
 }
 
+// transactionTime is how long MongoDB may keep a dead worker's transaction, by default: its
+// lifetime, and the period of the task that aborts it.
+const transactionTime = 90 * time.Second
+
 // recoveryLimit is how long events may take to settle.
-func (r *run) recoveryLimit() time.Duration { return settleTime + 10*r.lease() }
+func (r *run) recoveryLimit() time.Duration {
+	limit := settleTime + 10*r.lease()
+	r.record.mu.Lock()
+	defer r.record.mu.Unlock()
+	if r.record.usesTransactions {
+		limit += transactionTime
+	}
+	return limit
+}
 
 // source is the process that publishes, and workers are all others.
 func (r *run) source() *process    { return r.processes[len(r.processes)-1] }
@@ -164,13 +193,15 @@ func (r *run) startWorkers() error {
 func (r *run) awaitWorkers() error {
 	var unready *process
 	_, err := r.wait(startTime, func() bool {
+		r.noticeForeignPolls()
 		unready = r.unreadyWorker(true)
-		return unready == nil || r.record.pollsAnotherQueue()
+		return unready == nil
 	})
 	if err != nil || unready == nil {
-		return err
+		return cmp.Or(err, r.refuseForeign())
 	}
-	return fmt.Errorf("%w: %s %s%s", ErrWorker, unready.name, r.whyNotSubscribed(), unready.stderr.quoted(r.options.URI))
+	return fmt.Errorf("%w: %s did not subscribe or poll within %v; check that it uses the connection string that it is given%s",
+		ErrWorker, unready.name, startTime, unready.stderr.quoted(r.options.URI))
 }
 
 // awaitLoad waits for the first event. The publisher may start slowly, or exit without publishing.
@@ -201,8 +232,7 @@ func (r *run) injectRandom(mix faultMix, random, drops *rand.Rand, until time.Ti
 			}
 		}
 	}
-	r.faults.clear()
-	r.drops.clear()
+	r.clearFaults()
 }
 
 // awaitFaults waits until all faults have fired, or until the deadline.
@@ -243,8 +273,11 @@ func (r *run) finish(last bool, timeout time.Duration) (*Round, error) {
 	round := &Round{
 		Settled: settled, Events: events, Faults: finished.injected, Slow: time.Duration(r.maxStall.Load()),
 		Lease: r.lease(), Vitals: vitals, Unknown: finished.unknown, visits: finished.visits,
+		Foreign: r.record.isForeign(), TriedFairness: finished.failing.topic != "", Starved: finished.failing.starved,
+		Recovery: max(finished.takeover, r.record.lastActivity()-r.record.lastFault()),
 	}
-	if r.options.Service != nil {
+	round.Data.Unlisted = slices.Sorted(maps.Keys(r.ownBaseline()))
+	if r.options.Service != nil && !round.Foreign {
 		finished.complete = func(events []journal.Event) []journal.Event {
 			round.HandlersVisible = r.record.seesHandlers(finished)
 			if round.HandlersVisible {

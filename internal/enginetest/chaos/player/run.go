@@ -53,6 +53,7 @@ type run struct {
 	context      context.Context // cancelled when the run ends
 	database     *database
 	record       *record
+	baseline     baseline
 	faults       faultQueue
 	drops        faultQueue            // of notifications, which have no injection point
 	trial        atomic.Pointer[Trial] // the current one; nil unless the run is a Bench
@@ -65,6 +66,7 @@ type run struct {
 	starting     atomic.Bool  // the first workers are not ready yet
 	skew         time.Duration
 	maxStall     atomic.Int64 // the longest machine stall, in nanoseconds
+	stalled      atomic.Int64 // the sum of all stalls
 
 	busy   sync.RWMutex // read-held during recorded operations; write-held between rounds
 	sayMu  sync.Mutex
@@ -106,6 +108,7 @@ func start(ctx context.Context, options Options, workload scenarios.Workload) (r
 		return nil, err
 	}
 	r.record = newRecord()
+	r.record.database = name
 	r.tasks.Go(func() { r.fail(r.follow(stream)) })
 	r.tasks.Go(r.watchStalls)
 	return r, nil
@@ -281,17 +284,11 @@ func (r *run) isPublished() bool {
 func (r *run) unreadyWorker(all bool) *process {
 	for _, p := range r.processes {
 		l := p.alive(0)
-		if p.name != publisher && (l == nil && all || l != nil && r.record.countSetupEvents(l) <= max(1, len(r.workload.Topics))) {
+		if p.name != publisher && (l == nil && all || l != nil && !r.record.isReady(l, max(1, len(r.workload.Topics)))) {
 			return p
 		}
 	}
 	return nil
-}
-
-func (r *record) countSetupEvents(l *incarnation) int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return len(l.setupEvents)
 }
 
 // nextRound ends the round and starts another. The proxies block meanwhile.
@@ -361,10 +358,14 @@ func (r *run) release(cancel context.CancelFunc) (err error) {
 // assumedLease stands in for a service's lease until it has taken one.
 const assumedLease = 2 * time.Second
 
-// lease returns the lease duration: the configured one, or the longest that a service has taken.
+// lease returns the lease duration: the configured one, the longest that a service has taken, or
+// that of a foreign queue.
 func (r *run) lease() time.Duration {
 	r.record.mu.Lock()
 	defer r.record.mu.Unlock()
+	if r.record.queue != nil {
+		return r.record.queue.Lease()
+	}
 	return cmp.Or(r.workload.LockTimeout, r.record.lease, assumedLease)
 }
 
@@ -384,5 +385,6 @@ func (r *run) noteStall(span time.Duration) { r.maxStall.Store(max(r.maxStall.Lo
 
 func (r *run) recordStall(span time.Duration) {
 	r.noteStall(span)
+	r.stalled.Add(int64(span))
 	r.record.emit(journal.Advanced, 0, &journal.Advance{Span: span, Ready: 1})
 }

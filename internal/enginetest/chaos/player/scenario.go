@@ -30,6 +30,11 @@ func Scenario(ctx context.Context, options Options, scenario *scenarios.Scenario
 	workload := speedUp(scenario.Workload.In(variant))
 	for i := range plan.Faults {
 		plan.Faults[i].Span = (plan.Faults[i].Span / Faster).Round(time.Millisecond)
+		// MongoDB reports a write conflict only in a transaction, and the built-in worker has none.
+		if plan.Faults[i].Kind == faults.Conflict {
+			plan.Faults[i].Kind = faults.Refuse
+			plan.Faults[i].Span = refusalSpan
+		}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

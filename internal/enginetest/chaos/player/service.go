@@ -13,13 +13,14 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Service is a program that follows the engine's protocol, in any language. It runs until SIGTERM,
-// and is restarted if it exits.
+// Service is a worker of a queue on MongoDB, in any language. It runs until SIGTERM, and is
+// restarted if it exits.
 type Service struct {
 	// Workers are shell commands. Several are assigned round-robin, like the versions in a rolling
 	// upgrade.
@@ -31,12 +32,23 @@ type Service struct {
 	// SIGTERM. Without it, Events are published repeatedly.
 	Load   string
 	Events []Event
+	// Publisher is a shell command that publishes the events of one trial and exits, in place of
+	// Events. See EventsVariable.
+	Publisher string
+	// Queue has patterns for the collections of a foreign queue. Default: those that it polls.
+	Queue []string
+	// Ignored has the collections and fields that are not compared. It may be nil.
+	Ignored *outcome.Ignored
 	// URIVariable is the environment variable in which the programs expect the connection string.
 	// Default: FENCEPOST_MONGODB_URI.
 	URIVariable string
 	// Concurrency is how many handlers of a topic a worker may run at once. Zero means unknown.
 	Concurrency int
 }
+
+// EventsVariable is the environment variable that tells a Publisher how many events to publish to
+// each topic.
+const EventsVariable = "FENCEPOST_EVENTS"
 
 // Event is an event to publish, with its data as Extended JSON.
 type Event struct{ Topic, Data string }
@@ -46,7 +58,7 @@ var Judged = []string{"I1", "I2", "I3", "I4", "I6", "I15"}
 
 // JudgedWithHandlers lists them for a program whose handlers call the address in HandlerVariable.
 // The others need the program's options, or describe only the engine of this module.
-var JudgedWithHandlers = []string{"I1", "I2", "I3", "I4", "I5", "I6", "I7", "I9", "I10", "I11", "I14", "I15"}
+var JudgedWithHandlers = []string{"I1", "I2", "I3", "I4", "I5", "I6", "I7", "I9", "I10", "I11", "I14", "I15", "I16"}
 
 // version returns the i-th worker's command.
 func (s *Service) version(p *process, i int) string {
@@ -81,6 +93,9 @@ func (r *run) program(command func() string) func(l *incarnation) *exec.Cmd {
 		program := exec.CommandContext(r.context, "sh", "-c", command())
 		// An inherited URIVariable may name a production server, so it is always overwritten.
 		program.Env = append(os.Environ(), URIVariable+"="+uri, HandlerVariable+"="+l.reportURL(r.reports)+handlerPath)
+		if l.name == publisher {
+			program.Env = append(program.Env, fmt.Sprint(EventsVariable, "=", r.eventsOfTrial()))
+		}
 		if variable := r.options.Service.URIVariable; variable != "" {
 			program.Env = append(program.Env, variable+"="+uri)
 		}
@@ -100,11 +115,13 @@ func (r *run) addProcesses(workers int) {
 		p := r.add(name, nil)
 		p.opaque, p.launch = true, r.program(func() string { return s.version(p, i) })
 	}
-	if s == nil || s.Load == "" {
-		r.add(publisher, r.referenceCommand)
-	} else {
-		r.add(publisher, r.program(func() string { return s.Load })).opaque = true
+	if s == nil || len(s.Events) > 0 {
+		r.add(publisher, r.referenceCommand).runsOnce = r.trial.Load() != nil
+		return
 	}
+	p := r.add(publisher, r.program(func() string { return cmp.Or(s.Load, s.Publisher) }))
+	p.opaque = true
+	p.runsOnce = s.Publisher != ""
 }
 
 // inferEvents derives, from a reply to an opaque process, the reports that it would have sent:
@@ -115,7 +132,7 @@ func (r *record) inferEvents(c *call, reply bson.D) {
 		body, _ := c.request.Body()
 		for _, id := range publishedIDs(body) {
 			r.add(journal.Event{Kind: journal.Published, Process: c.incarnation.index, Data: &journal.Publication{
-				Event: id, InTransaction: document.Has(body, "autocommit"),
+				Event: id, InTransaction: inTransaction(body),
 			}})
 		}
 	case protocol.SubscriptionFind:

@@ -19,6 +19,8 @@ type visit struct {
 	command bool // false for a step of a handler
 	// effective is false for a write that has matched nothing, as most polls do.
 	effective, writes bool
+	own               bool // it works on a collection of the service, and not of its queue
+	inTransaction     bool // it is a write in a transaction
 }
 
 // singleFault is a kind of fault at one position. Its span is in halves of a lease.
@@ -45,7 +47,7 @@ var singleFaults = []singleFault{
 	{faults.LoseCall, faults.Before, 0, atCommand},
 	{faults.LoseReply, faults.Unanswered, 0, atChange},
 	{faults.LateCommand, faults.Before, 1, atWrite},
-	{faults.Conflict, faults.Before, 0, atWrite},
+	{faults.Conflict, faults.Before, 0, func(v visit) bool { return v.inTransaction }},
 	{faults.Refuse, faults.Before, 0, atCommand},
 }
 
@@ -57,20 +59,44 @@ func (b *Bench) Scenes() []Trial {
 	// By pigeonhole, some worker is offered more events than it may run at once.
 	workers := len(b.run.processes) - 1
 	backlog := workers * (max(1, b.run.options.Service.Concurrency) + 1)
-	return []Trial{
-		{Name: "a backlog", events: backlog, script: script{hold: backlogHold}},
-		{Name: "a failing handler", script: script{fails: true}},
-		{Name: "a slow handler", script: script{leases: 2}},
+	scenes := []Trial{{Name: oneEvent}, {Name: "a backlog", Events: backlog, script: script{hold: backlogHold}}}
+	b.run.record.mu.Lock()
+	defer b.run.record.mu.Unlock()
+	if len(b.run.record.callers) == 0 { // no handler follows a script
+		return scenes
 	}
+	return append(scenes,
+		Trial{Name: "a failing handler", script: script{fails: true}},
+		Trial{Name: "a slow handler", script: script{leases: 2}},
+	)
+}
+
+// oneEvent is the scene in which the data shows best what a fault has done. The protocol's commands
+// get their faults in a backlog instead, since the rows have one event already.
+const oneEvent = "one event"
+
+const leaseProbe = "the lease"
+
+// LeaseProbe returns a trial whose Recovery is the lease of a foreign queue: a crash before the
+// first own write of a round.
+func LeaseProbe(plain *Round) (probe Trial, ok bool) {
+	i := slices.IndexFunc(plain.visits, func(v visit) bool { return v.own && v.writes })
+	if i < 0 {
+		return probe, false
+	}
+	return Trial{Name: leaseProbe, faults: []faults.Fault{crashAt(faults.Before, plain.visits[i].point)}}, true
 }
 
 // SingleFaults returns the trials for the scenes, given the round of each. A command gets its
 // faults in the first scene that has sent it, and a handler in every scene.
-func (b *Bench) SingleFaults(scenes []Trial, rounds []*Round) (trials []Trial) {
-	lease := b.run.lease()
+func SingleFaults(scenes []Trial, rounds []*Round) (trials []Trial) {
+	lease := rounds[0].Lease
 	planned := map[faults.Fault]bool{}
 	for i, scene := range scenes {
 		for _, v := range rounds[i].visits {
+			if scene.Name == oneEvent && !v.own && !rounds[i].Foreign {
+				continue
+			}
 			for _, single := range singleFaults {
 				fault := single.faultAt(v.point, lease)
 				if !single.at(v) || (v.command && planned[fault]) {

@@ -58,7 +58,7 @@ func (r *run) watchStarvation() {
 		sleep(r.context, starvationWindow)
 		waits := cpuWaits{}
 		for _, p := range r.workers() {
-			if l := p.alive(0); l != nil && r.record.countSetupEvents(l) > 1 {
+			if l := p.alive(0); l != nil && r.record.isReady(l, 1) {
 				waits.addProcess(fmt.Sprintf("/proc/%d", l.command.Process.Pid))
 			}
 		}

@@ -1,7 +1,7 @@
 package player
 
 // A trial publishes a few events to a running service, and injects one fault. Each is a round of
-// its own, so the workers start only once for a whole table.
+// its own, so the workers of a bench start only once for many trials.
 
 import (
 	"cmp"
@@ -22,10 +22,35 @@ type Trial struct {
 	Name string
 	// Patience is how long the load is repeated while the fault has not been injected.
 	Patience time.Duration
+	// Events is the number of events in each topic. Zero means one.
+	Events int
+	// IsComplete, if set, reports whether the data has all that a run without faults leaves. Only a
+	// foreign queue needs it.
+	IsComplete func(Data) bool
 
-	faults []faults.Fault // alternatives: only the first that is reached is injected
-	events int            // how often each of Service.Events is published; zero means once
-	script script
+	faults  []faults.Fault // alternatives: only the first that is reached is injected
+	script  script
+	outage  bool // the workers are down while the events are published
+	skews   bool // see skewClock
+	expires bool // see expireHistory
+}
+
+// Fault returns the fault of a single fault's trial. ok is false for a trial without any.
+func (t *Trial) Fault() (fault faults.Fault, ok bool) {
+	if len(t.faults) == 0 {
+		return fault, false
+	}
+	return t.faults[0], true
+}
+
+// IsComparable reports whether the trial must leave the data of a run without faults. A failing
+// topic need not, since its events may use up their retries.
+func (t *Trial) IsComparable() bool { return !t.script.failsTopic }
+
+// Sample returns a trial without faults. With restart it has new processes, so that a process ID in
+// the data does not look like a constant.
+func Sample(events int, restart bool) Trial {
+	return Trial{Name: "no fault", Events: events, outage: restart}
 }
 
 // restartAfter is how long a crashed worker of a service stays down.
@@ -72,34 +97,88 @@ func Row(scenario string) (Trial, error) {
 	return Trial{}, fmt.Errorf("%w: %s cannot run on a service; use one of: %s", ErrUnfit, scenario, strings.Join(known, ", "))
 }
 
-// Bench is a running service, on which trials run one after another.
-type Bench struct{ run *run }
+// Bench is a running service with a database of its own, on which trials run one after another.
+type Bench struct {
+	// WarmUp is a round without a fault. It has shown the service's lease, its collections, and
+	// whether its handler is visible.
+	WarmUp *Round
 
-// WithBench starts the workers of options.Service, calls use, and stops them.
-func WithBench(ctx context.Context, options Options, workers int, use func(*Bench) error) (err error) {
+	run    *run
+	cancel context.CancelFunc
+}
+
+// OpenBench starts the workers of options.Service. queue is that of an earlier bench, or nil.
+func OpenBench(ctx context.Context, options Options, workers int, queue *Queue) (*Bench, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	r, err := start(ctx, options, scenarios.Workload{})
 	if err != nil {
-		return err
+		cancel()
+		return nil, err
 	}
-	defer func() { err = errors.Join(err, r.release(cancel)) }()
-	r.addProcesses(workers)
+	b := &Bench{run: r, cancel: cancel}
+	if queue != nil {
+		r.record.setQueue(queue)
+	}
 	r.trial.Store(&Trial{})
+	r.addProcesses(workers)
+	if err := b.warmUp(); err != nil {
+		return nil, errors.Join(err, r.release(cancel))
+	}
+	return b, nil
+}
+
+func (b *Bench) warmUp() (err error) {
+	r := b.run
 	if err := r.startWorkers(); err != nil {
 		return err
 	}
-	if err := use(&Bench{r}); err != nil {
+	if err := r.renewBaseline(); err != nil {
 		return err
 	}
-	r.close()
-	return nil
+	if !r.record.isForeign() {
+		b.WarmUp, err = b.Try(Trial{})
+	}
+	if err == nil && r.record.isForeign() { // some show that only at their first claim
+		if b.Queue() == nil {
+			if err := r.learnQueue(); err != nil {
+				return err
+			}
+		}
+		b.WarmUp, err = b.Try(Trial{})
+	}
+	if err != nil || b.WarmUp.Settled {
+		return err
+	}
+	problem := "no delivery was completed in %v; check the topic of --publish"
+	if r.record.isForeign() {
+		problem = "the service did not write to a collection of its own and come to rest in %v; " +
+			"check --publisher, name its queue's collections with --queue, and leave out a heartbeat with --ignore"
+	}
+	return fmt.Errorf("%w: without any fault, "+problem, ErrInconclusive, b.WarmUp.Lasted.Round(time.Second))
+}
+
+// Queue returns nil if the workers follow the protocol.
+func (b *Bench) Queue() *Queue {
+	b.run.record.mu.Lock()
+	defer b.run.record.mu.Unlock()
+	return b.run.record.queue
+}
+
+// Close stops the workers, and drops a database that the user has not named.
+func (b *Bench) Close() error {
+	if b.run.context.Err() == nil {
+		b.run.close()
+	}
+	return b.run.release(b.cancel)
 }
 
 // Try runs a trial. Its fault was not injected if the round has no Faults. After a round that has
 // not settled, the bench is unfit for another.
 func (b *Bench) Try(trial Trial) (*Round, error) {
 	r, began := b.run, time.Now()
+	if why := r.record.whyUnfitFor(&trial); why != "" {
+		return &Round{Settled: true, Unreached: why}, nil
+	}
 	await := r.awaitWorkers
 	if len(trial.faults) > 0 && trial.faults[0].Kind == faults.Drop {
 		await = r.awaitStreams
@@ -115,8 +194,16 @@ func (b *Bench) Try(trial Trial) (*Round, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.faults.clear()
-	r.drops.clear()
+	unreached := ""
+	if trial.expires && settled {
+		deleted, err := r.expireHistory()
+		if err != nil {
+			return nil, err
+		}
+		if deleted == 0 {
+			unreached = "nothing has expired; give the queue a history retention of 1 s"
+		}
+	}
 	timeout := r.recoveryLimit()
 	if !settled {
 		timeout = 0 // it has passed already
@@ -125,29 +212,104 @@ func (b *Bench) Try(trial Trial) (*Round, error) {
 	if err != nil {
 		return nil, err
 	}
+	round.Settled = round.Settled && (settled || !round.Foreign)
 	round.Lasted = time.Since(began)
-	return round, nil
+	round.Unreached = unreached
+	switch {
+	case len(round.Faults) > 0:
+	case trial.skews:
+		round.Unreached = "the publisher has written no reading of its clock"
+	case len(trial.faults) > 0:
+		round.Unreached = "its command was not sent again"
+	}
+	round.Data, err = r.listData()
+	return round, err
+}
+
+// whyUnfitFor says what the service lacks for a trial, or returns "".
+func (r *record) whyUnfitFor(trial *Trial) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if trial.script.failsTopic && len(r.topics) < 2 {
+		return "it needs two topics whose handlers post to " + HandlerVariable
+	}
+	return ""
 }
 
 // loadUntilFault repeats the load of a trial until its fault has been injected, or its patience
 // has run out. It reports false if the events did not settle in time.
 func (r *run) loadUntilFault(trial *Trial) (settled bool, err error) {
 	deadline := time.Now().Add(trial.Patience)
-	source := r.source()
-	for {
-		r.restart(source)
-		if r.options.Service.Load != "" {
-			if err := r.awaitLoad(); err != nil {
-				return false, err
-			}
-			_, err := r.wait(trial.Patience, r.record.hasInjected)
-			return true, err
+	if r.options.Service.Load != "" {
+		defer r.clearFaults()
+		r.restart(r.source())
+		if err := r.awaitLoad(); err != nil {
+			return false, err
 		}
-		settled, err := r.settle(r.recoveryLimit(), source.isDone)
-		if err != nil || !settled || len(trial.faults) == 0 || r.record.hasInjected() || time.Now().After(deadline) {
-			return settled, err
-		}
+		_, err := r.wait(trial.Patience, r.record.hasInjected)
+		return true, err
 	}
+	for {
+		settled, err := r.load(trial)
+		if err != nil {
+			return false, err
+		}
+		if settled && len(trial.faults) > 0 && !r.record.hasInjected() && time.Now().Before(deadline) {
+			continue
+		}
+		r.clearFaults()
+		return settled, nil
+	}
+}
+
+func (r *run) clearFaults() {
+	r.faults.clear()
+	r.drops.clear()
+}
+
+// load publishes the events of a trial once, and waits for their effects.
+func (r *run) load(trial *Trial) (settled bool, err error) {
+	if err := r.undoWrites(); err != nil {
+		return false, err
+	}
+	began, wasForeign := r.record.now(), r.record.isForeign()
+	publish := func() error {
+		r.restart(r.source())
+		inTime, err := r.wait(startTime, r.source().isDone)
+		if err == nil && !inTime {
+			return fmt.Errorf("%w: the publisher has not exited within %v%s", ErrWorker, startTime, r.source().stderr.quoted(r.options.URI))
+		}
+		return err
+	}
+	if trial.outage {
+		err = r.whileWorkersAreDown(publish)
+	} else {
+		err = publish()
+	}
+	if err != nil {
+		return false, err
+	}
+	settled, err = r.settle(r.recoveryLimit(), r.source().isDone)
+	if err != nil || !settled || wasForeign != r.record.isForeign() {
+		return settled, err
+	}
+	return r.awaitData(trial, began)
+}
+
+// whileWorkersAreDown shuts the workers down, calls do, and starts them again.
+func (r *run) whileWorkersAreDown(do func() error) error {
+	r.close()
+	isRunning := func(p *process) bool { return !p.isDone() }
+	if _, err := r.wait(startTime, func() bool { return !slices.ContainsFunc(r.workers(), isRunning) }); err != nil {
+		return err
+	}
+	if err := do(); err != nil {
+		return err
+	}
+	for _, p := range r.workers() {
+		r.restart(p)
+	}
+	return r.awaitWorkers()
 }
 
 func (r *record) hasInjected() bool {
@@ -159,7 +321,7 @@ func (r *record) hasInjected() bool {
 // eventsOfTrial returns how often the publisher sends each event, or zero for without end.
 func (r *run) eventsOfTrial() int {
 	if trial := r.trial.Load(); trial != nil {
-		return cmp.Or(trial.events, 1)
+		return cmp.Or(trial.Events, 1)
 	}
 	return 0
 }

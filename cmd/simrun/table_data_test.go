@@ -1,0 +1,166 @@
+//go:build fencepost_integration
+
+package main
+
+// The table of a service that writes a ledger, on the protocol and on a foreign queue.
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
+)
+
+// wantJobsTable is wantTable for a worker of the queue in jobs_test.go.
+func wantJobsTable(t *testing.T, wantExit int, workerFlags []string, flags ...string) string {
+	t.Helper()
+	worker := service(t, append([]string{"-jobs"}, workerFlags...)...)
+	return wantTable(t, wantExit, worker, append([]string{"--publisher", worker + " -publish", "--parallel", "3"}, flags...)...)
+}
+
+func TestTheDataTellsThreeHandlersApartOnTheProtocol(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		write, row string
+		exit       int
+		want, not  string
+	}{
+		{"insert", "crash-after-side-effect", exitViolated, "FAIL  doubled in ledger: a write is doubled (topic order.created, worker-", "lost in"},
+		{"first-attempt", "crash-before-handler", exitViolated, "FAIL  lost in ledger: a write is lost", "doubled in"},
+		{"upsert", "crash-", exitHolds, "Compared with runs without faults: ledger.", "FAIL"},
+		{"guarded", "crash-after-side-effect", exitHolds, "ledger", "FAIL"},
+	} {
+		t.Run(c.write, func(t *testing.T) {
+			t.Parallel()
+			out := wantTable(t, c.exit, service(t, "-write", c.write), "--only", c.row)
+			wantParts(t, out, c.want)
+			wantNone(t, out, c.not)
+		})
+	}
+}
+
+func TestTheDataTellsThreeHandlersApartOnAForeignQueue(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		write     string
+		exit      int
+		want, not string
+	}{
+		{"insert", exitViolated, "crash after insert ledger, with one event: FAIL doubled in ledger", "lost in"},
+		{"first-attempt", exitViolated, "crash before insert ledger, with one event: FAIL lost in ledger", "doubled in"},
+		{"upsert", exitHolds, "crash before update jobs (status), with one event: ok", "FAIL"},
+	} {
+		t.Run(c.write, func(t *testing.T) {
+			t.Parallel()
+			var only []string
+			if c.write == "first-attempt" { // each loss is waited for
+				only = []string{"--only", "crash before insert"}
+			}
+			out := wantJobsTable(t, c.exit, []string{"-silent", "-write", c.write}, only...)
+			wantParts(t, out, c.want, "Left out as the queue's: jobs.", "Not checked: the invariants I1, I2,")
+			wantNone(t, out, c.not)
+		})
+	}
+}
+
+func TestADoubledLineFailsOnMongoDB(t *testing.T) {
+	t.Parallel()
+	uri := localmongo.ForTest(t, localmongo.Config{Members: 1}).URI()
+	out := wantTable(t, exitViolated, service(t, "-write", "insert"), "--only", "crash-after-side-effect", "--mongodb", uri)
+	wantParts(t, out, "FAIL  doubled in ledger")
+	expectNoChaosDatabase(t, uri)
+}
+
+func TestTheOwnWritesOfAWorkerOfTheProtocolGetFaults(t *testing.T) {
+	t.Parallel()
+	out := wantTable(t, exitViolated, service(t, "-write", "insert"), "--single-faults", "--only", "crash after insert ledger",
+		"--database", "shop")
+	wantParts(t, out, "DOUBLED (crash after)", "accept: --known 'doubled in ledger'")
+}
+
+func TestEachHazardFindsItsBugAndAccusesNoCorrectQueue(t *testing.T) {
+	long.Only(t)
+	t.Parallel()
+	for _, c := range []struct{ flaw, hazard, want string }{
+		{"trusts-clocks", "a publisher whose clock", "FAIL  lost in ledger"},
+		{"unfair", "a failing topic", "FAIL  fairness: a failing topic keeps a healthy one waiting"},
+	} {
+		t.Run(c.hazard, func(t *testing.T) {
+			flags := []string{"-write", "upsert", "-topics", "a,b"}
+			out := wantJobsTable(t, exitHolds, flags, "--single-faults", "--only", c.hazard)
+			wantNone(t, out, "not reached")
+			out = wantJobsTable(t, exitViolated, append(flags, "-flaw", c.flaw), "--single-faults", "--only", c.hazard)
+			wantParts(t, out, c.want)
+		})
+	}
+}
+
+func TestAGateAcceptsAKnownFailureAndNoOther(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		known string
+		exit  int
+		want  string
+	}{
+		{"doubled in ledger", exitHolds, "known failure: doubled in ledger"},
+		{"doubled in ledger at crash-before-*", exitViolated, "a write is doubled (topic order.created, worker-"},
+	} {
+		t.Run(c.known, func(t *testing.T) {
+			t.Parallel()
+			folder := t.TempDir()
+			file, err := json.Marshal(map[string]any{"report": folder, "table": map[string]any{
+				"worker": service(t, "-write", "insert"), "workers": 2, "publish": "order.created={}",
+				"only": "crash-after-side-effect", "known": []string{"lost in ledger", c.known},
+			}})
+			path := filepath.Join(folder, "gate.yaml")
+			if err := errors.Join(err, os.WriteFile(path, file, 0o666)); err != nil {
+				t.Fatal(err)
+			}
+			exit, out, stderr := simrun("gate", path)
+			if exit != c.exit {
+				t.Errorf("want exit %d, got %d:\n%s%s", c.exit, exit, out, stderr)
+			}
+			wantParts(t, stderr, "crash-after-side-effect: ") // the progress
+			wantParts(t, out, c.want)
+			wantParts(t, readFile(t, filepath.Join(folder, "summary.md")), c.want)
+			if junit := readFile(t, filepath.Join(folder, "junit.xml")); strings.Contains(junit, "a write is doubled") != (c.exit == exitViolated) {
+				t.Errorf("the wrong failures are in %s", junit)
+			}
+		})
+	}
+}
+
+// interrupter cancels a command once it has printed a text.
+type interrupter struct {
+	text   string
+	cancel context.CancelFunc
+}
+
+func (i interrupter) Write(printed []byte) (int, error) {
+	if strings.Contains(string(printed), i.text) {
+		i.cancel()
+	}
+	return len(printed), nil
+}
+
+func TestAnInterruptedTableWritesItsReports(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	folder := t.TempDir()
+	err := execute(ctx, []string{
+		"table", "--worker", service(t, "-write", "insert"), "--workers", "2", "--publish", "order.created={}",
+		"--single-faults", "--report", folder,
+	}, interrupter{"crash-after-side-effect: FAIL", cancel}, io.Discard)
+	if !errors.Is(err, exitStatus(exitViolated)) {
+		t.Errorf("want exit status 1, got %v", err)
+	}
+	wantParts(t, readFile(t, filepath.Join(folder, "junit.xml")), "a write is doubled", "not all were run: interrupted")
+}

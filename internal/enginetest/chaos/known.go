@@ -1,0 +1,102 @@
+package chaos
+
+// A failure has a line, by which a gate accepts it:
+//
+//	doubled in ledger
+//	I14 at event.read
+//
+// That is the failed check, and then the window: a row, a command or a run without an injection
+// point. A line without a window accepts the failure in all of them.
+
+import (
+	"cmp"
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/reports"
+)
+
+const atWindow = " at "
+
+// Known has the lines of the failures that do not fail a run. The zero value has none.
+type Known struct{ lines []*knownLine }
+
+type knownLine struct {
+	text, check string
+	window      *regexp.Regexp
+	matched     bool
+}
+
+var checkNames = regexp.MustCompile(
+	`^(I[1-9]\d?|(lost|doubled|undone|changed) in \S+|closing|fairness|recovery in time|as in the simulation)$`)
+
+// Add adds a line. A * in its window matches anything.
+func (k *Known) Add(line string) error {
+	line = strings.Join(strings.Fields(line), " ")
+	check, window, _ := strings.Cut(line, atWindow)
+	if !checkNames.MatchString(check) {
+		return errors.New(`must be the line that a failure prints, such as "doubled in ledger" or "I14 at event.read"`)
+	}
+	pattern := regexp.MustCompile("^" + outcome.Glob(cmp.Or(window, "*")) + "$")
+	k.lines = append(k.lines, &knownLine{text: line, check: check, window: pattern})
+	return nil
+}
+
+// accepting returns the first line that accepts a failed check in a window, or "".
+func (k *Known) accepting(check *reports.Check, window string) (text string) {
+	for _, line := range k.lines {
+		if line.check == keyOf(check) && line.window.MatchString(window) {
+			line.matched = true
+			text = cmp.Or(text, line.text)
+		}
+	}
+	return text
+}
+
+// unmatched returns the lines that have accepted nothing.
+func (k *Known) unmatched() (texts []string) {
+	for _, line := range k.lines {
+		if !line.matched {
+			texts = append(texts, line.text)
+		}
+	}
+	return texts
+}
+
+func keyOf(check *reports.Check) string { return cmp.Or(check.ID, check.Name) }
+
+// lineOf returns the line of a failed check. Harm to the data has no window in it: one handler
+// that is not idempotent fails in many, and with several events, timing decides in which.
+func lineOf(check *reports.Check, window string) string {
+	if _, _, ok := splitHarm(check); ok || window == "" {
+		return keyOf(check)
+	}
+	return keyOf(check) + atWindow + window
+}
+
+// acceptKnown takes the known failures out of a round's result, and returns them. They are in the
+// report's note instead, so that none looks like a check that has passed.
+func (r *Report) acceptKnown(result *reports.Result, window string) (accepted []reports.Check) {
+	result.Checks = slices.DeleteFunc(result.Checks, func(check reports.Check) bool {
+		if len(check.Violations) == 0 || r.known == nil {
+			return false
+		}
+		line := r.known.accepting(&check, window)
+		if line == "" {
+			return false
+		}
+		accepted = append(accepted, check)
+		if note := "known failure: " + line; !slices.Contains(strings.Split(r.Result.Note, "; "), note) {
+			r.warn(note)
+		}
+		return true
+	})
+	if result.Status() != reports.Violated {
+		result.Failed = 0
+	}
+	r.accepted = append(r.accepted, accepted...)
+	return accepted
+}

@@ -1,0 +1,109 @@
+package chaos
+
+// The table of the single faults: for each window, what its faults have done to each collection.
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/reports"
+)
+
+const windowsKey = `A window is a command of the workers, or a run without an injection point.
+"runs" counts those that have had their fault. A collection's column names each harm, with the
+faults that have led to it. "*" marks a known failure.`
+
+// allElse is the column of the checks that have none of their own.
+const allElse = "all else"
+
+// windows returns the table. The runs must be in order.
+func (s *singles) windows() crashtable.Table {
+	table := crashtable.Table{Title: "service's commands", Key: windowsKey}
+	var windows []string
+	byWindow := map[string][]singleRun{}
+	columns := slices.Clone(s.service.collections)
+	for _, run := range s.runs {
+		if byWindow[run.window] == nil {
+			windows = append(windows, run.window)
+		}
+		byWindow[run.window] = append(byWindow[run.window], run)
+		columns = withHarmed(columns, slices.Concat(run.failed, run.accepted))
+	}
+	for _, window := range windows {
+		runs := byWindow[window]
+		count := crashtable.Cell{Window: window, Fault: "runs", Plans: len(runs), Reproduce: s.table.only(runs[0].name)}
+		for _, run := range runs {
+			if run.unreached == "" {
+				count.Runs++
+			}
+		}
+		count.Text = fmt.Sprintf("%d of %d", count.Runs, count.Plans)
+		table.Cells = append(table.Cells, count)
+		for _, column := range append(slices.Clip(columns), allElse) {
+			cell := harmCell(column, runs)
+			cell.Window = window
+			if cell.Text == "ok" && (count.Runs == 0 || (column != allElse && !runs[0].isCompared)) {
+				cell.Text = "-"
+			}
+			table.Cells = append(table.Cells, cell)
+		}
+	}
+	return table
+}
+
+// withHarmed adds the collections that the checks name: a fault may lead to one that the runs
+// without faults lack.
+func withHarmed(collections []string, checks []reports.Check) []string {
+	for _, check := range checks {
+		if _, collection, ok := splitHarm(&check); ok && !slices.Contains(collections, collection) {
+			collections = append(collections, collection)
+		}
+	}
+	return collections
+}
+
+// harmCell sums up the failures of some runs in a collection's column, or in allElse.
+func harmCell(column string, runs []singleRun) crashtable.Cell {
+	cell := crashtable.Cell{Fault: column}
+	var labels []string
+	faultsOf := map[string][]string{}
+	for _, run := range runs {
+		for i, check := range slices.Concat(run.failed, run.accepted) {
+			label, collection, ok := splitHarm(&check)
+			if !ok {
+				label = keyOf(&check)
+				collection = allElse
+			}
+			if collection != column {
+				continue
+			}
+			cell.Outcome = cmp.Or(cell.Outcome, label)
+			if i < len(run.failed) {
+				label = strings.ToUpper(label)
+				cell.Invariant = cmp.Or(cell.Invariant, check.Title())
+				cell.What = cmp.Or(cell.What, check.Violations[0].What)
+			} else {
+				label += "*"
+			}
+			if !slices.Contains(labels, label) {
+				labels = append(labels, label)
+			}
+			if run.fault != "" && !slices.Contains(faultsOf[label], run.fault) {
+				faultsOf[label] = append(faultsOf[label], run.fault)
+			}
+		}
+	}
+	const shown = 2
+	for i, label := range labels {
+		if all := faultsOf[label]; len(all) > shown {
+			labels[i] += fmt.Sprintf(" (%s, and %d more)", strings.Join(all[:shown], ", "), len(all)-shown)
+		} else if len(all) > 0 {
+			labels[i] += " (" + strings.Join(all, ", ") + ")"
+		}
+	}
+	cell.Text = cmp.Or(strings.Join(labels, "; "), "ok")
+	return cell
+}
