@@ -49,7 +49,7 @@ func openSession(ttl, period time.Duration) func(*simtest.World) locktest.Lock {
 				return err
 			}
 			work(ctx, 0)
-			return db.Del(ctx, session).Err()
+			return db.Del(context.WithoutCancel(ctx), session).Err()
 		}}
 	}
 }
@@ -58,11 +58,7 @@ func TestRenewalOfAWaiterExcusesASecondHolder(t *testing.T) {
 	// A waiter gets the lock after 2.5 s. The first TTL ends just before a late renewal arrives.
 	for _, ttl := range []time.Duration{2505 * time.Millisecond, 3 * time.Second} {
 		t.Run(fmt.Sprint(ttl), func(t *testing.T) {
-			options := tableOnly
-			if ttl == 3*time.Second { // long enough to notice that SIGTERM releases nothing
-				options = accepting(options, "unfreed")
-			}
-			report, err := locktest.Explore(options, locktest.Claims{Recovery: 6 * time.Second}, openSession(ttl, 2*time.Second))
+			report, err := locktest.Explore(tableOnly, locktest.Claims{Recovery: 6 * time.Second}, openSession(ttl, 2*time.Second))
 			if err != nil {
 				t.Fatal(err)
 			}

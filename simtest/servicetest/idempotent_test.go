@@ -58,3 +58,33 @@ func TestOnlyTheAnswerToARepeatedDeleteOrPutMayDiffer(t *testing.T) {
 		}
 	}
 }
+
+func TestLateCopyOfAPutMayUndoALaterStep(t *testing.T) {
+	editing := func(method string) opener {
+		return forUsers(func() userHandler {
+			return func(db *redis.Client, r *http.Request) (string, error) {
+				return "", do(db, "set", "bio", r.FormValue("bio")).Err()
+			}
+		}, method+" /profile?bio=maths", "PATCH /profile?bio=engines")
+	}
+	wantFindings(t, only(faults.LoseReply, faults.Crash), editing("PUT"))
+	wantFindings(t, only(), editing("POST"), "a repeat of POST /profile affects redis:bio")
+}
+
+// Each twin looks first, and words its answer by what it has seen.
+func TestTwoRequestsMayBothBeThankedForOneRecord(t *testing.T) {
+	thanking := func(key string, exists bool, write ...any) opener {
+		return forUsers(func() userHandler {
+			return func(db *redis.Client, r *http.Request) (string, error) {
+				if found, err := do(db, "exists", key).Bool(); err != nil || found != exists {
+					return "too late", err
+				}
+				return "thank you", do(db, append(write, r.FormValue("name"))...).Err()
+			}
+		}, "POST /join?name=ada")
+	}
+	wantNoFinding(t, thanking("owner", false, "setnx", "owner"))
+	const name = "POST /join is accepted twice if it races with another user"
+	wantFirst(t, onlyRaces, thanking("owner", false, "set", "owner"), name, "wrong without a fault")
+	wantFirst(t, onlyRaces, thanking("codes", true, "del", "codes"), name, "wrong without a fault")
+}

@@ -69,6 +69,9 @@ func TestOtherResultOfAnOverlapIsOneMinorFinding(t *testing.T) {
 			t.Errorf("the line hides a lost update: %+v", left)
 		}
 	}
+	wantNoRace(t, oncePerName(func(db *redis.Client, _ *http.Request, name string) error {
+		return do(db, "eval", "return redis.call('hset', 'cards', ARGV[1], redis.call('hlen', 'cards'))", 0, name).Err()
+	}, "POST /cards?name=ada"))
 }
 
 func TestApprovalOfADoubleClickDoesNotCoverTwoUsers(t *testing.T) {

@@ -117,6 +117,15 @@ func contestsOf(t *testing.T, seed uint64, open opener) (names []string, table *
 	return names, report.CrashTable
 }
 
+// wantNoRace runs all races of a correct twin, at three seeds.
+func wantNoRace(t *testing.T, open opener) {
+	t.Helper()
+	options := only(faults.Stall, faults.Pause)
+	for options.Seed = 1; options.Seed <= 3; options.Seed++ {
+		wantFindings(t, options, open)
+	}
+}
+
 func wantContest(t *testing.T, twin func(fixed bool) opener, want string) {
 	t.Helper()
 	if names, table := contestsOf(t, 1, twin(false)); !slices.Equal(names, []string{want}) {
@@ -159,6 +168,7 @@ func TestFormThatRefusesWithAPage(t *testing.T) {
 
 func TestWorkThatIsSkippedSilentlyMustNotHappenTwice(t *testing.T) {
 	wantFindings(t, onlyRaces, redeeming(false, ""), "POST /join races with another user on redis:accounts")
+	wantFindings(t, onlyRaces, redeeming(true, ""))
 }
 
 func TestCounterThatNoOrderChoosesTwiceIsAFinding(t *testing.T) {
@@ -169,6 +179,10 @@ func TestCounterThatNoOrderChoosesTwiceIsAFinding(t *testing.T) {
 		}
 		return do(db, "incr", agent).Err()
 	}, "POST /tickets?name=ada"), "POST /tickets races with another user on redis:kim, redis:lee")
+	wantNoRace(t, oncePerName(func(db *redis.Client, _ *http.Request, _ string) error {
+		const assign = "return redis.call('incr', redis.call('get', 'kim') == '0' and 'kim' or 'lee')"
+		return do(db, "eval", assign, 2, "kim", "lee").Err()
+	}, "POST /tickets?name=ada"))
 }
 
 func TestLinesCoverARival(t *testing.T) {
@@ -278,11 +292,19 @@ func TestRequestThatLeavesTheWorkToItsRivalNeedsOneLine(t *testing.T) {
 			wantFindings(t, onlyRaces, withApprovals(refreshing(newGuard), found[0].Approved[0]))
 		})
 	}
+	wantNoRace(t, refreshing(func() guard {
+		var turn sync.Mutex
+		return func(_ *redis.Client, refresh func() error) (string, error) {
+			turn.Lock()
+			defer turn.Unlock()
+			return "", refresh()
+		}
+	}))
 }
 
 func TestWriteThatMatchesNothingIsLostEvenIfTheClientIsTold(t *testing.T) {
 	server := twins.Postgres(t, simpostgres.Options{Schema: "create table feeds (id int, revision int); insert into feeds values (1, 0); create table seen (name text primary key)"})
-	refreshing := func(tells bool) opener {
+	refreshing := func(tells, triesAgain bool) opener {
 		return func(w *simtest.World) servicetest.Service {
 			url := server.In(w).URL()
 			s := api(func(_ *simtest.Process, out http.ResponseWriter, r *http.Request) error {
@@ -301,6 +323,9 @@ func TestWriteThatMatchesNothingIsLostEvenIfTheClientIsTold(t *testing.T) {
 					return err
 				}
 				updated, err := conn.Exec(ctx, "update feeds set revision = $1 + 1 where revision = $1", revision)
+				if err == nil && updated.RowsAffected() == 0 && triesAgain {
+					_, err = conn.Exec(ctx, "update feeds set revision = revision + 1")
+				}
 				if err == nil && updated.RowsAffected() == 0 && tells {
 					fmt.Fprint(out, "just refreshed")
 				}
@@ -312,10 +337,11 @@ func TestWriteThatMatchesNothingIsLostEvenIfTheClientIsTold(t *testing.T) {
 		}
 	}
 	for _, tells := range []bool{false, true} { // the user counts as seen, so a retry makes up for nothing
-		if names, table := contestsOf(t, 1, refreshing(tells)); !slices.Equal(names, []string{"POST /refresh races with another user on feeds"}) {
+		if names, table := contestsOf(t, 1, refreshing(tells, false)); !slices.Equal(names, []string{"POST /refresh races with another user on feeds"}) {
 			t.Errorf("got %q in the %s", names, table)
 		}
 	}
+	wantNoRace(t, refreshing(false, true))
 }
 
 func TestCheckThatKnowsOnlyOneUserStaysGreen(t *testing.T) {

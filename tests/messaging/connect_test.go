@@ -138,23 +138,32 @@ func TestErrorAtTheEndOfAStreamIsRetried(t *testing.T) {
 }
 
 // nested has resolvers that may fail after the mutation has succeeded.
-type nested struct{ club *club }
+type nested struct {
+	club *club
+	// count is that of the members right after the mutation.
+	count string
+}
 
 func (n *nested) Join(ctx context.Context, in struct{ Name string }) (*nested, error) {
-	_, err := n.club.Join(ctx, in)
-	return n, err
+	if !n.club.fixed {
+		_, err := n.club.Join(ctx, in)
+		count, countErr := n.club.Count(ctx)
+		return &nested{n.club, count}, errors.Join(err, countErr)
+	}
+	const join = "redis.call('SADD', KEYS[1], ARGV[1]) return tostring(redis.call('SCARD', KEYS[1]))"
+	count, err := n.club.db.Eval(ctx, join, []string{"members"}, in.Name).Text()
+	return &nested{n.club, count}, err
 }
 
 func (n *nested) Count(ctx context.Context) (*string, error) {
-	count, err := n.club.Count(ctx)
-	return &count, err
+	return &n.count, n.club.db.Exists(ctx, "members").Err()
 }
 
 func (*nested) Fee() (*string, error) { return nil, errors.New("only for the treasurer") }
 
 func TestPartialDataIsRetriedUnlessItIsUsual(t *testing.T) {
 	serve := func(c *club) error {
-		schema := graphql.MustParseSchema(`type Query { count: String, fee: String } type Mutation { join(name: String!): Query! }`, &nested{c})
+		schema := graphql.MustParseSchema(`type Query { count: String, fee: String } type Mutation { join(name: String!): Query! }`, &nested{club: c})
 		return http.ListenAndServe(":80", &relay.Handler{Schema: schema})
 	}
 	flow := func(ctx context.Context, client *http.Client) error {
@@ -171,7 +180,7 @@ func TestPartialDataIsRetriedUnlessItIsUsual(t *testing.T) {
 		}
 		return nil
 	}
-	service := servicetest.Service{Flow: flow, Approved: []string{"plain overlaps"}} // the count is read after the join
+	service := servicetest.Service{Flow: flow}
 	wantOnlyRace(t, serve, service, "mutation Join")
 	if text := exploreClub(t, only(), true, serve, service).String(); !strings.Contains(text, "mutation Join(2) is accepted") {
 		t.Error(text)

@@ -5,6 +5,7 @@ package programs
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"strings"
@@ -90,6 +91,34 @@ func counter(accepts func(last, next byte) bool) func(*simtest.World) {
 			}
 			return err
 		})
+	}
+}
+
+// Connecting sends nothing, so a program can learn its own address from any public one.
+func TestAUDPSocketConnectsToAnAddressOutsideTheWorld(t *testing.T) {
+	twins.NeedRuntime(t)
+	var local, remote net.Addr
+	report, err := simtest.Explore(simtest.Options{Plan: "\n"}, func(w *simtest.World) {
+		w.Go("api", func(context.Context, *simtest.Process) error {
+			c, err := net.Dial("udp", "192.0.2.1:80")
+			if err != nil {
+				return err
+			}
+			local, remote = c.LocalAddr(), c.RemoteAddr()
+			return c.Close()
+		})
+		w.Finally("it has connected", func() error {
+			if local == nil {
+				return errors.New("it has not")
+			}
+			return nil
+		})
+	})
+	if err != nil || len(report.Failures) > 0 || report.Warning != "" {
+		t.Fatal(err, report)
+	}
+	if ip := local.(*net.UDPAddr).IP; !strings.HasPrefix(ip.String(), "198.18.") || remote.String() != "192.0.2.1:80" {
+		t.Errorf("got the addresses %v and %v, want the host's own and the dialled one", local, remote)
 	}
 }
 

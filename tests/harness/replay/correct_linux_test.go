@@ -12,6 +12,8 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -35,24 +37,25 @@ func TestALogOfABrokenUploadIsNoFinding(t *testing.T) {
 	}
 }
 
-// No sequential run ends as some of their runs do, and only their owners know that this is
-// harmless.
-func TestWhatOnlyItsOwnerCanJudgeIsMinor(t *testing.T) {
-	server := twins.Postgres(t, simpostgres.Options{Schema: "create table tickets (id int primary key, owner text); insert into tickets values (1), (2)"})
-	for name, open := range map[string]func(*simtest.World) servicetest.Service{
-		"the loser takes no ticket":               takingTickets(server),
-		"a conflict is refused for good":          lockingOptimistically,
-		"a log, a cache and a database are files": keepingFiles,
+// No sequential order ends as some runs of each flawed twin do, although nothing is lost.
+func TestASmallFlawIsMinorAndItsFixPasses(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{Schema: "create table tickets (id int primary key, owner text unique); insert into tickets values (1), (2)"})
+	for name, twin := range map[string]func(isFixed bool) func(*simtest.World) servicetest.Service{
+		"the loser takes no ticket":      func(isFixed bool) func(*simtest.World) servicetest.Service { return takingTickets(server, isFixed) },
+		"a conflict is refused for good": lockingOptimistically,
+		"a repeat is journaled again":    keepingFiles,
 	} {
-		report, err := servicetest.Explore(simtest.Options{Quick: !long.Asked()}, open)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, found := range report.CrashTable.Findings {
-			if !found.IsMinor {
-				t.Errorf("%s: %s", name, found.Story())
+		t.Run(name, func(t *testing.T) {
+			report, err := servicetest.Explore(simtest.Options{Quick: true}, twin(false))
+			if err != nil {
+				t.Fatal(err)
 			}
-		}
+			isImportant := func(f simtest.CrashFinding) bool { return !f.IsMinor }
+			if found := report.CrashTable.Findings; len(found) == 0 || slices.ContainsFunc(found, isImportant) {
+				t.Errorf("want only minor findings in the %s", report.CrashTable)
+			}
+			servicetest.Check(t, simtest.Options{}, twin(true))
+		})
 	}
 }
 
@@ -108,45 +111,55 @@ func servingRedis(w *simtest.World, handle func(*redis.Client, http.ResponseWrit
 	}, flow)
 }
 
-// takingTickets claims the oldest open ticket with a conditional update. The loser of a race gets
-// none, which its next page would show.
-func takingTickets(server *simpostgres.Server) func(*simtest.World) servicetest.Service {
+// takingTickets gives each user the oldest open ticket, by a conditional update. In the flawed
+// twin, the loser of a race gets none.
+func takingTickets(server *simpostgres.Server, isFixed bool) func(*simtest.World) servicetest.Service {
+	const next = `select coalesce(min(id), 0) from tickets
+		where owner is null and not exists (select from tickets where owner = $1)`
 	return func(w *simtest.World) servicetest.Service {
 		url := server.In(w).URL()
-		s := serving(func() correctHandler {
+		return serving(func() correctHandler {
 			db, _ := pgxpool.New(context.Background(), url) // the URL is valid
 			return func(_ http.ResponseWriter, r *http.Request) error {
-				var id int
-				if err := db.QueryRow(r.Context(), "select coalesce(min(id), 0) from tickets where owner is null").Scan(&id); err != nil {
-					return err
+				for {
+					var id int
+					if err := db.QueryRow(r.Context(), next, r.FormValue("user")).Scan(&id); err != nil || id == 0 {
+						return err
+					}
+					_, err := db.Exec(r.Context(), "update tickets set owner = $1 where id = $2 and owner is null", r.FormValue("user"), id)
+					if err != nil || !isFixed {
+						return err
+					}
 				}
-				_, err := db.Exec(r.Context(), "update tickets set owner = $1 where id = $2 and owner is null", r.FormValue("user"), id)
-				return err
 			}
 		}, posts("/take?user=ada"))
-		s.Approved = []string{"plain repeats in: POST /take"}
-		return s
 	}
 }
 
-// lockingOptimistically counts each user's vote once, and answers a conflict with a status that no
-// sequential order gives.
-func lockingOptimistically(w *simtest.World) servicetest.Service {
+// lockingOptimistically counts each user's vote once. The flawed twin answers a conflict with a
+// status that no sequential order gives, and that asks for no retry.
+func lockingOptimistically(isFixed bool) func(*simtest.World) servicetest.Service {
 	const vote = `if redis.call('sismember', 'voters', ARGV[2]) == 1 then return 1 end
 		if (redis.call('get', 'votes') or '0') ~= ARGV[1] then return 0 end
 		redis.call('incr', 'votes')
 		return redis.call('sadd', 'voters', ARGV[2])`
-	return servingRedis(w, func(db *redis.Client, out http.ResponseWriter, r *http.Request) error {
-		votes, err := db.Get(r.Context(), "votes").Int()
-		if err != nil && !errors.Is(err, redis.Nil) {
+	conflict := http.StatusPreconditionFailed
+	if isFixed {
+		conflict = http.StatusConflict
+	}
+	return func(w *simtest.World) servicetest.Service {
+		return servingRedis(w, func(db *redis.Client, out http.ResponseWriter, r *http.Request) error {
+			votes, err := db.Get(r.Context(), "votes").Int()
+			if err != nil && !errors.Is(err, redis.Nil) {
+				return err
+			}
+			isCounted, err := db.Eval(r.Context(), vote, []string{"votes", "voters"}, votes, r.FormValue("user")).Bool()
+			if err == nil && !isCounted {
+				out.WriteHeader(conflict)
+			}
 			return err
-		}
-		isCounted, err := db.Eval(r.Context(), vote, []string{"votes", "voters"}, votes, r.FormValue("user")).Bool()
-		if err == nil && !isCounted {
-			out.WriteHeader(http.StatusPreconditionFailed)
-		}
-		return err
-	}, posts("/vote?user=ada"))
+		}, posts("/vote?user=ada"))
+	}
 }
 
 func uploadReport(_ context.Context, client *http.Client) error {
@@ -180,27 +193,33 @@ func loggingPreviews(w *simtest.World) servicetest.Service {
 	}, uploadReport)
 }
 
-// keepingFiles has only files whose bytes depend on the history of the requests.
-func keepingFiles(w *simtest.World) servicetest.Service {
-	disk := w.Disk("api")
-	write := func(name string, flags int, locks bool) error {
-		file, err := os.OpenFile(disk.Path(name), os.O_CREATE|flags, 0o600)
-		if err != nil {
+// keepingFiles writes the folder of a database, whose bytes depend on the history of the requests.
+// The flawed twin also adds to a journal and to a cache at each repeat, and syncs neither.
+func keepingFiles(isFixed bool) func(*simtest.World) servicetest.Service {
+	return func(w *simtest.World) servicetest.Service {
+		disk := w.Disk("api")
+		write := func(name string, flags int, locks bool) error {
+			if err := os.MkdirAll(filepath.Dir(disk.Path(name)), 0o700); err != nil {
+				return err
+			}
+			file, err := os.OpenFile(disk.Path(name), os.O_CREATE|flags, 0o600)
+			if err != nil {
+				return err
+			}
+			defer file.Close()
+			if locks {
+				return syscall.Flock(int(file.Fd()), syscall.LOCK_EX)
+			}
+			_, err = file.WriteString("one more\n")
 			return err
 		}
-		defer file.Close()
-		if locks {
-			return syscall.Flock(int(file.Fd()), syscall.LOCK_EX)
+		handle := func(http.ResponseWriter, *http.Request) error {
+			err := errors.Join(write("store/LOCK", os.O_RDWR, true), write("store/"+rand.Text(), os.O_WRONLY, false))
+			if isFixed {
+				return err
+			}
+			return errors.Join(err, write("journal", os.O_WRONLY|os.O_APPEND, false), write("cache/"+rand.Text(), os.O_WRONLY, false))
 		}
-		_, err = file.WriteString("one more\n")
-		return err
+		return serving(func() correctHandler { return handle }, posts("/events"))
 	}
-	handle := func(http.ResponseWriter, *http.Request) error {
-		return errors.Join(
-			os.MkdirAll(disk.Path("store"), 0o700), os.MkdirAll(disk.Path("cache"), 0o700),
-			write("journal", os.O_WRONLY|os.O_APPEND, false), write("cache/"+rand.Text(), os.O_WRONLY, false),
-			write("store/LOCK", os.O_RDWR, true), write("store/"+rand.Text(), os.O_WRONLY, false),
-		)
-	}
-	return serving(func() correctHandler { return handle }, posts("/events"))
 }

@@ -90,8 +90,9 @@ func (p *Process) BindUDP(network, local, remote string) (net.Conn, error) {
 	host, port, err := k.parse(local)
 	if remote != "" {
 		operation = "dial"
-		peer, peerPort, peerErr := k.parse(remote)
-		s.remote, err = addrPort(peer, peerPort), cmp.Or(err, peerErr)
+		var peerErr error
+		s.remote, peerErr = k.udpPeer(remote)
+		err = cmp.Or(err, peerErr)
 		if alias := p.aliasOf(remote); alias.IsValid() {
 			s.remote = netip.AddrPortFrom(alias, s.remote.Port())
 		}
@@ -118,6 +119,16 @@ func (p *Process) BindUDP(network, local, remote string) (net.Conn, error) {
 		return s, nil
 	}
 	return nil, &net.OpError{Op: operation, Net: network, Err: err}
+}
+
+// udpPeer accepts an IP address outside the world, because connecting a UDP socket sends nothing.
+// Programs do that to learn their own address. A datagram to such a peer is lost, and reported.
+func (k *Kernel) udpPeer(address string) (netip.AddrPort, error) {
+	if peer, err := netip.ParseAddrPort(address); err == nil && !peer.Addr().IsLoopback() && !peer.Addr().IsUnspecified() {
+		return netip.AddrPortFrom(peer.Addr().Unmap(), peer.Port()), nil
+	}
+	host, port, err := k.parse(address)
+	return addrPort(host, port), err
 }
 
 // boundIP returns the IP that Linux reports for the socket, or nil for that of the host.

@@ -66,3 +66,17 @@ func withoutAllowedRetries(all outcome.Outcome, steps []observed.Step) outcome.O
 	}
 	return all
 }
+
+// ensuresOneRecord reports whether two accepted requests only make sure that some records exist, as
+// by an insert that skips a duplicate, and have written no more than an order does. Only the
+// wording of a success can then differ, such as "thank you" in place of "already subscribed".
+func (o overlap) ensuresOneRecord() bool {
+	writes := o.race.Writes(o.race.Calls)
+	isNoAddition := func(d outcome.Difference) bool { return d.Kind != outcome.HasAnother && !isOfAnswer(d) }
+	return len(writes) > 0 && !o.some(request.hasNewAnswer) && slices.ContainsFunc(o.orders, func(r *Reference) bool {
+		if r.Alone == nil || r.Plain.Race.Accepted() < 2 || !maps.Equal(writes, r.Plain.Race.Writes(r.Plain.Calls)) {
+			return false
+		}
+		return !slices.ContainsFunc(r.Form.Compare(nil, r.Start, r.Alone), isNoAddition)
+	})
+}

@@ -57,6 +57,9 @@ func (l *Library) ofOverlap(got *observed.Observation, want scene.References, co
 	}
 	if len(caused) == 0 {
 		caused = o.otherReplies()
+		if o.ensuresOneRecord() {
+			return append(tolerated(caused), others...)
+		}
 	}
 	if len(caused) == 0 {
 		return others
