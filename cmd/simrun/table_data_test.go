@@ -102,6 +102,12 @@ func TestEachHazardFindsItsBugAndAccusesNoCorrectQueue(t *testing.T) {
 	}
 }
 
+func TestAFailedPublisherEndsTheTableWithItsMessage(t *testing.T) {
+	t.Parallel()
+	out := wantTable(t, exitUsage, service(t), "--publisher", "echo no queue for $FENCEPOST_EVENTS events >&2; exit 4")
+	wantParts(t, out, "the publisher has failed: exit status 4", "no queue for 1 events")
+}
+
 func TestAGateAcceptsAKnownFailureAndNoOther(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

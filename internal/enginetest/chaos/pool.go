@@ -5,6 +5,7 @@ package chaos
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"runtime"
 	"sync"
@@ -101,15 +102,13 @@ func (p *pool) tryOn(take func() (*player.Bench, error), trial player.Trial) (*p
 	if p.ctx.Err() != nil {
 		return nil, context.Cause(p.ctx)
 	}
-	bench, err := take()
-	if err != nil {
-		p.stop(err)
-		return nil, context.Cause(p.ctx)
+	bench, round, err := p.runOn(take, trial)
+	// On an overloaded machine a publisher can time out. What it has published is unknown.
+	for try := 1; errors.Is(err, player.ErrPublisher) && p.options.Database == "" && try < rowTries; try++ {
+		bench, round, err = p.runOn(take, trial)
 	}
-	round, err := bench.Try(trial)
 	if err != nil {
 		p.stop(err)
-		p.retire(bench)
 		return nil, context.Cause(p.ctx)
 	}
 	shrinks = p.adapt(round)
@@ -123,6 +122,19 @@ func (p *pool) tryOn(take func() (*player.Bench, error), trial player.Trial) (*p
 		p.idle <- bench
 	}
 	return round, nil
+}
+
+// runOn retires the bench after an error.
+func (p *pool) runOn(take func() (*player.Bench, error), trial player.Trial) (*player.Bench, *player.Round, error) {
+	bench, err := take()
+	if err != nil {
+		return nil, nil, err
+	}
+	round, err := bench.Try(trial)
+	if err != nil {
+		p.retire(bench)
+	}
+	return bench, round, err
 }
 
 // adapt fits the number of benches to what the machine can run: a stall that can cost a lease

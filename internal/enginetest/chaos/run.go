@@ -3,6 +3,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -30,6 +31,8 @@ type Config struct {
 	Known    Known
 	Parallel int    // how many trials run at once; zero for the default
 	Again    string // the command that repeats the run; Run redacts it
+	// Progress, if set, gets the line of each finished run or round, in place of the output.
+	Progress io.Writer
 }
 
 // open starts the database, and returns the options of a run on it. The executable must be simrun:
@@ -138,7 +141,7 @@ func (c *Config) inject(ctx context.Context, options player.Options, out io.Writ
 	switch {
 	case c.Scenario == nil:
 		options.Say = out
-		random := &randomRun{Report: r, out: out, save: c.saveRound}
+		random := &randomRun{Report: r, out: cmp.Or(c.Progress, out), save: c.saveRound}
 		if err := player.Storm(ctx, options, c.Plan, random.addRound); err != nil {
 			return err
 		}

@@ -28,8 +28,6 @@ type Table struct {
 	SingleFaults bool
 	// Only selects the rows and single faults whose names begin with it.
 	Only string
-	// Progress, if set, gets the line of each finished run, in place of the output.
-	Progress io.Writer
 }
 
 // TableReport is the outcome of a table.

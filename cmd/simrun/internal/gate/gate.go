@@ -230,6 +230,7 @@ func (g *Gate) runChaos(ctx context.Context, runs []*chaos.Config) error {
 	}
 	for i, s := range runs {
 		if done[i] == nil {
+			s.Progress = g.stderr
 			var err error
 			if done[i], err = s.Run(ctx, io.Discard); err != nil {
 				return err

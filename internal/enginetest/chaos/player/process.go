@@ -73,6 +73,9 @@ const maxStartFailures = 5
 // ErrWorker is wrapped by errors about a process that fails to run.
 var ErrWorker = errors.New("chaos: worker")
 
+// ErrPublisher is wrapped by the error of a trial whose publisher has failed.
+var ErrPublisher = fmt.Errorf("%w: the publisher has failed", ErrWorker)
+
 // supervise runs the process and restarts it when it exits.
 func (p *process) supervise(ctx context.Context) error {
 	for failures := 0; ctx.Err() == nil; {
@@ -90,7 +93,7 @@ func (p *process) supervise(ctx context.Context) error {
 			return nil
 		}
 		if p.runsOnce { // another run of it would publish some events twice
-			return fmt.Errorf("%w: %s: %v%s", ErrWorker, p.name, exitErr, p.stderr.quoted(p.run.options.URI))
+			return fmt.Errorf("%w: %v%s", ErrPublisher, exitErr, p.stderr.quoted(p.run.options.URI))
 		}
 		if failures++; l.hasWorked() {
 			failures = 0

@@ -186,6 +186,13 @@ func (b *Bench) Try(trial Trial) (*Round, error) {
 	if err := await(); err != nil {
 		return nil, err
 	}
+	if trial.skews { // only a later event that looks older can mislead a queue
+		before := &Trial{IsComplete: trial.IsComplete}
+		r.trial.Store(before)
+		if _, err := r.load(before); err != nil {
+			return nil, err
+		}
+	}
 	r.trial.Store(&trial)
 	r.maxStall.Store(0)
 	r.faults.expectOne(r.options.Service.Load != "")
