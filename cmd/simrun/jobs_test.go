@@ -39,11 +39,10 @@ func (s testService) publishJobs(ctx context.Context, db *mongo.Database) error 
 // workOnJobs returns at SIGTERM, once its jobs have ended.
 func (s testService) workOnJobs(ctx context.Context, db *mongo.Database) error {
 	var workers sync.WaitGroup
-	started := time.Now()
 	for range 4 {
 		workers.Go(func() {
 			for ctx.Err() == nil {
-				if s.runJob(db, started) != nil { // there is none, or a fault has hit it
+				if s.runJob(db) != nil { // there is none, or a fault has hit it
 					time.Sleep(200 * time.Millisecond)
 				}
 			}
@@ -53,12 +52,12 @@ func (s testService) workOnJobs(ctx context.Context, db *mongo.Database) error {
 	return nil
 }
 
-func (s testService) runJob(db *mongo.Database, started time.Time) error {
+func (s testService) runJob(db *mongo.Database) error {
 	ctx, jobs := context.Background(), db.Collection("jobs")
 	filter, order := bson.M{"status": "open", "due": bson.M{"$lte": time.Now()}}, "due"
 	switch s.flaw {
-	case "trusts-clocks":
-		filter["createdAt"] = bson.M{"$gt": started.Add(-20 * time.Second)}
+	case "trusts-clocks": // it looks only at recent jobs
+		filter["createdAt"] = bson.M{"$gt": time.Now().Add(-20 * time.Second)}
 	case "unfair":
 		order = "topic"
 	}

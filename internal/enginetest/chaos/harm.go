@@ -35,7 +35,7 @@ var harms = map[string]string{
 	"I10": "history is deleted too early, or never",
 	"I11": "an event is handled again after its success",
 	"I14": "the history contradicts the handler, so an event is repeated or dropped",
-	"I15": "two workers are granted one lease",
+	"I15": "the replies about a lease contradict each other, so an attempt may run twice",
 	"I16": "an event waits for a lease that was not released",
 
 	"closing":              "a deployment repeats or delays an event",
