@@ -25,7 +25,7 @@ const largeBacklog = 200
 func Hazards(topics int) []Trial {
 	return []Trial{
 		{Name: "a publisher whose clock is behind", skews: true},
-		{Name: "a backlog after an outage", Events: max(1, largeBacklog/max(1, topics)), outage: true},
+		{Name: "a backlog after an outage", Events: max(1, largeBacklog/max(1, topics)), outage: true, script: script{hold: backlogHold / 5}},
 		{Name: "history that expires", expires: true},
 		{Name: "a failing topic", Events: failingBacklog, outage: true, script: script{failsTopic: true}},
 	}
