@@ -409,7 +409,7 @@ func (f Fault) Validate() error {
 	entry, known := Lookup(f.Kind)
 	switch {
 	case !known:
-		return fmt.Errorf("%w: unknown kind %q; the kinds are %s", ErrInvalid, f.Kind, kinds())
+		return fmt.Errorf("%w: unknown kind %.100q; the kinds are %s", ErrInvalid, f.Kind, kinds())
 	case f.Process == "":
 		return fmt.Errorf("%w: %s: process must not be empty", ErrInvalid, f.Kind)
 	case f.Occurrence < 1:
@@ -441,20 +441,20 @@ func (f Fault) Validate() error {
 		return fmt.Errorf("%w: %s: point must name an injection point, such as driver.update or attempt.claim", ErrInvalid, f.Kind)
 	}
 	if method, driver := strings.CutPrefix(f.Point, "driver."); driver && faultspec.Suggest(method) != "" {
-		return fmt.Errorf("%w: %s: point %q names no command of MongoDB%s",
+		return fmt.Errorf("%w: %s: point %.100q names no command of MongoDB%s",
 			ErrInvalid, f.Kind, f.Point, faultspec.Suggest(method))
 	}
 	if _, valid := faultspec.TimeOf(f.Point); !valid && faultspec.BackendOf(f.Point) == faultspec.Time {
-		return fmt.Errorf("%w: %s: point %q must end in a duration since the start, such as time.1.5s",
+		return fmt.Errorf("%w: %s: point %.100q must end in a duration since the start, such as time.1.5s",
 			ErrInvalid, f.Kind, f.Point)
 	}
 	if backend := faultspec.BackendOf(f.Point); f.Kind == Pause && backend != faultspec.Sync ||
 		backend == faultspec.Sync && f.Position != Before {
-		return fmt.Errorf("%w: %s: %s point %q: pause needs a point sync.FILE, and such a point needs the position before",
+		return fmt.Errorf("%w: %s: %s point %.100q: pause needs a point sync.FILE, and such a point needs the position before",
 			ErrInvalid, f.Kind, f.Position, f.Point)
 	}
 	if !slices.Contains(entry.Positions, f.Position) {
-		return fmt.Errorf("%w: %s: position %q must be one of %v", ErrInvalid, f.Kind, f.Position, entry.Positions)
+		return fmt.Errorf("%w: %s: position %.100q must be one of %v", ErrInvalid, f.Kind, f.Position, entry.Positions)
 	}
 	return nil
 }
@@ -473,7 +473,7 @@ func (f Fault) validatePeers(entry Entry) error {
 	default:
 		return nil
 	}
-	return fmt.Errorf("%w: %s: peers %q %s", ErrInvalid, f.Kind, f.Peers, problem)
+	return fmt.Errorf("%w: %s: peers %.100q %s", ErrInvalid, f.Kind, f.Peers, problem)
 }
 
 func kinds() string {

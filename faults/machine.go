@@ -57,17 +57,17 @@ func (m *Machine) parseField(word string) error {
 	case "start":
 		start, err := time.Parse(time.RFC3339Nano, text)
 		if err != nil {
-			return fmt.Errorf("%w: machine field %q must be a time such as 2026-02-28T23:59:59Z", ErrInvalid, word)
+			return fmt.Errorf("%w: machine field %.100q must be a time such as 2026-02-28T23:59:59Z", ErrInvalid, word)
 		}
 		m.Start = start.UTC()
 	case "work":
 		work, err := strconv.Atoi(text)
 		if err != nil {
-			return fmt.Errorf("%w: machine field %q must be a number of operations", ErrInvalid, word)
+			return fmt.Errorf("%w: machine field %.100q must be a number of operations", ErrInvalid, word)
 		}
 		m.Work = work
 	default:
-		return fmt.Errorf("%w: machine field %q is unknown; the fields are start and work", ErrInvalid, word)
+		return fmt.Errorf("%w: machine field %.100q is unknown; the fields are start and work", ErrInvalid, word)
 	}
 	return nil
 }

@@ -81,7 +81,7 @@ func (p *Plan) parseScene(words []string) error {
 
 func (p *Plan) setScene(name string) error {
 	if p.Scene != "" && p.Scene != name {
-		return fmt.Errorf("%w: a plan has one scene, and this one has %q already", ErrInvalid, p.Scene)
+		return fmt.Errorf("%w: a plan has one scene, and this one has %.100q already", ErrInvalid, p.Scene)
 	}
 	p.Scene = name
 	return nil
@@ -128,10 +128,10 @@ func parseIntFields(what string, words []string, fields map[string]*int) (err er
 		field := fields[key]
 		if field == nil {
 			known := strings.Join(slices.Sorted(maps.Keys(fields)), ", ")
-			return fmt.Errorf("%w: %s field %q is unknown; the fields are %s", ErrInvalid, what, word, known)
+			return fmt.Errorf("%w: %s field %.100q is unknown; the fields are %s", ErrInvalid, what, word, known)
 		}
 		if *field, err = faultspec.Number(value); err != nil {
-			return fmt.Errorf("%w: %s field %q: %w", ErrInvalid, what, word, err)
+			return fmt.Errorf("%w: %s field %.100q: %w", ErrInvalid, what, word, err)
 		}
 	}
 	return nil

@@ -70,14 +70,14 @@ func (p Plan) Size() int { return len(p.Faults) + len(p.Choices) }
 // Validate checks every fault and choice.
 func (p Plan) Validate() error {
 	if p.Schedule != "" && !slices.Contains(Schedules, p.Schedule) {
-		return fmt.Errorf("%w: schedule %q must be one of %s", ErrInvalid, p.Schedule, scheduleNames())
+		return fmt.Errorf("%w: schedule %.100q must be one of %s", ErrInvalid, p.Schedule, scheduleNames())
 	}
 	if p.Schedule == Priorities && (p.Depth < 1 || p.Depth > maxDepth || p.Steps < 1) {
 		return fmt.Errorf("%w: schedule priorities depth=%d steps=%d: depth must be from 1 to %d, and steps positive",
 			ErrInvalid, p.Depth, p.Steps, maxDepth)
 	}
 	if p.Schedule != Priorities && (p.Depth != 0 || p.Steps != 0) {
-		return fmt.Errorf("%w: schedule %q depth=%d steps=%d: only the schedule priorities takes depth and steps",
+		return fmt.Errorf("%w: schedule %.100q depth=%d steps=%d: only the schedule priorities takes depth and steps",
 			ErrInvalid, p.Schedule, p.Depth, p.Steps)
 	}
 	for _, fault := range p.Faults {

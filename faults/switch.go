@@ -100,7 +100,7 @@ func (i *Interleaving) parseLine(words []string) error {
 		s := Switch{Occurrence: 1}
 		for _, word := range words[1:] {
 			if err := s.parseField(word); err != nil {
-				return fmt.Errorf("%w: switch field %q: %w", ErrInvalid, word, err)
+				return fmt.Errorf("%w: switch field %.100q: %w", ErrInvalid, word, err)
 			}
 		}
 		i.Switches = append(i.Switches, s)

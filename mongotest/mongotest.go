@@ -50,7 +50,7 @@
 //	one computed value              64 MiB; 200 levels
 //	all that one stage computes     512 MiB
 //	pipeline                        1,000 stages; sub-pipelines 20 deep
-//	dump                            1 GiB of documents; 16 MiB for a metadata file
+//	dump                            2.5 GiB of memory, or GOMEMLIMIT; 16 MiB for a metadata file
 //
 // The model passes MongoDB's driver specification tests: see sim/wire/SPECIFICATIONS.md.
 package mongotest

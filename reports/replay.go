@@ -3,14 +3,13 @@ package reports
 import (
 	"bufio"
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 	"github.com/fencepost-sim/fencepost/reports/internal/journalfile"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -37,23 +36,30 @@ type Replay struct {
 	Through  scenarios.Through // for a scenario; a workload has its own
 	Seed     uint64
 	Plan     faults.Plan
-	// Hash and Lines are the journal in its stable encoding. Both are empty in a regression, which
-	// must hold whatever the steps are.
-	Hash  string
-	Lines []string
+	// Hash is that of the journal in its stable encoding. It is empty in a regression, which must
+	// hold whatever the steps are.
+	Hash string
 	// Build identifies the program that wrote the journal, if that is known.
 	Build string
 	// Mutant names the bug that was planted in the run, if any.
 	Mutant string
 
-	stalled []stalledProcess
-	format2 bool // Lines are in the encoding of format 2
+	stalled    []stalledProcess
+	lines      journalfile.Lines
+	actualHash string // of the lines
+	format2    bool   // the lines are in the encoding of format 2
 }
 
 // NewReplay records a run with its journal.
 func NewReplay(run *scenarios.Run) *Replay {
 	r := NewRegression(run)
-	r.Hash, r.Lines = run.Journal.Hash(), run.Journal.Lines()
+	var line []byte
+	for i := range run.Journal.Events {
+		line = run.Journal.Core().AppendLine(line[:0], &run.Journal.Events[i])
+		r.lines.Add(line)
+	}
+	r.actualHash = r.lines.Close()
+	r.Hash = r.actualHash
 	r.stalled = stalledIn(run.Journal)
 	return r
 }
@@ -74,19 +80,22 @@ func NewRegression(run *scenarios.Run) *Replay {
 func (r *Replay) Write(out io.Writer) error { return r.write(out, textfile.Recording) }
 
 func (r *Replay) write(out io.Writer, limit textfile.Limit) error {
-	inputs := r.inputs()
-	lines := r.journalSection()
-	size := int64(len(inputs))
-	for _, line := range lines {
-		size += int64(len(line) + len("\r\n")) // Git or an editor may convert the line endings
-	}
-	if size > int64(limit) {
-		lines = []string{fmt.Sprintf("# the journal is left out: the file would exceed %d MiB", limit>>20)}
-	}
 	w := bufio.NewWriter(out)
-	fmt.Fprint(w, inputs)
-	for _, line := range lines {
-		fmt.Fprintln(w, line)
+	fmt.Fprint(w, r.inputs())
+	// Git or an editor may convert the line endings.
+	size := int64(textfile.Plan) + r.lines.Size + int64(r.lines.Count*len("\r\n"))
+	switch {
+	case r.Hash == "":
+	case size > int64(limit) || r.lines.Count > journalfile.MaxEvents:
+		fmt.Fprintf(w, "# the journal is left out: it would exceed %d MiB or %d events\n", limit>>20, journalfile.MaxEvents)
+	default:
+		for _, stalled := range r.stalled {
+			fmt.Fprintln(w, stalled)
+		}
+		fmt.Fprintf(w, "hash %s\njournal\n", r.Hash)
+		for line := range r.lines.All {
+			fmt.Fprintln(w, line)
+		}
 	}
 	return w.Flush()
 }
@@ -116,18 +125,6 @@ func (r *Replay) inputs() string {
 	return w.String()
 }
 
-// journalSection returns the lines that follow the inputs.
-func (r *Replay) journalSection() (lines []string) {
-	if len(r.Lines) == 0 {
-		return nil
-	}
-	for _, stalled := range r.stalled {
-		lines = append(lines, stalled.String())
-	}
-	lines = append(lines, "hash "+r.Hash, "journal")
-	return append(lines, r.Lines...)
-}
-
 func (r *Replay) format() int {
 	if r.format2 {
 		return 2
@@ -137,26 +134,24 @@ func (r *Replay) format() int {
 
 // Verify checks the stored journal against the stored hash.
 func (r *Replay) Verify() error {
-	digest := sha256.New()
-	for _, line := range r.Lines {
-		fmt.Fprintln(digest, line)
-	}
-	if hash := hex.EncodeToString(digest.Sum(nil)); len(r.Lines) > 0 && hash != r.Hash {
+	if r.actualHash != r.Hash {
 		return fmt.Errorf("%w: the journal was changed or truncated: its hash is %s, not %s",
-			ErrReplayFile, hash, r.Hash)
+			ErrReplayFile, r.actualHash, clip.To(r.Hash, len(r.actualHash)))
 	}
 	return nil
 }
 
 // Stored returns the run as it was saved. It runs nothing, so it works for any build's file.
 func (r *Replay) Stored() (*scenarios.Run, error) {
-	if len(r.Lines) == 0 {
+	if r.Hash == "" {
 		return nil, fmt.Errorf("%w: it has no journal", ErrReplayFile)
 	}
 	decoder := journalfile.Decoder{Format: r.format()}
-	for i, line := range r.Lines {
+	events := 0
+	for line := range r.lines.All {
+		events++
 		if err := decoder.Add(line); err != nil {
-			return nil, fmt.Errorf("%w: event %d: %w", ErrReplayFile, i+1, err)
+			return nil, fmt.Errorf("%w: event %d: %w", ErrReplayFile, events, err)
 		}
 	}
 	if err := r.Verify(); err != nil {
@@ -178,10 +173,10 @@ func (r *Replay) Stored() (*scenarios.Run, error) {
 // from the saved journal, the error is a *journal.Difference for the first such step.
 func (r *Replay) Again(bug scenarios.Bug) (*scenarios.Run, error) {
 	run, err := r.run(bug)
-	if err != nil || len(r.Lines) == 0 {
+	if err != nil || r.Hash == "" {
 		return run, err
 	}
-	return run, run.Journal.Compare(r.Lines)
+	return run, run.Journal.Core().Compare(r.lines.All)
 }
 
 func (r *Replay) run(bug scenarios.Bug) (*scenarios.Run, error) {

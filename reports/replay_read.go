@@ -1,6 +1,8 @@
 package reports
 
 import (
+	"bufio"
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,8 +12,12 @@ import (
 	"strconv"
 	"strings"
 
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
+	"github.com/fencepost-sim/fencepost/reports/internal/journalfile"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -56,25 +62,22 @@ func commentIn(text string, comment *regexp.Regexp) string {
 
 // ReadReplay reads a saved run of format 2 or 3. Errors name the line.
 func ReadReplay(in io.Reader) (*Replay, error) {
-	text, err := textfile.Decode(in, textfile.Recording)
-	if err != nil {
+	r := replayReader{seen: map[string]bool{}}
+	if err := r.readAll(in); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrReplayFile, err)
 	}
-	r := replayReader{seen: map[string]bool{}}
-	for number, line := range textfile.Lines(text) {
-		if err := r.read(number, line); err != nil {
-			return nil, fmt.Errorf("%w: line %d: %w", ErrReplayFile, number, err)
-		}
-	}
+	r.actualHash = r.lines.Close()
+	text := r.comments.String()
 	r.Build = commentIn(text, buildLine)
 	r.Mutant = commentIn(text, mutantLine)
 	r.stalled = readStalled(text)
+	var err error
 	r.Plan, err = faults.Parse(r.plan.String())
 	switch {
 	case err != nil:
 	case !r.seen["seed"] || !r.seen["workload"] && !(r.seen["scenario"] && r.seen["variant"]):
 		err = errors.New("it is cut short: scenario and variant, or workload, and a seed are needed")
-	case (r.Hash == "") != (len(r.Lines) == 0):
+	case (r.Hash == "") != (r.lines.Count == 0):
 		err = errors.New("it is cut short: the hash and the journal go together")
 	default:
 		return &r.Replay, nil
@@ -87,17 +90,70 @@ type replayReader struct {
 	seen     map[string]bool
 	plan     strings.Builder // padded, so that its line numbers are those of the file
 	planLine int
-	planSize int // without the padding
+	comments strings.Builder // those before the journal
+}
+
+// readAll streams the file, so that only what precedes the journal is held as text.
+func (r *replayReader) readAll(in io.Reader) error {
+	limited := &io.LimitedReader{R: in, N: int64(textfile.Recording) + 1}
+	lines := bufio.NewScanner(transform.NewReader(limited, unicode.BOMOverride(transform.Nop)))
+	lines.Buffer(nil, journalfile.MaxLine)
+	lines.Split(scanLines)
+	number, headSize := 0, 0
+	for lines.Scan() {
+		number++
+		line := bytes.TrimSpace(lines.Bytes())
+		if !r.seen["journal"] {
+			headSize += len(lines.Bytes()) + 1
+		}
+		var err error
+		switch {
+		case bytes.IndexByte(line, 0) >= 0:
+			return textfile.ErrNotText
+		case limited.N == 0:
+			return textfile.Recording.Exceeded()
+		case headSize > int(textfile.Plan):
+			err = fmt.Errorf("the plan exceeds the limit of %d MiB", textfile.Plan>>20)
+		case len(line) == 0:
+		case r.seen["journal"]:
+			err = r.readEvent(line)
+		case line[0] == '#':
+			fmt.Fprintf(&r.comments, "%s\n", line)
+		default:
+			err = r.read(number, string(line))
+		}
+		if err != nil {
+			return fmt.Errorf("line %d: %w", number, err)
+		}
+	}
+	if errors.Is(lines.Err(), bufio.ErrTooLong) {
+		return fmt.Errorf("line %d exceeds the limit of %d MiB", number+1, journalfile.MaxLine>>20)
+	}
+	return lines.Err()
+}
+
+// scanLines is bufio.ScanLines, but a lone carriage return ends a line too.
+func scanLines(data []byte, atEOF bool) (advance int, line []byte, err error) {
+	if end := bytes.IndexAny(data, "\r\n"); end >= 0 && end+1 < len(data) && data[end] == '\r' && data[end+1] != '\n' {
+		return end + 1, data[:end], nil
+	}
+	return bufio.ScanLines(data, atEOF)
+}
+
+func (r *replayReader) readEvent(line []byte) error {
+	switch {
+	case line[0] == '#':
+	case line[0] != '{':
+		return fmt.Errorf("%.60q is not a journal event; put the plan before the hash", line)
+	case r.lines.Count == journalfile.MaxEvents:
+		return fmt.Errorf("the journal exceeds the limit of %d events", journalfile.MaxEvents)
+	default:
+		r.lines.Add(line)
+	}
+	return nil
 }
 
 func (r *replayReader) read(number int, line string) (err error) {
-	if r.seen["journal"] {
-		if line[0] != '{' {
-			return fmt.Errorf("%.60q is not a journal event; put the plan before the hash", line)
-		}
-		r.Lines = append(r.Lines, line)
-		return nil
-	}
 	key, value, err := splitHeader(line)
 	if len(r.seen) == 0 && (key != replayMagic || value != "2" && value != "3") {
 		advice := ""
@@ -127,16 +183,12 @@ func (r *replayReader) read(number int, line string) (err error) {
 		r.Through, err = scenarios.ParseThrough(value)
 	case "seed":
 		if r.Seed, err = strconv.ParseUint(value, 10, 64); err != nil {
-			err = fmt.Errorf("seed %q must be a whole number from 0 to 18446744073709551615", value)
+			err = fmt.Errorf("seed %.60q must be a whole number from 0 to 18446744073709551615", value)
 		}
 	case "hash":
 		r.Hash = value
 	case "journal":
 	default:
-		r.planSize += len(line) + 1
-		if r.planSize > int(textfile.Plan) {
-			return fmt.Errorf("the plan exceeds the limit of %d MiB", textfile.Plan>>20)
-		}
 		r.plan.WriteString(strings.Repeat("\n", number-r.planLine-1) + line + "\n")
 		r.planLine = number
 		return nil

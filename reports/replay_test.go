@@ -69,7 +69,7 @@ func TestAStoredJournalEncodesToTheSameLines(t *testing.T) {
 		saved := NewReplay(run)
 		stored, err := saved.Stored()
 		if err == nil {
-			err = stored.Journal.Compare(saved.Lines)
+			err = stored.Journal.Compare(run.Journal.Lines())
 		}
 		if err != nil {
 			t.Errorf("%s: %v", scenario.Name, err)

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
-	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/shardfile"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
@@ -96,7 +95,7 @@ func (o *mergeOptions) define(f *flagSet) {
 }
 
 func (o *mergeOptions) run(ctx context.Context, c *call) error {
-	files, err := shardfile.ReadAll(c.args, textfile.Recording)
+	files, err := textfile.ReadAll(c.args, textfile.Recording)
 	if err != nil {
 		return err
 	}

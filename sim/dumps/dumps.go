@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -55,7 +56,7 @@ func Load(server *wire.Server, folder string) error {
 	if _, err := os.Stat(filepath.Join(folder, prelude)); err != nil && len(files) == 0 {
 		return fmt.Errorf("%s: no file DATABASE/COLLECTION%s in it; mongodump --out writes such a folder", folder, dataSuffix)
 	}
-	if err := checkSize(files); err != nil {
+	if err := checkMemory(files); err != nil {
 		return err
 	}
 	for _, f := range files {
@@ -144,8 +145,17 @@ func (t target) fill(file io.Reader) error {
 }
 
 // readDocument returns io.EOF at the end of the file, and another error for a truncated document.
-func readDocument(file io.Reader) (document bson.D, err error) {
-	length := make([]byte, 4)
+func readDocument(file io.Reader) (bson.D, error) {
+	raw, err := readRaw(file, nil)
+	if err != nil {
+		return nil, err
+	}
+	return rawbson.Decode(raw)
+}
+
+// readRaw is readDocument without the decoding. It reuses the buffer.
+func readRaw(file io.Reader, buffer []byte) ([]byte, error) {
+	length := slices.Grow(buffer[:0], 4)[:4]
 	if _, err := io.ReadFull(file, length); err != nil {
 		return nil, err
 	}
@@ -153,12 +163,11 @@ func readDocument(file io.Reader) (document bson.D, err error) {
 	if size < 5 || size > maxDocumentSize {
 		return nil, fmt.Errorf("a document says that it has %d bytes: this is no BSON, or it is damaged (the limit is 16 MiB)", size)
 	}
-	raw := make([]byte, size)
-	copy(raw, length)
+	raw := slices.Grow(length, int(size)-4)[:size]
 	if _, err := io.ReadFull(file, raw[4:]); err != nil {
 		return nil, errors.New("the file ends inside of a document")
 	}
-	return rawbson.Decode(raw)
+	return raw, nil
 }
 
 func readMetadata(path string) (meta metadata, err error) {

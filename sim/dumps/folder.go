@@ -14,10 +14,7 @@ import (
 	"strings"
 )
 
-const (
-	maxDumpSize     = 1 << 30 // uncompressed; the model needs several times as much memory
-	maxDocumentSize = 16 << 20
-)
+const maxDocumentSize = 16 << 20
 
 // prelude is mongodump's file about the whole dump. It distinguishes an empty dump from a wrong
 // folder.
@@ -70,38 +67,6 @@ func dataOf(path string) string {
 func metadataOf(path string) string {
 	base := strings.TrimSuffix(path, gzipSuffix)
 	return strings.TrimSuffix(base, dataSuffix) + metadataSuffix + path[len(base):]
-}
-
-// checkSize refuses a dump that is too large before any of it is in memory.
-func checkSize(files []dumpFile) error {
-	total := int64(0)
-	for _, f := range files {
-		size, err := uncompressedSize(f.path)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("%s: %w", f.path, err)
-		}
-		if total += size; total > maxDumpSize {
-			return fmt.Errorf("%s: the dump is larger than the limit of 1 GiB; "+
-				"select less with mongodump --collection or --query", f.path)
-		}
-	}
-	return nil
-}
-
-func uncompressedSize(path string) (int64, error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return 0, err
-	}
-	if !strings.HasSuffix(path, gzipSuffix) {
-		return info.Size(), nil
-	}
-	file, err := open(path)
-	if err != nil {
-		return 0, err
-	}
-	defer file.Close()
-	return io.Copy(io.Discard, io.LimitReader(file, maxDumpSize+1))
 }
 
 // open reads a file, which may be compressed.

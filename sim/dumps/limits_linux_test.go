@@ -32,8 +32,10 @@ func TestHugeDumpsAreRefusedUnderAMemoryCap(t *testing.T) {
 	with := func(name, content string) string { return folderWith(t, map[string]string{name: content}) }
 	refused(with("c.bson", string(deep)), "deeper than 200")
 	refused(with("c.metadata.json", `{"options":{"a":`+strings.Repeat("[", levels)), "depth")
-	refused(with("c.bson.gz", strings.Repeat(zipped(t, string(make([]byte, 1<<20))), 4096)), "1 GiB")
-	for name, limit := range map[string]string{"c.bson": "1 GiB", "c.metadata.json": "16 MiB"} {
+	refused(with("c.bson.gz", strings.Repeat(zipped(t, string(make([]byte, 1<<20))), 4096)), "no BSON")
+	empty := strings.Repeat("\x05\x00\x00\x00\x00", 100_000) // half a megabyte
+	refused(with("c.bson.gz", strings.Repeat(zipped(t, empty), 100)), "limit of 2560 MiB")
+	for name, limit := range map[string]string{"c.bson": "2560 MiB", "c.metadata.json": "16 MiB"} {
 		folder := with(name, "")
 		check(t, os.Truncate(filepath.Join(folder, "shop", name), 4<<30))
 		refused(folder, limit)

@@ -1,6 +1,9 @@
 package journal
 
-import "fmt"
+import (
+	"fmt"
+	"iter"
+)
 
 // Difference is an error that describes the first event at which two runs diverge.
 type Difference struct {
@@ -19,19 +22,20 @@ const endOfRun = "(the end of the run)"
 
 // Compare returns a *Difference naming the first step at which the run differs from the recorded
 // lines, or nil.
-func (j *Journal) Compare(lines []string) error {
+func (j *Journal) Compare(lines iter.Seq[string]) error {
 	var line []byte
-	for i := range j.Events {
-		line = j.AppendLine(line[:0], &j.Events[i])
-		if i >= len(lines) {
-			return &Difference{i, j.Events[i].Step, endOfRun, string(line)}
+	i := 0
+	for want := range lines {
+		if i == len(j.Events) {
+			return &Difference{i, j.Steps(), want, endOfRun}
 		}
-		if string(line) != lines[i] {
-			return &Difference{i, j.Events[i].Step, lines[i], string(line)}
+		if line = j.AppendLine(line[:0], &j.Events[i]); string(line) != want {
+			return &Difference{i, j.Events[i].Step, want, string(line)}
 		}
+		i++
 	}
-	if len(lines) > len(j.Events) {
-		return &Difference{len(j.Events), j.Steps(), lines[len(j.Events)], endOfRun}
+	if i < len(j.Events) {
+		return &Difference{i, j.Events[i].Step, endOfRun, j.Line(&j.Events[i])}
 	}
 	return nil
 }

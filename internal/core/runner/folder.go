@@ -202,7 +202,7 @@ func ParseKept(text string) (trial search.Trial, err error) {
 			seeded = true
 			trial.Seed, err = strconv.ParseUint(words[1], 10, 64)
 			if err != nil {
-				return trial, fmt.Errorf("line %d: %q must have the form seed NUMBER", number, line)
+				return trial, fmt.Errorf("line %d: %.100q must have the form seed NUMBER", number, line)
 			}
 		case seeded || planLine.MatchString(line): // otherwise it is the rest of a multi-line violation
 			if parts := unquotedProcess.FindStringSubmatch(line); parts != nil {

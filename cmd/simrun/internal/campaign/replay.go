@@ -47,37 +47,20 @@ type savedRun struct {
 	rerun   *scenarios.Run  // nil if this build cannot run the plan
 	differs error           // why rerun is not shown
 	mutant  *mutants.Mutant // nil for none
-	// oversized says that the file's journal was not read.
-	oversized bool
-}
-
-// inputsOfOversized returns what precedes the journal of a file that is too large to read whole.
-// Earlier releases saved such files. For any other file, ok is false.
-func inputsOfOversized(path string) (inputs string, ok bool) {
-	if info, err := os.Stat(path); err != nil || info.Size() <= int64(textfile.Recording) {
-		return "", false
-	}
-	file, err := os.Open(path)
-	if err != nil {
-		return "", false
-	}
-	defer file.Close()
-	head, err := io.ReadAll(io.LimitReader(textfile.ToUTF8(file), int64(textfile.Plan)))
-	inputs, _, ok = strings.Cut(string(head), "\nhash ")
-	return inputs, ok && err == nil
 }
 
 // openRun reads a saved run. If mutant is nil, it takes the one that the file names.
 func openRun(path string, mutant *mutants.Mutant) (_ *savedRun, err error) {
-	text, oversized := inputsOfOversized(path)
-	if !oversized {
-		text, err = textfile.Read(path, textfile.Recording)
-	}
+	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	s := &savedRun{oversized: oversized, mutant: mutant}
-	if s.file, err = reports.ReadReplay(strings.NewReader(text)); err != nil {
+	defer file.Close()
+	if info, err := file.Stat(); err == nil && info.Size() > int64(textfile.Recording) {
+		return nil, fmt.Errorf("%s: %w", path, textfile.Recording.Exceeded())
+	}
+	s := &savedRun{mutant: mutant}
+	if s.file, err = reports.ReadReplay(file); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	s.rerun, s.differs = s.runAgain()
@@ -85,7 +68,7 @@ func openRun(path string, mutant *mutants.Mutant) (_ *savedRun, err error) {
 		return nil, fmt.Errorf("%w: %s: %w", ErrDiffers, path, errors.Join(err, s.differs))
 	}
 	// An identical rerun is preferred, because it knows the source line of each command.
-	if s.shown, err = s.rerun, s.differs; err != nil && len(s.file.Lines) > 0 {
+	if s.shown, err = s.rerun, s.differs; err != nil && s.file.Hash != "" {
 		s.shown, err = s.file.Stored()
 	}
 	if err != nil {
@@ -134,8 +117,6 @@ func (l *Replay) Run(path string, out io.Writer) (holds bool, err error) {
 	switch {
 	case s.rerun == nil:
 		return false, fmt.Errorf("%s can be viewed, but this build cannot run its plan: %w", path, s.differs)
-	case s.oversized:
-		compared = "the file's journal is too large to compare the run with"
 	case s.file.Hash == "":
 		compared = "the file has no journal to compare the run with"
 	case s.differs != nil && s.file.Build == buildID():

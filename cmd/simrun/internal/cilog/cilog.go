@@ -13,8 +13,10 @@ import (
 	"errors"
 	"io"
 
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
 
 // Failure is a test that has failed. A log is only data: Locate checks it against the module.
@@ -64,7 +66,7 @@ const (
 // Read returns the failures of a log, the likeliest first. It leaves out a test that fails only
 // because one of its subtests does.
 func Read(in io.Reader) ([]Failure, error) {
-	buffered := bufio.NewReaderSize(textfile.ToUTF8(in), maxLine)
+	buffered := bufio.NewReaderSize(transform.NewReader(in, unicode.BOMOverride(transform.Nop)), maxLine)
 	head, _ := buffered.Peek(maxLine) // an error recurs in the next read
 	l := newLog()
 	var err error

@@ -41,7 +41,7 @@ func newLog() *log {
 // line takes a line of text, an event, or a line of an event.
 func (l *log) line(line string) {
 	const maxEventLines = 12
-	line = ansi.Strip(strings.TrimPrefix(line, "\ufeff"))
+	line = ansi.Strip(line)
 	line = strings.ReplaceAll(line, "\u00a0", " ") // as in a log that was copied from a web page
 	trimmed := strings.TrimSpace(line)
 	if l.object == nil && trimmed != "{" {

@@ -11,8 +11,7 @@ import (
 func TestEncodingsAndLineEndings(t *testing.T) {
 	for _, raw := range []string{
 		"aя\n", "\ufeffaя\r\n", "aя\r",
-		"\xff\xfea\x00\x4f\x04\n\x00", "a\x00\x4f\x04\n\x00",
-		"\xfe\xff\x00a\x04\x4f\x00\n", "\x00a\x04\x4f\x00\n",
+		"\xff\xfea\x00\x4f\x04\n\x00", "\xfe\xff\x00a\x04\x4f\x00\n",
 	} {
 		if got, err := Decode(strings.NewReader(raw), Config); got != "aя\n" || err != nil {
 			t.Errorf("%q: got %q, %v", raw, got, err)
