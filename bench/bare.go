@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log"
@@ -15,6 +16,9 @@ type bareQueue struct{ database }
 
 // barePoll is how often one idle worker of a process polls.
 const barePoll = 10 * time.Millisecond
+
+// defaultWorkers is the engine's default, for the queues that have none.
+const defaultWorkers = 4
 
 const (
 	waiting = iota
@@ -46,7 +50,7 @@ func (q bareQueue) publish(ctx context.Context, jobs []job) error {
 func (q bareQueue) consumer(ctx context.Context, workers int, handle func(job)) (func() error, error) {
 	return func() error {
 		poll := time.Tick(barePoll)
-		for range workers {
+		for range cmp.Or(workers, defaultWorkers) {
 			go func() { log.Fatal(q.work(ctx, poll, handle)) }()
 		}
 		return nil

@@ -45,7 +45,7 @@ func (q *engineQueue) publish(ctx context.Context, jobs []job) error {
 }
 
 func (q *engineQueue) consumer(ctx context.Context, workers int, handle func(job)) (func() error, error) {
-	eng, err := q.open(ctx, engine.Options{Workers: workers})
+	eng, err := q.open(ctx, engine.Options{Workers: workers, HistoryRetention: *history})
 	return func() error {
 		options := engine.SubscribeOptions{Unordered: q.unordered, OffsetReset: engine.Earliest}
 		for _, topic := range q.topics {

@@ -1,5 +1,5 @@
-// Command bench compares the engine with a bare findAndModify queue and with River, on real
-// servers. It drains a backlog of jobs, then times isolated ones. run.sh starts the servers.
+// Command bench compares the engine with a bare findAndModify queue, Pulse, Agenda and River, on
+// real servers. It drains a backlog of jobs, then times isolated ones. run.sh starts the servers.
 package main
 
 import (
@@ -16,13 +16,15 @@ import (
 )
 
 var (
-	queues   = flag.String("queues", "unordered,ordered,bare,river", "queues to measure; there is also 100-topics")
-	fleets   = flag.String("fleets", "1x4,1x64,4x16", "fleets to measure, as PROCESSESxWORKERS")
+	queues   = flag.String("queues", "unordered,ordered,bare,river", "queues to measure; there are also pulse, agenda and 100-topics")
+	fleets   = flag.String("fleets", "1x0,1x64,4x16", "fleets to measure, as PROCESSESxWORKERS; 0 workers leaves each queue its defaults")
 	jobs     = flag.Int("jobs", 3000, "size of the backlog; an ordered topic gets a tenth, and slow handlers at most 50 each")
 	isolated = flag.Int("isolated", 50, "isolated jobs to time in each round")
 	rounds   = flag.Int("rounds", 3, "rounds; the table shows the median throughput")
 	work     = flag.String("work", "0,50ms", "mean times that a handler sleeps, uniform up to twice that")
 	steady   = flag.Duration("steady", 6*time.Minute, "how long the queue 100-topics gets jobs in each round")
+	history  = flag.Duration("history", 0, "retention of history; if set, the server's CPU includes its deletion")
+	packages = flag.String("packages", "../examples", "folder whose pulse and agenda have had npm install")
 	baseline = flag.String("baseline", "", "this program built on another engine, for paired runs")
 	consumer = flag.String("consumer", "", "internal: run as a consumer process")
 )
@@ -46,6 +48,7 @@ type row struct {
 	work                  time.Duration
 
 	rates     []float64
+	serverCPU []time.Duration // for each job
 	latencies []time.Duration
 	heap      uint64
 }
@@ -55,7 +58,7 @@ func (r *row) concurrency() int {
 	if r.queue == "ordered" {
 		return 1
 	}
-	return r.processes * r.workers
+	return r.processes * cmp.Or(r.workers, defaultWorkers)
 }
 
 func plan() (rows []*row, err error) {
@@ -84,7 +87,7 @@ func rowsFor(work time.Duration) (rows []*row, err error) {
 	self, err := os.Executable()
 	for fleet := range strings.SplitSeq(*fleets, ",") {
 		var processes, workers int
-		if _, err := fmt.Sscanf(fleet, "%dx%d", &processes, &workers); err != nil || min(processes, workers) < 1 {
+		if _, err := fmt.Sscanf(fleet, "%dx%d", &processes, &workers); err != nil || processes < 1 || workers < 0 {
 			return nil, fmt.Errorf("fleet %q is not PROCESSESxWORKERS, such as 4x16", fleet)
 		}
 		for queue := range strings.SplitSeq(*queues, ",") {
@@ -121,16 +124,23 @@ func compare(ctx context.Context) error {
 		}
 		slices.Reverse(order)
 	}
-	fmt.Println("| queue | processes × workers | handler | jobs/s | of the limit | p50 ms | p99 ms | peak live heap of a process, MiB |")
-	fmt.Println("|---|---|---|---|---|---|---|---|")
+	fmt.Println("| queue | processes × workers | handler | jobs/s | of the limit | server's CPU, ms a job | p50 ms | p99 ms | peak live heap of a process, MiB |")
+	fmt.Println("|---|---|---|---|---|---|---|---|---|")
 	for _, r := range rows {
 		ms := func(p int) float64 { return percentile(r.latencies, p).Seconds() * 1000 }
 		rate, share := percentile(r.rates, 50), ""
 		if r.work > 0 {
 			share = fmt.Sprintf("%.0f%%", 100*rate*r.work.Seconds()/float64(r.concurrency()))
 		}
-		fmt.Printf("| %s | %d × %d | %v | %.0f | %s | %.1f | %.1f | %.1f |\n",
-			r.label, r.processes, r.workers, r.work, rate, share, ms(50), ms(99), float64(r.heap)/(1<<20))
+		cpu, workers := "", "default"
+		if len(r.serverCPU) > 0 {
+			cpu = fmt.Sprintf("%.2f", percentile(r.serverCPU, 50).Seconds()*1000)
+		}
+		if r.workers > 0 {
+			workers = fmt.Sprint(r.workers)
+		}
+		fmt.Printf("| %s | %d × %s | %v | %.0f | %s | %s | %.1f | %.1f | %.1f |\n",
+			r.label, r.processes, workers, r.work, rate, share, cpu, ms(50), ms(99), float64(r.heap)/(1<<20))
 	}
 	return nil
 }

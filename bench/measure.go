@@ -44,20 +44,13 @@ func (r *row) measure(ctx context.Context) (err error) {
 	f := &fleet{reports: make(chan report, backlog), handled: map[int]bool{}}
 	defer f.stop()
 	for range r.processes {
-		if err := f.add(r.program, fmt.Sprint(r.queue, " ", namespace, " ", r.workers), r.work); err != nil {
+		if err := f.add(r, namespace); err != nil {
 			return err
 		}
 	}
-	began := time.Now()
-	for _, input := range f.inputs {
-		fmt.Fprintln(input)
+	if err := r.drain(ctx, q, f, backlog); err != nil {
+		return err
 	}
-	for range backlog {
-		if _, err := f.next(); err != nil {
-			return err
-		}
-	}
-	r.rates = append(r.rates, float64(backlog)/time.Since(began).Seconds())
 
 	time.Sleep(300 * time.Millisecond)
 	for i := range *isolated {
@@ -75,6 +68,46 @@ func (r *row) measure(ctx context.Context) (err error) {
 	return nil
 }
 
+// drain starts the fleet, and measures its rate and what it costs the server.
+func (r *row) drain(ctx context.Context, q queue, f *fleet, backlog int) (err error) {
+	mongo, isMongo := q.(server)
+	var before time.Duration
+	if isMongo {
+		if before, err = mongo.serverCPU(ctx); err != nil {
+			return err
+		}
+	}
+	began := time.Now()
+	for _, input := range f.inputs {
+		fmt.Fprintln(input)
+	}
+	for range backlog {
+		if _, err := f.next(); err != nil {
+			return err
+		}
+	}
+	r.rates = append(r.rates, float64(backlog)/time.Since(began).Seconds())
+	if !isMongo {
+		return nil
+	}
+	if *history > 0 {
+		err = mongo.awaitRetention(ctx)
+	}
+	after, cpuErr := mongo.serverCPU(ctx)
+	r.serverCPU = append(r.serverCPU, (after-before)/time.Duration(backlog))
+	return errors.Join(err, cpuErr)
+}
+
+// consumerCommand returns the command of one of the row's consumers.
+func (r *row) consumerCommand(namespace string) (*exec.Cmd, error) {
+	if r.queue == "pulse" || r.queue == "agenda" {
+		return nodeCommand(r.queue, "consume", namespace,
+			fmt.Sprint(r.workers), fmt.Sprint(r.work.Milliseconds()), fmt.Sprint(history.Milliseconds()))
+	}
+	spec := fmt.Sprint(r.queue, " ", namespace, " ", r.workers)
+	return exec.Command(r.program, "-consumer", spec, "-work", r.work.String(), "-history", history.String()), nil
+}
+
 // fleet is the consumer processes of one round.
 type fleet struct {
 	processes []*exec.Cmd
@@ -85,8 +118,11 @@ type fleet struct {
 }
 
 // add starts a consumer and waits until it is ready.
-func (f *fleet) add(program, spec string, work time.Duration) error {
-	process := exec.Command(program, "-consumer", spec, "-work", work.String())
+func (f *fleet) add(r *row, namespace string) error {
+	process, err := r.consumerCommand(namespace)
+	if err != nil {
+		return err
+	}
 	process.Stderr = os.Stderr
 	input, inputErr := process.StdinPipe()
 	output, outputErr := process.StdoutPipe()
@@ -103,7 +139,7 @@ func (f *fleet) add(program, spec string, work time.Duration) error {
 			f.reports <- r
 		}
 	}()
-	_, err := f.next()
+	_, err = f.next()
 	return err
 }
 

@@ -46,10 +46,13 @@ func open(ctx context.Context, kind, namespace string) (queue, error) {
 	case "bare":
 		db, err := openMongo(namespace)
 		return bareQueue{db}, err
+	case "pulse", "agenda":
+		db, err := openMongo(namespace)
+		return &nodeQueue{database: db, kind: kind}, err
 	case "river":
 		return openRiver(ctx, namespace)
 	}
-	return nil, fmt.Errorf("unknown queue %q; must be unordered, ordered, 100-topics, bare or river", kind)
+	return nil, fmt.Errorf("unknown queue %q; must be unordered, ordered, 100-topics, bare, pulse, agenda or river", kind)
 }
 
 type database struct{ *mongo.Database }

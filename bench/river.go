@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -69,7 +70,7 @@ func (q *riverQueue) consumer(ctx context.Context, workers int, handle func(job)
 		return nil
 	}))
 	client, err := q.client(river.Config{
-		Workers: handlers, Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: workers}},
+		Workers: handlers, Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: cmp.Or(workers, defaultWorkers)}},
 	})
 	return func() error { return client.Start(ctx) }, errors.Join(err, q.pool.Ping(ctx))
 }

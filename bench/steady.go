@@ -61,7 +61,7 @@ func (r *row) trickle(ctx context.Context) (err error) {
 	f := &fleet{reports: make(chan report, count), handled: map[int]bool{}}
 	defer f.stop()
 	for range r.processes {
-		if err := f.add(r.program, fmt.Sprint(r.queue, " ", namespace, " ", r.workers), r.work); err != nil {
+		if err := f.add(r, namespace); err != nil {
 			return err
 		}
 	}
