@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"strings"
 	"testing"
 	"time"
 
@@ -258,12 +259,13 @@ func TestTheAuditRepeatsNoEventWhoseDeliveryHasExpired(t *testing.T) {
 			r.expectOnce("billing 1")
 		})
 	})
-	t.Run("in an outage", func(t *testing.T) {
+	t.Run("by a TTL, in an outage", func(t *testing.T) {
 		withAuditRig(t, faults.Plan{}, func(r *auditRig) {
 			eng := r.join(hour, engine.SubscribeOptions{})
 			r.publish(eng, 1)
 			r.wait(30 * time.Second)
 			r.must(eng.Close(r.ctx))
+			r.set("deliveries", bson.D{}, bson.E{Key: "expiresAt", Value: bson.NewDateTimeFromTime(r.p.World().ServerNow().Add(time.Hour))})
 			expire(r, 2*time.Hour)
 			r.join(hour, engine.SubscribeOptions{})
 			r.wait(10 * time.Minute)
@@ -288,7 +290,7 @@ func TestTheAuditRepeatsNoEventWhoseDeliveryHasExpired(t *testing.T) {
 }
 
 // auditCosts counts the commands of a fleet that handles a steady load, and the documents and index
-// keys that they return or match.
+// keys that those of its audits return or match.
 func auditCosts(t *testing.T, replicas, events int, retention time.Duration) (sum stepCost) {
 	w, err := sim.New(sim.Config{Limit: 9 * time.Minute})
 	if err != nil {
@@ -309,10 +311,16 @@ func auditCosts(t *testing.T, replicas, events int, retention time.Duration) (su
 			return err
 		})
 	}
+	isAudit := map[int]bool{}
 	for _, event := range w.Run().Events {
+		if event.Kind == journal.TaskStarted {
+			isAudit[event.Task] = strings.HasSuffix(event.Data.(*journal.Task).Name, "audit")
+		}
 		if event.Kind == journal.Applied {
 			sum.commands++
-			sum.documents += event.Data.(*journal.Reply).Documents
+			if isAudit[event.Task] {
+				sum.documents += event.Data.(*journal.Reply).Documents
+			}
 		}
 	}
 	return sum
@@ -324,7 +332,7 @@ func TestTheAuditReadsTwoKeysForEachEventInAFleetOfAnySize(t *testing.T) {
 		with := auditCosts(t, replicas, events, protocol.MinAuditedRetention)
 		without := auditCosts(t, replicas, events, protocol.MinAuditedRetention-time.Second)
 		t.Logf("%d replicas: %+v with the audit, %+v without", replicas, with, without)
-		if keys := with.documents - without.documents; keys < 2*events || keys > 2*events+events/10 {
+		if keys := with.documents; without.documents > 0 || keys < 2*events || keys > 2*events+events/10 {
 			t.Errorf("%d replicas: the audit of %d events read %d keys", replicas, events, keys)
 		}
 		if with.commands > without.commands+without.commands/100 {

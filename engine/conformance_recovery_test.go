@@ -216,7 +216,7 @@ func TestConformanceRecovery(t *testing.T) {
 		s.until("the rest", func() bool { return s.count("deliveries", withStatus("success")) == 50 })
 		s.want("calls", seen.count(), 50)
 	})
-	conformSlow(t, "attempts expire when their delivery has ended, all at one date", func(s *fixture) {
+	conformSlow(t, "attempts are deleted only once their delivery has ended", func(s *fixture) {
 		options := s.settings("a")
 		options.HistoryRetention = 500 * time.Millisecond
 		eng, seen := s.engine(options), s.calls()
@@ -242,34 +242,16 @@ func TestConformanceRecovery(t *testing.T) {
 		}
 		s.want("attempts", s.count("history", nil), 2)
 		inspected.Store(true)
-		var dates []any
-		s.until("dates", func() bool {
-			dates = nil
-			for _, found := range append(s.find("history", nil), s.find("deliveries", nil)...) {
-				if date := document.Get(found, "expiresAt"); date != nil {
-					dates = append(dates, date)
-				}
-			}
-			return len(dates) == 3
-		})
-		if dates[0] != dates[1] || dates[1] != dates[2] {
-			s.Errorf("dates: %v", dates)
-		}
-		s.until("all rows to go", func() bool {
-			s.expire()
-			return s.count("history", nil)+s.count("deliveries", nil) == 0
-		})
+		s.until("all rows to go", func() bool { return s.count("history", nil)+s.count("deliveries", nil) == 0 })
 	})
-	conform(t, "a finished delivery without an expiry gets one", func(s *fixture) {
+	conform(t, "a finished delivery without an expiry is deleted after its retention", func(s *fixture) {
 		s.insertPartial(nil, delivery("e", "success", bson.E{Key: "endedAt", Value: longAgo}), attempt("e", 1, "success"))
 		s.insertPartial(nil, delivery("of early Pulse", "success"), attempt("of early Pulse", 1, "success"))
 		options := s.settings("a")
-		options.HistoryRetention = 365 * 24 * time.Hour
+		options.HistoryRetention = time.Hour
 		eng := s.engine(options)
 		s.subscribe(eng, earliest, s.calls().handler(0))
-		date := longAgo + bson.DateTime((365 * 24 * time.Hour).Milliseconds())
-		dated := bson.D{{Key: "expiresAt", Value: date}}
-		s.until("dates", func() bool { return s.count("deliveries", dated) == 2 && s.count("history", dated) == 2 })
+		s.until("all rows to go", func() bool { return s.count("history", nil)+s.count("deliveries", nil) == 0 })
 	})
 	conform(t, "a delivery without its attempt gets one", func(s *fixture) {
 		s.insertPartial(event("e", "x", sequenced), delivery("e", "pending"))

@@ -159,7 +159,7 @@
 // deliveries, one for each group and event:
 //
 //	eventId, eventCreatedAt, updatedAt
-//	expiresAt                      in the year 9999 while a failure is kept
+//	expiresAt                      in the year 9999 while a failure is kept; a TTL, from Pulse
 //	status                         pending, success or error
 //	finalAttempt, endedAt, error   copied from the last attempt; an operator adds error.dismissedAt*
 //	eventSequence*                 the event's first stamp, which orders the topic

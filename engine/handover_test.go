@@ -171,7 +171,7 @@ func TestTakeoverWaitsForTheOutcomeOfALateClaim(t *testing.T) {
 		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
 			old, calls := s.engine(s.settings("billing")), s.calls()
 			s.subscribe(old, engine.SubscribeOptions{Delivery: c.guarantee}, calls.handler(0))
-			id, err := jobs.Publish(s.ctx, old, "a", engine.PublishOptions{Delay: 10 * time.Second})
+			id, err := jobs.Publish(s.ctx, old, "a", engine.PublishOptions{Delay: 20 * time.Second})
 			s.until("the cursor passes it", func() bool {
 				return s.count("subscriptions", bson.D{{Key: "cursorSequenceEventId", Value: id}}) == 1
 			})
@@ -181,7 +181,7 @@ func TestTakeoverWaitsForTheOutcomeOfALateClaim(t *testing.T) {
 			settings := s.settings("billing-2")
 			settings.Store = &claimedMeanwhile{s.store(), s, bson.D{c.then}}
 			s.subscribe(s.engine(settings), engine.SubscribeOptions{Delivery: c.guarantee, Replaces: "billing"}, calls.handler(0))
-			if _ = s.pause(s.ctx, 10*time.Second); calls.list() != c.want {
+			if _ = s.pause(s.ctx, 20*time.Second); calls.list() != c.want {
 				s.Errorf("%s: the new group ran %q, want %q", name, calls.list(), c.want)
 			}
 		})

@@ -60,11 +60,11 @@ func (e *Engine) ready(ctx context.Context) error {
 	if err := e.indexes.Health(); err != nil {
 		return err
 	}
-	return cmp.Or(e.warnOfOldReplicas(ctx), e.poller.LastError())
+	return cmp.Or(e.warnOfPulse(ctx), e.poller.LastError())
 }
 
-// warnOfOldReplicas checks the topic whose last check is longest ago, if that is over a minute.
-func (e *Engine) warnOfOldReplicas(ctx context.Context) error {
+// warnOfPulse checks the topic whose last check is longest ago, if that is over a minute.
+func (e *Engine) warnOfPulse(ctx context.Context) error {
 	topics := e.topics.Subscribed()
 	if len(topics) == 0 {
 		return nil
@@ -75,7 +75,7 @@ func (e *Engine) warnOfOldReplicas(ctx context.Context) error {
 	}
 	topic.Timers.CheckFleet = e.process.Now() + time.Minute
 	reply, err := e.process.Run(ctx, e.process.Commands.RecentClaims(topic.Name))
-	for _, warning := range lifecycle.OldReplicaWarnings(reply.Documents) {
+	for _, warning := range lifecycle.PulseWarnings(reply.Documents) {
 		e.process.Log(slog.LevelWarn, "fencepost: topic "+warning, slog.String("topic", topic.Name))
 	}
 	return err

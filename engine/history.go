@@ -90,7 +90,7 @@ type Attempt struct {
 	EndedAt   time.Time
 	Duration  time.Duration // in whole milliseconds
 	Error     *AttemptFailure
-	ExpiresAt time.Time
+	ExpiresAt time.Time // zero unless a TTL index deletes it, and not a replica
 }
 
 // AttemptFailure says why an attempt failed.

@@ -147,17 +147,16 @@ func TestEachPartOfThePolicyCanBeReplaced(t *testing.T) {
 	}
 }
 
-// A replica sets a retention of 90 days and closes. Then the old replica handles an event and ends
-// a leftover attempt. Its other topic keeps the old retention, and both get their expiry in the
-// same pass.
+// A replica sets a retention of two minutes and closes. Then the old replica handles an event and
+// ends a leftover attempt. Its other topic keeps the old retention.
 func TestOldReplicaUsesTheGroupsHistoryRetention(t *testing.T) {
-	const long = 90 * 24 * time.Hour
+	const short, long = time.Minute, 2 * time.Minute
 	paid := engine.NewTopic[int]("order.paid")
 	w, err := sim.New(sim.Config{Limit: 10 * time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for version, kept := range []time.Duration{time.Hour, long} {
+	for version, kept := range []time.Duration{short, long} {
 		w.Add(fmt.Sprint("replica-", version), func(ctx context.Context, p *sim.Process) error {
 			err := p.Sleep(ctx, time.Duration(version)*time.Second)
 			if err != nil {
@@ -185,21 +184,32 @@ func TestOldReplicaUsesTheGroupsHistoryRetention(t *testing.T) {
 			return errors.Join(err, insert(ctx, p, "history", leftover))
 		})
 	}
-	w.Run()
-	for collection, want := range map[string]int{"deliveries": 2, "history": 3} {
-		stored := w.Model().Documents(sim.Database, "orionjs.pulse."+collection)
-		if len(stored) != want {
-			t.Errorf("%d %s, want %d", len(stored), collection, want)
-		}
-		for _, one := range stored {
-			ended, _ := document.Get(one, "endedAt").(bson.DateTime)
-			expires, _ := document.Get(one, "expiresAt").(bson.DateTime)
-			want := map[string]time.Duration{orders.Name(): long, paid.Name(): time.Hour}[document.Text(one, "topic")]
-			if kept := expires.Time().Sub(ended.Time()); kept != want {
-				t.Errorf("%s of %s are kept for %v, want %v", collection, document.Text(one, "topic"), kept, want)
+	kept := keptFor(w.Run())
+	for topic, want := range map[string]time.Duration{orders.Name(): long, paid.Name(): short} {
+		for _, got := range kept[topic] {
+			if got < want || got > want+short { // the TTL monitor runs once a minute
+				t.Errorf("the history of %s is kept for %v, want %v", topic, got, want)
 			}
 		}
 	}
+	if len(kept[orders.Name()]) != 3 || len(kept[paid.Name()]) != 2 {
+		t.Errorf("kept for %v, want two deliveries and three attempts", kept)
+	}
+}
+
+// keptFor returns, by topic, how long after its end each delivery and attempt was deleted.
+func keptFor(run *journal.Journal) map[string][]time.Duration {
+	kept, ended, topics := map[string][]time.Duration{}, map[string]time.Duration{}, map[string]string{}
+	for _, event := range run.Events {
+		switch write, _ := event.Data.(*journal.Write); {
+		case write == nil:
+		case event.Kind != journal.Wrote && topics[write.Key] != "":
+			kept[topics[write.Key]] = append(kept[topics[write.Key]], event.Time-ended[write.Key])
+		case document.Has(write.Document, "endedAt") && topics[write.Key] == "":
+			ended[write.Key], topics[write.Key] = event.Time, document.Text(write.Document, "topic")
+		}
+	}
+	return kept
 }
 
 func TestConflictingAndImmutablePolicyChangesAreRejected(t *testing.T) {
@@ -321,7 +331,7 @@ func TestAGroupIsRefusedWhileANewerPulseHasDeliveriesOfIt(t *testing.T) {
 // Pulse stores neither a version nor a history retention, so the process's retention applies. A
 // higher version replaces the subscription.
 func TestPulseSubscriptionIsAdopted(t *testing.T) {
-	for retention, version := range map[time.Duration]int{time.Hour: 0, 2 * time.Hour: 1, engine.KeepForever: 0} {
+	for retention, version := range map[time.Duration]int{10 * time.Second: 0, 30 * time.Second: 1, engine.KeepForever: 0} {
 		inside(t, func(ctx context.Context, p *sim.Process) {
 			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", HistoryRetention: retention})
 			if err == nil {
@@ -336,14 +346,8 @@ func TestPulseSubscriptionIsAdopted(t *testing.T) {
 			if err = errors.Join(err, p.Sleep(ctx, 50*time.Second)); err != nil {
 				t.Error(err)
 			}
-			ended := p.World().Model().Documents(sim.Database, "orionjs.pulse.deliveries")
-			if len(ended) != 1 || document.Has(ended[0], "expiresAt") != (retention != engine.KeepForever) {
-				t.Errorf("version %d, history is kept for %v, and there is %v", version, retention, ended)
-				return
-			}
-			end, _ := document.Get(ended[0], "endedAt").(bson.DateTime)
-			expires, is := document.Get(ended[0], "expiresAt").(bson.DateTime)
-			if kept := expires.Time().Sub(end.Time()); is && kept != retention {
+			kept := keptFor(p.World().Journal())[orders.Name()]
+			if (len(kept) == 0) != (retention == engine.KeepForever) || len(kept) > 0 && (kept[0] < retention || kept[0] >= retention+20*time.Second) {
 				t.Errorf("version %d, history is kept for %v, want %v", version, kept, retention)
 			}
 		})

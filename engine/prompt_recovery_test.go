@@ -142,32 +142,28 @@ func TestEventsDiscoveredByAnotherReplicaAreClaimedAtOnce(t *testing.T) {
 	}
 }
 
-// The deliveries are those left by a process that crashed after a burst.
-func TestExpiryBatchesRunWithoutWaitingForAPoll(t *testing.T) {
+// The deliveries are those of a burst, and fill several pages.
+func TestOldHistoryIsDeletedWithoutWaitingForAPoll(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
-	ended := bson.D{{Key: "status", Value: "success"}, {Key: "endedAt", Value: bson.NewDateTimeFromTime(w.ServerNow().Add(-time.Hour))}}
+	ended := bson.D{{Key: "status", Value: "success"}, {Key: "endedAt", Value: bson.NewDateTimeFromTime(w.ServerNow().AddDate(0, 0, -8))}}
+	const burst = 2001
 	w.Add("process", func(ctx context.Context, p *sim.Process) error {
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", ReconcileBatch: 2, PollInterval: time.Hour})
-		for n := range 9 {
-			d, _ := oldDelivery(fmt.Sprint(n), ended, nil)
-			err = errors.Join(err, insert(ctx, p, "deliveries", d))
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", PollInterval: time.Hour})
+		old := make([]bson.D, burst)
+		for n := range old {
+			old[n], _ = oldDelivery(fmt.Sprint(n), ended, nil)
 		}
-		if err == nil {
+		if err = errors.Join(err, insert(ctx, p, "deliveries", old...)); err == nil {
 			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, handle)
 		}
 		return err
 	})
-	withExpiry := 0
-	for _, event := range w.Run().Events {
-		if write, _ := event.Data.(*journal.Write); event.Kind == journal.Wrote && write.Point == string(protocol.RetentionDelivery) {
-			withExpiry++
-		}
-	}
-	if withExpiry != 9 {
-		t.Errorf("%d of 9 deliveries have an expiry", withExpiry)
+	w.Run()
+	if left := w.Documents("orionjs.pulse.deliveries"); len(left) > 0 {
+		t.Errorf("%d of %d deliveries are left", len(left), burst)
 	}
 }
 

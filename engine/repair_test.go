@@ -608,13 +608,12 @@ func TestLeftoversAreFoundAmongAttemptsThatWait(t *testing.T) {
 	}
 }
 
-// One delivery's event is stamped in 2100, so no cursor passes it and it gets no expiry. Each pass
-// examines one delivery.
-func TestDeferredExpiryDoesNotBlockOthers(t *testing.T) {
+// One delivery's event is stamped in 2100, so no cursor passes it and it stays.
+func TestADeliveryThatMustStayDoesNotKeepOthers(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		ended := bson.D{
 			{Key: "status", Value: "success"},
-			{Key: "endedAt", Value: bson.NewDateTimeFromTime(p.World().ServerNow().Add(-time.Hour))},
+			{Key: "endedAt", Value: bson.NewDateTimeFromTime(p.World().ServerNow().AddDate(0, 0, -8))},
 		}
 		far := bson.E{Key: "eventSequence", Value: bson.Timestamp{T: 4_102_444_800, I: 1}}
 		waits, _ := oldDelivery("1", append(slices.Clip(ended), far), nil)
@@ -626,9 +625,9 @@ func TestDeferredExpiryDoesNotBlockOthers(t *testing.T) {
 		if err = errors.Join(err, p.Sleep(ctx, 50*time.Second)); err != nil {
 			t.Error(err)
 		}
-		for id, want := range map[string]bool{"d-1": false, "d-2": true} {
-			if delivery := stored(p.World(), "deliveries", id); document.Has(delivery, "expiresAt") != want {
-				t.Errorf("want an expiry: %v; got %v", want, delivery)
+		for id, want := range map[string]bool{"d-1": true, "d-2": false} {
+			if delivery := stored(p.World(), "deliveries", id); (delivery != nil) != want {
+				t.Errorf("want it to stay: %v; got %v", want, delivery)
 			}
 		}
 	})
@@ -667,10 +666,10 @@ func TestOldestExpiredLeaseIsReapedFirst(t *testing.T) {
 
 // The deliveries finished long ago. Their events are gone, so no discovery scan moves the cursor
 // past them.
-func TestDeliveriesFinishedByDeadWorkersGetAnExpirySoon(t *testing.T) {
+func TestDeliveriesFinishedByDeadWorkersAreDeleted(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		past := time.Date(2025, 12, 1, 0, 0, 0, 0, time.UTC)
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", ChangeStreams: engine.ChangeStreamsDisabled})
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", ChangeStreams: engine.ChangeStreamsDisabled, HistoryRetention: time.Minute})
 		for i, special := range []bson.D{
 			nil, {{Key: "eventLegacy", Value: true}},
 			{{Key: "eventRestamped", Value: bson.Timestamp{T: uint32(past.Unix()) + 60}}},
@@ -685,13 +684,11 @@ func TestDeliveriesFinishedByDeadWorkersGetAnExpirySoon(t *testing.T) {
 		if err == nil {
 			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest}, handle)
 		}
-		if err = errors.Join(err, p.Sleep(ctx, 10*time.Second)); err != nil {
+		if err = errors.Join(err, p.Sleep(ctx, 25*time.Second)); err != nil {
 			t.Error(err)
 		}
-		for _, delivery := range p.World().Model().Documents(sim.Database, "orionjs.pulse.deliveries") {
-			if !document.Has(delivery, "expiresAt") {
-				t.Errorf("after 10 s there is no expiry in %v", delivery)
-			}
+		if left := p.World().Documents("orionjs.pulse.deliveries"); len(left) > 0 {
+			t.Errorf("after 25 s these are left: %v", left)
 		}
 	})
 }

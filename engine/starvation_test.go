@@ -74,8 +74,8 @@ func TestMarkedEventsGetDeliveriesWithoutAQuery(t *testing.T) {
 	})
 }
 
-// The first write of expiries takes 20 s, and the last event is published meanwhile.
-func TestDiscoveryContinuesWhileExpiriesAreWritten(t *testing.T) {
+// The first deletion of history takes 20 s, and the last event is published meanwhile.
+func TestDiscoveryContinuesWhileHistoryIsDeleted(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		writes := 0
 		slow := &slowStore{Store: p.Store(), observe: func(c store.Command) {
@@ -86,7 +86,7 @@ func TestDiscoveryContinuesWhileExpiriesAreWritten(t *testing.T) {
 				_ = p.Sleep(ctx, 20*time.Second)
 			}
 		}}
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: slow})
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: slow, HistoryRetention: 10 * time.Second})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -98,7 +98,7 @@ func TestDiscoveryContinuesWhileExpiriesAreWritten(t *testing.T) {
 		if err != nil || *handled != 3 || writes != 1 {
 			t.Errorf("%d events handled and %d writes begun, want 3 and 1; %v", *handled, writes, err)
 		}
-		if _ = p.Sleep(ctx, 9*time.Second); writes != 2 {
+		if _ = p.Sleep(ctx, 14*time.Second); writes < 2 {
 			t.Errorf("%d writes, want a second one for the events that ended meanwhile", writes)
 		}
 	})

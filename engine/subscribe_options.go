@@ -46,7 +46,6 @@ const NoDelay time.Duration = -1
 const NoTimeout time.Duration = -1
 
 const (
-	defaultTimeout = 30 * time.Minute
 	// The default retries take about 14 hours, which outlasts an outage of a handler's dependency.
 	defaultRetries  = 25
 	defaultMaxDelay = time.Hour
@@ -133,7 +132,7 @@ func (o SubscribeOptions) withDefaults(workers int) (SubscribeOptions, error) {
 	if o.Version < 0 || o.Version > 1_000_000_000 {
 		return o, &ConfigurationError{"SubscribeOptions.Version", o.Version, "0 to 1000000000"}
 	}
-	o.Timeout = cmp.Or(o.Timeout, defaultTimeout)
+	o.Timeout = cmp.Or(o.Timeout, lifecycle.DefaultTimeout)
 	if (o.Timeout < 0 && o.Timeout != NoTimeout) || o.Timeout > century {
 		return o, &ConfigurationError{"SubscribeOptions.Timeout", o.Timeout, "positive and at most 100 years, or NoTimeout"}
 	}

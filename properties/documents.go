@@ -455,11 +455,12 @@ func (s *State) forgotten(delivery string, at time.Duration) bool {
 // engine's options rule that out: HistoryRetention must exceed the longest publication.
 func (s *State) outlasted(delivery string) bool {
 	known := s.deliveries[delivery]
-	if known == nil || !known.Gone || known.Expires == 0 {
+	if known == nil || !known.Gone {
 		return false
 	}
+	at, ends := s.endOfRetention(known)
 	event := s.events[known.EventID]
-	return event != nil && event.publishing >= s.virtual(known.Expires)
+	return ends && event != nil && event.publishing >= at
 }
 
 // EventOf returns the event with the ID, or nil.

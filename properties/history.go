@@ -28,7 +28,7 @@ const (
 	retries
 	ends
 	unlocks // done by an operator
-	expires // done by the TTL monitor
+	expires // done by retention
 	reopens // an operator's retry
 	skips
 	removes // an operator deletes the group's history
@@ -123,6 +123,8 @@ func (h *history) observe(s *State, event *journal.Event) {
 	case journal.Deleted:
 		if write := event.Data.(*journal.Write); write.Point == string(protocol.RemoveHistory) {
 			h.deleted(s, removes, event, write.Key)
+		} else if isRetention(write) {
+			h.deleted(s, expires, event, write.Key)
 		}
 	case journal.Wrote:
 		if operatorStep(event) {

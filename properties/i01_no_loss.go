@@ -148,7 +148,7 @@ func checkAccountedFor(s *State, subscription *Subscription, event *Event) {
 // checkDeletion judges a document that has just been deleted.
 func checkDeletion(s *State, deletion *journal.Event) {
 	write := deletion.Data.(*journal.Write)
-	if !s.ofEngine(write) || deletion.Kind == journal.Deleted && write.Point != string(protocol.EventDelete) {
+	if !s.ofEngine(write) || deletion.Kind == journal.Deleted && write.Point != string(protocol.EventDelete) && !isRetention(write) {
 		return // somebody has deleted it by hand, or has removed its group
 	}
 	if event := s.EventOf(write.Key); event != nil && event.Acknowledged && strings.HasSuffix(write.Collection, ".events") {
@@ -158,7 +158,7 @@ func checkDeletion(s *State, deletion *journal.Event) {
 			}
 		}
 	}
-	if d := s.DeliveryOf(write.Key); d != nil && d.failed() && deletion.Kind == journal.Expired {
+	if d := s.DeliveryOf(write.Key); d != nil && d.failed() {
 		if s.checkedUnless(byOption, !s.keepsUnfinished(d.Group) && s.mayBeUnprotected(d.Group, d.Topic, d.Ended)) {
 			s.Violate("expected the failure of event %s in group %s to be listed until an operator acts; saw it expire",
 				d.EventID, d.Group)

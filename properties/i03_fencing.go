@@ -163,6 +163,10 @@ func checkMember(s *State, event *journal.Event) {
 	}
 	switch {
 	case event.Process == 0, event.Kind == journal.Wrote && operatorStep(event): // not a replica
+	case event.Kind == journal.Deleted:
+		if write := event.Data.(*journal.Write); isRetention(write) && s.DeliveryOf(write.Key) != nil {
+			check("a delivery", s.DeliveryOf(write.Key).Group, s.DeliveryOf(write.Key).Topic)
+		}
 	case s.Subscription != nil && pointOf(event) == string(protocol.SubscriptionRetire):
 		check("the predecessor", s.Subscription.After.successor, "")
 	case s.Delivery != nil && pointOf(event) == string(protocol.SubscriptionInherit): // within Subscribe

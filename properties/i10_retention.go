@@ -11,8 +11,9 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// A finished delivery and its attempts soon get one expiry: its completion or dismissal plus the
-// retention, or the end of the event's visibility window or of the audit's reach, if that is later.
+// A finished delivery and its attempts go soon after its completion or dismissal plus the
+// retention, or after the event's visibility window or the audit's reach, if that is later. A
+// replica deletes them, or gives them all that date as their expiry.
 // A subscription lists the events that it skips only until its cursor has passed them.
 // A retry removes the expiry: from the delivery at once, from its attempts before the next one.
 // An event's retention begins after its delay, and may count from cluster time. I1 says what must
@@ -27,11 +28,16 @@ var retention = Property{
 
 type retentionChecker struct {
 	closing time.Duration // when an engine last began to close
+	// disturbed is when a process first closed or left, or a fault struck that is not of the clock.
+	disturbed time.Duration
 }
 
 func (d *retentionChecker) Observe(s *State, event *journal.Event) {
 	if event.Kind == journal.EngineClosing || (event.Kind == journal.ProcessClosing && !s.closedAllEngines(event.Process)) {
 		d.closing = event.Time
+	}
+	if d.disturbed == 0 && disturbs(event) {
+		d.disturbed = max(1, event.Time)
 	}
 	if c := s.Subscription; c != nil && c.Before != nil && c.After.Cursors != c.Before.Cursors &&
 		len(c.After.Skipped) > 0 && c.After.recreated.step == 0 &&
@@ -52,12 +58,16 @@ func (d *retentionChecker) Observe(s *State, event *journal.Event) {
 	}
 	if event.Kind == journal.Deleted {
 		checkRetained(s, event.Data.(*journal.Write))
+		checkHistoryRetained(s, event.Data.(*journal.Write))
 	}
 	if c := s.Attempt; c != nil && c.After.Expires != 0 {
 		if delivery := s.DeliveryOf(c.After.DeliveryID); delivery != nil && s.underWay(delivery) {
 			s.Violate("expected no expiry while a delivery is pending; "+
 				"saw one on attempt %d of delivery %s",
 				c.After.Number, c.After.DeliveryID)
+		}
+		if c.Before == nil || c.Before.Expires != c.After.Expires {
+			checkAttemptOutlasts(s, c.After)
 		}
 		if c.After.Status == "pending" {
 			s.Violate("expected no expiry on a pending attempt; saw one on attempt %d of delivery %s",
@@ -134,7 +144,7 @@ func checkExpiry(s *State, before, after *Delivery) {
 		s.Violate("expected the retention of delivery %s to count from its end; saw no date for that", after.ID)
 	default:
 		s.checked()
-		kept := time.Duration(after.Expires-max(after.EndedAt, after.dismissedAt)) * time.Millisecond
+		kept := time.Duration(after.Expires-after.finishedAt()) * time.Millisecond
 		sinceEnd := time.Duration(after.Expires-after.EndedAt) * time.Millisecond
 		event := s.events[after.EventID]
 		inWindow := event != nil &&
@@ -185,32 +195,10 @@ func (d *retentionChecker) Finish(s *State) {
 			d.checkCollected(s, event)
 		}
 	}
-	var grace time.Duration
-	for _, e := range s.Engines {
-		if e.Retention > 0 {
-			// The cursor passes the event after the visibility window. If the worker died, a sweep
-			// finds the delivery.
-			grace = max(grace, 5*e.LockTimeout+4*e.PollInterval+10*time.Second)
-		}
-	}
-	if grace == 0 {
-		return
-	}
-	grace += min(s.jump, protocol.StuckWindow)
 	for _, delivery := range s.Deliveries {
-		if !delivery.Terminal() || delivery.Gone || (delivery.kept && delivery.failed()) {
-			continue
-		}
-		since := max(delivery.Ended, s.virtual(delivery.dismissedAt), s.LastFault, endOfLegacyWindow(s, delivery))
-		if delivery.Expires == 0 && since+grace+s.stallTime(allProcesses, since, s.Now) < d.closing {
-			s.Violate("expected an expiry on completed delivery %s; saw none", delivery.ID)
-		}
-		for _, attempt := range s.AttemptsOf(delivery.ID) {
-			protected := delivery.failed() && attempt.Expires == 0 // a collector keeps the attempts first
-			if delivery.Expires != 0 && !attempt.Gone && attempt.Status != "pending" && attempt.Expires != delivery.Expires && !protected {
-				s.Violate("expected attempt %d to expire with delivery %s; saw a different expiry",
-					attempt.Number, delivery.ID)
-			}
+		if delivery.Terminal() && !delivery.Gone && !(delivery.kept && delivery.failed()) {
+			checkHistoryGoes(s, delivery, min(d.closing, s.servedUntil(delivery.Group, delivery.Topic)))
+			checkPassed(s, delivery, d.disturbed)
 		}
 	}
 }

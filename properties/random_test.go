@@ -18,7 +18,26 @@ import (
 
 func TestMain(m *testing.M) {
 	gcpolicy.CollectSeldom()
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(sweepFirst{m})
+}
+
+// sweepFirst runs the sweep before the other tests, and ends if it fails. It is the likeliest to
+// notice a broken engine, and go test shows nothing until the last test has ended.
+type sweepFirst struct{ *testing.M }
+
+func (m sweepFirst) Run() int {
+	flag.Parse()
+	run, skip, list := flag.Lookup("test.run").Value, flag.Lookup("test.skip").Value, flag.Lookup("test.list").Value
+	if run.String()+skip.String()+list.String() != "" {
+		return m.M.Run()
+	}
+	const sweep = "^TestTheSweepKeepsEveryInvariant$"
+	_ = run.Set(sweep) // any text is valid
+	if code := m.M.Run(); code != 0 {
+		return code
+	}
+	_, _ = run.Set(""), skip.Set(sweep)
+	return m.M.Run()
 }
 
 // failure is a random run that violated an invariant.

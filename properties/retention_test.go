@@ -7,9 +7,9 @@ import (
 )
 
 func TestTheRetentionOfAServiceIsNotComparedWithOptionsThatAreUnknown(t *testing.T) {
-	run := recorded(t, scenarios.Workload{CloseAt: 10 * lease}, scenarios.Bug{})
+	run := recorded(t, scenarios.Workload{CloseAt: 10 * lease, HistoryRetention: lease}, scenarios.Bug{})
 	verdict := verdictOf(edited(run, unreported), "I10")
 	if verdict.Checked == 0 || accusesOf(edited(run, unreported), "I10", "configured retention") {
-		t.Errorf("want an expiry that is checked and accepted, got %+v", verdict)
+		t.Errorf("want a deletion that is checked and accepted, got %+v", verdict)
 	}
 }

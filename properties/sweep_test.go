@@ -1,6 +1,7 @@
 package properties_test
 
 import (
+	"errors"
 	"flag"
 	"slices"
 	"strings"
@@ -108,12 +109,18 @@ func (r *round) run(i int) (*journal.Journal, error) {
 		failure := explore.Failure{Subject: explore.Load{Workload: c.Workload}, Outcome: outcome, Violation: violation}
 		r.failures[i] = append(r.failures[i], failure)
 	}
+	if len(outcome.Violations) > 0 {
+		return nil, errViolated
+	}
 	return j, nil
 }
 
+// errViolated ends a round at its first failure, since a broken engine makes every run last long.
+var errViolated = errors.New("a run has violated an invariant")
+
 // finish ends the test if a case has violated an invariant.
 func (r *round) finish(t *testing.T, err error) {
-	if err != nil {
+	if err != nil && !errors.Is(err, errViolated) {
 		t.Fatal(err)
 	}
 	for _, smallest := range explore.ShrinkEach(slices.Concat(r.failures...)) {

@@ -3,11 +3,14 @@ package scenarios
 import (
 	"context"
 	"slices"
+	"strings"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
 // pulseLike makes a replica store deliveries as Pulse 4.4.3 does: without the fields that order
@@ -32,4 +35,38 @@ func (p pulseLike) Run(ctx context.Context, c store.Command) (store.Reply, error
 		}
 	}
 	return p.Store.Run(ctx, c)
+}
+
+// datingFailures makes a replica give a failure and its attempts a TTL, as Pulse does.
+type datingFailures struct {
+	store.Store
+	retention time.Duration
+}
+
+func (d datingFailures) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+	reply, err := d.Store.Run(ctx, c)
+	if c.Point != protocol.DeliveryFail || reply.Document == nil {
+		return reply, err
+	}
+	ended, _ := document.Get(reply.Document, "endedAt").(bson.DateTime)
+	date := func(point store.Point, collection, key string) error {
+		_, err := d.Store.Run(ctx, store.Command{
+			Point: point, Kind: store.Update, Collection: collection, Multi: true,
+			Filter: bson.D{
+				{Key: key, Value: document.Get(reply.Document, "_id")},
+				{Key: "endedAt", Value: bson.D{{Key: "$lte", Value: ended}}},
+				{Key: "retriedAfter", Value: bson.D{{Key: "$not", Value: bson.D{{Key: "$gte", Value: document.Get(reply.Document, "finalAttempt")}}}}},
+				{Key: "expiresAt", Value: bson.D{{Key: "$exists", Value: false}}},
+			},
+			Update: bson.D{{Key: "$set", Value: bson.D{{Key: "expiresAt", Value: bson.NewDateTimeFromTime(ended.Time().Add(d.retention))}}}},
+		})
+		return err
+	}
+	if err = date(protocol.RetentionAttempts, strings.TrimSuffix(c.Collection, "deliveries")+"history", "deliveryId"); err == nil {
+		err = date(protocol.RetentionDelivery, c.Collection, "_id")
+	}
+	if err != nil {
+		return store.Reply{}, err // so that the replica reports it
+	}
+	return reply, nil
 }

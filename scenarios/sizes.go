@@ -56,10 +56,10 @@ func (w Workload) openSized(ctx context.Context, p *sim.Process, options engine.
 func (w Workload) checkSizes() error {
 	for _, name := range slices.Sorted(maps.Keys(w.Sizes)) {
 		if !slices.Contains(sizes.Names(), sizes.Name(name)) {
-			return fmt.Errorf("scenarios: workload: unknown size %q; must be one of %v", name, sizes.Names())
+			return fmt.Errorf("scenarios: workload: unknown size %.100q; must be one of %v", name, sizes.Names())
 		}
 		if w.Sizes[name] < 1 {
-			return fmt.Errorf("scenarios: workload: size %q is %d; it must be positive", name, w.Sizes[name])
+			return fmt.Errorf("scenarios: workload: size %.100q is %d; it must be positive", name, w.Sizes[name])
 		}
 	}
 	return nil

@@ -420,7 +420,7 @@ var deliveries = []Scenario{
 		Title: "a delivery must not expire before the cursor has passed its event",
 		Story: "A discoverer hangs for 70 s before it can move the cursor, and dies. The event " +
 			"was handled meanwhile. If retention (2 s here) removed its delivery, the next " +
-			"discoverer would deliver it again. So a delivery's expiry is set only after the " +
+			"discoverer would deliver it again. So a delivery is deleted only after the " +
 			"cursor has passed its event.",
 		Workload: Workload{ClientTimeout: noTimeout, HistoryRetention: 2 * time.Second},
 		Faults: []faults.Fault{
@@ -434,16 +434,12 @@ var deliveries = []Scenario{
 	},
 	{
 		Name:  "retention-at-once",
-		Title: "the TTL monitor runs as soon as a delivery's expiry is set",
-		Story: "Retention is 2 s. The expiry is set some seconds after the delivery ends, so it " +
-			"is deleted at once. The cursor has passed its event by then, so the event is not " +
-			"delivered again.",
+		Title: "a worker dies as soon as it has deleted a delivery",
+		Story: "Retention is 2 s, so the delivery is deleted as early as it can be. The cursor has " +
+			"passed its event by then, so the next worker does not deliver the event again.",
 		Workload: Workload{HistoryRetention: 2 * time.Second},
-		Faults: []faults.Fault{{
-			Kind: faults.TTLPass, Process: faults.AnyProcess, Point: string(protocol.RetentionDelivery),
-			Position: faults.Unanswered, Occurrence: 1,
-		}},
-		Expect: once,
+		Faults:   []faults.Fault{crash(string(protocol.RetentionDelivery), faults.Unanswered)},
+		Expect:   once,
 	},
 	{
 		Name:  "history-lost",

@@ -78,6 +78,7 @@ func ParseWorkload(text string) (w Workload, err error) {
 	if _, err := decoder.Token(); err != io.EOF {
 		return Workload{}, fmt.Errorf("scenarios: workload: nothing may follow the object")
 	}
+	delete(w.Sizes, "expiry-queue") // saved runs name it, and the engine has no such queue
 	return w, cmp.Or(w.checkLimits(), w.checkCalls())
 }
 
@@ -98,7 +99,7 @@ func (w Workload) checkLimits() (err error) {
 		}
 	}
 	if !slices.Contains([]Codec{"", Milliseconds, CodecRollout, CodecInConsumers}, w.Codec) {
-		return fmt.Errorf("scenarios: workload: Codec is %q; it must be %q, %q, %q or empty",
+		return fmt.Errorf("scenarios: workload: Codec is %.100q; it must be %.100q, %.100q, %.100q or empty",
 			w.Codec, Milliseconds, CodecRollout, CodecInConsumers)
 	}
 	limit("Replicas", w.Replicas, 1000)

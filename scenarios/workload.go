@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
 	coreworld "github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim"
 	"github.com/fencepost-sim/fencepost/sim/mongodriver"
@@ -321,6 +322,9 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 		}
 		if deliveredAt < 0 {
 			deliveredAt = world.Now()
+			if !w.keepsForever() {
+				deliveredAt += w.cursorDelay()
+			}
 		}
 		return world.Now() >= max(deliveredAt, world.LastFault())+w.StayFor
 	}
@@ -342,8 +346,8 @@ func (w Workload) options(group int) engine.Options {
 	}
 }
 
-// delivered reports whether every event has completed in every group, with its expiry set if there
-// is a retention. A deleted event only needs its existing deliveries to complete.
+// delivered reports whether every event has completed in every group, and history with a brief
+// retention is gone. A deleted event only needs its existing deliveries to complete.
 func (w Workload) delivered(world *sim.World, ended *sim.Ended) bool {
 	prefix := cmp.Or(w.Prefix, defaultPrefix)
 	for _, delivery := range world.Documents(prefix + ".deliveries") {
@@ -370,8 +374,24 @@ func (w Workload) delivered(world *sim.World, ended *sim.Ended) bool {
 	return true
 }
 
+// cursorDelay is how long a run goes on after its last delivery, so that the cursors pass it.
+func (w Workload) cursorDelay() time.Duration {
+	// An idle cluster's time moves every ten seconds, and a rescan follows within a poll.
+	stamped := 20*time.Second + cmp.Or(w.PollInterval, 3*time.Second)
+	if w.LegacyPublishers > 0 {
+		return stamped + cmp.Or(w.LegacyWindow, protocol.DefaultLegacyWindow)
+	}
+	return stamped
+}
+
+// briefRetention is the longest retention of history whose end a run awaits.
+const briefRetention = time.Minute
+
 func (w Workload) settled(delivery bson.D) bool {
-	hasExpiry := slices.ContainsFunc(delivery, func(field bson.E) bool { return field.Key == "expiresAt" })
-	keptForever := w.HistoryRetention == engine.KeepForever || (w.Upgrade && w.UpgradeRetention == engine.KeepForever)
-	return document.Text(delivery, "status") != "pending" && (hasExpiry || keptForever)
+	goesSoon := 0 < w.HistoryRetention && w.HistoryRetention <= briefRetention && (!w.Upgrade || w.UpgradeRetention == 0)
+	return document.Text(delivery, "status") != "pending" && (!goesSoon || document.Has(delivery, "expiresAt"))
+}
+
+func (w Workload) keepsForever() bool {
+	return w.HistoryRetention == engine.KeepForever || (w.Upgrade && w.UpgradeRetention == engine.KeepForever)
 }

@@ -74,7 +74,7 @@ func TestDroppedTTLIndexesAreRebuiltOnStart(t *testing.T) {
 			}
 			published := 0
 			w.Add("worker", func(ctx context.Context, p *sim.Process) error {
-				eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", HistoryRetention: 2 * time.Second})
+				eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", EventRetention: 10 * time.Second, ExpireUnfinished: true})
 				if err == nil {
 					_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest}, noopHandler(p))
 				}

@@ -151,8 +151,8 @@ func TestEachSafeguardHasAMutantThatIsKilled(t *testing.T) {
 		{"stale failure", "retry at 3s", "I15 ", unfenced(protocol.DeliveryFail, lifecycle.RetriedAfter)},
 		{"stale skip", "skip, then retry", "I15 ", unfenced(protocol.SkipDelivery, lifecycle.RetriedAfter)},
 		{"stale retry", "retry at 3s, two operators", "I6 ", unfenced(protocol.RetryReopen, "finalAttempt")},
-		{"stale delivery expiry", "retry at 15s", "I10 ", unfenced(protocol.RetentionDelivery, lifecycle.RetriedAfter)},
-		{"stale attempt expiry", "retry at 15s", "I10 ", unfenced(protocol.RetentionAttempts, lifecycle.RetriedAfter)},
+		{"stale deletion of a delivery", "retry at 3s", "I10 ", unfenced(protocol.RetentionDelivery, lifecycle.RetriedAfter)},
+		{"stale deletion of attempts", "retry at 15s", "I10 ", unfenced(protocol.RetentionAttempts, lifecycle.RetriedAfter)},
 		{"stale keep", "retry all", "I10 ", unfenced(protocol.RetryKeep, lifecycle.RetriedAfter)},
 		{"skip of a running attempt", "skip", "I3 ", unfenced(protocol.SkipAttempt, "lockToken")},
 		{"run-now of a claimed attempt", "run now", "audit", unfenced(protocol.RetryNow, "nextAttemptAt", "lockToken", "status")},
@@ -176,13 +176,24 @@ func TestEachSafeguardHasAMutantThatIsKilled(t *testing.T) {
 	} {
 		all := incidents()
 		in := all[slices.IndexFunc(all, func(in incident) bool { return in.name == m.incident })]
-		in.mutate, in.expires = m.mutate, m.killer == "I10 "
-		kills := func(fault faults.Fault) bool {
-			if fault.Kind != faults.LateCommand && fault.Kind != faults.Freeze {
-				return false
-			}
+		in.brief = strings.HasPrefix(m.name, "stale deletion")
+		in.dated = m.killer == "I10 " && !in.brief
+		if in.brief { // nothing is left to audit
+			in.stopAt, in.check = auditAt, func(outcome) string { return "" }
+		}
+		if in.brief && m.incident == "retry at 3s" { // the operator has read the attempts before their deletion
+			in.faults = []faults.Fault{{
+				Kind: faults.Freeze, Process: "operator-1", Point: string(protocol.RetryReopen),
+				Position: faults.Before, Occurrence: 1, Span: 15 * time.Second,
+			}}
+		}
+		fails := func(fault faults.Fault, mutate func(*store.Command)) bool {
+			in.mutate = mutate
 			_, problems := in.run(0, fault)
 			return slices.ContainsFunc(problems, func(p string) bool { return strings.HasPrefix(p, m.killer) })
+		}
+		kills := func(fault faults.Fault) bool {
+			return (fault.Kind == faults.LateCommand || fault.Kind == faults.Freeze) && fails(fault, m.mutate) && !fails(fault, nil)
 		}
 		if !slices.ContainsFunc(in.windows(0), kills) {
 			t.Errorf("%s: not killed by %s", m.name, m.killer)

@@ -104,19 +104,31 @@ func (a storedAttempt) unclaimed() bson.D {
 	return bson.D{is("_id", a.ID), is("status", statusPending), is("lockToken", doc("$exists", false))}
 }
 
-// waitingFilter matches the pending attempts that are in the state; nil for other states.
-func waitingFilter(state State, now time.Time) bson.D {
+// attemptRange is a kind of pending attempts, with the index that separates them from the others.
+type attemptRange struct {
+	filter bson.D
+	index  string
+}
+
+// waitingRanges hold the pending attempts that are in the state. Other states have none. There are
+// few leased attempts, so the server may sort them.
+func waitingRanges(state State, now time.Time) []attemptRange {
 	pending := is("status", statusPending)
 	leased, free := is("lockToken", doc("$gt", "")), is("lockToken", doc("$exists", false))
 	switch state {
 	case Running:
-		return bson.D{pending, leased, is("lockedUntil", doc("$gt", now))}
+		return []attemptRange{{bson.D{pending, leased, is("lockedUntil", doc("$gt", now))}, lifecycle.IndexClaimable}}
 	case Abandoned:
-		return bson.D{pending, leased, is("lockedUntil", doc("$lte", now))}
+		return []attemptRange{{bson.D{pending, leased, is("lockedUntil", doc("$lte", now))}, lifecycle.IndexClaimable}}
 	case Retrying:
-		return bson.D{pending, free, lifecycle.IsRetry}
+		return []attemptRange{
+			{append(bson.D{pending, free}, lifecycle.IsLaterAttempt...), lifecycle.IndexRetries},
+			{append(bson.D{pending, free}, lifecycle.IsInheritedRetry...), lifecycle.IndexFirst},
+		}
 	case Queued:
-		return bson.D{pending, free, is("attempt", int32(1)), is(lifecycle.Inherited, doc("$exists", false))}
+		return []attemptRange{
+			{bson.D{pending, free, is("attempt", int32(1)), is(lifecycle.Inherited, doc("$exists", false))}, lifecycle.IndexFirst},
+		}
 	}
 	return nil
 }

@@ -58,9 +58,9 @@ func (c *Client) DismissAll(ctx context.Context, f Filter, request Request) (r R
 }
 
 // dismiss matches only the failures that were read. It removes their expiry, so that a replica
-// gives them one as it does after any other end.
+// deletes them as it does after any other end.
 func (c *Client) dismiss(ctx context.Context, batch []storedDelivery, request Request, r *Result) error {
-	if request.DryRun || len(batch) == 0 {
+	if request.DryRun {
 		r.Changed += len(batch)
 		return nil
 	}
@@ -70,7 +70,7 @@ func (c *Client) dismiss(ctx context.Context, batch []storedDelivery, request Re
 		command.Statements = append(command.Statements, store.Statement{
 			Filter: append(asRead, lifecycle.IsFailed...),
 			Pipeline: []bson.D{
-				doc("$set", bson.D{is(lifecycle.DismissedAt, "$$NOW"), request.record("dismiss")}),
+				doc("$set", bson.D{is(lifecycle.DismissedAt, "$$NOW"), is("updatedAt", "$$NOW"), request.record("dismiss")}),
 				doc("$unset", bson.A{"expiresAt"}),
 			},
 		})

@@ -49,19 +49,35 @@ func (f Filter) withDefaults() (Filter, error) {
 	return f, fmt.Errorf("%w: %s", ErrInvalid, problem)
 }
 
-// conditions are for the deliveries collection, without the scope.
-func (f Filter) conditions() (all bson.D) {
+// indexed are those conditions that the index of ended deliveries answers. A delivery was last
+// updated when it ended, or later.
+func (f Filter) indexed() (all bson.D) {
 	switch f.State {
 	case Failed:
-		all = slices.Clone(lifecycle.IsFailed)
-	case Dismissed:
-		all = bson.D{is("status", statusError), is(lifecycle.DismissedAt, doc("$exists", true))}
-	case Skipped:
-		all = bson.D{is("status", statusError), is("error.code", CodeSkipped)}
+		all = doc("status", statusError)
+	case Dismissed, Skipped:
+		all = bson.D{is("status", statusError), lifecycle.IsNotKept}
 	case Succeeded:
 		all = doc("status", statusSuccess)
 	default:
 		all = doc("status", statusPending)
+	}
+	if !f.Since.IsZero() {
+		all = append(all, is("updatedAt", doc("$gte", f.Since)))
+	}
+	return all
+}
+
+// conditions are for the deliveries collection, without the scope.
+func (f Filter) conditions() bson.D {
+	all := f.indexed()
+	switch f.State {
+	case Failed:
+		all = append(all, lifecycle.IsNotGivenUp...)
+	case Dismissed:
+		all = append(all, is(lifecycle.DismissedAt, doc("$exists", true)))
+	case Skipped:
+		all = append(all, is("error.code", CodeSkipped))
 	}
 	if f.ErrorContains != "" {
 		// A browser sends each line break of a form as CR LF.

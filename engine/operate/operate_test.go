@@ -16,6 +16,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/host"
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
@@ -143,7 +144,8 @@ func TestOverviewAndPagesAgreeWithoutWorkers(t *testing.T) {
 		must(s.collection("deliveries").UpdateMany(ctx,
 			bson.M{"eventId": bson.M{"$in": append(s.Orders[:3:3], s.Entries[0])}},
 			bson.M{"$unset": bson.M{"eventSequence": ""}, "$set": bson.M{"eventCreatedAt": time.Now().Add(-time.Hour)}}))
-		must(0, s.collection("history").Indexes().DropOne(ctx, "fencepost_history_pending"))
+		must(0, s.collection("history").Indexes().DropOne(ctx, lifecycle.IndexFirst))
+		must(0, s.collection("history").Indexes().DropOne(ctx, lifecycle.IndexRetries))
 
 		l := must(s.Client.Overview(ctx, outage.Ledger))[0]
 		counts := []int{l.Undiscovered, l.Queued, l.Running, l.Abandoned, l.Retrying, l.Failed}

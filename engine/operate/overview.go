@@ -83,7 +83,7 @@ func (c *Client) Overview(ctx context.Context, scope Scope) ([]TopicStatus, erro
 		if err != nil {
 			return nil, err
 		}
-		overview[i].Warnings = slices.Concat(lifecycle.OldReplicaWarnings(claims), copies, warnOfHeldEvents(s, overview[i]))
+		overview[i].Warnings = slices.Concat(lifecycle.PulseWarnings(claims), copies, warnOfHeldEvents(s, overview[i]))
 	}
 	return overview, nil
 }
@@ -115,6 +115,17 @@ type counter struct {
 
 func matching(filter bson.D) bson.A { return bson.A{doc("$match", filter)} }
 
+// countersOf returns the counters of a subscription's matches.
+func (c *Client) countersOf(s subscription, f Filter, into *int) (counters []counter) {
+	for _, r := range waitingRanges(f.State, s.Now) {
+		counters = append(counters, counter{into, c.history, matching(s.match(r.filter...))})
+	}
+	if counters == nil {
+		return []counter{{into, c.deliveries, matching(s.match(f.conditions()...))}}
+	}
+	return counters
+}
+
 func (c *Client) status(ctx context.Context, s subscription, p *progress) (TopicStatus, error) {
 	t := TopicStatus{
 		Scope: s.Scope, Ordered: s.Ordered, AtMostOnce: s.atMostOnce(), Paused: s.Paused,
@@ -124,19 +135,18 @@ func (c *Client) status(ctx context.Context, s subscription, p *progress) (Topic
 	if err != nil {
 		return t, err
 	}
-	var pending, notDue int
-	later := append(waitingFilter(Queued, s.Now), is("nextAttemptAt", doc("$gt", s.Now)))
-	counters = append(counters, []counter{
-		{&notDue, c.history, append(matching(s.match(later...)), doc("$limit", int32(1)))},
-		{&t.Queued, c.history, matching(s.match(waitingFilter(Queued, s.Now)...))},
-		{&t.Running, c.history, matching(s.match(waitingFilter(Running, s.Now)...))},
-		{&t.Abandoned, c.history, matching(s.match(waitingFilter(Abandoned, s.Now)...))},
-		{&t.Retrying, c.history, matching(s.match(waitingFilter(Retrying, s.Now)...))},
+	var pending, due, notDue int
+	later := append(waitingRanges(Queued, s.Now)[0].filter, is("nextAttemptAt", doc("$gt", s.Now)))
+	isDue := s.match(is("status", statusPending), is("nextAttemptAt", doc("$lte", s.Now)))
+	of := func(state State, into *int) []counter { return c.countersOf(s, Filter{State: state}, into) }
+	counters = slices.Concat(counters,
+		[]counter{
+			{&notDue, c.history, append(matching(s.match(later...)), doc("$limit", int32(1)))},
+			{&due, c.history, append(matching(isDue), doc("$limit", int32(lifecycle.MaxAged+1)))},
+		},
+		of(Queued, &t.Queued), of(Running, &t.Running), of(Abandoned, &t.Abandoned), of(Retrying, &t.Retrying),
 		// After the attempts, so that a delivery that ends meanwhile does not seem to lack one.
-		{&pending, c.deliveries, matching(s.match(is("status", statusPending)))},
-		{&t.Failed, c.deliveries, matching(s.match(Filter{State: Failed}.conditions()...))},
-		{&t.Skipped, c.deliveries, matching(s.match(Filter{State: Skipped}.conditions()...))},
-	}...)
+		of(Pending, &pending), of(Failed, &t.Failed), of(Skipped, &t.Skipped))
 	var oldest time.Duration // of the first pending delivery
 	var delayed bool
 	rows, err := read[statusRow](ctx, c, c.statusQuery(s, counters))
@@ -173,7 +183,8 @@ func (c *Client) status(ctx context.Context, s subscription, p *progress) (Topic
 	if err == nil && (delayed || notDue > 0) {
 		now := bson.NewDateTimeFromTime(s.Now)
 		var groups []bson.D
-		groups, err = c.query(ctx, c.commandsOf(s.Group).CountDue(s.Topic, now, MaxCount))
+		withDeliveries := max(due, t.Retrying) > lifecycle.MaxAged || pending > t.Queued+t.Running+t.Abandoned+t.Retrying
+		groups, err = c.query(ctx, c.commandsOf(s.Group).AgeOfDue(s.Topic, now, MaxCount, withDeliveries))
 		oldest = lifecycle.DecodeDueWork(groups, now).Age
 	}
 	t.OldestAge = max(t.OldestAge, int64(oldest.Seconds()))
@@ -238,7 +249,7 @@ func (c *Client) undiscovered(ctx context.Context, s subscription, into *int) ([
 	discovered := is("inheritedAt", doc("$exists", false))
 	newest, err := read[position](ctx, c, store.Command{
 		Collection: c.deliveries, Filter: s.match(anyStatus, is("eventSequence", doc("$gt", s.Cursor)), discovered),
-		Sort: descending("eventSequence"), Hint: indexOrder, Limit: 1,
+		Sort: descending("eventSequence"), Hint: lifecycle.IndexHead, Limit: 1,
 	})
 	seen := s.Cursor
 	if len(newest) > 0 {

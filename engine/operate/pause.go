@@ -46,7 +46,7 @@ func (c *Client) preparePause(ctx context.Context, scope Scope, paused bool) (s 
 	switch {
 	case err != nil:
 	case paused:
-		err = c.warnOfOldReplicas(ctx, s, &r, "ignores a pause")
+		err = c.warnOfPulse(ctx, s, &r, "ignores a pause")
 	case s.Removing:
 		err = refused("%s is partly removed; remove it again", s.describe())
 	case s.Successor.Group != "":

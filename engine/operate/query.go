@@ -17,14 +17,6 @@ const (
 	statusError   = "error"
 )
 
-// The engine's indexes that queries name, where several would fit.
-const (
-	indexOrder   = "pulse_deliveries_sequence_acquisition"
-	indexDue     = "pulse_history_pending_acquisition"
-	indexLeased  = "fencepost_history_claimable"
-	indexPending = "fencepost_history_pending"
-)
-
 // codeBadValue is the server's answer to a hint that names no index.
 const codeBadValue = 2
 

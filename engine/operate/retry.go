@@ -105,7 +105,7 @@ func (c *Client) warnOfRetry(ctx context.Context, s subscription, r *Result) err
 	if s.Ordered {
 		r.warn(s, "is ordered: a retried event runs next, although later ones may have run")
 	}
-	return c.warnOfOldReplicas(ctx, s, r,
+	return c.warnOfPulse(ctx, s, r,
 		"can fail the delivery again without running it, or let it expire; check the outcome")
 }
 
@@ -195,8 +195,8 @@ func (d storedDelivery) reopen(request Request) store.Statement {
 	}
 }
 
-// createAttempts completes retries. Reconciliation would too, but slowly in a backlog, and an older
-// replica would fail the delivery again.
+// createAttempts completes retries. Reconciliation would too, but slowly in a backlog, and Pulse
+// would fail the delivery again.
 func (c *Client) createAttempts(ctx context.Context, deliveries []storedDelivery) error {
 	keep := store.Command{Point: protocol.RetryKeep, Kind: store.Update, Collection: c.history}
 	create := store.Command{

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -9,6 +10,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
@@ -20,6 +22,9 @@ type position struct {
 	EventID    string          `json:"e" bson:"eventId"`
 	Sequence   *bson.Timestamp `json:"s" bson:"eventSequence"` // Pulse 4.4 stores none
 	Error      *Failure        `json:"-" bson:"error"`         // only its code and message
+
+	// Last, if not nil, is the sequence of the scan's last match.
+	Last *bson.Timestamp `json:"l,omitempty" bson:"-"`
 }
 
 var positionFields = ascending("consumerGroup", "topic", "deliveryId", "eventId", "eventSequence")
@@ -90,48 +95,86 @@ func (c *Client) scan(
 func (c *Client) scanIndex(
 	ctx context.Context, s subscription, f Filter, after position, limit int,
 ) (found []position, err error) {
+	if waiting := waitingRanges(f.State, s.Now); waiting != nil {
+		return c.scanAttempts(ctx, s, waiting, after, limit)
+	}
 	fields := positionFields
 	if f.State.Retryable() {
 		fields = errorFields
 	}
-	for _, query := range c.ranges(s, f, after) {
-		query.Projection, query.Limit = fields, int64(limit-len(found))
-		more, err := read[position](ctx, c, query)
-		found = append(found, more...)
+	ranges, last, err := c.rangesAfter(ctx, s, f, after)
+	for _, bounds := range ranges {
 		if err != nil || len(found) == limit {
-			return found, err
+			break
 		}
+		var more []position
+		more, err = read[position](ctx, c, store.Command{
+			Collection: c.deliveries, Filter: append(s.match(bounds...), f.conditions()...),
+			Sort: topicOrder, Hint: lifecycle.IndexHead, Projection: fields, Limit: int64(limit - len(found)),
+		})
+		found = append(found, more...)
 	}
-	return found, nil
+	for i := range found {
+		found[i].Last = last
+	}
+	return found, err
 }
 
-// ranges are the index ranges after a position, in order.
-func (c *Client) ranges(s subscription, f Filter, after position) []store.Command {
-	if waiting := waitingFilter(f.State, s.Now); waiting != nil {
-		index := indexPending
-		if f.State == Running || f.State == Abandoned {
-			index = indexLeased // there are few, so the server may sort them
+// scanAttempts merges the next attempts of each range.
+func (c *Client) scanAttempts(
+	ctx context.Context, s subscription, ranges []attemptRange, after position, limit int,
+) (found []position, err error) {
+	for _, r := range ranges {
+		more, err := read[position](ctx, c, store.Command{
+			Collection: c.history, Filter: append(s.match(r.filter...), is("_id", doc("$gt", after.ID))),
+			Sort: ascending("_id"), Hint: r.index, Projection: positionFields, Limit: int64(limit),
+		})
+		if err != nil {
+			return nil, err
 		}
-		return []store.Command{{
-			Collection: c.history, Filter: append(s.match(waiting...), is("_id", doc("$gt", after.ID))),
-			Sort: ascending("_id"), Hint: index,
-		}}
+		found = append(found, more...)
 	}
-	within := func(bounds ...bson.E) store.Command {
-		return store.Command{
-			Collection: c.deliveries, Filter: append(s.match(bounds...), f.conditions()...),
-			Sort: topicOrder, Hint: indexOrder,
+	slices.SortFunc(found, func(a, b position) int { return cmp.Compare(a.ID, b.ID) })
+	return found[:min(len(found), limit)], nil
+}
+
+// rangesAfter returns the ranges of the topic's order that can have a match after a position, and
+// the Last of their positions. Deliveries without a sequence come first.
+func (c *Client) rangesAfter(
+	ctx context.Context, s subscription, f Filter, after position,
+) (ranges []bson.D, last *bson.Timestamp, err error) {
+	same, later := bson.D{is("eventSequence", nil)}, doc("$gte", bson.Timestamp{})
+	switch {
+	case after.ID != "":
+		same, last = append(same, is("eventId", doc("$gt", after.EventID))), after.Last
+		if after.Sequence != nil {
+			same[0].Value, later = *after.Sequence, doc("$gt", *after.Sequence)
 		}
+	case !f.Since.IsZero() || f.State == Skipped || f.State == Dismissed:
+		first, end, err := c.spanOf(ctx, s, f)
+		if first == nil {
+			return []bson.D{same}, nil, err
+		}
+		later, last = doc("$gte", *first), end
+	default:
+		return []bson.D{nil}, nil, nil
 	}
-	if after.ID == "" {
-		return []store.Command{within()}
+	if last != nil {
+		later = append(later, is("$lte", *last))
 	}
-	same, later := is("eventSequence", nil), doc("$gte", bson.Timestamp{})
-	if after.Sequence != nil {
-		same.Value, later = *after.Sequence, doc("$gt", *after.Sequence)
+	return []bson.D{same, {is("eventSequence", later)}}, last, nil
+}
+
+// spanOf returns the first and the last sequence of the matches, or nil. They may be few among
+// the topic's ended deliveries, and the index of those tells where they lie in its order.
+func (c *Client) spanOf(ctx context.Context, s subscription, f Filter) (first, last *bson.Timestamp, err error) {
+	type span struct{ First, Last *bson.Timestamp }
+	found, err := read[span](ctx, c, store.Command{Collection: c.deliveries, Pipeline: []bson.D{
+		doc("$match", s.match(f.indexed()...)),
+		doc("$group", bson.D{is("_id", nil), is("first", doc("$min", "$eventSequence")), is("last", doc("$max", "$eventSequence"))}),
+	}})
+	if len(found) == 0 {
+		return nil, nil, err
 	}
-	return []store.Command{
-		within(same, is("eventId", doc("$gt", after.EventID))),
-		within(is("eventSequence", later)),
-	}
+	return found[0].First, found[0].Last, nil
 }

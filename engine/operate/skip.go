@@ -39,7 +39,7 @@ func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (r Result, 
 	if s.atMostOnce() {
 		r.warn(s, "is at-most-once: a skipped event cannot be retried")
 	}
-	if err := c.warnOfOldReplicas(ctx, s, &r, "can run the event once more"); err != nil {
+	if err := c.warnOfPulse(ctx, s, &r, "can run the event once more"); err != nil {
 		return r, err
 	}
 	if request.DryRun {

@@ -15,9 +15,8 @@ import (
 )
 
 const (
-	// hungAfter is the default timeout of a handler.
-	hungAfter = 30 * time.Minute
-	// blockingAfter replaces it while the later events of an ordered topic wait.
+	// blockingAfter replaces a handler's default timeout while the later events of an ordered topic
+	// wait.
 	blockingAfter = time.Minute
 	// minPatience is how long due work may always wait for a replica.
 	minPatience = 15 * time.Second
@@ -44,7 +43,7 @@ func (p *progress) waitsSince(s subscription, due time.Time) {
 
 // whyStuck returns the Stuck of a topic.
 func whyStuck(s subscription, t TopicStatus, p progress) string {
-	limit := hungAfter
+	limit := lifecycle.DefaultTimeout
 	if t.Ordered && t.Queued+t.Retrying+t.Undiscovered > 0 {
 		limit = blockingAfter
 	}

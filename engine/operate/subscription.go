@@ -8,6 +8,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
@@ -112,7 +113,7 @@ func (c *Client) subscription(ctx context.Context, scope Scope) (subscription, e
 func (c *Client) head(ctx context.Context, scope Scope) (string, error) {
 	found, err := read[position](ctx, c, store.Command{
 		Collection: c.deliveries, Filter: scope.match(is("status", statusPending)),
-		Sort: topicOrder, Hint: indexOrder, Limit: 1,
+		Sort: topicOrder, Hint: lifecycle.IndexHead, Limit: 1,
 	})
 	if len(found) == 0 {
 		return "", err

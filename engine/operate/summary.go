@@ -5,10 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-
-	"go.mongodb.org/mongo-driver/v2/bson"
-
-	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
 // Summary describes all deliveries that match a filter.
@@ -38,7 +34,7 @@ func (c *Client) Summarize(ctx context.Context, f Filter) (summary Summary, err 
 		if f.State.Retryable() {
 			count, err = c.groupErrors(ctx, s, f, groups)
 		} else {
-			count, err = c.count(ctx, c.ranges(s, f, position{})[0])
+			count, err = c.count(ctx, s, f)
 		}
 		if err != nil {
 			return Summary{}, err
@@ -78,15 +74,12 @@ func (c *Client) groupErrors(
 	return count, nil
 }
 
-// count counts the matches of a query, up to MaxCount.
-func (c *Client) count(ctx context.Context, query store.Command) (int, error) {
-	rows, err := read[statusRow](ctx, c, store.Command{Collection: query.Collection, Pipeline: []bson.D{
-		doc("$match", query.Filter),
-		doc("$limit", int32(MaxCount)),
-		doc("$group", bson.D{is("_id", nil), is("count", doc("$sum", int32(1)))}),
-	}})
-	if len(rows) == 0 {
-		return 0, err
+// count counts a subscription's matches, up to MaxCount.
+func (c *Client) count(ctx context.Context, s subscription, f Filter) (count int, err error) {
+	counters := c.countersOf(s, f, &count)
+	rows, err := read[statusRow](ctx, c, c.statusQuery(s, counters))
+	for _, row := range rows {
+		count = min(count+row.Count, MaxCount)
 	}
-	return rows[0].Count, nil
+	return count, err
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
@@ -31,8 +32,10 @@ type incident struct {
 	// check returns what is wrong at the end, or "".
 	check  func(o outcome) string
 	mutate func(*store.Command)
-	// expires gives the replicas ExpireUnfinished, so that a failure gets a TTL.
-	expires bool
+	// brief leaves the group one replica, which deletes a failure after ten seconds.
+	brief bool
+	// dated adds a process that gives ended deliveries a TTL, as Pulse does.
+	dated bool
 }
 
 type step struct {
@@ -78,7 +81,12 @@ func (in incident) run(seed uint64, more ...faults.Fault) (w *sim.World, problem
 	var o outcome
 	ids := make([]string, 3)
 	w.Add("worker-1", in.work)
-	w.Add("worker-2", in.work)
+	if !in.brief {
+		w.Add("worker-2", in.work)
+	}
+	if in.dated {
+		w.Add("dater", dateHistory)
+	}
 	w.Add("auditor", func(ctx context.Context, p *sim.Process) error { return in.audit(ctx, p, ids, &o) })
 	for n := range in.operators {
 		w.Add(fmt.Sprint("operator-", n+1), func(ctx context.Context, p *sim.Process) error {
@@ -106,7 +114,10 @@ var (
 
 func (in incident) work(ctx context.Context, p *sim.Process) error {
 	options := engineOptions
-	options.ExpireUnfinished = in.expires
+	options.ExpireUnfinished = in.brief || in.dated
+	if in.brief {
+		options.HistoryRetention = 10 * time.Second
+	}
 	e, err := p.Open(ctx, options)
 	if err == nil {
 		in.options.OffsetReset = engine.Earliest
@@ -116,6 +127,23 @@ func (in incident) work(ctx context.Context, p *sim.Process) error {
 		p.Close()
 	}
 	return err
+}
+
+func dateHistory(ctx context.Context, p *sim.Process) error {
+	commands := lifecycle.NewCommands("orionjs.pulse", jobs.Group, 0)
+	for p.Sleep(ctx, time.Second) == nil && p.World().Now() < auditAt {
+		for _, d := range lifecycle.DecodeDeliveries(p.World().Documents(commands.Deliveries)) {
+			if d.Status == lifecycle.Pending || d.ExpiresAt != 0 {
+				continue
+			}
+			date := commands.ExpireLeftover(d, lifecycle.After(d.EndedAt, lifecycle.DefaultRetention))
+			date.Point = "date"
+			_, _ = p.Store().Run(ctx, date)
+			date.Collection, date.Filter[0].Key = commands.Deliveries, "_id"
+			_, _ = p.Store().Run(ctx, date)
+		}
+	}
+	return nil
 }
 
 func clientOf(p *sim.Process) *operate.Client {

@@ -85,6 +85,7 @@ const (
 	DeliveryFail    store.Point = "delivery.fail"
 	AttemptRetry    store.Point = "attempt.retry"
 
+	RetentionEvents   store.Point = "retention.events"
 	RetentionAttempts store.Point = "retention.attempts"
 	RetentionDelivery store.Point = "retention.delivery"
 
@@ -92,6 +93,7 @@ const (
 	ReapDelivery store.Point = "reap.delivery"
 
 	ReconcileScan     store.Point = "reconcile.scan"
+	ReconcileDue      store.Point = "reconcile.due"
 	ReconcileUndated  store.Point = "reconcile.undated"
 	ReconcileAttempts store.Point = "reconcile.attempts"
 
@@ -182,17 +184,19 @@ var steps = []Step{
 	{AttemptFail, true, "a failed attempt under a pending delivery; reconciliation creates the next one or ends the delivery"},
 	{Point: AttemptVerify},
 	{Point: AttemptRead},
-	{DeliverySucceed, true, "a terminal delivery without retention dates; reconciliation sets them"},
-	{DeliveryFail, true, "a terminal delivery without retention dates; reconciliation sets them"},
+	{DeliverySucceed, true, "nothing"},
+	{DeliveryFail, true, "nothing"},
 	{AttemptRetry, true, "nothing"},
 
-	{RetentionAttempts, true, "attempts with a date under a delivery without; reconciliation sets it"},
+	{Point: RetentionEvents},
+	{RetentionAttempts, true, "a finished delivery without its attempts; retention deletes it"},
 	{RetentionDelivery, true, "nothing"},
 
 	{Reap, true, "a lost attempt under a pending delivery; reconciliation creates the next one or ends the delivery"},
 	{Point: ReapDelivery},
 
 	{Point: ReconcileScan},
+	{Point: ReconcileDue},
 	{Point: ReconcileUndated},
 	{Point: ReconcileAttempts},
 

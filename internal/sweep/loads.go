@@ -299,9 +299,9 @@ func upgrade(l *load) {
 // rollBack comes when the cursor has passed events that still wait, so the successor copies them.
 func rollBack(l *load) {
 	l.Workload.HistoryRetention = min(l.Workload.HistoryRetention, 0) // a takeover reads old attempts
-	l.Workload.ReplaceAt = 15 * time.Second
+	l.Workload.ReplaceAt = 25 * time.Second
 	for i := range l.Workload.Topics {
-		l.Workload.Topics[i].Delay = 25 * time.Second
+		l.Workload.Topics[i].Delay = 35 * time.Second
 	}
 	l.Workload.RollBackFor = 65 * time.Second // the commands of the stopped deploy can arrive for a minute
 }

@@ -223,8 +223,8 @@ func takeOverFinishedEvents(l *load) {
 
 // takeOverWaitingEvents comes once the cursor has passed them, so the successor must copy them.
 func takeOverWaitingEvents(l *load) {
-	l.Workload.ReplaceAt = 15 * time.Second
-	l.topic().Delay = 25 * time.Second
+	l.Workload.ReplaceAt = 25 * time.Second
+	l.topic().Delay = 35 * time.Second
 	l.topic().DelayAll = true
 }
 

@@ -95,7 +95,7 @@ func repeatedSnooze(l *load) {
 	l.topic().Do.SnoozeStep = severalLeases
 }
 
-// expiringHistory stays until the TTL monitor, which runs once a minute, has removed the history.
+// expiringHistory stays until retention has deleted the history.
 func expiringHistory(l *load) {
 	l.Workload.HistoryRetention = severalLeases
 	l.Workload.StayFor = severalLeases + time.Minute

@@ -11,6 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
+	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
 // lateEvents has the settings of which the loads have every combination.
@@ -18,8 +19,7 @@ var lateEvents = []setting{
 	feature(2, func(l *load) { l.topic().Options.Unordered = true }),
 	feature(2, func(l *load) { l.topic().Together = 2 }),
 	{{1, nil}, {1, func(l *load) { l.Workload.Keyed = true }}, {1, func(l *load) { l.Workload.KeyedEven = true }}},
-	// The second delay lasts until the cursor has passed the event.
-	{{1, hideFirstEvent(poll / 6)}, {1, hideFirstEvent(protocol.VisibilitySeconds*time.Second + 8*poll)}},
+	{{1, hideFirstEvent(poll / 6)}, {1, hideUntilPassed}},
 	{{1, nil}, {1, dropLateNotification}, {1, dropNotifications}},
 }
 
@@ -44,6 +44,12 @@ func lateLoads(seed uint64) (all []*load) {
 
 func hideFirstEvent(span time.Duration) func(*load) {
 	return func(l *load) { l.inPublisher(faults.VisibilityGap, faults.Before, protocol.Publish, 1, span) }
+}
+
+// hideUntilPassed needs a publisher that waits for longer than the engine's deadline.
+func hideUntilPassed(l *load) {
+	l.Workload.ClientTimeout = scenarios.NoDeadlines
+	hideFirstEvent(protocol.VisibilitySeconds*time.Second + 8*poll)(l)
 }
 
 // dropLateNotification drops the one that follows those of the second publisher's events.

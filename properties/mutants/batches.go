@@ -21,7 +21,7 @@ var ofBatches = []Mutant{
 		Name: "batch-kept", What: "a batch that was claimed in part is not released", Caught: "I16",
 		Workload: backlog(unordered, scenarios.Work{}),
 		Faults:   []faults.Fault{inject(faults.PartialBatch, protocol.AttemptClaim, 1, 0)},
-		Source:   []Rewrite{{`e.releaseBatch(attempts, token, len(attempts))`, ``}},
+		Source:   []Rewrite{{`e.releaseBatch(topic, attempts, token, len(attempts))`, ``}},
 	},
 	{
 		Name: "slow-batch-loses-error", What: "PublishAll acknowledges a batch whose slow write has failed", Caught: "I1",
@@ -63,7 +63,7 @@ var ofBatches = []Mutant{
 			Kind: faults.LoseReply, Process: faults.AnyProcess, Point: string(protocol.OrderHandoff),
 			Position: faults.Unanswered, Occurrence: 1,
 		}},
-		Source: []Rewrite{{`x.Report(x.leases.ReleaseAfterError(x.Context, err, next.sendRelease))`, ``}},
+		Source: []Rewrite{{`x.Report(x.leases.ReleaseAfterError(x.Context, x.topic, err, next.sendRelease))`, ``}},
 	},
 	{
 		Name: "handoff-believed", What: "a handoff that was fenced out counts as a success", Caught: "I18",

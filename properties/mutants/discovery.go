@@ -38,6 +38,34 @@ var ofDiscovery = []Mutant{
 		Source: []Rewrite{{` || !stamp.After(c.recent)`, ``}}, Seeds: 50,
 	},
 	{
+		Name: "deleted-before-the-cursor", What: "a delivery is deleted before the cursor has passed its event", Caught: "I11",
+		Workload: scenarios.Workload{
+			Replicas: 1, LegacyPublishers: 1, HistoryRetention: 2 * time.Second, StayFor: 2 * time.Minute, Topics: []scenarios.TopicLoad{{}},
+		},
+		Faults: []faults.Fault{crash(string(protocol.RetentionDelivery))},
+		Source: []Rewrite{{`case !r.isPassed(delivery):`, `case false:`}},
+	},
+	{
+		Name: "deleted-before-the-new-stamp", What: "a delivery is deleted although its event has moved beyond the cursor", Caught: "I11",
+		Workload: scenarios.Workload{
+			Replicas: 2, HistoryRetention: time.Minute, PollInterval: 20 * time.Second, RunUntil: 5 * time.Minute,
+			Upgrade: true, UpgradeAt: 62 * time.Second, UpgradeRetention: time.Hour, Workers: 1,
+			Topics: []scenarios.TopicLoad{{Events: 2}},
+		},
+		Faults: []faults.Fault{
+			{Kind: faults.LoseReply, Process: "publisher", Point: string(protocol.Publish), Position: faults.Unanswered, Occurrence: 2},
+			stall(protocol.PublishVerify, 55*time.Second),
+		},
+		Source: []Rewrite{{`delivery.Restamped = event.Sequence`, ``}}, Seeds: 30,
+	},
+	{
+		Name: "history-deleted-early", What: "history is deleted after half of its retention", Caught: "I10",
+		Workload: scenarios.Workload{HistoryRetention: time.Minute, Topics: []scenarios.TopicLoad{{}}},
+		Source: []Rewrite{
+			{`lifecycle.After(finished, kept)`, `lifecycle.After(finished, kept/2)`}, {`Add(-kept(alike[0]))`, `Add(-kept(alike[0]) / 2)`},
+		},
+	},
+	{
 		Name: "expired-in-window", What: "a delivery expires while the fast path can still create it", Caught: "I5",
 		Workload: scenarios.Workload{
 			Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}},
@@ -48,11 +76,13 @@ var ofDiscovery = []Mutant{
 	{
 		Name: "expired-before-audit", What: "a delivery expires while the audit can still create it", Caught: "I5",
 		Workload: scenarios.Workload{
-			HistoryRetention: time.Hour, PollInterval: 20 * time.Second, RunUntil: 66 * time.Minute, CloseAt: 2 * time.Hour,
+			HistoryRetention: time.Hour, PollInterval: 20 * time.Second, RunUntil: 72 * time.Minute, CloseAt: 2 * time.Hour,
 			Topics: []scenarios.TopicLoad{{Options: single, Events: 2}},
 		},
 		Faults: []faults.Fault{
-			inject(faults.SetClock, protocol.Publish, 1, time.Hour), inject(faults.ClusterTimeJump, protocol.Publish, 2, time.Hour),
+			// A round of retention follows half a minute after cluster time goes on.
+			inject(faults.SetClock, protocol.Publish, 1, 64*time.Minute+30*time.Second),
+			inject(faults.ClusterTimeJump, protocol.Publish, 2, 64*time.Minute+30*time.Second),
 		},
 		Source: []Rewrite{{`topic.Policy.AuditDeadline(delivery.OrderKey)`, `0`}},
 	},

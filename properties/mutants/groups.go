@@ -34,14 +34,14 @@ func mixedGroups() (all []Mutant) {
 		{protocol.AttemptClaim, "I3", two(many), nil},
 		{protocol.OrderHead, "I3", two(ordered), nil},
 		{protocol.ReconcileScan, "I3", two(atOnce), []faults.Fault{crash(string(protocol.AttemptSucceed))}},
-		{protocol.ReconcileUndated, "I3", two(atOnce), leavesNoExpiry},
+		{protocol.ReconcileUndated, "I3", shortRetention, leavesHistory},
 		{protocol.Reap, "I3", two(long), dies},
 		{protocol.LeftoverScan, "I3", shortRetention, leavesLeftover},
 	} {
 		all = append(all, Mutant{
 			Name: "other-groups-" + string(m.point),
 			What: "step " + string(m.point) + " does not ask which consumer group it is", Caught: m.caught,
-			Workload: m.workload, Faults: m.faults, Seeds: 30,
+			Workload: m.workload, Faults: m.faults, Seeds: 200,
 			Command: at(withoutFilter("consumerGroup"), m.point),
 		})
 	}
@@ -71,9 +71,8 @@ var leaderDies = []faults.Fault{{
 	Kind: faults.Crash, Process: faults.AnyProcess, Point: string(protocol.DeliveryCreate), Position: faults.Before, Occurrence: 5,
 }}
 
-// leavesNoExpiry keeps the second group from setting the expiry of an ended delivery, until the
-// first group sweeps.
-var leavesNoExpiry = []faults.Fault{
+// leavesHistory keeps a replica of the second group from deleting an ended delivery.
+var leavesHistory = []faults.Fault{
 	{
 		Kind: faults.Crash, Process: "shipping-worker-1", Point: string(protocol.DeliverySucceed),
 		Position: faults.After, Occurrence: 1, Span: 4 * time.Minute,

@@ -201,14 +201,10 @@ var ofLeases = []Mutant{
 		Command:  at(withoutFilter("status"), protocol.AttemptSucceed, protocol.AttemptFail),
 	},
 	{
-		Name: "dated-as-failed", What: "an attempt that gets its expiry date is marked as failed, also if it succeeded",
+		Name: "dated-as-failed", What: "the attempts that get a leftover's expiry are marked as failed, also one that succeeded",
 		Caught:   "I4",
-		Workload: topics(scenarios.TopicLoad{}),
-		Command: at(statements(func(s store.Statement) store.Statement {
-			dated, _ := document.Get(s.Update, "$set").(bson.D)
-			s.Update = bson.D{{Key: "$set", Value: set(dated, "status", "error")}}
-			return s
-		}), protocol.RetentionAttempts),
+		Workload: scenarios.Workload{Replicas: 3}, Faults: reapsLate,
+		Source: []Rewrite{{`set(is("expiresAt", at))`, `set(is("expiresAt", at), is("status", Error))`}},
 	},
 	{
 		Name: "policy-with-retries",
@@ -367,7 +363,7 @@ var ofLeases = []Mutant{
 		Name: "refusal-forgotten", What: "a worker ignores a failed release of an attempt that it cannot run", Caught: "I16",
 		Workload: topics(scenarios.TopicLoad{}),
 		Source: []Rewrite{{
-			`x.Report(x.leases.ReleaseOrRetry(x.Context, x.sendRelease))`,
+			`x.Report(x.leases.ReleaseOrRetry(x.Context, x.topic, x.sendRelease))`,
 			`_, err := x.sendRelease(x.Context); x.Report(err)`,
 		}},
 		Faults: []faults.Fault{
@@ -395,7 +391,7 @@ var ofLeases = []Mutant{
 		What: "a worker does not retry the release of an ordering lease: the topic stalls until it expires", Caught: "I16",
 		Workload: topics(scenarios.TopicLoad{Events: 2, Pause: 10 * time.Second}),
 		Source: []Rewrite{{
-			`return m.ReleaseOrRetry(ctx, m.releaser(topic, kind, l))`,
+			`return m.ReleaseOrRetry(ctx, topic, m.releaser(topic, kind, l))`,
 			`_, err := m.releaser(topic, kind, l)(ctx); return err`,
 		}},
 		Faults: []faults.Fault{{

@@ -38,7 +38,7 @@ var ofOrder = []Mutant{
 		Name: "legacy-left",
 		What: "a worker leaves legacy events to the holder of the discovery lease, who scans for others", Caught: "I8",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, LegacyPublishers: 1},
-		Source:   []Rewrite{{`topic.Hints.LegacyBlocked = true`, `return`}, noNoticeDelay}, Seeds: 2000,
+		Source:   []Rewrite{{`topic.Scans.LegacyBlocked = true`, `return`}, noNoticeDelay}, Seeds: 2000,
 	},
 	{
 		Name: "full-of-known", What: "a page of events that others have discovered counts as the last page", Caught: "I8",
@@ -79,6 +79,7 @@ var ofOrder = []Mutant{
 	{
 		Name: "retry-too-early", What: "an attempt is claimed before it is due", Caught: "I6",
 		Workload: topics(scenarios.TopicLoad{
+			Events: 6, Together: 6,
 			Options: engine.SubscribeOptions{Unordered: true, RetryDelay: 10 * time.Second}, Do: scenarios.Work{FailFirst: 1},
 		}),
 		Command: at(withoutFilter("$expr"), protocol.AttemptClaim),
@@ -186,7 +187,7 @@ var ofOrder = []Mutant{
 		Workload: scenarios.Workload{Replicas: 1, PollInterval: time.Minute, Topics: []scenarios.TopicLoad{{
 			Events: 6, Do: scenarios.Work{Time: time.Second}, Options: engine.SubscribeOptions{Unordered: true, MaxConcurrency: 1},
 		}}},
-		Source: []Rewrite{{`if topic.Hints.PassedOver {`, `if false {`}}, Seeds: 50,
+		Source: []Rewrite{{`slots > 0 && hints.passedOver {`, `false {`}}, Seeds: 50,
 	},
 	{
 		Name: "ticket-forgets", What: "a claim that found nothing hides what became claimable while it was in flight", Caught: "I8",
@@ -219,7 +220,7 @@ var ofOrder = []Mutant{
 			},
 			{Name: "healthy", Options: unordered},
 		}},
-		Source: []Rewrite{{`*rotation++`, ``}, {`slices.Index(topics, ticket.Topic)`, `slices.Index(topics, nil)`}},
+		Source: []Rewrite{{`*rotation++`, ``}, {`slices.Index(topics, t.topic)`, `slices.Index(topics, nil)`}},
 	},
 	{
 		Name: "shared-rotation", What: "the loops share one rotation of the topics, and fall into step", Caught: "I12",

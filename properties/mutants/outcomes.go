@@ -25,7 +25,8 @@ var ofOutcomes = []Mutant{
 			},
 			crash(string(protocol.DeliverySucceed)),
 		},
-		Source: []Rewrite{{`case delivery.OrderKey.IsZero():`, `case true:`}},
+		Workload: scenarios.Workload{HistoryRetention: 2 * time.Second, CloseAt: 5 * time.Minute},
+		Source:   []Rewrite{{`r.leadCursorPast(r.unpassed)`, ``}},
 	},
 	{
 		Name: "expiry-with-attempt", What: "a failed attempt gets its expiry date while its delivery is pending", Caught: "I10",
@@ -37,32 +38,23 @@ var ofOutcomes = []Mutant{
 		}, protocol.AttemptFail),
 	},
 	{
-		Name: "retention-doubled", What: "history is kept for twice as long as the options say", Caught: "I10",
-		Workload: topics(scenarios.TopicLoad{}),
-		Command: at(statements(func(s store.Statement) store.Statement {
-			set, _ := document.Get(s.Update, "$set").(bson.D)
-			date, _ := document.Get(set, "expiresAt").(bson.DateTime)
-			late := bson.D{{Key: "expiresAt", Value: date + bson.DateTime((7 * 24 * time.Hour).Milliseconds())}}
-			s.Update = bson.D{{Key: "$set", Value: late}}
-			return s
-		}), protocol.RetentionAttempts, protocol.RetentionDelivery),
+		Name: "retention-doubled", What: "history is kept for far longer than the options say", Caught: "I10",
+		Workload: scenarios.Workload{HistoryRetention: time.Minute},
+		Source:   []Rewrite{{`lifecycle.After(finished, kept)`, `lifecycle.After(finished, 3*kept)`}},
 	},
 	{
 		Name: "dated-by-the-lost",
 		What: "a lost attempt that ends late sets the expiry of its delivery's attempts from its own end", Caught: "I10",
 		Workload: scenarios.Workload{Replicas: 3},
-		Faults: []faults.Fault{crash(protocol.HandlerStart), {
-			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.Reap),
-			Position: faults.Unanswered, Occurrence: 28, Span: time.Minute,
-		}},
-		Source: []Rewrite{{`if delivery.ID == "" {`, `if true {`}},
+		Faults:   reapsLate,
+		Source:   []Rewrite{{`if delivery.ID == "" {`, `if true {`}},
 	},
 	{
-		Name: "retention-swapped", What: "the delivery gets its expiry date before its attempts do", Caught: "I10",
-		Workload: scenarios.Workload{}, Faults: []faults.Fault{crash(string(protocol.RetentionDelivery))},
+		Name: "retention-swapped", What: "the delivery is deleted before its attempts are", Caught: "I10",
+		Workload: scenarios.Workload{HistoryRetention: 2 * time.Second},
 		Source: []Rewrite{
-			{`Commands.ExpireAttempts(`, `Commands.ExpireDeliveries(`},
-			{`Commands.ExpireDeliveries(`, `Commands.ExpireAttempts(`},
+			{`Commands.DeleteAttempts(`, `Commands.DeleteDeliveries(`},
+			{`Commands.DeleteDeliveries(`, `Commands.DeleteAttempts(`},
 		},
 	},
 	{
@@ -284,3 +276,9 @@ var ofOutcomes = []Mutant{
 		}},
 	},
 }
+
+// reapsLate makes a reaper learn of its attempt only after the retry has succeeded.
+var reapsLate = []faults.Fault{crash(protocol.HandlerStart), {
+	Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.Reap),
+	Position: faults.Unanswered, Occurrence: 28, Span: time.Minute,
+}}

@@ -34,7 +34,7 @@ var ofRetention = []Mutant{
 		Name: "failure-expires", What: "a failed delivery expires like a successful one", Caught: "I1",
 		Source: []Rewrite{
 			{`FailDelivery(failed, !m.ExpireUnfinished)`, `FailDelivery(failed, false)`},
-			{`return delivery.Failed() && !r.ExpireUnfinished`, `return false`}, {`if len(protected) > 0 {`, `if false {`},
+			{` && (!delivery.Failed() || r.ExpireUnfinished)`, ``}, {`if len(protected) > 0 {`, `if false {`},
 		},
 	}),
 	waiting("a failure in a replica that lets it expire", Mutant{

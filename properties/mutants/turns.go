@@ -41,7 +41,7 @@ var ofLaterTurns = []Mutant{
 	{
 		Name: "later-page-not-copied", What: "a takeover copies only the first page of pending deliveries", Caught: "I1",
 		Workload: scenarios.Workload{
-			Sizes: sizeOfOne(sizes.TakeoverPendingPage), ReplaceAt: 15 * time.Second,
+			Sizes: sizeOfOne(sizes.TakeoverPendingPage), ReplaceAt: 25 * time.Second,
 			Topics: []scenarios.TopicLoad{{Events: 3, Delay: time.Minute, DelayAll: true}},
 		},
 		Source: []Rewrite{{`h.Sizes.CrossedIf(sizes.TakeoverPendingPage, page.After != "")`, `if page.After != "" { return nil }`}},
@@ -53,7 +53,7 @@ var ofLaterTurns = []Mutant{
 			Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}},
 		},
 		Faults: []faults.Fault{
-			inject(faults.VisibilityGap, protocol.Publish, 3, 20*time.Second),
+			inject(faults.VisibilityGap, protocol.Publish, 4, 30*time.Second),
 			inject(faults.Crash, protocol.EventRestamp, 1, time.Second),
 		},
 		// It opens no change stream, which saves the third fault that would drop the notification.

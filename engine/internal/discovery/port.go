@@ -43,10 +43,6 @@ type Port interface {
 	// SwapCursor stores the cursor if it is still at from and the lease is free. It revokes an
 	// expired lease, and returns the stored cursor.
 	SwapCursor(from, to Position) (Position, error)
-	// CursorWanted reports whether something else in the process waits for the cursor.
-	CursorWanted() bool
-	// HistoryRetention returns for how long the topic's ended deliveries are kept, if they expire.
-	HistoryRetention() (kept time.Duration, expires bool)
 }
 
 // Lease is the subscription's state when the lease was granted.

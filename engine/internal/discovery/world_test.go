@@ -151,6 +151,7 @@ func (r *replica) pass() (again bool) {
 	found, err := r.query(r.feed.Page, func(e *Event) bool { return e.Marked || !s.From.Passed(e.Position()) })
 	if err == nil {
 		r.feed.EndScan(&s, found, len(found) == r.feed.Page)
+		r.feed.Owned = true // as when retention waits for the cursor
 		again, _ = (&Pass{Feed: &r.feed, Scan: s, Port: r}).Run()
 	}
 	return again
@@ -164,11 +165,8 @@ func (r *replica) Now() time.Duration {
 	return time.Duration(r.now) * time.Second
 }
 
-func (r *replica) Clock() *Clock      { return &r.observed }
-func (r *replica) FreeWorkers() int   { return 2 }
-func (r *replica) CursorWanted() bool { return true }
-
-func (r *replica) HistoryRetention() (time.Duration, bool) { return 0, false }
+func (r *replica) Clock() *Clock    { return &r.observed }
+func (r *replica) FreeWorkers() int { return 2 }
 
 func (r *replica) Positions(after, upTo Position, _ bson.Timestamp, limit int) (page []Position, err error) {
 	found, err := r.query(limit, func(e *Event) bool { return !after.Passed(e.Position()) && upTo.Passed(e.Position()) })

@@ -45,11 +45,11 @@ func (x *execution) held() lifecycle.Held {
 func (x *execution) claim(command store.Command) (*execution, error) {
 	reply, err := x.Run(x.Context, command)
 	if lifecycle.MissedDeadline(err) || store.IsDuplicateKey(err) { // reconciliation creates the attempt
-		x.hints.Wake()
+		x.hints.Wake(x.topic)
 		return nil, nil
 	}
 	if err != nil {
-		x.Report(x.leases.ReleaseAfterError(x.Context, err, x.sendRelease))
+		x.Report(x.leases.ReleaseAfterError(x.Context, x.topic, err, x.sendRelease))
 		return nil, err
 	}
 	if reply.Document != nil {
@@ -85,7 +85,7 @@ func (x *execution) admit() (*execution, error) {
 		return nil, x.endLeftover()
 	case x.attempt.Suspect && x.hasSuspect: // two claims have raced
 		x.release()
-		x.hints.WakeFor(x.topic) // for its other attempts
+		x.hints.Wake(x.topic) // for its other attempts
 		return nil, nil
 	case x.attempt.Suspect:
 		x.hasSuspect = true
@@ -98,7 +98,7 @@ func (e *Executor) wants(topic *subscription.Topic) bool {
 }
 
 // release makes the attempt claimable again without running it. This does not use up a retry.
-func (x *execution) release() { x.Report(x.leases.ReleaseOrRetry(x.Context, x.sendRelease)) }
+func (x *execution) release() { x.Report(x.leases.ReleaseOrRetry(x.Context, x.topic, x.sendRelease)) }
 
 func (x *execution) sendRelease(ctx context.Context) (held bool, err error) {
 	reply, err := x.Run(ctx, x.Commands.Release(x.topic.Name, x.held()))
@@ -110,7 +110,7 @@ func (x *execution) sendRelease(ctx context.Context) (held bool, err error) {
 func (e *Executor) claimOffer(offer *wakeup.Offer, owner string) (x *execution, err error) {
 	defer func() {
 		if x == nil {
-			e.freeSlot(offer.Topic)
+			e.hints.FreeSlots(offer.Topic, 1)
 		}
 	}()
 	first := e.newExecution(offer.Topic, owner, nil)

@@ -44,7 +44,7 @@ func TestFastPathClaim(t *testing.T) {
 			equal(r, "runs", x != nil && x.event.ID == event.ID, c.runs)
 			equal(r, "keeps its slot", r.topic.Running == 1, c.runs)
 			equal(r, "counted", r.claims() == 1, c.runs)
-			equal(r, "wakes a worker", r.hints.HasTickets(), !c.runs && c.err == nil)
+			equal(r, "wakes a worker", r.hasTickets(), !c.runs && c.err == nil)
 			equal(r, "repair", r.queuedRepair(), !c.runs)
 		})
 	}

@@ -110,7 +110,7 @@ func (x *execution) fencedOut(status string) error {
 func (x *execution) releaseStarted(send lease.ReleaseFunc) error {
 	held, err := send(x.Context)
 	if err != nil {
-		x.leases.RetryRelease(send)
+		x.leases.RetryRelease(x.topic, send)
 	} else if !held {
 		return x.leaseLost("its release was fenced out")
 	}

@@ -202,12 +202,4 @@ func TestCompleter(t *testing.T) {
 			equal(r, "repair", r.queuedRepair(), c.repair)
 		})
 	}
-	with(t, "hands the deliveries to retention", unordered, func(r *rig) {
-		r.maintenance.Pass(r.Context, nil) // the first also sweeps
-		r.succeedTogether(2, busy)
-		r.topic.Stamped.Cursor = lifecycle.Position{Sequence: bson.Timestamp{T: 1 << 31}, EventID: "last"}
-		r.maintenance.Pass(r.Context, nil)
-		r.sleep(time.Second)
-		equal(r, "expiries", len(r.sentAt(protocol.RetentionDelivery)), 1)
-	})
 }

@@ -79,7 +79,6 @@ func (e *Executor) completeBatch(batch []completion) error {
 		if int64(i) < reply.Matched { // the reply does not say which ones matched
 			e.Telemetry.DeliveryEnded(e.Context, c.delivery.Topic, lifecycle.Success)
 		}
-		c.delivery.Status, c.delivery.EndedAt = lifecycle.Success, c.attempt.EndedAt
 		e.maintenance.DeliveryEnded(c.delivery)
 	}
 	return err

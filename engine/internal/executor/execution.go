@@ -44,7 +44,7 @@ func (x *execution) run() error {
 		}
 		if x.attempt.Suspect {
 			x.hasSuspect = false
-			x.hints.Wake()
+			x.hints.Wake(x.topics.Topics...) // any may have a suspect that waits
 		}
 	}()
 	decided := eventExpired

@@ -1,7 +1,7 @@
 // Package executor runs the workers. Each claims an attempt, renews its lease, runs its handler,
 // and records the outcome.
 //
-//	executor.go    the worker's loop, and the choice of a topic
+//	executor.go    the worker's loop; package wakeup chooses its topic
 //	claim.go       what all claims share, and the fast path's claim
 //	unordered.go   batched claims
 //	ordered.go     claims under the ordering lease; prefetch.go speeds up a backlog
@@ -39,7 +39,6 @@ package executor
 import (
 	"cmp"
 	"errors"
-	"slices"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/internal/lease"
@@ -76,6 +75,7 @@ type Executor struct {
 type topicState struct {
 	claims   claimQueue // if it is unordered
 	prefetch prefetch   // if it is ordered
+	hasMore  bool       // if it is ordered: deliveries may be pending behind its head
 }
 
 // New returns an executor for the registry's topics.
@@ -98,17 +98,13 @@ func (e *Executor) stateOf(topic *subscription.Topic) *topicState {
 func (e *Executor) Work() {
 	owner := lifecycle.NewOwner(e.Host.NewID())
 	failures := 0
-	for !e.Closing || e.hints.HasOffers() {
-		if !e.hints.HasTickets() {
-			e.pollerHints.Flush()
-		}
-		ticket, ok := e.hints.Take()
+	for {
+		ticket, ok := e.hints.Take(e.pollerHints.Flush)
 		if !ok {
-			continue
+			return
 		}
 		err := e.Supervise(func() error {
 			x, err := e.acquire(owner, ticket)
-			e.hints.Done(ticket, x != nil)
 			if x == nil {
 				return err
 			}
@@ -120,13 +116,13 @@ func (e *Executor) Work() {
 			continue
 		}
 		e.BackOff(failures)
-		e.hints.Wake() // the work is still there
+		e.hints.Wake(e.topics.Topics...) // the work is still there
 	}
 }
 
 // execute runs the attempt, and then those that follow it in an ordered topic.
 func (e *Executor) execute(x *execution) (failures error) {
-	defer e.freeSlot(x.topic)
+	defer e.hints.FreeSlots(x.topic, 1)
 	for x != nil {
 		err := x.run()
 		next, nextErr := e.claimNext(x, err)
@@ -135,86 +131,35 @@ func (e *Executor) execute(x *execution) (failures error) {
 	return failures
 }
 
-func (e *Executor) freeSlot(topic *subscription.Topic) {
-	topic.Running--
-	e.hints.SlotFreed(topic)
-}
-
 // acquire leases one attempt, or returns nil. It tries each topic, and continues after an error.
-func (e *Executor) acquire(owner string, ticket wakeup.Ticket) (*execution, error) {
+func (e *Executor) acquire(owner string, ticket wakeup.Ticket) (x *execution, failures error) {
 	if ticket.Offer != nil {
 		return e.claimOffer(ticket.Offer, owner)
 	}
-	topics := e.topics.Rotated(&e.topics.WorkerRotation)
-	if likely := slices.Index(topics, ticket.Topic); likely > 0 && e.hints.Prefers(ticket) {
-		topics[0], topics[likely] = topics[likely], topics[0]
-	}
-	slices.SortStableFunc(topics, func(a, b *subscription.Topic) int { return e.priority(a) - e.priority(b) })
-	var failures, batchErr error
-	for _, topic := range topics {
-		if e.priority(topic) == skipped {
-			continue
+	var batchErr error
+	e.hints.Search(ticket, func(topic *subscription.Topic) wakeup.Claimed {
+		var err error
+		if topic.Unordered {
+			x, err = e.claimUnordered(topic, owner)
+		} else {
+			x, err = e.claimOrdered(topic, owner)
 		}
-		if topic.Running >= topic.MaxConcurrency {
-			topic.Hints.PassedOver = true
-			continue
-		}
-		x, err := e.claimInSlot(topic, owner, ticket)
 		if err == process.ErrReported {
-			err, batchErr = nil, err
+			batchErr = err
+		} else {
+			failures = errors.Join(failures, err)
 		}
-		failures = errors.Join(failures, err)
-		if x == nil {
-			continue
+		switch {
+		case x != nil:
+			return wakeup.Found
+		case err != nil:
+			return wakeup.Failed
 		}
-		e.hints.FoundIn(topic)
-		if failures != nil {
-			e.Report(failures) // now, not after the handler
-			e.hints.Wake()     // for the topics that failed
-		}
+		return wakeup.Nothing
+	})
+	if x != nil {
+		e.Report(failures) // now, not after the handler
 		return x, nil
 	}
 	return nil, cmp.Or(failures, batchErr)
-}
-
-// claimInSlot takes a slot of the topic, and keeps it only if there is an attempt to run.
-func (e *Executor) claimInSlot(topic *subscription.Topic, owner string, ticket wakeup.Ticket) (x *execution, err error) {
-	topic.Running++ // before the first command yields the turn
-	defer func() {  // also if the store panics
-		if x != nil {
-			return
-		}
-		topic.Running--
-		if e.hints.WokenSince(ticket) {
-			e.hints.SlotFreed(topic)
-		}
-	}()
-	version := e.hints.Version(topic)
-	if topic.Unordered {
-		x, err = e.claimUnordered(topic, owner)
-	} else {
-		x, err = e.claimOrdered(topic, owner)
-	}
-	topic.Hints.EmptyAt = 0
-	if x == nil && err == nil {
-		e.hints.MarkEmpty(topic, version, len(e.topics.Topics))
-	}
-	return x, err
-}
-
-// The order in which a free worker tries topics.
-const (
-	unserved = iota // may have work, and has no worker
-	served
-	skipped
-)
-
-func (e *Executor) priority(topic *subscription.Topic) int {
-	switch {
-	case e.hints.SeemsEmpty(topic) || topic.Paused:
-		return skipped
-	case topic.Running > 0:
-		return served
-	}
-	return unserved
 }

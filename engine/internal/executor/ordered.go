@@ -2,7 +2,6 @@ package executor
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lease"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
@@ -18,14 +17,15 @@ import (
 
 // claimOrdered acquires the ordering lease, and claims the oldest pending delivery's attempt.
 func (e *Executor) claimOrdered(topic *subscription.Topic, owner string) (*execution, error) {
-	if !topic.Hints.HasHead { // without a head there is no need for the lease
+	created := e.hints.TakeCreated(topic)
+	if created == 0 { // without a head there is no need for the lease
 		head, err := e.readHead(topic, protocol.OrderPeek)
 		if head == nil {
 			return nil, err
 		}
-		topic.Hints.HasMore = true
 	}
-	topic.Hints.HasHead = false
+	state := e.stateOf(topic)
+	state.hasMore = state.hasMore || created != 1
 	order, _, err := e.leases.Acquire(e.Context, topic, lifecycle.OrderingLease)
 	if err != nil {
 		return nil, err
@@ -33,7 +33,7 @@ func (e *Executor) claimOrdered(topic *subscription.Topic, owner string) (*execu
 	if order == nil { // usually another worker has it
 		return nil, e.topics.RestoreIfDeleted(e.Context, topic)
 	}
-	e.stateOf(topic).prefetch = prefetch{expires: e.prefetchExpiry()}
+	state.prefetch = prefetch{expires: e.prefetchExpiry()}
 	x, head, err := e.claimHead(topic, owner, order)
 	if x == nil {
 		err = errors.Join(err, e.releaseOrder(topic, order, head))
@@ -54,13 +54,13 @@ func (e *Executor) claimNext(x *execution, failure error) (next *execution, err 
 	case x.next != nil:
 		next, err = x.next.admit()
 	case proceed && e.mustYield(x):
-		e.hints.WakeFor(topic) // for its next turn
+		e.hints.Wake(topic) // for its next turn
 	case proceed:
 		next, err = e.claimPrefetched(x)
 		if next == nil && err == nil {
 			next, head, err = e.claimHead(topic, x.owner, x.order)
 		}
-		topic.Hints.HasMore = next != nil
+		e.stateOf(topic).hasMore = next != nil
 	}
 	if next == nil {
 		err = errors.Join(err, e.releaseOrder(topic, x.order, head))
@@ -73,14 +73,12 @@ func (e *Executor) mustYield(x *execution) bool {
 	// Short handlers send no heartbeats, so nothing renews the lease. Require half a lock timeout,
 	// which leaves time for the next handler's first heartbeat.
 	fresh := e.Now()+e.LockTimeout/2 < x.order.Deadline
-	return e.othersStarve() || !fresh || !x.topic.Hints.HasMore
-}
-
-// othersStarve reports whether work may be waiting in a topic that has no worker. An ordered topic
-// can use only one worker, so it does not yield to topics that already have one.
-func (e *Executor) othersStarve() bool {
-	starves := func(other *subscription.Topic) bool { return other.Subscribed && e.priority(other) == unserved }
-	return e.hints.HasOffers() || e.hints.HasTickets() && slices.ContainsFunc(e.topics.Topics, starves)
+	if e.hints.OthersStarve() || !fresh {
+		return true
+	}
+	state := e.stateOf(x.topic)
+	state.hasMore = e.hints.TakeCreated(x.topic) > 0 || state.hasMore
+	return !state.hasMore
 }
 
 // releaseOrder releases the ordering lease. head is the delivery that could not be claimed, or nil.

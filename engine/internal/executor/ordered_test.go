@@ -22,10 +22,10 @@ func TestTheOrderingLeaseIsTakenOnlyForAHead(t *testing.T) {
 		r.sends("order.peek")
 	})
 	with(t, "announced", ordered, func(r *rig) {
-		r.topic.Hints.HasHead = true
+		r.hints.Claimable(r.topic, 1)
 		_, _ = r.claimOrdered(r.topic, "owner")
 		r.sends("order.lease order.head order.release")
-		equal(r, "the hint is used up", r.topic.Hints.HasHead, false)
+		equal(r, "the hint is used up", r.hints.TakeCreated(r.topic), 0)
 	})
 	with(t, "without an attempt", ordered, func(r *rig) {
 		r.deliver(r.topic)
@@ -50,17 +50,18 @@ func TestAWorkerKeepsTheOrderingLeaseUnlessItMustYield(t *testing.T) {
 		failure error
 		want    string
 	}{
-		"alone":         {func(r *rig, _ *execution) { r.hints.Wake() }, nil, goesOn},
+		"alone":         {func(r *rig, _ *execution) { r.hints.Wake(r.topic) }, nil, goesOn},
 		"failed":        {func(*rig, *execution) {}, errNetwork, stops},
 		"closing":       {func(r *rig, _ *execution) { r.BeginClosing() }, nil, stops},
-		"unsubscribed":  {func(r *rig, _ *execution) { r.topic.Subscribed, r.topic.Hints.HasMore = false, false }, nil, stops},
-		"no more":       {func(r *rig, _ *execution) { r.topic.Hints.HasMore = false }, nil, yields},
+		"unsubscribed":  {func(r *rig, _ *execution) { r.topic.Subscribed, r.stateOf(r.topic).hasMore = false, false }, nil, stops},
+		"no more":       {func(r *rig, _ *execution) { r.stateOf(r.topic).hasMore = false }, nil, yields},
+		"a new event":   {func(r *rig, _ *execution) { r.stateOf(r.topic).hasMore = false; r.hints.Claimable(r.topic, 1) }, nil, goesOn},
 		"old lease":     {func(r *rig, x *execution) { x.order.Deadline = r.Now() + lockTimeout/2 - 1 }, nil, yields},
 		"an offer":      {func(r *rig, _ *execution) { r.hints.Offer(&wakeup.Offer{}) }, nil, yields},
-		"other waits":   {other(func(r *rig) { r.hints.Wake() }), nil, yields},
+		"other waits":   {other(func(r *rig) { r.hints.Wake(r.topics.Topics[1]) }), nil, yields},
 		"other is idle": {other(func(*rig) {}), nil, goesOn},
-		"other served":  {other(func(r *rig) { r.hints.Wake(); r.topics.Topics[1].Running = 1 }), nil, goesOn},
-		"other left":    {other(func(r *rig) { r.hints.Wake(); r.topics.Topics[1].Subscribed = false }), nil, goesOn},
+		"other served":  {other(func(r *rig) { r.hints.Wake(r.topics.Topics[1]); r.topics.Topics[1].Running = 1 }), nil, goesOn},
+		"other left":    {other(func(r *rig) { r.hints.Wake(r.topics.Topics[1]); r.topics.Topics[1].Subscribed = false }), nil, goesOn},
 	} {
 		with(t, name, ordered, func(r *rig) {
 			x := r.returned()
@@ -69,13 +70,13 @@ func TestAWorkerKeepsTheOrderingLeaseUnlessItMustYield(t *testing.T) {
 			r.fails(x.succeed(), nil, "")
 			x.finish()
 			c.change(r, x)
-			r.topic.Hints.Wakeups = 0
+			wakeups := r.counted("wakeups")
 			r.sent = nil
 			next, _ := r.claimNext(x, c.failure)
 			if equal(r, "goes on", next != nil, c.want == goesOn); c.want != goesOn {
 				r.sends("order.release")
 			}
-			equal(r, "comes back", r.topic.Hints.Wakeups == 1, c.want == yields)
+			equal(r, "comes back", r.counted("wakeups") > wakeups, c.want == yields)
 		})
 	}
 }
@@ -84,7 +85,7 @@ func TestAWorkerKeepsTheOrderingLeaseUnlessItMustYield(t *testing.T) {
 // worker, abbreviated. It checks the order of the handlers.
 func (r *rig) drain() (steps string, err error) {
 	r.t.Helper()
-	x, err := r.claimInSlot(r.topic, "owner", wakeup.Ticket{})
+	x, err := r.acquire("owner", wakeup.Ticket{})
 	r.sent = nil
 	if x != nil {
 		err = r.execute(x)
@@ -177,7 +178,9 @@ func TestPrefetching(t *testing.T) {
 		}, filled + "handoff succeed window8 " + plainly + "head release", nil},
 		{"the topic is paused", 5, 3, func(r *rig) { atHandler(r, 3, func() { r.topic.Paused = true }) },
 			filled + "succeed claim release head claim read release release attempts", nil},
-		{"another topic waits", 5, 3, func(r *rig) { atHandler(r, 3, func() { r.subscribe("other", unordered); r.hints.Wake() }) },
+		{"another topic waits", 5, 3, func(r *rig) {
+			atHandler(r, 3, func() { r.subscribe("other", unordered); r.hints.Wake(r.topics.Topics[1]) })
+		},
 			filled + "succeed release", nil},
 		{"the completer lags", 4, 4, func(r *rig) { atHandler(r, 3, func() { r.topic.Completing = make([]string, maxBatch) }) },
 			filled + "succeed " + plainly + "head release", nil},
@@ -197,7 +200,7 @@ func TestPrefetching(t *testing.T) {
 			if c.handled == c.events {
 				equal(r, "last delivery", r.status(c.events), lifecycle.Success)
 				equal(r, "counted claims", r.claims(), c.events)
-				equal(r, "more", r.topic.Hints.HasMore, false)
+				equal(r, "more", r.stateOf(r.topic).hasMore, false)
 				equal(r, "completing", slices.Contains(r.topic.Completing, id(3)), false)
 			}
 			if windows := slices.DeleteFunc(r.sentAt(protocol.OrderHead), func(c store.Command) bool { return c.Limit != 4 }); len(windows) > 1 {

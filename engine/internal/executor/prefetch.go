@@ -142,7 +142,7 @@ func (x *execution) handOff(next *execution) {
 	switch {
 	case err != nil:
 		x.Report(err)
-		x.Report(x.leases.ReleaseAfterError(x.Context, err, next.sendRelease))
+		x.Report(x.leases.ReleaseAfterError(x.Context, x.topic, err, next.sendRelease))
 	case reply.Matched < 2:
 		next.release()
 	default:

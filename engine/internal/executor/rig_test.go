@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -127,8 +128,9 @@ func newRig(t *testing.T, h host.Host) *rig {
 		Workers: 4, DiscoveryBatch: 100, ReconcileBatch: 100, Logger: slog.New(slog.DiscardHandler), Telemetry: instruments,
 		OnError: func(err error) { h.Enter(func() { r.reports = append(r.reports, err) }) },
 	})
-	workers := wakeup.NewWorkers(h.NewSignal())
-	topics, hints := &subscription.Registry{Process: p, OnRestored: func() {}}, wakeup.NewPoller(h, workers)
+	topics := &subscription.Registry{Process: p, OnRestored: func() {}}
+	workers := wakeup.NewWorkers(topics)
+	hints := wakeup.NewPoller(workers)
 	leases, upkeep := &lease.Manager{Process: p, WorkerHints: workers}, maintenance.New(topics, workers, hints)
 	r.Executor = New(topics, leases, upkeep, poller.New(topics, leases, upkeep, hints, nil), hints)
 	return r
@@ -312,11 +314,15 @@ func (r *rig) queuedRepair() bool {
 }
 
 // claims is how many claims the hints have counted.
-func (r *rig) claims() int {
-	probe := &subscription.Topic{}
-	r.hints.MarkEmpty(probe, 0, 0)
-	return probe.Hints.EmptyUntil
+func (r *rig) claims() int { return r.counted("claims") }
+
+// counted reads a counter of the hints.
+func (r *rig) counted(name string) int {
+	return int(reflect.ValueOf(r.hints).Elem().FieldByName(name).Int())
 }
+
+// hasTickets reports whether a worker would be woken.
+func (r *rig) hasTickets() bool { return r.hints.Free() < 0 }
 
 // metric is the sum of a counter, or the count of a histogram.
 func (r *rig) metric(name string) int64 { return r.meter.Totals[name] }

@@ -1,5 +1,7 @@
 package executor
 
+import "fmt"
+
 // The life of an execution, as plain data. The worker and the heartbeat report what has happened,
 // and the table says what follows. For example, a heartbeat that arrives just after the success
 // finds no lease either, and in that state it changes nothing.
@@ -30,20 +32,25 @@ const (
 	workDone                     // nothing more will be written
 )
 
-// transitions has every change of state. Any other trigger leaves the state as it is.
+// transitions has every trigger that can come in a state. A heartbeat can find the lease gone at
+// any time, but that matters only while the handler runs.
 var transitions = map[state]map[trigger]state{
-	running:   {leaseGone: lost, handlerEnded: recording, workDone: overWithoutSuccess},
-	lost:      {workDone: overWithoutSuccess},
-	recording: {batchSent: inBatch, successStored: succeeded, workDone: overWithoutSuccess},
-	inBatch:   {successStored: succeeded, workDone: overWithoutSuccess},
-	succeeded: {workDone: overWithSuccess},
+	running:            {leaseGone: lost, handlerEnded: recording, workDone: overWithoutSuccess},
+	lost:               {handlerEnded: lost, workDone: overWithoutSuccess},
+	recording:          {leaseGone: recording, batchSent: inBatch, successStored: succeeded, workDone: overWithoutSuccess},
+	inBatch:            {leaseGone: inBatch, successStored: succeeded, workDone: overWithoutSuccess},
+	succeeded:          {leaseGone: succeeded, workDone: overWithSuccess},
+	overWithSuccess:    {leaseGone: overWithSuccess},
+	overWithoutSuccess: {leaseGone: overWithoutSuccess},
 }
 
-// on applies the trigger.
+// on applies the trigger. One that the table lacks is a bug, which the simulation should see.
 func (s *state) on(t trigger) {
-	if next, ok := transitions[*s][t]; ok {
-		*s = next
+	next, ok := transitions[*s][t]
+	if !ok {
+		panic(fmt.Sprintf("fencepost: trigger %d of an execution in state %d", t, *s))
 	}
+	*s = next
 }
 
 // isOver reports whether the lease needs no more heartbeats.

@@ -138,7 +138,7 @@ func (e *Executor) leaseAll(topic *subscription.Topic, owner string, attempts []
 	token, deadline := e.Host.NewID(), lease.Deadline(e.Now(), e.LockTimeout)
 	reply, err := e.Run(e.Context, e.Commands.ClaimBatch(attempts, lifecycle.Claim{Owner: owner, Token: token, NoSuspect: e.hasSuspect}))
 	if err != nil {
-		e.releaseBatch(attempts, token, len(attempts))
+		e.releaseBatch(topic, attempts, token, len(attempts))
 		return nil, err
 	}
 	if reply.Matched == 0 {
@@ -152,7 +152,7 @@ func (e *Executor) leaseAll(topic *subscription.Topic, owner string, attempts []
 	if err != nil {
 		// Many large events may not fit into the client's timeout.
 		e.stateOf(topic).claims.aloneUntil = e.Now() + e.LockTimeout
-		e.releaseBatch(attempts, token, int(reply.Matched))
+		e.releaseBatch(topic, attempts, token, int(reply.Matched))
 		return nil, err
 	}
 	e.hints.CountClaim()
@@ -175,7 +175,7 @@ func (e *Executor) leaseAll(topic *subscription.Topic, owner string, attempts []
 // releaseBatch releases a batch in which at most outstanding attempts are leased. The server may be
 // in the middle of the claim, so it retries until all are released or the claim can no longer
 // arrive.
-func (e *Executor) releaseBatch(attempts []lifecycle.Attempt, token string, outstanding int) {
+func (e *Executor) releaseBatch(topic *subscription.Topic, attempts []lifecycle.Attempt, token string, outstanding int) {
 	release := func(ctx context.Context) (all bool, err error) {
 		reply, err := e.Run(ctx, e.Commands.ReleaseBatch(attempts, token))
 		if err == nil {
@@ -185,7 +185,7 @@ func (e *Executor) releaseBatch(attempts []lifecycle.Attempt, token string, outs
 	}
 	all, err := release(e.Context)
 	if !all {
-		e.leases.RetryRelease(release)
+		e.leases.RetryRelease(topic, release)
 	}
 	e.Report(err)
 }

@@ -60,7 +60,7 @@ func (m *Manager) Acquire(ctx context.Context, topic *subscription.Topic, kind *
 	l := &Lease{Token: m.Host.NewID(), Span: span, Deadline: Deadline(sent, span)}
 	reply, err := m.Run(ctx, m.Commands.AcquireLease(kind, topic.ID, l.Token, span))
 	if err != nil {
-		m.Report(m.ReleaseAfterError(ctx, err, m.releaser(topic, kind, l)))
+		m.Report(m.ReleaseAfterError(ctx, topic, err, m.releaser(topic, kind, l)))
 		return nil, nil, err
 	}
 	m.acquireTimes = [2]time.Duration{m.acquireTimes[1], m.Now() - sent}
@@ -73,7 +73,7 @@ func (m *Manager) Acquire(ctx context.Context, topic *subscription.Topic, kind *
 
 // Release frees a lease of the topic.
 func (m *Manager) Release(ctx context.Context, topic *subscription.Topic, kind *lifecycle.TopicLease, l *Lease) error {
-	return m.ReleaseOrRetry(ctx, m.releaser(topic, kind, l))
+	return m.ReleaseOrRetry(ctx, topic, m.releaser(topic, kind, l))
 }
 
 func (m *Manager) releaser(topic *subscription.Topic, kind *lifecycle.TopicLease, l *Lease) ReleaseFunc {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/process"
+	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
@@ -19,6 +20,7 @@ type ReleaseFunc func(ctx context.Context) (held bool, err error)
 
 type pendingRelease struct {
 	until   time.Duration // monotonic time after which the request cannot arrive
+	topic   *subscription.Topic
 	release ReleaseFunc
 }
 
@@ -27,26 +29,26 @@ type pendingRelease struct {
 const maxInFlight = time.Minute
 
 // ReleaseAfterError releases what a failed request may have acquired, or may still acquire.
-func (m *Manager) ReleaseAfterError(ctx context.Context, requestErr error, release ReleaseFunc) error {
+func (m *Manager) ReleaseAfterError(ctx context.Context, topic *subscription.Topic, requestErr error, release ReleaseFunc) error {
 	held, err := release(ctx)
 	if !held && errors.Is(requestErr, store.ErrUnknownOutcome) {
-		m.RetryRelease(release)
+		m.RetryRelease(topic, release)
 	}
 	return err
 }
 
 // ReleaseOrRetry releases a lease, and retries in the background if that fails.
-func (m *Manager) ReleaseOrRetry(ctx context.Context, release ReleaseFunc) error {
+func (m *Manager) ReleaseOrRetry(ctx context.Context, topic *subscription.Topic, release ReleaseFunc) error {
 	_, err := release(ctx)
 	if err != nil {
-		m.RetryRelease(release)
+		m.RetryRelease(topic, release)
 	}
 	return err
 }
 
 // RetryRelease repeats a release in the background.
-func (m *Manager) RetryRelease(release ReleaseFunc) {
-	m.pending = append(m.pending, pendingRelease{m.Now() + maxInFlight, release})
+func (m *Manager) RetryRelease(topic *subscription.Topic, release ReleaseFunc) {
+	m.pending = append(m.pending, pendingRelease{m.Now() + maxInFlight, topic, release})
 	if !m.retrying {
 		m.retrying = true
 		m.Go("doubts", m.retryLoop)
@@ -78,7 +80,7 @@ func (m *Manager) retryAll() error {
 			return err
 		}
 		if held {
-			m.WorkerHints.Wake()
+			m.WorkerHints.Wake(m.pending[i].topic)
 		}
 		if held || m.Now() >= m.pending[i].until {
 			m.pending = slices.Delete(m.pending, i, i+1)

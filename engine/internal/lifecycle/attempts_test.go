@@ -174,12 +174,12 @@ func TestAttemptsAreCreatedPastADuplicate(t *testing.T) {
 
 func TestExpiryOfAttempts(t *testing.T) {
 	done := running.with(ended)
-	expiries := []Expiry{{"d", 1, now}, {"d2", 1, now}}
+	finished := []Delivery{{ID: "d", RetriedAfter: 1}, {ID: "d2", RetriedAfter: 1}}
 	open := []doc{{"deliveryId": "other"}, {"status": "pending"}, {"retriedAfter": int64(2)}}
+	checkDeletion(t, commands.DeleteAttempts(finished), done,
+		[]doc{{}, {"_id": "b", "status": "error", "retriedAfter": int64(1)}, {"_id": "c", "deliveryId": "d2"}}, open)
 	checkUpdates(t, []update{
-		{name: "expire", command: commands.ExpireAttempts(expiries), target: done, changes: doc{"expiresAt": now},
-			also: []doc{{"_id": "b", "status": "error", "retriedAfter": int64(1)}, {"_id": "c", "deliveryId": "d2"}}, misses: open},
-		{name: "leftover", command: commands.ExpireLeftover(expiries[0]), target: done, changes: doc{"expiresAt": now}, misses: open},
+		{name: "leftover", command: commands.ExpireLeftover(finished[0], now), target: done, changes: doc{"expiresAt": now}, misses: open},
 		{name: "keep", command: Retry{Delivery: "d", After: 2}.KeepAttempts(commands.History), target: done.with(doc{"expiresAt": now}),
 			changes: doc{"expiresAt": nil, "retriedAfter": int64(2)}, also: []doc{{"_id": "b", "attempt": int64(2)}},
 			misses: []doc{{"deliveryId": "other"}, {"attempt": int64(3)}, {"retriedAfter": int64(2)}}},
@@ -197,7 +197,7 @@ func TestQueriesOfAttempts(t *testing.T) {
 		{name: "verify", command: commands.VerifyOutcome(mine, Success), base: running.with(ended), hits: []doc{{}}, misses: notHeld},
 		{name: "outcomes", command: commands.Outcomes([]string{"a"}, bson.Timestamp{}), base: running.with(ended), hits: []doc{{}},
 			misses: notHeld[:1], fields: []string{"_id", "deliveryId", "topic", "attempt", "status", "startedAt", "endedAt"}},
-		{name: "overdue", command: commands.OverdueAttempts(topics, "0", 2), base: overdue,
+		{name: "overdue", command: commands.OverdueAttempts(topics, now, "0", 2), base: overdue,
 			hits: []doc{{}, {"_id": "b", "lockedUntil": now}}, beyond: []doc{{"_id": "c"}},
 			misses: append([]doc{{"_id": "0"}, {"status": "error"}, {"nextAttemptAt": now - 59_999}, {"lockedUntil": now + 1}}, elsewhere...)},
 		{name: "running", command: commands.RunningAttempts("topic"), base: running, hits: []doc{{"_id": "b"}}, fields: []string{"_id"},

@@ -23,7 +23,7 @@ const IndexKept = "fencepost_events_kept"
 // Collectable is the result of Commands.Collectable.
 type Collectable struct {
 	Due []Event // past their retention
-	// Expiring events and Failures have a TTL, which Pulse or another configuration has set.
+	// Pulse or another configuration lets time delete the Expiring events and the Failures.
 	Expiring []Event
 	Failures []Delivery
 }
@@ -38,7 +38,7 @@ func (c *Commands) Collectable(now bson.DateTime, protected []string, limit int)
 		topics := in("topic", protected)
 		pipeline = append(pipeline,
 			union(c.Events, match(is(keptUntilField, nil), topics, hasTTL), page, fields),
-			union(c.Deliveries, match(append(bson.D{c.ofGroup, topics, hasTTL}, IsFailed...)...), page))
+			union(c.Deliveries, match(append(bson.D{c.ofGroup, topics, IsNotKept}, IsFailed...)...), page))
 	}
 	return store.Command{Point: protocol.CollectScan, Kind: store.Aggregate, Collection: c.Events, Pipeline: pipeline}
 }

@@ -23,7 +23,9 @@ const (
 	IndexHead      = "pulse_deliveries_sequence_acquisition"
 	IndexAttempts  = "pulse_history_delivery_attempt_unique"
 	IndexClaimable = "fencepost_history_claimable"
-	IndexUndated   = "fencepost_deliveries_undated"
+	IndexEnded     = "fencepost_deliveries_ended"
+	IndexFirst     = "fencepost_history_first"
+	IndexRetries   = "fencepost_history_retries"
 	IndexDue       = "pulse_history_pending_acquisition"
 )
 

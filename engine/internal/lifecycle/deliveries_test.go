@@ -95,16 +95,15 @@ func TestEndsOfDeliveries(t *testing.T) {
 			changes: succeeded.with(doc{"status": "error", "error": last.Error}), misses: reopened},
 		{name: "succeed in a batch", command: commands.SucceedDeliveries([]Attempt{last, alike}), target: open,
 			changes: succeeded, also: []doc{{"_id": "d2"}}, misses: closed},
-		{name: "expire", command: commands.ExpireDeliveries([]Expiry{{"d", 0, now}, {"d2", 0, now}}), target: open.with(succeeded),
-			changes: doc{"expiresAt": now}, also: []doc{{"_id": "d2"}},
-			misses: []doc{{"_id": "other"}, {"expiresAt": now - 1}, {"retriedAfter": int64(1)}}},
 	})
+	checkDeletion(t, commands.DeleteDeliveries([]Delivery{{ID: "d"}, {ID: "d2"}}), open.with(succeeded), []doc{{}, {"_id": "d2"}},
+		[]doc{{"_id": "other"}, {"expiresAt": Never}, {"retriedAfter": int64(1)}})
 }
 
 func TestQueriesOfDeliveries(t *testing.T) {
 	notPending := append([]doc{{"status": "success"}}, elsewhere...)
-	done := open.with(doc{"status": "success", "endedAt": now - 60_000})
-	dated := append([]doc{{"expiresAt": now}, {"status": "pending"}, {"_id": "c"}}, elsewhere...)
+	done := doc{"_id": "d", "consumerGroup": "group", "topic": "topic", "status": "success", "updatedAt": now - 60_000, "now": now}
+	staying := append([]doc{{"expiresAt": now}, {"status": "pending"}, {"_id": "c"}, {"updatedAt": now - 59_999}}, elsewhere...)
 	otherID := []doc{{"_id": "other"}}
 	checkQueries(t, []query{
 		{name: "heads", command: commands.Heads("", "topic", []string{"busy"}), base: open,
@@ -121,19 +120,16 @@ func TestQueriesOfDeliveries(t *testing.T) {
 		{name: "of overdue", command: commands.DeliveriesOfOverdue(twoIDs), base: open, hits: []doc{{}}, misses: otherID},
 		{name: "of Pulse 4.5", command: commands.NewerPulseDeliveries("topic"), base: open.with(doc{"status": "v2-pending"}),
 			hits: []doc{{}, {"_id": "e", "status": "v2-processing"}}, misses: append([]doc{{"status": "pending"}}, elsewhere...)},
-		{name: "without expiry", command: commands.DeliveriesWithoutExpiry(topics, "c", false, 2), base: done,
-			hits: []doc{{"endedAt": now}, {"_id": "e", "status": "error"}}, beyond: []doc{{"_id": "f"}}, misses: dated},
-		{name: "abandoned", command: commands.DeliveriesWithoutExpiry(topics, "c", true, 2), base: done,
-			hits: []doc{{}, {"_id": "e", "endedAt": nil}}, misses: []doc{{"endedAt": now - 59_999}}},
+		{name: "past retention", command: commands.PastRetention(topics, now-60_000, []string{"c"}, 2), base: done,
+			hits: []doc{{"_id": "e", "status": "error", "updatedAt": nil}, {}}, misses: staying,
+			fields: []string{"_id", "topic", "status", "updatedAt", "now"}},
 	})
 }
 
 // The model reads these pages from the index of IDs. A server may choose another.
 func TestPagesByIDAreSorted(t *testing.T) {
-	for _, c := range []store.Command{commands.DeliveriesWithoutExpiry(topics, "", false, 1), commands.OverdueAttempts(topics, "", 1)} {
-		if len(c.Sort) != 1 || c.Sort[0] != is("_id", int32(1)) {
-			t.Errorf("%s sorts by %v", c.Point, c.Sort)
-		}
+	if c := commands.OverdueAttempts(topics, now, "", 1); len(c.Sort) != 1 || c.Sort[0] != is("_id", int32(1)) {
+		t.Errorf("%s sorts by %v", c.Point, c.Sort)
 	}
 }
 

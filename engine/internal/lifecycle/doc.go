@@ -50,12 +50,12 @@
 //
 //	UpsertDeliveries      unique, deadline      no first attempt: reconciliation creates it
 //	InsertDeliveries      unique, deadline      the same
-//	SucceedDelivery       pending, not retried  no expiry: retention sets it
-//	SucceedDeliveries     pending               the same
-//	FailDelivery          pending, not retried  nothing, unless it was skipped or is to expire
-//	ExpireAttempts        not retried           a delivery without an expiry: retention sets it
+//	SucceedDelivery       pending, not retried  nothing
+//	SucceedDeliveries     pending               nothing
+//	FailDelivery          pending, not retried  nothing
+//	DeleteAttempts        not retried           a delivery without them: retention finds it again
+//	DeleteDeliveries      not retried           nothing
 //	ExpireLeftover        not retried           nothing
-//	ExpireDeliveries      not retried           nothing
 //	KeepFailedAttempts    the expiry read       a failure with a TTL: the collector finds it again
 //	KeepFailures          failed                nothing
 //
@@ -106,6 +106,6 @@
 //	KeepAttempts          not retried     no next attempt: reconciliation creates it
 //	CreateAttempt         unique          a claimable attempt
 //
-// The read commands are in queries.go and scans.go. What only older releases need is in
-// releases.go, here and in the other packages, so a reader of the protocol can skip those files.
+// The read commands are in queries.go, scans.go and next.go. What only Pulse and the data of older
+// releases need is in pulse.go and releases.go, which a reader of the protocol can skip.
 package lifecycle

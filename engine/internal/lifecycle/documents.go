@@ -249,7 +249,7 @@ func (d Delivery) Published() bson.DateTime {
 	return cmp.Or(bson.DateTime(d.OrderKey.T)*1000, d.EventCreatedAt)
 }
 
-// EventPosition is the position that the group's cursor must pass before the delivery may expire.
+// EventPosition is the position that the group's cursor must pass before the delivery is deleted.
 func (d Delivery) EventPosition() Position {
 	if d.Legacy {
 		return Position{CreatedAt: d.EventCreatedAt, EventID: d.EventID}

@@ -12,8 +12,7 @@ import (
 // Discovery knows an event's delay, but not what has moved its due date in a replaced group: a
 // backoff, a snooze or an operator. A takeover cannot copy the delivery of an event after its
 // cursors, since in an ordered topic that would overtake the events that discovery has yet to find.
-// So the new subscription lists those dates, until its cursors have passed the events. Release
-// Release 0.4 ignores the list, and runs the events early.
+// So the new subscription lists those dates, until its cursors have passed the events.
 
 const dueDatesField = "dueDates"
 

@@ -87,8 +87,12 @@ func (c *Commands) Inherit(deliveries []Delivery, deadline bson.DateTime) store.
 // has the field too, as true: that attempt is a retry, although its number is 1.
 const Inherited = "inherited"
 
-// IsRetry matches the attempts that follow a failure.
-var IsRetry = is("$or", bson.A{bson.D{is("attempt", bson.D{is("$gt", int32(1))})}, bson.D{is(Inherited, true)}})
+// An attempt that follows a failure is a later one of its delivery, or an inherited first one. Each
+// kind has an index of its own.
+var (
+	IsLaterAttempt   = bson.D{is("attempt", bson.D{is("$gt", int32(1))})}
+	IsInheritedRetry = bson.D{is("attempt", int32(1)), is(Inherited, true)}
+)
 
 // InheritedFailure returns the value of Inherited for the successor of the delivery. failure is
 // that of its latest failed attempt, or nil.

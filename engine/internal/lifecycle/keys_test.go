@@ -8,7 +8,7 @@ import (
 
 func TestKeyGroupFollowsTheReleaseThatRanTheEvent(t *testing.T) {
 	const prefix = "01900000-0000-7000-8000-"
-	const ownKeys, oldestKeys = prefix + "0000" + OwnerSuffix, prefix + CodecOwnerSuffix // releases 0.4 and 0.5
+	const ownKeys, oldestKeys = prefix + "0000fe9ce002", prefix + ownerSuffix // releases 0.4 and 0.5
 	in := func(group string, fields ...bson.E) bson.D { return append(fields, is("consumerGroup", group)) }
 	ran := func(group, owner string) bson.D { return in(group, is("lockOwner", owner)) }
 	snoozed := is("snoozes", int64(1))

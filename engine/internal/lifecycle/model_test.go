@@ -134,6 +134,19 @@ func checkUpdates(t *testing.T, all []update) {
 	}
 }
 
+// checkDeletion checks that a command deletes the hits, and none of the misses. Both are changes to
+// base.
+func checkDeletion(t *testing.T, command store.Command, base doc, hits, misses []doc) {
+	db := newDatabase(t).insert(command.Collection, Map(hits, func(d doc) doc { return base.with(d) })...)
+	db.run(command)
+	db.holds(command.Collection)
+	for _, miss := range misses {
+		db := newDatabase(t).insert(command.Collection, base.with(miss))
+		db.run(command)
+		db.holds(command.Collection, base.with(miss))
+	}
+}
+
 // query says what a command finds. The documents are changes to base.
 type query struct {
 	name    string

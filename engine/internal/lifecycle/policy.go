@@ -23,6 +23,9 @@ const (
 // DefaultRetention is that of events and of history.
 const DefaultRetention = 7 * 24 * time.Hour
 
+// DefaultTimeout is that of a handler.
+const DefaultTimeout = 30 * time.Minute
+
 // MaxDuration bounds delays and retentions.
 const MaxDuration = 100 * 365 * 24 * time.Hour
 

@@ -24,13 +24,12 @@ func (c *Commands) RecentChanges(topics []string, limit int, table *sizes.Table)
 			Projection: Ascending("deliveryId", "status"),
 		}
 	}
-	queries := []store.Command{
-		latest(c.Deliveries, IndexUndated, "_id", isPending, is("expiresAt", absent), in("topic", topics)), // a UUIDv7
-	}
+	var queries []store.Command
 	// No index has the end of attempts, but they are claimed in the order of their due dates. Only
 	// a skipped one ends before it is due.
 	for some := range sizes.Chunk(table, sizes.RecentTopics, topicsPerSort, topics) {
 		queries = append(queries,
+			latest(c.Deliveries, IndexEnded, "updatedAt", in("topic", some), isPending, is("expiresAt", absent)),
 			latest(c.History, IndexDue, "nextAttemptAt", in("topic", some), is("status", Error), reached("nextAttemptAt")),
 			latest(c.History, IndexDue, "nextAttemptAt", in("topic", some), is("status", Success)))
 	}

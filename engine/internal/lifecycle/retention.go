@@ -5,63 +5,90 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// Expiry is when TTL indexes remove an ended delivery and its attempts.
-type Expiry struct {
-	Delivery     string
-	RetriedAfter int64 // as read from the delivery
-	At           bson.DateTime
-}
+// Ending a delivery writes no expiry. A replica deletes it, with its attempts, once that is safe:
+// see maintenance.Retention. A document with an expiresAt is left to the TTL index.
 
-// expire builds one statement per group of deliveries with equal values. field is the document
-// field that holds the delivery ID.
-func expire(expiries []Expiry, field string, condition bson.E) (statements []store.Statement) {
-	for _, alike := range GroupBy(expiries, func(e Expiry) [2]int64 { return [2]int64{int64(e.At), e.RetriedAfter} }) {
-		ids := among(field, alike, func(e Expiry) string { return e.Delivery })
-		statements = append(statements, store.Statement{
-			Filter: bson.D{ids, condition, NotRetriedSince(alike[0].RetriedAfter + 1)},
-			Update: set(is("expiresAt", alike[0].At)), Multi: true,
-		})
+// PastRetention finds a page of deliveries that were finished by the cutoff, other than the given
+// ones. Each has the database's clock, for DecodeNow.
+func (c *Commands) PastRetention(topics Topics, cutoff bson.DateTime, except []string, limit int) store.Command {
+	filter := bson.D{
+		c.ofGroup, topics.filter, hasEnded, is("expiresAt", absent), is("updatedAt", bson.D{is("$not", bson.D{is("$gt", cutoff)})}),
 	}
-	return statements
-}
-
-// ExpireAttempts sets the expiry of the deliveries' ended attempts.
-func (c *Commands) ExpireAttempts(expiries []Expiry) store.Command {
+	if len(except) > 0 {
+		filter = append(filter, is("_id", bson.D{is("$nin", array(except))}))
+	}
 	return store.Command{
-		Point: protocol.RetentionAttempts, Kind: store.Update, Collection: c.History,
-		Statements: expire(expiries, "deliveryId", hasEnded), Unordered: true, Hint: IndexAttempts,
+		Point: protocol.ReconcileUndated, Kind: store.Find, Collection: c.Deliveries,
+		Filter: filter, Projection: retentionFields, Hint: IndexEnded, Limit: int64(limit),
 	}
 }
 
-// ExpireLeftover is ExpireAttempts for an attempt that ended after its delivery.
-func (c *Commands) ExpireLeftover(expiry Expiry) store.Command {
+var retentionFields = append(Ascending("topic", "eventId", "status", "updatedAt", "endedAt", "error.code", DismissedAt, RetriedAfter,
+	"eventSequence", "eventRestamped", "eventLegacy", "eventCreatedAt"), withNow)
+
+// withNow is the field of a projection that returns the database's clock.
+var withNow = is("now", "$$NOW")
+
+// DecodeNow reads the database's clock from a document of a query that has asked for it.
+func DecodeNow(found bson.D) bson.DateTime {
+	now, _ := document.Get(found, withNow.Key).(bson.DateTime)
+	return now
+}
+
+// EventsOfFinished finds the current stamps of the deliveries' events.
+func (c *Commands) EventsOfFinished(deliveries []Delivery, asOf bson.Timestamp) store.Command {
 	return store.Command{
-		Point: protocol.RetentionAttempts, Kind: store.Update, Collection: c.History,
-		Statements: expire([]Expiry{expiry}, "deliveryId", hasEnded),
+		Point: protocol.RetentionEvents, Kind: store.Find, Collection: c.Events, After: asOf,
+		Filter:     bson.D{among("_id", deliveries, func(d Delivery) string { return d.EventID })},
+		Projection: Ascending("sequence", "unsettled"),
 	}
 }
 
-// ExpireDeliveries sets the deliveries' expiry. It must follow ExpireAttempts, because recovery
-// only revisits deliveries that have no expiry.
-func (c *Commands) ExpireDeliveries(expiries []Expiry) store.Command {
+// DeleteAttempts deletes the ended attempts of deliveries that have the same RetriedAfter.
+func (c *Commands) DeleteAttempts(alike []Delivery) store.Command {
 	return store.Command{
-		Point: protocol.RetentionDelivery, Kind: store.Update, Collection: c.Deliveries,
-		Statements: expire(expiries, "_id", is("expiresAt", absent)), Unordered: true, Hint: indexID,
+		Point: protocol.RetentionAttempts, Kind: store.Delete, Collection: c.History, Multi: true,
+		Filter: bson.D{among("deliveryId", alike, deliveryID), hasEnded, NotRetriedSince(alike[0].RetriedAfter + 1)},
 	}
 }
 
-// Never is the expiry of a failed delivery. It is a date because every replica, also one of Pulse,
-// gives an expiry to an ended delivery that has none.
+// DeleteDeliveries must follow DeleteAttempts, because attempts are found by their deliveries.
+func (c *Commands) DeleteDeliveries(alike []Delivery) store.Command {
+	return store.Command{
+		Point: protocol.RetentionDelivery, Kind: store.Delete, Collection: c.Deliveries, Multi: true,
+		Filter: bson.D{among("_id", alike, deliveryID), is("expiresAt", absent), NotRetriedSince(alike[0].RetriedAfter + 1)},
+	}
+}
+
+// ExpireLeftover gives a TTL to the ended attempts of a delivery, one of which has ended after it.
+// The delivery may be gone before retention finds that one.
+func (c *Commands) ExpireLeftover(delivery Delivery, at bson.DateTime) store.Command {
+	return store.Command{
+		Point: protocol.RetentionAttempts, Kind: store.Update, Collection: c.History, Multi: true,
+		Filter: bson.D{is("deliveryId", delivery.ID), hasEnded, NotRetriedSince(delivery.RetriedAfter + 1)},
+		Update: set(is("expiresAt", at)),
+	}
+}
+
+// Never is the expiry of a failed delivery. It is a date because a replica of Pulse gives an expiry
+// to an ended delivery that has none, and one with ExpireUnfinished deletes it.
 const Never bson.DateTime = protocol.Never
 
 // DismissedAt is the field in which an operator gives up on a failed delivery. It is part of the
 // error, which a retry removes.
 const DismissedAt = "error.dismissedAt"
 
+// IsNotKept matches the deliveries whose expiry is not Never.
+var IsNotKept = is("expiresAt", bson.D{is("$not", bson.D{is("$gte", Never)})})
+
+// IsNotGivenUp matches the deliveries that no operator has skipped or dismissed.
+var IsNotGivenUp = bson.D{is("error.code", bson.D{is("$ne", CodeSkipped)}), is(DismissedAt, absent)}
+
 // IsFailed matches the deliveries for which Delivery.Failed holds.
-var IsFailed = bson.D{is("status", Error), is("error.code", bson.D{is("$ne", CodeSkipped)}), is(DismissedAt, absent)}
+var IsFailed = append(bson.D{is("status", Error)}, IsNotGivenUp...)
 
 // KeepFailedAttempts removes the expiry that the attempts of failed deliveries share with them.
 func (c *Commands) KeepFailedAttempts(failed []Delivery) store.Command {
@@ -76,7 +103,7 @@ func (c *Commands) KeepFailedAttempts(failed []Delivery) store.Command {
 	}
 }
 
-// KeepFailures takes the expiry from deliveries that have failed in a replica which does not keep
+// KeepFailures protects deliveries that have failed in a replica which does not keep
 // them. It must follow KeepFailedAttempts, because the collector finds only the deliveries.
 func (c *Commands) KeepFailures(failed []Delivery) store.Command {
 	return store.Command{

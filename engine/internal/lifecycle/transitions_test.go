@@ -155,7 +155,7 @@ func TestLeasedAttemptChangesOnlyByItsHolderOrAfterExpiry(t *testing.T) {
 // One statement that fails must not hold up the others.
 func TestOnlyAHandOffIsAnOrderedBatch(t *testing.T) {
 	for _, w := range writes() {
-		if w.ordered && w.transition != "HandOff" && w.transition != "ExpireLeftover" { // which has one statement
+		if w.ordered && w.transition != "HandOff" {
 			t.Errorf("%s stops at its first error", w.transition)
 		}
 	}

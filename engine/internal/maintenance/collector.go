@@ -24,8 +24,8 @@ const (
 // Collector deletes the events that are past their retention and that every group has finished. It
 // does that for all topics, since a topic may have no consumer.
 //
-// In the topics of its process it also removes the TTL from events and failed deliveries, which
-// Pulse and processes with ExpireUnfinished set.
+// In the topics of its process it also protects the events and the failed deliveries that Pulse and
+// processes with ExpireUnfinished would let time delete.
 type Collector struct {
 	*process.Process
 	topics *subscription.Registry
@@ -83,7 +83,7 @@ func (c *Collector) protectEvents(events []lifecycle.Event) error {
 		return nil
 	}
 	for _, event := range events {
-		c.topics.Find(event.Topic).Hints.Expiring = true
+		c.topics.Find(event.Topic).Scans.Expiring = true
 	}
 	_, err := c.Run(c.Context, c.Commands.ProtectEvents(events))
 	return err

@@ -73,15 +73,9 @@ func (m *Maintenance) endDelivery(ctx context.Context, command store.Command) (c
 	return true, nil
 }
 
-// DeliveryEnded queues the delivery to get its expiry. In an ordered topic, the next delivery can
-// now run.
+// DeliveryEnded wakes an ordered topic, whose next delivery can now run.
 func (m *Maintenance) DeliveryEnded(delivery lifecycle.Delivery) {
-	topic := m.topics.Find(delivery.Topic)
-	if topic == nil {
-		return
-	}
-	m.Retention.enqueue(topic, delivery)
-	if !topic.Unordered {
-		m.workerHints.Claimable(topic, 1)
+	if topic := m.topics.Find(delivery.Topic); topic != nil && !topic.Unordered {
+		m.workerHints.Wake(topic)
 	}
 }

@@ -1,11 +1,12 @@
 // Package maintenance moves deliveries on after their attempts, and repairs what crashes leave.
 //
-//	maintenance.go Pass, whose three steps are reconcile, reap and expire
+//	maintenance.go Pass, whose steps are reconcile, reap and sweep
 //	deliveries.go  what follows an attempt: a retry, or the end of the delivery
 //	reconcile.go   completes deliveries whose worker died between two writes
 //	recent.go      finds those first, if many deliveries wait
+//	due.go         wakes the workers for the topics in which an attempt is due
 //	reap.go        ends attempts whose lease has expired, and leftover attempts
-//	retention.go   sets the expiry of finished deliveries
+//	retention.go   deletes finished deliveries
 //	collector.go   deletes finished events, and protects unfinished work from a TTL
 //
 // Any replica may do any of it. All writes are idempotent or fenced, so replicas converge.
@@ -56,14 +57,13 @@ func New(topics *subscription.Registry, workers *wakeup.Workers, poller *wakeup.
 // or a timer, shows a need.
 func (m *Maintenance) Pass(ctx context.Context, pending []lifecycle.Delivery) (more bool) {
 	found, moreToRepair := m.reconcile(ctx, pending)
-	now := m.Now()
 	moreToReap := m.reap(ctx, found)
-	moreToExpire := m.expire(ctx, now)
-	return moreToRepair || moreToReap || moreToExpire
+	m.sweep(ctx)
+	return moreToRepair || moreToReap
 }
 
-// reconcile makes the write that each incomplete delivery is missing, and wakes the workers if an
-// attempt may be waiting for them.
+// reconcile makes the write that each incomplete delivery is missing, and wakes the workers for the
+// attempts that are due.
 func (m *Maintenance) reconcile(ctx context.Context, pending []lifecycle.Delivery) (found findings, more bool) {
 	resumed := m.round.inProgress()
 	if !resumed {
@@ -82,9 +82,7 @@ func (m *Maintenance) reconcile(ctx context.Context, pending []lifecycle.Deliver
 		m.recent = nil
 	}
 
-	if found.claimable || found.partial {
-		m.workerHints.Wake()
-	}
+	m.Report(m.wakeDue(ctx, found))
 	return found, found.repaired || (err == nil && m.isFinishingTakeover(pending))
 }
 
@@ -108,15 +106,12 @@ func (m *Maintenance) reap(ctx context.Context, found findings) (more bool) {
 	return reaped
 }
 
-// expire gives ended deliveries their expiry. Every few lock timeouts it also sweeps up what is not
-// urgent: the deliveries that a dead process had queued for that, and leftover attempts.
-func (m *Maintenance) expire(ctx context.Context, now time.Duration) (more bool) {
-	sweep := now >= m.nextSweep
-	more, err := m.Retention.pass(ctx, sweep)
-	m.Report(err)
-	if sweep {
+// sweep does what is not urgent: it deletes old history, and every few lock timeouts it ends
+// leftover attempts.
+func (m *Maintenance) sweep(ctx context.Context) {
+	m.Retention.poll()
+	if now := m.Now(); now >= m.nextSweep {
 		m.nextSweep = now + protocol.SweepLeases*m.LockTimeout
 		m.Report(m.sweepLeftovers(ctx))
 	}
-	return more
 }

@@ -2,6 +2,7 @@ package maintenance
 
 import (
 	"fmt"
+	"reflect"
 	"testing"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -11,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/process/processtest"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
 // newMaintenance returns a Maintenance with one unordered topic, whose history expires.
@@ -69,62 +71,60 @@ func TestWorkerGetsOneFullScanToEndItsDelivery(t *testing.T) {
 	}
 }
 
-func TestFullExpiryQueueFallsBackToScans(t *testing.T) {
-	m, topic := newMaintenance(process.Config{DiscoveryBatch: 1})
-	r := m.Retention
-	for n := range queuedBatches + 1 {
-		if r.scanNeeded || r.scanWithCursor {
-			t.Errorf("a scan is due after %d deliveries", n)
+func TestRetentionDeletesOnlyWhatNothingCanCreateAgain(t *testing.T) {
+	const hour = 3600
+	ended := func(id, status string, stamp, end uint32) bson.D {
+		return bson.D{
+			{Key: "_id", Value: id}, {Key: "eventId", Value: id}, {Key: "topic", Value: "orders"}, {Key: "status", Value: status},
+			{Key: "eventSequence", Value: bson.Timestamp{T: stamp}}, {Key: "endedAt", Value: bson.DateTime(end) * 1000},
+			{Key: "now", Value: bson.DateTime(10*hour) * 1000},
 		}
-		r.enqueue(topic, lifecycle.Delivery{})
 	}
-	if len(r.queue) != queuedBatches || !r.scanNeeded || !r.scanWithCursor {
-		t.Errorf("%d are queued; a scan is due: %v, %v", len(r.queue), r.scanNeeded, r.scanWithCursor)
+	page := []bson.D{
+		ended("over", lifecycle.Success, hour, hour),
+		ended("after the cursor", lifecycle.Success, 9*hour+1, hour),
+		ended("restamped", lifecycle.Success, hour, hour),
+		ended("marked", lifecycle.Success, hour, hour),
+		ended("failed", lifecycle.Error, hour, hour),
+		ended("within its retention by cluster time", lifecycle.Success, hour, 8*hour+1),
+		ended("within the audit's reach", lifecycle.Success, 8*hour+1801, hour),
+	}
+	var deleted []store.Command
+	m, topic := newMaintenance(process.Config{Store: processtest.Store(func(c store.Command) (store.Reply, error) {
+		if c.Kind == store.Delete {
+			deleted = append(deleted, c)
+		}
+		if c.Point == protocol.RetentionEvents {
+			return store.Reply{Documents: []bson.D{
+				{{Key: "_id", Value: "restamped"}, {Key: "sequence", Value: bson.Timestamp{T: 9*hour + 2}}},
+				{{Key: "_id", Value: "marked"}, {Key: "sequence", Value: bson.Timestamp{T: hour}}, {Key: "unsettled", Value: true}},
+			}}, nil
+		}
+		return store.Reply{Documents: page, Time: bson.Timestamp{T: 9 * hour}}, nil
+	})})
+	topic.Policy.Retention, topic.Stamped.Cursor.Sequence.T = hour*1000, 9*hour
+	over := []lifecycle.Delivery{{ID: "over"}}
+	err := m.Retention.round(m.topics.Topics)
+	if want := []store.Command{m.Commands.DeleteAttempts(over), m.Commands.DeleteDeliveries(over)}; err != nil || !reflect.DeepEqual(deleted, want) {
+		t.Errorf("sent %v, want %v; %v", deleted, want, err)
+	}
+	for _, backlog := range []bool{true, false} {
+		topic.Stamped.Backlog = backlog
+		m.Retention.leadCursorPast(m.Retention.unpassed)
+		if leads := topic.Stamped.Owned && len(topic.Stamped.Seen) == 2; leads == backlog {
+			t.Errorf("with a backlog: %v, the cursor is led past the event: %v", backlog, leads)
+		}
 	}
 }
 
-// The cursor has not passed the event of one delivery. The page size is one.
-func TestRetentionScansUntilNothingIsLeft(t *testing.T) {
-	waiting := []bson.D{{
-		{Key: "_id", Value: "d"}, {Key: "topic", Value: "orders"}, {Key: "status", Value: lifecycle.Success},
-		{Key: "eventSequence", Value: bson.Timestamp{T: 9}},
-	}}
-	m, topic := newMaintenance(process.Config{ReconcileBatch: 1, DiscoveryBatch: 1})
-	r := m.Retention
-	for n, c := range []struct {
-		backlog                                   bool
-		page                                      []bson.D
-		behindBacklog, scanNeeded, scanWithCursor bool
-	}{
-		{true, waiting, true, true, true}, {true, nil, true, false, false}, {true, nil, false, false, false},
-		{false, waiting, false, true, true}, {false, nil, false, false, false},
-	} {
-		topic.Stamped.Backlog = c.backlog
-		m.Store = processtest.Store(func(store.Command) (store.Reply, error) { return store.Reply{Documents: c.page}, nil })
-		more, err := r.scan(t.Context(), false)
-		if more || err != nil || r.behindBacklog != c.behindBacklog ||
-			r.scanNeeded != c.scanNeeded || r.scanWithCursor != c.scanWithCursor {
-			t.Errorf("pass %d: %v, %v; got %+v, want %+v", n, more, err, r, c)
-		}
+func TestTheExpiryOfALeftoverIsWrittenAgainAfterAnError(t *testing.T) {
+	m, topic := newMaintenance(process.Config{Store: processtest.Store(processtest.Unreachable)})
+	for range maxUndated + 1 {
+		_ = m.Retention.ExpireLeftover(t.Context(), lifecycle.Attempt{DeliveryID: "d", Topic: topic.Name}, lifecycle.Delivery{})
 	}
-	m.Store = processtest.Store(processtest.Unreachable)
-	if _, err := r.scan(t.Context(), false); err == nil || !r.scanNeeded {
-		t.Errorf("without a reply: %v; another scan is due: %v", err, r.scanNeeded)
-	}
-	if !topic.Stamped.Owned || len(topic.Stamped.Seen) != 1 {
-		t.Errorf("the cursor is not led past the event: %+v", topic.Stamped)
-	}
-}
-
-func TestOnlyUnseenEventsWaitForABacklog(t *testing.T) {
-	m, topic := newMaintenance(process.Config{})
-	ended := []lifecycle.Delivery{
-		{Topic: "orders", EventID: "unseen", OrderKey: bson.Timestamp{T: 1}},
-		{Topic: "orders", EventID: "seen", OrderKey: bson.Timestamp{T: 2}},
-	}
-	topic.Stamped.Backlog = true
-	topic.Stamped.Remember(ended[1].EventPosition(), 0)
-	if both, seen := m.Retention.leadCursorPast(ended), m.Retention.leadCursorPast(ended[1:]); !both || seen {
-		t.Errorf("it waits with an unseen event: %v, and without one: %v", both, seen)
+	sent := 0
+	m.Store = processtest.Store(func(store.Command) (store.Reply, error) { sent++; return store.Reply{}, nil })
+	if err := m.Retention.round(nil); err != nil || sent != maxUndated || len(m.Retention.undated) > 0 {
+		t.Errorf("sent %d, want %d, and %d are left; %v", sent, maxUndated, len(m.Retention.undated), err)
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
+
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
@@ -49,7 +51,7 @@ func (m *Maintenance) reapOne(ctx context.Context) (reaped bool, err error) {
 // delivery first. But in an ordered topic no worker would claim it, and it would stay for ever.
 func (m *Maintenance) sweepLeftovers(ctx context.Context) error {
 	limit := m.Sizes.Of(sizes.LeftoverPage, m.ReconcileBatch)
-	reply, err := m.Run(ctx, m.Commands.OverdueAttempts(m.topics.Filter, m.sweptTo, limit))
+	reply, err := m.Run(ctx, m.Commands.OverdueAttempts(m.topics.Filter, bson.NewDateTimeFromTime(m.ServerNow()), m.sweptTo, limit))
 	if err != nil {
 		return err
 	}

@@ -81,17 +81,18 @@ func (m *Maintenance) pageSize() int { return m.Sizes.Of(sizes.ReconcilePage, m.
 
 // findings summarizes some pending deliveries and their attempts.
 type findings struct {
-	repaired  bool // by this process
-	leased    bool // an attempt has a lease, live or expired
-	claimable bool // an attempt waits to be claimed, now or later
-	ready     bool // an attempt was due when it was created, or has succeeded
-	partial   bool // there are further pending deliveries, of which nothing is known
+	repaired bool // by this process
+	leased   bool // an attempt has a lease, live or expired
+	ready    bool // an attempt was due when it was created, or has succeeded
+	partial  bool // there are further pending deliveries, of which nothing is known
+
+	waiting []string // the topic of each attempt that waits to be claimed, now or later
 }
 
 func (f findings) merge(other findings) findings {
 	return findings{
-		f.repaired || other.repaired, f.leased || other.leased, f.claimable || other.claimable, f.ready || other.ready,
-		f.partial || other.partial,
+		f.repaired || other.repaired, f.leased || other.leased, f.ready || other.ready, f.partial || other.partial,
+		append(f.waiting, other.waiting...),
 	}
 }
 
@@ -154,16 +155,14 @@ func (m *Maintenance) repairAmong(ctx context.Context, ids []string) (findings, 
 // a process that found the lease taken and left the topic to this one.
 func (m *Maintenance) RepairHead(ctx context.Context, topic *subscription.Topic, head lifecycle.Delivery) error {
 	now := m.Now()
-	if now < topic.Timers.RepairHead && topic.Timers.LastHead == head.ID {
+	topic.Timers.NoteHead(head.ID, now)
+	if now < topic.Timers.RepairHead {
 		return nil
 	}
-	if topic.Timers.LastHead != head.ID {
-		topic.Timers.HeadSince = now
-	}
-	topic.Timers.RepairHead, topic.Timers.LastHead = now+m.PollInterval, head.ID
+	topic.Timers.RepairHead = now + m.PollInterval
 	found, err := m.repairAll(ctx, []lifecycle.Delivery{head})
 	if found.ready {
-		m.workerHints.Wake()
+		m.workerHints.Wake(topic)
 	}
 	return err
 }
@@ -181,7 +180,10 @@ func (m *Maintenance) repairAll(ctx context.Context, pending []lifecycle.Deliver
 		attempts[attempt.DeliveryID] = append(attempts[attempt.DeliveryID], attempt)
 		found.ready = found.ready || attempt.Status == lifecycle.Success
 		if free := attempt.LockToken == ""; attempt.Status == lifecycle.Pending {
-			found = found.merge(findings{leased: !free, claimable: free, ready: free && attempt.DueAt <= attempt.CreatedAt})
+			found = found.merge(findings{leased: !free, ready: free && attempt.DueAt <= attempt.CreatedAt})
+			if free {
+				found.waiting = append(found.waiting, attempt.Topic)
+			}
 		}
 	}
 	var unattempted []lifecycle.Delivery
@@ -210,7 +212,7 @@ func (m *Maintenance) createFirstAttempts(ctx context.Context, deliveries []life
 	for _, ofTopic := range lifecycle.GroupBy(deliveries, func(d lifecycle.Delivery) string { return d.Topic }) {
 		ids := lifecycle.Map(ofTopic, func(lifecycle.Delivery) string { return m.Host.NewID() })
 		reply, insertErr := m.Run(ctx, m.Commands.RepairFirstAttempts(ids, ofTopic))
-		m.workerHints.Wake()
+		m.workerHints.Wake(m.topics.Find(ofTopic[0].Topic))
 		for range reply.Inserted {
 			m.Telemetry.Repaired(ctx, ofTopic[0].Topic, "first attempt")
 		}
@@ -269,6 +271,6 @@ func (m *Maintenance) completeOperatorRetry(ctx context.Context, d lifecycle.Del
 		return false, err
 	}
 	created, err = m.insertAttempt(ctx, retry.CreateAttempt(m.Commands.History, m.Host.NewID()))
-	m.workerHints.Wake()
+	m.workerHints.Wake(m.topics.Find(d.Topic))
 	return created, err
 }

@@ -16,20 +16,21 @@
 // policy, and less than half of that policy's retention behind cluster time. Such an event has
 // never had a delivery:
 //
-//  1. A replica sets a delivery's expiry only once it knows that the cursor has passed the event,
-//     and it reads the policy with the cursor. The policy was stored before the event's first
-//     stamp, so no earlier retention applies, even in a replica that was configured with one.
-//  2. Under this policy, no expiry precedes the first stamp plus half of the retention, whatever
-//     the clock that has dated the delivery's end. See lifecycle.Policy.AuditDeadline.
-//  3. A deletion is a write, so it raises cluster time to the clock by which the delivery has
-//     expired. Cluster time never goes back. While it is before that deadline, nothing was deleted.
+//  1. A replica deletes a delivery only once it knows that the cursor has passed the event, and it
+//     reads the policy with the cursor. The policy was stored before the event's first stamp, so no
+//     earlier retention applies, even in a replica that was configured with one.
+//  2. Under this policy, no delivery goes before the first stamp plus half of the retention,
+//     whatever the clock that has dated its end. See lifecycle.Policy.AuditDeadline.
+//  3. The replica has read a cluster time after that deadline. So has a TTL index, whose deletion
+//     raises cluster time to its clock. Cluster time never goes back, so while it is before the
+//     deadline, nothing was deleted.
 //  4. The audit finds the delivery missing, and only then reads the policy and cluster time. So no
 //     later retention applies either.
 //  5. It holds the discovery lease from before that query, and the database refuses its write after
 //     the lease. No other replica can create the delivery and let it expire in between.
 //
-// Releases up to 0.11 count an expiry only from the delivery's end. That satisfies step 2
-// unless cluster time is ahead of the primary's clock by half of the retention. As a precaution for
-// a fleet with such replicas, the audit also leaves an event that is too old by its publisher's
-// clock. That clock can therefore withhold a delivery, but never justify one.
+// Pulse counts an expiry only from the delivery's end. That satisfies step 2 unless cluster time is
+// ahead of the primary's clock by half of the retention. As a precaution, the audit also leaves an
+// event that is too old by its publisher's clock. That clock can therefore withhold a delivery, but
+// never justify one.
 package poller

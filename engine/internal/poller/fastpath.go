@@ -43,17 +43,10 @@ func (p *port) Start(events []lifecycle.Event) (int, bool, error) {
 
 // createInSlots creates the deliveries, and reserves one of the topic's concurrency slots for each.
 func (p *port) createInSlots(events []lifecycle.Event) (created []lifecycle.Delivery, err error) {
-	p.topic.Running += len(events)                             // before the command yields the turn
-	defer func() { p.freeSlots(len(events) - len(created)) }() // also if the store panics
+	p.topic.Running += len(events)                                                // before the command yields the turn
+	defer func() { p.workerHints.FreeSlots(p.topic, len(events)-len(created)) }() // also if the store panics
 	deadline := lifecycle.FastPathDeadline(events[0].Sequence)
 	return p.createDeliveries(p.Commands.UpsertDeliveries, events, lifecycle.ServerTime, deadline)
-}
-
-func (p *port) freeSlots(n int) {
-	p.topic.Running -= n
-	if n > 0 {
-		p.workerHints.SlotFreed(p.topic)
-	}
 }
 
 // offer hands deliveries to the workers that are still idle. The rest get claimable attempts.
@@ -63,7 +56,7 @@ func (p *port) offer(events []lifecycle.Event, created []lifecycle.Delivery) err
 		i := slices.IndexFunc(events, func(event lifecycle.Event) bool { return event.ID == delivery.EventID })
 		p.workerHints.Offer(&wakeup.Offer{Topic: p.topic, Delivery: delivery, Event: events[i]})
 	}
-	p.freeSlots(len(created) - offered)
+	p.workerHints.FreeSlots(p.topic, len(created)-offered)
 	// Cluster time may be far ahead of real time.
 	now := min(bson.DateTime(events[0].Sequence.T)*1000, bson.NewDateTimeFromTime(p.Host.Now()))
 	return p.createFirstAttempts(p.topic, created[offered:], now)

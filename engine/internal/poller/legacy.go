@@ -22,7 +22,7 @@ import (
 // discoverLegacy discovers the topics' legacy events, if a scan is due.
 func (p *Poller) discoverLegacy(topics []*subscription.Topic) error {
 	now := p.Now()
-	isNew := func(topic *subscription.Topic) bool { return !topic.Hints.LegacyScanned }
+	isNew := func(topic *subscription.Topic) bool { return !topic.Scans.LegacyScanned }
 	if now < p.nextLegacy && !slices.ContainsFunc(topics, isNew) {
 		return nil
 	}
@@ -36,7 +36,7 @@ func (p *Poller) discoverLegacy(topics []*subscription.Topic) error {
 		return err
 	}
 	for i, topic := range topics {
-		topic.Hints.LegacyScanned = true
+		topic.Scans.LegacyScanned = true
 		more, err := p.discover(s, i)
 		if more {
 			p.hints.ScanNow, p.nextLegacy = true, now
@@ -52,7 +52,7 @@ func (p *Poller) discoverLegacy(topics []*subscription.Topic) error {
 // deferLegacy reschedules a legacy scan that found the lease taken. One lease serves both feeds of
 // a topic, so its holder might not be scanning for legacy events.
 func (p *Poller) deferLegacy(topic *subscription.Topic) {
-	topic.Hints.LegacyBlocked = true
+	topic.Scans.LegacyBlocked = true
 	p.nextLegacy = min(p.nextLegacy, p.Now()+p.PollInterval)
 }
 
@@ -62,8 +62,8 @@ func (p *Poller) scanOtherFeed(topic *subscription.Topic, feed *discovery.Feed) 
 	switch {
 	case feed.Legacy:
 		p.hints.ScanNow = true
-	case topic.Hints.LegacyBlocked:
+	case topic.Scans.LegacyBlocked:
 		p.nextLegacy = p.Now()
 	}
-	topic.Hints.LegacyBlocked = false
+	topic.Scans.LegacyBlocked = false
 }

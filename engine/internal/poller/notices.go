@@ -87,7 +87,7 @@ func (p *Poller) withAttempts(ids []string) (map[string]bool, error) {
 	for _, attempt := range lifecycle.DecodeAttempts(reply.Documents) {
 		found[attempt.EventID] = true
 		if topic := p.topics.Find(attempt.Topic); topic != nil && attempt.Status == lifecycle.Pending && attempt.LockToken == "" {
-			p.workerHints.WakeFor(topic)
+			p.workerHints.Wake(topic)
 		}
 	}
 	return found, err

@@ -8,6 +8,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/internal/lease"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/maintenance"
@@ -22,8 +23,8 @@ import (
 func newPoller(config process.Config) *Poller {
 	p := processtest.New(config)
 	topics := &subscription.Registry{Process: p, Topics: []*subscription.Topic{{Subscribed: true}}}
-	workers := wakeup.NewWorkers(p.Host.NewSignal())
-	hints := wakeup.NewPoller(p.Host, workers)
+	workers := wakeup.NewWorkers(topics)
+	hints := wakeup.NewPoller(workers)
 	return New(topics, &lease.Manager{Process: p, WorkerHints: workers}, maintenance.New(topics, workers, hints), hints, nil)
 }
 
@@ -97,21 +98,25 @@ func TestUnknownOutcomeQueuesDeliveriesForRepair(t *testing.T) {
 	}
 }
 
-// idleSignal runs a function while a worker is idle.
-type idleSignal func()
+// idleSignal is a host whose signals run a function while a worker is idle.
+type idleSignal struct {
+	processtest.Host
+	meanwhile func()
+}
 
+func (s idleSignal) NewSignal() host.Signal                   { return s }
 func (idleSignal) Broadcast()                                 {}
-func (s idleSignal) Wait(context.Context, time.Duration) bool { s(); return true }
+func (s idleSignal) Wait(context.Context, time.Duration) bool { s.meanwhile(); return true }
 
 // Two events arrive while two workers are idle. Only one is still idle once the deliveries exist.
 func TestDeliveryThatNoWorkerTakesKeepsNoSlot(t *testing.T) {
-	p := &port{Poller: newPoller(process.Config{}), topic: &subscription.Topic{Running: 2, Unordered: true}}
+	p := &port{topic: &subscription.Topic{Running: 2, Unordered: true}}
 	var err error
-	p.workerHints = wakeup.NewWorkers(idleSignal(func() {
+	p.Poller = newPoller(process.Config{Host: idleSignal{meanwhile: func() {
 		err = p.offer([]lifecycle.Event{{ID: "a"}, {ID: "b"}}, []lifecycle.Delivery{{EventID: "a"}, {EventID: "b"}})
-	}))
-	p.workerHints.Take()
-	if offers := -p.workerHints.Free(); err != nil || offers != 1 || p.topic.Running != 1 {
+	}}})
+	p.workerHints.Take(func() {})
+	if offers := 1 - p.workerHints.Free(); err != nil || offers != 1 || p.topic.Running != 1 {
 		t.Errorf("%d offers hold %d slots, want one of each; %v", offers, p.topic.Running, err)
 	}
 }

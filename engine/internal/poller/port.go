@@ -42,9 +42,6 @@ func (p *Poller) discover(s *scan, i int) (more bool, err error) {
 
 func (p *port) Now() time.Duration      { return p.Poller.Now() }
 func (p *port) Clock() *discovery.Clock { return &p.clock }
-func (p *port) CursorWanted() bool      { return p.maintenance.Retention.WaitsForCursor() }
-
-func (p *port) HistoryRetention() (time.Duration, bool) { return p.maintenance.Retention.Of(p.topic) }
 
 func (p *port) Positions(after, upTo lifecycle.Position, asOf bson.Timestamp, limit int) ([]lifecycle.Position, error) {
 	found, err := p.readEvents(p.Commands.EventPositions(p.feed.Legacy, p.topic.Name, after, upTo, limit), asOf)
@@ -109,7 +106,7 @@ func (p *port) backOff() error {
 	}
 	p.topic.Timers.RecordScan = max(p.topic.Timers.RecordScan, p.Now()+p.PollInterval)
 	p.adaptNoticeDelay(false)
-	p.workerHints.WakeFor(p.topic)
+	p.workerHints.Wake(p.topic)
 	return p.topics.RestoreIfDeleted(p.Context, p.topic)
 }
 
@@ -162,7 +159,6 @@ func (p *port) Advance(to lifecycle.Position) error {
 	if move.DropSkipped {
 		p.topic.Skip(nil)
 	}
-	p.maintenance.Retention.CursorMoved()
 	return nil
 }
 
@@ -176,8 +172,5 @@ func (p *port) SwapCursor(from, to lifecycle.Position) (lifecycle.Position, erro
 	}
 	stored := lifecycle.DecodeSubscription(reply.Document)
 	p.topic.Follow(stored)
-	if stored.CursorOf(p.feed) != from {
-		p.maintenance.Retention.CursorMoved()
-	}
 	return stored.CursorOf(p.feed), nil
 }

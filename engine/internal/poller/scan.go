@@ -35,7 +35,7 @@ func (p *Poller) beginScan(topics []*subscription.Topic, legacy, fastPath bool) 
 		s.query.WithData = s.query.WithData && s.results[i].From == feed.Frontier()
 		s.query.Topics[i] = lifecycle.TopicScan{Topic: topic.Name, From: s.results[i].From}
 		if !legacy && p.isQuiet(topic) {
-			s.query.Topics[i].From, s.query.Topics[i].Probe = lifecycle.Position{Sequence: topic.Hints.QuietSince}, true
+			s.query.Topics[i].From, s.query.Topics[i].Probe = lifecycle.Position{Sequence: topic.Scans.QuietSince}, true
 		}
 	}
 	if s.query.WithData { // events can be large: read no more than workers take at once
@@ -123,10 +123,10 @@ func (p *Poller) fetch(query store.Command) ([]lifecycle.Event, error) {
 const manyTopics = 5
 
 func (p *Poller) isQuiet(topic *subscription.Topic) bool {
-	return len(topic.Stamped.Seen) == 0 && !topic.Stamped.Backlog && p.Now() < topic.Hints.QuietUntil
+	return len(topic.Stamped.Seen) == 0 && !topic.Stamped.Backlog && p.Now() < topic.Scans.QuietUntil
 }
 
-func endQuiet(topic *subscription.Topic) { topic.Hints.QuietUntil = 0 }
+func endQuiet(topic *subscription.Topic) { topic.Scans.QuietUntil = 0 }
 
 // updateQuiet updates whether the topic is quiet after a scan or a probe. A topic stays quiet for
 // only a few lock timeouts, so that a scan from the cursor finds the late events of dead
@@ -137,12 +137,12 @@ func (p *Poller) updateQuiet(topic *subscription.Topic, result discovery.Scan, p
 		p.hints.ScanNow = p.hints.ScanNow || probe
 		return
 	}
-	topic.Hints.QuietSince = result.Horizon
+	topic.Scans.QuietSince = result.Horizon
 	if probe {
 		return
 	}
-	topic.Hints.QuietUntil = result.Began + protocol.SweepLeases*p.LockTimeout
+	topic.Scans.QuietUntil = result.Began + protocol.SweepLeases*p.LockTimeout
 	if p.EventRetention > 0 {
-		topic.Hints.QuietUntil = min(topic.Hints.QuietUntil, topic.Timers.RecordScan)
+		topic.Scans.QuietUntil = min(topic.Scans.QuietUntil, topic.Timers.RecordScan)
 	}
 }

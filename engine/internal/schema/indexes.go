@@ -66,8 +66,8 @@ var (
 		{Name: lifecycle.IndexHead, Keys: keys("consumerGroup", "topic", "status", "eventSequence", "eventId")},
 		// Serves reconciliation's paging through pending deliveries.
 		{Name: "fencepost_deliveries_pending", Keys: keys("status", "consumerGroup", "eventId"), Partial: pendingOnly},
-		// Separates ended deliveries without an expiry from pending ones, which have none either.
-		{Name: lifecycle.IndexUndated, Keys: keys("consumerGroup", "status", "expiresAt", "_id")},
+		// Finds deliveries by when they have ended, and separates the failures that are kept.
+		{Name: lifecycle.IndexEnded, Keys: keys("consumerGroup", "topic", "status", "expiresAt", "updatedAt", "eventSequence")},
 		{Name: "pulse_deliveries_expires_at_ttl", Keys: keys("expiresAt"), ExpireAfterSeconds: atDate},
 	}
 	historyIndexes = []store.Index{
@@ -81,6 +81,14 @@ var (
 			Partial: pendingOnly,
 		},
 		{Name: "fencepost_history_pending", Keys: keys("status", "consumerGroup", "_id"), Partial: pendingOnly},
+		{ // with the next, lists a topic's queued attempts and its retries apart
+			Name: lifecycle.IndexFirst, Keys: keys("consumerGroup", "topic", lifecycle.Inherited, "_id"),
+			Partial: bson.D{pendingOnly[0], is("attempt", int32(1))},
+		},
+		{
+			Name: lifecycle.IndexRetries, Keys: keys("consumerGroup", "topic", "_id"),
+			Partial: slices.Concat(pendingOnly, lifecycle.IsLaterAttempt),
+		},
 		{Name: "pulse_history_expires_at_ttl", Keys: keys("expiresAt"), ExpireAfterSeconds: atDate},
 	}
 )

@@ -134,7 +134,7 @@ func (r *Registry) activate(topic *Topic, stored lifecycle.Subscription) {
 		feed.Backlog = true // until the first scan
 	}
 	topic.Skip(stored.Skipped)
-	topic.Timers.RecordScan, topic.Hints.LegacyScanned = r.Now()+r.PollInterval, false
+	topic.Timers.RecordScan, topic.Scans.LegacyScanned = r.Now()+r.PollInterval, false
 	r.setSubscribed(topic, true)
 }
 

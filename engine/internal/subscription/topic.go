@@ -38,7 +38,7 @@ type Topic struct {
 	Running         int      // slots of MaxConcurrency that are taken
 	Completing      []string // prefetched deliveries that have succeeded, and are not ended yet
 
-	Hints  Hints
+	Scans  Scans
 	Timers Timers
 
 	subscribing bool
@@ -46,16 +46,8 @@ type Topic struct {
 	nextCheck   time.Duration        // when to check that the subscription still exists
 }
 
-// Hints save commands or latency; a wrong hint never affects correctness. The head of an ordered
-// topic is its oldest pending delivery.
-type Hints struct {
-	Wakeups    int  // wake-ups for this topic so far
-	EmptyAt    int  // the wake-up version at which the last claim found nothing, or zero
-	EmptyUntil int  // the topic is skipped until the process has made this many claims
-	PassedOver bool // a worker skipped the topic for lack of a free slot
-	HasHead    bool // this process has created an attempt that may be the ordered topic's head
-	HasMore    bool // more deliveries may be pending behind the head
-
+// Scans is what the poller notes to spare queries; a wrong note never affects correctness.
+type Scans struct {
 	QuietSince    bson.Timestamp // the topic had no event between its cursor and this stamp
 	QuietUntil    time.Duration  // the topic is only probed until this time
 	LegacyScanned bool           // legacy events were scanned since Subscribe
@@ -69,8 +61,15 @@ type Timers struct {
 	RecordScan time.Duration
 	CheckFleet time.Duration
 	RepairHead time.Duration
-	LastHead   string        // the delivery that RepairHead is for
+	LastHead   string        // the head that was last seen to hold up the topic
 	HeadSince  time.Duration // since when LastHead has held up the topic
+}
+
+// NoteHead records that an ordered topic waits for its head, which is its oldest pending delivery.
+func (t *Timers) NoteHead(delivery string, now time.Duration) {
+	if t.LastHead != delivery {
+		t.LastHead, t.HeadSince, t.RepairHead = delivery, now, 0
+	}
 }
 
 // NewTopic returns a topic that is not subscribed yet.

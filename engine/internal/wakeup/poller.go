@@ -43,7 +43,8 @@ type timer struct {
 }
 
 // NewPoller returns hints whose timers wake the workers. The caller holds the turn.
-func NewPoller(h host.Host, workers *Workers) *Poller {
+func NewPoller(workers *Workers) *Poller {
+	h := workers.topics.Host
 	return &Poller{host: h, sizes: sizes.OfHost(h), signal: h.NewSignal(), workers: workers}
 }
 

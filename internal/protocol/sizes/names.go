@@ -43,7 +43,6 @@ var (
 	RecentTopics  = define("recent-topics")
 	ReapBatch     = define("reap-batch")
 	LeftoverPage  = define("leftover-page")
-	ExpiryQueue   = define("expiry-queue")
 	ExpiryPage    = define("expiry-page")
 	ExpiryBatch   = define("expiry-batch")
 	CollectPage   = define("collect-page")

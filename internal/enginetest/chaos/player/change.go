@@ -154,7 +154,7 @@ func (r *record) recordChange(n *notification) {
 			}
 		}
 	case n.Operation == "delete":
-		c.kind = journal.Expired // engines delete nothing
+		c.kind = journal.Expired // by a TTL index or by a replica, which the stream does not tell apart
 	}
 	r.documents[docKey] = c.write.Document
 	r.changes = append(r.changes, c)

@@ -1,0 +1,39 @@
+package maintenance
+
+import (
+	"context"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
+)
+
+// wakeDue wakes the workers for the topics in which they can claim. One query covers all topics
+// that may have a waiting attempt, so one that is due tomorrow costs no claim today.
+func (m *Maintenance) wakeDue(ctx context.Context, found findings) error {
+	topics := slices.DeleteFunc(m.topics.Subscribed(), func(topic *subscription.Topic) bool {
+		return topic.Paused || !found.partial && !slices.Contains(found.waiting, topic.Name)
+	})
+	if len(topics) == 0 {
+		return nil
+	}
+	var ordered, unordered []string
+	for _, topic := range topics {
+		if topic.Unordered {
+			unordered = append(unordered, topic.Name)
+		} else {
+			ordered = append(ordered, topic.Name)
+		}
+	}
+	reply, err := m.Run(ctx, m.Commands.NextAttempts(ordered, unordered))
+	idle := lifecycle.DecodeIdleTopics(reply.Documents)
+	for _, topic := range topics {
+		switch head, isIdle := idle[topic.Name]; {
+		case !isIdle: // also after an error
+			m.workerHints.Wake(topic)
+		case head != "":
+			topic.Timers.NoteHead(head, m.Now())
+		}
+	}
+	return err
+}
