@@ -86,6 +86,7 @@ const (
 	SQLiteBusy           Kind = "sqlite-busy"           // refuses one write lock of SQLite
 	SQLiteBusyCommit     Kind = "sqlite-busy-commit"    // lets a reader keep SQLite from committing
 	Deadlock             Kind = "deadlock"              // makes MySQL roll back a transaction as the victim of a deadlock
+	FailStatement        Kind = "fail-statement"        // fails a write of SQLite or MySQL, and leaves its transaction open
 	ReplaceConnections   Kind = "replace-connections"   // makes database/sql replace its connections
 	CutScript            Kind = "cut-script"            // ends a connection to MySQL between two statements of a request
 	ReadOnlyFailover     Kind = "read-only-failover"    // leaves the open connections to a store read-only
@@ -344,6 +345,8 @@ var UserCode = []Entry{
 	{Kind: CutScript, What: "MySQL runs the first count statements of the request, and the connection ends",
 		Positions: []Position{Before}, Shrinks: "remove"},
 	{Kind: ReadOnlyFailover, What: "the store fails over: its open connections become read-only, and new ones reach the writer",
+		Positions: []Position{Before}, Shrinks: "remove"},
+	{Kind: FailStatement, What: "a write of SQLite or MySQL fails, and its transaction stays open",
 		Positions: []Position{Before}, Shrinks: "remove"},
 }
 

@@ -40,8 +40,10 @@ type worldSearch struct {
 func (s *worldSearch) runner() *runner.Runner {
 	fresh := s.check.fresh(s.t)
 	resolved, _ := s.options.resolved() // Find reports an error
-	if resolved.records != "" {
-		fresh = nil // it would read the file that this test has changed
+	// A fresh process would read the file that this test has changed, or repeat the references that
+	// are most of a command's time.
+	if resolved.records != "" || *focusFinding != "" {
+		fresh = nil
 	}
 	if fresh != nil {
 		fresh.Limit = func(runs int) time.Duration { return s.report.searched.replayLimit(runs) }
@@ -101,6 +103,8 @@ func (s *worldSearch) Find() (_ []finding.Failure, err error) {
 		return nil, err
 	}
 	switch options := s.report.searched.options; {
+	case s.report.answer.Text != "":
+		return s.report.CrashTable.TraceAsked(s.report.failures, s.report.searched.budget), nil
 	case options.Plan != "":
 		return distinctFindings(s.report.failures), nil
 	case options.KeepGoing:
@@ -151,7 +155,13 @@ func (s *worldSearch) print(result runner.Result, err error) {
 	if !result.Searched {
 		return
 	}
+	defer s.failIfInterrupted()
+	defer s.notePrinted()
 	report, options := s.report, s.report.searched.options
+	if report.answer.Text != "" {
+		s.printAnswer(result.Records)
+		return
+	}
 	if slices.ContainsFunc(result.Records, func(r runner.Explained) bool { return r.Unfinished }) {
 		options.progress("shrinking stopped early, so the plan may not be minimal; Options.Budget gives more time")
 	}
@@ -174,8 +184,6 @@ func (s *worldSearch) print(result runner.Result, err error) {
 		t.Log(causes)
 	}
 	s.printTable(omitted.Count)
-	s.notePrinted()
-	s.printAnswer()
 }
 
 // printGivenPlan fails the test if Options.Plan has not done what it says.

@@ -89,6 +89,7 @@
 //	-simtest.check N                      run only the test's Nth Check
 //	-simtest.finding NAME                 say whether that finding of an application is fixed
 //	-simtest.step ROUTE                   inject only the faults of that step of an application
+//	-simtest.only 'SCENE, COLUMN'         make only those runs of an application, as a finding's command does
 //	-simtest.break STEP                   stop a debugger before that step of the plan's run
 //	-simtest.report DIR                   write a page for each failure
 //	-simtest.untried                      with -v, say why each kind of fault was not tried

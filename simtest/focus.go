@@ -23,6 +23,7 @@ import (
 var (
 	focusFinding = flag.String("simtest.finding", "", "say whether the finding of an application with this `name` is fixed")
 	focusStep    = flag.String("simtest.step", "", "inject only the faults of the application's step with this `route`")
+	focusOnly    = flag.String("simtest.only", "", "make only the runs of an application with this `scene and column`, as in 'in-order, crash'")
 )
 
 const failFastFlag = "test.failfast"
@@ -32,6 +33,9 @@ func (c checkID) focusCommand(focus crashtable.Focus, seed uint64) string {
 	run := []string{"-simtest.finding", focus.Finding}
 	if focus.Step != "" {
 		run = append(run, "-simtest.step", focus.Step)
+	}
+	if focus.Only != "" {
+		run = append(run, "-simtest.only", focus.Only)
 	}
 	if seed != 1 {
 		run = append(run, fmt.Sprint("-simtest.seed=", seed))
@@ -65,6 +69,7 @@ func (w *watcher) attach(filler *crashtable.Filler) (detach func()) {
 	filler.Focus.FailsFast = failFast != nil && failFast.Value.String() == "true"
 	filler.Focus.Finding = *focusFinding
 	filler.Focus.Step = *focusStep
+	filler.Focus.Only = *focusOnly
 	filler.Print = w.print
 	filler.Status = w.status
 	if !filler.Budget.TestEnds.IsZero() {
@@ -159,23 +164,27 @@ func startNoOtherTest() {
 	_ = flag.Set(failFastFlag, "true") // without that flag, none would start
 }
 
-// printAnswer ends the output of a Check.
-func (s *worldSearch) printAnswer() {
+// printAnswer is the whole output of a finding's command. The finding follows if it is still there.
+func (s *worldSearch) printAnswer(records []runner.Explained) {
 	s.t.Helper()
-	options := s.report.searched.options
-	switch answer := s.report.answer; {
-	case options.watcher.hasInterrupted():
-		startNoOtherTest()
-		if answer.Text != "" {
-			options.watcher.rescue(answer.Text)
-		}
-		s.t.Fatal("interrupted")
-	case answer.IsStillThere:
+	answer, watcher := s.report.answer, s.report.searched.options.watcher
+	switch {
+	case watcher.hasInterrupted():
+		watcher.rescue(answer.Text)
+	case answer.IsGone:
+		watcher.print(answer.Text)
+	default:
 		s.t.Error(answer.Text)
-	case answer.Text != "" && s.report.Status == Failed:
-		s.t.Log(answer.Text)
-	case answer.Text != "":
-		options.watcher.print(answer.Text)
+	}
+	s.printFindings(records)
+}
+
+// failIfInterrupted ends the output of a Check.
+func (s *worldSearch) failIfInterrupted() {
+	s.t.Helper()
+	if s.report.searched.options.watcher.hasInterrupted() {
+		startNoOtherTest()
+		s.t.Fatal("interrupted")
 	}
 }
 

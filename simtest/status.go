@@ -24,7 +24,7 @@ const (
 
 // conclude is called once, after the last run.
 func (r *Report) conclude(o Options, err error) {
-	if r.Status = Passed; err != nil || r.timedOut || r.answer.IsStillThere || len(r.failures)+len(r.NotTriggered)+len(r.Ineffective) > 0 {
+	if r.Status = Passed; err != nil || r.timedOut || (r.answer.Text != "" && !r.answer.IsGone) || len(r.failures)+len(r.NotTriggered)+len(r.Ineffective) > 0 {
 		r.Status = Failed
 	}
 	if !simos.Available() {

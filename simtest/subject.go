@@ -67,15 +67,15 @@ func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding
 
 // run is the one way to a run. It implements crashtable.Simulate.
 func (s subject) run(request runner.Request) (result, error) {
-	first, err := s.runAfterLearning(request)
-	if err != nil || !s.seen.usual.LearnDelay(request.Trial, first.Run, s.run) {
-		return first, err
+	latest, err := s.runAfterLearning(request)
+	for err == nil && s.seen.usual.PlayExperiments(request.Trial, latest.Run, s.run) {
+		// A further pass differs only in its verdict, and hooks count what they see.
+		request.Hooks = world.Hooks{}
+		request.Rerun = true
+		request.Uncounted = true
+		latest, err = s.executionOf(request).run()
 	}
-	// The second pass differs only in its verdict, and hooks count what they see.
-	request.Hooks = world.Hooks{}
-	request.Rerun = true
-	request.Uncounted = true
-	return s.executionOf(request).run()
+	return latest, err
 }
 
 func (s subject) runAfterLearning(request runner.Request) (result, error) {

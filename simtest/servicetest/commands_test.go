@@ -23,8 +23,7 @@ func wantCommand(t *testing.T, options simtest.Options, twin func(fixed bool) op
 	mustContain(t, printedWithV(t, options, twin(false)), "-simtest.finding '"+want+"'")
 	setFlag(t, "simtest.finding", want)
 	mustContain(t, printed(t, options, twin(false)), "still there: "+want)
-	shown := followed(t)
-	text := printed(t, options, twin(true)) + shown()
+	text := answered(t, options, twin(true))
 	if strings.Contains(text, "still there") {
 		t.Errorf("the fixed twin still has %q:\n%s", want, text)
 	}
@@ -58,7 +57,7 @@ func TestPlainRepeatIsNotTheRepeatThatWasFixed(t *testing.T) {
 	for _, name := range []string{bug, bug + " (at least once, failed call to redis)"} {
 		setFlag(t, "simtest.finding", name)
 		mustContain(t, printed(t, options, paging(false)), "still there: "+name)
-		mustContain(t, printed(t, options, paging(true)), "gone: "+name, "beside it: "+plain)
+		mustContain(t, answered(t, options, paging(true)), "gone: "+name, "beside it: "+plain)
 	}
 }
 
@@ -79,7 +78,7 @@ func TestCommandTellsItsCauseFromAnother(t *testing.T) {
 	const name = "POST /pay stops halfway and loses redis:order"
 	const command = name + " (told success, failed call to redis)"
 	text := wantCommand(t, only(faults.LoseCall, faults.Crash), twin, command)
-	mustContain(t, text, "gone for that cause: "+command, "another cause does the same harm: "+name+" when: crash")
+	mustContain(t, text, "gone: "+command, "another cause does the same harm: "+name+" when: crash")
 }
 
 // importing marks its batch as busy in memory, and the faulty twin keeps the mark if the write
@@ -134,4 +133,27 @@ func TestHeadlineAndCommandAreOfTheRaceThatIsShown(t *testing.T) {
 		t.Fatalf("got the headline %q for the harm %q, want %q", found.Headline, found.Harms, name)
 	}
 	mustContain(t, wantCommand(t, options, twin, name+" (wrong without a fault)"), "gone: "+name)
+}
+
+// Both twins send a second mail after a crash, which is not the command's question.
+func TestCommandMakesFewRunsAndAnswersOnlyItsQuestion(t *testing.T) {
+	const name = "POST /remark repeats POST mail.example/send (at least once, failed call to redis)"
+	all := simtest.Options{Exclude: []simtest.Exclusion{{Peer: "mail.example"}}}
+	runs := 0
+	fixed := changed(paging(true), func(*servicetest.Service) { runs++ })
+	printed(t, all, fixed)
+	whole := runs
+	runs = 0
+	setFlag(t, "simtest.finding", name)
+	setFlag(t, "simtest.only", "in-order, lost request")
+	if text := printed(t, all, paging(false)); !strings.HasPrefix(text, "still there: "+name+"\n") {
+		t.Errorf("the faulty twin's output begins otherwise:\n%s", text)
+	}
+	shown := followed(t)
+	if text := printed(t, all, fixed); text != "" || !strings.Contains(shown(), ": gone: "+name) {
+		t.Errorf("the fixed twin fails, or is not told so:\n%s%s", shown(), text)
+	}
+	if 2*runs > whole {
+		t.Errorf("the command makes %d of %d runs", runs, whole)
+	}
 }

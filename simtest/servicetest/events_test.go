@@ -8,7 +8,6 @@ package servicetest_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log"
 	"net/http"
 	"slices"
@@ -19,11 +18,9 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
-	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/origin"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 )
 
@@ -44,13 +41,6 @@ func wantFirst(t *testing.T, options simtest.Options, open opener, name, class s
 		t.Fatalf("got %q of the class %q, want %q of the class %q", found[0].Headline, found[0].Severity, name, class)
 	}
 	return found[0]
-}
-
-func TestFalseClaimEndsTheTestWithAnError(t *testing.T) {
-	err := servicetest.Traced(importing(true), func(_ origin.Work, _ origin.Run, e outcome.Ending) {
-		e.Outcome[0].Diff = []string{"POST /batch " + outcome.HasHadEffect}
-	})
-	mustContain(t, fmt.Sprint(err), `has had an effect", but no two requests have raced`)
 }
 
 func TestRefusedRetryOfCompletedWorkSaysSo(t *testing.T) {
@@ -161,24 +151,12 @@ func TestRecordOfAStartIsNotBlamedOnAStepThatSharesItsTable(t *testing.T) {
 		_, err := db.Exec(ctx, note)
 		return err
 	}
-	open := func(w *simtest.World) servicetest.Service {
-		s := postingToPostgres(server, func() sqlHandler { return handle }, "/note")(w)
-		serve := s.Funcs["api"]
-		s.Funcs["api"] = func(ctx context.Context, p *simtest.Process) error {
-			db, err := pgx.Connect(ctx, "postgres://postgres@postgres.invalid/postgres?sslmode=disable")
-			if err != nil {
-				return err
-			}
-			defer db.Close(ctx)
-			if _, err := db.Exec(ctx, "insert into events values ('started')"); err != nil {
-				return err
-			}
-			return serve(ctx, p)
-		}
-		return s
-	}
+	open := beforeServing(postingToPostgres(server, func() sqlHandler { return handle }, "/note"), func(ctx context.Context, db *pgx.Conn) (bool, error) {
+		_, err := db.Exec(ctx, "insert into events values ('started')")
+		return true, err
+	})
 	options := likely(faults.Crash)
-	found := wantFindings(t, options, open, "the start leaves extra events; the start in api repeats events")
+	found := wantFindings(t, options, open, "the start leaves extra events")
 	if !found[0].IsMinor || found[0].Ignore != nil {
 		t.Errorf("got the class %q and the ignore lines %q, want a minor one and none", found[0].Severity, found[0].Ignore)
 	}

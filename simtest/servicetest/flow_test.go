@@ -38,7 +38,7 @@ type flowing struct {
 // asker sends a request, and returns the body of its answer.
 type asker func(method, path string) (string, error)
 
-var errRefused = errors.New("refused")
+var errRefused, errConflict = errors.New("refused"), errors.New("conflict")
 
 func (f flowing) open(w *simtest.World) servicetest.Service {
 	options := redis.Options{Addr: simredis.New(w, simredis.Options{}).Addr(), MaxRetries: -1, DisableIdentity: true, ReadTimeout: time.Minute}
@@ -48,6 +48,10 @@ func (f flowing) open(w *simtest.World) servicetest.Service {
 		body, err := f.serve(r.Context(), db, r.URL.Path)
 		if errors.Is(err, errRefused) {
 			w.WriteHeader(http.StatusForbidden)
+			return nil
+		}
+		if errors.Is(err, errConflict) {
+			w.WriteHeader(http.StatusConflict)
 			return nil
 		}
 		if err == nil {

@@ -72,7 +72,7 @@ func payAgainInFull(s *session) {
 
 func TestCommandOfAFindingSaysWhetherItIsFixed(t *testing.T) {
 	options := only(faults.Crash)
-	mustContain(t, printed(t, options, paying(payInTwoWrites)), " -simtest.finding '"+halfPaid+" (told success, crash)'\n")
+	mustContain(t, printed(t, options, paying(payInTwoWrites)), " -simtest.finding '"+halfPaid+" (told success, crash)' -simtest.only 'in-order, crash'\n")
 	setFlag(t, "simtest.finding", halfPaid)
 	known := changed(paying(payInTwoWrites), func(s *servicetest.Service) { s.Known = []string{halfPaid} })
 	doubling := paying(func(s *session) { s.appendOnceIf("", "parcels", "book") })
@@ -80,9 +80,9 @@ func TestCommandOfAFindingSaysWhetherItIsFixed(t *testing.T) {
 		open opener
 		want []string
 	}{
-		"edited":   {paying(payAfterAnotherWrite), []string{"still there: " + halfPaid, "\ntimeline ", "ended at the first run with that finding"}},
+		"edited":   {paying(payAfterAnotherWrite), []string{"still there: " + halfPaid, "\ntimeline "}},
 		"known":    {known, []string{"still there: " + halfPaid, "parcels lacks its document"}},
-		"fixed":    {paying(payAgainInFull), []string{"gone: " + halfPaid, "passed in part", "only the faults of POST /pay were injected"}},
+		"fixed":    {paying(payAgainInFull), []string{"gone: " + halfPaid}},
 		"replaced": {doubling, []string{"gone: " + halfPaid, "in its place, or beside it: a repeat of POST /pay affects parcels"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -101,18 +101,18 @@ func TestKnownBugIsCheckedInEveryStepAndByItsHarm(t *testing.T) {
 	mustContain(t, printed(t, only(faults.Crash), paying(payInTwoWrites)), "still there")
 	setFlag(t, "simtest.finding", halfPaid)
 	shown := followed(t)
-	mustContain(t, printed(t, only(faults.Crash), paying(payAgainInFull))+shown(), "gone: "+halfPaid, "a known bug is gone")
+	mustContain(t, answered(t, only(faults.Crash), paying(payAgainInFull))+shown(), "gone: "+halfPaid, "a known bug is gone")
 }
 
-func TestHalfAFixOfARepeatFailsAsAnotherFinding(t *testing.T) {
+func TestHalfAFixOfARepeatIsNamedAsAnotherFinding(t *testing.T) {
 	setFlag(t, "simtest.finding", "a repeat of POST /pay affects parcels")
-	text := printed(t, only(faults.Crash), paying(func(s *session) {
+	text := answered(t, only(faults.Crash), paying(func(s *session) {
 		if s.read("orders", "book") == (document{}) {
 			s.appendOnceIf("", "parcels", "book")
 			s.create("orders", "book")
 		}
 	}))
-	mustContain(t, text, "finding 1: POST /pay repeats parcels", "gone: a repeat of", "in its place, or beside it: POST /pay repeats parcels")
+	mustContain(t, text, "gone: a repeat of", "in its place, or beside it: POST /pay repeats parcels")
 }
 
 func TestStepSelectsItsFaults(t *testing.T) {
@@ -177,4 +177,11 @@ func TestPlanWhoseCallHasMovedPassesOnlyInPart(t *testing.T) {
 			t.Errorf("want %s, got %v, %v", want, report, err)
 		}
 	}
+}
+
+// answered returns the output of a finding's command, whose answer is no error if it is "gone".
+func answered(t *testing.T, options simtest.Options, open opener) string {
+	shown := followed(t)
+	text := printed(t, options, open)
+	return shown() + text
 }

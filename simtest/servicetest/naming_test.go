@@ -67,14 +67,8 @@ func TestCommandTellsARarerCauseFromTheRace(t *testing.T) {
 	options := only(faults.Stall, faults.LoseReply)
 	mustContain(t, printed(t, options, twin(false)), "-simtest.finding '"+name+" (wrong without a fault)'")
 	setFlag(t, "simtest.finding", name+" when: no fault")
-	const early = "no race shows that finding any more"
-	shown := followed(t)
 	mustContain(t, printed(t, options, twin(false)), "still there: "+name)
-	if strings.Contains(shown(), early) {
-		t.Error(shown())
-	}
-	mustContain(t, printed(t, options, twin(true)), "gone: "+name, "beside it: POST /comment repeats redis:pages (at least once, unknown result of redis)")
-	mustContain(t, shown(), early)
+	mustContain(t, answered(t, options, twin(true)), "gone: "+name, "beside it: POST /comment repeats redis:pages (at least once, unknown result of redis)")
 }
 
 func TestCounterOfRetriesIsMinorButABalanceIsNot(t *testing.T) {

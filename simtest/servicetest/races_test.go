@@ -297,7 +297,7 @@ func TestRaceThatIsLeftOutIsNamedAndCanBeAskedFor(t *testing.T) {
 	}
 	t.Run("by its step", func(t *testing.T) {
 		setFlag(t, "simtest.step", "POST /last")
-		mustContain(t, printed(t, only(faults.Stall), open), name, "-simtest.step 'POST /last'")
+		mustContain(t, printed(t, only(faults.Stall), open), name, "-simtest.only 'step-1-overtakes-in-step-6, ")
 	})
 	setFlag(t, "simtest.finding", name)
 	mustContain(t, printed(t, only(faults.Stall), open), "still there: "+name)

@@ -159,7 +159,7 @@ func TestCommandSeesATrueFixBesideAnotherFlaw(t *testing.T) {
 	options := only(faults.LoseCall, faults.Refuse)
 	wantFindings(t, options, signIn(""), bug, flaw)
 	setFlag(t, "simtest.finding", bug)
-	mustContain(t, printed(t, options, signIn("return the error")), "gone: "+bug, "beside it: "+flaw)
+	mustContain(t, answered(t, options, signIn("return the error")), "gone: "+bug, "beside it: "+flaw)
 	mustContain(t, printed(t, options, signIn("one retry")), "still there: "+bug)
 }
 
@@ -298,5 +298,5 @@ func TestHalfADeletionIsStuckAndItsFixIsSeen(t *testing.T) {
 	mustShow(t, printed(t, only(faults.LoseCall), faulty), "finding 1: "+bug+"\nclass stuck: …")
 	setFlag(t, "simtest.finding", bug+"; "+flaw)
 	mustContain(t, printed(t, only(faults.LoseCall), faulty), "still there")
-	mustContain(t, printed(t, only(faults.LoseCall), fixed), "gone: "+bug, "beside it: "+flaw)
+	mustContain(t, answered(t, only(faults.LoseCall), fixed), "gone: "+bug, "beside it: "+flaw)
 }

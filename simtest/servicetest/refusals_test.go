@@ -42,7 +42,7 @@ func TestHalfATransferIsStuckAlthoughItIsRefusedOutright(t *testing.T) {
 	setFlag(t, "simtest.finding", bug)
 	mustContain(t, printed(t, options, refusing(debit, credit)), "still there")
 	both := []any{"eval", "redis.call('decrby', 'ada', 5) return redis.call('incrby', 'bob', 5)", 0}
-	mustContain(t, printed(t, options, refusing(check, both)), "gone: "+bug)
+	mustContain(t, answered(t, options, refusing(check, both)), "gone: "+bug)
 }
 
 func TestRedirectToAnErrorIsClassedLikeARefusal(t *testing.T) {

@@ -147,7 +147,7 @@ func TestCodeThatTwoUsersRedeem(t *testing.T) {
 		the rival is the same request with another value for name`)
 	setFlag(t, "simtest.finding", twoSignUps)
 	mustContain(t, printed(t, only(faults.Stall), invitation(false, signUp)), "still there")
-	mustContain(t, printed(t, only(faults.Stall), invitation(true, signUp)), "0 findings")
+	mustContain(t, answered(t, only(faults.Stall), invitation(true, signUp)), "gone: "+twoSignUps)
 }
 
 // redeeming answers with a page if the code is spent.

@@ -52,14 +52,16 @@ type Service struct {
 	// state through the API. The requests get the cookies of its client. After an error it runs
 	// again, since the programs may still be starting.
 	Setup func(ctx context.Context, client *http.Client) error
-	// SetupOnce saves the time of migrations and of Setup. Only references, deploys and "at
-	// start-up" repeat them. The other runs begin with the stores and disks that they have left, as
-	// after a restart. There Setup gets its recorded answers, so it still sets its cookies and
-	// variables. Declare those inside the function that returns the Service. World.Insert and
-	// simpostgres's Exec do nothing there in such a run, since the stores have their data.
+	// SetupOnce saves the time of migrations and of Setup. Only the first few runs, deploys and
+	// "at start-up" repeat them. The other runs begin with the stores and disks that they have
+	// left, as after a restart. There Setup gets its recorded answers and mails, so it still sets
+	// its cookies and variables. Declare those inside the function that returns the Service.
+	// World.Insert and simpostgres's Exec do nothing there in such a run, since the stores have
+	// their data.
 	//
-	// If such a run ends otherwise than the reference, as with sessions in a program's memory,
-	// every run repeats the first start after all, and the result says why.
+	// Such a run may have the records that any restart adds. If it differs from a fresh one in more
+	// than that, as with sessions in a program's memory, every run repeats the first start after
+	// all, and the result says why.
 	//
 	// The option costs time if a restart is slower than a first start, as with GORM's AutoMigrate,
 	// which inspects each table that exists.
@@ -146,6 +148,12 @@ type Service struct {
 	// Known lists the findings that are bugs, but are not fixed yet, as in
 	// "POST /pay loses receipts when: crash or rarer". They do not fail the test.
 	Known []string
+}
+
+// WithStepName returns a context whose requests get a name in a flow, in place of their route. Use
+// it for steps that differ only in their body. The name must be the same in every run.
+func WithStepName(ctx context.Context, name string) context.Context {
+	return player.WithStepName(ctx, name)
 }
 
 // OutcomesAreApproved is the invariant that each run ends as one without faults does, or in a way

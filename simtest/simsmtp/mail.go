@@ -78,5 +78,5 @@ func (m *Mail) effect(host string, op *operation.Op) backend.Effect {
 	record.Set("from", m.From)
 	record.Set("to", to)
 	record.Set("body", m.Body)
-	return backend.Effect{Op: op, Record: record, Text: strings.Join([]string{to, m.Subject, m.Body, m.Data}, "\n")}
+	return backend.Effect{Op: op, Record: record, Text: strings.Join([]string{to, m.Subject, m.Body, m.Data}, "\n"), Value: *m}
 }

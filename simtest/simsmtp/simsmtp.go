@@ -60,6 +60,7 @@ func New(w *simtest.World, options Options) *Server {
 	s.world.Attach(store{s}, backend.Config{Address: address})
 	simos.Reserve(address)
 	s.host.Name, s.port, _ = net.SplitHostPort(address) // Attach has checked it
+	s.host.Replay = func(mail any) { s.mails = append(s.mails, mail.(Mail)) }
 	s.world.AddHost(&s.host)
 	return s
 }

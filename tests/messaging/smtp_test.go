@@ -2,15 +2,20 @@ package messaging
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
+	"net/http"
 	"net/smtp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/emersion/go-sasl"
 	gosmtp "github.com/emersion/go-smtp"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 	"github.com/fencepost-sim/fencepost/simtest/simsmtp"
 )
 
@@ -100,5 +105,37 @@ PGI+NzwvYj4=
 	}
 	if m := mails[0]; m.From != sender || m.To[0] != recipients[0] || m.Subject != "Grüße" || m.Body != "order 7\n<b>7</b>" {
 		t.Errorf("got %q", m)
+	}
+}
+
+// The setup signs in with a mailed code.
+func TestSetupIsPaidOnceAlthoughItReadsAMail(t *testing.T) {
+	report, err := servicetest.Explore(only(faults.Crash), func(w *simtest.World) servicetest.Service {
+		server := simsmtp.New(w, simsmtp.Options{Addr: mailAddress})
+		api := func(context.Context, *simtest.Process) error {
+			return http.ListenAndServe("", http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+				if r.URL.Path == "/code" && sendMail("Subject: "+rand.Text()+"\n\nyour code") != nil {
+					out.WriteHeader(http.StatusBadGateway)
+				}
+			}))
+		}
+		signIn := func(_ context.Context, client *http.Client) error {
+			if _, err := client.PostForm("http://api/code", nil); err != nil {
+				return err
+			}
+			mails := server.Mails()
+			if len(mails) != 1 {
+				return fmt.Errorf("got %d mails", len(mails))
+			}
+			_, err := client.PostForm("http://api/login/"+mails[0].Subject, nil)
+			return err
+		}
+		return servicetest.Service{
+			Funcs: map[string]func(context.Context, *simtest.Process) error{"api": api}, Setup: signIn, SetupOnce: true,
+			Requests: []servicetest.Request{{Method: "POST", URL: "http://api/notes"}}, Recovery: 5 * time.Second,
+		}
+	})
+	if err != nil || report.Status == simtest.Failed || !strings.Contains(report.CrashTable.String(), "The runs begin as after a restart") {
+		t.Fatal(err, report)
 	}
 }

@@ -252,3 +252,52 @@ func TestAHangSaysWhoHoldsTheLock(t *testing.T) {
 	_, err := servicetest.Explore(simtest.Options{}, a.service)
 	mustContain(t, fmt.Sprint(err), "`select get_lock('job', 100000)` waits for a lock of the session whose last statement is `do get_lock(?, 0)")
 }
+
+// The check of the session answers 401 if its query fails, as on a connection that a failover in
+// the step before has left dead.
+func TestARefusedStepIsNotToldSuccess(t *testing.T) {
+	server := simmysql.Start(t, simmysql.Options{Schema: "create table lamps (id int primary key, colour text)"})
+	report, err := servicetest.Explore(simtest.Options{}, func(w *simtest.World) servicetest.Service {
+		dsn := server.In(w).DSN()
+		api := func(context.Context, *simtest.Process) error {
+			db := must(sql.Open("mysql", dsn))
+			return http.ListenAndServe("", http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+				if db.QueryRow("select count(*) from lamps").Scan(new(int)) != nil {
+					out.WriteHeader(http.StatusUnauthorized)
+				} else if r.Method == "POST" {
+					if _, err := db.Exec("replace into lamps values (1, ?)", r.FormValue("colour")); err != nil {
+						out.WriteHeader(http.StatusInternalServerError)
+					}
+				}
+			}))
+		}
+		flow := func(_ context.Context, client *http.Client) error {
+			for _, step := range [][2]string{{"POST", "red"}, {"POST", "blue"}, {"GET", ""}} {
+				answer, err := client.Do(must(http.NewRequest(step[0], "http://api/lamp?colour="+step[1], nil)))
+				if err != nil {
+					return err
+				}
+				if answer.Body.Close(); answer.StatusCode != http.StatusOK {
+					return errors.New(answer.Status)
+				}
+			}
+			return nil
+		}
+		return servicetest.Service{Funcs: map[string]func(context.Context, *simtest.Process) error{"api": api}, Flow: flow, Recovery: 10 * time.Second}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	refusals := 0
+	for _, f := range report.CrashTable.Findings {
+		if strings.Contains(fmt.Sprint(f.Harms), "the flow fails") {
+			refusals++
+			if f.Severity != "told failure" || strings.Contains(f.Name, "changes") {
+				t.Error(f.Story())
+			}
+		}
+	}
+	if refusals == 0 {
+		t.Error("no finding has the refusal")
+	}
+}

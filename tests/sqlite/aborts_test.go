@@ -2,16 +2,21 @@ package sqlite
 
 import (
 	"context"
+	"crypto/rand"
 	"database/sql"
 	"errors"
 	"fmt"
+	"net/http"
+	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 	"github.com/fencepost-sim/fencepost/tests/internal/storesuite"
 )
 
@@ -169,5 +174,69 @@ func TestSQLiteIsBusyOnlyIfThereCanBeASecondConnection(t *testing.T) {
 		if isInjected := report.Tried[faults.SQLiteBusy] > 0; isInjected != c.mayLock {
 			t.Errorf("%s: want %t for sqlite-busy among %v", name, c.mayLock, report.Tried)
 		}
+	}
+}
+
+// The handler ignores the error of a transaction that has read first, and that a rival has made
+// busy. Its answer counts the rows, so the loser's differs from that of any order.
+func TestAcceptedWriteThatABusyErrorLosesIsImportant(t *testing.T) {
+	store := func(db *sql.DB, hooks *sync.Mutex, folder string) error {
+		tx, err := db.Begin()
+		if err != nil {
+			return err
+		}
+		defer tx.Rollback()
+		if err := tx.QueryRow("select count(*) from scans").Scan(new(int)); err != nil {
+			return err
+		}
+		if err := os.WriteFile(folder+"/page", []byte("the same content"), 0o600); err != nil {
+			return err
+		}
+		if _, err := tx.Exec("insert into scans values (?)", rand.Text()); err != nil {
+			return err
+		}
+		hooks.Lock() // as an ORM does before it commits
+		defer hooks.Unlock()
+		return tx.Commit()
+	}
+	report, err := servicetest.Explore(simtest.Options{Isolate: true}, func(w *simtest.World) servicetest.Service {
+		folder := w.Disk("api").Path(".")
+		api := func(ctx context.Context, _ *simtest.Process) error {
+			db, _ := sql.Open("sqlite", folder+"/app.db?_pragma=busy_timeout=999&_pragma=journal_mode=WAL") // the driver exists
+			defer db.Close()
+			if _, err := db.Exec("create table if not exists scans (id text primary key)"); err != nil {
+				return err
+			}
+			var hooks sync.Mutex
+			server := &http.Server{Handler: http.HandlerFunc(func(out http.ResponseWriter, _ *http.Request) {
+				var count int
+				_ = db.QueryRow("select count(*) from scans").Scan(&count)
+				_ = store(db, &hooks, folder)
+				_ = db.QueryRow("select count(*) from scans").Scan(&count)
+				fmt.Fprintf(out, `{"scans": %d}`, count)
+			})}
+			go server.ListenAndServe()
+			<-ctx.Done()
+			return server.Shutdown(context.Background())
+		}
+		flow := func(_ context.Context, client *http.Client) error {
+			answer, err := client.Post("http://api/scans", "", nil)
+			if err != nil {
+				return err
+			}
+			return answer.Body.Close()
+		}
+		return servicetest.Service{Funcs: map[string]func(context.Context, *simtest.Process) error{"api": api}, Flow: flow, Recovery: 10 * time.Second}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range report.CrashTable.Findings {
+		if f.IsMinor && strings.Contains(fmt.Sprint(f.Harms), "scans lacks") {
+			t.Errorf("a lost row is minor: %s", f.Story())
+		}
+	}
+	if found := report.CrashTable.Findings; len(found) == 0 || found[0].Severity != "wrong without a fault" {
+		t.Errorf("want the race first in the %s", report.CrashTable)
 	}
 }

@@ -38,6 +38,7 @@ const noSuchTable, lockWaitTimeout, deadlock = 1146, 1205, 1213
 
 var (
 	errTooMany     = &wire.Error{Code: 1040, State: "08004", Message: "Too many connections"}
+	errLockWait    = &wire.Error{Code: 1205, State: "HY000", Message: "Lock wait timeout exceeded; try restarting transaction"}
 	errOutOfMemory = &wire.Error{Code: 1041, State: "HY000", Message: "Out of memory"}
 )
 
@@ -82,6 +83,14 @@ func (c *session) run(r *request, refused bool) {
 		c.lastText = r.text
 		hooks.Runtime.Outside(func() { s.describeAccess(r) })
 		s.report(r.statement.effects.unreplayed...)
+		if t := &c.transaction; r.statement.locksRows() && (t.isOpen || t.isImplicit) {
+			r.op.Access.KeepSent(r.data)
+			r.op.Does |= operation.FailsAlone
+			if _, fails := c.client.Injected(faults.FailStatement); fails {
+				c.client.Reply(backend.Reply{Data: errLockWait.Packet(1), Error: errLockWait.Error()})
+				return
+			}
+		}
 		c.transaction.use(r.op.Access)
 		c.noteLocks(r)
 		if c.noteRowLocks(r) {

@@ -137,6 +137,9 @@ func (c *session) turn(data []byte, signal syscall.Signal) {
 		}
 		p.aborts = false
 		c.describeAccess(reply)
+		if op := c.running.op; op.Access != nil && op.Has(operation.Writes) {
+			op.Access.KeepSent(c.running.data)
+		}
 		c.store.refusals.noteError(reply.Error, c.store.cluster.main)
 		if p.committed {
 			if c.running.op.Does |= operation.Commits; !c.running.endsTransaction() {

@@ -60,6 +60,10 @@ func (s *session) Issue(ctx context.Context, query string, args []any, isSole, i
 	if s.transaction != nil {
 		c.op.Does |= operation.LockedBefore
 		blocksPool = s.transaction.blocksPool
+		if c.statement.isPlain && c.statement.mayChangeRows {
+			c.op.Does |= operation.FailsAlone
+			c.op.Access.KeepSent(fmt.Appendf([]byte(query), " %s", args))
+		}
 	}
 	c.blocksPool = blocksPool
 	if blocksPool || s.hasOtherWork() {
@@ -106,6 +110,9 @@ func (c *call) Start(watched any) {
 	}
 	if c.FailsToRead() {
 		s.dropCache()
+	}
+	if c.FailsAlone {
+		s.refuseWrites(true)
 	}
 	c.Enter(journal.Statement{Session: s.number, Values: c.statement.parameters(c.args)}, c.visitFile)
 }
@@ -155,6 +162,9 @@ func (c *call) Finish(err error) {
 	}
 	if s := c.session; s != nil {
 		s.running--
+		if c.FailsAlone {
+			s.refuseWrites(false)
+		}
 		c.followTransaction(c.describeAccess())
 		s.noteLocks()
 	}

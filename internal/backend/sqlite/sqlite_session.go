@@ -165,6 +165,12 @@ func (s *session) dropCache() {
 	_ = s.query("pragma shrink_memory", nil, nil) // at worst, the fault has no effect
 }
 
+// refuseWrites makes SQLite itself fail a write, so that the driver's error and the state of the
+// transaction are real.
+func (s *session) refuseWrites(on bool) {
+	_ = s.query(fmt.Sprint("pragma query_only = ", on), nil, nil) // at worst, the fault has no effect
+}
+
 // changedRows is at least 1 if only a trigger of the last statement has changed something.
 func (s *session) changedRows() (rows int64) {
 	err := s.query("select total_changes(), changes()", nil, func(row []driver.Value) {

@@ -35,9 +35,14 @@ func (p *Planner) aborts(work, all []Deed) {
 	}
 	p.replaceConnections(work, all)
 	locks := p.locksBefore(slices.DeleteFunc(slices.Clone(all), Deed.IsEmbedded))
+	hasFailed := map[callKey]bool{}
 	for _, deed := range work {
 		if deed.Has(operation.Abortable) {
 			p.add(abort, deed.Site, faults.SerializationFailure, faults.Before, 0)
+		}
+		if deed.Has(operation.FailsAlone) && !hasFailed[deed.key] { // a loop gets it once
+			hasFailed[deed.key] = true
+			p.add(abort, deed.Site, faults.FailStatement, faults.Before, 0)
 		}
 		if visit, ok := locks[deed.Event]; ok {
 			site := injection.SiteAt(visit, deed.Time)

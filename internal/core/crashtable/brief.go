@@ -62,7 +62,7 @@ func HasBlock(t *Table, f *Finding) bool {
 	first := t.failing()[:min(1, len(t.failing()))]
 	ranked := slices.Concat(first, t.withoutClass(), t.failing()[len(first):])
 	place := slices.Index(ranked, f)
-	return place <= 0 || f.isAsked || (place < maxBlocks && !f.IsMinor)
+	return place <= 0 || (place < maxBlocks && !f.IsMinor)
 }
 
 // InBrief tells the findings that have no block. command prints the block of the finding NAME.

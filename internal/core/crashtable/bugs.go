@@ -25,6 +25,7 @@ const maxHeadline = 100
 func (t *Table) addFindings(runs []example) {
 	var verdicts []*outcome.Verdict
 	for _, run := range runs {
+		run.ending.Run = run.trial.Key()
 		verdicts = append(verdicts, run.ending)
 	}
 	for _, group := range outcome.Group(verdicts) {

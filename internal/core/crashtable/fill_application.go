@@ -19,6 +19,7 @@ type progress struct {
 
 // beginApplication needs all plans of the scenes.
 func (t *Filler) beginApplication() error {
+	t.selection.table = t.Table
 	if err := t.selection.chooseSteps(t.planner.Plans, t.Subject); err != nil {
 		return err
 	}
@@ -46,10 +47,11 @@ func (t *Filler) showProgress() {
 	t.Status(fmt.Sprintf("%d of about %d runs, %v left", t.Runs, planned, left.Round(time.Second)))
 }
 
-// isMissing reports whether a selected plan has no verdict. A fault that never fires needs none.
+// isMissing reports whether a selected plan has no verdict on its state, as after a panic. A fault
+// that never fires needs none.
 func (t *Filler) isMissing(plan Plan) bool {
 	result := t.results[plan.Key()]
-	return t.selection.selects(plan) && result.verdict == nil && !result.missed
+	return t.selection.selects(plan) && (result.verdict == nil || result.verdict.isCutShort) && !result.missed
 }
 
 // endApplication needs the table's findings.
@@ -70,6 +72,6 @@ func (t *Filler) endApplication(plans []Plan) {
 		const why = "The scene %s has not come to its end without a fault, as after a panic, so it got no faults."
 		t.selection.unplayed = append(t.selection.unplayed, fmt.Sprintf(why, t.planner.baselines[failed].Name))
 	}
-	t.Answer = t.selection.answer(t.Table, t.Failed, isComplete)
+	t.Answer = t.selection.answer(t.Table, isComplete)
 	t.IsEnough = func() bool { return t.Lacks != "" || t.IsInterrupted() } // for the general search
 }

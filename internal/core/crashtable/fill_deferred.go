@@ -45,7 +45,7 @@ func (t *Filler) isSpare(scene Scene) bool {
 // runDeferred runs the likely scenes, or else the others.
 func (t *Filler) runDeferred(likely bool) {
 	for _, scene := range t.Subject.Scenes {
-		if !scene.IsDeferred || scene.IsLikely != likely || !t.selection.selects(Plan{Steps: scene.Routes, IsLikely: scene.IsLikely}) {
+		if !scene.IsDeferred || scene.IsLikely != likely || !t.selection.selects(Plan{Trial: Trial{Scene: scene.Name}, Steps: scene.Routes, IsLikely: scene.IsLikely}) {
 			continue
 		}
 		if t.isSpare(scene) && !t.selection.asksFor(scene) {

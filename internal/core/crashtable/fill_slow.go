@@ -120,7 +120,7 @@ func (t *Filler) announcing(trial Trial, failures []finding.Failure) func() bool
 		if verdict != nil {
 			t.selection.note(verdict, len(failures) > 0)
 		}
-		if verdict != nil && len(failures) > 0 && t.selection.endedAt == "" { // or else the report follows now
+		if verdict != nil && len(failures) > 0 && t.selection.endedAt == "" && t.selection.Finding == "" { // or else the report follows now
 			t.news.add(verdict, t.Seed)
 		}
 		if verdict != nil && len(failures) > 0 && t.Found != nil {

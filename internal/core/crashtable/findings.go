@@ -62,15 +62,13 @@ type Finding struct {
 	lead   outcome.Symptom
 	cause  outcome.Cause
 	others []outcome.Origin
-	// isAsked says that Focus.Finding names it.
-	isAsked bool
 	// failure is that run's, once the table is traced. isTraced says that it has its journal.
 	failure  *finding.Failure
 	isTraced bool
 	// recordedAs has the user's lines for a known one.
 	recordedAs []string
-	// checkedAs and step are Focus.Finding and Focus.Step for its check.
-	checkedAs, step string
+	// checkedAs, step and only are the fields of the Focus for its check.
+	checkedAs, step, only string
 	// hasDiverged says that its replay has ended otherwise.
 	hasDiverged bool
 }

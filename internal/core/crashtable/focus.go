@@ -10,6 +10,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 )
 
 // Focus says which part is wanted. The zero value asks for the whole table.
@@ -22,6 +23,8 @@ type Focus struct {
 	// Finding is an outcome.Query. It selects the faults of the steps in its name, and ends the
 	// table at the first run that shows the bug. Step selects those of one more step.
 	Finding, Step string
+	// Only is a scene and a column, as in "in-order, crash". It selects the plans that have both.
+	Only string
 }
 
 // Turn is the time from the release of a step to the next release.
@@ -59,6 +62,11 @@ type selection struct {
 	// query is Finding, and steps has the routes that get faults, or nil for all.
 	query outcome.Query
 	steps []string
+	// scene and column are those of Only, or "". table has the cell of each plan.
+	scene, column string
+	table         *Table
+	// broken has a line for each other violation, such as a panic.
+	broken []string
 	// seen has the status of each symptom that the query finds, and seenAs its name today.
 	// ofOtherCause has the names of those that differ from the finding only in their cause.
 	seen                 []outcome.Status
@@ -71,12 +79,32 @@ type selection struct {
 	isPastLikely bool
 }
 
-func (s *selection) parse() (err error) {
+func (s *selection) parse(subject *Subject) (err error) {
+	if s.Only != "" {
+		s.scene, s.column, _ = strings.Cut(s.Only, ", ")
+		s.IsQuick = false
+		if !slices.Contains(subject.columns(), s.column) {
+			return fmt.Errorf("-simtest.only takes a scene and a column, as in \"in-order, crash\"; the columns are %q", subject.columns())
+		}
+	}
+	if !slices.Contains(subject.SceneNames(), s.scene) { // a fix may have removed or renamed the race
+		s.scene = ""
+	}
 	if s.Finding != "" {
 		s.query, err = outcome.ParseQuery(s.Finding)
 		s.Finding = s.query.Text
 	}
 	return err
+}
+
+// scenesOf returns those that get a run without faults at once. The first tells polls from work.
+func (s *selection) scenesOf(subject *Subject) (all []Scene) {
+	for i, scene := range subject.Scenes {
+		if !scene.IsDeferred && (i == 0 || s.scene == "" || s.scene == scene.Name) {
+			all = append(all, scene)
+		}
+	}
+	return all
 }
 
 func (s *selection) chooseSteps(plans []Plan, subject *Subject) error {
@@ -100,11 +128,12 @@ func (s *selection) chooseSteps(plans []Plan, subject *Subject) error {
 	}
 	slices.Sort(all)
 	all = slices.Compact(all)
-	if s.Step != "" && !slices.Contains(all, s.Step) {
+	isAsked := func(route string) bool { return route == s.Step || strings.HasPrefix(route, s.Step+"?") }
+	if s.Step != "" && !slices.ContainsFunc(all, isAsked) {
 		return fmt.Errorf("-simtest.step: no fault is injected in %q; the steps are %q", s.Step, all)
 	}
 	for _, route := range all {
-		if route == s.Step || mentions(s.Finding, route) {
+		if isAsked(route) || mentions(s.Finding, route) {
 			s.steps = append(s.steps, route)
 		}
 	}
@@ -116,12 +145,14 @@ func (s *selection) isOfRace() bool { return strings.Contains(s.Finding, outcome
 // asksFor reports whether a scene has a race of the step, or that of the finding.
 func (s *selection) asksFor(scene Scene) bool {
 	isUnnamed := func(route string) bool { return !mentions(s.Finding, route) }
-	return slices.Contains(scene.Routes, s.Step) || (s.isOfRace() && !slices.ContainsFunc(scene.Routes, isUnnamed))
+	return scene.Name == s.scene || slices.Contains(scene.Routes, s.Step) || (s.isOfRace() && !slices.ContainsFunc(scene.Routes, isUnnamed))
 }
 
 func (s *selection) selects(plan Plan) bool {
 	isOfStep := slices.ContainsFunc(plan.Steps, func(route string) bool { return slices.Contains(s.steps, route) })
-	return (plan.IsLikely || !s.IsQuick) && (isOfStep || s.steps == nil || plan.Steps == nil)
+	isOfCell := s.column == "" || len(plan.Faults) == 0 || s.table.Cells[plan.Cell].Fault == s.column
+	isOfScene := s.scene == "" || plan.Scene == s.scene
+	return isOfCell && isOfScene && (plan.IsLikely || !s.IsQuick) && (isOfStep || s.steps == nil || plan.Steps == nil)
 }
 
 // note takes each run's verdict in the order of the plans.
@@ -129,7 +160,10 @@ func (s *selection) note(v *Verdict, hasFailed bool) {
 	endsNow := s.isPastLikely
 	for _, harm := range v.harms {
 		if harm.ending == nil {
-			endsNow = endsNow || harm.Invariant != ""
+			if harm.Invariant != "" {
+				endsNow = true
+				s.broken = append(s.broken, "beside it: "+clip.FirstLine(harm.What))
+			}
 			continue
 		}
 		endsNow = endsNow || harm.ending.HasUrgent()
@@ -172,6 +206,8 @@ func (s *selection) lacks() string {
 	switch {
 	case s.endedAt != "":
 		return s.endedAt + "."
+	case s.Only != "":
+		return fmt.Sprintf("only the runs of %q were made.", s.Only)
 	case s.steps != nil:
 		return fmt.Sprintf("only the %s of %s were injected.", what, strings.Join(s.steps, " and "))
 	case s.IsQuick:
@@ -180,81 +216,70 @@ func (s *selection) lacks() string {
 	return ""
 }
 
-// Answer is what has become of Focus.Finding. Text is "" if none was asked for.
+// Answer is what has become of Focus.Finding. Text is "" if none was asked for. Its first line has
+// the verdict, which alone decides the test.
 type Answer struct {
-	Text         string
-	IsStillThere bool
+	Text   string
+	IsGone bool
 }
 
-// answer takes whether every selected plan has a verdict.
-func (s *selection) answer(t *Table, hasFailed, isComplete bool) Answer {
-	var others []string
-	for i, f := range t.Findings {
-		names, _ := outcome.ParseName(f.Name) // without names it is not asked for
-		t.Findings[i].isAsked = slices.ContainsFunc(names, func(name string) bool { return slices.Contains(s.seenAs, name) })
-		isNear := s.steps == nil || slices.ContainsFunc(s.steps, func(route string) bool { return mentions(f.Name, route) })
-		switch {
-		case slices.ContainsFunc(names, func(name string) bool { return slices.Contains(s.ofOtherCause, name) }):
-			t.Findings[i].isAsked = true
-			others = append(others, fmt.Sprintf("another cause does the same harm: %s when: %s", f.Name, strings.Join(f.Causes, ", ")))
-		case isNear && f.IsKnown:
-			others = append(others, "still known: "+f.Name)
-		case isNear:
-			others = append(others, fmt.Sprintf("in its place, or beside it: %s (%s, %s)", f.Name, f.Severity, f.cause))
-		}
-	}
-	text := "gone: " + s.Finding
-	switch {
-	case s.Finding == "":
+// answer takes whether every selected plan has a verdict. It leaves the table only the findings
+// that it is about.
+func (s *selection) answer(t *Table, isComplete bool) Answer {
+	if s.Finding == "" {
 		return Answer{}
-	case s.isStillThere():
-		text = s.knownStories(t) + "still there: " + s.Finding
+	}
+	lines := []string{"gone: " + s.Finding}
+	if s.isStillThere() {
+		lines[0] = "still there: " + s.Finding
 		if len(s.query.Names) > 1 { // a fix may have removed the other origins
-			text += "\nits first run shows: " + strings.Join(slices.Compact(slices.Sorted(slices.Values(s.seenAs))), "; ")
+			lines = append(lines, "its first run shows: "+strings.Join(slices.Compact(slices.Sorted(slices.Values(s.seenAs))), "; "))
 		}
-		return Answer{Text: text, IsStillThere: true}
-	case !isComplete || s.IsQuick:
-		text = "not seen, but some of its runs are missing: " + s.Finding
-	case len(s.ofOtherCause) > 0 && s.query.Cause == outcome.NoFault:
-		text = "gone without a fault: " + s.Finding
-	case len(s.ofOtherCause) > 0:
-		text = "gone for that cause: " + s.Finding
-	case len(s.seen) > 0:
-		text = "only its approved harm is left: " + s.Finding
+	} else if !isComplete || s.IsQuick {
+		lines[0] = "not seen, but some of its runs are missing: " + s.Finding
+	} else if len(s.seen) > 0 {
+		lines = append(lines, "only its approved harm is left")
 	}
-	for _, other := range slices.Concat(slices.Compact(s.unplayed), others) {
-		text += "\n" + other
-	}
-	if hasFailed && len(others) == 0 {
-		text += "\nThe test fails for something else."
-	}
-	return Answer{Text: text, IsStillThere: len(s.ofOtherCause) > 0}
-}
-
-// knownStories tells the bug if it is a known one, of which a test prints only a line.
-func (s *selection) knownStories(t *Table) (text string) {
+	var asked []Finding
 	for _, f := range t.Findings {
-		if f.IsKnown && f.isAsked {
-			text += f.Story()
+		names, _ := outcome.ParseName(f.Name) // without names it is not asked for
+		isAmong := func(seen []string) bool {
+			return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(seen, name) })
+		}
+		switch {
+		case isAmong(s.seenAs) && s.isStillThere():
+			asked = append(asked, f)
+			if f.IsKnown { // of which a test prints only a line
+				lines = append(lines, f.Story())
+			}
+		case isAmong(s.ofOtherCause):
+			lines = append(lines, fmt.Sprintf("another cause does the same harm: %s when: %s", f.Name, strings.Join(f.Causes, ", ")))
+		case f.IsKnown:
+			lines = append(lines, "still known: "+f.Name)
+		default:
+			lines = append(lines, fmt.Sprintf("in its place, or beside it: %s (%s, %s)", f.Name, f.Severity, f.cause))
 		}
 	}
-	return text
+	t.Findings = asked
+	if t.review != nil {
+		lines = append(lines, t.review.Gone...)
+	}
+	slices.Sort(s.broken)
+	lines = slices.Concat(lines, slices.Compact(s.unplayed), firstOf(slices.Compact(s.broken), maxBlocks, "violations"))
+	return Answer{Text: strings.Join(lines, "\n"), IsGone: !s.isStillThere() && isComplete && !s.IsQuick}
 }
 
-// noteSteps completes each finding whose name alone would not select its example.
+// noteSteps gives each finding the part of the table that has its example.
 func (t *Table) noteSteps(plans []Plan) {
-	byKey := map[string]Plan{}
-	for _, plan := range plans {
-		byKey[plan.Key()] = plan
-	}
 	for i := range t.Findings {
 		f := &t.Findings[i]
-		example := byKey[f.FullPlan]
-		isNamed := slices.ContainsFunc(example.Steps, func(route string) bool { return mentions(f.checkedAs, route) })
-		isSpare := slices.ContainsFunc(t.scenes, func(s Scene) bool {
-			return s.Name == example.Scene && (s.IsSpare || (s.IsOptional && !strings.Contains(f.checkedAs, outcome.RacesWith)))
-		})
-		if len(example.Steps) > 0 && (!isNamed || isSpare) {
+		k := slices.IndexFunc(plans, func(plan Plan) bool { return t.Cells[plan.Cell].Fault == f.Fault && plan.Key() == f.FullPlan })
+		if k < 0 {
+			continue
+		}
+		example := plans[k]
+		f.only = example.Scene + ", " + f.Fault
+		if len(example.Steps) > 0 && !slices.ContainsFunc(example.Steps, func(route string) bool { return mentions(f.checkedAs, route) }) {
 			f.step = example.Steps[0]
 		}
 	}
@@ -262,5 +287,5 @@ func (t *Table) noteSteps(plans []Plan) {
 
 // FocusOn returns what checks whether a finding is fixed.
 func FocusOn(f *Finding) Focus {
-	return Focus{Finding: f.checkedAs, Step: f.step}
+	return Focus{Finding: f.checkedAs, Step: f.step, Only: f.only}
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
-	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
@@ -104,13 +103,10 @@ func (t *Table) likelyRounds(plans []Plan) (first, rest, start []Plan) {
 func (t *Filler) runLikely() {
 	plans, _ := t.withoutSlow(t.planner.Plans)
 	first, rest, start := t.Table.likelyRounds(plans)
-	switch {
-	case t.selection.query.IsOfRace(): // runRaces has had the deferred scenes
-		t.runAll("likely plans", t.Shard, first)
-	case t.selection.isOfRace():
+	if t.selection.isOfRace() {
 		t.runDeferred(true)
 		t.runAll("likely plans", t.Shard, first)
-	default:
+	} else {
 		t.runAll("likely plans", t.Shard, first)
 		t.runDeferred(true)
 	}
@@ -119,29 +115,4 @@ func (t *Filler) runLikely() {
 	if t.Failed {
 		t.selection.failFast()
 	}
-}
-
-// runRaces begins the check of a finding that needs no fault. The runs that can show it are a small
-// part of the check, so their result is printed at once.
-func (t *Filler) runRaces(runUnlikelyScenes func()) {
-	plans, _ := t.withoutSlow(t.planner.Plans)
-	races := slices.DeleteFunc(slices.Clone(plans), func(plan Plan) bool { return !t.onlyOrders(plan) })
-	t.runDeferred(true)
-	t.runAll("likely races", t.Shard, slices.DeleteFunc(slices.Clone(races), func(plan Plan) bool { return !plan.IsLikely }))
-	runUnlikelyScenes()
-	t.runAll("races", t.Shard, races)
-	hasRunAll := !t.selection.IsQuick && !slices.ContainsFunc(slices.Concat(races, t.deferred.plans), t.isMissing)
-	if t.Err == nil && !t.IsEnough() && hasRunAll {
-		t.Print("no race shows that finding any more. The remaining runs check whether a fault does the same harm.")
-	}
-}
-
-// onlyOrders reports whether the faults of a plan do no more than let other work overtake.
-func (t *Filler) onlyOrders(plan Plan) bool {
-	isOfRace := slices.ContainsFunc(t.Subject.Scenes, func(s Scene) bool { return s.Name == plan.Scene && s.Routes != nil })
-	return !slices.ContainsFunc(plan.Faults, func(f faults.Fault) bool {
-		definition, _ := injection.Lookup(f.Kind)
-		isHold := definition.Cause == injection.SlowCall && (isOfRace || plan.IsLikely || f.Span <= history.BriefStall)
-		return !isHold && definition.Cause != injection.NoFault
-	})
 }

@@ -36,7 +36,7 @@ type Test struct {
 	Patient, WithoutJumps bool
 	// HasFaults says that the plan has some.
 	HasFaults bool
-	// Timetable is set in the control run of a delay.
+	// Timetable is set in the run of a history.Experiment.
 	Timetable history.Timetable
 	// EndsEarly ends the run with its workload, without a checkup.
 	EndsEarly bool
@@ -84,8 +84,8 @@ type Run struct {
 	Replies history.Replies
 	// Restart is set by the control run of a deploy.
 	Restart history.Restart
-	// OfDelay is set by the control run of a delay.
-	OfDelay outcome.Outcome
+	// OfExperiment is set by the run of a history.Experiment.
+	OfExperiment outcome.Outcome
 	// Staging says what a stall of the scene is for.
 	Staging Staging
 	// MaxHold, unless it is 0, is the longest stall that only lets a rival overtake.
@@ -107,8 +107,8 @@ type Run struct {
 	exercised map[string]bool
 	// shorterSpan is the span of a follow-up, or 0.
 	shorterSpan time.Duration
-	// untried is a timetable whose control run the verdict has lacked, or nil.
-	untried history.Timetable
+	// untried has the experiments that the verdict has lacked.
+	untried []history.Experiment
 	// closed is when the workers have got their last SIGTERM, or 0.
 	closed time.Duration
 	// next is what the observer does after its step.

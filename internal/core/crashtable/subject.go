@@ -98,6 +98,8 @@ type Scene struct {
 	Routes []string
 	// IsDeferred says that the scene needs Subject.Prepare, and has only spans with Later.
 	IsDeferred bool
+	// HasOwnReferences says that a scene which is not deferred needs Subject.Prepare too.
+	HasOwnReferences bool
 	// IsSpare says that a deferred scene runs only if a Focus or a plan asks for it, and IsLikely
 	// that it runs in a quick table too.
 	IsSpare, IsLikely bool

@@ -15,7 +15,7 @@ import (
 
 // Trace completes the table's Findings, and returns the failures of those that it has replayed, in
 // the same order. The table may be nil. A broken cell for which no time is left gets no finding.
-func (t *Table) Trace(failures []finding.Failure, time *budget.Budget) (told []finding.Failure) {
+func (t *Table) Trace(failures []finding.Failure, time *budget.Budget) []finding.Failure {
 	if t == nil || len(failures) == 0 {
 		return nil
 	}
@@ -23,6 +23,15 @@ func (t *Table) Trace(failures []finding.Failure, time *budget.Budget) (told []f
 	for _, cell := range t.Examples() {
 		all = append(all, Finding{Cell: cell})
 	}
+	return t.traceAll(all, failures, time)
+}
+
+// TraceAsked is Trace for the command of a finding, which tells no other broken cell.
+func (t *Table) TraceAsked(failures []finding.Failure, time *budget.Budget) []finding.Failure {
+	return t.traceAll(t.Findings, failures, time)
+}
+
+func (t *Table) traceAll(all []Finding, failures []finding.Failure, time *budget.Budget) (told []finding.Failure) {
 	var finder window.Finder
 	_ = search.Each(len(all), func(i int) error { // it returns no error
 		all[i].findFailure(failures)
@@ -94,7 +103,7 @@ func (t *Table) trace(finder *window.Finder, f *Finding) {
 		return
 	case f.lead.Origin.Shape == outcome.Delayed, f.lead.Origin.Shape == outcome.Unsynced:
 		return
-	case f.lead.IsOfEachStart():
+	case f.lead.IsOfRestart:
 		f.Crash = run.Restarted(f.harm)
 		return
 	}

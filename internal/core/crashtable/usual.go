@@ -42,8 +42,8 @@ type Usuals struct {
 	workloads sync.Map
 	// controls has the history.Control of each run that needs one.
 	controls sync.Map
-	// delays has the outcome.Outcome of each delayedRun.
-	delays sync.Map
+	// experiments has the outcome.Outcome of each experimentRun.
+	experiments sync.Map
 }
 
 // workloadRun names a run, such as the fault-free one of a workload.
@@ -128,7 +128,7 @@ func (u *Usuals) For(trial search.Trial, simulate Simulate) *history.Usual {
 		return u.general
 	}
 	usual := *u.withoutFaults(trial, simulate)
-	usual.Delayed = u.delayedFor(trial)
+	usual.OfExperiment = u.experimentsOf(trial)
 	if u.controlScene(trial) != "" {
 		usual.Control = u.control(trial, simulate)
 	}
@@ -140,7 +140,7 @@ func (u *Usuals) withoutFaults(trial search.Trial, simulate Simulate) *history.U
 	switch {
 	case scene.IsControl, scene.Control != "":
 		return u.general
-	case scene.IsDeferred:
+	case scene.IsDeferred, scene.HasOwnReferences:
 		_, _ = u.prepare(scene.Name, simulate.play) // the plan's own run reports an error
 	}
 	if len(trial.Plan.Faults) > 0 {

@@ -27,6 +27,8 @@ type Verdict struct {
 	shorterSpan time.Duration
 	closed      time.Duration
 	remark      string
+	// isCutShort says that a violation has ended the run before its state was compared.
+	isCutShort bool
 	// call is that of its Plan.
 	call callKey
 }
@@ -38,6 +40,7 @@ func (r *Run) Verdict(trial Trial, violated []string, usual []Harm) Verdict {
 	verdict := Verdict{Trial: trial, Recovery: r.Recovered(), harms: r.Harms, exercised: r.exercised, shorterSpan: r.shorterSpan}
 	verdict.remark = r.Remark
 	verdict.closed = r.closed
+	verdict.isCutShort = !r.FirstCheckup.IsSet() && !slices.ContainsFunc(r.Harms, Harm.IsEnding)
 	var broken, added []Harm
 	for _, harm := range r.Harms {
 		switch {

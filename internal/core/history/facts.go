@@ -60,9 +60,9 @@ type Usual struct {
 	Endings []outcome.Ending
 	// Replies has the answers in that workload.
 	Replies Replies
-	// Delayed returns the outcome of an application's requests without faults, if they keep to a
-	// timetable. It reports false if no run has shown that yet.
-	Delayed func(Timetable) (outcome.Outcome, bool)
+	// OfExperiment returns the outcome of an application's control run. It reports false if that
+	// has not been played yet.
+	OfExperiment func(Experiment) (outcome.Outcome, bool)
 	Control
 }
 

@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"fmt"
 	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
 )
 
 // Reply is an answer by HTTP. Its Status is 0 if there is none.
@@ -23,8 +25,19 @@ type Replies map[Place]Reply
 // Timetable has the time of a run at which each request is sent, and at which the Setup begins.
 type Timetable map[Place]time.Duration
 
-// Setup stands for the user's setup in a Timetable. No request has that place.
-var Setup = Place{Step: -1}
+// Two places of a Timetable belong to no request. Setup stands for the user's setup, and Afterwards
+// has for how long the run goes on after its workload.
+var (
+	Setup      = Place{Step: -1}
+	Afterwards = Place{Step: -2}
+)
+
+// Experiment is a control run of an application. It sends each request once and in order, and
+// changes only the time of the requests, or restarts idle programs.
+type Experiment struct {
+	Timetable Timetable
+	Restarts  []faults.Fault
+}
 
 // Place identifies a request of a flow in every run. A step has its index, and no Read. A read has
 // the index of the step before it, or -1, and its number among the reads since then, from 1.

@@ -27,29 +27,3 @@ func (s *Symptom) AsBookkeeping(group string, names ...string) {
 	s.Fix = Fix{}
 	s.Sites = []string{"bookkeeping " + group}
 }
-
-// IsOfEachStart reports whether any restart leaves the symptom, wherever its program has stopped.
-func (s Symptom) IsOfEachStart() bool { return s.OfStart != "" && s.IsBookkeeping }
-
-// spreadBookkeeping applies what one run has shown to all. After a fault in the start itself, a
-// further record may be a seed that was half done. It is not if every restart writes one.
-func spreadBookkeeping(verdicts []*Verdict) {
-	var ofStart []*Symptom
-	ofEachStart := map[string][]string{}
-	for _, v := range verdicts {
-		for i, s := range v.Symptoms {
-			if s.OfStart == "" {
-				continue
-			}
-			ofStart = append(ofStart, &v.Symptoms[i])
-			if s.IsBookkeeping {
-				ofEachStart[s.OfStart] = s.Ignorable
-			}
-		}
-	}
-	for _, s := range ofStart {
-		if names, ok := ofEachStart[s.OfStart]; ok {
-			s.AsBookkeeping(TheStart, names...)
-		}
-	}
-}

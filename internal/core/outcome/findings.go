@@ -6,6 +6,7 @@ package outcome
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -79,19 +80,18 @@ func withOnce[T comparable](all []T, one T) []T {
 // Group returns the findings of some verdicts: those that fail first, and among them those that
 // matter most.
 func Group(verdicts []*Verdict) (all []*Finding) {
-	type key struct {
-		place  Origin
-		status Status
-	}
-	spreadBookkeeping(verdicts)
 	placeOf := joinedPlaces(verdicts)
-	findings := map[key]*Finding{}
+	keyOf := func(v *Verdict, symptom int) findingKey {
+		if v.Symptoms[symptom].IsPlainRepeat() {
+			return findingKey{Origin{Shape: Resent}, v.StatusOf(symptom)}
+		}
+		return findingKey{placeOf(v.Symptoms[symptom].Origin), v.StatusOf(symptom)}
+	}
+	leaders := leadersOf(verdicts, keyOf)
+	findings := map[findingKey]*Finding{}
 	for index, v := range verdicts {
-		for i, s := range v.Symptoms {
-			at := key{placeOf(s.Origin), v.StatusOf(i)}
-			if s.IsPlainRepeat() {
-				at.place = Origin{Shape: Resent}
-			}
+		for i := range v.Symptoms {
+			at := cmp.Or(leaders[keyOf(v, i)], keyOf(v, i))
 			if at.status == Approved {
 				continue
 			}
@@ -109,6 +109,47 @@ func Group(verdicts []*Verdict) (all []*Finding) {
 		return cmp.Or(cmp.Compare(b.Status, a.Status), worseFirst(a.Sightings[0], b.Sightings[0]), compareOrigins(a.Origins[0], b.Origins[0]))
 	})
 	return all
+}
+
+type findingKey struct {
+	place  Origin
+	status Status
+}
+
+// leadersOf gives each run one finding, that of its worst harm. A lesser harm joins it, unless it
+// is the worst of some other run, or a control run has shown that it has another cause.
+func leadersOf(verdicts []*Verdict, keyOf func(*Verdict, int) findingKey) map[findingKey]findingKey {
+	type run struct {
+		name   string
+		status Status
+	}
+	type harm struct {
+		Symptom
+		key findingKey
+	}
+	var runs []run
+	harms := map[run][]harm{}
+	for index, v := range verdicts {
+		for i, s := range v.Symptoms {
+			if s.IsOfRepeat || s.IsOfRestart || s.IsPlainRepeat() || s.Origin.Shape == Delayed {
+				continue
+			}
+			r := run{cmp.Or(v.Run, strconv.Itoa(index)), v.StatusOf(i)}
+			if harms[r] == nil {
+				runs = append(runs, r)
+			}
+			harms[r] = append(harms[r], harm{s, keyOf(v, i)})
+		}
+	}
+	leaders := map[findingKey]findingKey{}
+	for _, r := range runs {
+		worst := slices.MinFunc(harms[r], func(a, b harm) int { return cmp.Or(a.compare(b.Symptom), compareOrigins(a.Origin, b.Origin)) }).key
+		leaders[worst] = worst
+		for _, h := range harms[r] {
+			leaders[h.key] = cmp.Or(leaders[h.key], worst)
+		}
+	}
+	return leaders
 }
 
 // joinedPlaces is Origin.Place, but gives one place to origins that share a site.

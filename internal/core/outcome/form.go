@@ -8,6 +8,7 @@ package outcome
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -77,8 +78,9 @@ type replaced struct {
 	column column
 	// where tells it from the other words of its record.
 	where string
-	id    string
-	time  time.Time
+	// word is its whole text, and id what is left without the prefix of a kind.
+	word, id string
+	time     time.Time
 }
 
 // Listing is the state that a run has left.
@@ -269,6 +271,9 @@ func sortedWords(text string) string {
 	return strings.Join(slices.Sorted(slices.Values(wordOfText.FindAllString(text, -1))), " ")
 }
 
+// kindOfID matches a prefix such as "run-". A column may have IDs of several kinds.
+var kindOfID = regexp.MustCompile(`^[a-z]{2,7}[-_]`)
+
 // read reports false for a word that is not of the slot's kind. The slot may be nil.
 func (s *slot) read(word string) (found replaced, ok bool) {
 	if s == nil || s.mark == "" {
@@ -279,12 +284,13 @@ func (s *slot) read(word string) (found replaced, ok bool) {
 	if !hasPrefix || !hasSuffix {
 		return found, false
 	}
-	found = replaced{slot: s, id: core}
+	found = replaced{slot: s, word: word, id: core}
 	switch s.mark {
 	case aTime:
 		found.time, ok = parseTime(core, s.unit)
 		return found, ok && !isZero(core)
 	case anID:
+		found.id = strings.TrimPrefix(core, kindOfID.FindString(core))
 		isPlaceholder := isWord(core) && !s.hasWords && !s.lengths[len(core)] // such as "unknown"
 		return found, !isZero(core) && !isPlaceholder
 	}

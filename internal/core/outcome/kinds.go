@@ -65,6 +65,7 @@ const (
 	// Recorded runs have the numbers of the kinds, so further kinds go here.
 	NoAnswer
 	OtherReply
+	Announces
 )
 
 // wording is a row of the table.
@@ -100,6 +101,7 @@ var wordings = [...]wording{
 	AcceptedTwice:  {class: Doubled, format: "is accepted twice"},
 	RefusedForLong: {class: Changed, format: "is refused for long"},
 	NeedsCache:     {class: Changed, format: "gets another answer without the cache"},
+	Announces:      {class: Failed, format: "announces a write to %s that is rolled back", details: []string{`\S+`}},
 	OtherReply:     {class: Changed, subject: "an answer", format: "differs in %s", details: []string{`\S+`}},
 
 	CallMissing:  {class: Missing, format: "is missing%s%s", details: []string{`( once| several times)?`, wordsPattern}},

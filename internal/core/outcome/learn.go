@@ -176,7 +176,7 @@ func (f *Form) noteIDs(c column, text string) {
 			f.ids[c] = set{}
 		}
 		f.ids[c][text] = true
-		f.ids[c][word.prefix+word.id+word.suffix] = true
+		f.ids[c][word.word] = true
 	}
 }
 

@@ -48,6 +48,9 @@ const (
 	Delayed
 	// Unsynced has lost some of the file Effect in a power loss after the step.
 	Unsynced
+	// Affects is the plain fact that an accepted step differs in Effect. It takes the place of a
+	// shape that the journal does not bear out.
+	Affects
 )
 
 // RacesWith stands between the two steps in the name of a race.
@@ -65,6 +68,9 @@ const AWriteTo = "a write to "
 
 // ASuccess is the effect of a step that is accepted twice.
 const ASuccess = "a success"
+
+// TheAnswer is the effect of a difference that no record shows.
+const TheAnswer = "the answer"
 
 // TheStart is the step of the work that comes before the first request.
 const TheStart = "the start"
@@ -117,6 +123,8 @@ func (o Origin) subject() string {
 		return "another order of " + who + " affects "
 	case Alters:
 		return who + " changes "
+	case Affects:
+		return who + " is accepted and affects "
 	case Delayed:
 		return who + " of the requests affects "
 	case Unsynced:
@@ -188,7 +196,7 @@ func (a *Approvals) Knows(name string) bool {
 // its own, whereas one transaction covers all the records of a piece of work.
 func (o Origin) Place() Origin {
 	switch o.Shape {
-	case Stops, MeetsVersion, Races, Resent, Overlaps, Truncates, Reorders, Delayed, Unsynced:
+	case Stops, MeetsVersion, Races, Resent, Overlaps, Truncates, Reorders, Delayed, Unsynced, Affects:
 		o.Effect = ""
 	case StopsWithExtra:
 		o.Shape = Stops

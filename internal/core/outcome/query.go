@@ -54,11 +54,6 @@ func ParseQuery(text string) (q Query, err error) {
 	return q, err
 }
 
-// IsOfRace reports whether the finding needs no fault, and no plain repeat explains it.
-func (q Query) IsOfRace() bool {
-	return q.Cause == NoFault && (q.class == nil || *q.class == WrongWithoutFault)
-}
-
 // HasName reports whether the query names the symptom of a verdict with an index. The minor harm
 // of an origin is another finding than its important harm.
 func (q Query) HasName(v *Verdict, symptom int) bool {

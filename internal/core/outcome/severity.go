@@ -28,7 +28,7 @@ const (
 
 var severities = [...]struct{ name, meaning string }{
 	Stuck:             {"stuck", "part of the work is missing, and nothing completes it"},
-	WrongWithoutFault: {"wrong without a fault", "nothing has failed, but no sequential run ends like this"},
+	WrongWithoutFault: {"wrong without a fault", "nothing has failed, but no correct sequential run ends like this"},
 	WrongInDeploy:     {"wrong in a deploy", "each version works alone, but the change from one to the other does harm"},
 	ToldSuccess:       {"told success", "the client has its success, but work is missing or wrong"},
 	LeftBehind:        {"left behind", "all the work is done, and records of a failed try or of a restart remain"},
@@ -84,13 +84,14 @@ func (s Symptom) rank() []int {
 	return []int{tier, int(s.Severity), int(s.Weight)}
 }
 
-// Lead returns the symptom that matters most.
-func (s Sighting) Lead() Symptom {
-	return slices.MinFunc(s.FromOrigin().Symptoms(), func(a, b Symptom) int {
-		// What a worker does often follows from what the handler has done.
-		return cmp.Or(slices.Compare(a.rank(), b.rank()), min(1, len(a.Origin.Worker))-min(1, len(b.Origin.Worker)))
-	})
+// compare puts the symptom first that matters more. What a worker does often follows from what the
+// handler has done.
+func (s Symptom) compare(other Symptom) int {
+	return cmp.Or(slices.Compare(s.rank(), other.rank()), min(1, len(s.Origin.Worker))-min(1, len(other.Origin.Worker)))
 }
+
+// Lead returns the symptom that matters most.
+func (s Sighting) Lead() Symptom { return slices.MinFunc(s.FromOrigin().Symptoms(), Symptom.compare) }
 
 // FromOrigin puts the symptoms in an origin's own effect before those that follow from it.
 func (s Sighting) FromOrigin() Sighting {

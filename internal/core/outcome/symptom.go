@@ -18,6 +18,9 @@ type Symptom struct {
 	Sites []string
 	// IsUpdate says that the origin has lost only changes to records that exist.
 	IsUpdate bool
+	// Request is the name of the origin's step in this run, which tells it from others of its
+	// route. It is "" if no one step is meant.
+	Request string
 	// Of is the index of its difference in the outcome.
 	Of int
 	// Harm is its clause in an approval that names a step. Unlike the difference's own clause, it
@@ -33,8 +36,8 @@ type Symptom struct {
 	// tables or fields that can be ignored without hiding anything else.
 	IsBookkeeping bool
 	Ignorable     []string
-	// OfStart identifies its record among all runs, if only a restart writes its source.
-	OfStart string
+	// IsOfRestart says that a control run which only restarts has it too.
+	IsOfRestart bool
 	// IsOfRepeat says that the step has it without any fault, if it is sent twice.
 	IsOfRepeat bool
 	// Code is where a run without faults has the origin's effect, from the innermost line.

@@ -51,8 +51,7 @@ func (c change) rank() int {
 }
 
 var (
-	plainWord  = regexp.MustCompile(`^([a-z_.-]{1,30}|[A-Z_.-]{1,30}|([A-Z]?[a-z]{2,} ?){1,3})$`)
-	secretName = regexp.MustCompile(`(?i)pass|pwd|secret|token|key|auth|credential|signature|cookie|session|salt|hash|otp|pin\b|card|cvv`)
+	plainWord = regexp.MustCompile(`^([a-z_.-]{1,30}|[A-Z_.-]{1,30}|([A-Z]?[a-z]{2,} ?){1,3})$`)
 )
 
 func isWord(text string) bool { return len(text) <= 30 && plainWord.MatchString(text) }
@@ -69,7 +68,7 @@ func (c column) isSecret() bool {
 	if strings.HasPrefix(c.source, state.FilePrefix) { // any file may have a private key
 		return c.path != state.SizeField
 	}
-	return secretName.MatchString(c.path) || (strings.HasPrefix(c.path, wholeValue) && secretName.MatchString(c.source))
+	return state.SecretName.MatchString(c.path) || (strings.HasPrefix(c.path, wholeValue) && state.SecretName.MatchString(c.source))
 }
 
 // isSayable reports whether a value may be part of a line. A random code can look like a word, so

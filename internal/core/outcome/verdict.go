@@ -83,7 +83,9 @@ type Verdict struct {
 	Ending
 	// Status is the worst of its symptoms.
 	Status Status
-	uses   []use
+	// Run, if set, is the same for the verdicts of one run.
+	Run  string
+	uses []use
 }
 
 // use is a rule that applies to a run, with the symptoms and the cause that it has there.

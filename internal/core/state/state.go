@@ -141,6 +141,9 @@ var (
 	unsafe = regexp.MustCompile(`[;#"\pC\pZ]`)
 )
 
+// SecretName matches the name of a field whose value must not be printed.
+var SecretName = regexp.MustCompile(`(?i)pass|pwd|secret|token|key|auth|credential|signature|cookie|session|salt|hash|otp|pin\b|card|cvv`)
+
 // General returns a key or a path with * in place of each number, ID and token. It is the same in
 // every run, and safe to print.
 func General(text string) string {

@@ -40,7 +40,9 @@ type EmbeddedCall struct {
 	// library meets that error itself, so its answer and the state of its transaction are real.
 	failsAt   string
 	hasFailed bool
-	visit     func(simdisk.Operation)
+	// FailsAlone says that a fault asks the backend to fail the call, and to keep its transaction.
+	FailsAlone bool
+	visit      func(simdisk.Operation)
 	// readerStays is until when the reader of a fault keeps its lock, on the file busyFile.
 	readerStays time.Duration
 	busyFile    string
@@ -77,6 +79,9 @@ func (c *EmbeddedCall) Inject(position faults.Position) (hold time.Duration) {
 		}
 		if _, ok := t.Injected(faults.ReadError); ok {
 			c.failsAt = simdisk.PointRead
+		}
+		if _, ok := t.Injected(faults.FailStatement); ok {
+			c.FailsAlone = true
 		}
 		if busy, ok := t.Take(faults.SQLiteBusyCommit); ok {
 			c.inst.lockedOut = c

@@ -89,6 +89,10 @@ func init() {
 		Kind: faults.SQLiteBusyCommit, Cause: in.FailedCall, Traits: in.Local, FixedSpan: true,
 		Needs: in.Requirement{What: "a commit of SQLite with a rollback journal", Holds: in.Doing(operation.AwaitsReaders)},
 	})
+	in.Define(definition{
+		Kind: faults.FailStatement, Cause: in.FailedCall, Traits: in.Local | in.OneCall,
+		Needs: in.Requirement{What: "a write whose failure leaves its transaction open", Holds: in.Doing(operation.FailsAlone)},
+	})
 }
 
 // powerLossOutcomes returns the typical ones, and a random one that differs from site to site.

@@ -4,9 +4,12 @@ package spellings
 
 import (
 	"context"
+	"crypto/rand"
 	"database/sql"
+	"net/http"
 	"regexp"
 	"strings"
+	"time"
 )
 
 // WithJournal is the name of a store of SQLite whose readers block a commit.
@@ -20,6 +23,14 @@ var bugsOfAborts = []bug{
 	{
 		name: "open-transaction", thing: "item", serve: orderByHand, stores: []string{WithJournal}, start: allowReader,
 		finding: regexp.MustCompile(`loses .*receipts`), class: toldSuccess, call: `exec("commit")`,
+	},
+	{
+		name: "failed-statement", thing: "item", serve: orderDespiteError, stores: []string{"mysql", WithJournal},
+		finding: regexp.MustCompile(`loses .*users`), class: toldSuccess, call: "s.write(tx.Exec, user)",
+	},
+	{
+		name: "announced-rollback", thing: "item", serve: lockAccount, stores: []string{"postgres", "mysql", WithJournal},
+		finding: regexp.MustCompile(`announces a write to receipts\w* that is rolled back`), class: needsNoFault, call: "s.write(tx.Exec, link)",
 	},
 	{
 		name: "lost-setting", thing: "item", serve: orderInRegion, start: setRegion, stores: []string{"postgres", "mysql"},
@@ -45,6 +56,51 @@ func orderThroughDeadlock(c *call) error {
 		}
 	}
 	return tx.Commit()
+}
+
+// orderDespiteError goes on after a failed write in its faulty form. It stops after a deadlock,
+// which is another bug.
+func orderDespiteError(c *call) error {
+	s := c.Client.(SQL)
+	tx, err := s.DB.Begin()
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback()
+	if _, err := s.write(tx.Exec, Write{Table: Receipts, Key: c.user, Value: "issued"}); err != nil {
+		return err
+	}
+	user := Write{Table: Users, Key: c.user, Value: "paid"}
+	_, err = s.write(tx.Exec, user)
+	if err != nil && (c.isFixed || strings.Contains(err.Error(), "Deadlock")) {
+		return err
+	}
+	return tx.Commit()
+}
+
+// lockAccount stores a token and sends a link with it. The faulty form never commits.
+func lockAccount(c *call) error {
+	s := c.Client.(SQL)
+	tx, err := s.DB.Begin()
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback()
+	link := Write{Table: Receipts, Key: c.user, Value: rand.Text(), IsChecked: true}
+	if _, err := s.write(tx.Exec, link); err != nil {
+		return err
+	}
+	if c.isFixed {
+		if err := tx.Commit(); err != nil {
+			return err
+		}
+		if link.Value, err = c.Read(Receipts, c.user); err != nil { // an earlier try may have stored one
+			return err
+		}
+	}
+	request, _ := http.NewRequest(http.MethodPost, "http://"+bank+"/links", strings.NewReader(link.Value)) // it is valid
+	request.Header.Set(keyHeader, link.Value)
+	return accepted((&http.Client{Timeout: 5 * time.Second}).Do(request))
 }
 
 // allowReader lets the pool have a second connection, since nothing can lock out the only one.

@@ -88,7 +88,7 @@ var bugs = []bug{
 	},
 	{
 		name: "stale-write", thing: "list", serve: appendEvent, events: []string{"first", "second"},
-		finding: regexp.MustCompile(`races with (itself|another step of its route) on .*things`), class: needsNoFault, call: "c.Commit(change)",
+		finding: regexp.MustCompile(`races with (itself|another step of its route|POST /take\S+) on .*things`), class: needsNoFault, call: "c.Commit(change)",
 	},
 	{
 		name: "short-body", thing: "item", serve: upload, isUpload: true,

@@ -35,7 +35,7 @@ var bugsOfFailures = []bug{
 		// MySQL counts no row for an update that keeps the version, so its client tries again.
 		name: "whole-seconds", thing: "list", serve: appendWithVersion, events: []string{"first", "second", "third"},
 		stores:  []string{"postgres", "redis", "mongodb", WithJournal},
-		finding: regexp.MustCompile(`races with another step of its route on .*things`), class: needsNoFault, call: "c.Commit(lock, change)",
+		finding: regexp.MustCompile(`races with (another step of its route|POST /take\S+) on .*things`), class: needsNoFault, call: "c.Commit(lock, change)",
 	},
 }
 

@@ -26,6 +26,10 @@ type Access struct {
 	Boundary  Boundary
 	Savepoint string
 
+	// Sent has the text and the parameters of a statement of SQL, in the driver's encoding. It may
+	// have secrets, so it is only searched.
+	Sent []byte
+
 	// IsQueued says that the server will run it only at the commit.
 	IsQueued bool
 	// IsEmpty says that its reply has no data, which a store of tables says by its count of rows.
@@ -74,4 +78,10 @@ func (a *Access) Complete() {
 	if !slices.Contains(a.Uses, Use{a.Subject, chief.Writes}) {
 		a.Subject = chief.Object
 	}
+}
+
+// KeepSent sets Sent. It keeps only the start of a bulk load.
+func (a *Access) KeepSent(data []byte) {
+	const most = 1 << 14
+	a.Sent = slices.Clone(data[:min(len(data), most)])
 }

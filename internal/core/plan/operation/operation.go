@@ -60,6 +60,7 @@ const (
 	// These mark the places of a store's own faults.
 	MayDeadlock   // its transaction holds a lock, and it takes another
 	AwaitsReaders // it ends a transaction, and cannot while another connection reads
+	FailsAlone    // it writes or locks in a transaction, which would outlive its error
 	Configures    // it changes a setting that lasts as long as its connection
 
 	// StandsAlone marks a statement that no transaction can contain, such as CREATE DATABASE.

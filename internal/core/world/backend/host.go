@@ -13,6 +13,8 @@ type Host struct {
 	Name string
 	// Decide is set by the driver of a crash table. The host asks it before each effect.
 	Decide func(Effect) Decision
+	// Replay, if set, shows the test an Effect.Value that the host of an earlier run has accepted.
+	Replay func(value any)
 }
 
 // Effect is what a request asks of a Host.
@@ -22,6 +24,8 @@ type Effect struct {
 	// Record is its part of an outcome, and Text its whole decoded content.
 	Record state.Record
 	Text   string
+	// Value is what the host keeps of it. It must not refer to the run.
+	Value any
 }
 
 // Decision is how a Host answers.

@@ -1,14 +1,14 @@
-// Package audit compares what a finding says with the journal of its run. Names and classes are
-// derived from final states, so a rule can claim what has never happened.
+// Package audit compares what a finding says with the journal of its run, before anyone reads it.
+// Names and classes are derived from final states, so a rule can claim what has never happened.
+// Such a claim gives way to the plain facts: the step, what its client got, and what differs.
 //
 // Each check is a condition that the journal must meet if the claim is true. A call does not show
-// which request it serves, so a check can miss a false claim, but it accuses no true one. Only
-// Fencepost's own tests are audited.
+// which request it serves, so a check can miss a false claim, but it rejects no true one.
 package audit
 
 import (
-	"errors"
-	"fmt"
+	"cmp"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -24,201 +24,198 @@ type Run struct {
 	Usual Journal
 }
 
-// claim is something that a finding may say.
-type claim struct {
-	words  string
-	isMade func(outcome.Symptom, outcome.Difference) bool
-	// check returns what the journal shows instead, or nil.
-	check func(Run, outcome.Origin) error
+// harm is the symptoms of one run that have the same origin, and so make the same claims.
+type harm struct {
+	Run
+	outcome.Origin
+	symptoms []*outcome.Symptom
+	// records has those of its effect that differ.
+	records []outcome.Record
+	// own has the requests that its name may stand for.
+	own []observed.Step
 }
 
-var claims = []claim{
-	{"told success", hasClass(outcome.ToldSuccess), Run.toldSuccess},
-	{"told failure", hasClass(outcome.Refused), Run.toldFailure},
-	{outcome.HasHadEffect, says(outcome.HasHadEffect), Run.loserHasWritten},
-	{outcome.ARetryOf, beginsWith(outcome.ARetryOf), Run.hasRetried},
-	{"completed", beginsWith(outcome.ARetryOfCompleted), Run.hasWritten},
-	{"repeats", hasShape(outcome.Duplicates), Run.hasRepeated},
-	{"stops halfway", hasShape(outcome.Stops, outcome.StopsWithExtra), Run.hasStoppedHalfway},
-	{scene.AnotherUser, hasRival(scene.AnotherUser), Run.hasTwoUsers},
+// Correct returns the ending without the claims that the journal contradicts.
+func (r Run) Correct(e outcome.Ending) outcome.Ending {
+	e.Symptoms = slices.Clone(e.Symptoms)
+	for _, h := range r.harmsOf(e) {
+		if !h.showsName() {
+			h.sayPlainly()
+		}
+		h.correctClass()
+		h.correctRival()
+	}
+	e.Outcome = slices.Clone(e.Outcome)
+	for i, d := range e.Outcome {
+		e.Outcome[i].Diff = slices.DeleteFunc(slices.Clone(d.Diff), func(line string) bool {
+			return strings.Contains(line, outcome.HasHadEffect) && !r.loserHasWritten()
+		})
+	}
+	return e
 }
 
-// Check returns an error for each claim of an ending that the journal contradicts.
-func (r Run) Check(e outcome.Ending) error {
-	var all []error
-	for _, s := range e.Symptoms {
-		for _, c := range claims {
-			if !c.isMade(s, e.Outcome[s.Of]) {
-				continue
-			}
-			if err := c.check(r, s.Origin); err != nil {
-				all = append(all, fmt.Errorf("the finding %q says %q, but %w", s.Origin.Name(), c.words, err))
-			}
+func (r Run) harmsOf(e outcome.Ending) (all []*harm) {
+	for i, s := range e.Symptoms {
+		k := slices.IndexFunc(all, func(h *harm) bool { return h.Origin == s.Origin && h.symptoms[0].Request == s.Request })
+		if k < 0 {
+			own := slices.DeleteFunc(r.requestsOf(s.Origin.Step, s.Origin.Rival), func(sent observed.Step) bool {
+				return s.Request != "" && s.Origin.Rival == "" && sent.Name != s.Request
+			})
+			k = len(all)
+			all = append(all, &harm{Run: r, Origin: s.Origin, own: own})
+		}
+		all[k].symptoms = append(all[k].symptoms, &e.Symptoms[i])
+		if d := e.Outcome[s.Of]; d.Source == s.Origin.Effect {
+			all[k].records = append(all[k].records, d.Records...)
 		}
 	}
-	return errors.Join(slices.CompactFunc(all, func(a, b error) bool { return a.Error() == b.Error() })...)
+	return all
 }
 
-func hasClass(class outcome.Severity) func(outcome.Symptom, outcome.Difference) bool {
-	return func(s outcome.Symptom, _ outcome.Difference) bool { return s.Severity == class }
-}
-
-func hasShape(shapes ...outcome.Shape) func(outcome.Symptom, outcome.Difference) bool {
-	return func(s outcome.Symptom, _ outcome.Difference) bool { return slices.Contains(shapes, s.Origin.Shape) }
-}
-
-func hasRival(rival string) func(outcome.Symptom, outcome.Difference) bool {
-	return func(s outcome.Symptom, _ outcome.Difference) bool { return s.Origin.Rival == rival }
-}
-
-func beginsWith(words string) func(outcome.Symptom, outcome.Difference) bool {
-	return func(s outcome.Symptom, _ outcome.Difference) bool { return strings.HasPrefix(s.Origin.Name(), words) }
-}
-
-func says(words string) func(outcome.Symptom, outcome.Difference) bool {
-	return func(_ outcome.Symptom, d outcome.Difference) bool {
-		return slices.ContainsFunc(d.Diff, func(line string) bool { return strings.Contains(line, words) })
+// showsName takes the name of a start or of a timed job on trust, since no request bounds its work.
+func (h *harm) showsName() bool {
+	if len(h.own) == 0 {
+		return true
 	}
+	hasFailed := h.some(func(c observed.Copy) bool { return c.Tries > 1 || !c.IsAccepted })
+	hasWritten := len(h.writesSince(h.own[0].Released())) > 0
+	switch h.Shape {
+	case outcome.Duplicates:
+		return h.showsRepeat()
+	case outcome.Stops, outcome.StopsWithExtra:
+		return hasWritten && (hasFailed || h.Worker != "")
+	case outcome.Loses, outcome.Alters:
+		return h.culprit() == nil
+	}
+	isRetryRefused := h.some(func(c observed.Copy) bool { return c.Tries > 1 && !c.IsAccepted })
+	if strings.HasPrefix(h.Effect, outcome.ARetryOfCompleted) {
+		return isRetryRefused && hasWritten
+	}
+	return isRetryRefused || !strings.HasPrefix(h.Effect, outcome.ARetryOf)
 }
 
-// isAsUsual also holds for a refusal that the flow expects.
-func (r Run) isAsUsual(s observed.Step) bool {
-	return s.Answer.IsAccepted || slices.ContainsFunc(r.Usual.requestsOf(s.Route), func(usual observed.Step) bool {
-		return usual.Answer == s.Answer
+func (h *harm) some(holds func(observed.Copy) bool) bool {
+	return slices.ContainsFunc(h.own, func(s observed.Step) bool { return slices.ContainsFunc(s.Copies, holds) })
+}
+
+// showsRepeat needs more writes than usual, and something that a second write can leave. Another
+// status is no such thing.
+func (h *harm) showsRepeat() bool {
+	if h.Effect == outcome.ASuccess {
+		return slices.ContainsFunc(h.own, observed.Step.IsAcceptedTwice)
+	}
+	isDoubled := func(r outcome.Record) bool {
+		return !slices.Contains(r.Changes, outcome.OtherWord) || slices.Contains(r.Changes, outcome.Higher) || slices.Contains(r.Changes, outcome.Lower)
+	}
+	if len(h.records) > 0 && !slices.ContainsFunc(h.records, isDoubled) {
+		return false
+	}
+	// A repeat may come in the time of a later step, which may itself lose a write. The writes of a
+	// script have no target, so they cannot be counted.
+	return slices.ContainsFunc(h.own, func(s observed.Step) bool {
+		usual := h.Usual.writesOf(s.Place, h.Effect)
+		return usual == 0 || count(h.writesSince(s.Released()), h.Effect) > usual
 	})
 }
 
-// toldSuccess takes the work of a start for that of every request.
-func (r Run) toldSuccess(o outcome.Origin) error {
-	own := r.requestsOf(o.Step, o.Rival)
-	if slices.ContainsFunc(own, r.isAsUsual) {
+// culprit returns another request whose refusal explains the harm, or nil. That needs a step which
+// has written the effect as usual, and a refused one which has not.
+func (h *harm) culprit() *observed.Step {
+	lacks := func(s observed.Step) int { return h.Usual.writesOf(s.Place, h.Effect) - h.writesOf(s.Place, h.Effect) }
+	if slices.ContainsFunc(h.own, func(s observed.Step) bool { return lacks(s) != 0 || h.Usual.writesOf(s.Place, h.Effect) == 0 }) {
 		return nil
 	}
-	if len(own) == 0 {
-		own = r.requests()
-	}
-	for _, s := range own {
-		if !r.isAsUsual(s) {
-			return fmt.Errorf("%s %s", s.Name, s.Answer)
+	return h.firstRefused(slices.DeleteFunc(h.requests(), func(s observed.Step) bool { return lacks(s) <= 0 }))
+}
+
+// firstRefused returns nil if each request is accepted, or gets a refusal that the flow expects.
+func (r Run) firstRefused(requests []observed.Step) *observed.Step {
+	for i, s := range requests {
+		isUsual := slices.ContainsFunc(r.Usual.requestsOf(s.Route), func(usual observed.Step) bool { return usual.Answer == s.Answer })
+		if !s.Answer.IsAccepted && !isUsual {
+			return &requests[i]
 		}
 	}
 	return nil
 }
 
-// toldFailure takes any request, since a refusal often follows from the step before it.
-func (r Run) toldFailure(outcome.Origin) error {
-	for _, s := range r.requests() {
-		isRefused := func(c observed.Copy) bool { return !c.IsAccepted || c.RefusedWith != 0 }
-		if slices.ContainsFunc(s.Copies, isRefused) || s.RedirectsToError() {
-			return nil
+// sayPlainly names the harm after the request that was refused, or else after its accepted step.
+func (h *harm) sayPlainly() {
+	plain := outcome.Origin{Shape: outcome.Affects, Step: h.Step, Effect: h.Effect}
+	refused := cmp.Or(h.firstRefused(h.own), h.culprit())
+	if refused == nil && !h.own[0].Answer.IsAccepted {
+		refused = &h.own[0]
+	}
+	if refused != nil {
+		plain = outcome.Origin{Shape: outcome.Unrecorded, Step: refused.Route, Effect: outcome.OtherAnswer.Of(refused.Route, refused.Answer.String()).Line}
+		h.own = []observed.Step{*refused}
+	} else if h.Shape == outcome.Unrecorded || h.Effect == outcome.ASuccess {
+		plain.Effect = outcome.TheAnswer
+	}
+	for _, s := range h.symptoms {
+		s.Origin = plain
+		s.Coarse = plain
+		s.IsUpdate = false
+		s.Fix = outcome.Fix{}
+		if refused != nil {
+			s.Sites = nil
 		}
 	}
-	return errors.New("no try of the client has got an error")
+}
+
+// correctClass goes by what the client has got. The work of a start counts as that of every
+// request, and a refusal may follow from the step before it.
+func (h *harm) correctClass() {
+	refused := h.firstRefused(h.own)
+	if len(h.own) == 0 {
+		refused = h.firstRefused(h.requests())
+	} else if slices.ContainsFunc(h.own, func(s observed.Step) bool { return s.Answer.IsAccepted }) {
+		refused = nil
+	}
+	if h.Shape == outcome.Unrecorded && refused == nil { // no record is wrong, unless a read misses it
+		refused = h.firstRefused(slices.DeleteFunc(slices.Clone(h.Reads), func(s observed.Step) bool {
+			return !s.IsSent() || s.Answer.Refusal == http.StatusNotFound || s.Answer.Refusal == http.StatusGone
+		}))
+	}
+	hasGotError := slices.ContainsFunc(h.requests(), func(s observed.Step) bool {
+		isRefused := func(c observed.Copy) bool { return !c.IsAccepted || c.RefusedWith != 0 }
+		return slices.ContainsFunc(s.Copies, isRefused) || s.RedirectsToError()
+	})
+	for _, s := range h.symptoms {
+		if s.Severity == outcome.ToldSuccess && refused != nil {
+			s.Severity = outcome.Refused
+		} else if s.Severity == outcome.Refused && !hasGotError {
+			s.Severity = outcome.ToldSuccess
+		}
+	}
+}
+
+// correctRival calls a derived rival another user only if it has no login of the step. The user's
+// function for a given one edits the request after it has been recorded.
+func (h *harm) correctRival() {
+	if h.Rival != scene.AnotherUser || h.Race == nil || h.HasGivenRival {
+		return
+	}
+	held, rival := h.Race.Held.Request.Header, h.Race.Rival.Request.Header
+	isShared := func(name string) bool { return len(held[name]) > 0 && slices.Equal(held[name], rival[name]) }
+	if isShared("Authorization") || isShared("Cookie") {
+		for _, s := range h.symptoms {
+			s.Origin.Rival = outcome.AVariant
+		}
+	}
 }
 
 // loserHasWritten does not count what is written while the winner is the only one that can run.
-func (r Run) loserHasWritten(outcome.Origin) error {
+func (r Run) loserHasWritten() bool {
 	if r.Race == nil {
-		return errors.New("no two requests have raced")
+		return false
 	}
 	held, rival := r.Race.Held, r.Race.Rival
-	for _, c := range r.writesSince(held.Released()) {
+	return slices.ContainsFunc(r.writesSince(held.Released()), func(c observed.Call) bool {
 		isHeld := slices.ContainsFunc(r.Disturbance.Periods, func(p observed.Period) bool { return p.From < c.Time && c.Time < p.To })
 		isOfRival := isHeld && rival.IsDuring(c)
 		mayBeOfHeld := !isOfRival && (!held.Answer.IsAccepted || rival.Answer.IsAccepted)
 		mayBeOfRival := c.Event >= rival.Released().Event && (!rival.Answer.IsAccepted || held.Answer.IsAccepted)
-		if mayBeOfHeld || mayBeOfRival {
-			return nil
-		}
-	}
-	return errors.New("the refused request has committed no write")
-}
-
-func (r Run) hasRepeated(o outcome.Origin) error {
-	own := r.requestsOf(o.Step)
-	if o.Effect == outcome.ASuccess {
-		if !slices.ContainsFunc(own, observed.Step.IsAcceptedTwice) {
-			return errors.New("no two of its copies were accepted")
-		}
-		return nil
-	}
-	if len(own) == 0 || !slices.ContainsFunc(r.Usual.Calls, writesTo(o.Effect)) { // as by a script
-		return nil
-	}
-	if len(r.Usual.requestsOf(o.Step)) == 0 { // the flow has taken another way
-		return nil
-	}
-	// A repeat may come in the time of a later step, which may itself lose a write.
-	for _, s := range own {
-		got := count(r.withoutRestart(r.writesSince(s.Released())), writesTo(o.Effect))
-		if got > r.Usual.fewestWrites(o.Step, o.Effect) {
-			return nil
-		}
-	}
-	return fmt.Errorf("%s has not been written more often than usual", o.Effect)
-}
-
-// withoutRestart leaves out what a program writes at its first start too.
-func (r Run) withoutRestart(writes []observed.Call) []observed.Call {
-	return slices.DeleteFunc(writes, func(c observed.Call) bool {
-		isOfFirstStart := func(usual observed.Call) bool {
-			return usual.Event < r.Usual.Started.Event && usual.Point == c.Point && usual.Target == c.Target
-		}
-		return slices.Contains(r.Restart.Events, c.Event) && slices.ContainsFunc(r.Usual.Calls, isOfFirstStart)
+		return mayBeOfHeld || mayBeOfRival
 	})
-}
-
-func (r Run) hasWritten(o outcome.Origin) error {
-	for _, s := range r.requestsOf(o.Step) {
-		if len(r.withoutRestart(r.writesSince(s.Released()))) > 0 {
-			return nil
-		}
-	}
-	return errors.New("nothing has been committed since it was sent")
-}
-
-func (r Run) hasRetried(o outcome.Origin) error {
-	for _, s := range r.requestsOf(o.Step) {
-		if !s.Answer.IsAccepted && s.Copies[0].Tries > 1 {
-			return nil
-		}
-	}
-	return errors.New("no retry of it has been refused")
-}
-
-// hasStoppedHalfway needs some work that is done. A handler also needs a try that has failed.
-func (r Run) hasStoppedHalfway(o outcome.Origin) error {
-	own := r.requestsOf(o.Step)
-	if len(own) == 0 { // a start or a timed job
-		return nil
-	}
-	if err := r.hasWritten(o); err != nil {
-		return err
-	}
-	for _, s := range own {
-		hasFailed := func(c observed.Copy) bool { return c.Tries > 1 || !c.IsAccepted }
-		if o.Worker != "" || slices.ContainsFunc(s.Copies, hasFailed) {
-			return nil
-		}
-	}
-	return errors.New("its first try was accepted")
-}
-
-func (r Run) hasTwoUsers(outcome.Origin) error {
-	switch {
-	case r.Race == nil:
-		return errors.New("no two requests have raced")
-	case r.HasGivenRival: // the user's function edits the request after it has been recorded
-		return nil
-	}
-	held, rival := r.Race.Held.Request, r.Race.Rival.Request
-	for _, name := range []string{"Authorization", "Cookie"} {
-		if len(held.Header[name]) > 0 && slices.Equal(held.Header[name], rival.Header[name]) {
-			return fmt.Errorf("both requests have the same header %s", name)
-		}
-	}
-	if held.Target == rival.Target && held.Body == rival.Body {
-		return errors.New("both requests are equal")
-	}
-	return nil
 }

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -55,7 +56,7 @@ func raced(login string, ofLoser ...string) Journal {
 	return j
 }
 
-func TestEachClaimIsAcceptedOnlyIfTheJournalHasIt(t *testing.T) {
+func TestAClaimStaysOnlyIfTheJournalHasIt(t *testing.T) {
 	named := func(shape outcome.Shape, effect string) outcome.Symptom {
 		return outcome.Symptom{Origin: outcome.Origin{Shape: shape, Step: pay, Effect: effect}, Severity: outcome.Stuck}
 	}
@@ -67,29 +68,33 @@ func TestEachClaimIsAcceptedOnlyIfTheJournalHasIt(t *testing.T) {
 	ofUsers := named(outcome.Races, "orders")
 	ofUsers.Origin.Rival = scene.AnotherUser
 	const refusal = pay + " is refused with 401"
-	for want, c := range map[string]struct {
+	for name, c := range map[string]struct {
 		symptom      outcome.Symptom
 		diff         string
 		holds, fails Journal
+		want         string
 	}{
-		refusal:                         {classed(outcome.ToldSuccess), "", paid("orders"), refused(paid("orders"), 0, 1)},
-		"no try of the client":          {classed(outcome.Refused), "", refused(paid(), 0, 1), paid()},
-		"has committed no write":        {named(outcome.Races, "orders"), outcome.HasHadEffect, raced("", "charges"), raced("")},
-		"not been written more often":   {named(outcome.Duplicates, "orders"), "", paid("orders", "orders"), paid("orders", "parcels", "parcels")},
-		"its first try was accepted":    {named(outcome.Stops, "parcels"), "", refused(paid("orders"), 0, 2), paid("orders")},
-		"nothing has been committed":    {named(outcome.Stops, "parcels"), "", refused(paid("orders"), 0, 2), refused(paid(), 0, 2)},
-		"no retry of it":                {named(outcome.Unrecorded, outcome.ARetryOf+refusal), "", refused(paid(), 0, 2), refused(paid(), 0, 1)},
-		`says "completed", but nothing`: {named(outcome.Unrecorded, outcome.ARetryOfCompleted+refusal), "", refused(paid("orders"), 0, 2), refused(paid(), 0, 2)},
-		"have the same header Cookie":   {ofUsers, "", raced(""), raced("session=1")},
-		"no two of its copies":          {named(outcome.Duplicates, outcome.ASuccess), "", acceptedTwice(), paid("orders")},
+		"told success":      {classed(outcome.ToldSuccess), "", paid("orders"), refused(paid("orders"), 0, 1), "(told failure)"},
+		"told failure":      {classed(outcome.Refused), "", refused(paid(), 0, 1), paid(), "(told success)"},
+		"has had an effect": {named(outcome.Races, "orders"), outcome.HasHadEffect, raced("", "charges"), raced(""), "[]"},
+		"repeats":           {named(outcome.Duplicates, "orders"), "", paid("orders", "orders"), paid("orders", "parcels", "parcels"), pay + " is accepted and affects orders"},
+		"stops":             {named(outcome.Stops, "parcels"), "", refused(paid("orders"), 0, 2), paid("orders"), pay + " is accepted and affects parcels"},
+		"halfway":           {named(outcome.Stops, "parcels"), "", refused(paid("orders"), 0, 2), refused(paid(), 0, 2), "^" + refusal},
+		"a retry":           {named(outcome.Unrecorded, outcome.ARetryOf+refusal), "", refused(paid(), 0, 2), refused(paid(), 0, 1), "^" + refusal},
+		"the completed":     {named(outcome.Unrecorded, outcome.ARetryOfCompleted+refusal), "", refused(paid("orders"), 0, 2), refused(paid(), 0, 2), "^" + refusal},
+		"another user":      {ofUsers, "", raced(""), raced("session=1"), outcome.AVariant},
+		"repeats a success": {named(outcome.Duplicates, outcome.ASuccess), "", acceptedTwice(), paid("orders"), "affects the answer"},
 	} {
 		ending := outcome.Ending{Outcome: outcome.Outcome{{Diff: []string{c.diff}}}, Symptoms: []outcome.Symptom{c.symptom}}
-		usual := paid("orders", "parcels")
-		if err := (Run{c.holds, usual}).Check(ending); err != nil {
-			t.Errorf("%s: got %v for a true claim, want no error", want, err)
+		textOf := func(e outcome.Ending) string {
+			return fmt.Sprintf("^%s (%s) %q", e.Symptoms[0].Origin.Name(), e.Symptoms[0].Severity, e.Outcome[0].Diff)
 		}
-		if err := (Run{c.fails, usual}).Check(ending); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("got %v for a false claim, want an error with %q", err, want)
+		usual := paid("orders", "parcels")
+		if got := textOf(Run{c.holds, usual}.Correct(ending)); got != textOf(ending) {
+			t.Errorf("%s: got %s for the true claim %s", name, got, textOf(ending))
+		}
+		if got := textOf(Run{c.fails, usual}.Correct(ending)); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %s for a false claim, want %q", name, got, c.want)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package audit
 // The requests and the committed writes of a run.
 
 import (
-	"math"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
@@ -15,8 +14,7 @@ import (
 type Journal struct {
 	*observed.Observation
 	// Calls has all calls of the programs, which an observation has only on request.
-	Calls   []observed.Call
-	Restart observed.Restart
+	Calls []observed.Call
 	// HasGivenRival says that Service.Rivals has made a request of the race.
 	HasGivenRival bool
 }
@@ -41,28 +39,27 @@ func (j Journal) writesSince(at history.Moment) []observed.Call {
 	})
 }
 
-// fewestWrites returns how often a request of a route writes to a source, until the next step.
-func (j Journal) fewestWrites(route, source string) int {
-	fewest := math.MaxInt
-	for _, s := range j.requestsOf(route) {
-		writes := count(j.writesSince(s.Released()), writesTo(source))
-		isLater := func(next observed.Step) bool { return next.IsSent() && next.Released().Event > s.Released().Event }
-		if next := slices.IndexFunc(j.Steps, isLater); next >= 0 {
-			writes -= count(j.writesSince(j.Steps[next].Released()), writesTo(source))
-		}
-		fewest = min(fewest, writes)
+// writesOf counts those to a source from a request until the next step. It is 0 for a request that
+// was not sent.
+func (j Journal) writesOf(place history.Place, source string) int {
+	all := j.requests()
+	own := slices.IndexFunc(all, func(s observed.Step) bool { return s.Place == place })
+	if own < 0 {
+		return 0
 	}
-	return fewest
+	from := all[own].Released()
+	writes := count(j.writesSince(from), source)
+	isLater := func(next observed.Step) bool { return next.IsSent() && next.Released().Event > from.Event }
+	if next := slices.IndexFunc(j.Steps, isLater); next >= 0 {
+		writes -= count(j.writesSince(j.Steps[next].Released()), source)
+	}
+	return writes
 }
 
-func writesTo(source string) func(observed.Call) bool {
-	return func(c observed.Call) bool { return c.IsDurable && state.IsTarget(source, c.Target) }
-}
-
-// count takes a statement for as many writes as it has rows.
-func count(calls []observed.Call, selects func(observed.Call) bool) (n int) {
+// count returns the durable writes to a source. A statement is as many as it has rows.
+func count(calls []observed.Call, source string) (n int) {
 	for _, c := range calls {
-		if selects(c) {
+		if c.IsDurable && state.IsTarget(source, c.Target) {
 			n += max(1, int(c.Rows))
 		}
 	}

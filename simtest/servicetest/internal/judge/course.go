@@ -26,6 +26,9 @@ func (l *Library) course(got *observed.Observation, want scene.References) []out
 	}
 	if !got.Disturbance.HasFault {
 		all = append(all, l.otherSchedules(want.Schedules)...)
+		if want.Schedules != "" {
+			all = append(all, slices.Clone(l.Announced))
+		}
 	}
 	return slices.DeleteFunc(all, func(o outcome.Outcome) bool { return len(o) == 0 })
 }

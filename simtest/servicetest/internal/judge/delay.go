@@ -28,6 +28,15 @@ func IsAheadOfDelay(o, control outcome.Outcome) bool {
 	return slices.ContainsFunc(control, isLackedToo) && slices.ContainsFunc(control, isSpent)
 }
 
+// OfRestart takes the outcome of a control run that only restarts. It returns nil if the client has
+// noticed that, since the records that it lacks are then the work of refused steps.
+func OfRestart(control outcome.Outcome) outcome.Outcome {
+	if slices.ContainsFunc(control, isOfClient) {
+		return nil
+	}
+	return control
+}
+
 func isOfClient(d outcome.Difference) bool {
 	return slices.Contains([]outcome.Kind{outcome.OtherAnswer, outcome.NoAnswer, outcome.NotSent, outcome.FlowFails, outcome.FlowHangs}, d.Kind)
 }

@@ -22,6 +22,8 @@ type Library struct {
 	// FlowSteps counts those of the whole flow. It is 0 if there is no flow.
 	FlowSteps int
 	Hangs     Hangs
+	// Announced is the result of the function of that name.
+	Announced outcome.Outcome
 
 	references map[scene.ID][]*Reference
 	// lessons has the arguments of each call of Learn that has ignored something.
@@ -39,9 +41,6 @@ type Reference struct {
 	Samples []outcome.Sample
 	// Told has the answers of the same runs.
 	Told []outcome.Sample
-
-	// Resumed is the plain run again, from the stores that Service.SetupOnce has saved, or nil.
-	Resumed *observed.Observation
 
 	// Rival describes that of a contest, or is "".
 	Rival string
@@ -212,20 +211,6 @@ func smallest(all []outcome.Outcome) outcome.Outcome {
 		return nil
 	}
 	return slices.MinFunc(all, func(a, b outcome.Outcome) int { return len(a) - len(b) })
-}
-
-// halfway returns the states before the flow and after some of its steps, in a run that has begun
-// like got. The form is learned from final states, so it may not know a random value of the setup
-// that a later step removes. after is nil if that state is unknown.
-func (r *Reference) halfway(got *observed.Observation, steps int) (before, after *outcome.Snapshot) {
-	if !got.IsResumed || r.Resumed == nil {
-		return r.Before, r.Between[steps]
-	}
-	listing, ok := r.Resumed.Between[steps]
-	if !ok {
-		return nil, nil
-	}
-	return r.Form.Apply(r.Resumed.Before), r.Form.Apply(listing)
 }
 
 // UsualAfter returns a test for the state that the reference has after so many steps, or nil.

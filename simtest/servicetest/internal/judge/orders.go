@@ -34,6 +34,9 @@ func (r *Reference) isPossible(got *observed.Observation) bool {
 func (l *Library) againstOrders(got *observed.Observation, id scene.ID) outcome.Outcome {
 	snapshot := l.Form.Apply(got.State)
 	o := l.nearest(got, snapshot, id)
+	if len(o) > 0 && l.lacksOnlyAborted(got, snapshot, id) {
+		o = nil
+	}
 	if len(o) > 0 && isInterleaving(snapshot, l.possibleOrders(got, id)) {
 		for i := range o {
 			o[i].Anomaly = outcome.PlainOverlap
@@ -54,6 +57,23 @@ func (l *Library) againstOrders(got *observed.Observation, id scene.ID) outcome.
 		o[0] = o[0].Because("as if the requests had come in another order")
 	}
 	return o
+}
+
+// lacksOnlyAborted is for independent requests. It reports whether the state is that of an order
+// without those that an overlap has got refused, with a status that asks for a retry.
+func (l *Library) lacksOnlyAborted(got *observed.Observation, snapshot *outcome.Snapshot, id scene.ID) bool {
+	var aborted []string
+	for i, s := range got.Sent() {
+		overlaps := slices.ContainsFunc(slices.Delete(got.Sent(), i, i+1), func(other observed.Step) bool { return slices.ContainsFunc(other.Copies, s.Copies[0].Overlaps) })
+		if overlaps && s.Copies[0].Tries == 1 && observed.AsksForRetry(s.Answer.Refusal) {
+			aborted = append(aborted, s.Name)
+		}
+	}
+	survivors := len(got.Steps) - len(aborted)
+	return len(aborted) > 0 && !got.Disturbance.IsRealFault && slices.ContainsFunc(l.references[id], func(r *Reference) bool {
+		isLeft := func(d outcome.Difference) bool { return !slices.Contains(aborted, d.Source) }
+		return r.Order != nil && r.Between[survivors] != nil && len(filter(r.Form.Compare(r.Before, r.Between[survivors], snapshot), isLeft)) == 0
+	})
 }
 
 // explainStatuses says what the client has really got, if a refusal's status was not on the wire.
@@ -102,8 +122,8 @@ func (l *Library) nearest(got *observed.Observation, snapshot *outcome.Snapshot,
 	usual := l.Usual(id)
 	sent := len(got.Sent())
 	if got.Flow != nil && sent < l.FlowSteps {
-		if before, want := usual.halfway(got, sent); want != nil {
-			return l.Form.Compare(before, want, snapshot)
+		if want := usual.Between[sent]; want != nil {
+			return l.Form.Compare(usual.Before, want, snapshot)
 		}
 	}
 	var all []outcome.Outcome

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
@@ -42,7 +43,7 @@ func (l *Library) ofOverlap(got *observed.Observation, want scene.References, co
 	switch {
 	case o.IsControl:
 		return slices.Concat(all, o.otherReplies())
-	case !o.IsContest && (got.Disturbance.IsRealFault || !got.Race.Overlaps()):
+	case !o.IsContest && got.Disturbance.IsRealFault:
 		return all
 	case o.IsContest && !got.Disturbance.HasFault: // the requests have come one after the other
 		return tolerated(all)
@@ -54,6 +55,9 @@ func (l *Library) ofOverlap(got *observed.Observation, want scene.References, co
 	}
 	if left, isAborted := o.leftByAborts(); isAborted && len(left) == 0 {
 		return o.ofCleanAborts(caused)
+	}
+	if !o.IsContest && !got.Race.Overlaps() { // the rival has met work in the background
+		return all
 	}
 	if len(caused) == 0 {
 		caused = o.otherReplies()
@@ -155,7 +159,11 @@ func (o overlap) areBothToldFirst() bool {
 // does. It has then skipped a write, and has left at most a note, or a record that no order has.
 func (o overlap) hasStoodBack(r request) bool {
 	left, isKnown := o.without(r.Name)
-	return r.hasNewAnswer() && isKnown && !o.hasWorkIn(left) && o.skipsWrite()
+	isMessage := func(path string) bool { // and no total, which depends on the order
+		_, err := strconv.ParseFloat(r.told[path], 64)
+		return err != nil || !slices.ContainsFunc(r.turns, func(t turn) bool { return t.told[path] != r.turns[0].told[path] })
+	}
+	return slices.ContainsFunc(r.newFields(), isMessage) && isKnown && !o.hasWorkIn(left) && o.skipsWrite()
 }
 
 // hasWorkIn takes what one request has left.

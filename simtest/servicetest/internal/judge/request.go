@@ -150,18 +150,20 @@ func (r request) hasLost() bool {
 	return !r.Answer.IsAccepted || (r.isTurnedAwayAsSecond() && maps.Equal(r.told, second.told))
 }
 
-// hasNewAnswer reports whether its answer has a value that no order gives it. That may be a refusal
-// such as "already running", or a wrong total.
-func (r request) hasNewAnswer() bool {
+// newFields has the paths at which its answer has a value that no order gives it. That may be a
+// refusal such as "already running", or a wrong total.
+func (r request) newFields() (paths []string) {
 	for _, usual := range r.turns {
 		for _, path := range r.told.differsFrom(usual.told) {
 			if !slices.ContainsFunc(r.turns, func(t turn) bool { return t.told[path] == r.told[path] }) {
-				return true
+				paths = append(paths, path)
 			}
 		}
 	}
-	return false
+	return paths
 }
+
+func (r request) hasNewAnswer() bool { return len(r.newFields()) > 0 }
 
 func (r request) hasRetried() bool { return r.Copies[0].Tries > 1 }
 

@@ -60,8 +60,6 @@ type Observation struct {
 	Deploy               Deploy
 	// HasJumped says that the run has skipped idle time.
 	HasJumped bool
-	// IsResumed says that it has begun with the stores that Service.SetupOnce has saved.
-	IsResumed bool `json:",omitempty"`
 
 	// The other fields are set only in a reference.
 
@@ -214,17 +212,6 @@ type Disturbance struct {
 	Over time.Duration
 	// Periods has when each fault was active, and when each call was declined.
 	Periods []Period
-}
-
-// Restart is what the programs have done when they started again.
-type Restart struct {
-	HasHappened bool
-	// FollowsStartUp says that a fault has hit the first start.
-	FollowsStartUp bool
-	// Targets has that of each of their writes before their first request, and Events its index in
-	// the journal.
-	Targets []string
-	Events  []int `json:",omitempty"`
 }
 
 // Period includes both its ends.

@@ -142,9 +142,6 @@ func ContentOf(r history.Reply) string {
 // Timestamp matches a time in the format of RFC 3339, or of SQL.
 var Timestamp = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?`)
 
-// HasLogin reports whether the request has credentials or cookies.
-func (r Request) HasLogin() bool { return len(r.Header["Authorization"])+len(r.Header["Cookie"]) > 0 }
-
 var keyName = regexp.MustCompile(`(?i)idempoten[a-z]*[-_.]?(key|id|token)`)
 
 // HasKey reports whether the request has an idempotency key, in a header or in a field.

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
-	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
 
 // nameByEvents changes no class, and joins no origins.
@@ -19,8 +18,6 @@ func (t *tracer) nameByEvents(it *item) {
 		o.Effect = outcome.ARetryOfCompleted + o.Effect
 	case t.isRefusalOfRetry(it):
 		o.Effect = outcome.ARetryOf + o.Effect
-	case o.Rival == scene.AnotherUser && t.run.Contest.HasOneLogin:
-		o.Rival = outcome.AVariant
 	}
 	it.Origin = o
 }

@@ -90,18 +90,22 @@ func (t *tracer) lossOf(step int, group []*item) (l loss) {
 	if s := t.run.step(step); s.IsBroken && s.Tries > 1 && slices.ContainsFunc(own, isOfRepeat) {
 		doubled = task.Twice.Subjects()
 	}
+	isLostByCount := func(i int) bool {
+		w := task.Writes[i]
+		lacking := -t.surplus(step, w, slices.ContainsFunc(doubled, func(source string) bool { return state.IsTarget(source, w.Target) }))
+		// Of equal writes, the last ones are lost.
+		return !t.isOfOtherRequest(step, w) && lacking >= countOf(t.suspects(step, task.Writes[i:]), w.Effect)
+	}
 	for i, w := range task.Writes {
 		isTarget := func(source string) bool { return state.IsTarget(source, w.Target) }
 		twice := slices.IndexFunc(doubled, isTarget)
-		lacking := -t.surplus(step, w, twice >= 0)
-		// Of equal writes, the last ones are lost.
-		isLost := !t.isOfOtherRequest(step, w) && lacking >= countOf(t.suspects(step, task.Writes[i:]), w.Effect)
+		isLost := isLostByCount(i)
 		if twice >= 0 && !differs(doubled[twice]) {
 			isLost = true
 			l.sources = append(l.sources, doubled[twice])
 		}
 		for _, it := range own {
-			isItsWrite := t.positionOf(it) == i
+			isItsWrite := t.positionOf(it) == i && !slices.ContainsFunc(task.writesTo(it.source()), isLostByCount)
 			if isTarget(it.source()) && (isLost || (isItsWrite && (task.lacks(it) || t.neverFollows(step, i)))) {
 				isLost = true
 				l.sources = append(l.sources, it.source())
@@ -144,7 +148,7 @@ func (t *tracer) haveTriesRaced(step int) bool {
 	s := t.run.step(step)
 	retries := s.Tries - s.Copies
 	handling := slices.DeleteFunc(slices.Clone(t.task(step).Writes), func(w Write) bool { return w.InBackground || w.IsInferred })
-	isFrozen := t.ending.Cause().Kind == injection.Crash && !t.run.Restart.HasHappened
+	isFrozen := t.ending.Cause().Kind == injection.Crash && !t.run.HasRestarted
 	mayOverlap := isFrozen || t.ending.Cause().Kind == injection.SlowCall
 	if !t.run.IsPaced || !mayOverlap || retries == 0 || len(handling) == 0 {
 		return false

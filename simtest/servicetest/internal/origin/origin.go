@@ -1,8 +1,8 @@
 // Package origin traces each difference of a run to the step whose work it is, and to the effect
 // that was lost, repeated or overtaken. It has five rules:
 //
-//  0. What only a restart writes belongs to the start, and what late requests do without a fault
-//     belongs to their delay, whichever step has met the fault.
+//  0. What a control run that only restarts has too belongs to the start, and what late requests do
+//     without a fault belongs to their delay, whichever step has met the fault.
 //  1. What a step does whenever it is sent twice is due to the repeat, whichever fault has caused
 //     that.
 //  2. A record belongs to a step that writes it, and of several to one that was disturbed.
@@ -11,9 +11,8 @@
 //     repeated is an origin of its own, since each may need a fix of its own. So is the first that
 //     it has changed.
 //
-// Those rules go by the writes. The harm and the client's
-// answer then refine the name, and give the symptom its severity. Package audit checks what they
-// claim against the journal.
+// Those rules go by the writes. The harm and the client's answer then refine the name, and give the
+// symptom its severity. Package audit replaces what the journal does not bear out.
 //
 // The rules are a pure function of plain data. Before you change one, run the yardstick in this
 // package's tests, which has the failing runs of six applications, each labelled with its bug.
@@ -70,6 +69,9 @@ func (w Work) Trace(run Run, e outcome.Ending) (symptoms []outcome.Symptom) {
 		t.rankPlainOverlap(it)
 		t.tellStepsApart(it)
 		t.nameByEvents(it)
+		if it.owner >= 0 && it.owner < len(run.Steps) && run.Steps[it.owner].Route == it.Origin.Step && run.Contest == nil {
+			it.Request = run.Steps[it.owner].Name
+		}
 		isSame := func(s outcome.Symptom) bool {
 			return s.Of == it.Of && s.Origin == it.Origin && s.Coarse == it.Coarse && s.Harm == it.Harm && slices.Equal(s.Words, it.Words)
 		}
@@ -90,14 +92,11 @@ func (w Work) trace(run Run, e outcome.Ending) []*item {
 		t.describe(items)
 		return items
 	}
-	ofSteps, attachPremature := t.withoutPremature(t.withoutRestart(t.withoutDelay(items)))
+	ofSteps, attachPremature := t.withoutPremature(t.withoutDelay(t.withoutRestart(items)))
 	t.describe(items)
 	ofFaults := t.withoutRepeats(ofSteps)
 	for _, it := range ofFaults {
 		it.step = t.replacerOf(it)
-		if t.onlyStartsAdd(it) { // a fault has hit the start-up
-			it.step = start
-		}
 	}
 	for _, group := range t.bySteps(ofFaults) {
 		t.name(group)

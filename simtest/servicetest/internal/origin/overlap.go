@@ -17,8 +17,6 @@ type Contest struct {
 	Step, Rival string
 	// Held is the index of the step that is held, or that the held read follows.
 	Held int
-	// HasOneLogin says that a derived rival has the credentials of its step.
-	HasOneLogin bool `json:",omitempty"`
 }
 
 func contestOf(race *observed.Race, s scene.Scene, routes []string) *Contest {
@@ -30,7 +28,7 @@ func contestOf(race *observed.Race, s scene.Scene, routes []string) *Contest {
 	if rival == routes[0] {
 		rival = itself
 	}
-	return &Contest{Step: routes[0], Rival: rival, Held: race.Held.Place.Step, HasOneLogin: race.Held.Request.HasLogin() && !s.HasGivenRival()}
+	return &Contest{Step: routes[0], Rival: rival, Held: race.Held.Place.Step}
 }
 
 func (t *tracer) nameContest(it *item) {

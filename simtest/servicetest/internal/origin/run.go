@@ -37,6 +37,8 @@ type Run struct {
 	Point string `json:",omitempty"`
 	// FailedRead is the route of a read that a fault has hit, and that was never accepted, or "".
 	FailedRead string `json:",omitempty"`
+	// HasRestarted says that a fault has ended a program, which has started again.
+	HasRestarted bool `json:",omitempty"`
 	// CannotStart says that a program does not get through its start any more.
 	CannotStart bool `json:",omitempty"`
 	// Program names that one.
@@ -44,14 +46,19 @@ type Run struct {
 	// FailsBeforeSleep is 0 unless the flow has failed. It then has the number of its next long
 	// sleep, counted from 1.
 	FailsBeforeSleep int `json:",omitempty"`
-	// Restart is zero unless a program has started again.
-	Restart observed.Restart `json:",omitzero"`
+	Controls
+	// TellsReads says that the steps have their OfReads.
+	TellsReads bool `json:",omitempty"`
+}
+
+// Controls has what the control runs of a run have shown.
+type Controls struct {
+	// OfRestart has the differences of a run in which the same programs only restart.
+	OfRestart outcome.Outcome `json:",omitempty"`
 	// OfDelay has the clauses that a run without faults has too, if its requests are as late.
 	OfDelay []string `json:",omitempty"`
 	// IsAheadOfDelay says that the run has made a call or changed an amount which that run has not.
 	IsAheadOfDelay bool `json:",omitempty"`
-	// TellsReads says that the steps have their OfReads.
-	TellsReads bool `json:",omitempty"`
 }
 
 // Step is one of a run.

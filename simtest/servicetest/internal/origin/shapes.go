@@ -56,6 +56,7 @@ func (t *tracer) nameByScene(it *item) {
 		f = facts{cause: aFault, told: success, stored: unsynced}
 		it.Sites = []string{"no fsync"} // a program that omits it in one step seldom has it in others
 	}
+	it.owner = it.step
 	it.Origin = outcome.Origin{Shape: t.run.Shape, Step: t.run.step(it.step).Route, Effect: effectOf(it)}
 	it.Coarse = it.Origin
 	it.Code = t.writeOf(it).Code
@@ -155,7 +156,7 @@ func (t *tracer) isOverwritten(it *item) bool {
 	return isChanged && isSlow && t.run.step(it.step).Tries == 1 && slices.ContainsFunc(t.rivalsOf(it.step), isLate)
 }
 
-const itself, aSuccess, theAnswer = scene.Itself, outcome.ASuccess, "the answer"
+const itself, aSuccess, theAnswer = scene.Itself, outcome.ASuccess, outcome.TheAnswer
 
 // raced names the earlier step first. Of several rivals it takes one that writes the same source.
 func (t *tracer) raced(step int, it *item) outcome.Origin {

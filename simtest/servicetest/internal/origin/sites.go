@@ -40,6 +40,9 @@ func (h harm) sitesOfWrite() (keys []string) {
 	case outcome.NeverExpires:
 		return []string{fmt.Sprintln("key", o.Effect)}
 	case outcome.Unrecorded:
+		if path, _, hasQuery := strings.Cut(o.Step, "?"); hasQuery && h.refusal() != nil && h.step.IsRetryRefused { // one handler
+			return []string{fmt.Sprintln("refused retry", path, h.isCompleted(), strings.TrimPrefix(o.Effect, o.Step))}
+		}
 		if h.refusal() == nil || !h.step.isRefusedOutright() || h.step.IsRetryRefused || h.run.Point == "" {
 			return nil
 		}

@@ -5,6 +5,7 @@ package outline
 import (
 	"slices"
 
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 )
@@ -97,7 +98,8 @@ func (p pair) races(webhooks []string) (all []Race) {
 // told it later.
 func (p pair) usesAnswer() bool {
 	issue, isIssued := p.issue()
-	return (isIssued && issue.isOfID) || p.needs(p.later, []Step{p.earlier}, nil)
+	isWaiting := slices.Contains(p.waiting, p.later.Place) && p.earlier.Place == history.Place{Step: p.later.Place.Step - 1}
+	return isWaiting || (isIssued && issue.isOfID) || p.needs(p.later, []Step{p.earlier}, nil)
 }
 
 // isInRaces does not hold if a read lies between the two. Its assertion may end the flow there

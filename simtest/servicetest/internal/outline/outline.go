@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
@@ -20,6 +21,8 @@ type Outline struct {
 	hostReplies  []observed.HostReply
 	// renumbered and reseeded have the requests of AddRenumbered and of AddReseeded.
 	renumbered, reseeded []Step
+	// waiting has the steps of AddWaiting.
+	waiting []history.Place
 }
 
 // Step is one of a run without faults.

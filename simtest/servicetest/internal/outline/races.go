@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/window"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 )
@@ -90,9 +91,15 @@ func (o Outline) Races(ofFlow bool) (all []Race) {
 	return all
 }
 
+// AddWaiting notes a step that a run has shown to need the answer to the step before it.
+func (o *Outline) AddWaiting(step history.Place) { o.waiting = append(o.waiting, step) }
+
 // needsAnswer reports whether a step may use something that only the answer to the one before has
 // told the client.
 func (o Outline) needsAnswer(index int) bool {
+	if slices.Contains(o.waiting, o.Steps[index].Place) {
+		return true
+	}
 	known := map[string]bool{}
 	tokensOf := func(header map[string][]string, texts ...string) []string {
 		return strings.FieldsFunc(fmt.Sprint(header, texts), func(r rune) bool { return !isAlphanumeric(r) })

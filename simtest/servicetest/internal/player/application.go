@@ -25,6 +25,8 @@ type Application struct {
 	OldPrograms map[string]simtest.Program
 	// From is the deployed revision, or nil.
 	From *revision.Linked
+	// Routes is nil until they are learned.
+	Routes Routes
 
 	Setup, Flow func(context.Context, *http.Client) error
 	Requests    []Request

@@ -157,11 +157,14 @@ func (f *flow) add(r Request) (s *step, err error) {
 	case isRead && len(f.reads) >= maxReads:
 		return nil, fmt.Errorf("the flow has made %d reads, such as requests by GET, which is the limit", maxReads)
 	case isRead:
+		r.Name = "" // a redirect has the context of its step
+		r.routeOfStep = p.app.Routes.of(f.placeOfNextRead(), r)
 		s = p.newStep(r, r.nameAfter(f.requests), f.placeOfNextRead())
 		f.reads = append(f.reads, s)
 	case len(p.steps) >= MaxSteps:
 		return nil, fmt.Errorf("the flow has %d steps, which is the limit; move its first ones to Setup, or divide it", MaxSteps)
 	default:
+		r.routeOfStep = p.app.Routes.of(history.Place{Step: len(p.steps)}, r)
 		s = p.addStep(r)
 		p.workload.add(s.place.Step)
 	}

@@ -23,12 +23,20 @@ import (
 // outside is what all outside hosts of a run have seen.
 type outside struct {
 	calls []state.Record
+	// kept has what the servers among the hosts have accepted.
+	kept []keptEffect
 	// declinedAt has when each host has last declined a call.
 	declinedAt map[string]time.Duration
 	// declined has the moment of each such call.
 	declined []observed.Period
 	// reusedKeys has the sources of the calls that have repeated a key with another body.
 	reusedKeys map[string]bool
+}
+
+// keptEffect has a backend.Effect.Value.
+type keptEffect struct {
+	host  string
+	value any
 }
 
 func (o *outside) lastDecline() (at time.Duration) {
@@ -77,6 +85,7 @@ func (h *host) decide(effect backend.Effect) backend.Decision {
 		decision.Declined = h.declines()
 		if !decision.Declined {
 			h.calls = append(h.calls, effect.Record)
+			h.kept = append(h.kept, keptEffect{h.name, effect.Value})
 		}
 	})
 	return decision

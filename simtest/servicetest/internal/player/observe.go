@@ -74,7 +74,6 @@ func (p *Player) observe() *observed.Observation {
 	o.Overcome = p.overcomeHang()
 	o.Restarts = p.failedStart()
 	o.Idle = p.Idle
-	o.IsResumed = p.options.Resumes != nil
 	o.Syncs = p.Run.Syncs
 	o.Disturbance = p.disturbance()
 	o.HasJumped = p.Run.HasJumped()
@@ -152,7 +151,7 @@ func (p *Player) failedStart() *observed.Failure {
 		if p.Run.Current(role).Life >= fewestLives && p.Run.IsCrashLooping(role) {
 			return &observed.Failure{Kind: outcome.CannotStart, Subject: role, Text: clip.To(redact.Text(p.Run.LastWords(role)), 400)}
 		}
-		if p.hasRestarted(role) && p.Run.IsGone(role) && p.isUnreachable(role) { // as if main logs its error and returns
+		if slices.Contains(p.Restarted(), role) && p.Run.IsGone(role) && p.isUnreachable(role) { // as if main logs its error and returns
 			return &observed.Failure{Kind: outcome.CannotStart, Subject: role, Text: "it has exited with the status 0"}
 		}
 	}
@@ -186,7 +185,6 @@ func textOf(err error) string {
 }
 
 func (p *Player) disturbance() observed.Disturbance {
-	hasDied := func(worker string) bool { return p.hasRestarted(worker) || p.Run.IsGone(worker) }
 	isHit := p.Run.Has(history.Kills | history.Suspends | history.Corrupts)
 	periods := slices.Clone(p.outside.declined)
 	for _, fault := range p.Run.Faults {
@@ -195,7 +193,7 @@ func (p *Player) disturbance() observed.Disturbance {
 	return observed.Disturbance{
 		Periods: periods, Point: p.Run.LastPoint(), Hangs: p.Run.Has(history.Hangs), Demotes: p.Run.HasDemoted(),
 		HasFault: len(p.Run.Faults) > 0, IsRealFault: !p.Run.IsUndisturbed(),
-		HitsProcess: isHit || slices.ContainsFunc(slices.Concat(p.app.Workers()...), hasDied),
+		HitsProcess: isHit || len(p.Restarted()) > 0 || slices.ContainsFunc(slices.Concat(p.app.Workers()...), p.Run.IsGone),
 		Declined:    slices.Sorted(maps.Keys(p.outside.declinedAt)),
 		Over:        max(p.Run.Calm(), p.outside.lastDecline()),
 	}
@@ -216,7 +214,7 @@ func (p *Player) Calls(idleSince time.Duration) (all []observed.Call) {
 		if deed.Backend.Is(faultspec.Tables) {
 			call.Rows = deed.Documents
 		}
-		if p.linesOf != nil && (call.IsDurable || call.IsRead() || call.OnFile != "") {
+		if p.linesOf != nil && (call.IsDurable || call.Writes || call.IsRead() || call.OnFile != "") {
 			for _, line := range p.linesOf(deed.Event) {
 				call.Lines = append(call.Lines, outcome.Line{Path: line.Path, Number: line.Line})
 			}

@@ -83,5 +83,5 @@ type SavedStart struct {
 	began time.Time
 	// outside has the calls up to the shutdown.
 	outside *outside
-	setup   recording
+	answers []recordedAnswer
 }

@@ -93,7 +93,7 @@ func (echo) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestASavedSetupGetsEachRecordedAnswerOnce(t *testing.T) {
-	setup := &recording{network: echo{}}
+	setup := &recording{network: echo{}, hosts: noHosts{}, answers: new([]recordedAnswer)}
 	post := func(body string, want error) {
 		t.Helper()
 		response, err := (&http.Client{Transport: setup}).Post("http://api/users", "text/plain", strings.NewReader(body))

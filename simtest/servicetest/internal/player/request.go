@@ -30,7 +30,7 @@ type Request struct {
 
 	// call is nil for plain HTTP.
 	call *protocol.Call
-	// routeOfStep is set for a rival, whose path may differ.
+	// routeOfStep is the name of its place in a flow, or "". A rival has that of its step.
 	routeOfStep string
 	// isCut is that of scene.Action.
 	isCut bool
@@ -46,7 +46,7 @@ func (r Request) route() string {
 		return r.call.Name
 	}
 	if name == "" && r.Send == nil {
-		name = cmp.Or(r.Method, http.MethodGet) + " " + state.General(r.parsed().Path)
+		name = routeOf(cmp.Or(r.Method, http.MethodGet), r.parsed()).String()
 	}
 	return cmp.Or(name, "request")
 }
@@ -131,6 +131,7 @@ func (r Request) send(ctx context.Context, p *simtest.Process, replica string, j
 func requestOf(r *http.Request) (Request, error) {
 	host := r.Host
 	asked := Request{Method: r.Method, URL: r.URL.String(), Header: r.Header.Clone(), Prepare: func(sent *http.Request) { sent.Host = host }}
+	asked.Name, _ = r.Context().Value(nameKey{}).(string)
 	if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
 		asked.call = protocol.RPC(r.URL.Path, r.Header)
 		asked.Prepare = func(sent *http.Request) { sent.ProtoMajor = 2 }

@@ -17,7 +17,8 @@ func (a Application) rivalOf(step Request, recipe rival.Recipe, records []state.
 	if recipe.IsGiven {
 		other.Prepare = func(r *http.Request) {
 			step.Prepare(r)
-			a.Rivals[step.route()](r)
+			edit, _ := a.RivalFor(step.route())
+			edit(r)
 			measure(r)
 		}
 		return other
@@ -43,4 +44,13 @@ func measure(r *http.Request) {
 	if len(body) > 0 {
 		r.Body = io.NopCloser(bytes.NewReader(body))
 	}
+}
+
+// RivalFor returns the entry of Rivals for a step. A name without a query stands for all steps with
+// that path.
+func (a Application) RivalFor(route string) (edit func(*http.Request), isListed bool) {
+	if edit, isListed = a.Rivals[route]; !isListed {
+		edit, isListed = a.Rivals[WithoutQuery(route)]
+	}
+	return edit, isListed
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/traffic"
 )
@@ -24,6 +25,10 @@ type setup struct {
 	isOver bool
 	// err is that of the last try.
 	err, firstErr error
+	// servers has the hosts that keep what they accept. shown counts the effects of the first setup
+	// that they have been given.
+	servers []*backend.Host
+	shown   int
 }
 
 // secureJar also sends the cookies that are marked Secure. In production, a proxy ends TLS in front
@@ -42,7 +47,7 @@ func (s *setup) init(p *Player) {
 	s.jar = secureJar{jar}
 	if saved := p.options.Saves; saved != nil {
 		saved.began = p.Run.Start()
-		saved.outside = &p.outside
+		saved.outside = p.outside
 	}
 	if saved := p.options.Resumes; saved != nil {
 		p.outside.calls = slices.Clone(saved.outside.calls)
@@ -85,12 +90,32 @@ func (s *setup) transport() http.RoundTripper {
 	}
 	switch options := s.player.options; {
 	case options.Saves != nil:
-		options.Saves.setup = recording{network: network}
-		return &options.Saves.setup
+		options.Saves.answers = nil
+		return &recording{network: network, hosts: s, answers: &options.Saves.answers}
 	case options.Resumes != nil:
-		return &recording{answers: slices.Clone(options.Resumes.setup.answers)}
+		return &recording{hosts: s, answers: new(slices.Clone(options.Resumes.answers))}
 	}
 	return network
+}
+
+func (s *setup) countEffects() (count int) {
+	s.player.Run.Inspect(func(crashtable.Moment) { count = len(s.player.outside.kept) })
+	return count
+}
+
+func (s *setup) showEffects(count int) {
+	s.player.Run.Inspect(func(crashtable.Moment) { s.replayEffects(count) })
+}
+
+func (s *setup) replayEffects(count int) {
+	kept := s.player.options.Resumes.outside.kept
+	for ; s.shown < min(count, len(kept)); s.shown++ {
+		for _, server := range s.servers {
+			if effect := kept[s.shown]; server.Name == effect.host && server.Replay != nil {
+				server.Replay(effect.value)
+			}
+		}
+	}
 }
 
 // dialLive reaches another replica if the first one is gone for good, as a load balancer does.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -27,6 +28,8 @@ type learner struct {
 	test   Test
 	play   crashtable.Player
 	played int
+	// startsFresh keeps its runs from beginning with the saved stores.
+	startsFresh bool
 	// orders has each sequential order of today's version: those of all steps, and then those of
 	// each race.
 	orders []order
@@ -77,6 +80,9 @@ func (l *learner) playReferences() error {
 		l.entries = l.workload.Entries()
 		return nil
 	}
+	if slow, err = l.learnBeginning(slow); err != nil {
+		return err
+	}
 	if err := l.learnPace(slow); err != nil {
 		return err
 	}
@@ -86,7 +92,6 @@ func (l *learner) playReferences() error {
 	if err := l.checkWebhooks(); err != nil {
 		return err
 	}
-	l.learnFirstStart()
 	ended, err := l.learnGoingOn()
 	l.skipRaces(endsAtRace, ended)
 	if err := cmp.Or(err, l.learnRepeats(), l.learnCache()); err != nil {
@@ -231,6 +236,7 @@ func (l *learner) learnWork(slow *probe) {
 		return
 	}
 	l.surveyed = slow.Observation
+	l.Library.Announced = judge.Announced(slow.Observation, slices.Collect(maps.Keys(l.test.App.Replies)))
 	l.work = l.workOf(slow.Observation, &l.Library, &l.Approvals.Ignored)
 	if lists := l.Approvals.Ignored.Earlier(); len(lists) > 0 && l.Approvals.HasLines() {
 		l.earlier = sync.OnceValue(func() []view { return l.earlierViews(slow.Observation, lists) })
@@ -240,6 +246,7 @@ func (l *learner) learnWork(slow *probe) {
 // workOf reads from the survey what each step does, and from the repeats what it does twice.
 func (t *Table) workOf(survey *observed.Observation, library *judge.Library, ignored *outcome.Ignored) origin.Work {
 	work := origin.WorkOf(survey, t.workload.Outline, library.Form, ignored)
+	work.OfSetup = append(work.OfSetup, t.ofSetup...)
 	for step := range work.Steps {
 		id, s := t.workload.Repeat(step)
 		if twice := library.Usual(id); twice != nil && step < len(twice.Plain.Sent()) {

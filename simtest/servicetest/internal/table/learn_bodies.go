@@ -10,9 +10,6 @@ import (
 
 func (l *learner) listShortBodies(survey *probe) (entries []rows.Entry) {
 	whole := survey.Observation
-	if l.saved != nil && l.test.App.Flow != nil { // the survey has other random values of the setup
-		whole = l.usual().Resumed
-	}
 	for i, step := range l.workload.Outline.Steps {
 		e, ok := l.workload.CutShort(step)
 		if !ok || l.usual() == nil || !step.Answer.IsAccepted {

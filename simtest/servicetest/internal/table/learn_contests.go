@@ -37,7 +37,7 @@ func (l *learner) listContests(survey *observed.Observation) (entries []rows.Ent
 		others = append(others, rivals[first:]...)
 	}
 	for _, route := range slices.Sorted(maps.Keys(l.test.App.Rivals)) {
-		if !slices.Contains(routes, route) {
+		if len(named(routes, route)) == 0 {
 			return nil, invalid(fmt.Errorf("Service.Rivals has %q, but the steps of the flow are %q", redact.Text(route), routes))
 		}
 	}
@@ -72,7 +72,7 @@ const maxRivals = 32
 
 // rivalsOf swaps the roles only for a given rival. A derived one runs the same code as its step.
 func (l *learner) rivalsOf(step outline.Step, survey *observed.Observation) (all []rows.Contest) {
-	switch edit, isListed := l.test.App.Rivals[step.Route]; {
+	switch edit, isListed := l.test.App.RivalFor(step.Route); {
 	case edit != nil:
 		given := l.workload.Against(step, rival.Recipe{Name: "given", IsGiven: true})
 		all = append(all, given, given.Reversed())

@@ -26,7 +26,9 @@ type furtherRace struct {
 	entries func() []rows.Entry
 	learn   func(*learner, *furtherRace) error
 
-	library  *judge.Library
+	library *judge.Library
+	// steps is nil unless its runs begin otherwise than those of the table.
+	steps    *steps
 	prepared crashtable.Prepared
 	err      error
 }
@@ -44,7 +46,7 @@ func (l *learner) listFurtherRaces(survey *observed.Observation) (entries, tried
 	}
 	var apart []string
 	playable := 0
-	for _, r := range l.workload.Outline.FurtherRaces(l.test.App.Webhooks) {
+	for _, r := range l.workload.Outline.FurtherRaces(l.webhooks()) {
 		if l.test.App.SendsOnce && r.Held.Place == r.Rival.Place {
 			continue
 		}
@@ -57,7 +59,7 @@ func (l *learner) listFurtherRaces(survey *observed.Observation) (entries, tried
 		entries = append(entries, l.addFurther(met, playable)...)
 		l.addPromptRace(met, playable, survey)
 	}
-	for i, r := range l.workload.Outline.TriedRaces(l.test.App.Webhooks) {
+	for i, r := range l.workload.Outline.TriedRaces(l.webhooks()) {
 		tried = append(tried, l.addFurther(l.workload.Meet(r), i+1)...)
 		apart = slices.DeleteFunc(apart, func(pair string) bool { return pair == pairOf(r) })
 	}
@@ -95,18 +97,32 @@ func (l *learner) addPromptRace(r rows.Race, place int, survey *observed.Observa
 	}
 }
 
+// webhooks returns the routes that Service.Webhooks stands for.
+func (l *learner) webhooks() []string {
+	return named(l.workload.Outline.Routes(), l.test.App.Webhooks...)
+}
+
+// named returns the routes that have one of some names, with or without their query.
+func named(routes []string, names ...string) []string {
+	return slices.DeleteFunc(slices.Clone(routes), func(route string) bool {
+		return !slices.Contains(names, route) && !slices.Contains(names, player.WithoutQuery(route))
+	})
+}
+
 // checkWebhooks compares what the test has declared with what the flow sends.
 func (l *learner) checkWebhooks() error {
 	if l.test.App.Flow == nil || l.usual() == nil {
 		return nil
 	}
-	declared := l.test.App.Webhooks
+	declared := l.webhooks()
 	routes := l.workload.Outline.Routes()
 	possible, likely := l.workload.Outline.PossibleWebhooks()
-	for _, route := range declared {
-		if !slices.Contains(routes, route) {
+	for _, route := range l.test.App.Webhooks {
+		if len(named(routes, route)) == 0 {
 			return invalid(fmt.Errorf("Service.Webhooks has %q, but the flow sends only %q", redact.Text(route), routes))
 		}
+	}
+	for _, route := range declared {
 		if !slices.Contains(possible, route) {
 			l.note("not checked: that " + route + " comes early. It must have an ID that first appears in an answer of Service.Replies, " +
 				"follow that answer without a long sleep, and need no value that only the client is told")
@@ -136,7 +152,7 @@ func (l *learner) learnFurther(race *furtherRace, met *rows.Race) (err error) {
 	if err := l.chooseMeeting(met, l.toleratedVariations()[0]); err != nil {
 		return err
 	}
-	if met.IsTried && len(l.orders) == 0 {
+	if (met.IsTried && len(l.orders) == 0) || needsAnswer(l.orders) {
 		race.prepared.Omitted = "not raced, since the later request fails without the answer to the earlier one"
 		race.prepared.IsUnplayable = true
 		return nil
@@ -163,7 +179,7 @@ func (l *learner) fillLibrary(race *furtherRace, ordersOf func([]variation) ([]o
 		race.prepared.IsUnplayable = true
 	case needsForm:
 		all := append([]*judge.Reference{referenceOf(rows.InAnyOrder, l.inOrder)}, referencesOf(l.orders)...)
-		race.library.Form = race.library.Learn(&l.Approvals.Ignored, l.withStart(all)...)
+		race.library.Form = race.library.Learn(&l.Approvals.Ignored, withStart(l.startSamples, all)...)
 		race.library.LearnReplies(all...)
 	default:
 		for _, o := range l.orders {
@@ -213,9 +229,18 @@ func (l *learner) missesRace(o order) bool {
 		races := s.Place == o.race.Held.Place || s.Place == o.race.Rival.Place
 		return !races && s.Answer != usual[s.Place.Step].Answer
 	}
-	if o.Plain.Race == nil || slices.ContainsFunc(o.Plain.Sent(), isUnusual) {
-		return true
-	}
-	first, _ := o.Plain.Race.InOrder()
-	return o.race.IsTried && !first.Answer.IsAccepted
+	return o.Plain.Race == nil || slices.ContainsFunc(o.Plain.Sent(), isUnusual)
+}
+
+// needsAnswer reports whether the later request of a race is refused if it comes first, and is
+// accepted in its turn. No client sends it before it has the answer to the earlier one.
+func needsAnswer(orders []order) bool {
+	return slices.ContainsFunc(orders, func(o order) bool {
+		if o.Plain.Race == nil || o.race.IsWebhook || o.race.NeedsAnswer {
+			return false
+		}
+		earlier, later := o.race.InOrder()
+		first, _ := o.Plain.Race.InOrder()
+		return first.Place == later.Place && later.Place != earlier.Place && later.Answer.IsAccepted && !first.Answer.IsAccepted
+	})
 }

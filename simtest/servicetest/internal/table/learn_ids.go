@@ -12,23 +12,25 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
 )
 
-// learnStart takes the probes of the first order that have ended alike.
-func (l *learner) learnStart(kept []*probe) {
+// samplesOfStart takes the probes of the first order that have ended alike. It returns nil unless
+// the flow needs the IDs that a plain start generates.
+func (l *learner) samplesOfStart(kept []*probe) (all []outcome.Sample) {
 	isRenumbered := func(p *probe) bool { return p.numbers == player.GapAtStart && p.Before.Records != nil }
 	i := slices.IndexFunc(l.discarded, isRenumbered)
 	if i < 0 {
-		return
+		return nil
 	}
 	for _, p := range append(slices.Clip(kept), l.discarded[i]) {
-		l.startSamples = append(l.startSamples, outcome.Sample{Listing: p.Before, Axis: p.axis})
+		all = append(all, outcome.Sample{Listing: p.Before, Axis: p.axis})
 	}
+	return all
 }
 
 // withStart puts those samples first, since any later reference would take an ID for a constant.
-func (t *Table) withStart(references []*judge.Reference) []*judge.Reference {
-	if t.startSamples == nil {
+func withStart(samples []outcome.Sample, references []*judge.Reference) []*judge.Reference {
+	if samples == nil {
 		return references
 	}
-	start := &judge.Reference{ID: "the start", Plain: &observed.Observation{State: t.startSamples[0].Listing}, Samples: t.startSamples}
+	start := &judge.Reference{ID: "the start", Plain: &observed.Observation{State: samples[0].Listing}, Samples: samples}
 	return append([]*judge.Reference{start}, references...)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
@@ -18,13 +19,9 @@ func (l *learner) learnOrders() error {
 	l.discarded = nil
 	l.startSamples = nil
 	l.Library = judge.Library{Hangs: judge.Hangs{}}
-	variations := allVariations(l.test.App.Roles())
-	for i := range variations {
-		variations[i].records.Before = true
-	}
+	variations := l.variationsOfOrders()
 	if l.test.App.Flow != nil {
 		l.Library.FlowSteps = len(l.workload.Outline.Steps)
-		variations[0].records.Between = true
 	}
 	for _, steps := range permutations(len(l.test.App.Requests)) {
 		probes, err := l.probeAll(l.workload.Scene(rows.Each(steps)), variations)
@@ -39,24 +36,52 @@ func (l *learner) learnOrders() error {
 				l.workload.Outline.AddReseeded(probes[i].Observation)
 			}
 			if len(l.orders) == 0 {
-				l.learnStart(probes)
+				l.startSamples = l.samplesOfStart(probes)
 			}
-			variations = fewVariations
+			variations = variations[:len(fewVariations)]
 			o := orderOf(rows.InAnyOrder, probes)
 			o.Order = steps
 			l.orders = append(l.orders, o)
 		}
 	}
 	for _, race := range l.workload.Races() {
-		orders, err := l.ordersOf(l.workload.Meet(race), fewVariations)
+		orders, err := l.ordersOfNeighbours(race)
 		if err != nil {
 			return err
 		}
 		l.orders = append(l.orders, orders...)
 	}
-	l.Library.Form = l.Library.Learn(&l.Approvals.Ignored, l.withStart(referencesOf(l.orders))...)
+	l.Library.Form = l.Library.Learn(&l.Approvals.Ignored, withStart(l.startSamples, referencesOf(l.orders))...)
 	l.Library.LearnReplies(referencesOf(l.orders)...)
 	return nil
+}
+
+// variationsOfOrders asks for the states between the requests if a run can end with one of those:
+// when a flow fails, or a sender leaves it at a refusal.
+func (l *learner) variationsOfOrders() []variation {
+	app := l.test.App
+	variations := allVariations(app.Roles())
+	for i := range variations {
+		variations[i].records.Before = true
+	}
+	variations[0].records.Between = app.Flow != nil || app.SendsOnce || len(app.Final) > 0
+	return variations
+}
+
+// ordersOfNeighbours takes one of Outline.Races. If its rival turns out to need the other's answer,
+// it meets only that step's work in the background.
+func (l *learner) ordersOfNeighbours(race outline.Race) ([]order, error) {
+	orders, err := l.ordersOf(l.workload.Meet(race), fewVariations)
+	if err != nil || l.test.App.Flow == nil || !needsAnswer(orders) || len(named([]string{race.Rival.Route}, l.test.App.Webhooks...)) > 0 {
+		return orders, err
+	}
+	l.workload.Outline.AddWaiting(race.Rival.Place)
+	for _, rest := range l.workload.Races() {
+		if rest.Rival.Place == race.Rival.Place {
+			return l.ordersOf(l.workload.Meet(rest), fewVariations)
+		}
+	}
+	return nil, nil
 }
 
 // listOtherOrders leaves a scene unlisted if its reference shows that it would pass.

@@ -25,17 +25,19 @@ type probe struct {
 	variation
 	scene scene.Scene
 	*observed.Observation
-	// refusals is that of its world. It is nil if the run was read from a tape.
-	refusals func() []string
+	// refusals has those of its world. listRefusals is set only during the run, since it keeps the
+	// memory of all programs alive.
+	refusals     []string
+	listRefusals func() []string
 }
 
 // failure returns the error for a problem of the run. What the simulation has refused comes first,
 // and takes the place of the conclusion, which would blame the program.
 func (p *probe) failure(problem error, conclusion string) error {
-	if p.refusals == nil || len(p.refusals()) == 0 {
+	if len(p.refusals) == 0 {
 		return invalid(fmt.Errorf("%w%s", problem, conclusion))
 	}
-	return fmt.Errorf("%w: not simulated: %s.\nAfter that, %w", simtest.ErrInvalid, strings.Join(p.refusals(), ".\n"), problem)
+	return fmt.Errorf("%w: not simulated: %s.\nAfter that, %w", simtest.ErrInvalid, strings.Join(p.refusals, ".\n"), problem)
 }
 
 func (p *probe) options(t *Table, run *crashtable.Run) player.Options {
@@ -75,10 +77,18 @@ func (p *probe) options(t *Table, run *crashtable.Run) player.Options {
 
 func (l *learner) probeOnce(s scene.Scene, v variation) (*probe, error) {
 	p := &probe{variation: v, scene: s, Observation: &observed.Observation{}}
+	if p.start != crashtable.Saving && l.saved != nil && !l.startsFresh && s.Versions == nil {
+		p.start = crashtable.Resumed
+	}
 	l.played++
 	l.probe = p
 	defer func() { l.probe = nil }()
-	return p, l.play(v.Variation)
+	err := l.play(v.Variation)
+	if p.listRefusals != nil {
+		p.refusals = p.listRefusals()
+		p.listRefusals = nil
+	}
+	return p, err
 }
 
 // probeAll plays a scene in several variations, and returns the probes that have ended with the

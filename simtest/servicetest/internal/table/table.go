@@ -57,10 +57,9 @@ type learned struct {
 	described report
 	// warnings say why a pass would mean little.
 	warnings []string
-	// work says what each step does, so that a difference can be traced to one.
-	work origin.Work
-	// surveyed is the run that has shown that work.
-	surveyed *observed.Observation
+	steps
+	// ofSetup is that of the work in a fresh run, if the others are not.
+	ofSetup []string
 	// earlier is nil unless the test has lines that may have been printed while more was compared.
 	earlier func() []view
 	files   *diskstate.Files
@@ -93,6 +92,13 @@ type learned struct {
 	saved *player.SavedStart
 }
 
+// steps says what each step does, so that a difference can be traced to one.
+type steps struct {
+	work origin.Work
+	// surveyed is the run that has shown that work.
+	surveyed *observed.Observation
+}
+
 // Report describes the references.
 func (t *Table) Report() []string { return t.described.lines }
 
@@ -109,10 +115,11 @@ func (t *Table) build(w *simtest.World) error {
 		return err
 	}
 	test.App.From = t.workload.App.From
+	test.App.Routes = t.workload.App.Routes
 	workload := rows.Workload{App: test.App, HasHosts: len(test.App.Hosts)+len(w.Stores().Hosts()) > 0, SetupOnce: test.SetupOnce}
 	run := w.CrashTable(t.subject(test, workload))
 	if t.probe != nil {
-		t.probe.refusals = w.Stores().Refusals
+		t.probe.listRefusals = w.Stores().Refusals
 		play(w, run, test.App.AsReference(), t.probe.scene, t.probe.options(t, run))
 		return nil
 	}
@@ -120,12 +127,13 @@ func (t *Table) build(w *simtest.World) error {
 	if err != nil {
 		return err
 	}
-	r := &trial{Table: t, run: run, entry: t.entryOf(run.Scene, actions), library: &t.Library, seen: &observed.Observation{}}
+	r := &trial{Table: t, run: run, entry: t.entryOf(run.Scene, actions), library: &t.Library, steps: t.steps, seen: &observed.Observation{}}
 	if race := t.further[run.Scene]; race != nil {
 		if race.err != nil {
 			return race.err
 		}
 		r.library = race.library
+		r.steps = *cmp.Or(race.steps, &r.steps)
 	}
 	run.Staging = r.entry.Staging
 	run.MaxHold = r.entry.MaxHold
@@ -170,6 +178,7 @@ func (t *Table) sceneOf(name string) crashtable.Scene {
 	if t.saved == nil {
 		listed.Start = crashtable.Fresh
 	}
+	listed.HasOwnReferences = t.further[name] != nil
 	return listed
 }
 

@@ -22,7 +22,7 @@ type variation struct {
 	slower time.Duration
 	// numbers is when the stores' sequences leave a gap.
 	numbers player.Gap
-	// start is Fresh, but for the runs of Service.SetupOnce.
+	// start is set by probeOnce, unless it is Saving.
 	start crashtable.Start
 	// waits is the time between two steps, unless it is 0.
 	waits time.Duration
@@ -48,8 +48,14 @@ func survey(waits time.Duration) variation {
 
 const firstShift, secondShift = 97_300 * time.Millisecond, 211_700 * time.Millisecond
 
+// varied lets other random numbers begin a few milliseconds later, since a program may seed its own
+// generator with the time.
 func varied(axis outcome.Axis, seed, schedule uint64) variation {
-	return variation{Variation: crashtable.Variation{Seed: seed, Schedule: schedule}, axis: axis}
+	v := variation{Variation: crashtable.Variation{Seed: seed, Schedule: schedule}, axis: axis}
+	if axis == outcome.Random {
+		v.Shift = time.Duration(seed) * time.Millisecond
+	}
+	return v
 }
 
 func (v variation) later(shift time.Duration, idles int, slower time.Duration) variation {
@@ -71,9 +77,11 @@ var fewVariations = []variation{
 	varied(outcome.Clock, 1, 1).later(firstShift, 1, 23*time.Millisecond),
 }
 
+var latest = varied(outcome.Clock, 1, 1).later(secondShift, 3, 59*time.Millisecond)
+
 func allVariations(processes []string) []variation {
 	all := append(slices.Clone(fewVariations),
-		varied(outcome.Clock, 1, 1).later(secondShift, 3, 59*time.Millisecond),
+		latest,
 		varied(outcome.Random, 3, 1),
 		varied(outcome.Random, 4, 1).withGap(player.GapAtStart),
 	)
