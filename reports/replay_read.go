@@ -16,6 +16,7 @@ import (
 	"golang.org/x/text/transform"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 	"github.com/fencepost-sim/fencepost/reports/internal/journalfile"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -123,7 +124,7 @@ func (r *replayReader) readAll(in io.Reader) error {
 			err = r.read(number, string(line))
 		}
 		if err != nil {
-			return fmt.Errorf("line %d: %w", number, err)
+			return fmt.Errorf("line %d: %w", number, clip.Error(err))
 		}
 	}
 	if errors.Is(lines.Err(), bufio.ErrTooLong) {

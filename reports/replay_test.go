@@ -191,3 +191,21 @@ func TestThePlanOfASavedRunHasTheLimitOfAnyPlan(t *testing.T) {
 		t.Errorf("got %.200v", err)
 	}
 }
+
+func TestAnErrorQuotesOnlyAPartOfALongLine(t *testing.T) {
+	long := strings.Repeat("x", 200_000)
+	for _, line := range []string{"fault " + long, "variant " + long, "guard " + long, `workload {"` + long + `":1}`} {
+		_, err := ReadReplay(strings.NewReader("fencepost-replay 3\nseed 1\n" + line))
+		if err == nil || len(err.Error()) > 2000 || !strings.Contains(err.Error(), "line 3") {
+			t.Errorf("%.20s: got %.2100v", line, err)
+		}
+	}
+}
+
+func TestAJournalOfShortLinesIsRefusedAtItsLimit(t *testing.T) {
+	r := replayReader{}
+	r.lines.Count = journalfile.MaxEvents
+	if err := r.readEvent([]byte("{}")); err == nil || !strings.Contains(err.Error(), "limit") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -60,7 +61,10 @@ func (d datingFailures) Run(ctx context.Context, c store.Command) (store.Reply, 
 			},
 			Update: bson.D{{Key: "$set", Value: bson.D{{Key: "expiresAt", Value: bson.NewDateTimeFromTime(ended.Time().Add(d.retention))}}}},
 		})
-		return err
+		if err != nil {
+			return fmt.Errorf("%s: %w", point, err)
+		}
+		return nil
 	}
 	if err = date(protocol.RetentionAttempts, strings.TrimSuffix(c.Collection, "deliveries")+"history", "deliveryId"); err == nil {
 		err = date(protocol.RetentionDelivery, c.Collection, "_id")

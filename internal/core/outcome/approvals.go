@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
 
@@ -68,7 +69,7 @@ func (a *Approvals) Parse(text string) error {
 		}
 		verb, rest, _ := strings.Cut(content, " ")
 		if err := a.add(&line{number, strings.ToLower(verb), rest}); err != nil {
-			return fmt.Errorf("line %d: %w", number, err)
+			return fmt.Errorf("line %d: %w", number, clip.Error(err))
 		}
 	}
 	return nil

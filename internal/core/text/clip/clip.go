@@ -21,3 +21,19 @@ func FirstLine(text string) string {
 	line, _, _ := strings.Cut(text, "\n")
 	return line
 }
+
+// Error shortens the message of an error that may quote a long line. It keeps both ends, which name
+// the cause and the remedy.
+func Error(err error) error { return shortened{err} }
+
+type shortened struct{ error }
+
+func (s shortened) Unwrap() error { return s.error }
+
+func (s shortened) Error() string {
+	const head, tail = 200, 1300 // the remedy may list every kind of fault
+	if runes := []rune(s.error.Error()); len(runes) > head+tail {
+		return string(runes[:head]) + "…" + string(runes[len(runes)-tail:])
+	}
+	return s.error.Error()
+}
