@@ -133,6 +133,10 @@ func checkKept(s *State, d *Delivery) {
 
 func checkExpiry(s *State, before, after *Delivery) {
 	switch {
+	case after.kept && !after.failed():
+		s.Violate("expected only a failure to be kept for ever; saw delivery %s kept", after.ID)
+	case after.Terminal() && after.EndedAt == 0:
+		s.Violate("expected the retention of delivery %s to count from its end; saw no date for that", after.ID)
 	case before != nil && before.failed() && after.Expires == 0: // a failure is protected, or dismissed
 	case before != nil && after.Terminal() && before.Expires != 0 && after.Expires != before.Expires:
 		s.Violate("expected the expiry of delivery %s to be final; saw it changed or removed",
@@ -140,8 +144,6 @@ func checkExpiry(s *State, before, after *Delivery) {
 	case after.Expires == 0:
 	case !after.Terminal():
 		s.Violate("expected no expiry on a pending delivery; saw one on delivery %s", after.ID)
-	case after.EndedAt == 0:
-		s.Violate("expected the retention of delivery %s to count from its end; saw no date for that", after.ID)
 	default:
 		s.checked()
 		kept := time.Duration(after.Expires-after.finishedAt()) * time.Millisecond

@@ -38,21 +38,22 @@ func (p pulseLike) Run(ctx context.Context, c store.Command) (store.Reply, error
 	return p.Store.Run(ctx, c)
 }
 
-// datingFailures makes a replica give a failure and its attempts a TTL, as Pulse does.
-type datingFailures struct {
+// datingHistory makes a replica give an ended delivery and its attempts a TTL, as Pulse does.
+type datingHistory struct {
 	store.Store
 	retention time.Duration
+	report    func(error)
 }
 
-func (d datingFailures) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+func (d datingHistory) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	reply, err := d.Store.Run(ctx, c)
-	if c.Point != protocol.DeliveryFail || reply.Document == nil {
+	if c.Point != protocol.DeliveryFail && c.Point != protocol.DeliverySucceed || reply.Document == nil {
 		return reply, err
 	}
 	ended, _ := document.Get(reply.Document, "endedAt").(bson.DateTime)
-	date := func(point store.Point, collection, key string) error {
+	date := func(collection, key string) error {
 		_, err := d.Store.Run(ctx, store.Command{
-			Point: point, Kind: store.Update, Collection: collection, Multi: true,
+			Point: protocol.PulseDate, Kind: store.Update, Collection: collection, Multi: true,
 			Filter: bson.D{
 				{Key: key, Value: document.Get(reply.Document, "_id")},
 				{Key: "endedAt", Value: bson.D{{Key: "$lte", Value: ended}}},
@@ -62,15 +63,12 @@ func (d datingFailures) Run(ctx context.Context, c store.Command) (store.Reply, 
 			Update: bson.D{{Key: "$set", Value: bson.D{{Key: "expiresAt", Value: bson.NewDateTimeFromTime(ended.Time().Add(d.retention))}}}},
 		})
 		if err != nil {
-			return fmt.Errorf("%s: %w", point, err)
+			d.report(fmt.Errorf("%s: %w", protocol.PulseDate, err))
 		}
-		return nil
+		return err
 	}
-	if err = date(protocol.RetentionAttempts, strings.TrimSuffix(c.Collection, "deliveries")+"history", "deliveryId"); err == nil {
-		err = date(protocol.RetentionDelivery, c.Collection, "_id")
+	if date(strings.TrimSuffix(c.Collection, "deliveries")+"history", "deliveryId") == nil {
+		_ = date(c.Collection, "_id") // otherwise the replica deletes it
 	}
-	if err != nil {
-		return store.Reply{}, err // so that the replica reports it
-	}
-	return reply, nil
+	return reply, err
 }

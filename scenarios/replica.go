@@ -82,7 +82,7 @@ func (r replica) consume(ctx context.Context, p *sim.Process) error {
 	if r.ExpiringReplica && r.number == 0 {
 		options.ExpireUnfinished = true
 		if r.HistoryRetention >= 0 {
-			options.Store = datingFailures{p.Store(), cmp.Or(r.HistoryRetention, 7*24*time.Hour)}
+			options.Store = datingHistory{p.Store(), cmp.Or(r.HistoryRetention, 7*24*time.Hour), p.Report}
 		}
 	}
 	if r.PulseLike && r.number == 0 {

@@ -275,6 +275,30 @@ var decisiveRuns = []decisiveRun{
 			Topics: topics{{Events: 8, Together: 8, Do: scenarios.Work{SnoozeUntil: 30 * time.Minute}}},
 		},
 	},
+	{why: "an operator retries a failure that Pulse has given a TTL", workload: datedFailure},
+	{
+		why: "the removal of that TTL from the attempts arrives after the retry has succeeded", workload: datedFailure,
+		faults: []string{"late-command process=operator point=operator.retry.keep span=30s"},
+	},
+	{
+		why: "a leftover attempt gets its expiry while another delivery waits for its retry",
+		workload: scenarios.Workload{Replicas: 2, HistoryRetention: 2 * time.Second, Topics: topics{{
+			Events: 2, Options: options{Unordered: true}, Do: scenarios.Work{Time: 6 * time.Second, FailFirst: 1, Only: 2, RetryAfter: 10 * time.Minute},
+		}}},
+		faults:    []string{"stall process=any point=reconcile.attempts position=before span=4m"},
+		schedules: 10,
+	},
+	{
+		why: "only the change stream shows the late event of a dead publisher",
+		workload: scenarios.Workload{
+			Publishers: 2, ClientTimeout: scenarios.NoDeadlines, HistoryRetention: 10 * time.Minute, PublishAt: time.Second,
+			Topics: topics{{Events: 2, Pause: time.Second}},
+		},
+		faults: []string{
+			"visibility-gap process=publisher point=event.publish position=before span=40s",
+			"crash process=publisher point=event.restamp position=before span=1s",
+		},
+	},
 	{why: "many failures with a TTL wait for longer than it", workload: failuresWithTTL(8, 40*time.Minute, false)},
 	{
 		why: "the removal of a failure's TTL arrives after its retry", workload: failuresWithTTL(1, 130*time.Second, false),
@@ -284,6 +308,12 @@ var decisiveRuns = []decisiveRun{
 		why: "the removal of a failure's TTL arrives after its dismissal", workload: failuresWithTTL(1, 130*time.Second, true),
 		faults: []string{"late-command process=worker-2 point=retention.delivery span=1m"},
 	},
+}
+
+// datedFailure has two failed attempts with a TTL, which an operator retries.
+var datedFailure = scenarios.Workload{
+	ExpiringReplica: true, ReviewAt: 20 * time.Second, StayFor: time.Minute,
+	Topics: topics{{Options: options{MaxRetries: 1}, Do: scenarios.Work{FailUntil: 10 * time.Second}}},
 }
 
 var onePerPage = map[string]int{string(sizes.CollectPage): 1}

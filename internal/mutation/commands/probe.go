@@ -44,7 +44,7 @@ type Query = func(store.Command) (store.Reply, error)
 // an engine, its reports, and what only an operator sends.
 func ofProtocol(point store.Point) bool {
 	switch point {
-	case protocol.BacklogCount, protocol.HealthCheck, protocol.HistoryFind:
+	case protocol.BacklogCount, protocol.HealthCheck, protocol.HistoryFind, protocol.PulseDate:
 		return false
 	case protocol.RetryKeep, protocol.RetryAttempt:
 		return true

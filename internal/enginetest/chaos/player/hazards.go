@@ -5,6 +5,7 @@ package player
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"maps"
@@ -92,14 +93,43 @@ func (r *run) expireHistory() (deleted int64, err error) {
 		}
 		deleted += count
 	}
+	if deleted == 0 && !r.record.isForeign() {
+		deleted, err = r.awaitOwnDeletion()
+	}
 	if deleted == 0 {
-		return 0, nil
+		return 0, err
 	}
 	if err := r.whileWorkersAreDown(func() error { return nil }); err != nil {
 		return 0, err
 	}
 	_, err = r.awaitQuiet(2*r.lease(), r.recoveryLimit())
 	return deleted, err
+}
+
+// cursorTime is how long the engine's cursor may take to pass an event in an idle cluster.
+const cursorTime = 25 * time.Second
+
+// awaitOwnDeletion waits for a replica of the engine to delete a delivery, which no TTL index does,
+// and returns how many have gone.
+func (r *run) awaitOwnDeletion() (deleted int64, err error) {
+	r.record.mu.Lock()
+	prefixes := slices.Clone(r.record.prefixes)
+	r.record.mu.Unlock()
+	count := func() (stored int64) {
+		for _, prefix := range prefixes {
+			n, countErr := r.database.Collection(prefix+".deliveries").CountDocuments(r.context, bson.D{})
+			stored, err = stored+n, cmp.Or(err, countErr)
+		}
+		return stored
+	}
+	before := count()
+	for end := time.Now().Add(cursorTime); err == nil && deleted == 0 && time.Now().Before(end); deleted = before - count() {
+		sleep(r.context, time.Second)
+	}
+	if err != nil {
+		return 0, inconclusive(err)
+	}
+	return deleted, nil
 }
 
 func (r *run) deleteExpired(name string) (deleted int64, err error) {
