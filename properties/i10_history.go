@@ -124,10 +124,11 @@ func disturbs(event *journal.Event) bool {
 	return false
 }
 
-// checkPassed judges the cursor, for which the deletion of a finished delivery waits.
+// checkPassed judges the cursor while cluster time is stuck. The deletion of a delivery waits for
+// both, so it does not show that. Nobody owns the new position of a restamped event.
 func checkPassed(s *State, delivery *Delivery, undisturbedUntil time.Duration) {
 	event, subscription := s.EventOf(delivery.EventID), s.SubscriptionOf(delivery.Group, delivery.Topic)
-	if _, kept := s.retentions(delivery.Group); kept == 0 || event == nil || subscription == nil || subscription.Cursors.passed(event.Position) {
+	if s.jump == 0 || event == nil || event.First != event.Position || subscription == nil || subscription.Cursors.passed(event.Position) {
 		return
 	}
 	var grace time.Duration
