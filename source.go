@@ -9,7 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 )
 
-//go:embed faults/*.go simtest/*.go all:internal/core
+//go:embed faults/*.go simtest/*.go simtest/internal/plugin/*.go all:internal/core
 var source embed.FS
 
 func init() { overlay.HarnessSource = source }

@@ -85,7 +85,7 @@ func (s *worldSearch) Try(trial search.Trial) (runner.Attempt, error) {
 	if err != nil {
 		return runner.Attempt{}, err
 	}
-	attempt := runner.Attempt{Journal: (*journal.Journal)(report.Journal), Ineffective: report.Ineffective}
+	attempt := runner.Attempt{Journal: report.Journal, Ineffective: report.Ineffective}
 	if len(report.failures) == 0 && !report.searched.seen.accepted.any() {
 		attempt.Unreached = report.unreached()
 	}
@@ -203,7 +203,7 @@ func (s *worldSearch) printGivenPlan() {
 	for _, fault := range report.Ineffective {
 		t.Errorf("this fault of Options.Plan has no effect: %s", fault)
 	}
-	j := (*journal.Journal)(report.Journal)
+	j := report.Journal
 	printed := j != nil && slices.ContainsFunc(j.Output, func(o journal.Output) bool { return !o.Note })
 	if len(report.failures) == 0 && (printed || (j != nil && report.searched.seen.isTable.Load())) {
 		var text strings.Builder

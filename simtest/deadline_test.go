@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // As with the real driver, the error does not include the context's cause.
@@ -18,7 +19,7 @@ func TestTimedOutCommandReturnsDeadlineExceeded(t *testing.T) {
 		w.Go("a", func(ctx context.Context, p *simtest.Process) error {
 			short, stop := context.WithTimeoutCause(ctx, time.Second, cause)
 			defer stop()
-			got = p.Mongo().Ping(short, nil)
+			got = simmongo.Client(p).Ping(short, nil)
 			return nil
 		})
 		w.Finally("the error is the deadline", func() error {

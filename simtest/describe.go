@@ -26,7 +26,7 @@ import (
 // Describe formats a failure: the violation, the options that reproduce it, and the timeline. It
 // replays the failure first, and adds a warning if it does not recur every time. A failure without
 // a journal is shrunk first.
-func Describe(failure *Failure) string { return describe(coreFailure(failure)) }
+func Describe(failure *Failure) string { return describe(failure) }
 
 func describe(failure *finding.Failure) string {
 	if failure.Outcome.Journal == nil {
@@ -106,7 +106,7 @@ func countReplays(failure *finding.Failure) int {
 // failure needs no plan.
 func replayOptions(failure *finding.Failure) string {
 	seed, plan := failure.Outcome.Seed, failure.Outcome.Plan.String()
-	fields, through := fmt.Sprintf("Seed: %d", seed), ""
+	fields, unchanged := fmt.Sprintf("Seed: %d", seed), ""
 	if s, is := failure.Subject.(subject); is {
 		if s.options.Limit > 0 {
 			fields += ", Limit: " + durationLiteral(s.options.Limit)
@@ -125,27 +125,24 @@ func replayOptions(failure *finding.Failure) string {
 		if s.options.AllowPanics {
 			fields += ", AllowPanics: true"
 		}
-		if s.options.Through != nil {
-			through = ", and Through as it is now"
-		}
 		if s.options.Prepare != nil {
-			through += ", and Prepare as it is now"
+			unchanged += ", and Prepare as it is now"
 		}
 		if s.seen.accepted.any() { // the run may pass such a finding on its way
-			through += ", and Accept as it is now"
+			unchanged += ", and Accept as it is now"
 		}
 	}
 	full := failure.Outcome.Plan
 	undisturbed := faults.Plan{Scene: full.Scene, Workload: full.Workload}
 	switch {
 	case strings.Contains(plan, "`"):
-		return fmt.Sprintf("Options{%s, Plan: %q}%s", fields, plan, through)
+		return fmt.Sprintf("Options{%s, Plan: %q}%s", fields, plan, unchanged)
 	case plan == undisturbed.String() && undisturbed.Scene != "":
-		return fmt.Sprintf("This happens without any fault, with Options{%s, Plan: %q}%s.", fields, strings.TrimSpace(plan), through)
+		return fmt.Sprintf("This happens without any fault, with Options{%s, Plan: %q}%s.", fields, strings.TrimSpace(plan), unchanged)
 	case plan != "":
-		return fmt.Sprintf("Options{%s, Plan: `\n%s`}%s", fields, plan, through)
-	case fields+through != "Seed: 1":
-		return fmt.Sprintf("This happens without any fault, with Options{%s}%s.", fields, through)
+		return fmt.Sprintf("Options{%s, Plan: `\n%s`}%s", fields, plan, unchanged)
+	case fields+unchanged != "Seed: 1":
+		return fmt.Sprintf("This happens without any fault, with Options{%s}%s.", fields, unchanged)
 	}
 	return "This happens without any fault."
 }

@@ -42,11 +42,10 @@
 //
 // [World.Go] adds a process that runs ordinary Go code. It can use:
 //
-//   - MongoDB, through [Process.Mongo] or [Process.URI];
 //   - HTTP services of [World.Serve], through any http.Client;
-//   - Redis, PostgreSQL and MySQL, from the subpackages simredis, simpostgres and simmysql;
+//   - MongoDB, Redis, PostgreSQL and MySQL, from simmongo, simredis, simpostgres and simmysql;
 //   - Kafka and a mail server, from the modules simkafka and simsmtp below this package;
-//   - the event delivery engine, through [Process.Engine].
+//   - the event delivery engine, from simmongo.
 //
 // [World.Exec] runs a whole, unmodified program, with its own package variables, flags and
 // environment. Options.Isolate gives the processes of World.Go the same.
@@ -54,12 +53,9 @@
 // Call [Main] from TestMain to get the deterministic runtime, which also simulates mutexes,
 // goroutine order, randomness, clock skew, signals, sockets and, on Linux, files.
 //
-// World.Add is only for code that is written for package sim. Such code must not use the clock or
-// goroutines, nor wait for anything but the simulated world.
-//
 // # Invariants
 //
-// [World.Always] and [World.Finally] take any check, which can read the database with [Documents].
+// [World.Always] and [World.Finally] take any check, which can read the stores.
 // Helpers cover the common cases:
 //
 //   - [World.AtMostOne]: mutual exclusion, for locks and leader election;

@@ -12,6 +12,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 func TestClosingAnEngineInALiveProcessViolatesNothing(t *testing.T) {
@@ -64,7 +65,7 @@ func TestClosingAnEngineExcusesNoEarlierFailureAndNoOtherEngine(t *testing.T) {
 // swallowErrors closes one engine at once, and works with another that reports nothing.
 func swallowErrors(w *simtest.World, closeSilentEngine bool) {
 	w.Go("billing", func(ctx context.Context, p *simtest.Process) error {
-		options := p.EngineOptions(engine.Options{ConsumerGroup: "billing"})
+		options := simmongo.EngineOptions(p, engine.Options{ConsumerGroup: "billing"})
 		options.OnError = func(error) {}
 		silent, err := engine.Open(ctx, options)
 		if err != nil {
@@ -90,7 +91,7 @@ const noFaults = "# no faults"
 
 // openBilling opens an engine whose handler takes the given time, and ignores its context.
 func openBilling(ctx context.Context, p *simtest.Process, takes time.Duration) (*engine.Engine, error) {
-	eng, err := p.Engine(ctx, engine.Options{ConsumerGroup: "billing", LockTimeout: 10 * time.Second})
+	eng, err := simmongo.Engine(ctx, p, engine.Options{ConsumerGroup: "billing", LockTimeout: 10 * time.Second})
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +114,7 @@ func serveBilling(ctx context.Context, p *simtest.Process) error {
 
 // publishOnce publishes an order with an engine of its own, and returns that engine closed.
 func publishOnce(ctx context.Context, p *simtest.Process) (*engine.Engine, error) {
-	eng, err := p.Engine(ctx, engine.Options{ConsumerGroup: "shop"})
+	eng, err := simmongo.Engine(ctx, p, engine.Options{ConsumerGroup: "shop"})
 	if err != nil {
 		return nil, err
 	}
@@ -231,7 +232,7 @@ func TestMainThatReturnsLateWithItsEngineOpenViolatesNothing(t *testing.T) {
 
 // workOff opens an engine that publishes events, and handles each for the given time.
 func workOff(ctx context.Context, p *simtest.Process, group, name string, events int, takes time.Duration) error {
-	eng, err := p.Engine(ctx, engine.Options{ConsumerGroup: group})
+	eng, err := simmongo.Engine(ctx, p, engine.Options{ConsumerGroup: group})
 	if err != nil {
 		return err
 	}

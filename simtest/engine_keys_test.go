@@ -8,6 +8,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // A key is free again once its event has expired. The second event is delivered, unless the
@@ -30,7 +31,7 @@ func TestAKeyThatIsPublishedAfterItsExpiryBreaksNoInvariant(t *testing.T) {
 				handled = 0
 				w.Until(done.Load)
 				w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
-					e, err := p.Engine(ctx, engine.Options{ConsumerGroup: "shop", EventRetention: time.Minute, HistoryRetention: c.history})
+					e, err := simmongo.Engine(ctx, p, engine.Options{ConsumerGroup: "shop", EventRetention: time.Minute, HistoryRetention: c.history})
 					if err != nil {
 						return err
 					}

@@ -11,18 +11,19 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // shopWithWrite publishes an order, and handles it with a write. It passes the write's errors
 // to failed.
 func shopWithWrite(w *simtest.World, failed func(*simtest.Process)) {
 	w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
-		eng, err := p.Engine(ctx, engine.Options{ConsumerGroup: "billing"})
+		eng, err := simmongo.Engine(ctx, p, engine.Options{ConsumerGroup: "billing"})
 		if err != nil {
 			return err
 		}
 		note := func(ctx context.Context, _ engine.Event[int]) error {
-			_, err := p.Database().Collection("notes").DeleteMany(ctx, bson.M{}) // never retried
+			_, err := simmongo.Database(p).Collection("notes").DeleteMany(ctx, bson.M{}) // never retried
 			if err != nil {
 				failed(p)
 			}

@@ -11,6 +11,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // A worker charges an order and then records the payment. Check finds that a crash between the two
@@ -20,7 +21,7 @@ func ExampleCheck() {
 	simtest.Check(t, simtest.Options{}, func(w *simtest.World) {
 		charges := w.AtMostOnce("no order is charged twice")
 		w.Go("worker", func(ctx context.Context, p *simtest.Process) error {
-			paid, order := p.Database().Collection("paid"), bson.M{"_id": "order-1"}
+			paid, order := simmongo.Database(p).Collection("paid"), bson.M{"_id": "order-1"}
 			if n, err := paid.CountDocuments(ctx, order); err != nil || n > 0 {
 				return err
 			}
@@ -39,7 +40,7 @@ func ExampleExplore() {
 	report, err := simtest.Explore(singleFaults, func(w *simtest.World) {
 		times := 0 // declared outside the process, so it survives a crash
 		w.Go("worker", func(ctx context.Context, p *simtest.Process) error {
-			jobs := p.Database().Collection("jobs")
+			jobs := simmongo.Database(p).Collection("jobs")
 			if n, err := jobs.CountDocuments(ctx, bson.D{}); n > 0 || err != nil {
 				return err
 			}
@@ -74,7 +75,7 @@ func ExampleWorld_Go() {
 		begin := time.Now()
 		w.Go("worker", func(ctx context.Context, p *simtest.Process) error {
 			starts = append(starts, fmt.Sprintf("start %d at %v", p.Life(), time.Since(begin).Round(time.Second)))
-			_, err := p.Database().Collection("orders").InsertOne(ctx, bson.M{"_id": "order-1"})
+			_, err := simmongo.Database(p).Collection("orders").InsertOne(ctx, bson.M{"_id": "order-1"})
 			return err
 		})
 	})
@@ -94,14 +95,14 @@ func ExampleWorld_Always() {
 	var t exampleT // in a test, its *testing.T
 	simtest.Check(t, simtest.Options{}, func(w *simtest.World) {
 		w.Always("a user has one document", func() error {
-			if visits := simtest.Documents[bson.M](w, "visits"); len(visits) > 1 {
+			if visits := simmongo.Documents[bson.M](w, "visits"); len(visits) > 1 {
 				return fmt.Errorf("found %d", len(visits))
 			}
 			return nil
 		})
 		for _, name := range []string{"a", "b"} {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
-				_, err := p.Database().Collection("visits").UpdateOne(ctx,
+				_, err := simmongo.Database(p).Collection("visits").UpdateOne(ctx,
 					bson.M{"user": "ada"}, bson.M{"$inc": bson.M{"n": 1}}, options.UpdateOne().SetUpsert(true))
 				return err
 			})
@@ -118,7 +119,7 @@ func ExampleWorld_AtMostOne() {
 		holders := w.AtMostOne("one process holds the lock")
 		for _, name := range []string{"a", "b"} {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
-				locks := p.Database().Collection("locks")
+				locks := simmongo.Database(p).Collection("locks")
 				acquire := func() error {
 					expired := bson.M{"_id": "lock", "until": bson.M{"$lt": time.Now()}}
 					claim := bson.M{"$set": bson.M{"until": time.Now().Add(30 * time.Second)}}
@@ -171,13 +172,13 @@ func ExampleWorld_NoLostUpdate() {
 	}
 	var t exampleT // in a test, its *testing.T
 	simtest.Check(t, simtest.Options{}, func(w *simtest.World) {
-		w.Insert("accounts", account{ID: "ada"})
+		simmongo.Insert(w, "accounts", account{ID: "ada"})
 		deposits := w.NoLostUpdate("no deposit is lost", func() int64 {
-			return simtest.Documents[account](w, "accounts")[0].Balance
+			return simmongo.Documents[account](w, "accounts")[0].Balance
 		})
 		for _, name := range []string{"a", "b"} {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
-				accounts := p.Database().Collection("accounts")
+				accounts := simmongo.Database(p).Collection("accounts")
 				return deposits.Add(p, 10, func() error {
 					var current account
 					if err := accounts.FindOne(ctx, bson.M{"_id": "ada"}).Decode(&current); err != nil {

@@ -46,7 +46,7 @@ type Program struct {
 	// Args are the command-line arguments, without the program's name.
 	Args []string
 	// Env is the environment, as KEY=VALUE. Nothing is inherited from the test. Under World.Exec,
-	// [MongoURI] in a value or in Args stands for the address of the world's MongoDB.
+	// simmongo.ProgramURI in a value or in Args stands for the address of the world's MongoDB.
 	Env []string
 	// Dir is a folder of your machine, such as "..", in which a program of World.Exec starts. It
 	// can read its templates and migrations there, and a write changes only its own copy. By
@@ -103,7 +103,7 @@ func (w *World) starter(name string, program Program) (start func(*Process) erro
 		expand := func(list ...string) []string {
 			list = slices.Clone(list)
 			for i, text := range list {
-				list[i] = p.expand(text)
+				list[i] = p.plugin.Expand(text)
 			}
 			return list
 		}

@@ -109,7 +109,7 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 		start = cmp.Or(plan.Machine.Start, start.Add(startJitter(seed))).Add(hooks.Control.StartsLater)
 	}
 	time.Sleep(time.Until(start))
-	w := &World{runState: runState{explicitLimit: s.options.Limit, lease: s.options.Lease, autoLimit: ordinaryLimit, faults: plan.Faults}}
+	w := &World{explicitLimit: s.options.Limit, lease: s.options.Lease, autoLimit: ordinaryLimit, faults: plan.Faults}
 	w.start, w.isolate, w.unknownHosts = start, s.options.Isolate, &s.seen.unknownHosts
 	w.isolateAll = s.options.IsolateAll
 	w.machine = plan.Machine
@@ -134,10 +134,10 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 	w.stores = stores{world: w, kernel: kernel, seed: seed}
 	defer w.stores.each((*world.Relay).Close)
 	config := world.Config{Plan: plan, Seed: seed, Start: w.start, Limit: cmp.Or(w.explicitLimit, defaultLimit), InBubble: true, Kernel: kernel}
-	if err := w.open(config, s.options.Through); err != nil {
+	if err := w.open(config); err != nil {
 		return nil, err
 	}
-	defer w.close()
+	defer w.plugin.Close()
 	w.core.Hooks, w.core.Checks.Done, w.core.Checks.Always = hooks, w.done, w.checkAlways
 	w.core.Checks.Finally = func() { // before the remaining goroutines are released
 		w.stores.each((*world.Relay).Disconnect)
@@ -248,7 +248,7 @@ func (w *World) kernelConfig(s *simulation) simos.Config {
 			return nil
 		},
 		ServedHosts: func() []string { return slices.Sorted(maps.Keys(w.servers)) },
-		Connect:     dialMongo,
+		Connect:     dialPlugin,
 		Noted:       w.noteOfServer,
 	}
 }

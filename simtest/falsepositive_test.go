@@ -13,6 +13,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // Each case is correct code with a plan that is prone to a false positive.
@@ -38,13 +39,13 @@ func addInTransaction(w *simtest.World) {
 		ID  string `bson:"_id"`
 		Sum int64
 	}
-	w.Insert("accounts", account{"x", 0})
-	sum := w.NoLostUpdate("the sum is right", func() int64 { return simtest.Documents[account](w, "accounts")[0].Sum })
+	simmongo.Insert(w, "accounts", account{"x", 0})
+	sum := w.NoLostUpdate("the sum is right", func() int64 { return simmongo.Documents[account](w, "accounts")[0].Sum })
 	w.Go("a", func(ctx context.Context, p *simtest.Process) error {
 		return sum.Add(p, 1, func() error {
-			return p.Mongo().UseSession(ctx, func(ctx context.Context) error {
+			return simmongo.Client(p).UseSession(ctx, func(ctx context.Context) error {
 				_, err := mongo.SessionFromContext(ctx).WithTransaction(ctx, func(ctx context.Context) (any, error) {
-					return p.Database().Collection("accounts").UpdateByID(ctx, "x", bson.M{"$inc": bson.M{"sum": 1}})
+					return simmongo.Database(p).Collection("accounts").UpdateByID(ctx, "x", bson.M{"$inc": bson.M{"sum": 1}})
 				})
 				return err
 			})
@@ -53,13 +54,13 @@ func addInTransaction(w *simtest.World) {
 }
 
 func storeSession(w *simtest.World) {
-	w.Insert("jobs", bson.M{"_id": 1})
+	simmongo.Insert(w, "jobs", bson.M{"_id": 1})
 	done := w.AtLeastOnce("the job is done", "job")
 	w.Go("a", func(ctx context.Context, p *simtest.Process) error {
-		if err := p.Database().Collection("jobs").FindOne(ctx, bson.M{}).Err(); err != nil {
+		if err := simmongo.Database(p).Collection("jobs").FindOne(ctx, bson.M{}).Err(); err != nil {
 			return err
 		}
-		_, err := p.Database().Collection("sessions").InsertOne(ctx, bson.M{"expiresAt": time.Now().Add(30 * time.Minute)})
+		_, err := simmongo.Database(p).Collection("sessions").InsertOne(ctx, bson.M{"expiresAt": time.Now().Add(30 * time.Minute)})
 		if err == nil {
 			done.Did(p, "job")
 		}
@@ -68,11 +69,11 @@ func storeSession(w *simtest.World) {
 }
 
 func readSnapshots(w *simtest.World) {
-	w.Insert("other", bson.M{"_id": 1})
+	simmongo.Insert(w, "other", bson.M{"_id": 1})
 	seen := w.AtMostOnce("a document is seen")
 	saw := false
 	w.Finally("what was read is there", func() error {
-		if saw && len(simtest.Documents[bson.M](w, "c")) == 0 {
+		if saw && len(simmongo.Documents[bson.M](w, "c")) == 0 {
 			return errors.New("it is gone")
 		}
 		return nil
@@ -81,20 +82,20 @@ func readSnapshots(w *simtest.World) {
 		if p.Life() > 1 {
 			return nil
 		}
-		return p.Mongo().UseSession(ctx, func(ctx context.Context) error {
+		return simmongo.Client(p).UseSession(ctx, func(ctx context.Context) error {
 			session := mongo.SessionFromContext(ctx)
 			if err := session.StartTransaction(); err != nil {
 				return err
 			}
-			_, _ = p.Database().Collection("c").InsertOne(ctx, bson.M{"_id": 1})
+			_, _ = simmongo.Database(p).Collection("c").InsertOne(ctx, bson.M{"_id": 1})
 			_ = session.CommitTransaction(ctx)
 			return nil
 		})
 	})
 	w.Go("b", func(ctx context.Context, p *simtest.Process) error {
 		for range 5 {
-			err := p.Mongo().UseSessionWithOptions(ctx, options.Session().SetSnapshot(true), func(ctx context.Context) error {
-				return p.Database().Collection("c").FindOne(ctx, bson.M{}).Err()
+			err := simmongo.Client(p).UseSessionWithOptions(ctx, options.Session().SetSnapshot(true), func(ctx context.Context) error {
+				return simmongo.Database(p).Collection("c").FindOne(ctx, bson.M{}).Err()
 			})
 			if err == nil && !saw {
 				saw = true
@@ -115,7 +116,7 @@ func TestLockExpiredByTTLIndexViolatesExclusion(t *testing.T) {
 		holders := w.AtMostOne("one holder")
 		for _, name := range []string{"a", "b"} {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
-				locks := p.Database().Collection("locks")
+				locks := simmongo.Database(p).Collection("locks")
 				index := mongo.IndexModel{Keys: bson.M{"at": 1}, Options: options.Index().SetExpireAfterSeconds(30)}
 				if _, err := locks.Indexes().CreateOne(ctx, index); err != nil {
 					return err
@@ -166,13 +167,13 @@ func TestServerMayReportAfterSleeping(t *testing.T) {
 func TestUnmodelledCommandIsNotAViolation(t *testing.T) {
 	_, err := simtest.Explore(simtest.Options{}, func(w *simtest.World) {
 		w.Finally("there are totals", func() error {
-			if len(simtest.Documents[bson.M](w, "totals")) == 0 {
+			if len(simmongo.Documents[bson.M](w, "totals")) == 0 {
 				return errors.New("none")
 			}
 			return nil
 		})
 		w.Go("rollup", func(ctx context.Context, p *simtest.Process) error {
-			_, err := p.Database().Collection("sales").Aggregate(ctx, mongo.Pipeline{{{Key: "$merge", Value: bson.M{
+			_, err := simmongo.Database(p).Collection("sales").Aggregate(ctx, mongo.Pipeline{{{Key: "$merge", Value: bson.M{
 				"into": "totals", "whenMatched": bson.A{bson.M{"$set": bson.M{"sum": "$$new.sum"}}},
 			}}}})
 			return err

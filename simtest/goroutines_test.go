@@ -13,13 +13,14 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // This is for the race detector.
 func TestMongoIsSafeForConcurrentUse(t *testing.T) {
 	simtest.Check(t, simtest.Options{Runs: 5}, func(w *simtest.World) {
 		w.Finally("each of them has written", func() error {
-			if notes := simtest.Documents[struct{ By string }](w, "notes"); len(notes) < 6 {
+			if notes := simmongo.Documents[struct{ By string }](w, "notes"); len(notes) < 6 {
 				return fmt.Errorf("%d notes", len(notes))
 			}
 			return nil
@@ -29,7 +30,7 @@ func TestMongoIsSafeForConcurrentUse(t *testing.T) {
 				group, ctx := errgroup.WithContext(ctx)
 				for range 3 {
 					group.Go(func() error {
-						_, err := p.Database().Collection("notes").InsertOne(ctx, bson.M{"by": name})
+						_, err := simmongo.Database(p).Collection("notes").InsertOne(ctx, bson.M{"by": name})
 						return err
 					})
 				}
@@ -45,7 +46,7 @@ func TestCrashNeverYieldsAnEmptyResult(t *testing.T) {
 	for _, point := range []string{"driver.find", "http.bank.example"} {
 		var empty, deferred atomic.Int64
 		violations := runPlan(t, "fault crash process=a point="+point+" position=before occurrence=1 span=5s", func(w *simtest.World) {
-			w.Insert("accounts", bson.M{"_id": "a"})
+			simmongo.Insert(w, "accounts", bson.M{"_id": "a"})
 			w.Serve("bank.example", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 			w.Go("a", func(ctx context.Context, p *simtest.Process) error {
 				done := make(chan error, 1)
@@ -56,7 +57,7 @@ func TestCrashNeverYieldsAnEmptyResult(t *testing.T) {
 					group.Go(func() error {
 						defer deferred.Add(1)
 						time.Sleep(time.Second)
-						return p.Database().Collection("accounts").FindOne(context.Background(), bson.M{}).Decode(&account)
+						return simmongo.Database(p).Collection("accounts").FindOne(context.Background(), bson.M{}).Decode(&account)
 					})
 					group.Go(func() (err error) {
 						response, err = p.HTTPClient().Get("http://bank.example/")
@@ -97,7 +98,7 @@ func TestLoopsEndAfterTheRun(t *testing.T) {
 					go func() {
 						defer ended.Add(1)
 						for {
-							_ = p.Mongo().Ping(context.Background(), nil)
+							_ = simmongo.Client(p).Ping(context.Background(), nil)
 							together = together || used
 							used = true
 							for range 100 { // lets any other goroutine run

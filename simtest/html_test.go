@@ -21,11 +21,11 @@ func TestAFailureNamesItsPage(t *testing.T) {
 	defer func() { *reportDir = folder }()
 	report, err := Explore(Options{}, func(w *World) {
 		w.Go("a", func(ctx context.Context, p *Process) error {
-			_, err := p.Database().Collection("orders").InsertOne(ctx, bson.D{{Key: "_id", Value: 1}})
+			_, err := Mongo.Database(p).Collection("orders").InsertOne(ctx, bson.D{{Key: "_id", Value: 1}})
 			return err
 		})
 		w.Finally("nothing is ordered", func() error {
-			if len(w.Documents("orders")) > 0 {
+			if len(Mongo.Documents(w, "orders")) > 0 {
 				return errors.New("there is an order")
 			}
 			return nil
@@ -36,7 +36,7 @@ func TestAFailureNamesItsPage(t *testing.T) {
 	}
 	failure := report.Failures[0].Shrink()
 	failure.Outcome.Journal.Output = []journal.Output{{Before: 1, Process: 1, Text: "<b>dials mongodb://a:secret@db\n"}}
-	output := checkID{test: "TestOrders/one", number: 1}.writeReport(new(runner.Explain(failure.Core())), nil)
+	output := checkID{test: "TestOrders/one", number: 1}.writeReport(new(runner.Explain(failure)), nil)
 	path := strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(output), "report"))
 	if !strings.HasSuffix(path, "TestOrders-one-nothing-is-ordered.html") {
 		t.Errorf("got %q", output)

@@ -42,7 +42,7 @@ func TestAPlanThatFailedIsKeptAndTriedFirst(t *testing.T) {
 		lives := 0
 		w.Go("a", func(ctx context.Context, p *Process) error {
 			lives++
-			_, err := p.Database().Collection("notes").InsertOne(ctx, map[string]any{"x": 1})
+			_, err := Mongo.Database(p).Collection("notes").InsertOne(ctx, map[string]any{"x": 1})
 			return err
 		})
 		w.Finally("nobody dies", func() error {

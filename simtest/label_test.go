@@ -11,6 +11,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // The panic ends the program, so the test runs itself in a child process.
@@ -21,7 +22,7 @@ func TestAPanicOfAGoroutineShowsThePlan(t *testing.T) {
 		runPlan(t, plan, func(w *simtest.World) {
 			w.Go("a", func(ctx context.Context, p *simtest.Process) error {
 				go func() { panic("nobody recovers") }()
-				_, err := p.Database().Collection("c").InsertOne(ctx, bson.M{})
+				_, err := simmongo.Database(p).Collection("c").InsertOne(ctx, bson.M{})
 				return err
 			})
 		})

@@ -75,7 +75,9 @@ func TestFaultsOutlastLeasesInEveryEncoding(t *testing.T) {
 		}, 0, []time.Duration{injection.ShortSpan, 5 * time.Minute, 45 * time.Second}},
 	} {
 		report, err := Explore(Options{Plan: "schedule listed"}, func(w *World) {
-			w.Go("a", func(ctx context.Context, p *Process) error { return row.call(ctx, p.Database().Collection("c")) })
+			w.Go("a", func(ctx context.Context, p *Process) error {
+				return row.call(ctx, Mongo.Database(p).Collection("c"))
+			})
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -83,7 +85,7 @@ func TestFaultsOutlastLeasesInEveryEncoding(t *testing.T) {
 		if row.want == nil {
 			row.want = []time.Duration{injection.ShortSpan, 12*time.Minute + 30*time.Second}
 		}
-		if got := faultSpans(report.Journal.Core(), row.configured); !slices.Equal(got, row.want) {
+		if got := faultSpans(report.Journal, row.configured); !slices.Equal(got, row.want) {
 			t.Errorf("%s: got %v, want %v", name, got, row.want)
 		}
 	}
@@ -102,12 +104,12 @@ func TestARunWaitsForLongLeases(t *testing.T) {
 	} {
 		const crash = "fault crash process=a point=driver.findAndModify position=after occurrence=1 span=5s"
 		report, err := Explore(Options{Plan: crash, Limit: row.limit}, func(w *World) {
-			w.Insert("jobs", bson.M{"_id": "a", "until": time.Time{}})
+			Mongo.Insert(w, "jobs", bson.M{"_id": "a", "until": time.Time{}})
 			done := w.AtLeastOnce("the job is done", "a job")
 			w.Go("a", func(ctx context.Context, p *Process) error {
 				for ctx.Err() == nil {
 					free, take := bson.M{"until": bson.M{"$lt": time.Now()}}, bson.M{"$set": bson.M{"until": time.Now().Add(row.lease)}}
-					err := p.Database().Collection("jobs").FindOneAndUpdate(ctx, free, take).Err()
+					err := Mongo.Database(p).Collection("jobs").FindOneAndUpdate(ctx, free, take).Err()
 					if err == nil {
 						done.Did(p, "a job")
 						return nil

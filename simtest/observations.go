@@ -88,7 +88,7 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 	o.pidHosts.Store(new(kernel.PIDHosts()))
 	o.likelyCause.Store(new(kernel.LikelyNondeterminism()))
 	o.atomicHosts.Store(new(kernel.AtomicHosts()))
-	o.unusedURI.Store(w.hasUnusedURI())
+	o.unusedURI.Store(w.plugin.HasUnusedURI())
 	hosts, loopback := kernel.Missing()
 	if !isFaultFree(plan) {
 		loopback = nil // a fault may have kept the process from listening
@@ -105,11 +105,11 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 func (o *observations) dialWarning() string {
 	if unknown := o.unknownHosts.List(); len(unknown) > 0 {
 		return "a process dialed " + strings.Join(unknown, ", ") + ", which the simulated network does not have: " +
-			"use p.URI() for MongoDB, simredis or simpostgres for those stores, " +
+			"use simmongo, simredis or simpostgres for those stores, " +
 			"and add other hosts with World.Go or World.Serve"
 	}
 	if o.unusedURI.Load() && !simos.Available() {
-		return "a connection string of p.URI could not be dialed: " + addMain + ", or give the client p.Dialer()"
+		return "a connection string of simmongo.URI could not be dialed: " + addMain + ", or give the client simmongo.Dialer()"
 	}
 	return ""
 }

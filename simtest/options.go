@@ -72,9 +72,6 @@ type Options struct {
 	// stores, or one of its processes that has left files outside /tmp. It must not open an engine
 	// or a guard, since their invariants judge a whole history.
 	Prepare func(w *World)
-	// Through, if set, supplies the Store through which each process's engine reaches the database;
-	// see [sim.Config].
-	Through through
 
 	// Long continues a complete search with random plans until Budget is spent.
 	// Default FENCEPOST_LONG.

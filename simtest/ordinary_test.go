@@ -14,6 +14,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // lock takes a lease of 30 s on a document, and works for 10 s.
@@ -22,7 +23,7 @@ func lock(fenced bool) func(w *simtest.World) {
 		holders := w.AtMostOne("at most one holds the lock")
 		for _, name := range []string{"a", "b"} {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
-				locks := p.Database().Collection("locks")
+				locks := simmongo.Database(p).Collection("locks")
 				for {
 					now := time.Now()
 					free := bson.M{"_id": "lock", "until": bson.M{"$lt": now}}
@@ -84,7 +85,7 @@ func TestVacuousWorldsAreRejected(t *testing.T) {
 	hold := func(w *simtest.World) { w.Finally("all is well", func() error { return nil }) }
 	for want, build := range map[string]func(*simtest.World){
 		"there is no invariant": func(w *simtest.World) {
-			w.Go("a", func(ctx context.Context, p *simtest.Process) error { return p.Mongo().Ping(ctx, nil) })
+			w.Go("a", func(ctx context.Context, p *simtest.Process) error { return simmongo.Client(p).Ping(ctx, nil) })
 		},
 		"no process called": func(w *simtest.World) {
 			hold(w)
@@ -93,7 +94,7 @@ func TestVacuousWorldsAreRejected(t *testing.T) {
 		"a keeps failing, even without faults; the last error, of a: no configuration": func(w *simtest.World) {
 			hold(w)
 			w.Go("a", func(ctx context.Context, p *simtest.Process) error {
-				return errors.Join(p.Mongo().Ping(ctx, nil), errors.New("no configuration"))
+				return errors.Join(simmongo.Client(p).Ping(ctx, nil), errors.New("no configuration"))
 			})
 		},
 	} {
@@ -113,7 +114,7 @@ func TestAProcessMayNeedSeveralStarts(t *testing.T) {
 		_, err := simtest.Explore(simtest.Options{Runs: simtest.NoRuns, Budget: time.Millisecond}, func(w *simtest.World) {
 			w.Finally("all is well", func() error { return nil })
 			w.Go("a", func(ctx context.Context, p *simtest.Process) error {
-				if err := p.Mongo().Ping(ctx, nil); err != nil || p.Life() < 5 {
+				if err := simmongo.Client(p).Ping(ctx, nil); err != nil || p.Life() < 5 {
 					return errors.Join(err, errors.New("not ready"))
 				}
 				proceed(ctx)
@@ -157,7 +158,7 @@ func TestInvariantWithoutReportsIsRejected(t *testing.T) {
 			_, err := simtest.Explore(simtest.Options{Runs: simtest.NoRuns}, func(w *simtest.World) {
 				report := declare(w)
 				w.Go("a", func(ctx context.Context, p *simtest.Process) error {
-					err := p.Mongo().Ping(ctx, nil)
+					err := simmongo.Client(p).Ping(ctx, nil)
 					if reports && p.Life() > 1 { // in some runs only
 						report(p)
 					}
@@ -175,13 +176,13 @@ func TestInvariantWithoutReportsIsRejected(t *testing.T) {
 func TestUnreachableURIIsExplained(t *testing.T) {
 	skipUnderRuntime(t)
 	for name, connected := range map[string]func(p *simtest.Process) *options.ClientOptions{
-		"":               func(p *simtest.Process) *options.ClientOptions { return options.Client().SetDialer(p.Dialer()) },
+		"":               func(p *simtest.Process) *options.ClientOptions { return options.Client().SetDialer(simmongo.Dialer()) },
 		"simtest.Main(m": func(*simtest.Process) *options.ClientOptions { return options.Client().SetDialer(&net.Dialer{}) },
 	} {
 		report, err := simtest.Explore(simtest.Options{Runs: simtest.NoRuns}, func(w *simtest.World) {
 			pinged := w.AtMostOnce("pinged once")
 			w.Go("a", func(ctx context.Context, p *simtest.Process) error {
-				client, err := mongo.Connect(connected(p).ApplyURI(p.URI()))
+				client, err := mongo.Connect(connected(p).ApplyURI(simmongo.URI(p)))
 				if err != nil {
 					return err
 				}
@@ -205,11 +206,11 @@ func TestUnreachableURIIsExplained(t *testing.T) {
 
 func TestFinallyViolationTakesPrecedenceOverTimeout(t *testing.T) {
 	report, err := simtest.Explore(simtest.Options{}, func(w *simtest.World) {
-		w.Until(func() bool { return len(simtest.Documents[struct{}](w, "orders")) == 4 })
+		w.Until(func() bool { return len(simmongo.Documents[struct{}](w, "orders")) == 4 })
 		w.Finally("no order is lost", func() error { return errors.New("one is") })
 		w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
 			for n := range 3 {
-				if _, err := p.Database().Collection("orders").InsertOne(ctx, bson.M{"_id": n}); err != nil {
+				if _, err := simmongo.Database(p).Collection("orders").InsertOne(ctx, bson.M{"_id": n}); err != nil {
 					return err
 				}
 			}

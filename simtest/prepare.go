@@ -22,6 +22,7 @@ import (
 	store "github.com/fencepost-sim/fencepost/internal/core/world/backend"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+	"github.com/fencepost-sim/fencepost/simtest/internal/plugin"
 )
 
 // preparationSeed is fixed, so that a printed seed and plan replay whatever the search's seed was.
@@ -39,7 +40,7 @@ type preparation struct {
 
 	end       time.Time
 	disks     map[string]*simdisk.Image // by process
-	documents func(*World) error        // restores those of MongoDB
+	documents func(plugin.World) error  // restores those of MongoDB
 	stores    map[string]store.Restore  // by address
 	limits    []notes.Note
 }
@@ -204,7 +205,7 @@ func (p *preparation) save(w *World) (err error) {
 		}
 		return fmt.Errorf("a main function had not succeeded after %v, and no World.Until says when the work is done%s", w.limit(), clues)
 	}
-	p.end, p.limits, p.documents = time.Now(), w.limits, w.saveDocuments()
+	p.end, p.limits, p.documents = time.Now(), w.limits, w.plugin.Save()
 	p.disks, err = w.storage.Images()
 	return err
 }
@@ -212,7 +213,7 @@ func (p *preparation) save(w *World) (err error) {
 // restore precedes the test's build function, which can therefore change what was prepared.
 func (p *preparation) restore(w *World) {
 	w.limits = append(w.limits, p.limits...)
-	err := p.documents(w)
+	err := p.documents(w.plugin)
 	load := func() {
 		for _, host := range slices.Sorted(maps.Keys(p.disks)) {
 			err = errors.Join(err, w.storage.Disk(host).Load(p.disks[host]))

@@ -7,16 +7,16 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+	"github.com/fencepost-sim/fencepost/simtest/internal/plugin"
 )
 
-// Process is the handle that [World.Go] passes to a main function. It provides the process's
-// clients. Each restart gets a new one.
+// Process is the handle that [World.Go] passes to a main function. Each restart gets a new one.
 type Process struct {
 	world       *World
 	core        *world.Process
 	incarnation int
 	contact     *world.Instance
-	clients
+	plugin      plugin.Process
 }
 
 // Go adds a process whose main function is ordinary Go: goroutines, timers, contexts and channels

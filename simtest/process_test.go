@@ -13,6 +13,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // runPlan runs one plan and returns the messages of its violations.
@@ -34,7 +35,7 @@ func TestCrashedProcessHasNoFurtherEffects(t *testing.T) {
 	violations := runPlan(t, "fault crash process=a point=driver.insert position=after occurrence=1", func(w *simtest.World) {
 		done := w.AtMostOnce("nothing is done")
 		w.Go("a", func(ctx context.Context, p *simtest.Process) error {
-			c := p.Database().Collection("c")
+			c := simmongo.Database(p).Collection("c")
 			go func() {
 				time.Sleep(time.Second)
 				done.Did(p, "told")
@@ -52,7 +53,7 @@ func TestCrashedProcessHasNoFurtherEffects(t *testing.T) {
 			return nil
 		})
 		w.Finally("one document", func() error {
-			if n := len(w.Documents("c")); n != 1 {
+			if n := len(simmongo.Documents[bson.D](w, "c")); n != 1 {
 				return fmt.Errorf("%d documents", n)
 			}
 			return nil
@@ -70,7 +71,7 @@ func TestCrashedIncarnationGetsNoNewClient(t *testing.T) {
 		w.Go("a", func(ctx context.Context, p *simtest.Process) error {
 			go func() {
 				time.Sleep(10 * time.Second)
-				_, _ = p.Database().Collection("c").InsertOne(context.Background(), bson.M{"life": p.Life()})
+				_, _ = simmongo.Database(p).Collection("c").InsertOne(context.Background(), bson.M{"life": p.Life()})
 			}()
 			response, err := p.HTTPClient().Get("http://bank.example/")
 			if err != nil {
@@ -80,7 +81,7 @@ func TestCrashedIncarnationGetsNoNewClient(t *testing.T) {
 			return response.Body.Close()
 		})
 		w.Finally("only the second life writes", func() error {
-			if all := simtest.Documents[struct{ Life int }](w, "c"); len(all) != 1 || all[0].Life != 2 {
+			if all := simmongo.Documents[struct{ Life int }](w, "c"); len(all) != 1 || all[0].Life != 2 {
 				return fmt.Errorf("%v", all)
 			}
 			return nil
@@ -103,14 +104,14 @@ func TestFrozenProcessSendsNothing(t *testing.T) {
 			w.Go("a", func(ctx context.Context, p *simtest.Process) error {
 				for i := range 10 {
 					short, stop := context.WithTimeout(ctx, 5*time.Second)
-					_, _ = p.Database().Collection("c").InsertOne(short, bson.D{{Key: "_id", Value: i}})
+					_, _ = simmongo.Database(p).Collection("c").InsertOne(short, bson.D{{Key: "_id", Value: i}})
 					stop()
 					time.Sleep(time.Second)
 				}
 				return nil
 			})
 			w.Always("documents are counted", func() error {
-				if n := len(w.Documents("c")); n > seen {
+				if n := len(simmongo.Documents[bson.D](w, "c")); n > seen {
 					longest, last, seen = max(longest, w.Now()-last), w.Now(), n
 				}
 				return nil
@@ -174,16 +175,16 @@ func TestGoroutinesStopWhenMainFails(t *testing.T) {
 			}
 			go func() {
 				for i := range 100 {
-					_, _ = p.Database().Collection("jobs").InsertOne(context.Background(), bson.M{"_id": i})
+					_, _ = simmongo.Database(p).Collection("jobs").InsertOne(context.Background(), bson.M{"_id": i})
 				}
 			}()
-			if err := p.Mongo().Ping(ctx, nil); err != nil {
+			if err := simmongo.Client(p).Ping(ctx, nil); err != nil {
 				return err
 			}
 			return errors.New("no configuration")
 		})
 		w.Finally("few jobs are written", func() error {
-			if n := len(w.Documents("jobs")); n == 0 || n > 10 {
+			if n := len(simmongo.Documents[bson.D](w, "jobs")); n == 0 || n > 10 {
 				return fmt.Errorf("%d are", n)
 			}
 			return nil
@@ -201,11 +202,11 @@ func TestTimersFireDuringBusyPolling(t *testing.T) {
 		var found time.Duration
 		began := time.Now()
 		w.Go("a", func(ctx context.Context, p *simtest.Process) error {
-			_, err := p.Database().Collection("c").InsertOne(ctx, bson.M{})
+			_, err := simmongo.Database(p).Collection("c").InsertOne(ctx, bson.M{})
 			return err
 		})
 		w.Go("b", func(ctx context.Context, p *simtest.Process) error {
-			for ctx.Err() == nil && p.Database().Collection("c").FindOne(ctx, bson.M{}).Err() != nil {
+			for ctx.Err() == nil && simmongo.Database(p).Collection("c").FindOne(ctx, bson.M{}).Err() != nil {
 			}
 			found = time.Since(began)
 			return nil
@@ -235,7 +236,7 @@ func TestSlowServerBlocksOnlyItsClients(t *testing.T) {
 			}))
 			seconds := func(p *simtest.Process, name string) {
 				for i := range 8 {
-					_, _ = p.Database().Collection("seconds").InsertOne(context.Background(),
+					_, _ = simmongo.Database(p).Collection("seconds").InsertOne(context.Background(),
 						bson.M{"_id": fmt.Sprint(name, i), "at": time.Since(began).Round(time.Second)})
 					time.Sleep(time.Second)
 				}
@@ -270,7 +271,7 @@ func TestSlowServerBlocksOnlyItsClients(t *testing.T) {
 				return nil
 			})
 			w.Finally("nobody waits for the bank but who wants to", func() error {
-				all := simtest.Documents[struct{ At time.Duration }](w, "seconds")
+				all := simmongo.Documents[struct{ At time.Duration }](w, "seconds")
 				if want := map[string]int{"schedule listed": 16, crash: 8}[plan]; len(all) != want {
 					return fmt.Errorf("%d times, not %d", len(all), want)
 				}
@@ -340,7 +341,7 @@ func TestProcessRestartsAfterPanicOrError(t *testing.T) {
 			case 2:
 				return errors.New("not yet")
 			}
-			return p.Mongo().Ping(ctx, nil)
+			return simmongo.Client(p).Ping(ctx, nil)
 		})
 		w.Finally("three lives", func() error {
 			if lives != 3 || w.Now() > 3*time.Second {
@@ -357,10 +358,10 @@ func TestProcessRestartsAfterPanicOrError(t *testing.T) {
 // Main returns right after it satisfies the condition, later than the default limit.
 func TestUntilIsCheckedAfterTheLastProcessExits(t *testing.T) {
 	report, err := simtest.Explore(simtest.Options{Plan: "schedule listed", Limit: 4 * time.Hour}, func(w *simtest.World) {
-		w.Until(func() bool { return len(simtest.Documents[bson.D](w, "jobs")) == 1 })
+		w.Until(func() bool { return len(simmongo.Documents[bson.D](w, "jobs")) == 1 })
 		w.Go("a", func(ctx context.Context, p *simtest.Process) error {
 			time.Sleep(10 * time.Minute)
-			_, err := p.Database().Collection("jobs").InsertOne(ctx, bson.D{})
+			_, err := simmongo.Database(p).Collection("jobs").InsertOne(ctx, bson.D{})
 			return err
 		})
 	})

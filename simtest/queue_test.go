@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,11 +20,11 @@ import (
 func queue(w *World) {
 	done := w.AtMostOnce("each job is done once")
 	for _, id := range []string{"job-1", "job-2", "job-3", "job-4", "job-5", "job-6", "job-7", "job-8"} {
-		w.Insert("jobs", bson.D{{Key: "_id", Value: id}, {Key: "state", Value: "new"}, {Key: "until", Value: time.Time{}}})
+		Mongo.Insert(w, "jobs", bson.D{{Key: "_id", Value: id}, {Key: "state", Value: "new"}, {Key: "until", Value: time.Time{}}})
 	}
 	left := func() (n int) {
-		for _, job := range Documents[struct{ State string }](w, "jobs") {
-			if job.State != "done" {
+		for _, job := range Mongo.Documents(w, "jobs") {
+			if !slices.Contains(job, bson.E{Key: "state", Value: "done"}) {
 				n++
 			}
 		}
@@ -32,7 +33,7 @@ func queue(w *World) {
 	w.Until(func() bool { return left() == 0 })
 	for _, name := range []string{"worker-1", "worker-2"} {
 		w.Go(name, func(ctx context.Context, p *Process) error {
-			jobs := p.Database().Collection("jobs")
+			jobs := Mongo.Database(p).Collection("jobs")
 			for ctx.Err() == nil {
 				free := bson.M{"state": bson.M{"$ne": "done"}, "until": bson.M{"$lt": time.Now()}}
 				claim := bson.M{"$set": bson.M{"owner": name, "until": time.Now().Add(time.Minute)}}

@@ -9,6 +9,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 func inSequence(steps ...func() error) error {
@@ -25,9 +26,9 @@ func inSequence(steps ...func() error) error {
 func TestFaultsAreInjectedIntoRecoveryCode(t *testing.T) {
 	for _, marksFirst := range []bool{true, false} {
 		report, err := simtest.Explore(simtest.Options{Runs: 20, Budget: time.Minute}, func(w *simtest.World) {
-			w.Insert("transfers", bson.M{"_id": "t", "state": "new"})
+			simmongo.Insert(w, "transfers", bson.M{"_id": "t", "state": "new"})
 			w.Go("bank", func(ctx context.Context, p *simtest.Process) error {
-				transfers := p.Database().Collection("transfers")
+				transfers := simmongo.Database(p).Collection("transfers")
 				to := func(from, state string) error {
 					_, err := transfers.UpdateOne(ctx, bson.M{"_id": "t", "state": from}, bson.M{"$set": bson.M{"state": state}})
 					return err
@@ -37,7 +38,7 @@ func TestFaultsAreInjectedIntoRecoveryCode(t *testing.T) {
 					return err
 				}
 				payBack := func() error {
-					_, err := p.Database().Collection("payments").InsertOne(ctx, bson.M{})
+					_, err := simmongo.Database(p).Collection("payments").InsertOne(ctx, bson.M{})
 					return err
 				}
 				markBroken := func() error { return to("begun", "broken") }
@@ -52,7 +53,7 @@ func TestFaultsAreInjectedIntoRecoveryCode(t *testing.T) {
 				return nil
 			})
 			w.Finally("what was broken off is paid back", func() error {
-				if simtest.Documents[struct{ State string }](w, "transfers")[0].State == "broken" && len(w.Documents("payments")) == 0 {
+				if simmongo.Documents[struct{ State string }](w, "transfers")[0].State == "broken" && len(simmongo.Documents[bson.D](w, "payments")) == 0 {
 					return errors.New("it is not")
 				}
 				return nil

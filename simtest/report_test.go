@@ -16,7 +16,7 @@ import (
 func insertsANote(w *World) {
 	w.Never("nothing")
 	w.Go("a", func(ctx context.Context, p *Process) error {
-		_, err := p.Database().Collection("notes").InsertOne(ctx, map[string]any{"x": 1})
+		_, err := Mongo.Database(p).Collection("notes").InsertOne(ctx, map[string]any{"x": 1})
 		return err
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/readpref"
 
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // TestASecondaryMayLag reads an order that was just written. A read that goes to a secondary can
@@ -28,7 +29,7 @@ func TestASecondaryMayLag(t *testing.T) {
 		text, err := explore(t, simtest.Options{Runs: 10}, func(w *simtest.World) {
 			var missed error
 			w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
-				orders := p.Database().Collection("orders", options.Collection().SetReadPreference(row.preference))
+				orders := simmongo.Database(p).Collection("orders", options.Collection().SetReadPreference(row.preference))
 				work := func(ctx context.Context) error {
 					paid, upsert := bson.M{"$set": bson.M{"paid": true}}, options.UpdateOne().SetUpsert(true)
 					if _, err := orders.UpdateOne(ctx, bson.M{"_id": 1}, paid, upsert); err != nil {
@@ -43,7 +44,7 @@ func TestASecondaryMayLag(t *testing.T) {
 				if !row.session {
 					return work(ctx)
 				}
-				return p.Mongo().UseSession(ctx, work)
+				return simmongo.Client(p).UseSession(ctx, work)
 			})
 			w.Always("an order that was stored is found", func() error { return missed })
 		})

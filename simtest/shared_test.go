@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // The processes share a counter without a lock, as tests often do. The race detector must not
@@ -16,7 +17,7 @@ func TestProcessesMayShareVariables(t *testing.T) {
 		for _, name := range []string{"a", "b", "c"} {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
 				for range 50 {
-					if err := p.Mongo().Ping(ctx, nil); err != nil {
+					if err := simmongo.Client(p).Ping(ctx, nil); err != nil {
 						return err
 					}
 					count++

@@ -133,9 +133,7 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 	unreached := s.seen.dialWarning() // only now: a host may be dialed only in recovery
 	if report != nil {
 		report.searched = s
-		for _, failure := range report.failures {
-			report.Failures = append(report.Failures, *publicFailure(&failure))
-		}
+		report.Failures = slices.Clone(report.failures)
 		report.NotSimulated = s.seen.limits.List()
 		report.Servers = s.seen.servers.List()
 		report.discountStorage(options)
@@ -216,7 +214,7 @@ func (s subject) runPlan() (*Report, error) {
 		tried[fault.Kind]++
 	}
 	report := &Report{
-		Runs: 1, failures: s.failures("the plan", outcome), Journal: (*Journal)(j), Tried: tried,
+		Runs: 1, failures: s.failures("the plan", outcome), Journal: j, Tried: tried,
 		NotTriggered: pending, Ineffective: ineffective,
 	}
 	if s.seen.isApplication.Load() && len(report.failures) == 0 && !s.options.kept {

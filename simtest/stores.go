@@ -147,7 +147,7 @@ func (s *stores) Hosts() []*store.Host     { return s.hosts }
 func (s *stores) Go(run func())            { s.kernel.Go(run) }
 
 func (s *stores) all() []state.Store {
-	return slices.Concat([]state.Store{{Name: "MongoDB", List: s.world.listDocuments}}, s.listed)
+	return slices.Concat([]state.Store{{Name: "MongoDB", List: s.world.plugin.Records}}, s.listed)
 }
 
 func (s *stores) Seed() uint64           { return s.seed }

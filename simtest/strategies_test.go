@@ -19,7 +19,7 @@ import (
 )
 
 func insertNote(ctx context.Context, p *Process) error {
-	_, err := p.Database().Collection("notes").InsertOne(ctx, bson.M{})
+	_, err := Mongo.Database(p).Collection("notes").InsertOne(ctx, bson.M{})
 	return err
 }
 
@@ -42,7 +42,7 @@ func TestEveryStrategyFindsAWriteThatIsRepeated(t *testing.T) {
 		report := mustExplore(t, Options{strategy: strategy}, func(w *World) {
 			w.Go("a", insertNote)
 			w.Finally("one note", func() error {
-				if n := len(w.Documents("notes")); n > 1 {
+				if n := len(Mongo.Documents(w, "notes")); n > 1 {
 					return fmt.Errorf("%d notes", n)
 				}
 				return nil
@@ -63,7 +63,7 @@ func TestPCTFindsAnOrderWithoutAnyFault(t *testing.T) {
 	report := mustExplore(t, options, func(w *World) {
 		late := w.Never("a late start")
 		w.Go("reader", func(ctx context.Context, p *Process) error {
-			n, err := p.Database().Collection("notes").CountDocuments(ctx, bson.M{})
+			n, err := Mongo.Database(p).Collection("notes").CountDocuments(ctx, bson.M{})
 			if n == 12 {
 				late.Saw(p, "all notes")
 			}

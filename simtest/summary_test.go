@@ -41,7 +41,7 @@ func TestLastLogLineSummarizesTheSearch(t *testing.T) {
 				if p.Life() > row.lives {
 					lives.Saw(p, "another life")
 				}
-				_, err := p.Database().Collection("notes").InsertOne(ctx, map[string]any{"x": 1})
+				_, err := Mongo.Database(p).Collection("notes").InsertOne(ctx, map[string]any{"x": 1})
 				return err
 			})
 		})

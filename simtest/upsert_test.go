@@ -10,6 +10,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // visits counts the visits of a user by an upsert in each of two processes.
@@ -18,7 +19,7 @@ func visits(filter bson.M) func(w *simtest.World) {
 		var refused error
 		for _, name := range []string{"a", "b"} {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
-				_, err := p.Database().Collection("visits").UpdateOne(ctx,
+				_, err := simmongo.Database(p).Collection("visits").UpdateOne(ctx,
 					filter, bson.M{"$inc": bson.M{"n": 1}}, options.UpdateOne().SetUpsert(true))
 				if err != nil && strings.Contains(err.Error(), "E11000") {
 					refused = err
@@ -27,7 +28,7 @@ func visits(filter bson.M) func(w *simtest.World) {
 			})
 		}
 		w.Always("no user is there twice", func() error {
-			if found := w.Documents("visits"); len(found) > 1 {
+			if found := simmongo.Documents[bson.D](w, "visits"); len(found) > 1 {
 				return fmt.Errorf("found %v", found)
 			}
 			return nil

@@ -129,7 +129,7 @@ func (l lacking) any() bool { return l.jobs || l.retry }
 func (e execution) lacksOf(w *World) lacking {
 	jobs := e.lacksJobs(w, e.Plan)
 	mayPass := jobs || len(w.violations) == 0
-	return lacking{jobs: jobs, retry: mayPass && !w.hasUntil && w.finished && w.hasPendingRetry()}
+	return lacking{jobs: jobs, retry: mayPass && !w.hasUntil && w.finished && w.plugin.HasPendingRetry()}
 }
 
 // lacksJobs reports whether a run that is over should have waited. It need not for a job whose loss

@@ -14,6 +14,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 func TestMain(m *testing.M) {
@@ -32,7 +33,7 @@ func workers(lock lockFunc, unlock unlockFunc) func(w *simtest.World) {
 		holders := w.AtMostOne("one process holds the lock")
 		for _, name := range []string{"a", "b", "c"} {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
-				locks := p.Database().Collection("locks")
+				locks := simmongo.Database(p).Collection("locks")
 				for {
 					locked, err := lock(ctx, locks, name)
 					if err != nil {

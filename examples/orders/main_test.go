@@ -10,8 +10,11 @@ import (
 
 	"go.uber.org/goleak"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
+
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -72,7 +75,7 @@ func TestOrdersAreChargedOnceDespiteCrashes(t *testing.T) {
 		w.Serve("bank.example", charged)
 		for _, name := range []string{"billing-1", "billing-2"} {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
-				eng, err := start(ctx, p.EngineOptions(engine.Options{}), chargeWith(p.HTTPClient()))
+				eng, err := start(ctx, simmongo.EngineOptions(p, engine.Options{}), chargeWith(p.HTTPClient()))
 				if err == nil && name == "billing-1" && !published {
 					_, err = orders.Publish(ctx, eng, Order{Number: 1, Cents: 250})
 					published = published || err == nil
@@ -84,7 +87,7 @@ func TestOrdersAreChargedOnceDespiteCrashes(t *testing.T) {
 			})
 		}
 		w.Finally("every order is charged once", func() error {
-			if stored := len(w.Documents("orionjs.pulse.events")); len(charged) != stored {
+			if stored := len(simmongo.Documents[bson.D](w, "orionjs.pulse.events")); len(charged) != stored {
 				return fmt.Errorf("%d orders, %d charges", stored, len(charged))
 			}
 			return nil

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"testing"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.uber.org/goleak"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -34,14 +36,14 @@ func shop(place placeFunc) func(w *simtest.World) {
 	return func(w *simtest.World) {
 		shipped := map[string]bool{}
 		w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
-			eng, err := p.Engine(ctx, engine.Options{Store: p.Store(), ConsumerGroup: "shop"})
+			eng, err := simmongo.Engine(ctx, p, engine.Options{Store: simmongo.Store(p), ConsumerGroup: "shop"})
 			if err != nil {
 				return err
 			}
-			return errors.Join(place(ctx, p.Database(), eng, Order{"a", 100}), place(ctx, p.Database(), eng, Order{"b", 200}))
+			return errors.Join(place(ctx, simmongo.Database(p), eng, Order{"a", 100}), place(ctx, simmongo.Database(p), eng, Order{"b", 200}))
 		})
 		w.Go("warehouse", func(ctx context.Context, p *simtest.Process) error {
-			eng, err := p.Engine(ctx, engine.Options{ConsumerGroup: "shipping"})
+			eng, err := simmongo.Engine(ctx, p, engine.Options{ConsumerGroup: "shipping"})
 			if err != nil {
 				return err
 			}
@@ -56,7 +58,7 @@ func shop(place placeFunc) func(w *simtest.World) {
 			return err
 		})
 		w.Finally("every order is shipped", func() error {
-			if orders := len(w.Documents("orders")); len(shipped) != orders {
+			if orders := len(simmongo.Documents[bson.D](w, "orders")); len(shipped) != orders {
 				return fmt.Errorf("%d orders, %d shipped", orders, len(shipped))
 			}
 			return nil
@@ -82,11 +84,11 @@ func TestAbortedTransactionPublishesNothing(t *testing.T) {
 	declined := errors.New("declined")
 	simtest.Check(t, simtest.Options{Plan: "schedule listed"}, func(w *simtest.World) {
 		w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
-			eng, err := p.Engine(ctx, engine.Options{Store: p.Store(), ConsumerGroup: "shop"})
+			eng, err := simmongo.Engine(ctx, p, engine.Options{Store: simmongo.Store(p), ConsumerGroup: "shop"})
 			if err != nil {
 				return err
 			}
-			err = p.Mongo().UseSession(ctx, func(ctx context.Context) error {
+			err = simmongo.Client(p).UseSession(ctx, func(ctx context.Context) error {
 				_, err := mongo.SessionFromContext(ctx).WithTransaction(ctx, func(ctx context.Context) (any, error) {
 					_, err := Placed.Publish(ctx, eng, Order{"a", 100})
 					return nil, errors.Join(err, declined)
@@ -99,7 +101,7 @@ func TestAbortedTransactionPublishesNothing(t *testing.T) {
 			return nil
 		})
 		w.Finally("nothing is stored", func() error {
-			if stored := w.Documents("orionjs.pulse.events"); len(stored) > 0 {
+			if stored := simmongo.Documents[bson.D](w, "orionjs.pulse.events"); len(stored) > 0 {
 				return fmt.Errorf("%v", stored)
 			}
 			return nil

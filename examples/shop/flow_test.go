@@ -13,6 +13,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 func TestOrders(t *testing.T) {
@@ -21,7 +22,7 @@ func TestOrders(t *testing.T) {
 }
 
 func openOrders(*simtest.World) servicetest.Service {
-	env := []string{"MONGODB_URI=" + simtest.MongoURI, "BUG=" + bug()}
+	env := []string{"MONGODB_URI=" + simmongo.ProgramURI, "BUG=" + bug()}
 	return servicetest.Service{
 		Programs: map[string]simtest.Program{
 			"orders":  {Package: "github.com/fencepost-sim/fencepost/examples/shop/cmd/orders", Env: env},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 func TestMain(m *testing.M) { simtest.Main(m) }
@@ -18,7 +19,7 @@ func TestShop(t *testing.T) {
 }
 
 func open(*simtest.World) servicetest.Service {
-	env := []string{"MONGODB_URI=" + simtest.MongoURI, "BUG=" + bug()}
+	env := []string{"MONGODB_URI=" + simmongo.ProgramURI, "BUG=" + bug()}
 	return servicetest.Service{
 		Programs: map[string]simtest.Program{
 			"api":    {Package: "github.com/fencepost-sim/fencepost/examples/shop/cmd/api", Env: env},

@@ -88,7 +88,7 @@ func (e *Exhibit) Run(o Options) (*Result, error) {
 	if err != nil {
 		return nil, fmt.Errorf("museum: %s: %w", e.Name, err)
 	}
-	result := &Result{Finished: finished(report.Journal), Struck: len(e.Faults) - len(report.NotTriggered), Journal: report.Journal}
+	result := &Result{Finished: finished(report.Journal), Struck: len(e.Faults) - len(report.NotTriggered), Journal: (*journal.Journal)(report.Journal)}
 	for _, failure := range report.Failures {
 		// Unfinished jobs count only if the exhibit has an invariant about them.
 		if v := failure.Violation; v.Property != "done" {
@@ -100,7 +100,7 @@ func (e *Exhibit) Run(o Options) (*Result, error) {
 }
 
 // finished counts the jobs that end in a terminal state.
-func finished(j *journal.Journal) (count int) {
+func finished(j *simtest.Journal) (count int) {
 	last := map[string]bool{} // by job
 	for i := range j.Events {
 		if write, is := j.Events[i].Data.(*journal.Write); is && write.Collection == "jobs" {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // Two attempts of one job run at once, since the first was presumed dead. The second is the last
@@ -50,7 +51,7 @@ var obanPoison = Exhibit{
 	}},
 	build: func(w *simtest.World, fixed bool) {
 		w.Always("a job starts at most three times", func() error {
-			for _, job := range simtest.Documents[job](w, "jobs") {
+			for _, job := range simmongo.Documents[job](w, "jobs") {
 				if job.Attempt > 3 {
 					return fmt.Errorf("%s is started %d times", job.ID, job.Attempt)
 				}

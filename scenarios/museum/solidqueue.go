@@ -10,6 +10,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // A worker whose heartbeats are late is pruned and its claimed job is failed, just as the worker
@@ -29,7 +30,7 @@ var solidQueue = Exhibit{
 	}},
 	build: func(w *simtest.World, fixed bool) {
 		w.Always("a job is finished or failed, and not both", func() error {
-			for _, job := range simtest.Documents[struct {
+			for _, job := range simmongo.Documents[struct {
 				ID       string `bson:"_id"`
 				Finished bool
 				Failure  string

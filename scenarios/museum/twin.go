@@ -12,6 +12,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // Helpers shared by the twins. To try a protocol of your own, copy this file and one exhibit, and
@@ -39,7 +40,7 @@ var final = []string{completed, failed, discarded}
 // add inserts new jobs.
 func add(w *simtest.World, state string, names ...string) {
 	for _, name := range names {
-		w.Insert("jobs", job{ID: name, State: state})
+		simmongo.Insert(w, "jobs", job{ID: name, State: state})
 	}
 }
 
@@ -54,7 +55,7 @@ func every(ctx context.Context, pause time.Duration, body func() error) error {
 	return nil
 }
 
-func jobsOf(p *simtest.Process) *mongo.Collection { return p.Database().Collection("jobs") }
+func jobsOf(p *simtest.Process) *mongo.Collection { return simmongo.Database(p).Collection("jobs") }
 
 // find reads jobs, in the order of their names.
 func find(ctx context.Context, p *simtest.Process, filter bson.D) (all []job, err error) {
@@ -102,7 +103,7 @@ func before(age time.Duration) bson.D { return bson.D{elem("$lte", time.Now().Ad
 func staysDone(w *simtest.World, invariant string) {
 	was := map[string]string{}
 	w.Always(invariant, func() error {
-		for _, job := range simtest.Documents[job](w, "jobs") {
+		for _, job := range simmongo.Documents[job](w, "jobs") {
 			if before := was[job.ID]; before != "" && job.State != before {
 				return fmt.Errorf("%s was %s, and becomes %s", job.ID, before, job.State)
 			}
@@ -120,7 +121,7 @@ func everyJobEnds(w *simtest.World, invariant string) {
 }
 
 func checkAllEnded(w *simtest.World) error {
-	for _, job := range simtest.Documents[job](w, "jobs") {
+	for _, job := range simmongo.Documents[job](w, "jobs") {
 		if !slices.Contains(final, job.State) {
 			return fmt.Errorf("%s is still %s at the end", job.ID, job.State)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/mongov1"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // A process crashes in a transaction. The server keeps its locks for a minute, during which the
@@ -16,8 +17,8 @@ import (
 func TestConflictRetriesSlowDown(t *testing.T) {
 	const plan = "fault crash process=a point=driver.update position=unanswered occurrence=1 span=5s"
 	report, err := simtest.Explore(simtest.Options{Plan: plan}, func(w *simtest.World) {
-		w.Insert("counters", bson.M{"_id": "c", "n": 0})
-		sum := w.NoLostUpdate("no update is lost", func() int64 { return simtest.Documents[struct{ N int64 }](w, "counters")[0].N })
+		simmongo.Insert(w, "counters", bson.M{"_id": "c", "n": 0})
+		sum := w.NoLostUpdate("no update is lost", func() int64 { return simmongo.Documents[struct{ N int64 }](w, "counters")[0].N })
 		for _, name := range []string{"a", "b"} {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
 				client := mongov1.Connect(p)

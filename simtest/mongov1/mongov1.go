@@ -15,6 +15,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/sim/mongodriver"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // Clients that the code under test creates itself also dial the simulated world; see simtest.Main.
@@ -22,7 +23,7 @@ func init() { topology.DefaultDialer = mongodriver.Dialer{Next: topology.Default
 
 // Connect returns a new client for the process. It panics if the options are invalid.
 func Connect(p *simtest.Process, opts ...*options.ClientOptions) *mongo.Client {
-	own := options.Client().ApplyURI(p.URI()).SetDialer(p.Dialer())
+	own := options.Client().ApplyURI(simmongo.URI(p)).SetDialer(simmongo.Dialer())
 	client, err := mongo.Connect(context.Background(), append(opts, own)...)
 	if err != nil {
 		panic(err)

@@ -24,6 +24,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/queuetest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
 
@@ -248,11 +249,11 @@ func TestStoreRaceFindsAnUpsertWithoutItsIndex(t *testing.T) {
 		report := exploreService(t, only(faults.TornUpsert), dedupClaims, func(w *simtest.World) queuetest.Service {
 			service, _ := onStore(func(_ *redis.Client, p *simtest.Process, _ *http.Request, key string) int {
 				update := bson.M{"$set": bson.M{"event": key}}
-				_, err := p.Database().Collection("credits").UpdateOne(context.Background(), bson.M{field: key}, update, options.UpdateOne().SetUpsert(true))
+				_, err := simmongo.Database(p).Collection("credits").UpdateOne(context.Background(), bson.M{field: key}, update, options.UpdateOne().SetUpsert(true))
 				return statusOf(err == nil)
 			})(w)
 			service.Count = func(id string) int {
-				return len(slices.DeleteFunc(simtest.Documents[bson.M](w, "credits"), func(c bson.M) bool { return c["event"] != id }))
+				return len(slices.DeleteFunc(simmongo.Documents[bson.M](w, "credits"), func(c bson.M) bool { return c["event"] != id }))
 			}
 			return service
 		})

@@ -15,6 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/queuetest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 func openEngine(subscription engine.SubscribeOptions) func(*simtest.World) queuetest.Queue {
@@ -24,7 +25,7 @@ func openEngine(subscription engine.SubscribeOptions) func(*simtest.World) queue
 	return func(*simtest.World) queuetest.Queue {
 		return queuetest.Queue{
 			Enqueue: func(ctx context.Context, p *simtest.Process, id string) error {
-				eng, err := p.Engine(ctx, options)
+				eng, err := simmongo.Engine(ctx, p, options)
 				if err != nil {
 					return err
 				}
@@ -33,7 +34,7 @@ func openEngine(subscription engine.SubscribeOptions) func(*simtest.World) queue
 				return err
 			},
 			Work: func(ctx context.Context, p *simtest.Process, handle queuetest.Handler) error {
-				eng, err := p.Engine(ctx, options)
+				eng, err := simmongo.Engine(ctx, p, options)
 				if err != nil {
 					return err
 				}

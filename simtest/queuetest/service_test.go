@@ -26,6 +26,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/queuetest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
 
@@ -237,7 +238,7 @@ func openLedger(b bug) func(*simtest.World) queuetest.Service {
 	return func(w *simtest.World) queuetest.Service {
 		return queuetest.Service{
 			Handler: func(_ context.Context, p *simtest.Process) (http.Handler, error) {
-				credits := p.Database().Collection("credits")
+				credits := simmongo.Database(p).Collection("credits")
 				return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 					key := r.Header.Get("Idempotency-Key")
 					document := credit{key, key}
@@ -254,7 +255,7 @@ func openLedger(b bug) func(*simtest.World) queuetest.Service {
 			},
 			Request: keyed,
 			Count: func(id string) (count int) {
-				for _, c := range simtest.Documents[credit](w, "credits") {
+				for _, c := range simmongo.Documents[credit](w, "credits") {
 					if c.Event == id {
 						count++
 					}

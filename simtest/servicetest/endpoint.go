@@ -45,7 +45,7 @@ type Endpoint struct {
 	// Reply answers the requests to Host. By default each gets the status 200 and an empty object.
 	Reply http.Handler
 	// Count returns how often the effect of an ID has happened, such as the number of its rows. It
-	// runs as a check does, so it may use simtest.Documents or simpostgres.Values. With Count, the
+	// runs as a check does, so it may use simmongo.Documents or simpostgres.Values. With Count, the
 	// requests to Host are not counted, but they still fail once.
 	Count func(id string) int
 	// Effects has a function like Count for each further effect that every request must have, by

@@ -27,10 +27,11 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 func shopExample(*simtest.World) servicetest.Service {
-	env := []string{"MONGODB_URI=" + simtest.MongoURI}
+	env := []string{"MONGODB_URI=" + simmongo.ProgramURI}
 	return servicetest.Service{
 		Programs: map[string]simtest.Program{
 			"api":    {Package: "github.com/fencepost-sim/fencepost/examples/shop/cmd/api", Env: env},
@@ -44,7 +45,7 @@ func shopExample(*simtest.World) servicetest.Service {
 }
 
 func ordersExample(*simtest.World) servicetest.Service {
-	env := []string{"MONGODB_URI=" + simtest.MongoURI}
+	env := []string{"MONGODB_URI=" + simmongo.ProgramURI}
 	return servicetest.Service{
 		Programs: map[string]simtest.Program{
 			"orders":  {Package: "github.com/fencepost-sim/fencepost/examples/shop/cmd/orders", Env: env},

@@ -56,7 +56,7 @@ type Service struct {
 	// "at start-up" repeat them. The other runs begin with the stores and disks that they have
 	// left, as after a restart. There Setup gets its recorded answers and mails, so it still sets
 	// its cookies and variables. Declare those inside the function that returns the Service.
-	// World.Insert and simpostgres's Exec do nothing there in such a run, since the stores have
+	// simmongo.Insert and simpostgres's Exec do nothing there in such a run, since the stores have
 	// their data.
 	//
 	// Such a run may have the records that any restart adds. If it differs from a fresh one in more

@@ -25,6 +25,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
 
@@ -208,7 +209,7 @@ func TestLoginAndSignatureReachAnyDatabase(t *testing.T) {
 			if len(r.Cookies()) == 0 || r.Header.Get("Signature") == "" {
 				return errors.New("forbidden")
 			}
-			_, err := p.Mongo().Database("shop").Collection("receipts").InsertOne(r.Context(), bson.M{"at": time.Now()})
+			_, err := simmongo.Client(p).Database("shop").Collection("receipts").InsertOne(r.Context(), bson.M{"at": time.Now()})
 			return err
 		}, "/pay")
 		s.Setup = func(_ context.Context, client *http.Client) error {
@@ -216,7 +217,7 @@ func TestLoginAndSignatureReachAnyDatabase(t *testing.T) {
 			return err
 		}
 		s.Requests[0].Prepare = func(r *http.Request) { r.Header.Set("Signature", time.Now().String()) }
-		s.Effects = map[string]func(string) int{"receipt": func(string) int { return len(simtest.Documents[bson.M](w, "receipts")) }}
+		s.Effects = map[string]func(string) int{"receipt": func(string) int { return len(simmongo.Documents[bson.M](w, "receipts")) }}
 		return s
 	}, "shop/receipts repeats its document")
 	mustContain(t, report.CrashTable.String(), "POST /pay is accepted")

@@ -28,6 +28,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
@@ -229,7 +230,7 @@ func TestPriorStateIsNotSeededTwice(t *testing.T) {
 		report := wantOutcomes(t, only(), func(w *simtest.World) servicetest.Service {
 			db := server.In(w)
 			seed(db)
-			w.Insert("users", map[string]string{"_id": "ada"})
+			simmongo.Insert(w, "users", map[string]string{"_id": "ada"})
 			return product{}.serviceAt(db.URL())
 		})
 		mustContain(t, strings.Join(report.CrashTable.Reference, "\n"), want)

@@ -22,6 +22,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
@@ -168,7 +169,7 @@ func TestIndexOfMongoDBIsPartOfTheState(t *testing.T) {
 	program := func(fixed bool) opener {
 		return func(*simtest.World) servicetest.Service {
 			return api(func(p *simtest.Process, _ http.ResponseWriter, r *http.Request) error {
-				orders := p.Database().Collection("orders")
+				orders := simmongo.Database(p).Collection("orders")
 				_, err := orders.InsertOne(r.Context(), bson.M{"_id": 1})
 				isRepeat := mongo.IsDuplicateKeyError(err)
 				if err == nil || (isRepeat && fixed) {

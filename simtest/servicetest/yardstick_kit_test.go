@@ -18,6 +18,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // application is an API on MongoDB, and perhaps a worker. Its flow posts to each step.
@@ -39,7 +40,7 @@ func (a application) service(fixed ...string) servicetest.Service {
 		fixes[bug] = true
 	}
 	begin := func(p *simtest.Process) *session {
-		return &session{ctx: context.Background(), db: p.Database(), fixes: fixes}
+		return &session{ctx: context.Background(), db: simmongo.Database(p), fixes: fixes}
 	}
 	processes := map[string]func(context.Context, *simtest.Process) error{}
 	processes["api"] = func(stop context.Context, p *simtest.Process) error {

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/simtest"
@@ -99,7 +98,7 @@ func TestOnlyAFurtherLockCanDeadlock(t *testing.T) {
 				s.do(strings.TrimPrefix(statement, "!"))
 			}
 		})
-		calls := slices.DeleteFunc(search.Sites((*journal.Journal)(report.Journal)), func(s search.Site) bool {
+		calls := slices.DeleteFunc(search.Sites(report.Journal), func(s search.Site) bool {
 			return !s.Call || !s.Of("mysql") || s.Verb == "connect"
 		})
 		for i, statement := range statements {

@@ -150,7 +150,7 @@ func TestAnUpdateCountsTheRowsThatItMatches(t *testing.T) {
 		s.do("update t set n = 1 where n = 2")
 	})
 	var remarks []string
-	for _, event := range report.Journal.Core().Events {
+	for _, event := range report.Journal.Events {
 		if remark, ok := event.Data.(*journal.Remark); ok && strings.HasPrefix(remark.Text, "UPDATE") {
 			remarks = append(remarks, remark.Text)
 		}

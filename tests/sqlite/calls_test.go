@@ -45,7 +45,7 @@ func readRaw(db *sql.DB, query string) (int, error) {
 
 // accounts has the tables of each statement, with a "!" after those that it writes.
 func accounts(report *simtest.Report) map[string]string {
-	j := (*journal.Journal)(report.Journal)
+	j := report.Journal
 	all := map[string]string{}
 	for at, touch := range window.Touches(j) {
 		command, ok := j.Events[at].Data.(*journal.Command)

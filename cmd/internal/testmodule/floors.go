@@ -75,7 +75,7 @@ type linkedPackage struct {
 
 // linked lists what the tests and some packages import, directly or not.
 func (m module) linked(ctx context.Context, packages ...string) (linked, error) {
-	list := append([]string{"list", "-e", "-deps", "-json=ImportPath,Name,Dir,Imports,Module"}, m.tags()...)
+	list := []string{"list", "-e", "-deps", "-json=ImportPath,Name,Dir,Imports,Module"}
 	all := linked{}
 	text, err := goIn(ctx, m.folder, slices.Concat(list, []string{"-test", "./..."})...)
 	if err == nil && len(packages) > 0 {
@@ -110,21 +110,21 @@ func (all linked) lacking(held []string) culprits {
 // failedPackage matches the line that precedes the compiler's errors in a package.
 var failedPackage = regexp.MustCompile(`(?m)^# (.+)$`)
 
-// blame names the held modules that the compiler's errors may be due to. With guess, it takes all
-// that a package imports if its errors mention none.
-func (all linked) blame(compilerErrors string, held []string, guess bool) culprits {
+// blame names the held modules that the compiler's errors may be due to. If the errors of a package
+// mention none, it takes all that the package imports.
+func (all linked) blame(compilerErrors string, held []string) culprits {
 	blamed := culprits{}
 	errorsByPackage := failedPackage.Split(compilerErrors, -1)[1:]
 	for i, header := range failedPackage.FindAllStringSubmatch(compilerErrors, -1) {
 		name, _, _ := strings.Cut(header[1], " ")
-		for _, module := range all.suspects(all[header[1]], errorsByPackage[i], held, guess) {
+		for _, module := range all.suspects(all[header[1]], errorsByPackage[i], held) {
 			blamed[module] = name + " does not compile with your version"
 		}
 	}
 	return blamed
 }
 
-func (all linked) suspects(failed linkedPackage, errorText string, held []string, guess bool) []string {
+func (all linked) suspects(failed linkedPackage, errorText string, held []string) []string {
 	if slices.Contains(held, failed.Module.Path) { // it is too old for a module that was raised
 		return []string{failed.Module.Path}
 	}
@@ -139,7 +139,7 @@ func (all linked) suspects(failed linkedPackage, errorText string, held []string
 			mentioned = append(mentioned, p.Module.Path)
 		}
 	}
-	if len(mentioned) == 0 && guess {
+	if len(mentioned) == 0 {
 		return imported
 	}
 	return mentioned

@@ -45,17 +45,15 @@ func TestCompilerErrorsBlameOnlyTheHeldModulesBehindThem(t *testing.T) {
 	held := []string{"ids", "sys"}
 	for _, c := range []struct {
 		errors string
-		guess  bool
 		want   []string
 	}{
-		{"# shop [shop.test]\na.go:1:2: undefined: uuid.NewV7\n", true, []string{"ids"}},
-		{"# shop [shop.test]\na.go:1:2: c.Ping undefined (type *unix.Conn has no field)\n", false, []string{"sys"}},
-		{"# shop [shop.test]\na.go:1:2: too many arguments in call to c.Ping\n", true, held},
-		{"# shop [shop.test]\na.go:1:2: undefined: fresh.Typo\n", false, nil},
-		{"# ids\na.go:1:2: not enough arguments in call to fresh.New\n", false, []string{"ids"}},
-		{"go: no space left on device", true, nil},
+		{"# shop [shop.test]\na.go:1:2: undefined: uuid.NewV7\n", []string{"ids"}},
+		{"# shop [shop.test]\na.go:1:2: c.Ping undefined (type *unix.Conn has no field)\n", []string{"sys"}},
+		{"# shop [shop.test]\na.go:1:2: too many arguments in call to c.Ping\n", held},
+		{"# ids\na.go:1:2: not enough arguments in call to fresh.New\n", []string{"ids"}},
+		{"go: no space left on device", nil},
 	} {
-		if got := slices.Sorted(maps.Keys(all.blame(c.errors, held, c.guess))); !slices.Equal(got, c.want) {
+		if got := slices.Sorted(maps.Keys(all.blame(c.errors, held))); !slices.Equal(got, c.want) {
 			t.Errorf("%q: got %q, want %q", c.errors, got, c.want)
 		}
 	}

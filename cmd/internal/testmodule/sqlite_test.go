@@ -57,7 +57,7 @@ func TestAProgramWithTheCDriverOfSQLiteIsSimulated(t *testing.T) {
 	}
 	var out strings.Builder
 	err := Write(t.Context(), root, &out)
-	if err == nil || !strings.Contains(err.Error(), "undefined: typo") || strings.Contains(out.String(), "no stand-in") || strings.Contains(out.String(), "MongoDB") {
+	if err == nil || !strings.Contains(err.Error(), "undefined: typo") || strings.Contains(out.String(), "no stand-in") {
 		t.Error(err, &out)
 	}
 	if built := mustGo(t, own, "list", "-f={{.Dir}}", mattn); !strings.HasPrefix(built, own) {

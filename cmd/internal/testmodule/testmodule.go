@@ -17,8 +17,6 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
-
-	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 )
 
 const (
@@ -31,20 +29,27 @@ const (
 
 var marked = regexp.MustCompile(`(?m)^.*=.*` + mark + `\r?\n`)
 
-var firstTest = `package simulation
+// firstTest imports simmongo only for an application that uses MongoDB, since it slows the build.
+func (a *application) firstTest() string {
+	mongoDB := ""
+	if a.usesMongoDB {
+		mongoDB = "\t_ \"" + fencepost + "/simtest/simmongo\"\n"
+	}
+	return `package simulation
 
 import (
 	"testing"
 
 	"` + fencepost + `/simtest"
 	_ "` + fencepost + `/simtest/servicetest" // so that go.mod has what your first test needs
-	_ "` + fencepost + `/simtest/simpostgres"
+` + mongoDB + `	_ "` + fencepost + `/simtest/simpostgres"
 )
 
 func TestMain(m *testing.M) {
 	simtest.Main(m)
 }
 `
+}
 
 type module struct {
 	*application
@@ -52,7 +57,6 @@ type module struct {
 	out                io.Writer
 	isWithoutWorkspace bool
 	isNew              bool
-	coreFlag           string
 	notes              *notes
 }
 
@@ -77,13 +81,9 @@ func Write(ctx context.Context, folder string, out io.Writer) error {
 		return err
 	}
 	os.Setenv("GOWORK", "off")
-	coreFlag, err := overlay.CoreFlag()
-	if err != nil {
-		return err
-	}
 	m := module{
 		application: app, folder: filepath.Join(root, Folder), out: out, isWithoutWorkspace: isWithoutWorkspace,
-		isNew: isNew, coreFlag: coreFlag, notes: &notes{raised: culprits{}},
+		isNew: isNew, notes: &notes{raised: culprits{}},
 	}
 	if err := m.checkFolder(); err != nil {
 		return err
@@ -91,11 +91,6 @@ func Write(ctx context.Context, folder string, out io.Writer) error {
 	if isNew {
 		err = m.create(ctx)
 	} else {
-		err = m.atomically(ctx, m.update)
-	}
-	if m.mayNeedEngine(err) {
-		fmt.Fprintln(out, "The tests use an undefined name. Trying again with Fencepost's support for MongoDB, which may define it.")
-		app.usesMongoDB = true
 		err = m.atomically(ctx, m.update)
 	}
 	if err != nil {
@@ -189,7 +184,7 @@ func (m module) update(ctx context.Context) error {
 		if m.isWithoutWorkspace {
 			text = append([]byte(withoutWorkspace), text...)
 		}
-		err = os.WriteFile(m.file("main_test.go"), []byte(firstTest), 0o666)
+		err = os.WriteFile(m.file("main_test.go"), []byte(m.firstTest()), 0o666)
 	}
 	if err != nil {
 		return err

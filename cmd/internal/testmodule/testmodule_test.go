@@ -262,12 +262,12 @@ func TestUpdateTakesATestThatUsesMongoDBBesideProgramsThatDoNot(t *testing.T) {
 		t.Fatal(err)
 	}
 	own := filepath.Join(root, Folder)
-	const test = "package simulation\n\nimport \"" + fencepost + "/simtest\"\n\nvar _ = (*simtest.World).Insert\n"
+	const test = "package simulation\n\nimport \"" + fencepost + "/simtest/simmongo\"\n\nvar _ = simmongo.Insert\n"
 	if err := os.WriteFile(filepath.Join(own, "mongo_test.go"), []byte(test), 0o666); err != nil {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	if err := Write(t.Context(), root, &out); err != nil || !strings.Contains(out.String(), "Trying again") {
+	if err := Write(t.Context(), root, &out); err != nil {
 		t.Fatal(err, &out)
 	}
 	if built := mustGo(t, own, "list", "-f={{.Dir}}", uuid); !strings.HasSuffix(built, "v1.5.0") {

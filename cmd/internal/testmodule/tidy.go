@@ -38,7 +38,7 @@ func (m module) tidy(ctx context.Context) error {
 	if untidy == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
-	_, testsErr := goIn(ctx, m.folder, slices.Concat([]string{"list", "-deps", "-test"}, m.tags(), []string{"./..."})...)
+	_, testsErr := goIn(ctx, m.folder, "list", "-deps", "-test", "./...")
 	_, programsErr := goIn(ctx, m.folder, "list", "-deps", "tool")
 	if cmp.Or(err, testsErr, programsErr) != nil {
 		return fmt.Errorf("%w\nIn %s, correct the imports or go.mod until \"GOWORK=off go mod tidy\" succeeds, and then run this command again. It keeps your edits", untidy, m.folder)

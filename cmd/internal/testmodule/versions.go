@@ -101,7 +101,7 @@ func (m module) verify(ctx context.Context, packages []string) error {
 			return cmp.Or(ctx.Err(), err)
 		}
 		blamed, blameErr := m.culprits(ctx, packages, func(all linked, held []string) culprits {
-			return all.blame(err.Error(), held, !m.mayNeedEngine(err))
+			return all.blame(err.Error(), held)
 		})
 		if len(blamed) == 0 {
 			return errors.Join(err, blameErr)
@@ -176,26 +176,13 @@ func (m module) printNotes() error {
 	return err
 }
 
-// tags returns the flags with which the go command sees what the tests link.
-func (m module) tags() []string {
-	if m.usesMongoDB {
-		return nil
-	}
-	return []string{m.coreFlag}
-}
-
-// mayNeedEngine reports whether the tests may compile once they are built with the engine.
-func (m module) mayNeedEngine(err error) bool {
-	return errors.Is(err, overlay.ErrTests) && !m.isNew && !m.usesMongoDB && overlay.MayNeedEngine(err.Error())
-}
-
 // build compiles the tests and some packages, as go tool simtest will.
 func (m module) build(ctx context.Context, packages []string) error {
 	here, err := os.Getwd()
 	if err = cmp.Or(err, os.Chdir(m.folder)); err != nil {
 		return err
 	}
-	err = overlay.Precompile(ctx, packages, !m.usesMongoDB, m.out)
+	err = overlay.Precompile(ctx, packages, m.out)
 	if err != nil {
 		err = redacted{err}
 	}

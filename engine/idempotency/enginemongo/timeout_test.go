@@ -16,6 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // recommended is the client that the engine's README asks for.
@@ -30,21 +31,21 @@ func increment(ctx context.Context, database *mongo.Database) error {
 // No attempt may fail in its handler.
 func sharedBalance(events, workers int, hold, timeout time.Duration) func(*simtest.World) {
 	return func(w *simtest.World) {
-		w.Insert("balance", bson.M{"_id": 1, "n": 0})
+		simmongo.Insert(w, "balance", bson.M{"_id": 1, "n": 0})
 		w.Go("billing", func(ctx context.Context, p *simtest.Process) error {
-			p.Mongo(recommended())
-			eng, err := p.Engine(ctx, engine.Options{Store: p.Store(), ConsumerGroup: "billing", Workers: workers})
+			simmongo.Client(p, recommended())
+			eng, err := simmongo.Engine(ctx, p, engine.Options{Store: simmongo.Store(p), ConsumerGroup: "billing", Workers: workers})
 			if err != nil {
 				return err
 			}
-			guard, err := enginemongo.Init(ctx, p.Database(), enginemongo.Options{OnError: func(error) {}})
+			guard, err := enginemongo.Init(ctx, simmongo.Database(p), enginemongo.Options{OnError: func(error) {}})
 			if err != nil {
 				return err
 			}
 			topic := engine.NewTopic[int]("paid")
 			_, err = topic.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true, OffsetReset: engine.Earliest, Timeout: timeout},
 				enginemongo.Handler(guard, func(ctx context.Context, _ event) error {
-					err := increment(ctx, p.Database())
+					err := increment(ctx, simmongo.Database(p))
 					if err == nil {
 						time.Sleep(hold)
 					}
@@ -63,7 +64,7 @@ func sharedBalance(events, workers int, hold, timeout time.Duration) func(*simte
 			return err
 		})
 		w.Finally("each event counts once", func() error {
-			if got := simtest.Documents[struct{ N int }](w, "balance")[0].N; got != events {
+			if got := simmongo.Documents[struct{ N int }](w, "balance")[0].N; got != events {
 				return fmt.Errorf("the balance is %d, want %d", got, events)
 			}
 			return nil
@@ -72,7 +73,7 @@ func sharedBalance(events, workers int, hold, timeout time.Duration) func(*simte
 			type attempt struct {
 				Error struct{ Code, Message string }
 			}
-			for _, a := range simtest.Documents[attempt](w, "orionjs.pulse.history") {
+			for _, a := range simmongo.Documents[attempt](w, "orionjs.pulse.history") {
 				if a.Error.Code == engine.CodeHandlerError || a.Error.Code == engine.CodeHandlerTimeout {
 					return fmt.Errorf("an attempt failed: %s", a.Error.Message)
 				}
@@ -119,13 +120,13 @@ func TestHandlerThatCanNeverCommitFails(t *testing.T) {
 	} {
 		simtest.Check(t, simtest.Options{Plan: "schedule listed", Limit: time.Hour}, func(w *simtest.World) {
 			var got error
-			w.Insert("balance", bson.M{"_id": 1, "n": 0})
+			simmongo.Insert(w, "balance", bson.M{"_id": 1, "n": 0})
 			w.Go("billing", func(ctx context.Context, p *simtest.Process) error {
-				p.Mongo(recommended())
-				guard, err := enginemongo.Init(ctx, p.Database(), enginemongo.Options{OnError: func(error) {}})
+				simmongo.Client(p, recommended())
+				guard, err := enginemongo.Init(ctx, simmongo.Database(p), enginemongo.Options{OnError: func(error) {}})
 				if err == nil {
 					got = enginemongo.Handler(guard, func(inside context.Context, _ event) error {
-						return handler(inside, ctx, p.Database())
+						return handler(inside, ctx, simmongo.Database(p))
 					})(ctx, event{ID: "1"})
 				}
 				return err

@@ -9,7 +9,7 @@ import (
 )
 
 // RandomIDs matches the IDs that differ between runs of any program: ObjectIDs and UUIDs, as text
-// and as bytes, and the hosts and connections of simtest's Process.URI.
+// and as bytes, and the hosts and connections of simmongo.URI.
 var RandomIDs = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}` +
 	`|\b(?:[0-9a-f]{24}|[0-9a-f]{32})\b|\{[0-9]+ \[[0-9 ]+\]\}` +
 	`|\bp[0-9]+\.fencepost\.sock(?:\[-?[0-9]+\])?`)

@@ -72,11 +72,11 @@ func advice(where, missing string) string {
 			"in WithTransaction once its context has ended: return ctx.Err() first in the callback, or upgrade the driver."
 	case strings.HasPrefix(where, "[running]") && strings.Contains(where, "go.mongodb.org/"):
 		return "a goroutine spins without a pause, so virtual time cannot advance. MongoDB's driver does so when a " +
-			"client in use is disconnected with a deadline: use p.Mongo, or disconnect without a deadline."
+			"client in use is disconnected with a deadline: use simmongo.Client, or disconnect without a deadline."
 	case strings.HasPrefix(where, "[running]"):
 		return "a goroutine spins without a pause, so virtual time cannot advance."
 	}
-	return "a goroutine waits for real I/O, so virtual time cannot advance. Reach MongoDB with p.Mongo or p.URI, " +
+	return "a goroutine waits for real I/O, so virtual time cannot advance. Reach MongoDB with package simmongo, " +
 		"and other systems with World.Serve. " + missing
 }
 

@@ -62,7 +62,7 @@ func TestWatchdogFindsMutexWait(t *testing.T) {
 			t.Errorf("want %q: found %q, and the advice is %q", want, where, advice(where, ""))
 		}
 	}
-	for where, want := range map[string]string{"[IO wait]\n": "p.Mongo", "[chan send]\n": "variable of a package"} {
+	for where, want := range map[string]string{"[IO wait]\n": "simmongo", "[chan send]\n": "variable of a package"} {
 		if got := advice(where, ""); !strings.Contains(got, want) {
 			t.Errorf("the advice for %q is %q", where, got)
 		}

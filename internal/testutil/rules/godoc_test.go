@@ -17,7 +17,7 @@ var forUsers = []string{
 	"engine/idempotency/enginepg", "engine/idempotency/grpcidem", "engine/idempotency/httpidem", "engine/idempotency/idemtest",
 	"engine/idempotency/lease", "engine/idempotency/metrics", "engine/idempotency/once", "engine/idempotency/redisstore",
 	"engine/idempotency/redistest", "engine/idempotency/enginemongo", "engine/idempotency/mongoclaims",
-	"engine/operate", "engine/operate/console", "simtest/simredis", "simtest/simpostgres", "simtest/simmysql",
+	"engine/operate", "engine/operate/console", "simtest/simmongo", "simtest/simredis", "simtest/simpostgres", "simtest/simmysql",
 	"mongotest", "reports", "sim", "simtest", "simtest/mongov1",
 }
 

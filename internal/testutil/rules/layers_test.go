@@ -100,9 +100,9 @@ func TestPartsOfTheArchitectureStaySeparate(t *testing.T) {
 
 // What the core imports is forced on every program under test.
 func TestTheCoreImportsOnlyTheStandardLibrary(t *testing.T) {
-	allowed := regexp.MustCompile(`^` + module + `/(internal/core/|faults$|simtest$)`)
+	allowed := regexp.MustCompile(`^` + module + `/(internal/core/|faults$|simtest$|simtest/internal/plugin$)`)
 	for _, system := range []string{"linux", "darwin", "windows"} {
-		for _, arguments := range [][]string{{"./internal/core/..."}, {"-tags=fencepost_core", "./simtest"}} {
+		for _, arguments := range [][]string{{"./internal/core/..."}, {"./simtest"}} {
 			list := exec.Command("go", append([]string{"list", "-deps", "-f={{if not .Standard}}{{.ImportPath}}{{end}}"}, arguments...)...)
 			list.Dir, list.Env = "../../..", append(os.Environ(), "GOOS="+system)
 			out, err := list.CombinedOutput()
@@ -115,6 +115,22 @@ func TestTheCoreImportsOnlyTheStandardLibrary(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// A test pays for compiling the engine and MongoDB's driver only if it imports simmongo.
+func TestOnlySimmongoBringsTheEngineAndMongoDB(t *testing.T) {
+	load(t)
+	engineWing := []string{"engine", "sim", "properties", "scenarios", "explore", "reports"}
+	for _, root := range matching("simtest/...") {
+		if withinAny(root, []string{"simtest/simmongo", "simtest/mongov1"}) {
+			continue
+		}
+		packages.Visit([]*packages.Package{root}, nil, func(p *packages.Package) {
+			if strings.HasPrefix(p.PkgPath, "go.mongodb.org/") || strings.HasPrefix(p.PkgPath, module+"/") && withinAny(p, engineWing) {
+				t.Errorf("%s depends on %s", folder(root), p.PkgPath)
+			}
+		})
 	}
 }
 

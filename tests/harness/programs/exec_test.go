@@ -16,10 +16,11 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/sim"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 const probe = "github.com/fencepost-sim/fencepost/tests/harness/programs/internal/cmd/probe"
@@ -100,7 +101,7 @@ func TestAProgramReachesMongoDB(t *testing.T) {
 		fmt.Print(err)
 	}
 	j := once(t, simtest.Options{}, func(w *simtest.World) {
-		w.Exec("a", simtest.Program{Main: main, Env: []string{"URI=" + simtest.MongoURI}})
+		w.Exec("a", simtest.Program{Main: main, Env: []string{"URI=" + simmongo.ProgramURI}})
 	}).Journal
 	if count(j, journal.Wrote) != 1 {
 		t.Errorf("nothing was written: %.500v", fmt.Sprint(j.Output))

@@ -17,6 +17,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 func openShop(*simtest.World) servicetest.Service {
@@ -29,7 +30,7 @@ func openShop(*simtest.World) servicetest.Service {
 }
 
 func serveShop(ctx context.Context, p *simtest.Process) error {
-	db := p.Mongo().Database("shop")
+	db := simmongo.Client(p).Database("shop")
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if err := pay(context.Background(), db); err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)

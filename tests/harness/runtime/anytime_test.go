@@ -19,7 +19,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
@@ -67,7 +66,7 @@ func TestAServerExitsBeforeItHasDrained(t *testing.T) {
 }
 
 // failsBy searches with one kind of fault, and returns the first failure, shrunk.
-func failsBy(t *testing.T, kind faults.Kind, build func(*simtest.World)) *explore.Failure {
+func failsBy(t *testing.T, kind faults.Kind, build func(*simtest.World)) *simtest.Failure {
 	t.Helper()
 	twins.NeedRuntime(t)
 	options := simtest.Options{Runs: simtest.NoRuns, Budget: time.Hour}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // requireOne fails as assertion libraries do: from a helper, with Errorf and then FailNow.
@@ -31,10 +32,10 @@ func orders(order bson.M, add func(w *simtest.World, count func() int)) func(*si
 	return func(w *simtest.World) {
 		w.Finally("nothing else", func() error { return nil })
 		w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
-			_, _ = p.Database().Collection("orders").InsertOne(ctx, order)
+			_, _ = simmongo.Database(p).Collection("orders").InsertOne(ctx, order)
 			return nil
 		})
-		add(w, func() int { return len(w.Documents("orders")) })
+		add(w, func() int { return len(simmongo.Documents[bson.D](w, "orders")) })
 	}
 }
 
@@ -73,7 +74,7 @@ func TestAFailedAssertionIsAViolation(t *testing.T) {
 		}
 		text := simtest.Describe(report.Failures[0].Shrink())
 		if !strings.HasPrefix(text, c.invariant) || !strings.Contains(text, "2 orders\n") || !strings.Contains(text, "\nfault ") ||
-			strings.Contains(text, "assertions_test.go:24") {
+			strings.Contains(text, "assertions_test.go:25") {
 			t.Errorf("want a violation of %q with a plan, and not at the helper's line: %s", c.invariant, text)
 		}
 		report, err = simtest.Explore(simtest.Options{Runs: simtest.NoRuns}, orders(bson.M{"_id": 1}, c.add))
@@ -91,7 +92,7 @@ func TestSometimesFailsASearchThatNeverGetsThere(t *testing.T) {
 			if p.Life() > 1 {
 				restarted.Happened()
 			}
-			_, _ = p.Database().Collection("orders").InsertOne(ctx, bson.M{})
+			_, _ = simmongo.Database(p).Collection("orders").InsertOne(ctx, bson.M{})
 			return nil
 		})
 	}
@@ -128,7 +129,7 @@ func deduplicating(markFirst bool) func(*simtest.World) {
 					marked = true
 				}
 			}()
-			_, err := p.Database().Collection("beats").InsertOne(ctx, bson.M{})
+			_, err := simmongo.Database(p).Collection("beats").InsertOne(ctx, bson.M{})
 			time.Sleep(time.Second)
 			return err
 		})

@@ -54,7 +54,7 @@ func TestNoHookMovesThePauseOfBusyWork(t *testing.T) {
 		panic("replay this run") // only a failure has a subject to run with hooks
 	})
 	wantViolation(t, report, "no process panics", "replay this run")
-	failure := report.Failures[0].Core()
+	failure := report.Failures[0]
 	want := operations
 	for hook, hooks := range map[string]world.Hooks{
 		"no hook":       {},

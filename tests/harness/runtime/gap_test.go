@@ -20,6 +20,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 type gapEvent struct {
@@ -39,24 +40,24 @@ func gapAppend(ctx context.Context, db *mongo.Database, id string) (any, error) 
 func gapWorld(fixed bool) func(*simtest.World) {
 	return func(w *simtest.World) {
 		projected, seen := w.AtLeastOnce("each event is projected", "a", "b"), map[string]bool{}
-		w.Insert("head", gapEvent{"all", 1})
+		simmongo.Insert(w, "head", gapEvent{"all", 1})
 		w.Until(func() bool { return len(seen) == 2 })
 		for _, name := range []string{"a", "b"} {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
 				time.Sleep(rand.N(500 * time.Millisecond))
-				session, err := p.Mongo().StartSession()
+				session, err := simmongo.Client(p).StartSession()
 				if err != nil {
 					return err
 				}
 				defer session.EndSession(ctx)
-				add := func(ctx context.Context) (any, error) { return gapAppend(ctx, p.Database(), name) }
+				add := func(ctx context.Context) (any, error) { return gapAppend(ctx, simmongo.Database(p), name) }
 				if fixed {
 					_, err = session.WithTransaction(ctx, add)
 				} else {
 					_, err = add(ctx)
 				}
 				if mongo.IsDuplicateKeyError(err) && fixed { // a failover may still roll that event back
-					events := p.Database().Collection("events", options.Collection().SetReadConcern(readconcern.Majority()))
+					events := simmongo.Database(p).Collection("events", options.Collection().SetReadConcern(readconcern.Majority()))
 					return events.FindOne(ctx, bson.M{"_id": name}).Err()
 				} else if mongo.IsDuplicateKeyError(err) {
 					return nil
@@ -65,7 +66,7 @@ func gapWorld(fixed bool) func(*simtest.World) {
 			})
 		}
 		w.Go("projection", func(ctx context.Context, p *simtest.Process) error {
-			events := p.Database().Collection("events", options.Collection().SetReadConcern(readconcern.Majority()))
+			events := simmongo.Database(p).Collection("events", options.Collection().SetReadConcern(readconcern.Majority()))
 			for at := 0; ctx.Err() == nil; {
 				var event gapEvent
 				byPosition := options.FindOne().SetSort(bson.M{"pos": 1})

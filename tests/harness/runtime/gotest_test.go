@@ -16,6 +16,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 const subjectVariable = "EVERYDAY_SUBJECT"
@@ -29,7 +30,7 @@ func threeChecks(t *testing.T) {
 				if fmt.Println("printed by", name, p.Life()); name == "second" && p.Life() > 1 {
 					t.Fatal("a second life")
 				}
-				_, _ = p.Database().Collection("notes").InsertOne(ctx, bson.M{})
+				_, _ = simmongo.Database(p).Collection("notes").InsertOne(ctx, bson.M{})
 				return nil
 			})
 		})

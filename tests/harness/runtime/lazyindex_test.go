@@ -18,6 +18,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 type lazyStore struct {
@@ -52,13 +53,13 @@ func (s *lazyStore) ensureIndex(ctx context.Context) error {
 func lazyWorld(prepare func(*lazyStore, context.Context) error) func(*simtest.World) {
 	return func(w *simtest.World) {
 		w.Finally("a user is a member once", func() error {
-			if n := len(simtest.Documents[bson.M](w, "members")); n > 1 {
+			if n := len(simmongo.Documents[bson.M](w, "members")); n > 1 {
 				return fmt.Errorf("%d times", n)
 			}
 			return nil
 		})
 		w.Go("api", func(ctx context.Context, p *simtest.Process) error {
-			store := &lazyStore{members: p.Database().Collection("members")}
+			store := &lazyStore{members: simmongo.Database(p).Collection("members")}
 			var requests errgroup.Group
 			for range 2 {
 				requests.Go(func() error {

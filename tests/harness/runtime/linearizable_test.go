@@ -15,6 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/linearizable"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // tickets hands out numbers. The faulty one reads the counter after it has incremented it.
@@ -30,13 +31,13 @@ func tickets(atomic bool) func(*simtest.World) {
 		return c.N, err
 	}
 	return func(w *simtest.World) {
-		w.Insert("counters", bson.M{"_id": 1, "n": 0})
+		simmongo.Insert(w, "counters", bson.M{"_id": 1, "n": 0})
 		history := linearizable.New(w, "tickets are linearizable", linearizable.Model[int, string, int]{
 			Step: func(last int, _ string) (int, int) { return last + 1, last + 1 },
 		})
 		for _, name := range []string{"a", "b"} {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
-				_, err := history.Do(p, "next", func() (int, error) { return next(ctx, p.Database().Collection("counters")) })
+				_, err := history.Do(p, "next", func() (int, error) { return next(ctx, simmongo.Database(p).Collection("counters")) })
 				return err
 			})
 		}
@@ -51,10 +52,10 @@ func TestATicketIsReadAfterTheIncrement(t *testing.T) {
 // not happen.
 func setting(failed func(error) error) func(*simtest.World) {
 	return func(w *simtest.World) {
-		w.Insert("settings", bson.M{"_id": "color", "value": ""})
+		simmongo.Insert(w, "settings", bson.M{"_id": "color", "value": ""})
 		registers := linearizable.NewRegisters[string](w, "settings are linearizable")
 		w.Go("client", func(ctx context.Context, p *simtest.Process) error {
-			settings, key := p.Database().Collection("settings"), bson.M{"_id": "color"}
+			settings, key := simmongo.Database(p).Collection("settings"), bson.M{"_id": "color"}
 			writeErr := registers.Write(p, "color", "red", func() error {
 				_, err := settings.UpdateMany(ctx, key, bson.M{"$set": bson.M{"value": "red"}}) // which is not retried
 				return failed(err)

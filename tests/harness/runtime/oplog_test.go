@@ -18,6 +18,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 func oplogMirror(ctx context.Context, db *mongo.Database, apply func(string)) error {
@@ -64,11 +65,11 @@ func oplogWorld(fixed bool) func(*simtest.World) {
 		mirrored, seen := w.AtLeastOnce("each item is mirrored", ids...), map[string]bool{}
 		w.Until(func() bool { return len(seen) == len(ids) })
 		w.Go("mirror", func(ctx context.Context, p *simtest.Process) error {
-			err := oplogMirror(ctx, p.Database(), func(id string) { mirrored.Did(p, id); seen[id] = true })
+			err := oplogMirror(ctx, simmongo.Database(p), func(id string) { mirrored.Did(p, id); seen[id] = true })
 			var server mongo.ServerError
 			if fixed && errors.As(err, &server) &&
 				(server.HasErrorCode(286) || server.HasErrorCode(280) || server.HasErrorCode(136)) {
-				_, deleteErr := p.Database().Collection("state").DeleteOne(ctx, bson.M{"_id": "mirror"})
+				_, deleteErr := simmongo.Database(p).Collection("state").DeleteOne(ctx, bson.M{"_id": "mirror"})
 				return errors.Join(err, deleteErr)
 			}
 			return err
@@ -76,7 +77,7 @@ func oplogWorld(fixed bool) func(*simtest.World) {
 		w.Go("app", func(ctx context.Context, p *simtest.Process) error {
 			for _, id := range ids {
 				time.Sleep(time.Second)
-				_, err := p.Database().Collection("items").InsertOne(ctx, bson.M{"_id": id})
+				_, err := simmongo.Database(p).Collection("items").InsertOne(ctx, bson.M{"_id": id})
 				if err != nil && !mongo.IsDuplicateKeyError(err) {
 					return err
 				}

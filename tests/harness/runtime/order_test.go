@@ -12,6 +12,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // offsetWorld has a consumer that makes many calls before its first record, as the client of a
@@ -21,7 +22,7 @@ func offsetWorld(fixed bool) func(*simtest.World) {
 	return func(w *simtest.World) {
 		handled := w.AtLeastOnce("every record is handled", "record")
 		w.Go("consumer", func(ctx context.Context, p *simtest.Process) error {
-			offsets := p.Database().Collection("offsets")
+			offsets := simmongo.Database(p).Collection("offsets")
 			for range 8 { // heartbeats
 				if _, err := offsets.EstimatedDocumentCount(ctx); err != nil {
 					return err

@@ -25,6 +25,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 func TestMain(m *testing.M) {
@@ -43,7 +44,7 @@ func oneProcess(main mainFunc) func(*simtest.World) {
 }
 
 func write(ctx context.Context, p *simtest.Process) error {
-	_, err := p.Database().Collection("notes").InsertOne(ctx, bson.M{})
+	_, err := simmongo.Database(p).Collection("notes").InsertOne(ctx, bson.M{})
 	return err
 }
 
@@ -330,7 +331,7 @@ func TestClockSkewStaysWithinItsBound(t *testing.T) {
 
 func TestCodeMayConnectByAConnectionStringAlone(t *testing.T) {
 	report := twins.Passes(t, oneProcess(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
-		client, err := mongo.Connect(options.Client().ApplyURI(p.URI()))
+		client, err := mongo.Connect(options.Client().ApplyURI(simmongo.URI(p)))
 		if err == nil {
 			_, err = client.Database("app").Collection("notes").InsertOne(ctx, bson.M{})
 		}
@@ -348,7 +349,7 @@ func TestStateFromOutsideFailsOneTestWithTheLine(t *testing.T) {
 	for want, main := range map[string]mainFunc{
 		"made in another run": func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
 			if client == nil {
-				client = p.Mongo()
+				client = simmongo.Client(p)
 			}
 			return client.Ping(ctx, nil)
 		},

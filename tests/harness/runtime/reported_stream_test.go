@@ -17,6 +17,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // replica is what a copier keeps across crashes.
@@ -42,12 +43,12 @@ func copyWorld(copier func(context.Context, *mongo.Collection, *replica) error) 
 		w.Until(func() bool { return len(seen) == len(ids) })
 		w.Go("copier", func(ctx context.Context, p *simtest.Process) error {
 			target.copied = func(id string) { copies.Did(p, id); seen[id] = true }
-			return copier(ctx, p.Database().Collection("items"), target)
+			return copier(ctx, simmongo.Database(p).Collection("items"), target)
 		})
 		w.Go("app", func(ctx context.Context, p *simtest.Process) error {
 			for _, id := range ids {
 				time.Sleep(3 * time.Second)
-				_, err := p.Database().Collection("items").InsertOne(ctx, bson.M{"_id": id})
+				_, err := simmongo.Database(p).Collection("items").InsertOne(ctx, bson.M{"_id": id})
 				if err != nil && !mongo.IsDuplicateKeyError(err) {
 					return err
 				}

@@ -18,20 +18,21 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 type item struct{ N int }
 
 func withItems(main mainFunc) func(*simtest.World) {
 	return func(w *simtest.World) {
-		w.Insert("items", item{}, item{}, item{})
+		simmongo.Insert(w, "items", item{}, item{}, item{})
 		oneProcess(main)(w)
 	}
 }
 
 func TestTheSearchTriesShortBatches(t *testing.T) {
 	world := withItems(func(ctx context.Context, p *simtest.Process, wrong *simtest.Wrong) error {
-		cursor, err := p.Database().Collection("items").Find(ctx, bson.M{})
+		cursor, err := simmongo.Database(p).Collection("items").Find(ctx, bson.M{})
 		if err == nil && cursor.RemainingBatchLength() != 3 {
 			wrong.Saw(p, "a first batch that is not everything")
 		}
@@ -50,11 +51,11 @@ func TestAWriteOfManyDocumentsIsNotAtomic(t *testing.T) {
 		}
 		report, err := simtest.Explore(without, func(w *simtest.World) {
 			withItems(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
-				_, err := p.Database().Collection("items").UpdateMany(ctx, bson.M{}, bson.M{"$inc": bson.M{"n": 1}})
+				_, err := simmongo.Database(p).Collection("items").UpdateMany(ctx, bson.M{}, bson.M{"$inc": bson.M{"n": 1}})
 				return err
 			})(w)
 			addCheck(w, "all are equal", func() error {
-				if items := simtest.Documents[item](w, "items"); items[0] != items[1] || items[1] != items[2] {
+				if items := simmongo.Documents[item](w, "items"); items[0] != items[1] || items[1] != items[2] {
 					return fmt.Errorf("%v", items)
 				}
 				return nil
@@ -95,7 +96,7 @@ func TestACheckpointByClusterTimeLosesEvents(t *testing.T) {
 		w.Until(func() bool { return w.Now() > 20*time.Second+w.LastFault() })
 		w.Go("consumer", func(ctx context.Context, p *simtest.Process) error {
 			from := options.ChangeStream().SetStartAtOperationTime(next)
-			stream, err := p.Database().Collection("items").Watch(ctx, mongo.Pipeline{}, from)
+			stream, err := simmongo.Database(p).Collection("items").Watch(ctx, mongo.Pipeline{}, from)
 			for ; err == nil && stream.Next(ctx); err = write(ctx, p) {
 				seen.Did(p, stream.Current.Lookup("documentKey", "_id").StringValue())
 				seconds, increment := stream.Current.Lookup("clusterTime").Timestamp()
@@ -104,7 +105,7 @@ func TestACheckpointByClusterTimeLosesEvents(t *testing.T) {
 			return fmt.Errorf("the stream ended: %v", err)
 		})
 		w.Go("app", func(ctx context.Context, p *simtest.Process) error {
-			_, err := p.Database().Collection("items").InsertMany(ctx, []bson.M{{"_id": "x"}, {"_id": "y"}})
+			_, err := simmongo.Database(p).Collection("items").InsertMany(ctx, []bson.M{{"_id": "x"}, {"_id": "y"}})
 			if mongo.IsDuplicateKeyError(err) {
 				return nil
 			}

@@ -19,21 +19,22 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 func shutdownWorld(fixed, signals bool) func(*simtest.World) {
 	return func(w *simtest.World) {
 		done := w.AtLeastOnce("each job is done", "j1", "j2")
 		dropped := w.Never("stopping in order leaves a finished job in the queue")
-		w.Insert("jobs", bson.M{"_id": "j1", "due": time.Unix(0, 0)}, bson.M{"_id": "j2", "due": time.Unix(0, 0)})
-		w.Until(func() bool { return len(simtest.Documents[bson.M](w, "jobs")) == 0 })
+		simmongo.Insert(w, "jobs", bson.M{"_id": "j1", "due": time.Unix(0, 0)}, bson.M{"_id": "j2", "due": time.Unix(0, 0)})
+		w.Until(func() bool { return len(simmongo.Documents[bson.M](w, "jobs")) == 0 })
 		w.Go("worker", func(ctx context.Context, p *simtest.Process) error {
 			if signals {
 				var stop context.CancelFunc
 				ctx, stop = signal.NotifyContext(context.Background(), syscall.SIGTERM)
 				defer stop()
 			}
-			jobs, tick := p.Database().Collection("jobs"), time.NewTicker(time.Second)
+			jobs, tick := simmongo.Database(p).Collection("jobs"), time.NewTicker(time.Second)
 			defer tick.Stop()
 			for {
 				select {

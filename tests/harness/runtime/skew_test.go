@@ -18,6 +18,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 const skewLease = 20 * time.Second
@@ -38,12 +39,12 @@ func skewByServerClock(ctx context.Context, leases *mongo.Collection, owner stri
 func skewWorld(campaign skewCampaign) func(*simtest.World) {
 	return func(w *simtest.World) {
 		leaders := w.AtMostOne("one node leads")
-		w.Insert("leases", bson.M{"_id": "leader", "until": time.Unix(0, 0)})
+		simmongo.Insert(w, "leases", bson.M{"_id": "leader", "until": time.Unix(0, 0)})
 		for _, name := range []string{"a", "b"} {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
 				for ctx.Err() == nil {
 					start := time.Now()
-					res, err := campaign(ctx, p.Database().Collection("leases"), fmt.Sprint(name, p.Life()))
+					res, err := campaign(ctx, simmongo.Database(p).Collection("leases"), fmt.Sprint(name, p.Life()))
 					if err != nil {
 						return err
 					}

@@ -19,6 +19,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // lazyWorker starts its goroutine on demand, and lets it exit after two idle seconds. The faulty
@@ -84,7 +85,7 @@ func importWorld(fixed bool) func(*simtest.World) {
 	return func(w *simtest.World) {
 		done := w.AtLeastOnce("the import finishes", "import")
 		w.Go("a", func(ctx context.Context, p *simtest.Process) error {
-			items, upsert := p.Database().Collection("items"), options.Replace().SetUpsert(true)
+			items, upsert := simmongo.Database(p).Collection("items"), options.Replace().SetUpsert(true)
 			for next := 0; next < 10; {
 				if err := ctx.Err(); err != nil {
 					return err

@@ -16,6 +16,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 	"github.com/fencepost-sim/fencepost/tests/internal/spellings"
@@ -85,7 +86,7 @@ func (r redisClient) Commit(writes ...spellings.Write) (bool, error) {
 
 func onMongoDB(*simtest.World) spellings.Connect {
 	return func(p *simtest.Process, _ string) (spellings.Client, error) {
-		client, err := mongo.Connect(options.Client().ApplyURI(p.URI()).SetRetryWrites(false))
+		client, err := mongo.Connect(options.Client().ApplyURI(simmongo.URI(p)).SetRetryWrites(false))
 		if err != nil {
 			return nil, err
 		}

@@ -58,7 +58,7 @@ func converse(t *testing.T, server *simpostgres.Server, plan string, statements 
 		t.Errorf("%s: the errors are %q, and ineffective is %v", plan, failures, report.Ineffective)
 	}
 	isConnect := func(s search.Site) bool { return s.Point == "postgres.connect" }
-	return failures, slices.DeleteFunc(search.Calls(report.Journal.Core()), isConnect)
+	return failures, slices.DeleteFunc(search.Calls(report.Journal), isConnect)
 }
 
 func abortAt(s search.Site) string {

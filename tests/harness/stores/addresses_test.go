@@ -12,6 +12,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
@@ -22,7 +23,7 @@ func TestNoURLNeedsItsQueryToAvoidARealServer(t *testing.T) {
 	_, err := simtest.Explore(simtest.Options{Plan: "\n"}, func(w *simtest.World) {
 		addresses = []string{server.In(w).URL(), simredis.New(w, simredis.Options{}).URL()}
 		w.Go("a", func(_ context.Context, p *simtest.Process) error {
-			addresses = append(addresses, p.URI())
+			addresses = append(addresses, simmongo.URI(p))
 			return nil
 		})
 	})

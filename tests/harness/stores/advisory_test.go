@@ -15,12 +15,13 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 )
 
 func lead(ctx context.Context, p *simtest.Process, leaders *simtest.Holders, fixed bool) error {
 	config := must(pgx.ParseConfig("postgres://app@127.0.0.1:28300/app?sslmode=disable&connect_timeout=5"))
-	config.DialFunc = p.Dialer().DialContext
+	config.DialFunc = simmongo.Dialer().DialContext
 	conn, err := pgx.ConnectConfig(ctx, config)
 	if err != nil {
 		return err

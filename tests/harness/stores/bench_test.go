@@ -13,6 +13,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
@@ -21,9 +22,9 @@ import (
 type counter func(context.Context, *simtest.Process) (increment func())
 
 func mongoCounter(w *simtest.World) counter {
-	w.Insert("counter", bson.M{"_id": 1})
+	simmongo.Insert(w, "counter", bson.M{"_id": 1})
 	return func(ctx context.Context, p *simtest.Process) func() {
-		collection := p.Database().Collection("counter")
+		collection := simmongo.Database(p).Collection("counter")
 		return func() { must(collection.UpdateByID(ctx, 1, bson.M{"$inc": bson.M{"n": 1}})) }
 	}
 }

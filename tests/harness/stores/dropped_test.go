@@ -10,6 +10,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
 
@@ -23,7 +24,7 @@ func TestDroppedNotificationsSparePubSub(t *testing.T) {
 			client := redis.NewClient(&redis.Options{Addr: addr})
 			subscription := client.Subscribe(ctx, "news")
 			must(subscription.Receive(ctx))
-			eng := must(p.Engine(ctx, engine.Options{ConsumerGroup: "g"}))
+			eng := must(simmongo.Engine(ctx, p, engine.Options{ConsumerGroup: "g"}))
 			forward := func(ctx context.Context, event engine.Event[string]) error {
 				return client.Publish(ctx, "news", event.Data).Err()
 			}

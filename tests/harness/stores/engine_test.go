@@ -14,6 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 )
 
@@ -24,7 +25,7 @@ func TestEngineHandlersReachBothStores(t *testing.T) {
 		return func(w *simtest.World) {
 			db, cache, topic, published := server.In(w), redistest.NewMemory(), engine.NewTopic[struct{}]("t"), false
 			w.Go("a", func(ctx context.Context, p *simtest.Process) error {
-				eng, err := p.Engine(ctx, engine.Options{ConsumerGroup: "g"})
+				eng, err := simmongo.Engine(ctx, p, engine.Options{ConsumerGroup: "g"})
 				if err == nil && !published {
 					_, err = topic.Publish(ctx, eng, struct{}{})
 					published = err == nil

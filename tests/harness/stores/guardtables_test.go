@@ -30,6 +30,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/queuetest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
@@ -95,7 +96,7 @@ func TestClaimGuardsRepeatAnEffectOnlyAsDocumented(t *testing.T) {
 		},
 		"MongoDB": func(*simtest.World) queuetest.Service {
 			return guardedEndpoint(func(ctx context.Context, p *simtest.Process, config idempotency.Config) (*idempotency.Guard, error) {
-				return mongoclaims.Init(ctx, p.Database(), "billing", config)
+				return mongoclaims.Init(ctx, simmongo.Database(p), "billing", config)
 			})
 		},
 	} {
@@ -126,16 +127,16 @@ func TestEnginemongoNeverRepeatsAnEffect(t *testing.T) {
 	serviceTable(t, queuetest.ServiceClaims{Recovery: 90 * time.Second, NeverRepeats: true}, func(w *simtest.World) queuetest.Service {
 		return queuetest.Service{
 			Handler: func(ctx context.Context, p *simtest.Process) (http.Handler, error) {
-				eng, err := p.Engine(ctx, options)
+				eng, err := simmongo.Engine(ctx, p, options)
 				if err != nil {
 					return nil, err
 				}
-				guard, err := enginemongo.Init(ctx, p.Database(), enginemongo.Options{})
+				guard, err := enginemongo.Init(ctx, simmongo.Database(p), enginemongo.Options{})
 				if err != nil {
 					return nil, err
 				}
 				bill := enginemongo.Handler(guard, func(ctx context.Context, order engine.Event[invoice]) error {
-					_, err := p.Database().Collection("invoices").InsertOne(ctx, order.Data)
+					_, err := simmongo.Database(p).Collection("invoices").InsertOne(ctx, order.Data)
 					return err
 				})
 				_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest}, bill)
@@ -148,7 +149,7 @@ func TestEnginemongoNeverRepeatsAnEffect(t *testing.T) {
 			},
 			Request: keyedRequest,
 			Count: func(id string) int {
-				return len(slices.DeleteFunc(simtest.Documents[invoice](w, "invoices"), func(i invoice) bool { return i.Order != id }))
+				return len(slices.DeleteFunc(simmongo.Documents[invoice](w, "invoices"), func(i invoice) bool { return i.Order != id }))
 			},
 		}
 	})

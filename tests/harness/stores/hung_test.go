@@ -28,6 +28,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
@@ -132,18 +133,18 @@ func wantOneEffect(w *simtest.World, count func() int) {
 }
 
 func enginemongoApp(w *simtest.World) patientApp {
-	wantOneEffect(w, func() int { return len(w.Documents("invoices")) })
+	wantOneEffect(w, func() int { return len(simmongo.Documents[bson.D](w, "invoices")) })
 	return func(ctx context.Context, p *simtest.Process, caller *patientCaller) {
 		var guard *enginemongo.Guard
 		caller.repeatWithDeadline(ctx, func(ctx context.Context) (err error) {
-			guard, err = enginemongo.Init(ctx, p.Database(), enginemongo.Options{OnError: func(error) {}})
+			guard, err = enginemongo.Init(ctx, simmongo.Database(p), enginemongo.Options{OnError: func(error) {}})
 			return err
 		})
 		caller.deliver(func(end func() error) error {
 			return enginemongo.Handler(guard, func(ctx context.Context, _ engine.Event[int]) error {
 				ctx, cancel := context.WithTimeout(ctx, time.Second) // this call is the user's
 				defer cancel()
-				if _, err := p.Database().Collection("invoices").InsertOne(ctx, bson.M{}); err != nil {
+				if _, err := simmongo.Database(p).Collection("invoices").InsertOne(ctx, bson.M{}); err != nil {
 					return err
 				}
 				return end()
@@ -223,7 +224,7 @@ func leaseApp(w *simtest.World) patientApp {
 
 func engineApp(w *simtest.World) patientApp {
 	succeeded := func() (n int) {
-		for _, delivery := range simtest.Documents[struct{ Status string }](w, "orionjs.pulse.deliveries") {
+		for _, delivery := range simmongo.Documents[struct{ Status string }](w, "orionjs.pulse.deliveries") {
 			if delivery.Status == "success" {
 				n++
 			}
@@ -234,7 +235,7 @@ func engineApp(w *simtest.World) patientApp {
 		var eng *engine.Engine
 		orders := engine.NewTopic[int]("orders")
 		caller.repeatWithDeadline(ctx, func(ctx context.Context) (err error) {
-			eng, err = p.Engine(ctx, engine.Options{Store: p.Store(), ConsumerGroup: "billing", Workers: 1, Logger: silent})
+			eng, err = simmongo.Engine(ctx, p, engine.Options{Store: simmongo.Store(p), ConsumerGroup: "billing", Workers: 1, Logger: silent})
 			return err
 		})
 		caller.repeat(func() error {
@@ -270,7 +271,7 @@ func TestNoCallToAStoreHangsItsCaller(t *testing.T) {
 	t.Run("mongoclaims", func(t *testing.T) {
 		hangEachCall(t, func(w *simtest.World) patientApp {
 			return claimGuardApp(w, func(ctx context.Context, p *simtest.Process, config idempotency.Config) (*idempotency.Guard, error) {
-				return mongoclaims.Init(ctx, p.Database(), "billing", config)
+				return mongoclaims.Init(ctx, simmongo.Database(p), "billing", config)
 			})
 		})
 	})

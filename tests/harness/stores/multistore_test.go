@@ -13,6 +13,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
@@ -45,7 +46,7 @@ func TestThreeStoresAndHTTPInOneReport(t *testing.T) {
 		})
 		w.Finally("the stores agree", func() error {
 			got := fmt.Sprintf("%v %s %v", simpostgres.Values[int](db, "select n from counter"),
-				must(cache.Get("n")), simtest.Documents[struct{ N int }](w, "counter"))
+				must(cache.Get("n")), simmongo.Documents[struct{ N int }](w, "counter"))
 			if got != "[1 0] 1 [{1}]" {
 				return fmt.Errorf("they have %s", got)
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 type repair func(*operate.Client, context.Context, operate.Ref, operate.Request) (operate.Result, error)
@@ -28,27 +29,27 @@ func repairedTopic(delay time.Duration, repairs ...repair) func(*simtest.World) 
 	return func(w *simtest.World) {
 		isRepaired := false
 		w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
-			eng := must(p.Engine(ctx, engine.Options{Store: p.Store(), ConsumerGroup: scope.Group}))
+			eng := must(simmongo.Engine(ctx, p, engine.Options{Store: simmongo.Store(p), ConsumerGroup: scope.Group}))
 			must(orders.Subscribe(ctx, eng, fromStart, func(context.Context, engine.Event[int]) error {
 				return engine.Permanent(errors.New("poison"))
 			}))
 			id := must(orders.Publish(ctx, eng, 1, engine.PublishOptions{Delay: delay}))
 			time.Sleep(3 * time.Second)
-			must(must(operate.New(operate.Options{Store: p.Store()})).Pause(ctx, scope, request))
+			must(must(operate.New(operate.Options{Store: simmongo.Store(p)})).Pause(ctx, scope, request))
 			must(commands.Publish(ctx, eng, id))
 			p.Wait(ctx)
 			return nil
 		})
 		w.Go("admin", func(ctx context.Context, p *simtest.Process) error {
-			eng, err := p.Engine(ctx, engine.Options{Store: p.Store(), ConsumerGroup: "admin"})
+			eng, err := simmongo.Engine(ctx, p, engine.Options{Store: simmongo.Store(p), ConsumerGroup: "admin"})
 			if err != nil {
 				return err
 			}
-			guard, err := enginemongo.Init(ctx, p.Database(), enginemongo.Options{OnError: func(error) {}})
+			guard, err := enginemongo.Init(ctx, simmongo.Database(p), enginemongo.Options{OnError: func(error) {}})
 			if err != nil {
 				return err
 			}
-			client := must(operate.New(operate.Options{Store: p.Store()}))
+			client := must(operate.New(operate.Options{Store: simmongo.Store(p)}))
 			handle := func(ctx context.Context, command engine.Event[string]) error {
 				for _, repair := range repairs {
 					if _, err := repair(client, operate.OnCommit(ctx), operate.Ref{Group: scope.Group, EventID: command.Data}, request); err != nil {
@@ -106,7 +107,7 @@ func retryBesideBuffer(flushes bool) func(*simtest.World) {
 	return func(w *simtest.World) {
 		letters := w.AtLeastOnce("the letter is posted", "letter")
 		w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
-			eng := must(p.Engine(ctx, engine.Options{Store: p.Store(), ConsumerGroup: "shop"}))
+			eng := must(simmongo.Engine(ctx, p, engine.Options{Store: simmongo.Store(p), ConsumerGroup: "shop"}))
 			must(orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest}, handle))
 			if p.Life() > 1 {
 				p.Wait(ctx)
@@ -115,7 +116,7 @@ func retryBesideBuffer(flushes bool) func(*simtest.World) {
 			must(orders.Publish(ctx, eng, 0))
 			order := operate.Ref{EventID: must(orders.Publish(ctx, eng, 1))}
 			time.Sleep(4 * time.Second)
-			client := must(operate.New(operate.Options{Store: p.Store()}))
+			client := must(operate.New(operate.Options{Store: simmongo.Store(p)}))
 			must(client.Retry(ctx, order, operate.Request{By: "admin", Reason: "fixed"}))
 			timer := time.AfterFunc(5*time.Second, func() { letters.Did(p, "letter") })
 			p.Wait(ctx)

@@ -13,13 +13,14 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 // shopThatStoresIn has a handler that inserts and deletes a document under the event's ID.
 func shopThatStoresIn(collection string) func(context.Context, *simtest.Process) error {
 	return func(ctx context.Context, p *simtest.Process) error {
-		eng := must(p.Engine(ctx, engine.Options{ConsumerGroup: "shop"}))
-		own := p.Database().Collection(collection)
+		eng := must(simmongo.Engine(ctx, p, engine.Options{ConsumerGroup: "shop"}))
+		own := simmongo.Database(p).Collection(collection)
 		orders := engine.NewTopic[int]("orders")
 		must(orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(ctx context.Context, order engine.Event[int]) error {
 			must(own.InsertOne(ctx, bson.M{"_id": order.ID}))
@@ -48,17 +49,17 @@ func adminThatEdits(inTransaction, alsoOperates bool) func(context.Context, *sim
 		time.Sleep(20 * time.Second)
 		edit := func(ctx context.Context) (any, error) {
 			if alsoOperates {
-				client := must(operate.New(operate.Options{Store: p.Store()}))
+				client := must(operate.New(operate.Options{Store: simmongo.Store(p)}))
 				waiting := operate.Scope{Group: "shop", Topic: "orders"}
 				request := operate.Request{By: "admin", Reason: "an edit"}
 				must(client.Pause(operate.OnCommit(ctx), waiting, request))
 				must(client.Resume(operate.OnCommit(ctx), waiting, request))
 			}
-			deliveries := p.Database().Collection("orionjs.pulse.deliveries")
+			deliveries := simmongo.Database(p).Collection("orionjs.pulse.deliveries")
 			return deliveries.UpdateOne(ctx, bson.M{"status": "pending"}, bson.M{"$set": bson.M{"note": "seen"}})
 		}
 		if inTransaction {
-			must(must(p.Mongo().StartSession()).WithTransaction(ctx, edit))
+			must(must(simmongo.Client(p).StartSession()).WithTransaction(ctx, edit))
 		} else {
 			must(edit(ctx))
 		}

@@ -18,8 +18,10 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
@@ -57,8 +59,8 @@ func TestPreparedMongoDBKeepsDocumentsIndexesAndValidators(t *testing.T) {
 		w.Go("migrate", func(ctx context.Context, p *simtest.Process) error {
 			time.Sleep(90 * time.Second)
 			validator := options.CreateCollection().SetValidator(bson.M{"email": bson.M{"$type": "string"}})
-			err := p.Database().CreateCollection(ctx, "users", validator)
-			users := p.Database().Collection("users")
+			err := simmongo.Database(p).CreateCollection(ctx, "users", validator)
+			users := simmongo.Database(p).Collection("users")
 			must(users.Indexes().CreateOne(ctx, mongo.IndexModel{Keys: bson.M{"email": 1}, Options: options.Index().SetUnique(true)}))
 			must(users.InsertOne(ctx, user{"a", time.Now()}))
 			return err
@@ -70,7 +72,7 @@ func TestPreparedMongoDBKeepsDocumentsIndexesAndValidators(t *testing.T) {
 			var duplicate, invalid error
 			w.Go("app", func(ctx context.Context, p *simtest.Process) error {
 				var first user
-				users := p.Database().Collection("users")
+				users := simmongo.Database(p).Collection("users")
 				err := users.FindOne(ctx, bson.M{}).Decode(&first)
 				age = time.Since(first.At)
 				_, duplicate = users.InsertOne(ctx, user{Email: "a"})
@@ -80,7 +82,7 @@ func TestPreparedMongoDBKeepsDocumentsIndexesAndValidators(t *testing.T) {
 			})
 			w.Finally("all is carried over", func() error {
 				return expect([]any{
-					age > 0 && age < 2*time.Second, mongo.IsDuplicateKeyError(duplicate), invalid != nil, len(w.Documents("users")),
+					age > 0 && age < 2*time.Second, mongo.IsDuplicateKeyError(duplicate), invalid != nil, len(simmongo.Documents[bson.D](w, "users")),
 				}, "[true true true 2]")
 			})
 		})
@@ -213,7 +215,7 @@ func TestWhatCannotBeCarriedOverIsRefused(t *testing.T) {
 			opened := false
 			w.Until(func() bool { return opened })
 			w.Go("a", func(ctx context.Context, p *simtest.Process) error {
-				_, err := p.Engine(ctx, engine.Options{ConsumerGroup: "g"})
+				_, err := simmongo.Engine(ctx, p, engine.Options{ConsumerGroup: "g"})
 				opened = true
 				return err
 			})
@@ -240,7 +242,7 @@ func BenchmarkPrepare(b *testing.B) {
 				w.Finally("a failure gives access to the subject", func() error { return errors.New("always") })
 			}))
 			for failure := report.Failures[0]; b.Loop(); {
-				must(failure.Subject.Run(failure.Outcome.Plan, 1, nil))
+				must(failure.Subject.Run(failure.Outcome.Plan, 1, world.Hooks{}))
 			}
 		})
 	}

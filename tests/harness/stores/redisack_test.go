@@ -17,6 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redistest"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 type ackWorker struct {
@@ -52,7 +53,7 @@ func (a ackWorker) world(w *simtest.World) {
 				return err
 			}
 			time.Sleep(time.Second)
-			if _, err := p.Database().Collection("results").InsertOne(ctx, bson.M{"task": task}); err != nil {
+			if _, err := simmongo.Database(p).Collection("results").InsertOne(ctx, bson.M{"task": task}); err != nil {
 				return err
 			}
 			done.Did(p, task)

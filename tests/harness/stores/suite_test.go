@@ -15,6 +15,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 	"github.com/fencepost-sim/fencepost/tests/internal/storesuite"
@@ -66,7 +67,7 @@ func (r redisNumbers) WriteIf(old int, values ...storesuite.Value) (bool, error)
 func TestSuiteOnMongoDB(t *testing.T) {
 	twins.NeedRuntime(t)
 	connect := func(p *simtest.Process) (storesuite.Client, error) {
-		client, err := mongo.Connect(options.Client().ApplyURI(p.URI()).SetRetryWrites(false))
+		client, err := mongo.Connect(options.Client().ApplyURI(simmongo.URI(p)).SetRetryWrites(false))
 		if err != nil {
 			return nil, err
 		}

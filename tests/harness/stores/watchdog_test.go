@@ -18,6 +18,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redistest"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 var watchdogExpire = redis.NewScript(`if redis.call("get", KEYS[1]) ~= ARGV[1] then return 0 end ` +
@@ -50,7 +51,7 @@ func watchdogWorld(ttl time.Duration) func(*simtest.World) {
 					}
 				}
 			}()
-			_, err := p.Database().Collection("results").InsertOne(ctx, bson.M{})
+			_, err := simmongo.Database(p).Collection("results").InsertOne(ctx, bson.M{})
 			if err == nil {
 				done.Did(p, "job")
 			}

@@ -37,7 +37,7 @@ func CheckUses(t *testing.T, statements []Statement, in func(*simtest.World) (dr
 	if err != nil {
 		t.Fatal(err)
 	}
-	j := report.Failures[0].Outcome.Journal.Core()
+	j := report.Failures[0].Outcome.Journal
 	touches := window.Touches(j)
 	for _, s := range statements {
 		at := slices.IndexFunc(j.Events, func(event journal.Event) bool {

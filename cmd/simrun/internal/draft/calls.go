@@ -33,7 +33,7 @@ func (g *generator) fill(d *Draft, subject *types.TypeName) error {
 		return err
 	}
 	if len(g.databases) > 0 && d.Skip == "" {
-		d.Skip = "the field " + g.databases[0] + ", needs a database: open it on simpostgres, simredis or p.URI()"
+		d.Skip = "the field " + g.databases[0] + ", needs a database: open it on simpostgres, simredis or simmongo"
 	}
 	if d.Skip != "" {
 		d.Gaps = append(d.Gaps, d.Skip+", so the test is skipped")

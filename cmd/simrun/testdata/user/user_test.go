@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )
 
 func TestNames(t *testing.T) {
@@ -24,7 +25,7 @@ func TestRestart(t *testing.T) {
 		starts := 0
 		w.Go(`worker "№ 1"`, func(ctx context.Context, p *simtest.Process) error {
 			starts++
-			_, err := p.Database().Collection("charges").InsertOne(ctx, map[string]int{"cents": 1})
+			_, err := simmongo.Database(p).Collection("charges").InsertOne(ctx, map[string]int{"cents": 1})
 			return err
 		})
 		w.Finally("one charge", func() error {

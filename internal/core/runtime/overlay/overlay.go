@@ -76,11 +76,8 @@ func Test(ctx context.Context, arguments []string, progress io.Writer) (*exec.Cm
 		return nil, err
 	}
 	defer PrintProgress(compiling, progress)()
-	if packages := packagesOf(arguments); b.needsOnlyCore(ctx, packages) && b.compilesWithCore(ctx, packages) {
-		b.flags = append(b.flags, b.coreFlag())
-	} else { // go test would compile in silence; it reports any error
-		_ = b.listBuild(ctx, packages, "-test", "-export", "-f={{.Export}}").Run()
-	}
+	// go test would compile in silence. It reports any error.
+	_ = b.listBuild(ctx, packagesOf(arguments), "-test", "-export", "-f={{.Export}}").Run()
 	return b.test(ctx, arguments), nil
 }
 
@@ -89,16 +86,13 @@ var ErrTests = errors.New("the tests do not compile")
 
 // Precompile compiles some packages, and then the tests of the module in the current folder, in the
 // way that Test does. Go's cache then has that work for the first test.
-func Precompile(ctx context.Context, packages []string, onlyCore bool, progress io.Writer) error {
+func Precompile(ctx context.Context, packages []string, progress io.Writer) error {
 	b, err := newBuild(nil)
 	if err == nil && b.otherRelease() == "" { // our overlay would not fit another
 		err = b.addOverlay(allPackages, progress)
 	}
 	if err != nil {
 		return err
-	}
-	if onlyCore {
-		b.flags = append(b.flags, b.coreFlag())
 	}
 	defer PrintProgress(compiling, progress)()
 	const quiet = "-f={{/**/}}"

@@ -103,16 +103,7 @@ func rebuildAndRun() (status int, err error) {
 		flags = append(flags, name)
 	}
 	stopTelling := tellProgress(compiling, tellUser)
-	attempts := [][]string{flags}
-	if b.needsOnlyCore(context.Background(), packagesOf(flags)) {
-		attempts = [][]string{append(withoutFlag(flags, "tags"), b.coreFlag()), flags}
-	}
-	for _, flags := range attempts {
-		err = compile(func(ctx context.Context) *exec.Cmd { return b.test(ctx, flags) })
-		if err == nil || errors.Is(err, errTimedOut) {
-			break
-		}
-	}
+	err = compile(func(ctx context.Context) *exec.Cmd { return b.test(ctx, flags) })
 	stopTelling()
 	if errors.Is(err, errTimedOut) {
 		fmt.Fprintln(os.Stderr, "fencepost:", err)

@@ -102,12 +102,6 @@ func (b *build) addHarness() error {
 		}
 		content, err := fs.ReadFile(HarnessSource, name)
 		text := harnessFlag.ReplaceAllString(strings.ReplaceAll(string(content), harness, stdHarness), "${1}fencepost.")
-		// The user's tags stay as they are, so the tag is resolved here.
-		if rest, core := strings.CutPrefix(text, "//go:build "+coreTag+"\n"); core {
-			text = "\n" + rest
-		} else if strings.HasPrefix(text, "//go:build !"+coreTag+"\n") {
-			return err
-		}
 		b.files[filepath.Join(root, stdHarness, filepath.FromSlash(name))] = text
 		return err
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 )
 
@@ -69,7 +70,7 @@ func onPostgres(t *testing.T, from, to string, more ...string) opener {
 func onMongoDB(_ *testing.T, from, to string, more ...string) opener {
 	return func(*simtest.World) servicetest.Service {
 		program := func(role string) simtest.Program {
-			env := append([]string{"MONGODB_URI=" + simtest.MongoURI, "OLD=" + from, "NEW=" + to}, more...)
+			env := append([]string{"MONGODB_URI=" + simmongo.ProgramURI, "OLD=" + from, "NEW=" + to}, more...)
 			return simtest.Program{Package: "github.com/fencepost-sim/fencepost/tests/harness/deploys/testdata/shop/cmd/engine", Args: []string{role}, Env: env}
 		}
 		s := service(program("api"), program("worker"))

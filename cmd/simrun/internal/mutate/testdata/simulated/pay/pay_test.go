@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
 
@@ -16,7 +17,7 @@ func TestCharges(t *testing.T) {
 		charges := w.AtLeastOnce("the order is charged", "order")
 		w.Go("worker", func(ctx context.Context, p *simtest.Process) error {
 			Charge(func() { charges.Did(p, "order") })
-			return p.Mongo().Ping(ctx, nil)
+			return simmongo.Client(p).Ping(ctx, nil)
 		})
 	})
 }

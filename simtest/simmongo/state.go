@@ -1,6 +1,4 @@
-//go:build !fencepost_core
-
-package simtest
+package simmongo
 
 // The documents and indexes of a run, in whichever database its programs have chosen.
 
@@ -14,7 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-func (w *World) listDocuments() (records []state.Record, err error) {
+func (w *run) Records() (records []state.Record, err error) {
 	for _, database := range w.sim.Model().DatabaseNames() {
 		for _, collection := range w.sim.Model().CollectionNames(database) {
 			source := collection
@@ -51,7 +49,7 @@ func withoutAuditStart(document bson.D) bson.D {
 
 // listIndexes includes those that are still being built, since the server finishes them without
 // their client.
-func (w *World) listIndexes(database, collection, source string) (records []state.Record) {
+func (w *run) listIndexes(database, collection, source string) (records []state.Record) {
 	for _, description := range w.sim.Model().Indexes(database, collection) {
 		record := state.Record{Kind: state.Definition, Source: state.Schema}
 		record.Set("collection", source)
@@ -71,7 +69,7 @@ func (w *World) listIndexes(database, collection, source string) (records []stat
 	return records
 }
 
-func (w *World) committed(database, collection string) []bson.D {
+func (w *run) committed(database, collection string) []bson.D {
 	documents, err := w.sim.Model().MajorityDocuments(database, collection)
 	if err != nil { // its indexes are still being built
 		return w.sim.Model().Documents(database, collection)
@@ -81,7 +79,7 @@ func (w *World) committed(database, collection string) []bson.D {
 
 // databaseOf returns the database that Documents reads. A program that does not use the default one
 // at all would otherwise seem to have stored nothing.
-func (w *World) databaseOf(collection string) string {
+func (w *run) databaseOf(collection string) string {
 	all := w.sim.Model().DatabaseNames()
 	if slices.Contains(all, sim.Database) {
 		return sim.Database
@@ -91,7 +89,7 @@ func (w *World) databaseOf(collection string) string {
 		return all[0]
 	}
 	if len(all) > 1 {
-		w.warn(fmt.Sprintf("simtest.Documents has read nothing: the databases %q all have %s; choose one with simtest.DocumentsIn", all, collection))
+		w.test.Warn(fmt.Sprintf("simmongo.Documents has read nothing: the databases %q all have %s; choose one with simmongo.DocumentsIn", all, collection))
 	}
 	return sim.Database
 }
