@@ -48,7 +48,7 @@ runs:
           echo "modules=$(go env GOMODCACHE)"
           echo "action=$(cd "$GITHUB_ACTION_PATH" && find . -name '*.go' | LC_ALL=C sort | xargs cat | git hash-object --stdin)"
         } >> "$GITHUB_OUTPUT"
-    - uses: actions/cache@v4
+    - uses: actions/cache@v5
       with:
         path: |
           ${{ steps.caches.outputs.build }}

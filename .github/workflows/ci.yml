@@ -49,7 +49,7 @@ jobs:
       - uses: actions/checkout@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2 # installs MongoDB
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v5
         with:
           path: |
             /go/pkg/mod
@@ -59,7 +59,7 @@ jobs:
           restore-keys: go-
       - run: .ci/run ${{ matrix.step }}
       # This step builds for both runtimes. A cache for each step would exceed the repository's quota.
-      - uses: actions/cache/save@v4
+      - uses: actions/cache/save@v5
         if: matrix.step == 'integration'
         with:
           path: |
@@ -112,7 +112,7 @@ jobs:
           fetch-depth: 0 # earlier releases are built and compared
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v5
         with:
           path: |
             /go/pkg/mod
