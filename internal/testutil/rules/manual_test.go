@@ -14,18 +14,22 @@ import (
 var environmentVariable = regexp.MustCompile(`\bFENCEPOST_[A-Z0-9_]+`)
 
 func TestTheTableOfEnvironmentVariablesIsComplete(t *testing.T) {
-	const page, title = "CONTRIBUTING.md", "\n## Environment variables\n"
+	const page, title = "docs/options.md or CONTRIBUTING.md", "\n## Environment variables\n"
 	repository := os.DirFS("../../..")
-	text, err := fs.ReadFile(repository, page)
+	forUsers, err := fs.ReadFile(repository, "docs/options.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := fs.ReadFile(repository, "CONTRIBUTING.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, section, found := strings.Cut(string(text), title)
 	if !found {
-		t.Fatalf("%s lacks the heading %q", page, title)
+		t.Fatalf("CONTRIBUTING.md lacks the heading %q", title)
 	}
 	section, _, _ = strings.Cut(section, "\n## ")
-	listed := environmentVariable.FindAllString(section, -1)
+	listed := environmentVariable.FindAllString(string(forUsers)+section, -1)
 	used := environmentVariablesIn(t, repository)
 	for _, name := range slices.Sorted(maps.Keys(used)) {
 		if !slices.Contains(listed, name) {
