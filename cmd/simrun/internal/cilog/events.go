@@ -9,11 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/testjson"
 	"github.com/fencepost-sim/fencepost/internal/core/text/ansi"
 )
-
-// event is a line of go test -json.
-type event struct{ Action, Package, Test, Output string }
 
 // log takes the lines of a log.
 type log struct {
@@ -75,7 +73,7 @@ func (l *log) event(text string) bool {
 	if start < 0 || !strings.Contains(text, `"Action"`) || strings.Contains(text[:start], ".go:") || l.text.message.goesOnIn(text) {
 		return false
 	}
-	var e event
+	var e testjson.Event
 	if json.NewDecoder(strings.NewReader(text[start:])).Decode(&e) != nil {
 		return false
 	}
@@ -93,7 +91,7 @@ func (l *log) event(text string) bool {
 
 func isVerdict(action string) bool { return action == "pass" || action == "fail" || action == "skip" }
 
-func (s *stream) event(e event) {
+func (s *stream) event(e testjson.Event) {
 	if e.Action != "output" || e.Test != s.current.test {
 		s.flush()
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/testjson"
 	"github.com/fencepost-sim/fencepost/internal/core/attribute"
 )
 
@@ -19,9 +20,9 @@ func TestCrashTablesReachTheTerminalAndTheSummary(t *testing.T) {
 	)
 	tested := &testResults{output: map[string][]byte{}, running: map[string][]string{}}
 	for _, value := range []string{good, bad, good} { // the last one begins a second table
-		tested.add(testEvent{Action: "attr", Package: "app", Test: "TestLock", Key: attribute.Cell, Value: value})
+		tested.add(testjson.Event{Action: "attr", Package: "app", Test: "TestLock", Key: attribute.Cell, Value: value})
 	}
-	tested.add(testEvent{Action: "pass", Package: "app", Test: "TestLock"})
+	tested.add(testjson.Event{Action: "pass", Package: "app", Test: "TestLock"})
 	if tables := tested.results[0].CrashTables; len(tables) != 2 || len(tables[0].Table.Cells) != 2 {
 		t.Fatalf("got %+v", tables)
 	}
@@ -52,9 +53,9 @@ func TestCrashTablesReachTheTerminalAndTheSummary(t *testing.T) {
 func TestLogOfAFailureLeavesOutTheCells(t *testing.T) {
 	tested := &testResults{output: map[string][]byte{}, running: map[string][]string{}}
 	for _, line := range []string{"    a_test.go:9: violated: free\n", "=== ATTR  TestLock " + string(attribute.Cell) + " {}\n"} {
-		tested.add(testEvent{Action: "output", Package: "app", Test: "TestLock", Output: line})
+		tested.add(testjson.Event{Action: "output", Package: "app", Test: "TestLock", Output: line})
 	}
-	tested.add(testEvent{Action: "fail", Package: "app", Test: "TestLock"})
+	tested.add(testjson.Event{Action: "fail", Package: "app", Test: "TestLock"})
 	if got := fmt.Sprint(tested.results[0].Checks); !strings.Contains(got, "violated: free") || strings.Contains(got, "ATTR") {
 		t.Error(got)
 	}

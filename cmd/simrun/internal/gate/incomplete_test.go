@@ -6,20 +6,21 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/testjson"
 	"github.com/fencepost-sim/fencepost/internal/core/attribute"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
 func TestOnlyAnAttributeMakesAPassIncomplete(t *testing.T) {
-	for want, event := range map[string]testEvent{
+	for want, event := range map[string]testjson.Event{
 		"incomplete: any words": {Action: "attr", Key: attribute.Incomplete, Value: "any words"},
 		"":                      {Action: "output", Output: "    a_test.go:1: " + simtest.CutShort + "a user's own log\n"},
 	} {
 		tested := &testResults{output: map[string][]byte{}, running: map[string][]string{}}
 		event.Package, event.Test = "pay", "TestPay"
 		tested.add(event)
-		tested.add(testEvent{Action: "pass", Package: "pay", Test: "TestPay"})
+		tested.add(testjson.Event{Action: "pass", Package: "pay", Test: "TestPay"})
 		if got := tested.results[len(tested.results)-1].Skipped; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
@@ -56,8 +57,8 @@ func TestAnAcceptedFindingStaysVisibleAndOneThatIsGoneFailsAStrictGate(t *testin
 		attribute.Gone:     "SKIP  pay TestPay (accepted finding): the finding\n",
 	} {
 		tested := &testResults{output: map[string][]byte{}, running: map[string][]string{}}
-		tested.add(testEvent{Action: "attr", Package: "pay", Test: "TestPay", Key: key, Value: "the finding"})
-		tested.add(testEvent{Action: "pass", Package: "pay", Test: "TestPay"})
+		tested.add(testjson.Event{Action: "attr", Package: "pay", Test: "TestPay", Key: key, Value: "the finding"})
+		tested.add(testjson.Event{Action: "pass", Package: "pay", Test: "TestPay"})
 		r := reader{Gate: &Gate{}}
 		if err := r.read("tests: {packages: [x], keep-going: True}\nstrict: TRUE"); err != nil {
 			t.Fatal(err)

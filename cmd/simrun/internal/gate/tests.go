@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/testjson"
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/internal/core/attribute"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
@@ -27,15 +28,6 @@ type testSuite struct {
 	packages        []string
 	budget, timeout string
 	keepGoing       bool
-}
-
-// testEvent is a line of "go test -json" (go doc test2json).
-type testEvent struct {
-	Action, Package, Test, Output string
-	ImportPath, FailedBuild       string // of a package that is compiled
-	Key                           attribute.Key
-	Value                         string
-	Elapsed                       float64
 }
 
 func (g *Gate) test(ctx context.Context, suite testSuite) error {
@@ -73,7 +65,7 @@ func (g *Gate) test(ctx context.Context, suite testSuite) error {
 	lines := bufio.NewScanner(out)
 	lines.Buffer(nil, 1<<24)
 	for lines.Scan() {
-		var event testEvent
+		var event testjson.Event
 		if json.Unmarshal(lines.Bytes(), &event) == nil {
 			tested.add(event)
 		}
@@ -101,12 +93,12 @@ type testResults struct {
 	results    []reports.Result
 	output     map[string][]byte   // by package and test, or by import path for a build
 	running    map[string][]string // by package: tests that have not ended
-	attributes []testEvent         // of tests that have not ended
+	attributes []testjson.Event    // of tests that have not ended
 	module     string              // empty if unknown
 	kept       []string            // saved plans of failed tests
 }
 
-func (t *testResults) add(event testEvent) {
+func (t *testResults) add(event testjson.Event) {
 	key := event.Package + " " + event.Test
 	if event.Package == "" {
 		t.output[event.ImportPath] = append(t.output[event.ImportPath], event.Output...)
@@ -195,7 +187,7 @@ func (t *testResults) add(event testEvent) {
 }
 
 // take removes the attributes of a test that have the key, and returns their distinct values.
-func (t *testResults) take(of testEvent, key attribute.Key) (values []string) {
+func (t *testResults) take(of testjson.Event, key attribute.Key) (values []string) {
 	for _, value := range t.takeAll(of, key) {
 		if !slices.Contains(values, value) {
 			values = append(values, value)
@@ -205,8 +197,8 @@ func (t *testResults) take(of testEvent, key attribute.Key) (values []string) {
 }
 
 // takeAll is take with repeated values.
-func (t *testResults) takeAll(of testEvent, key attribute.Key) (values []string) {
-	t.attributes = slices.DeleteFunc(t.attributes, func(a testEvent) bool {
+func (t *testResults) takeAll(of testjson.Event, key attribute.Key) (values []string) {
+	t.attributes = slices.DeleteFunc(t.attributes, func(a testjson.Event) bool {
 		matches := a.Package == of.Package && a.Test == of.Test && a.Key == key
 		if matches {
 			values = append(values, a.Value)
@@ -218,7 +210,7 @@ func (t *testResults) takeAll(of testEvent, key attribute.Key) (values []string)
 
 // packageFailure explains a package that failed without a failing test: a build error, or a test
 // that never ended because of a panic or timeout. It also returns the top-level tests to rerun.
-func (t *testResults) packageFailure(event testEvent) (text string, topLevel []string) {
+func (t *testResults) packageFailure(event testjson.Event) (text string, topLevel []string) {
 	text = string(t.output[event.FailedBuild])
 	for _, test := range t.running[event.Package] {
 		text += string(t.output[event.Package+" "+test])
@@ -248,7 +240,7 @@ func currentModule(ctx context.Context) string {
 var failureLocation = regexp.MustCompile(`^([^\s:/]+\.go):(\d+): `)
 
 // lines returns the source line that reported the failure.
-func (t *testResults) lines(event testEvent, what string) []explore.Line {
+func (t *testResults) lines(event testjson.Event, what string) []explore.Line {
 	match := failureLocation.FindStringSubmatch(what)
 	if match == nil || t.module == "" || !strings.HasPrefix(event.Package, t.module) {
 		return nil

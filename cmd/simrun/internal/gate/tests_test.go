@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/testjson"
 	"github.com/fencepost-sim/fencepost/internal/core/attribute"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/reports"
@@ -19,9 +20,9 @@ import (
 func failureOf(output string) reports.Violation {
 	tested := &testResults{output: map[string][]byte{}, running: map[string][]string{}}
 	for line := range strings.Lines(output) {
-		tested.add(testEvent{Action: "output", Package: "pay", Test: "TestPay", Output: line})
+		tested.add(testjson.Event{Action: "output", Package: "pay", Test: "TestPay", Output: line})
 	}
-	tested.add(testEvent{Action: "fail", Package: "pay", Test: "TestPay"})
+	tested.add(testjson.Event{Action: "fail", Package: "pay", Test: "TestPay"})
 	return tested.results[0].Checks[0].Violations[0]
 }
 
@@ -29,10 +30,10 @@ func TestEachFailureOfATestIsPrintedWithItsPlan(t *testing.T) {
 	tested := &testResults{output: map[string][]byte{}, running: map[string][]string{}}
 	for i, text := range []string{"charged twice", "never recovers"} {
 		record, _ := json.Marshal(runner.Record{Text: text, Flags: []string{fmt.Sprint("-simtest.seed=", i+1)}})
-		tested.add(testEvent{Action: "attr", Package: "pay", Test: "TestPay", Key: attribute.Record, Value: base64.StdEncoding.EncodeToString(record)})
-		tested.add(testEvent{Action: "output", Package: "pay", Test: "TestPay", Output: "    a_test.go:2: " + text + "\n"})
+		tested.add(testjson.Event{Action: "attr", Package: "pay", Test: "TestPay", Key: attribute.Record, Value: base64.StdEncoding.EncodeToString(record)})
+		tested.add(testjson.Event{Action: "output", Package: "pay", Test: "TestPay", Output: "    a_test.go:2: " + text + "\n"})
 	}
-	tested.add(testEvent{Action: "fail", Package: "pay", Test: "TestPay"})
+	tested.add(testjson.Event{Action: "fail", Package: "pay", Test: "TestPay"})
 	r := reader{Gate: &Gate{}}
 	if err := r.read("tests: {packages: [x]}"); err != nil {
 		t.Fatal(err)
@@ -63,7 +64,7 @@ func TestAFailureThatTheTestExpectsIsNotReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	tested := &testResults{output: map[string][]byte{}, running: map[string][]string{}}
-	for _, event := range []testEvent{
+	for _, event := range []testjson.Event{
 		{Action: "attr", Key: attribute.Record, Value: base64.StdEncoding.EncodeToString(record)},
 		{Action: "output", Output: "    a_test.go:9: the real reason\n"},
 		{Action: "fail"},

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/testjson"
 	"github.com/fencepost-sim/fencepost/internal/core/attribute"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
@@ -15,14 +16,14 @@ import (
 
 // isDataLine reports whether output only repeats the attribute of a record or of a table's cell.
 // There are dozens, which would bury the log of a failure.
-func isDataLine(event testEvent) bool {
+func isDataLine(event testjson.Event) bool {
 	attr, isAttr := strings.CutPrefix(event.Output, "=== ATTR  "+event.Test+" ")
 	key, _, _ := strings.Cut(attr, " ")
 	return isAttr && (attribute.Key(key) == attribute.Cell || attribute.Key(key) == attribute.Record)
 }
 
 // violations returns at least one. The first has the test's whole output as its story.
-func (t *testResults) violations(event testEvent, output, rerun string) []reports.Violation {
+func (t *testResults) violations(event testjson.Event, output, rerun string) []reports.Violation {
 	var all []reports.Violation
 	for _, record := range attribute.Receive[runner.Record](t.takeAll(event, attribute.Record)) {
 		if what, printed := headlineOf(record, output); printed {

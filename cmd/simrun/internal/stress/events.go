@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/confirm"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/testjson"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/inert"
@@ -18,12 +19,9 @@ import (
 
 // Event is a line of go test -json. The event that ends a test also has its result.
 type Event struct {
-	Time            time.Time
-	Action, Package string
-	Test, Output    string          `json:",omitempty"`
-	Elapsed         float64         `json:",omitempty"`
-	Stress          *Result         `json:",omitempty"`
-	Real            *confirm.Result `json:",omitempty"`
+	testjson.Event
+	Stress *Result         `json:",omitempty"`
+	Real   *confirm.Result `json:",omitempty"`
 	// Comparisons has the verdicts of --against. Only the event that ends the last package has it.
 	Comparisons []Comparison `json:",omitempty"`
 }
@@ -79,14 +77,14 @@ type Events struct {
 type reported struct{ findings, notes int }
 
 func (p *Events) write(e Event) {
-	e.Time = time.Now()
+	e.Time = time.Now().Format(time.RFC3339Nano)
 	p.clear()
 	p.err = cmp.Or(p.err, json.NewEncoder(p.Results).Encode(e))
 }
 
 func (p *Events) output(pkg *Package, test, text string) {
 	for line := range strings.Lines(inert.Text(text)) {
-		p.write(Event{Action: "output", Package: pkg.ImportPath, Test: test, Output: line})
+		p.write(Event{Event: testjson.Event{Action: "output", Package: pkg.ImportPath, Test: test, Output: line}})
 	}
 }
 
@@ -101,7 +99,7 @@ func (p *Events) start(pkg *Package) {
 	}
 	p.started[pkg] = time.Now()
 	p.current = pkg
-	p.write(Event{Action: "start", Package: pkg.ImportPath})
+	p.write(Event{Event: testjson.Event{Action: "start", Package: pkg.ImportPath}})
 	p.output(pkg, "", p.pending)
 	p.pending = ""
 }
@@ -116,7 +114,7 @@ func (p *Events) run(t *Test) {
 		return
 	}
 	p.running[t] = true
-	p.write(Event{Action: "run", Package: t.Package.ImportPath, Test: t.Name})
+	p.write(Event{Event: testjson.Event{Action: "run", Package: t.Package.ImportPath, Test: t.Name}})
 	p.output(t.Package, t.Name, "=== RUN   "+t.Name+"\n")
 }
 
@@ -134,7 +132,7 @@ func (t *Test) parent() *Test {
 
 // end ends a test that is running.
 func (p *Events) end(t *Test) {
-	e := Event{Action: "pass", Package: t.Package.ImportPath, Test: t.Name, Elapsed: t.Took.Seconds()}
+	e := Event{Event: testjson.Event{Action: "pass", Package: t.Package.ImportPath, Test: t.Name, Elapsed: t.Took.Seconds()}}
 	failingSubtest := slices.ContainsFunc(t.Package.Tests, func(other *Test) bool {
 		return slices.Contains(t.Subtests, other.Name) && other.Fails()
 	})
@@ -191,9 +189,9 @@ func (p *Events) Tell(text string) {
 // Broken implements Listener.
 func (p *Events) Broken(pkg *Package) {
 	p.start(pkg)
-	p.write(Event{Action: "run", Package: pkg.ImportPath, Test: buildName})
+	p.write(Event{Event: testjson.Event{Action: "run", Package: pkg.ImportPath, Test: buildName}})
 	p.output(pkg, buildName, pkg.brokenText())
-	p.write(Event{Action: "fail", Package: pkg.ImportPath, Test: buildName, Stress: &Result{Error: pkg.BuildError}})
+	p.write(Event{Event: testjson.Event{Action: "fail", Package: pkg.ImportPath, Test: buildName}, Stress: &Result{Error: pkg.BuildError}})
 }
 
 // Found implements Listener.
@@ -259,7 +257,7 @@ func (p *Events) End(o *Outcome) error {
 				p.finish(t)
 			}
 		}
-		e := Event{Action: "pass", Package: pkg.ImportPath, Elapsed: time.Since(p.started[pkg]).Seconds()}
+		e := Event{Event: testjson.Event{Action: "pass", Package: pkg.ImportPath, Elapsed: time.Since(p.started[pkg]).Seconds()}}
 		if i == len(o.Packages)-1 {
 			p.output(pkg, "", o.Summary())
 			e.Comparisons = o.Comparisons

@@ -93,7 +93,7 @@ func TestTheEventsOfASubtestLieWithinThoseOfItsParent(t *testing.T) {
 	var steps []string
 	for decoder := json.NewDecoder(&out); decoder.More(); {
 		var e Event
-		if err := decoder.Decode(&e); err != nil || e.Time.IsZero() {
+		if err := decoder.Decode(&e); err != nil || new(time.Time).UnmarshalText([]byte(e.Time)) != nil {
 			t.Fatal(e, err)
 		}
 		if e.Action != "output" && strings.HasPrefix(e.Test, "TestSuite") {
