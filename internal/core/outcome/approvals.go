@@ -95,11 +95,8 @@ func (a *Approvals) add(l *line) error {
 
 var sourceName = regexp.MustCompile(`^([A-Z*]+ )?[^ ;,"]+$`)
 
-// typography undoes what an editor does to quotes. A name may have such quotes too, so it applies
-// to both sides of a match.
-var typography = strings.NewReplacer("“", `"`, "”", `"`, "„", `"`)
-
-func keyOf(text string) string { return strings.Join(strings.Fields(typography.Replace(text)), " ") }
+// keyOf applies to both sides of a match, since a name may have typographic quotes too.
+func keyOf(text string) string { return strings.Join(strings.Fields(textfile.PlainQuotes(text)), " ") }
 
 // keysOfClauses returns the same for an outcome however it is typed.
 func keysOfClauses(clauses []string) (keys []string) {

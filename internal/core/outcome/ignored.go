@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+
+	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
 
 // Ignored has the tables and fields that the user leaves out of every comparison. A nil *Ignored
@@ -22,7 +24,7 @@ type ignoredName struct {
 }
 
 func (i *Ignored) add(name string, from *line) {
-	pattern := regexp.MustCompile("^" + Glob(typography.Replace(name)) + `($|\.)`)
+	pattern := regexp.MustCompile("^" + Glob(textfile.PlainQuotes(name)) + `($|\.)`)
 	i.entries = append(i.entries, &ignoredName{name: name, pattern: pattern, line: from})
 }
 
@@ -46,7 +48,7 @@ func (i *Ignored) matches(name string) (found bool) {
 	if i == nil {
 		return false
 	}
-	name = typography.Replace(name)
+	name = textfile.PlainQuotes(name)
 	for _, entry := range i.entries {
 		if entry.pattern.MatchString(name) {
 			entry.matched.Store(true)

@@ -187,7 +187,7 @@ func (f Folder) isPlan(path, text string) bool {
 var (
 	planLine = regexp.MustCompile(`^(fault|choose|schedule)\s|^[a-z-]+\s+(command|point|process)=`)
 	// Early releases did not quote process names.
-	unquotedProcess = regexp.MustCompile(`^(fault \S+ process=)([^"'“‘][^=#]*[^=#\s])( (?:point|occurrence)=.*)`)
+	unquotedProcess = regexp.MustCompile(`^(fault \S+ process=)(.[^=#]*[^=#\s])( (?:point|occurrence)=.*)`)
 )
 
 // ParseKept reads the seed and the plan of a file.
@@ -205,7 +205,7 @@ func ParseKept(text string) (trial search.Trial, err error) {
 				return trial, fmt.Errorf("line %d: %.100q must have the form seed NUMBER", number, line)
 			}
 		case seeded || planLine.MatchString(line): // otherwise it is the rest of a multi-line violation
-			if parts := unquotedProcess.FindStringSubmatch(line); parts != nil {
+			if parts := unquotedProcess.FindStringSubmatch(line); parts != nil && !textfile.BeginsQuoted(parts[2]) {
 				line = parts[1] + textfile.Quote(parts[2]) + parts[3]
 			}
 			lines[number-1] = line

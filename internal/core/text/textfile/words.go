@@ -26,6 +26,17 @@ func Lines(text string) iter.Seq2[int, string] {
 // quotes maps opening to closing quotation marks. Typographic ones come from pasted text.
 var quotes = map[rune]string{'"': `"`, '\'': `'`, '“': "”", '‘': "’"}
 
+var typography = strings.NewReplacer("“", `"`, "”", `"`, "„", `"`)
+
+// PlainQuotes undoes what an editor does to double quotes.
+func PlainQuotes(text string) string { return typography.Replace(text) }
+
+// BeginsQuoted reports whether Words takes the first character for a quotation mark.
+func BeginsQuoted(text string) bool {
+	first, _ := utf8.DecodeRuneInString(text)
+	return quotes[first] != ""
+}
+
 const maxWords = 1000
 
 // Words splits a line at white space, up to a word that begins with #. A word, or the value in
@@ -76,9 +87,8 @@ func cutValue(text string) (value, rest string, err error) {
 
 // Quote writes the value of a key=value word so that Words reads it back.
 func Quote(value string) string {
-	first, _ := utf8.DecodeRuneInString(value)
 	special := func(r rune) bool { return r == ' ' || r == utf8.RuneError || !unicode.IsPrint(r) }
-	if quotes[first] != "" || strings.ContainsFunc(value, special) {
+	if BeginsQuoted(value) || strings.ContainsFunc(value, special) {
 		return strconv.Quote(value)
 	}
 	return value
