@@ -17,7 +17,7 @@ var Branches = []Branch{
 	{"end-after-success", "an attempt's success was recorded by one process, and another ends the delivery"},
 	{"end-after-error", "the last error was recorded by one process, and another ends the delivery"},
 	{"next-attempt", "an error was recorded by one process, and another makes the next attempt"},
-	{"dates", "a delivery that one process has ended has its expiry set by another"},
+	{"dates", "a delivery that one process has ended is deleted by another"},
 	{"reap", "an attempt whose lease has expired is reaped"},
 	{"left-over", "an attempt under a delivery that has ended, or is gone, is closed"},
 	{"claim-returned", "a claim is released without having been run: its reply was lost, or the process closes"},
@@ -61,6 +61,10 @@ func (f *branchFinder) observe(s *properties.State, event *journal.Event) {
 		f.attempt(s.Attempt, store.Point(event.Data.(*journal.Write).Point), by)
 	case s.Subscription != nil && s.Subscription.Before != nil:
 		f.subscription(s, by)
+	case event.Kind == journal.Deleted:
+		if write := event.Data.(*journal.Write); write.Point == string(protocol.RetentionDelivery) && differentActor(f.closers, write.Key, by) {
+			f.found("dates")
+		}
 	case event.Kind == journal.Issued:
 		f.issued(store.Point(event.Data.(*journal.Command).Point))
 	case event.Kind == journal.Applied:
@@ -92,8 +96,6 @@ func (f *branchFinder) delivery(c *properties.Change[properties.Delivery], by in
 		if differentActor(f.outcomeWriters, id, by) {
 			f.found(map[bool]string{true: "end-after-success", false: "end-after-error"}[now.Status == "success"])
 		}
-	case c.Before.Expires == 0 && now.Expires != 0 && differentActor(f.closers, id, by):
-		f.found("dates")
 	}
 }
 

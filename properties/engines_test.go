@@ -41,9 +41,13 @@ func TestACloseThatWaitsForALockIsTimedFromTheReply(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	kept.Workload.CloseAt = time.Minute // while the transaction lasts
 	run, err := kept.Again(scenarios.Bug{})
 	if err != nil {
 		t.Fatal(err)
+	}
+	if accusesOf(run.Journal, "I13", "expected worker-1 to close promptly") {
+		t.Error("a replica that waits for its write is called idle")
 	}
 	closed := slices.MaxFunc(eventsOf(t, run.Journal, journal.ProcessClosed), func(a, b journal.Event) int { return a.Step - b.Step })
 	late := edited(run.Journal, retimed(closed, closed.Time+2*time.Second))

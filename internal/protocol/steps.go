@@ -85,9 +85,6 @@ const (
 	DeliveryFail    store.Point = "delivery.fail"
 	AttemptRetry    store.Point = "attempt.retry"
 
-	// PulseDate is no step of the engine: a simulated replica of Pulse gives history a TTL.
-	PulseDate store.Point = "pulse.date"
-
 	RetentionEvents   store.Point = "retention.events"
 	RetentionAttempts store.Point = "retention.attempts"
 	RetentionDelivery store.Point = "retention.delivery"

@@ -289,14 +289,13 @@ var decisiveRuns = []decisiveRun{
 		schedules: 10,
 	},
 	{
-		why: "only the change stream shows the late event of a dead publisher",
-		workload: scenarios.Workload{
-			Publishers: 2, ClientTimeout: scenarios.NoDeadlines, HistoryRetention: 10 * time.Minute, PublishAt: time.Second,
-			Topics: topics{{Events: 2, Pause: time.Second}},
-		},
+		why: "workers claim while their process runs one of several suspect attempts",
+		workload: scenarios.Workload{LockTimeout: lease, Workers: 4, JoinAt: time.Second, Topics: topics{{
+			Events: 4, Together: 4, Options: options{Unordered: true}, Do: scenarios.Work{Time: lease},
+		}}},
 		faults: []string{
-			"visibility-gap process=publisher point=event.publish position=before span=40s",
-			"crash process=publisher point=event.restamp position=before span=1s",
+			"crash process=any point=handler.start position=after occurrence=4 span=1s",
+			"crash process=any point=handler.start position=after occurrence=8 span=1s",
 		},
 	},
 	{why: "many failures with a TTL wait for longer than it", workload: failuresWithTTL(8, 40*time.Minute, false)},
