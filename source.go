@@ -9,7 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 )
 
-//go:embed faults/*.go simtest/*.go simtest/internal/plugin/*.go all:internal/core
+//go:embed faults/*.go simtest/*.go simtest/internal/plugin/*.go all:internal/core all:internal/stress all:internal/tables
 var source embed.FS
 
 func init() { overlay.HarnessSource = source }

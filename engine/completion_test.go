@@ -13,10 +13,10 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/telemetry/telemetrytest"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // The engine closes mid-burst, while workers hand deliveries over for batched completion.

@@ -19,10 +19,10 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/mongosim"
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/wire"
 	"github.com/fencepost-sim/fencepost/internal/testutil/realmongo"
 	"github.com/fencepost-sim/fencepost/sim"
-	"github.com/fencepost-sim/fencepost/sim/mongosim"
-	"github.com/fencepost-sim/fencepost/sim/wire"
 )
 
 // A conformance test is written once and runs on three platforms: in a simulated world, with

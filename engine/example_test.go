@@ -11,8 +11,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
-	"github.com/fencepost-sim/fencepost/sim/mongosim"
-	"github.com/fencepost-sim/fencepost/sim/wire"
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/mongosim"
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/wire"
 )
 
 type order struct {

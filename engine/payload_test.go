@@ -16,7 +16,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
-	"github.com/fencepost-sim/fencepost/internal/samplecodec"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/samplecodec"
 	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
 )
 

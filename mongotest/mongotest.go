@@ -27,7 +27,8 @@
 //   - Update events omit a field that was rewritten with the same value. Their removedFields, and
 //     the fields of an upserted document, can come in another order.
 //
-// sim/internal/fidelity/testdata/known.txt lists the cases of the differential test that differ.
+// internal/backend/mongo/fidelity/testdata/known.txt lists the cases of the differential test that
+// differ.
 //
 // # Limits
 //
@@ -52,24 +53,40 @@
 //	pipeline                        1,000 stages; sub-pipelines 20 deep
 //	dump                            2.5 GiB of memory, or GOMEMLIMIT; 16 MiB for a metadata file
 //
-// The model passes MongoDB's driver specification tests: see sim/wire/SPECIFICATIONS.md.
+// The model passes MongoDB's driver specification tests: see
+// internal/backend/mongo/wire/SPECIFICATIONS.md.
 package mongotest
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"strings"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/sim/dumps"
-	"github.com/fencepost-sim/fencepost/sim/mongosim"
-	"github.com/fencepost-sim/fencepost/sim/wire"
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/dumps"
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/mongosim"
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/wire"
 )
 
 // Start serves an empty database until the test ends, and returns its connection string.
 func Start(t testing.TB) (uri string) {
 	t.Helper()
 	return Options{}.Start(t)
+}
+
+// Serve is Start for a program that is no test, such as a demo. It serves until ctx ends.
+func Serve(ctx context.Context) (uri string, err error) {
+	listeners, uri, err := listen(1)
+	if err != nil {
+		return "", err
+	}
+	server := wire.NewServer(wire.Options{Model: mongosim.New(mongosim.Options{Name: "rs0"}), Report: func(error) {}})
+	go func() {
+		_ = server.Serve(ctx, listeners...) // its clients notice if it fails
+		server.Close()
+	}()
+	return uri, nil
 }
 
 // Options configures the server. [Start] uses the zero value.
@@ -112,7 +129,10 @@ func (o Options) Start(t testing.TB) (uri string) {
 			t.Fatalf("mongotest: Options.Load: %v", err)
 		}
 	}
-	listeners, hosts := listen(t, members)
+	listeners, uri, err := listen(members)
+	if err != nil {
+		t.Fatal(err)
+	}
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- server.Serve(ctx, listeners...) }()
@@ -126,21 +146,21 @@ func (o Options) Start(t testing.TB) (uri string) {
 			t.Errorf("mongotest: this fault was never injected: %v", fault)
 		}
 	})
-	return "mongodb://" + strings.Join(hosts, ",") + "/?replicaSet=rs0&" + monitoring
+	return uri
 }
 
 // monitoring shortens the driver's heartbeat from 10 s. The server holds each hello for that long,
 // and a Disconnect that races with the start of a hello waits for its reply.
 const monitoring = "heartbeatFrequencyMS=500"
 
-func listen(t testing.TB, members int) (listeners []net.Listener, hosts []string) {
-	t.Helper()
+func listen(members int) (listeners []net.Listener, uri string, err error) {
+	var hosts []string
 	for range members {
 		listener, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", "127.0.0.1:0")
 		if err != nil {
-			t.Fatalf("mongotest: %v", err)
+			return nil, "", fmt.Errorf("mongotest: %w", err)
 		}
 		listeners, hosts = append(listeners, listener), append(hosts, listener.Addr().String())
 	}
-	return listeners, hosts
+	return listeners, "mongodb://" + strings.Join(hosts, ",") + "/?replicaSet=rs0&" + monitoring, nil
 }

@@ -18,14 +18,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 	"github.com/fencepost-sim/fencepost/internal/mutation/commands"
-	"github.com/fencepost-sim/fencepost/internal/sweep"
 	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // The search is opt-in: go test ./properties -run AimedSearch -aim=.

@@ -1,6 +1,6 @@
 package properties
 
-import "github.com/fencepost-sim/fencepost/sim/journal"
+import "github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 
 var noOverlap = Property{
 	ID: "C-I", Name: "alone", Stores: []string{inRedis, inPostgres, inPostgresAlone},

@@ -1,6 +1,6 @@
 package properties
 
-import "github.com/fencepost-sim/fencepost/sim/journal"
+import "github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 
 var oneEffect = Property{
 	ID: "C-III", Name: "one-effect", Stores: []string{inRedis},

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 func TestErrorsAreClassifiedByCodeInEveryRecordedForm(t *testing.T) {

@@ -12,16 +12,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/explore"
-	"github.com/fencepost-sim/fencepost/explore/trials"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore/trials"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 	"github.com/fencepost-sim/fencepost/internal/mutation"
 	"github.com/fencepost-sim/fencepost/internal/mutation/commands"
-	"github.com/fencepost-sim/fencepost/internal/sweep"
 	"github.com/fencepost-sim/fencepost/properties"
-	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/scenarios"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // huntListed is opt-in: go test ./properties -run TheSweep -hunt-listed
@@ -44,7 +44,7 @@ func TestTheMutantsThatAreNotCoveredOnlyBecomeFewer(t *testing.T) {
 	}
 }
 
-const decisiveFile = "internal/sweep/decisive.go"
+const decisiveFile = "internal/enginetest/sweep/decisive.go"
 
 // ledger has what is known of each mutant. It changes only between rounds, so no verdict depends on
 // the order in which concurrent runs end.
@@ -262,7 +262,7 @@ func (l *ledger) judge(t *testing.T) {
 	}
 	for _, name := range mutantsOfWrites(t) {
 		if !slices.ContainsFunc(all, func(m commands.Mutant) bool { return m.String() == name }) {
-			t.Errorf("%s\n\tbelongs to a write that no run sends: add its feature to internal/sweep/loads.go", name)
+			t.Errorf("%s\n\tbelongs to a write that no run sends: add its feature to internal/enginetest/sweep/loads.go", name)
 		}
 	}
 }

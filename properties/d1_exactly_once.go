@@ -1,6 +1,6 @@
 package properties
 
-import "github.com/fencepost-sim/fencepost/sim/journal"
+import "github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 
 var exactlyOnce = Property{
 	ID: "D1", Name: "exactly-once", Stores: []string{inPostgres, inMongoDB},

@@ -1,6 +1,6 @@
 package properties
 
-import "github.com/fencepost-sim/fencepost/sim/journal"
+import "github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 
 var atMostOne = Property{
 	ID: "D2", Name: "at-most-one", Stores: []string{inPostgresAlone},

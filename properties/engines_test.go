@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/explore/trials"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore/trials"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/scenarios"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 func TestEachOfSeveralEnginesIsJudgedFromItsOwnClose(t *testing.T) {

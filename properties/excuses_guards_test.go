@@ -7,11 +7,11 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/redissim"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/redissim/holes"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim"
-	"github.com/fencepost-sim/fencepost/sim/journal"
-	"github.com/fencepost-sim/fencepost/sim/redissim"
-	"github.com/fencepost-sim/fencepost/sim/redissim/holes"
 )
 
 // The bounds of the guards' excuses.

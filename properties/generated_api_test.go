@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/internal/calls"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/calls"
 )
 
 // notDrawn has the reason for each part of the API that the generated calls leave out.
@@ -150,7 +150,7 @@ func TestGeneratedCallsDrawOrExcuseTheWholeAPI(t *testing.T) {
 		case drawn[name] && excused:
 			t.Errorf("%s is drawn, so remove its excuse", name)
 		case !drawn[name] && !excused:
-			t.Errorf("%s is not drawn: add it to internal/calls/catalogue.go, or give the reason in notDrawn", name)
+			t.Errorf("%s is not drawn: add it to internal/enginetest/calls/catalogue.go, or give the reason in notDrawn", name)
 		}
 	}
 	for _, name := range slices.Concat(slices.Sorted(maps.Keys(drawn)), slices.Sorted(maps.Keys(notDrawn))) {
@@ -163,7 +163,7 @@ func TestGeneratedCallsDrawOrExcuseTheWholeAPI(t *testing.T) {
 // A name in the catalogue is only a claim. The code must also use the name, and read the parameter.
 func TestGeneratedCallsUseWhatTheirCatalogueNames(t *testing.T) {
 	var code strings.Builder
-	for _, path := range sourcesOf(t, "../internal/calls") {
+	for _, path := range sourcesOf(t, "../internal/enginetest/calls") {
 		source, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)

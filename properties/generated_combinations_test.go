@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/internal/calls"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/calls"
 )
 
 // These tests count the combinations anew, without the generator's own records.

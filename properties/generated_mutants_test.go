@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/internal/calls"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/calls"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
 	"github.com/fencepost-sim/fencepost/properties"
-	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )

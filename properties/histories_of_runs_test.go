@@ -5,8 +5,8 @@ package properties
 import (
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/scenarios"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 func historiesOf(j *journal.Journal) (all [][]*operation) {

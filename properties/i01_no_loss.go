@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // This invariant holds the engine to what its user was told, and excuses no default: losses.go has

@@ -1,6 +1,6 @@
 package properties
 
-import "github.com/fencepost-sim/fencepost/sim/journal"
+import "github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 
 // Convergence has two halves: no record is made twice, and none stays missing. partial.go has the
 // time that each repair may take.

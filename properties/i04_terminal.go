@@ -1,6 +1,6 @@
 package properties
 
-import "github.com/fencepost-sim/fencepost/sim/journal"
+import "github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 
 // A failure is also final for the groups that take over later, and after its history has expired,
 // under the conditions that I11 has for a success.

@@ -1,6 +1,6 @@
 package properties
 
-import "github.com/fencepost-sim/fencepost/sim/journal"
+import "github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 
 // The delivery is the record of a start. See State.forgotten for when a group has none. A start
 // also counts for the groups that take over, whatever their own policy, if it has obeyed the pause.

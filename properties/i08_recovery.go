@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/calls"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/calls"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 	"github.com/fencepost-sim/fencepost/sim"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // The bound is the sum of what delays, snoozes, backoffs, leases, polls and handlers may take. The

@@ -1,7 +1,7 @@
 package properties
 
 import (
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 )
 
 // A paused topic allows no new handler, from one poll interval after the pause. Deleting the

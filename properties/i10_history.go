@@ -7,8 +7,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // The part of I10 that judges when deliveries and their attempts are deleted.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 )
 
 // Once retention has removed the delivery, this holds only if the subscription is not deleted and

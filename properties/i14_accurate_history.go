@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/sim"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // A delivery completes as its last attempt did. Before the first fault, no lease is lost and no

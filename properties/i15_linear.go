@@ -3,7 +3,7 @@ package properties
 import (
 	"fmt"
 
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 )
 
 // Each claim, renewal, release, completion and reap takes effect at one instant between request and

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/internal/calls"
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/calls"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 )
 
 // Publish fails only after a fault, never because its event is already stored, and stores no other

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // I8 judges recovery after the last fault. Latency must not stop discovery even while it lasts. The

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/scenarios"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // BenchmarkCheckedHistories measures the cost of I15: a run with it, without it, and I15 alone. All

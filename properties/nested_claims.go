@@ -3,7 +3,7 @@ package properties
 import (
 	"cmp"
 
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 )
 
 // A group that has replaced another claims its own key in Redis, and within that the other's. Only

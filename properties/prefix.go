@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 )
 
 // Prefix is the result of checking an unfinished run.

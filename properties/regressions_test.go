@@ -3,7 +3,7 @@ package properties_test
 import (
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/explore/trials"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore/trials"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )

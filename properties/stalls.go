@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 )
 
 // stall is an advance of the clock while tasks are runnable. It can cost their processes a lease

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 )
 
 // State is shared by all properties: the decoded documents as the journal shows them, and the

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
-	"github.com/fencepost-sim/fencepost/internal/sweep"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -21,7 +21,7 @@ func checkReach(t *testing.T, s *sweep.Sweep) {
 	for _, step := range protocol.Steps() {
 		isAtStep := func(c sweep.Command) bool { return c.Point == string(step.Point) }
 		if !slices.ContainsFunc(slices.Collect(maps.Keys(faulted)), isAtStep) {
-			t.Errorf("no run has a fault at %s: add a load that reaches it to internal/sweep", step.Point)
+			t.Errorf("no run has a fault at %s: add a load that reaches it to internal/enginetest/sweep", step.Point)
 		}
 	}
 	hours := scenarios.Workload{
@@ -34,7 +34,7 @@ func checkReach(t *testing.T, s *sweep.Sweep) {
 	}
 	for _, c := range sweep.CommandsIn(run.Journal) {
 		if !faulted[c] {
-			t.Errorf("no run has a fault at %s in task %q: let the loads of internal/sweep/lasting.go reach it", c.Point, c.Task)
+			t.Errorf("no run has a fault at %s in task %q: let the loads of internal/enginetest/sweep/lasting.go reach it", c.Point, c.Task)
 		}
 	}
 }

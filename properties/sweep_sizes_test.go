@@ -10,11 +10,11 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
-	"github.com/fencepost-sim/fencepost/internal/sweep"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -26,7 +26,7 @@ func checkCrossings(t *testing.T, s *sweep.Sweep) {
 		// No workload removes a group that has a history, since the invariants need that history.
 		// TestRemoveDeletesOneSubscriptionAndCanBeRepeated in package operate crosses the size.
 		if runs[name] == 0 && name != sizes.RemoveBatch {
-			t.Errorf("no run crosses the size %s: add a load that does to internal/sweep/small.go", name)
+			t.Errorf("no run crosses the size %s: add a load that does to internal/enginetest/sweep/small.go", name)
 		}
 	}
 }

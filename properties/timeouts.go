@@ -6,8 +6,8 @@ package properties
 import (
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 func (s *State) noteTimeout(event *journal.Event, remark *journal.Remark) {

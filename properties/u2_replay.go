@@ -1,6 +1,6 @@
 package properties
 
-import "github.com/fencepost-sim/fencepost/sim/journal"
+import "github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 
 var replayed = Property{
 	ID: "U2", Name: "replay", Stores: []string{inRedis},

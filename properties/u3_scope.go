@@ -1,6 +1,6 @@
 package properties
 
-import "github.com/fencepost-sim/fencepost/sim/journal"
+import "github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 
 var scoped = Property{
 	ID: "U3", Name: "scope", Stores: []string{inRedis},

@@ -3,7 +3,7 @@ package properties
 import (
 	"time"
 
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 )
 
 var unwedged = Property{

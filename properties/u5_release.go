@@ -1,6 +1,6 @@
 package properties
 
-import "github.com/fencepost-sim/fencepost/sim/journal"
+import "github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 
 var releasedLate = Property{
 	ID: "U5", Name: "release", Stores: []string{inRedis},

@@ -1,6 +1,6 @@
 package properties
 
-import "github.com/fencepost-sim/fencepost/sim/journal"
+import "github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 
 var confirmed = Property{
 	ID: "U6", Name: "confirmed", Stores: []string{inRedis, inPostgres, inPostgresAlone},

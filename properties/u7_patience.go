@@ -1,6 +1,6 @@
 package properties
 
-import "github.com/fencepost-sim/fencepost/sim/journal"
+import "github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 
 var patient = Property{
 	ID: "U7", Name: "patience", Stores: []string{inRedis, inPostgres},

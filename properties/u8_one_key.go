@@ -1,6 +1,6 @@
 package properties
 
-import "github.com/fencepost-sim/fencepost/sim/journal"
+import "github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 
 var oneKey = Property{
 	ID: "U8", Name: "one-key", Stores: []string{inRedis}, SkipsCommands: true,

@@ -3,9 +3,9 @@ package reports
 import (
 	"fmt"
 
-	"github.com/fencepost-sim/fencepost/internal/core/page"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/tables/page"
 	"github.com/fencepost-sim/fencepost/properties"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // lanes draws the engine's leases, handlers and side effects into the lanes of a page.

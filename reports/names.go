@@ -5,9 +5,9 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/core/page"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/tables/page"
 )
 
 // names assigns short names to a run's IDs in order of appearance: E1 for an event, T1 for an

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/core/page"
+	"github.com/fencepost-sim/fencepost/internal/tables/page"
 )
 
 // overview is the page of many results.

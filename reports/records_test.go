@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	crash "github.com/fencepost-sim/fencepost/internal/core/window"
+	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 )
 
 // everyFormat returns the text of each file.

@@ -7,13 +7,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	"github.com/fencepost-sim/fencepost/internal/core/page"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/tables/page"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // Result is the outcome of one checked item: a run, many runs, a mutant or a test. Every format is

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 )
 
 // The objects of SARIF 2.1.0 that code scanning reads.

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/page"
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/tables/page"
 )
 
 // One trace file holds a run in two formats: resourceSpans is OTLP JSON, for Jaeger, and

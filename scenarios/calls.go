@@ -1,12 +1,12 @@
 package scenarios
 
-// Workloads that are scripts of calls; see package internal/calls.
+// Workloads that are scripts of calls; see package internal/enginetest/calls.
 
 import (
 	"fmt"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
-	"github.com/fencepost-sim/fencepost/internal/calls"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/calls"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/internal/samplecodec"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/samplecodec"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 

@@ -16,9 +16,9 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mongodriver"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/pgsim"
 	"github.com/fencepost-sim/fencepost/sim"
-	"github.com/fencepost-sim/fencepost/sim/mongodriver"
-	"github.com/fencepost-sim/fencepost/sim/pgsim"
 )
 
 // Guard selects the idempotency guard that keeps a redelivered event from repeating its side

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mongodriver"
 	"github.com/fencepost-sim/fencepost/sim"
-	"github.com/fencepost-sim/fencepost/sim/mongodriver"
 )
 
 // Through selects how the engines of a run reach the database.

@@ -13,10 +13,10 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
 	coreworld "github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mongodriver"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim"
-	"github.com/fencepost-sim/fencepost/sim/mongodriver"
 )
 
 // Order is the data of the events that workloads publish.
@@ -179,8 +179,9 @@ type Workload struct {
 	Through Through
 	// MongoDB is the release that the database behaves as, like "5.0". Default: the newest.
 	MongoDB string
-	// Calls is a script of calls of the API, one per line; see package internal/calls. It brings
-	// its own processes, so of the other fields only CloseAt and MongoDB apply. Default: none.
+	// Calls is a script of calls of the API, one per line; see package internal/enginetest/calls.
+	// It brings its own processes, so of the other fields only CloseAt and MongoDB apply. Default:
+	// none.
 	Calls []string
 
 	bug       Bug

@@ -11,7 +11,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/sim/mongosim"
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/mongosim"
 )
 
 // serverCommand is a command that a database member runs for a simulatedStore, with its reply. Both

@@ -6,10 +6,10 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/mongosim"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
-	"github.com/fencepost-sim/fencepost/sim/internal/port"
-	"github.com/fencepost-sim/fencepost/sim/mongosim"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/port"
 )
 
 // connection links one incarnation of a process to the database. Its exported methods are

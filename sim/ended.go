@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // Ended tracks which deliveries have ended, including those that retention has since removed, and

@@ -8,7 +8,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 )
 
 // GuardOpened records that the process guards its handlers, with that store and lease duration.

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 var _ observe.Tracker = (*simulatedHost)(nil)

@@ -9,9 +9,9 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // recordingStore wraps an engine's Store and records the engine's requests and the responses that

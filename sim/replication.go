@@ -9,9 +9,9 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/mongosim"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
-	"github.com/fencepost-sim/fencepost/sim/journal"
-	"github.com/fencepost-sim/fencepost/sim/mongosim"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 )
 
 // replication holds the replica set of a world whose plan has replica set faults. Other worlds use

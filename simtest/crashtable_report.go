@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/attribute"
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
-	"github.com/fencepost-sim/fencepost/internal/core/page"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/tables/page"
 )
 
 // linkTable gives each cell its command. If pages are written, it writes the table's, and one for

@@ -14,10 +14,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/revision"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 )
 
 // Program is an unmodified Go program for [World.Exec] or [World.Command]. Set either Main or

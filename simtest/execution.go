@@ -11,17 +11,17 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/bubble"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
-	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/notes"
 	"github.com/fencepost-sim/fencepost/internal/core/watchdog"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+	"github.com/fencepost-sim/fencepost/internal/stress"
+	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 )
 
 // startTime is the virtual time at which a run starts, for both the database and time.Now. A

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/text/live"
+	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 )
 
 var (

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	"github.com/fencepost-sim/fencepost/internal/core/page"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
+	"github.com/fencepost-sim/fencepost/internal/tables/page"
 )
 
 // reportDir is the folder for HTML reports. The environment variable is for go test ./..., where

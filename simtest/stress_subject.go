@@ -15,8 +15,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
-	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+	"github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 // testLimit is never reached: the process watches its own time, and allows synctest years.

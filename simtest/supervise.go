@@ -11,13 +11,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/text/notes"
 	"github.com/fencepost-sim/fencepost/internal/core/watchdog"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 )
 
 const noSpinning = "no process spins for ever"

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
-	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )

@@ -10,7 +10,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants/planting"
 )
 
 // command describes a subcommand. Help, completion and suggestions are derived from it.

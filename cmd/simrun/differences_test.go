@@ -15,7 +15,7 @@ import (
 
 // Regression tests for differences between the model and MongoDB that third-party software hit.
 // testdata/node/differences.js has the same programs, and both must give MongoDB's result. Cases
-// that no driver can produce are tested at protocol level, in sim/wire.
+// that no driver can produce are tested at protocol level, in internal/backend/mongo/wire.
 
 type m = bson.M
 

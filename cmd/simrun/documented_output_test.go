@@ -12,12 +12,12 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/wire"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/scenarios"
-	"github.com/fencepost-sim/fencepost/sim/wire"
 )
 
 // These tests build the programs in the docs as written, and compare the output shown with the real
@@ -36,7 +36,7 @@ func TestDocumentedOutputMatchesTheCommands(t *testing.T) {
 	pages = append(pages, inFolders...)
 	for _, page := range []string{
 		"README.md", "CHANGELOG.md", "ARCHITECTURE.md", "TESTING.md", "scenarios/README.md", "properties/README.md",
-		"internal/core/crashtable/README.md", "internal/core/stress/README.md",
+		"internal/tables/crashtable/README.md", "internal/stress/README.md",
 	} {
 		pages = append(pages, "../../"+page)
 	}

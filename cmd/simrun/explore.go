@@ -13,7 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
-	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants/planting"
 )
 
 var exploreCommand = &command{

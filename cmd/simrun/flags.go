@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/fencepost-sim/fencepost/properties/mutants"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
 )
 
 // maxRuns limits the runs of one command; more would not fit in memory.

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/museum"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
-	"github.com/fencepost-sim/fencepost/scenarios/museum"
 )
 
 // install puts simrun on the PATH, and changes into a new module that requires Fencepost.

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 )
 
 func TestMergedRandomShardsMatchASingleSearch(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
-	"github.com/fencepost-sim/fencepost/properties/mutants"
-	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants/planting"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 

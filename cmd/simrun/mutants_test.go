@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
-	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants/planting"
 )
 
 func TestSearchPassesIfASourceMutantSurvives(t *testing.T) {

@@ -10,11 +10,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/dumps"
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/mongosim"
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/wire"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/player"
-	"github.com/fencepost-sim/fencepost/sim/dumps"
-	"github.com/fencepost-sim/fencepost/sim/mongosim"
-	"github.com/fencepost-sim/fencepost/sim/wire"
 )
 
 var serveCommand = &command{

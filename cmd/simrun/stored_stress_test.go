@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	searched "github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
-	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/stress"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
 	"github.com/fencepost-sim/fencepost/faults"
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 var stressCommand = &command{

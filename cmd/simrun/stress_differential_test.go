@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/stress"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 

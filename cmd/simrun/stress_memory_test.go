@@ -8,7 +8,7 @@ package main
 import (
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/stress"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 

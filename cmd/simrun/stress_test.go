@@ -13,7 +13,7 @@ import (
 	"time"
 
 	searched "github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
-	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/stress"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 

@@ -15,9 +15,9 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 var seeds = flag.Uint64("seeds", 1, "how many schedules each fault is injected under")

@@ -4,8 +4,8 @@
 // The engine does not call a driver. It describes one MongoDB operation as a [Command], plain data
 // whose filters and updates are the BSON that the server will see, and passes it to a [Store]. In
 // production that is mongostore, a thin adapter on the official driver. In a simulation it is
-// sim/mongosim, an in-memory model that interprets the same BSON. A simulation therefore tests the
-// exact queries that production sends.
+// internal/backend/mongo/mongosim, an in-memory model that interprets the same BSON. A simulation
+// therefore tests the exact queries that production sends.
 //
 // A Command is data, rather than a method per operation, so that a decorator can match it by its
 // [Point] and change it. That is how mutants and faults are injected.

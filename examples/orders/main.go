@@ -22,8 +22,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
-	"github.com/fencepost-sim/fencepost/sim/mongosim"
-	"github.com/fencepost-sim/fencepost/sim/wire"
+	"github.com/fencepost-sim/fencepost/mongotest"
 )
 
 func main() {
@@ -108,8 +107,13 @@ func connect(uri string, demo bool) (*mongo.Database, func() error, error) {
 	settings, name, stop := options.Client().ApplyURI(uri), "", func() {}
 	switch {
 	case demo:
-		server := wire.NewServer(wire.Options{Model: mongosim.New(mongosim.Options{})})
-		settings, name, stop = options.Client().SetDialer(server.Dialer()), "shop", server.Close
+		ctx, cancel := context.WithCancel(context.Background())
+		served, err := mongotest.Serve(ctx)
+		if err != nil {
+			cancel()
+			return nil, nil, err
+		}
+		settings, name, stop = options.Client().ApplyURI(served), "shop", cancel
 	case uri == "":
 		return nil, nil, errors.New("set FENCEPOST_MONGODB_URI to mongodb://HOST/DATABASE, or run with --demo")
 	default:

@@ -24,12 +24,12 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
-	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/reports/internal/sample"
 	"github.com/fencepost-sim/fencepost/scenarios"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // browser is a tab of a headless browser.

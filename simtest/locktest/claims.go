@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 )
 
 // Claims is what a lock guarantees, as its adapter configures it. Recovery is required. The table

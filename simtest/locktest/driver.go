@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 )
 
 // turn is one call of Lock.Hold.

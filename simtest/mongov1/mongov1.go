@@ -13,7 +13,7 @@ import (
 	"go.mongodb.org/mongo-driver/mongo/options"
 	"go.mongodb.org/mongo-driver/x/mongo/driver/topology"
 
-	"github.com/fencepost-sim/fencepost/sim/mongodriver"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mongodriver"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/simmongo"
 )

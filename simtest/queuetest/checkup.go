@@ -8,8 +8,8 @@ package queuetest
 import (
 	"slices"
 
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 )
 
 // spareJobs is how many more jobs a worker gets while it starts none. A queue may send some to the

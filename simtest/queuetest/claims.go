@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 )
 
 // Delivery is how often a queue runs a job.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 )
 
 // maxBacklog is so many short jobs that two workers need longer for them than a shutdown may take.

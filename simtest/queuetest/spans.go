@@ -5,8 +5,8 @@ package queuetest
 import (
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 )
 
 func span(window string, shape crashtable.Shape, process string, from, to crashtable.Moment) crashtable.Span {

@@ -20,9 +20,9 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/operate/console"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/mongosim"
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/wire"
 	"github.com/fencepost-sim/fencepost/internal/testutil/outage"
-	"github.com/fencepost-sim/fencepost/sim/mongosim"
-	"github.com/fencepost-sim/fencepost/sim/wire"
 )
 
 func main() {

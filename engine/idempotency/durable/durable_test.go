@@ -18,13 +18,13 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/durable/pgtest"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginepg"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/pgtest"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
-	"github.com/fencepost-sim/fencepost/sim/pgsim"
-	"github.com/fencepost-sim/fencepost/sim/redissim"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/pgsim"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/redissim"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

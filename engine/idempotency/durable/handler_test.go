@@ -17,7 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginepg"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
-	"github.com/fencepost-sim/fencepost/sim/pgsim"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/pgsim"
 )
 
 var delivered = engine.Event[string]{ID: "E1", Topic: "orders", ConsumerGroup: "billing", Attempt: 2}

@@ -15,12 +15,12 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/durable/pgtest"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginepg"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/pgtest"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/pgsim"
 	"github.com/fencepost-sim/fencepost/internal/testutil/testserver"
-	"github.com/fencepost-sim/fencepost/sim/pgsim"
 )
 
 func TestRealPostgresPassesContract(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/record"
+	"github.com/fencepost-sim/fencepost/internal/protocol/record"
 )
 
 func TestLeaseGetsNewFenceUnlessStillHeld(t *testing.T) {

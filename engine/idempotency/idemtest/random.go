@@ -9,7 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/record"
+	"github.com/fencepost-sim/fencepost/internal/protocol/record"
 )
 
 // randomSteps runs random histories and compares each result with package record, which has its own

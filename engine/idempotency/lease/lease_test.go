@@ -17,7 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/lease"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
-	"github.com/fencepost-sim/fencepost/sim/redissim"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/redissim"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -14,8 +14,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testguard"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/lease"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/redissim"
 	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
-	"github.com/fencepost-sim/fencepost/sim/redissim"
 )
 
 // transcript is a port that logs each call with its time.

@@ -27,7 +27,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/majority"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/record"
+	"github.com/fencepost-sim/fencepost/internal/protocol/record"
 )
 
 // Options configures a Store. Every field has a default.

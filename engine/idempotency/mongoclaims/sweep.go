@@ -10,7 +10,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/record"
+	"github.com/fencepost-sim/fencepost/internal/protocol/record"
 )
 
 // Sweep implements claims.Store. The cursor is the last key scanned.

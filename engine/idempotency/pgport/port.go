@@ -1,8 +1,8 @@
 // Package pgport is the interface between package durable and PostgreSQL: transactions that run
 // named statements. It is the guards' own; users want package durable.
 //
-// In production, durable implements it with pgx. In a simulation, sim/pgsim implements each
-// statement by name. One contract suite tests both.
+// In production, durable implements it with pgx. In a simulation, internal/enginetest/pgsim
+// implements each statement by name. One contract suite tests both.
 package pgport
 
 import (

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/record"
+	"github.com/fencepost-sim/fencepost/internal/protocol/record"
 )
 
 // LeaseVerb is an operation on a lease.

@@ -16,7 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testguard"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
-	"github.com/fencepost-sim/fencepost/sim/redissim"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/redissim"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

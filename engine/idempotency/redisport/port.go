@@ -3,8 +3,8 @@
 //
 // Each operation is one Lua script on one key, so it is atomic, works on Redis Cluster, and takes
 // one round trip. In production, package goredis implements the [Port]. In a simulation,
-// sim/redissim implements each script by name. One contract suite tests both, so that they cannot
-// drift apart.
+// internal/enginetest/redissim implements each script by name. One contract suite tests both, so
+// that they cannot drift apart.
 //
 // It needs Redis 6 or newer: the scripts call TIME before they write, which requires effects
 // replication.

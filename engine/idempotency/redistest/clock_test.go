@@ -9,7 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport/goredis"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redistest"
-	"github.com/fencepost-sim/fencepost/sim/redissim"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/redissim"
 )
 
 // After the server's clock jumps back an hour, a crashed owner's key is free one lease after the

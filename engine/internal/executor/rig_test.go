@@ -26,8 +26,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/telemetry/telemetrytest"
 	"github.com/fencepost-sim/fencepost/engine/internal/wakeup"
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/mongosim"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
-	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
 // Most of this package saves round trips, and the invariants hold without that. These tests run an

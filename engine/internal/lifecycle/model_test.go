@@ -10,7 +10,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/sim/mongosim"
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/mongosim"
 )
 
 // A missing condition may matter only in a race that no run hits. So each command also runs alone

@@ -8,7 +8,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/internal/payload"
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/internal/samplecodec"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/samplecodec"
 )
 
 // BenchmarkCodec shows what it costs to encode and decode with a registry.

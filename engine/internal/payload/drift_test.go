@@ -14,7 +14,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/internal/payload"
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/internal/samplecodec"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/samplecodec"
 )
 
 // relay publishes with a registry that has no codec of richRegistry, and consumes with that one.

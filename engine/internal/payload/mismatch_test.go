@@ -10,7 +10,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/internal/payload"
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/internal/samplecodec"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/samplecodec"
 )
 
 type (

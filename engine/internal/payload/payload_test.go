@@ -16,7 +16,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/internal/payload"
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/internal/samplecodec"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/samplecodec"
 )
 
 // cents has a marshaler, which BSON finds only through a pointer.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/storetest"
-	"github.com/fencepost-sim/fencepost/sim/mongosim"
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/mongosim"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -1,9 +1,9 @@
 // Package storetest tests that a [store.Store] has the MongoDB behavior that the engine relies on.
 // It is the engine's own; users want [github.com/fencepost-sim/fencepost/mongotest].
 //
-// The same suite runs against the model of sim/mongosim, against the model behind a wire server and
-// the real driver, and against a real MongoDB. A test that MongoDB fails is wrong, and a test that
-// only the model fails shows a bug in the model.
+// The same suite runs against the model of internal/backend/mongo/mongosim, against the model
+// behind a wire server and the real driver, and against a real MongoDB. A test that MongoDB fails
+// is wrong, and a test that only the model fails shows a bug in the model.
 //
 // Tests assert only what MongoDB's manual and specifications guarantee. They ignore the order of
 // fields that one update adds, error messages, and the order of unsorted results.

@@ -1,7 +1,8 @@
 // Package journal is the record of a simulated run, and its only source of truth: invariants and
 // reports read nothing else, and the state of the world at any step is a fold of the journal up to
-// it. Backends add payloads of their own, by implementing [Data]. The public package sim/journal
-// has aliases of these types, and adds MongoDB and the engine. Users want package simtest.
+// it. Backends add payloads of their own, by implementing [Data]. The public package
+// internal/enginetest/journal has aliases of these types, and adds MongoDB and the engine. Users
+// want package simtest.
 //
 // A run is a pure function of its scenario, plan and seed, so its journal is too: byte for byte, on
 // any machine. Its [Journal.Hash] is the run's identity.

@@ -161,8 +161,10 @@ var goroutineHeader = regexp.MustCompile(`^goroutine \d+ \[([^,\]]+)[^\]]*\]:`)
 func waitingTask(goroutines []string) string {
 	for _, goroutine := range goroutines {
 		state := goroutineHeader.FindStringSubmatch(goroutine)
-		// The relays to real servers have their own timeouts.
-		if state == nil || slices.Contains(activeStates, state[1]) || strings.Contains(goroutine, "/internal/backend/") {
+		// The relays to real servers have their own timeouts. The model of MongoDB is no such
+		// server.
+		isRelay := strings.Contains(goroutine, "/internal/backend/") && !strings.Contains(goroutine, "/internal/backend/mongo/")
+		if state == nil || slices.Contains(activeStates, state[1]) || isRelay {
 			continue
 		}
 		if strings.Contains(goroutine, "\nruntime.GC(") || strings.Contains(goroutine, "/simos.(*Process).checkLeaks(") && state[1] == "semacquire" {

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // Report is the outcome of a chaos run. An inconclusive run has the status reports.Skipped.

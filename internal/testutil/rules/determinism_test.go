@@ -25,10 +25,10 @@ var deterministic = []string{
 	"engine", "engine/store", "engine/internal/...", "engine/operate",
 	"engine/idempotency", "engine/idempotency/claims", "engine/idempotency/durable", "engine/idempotency/engineidem",
 	"engine/idempotency/enginepg", "engine/idempotency/internal/framed", "engine/idempotency/lease",
-	"engine/idempotency/once", "engine/idempotency/pgport", "engine/idempotency/record", "engine/idempotency/redisport",
+	"engine/idempotency/once", "engine/idempotency/pgport", "internal/protocol/record", "engine/idempotency/redisport",
 	"engine/idempotency/durable/pgconsumer",
-	"faults", "sim", "sim/internal/port", "sim/journal", "sim/mongosim/...", "sim/redissim/...", "sim/pgsim",
-	"scenarios", "internal/calls", "properties", "properties/mutants", "internal/core/world", "internal/core/journal",
+	"faults", "sim", "internal/enginetest/port", "internal/enginetest/journal", "internal/backend/mongo/mongosim/...", "internal/enginetest/redissim/...", "internal/enginetest/pgsim",
+	"scenarios", "internal/enginetest/calls", "properties", "internal/enginetest/mutants", "internal/core/world", "internal/core/journal",
 	"internal/protocol/...", "internal/core/runtime/digest", "internal/core/runtime/panicked",
 }
 
@@ -74,19 +74,19 @@ var exceptions = map[string]string{
 	"engine/internal/payload kindCodec: use of sync/atomic.Value": "the same",
 	"engine/internal/payload kindCodec: use of sync/atomic.Load":  "the same",
 
-	"internal/core/journal var: use of sync.Pool":    "every pooled event is written before it is read",
-	"internal/core/journal memory: use of sync.Get":  "the same",
-	"internal/core/journal Recycle: use of sync.Put": "the same",
-	"sim/mongosim var: use of sync.Pool":             "compiled commands are the same in every run",
-	"sim/mongosim preparedFor: use of sync.Get":      "the same",
-	"sim/mongosim Recycle: use of sync.Put":          "the same",
+	"internal/core/journal var: use of sync.Pool":                  "every pooled event is written before it is read",
+	"internal/core/journal memory: use of sync.Get":                "the same",
+	"internal/core/journal Recycle: use of sync.Put":               "the same",
+	"internal/backend/mongo/mongosim var: use of sync.Pool":        "compiled commands are the same in every run",
+	"internal/backend/mongo/mongosim preparedFor: use of sync.Get": "the same",
+	"internal/backend/mongo/mongosim Recycle: use of sync.Put":     "the same",
 
-	"sim/journal Collections: map range":         "the names are sorted before they are returned",
-	"sim/mongosim/internal/expr init: map range": "updates each entry independently",
-	"properties stopReleasing: map range":        "the same",
-	"properties endEnclosingClaims: map range":   "the same",
-	"engine/internal/payload foundIn: map range": "counts",
-	"scenarios withoutZeros: map range":          "fills another map, whose encoding is sorted",
+	"internal/enginetest/journal Collections: map range":            "the names are sorted before they are returned",
+	"internal/backend/mongo/mongosim/internal/expr init: map range": "updates each entry independently",
+	"properties stopReleasing: map range":                           "the same",
+	"properties endEnclosingClaims: map range":                      "the same",
+	"engine/internal/payload foundIn: map range":                    "counts",
+	"scenarios withoutZeros: map range":                             "fills another map, whose encoding is sorted",
 }
 
 // all are the packages of the module, and broken is one that breaks each rule once.

@@ -17,16 +17,20 @@ import (
 var layers = [][]string{
 	{"cmd", "examples", "tests", module},
 	{"internal/testutil"},
-	{"simtest", "mongotest", "internal/enginetest"},
+	{"internal/enginetest/chaos", "internal/enginetest/museum"},
+	{"simtest", "mongotest"},
 	{"reports"},
-	{"explore", "internal/sweep"},
-	{"properties"},
-	{"scenarios", "internal/calls"},
-	{"sim", "internal/mutation"},
+	{"internal/enginetest/explore", "internal/enginetest/sweep"},
+	{"properties", "internal/enginetest/mutants"},
+	{"scenarios", "internal/enginetest/calls", "internal/enginetest/regressions"},
+	{
+		"sim", "internal/mutation", "internal/enginetest/journal", "internal/enginetest/port",
+		"internal/enginetest/mongodriver", "internal/enginetest/pgsim", "internal/enginetest/redissim",
+	},
 	{"internal/backend"},
-	{"engine", "internal/protocol", "internal/opsformat", "internal/mongosession", "internal/calltimeout", "internal/samplecodec"},
-	{"internal/core/page", "internal/core/stress"},
-	{"internal/core/runner", "internal/core/crashtable", "internal/core/diagnose", "internal/core/watchdog"},
+	{"engine", "internal/protocol", "internal/opsformat", "internal/mongosession", "internal/calltimeout", "internal/enginetest/samplecodec"},
+	{"internal/tables", "internal/stress"},
+	{"internal/core/runner", "internal/core/diagnose", "internal/core/watchdog"},
 	{"internal/core/timeline", "internal/core/finding", "internal/core/history", "internal/core/outcome", "internal/core/window", "internal/core/diskstate", "internal/core/shipped"},
 	{"internal/core/search"},
 	{"internal/core/world"},
@@ -34,11 +38,10 @@ var layers = [][]string{
 	{"internal/core/text", "internal/core/attribute", "internal/core/unreached", "internal/core/figures", "internal/core/state", "internal/core/budget"},
 }
 
-// upward lists the released packages whose API needs a higher layer than that of their folder.
+// upward lists the packages whose API needs a higher layer than that of their folder.
 var upward = map[string][]string{
-	"engine/idempotency/redistest": {"internal/backend"}, // starts the simulated Redis
-	"explore/trials":               {"reports"},          // reads saved runs
-	"scenarios/museum":             {"simtest"},          // exhibits are simtest worlds
+	"engine/idempotency/redistest":       {"internal/backend"}, // starts the simulated Redis
+	"internal/enginetest/explore/trials": {"reports"},          // reads saved runs
 }
 
 // separate lists, for a folder, the folders that it must not import, directly or not.
@@ -46,11 +49,15 @@ var separate = map[string][]string{
 	"simtest/servicetest/internal/judge":  {"internal/core/world", "internal/core/journal"},
 	"simtest/servicetest/internal/player": {"simtest/servicetest/internal/judge", "simtest/servicetest/internal/rows"},
 
-	"internal/backend/redis":    {"internal/backend/postgres"},
-	"internal/backend/postgres": {"internal/backend/redis"},
-	"internal/backend/mysql":    {"internal/backend/postgres", "internal/backend/redis"},
-	"sim/mongosim":              {"sim/wire", "sim/journal", "faults"},
-	"engine/internal":           {"engine/idempotency", "engine/operate", "engine/store/mongostore"},
+	// The core imports no wing, and the engine's simulation does not need the toolkit.
+	"internal/core": {"internal/tables", "internal/stress", "internal/enginetest", "simtest", "engine", "sim"},
+	"properties":    {"simtest", "internal/stress"},
+
+	"internal/backend/redis":          {"internal/backend/postgres"},
+	"internal/backend/postgres":       {"internal/backend/redis"},
+	"internal/backend/mysql":          {"internal/backend/postgres", "internal/backend/redis"},
+	"internal/backend/mongo/mongosim": {"internal/backend/mongo/wire", "internal/enginetest/journal", "faults"},
+	"engine/internal":                 {"engine/idempotency", "engine/operate", "engine/store/mongostore"},
 }
 
 func within(p *packages.Package, root string) bool { return strings.HasPrefix(folder(p)+"/", root+"/") }
@@ -100,7 +107,7 @@ func TestPartsOfTheArchitectureStaySeparate(t *testing.T) {
 
 // What the core imports is forced on every program under test.
 func TestTheCoreImportsOnlyTheStandardLibrary(t *testing.T) {
-	allowed := regexp.MustCompile(`^` + module + `/(internal/core/|faults$|simtest$|simtest/internal/plugin$)`)
+	allowed := regexp.MustCompile(`^` + module + `/(internal/(core/|tables/|stress$)|faults$|simtest$|simtest/internal/plugin$)`)
 	for _, system := range []string{"linux", "darwin", "windows"} {
 		for _, arguments := range [][]string{{"./internal/core/..."}, {"./simtest"}} {
 			list := exec.Command("go", append([]string{"list", "-deps", "-f={{if not .Standard}}{{.ImportPath}}{{end}}"}, arguments...)...)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/properties/mutants"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 

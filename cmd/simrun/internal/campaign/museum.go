@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/museum"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
-	"github.com/fencepost-sim/fencepost/scenarios/museum"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // ExhibitResult is the result of running one twin (faulty or fixed) of an exhibit.

@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants/planting"
 	"github.com/fencepost-sim/fencepost/properties"
-	"github.com/fencepost-sim/fencepost/properties/mutants"
-	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )

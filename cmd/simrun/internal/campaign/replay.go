@@ -13,8 +13,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
-	"github.com/fencepost-sim/fencepost/properties/mutants"
-	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants/planting"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )

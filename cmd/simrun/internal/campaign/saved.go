@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
-	"github.com/fencepost-sim/fencepost/properties/mutants"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 

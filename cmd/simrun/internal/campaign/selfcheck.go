@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
-	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 

@@ -10,8 +10,8 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 )
 
 // A search can be split across machines: each writes the results of its shard, and "simrun merge"

@@ -20,8 +20,8 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/ginkgo"
+	"github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 // Package is a package of the module.

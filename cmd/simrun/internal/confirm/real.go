@@ -16,9 +16,9 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
-	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/ginkgo"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
+	"github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 // Test selects tests of one package, as the arguments of go test do.

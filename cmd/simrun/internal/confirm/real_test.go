@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 const realTests = `package real

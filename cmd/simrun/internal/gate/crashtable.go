@@ -3,7 +3,7 @@ package gate
 import (
 	"encoding/json"
 
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 

@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/testjson"
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/internal/core/attribute"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/fencepost-sim/fencepost/explore/trials"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
-	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore/trials"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants/planting"
 )
 
 func main() {

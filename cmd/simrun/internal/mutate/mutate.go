@@ -18,9 +18,9 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/mutate/operators"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
-	"github.com/fencepost-sim/fencepost/explore"
-	"github.com/fencepost-sim/fencepost/explore/trials"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore/trials"
 	"github.com/fencepost-sim/fencepost/internal/mutation"
 )
 
@@ -28,13 +28,13 @@ import (
 var defaultPackages = []string{
 	module + "engine", module + "engine/idempotency", module + "engine/idempotency/once",
 	module + "engine/idempotency/durable", module + "engine/idempotency/durable/pgconsumer",
-	module + "engine/idempotency/record", module + "engine/idempotency/redisport", module + "engine/internal/...",
+	module + "internal/protocol/record", module + "engine/idempotency/redisport", module + "engine/internal/...",
 }
 
 const module = "github.com/fencepost-sim/fencepost/"
 
 // equivalents is this project's list of equivalent mutants.
-const equivalents = "properties/mutants/equivalent.txt"
+const equivalents = "internal/enginetest/mutants/equivalent.txt"
 
 // Options says what to mutate.
 type Options struct {

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/mutate/operators"
-	"github.com/fencepost-sim/fencepost/explore/trials"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore/trials"
 	"github.com/fencepost-sim/fencepost/internal/mutation"
 	"github.com/fencepost-sim/fencepost/internal/mutation/rewrite"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"

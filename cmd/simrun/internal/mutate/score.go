@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/mutate/operators"
-	"github.com/fencepost-sim/fencepost/explore/trials"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore/trials"
 	"github.com/fencepost-sim/fencepost/properties"
 )
 

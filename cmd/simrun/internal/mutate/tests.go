@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/mutate/operators"
-	"github.com/fencepost-sim/fencepost/explore"
-	"github.com/fencepost-sim/fencepost/explore/trials"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore/trials"
 	"github.com/fencepost-sim/fencepost/internal/mutation"
 	"github.com/fencepost-sim/fencepost/internal/mutation/rewrite"
 )

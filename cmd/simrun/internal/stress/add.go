@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 func (s *session) add(ctx context.Context, job slice, result core.Result, took time.Duration) {

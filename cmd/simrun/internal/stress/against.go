@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/revision"
-	"github.com/fencepost-sim/fencepost/internal/core/page"
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
+	"github.com/fencepost-sim/fencepost/internal/tables/page"
 )
 
 // longestWait is the longest pause that is tried in the working tree. It is just under the timeout

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 // recheckAlways keeps the difference only if the failure's subtest shows it.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	"github.com/fencepost-sim/fencepost/internal/core/page"
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
+	"github.com/fencepost-sim/fencepost/internal/tables/page"
 )
 
 // Answer is what an aimed search has besides the finding that matches.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 func concurrentTests(count int) []*Test {

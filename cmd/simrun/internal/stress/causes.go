@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/confirm"
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 // Cause is the findings that need the same switches, the same mutex or the same panic.

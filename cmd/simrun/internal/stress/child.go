@@ -18,8 +18,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 // slice is one start of a test binary.

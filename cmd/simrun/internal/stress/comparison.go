@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/page"
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
+	"github.com/fencepost-sim/fencepost/internal/tables/page"
 )
 
 // Change is the verdict of a Comparison.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/revision"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 // control is the result of the control search for one failure.

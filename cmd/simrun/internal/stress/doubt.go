@@ -6,7 +6,7 @@ package stress
 import (
 	"context"
 
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 // simulateInPart keeps a test from passing, without ending its search.

@@ -13,8 +13,8 @@ import (
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/confirm"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/testjson"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/inert"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 // Event is a line of go test -json. The event that ends a test also has its result.

@@ -6,8 +6,8 @@ package stress
 import (
 	"fmt"
 
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 // noteGaps is for a failure that the revision has too.

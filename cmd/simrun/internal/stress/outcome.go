@@ -12,7 +12,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/confirm"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 // Outcome is the result of simrun stress.

@@ -11,8 +11,8 @@ import (
 	"unicode"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 // pairing is a failure of the working tree, with what the revision has shown of it.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/revision"
-	"github.com/fencepost-sim/fencepost/internal/core/page"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/tables/page"
 )
 
 // pullRequest is the search of the working tree, with the revision that it is compared to.

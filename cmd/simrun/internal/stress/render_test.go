@@ -18,8 +18,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/explore"
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 

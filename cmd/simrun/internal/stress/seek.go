@@ -13,7 +13,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/revision"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 // leastSeeking is the least budget for that. With less, old failures would often be called new.

@@ -14,7 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/confirm"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 // settle starts to judge the tests of a package that always fail. The caller holds the mutex.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 func TestADeadlockIsConfirmedWithoutAnyTimeout(t *testing.T) {

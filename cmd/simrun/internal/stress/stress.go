@@ -15,7 +15,7 @@ import (
 	"time"
 
 	_ "github.com/fencepost-sim/fencepost" // the source of the harness
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 // Config is one call of simrun stress.

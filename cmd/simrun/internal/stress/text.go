@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/core/page"
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
+	"github.com/fencepost-sim/fencepost/internal/tables/page"
 )
 
 func indented(text string) string {

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 // Focus is what a log says about the test that has failed. Its zero value says nothing.

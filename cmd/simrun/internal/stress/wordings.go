@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	core "github.com/fencepost-sim/fencepost/internal/stress"
 )
 
 // wordings has the variants of one statement in one subtest.

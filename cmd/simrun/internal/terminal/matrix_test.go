@@ -7,8 +7,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants/planting"
 	"github.com/fencepost-sim/fencepost/properties"
-	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
 )
 
 func TestTheMatrixOfMutantsFitsATerminal(t *testing.T) {

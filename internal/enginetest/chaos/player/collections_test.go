@@ -5,8 +5,8 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/wire"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
-	"github.com/fencepost-sim/fencepost/sim/wire"
 )
 
 func TestAServicesOwnCollectionIsNotRecorded(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/sim/journal"
-	"github.com/fencepost-sim/fencepost/sim/wire"
+	"github.com/fencepost-sim/fencepost/internal/backend/mongo/wire"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 )
 
 // largeBacklog is the number of events that an outage leaves, in all topics together.

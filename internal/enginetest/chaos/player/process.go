@@ -15,7 +15,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/backend/child"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 )
 
 // process is a supervised program: it restarts whenever it exits, until it is stopped permanently.

@@ -5,8 +5,8 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 func TestALeaseIsCarriedIntoTheNextRoundWithItsHolderOnlyIfThatRuns(t *testing.T) {

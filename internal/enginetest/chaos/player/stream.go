@@ -10,8 +10,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // withoutDropped returns a reply without the notifications that are due to be dropped, or nil if it

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/origin"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"

@@ -7,8 +7,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 )
 
 // quickTries is how many tries follow each other at the usual delay, and maxDoublings how often

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/core/crashtable"
+	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 )
 
 // ErrCut is the result of such a try.

@@ -1,0 +1,133 @@
+// Package sweep generates the engine's runs for "go test ./properties". A random fault seldom hits
+// a rare path at the moment that matters, so a sweep aims its faults by what earlier runs did.
+//
+// It works in rounds. The first runs small workloads, each with its own subset of the engine's
+// features (loads.go). The second calls the API at each of their steps (actions.go). Each later
+// round adds a fault to runs of the round before, at a step that is new in them, or ends their
+// delay just after another write (aims.go). Of the many runs that could try one fault at one step,
+// it takes the few that differ most (choice.go). Half of the workloads have the smallest limits,
+// and their faults repeat (extremes.go). Some runs get several faults close together (bursts.go).
+// Some workloads last until the engine's periodic work is due (lasting.go), some have tiny
+// pages, batches and queues (small.go), some a timer of several leases (timers.go), and some an
+// event that becomes visible late (visibility.go).
+package sweep
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
+)
+
+// Usual is the seed of "go test ./properties".
+const Usual = 1
+
+// Sweep is the state of a sweep between two rounds. The same seed gives the same cases.
+type Sweep struct {
+	next  []*node
+	tried map[aim]*coverage
+	// waiting has the faults in the loads, which compete with those in the runs with an action.
+	waiting []*node
+	// small has the small loads until the others have ended. Mutants are tried on a sample of each
+	// round, so in a shared round a change of either kind of load would shift the other's sample.
+	small []*node
+	// crossed has each size once for each run that has crossed it.
+	crossed []sizes.Name
+}
+
+// A node is one run of a sweep: a load, or another node with one more fault.
+type node struct {
+	load   *load
+	parent *finished // nil for a load
+
+	fault streak
+	visit *visit // in the parent's run
+	aim   aim
+	// expected has the landings in the parent's run, which a late command's will resemble.
+	expected []landing
+	// crossed lists the sizes that the node's run has crossed, once that has ended.
+	crossed []sizes.Name
+}
+
+// finished is a node with what its run has shown.
+type finished struct {
+	*node
+	visited map[site]bool
+	steps   int
+}
+
+func (n *node) asCase() explore.Case {
+	if n.parent == nil {
+		return n.load.Case
+	}
+	c := n.parent.asCase()
+	c.Plan.Faults = append(slices.Clip(c.Plan.Faults), n.fault.faults()...)
+	return c
+}
+
+// New returns a sweep before its first round.
+func New(seed uint64) *Sweep {
+	return &Sweep{tried: map[aim]*coverage{}, next: nodesOf(loadsOf(seed)), small: nodesOf(smallLoads(seed))}
+}
+
+// NewSmall returns only the last rounds of a sweep, which have small sizes.
+func NewSmall(seed uint64) *Sweep {
+	return &Sweep{tried: map[aim]*coverage{}, next: nodesOf(smallLoads(seed))}
+}
+
+// NewTimed returns only the runs of a sweep whose timers span several leases.
+func NewTimed(seed uint64) *Sweep {
+	return &Sweep{tried: map[aim]*coverage{}, next: nodesOf(timedLoads(seed))}
+}
+
+func nodesOf(loads []*load) (all []*node) {
+	for _, l := range loads {
+		all = append(all, &node{load: l})
+	}
+	return all
+}
+
+// Cases returns those of the next round, and none after the last.
+func (s *Sweep) Cases() []explore.Case {
+	cases := make([]explore.Case, len(s.next))
+	for i, n := range s.next {
+		cases[i] = n.asCase()
+	}
+	return cases
+}
+
+// Round calls run on all cores, with the index of each of the Cases. It chooses the next round from
+// their journals, and recycles those.
+func (s *Sweep) Round(run func(i int) (*journal.Journal, error)) error {
+	candidates := make([][]*node, len(s.next))
+	err := explore.Each(len(s.next), func(i int) error {
+		j, err := run(i)
+		if err != nil {
+			return err
+		}
+		candidates[i] = s.next[i].successors(j)
+		j.Recycle()
+		return nil
+	})
+	for _, n := range s.next {
+		s.crossed = append(s.crossed, n.crossed...)
+	}
+	s.next = s.choose(s.due(slices.Concat(candidates...)))
+	if len(s.next) == 0 {
+		s.next = s.small
+		s.small = nil
+	}
+	return err
+}
+
+// due holds the other candidates back while there are actions to aim.
+func (s *Sweep) due(candidates []*node) []*node {
+	all := slices.Concat(s.waiting, candidates)
+	s.waiting = nil
+	if !slices.ContainsFunc(all, (*node).isRoot) {
+		return all
+	}
+	s.waiting = slices.DeleteFunc(slices.Clone(all), (*node).isRoot)
+	return slices.DeleteFunc(all, func(n *node) bool { return !n.isRoot() })
+}
