@@ -81,7 +81,7 @@ func formatTotals(counts map[Status]int) string {
 var marks = map[Status]string{Holds: "✅", Violated: "❌", Skipped: "⚪"}
 
 func writeRow(b *strings.Builder, r *Result) {
-	details := escapeCell(r.Skipped + r.Note)
+	details := escapeCell(strings.Trim(r.Skipped+"; "+r.Note, "; "))
 	if details != "" {
 		details += "<br>"
 	}

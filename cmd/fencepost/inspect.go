@@ -29,7 +29,7 @@ func (a *app) list() *cobra.Command {
 	var selected selection
 	var query operate.Query
 	command := &cobra.Command{
-		Use: "list", Short: "List deliveries in a state, oldest first", Args: cobra.NoArgs,
+		Use: "list", Short: "List deliveries in a state, by group and topic", Args: cobra.NoArgs,
 		Example: "  fencepost list --group billing --error 503 --since 2h",
 		RunE: a.connected(func(ctx context.Context, c *operate.Client, _ []string) error {
 			if err := selected.parse(); err != nil {

@@ -118,6 +118,12 @@ func TestARowWhoseFaultWasNotInjectedIsNoPass(t *testing.T) {
 	wantNone(t, out, " ok")
 }
 
+func TestAnUnchangedWorkerPassesTheRowsThatItReaches(t *testing.T) {
+	t.Parallel()
+	out := wantTable(t, exitHolds, service(t, "-silent"), "--only", "crash-after-history")
+	wantParts(t, out, "Not checked, since no worker has reached their injection points: crash-after-history-error.", "no fault")
+}
+
 func TestAServiceThatCannotBeJudgedIsRefusedWithTheReason(t *testing.T) {
 	t.Parallel()
 	for want, flags := range map[string][]string{

@@ -147,16 +147,20 @@ func (c *Client) List(ctx context.Context, q Query) (Page, error) {
 			page.Deliveries = append(page.Deliveries, s)
 		}
 	}
-	slices.SortStableFunc(page.Deliveries, func(a, b Delivery) int { return a.compare(b.Scope) })
 	return page, err
 }
 
-// load reads the deliveries of a scan that still match the filter.
+// load reads the deliveries of a scan that still match the filter, in its order.
 func (c *Client) load(ctx context.Context, f Filter, found []position) ([]storedDelivery, error) {
 	if len(found) == 0 {
 		return nil, nil
 	}
 	ids := among("_id", found, func(p position) string { return cmp.Or(p.DeliveryID, p.ID) })
 	stored, err := read[storedDelivery](ctx, c, c.joinAttempts(append(f.conditions(), ids), summaryAttempts))
+	places := map[string]int{}
+	for i, p := range found {
+		places[cmp.Or(p.DeliveryID, p.ID)] = i
+	}
+	slices.SortFunc(stored, func(a, b storedDelivery) int { return places[a.ID] - places[b.ID] })
 	return slices.DeleteFunc(stored, func(d storedDelivery) bool { return !f.selects(d.Error) }), err
 }

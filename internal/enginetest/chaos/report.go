@@ -35,6 +35,7 @@ type Report struct {
 	sawHandlers bool     // of the service, in some round
 	collections []string // the service's own, which are compared
 	isForeign   bool     // the service does not follow the protocol
+	isUnreached bool     // a row's fault needs what the service does not show, or does not use
 	known       *Known
 	accepted    []reports.Check // the failed checks that are known
 	unknown     map[string]int  // the service's commands that were not recognized

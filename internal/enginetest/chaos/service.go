@@ -80,6 +80,7 @@ func (r *Report) judgeRow(s *scenarios.Scenario, round *player.Round, checks []r
 	switch {
 	case len(round.Faults) == 0:
 		r.inconclusive(whyNotInjected(s, round))
+		r.isUnreached = !round.HandlersVisible || s.Name == "dropped-notification"
 	case round.HandlersVisible:
 		checks = append(checks, r.expectedCheck(differences, round.Slow, round.Lease))
 	}

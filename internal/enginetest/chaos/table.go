@@ -117,6 +117,24 @@ func (t *TableReport) addRows(title string, collections []string) {
 	}
 }
 
+// dropUnreachedRows turns the rows that the service cannot reach into a remark, unless no row has
+// had its fault. An unchanged worker could otherwise never pass. They keep their cells.
+func (t *TableReport) dropUnreachedRows() {
+	isUnreached := func(r *Report) bool { return r.isUnreached && r.Result.Status() == reports.Skipped }
+	reached := slices.DeleteFunc(slices.Clone(t.Reports), isUnreached)
+	if len(reached) == 0 || len(reached) == len(t.Reports) {
+		return
+	}
+	var names []string
+	for _, r := range t.Reports {
+		if isUnreached(r) {
+			names = append(names, r.window)
+		}
+	}
+	t.Reports = reached
+	t.scope = append(t.scope, "not checked, since no worker has reached their injection points: "+strings.Join(names, ", "))
+}
+
 func (t *Table) selected(trials []player.Trial) []player.Trial {
 	return slices.DeleteFunc(trials, func(trial player.Trial) bool { return !strings.HasPrefix(trial.Name, t.Only) })
 }
@@ -187,6 +205,7 @@ func (t *Table) runService(ctx context.Context, options player.Options, rows []p
 			return err
 		}
 		result.addRows("service", service.collections)
+		result.dropUnreachedRows()
 	}
 	if t.SingleFaults || isForeign {
 		singles := t.newSingles(service, out)

@@ -14,7 +14,7 @@ import (
 
 const windowsKey = `A window is a command of the workers, or a run without an injection point.
 "runs" counts those that have had their fault. A collection's column names each harm, with the
-faults that have led to it. "*" marks a known failure.`
+faults that have led to it. "undone" is a write that is left out of a document. "*" marks a known failure.`
 
 // allElse is the column of the checks that have none of their own.
 const allElse = "all else"
