@@ -56,7 +56,7 @@
 // minutes. Meanwhile:
 //
 //   - Each process rescans the events that it has not yet watched for two minutes.
-//   - New events and their history do not expire, and the backlog's age reads too low. A process
+//   - New events and their history are not deleted, and the backlog's age reads too low. A process
 //     that ran during the jump keeps its events longer by that much, until it restarts. With an
 //     audit (see Late events), their history is kept for half of HistoryRetention after the wait.
 //   - A new Latest group skips only the newest 10,000 events since the jump.
@@ -78,9 +78,9 @@
 // Events are ordered by their stamp, which is MongoDB's cluster time at their publication. An event
 // with a key, or in a transaction, can become visible long after its stamp, when discovery has
 // already moved past it. If it is over five seconds late, it can therefore get a new stamp. In an
-// unordered topic, that puts it behind all undiscovered events. An event with a new stamp can be
-// delivered once more if all replicas of the group stop just after its delivery, and stay down
-// until that has expired under HistoryRetention.
+// unordered topic, that puts it behind all undiscovered events. An event can be delivered once
+// more if it gets its new stamp after its first delivery was deleted, which takes a Publish that
+// lasts longer than HistoryRetention.
 //
 // Any other late event gets its new stamp from its publisher, or through its notification. If both
 // fail, an audit finds it, which checks that each event behind the cursor has a delivery. That
@@ -101,8 +101,7 @@
 // The audit takes a missing delivery as proof that the group has never had the event. So it can
 // repeat an event whose delivery is removed before the event is half of HistoryRetention old. That
 // happens if you delete the delivery by hand, or if a replica of Pulse has a much shorter
-// retention. A replica of a release up to 0.11 can remove it that early too, but only while
-// both cluster time and the publisher's clock are half a retention ahead.
+// retention.
 //
 // # Stored fields
 //
@@ -174,7 +173,8 @@
 // history, one for each attempt:
 //
 //	deliveryId, eventId, attempt, status, nextAttemptAt, retriedAfter*, snoozes*, actions*,
-//	inherited*, expiresAt
+//	inherited*
+//	expiresAt  a TTL, from Pulse, or if the attempt has ended after its delivery
 //	suspect*   it follows a lost worker, so a process runs one such attempt at a time
 //	lockOwner, lockToken, lockedAt, lockedUntil, heartbeatAt   the lease; a batch shares a token
 //	startedAt, endedAt, durationMs

@@ -8,7 +8,7 @@
 // and can lose its connection before or after COMMIT.
 //
 // The reference is PostgreSQL 15: its manual (chapter 13, "Concurrency Control"; INSERT, "ON
-// CONFLICT Clause") and experiments. The contract suite of durable/pgtest runs on the model and on
+// CONFLICT Clause") and experiments. The contract suite in package pgtest runs on the model and on
 // a real server; where they disagree, the model is wrong. Serializable transactions are modelled as
 // repeatable read: read dependencies are not tracked.
 package pgsim

@@ -275,6 +275,17 @@ var decisiveRuns = []decisiveRun{
 			Topics: topics{{Events: 8, Together: 8, Do: scenarios.Work{SnoozeUntil: 30 * time.Minute}}},
 		},
 	},
+	{
+		why: "only the change stream shows a late event, since its publisher has died and there is no audit",
+		workload: scenarios.Workload{
+			LockTimeout: lease, HistoryRetention: 2 * time.Second, Publishers: 2, StayFor: 2 * time.Minute,
+			Topics: topics{{Events: 6, Pause: time.Second}},
+		},
+		faults: []string{
+			"visibility-gap process=any point=event.publish position=before span=30s",
+			"crash process=any point=event.publish position=unanswered",
+		},
+	},
 	{why: "an operator retries a failure that Pulse has given a TTL", workload: datedFailure},
 	{
 		why: "the removal of that TTL from the attempts arrives after the retry has succeeded", workload: datedFailure,
