@@ -140,7 +140,7 @@ func TestAServiceThatCannotBeJudgedIsRefusedWithTheReason(t *testing.T) {
 func TestTheGateRunsTablesAndCountsUnknownCommands(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()
-	worker := service(t, "-send", `{"delete": "shop.queue.history", "deletes": [{"q": {"_id": 1}, "limit": 1}]}`)
+	worker := service(t, "-send", `{"update": "shop.queue.history", "updates": [{"q": {"_id": 1}, "u": {"$set": {"note": 1}}}]}`)
 	file, err := json.Marshal(map[string]any{"report": folder, "table": []map[string]any{
 		{"worker": worker, "workers": 1, "publish": "order.created={}", "only": "dropped-notification"},
 		{"worker": service(t), "workers": 1, "publish": "order.created={}", "single-faults": true, "only": "restart before handler.start, with a slow"},
@@ -156,8 +156,8 @@ func TestTheGateRunsTablesAndCountsUnknownCommands(t *testing.T) {
 	if exit != exitHolds {
 		t.Fatalf("want the gate to pass, got exit %d:\n%s%s", exit, out, stderr)
 	}
-	wantParts(t, out, "2 of 2 passed", "crash table of the service", "not recognized, and got no fault: delete shop.queue.history (")
-	wantParts(t, readFile(t, filepath.Join(folder, "results.json")), "single faults", "delete shop.queue.history")
+	wantParts(t, out, "2 of 2 passed", "crash table of the service", "not recognized, and got no fault: update shop.queue.history (")
+	wantParts(t, readFile(t, filepath.Join(folder, "results.json")), "single faults", "update shop.queue.history")
 }
 
 func TestChaosRunsEveryRowAndRandomFaultsOnAVisibleHandler(t *testing.T) {

@@ -278,7 +278,7 @@ var decisiveRuns = []decisiveRun{
 	{
 		why: "only the change stream shows a late event, since its publisher has died and there is no audit",
 		workload: scenarios.Workload{
-			LockTimeout: lease, HistoryRetention: 2 * time.Second, Publishers: 2, StayFor: 2 * time.Minute,
+			LockTimeout: lease, HistoryRetention: 2 * time.Second, Publishers: 2, CloseAt: 8 * time.Minute,
 			Topics: topics{{Events: 6, Pause: time.Second}},
 		},
 		faults: []string{
@@ -307,6 +307,17 @@ var decisiveRuns = []decisiveRun{
 		faults: []string{
 			"crash process=any point=handler.start position=after occurrence=4 span=1s",
 			"crash process=any point=handler.start position=after occurrence=8 span=1s",
+		},
+	},
+	{
+		why: "a worker claims alone while its process runs a suspect attempt, and a retry is not yet due",
+		workload: scenarios.Workload{LockTimeout: lease, Workers: 3, Replicas: 2, Topics: topics{{
+			Events: 8, Pause: 4 * time.Second, Options: options{Unordered: true},
+			Do: scenarios.Work{Time: 9 * time.Second, FailFirst: 1, RetryAfter: 5 * time.Second},
+		}}},
+		faults: []string{
+			"crash process=any point=handler.start position=after span=1s",
+			"crash process=any point=handler.start position=after occurrence=4 span=1s",
 		},
 	},
 	{why: "many failures with a TTL wait for longer than it", workload: failuresWithTTL(8, 40*time.Minute, false)},
