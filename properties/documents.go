@@ -45,6 +45,7 @@ type Event struct {
 	restampedAt      time.Duration // when its publisher last gave it a new stamp, or zero
 	Acknowledged     bool
 	Gone             bool // deleted by the TTL monitor or a collector
+	goneAt           time.Duration
 }
 
 // Subscription is a group's policy and position for a topic.
@@ -55,6 +56,7 @@ type Subscription struct {
 	AtMostOnce   bool
 	Policy
 	version        int64         // of the policy
+	keepsHistory   int64         // in milliseconds, as stored; not positive if for ever or unknown
 	former         Policy        // the previous policy
 	replaced       time.Duration // when the previous policy was replaced
 	subscribedStep int           // step at which Subscribe first returned it
@@ -331,6 +333,7 @@ func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
 		now.former, now.replaced, now.Policy = now.Policy, event.Time, policy
 	}
 	now.version = integer(write.Document, "configVersion")
+	now.keepsHistory = cmp.Or(integer(write.Document, "historyRetentionMs"), integer(write.Document, "replicaRetentionMs"))
 	now.audit = s.auditOf(s.Subscription, write.Document)
 	now.Cursors, now.Skipped = cursorsOf(write.Document), skippedBy(write.Document)
 	now.Order = Lease{document.Text(write.Document, "orderedLockToken"), s.virtual(document.Get(write.Document, "orderedLockedUntil"))}
@@ -423,7 +426,7 @@ func (s *State) wroteAttempt(event *journal.Event, write *journal.Write) {
 
 func (s *State) deleted(key string) {
 	if known := s.events[key]; known != nil {
-		known.Gone = true
+		known.Gone, known.goneAt = true, s.Now
 	}
 	if known := s.deliveries[key]; known != nil {
 		known.Gone = true

@@ -44,7 +44,7 @@ func (s *State) endOfRetention(d *Delivery) (at time.Duration, ends bool) {
 	return s.virtual(d.finishedAt()) + kept, kept > 0 && d.Terminal()
 }
 
-// checkHistoryRetained judges a replica's deletion of a delivery or an attempt.
+// checkHistoryRetained judges a process's deletion of a delivery or an attempt.
 func checkHistoryRetained(s *State, write *journal.Write) {
 	delivery, attempt := s.DeliveryOf(write.Key), s.attempts[write.Key]
 	if attempt != nil {
@@ -98,6 +98,39 @@ func checkHistoryGoes(s *State, delivery *Delivery, until time.Duration) {
 	since := max(finished+kept, s.LastFault, s.lastAction, s.servedSince(delivery.Group, delivery.Topic), endOfLegacyWindow(s, delivery))
 	if since+grace+s.stallTime(allProcesses, since, s.Now) < until {
 		s.Violate("expected finished delivery %s to be deleted within %v after its retention; saw it stay", delivery.ID, grace)
+	}
+}
+
+// checkReviewed judges a finished delivery that is still stored at the end of the run, whether or
+// not its group has a replica. It must stay while the cursor has yet to pass an event that is
+// stored.
+func checkReviewed(s *State, delivery *Delivery) {
+	event, subscription := s.EventOf(delivery.EventID), s.SubscriptionOf(delivery.Group, delivery.Topic)
+	if event == nil || event.marked || subscription == nil || subscription.gone || subscription.keepsHistory <= 0 ||
+		subscription.keepsHistory > s.Now.Milliseconds() || delivery.Expires != 0 || delivery.failed() {
+		return
+	}
+	kept := time.Duration(subscription.keepsHistory) * time.Millisecond
+	due := max(max(delivery.Ended, s.virtual(delivery.finishedAt()))+kept, subscription.since+protocol.HistoryReview,
+		subscription.recreated.at+protocol.HistoryReview, subscription.replaced, s.LastFault, s.lastAction)
+	// The run does not show when the cursor has passed the event, so allow for the latest time.
+	for _, other := range s.Events {
+		switch {
+		case other.Topic != event.Topic || other.Position.Legacy() != event.Position.Legacy() || event.Position.Before(other.Position):
+		case other.Gone:
+			due = max(due, other.goneAt, other.Stored+protocol.SettledAfter, endOfLegacyWindow(s, delivery))
+		case !subscription.Cursors.passed(event.Position) && !subscription.Cursors.passed(other.Position):
+			return
+		}
+	}
+	for _, e := range s.Engines {
+		// One review moves the cursor, and the next deletes the delivery.
+		grace := 2*(protocol.HistoryReview+protocol.CollectInterval+2*e.PollInterval) + s.jump
+		since := max(due, e.opened, s.servedUntil(delivery.Group, delivery.Topic))
+		if e.Prefix == event.prefix && since+grace+s.stallTime(allProcesses, since, s.Now) < e.until {
+			s.Violate("expected any engine to delete finished delivery %s within %v after its retention; saw it stay", delivery.ID, grace)
+			return
+		}
 	}
 }
 

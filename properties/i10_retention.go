@@ -13,7 +13,8 @@ import (
 
 // A finished delivery and its attempts go soon after its completion or dismissal plus the
 // retention, or after the event's visibility window or the audit's reach, if that is later. A
-// replica deletes them, or gives them all that date as their expiry.
+// replica deletes them, or gives them all that date as their expiry. Without a replica, any open
+// engine deletes them at its next review.
 // A subscription lists the events that it skips only until its cursor has passed them.
 // A retry removes the expiry: from the delivery at once, from its attempts before the next one.
 // An event's retention begins after its delay, and may count from cluster time. I1 says what must
@@ -200,6 +201,7 @@ func (d *retentionChecker) Finish(s *State) {
 	for _, delivery := range s.Deliveries {
 		if delivery.Terminal() && !delivery.Gone && !(delivery.kept && delivery.failed()) {
 			checkHistoryGoes(s, delivery, min(d.closing, s.servedUntil(delivery.Group, delivery.Topic)))
+			checkReviewed(s, delivery)
 			checkPassed(s, delivery, d.disturbed)
 		}
 	}

@@ -50,6 +50,9 @@ type Engine struct {
 	legacyWindow    time.Duration
 	keepsUnfinished bool // it has not asked for ExpireUnfinished
 	closing         bool // the journal has its own Close
+	// opened and until are when it was opened, and when it or its process first began to close.
+	// until is zero before that, and after a crash.
+	opened, until time.Duration
 }
 
 // Limit is how many handlers of a topic may run at once in a process.
@@ -63,7 +66,7 @@ func (s *State) opened(process int, engine *journal.Engine) {
 		Process: process, Life: s.lives[process], Group: engine.Group, Prefix: engine.Prefix,
 		LockTimeout: engine.LockTimeout, PollInterval: engine.PollInterval, Retention: engine.HistoryRetention,
 		KeepsEvents: engine.EventRetention, legacyWindow: cmp.Or(engine.LegacyWindow, protocol.DefaultLegacyWindow),
-		keepsUnfinished: engine.KeepsUnfinished,
+		keepsUnfinished: engine.KeepsUnfinished, opened: s.Now,
 	})
 }
 
@@ -77,10 +80,17 @@ func (s *State) enginesOf(process int) (engines []*Engine) {
 	return engines
 }
 
+func (s *State) processClosing(process int) {
+	for _, e := range s.enginesOf(process) {
+		e.until = cmp.Or(e.until, s.Now)
+	}
+}
+
 // engineClosing applies both events of one engine's Close.
 func (s *State) engineClosing(process int, closing *journal.Closing) {
 	if engines := s.enginesOf(process); closing.Engine >= 1 && closing.Engine <= len(engines) {
-		engines[closing.Engine-1].closing = true
+		e := engines[closing.Engine-1]
+		e.closing, e.until = true, cmp.Or(e.until, s.Now)
 	}
 	for _, task := range closing.Tasks {
 		s.closingTasks[task] = true

@@ -158,6 +158,8 @@ func (s *State) apply(event *journal.Event) {
 		}
 		s.frozen[event.Process] = false
 		s.endHandlers(event.Process)
+	case journal.ProcessClosing:
+		s.processClosing(event.Process)
 	case journal.ProcessClosed:
 		if event.Data.(*journal.Problem).Error != "" { // it exits, and its handlers are cut off
 			s.faulted[event.Process], s.LastFault = true, max(s.LastFault, event.Time)

@@ -50,7 +50,10 @@ func TestNoEventIsLostOverWeeks(t *testing.T) {
 }
 
 // crashPoints has the step after which each run has a crash. The first has none.
-var crashPoints = []store.Point{"", protocol.DeliveryCreate, protocol.AttemptFail, protocol.CollectDeliveries, protocol.EventKeep}
+var crashPoints = []store.Point{
+	"", protocol.DeliveryCreate, protocol.AttemptFail, protocol.CollectDeliveries, protocol.EventKeep,
+	protocol.RetentionReview,
+}
 
 func checkAllFinished(t *testing.T, run *scenarios.Run, status string) {
 	t.Helper()

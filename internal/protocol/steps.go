@@ -85,6 +85,7 @@ const (
 	DeliveryFail    store.Point = "delivery.fail"
 	AttemptRetry    store.Point = "attempt.retry"
 
+	RetentionReview   store.Point = "retention.review"
 	RetentionEvents   store.Point = "retention.events"
 	RetentionAttempts store.Point = "retention.attempts"
 	RetentionDelivery store.Point = "retention.delivery"
@@ -188,6 +189,7 @@ var steps = []Step{
 	{DeliveryFail, true, "nothing"},
 	{AttemptRetry, true, "nothing"},
 
+	{RetentionReview, true, "old history; the next review deletes it"},
 	{Point: RetentionEvents},
 	{RetentionAttempts, true, "a finished delivery without its attempts; retention deletes it"},
 	{RetentionDelivery, true, "nothing"},

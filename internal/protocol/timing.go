@@ -37,6 +37,11 @@ const (
 	// ReviewsPerRetention is how often within its retention an event that a group holds is
 	// reviewed.
 	ReviewsPerRetention = 8
+	// HistoryReview is how often some collector deletes the old history of each subscription.
+	HistoryReview = time.Hour
+	// SettledAfter is the age from which a collector may move any group's cursor past an event that
+	// is deleted.
+	SettledAfter = 24 * time.Hour
 	// SweepLeases is the number of lock timeouts between scans for rare work, such as legacy
 	// events.
 	SweepLeases = 4

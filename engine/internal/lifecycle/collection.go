@@ -26,6 +26,9 @@ type Collectable struct {
 	// Pulse or another configuration lets time delete the Expiring events and the Failures.
 	Expiring []Event
 	Failures []Delivery
+	// Unreviewed are the subscriptions whose history is due for a review. They have only their ID
+	// and their group.
+	Unreviewed []Subscription
 }
 
 // Collectable finds up to limit of each kind of the collector's work. now is an estimate of the
@@ -33,7 +36,10 @@ type Collectable struct {
 func (c *Commands) Collectable(now bson.DateTime, protected []string, limit int) store.Command {
 	page := bson.D{is("$limit", int64(limit))}
 	fields := bson.D{is("$project", Ascending("topic", "sequence", "createdAt", "unsettled", keptUntilField))}
-	pipeline := []bson.D{match(isDueBy(now), reached(keptUntilField)), page, fields}
+	pipeline := []bson.D{
+		match(isDueBy(now), reached(keptUntilField)), page, fields,
+		union(c.Subscriptions, match(isDueForReview(now)...), page, bson.D{is("$project", Ascending("consumerGroup"))}),
+	}
 	if len(protected) > 0 {
 		topics := in("topic", protected)
 		pipeline = append(pipeline,
@@ -53,6 +59,8 @@ func DecodeCollectable(found []bson.D) (work Collectable) {
 		switch {
 		case document.Has(stored, "eventId"):
 			work.Failures = append(work.Failures, DecodeDelivery(stored))
+		case document.Has(stored, "consumerGroup"):
+			work.Unreviewed = append(work.Unreviewed, DecodeSubscription(stored))
 		case document.Get(stored, keptUntilField) != nil:
 			work.Due = append(work.Due, DecodeEvent(stored))
 		default:

@@ -70,9 +70,10 @@
 //	ReleaseLease          token              nothing
 //	AdvanceCursor         token              nothing
 //	SwapCursor            expired, the cursor read   nothing
-//	RecordPollInterval    none               nothing
+//	RecordReplica         none               nothing
 //	RecordAudit           the version read   nothing
 //	RecordScan            none               nothing
+//	TakeReview            past its date      old history: the next review deletes it
 //
 // A group that replaces another (handover.go), before its CreateSubscription:
 //

@@ -90,6 +90,9 @@ type Subscription struct {
 	Successor     Successor
 	Predecessors  []Predecessor // newest first
 	PollInterval  time.Duration // zero if no replica has recorded one
+	// ReplicaRetention is the Policy.Retention of the replica that has subscribed last. It is stored
+	// only if the policy has none, as one of Pulse.
+	ReplicaRetention int64
 
 	Cursor       Position
 	LegacyCursor Position
@@ -99,6 +102,8 @@ type Subscription struct {
 	Audited      Position       // how far the audit has come; zero if it has yet to start under this policy
 	AuditedFrom  bson.Timestamp // where it has started under this policy, or a later stamp
 }
+
+const replicaRetentionField = "replicaRetentionMs"
 
 // DecodeSubscription decodes a document of the subscriptions collection.
 func DecodeSubscription(stored bson.D) Subscription {
@@ -123,6 +128,8 @@ func DecodeSubscription(stored bson.D) Subscription {
 			s.Successor = decodeSuccessor(field.Value)
 		case PollIntervalField:
 			s.PollInterval = time.Duration(document.Integer(field.Value)) * time.Millisecond
+		case replicaRetentionField:
+			s.ReplicaRetention = document.Integer(field.Value)
 		case PredecessorsField:
 			s.Predecessors = decodePredecessors(field.Value)
 		case dueDatesField:

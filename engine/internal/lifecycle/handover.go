@@ -119,11 +119,16 @@ func (c *Commands) DiscardCopies(copies []Delivery) store.Command {
 // must give each of them time to see the pause.
 const PollIntervalField = "pollIntervalMs"
 
-// RecordPollInterval raises the subscription's poll interval, and returns the subscription.
-func (c *Commands) RecordPollInterval(subscription string, interval time.Duration) store.Command {
+// RecordReplica raises the subscription's poll interval, stores its ReplicaRetention unless that is
+// zero, and returns the subscription.
+func (c *Commands) RecordReplica(subscription string, interval time.Duration, retention int64) store.Command {
+	fields := bson.D{extended(PollIntervalField, interval.Milliseconds())}
+	if retention != 0 {
+		fields = append(fields, is(replicaRetentionField, retention))
+	}
 	return store.Command{
 		Point: protocol.SubscriptionReplace, Kind: store.FindAndModify, Collection: c.Subscriptions,
-		Filter: bson.D{is("_id", subscription)}, Pipeline: setStage(extended(PollIntervalField, interval.Milliseconds())),
+		Filter: bson.D{is("_id", subscription)}, Pipeline: setStage(fields...),
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// Ending a delivery writes no expiry. A replica deletes it, with its attempts, once that is safe:
+// Ending a delivery writes no expiry. A process deletes it, with its attempts, once that is safe:
 // see maintenance.Retention. A document with an expiresAt is left to the TTL index.
 
 // PastRetention finds a page of deliveries that were finished by the cutoff, other than the given
@@ -60,6 +60,30 @@ func (c *Commands) DeleteDeliveries(alike []Delivery) store.Command {
 	return store.Command{
 		Point: protocol.RetentionDelivery, Kind: store.Delete, Collection: c.Deliveries, Multi: true,
 		Filter: bson.D{among("_id", alike, deliveryID), is("expiresAt", absent), NotRetriedSince(alike[0].RetriedAfter + 1)},
+	}
+}
+
+// reviewAtField is when a collector is next to look for old history of the subscription.
+const reviewAtField = "historyReviewAt"
+
+// isDueForReview matches subscriptions that store a retention, from a review interval after their
+// creation. So it leaves alone those that only Pulse serves. now is an estimate of the database's
+// clock.
+func isDueForReview(now bson.DateTime) bson.D {
+	positive := bson.D{is("$gt", int64(0))}
+	return bson.D{
+		is("$or", bson.A{bson.D{is("historyRetentionMs", positive)}, bson.D{is(replicaRetentionField, positive)}}),
+		is("createdAt", bson.D{is("$lte", After(now, -protocol.HistoryReview))}), reached(reviewAtField),
+	}
+}
+
+// TakeReview sets the next review of a subscription's history, unless another process has just done
+// so, and returns the subscription.
+func (c *Commands) TakeReview(subscription string) store.Command {
+	return store.Command{
+		Point: protocol.RetentionReview, Kind: store.FindAndModify, Collection: c.Subscriptions,
+		Filter:   bson.D{is("_id", subscription), reached(reviewAtField)},
+		Pipeline: setStage(is(reviewAtField, nowPlus(protocol.HistoryReview))),
 	}
 }
 

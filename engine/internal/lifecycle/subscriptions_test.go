@@ -71,6 +71,8 @@ func TestUpdatesOfSubscriptions(t *testing.T) {
 			changes: doc{"discoveryLockedUntil": now + 1000}, misses: notOurs},
 		{name: "release", command: commands.ReleaseLease(DiscoveryLease, "s", "token"), target: leased,
 			changes: doc{"discoveryLockOwner": nil, "discoveryLockToken": nil, "discoveryLockedUntil": nil}, misses: notOurs},
+		{name: "review", command: commands.TakeReview("s"), target: subscribed,
+			changes: doc{"historyReviewAt": now + 3_600_000}, misses: []doc{otherID, {"historyReviewAt": now + 1}}},
 		{name: "first scan", command: record, target: subscribed, misses: []doc{otherID},
 			changes: doc{"discoveredAt": now - 1, "expiringAt": now, "eventRetentionMs": int64(1000)}},
 		{name: "a long gap without a TTL", command: commands.RecordScan("s", "token", time.Millisecond, time.Second, false),

@@ -22,7 +22,8 @@ const (
 )
 
 // Collector deletes the events that are past their retention and that every group has finished. It
-// does that for all topics, since a topic may have no consumer.
+// does that for all topics, since a topic may have no consumer. For the same reason it reviews the
+// history of all groups: see reviewHistory.
 //
 // In the topics of its process it also protects the events and the failed deliveries that Pulse and
 // processes with ExpireUnfinished would let time delete.
@@ -69,9 +70,10 @@ func (c *Collector) pass() error {
 		reply, err := c.Run(c.Context, c.Commands.Collectable(now, protected, limit))
 		work := lifecycle.DecodeCollectable(reply.Documents)
 		if err == nil {
-			err = errors.Join(c.protectEvents(work.Expiring), c.protectFailures(work.Failures), c.review(work.Due, now, reply.Time))
+			err = errors.Join(c.protectEvents(work.Expiring), c.protectFailures(work.Failures), c.review(work.Due, now, reply.Time),
+				c.reviewHistory(work.Unreviewed))
 		}
-		if err != nil || c.Closing || max(len(work.Due), len(work.Expiring), len(work.Failures)) < limit {
+		if err != nil || c.Closing || max(len(work.Due), len(work.Expiring), len(work.Failures), len(work.Unreviewed)) < limit {
 			return err
 		}
 		c.Sizes.CrossedIf(sizes.CollectPage, true)

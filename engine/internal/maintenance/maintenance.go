@@ -8,6 +8,7 @@
 //	reap.go        ends attempts whose lease has expired, and leftover attempts
 //	retention.go   deletes finished deliveries
 //	collector.go   deletes finished events, and protects unfinished work from a TTL
+//	review.go      deletes the finished deliveries of groups that have no replica
 //
 // Any replica may do any of it. All writes are idempotent or fenced, so replicas converge.
 package maintenance
@@ -44,7 +45,7 @@ type Maintenance struct {
 // New returns the maintenance of the registry's topics.
 func New(topics *subscription.Registry, workers *wakeup.Workers, poller *wakeup.Poller) *Maintenance {
 	return &Maintenance{
-		Process: topics.Process, Retention: &Retention{Process: topics.Process, topics: topics},
+		Process: topics.Process, Retention: &Retention{Process: topics.Process, commands: topics.Commands, topics: topics},
 		Collector: &Collector{Process: topics.Process, topics: topics},
 		topics:    topics, workerHints: workers, pollerHints: poller,
 	}

@@ -28,7 +28,7 @@ const (
 //
 // A delivery is what keeps its event from being discovered again, and a successful attempt is what
 // keeps a pending delivery from running again. A TTL in the write that ends either would remove it
-// while its group is down, before the next step was stored. So no write sets one, and a replica
+// while its group is down, before the next step was stored. So no write sets one, and a process
 // deletes a delivery only after it has read that
 //
 //  1. the delivery has been finished for the retention, by the database's clock;
@@ -42,7 +42,8 @@ const (
 // deletion. And a Publish that lasts longer than the retention may still restamp its event.
 type Retention struct {
 	*process.Process
-	topics *subscription.Registry
+	commands *lifecycle.Commands // of the group whose history it deletes
+	topics   *subscription.Registry
 
 	next    time.Duration // monotonic time of the next round
 	running bool
@@ -144,7 +145,7 @@ func (r *Retention) deleteFinishedBy(cutoff bson.DateTime, topics lifecycle.Topi
 	limit := r.Sizes.Of(sizes.ExpiryPage, retentionPage)
 	var staying []string
 	for {
-		reply, err := r.Run(r.Context, r.Commands.PastRetention(topics, cutoff, staying, limit))
+		reply, err := r.Run(r.Context, r.commands.PastRetention(topics, cutoff, staying, limit))
 		if len(reply.Documents) == 0 {
 			return err
 		}
@@ -169,7 +170,7 @@ func (r *Retention) deleteFinishedBy(cutoff bson.DateTime, topics lifecycle.Topi
 // whichAreOver returns the IDs of those deliveries that meet the three conditions. They were read
 // at the given times of the database's clock and of the cluster.
 func (r *Retention) whichAreOver(page []lifecycle.Delivery, now bson.DateTime, asOf bson.Timestamp) (map[string]bool, error) {
-	reply, err := r.Run(r.Context, r.Commands.EventsOfFinished(page, asOf))
+	reply, err := r.Run(r.Context, r.commands.EventsOfFinished(page, asOf))
 	if err != nil {
 		return nil, err
 	}
@@ -197,9 +198,9 @@ func (r *Retention) whichAreOver(page []lifecycle.Delivery, now bson.DateTime, a
 func (r *Retention) delete(deliveries []lifecycle.Delivery) error {
 	for _, alike := range lifecycle.GroupBy(deliveries, func(d lifecycle.Delivery) int64 { return d.RetriedAfter }) {
 		for batch := range sizes.Chunk(r.Sizes, sizes.ExpiryBatch, retentionPage, alike) {
-			_, err := r.Run(r.Context, r.Commands.DeleteAttempts(batch))
+			_, err := r.Run(r.Context, r.commands.DeleteAttempts(batch))
 			if err == nil {
-				_, err = r.Run(r.Context, r.Commands.DeleteDeliveries(batch))
+				_, err = r.Run(r.Context, r.commands.DeleteDeliveries(batch))
 			}
 			if err != nil {
 				return err
@@ -225,7 +226,7 @@ func (r *Retention) date(ctx context.Context, delivery lifecycle.Delivery) error
 	if !ends {
 		return nil
 	}
-	_, err := r.Run(ctx, r.Commands.ExpireLeftover(delivery, at))
+	_, err := r.Run(ctx, r.commands.ExpireLeftover(delivery, at))
 	if err != nil && len(r.undated) < maxUndated {
 		r.undated = append(r.undated, delivery)
 	}

@@ -87,15 +87,19 @@ func (r *Registry) findOrCreate(ctx context.Context, topic string, request Reque
 	return lifecycle.DecodeSubscription(stored), err
 }
 
-// recordPollInterval tells a later takeover how long this process may take to see its pause. The
-// write also shows a pause that came after the subscription was read.
-func (r *Registry) recordPollInterval(ctx context.Context, stored *lifecycle.Subscription) error {
-	if stored.PollInterval >= r.PollInterval.Truncate(time.Millisecond) {
+// recordReplica tells a later takeover how long this process may take to see its pause. The write
+// also shows a pause that came after the subscription was read. Under a policy without a retention,
+// it tells the collectors of other processes for how long this one keeps history.
+func (r *Registry) recordReplica(ctx context.Context, stored *lifecycle.Subscription, retention int64) error {
+	if stored.Policy.Retention != 0 || stored.ReplicaRetention == retention {
+		retention = 0
+	}
+	if retention == 0 && stored.PollInterval >= r.PollInterval.Truncate(time.Millisecond) {
 		return nil
 	}
 	// Replicas that record nothing are assumed to have the default.
 	interval := max(r.PollInterval, cmp.Or(stored.PollInterval, lifecycle.DefaultPollInterval))
-	reply, err := r.Run(ctx, r.Commands.RecordPollInterval(stored.ID, interval))
+	reply, err := r.Run(ctx, r.Commands.RecordReplica(stored.ID, interval, retention))
 	if reply.Document != nil {
 		stored.Paused = lifecycle.DecodeSubscription(reply.Document).Paused
 	}

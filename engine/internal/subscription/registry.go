@@ -99,7 +99,7 @@ func (r *Registry) Subscribe(ctx context.Context, name string, request Request) 
 	}()
 	stored, err := r.agree(ctx, name, request)
 	if err == nil {
-		err = r.recordPollInterval(ctx, &stored)
+		err = r.recordReplica(ctx, &stored, request.Policy.Retention)
 	}
 	if err != nil {
 		return nil, err

@@ -75,6 +75,15 @@ func (t *Timers) NoteHead(delivery string, now time.Duration) {
 // NewTopic returns a topic that is not subscribed yet.
 func NewTopic(name string) *Topic { return &Topic{Name: name, Legacy: discovery.Feed{Legacy: true}} }
 
+// Stored returns the topic of a subscription that this process does not serve.
+func Stored(s lifecycle.Subscription) *Topic {
+	t := NewTopic(s.Topic)
+	t.ID, t.Policy, t.DueDates = s.ID, s.Policy, s.DueDates
+	t.Stamped.Cursor, t.Legacy.Cursor = s.Cursor, s.LegacyCursor
+	t.Skip(s.Skipped)
+	return t
+}
+
 // Feed returns the feed of stamped or of legacy events.
 func (t *Topic) Feed(legacy bool) *discovery.Feed {
 	if legacy {

@@ -124,6 +124,7 @@ func Bases() []Base {
 			Options: unordered, Events: 6, Together: 6, Do: scenarios.Work{Time: 10 * time.Millisecond},
 		}}}},
 		{Name: "replaced", Workload: replaced},
+		{Name: "retired", Workload: retired},
 	}
 	for i := range bases[1:] {
 		bases[i+1].Started = true
@@ -155,6 +156,14 @@ func beyondRetention(topic scenarios.TopicLoad) scenarios.Workload {
 var replaced = scenarios.Workload{ReplaceAt: 20 * time.Second, Topics: []scenarios.TopicLoad{{
 	Options: engine.SubscribeOptions{Unordered: true}, Events: 2, Pause: 19 * time.Second, Delay: 30 * time.Second,
 }}}
+
+// retired is a workload whose replicas close for good before the cursor has passed their event. In
+// three polls the publisher's collector deletes the event, moves the cursor, and deletes the
+// history.
+var retired = scenarios.Workload{
+	Replicas: 2, Deploy: true, RollAt: 2 * time.Second, HistoryRetention: time.Hour, EventRetention: time.Hour,
+	PollInterval: 13 * time.Hour, RunUntil: 40 * time.Hour, CloseAt: 40 * time.Hour,
+}
 
 func latest(w scenarios.Workload) scenarios.Workload {
 	w.Latest, w.PublishAt = true, time.Second

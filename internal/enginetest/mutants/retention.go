@@ -53,4 +53,12 @@ var ofRetention = []Mutant{
 		Name: "finished-event-stays", What: "an event is never deleted", Caught: "I10",
 		Swallow: dropStep(protocol.EventDelete),
 	}),
+	waiting("nothing, and then the group is retired", Mutant{
+		Name: "retired-history-stays", What: "only a group's own replicas delete its history", Caught: "I10",
+		Swallow: dropStep(protocol.RetentionReview),
+	}),
+	waiting("nothing, and then the group is retired", Mutant{
+		Name: "last-history-stays", What: "the cursor of a retired group stays in front of its last deliveries", Caught: "I10",
+		Swallow: dropStep(protocol.CursorSettle),
+	}),
 }

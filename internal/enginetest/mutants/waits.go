@@ -45,6 +45,7 @@ func Waits() []Wait {
 	var (
 		plain   scenarios.TopicLoad
 		later   = scenarios.Workload{PublishAt: time.Minute}
+		retired = scenarios.Workload{PublishAt: time.Minute, Replicas: 2, Deploy: true, RollAt: time.Minute + 2*time.Second}
 		failing = scenarios.TopicLoad{Do: scenarios.Work{FailUntil: day, Permanent: true}}
 	)
 	return []Wait{
@@ -65,6 +66,7 @@ func Waits() []Wait {
 			overWeeks(scenarios.Workload{ReviewAt: longWait + day, Replicas: 2, Standby: 1, Deploy: true, RollAt: day, ExpiringReplica: true}, failing),
 			nil, "success", longWait,
 		},
+		{"nothing, and then the group is retired", overWeeks(retired, plain), nil, "success", 0},
 		{
 			"a publisher that sets a TTL",
 			overWeeks(scenarios.Workload{ExpiringPublishers: true}, scenarios.TopicLoad{Do: scenarios.Work{SnoozeUntil: longWait}}),

@@ -96,6 +96,7 @@ var rarePoints = []store.Point{
 	protocol.SubscriptionCreate, protocol.SubscriptionReplace, protocol.DiscoveryMark,
 	protocol.AttemptRelease, protocol.DeliveryFail, protocol.LeftoverEnd,
 	protocol.EventKeep, protocol.AttemptSnooze, protocol.SubscriptionRetire, protocol.SubscriptionInherit,
+	protocol.RetentionReview,
 }
 
 // injectionPoints returns the steady-state points at which a kind of fault can be injected.

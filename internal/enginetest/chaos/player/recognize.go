@@ -51,7 +51,7 @@ var signatures = map[string][]signature{
 		{protocol.SubscriptionCreate, "creates"},
 		{protocol.SubscriptionRetire, "set:successor"},
 		{protocol.SubscriptionReplace, "set:configVersion"},
-		{protocol.SubscriptionReplace, "only:pollIntervalMs"},
+		{protocol.SubscriptionReplace, "set:pollIntervalMs"},
 		{protocol.OrderLease, "set:orderedLockToken"},
 		{protocol.OrderHeartbeat, "set:orderedLockedUntil"},
 		{protocol.OrderRelease, "unset:orderedLockToken"},
@@ -64,6 +64,7 @@ var signatures = map[string][]signature{
 		{protocol.DiscoveryRelease, "unset:discoveryLockToken"},
 		{protocol.DiscoveryMark, "set:discoveredAt"},
 		{protocol.DiscoveryMark, "set:auditSequence"},
+		{protocol.RetentionReview, "set:historyReviewAt"},
 	},
 	"deliveries": {
 		{protocol.DeliveryCreate, "creates"},
