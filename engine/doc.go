@@ -148,6 +148,8 @@
 //	pauseRevision*           counts pauses and resumes, which fences a delayed one
 //	successor*               the group that replaces this one, and its first cursors and skipped
 //	pollIntervalMs*          the longest PollInterval with which a replica has subscribed
+//	replicaRetentionMs*      the last subscriber's HistoryRetention, if the policy has none
+//	historyReviewAt*         when any engine is next to delete the group's old history
 //	predecessors*            the groups that it has replaced, newest first, with their removedAt, and
 //	                         separateKeys if receivers do not get that group's claim keys
 //	removing*                an operator has begun to remove it

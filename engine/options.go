@@ -59,7 +59,7 @@ type Options struct {
 	// was skipped or dismissed. A failed one stays until it is retried or dismissed. It must exceed
 	// the longest publication: if a publisher gets its reply later than that, its event is
 	// delivered again. Below an hour, polling cannot find the late event of a dead publisher.
-	// The group's running replicas delete it. Default 7 days; KeepForever keeps all history.
+	// Any running engine deletes it then. Default 7 days; KeepForever keeps all history.
 	HistoryRetention time.Duration
 	// ExpireUnfinished loses work to bound the storage, as Pulse does: an event is deleted after
 	// EventRetention even if a group has not handled it, and a failed delivery after

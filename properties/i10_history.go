@@ -2,6 +2,7 @@ package properties
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -131,6 +132,27 @@ func checkReviewed(s *State, delivery *Delivery) {
 			s.Violate("expected any engine to delete finished delivery %s within %v after its retention; saw it stay", delivery.ID, grace)
 			return
 		}
+	}
+}
+
+// leftoverEnd is the end of an attempt whose delivery was deleted before it.
+type leftoverEnd struct {
+	attempt *Attempt
+	by      []*Engine // of the process that has ended it
+	at      time.Duration
+}
+
+// checkLeftoverGoes requires an expiry, since no query finds the attempt again. Only the process
+// that has ended it can write that, so it is not due after a fault or if that process soon closes.
+func checkLeftoverGoes(s *State, ended leftoverEnd) {
+	a := ended.attempt
+	subscription := s.SubscriptionOf(a.Group, a.Topic)
+	if a.Gone || a.Expires != 0 || subscription == nil || subscription.keepsHistory <= 0 || s.LastFault >= ended.at {
+		return
+	}
+	closesSoon := func(e *Engine) bool { return e.until < ended.at+e.LockTimeout+s.stallTime(allProcesses, ended.at, s.Now) }
+	if len(ended.by) > 0 && !slices.ContainsFunc(ended.by, closesSoon) {
+		s.Violate("expected attempt %d, which has outlasted delivery %s, to get an expiry; saw none", a.Number, a.DeliveryID)
 	}
 }
 

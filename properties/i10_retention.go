@@ -31,6 +31,7 @@ type retentionChecker struct {
 	closing time.Duration // when an engine last began to close
 	// disturbed is when a process first closed or left, or a fault struck that is not of the clock.
 	disturbed time.Duration
+	leftovers []leftoverEnd
 }
 
 func (d *retentionChecker) Observe(s *State, event *journal.Event) {
@@ -56,6 +57,11 @@ func (d *retentionChecker) Observe(s *State, event *journal.Event) {
 	}
 	if c := s.Attempt; c != nil && c.Before == nil {
 		checkKept(s, s.DeliveryOf(c.After.DeliveryID))
+	}
+	if c := s.Attempt; c != nil && c.Before != nil && c.Before.Status == "pending" && c.After.Status != "pending" {
+		if delivery := s.DeliveryOf(c.After.DeliveryID); delivery != nil && delivery.Gone {
+			d.leftovers = append(d.leftovers, leftoverEnd{c.After, s.enginesOf(event.Process), event.Time})
+		}
 	}
 	if event.Kind == journal.Deleted {
 		checkRetained(s, event.Data.(*journal.Write))
@@ -197,6 +203,9 @@ func (d *retentionChecker) Finish(s *State) {
 		if !event.Gone {
 			d.checkCollected(s, event)
 		}
+	}
+	for _, ended := range d.leftovers {
+		checkLeftoverGoes(s, ended)
 	}
 	for _, delivery := range s.Deliveries {
 		if delivery.Terminal() && !delivery.Gone && !(delivery.kept && delivery.failed()) {

@@ -13,8 +13,8 @@ import (
 )
 
 // Dismiss gives up on a failed delivery, which is otherwise kept for ever, together with its event.
-// A replica of its group deletes the delivery a HistoryRetention later. The event goes once it is
-// past its retention and no other group needs it. Until then [Client.Retry] undoes the action.
+// Any open engine deletes the delivery after its group's HistoryRetention. The event goes once it
+// is past its retention and no other group needs it. Until then [Client.Retry] undoes the action.
 func (c *Client) Dismiss(ctx context.Context, ref Ref, request Request) (r Result, err error) {
 	if err := c.checkAction(ctx, request); err != nil {
 		return r, err

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
@@ -47,6 +49,44 @@ func collectorLoads(seed uint64) (all []*load) {
 		failPermanently(l)
 		retainBriefly(l)
 		configure(l)
+		all = append(all, l)
+	}
+	return all
+}
+
+// retiredLoads leave a group without a replica before its cursor has passed its events. Within
+// three polls a publisher's collector deletes the events, moves the cursor and deletes the history.
+func retiredLoads(seed uint64) (all []*load) {
+	const longPoll = protocol.SettledAfter/2 + time.Hour
+	retire := func(l *load) {
+		l.Workload.Replicas, l.Workload.Deploy, l.Workload.RollAt = 2, true, 2*time.Second
+	}
+	// The only replica comes back during a review.
+	returnAt := func(review time.Duration) func(*load) {
+		return func(l *load) {
+			l.Plan.Faults = append(l.Plan.Faults, faults.Fault{
+				Kind: faults.Crash, Process: "worker-1", Point: string(protocol.DeliverySucceed), Position: faults.After,
+				Occurrence: 1, Span: review * longPoll,
+			})
+		}
+	}
+	for number, features := range [][]func(*load){
+		{retire},
+		{retire, func(l *load) { l.Workload.Groups, l.Workload.Publishers = 2, 2 }, secondTopic},
+		{retire, func(l *load) { l.Workload.LegacyPublishers = 1 }},
+		{retire, failPermanently, singleOut},
+		{returnAt(2)},
+		{returnAt(3), func(l *load) { l.Workload.EventRetention = 4 * longPoll }},
+	} {
+		l := newLoad(rand.New(rand.NewPCG(seed, 1<<34|uint64(number))))
+		l.lasting = true
+		l.Workload.Trickle = false
+		l.Workload.PollInterval, l.Workload.HistoryRetention, l.Workload.EventRetention = longPoll, time.Hour, time.Hour
+		l.Workload.RunUntil, l.Workload.CloseAt = 8*longPoll, 9*longPoll
+		l.topic().Events, l.topic().Together = 3, 3
+		for _, enable := range features {
+			enable(l)
+		}
 		all = append(all, l)
 	}
 	return all

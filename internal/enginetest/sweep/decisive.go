@@ -256,6 +256,20 @@ var decisiveRuns = []decisiveRun{
 		},
 	},
 	{
+		why: "dismissed failures fill the collector's page",
+		workload: scenarios.Workload{
+			ReviewAt: lease, Dismisses: true, EventRetention: time.Minute, StayFor: time.Minute, Sizes: onePerPage,
+			Topics: topics{{Events: 2, Do: scenarios.Work{FailFirst: 1, Permanent: true}}},
+		},
+	},
+	{
+		why: "skipped deliveries fill the collector's page",
+		workload: scenarios.Workload{
+			OperateAt: time.Second, EventRetention: poll, StayFor: time.Minute, Sizes: onePerPage,
+			Topics: topics{{Events: 2, Do: scenarios.Work{SnoozeUntil: 40 * time.Second}}},
+		},
+	},
+	{
 		why: "events with a TTL wait in two topics, of which a replica has one",
 		workload: scenarios.Workload{
 			JoinAt: time.Second, ExpiringPublishers: true, Replicas: 2, Partial: true, Sizes: onePerPage,

@@ -64,8 +64,11 @@ func lastingLoads(seed uint64) (all []*load) {
 	return all
 }
 
-// isPeriodic reports whether the visit is of a task that exists only for periodic work.
-func (v *visit) isPeriodic() bool { return v.site.task == "audit" || v.site.task == "indexes" }
+// isPeriodic reports whether the visit is of a task that exists only for periodic work, or of a
+// collector that may review history.
+func (v *visit) isPeriodic() bool {
+	return v.site.task == "audit" || v.site.task == "indexes" || v.site.task == "collector" && v.Time >= protocol.HistoryReview
+}
 
 // leavesToOthers divides the steps between the lasting loads and the short ones. The coordinator
 // belongs to both, since it also has timers. A small load takes only the steps after a crossing.

@@ -157,7 +157,7 @@ func loadsOf(seed uint64) (all []*load) {
 		all = append(all, drawLoad(rand.New(rand.NewPCG(seed, uint64(number))), number, drawn))
 	}
 	return slices.Concat(all, fixedLoads(seed), extremeLoads(seed), lastingLoads(seed), timedLoads(seed),
-		collectorLoads(seed))
+		collectorLoads(seed), retiredLoads(seed))
 }
 
 // neededBases reach the steps that no drawn load does: the user's queries, and the review of an
