@@ -8,8 +8,9 @@ import (
 
 // Client adds a process that drives the system under test. It gets no faults, as with
 // [World.Driver], and the run ends once all clients have returned nil, and [World.Until] holds if
-// it is set. Without Until, it also waits for the jobs of [World.AtLeastOnce] and
-// [World.ExactlyOnce]. A client that returns an error restarts a second later, like any process.
+// it is set. Without Until, it also waits for an engine's events, and for the jobs of
+// [World.AtLeastOnce] and [World.ExactlyOnce]. A client that returns an error restarts a second
+// later, like any process.
 //
 // If the code under test is a client library, run it with [World.Go]: its calls need faults.
 func (w *World) Client(name string, run func(ctx context.Context, p *Process) error) {

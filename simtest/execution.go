@@ -75,12 +75,16 @@ type simulation struct {
 	execution
 	waits
 	clock *watchdog.Clock // for its watchdog
+	world *World
 
 	// The other fields are set when it is over.
 	table    *crashtable.Run
 	refusals []notes.Note
 	lacks    lacking
 }
+
+var errCheckBlocks = fmt.Errorf("%w: a check, or the condition of World.Until, waits for ever. No process runs meanwhile, so it cannot "+
+	"use a process's client or wait for its goroutines; read with simmongo.Documents, simpostgres.Values or the like", ErrInvalid)
 
 // simulateOnce also returns what the run should have waited for, if it was asked to.
 func (e execution) simulateOnce(mode waits) (result, lacking, error) {
@@ -89,6 +93,12 @@ func (e execution) simulateOnce(mode waits) (result, lacking, error) {
 	var err error
 	watchdog.Watchdog{Off: *breakStep > 0, Missing: notSimulated}.Run(func(clock *watchdog.Clock) {
 		s.clock = clock
+		defer func() {
+			// runCheck recovers from every panic of a check, so this one is the bubble's deadlock.
+			if s.world != nil && s.world.checking && recover() != nil {
+				err = errCheckBlocks
+			}
+		}()
 		bubble.Run(func() {
 			watchdog.WithPlanLabels(e.Plan, e.Seed, func() { outcome, err = s.runWorld() })
 		})
@@ -138,10 +148,16 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 		return nil, err
 	}
 	defer w.plugin.Close()
+	s.world = w
 	w.core.Hooks, w.core.Checks.Done, w.core.Checks.Always = hooks, w.done, w.checkAlways
 	w.core.Checks.Finally = func() { // before the remaining goroutines are released
 		w.stores.each((*world.Relay).Disconnect)
 		w.checkFinally()
+		if isFaultFree(plan) {
+			for _, mistake := range w.plugin.Mistakes() {
+				w.warn(mistake)
+			}
+		}
 		s.seen.record(w, kernel, plan)
 		s.seen.limits.Add(w.limits...)
 		if !s.Rerun && len(w.violations) == 0 {

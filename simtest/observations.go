@@ -105,7 +105,7 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 func (o *observations) dialWarning() string {
 	if unknown := o.unknownHosts.List(); len(unknown) > 0 {
 		return "a process dialed " + strings.Join(unknown, ", ") + ", which the simulated network does not have: " +
-			"use simmongo, simredis or simpostgres for those stores, " +
+			"use simmongo.URI, simredis or simpostgres for those stores, " +
 			"and add other hosts with World.Go or World.Serve"
 	}
 	if o.unusedURI.Load() && !simos.Available() {

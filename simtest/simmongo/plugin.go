@@ -4,6 +4,7 @@ package simmongo
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"slices"
@@ -74,7 +75,8 @@ func (mongoDB) Idleness(j *journal.Journal) string {
 	case !published:
 		problem = "nothing was published; Publish in the main function of a process"
 	case problem == "":
-		problem = "no handler was called; is the topic that is published the one that is subscribed, and is OffsetReset Earliest?"
+		problem = "no handler was called; is the topic that is published the one that is subscribed, " +
+			"and does the main function that subscribes end with p.Wait(ctx)?"
 	}
 	return problem
 }
@@ -106,8 +108,10 @@ type run struct {
 	sim     *sim.World
 	clients *mongodriver.Clients
 	ended   sim.Ended
-	// lastPrefixes are those of the engines that were open before the final shutdown.
-	lastPrefixes []string
+	// prefixes are those of the engines that were opened in the first read events of the journal.
+	prefixes []string
+	read     int
+	seeded   []string // the collections of Insert
 }
 
 func runOf(w *simtest.World) *run { return w.Plugin().(*run) }
@@ -115,6 +119,17 @@ func runOf(w *simtest.World) *run { return w.Plugin().(*run) }
 func (w *run) Core() *world.World { return world.Of(w.sim) }
 func (w *run) Close()             { w.clients.Close() }
 func (w *run) HasUnusedURI() bool { return w.clients.Unheard() }
+
+// Mistakes finds seeded collections that the processes have looked for only in another database.
+func (w *run) Mistakes() (mistakes []string) {
+	for _, collection := range w.seeded {
+		if used := w.clients.DatabasesOf(collection); len(used) > 0 && !slices.Contains(used, sim.Database) {
+			mistakes = append(mistakes, fmt.Sprintf("simmongo.Insert has seeded %s in the database %q, but the processes use it in %q; "+
+				"let them use simmongo.Database, or the database of simmongo.URI", collection, sim.Database, used[0]))
+		}
+	}
+	return mistakes
+}
 
 func (w *run) Go(name string, main func(context.Context, plugin.Process) error) {
 	w.sim.Go(name, func(ctx context.Context, started *sim.Process) error {

@@ -17,6 +17,7 @@ package simmongo
 import (
 	"fmt"
 	"net"
+	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
@@ -68,7 +69,8 @@ func Client(p *simtest.Process, opts ...*options.ClientOptions) *mongo.Client {
 	return own.client
 }
 
-// Database returns the default database of [Client], which [Documents] reads and [Insert] seeds.
+// Database returns the default database of [Client], "app", which [Documents] reads and [Insert]
+// seeds.
 func Database(p *simtest.Process) *mongo.Database { return Client(p).Database(sim.Database) }
 
 // Documents returns the documents of a collection in [Database], in insertion order. It is
@@ -98,6 +100,9 @@ func DocumentsIn[T any](w *simtest.World, database, collection string) []T {
 // Insert seeds a collection in [Database] before the run, without faults. It panics if a
 // document cannot be inserted.
 func Insert(w *simtest.World, collection string, documents ...any) {
+	if run := runOf(w); !slices.Contains(run.seeded, collection) {
+		run.seeded = append(run.seeded, collection)
+	}
 	if runOf(w).test.IsSeeded() {
 		return
 	}

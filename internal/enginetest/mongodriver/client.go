@@ -40,11 +40,12 @@ type Clients struct {
 	helloErr error
 	changed  atomic.Pointer[func()] // wakes the world's waiting commands
 	hosts    []host                 // handed out by URI
+	used     map[string][]string    // the databases in which commands have named a collection
 }
 
 // In returns the clients of a world.
 func In(w *sim.World) *Clients {
-	c := &Clients{world: w}
+	c := &Clients{world: w, used: map[string][]string{}}
 	options := wire.Options{Model: w.Model(), Now: w.ServerNow, Router: w.Router, Changed: func() { (*c.changed.Load())() }}
 	for i := range w.Members() {
 		options.Hosts = append(options.Hosts, fmt.Sprintf("member-%d:27017", i+1))
@@ -54,6 +55,9 @@ func In(w *sim.World) *Clients {
 	c.hello, c.helloErr = reply.Document, err
 	return c
 }
+
+// DatabasesOf lists the databases in which the clients have used a collection so far.
+func (c *Clients) DatabasesOf(collection string) []string { return c.used[collection] }
 
 // bindChanged stores the connection's Changed, which is equivalent for all connections of a world.
 func (c *Clients) bindChanged(connection port.Connection) {
@@ -75,7 +79,7 @@ func (c *Clients) Connect(p *sim.Process, opts ...*options.ClientOptions) (*mong
 	if merged.Timeout != nil && !c.world.InBubble() {
 		return nil, fmt.Errorf("%w: it is %v", ErrTimeout, *merged.Timeout)
 	}
-	connected := &client{world: c.world, connection: connect(p), server: c.server}
+	connected := &client{world: c.world, connection: connect(p), server: c.server, used: c.used}
 	c.bindChanged(connected.connection)
 	if c.helloErr != nil {
 		return nil, fmt.Errorf("mongodriver: hello: %w", c.helloErr)

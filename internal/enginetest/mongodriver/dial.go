@@ -57,7 +57,7 @@ func init() { topology.DefaultDialer = Dialer{topology.DefaultDialer} }
 // reaches the world's database.
 func (c *Clients) URI(p *sim.Process) string {
 	host := c.nextHost()
-	connected := &client{world: c.world, connection: connect(p), server: c.server, dialed: new(atomic.Bool)}
+	connected := &client{world: c.world, connection: connect(p), server: c.server, used: c.used, dialed: new(atomic.Bool)}
 	c.bindChanged(connected.connection)
 	hosts.Store(host, connected)
 	c.hosts = append(c.hosts, host)
@@ -98,7 +98,7 @@ func (d Dialer) DialContext(ctx context.Context, network, address string) (net.C
 	if owner.connection.IsCutOff() {
 		return nil, opError("dial", errors.New("the server cannot be reached"))
 	}
-	c := &conn{client: client{world: owner.world, connection: owner.connection, server: owner.server, ownMonitor: true}}
+	c := &conn{client: client{world: owner.world, connection: owner.connection, server: owner.server, used: owner.used, ownMonitor: true}}
 	c.open, c.close = context.WithCancelCause(context.Background())
 	return c, nil
 }

@@ -26,11 +26,12 @@ type client struct {
 	world      *sim.World
 	connection port.Connection
 	server     *wire.Server
-	links      map[int]*wire.Link // by member
-	retries    int                // consecutive exchanges that the driver will retry
-	committed  map[string]int64   // last committed txnNumber, by session
-	dialed     *atomic.Bool       // whether its URI was dialed; nil without a URI
-	ownMonitor bool               // connected by URI, so the driver runs its own monitor
+	used       map[string][]string // see Clients
+	links      map[int]*wire.Link  // by member
+	retries    int                 // consecutive exchanges that the driver will retry
+	committed  map[string]int64    // last committed txnNumber, by session
+	dialed     *atomic.Bool        // whether its URI was dialed; nil without a URI
+	ownMonitor bool                // connected by URI, so the driver runs its own monitor
 }
 
 // link returns the connection to the member that the process believes is primary.
@@ -48,6 +49,7 @@ func (c *client) link() *wire.Link {
 // command holds the fields of a request that decide how it is routed.
 type command struct {
 	name, collection string
+	database         string
 	changeStream     bool   // opens a change stream
 	session          string // random, chosen by the driver
 	preference       string // read preference mode; empty for the primary
@@ -69,6 +71,7 @@ func parse(request []byte) (c command, err error) {
 	}
 	c.name = first.Key()
 	c.collection, _ = first.Value().StringValueOK()
+	c.database, _ = body.Lookup("$db").StringValueOK()
 	if _, id, ok := body.Lookup("lsid", "id").BinaryOK(); ok {
 		c.session = string(id)
 	}
@@ -140,6 +143,9 @@ func (c *client) exchangeOnTask(ctx context.Context, request []byte, cmd command
 			err = context.Cause(ctx)
 		}
 	default:
+		if databases := c.used[cmd.collection]; !slices.Contains(databases, cmd.database) {
+			c.used[cmd.collection] = append(databases, cmd.database)
+		}
 		e.op = e.operation()
 		message := port.Message{Point: e.point(), Kind: e.kind(), Collection: cmd.collection, Op: e.op, Apply: e.answer}
 		if onTask {

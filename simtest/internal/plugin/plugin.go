@@ -53,10 +53,15 @@ type World interface {
 	Save() (restore func(World) error)
 	// HasUnusedURI reports whether a connection string was handed out, but never dialed.
 	HasUnusedURI() bool
+	// Mistakes describes the likely mistakes of the test that a run without faults has shown.
+	Mistakes() []string
 
 	HasOpenEngine() bool
 	// Delivered reports whether an engine is open, and every delivery that is owed has ended.
 	Delivered() bool
+	// HasWaitingEvent reports whether a delivery is owed, or an event's topic has no group yet. It
+	// holds also while no engine is open.
+	HasWaitingEvent() bool
 	// IsRetrying reports whether an open engine waits to try an event again.
 	IsRetrying() bool
 	// HasPendingRetry reports whether an operator has reopened a delivery that can go on.
@@ -94,6 +99,8 @@ func (none) Save() func(World) error          { return func(World) error { retur
 func (none) HasUnusedURI() bool               { return false }
 func (none) HasOpenEngine() bool              { return false }
 func (none) Delivered() bool                  { return false }
+func (none) HasWaitingEvent() bool            { return false }
+func (none) Mistakes() []string               { return nil }
 func (none) IsRetrying() bool                 { return false }
 func (none) HasPendingRetry() bool            { return false }
 func (none) Expand(text string) string        { return text }

@@ -1,0 +1,101 @@
+package simmongo
+
+// When the work of a run's engines is done.
+
+import (
+	"slices"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	simjournal "github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+)
+
+// queue is the four collections of an engine.
+type queue struct {
+	*run
+	database, prefix string
+}
+
+func (q queue) documents(collection string) []bson.D {
+	return q.committed(q.database, q.prefix+"."+collection)
+}
+
+// queues finds the collections with the prefixes. An engine's Store may have any database.
+func (w *run) queues(prefixes []string) (all []queue) {
+	for _, prefix := range prefixes {
+		for _, database := range w.sim.Model().DatabaseNames() {
+			all = append(all, queue{w, database, prefix})
+		}
+	}
+	return all
+}
+
+// allQueues includes those whose engines have closed or died.
+func (w *run) allQueues() []queue {
+	for events := w.Core().Journal().Events; w.read < len(events); w.read++ {
+		if event := &events[w.read]; event.Kind == journal.EngineOpened {
+			if prefix := event.Data.(*simjournal.Engine).Prefix; !slices.Contains(w.prefixes, prefix) {
+				w.prefixes = append(w.prefixes, prefix)
+			}
+		}
+	}
+	return w.queues(w.prefixes)
+}
+
+func (w *run) HasOpenEngine() bool { return len(w.sim.Prefixes()) > 0 }
+
+func (w *run) Delivered() bool {
+	prefixes := w.sim.Prefixes()
+	return len(prefixes) > 0 && !slices.ContainsFunc(w.queues(prefixes), queue.isOwed)
+}
+
+func (w *run) HasWaitingEvent() bool {
+	return slices.ContainsFunc(w.allQueues(), func(q queue) bool { return q.isOwed() || q.lacksGroup() })
+}
+
+// isOwed reports whether a group has yet to finish an event. With Latest, it is owed only the
+// events newer than its first subscription, unless it is the topic's first group.
+func (q queue) isOwed() bool {
+	return slices.ContainsFunc(q.documents("subscriptions"), func(subscription bson.D) bool {
+		group, topic := document.Text(subscription, "consumerGroup"), document.Text(subscription, "topic")
+		latest := document.Text(subscription, "offsetReset") == "latest"
+		return group != "" && slices.ContainsFunc(q.documents("events"), func(event bson.D) bool {
+			id := document.Text(event, "_id")
+			owed := document.Text(event, "topic") == topic && (!latest || q.ended.Newer(q.sim, group, topic, id))
+			return owed && !q.ended.Has(q.sim, group, id)
+		})
+	})
+}
+
+// lacksGroup reports whether an event waits for the first group of its topic.
+func (q queue) lacksGroup() bool {
+	served := map[string]bool{}
+	for _, subscription := range q.documents("subscriptions") {
+		group, topic := document.Text(subscription, "consumerGroup"), document.Text(subscription, "topic")
+		served[topic] = served[topic] || group == "" || q.ended.Subscribed(q.sim, group, topic) // or it was removed
+	}
+	return slices.ContainsFunc(q.documents("events"), func(event bson.D) bool { return !served[document.Text(event, "topic")] })
+}
+
+func (w *run) IsRetrying() bool {
+	isRetry := func(attempt bson.D) bool {
+		return document.Text(attempt, "status") == "pending" && document.Integer(document.Get(attempt, "attempt")) > 1
+	}
+	retries := func(q queue) bool { return slices.ContainsFunc(q.documents("history"), isRetry) }
+	return slices.ContainsFunc(w.queues(w.sim.Prefixes()), retries)
+}
+
+func (w *run) HasPendingRetry() bool {
+	return slices.ContainsFunc(w.allQueues(), func(q queue) bool { return slices.ContainsFunc(q.documents("subscriptions"), q.awaitsRetry) })
+}
+
+func (q queue) awaitsRetry(subscription bson.D) bool {
+	isReopened := func(delivery bson.D) bool {
+		shares := func(field string) bool { return document.Text(delivery, field) == document.Text(subscription, field) }
+		isPending := document.Text(delivery, "status") == "pending"
+		return isPending && document.Has(delivery, "retriedAfter") && shares("consumerGroup") && shares("topic")
+	}
+	return document.Get(subscription, "paused") != true && slices.ContainsFunc(q.documents("deliveries"), isReopened)
+}
