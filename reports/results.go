@@ -34,6 +34,8 @@ type Result struct {
 	OnlyNote bool `json:"-"`
 	// Skipped says why nothing was checked. A skipped result does not count as one that holds.
 	Skipped string `json:"skipped,omitempty"`
+	// Inconclusive says that a skipped result fails its command, which had to check it.
+	Inconclusive bool `json:"inconclusive,omitempty"`
 	// Checks lists what was checked. A result without any holds, unless it was skipped.
 	Checks []Check `json:"checks"`
 	// Reproduce is the command line that repeats it.
@@ -146,6 +148,9 @@ func (r *Result) Status() Status {
 	}
 	return Holds
 }
+
+// Fails reports whether the result fails its command: it has a violation, or is inconclusive.
+func (r *Result) Fails() bool { return r.Status() == Violated || r.Inconclusive }
 
 // Title names the check with its ID.
 func (c *Check) Title() string { return strings.TrimSpace(c.ID + " " + c.Name) }

@@ -120,8 +120,32 @@ func TestARowWhoseFaultWasNotInjectedIsNoPass(t *testing.T) {
 
 func TestAnUnchangedWorkerPassesTheRowsThatItReaches(t *testing.T) {
 	t.Parallel()
-	out := wantTable(t, exitHolds, service(t, "-silent"), "--only", "crash-after-history")
-	wantParts(t, out, "Not checked, since no worker has reached their injection points: crash-after-history-error.", "no fault")
+	folder := t.TempDir()
+	out := wantTable(t, exitHolds, service(t, "-silent"), "--only", "crash-after-history", "--report", folder)
+	const reason = "not checked: no worker reached the injection point"
+	wantParts(t, out, "SKIP  "+reason, "These rows were not checked: crash-after-history-error.", "no fault")
+	wantParts(t, readFile(t, filepath.Join(folder, "junit.xml")), `<skipped message="`+reason)
+}
+
+func TestAScenarioOutOfTheWorkersReachFailsTheGate(t *testing.T) {
+	long.Only(t)
+	t.Parallel()
+	file, err := json.Marshal(map[string]any{"chaos": map[string]any{
+		"worker": service(t, "-silent"), "workers": 1, "publish": "order.created={}",
+		"scenario": "crash-during-handler",
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(t.TempDir(), "gate.yaml")
+	if err := os.WriteFile(path, file, 0o666); err != nil {
+		t.Fatal(err)
+	}
+	exit, out, stderr := simrun("gate", path)
+	if exit != exitViolated {
+		t.Fatalf("want the gate to fail, got exit %d:\n%s%s", exit, out, stderr)
+	}
+	wantParts(t, out, "FAIL  crash-during-handler: inconclusive: no worker reached the injection point")
 }
 
 func TestAServiceThatCannotBeJudgedIsRefusedWithTheReason(t *testing.T) {

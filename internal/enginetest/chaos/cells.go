@@ -73,7 +73,7 @@ func (r *Report) cells(collections []string) []crashtable.Cell {
 	return row
 }
 
-// verdictCell joins some checks. None of them is "ok" in an inconclusive run.
+// verdictCell joins some checks. None of them is "ok" in a run that was skipped.
 func (r *Report) verdictCell(column string, checks []reports.Check) crashtable.Cell {
 	cell := crashtable.Cell{Fault: column, Text: "-"}
 	for _, check := range checks {
@@ -102,6 +102,7 @@ func (t *TableReport) print(out io.Writer) error {
 	}
 	all := &Report{ofService: t.Reports[0].ofService}
 	var results []reports.Result
+	var notChecked []string
 	for _, r := range t.Reports {
 		r.printProblems(out)
 		all.stall = max(all.stall, r.stall)
@@ -111,14 +112,19 @@ func (t *TableReport) print(out io.Writer) error {
 		if r.Result.Note != "" {
 			all.warn(r.Result.Name + ": " + r.Result.Note)
 		}
-		if r.Result.Skipped != "" {
+		if r.Result.Inconclusive {
 			all.inconclusive("see the lines with SKIP")
+		} else if r.Result.Status() == reports.Skipped {
+			notChecked = append(notChecked, r.Result.Name)
 		}
 		all.Result.Checks = append(all.Result.Checks, r.Result.Checks...)
 		results = append(results, r.Result)
 	}
 	for _, sentence := range t.scope {
 		fmt.Fprintf(out, "%s%s.\n", strings.ToUpper(sentence[:1]), sentence[1:])
+	}
+	if len(notChecked) > 0 {
+		fmt.Fprintf(out, "These rows were not checked: %s.\n", strings.Join(notChecked, ", "))
 	}
 	all.printRemarks(out, results...)
 	_, err := fmt.Fprintf(out, "%s.\n", all.verdict())
@@ -132,7 +138,7 @@ func printStory(out io.Writer, check reports.Check) {
 	}
 }
 
-// printProblems prints the first violation of each check, and why a run is inconclusive.
+// printProblems prints the first violation of each check, and why a run was skipped.
 func (r *Report) printProblems(out io.Writer) {
 	if r.Holds() {
 		return

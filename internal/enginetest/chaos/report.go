@@ -19,7 +19,8 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// Report is the outcome of a chaos run. An inconclusive run has the status reports.Skipped.
+// Report is the outcome of a chaos run. A run that is inconclusive, or whose fault is out of the
+// service's reach, has the status reports.Skipped. Only the first of those fails.
 type Report struct {
 	Result reports.Result // of all rounds
 	Pages  []Page
@@ -35,7 +36,6 @@ type Report struct {
 	sawHandlers bool     // of the service, in some round
 	collections []string // the service's own, which are compared
 	isForeign   bool     // the service does not follow the protocol
-	isUnreached bool     // a row's fault needs what the service does not show, or does not use
 	known       *Known
 	accepted    []reports.Check // the failed checks that are known
 	unknown     map[string]int  // the service's commands that were not recognized
@@ -47,7 +47,7 @@ type Page struct {
 	page *reports.Page
 }
 
-// Holds is false after a violation, and for an inconclusive run.
+// Holds is false after a violation, and for a run that was skipped.
 func (r *Report) Holds() bool { return r.Result.Status() == reports.Holds }
 
 // Write writes the result and the pages. The page of a scenario replaces the overview.
@@ -75,7 +75,7 @@ func WritePages(dir string, pages []Page) error {
 
 // PrefixPages prepares the report for a shared directory. Only a failed run keeps its pages.
 func (r *Report) PrefixPages(prefix string) {
-	if r.Holds() {
+	if !r.Result.Fails() {
 		r.Pages = nil
 	}
 	for i := range r.Pages {
@@ -96,12 +96,27 @@ func (r *Report) warn(warning string) {
 	r.Result.Note = strings.TrimPrefix(r.Result.Note+"; "+warning, "; ")
 }
 
-const inconclusivePrefix = "inconclusive: "
+const (
+	inconclusivePrefix = "inconclusive: "
+	notCheckedPrefix   = "not checked: "
+)
 
 // inconclusive keeps the first reason why the run proves nothing. A violation still wins.
 func (r *Report) inconclusive(reason string) {
-	if r.Result.Skipped == "" {
+	if !r.Result.Inconclusive {
+		r.Result.Inconclusive = true
 		r.Result.Skipped = inconclusivePrefix + strings.TrimPrefix(reason, inconclusivePrefix)
+	}
+}
+
+// requireOneChecked makes the rows inconclusive if all are out of the service's reach, since they
+// would pass without having checked anything.
+func requireOneChecked(rows ...*Report) {
+	if slices.ContainsFunc(rows, func(r *Report) bool { return r.Holds() || r.Result.Fails() }) {
+		return
+	}
+	for _, r := range rows {
+		r.inconclusive(strings.TrimPrefix(r.Result.Skipped, notCheckedPrefix))
 	}
 }
 

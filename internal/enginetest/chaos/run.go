@@ -180,7 +180,8 @@ func (c *Config) tryScenario(ctx context.Context, options player.Options, out io
 		return err
 	}
 	r.collections = service.collections
-	r.judgeRow(c.Scenario, round, checks)
+	r.judgeRow(c.Scenario, trial, round, checks)
+	requireOneChecked(r)
 	return r.printRun(out, c.Scenario)
 }
 

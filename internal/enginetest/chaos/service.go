@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/properties"
@@ -75,12 +76,11 @@ func (r *Report) countUnknown() {
 }
 
 // judgeRow makes the report that of one row of a service's table.
-func (r *Report) judgeRow(s *scenarios.Scenario, round *player.Round, checks []reports.Check) {
+func (r *Report) judgeRow(s *scenarios.Scenario, row player.Trial, round *player.Round, checks []reports.Check) {
 	outcome, differences := compareWithScenario(s, round)
 	switch {
 	case len(round.Faults) == 0:
-		r.inconclusive(whyNotInjected(s, round))
-		r.isUnreached = !round.HandlersVisible || s.Name == "dropped-notification"
+		r.skipRow(row, round)
 	case round.HandlersVisible:
 		checks = append(checks, r.expectedCheck(differences, round.Slow, round.Lease))
 	}
@@ -90,15 +90,18 @@ func (r *Report) judgeRow(s *scenarios.Scenario, round *player.Round, checks []r
 	r.keepRun(&scenarios.Run{Journal: round.Journal}, outcome)
 }
 
-func whyNotInjected(s *scenarios.Scenario, round *player.Round) string {
+// skipRow says why a row has not had its fault. If the fault needs what the service does not use or
+// does not show, the row is only not checked: a correct worker could otherwise never pass.
+func (r *Report) skipRow(row player.Trial, round *player.Round) {
 	const reason = "no worker reached the injection point"
-	switch {
-	case s.Name == "dropped-notification":
-		return reason + ": none got a notification from a change stream"
+	switch fault, _ := row.Fault(); {
+	case fault.Kind == faults.Drop:
+		r.Result.Skipped = notCheckedPrefix + reason + ": none got a notification from a change stream"
 	case !round.HandlersVisible:
-		return reason + ", and " + invisibleHandlers
+		r.Result.Skipped = notCheckedPrefix + reason + ", and " + invisibleHandlers
+	default:
+		r.inconclusive(reason)
 	}
-	return reason
 }
 
 // compareWithScenario finds the event that the fault has hit: one that has ended as the scenario

@@ -42,7 +42,7 @@ type TableReport struct {
 
 // Holds is false after a violation, and if a row is inconclusive.
 func (t *TableReport) Holds() bool {
-	return !slices.ContainsFunc(t.Reports, func(r *Report) bool { return !r.Holds() })
+	return !slices.ContainsFunc(t.Reports, func(r *Report) bool { return r.Result.Fails() })
 }
 
 // Files returns the results, of which the first has the tables, and the pages of the failed runs.
@@ -117,24 +117,6 @@ func (t *TableReport) addRows(title string, collections []string) {
 	}
 }
 
-// dropUnreachedRows turns the rows that the service cannot reach into a remark, unless no row has
-// had its fault. An unchanged worker could otherwise never pass. They keep their cells.
-func (t *TableReport) dropUnreachedRows() {
-	isUnreached := func(r *Report) bool { return r.isUnreached && r.Result.Status() == reports.Skipped }
-	reached := slices.DeleteFunc(slices.Clone(t.Reports), isUnreached)
-	if len(reached) == 0 || len(reached) == len(t.Reports) {
-		return
-	}
-	var names []string
-	for _, r := range t.Reports {
-		if isUnreached(r) {
-			names = append(names, r.window)
-		}
-	}
-	t.Reports = reached
-	t.scope = append(t.scope, "not checked, since no worker has reached their injection points: "+strings.Join(names, ", "))
-}
-
 func (t *Table) selected(trials []player.Trial) []player.Trial {
 	return slices.DeleteFunc(trials, func(trial player.Trial) bool { return !strings.HasPrefix(trial.Name, t.Only) })
 }
@@ -204,8 +186,8 @@ func (t *Table) runService(ctx context.Context, options player.Options, rows []p
 		if err != nil {
 			return err
 		}
+		requireOneChecked(result.Reports...)
 		result.addRows("service", service.collections)
-		result.dropUnreachedRows()
 	}
 	if t.SingleFaults || isForeign {
 		singles := t.newSingles(service, out)
@@ -251,7 +233,7 @@ func (t *Table) runRows(ctx context.Context, service *service, rows []player.Tri
 				}
 				judging.Lock()
 				report.collections = service.collections
-				report.judgeRow(scenario, round, checks)
+				report.judgeRow(scenario, row, round, checks)
 				report.countUnknown()
 				fmt.Fprintf(out, "%s: %s\n", row.Name, report.asRun().verdict())
 				judging.Unlock()
@@ -269,5 +251,5 @@ func (t *Table) runRows(ctx context.Context, service *service, rows []player.Tri
 	return done, err
 }
 
-// isSpoiled reports whether a run is inconclusive, perhaps only because the machine stalled.
+// isSpoiled reports whether a run was skipped, perhaps only because the machine stalled.
 func (r *Report) isSpoiled() bool { return r.Result.Status() == reports.Skipped && r.stall > 0 }

@@ -62,7 +62,7 @@ func (g *Gate) Run(ctx context.Context, out, stderr io.Writer) (passed bool, err
 		fmt.Fprintf(out, "kept      %s: commit it, and it is tried first from now on\n", path)
 	}
 	switch results := g.findings.Results; {
-	case slices.ContainsFunc(results, fails):
+	case slices.ContainsFunc(results, func(r reports.Result) bool { return r.Fails() }):
 		fmt.Fprintln(out, "\nGATE FAILED: see the lines with FAIL.")
 		return false, err
 	case slices.ContainsFunc(results, func(r reports.Result) bool { return r.Skipped != "" }):
@@ -105,11 +105,6 @@ func (g *Gate) runStages(ctx context.Context, out io.Writer) (err error) {
 	return nil
 }
 
-// fails is true for a violation, and for an inconclusive chaos run.
-func fails(r reports.Result) bool {
-	return r.Status() == reports.Violated || r.Kind == "chaos" && r.Skipped != ""
-}
-
 func printStage(out io.Writer, name string, results []reports.Result, took time.Duration) {
 	var text strings.Builder
 	describeStage(&text, name, results, took)
@@ -120,7 +115,7 @@ func describeStage(out io.Writer, name string, results []reports.Result, took ti
 	tests := name == "tests"
 	fmt.Fprintf(out, "%-10s %s, %.1f s\n", name, count(tests, results), took.Seconds())
 	for _, result := range results {
-		if result.Skipped != "" && fails(result) {
+		if result.Skipped != "" && result.Fails() {
 			fmt.Fprintf(out, "  FAIL  %s: %s\n", result.Name, result.Skipped)
 		} else if result.Skipped != "" {
 			fmt.Fprintf(out, "  SKIP  %s: %s\n", result.Name, result.Skipped)
@@ -161,7 +156,7 @@ func count(tests bool, results []reports.Result) string {
 		case strings.HasSuffix(results[i].Name, outdatedPlan):
 			outdated++
 		case strings.HasSuffix(results[i].Name, goneFinding), results[i].OnlyNote:
-		case results[i].Skipped != "" && !fails(results[i]):
+		case results[i].Skipped != "" && !results[i].Fails():
 			skipped++
 			all++
 		case tests:
@@ -171,7 +166,7 @@ func count(tests bool, results []reports.Result) string {
 			}
 		default:
 			all++
-			if fails(results[i]) {
+			if results[i].Fails() {
 				failed++
 			}
 		}

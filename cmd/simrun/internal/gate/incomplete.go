@@ -12,7 +12,7 @@ import (
 func strictness(results []reports.Result) reports.Result {
 	var names []string
 	for _, r := range results {
-		if r.Skipped != "" && !fails(r) {
+		if r.Skipped != "" && !r.Fails() {
 			names = append(names, r.Name)
 		}
 	}
