@@ -81,7 +81,11 @@ func formatTotals(counts map[Status]int) string {
 var marks = map[Status]string{Holds: "✅", Violated: "❌", Skipped: "⚪"}
 
 func writeRow(b *strings.Builder, r *Result) {
-	details := escapeCell(strings.Trim(r.Skipped+"; "+r.Note, "; "))
+	separator := ""
+	if r.Skipped != "" && r.Note != "" {
+		separator = "; "
+	}
+	details := escapeCell(r.Skipped + separator + r.Note)
 	if details != "" {
 		details += "<br>"
 	}

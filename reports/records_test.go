@@ -115,3 +115,15 @@ func TestSARIFHasURIsFromTheRootOfTheRepository(t *testing.T) {
 		}
 	}
 }
+
+func TestMarkdownKeepsTheTextOfAReasonAndANote(t *testing.T) {
+	for want, result := range map[string]Result{
+		"| ;reason; |":         {Skipped: ";reason;"},
+		"| ;note; |":           {Note: ";note;"},
+		"| ;reason;; ;note; |": {Skipped: ";reason;", Note: ";note;"},
+	} {
+		if got := everyFormat(t, result)["summary.md"]; !strings.Contains(got, want) {
+			t.Errorf("want %q in\n%s", want, got)
+		}
+	}
+}
