@@ -148,6 +148,12 @@ func TestAScenarioOutOfTheWorkersReachFailsTheGate(t *testing.T) {
 	wantParts(t, out, "FAIL  crash-during-handler: inconclusive: no worker reached the injection point")
 }
 
+func TestTheProgressCountsOnlyTheSelectedRuns(t *testing.T) {
+	t.Parallel()
+	const only = "restart before handler.start, with a slow"
+	wantParts(t, wantTable(t, exitHolds, service(t), "--single-faults", "--only", only), "[1/1] "+only)
+}
+
 func TestAServiceThatCannotBeJudgedIsRefusedWithTheReason(t *testing.T) {
 	t.Parallel()
 	for want, flags := range map[string][]string{

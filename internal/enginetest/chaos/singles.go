@@ -28,7 +28,8 @@ type singles struct {
 	out     io.Writer
 
 	mu      sync.Mutex
-	planned int // trials so far
+	started int // trials so far
+	planned int // those of them that are reported
 	runs    []singleRun
 }
 
@@ -82,8 +83,9 @@ func (s *singles) runAll() error {
 // tryEach runs trials side by side. A scene that --only leaves out is reported only if it does not
 // settle.
 func (s *singles) tryEach(trials []player.Trial) ([]*player.Round, error) {
-	first := s.planned
-	s.planned += len(trials)
+	first := s.started
+	s.started += len(trials)
+	s.planned += len(s.table.selected(slices.Clone(trials)))
 	rounds := make([]*player.Round, len(trials))
 	var group errgroup.Group
 	group.SetLimit(s.table.benches())
@@ -93,7 +95,7 @@ func (s *singles) tryEach(trials []player.Trial) ([]*player.Round, error) {
 			if err != nil {
 				return err
 			}
-			if strings.HasPrefix(trial.Name, s.table.Only) || !round.Settled {
+			if s.table.selects(trial) || !round.Settled {
 				s.add(first+i, trial, round, checks)
 			}
 			round.Journal = nil // hundreds of them would fill the memory
@@ -116,6 +118,9 @@ func (s *singles) add(number int, trial player.Trial, round *player.Round, check
 	}
 	if round.Journal != nil {
 		s.judgeSingle(&run, round, checks)
+	}
+	if !s.table.selects(trial) {
+		s.planned++ // a scene that has not settled
 	}
 	s.runs = append(s.runs, run)
 	fmt.Fprintf(s.out, "[%d/%d] %s: %s\n", len(s.runs), s.planned, run.name, run.verdict())

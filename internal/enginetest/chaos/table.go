@@ -117,8 +117,10 @@ func (t *TableReport) addRows(title string, collections []string) {
 	}
 }
 
+func (t *Table) selects(trial player.Trial) bool { return strings.HasPrefix(trial.Name, t.Only) }
+
 func (t *Table) selected(trials []player.Trial) []player.Trial {
-	return slices.DeleteFunc(trials, func(trial player.Trial) bool { return !strings.HasPrefix(trial.Name, t.Only) })
+	return slices.DeleteFunc(trials, func(trial player.Trial) bool { return !t.selects(trial) })
 }
 
 // rowReport returns an empty report for a row.
