@@ -153,13 +153,6 @@ func (m *Memory) Len() int {
 	return len(m.records)
 }
 
-// Record returns the record of a key.
-func (m *Memory) Record(key claims.Key) record.Record {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.records[key].Live(m.now())
-}
-
 // Flush deletes all records, to simulate data loss.
 func (m *Memory) Flush() {
 	m.mu.Lock()
