@@ -55,7 +55,10 @@ func (q *nodeQueue) create(context.Context) (err error) {
 }
 
 func (q *nodeQueue) publish(_ context.Context, jobs []job) error {
-	if fmt.Fprintln(q.requests, jobs[0].Number, len(jobs)); !q.replies.Scan() {
+	if _, err := fmt.Fprintln(q.requests, jobs[0].Number, len(jobs)); err != nil {
+		return fmt.Errorf("the publisher has ended: %w", err)
+	}
+	if !q.replies.Scan() {
 		return errors.New("the publisher has ended")
 	}
 	return nil
