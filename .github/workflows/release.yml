@@ -1,4 +1,4 @@
-# A tag such as v0.15.0 creates a draft release; see .goreleaser.yaml.
+# A tag vX.Y.Z creates a draft release; see .goreleaser.yaml.
 name: release
 on:
   push:
