@@ -56,9 +56,9 @@ type Delivery struct {
 	State       State     `json:"state"`
 	Attempt     int       `json:"attempt"` // the number of its latest attempt
 	PublishedAt time.Time `json:"publishedAt"`
-	DueAt       time.Time `json:"dueAt,omitzero"` // while it is queued or retrying
-	EndedAt     time.Time `json:"endedAt,omitzero"`
-	Error       *Failure  `json:"error,omitempty"` // the latest, unless it has succeeded
+	DueAt       time.Time `json:"dueAt,omitzero"`   // while it is queued or retrying
+	EndedAt     time.Time `json:"endedAt,omitzero"` // of a dismissed one, its dismissal
+	Error       *Failure  `json:"error,omitempty"`  // the latest, unless it has succeeded
 }
 
 // Attempt is one run of a handler, or one that waits.
@@ -178,6 +178,9 @@ func (d storedDelivery) summary() Delivery {
 	s := Delivery{
 		Scope: d.Scope, EventID: d.EventID, State: outcome(d.Status, d.Error), Error: d.Error,
 		Attempt: max(last.Number, d.FinalAttempt), PublishedAt: d.PublishedAt, EndedAt: d.EndedAt,
+	}
+	if s.State == Dismissed {
+		s.EndedAt = d.Error.DismissedAt
 	}
 	if s.State != Pending {
 		return s

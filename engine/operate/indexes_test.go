@@ -100,6 +100,13 @@ func TestEveryQueryUsesAnIndex(t *testing.T) {
 	}
 	s.profiled("summary", 5*percent, func() { must(c.Summarize(ctx, operate.Filter{})) })
 	s.profiled("show", 20, func() { must(c.Show(ctx, operate.Ref{EventID: "e0000099"})) })
+	since := time.Now().Add(-time.Second)
+	s.changes(1, 0)(c.Dismiss(ctx, billing("e0000098"), request))
+	s.profiled("list dismissed since", 20, func() {
+		if got := listAll(ctx, c, operate.Filter{State: operate.Dismissed, Since: since}, 0); len(got) != 1 {
+			t.Errorf("dismissed: %v", got)
+		}
+	})
 	s.profiled("actions", 2*percent, func() {
 		s.changes(1, 0)(c.Retry(ctx, billing("e0000099"), request))
 		s.changes(1, 0)(c.Skip(ctx, billing(s.Entries[0]), request))
@@ -111,6 +118,6 @@ func TestEveryQueryUsesAnIndex(t *testing.T) {
 		s.changes(1, 0)(c.Remove(ctx, outage.Ledger, request))
 	})
 	s.profiled("retry all", 1000+percent, func() {
-		s.changes(3*percent-1, 0)(c.RetryAll(ctx, operate.Filter{ErrorContains: "timeout"}, request))
+		s.changes(3*percent-2, 0)(c.RetryAll(ctx, operate.Filter{ErrorContains: "timeout"}, request))
 	})
 }

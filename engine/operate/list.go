@@ -25,7 +25,7 @@ type Filter struct {
 	ErrorContains string
 	// ErrorKey is the Key of an [ErrorGroup]. It needs such a state too.
 	ErrorKey string
-	// Since (inclusive) and Until (exclusive) bound when the delivery ended.
+	// Since (inclusive) and Until (exclusive) bound [Delivery.EndedAt].
 	Since, Until time.Time
 }
 
@@ -93,9 +93,17 @@ func (f Filter) conditions() bson.D {
 		ended = append(ended, is("$not", doc("$gte", f.Until))) // early Pulse stores no end
 	}
 	if ended != nil {
-		all = append(all, is("endedAt", ended))
+		all = append(all, is(f.endField(), ended))
 	}
 	return all
+}
+
+// endField is where the deliveries in the filter's state store their [Delivery.EndedAt].
+func (f Filter) endField() string {
+	if f.State == Dismissed {
+		return lifecycle.DismissedAt
+	}
+	return "endedAt"
 }
 
 // Query asks for one page of deliveries.

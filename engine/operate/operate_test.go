@@ -81,6 +81,31 @@ func TestSkipUnblocksATopicAndRetryUndoesIt(t *testing.T) {
 	})
 }
 
+func TestADismissedDeliveryIsListedByTheTimeOfItsDismissal(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		c, ref := s.Client, billing(s.Orders[0])
+		failedAt := must(c.Show(ctx, ref)).EndedAt.Add(-time.Hour)
+		must(s.collection("deliveries").UpdateMany(ctx, bson.M{"eventId": ref.EventID},
+			bson.M{"$set": bson.M{"endedAt": failedAt}}))
+		s.changes(1, 0)(c.Dismiss(ctx, ref, request))
+		at := must(c.Show(ctx, ref)).Actions[0].At
+		for _, bounds := range []struct {
+			since, until time.Time
+			want         int
+		}{
+			{since: at, want: 1}, {since: at.Add(time.Millisecond)},
+			{until: at.Add(time.Millisecond), want: 1}, {until: at},
+		} {
+			f := operate.Filter{State: operate.Dismissed, Since: bounds.since, Until: bounds.until}
+			listed := must(c.List(ctx, operate.Query{Filter: f})).Deliveries
+			count := must(c.Summarize(ctx, f)).Count
+			if len(listed) != bounds.want || count != bounds.want || (count > 0 && !listed[0].EndedAt.Equal(at)) {
+				s.Errorf("dismissed at %v, %+v: counted %d, listed %+v", at, bounds, count, listed)
+			}
+		}
+	})
+}
+
 func TestRefusalsAndWarningsNameTheirCause(t *testing.T) {
 	inShop(t, func(ctx context.Context, s shop) {
 		c, order := s.Client, billing(s.Orders[0])

@@ -219,11 +219,17 @@ func TestARepeatedFormReportsItsFirstResult(t *testing.T) {
 func TestAConfirmationActsOnlyOnWhatItHasCounted(t *testing.T) {
 	atDesk(t, failOnce, func(d *desk) {
 		ids, request := d.fail("a", "b"), operate.Request{By: "other", Reason: "test"}
-		must(d.client.Dismiss(d.Context(), operate.Ref{EventID: ids[0]}, request))
+		// A dismissal can become visible after a dry run that has begun later than it.
+		dismissEarlier := func(id string) {
+			must(d.client.Dismiss(d.Context(), operate.Ref{EventID: id}, request))
+			must(d.database.Collection("orionjs.pulse.deliveries").UpdateOne(d.Context(), bson.M{"eventId": id},
+				bson.M{"$set": bson.M{"error.dismissedAt": time.Now().Add(-time.Minute)}}))
+		}
+		dismissEarlier(ids[0])
 		confirmation := d.get("retry-all?state=dismissed")
 		// The count stays one, and the other delivery has ended before the confirmation too.
 		must(d.client.Retry(d.Context(), operate.Ref{EventID: ids[0]}, request))
-		must(d.client.Dismiss(d.Context(), operate.Ref{EventID: ids[1]}, request))
+		dismissEarlier(ids[1])
 		again := d.submit(d.Context(), "retry-all", confirmation)
 		d.has(again, "has changed nothing", "would retry 1 ", `value="test"`)
 		if d.count(operate.Dismissed) != 1 {

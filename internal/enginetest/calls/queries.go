@@ -51,7 +51,7 @@ func (s snapshot) compare(call Call, got, want answer, err error) error {
 }
 
 func (a *answer) addStored(d delivery, now time.Time) {
-	a.add(d.Scope, d.event, d.state(now), d.attempts, date(d.stored, "endedAt").UTC())
+	a.add(d.Scope, d.event, d.state(now), d.attempts, d.endedAt().UTC())
 }
 
 func (a *answer) addReturned(d operate.Delivery) {

@@ -150,9 +150,17 @@ func (d delivery) waits(now time.Time) bool {
 	return d.isUnclaimed(now) && date(d.last, "nextAttemptAt").After(now)
 }
 
+// endedAt follows the documentation of operate.Delivery.
+func (d delivery) endedAt() time.Time {
+	if failure := nested(d.stored, "error"); document.Has(failure, "dismissedAt") {
+		return date(failure, "dismissedAt")
+	}
+	return date(d.stored, "endedAt")
+}
+
 // matches follows the documentation of operate.Filter.
 func (d delivery) matches(f operate.Filter, now time.Time) bool {
-	failure, ended := nested(d.stored, "error"), date(d.stored, "endedAt")
+	failure, ended := nested(d.stored, "error"), d.endedAt()
 	text := strings.ToLower(document.Text(failure, "message") + "\n" + document.Text(failure, "code"))
 	inState := d.state(now) == cmp.Or(f.State, operate.Failed) || (f.State == operate.Pending && isPending(d.stored))
 	return inState && selects(f.Scope, d.Scope) && strings.Contains(text, strings.ToLower(f.ErrorContains)) &&

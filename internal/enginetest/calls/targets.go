@@ -156,7 +156,7 @@ func (a *actor) filter(ctx context.Context, call Call) (operate.Filter, error) {
 	}
 	var ends []time.Time
 	for _, d := range a.inState(f.Scope, target) {
-		ends = append(ends, date(d.stored, "endedAt"))
+		ends = append(ends, d.endedAt())
 	}
 	slices.SortFunc(ends, time.Time.Compare)
 	if len(ends) > 0 && call.get("since") == "an-end" {
