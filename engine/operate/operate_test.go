@@ -2,6 +2,7 @@ package operate_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -103,6 +104,25 @@ func TestADismissedDeliveryIsListedByTheTimeOfItsDismissal(t *testing.T) {
 				s.Errorf("dismissed at %v, %+v: counted %d, listed %+v", at, bounds, count, listed)
 			}
 		}
+	})
+}
+
+func TestShowOmitsWhatIsAbsent(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		ref, events := billing(s.Orders[0]), s.collection("events")
+		wantOmitted := func(field string) {
+			text := string(must(json.Marshal(must(s.Client.Show(ctx, ref)))))
+			if strings.Contains(text, `"`+field+`":`) || strings.Contains(text, ":null") {
+				s.Errorf("want no %s and no null in %s", field, text)
+			}
+		}
+		// MongoDB's driver for Node stores an undefined field as null.
+		must(events.UpdateByID(ctx, ref.EventID, bson.M{"$set": bson.M{"headers": nil}}))
+		wantOmitted("headers")
+		must(events.UpdateByID(ctx, ref.EventID, bson.M{"$unset": bson.M{"data": 1}}))
+		wantOmitted("data")
+		must(events.DeleteOne(ctx, bson.M{"_id": ref.EventID}))
+		wantOmitted("event")
 	})
 }
 

@@ -27,7 +27,7 @@ type Ref struct {
 type Event struct {
 	Topic       string          `json:"topic"`
 	PublishedAt time.Time       `json:"publishedAt"`
-	Data        json.RawMessage `json:"data"`
+	Data        json.RawMessage `json:"data,omitempty"`
 	Headers     json.RawMessage `json:"headers,omitempty"`
 	ExpiresAt   time.Time       `json:"expiresAt,omitzero"`
 }
@@ -41,7 +41,7 @@ type Detail struct {
 	// Head is the event that its topic handles next, if that is ordered and the delivery is
 	// pending.
 	Head     string    `json:"head,omitempty"`
-	Event    *Event    `json:"event"`             // nil if it has expired
+	Event    *Event    `json:"event,omitempty"`   // nil if it has expired
 	Attempts []Attempt `json:"attempts"`          // the latest 100, oldest first
 	Actions  []Action  `json:"actions,omitempty"` // retries, skips and dismissals, oldest first
 }
@@ -151,6 +151,9 @@ func (c *Client) event(ctx context.Context, id string) (*Event, error) {
 		return nil, err
 	}
 	data, dataErr := extendedJSON(found[0].Data)
+	if found[0].Headers.Type == bson.TypeNull { // how Node's driver stores an undefined field
+		found[0].Headers = bson.RawValue{}
+	}
 	headers, headersErr := extendedJSON(found[0].Headers)
 	event := &Event{
 		Topic: found[0].Topic, PublishedAt: found[0].CreatedAt, Data: data, Headers: headers, ExpiresAt: found[0].ExpiresAt,
