@@ -2,6 +2,7 @@ package operate_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -78,6 +79,50 @@ func TestSkipUnblocksATopicAndRetryUndoesIt(t *testing.T) {
 		if a := must(c.Show(ctx, head)).Actions; len(a) != 2 || a[0].Kind != "skip" || a[1].Kind != "retry" {
 			s.Errorf("actions: %+v", a)
 		}
+	})
+}
+
+func TestADismissedDeliveryIsListedByTheTimeOfItsDismissal(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		c, ref := s.Client, billing(s.Orders[0])
+		failedAt := must(c.Show(ctx, ref)).EndedAt.Add(-time.Hour)
+		must(s.collection("deliveries").UpdateMany(ctx, bson.M{"eventId": ref.EventID},
+			bson.M{"$set": bson.M{"endedAt": failedAt}}))
+		s.changes(1, 0)(c.Dismiss(ctx, ref, request))
+		at := must(c.Show(ctx, ref)).Actions[0].At
+		for _, bounds := range []struct {
+			since, until time.Time
+			want         int
+		}{
+			{since: at, want: 1}, {since: at.Add(time.Millisecond)},
+			{until: at.Add(time.Millisecond), want: 1}, {until: at},
+		} {
+			f := operate.Filter{State: operate.Dismissed, Since: bounds.since, Until: bounds.until}
+			listed := must(c.List(ctx, operate.Query{Filter: f})).Deliveries
+			count := must(c.Summarize(ctx, f)).Count
+			if len(listed) != bounds.want || count != bounds.want || (count > 0 && !listed[0].EndedAt.Equal(at)) {
+				s.Errorf("dismissed at %v, %+v: counted %d, listed %+v", at, bounds, count, listed)
+			}
+		}
+	})
+}
+
+func TestShowOmitsWhatIsAbsent(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		ref, events := billing(s.Orders[0]), s.collection("events")
+		wantOmitted := func(field string) {
+			text := string(must(json.Marshal(must(s.Client.Show(ctx, ref)))))
+			if strings.Contains(text, `"`+field+`":`) || strings.Contains(text, ":null") {
+				s.Errorf("want no %s and no null in %s", field, text)
+			}
+		}
+		// MongoDB's driver for Node stores an undefined field as null.
+		must(events.UpdateByID(ctx, ref.EventID, bson.M{"$set": bson.M{"headers": nil}}))
+		wantOmitted("headers")
+		must(events.UpdateByID(ctx, ref.EventID, bson.M{"$unset": bson.M{"data": 1}}))
+		wantOmitted("data")
+		must(events.DeleteOne(ctx, bson.M{"_id": ref.EventID}))
+		wantOmitted("event")
 	})
 }
 
