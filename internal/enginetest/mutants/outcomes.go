@@ -53,8 +53,8 @@ var ofOutcomes = []Mutant{
 		Name: "retention-swapped", What: "the delivery is deleted before its attempts are", Caught: "I10",
 		Workload: scenarios.Workload{HistoryRetention: 2 * time.Second},
 		Source: []Rewrite{
-			{`Commands.DeleteAttempts(`, `Commands.DeleteDeliveries(`},
-			{`Commands.DeleteDeliveries(`, `Commands.DeleteAttempts(`},
+			{`commands.DeleteAttempts(`, `commands.DeleteDeliveries(`},
+			{`commands.DeleteDeliveries(`, `commands.DeleteAttempts(`},
 		},
 	},
 	{

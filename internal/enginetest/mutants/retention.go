@@ -1,8 +1,12 @@
 package mutants
 
 import (
+	"time"
+
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
 // waiting gives a mutant the workload in which work waits for that reason.
@@ -61,4 +65,16 @@ var ofRetention = []Mutant{
 		Name: "last-history-stays", What: "the cursor of a retired group stays in front of its last deliveries", Caught: "I10",
 		Swallow: dropStep(protocol.CursorSettle),
 	}),
+	{
+		Name: "review-passes-event", What: "a collector moves a retired group's cursor past an event that it has not discovered", Caught: "I1",
+		Workload: scenarios.Workload{
+			Replicas: 2, Publishers: 2, Deploy: true, RollAt: 2 * time.Second, HistoryRetention: time.Hour, EventRetention: time.Hour,
+			PollInterval: 13 * time.Hour, RunUntil: 3 * day, CloseAt: 3 * day,
+		},
+		Faults: []faults.Fault{{
+			Kind: faults.VisibilityGap, Process: faults.AnyProcess, Point: string(protocol.Publish), Position: faults.Before,
+			Occurrence: 1, Span: 3 * time.Second,
+		}},
+		Source: []Rewrite{{`return event.Passed(stored.Position())`, `return stored.ID == ""`}},
+	},
 }
