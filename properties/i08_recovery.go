@@ -194,7 +194,8 @@ func (b *recoveryChecker) checkEvent(s *State, subscription *Subscription, event
 			ended = delivery.Ended
 		}
 	}
-	if ended >= since || ended < 0 && s.Now > since+bound { // otherwise the bound never applied
+	until := s.servedUntil(subscription.Group, subscription.Topic) // a group may be retired
+	if ended >= since || ended < 0 && until > since+bound { // otherwise the bound never applied
 		s.checked()
 	}
 	switch {
@@ -202,10 +203,10 @@ func (b *recoveryChecker) checkEvent(s *State, subscription *Subscription, event
 		s.Violate("expected event %[1]s to complete in group %[2]s within %[4]v of the last fault; "+
 			"saw it take %[3]v",
 			event.ID, subscription.Group, ended-since, bound)
-	case ended < 0 && s.Now > since+bound:
+	case ended < 0 && until > since+bound:
 		s.Violate("expected event %[1]s to complete in group %[2]s within %[4]v of the last fault; "+
 			"saw it pending after %[3]v",
-			event.ID, subscription.Group, s.Now-since, bound)
+			event.ID, subscription.Group, until-since, bound)
 	}
 }
 

@@ -47,8 +47,13 @@ func (h *truthChecker) Observe(s *State, event *journal.Event) {
 	case journal.ProcessDied:
 		delete(h.closing, event.Process)
 		// An exit or panic of its own excuses nothing.
-		if reason := event.Data.(*journal.End).Reason; reason != sim.DiedByExit && reason != sim.DiedByPanic {
+		reason := event.Data.(*journal.End).Reason
+		if reason != sim.DiedByExit && reason != sim.DiedByPanic {
 			h.disrupted = cmp.Or(h.disrupted, new(event.Time))
+		}
+		// What a user's main function returns is no report of the engine.
+		if reason == sim.DiedByExit && slices.Contains(s.Journal.Ordinary, event.Process) {
+			h.reported = slices.DeleteFunc(h.reported, func(r *journal.Event) bool { return r.Process == event.Process && r.Step == event.Step })
 		}
 	case journal.ProcessClosed:
 		if event.Data.(*journal.Problem).Error != "" {

@@ -116,8 +116,7 @@ func (u *errorReportingChecker) answered(event *journal.Event, reply *journal.Re
 			f.busy = false
 		}
 	}
-	// The commands of an engine with a Store of its own have the driver's names, which no report has.
-	if reply.Error == "" || isResult(reply.Error) || strings.HasPrefix(reply.Point, "driver.") {
+	if reply.Error == "" || isResult(reply.Error) {
 		return
 	}
 	if inLoop := u.loops[event.Task]; inLoop || hasCaller(reply.Point) || inBackground(reply.Point) {

@@ -78,7 +78,7 @@ func (w *World) dropIndexes() {
 					names = append(names, name)
 				}
 			}
-			_, err := w.model.DropIndexes(mongosim.Caller{Now: w.ServerNow()}, Database, collection, names, nil)
+			_, err := w.model.DropIndexes(mongosim.Caller{Now: w.ServerNow()}, w.databaseOf(collection), collection, names, nil)
 			// Blocked by a transaction: the operator's command waits for it.
 			if errors.Is(err, mongosim.ErrBlocked) {
 				w.core.HoldRun(time.Second, w.dropIndexes)
@@ -116,9 +116,19 @@ func (w *World) documents(collection string) []bson.D {
 	return w.runAsOperator(store.Command{Kind: store.Find, Collection: collection}).Documents
 }
 
+// databaseOf finds a collection of an engine, whose Store may have another database than Database.
+func (w *World) databaseOf(collection string) string {
+	for _, database := range append([]string{Database}, w.model.DatabaseNames()...) {
+		if slices.Contains(w.model.CollectionNames(database), collection) {
+			return database
+		}
+	}
+	return Database
+}
+
 // runAsOperator runs a command outside any process and records its writes in the journal.
 func (w *World) runAsOperator(command store.Command) store.Reply {
-	reply, err := w.model.Run(w.ServerNow(), Database, command)
+	reply, err := w.model.Run(w.ServerNow(), w.databaseOf(command.Collection), command)
 	if errors.Is(err, mongosim.ErrBlocked) {
 		// A transaction blocks the command, and the operator does not wait.
 		return store.Reply{}

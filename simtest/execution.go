@@ -148,7 +148,10 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 		return nil, err
 	}
 	defer w.plugin.Close()
-	s.world = w
+	s.world, w.awaitsStarts = w, s.awaitsStarts
+	if learned := s.seen.consumers.Load(); learned != nil {
+		w.consumers = *learned
+	}
 	w.core.Hooks, w.core.Checks.Done, w.core.Checks.Always = hooks, w.done, w.checkAlways
 	w.core.Checks.Finally = func() { // before the remaining goroutines are released
 		w.stores.each((*world.Relay).Disconnect)
@@ -195,6 +198,9 @@ func (s *simulation) runWorld() (outcome *finding.Outcome, err error) {
 	}
 	w.core.Run()
 	w.collectRaces()
+	if s.awaitsStarts {
+		s.seen.consumers.Store(new(w.plugin.Subscriptions()))
+	}
 	if s.mayRepeat {
 		s.lacks = s.lacksOf(w)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/text/notes"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
+	"github.com/fencepost-sim/fencepost/simtest/internal/plugin"
 )
 
 // observations are facts about the last world that its journal does not show.
@@ -40,9 +41,10 @@ type observations struct {
 	drivers         atomic.Pointer[[]string]
 	someRunWaits    atomic.Bool // for a missing job
 	baselineWaits   atomic.Bool
-	likelyCause     atomic.Pointer[string] // of nondeterminism
-	scope           atomic.Pointer[scope]  // of a fault-free run
-	limits          notes.Set              // of all runs
+	consumers       atomic.Pointer[[]plugin.Subscription] // nil until they are learned
+	likelyCause     atomic.Pointer[string]                // of nondeterminism
+	scope           atomic.Pointer[scope]                 // of a fault-free run
+	limits          notes.Set                             // of all runs
 	servers         notes.Set
 	refused         atomic.Pointer[[]string] // in the last fault-free run
 	excused         excuses

@@ -205,11 +205,19 @@ func (h *searcher) countCauses() int {
 	return count
 }
 
+// maxEnumeration bounds the steps of all runs of everyCrash, to a few minutes.
+const maxEnumeration = 100_000_000
+
 // everyCrash crashes an engine in every window, since it promises to survive each. That is bounded
-// only by a budget that the user has set.
+// only by a budget that the user has set. A run with hours of retries has too many windows, nearly
+// all in idle polls, and leaves its crashes to the search.
 func (h *searcher) everyCrash() {
+	windows := len(search.Windows(h.Baseline))
+	if int64(windows)*int64(h.Baseline.Events[len(h.Baseline.Events)-1].Step) > maxEnumeration {
+		return
+	}
 	h.Deadline = h.subject.budget.Enter(budget.Enumerating)
-	h.report.Windows = len(search.Windows(h.Baseline))
+	h.report.Windows = windows
 	if missed := h.EveryCrash(); missed > 0 {
 		h.report.Cut = fmt.Sprintf("%d crashes never reached their injection point, since runs differ", missed)
 	}

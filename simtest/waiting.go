@@ -33,6 +33,8 @@ type waits struct {
 	awaitsJobs, awaitsRetries bool
 	// redeploys restarts the processes when that wait begins.
 	redeploys bool
+	// awaitsStarts makes it the simulation of learnConsumers.
+	awaitsStarts bool
 }
 
 func (e execution) simulate() (result, error) {
@@ -46,6 +48,10 @@ func (e execution) simulate() (result, error) {
 		first.Hooks = world.Hooks{}
 	}
 	seen, lacks, err := first.simulateOnce(waits{mayRepeat: true})
+	if lacks.consumers {
+		e.learnConsumers()
+		return e.simulate()
+	}
 	endedEarly := lacks.any()
 	// A run that has ended early may have blamed its missing job on a refused call.
 	if !endedEarly && (err != nil || !probes) {
@@ -74,6 +80,7 @@ func (e execution) shutdownDropsJobs(mode waits) bool {
 	probe.Hooks = world.Hooks{}
 	probe.budget = &budget.Budget{}
 	probe.seen = &observations{} // what a restart leads to, such as a refused dial, is no warning
+	probe.seen.consumers.Store(e.seen.consumers.Load())
 	for refusal, isHarmless := range e.seen.harmless.Range {
 		probe.seen.harmless.Store(refusal, isHarmless)
 	}
@@ -122,11 +129,14 @@ func (e execution) simulateRedeploy(mode waits) (result, error) {
 }
 
 // lacking is what a run that is over should have waited for.
-type lacking struct{ jobs, retry bool }
+type lacking struct{ jobs, retry, consumers bool }
 
-func (l lacking) any() bool { return l.jobs || l.retry }
+func (l lacking) any() bool { return l.jobs || l.retry || l.consumers }
 
 func (e execution) lacksOf(w *World) lacking {
+	if w.endsWithClients() && e.seen.consumers.Load() == nil && hasEngine(w.core.Journal()) {
+		return lacking{consumers: true}
+	}
 	jobs := e.lacksJobs(w, e.Plan)
 	mayPass := jobs || len(w.violations) == 0
 	return lacking{jobs: jobs, retry: mayPass && !w.hasUntil && w.finished && w.plugin.HasPendingRetry()}

@@ -10,6 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	simjournal "github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+	"github.com/fencepost-sim/fencepost/simtest/internal/plugin"
 )
 
 // queue is the four collections of an engine.
@@ -34,14 +35,33 @@ func (w *run) queues(prefixes []string) (all []queue) {
 
 // allQueues includes those whose engines have closed or died.
 func (w *run) allQueues() []queue {
+	w.catchUp()
+	return w.queues(w.prefixes)
+}
+
+func (w *run) Subscriptions() []plugin.Subscription {
+	w.catchUp()
+	return w.subscriptions
+}
+
+func (w *run) catchUp() {
 	for events := w.Core().Journal().Events; w.read < len(events); w.read++ {
-		if event := &events[w.read]; event.Kind == journal.EngineOpened {
-			if prefix := event.Data.(*simjournal.Engine).Prefix; !slices.Contains(w.prefixes, prefix) {
-				w.prefixes = append(w.prefixes, prefix)
-			}
+		switch event := &events[w.read]; event.Kind {
+		case journal.EngineOpened:
+			w.prefixes = with(w.prefixes, event.Data.(*simjournal.Engine).Prefix)
+		case journal.Subscribed:
+			given := event.Data.(*simjournal.Subscription)
+			w.subscriptions = with(w.subscriptions, plugin.Subscription{Group: given.Group, Topic: given.Topic})
 		}
 	}
-	return w.queues(w.prefixes)
+}
+
+// with adds an item that the list does not have yet.
+func with[T comparable](list []T, item T) []T {
+	if slices.Contains(list, item) {
+		return list
+	}
+	return append(list, item)
 }
 
 func (w *run) HasOpenEngine() bool { return len(w.sim.Prefixes()) > 0 }
@@ -51,9 +71,7 @@ func (w *run) Delivered() bool {
 	return len(prefixes) > 0 && !slices.ContainsFunc(w.queues(prefixes), queue.isOwed)
 }
 
-func (w *run) HasWaitingEvent() bool {
-	return slices.ContainsFunc(w.allQueues(), func(q queue) bool { return q.isOwed() || q.lacksGroup() })
-}
+func (w *run) OwesDelivery() bool { return slices.ContainsFunc(w.allQueues(), queue.isOwed) }
 
 // isOwed reports whether a group has yet to finish an event. With Latest, it is owed only the
 // events newer than its first subscription, unless it is the topic's first group.
@@ -67,16 +85,6 @@ func (q queue) isOwed() bool {
 			return owed && !q.ended.Has(q.sim, group, id)
 		})
 	})
-}
-
-// lacksGroup reports whether an event waits for the first group of its topic.
-func (q queue) lacksGroup() bool {
-	served := map[string]bool{}
-	for _, subscription := range q.documents("subscriptions") {
-		group, topic := document.Text(subscription, "consumerGroup"), document.Text(subscription, "topic")
-		served[topic] = served[topic] || group == "" || q.ended.Subscribed(q.sim, group, topic) // or it was removed
-	}
-	return slices.ContainsFunc(q.documents("events"), func(event bson.D) bool { return !served[document.Text(event, "topic")] })
 }
 
 func (w *run) IsRetrying() bool {

@@ -16,12 +16,15 @@ import (
 // have a Store. It is closed when the process exits, so a consumer's main function ends with
 // p.Wait(ctx).
 func Engine(ctx context.Context, p *simtest.Process, options engine.Options) (*engine.Engine, error) {
-	return processOf(p).sim.Open(ctx, options)
+	return engine.Open(ctx, EngineOptions(p, options))
 }
 
 // EngineOptions returns options that connect an engine to the simulated world. Use it for a service
 // that calls [engine.Open] itself.
 func EngineOptions(p *simtest.Process, options engine.Options) engine.Options {
+	if options.Store != nil {
+		options.Store = mongodriver.WithSteps(processOf(p).sim, options.Store)
+	}
 	return processOf(p).sim.Options(options)
 }
 

@@ -76,7 +76,7 @@ func (mongoDB) Idleness(j *journal.Journal) string {
 		problem = "nothing was published; Publish in the main function of a process"
 	case problem == "":
 		problem = "no handler was called; is the topic that is published the one that is subscribed, " +
-			"and does the main function that subscribes end with p.Wait(ctx)?"
+			"is the event due within Options.Limit, and does the main function that subscribes end with p.Wait(ctx)?"
 	}
 	return problem
 }
@@ -108,10 +108,11 @@ type run struct {
 	sim     *sim.World
 	clients *mongodriver.Clients
 	ended   sim.Ended
-	// prefixes are those of the engines that were opened in the first read events of the journal.
-	prefixes []string
-	read     int
-	seeded   []string // the collections of Insert
+	// prefixes and subscriptions are those of the first read events of the journal.
+	subscriptions []plugin.Subscription
+	prefixes      []string
+	read          int
+	seeded        []string // the collections of Insert
 }
 
 func runOf(w *simtest.World) *run { return w.Plugin().(*run) }

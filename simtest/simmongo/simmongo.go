@@ -17,7 +17,6 @@ package simmongo
 import (
 	"fmt"
 	"net"
-	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
@@ -100,9 +99,7 @@ func DocumentsIn[T any](w *simtest.World, database, collection string) []T {
 // Insert seeds a collection in [Database] before the run, without faults. It panics if a
 // document cannot be inserted.
 func Insert(w *simtest.World, collection string, documents ...any) {
-	if run := runOf(w); !slices.Contains(run.seeded, collection) {
-		run.seeded = append(run.seeded, collection)
-	}
+	runOf(w).seeded = with(runOf(w).seeded, collection)
 	if runOf(w).test.IsSeeded() {
 		return
 	}

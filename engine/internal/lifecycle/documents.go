@@ -90,8 +90,8 @@ type Subscription struct {
 	Successor     Successor
 	Predecessors  []Predecessor // newest first
 	PollInterval  time.Duration // zero if no replica has recorded one
-	// ReplicaRetention is the Policy.Retention of the replica that has subscribed last. It is stored
-	// only if the policy has none, as one of Pulse.
+	// ReplicaRetention is the Policy.Retention of the replica that has subscribed last. It is
+	// stored only if the policy has none, as one of Pulse.
 	ReplicaRetention int64
 
 	Cursor       Position

@@ -169,6 +169,8 @@ type Journal struct {
 	// Unawaited has the tasks of the calls to outside hosts whose callers had given up before the
 	// reply. The host goes on with such a call, so its events show no error.
 	Unawaited []int `json:"-"`
+	// Ordinary has the numbers of the processes that run ordinary code, and not a workload of ours.
+	Ordinary []int `json:"-"`
 	// Healed is when the run has stopped injecting faults, or 0.
 	Healed time.Duration `json:"-"`
 	// Goroutines is how the goroutines of processes were scheduled.

@@ -49,6 +49,7 @@ func (w *World) Go(name string, main Main) *Process {
 	if w.bubble == nil {
 		panic(fmt.Sprintf("sim: process %q: World.Go needs a world with Config.InBubble", name))
 	}
+	w.journal.Ordinary = append(w.journal.Ordinary, len(w.processes)+1)
 	return w.Add(name, func(_ context.Context, p *Process) (err error) {
 		if inst := p.instance; w.closing { // restarted after the shutdown signal
 			w.After(restartDelay, func() {

@@ -133,7 +133,9 @@ func (c *client) exchange(ctx context.Context, request []byte) (reply []byte, er
 func (c *client) exchangeOnTask(ctx context.Context, request []byte, cmd command, onTask bool) (reply []byte, err error) {
 	// The driver reuses the buffer, and the server may run the command late.
 	e := &exchange{client: c, context: ctx, request: slices.Clone(request), command: cmd}
-	e.step, _ = ctx.Value(stepKey{}).(*step)
+	if e.step, _ = ctx.Value(stepKey{}).(*step); e.step != nil {
+		e.step.sent = true
+	}
 	switch {
 	case e.isHousekeeping():
 		err = c.connection.Poll("", func() { _, _ = e.answer(func() {}) })

@@ -21,6 +21,7 @@ type step struct {
 	point, kind string
 	op          *operation.Op
 	statements  bool      // the command has several statements
+	sent        bool      // a client has sent a command for it
 	stream      bool      // it reads a change stream
 	feed        port.Feed // of the change stream
 }
@@ -43,7 +44,13 @@ func Through(w *sim.World) func(p *sim.Process) store.Store {
 // Store returns an engine Store on the process's client. Events published with the context of one
 // of the client's transactions belong to that transaction.
 func Store(p *sim.Process, client *mongo.Client) store.Transactional {
-	return &driverStore{mongostore.New(client.Database(sim.Database)), connect(p)}
+	return WithSteps(p, mongostore.New(client.Database(sim.Database)))
+}
+
+// WithSteps makes the commands of a Store that ends in one of the process's clients show as the
+// engine's steps, which the invariants go by. It changes nothing if they already do.
+func WithSteps(p *sim.Process, inner store.Store) store.Transactional {
+	return &driverStore{inner, connect(p)}
 }
 
 // Transaction calls run in a transaction, with the driver's retries. run gets the transaction's
@@ -80,15 +87,18 @@ func (s decorated) InTransaction(ctx context.Context) bool { return s.plain.InTr
 
 // driverStore passes each command's protocol step to the exchange.
 type driverStore struct {
-	inner      *mongostore.Store
+	inner      store.Store
 	connection port.Connection
 }
 
 // InTransaction implements store.Transactional.
-func (s *driverStore) InTransaction(ctx context.Context) bool { return s.inner.InTransaction(ctx) }
+func (s *driverStore) InTransaction(ctx context.Context) bool {
+	inner, can := s.inner.(store.Transactional)
+	return can && inner.InTransaction(ctx)
+}
 
 // Codec implements store.WithCodec.
-func (s *driverStore) Codec() (store.Codec, error) { return s.inner.Codec() }
+func (s *driverStore) Codec() (store.Codec, error) { return store.CodecOf(s.inner) }
 
 func (s *driverStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	if s.connection.Check(); ctx.Err() != nil {
@@ -105,8 +115,8 @@ func (s *driverStore) Watch(ctx context.Context, watch store.Watch) (store.Strea
 	}
 	current := &step{point: string(watch.Point), kind: port.KindWatch, op: port.EngineWatch}
 	inner, err := s.inner.Watch(context.WithValue(ctx, stepKey{}, current), watch)
-	if err != nil {
-		return nil, err
+	if err != nil || !current.sent { // the inner store journals its stream itself
+		return inner, err
 	}
 	current.stream = true
 	current.feed.Open()

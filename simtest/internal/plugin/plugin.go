@@ -59,14 +59,18 @@ type World interface {
 	HasOpenEngine() bool
 	// Delivered reports whether an engine is open, and every delivery that is owed has ended.
 	Delivered() bool
-	// HasWaitingEvent reports whether a delivery is owed, or an event's topic has no group yet. It
-	// holds also while no engine is open.
-	HasWaitingEvent() bool
+	// OwesDelivery reports whether a group has yet to finish an event, also while no engine is open.
+	OwesDelivery() bool
+	// Subscriptions lists what Subscribe has returned for so far.
+	Subscriptions() []Subscription
 	// IsRetrying reports whether an open engine waits to try an event again.
 	IsRetrying() bool
 	// HasPendingRetry reports whether an operator has reopened a delivery that can go on.
 	HasPendingRetry() bool
 }
+
+// Subscription is that of a consumer group to a topic.
+type Subscription struct{ Group, Topic string }
 
 // Process is the plugin's part of one incarnation of a process.
 type Process interface {
@@ -99,7 +103,8 @@ func (none) Save() func(World) error          { return func(World) error { retur
 func (none) HasUnusedURI() bool               { return false }
 func (none) HasOpenEngine() bool              { return false }
 func (none) Delivered() bool                  { return false }
-func (none) HasWaitingEvent() bool            { return false }
+func (none) OwesDelivery() bool               { return false }
+func (none) Subscriptions() []Subscription    { return nil }
 func (none) Mistakes() []string               { return nil }
 func (none) IsRetrying() bool                 { return false }
 func (none) HasPendingRetry() bool            { return false }

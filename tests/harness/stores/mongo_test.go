@@ -6,13 +6,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"testing"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/simmongo"
@@ -75,9 +78,112 @@ func TestARunWaitsForTheEventsOfItsClients(t *testing.T) {
 	}
 }
 
-func TestAnEngineWithItsOwnStoreIsNotBlamedForAPartition(t *testing.T) {
-	plan := "fault partition process=worker point=driver.update position=unanswered occurrence=1 span=12s"
-	simtest.Check(t, simtest.Options{Plan: plan}, billing("app", true))
+func TestAnEngineWithItsOwnStoreIsJudgedByItsSteps(t *testing.T) {
+	for _, fault := range []string{
+		"partition process=worker point=delivery.create position=unanswered span=12s",
+		"freeze process=worker point=handler.end position=before span=30s",
+		"drop-indexes process=worker point=delivery.create position=before",
+	} {
+		report := must(simtest.Explore(simtest.Options{Plan: "fault " + fault}, billing("shop", true)))
+		if len(report.Failures) > 0 || len(report.NotTriggered) > 0 {
+			t.Errorf("%s: failures %v, not triggered %v", fault, report.Failures, report.NotTriggered)
+		}
+	}
+}
+
+// groups has a server whose main function never returns, and a client that fails until it answers.
+// The server publishes an order, and an event that nobody consumes. Group mail starts late.
+func groups(w *simtest.World) {
+	orders, notes := engine.NewTopic[int]("orders"), engine.NewTopic[int]("notes")
+	handled := map[string]bool{}
+	w.Go("api", func(ctx context.Context, p *simtest.Process) error {
+		eng, err := simmongo.Engine(ctx, p, engine.Options{ConsumerGroup: "api"})
+		if err != nil {
+			return err
+		}
+		server := &http.Server{Addr: ":80", Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			must(orders.Publish(r.Context(), eng, 1))
+			must(notes.Publish(r.Context(), eng, 1))
+		})}
+		context.AfterFunc(ctx, func() { _ = server.Close() })
+		return server.ListenAndServe()
+	})
+	for i, group := range []string{"billing", "mail"} {
+		w.Go(group, func(ctx context.Context, p *simtest.Process) error {
+			time.Sleep(time.Duration(i) * 10 * time.Minute)
+			eng := must(simmongo.Engine(ctx, p, engine.Options{ConsumerGroup: group}))
+			handle := func(context.Context, engine.Event[int]) error { handled[group] = true; return nil }
+			must(orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest}, handle))
+			p.Wait(ctx)
+			return nil
+		})
+	}
+	tries := 0
+	w.Client("user", func(context.Context, *simtest.Process) error {
+		if tries++; tries == 1 {
+			return errors.New("not yet")
+		}
+		response, err := http.Post("http://api/", "", nil)
+		if err == nil {
+			err = response.Body.Close()
+		}
+		return err
+	})
+	w.Finally("both groups have the order, and the run ends with that", func() error {
+		if len(handled) != 2 || w.Now() > 11*time.Minute {
+			return fmt.Errorf("%v, after %v", handled, w.Now())
+		}
+		return nil
+	})
+}
+
+func TestARunWaitsForALateGroupAndNotForATopicWithoutOne(t *testing.T) {
+	twins.NeedRuntime(t)
+	simtest.Check(t, simtest.Options{Plan: "\n"}, groups)
+}
+
+func TestAnEventOfARetiredGroupIsNotOverdue(t *testing.T) {
+	orders := engine.NewTopic[int]("orders")
+	simtest.Check(t, simtest.Options{Plan: "\n", Limit: 12 * time.Hour}, func(w *simtest.World) {
+		w.Client("shop", func(ctx context.Context, p *simtest.Process) error {
+			old := must(simmongo.Engine(ctx, p, engine.Options{ConsumerGroup: "old"}))
+			must(orders.Subscribe(ctx, old, engine.SubscribeOptions{MaxRetries: 1}, func(context.Context, engine.Event[int]) error { return nil }))
+			must(orders.Publish(ctx, old, 1))
+			sleep(1)
+			err := old.Close(ctx)
+			must(orders.Publish(ctx, must(simmongo.Engine(ctx, p, engine.Options{ConsumerGroup: "shop", PollInterval: time.Hour})), 2))
+			time.Sleep(11 * time.Hour)
+			return err
+		})
+	})
+}
+
+func TestHoursOfRetriesAreSearchedWithinTheDefaultBudget(t *testing.T) {
+	long.Only(t)
+	orders := engine.NewTopic[bool]("orders")
+	report := must(simtest.Explore(simtest.Options{}, func(w *simtest.World) {
+		w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
+			eng, err := simmongo.Engine(ctx, p, engine.Options{ConsumerGroup: "shop"})
+			if err == nil {
+				_, err = orders.PublishAll(ctx, eng, []engine.Message[bool]{{Data: true, Key: "good"}, {Key: "bad"}})
+			}
+			if err == nil {
+				_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(_ context.Context, event engine.Event[bool]) error {
+					if !event.Data {
+						return errors.New("declined")
+					}
+					return nil
+				})
+			}
+			if err == nil {
+				p.Wait(ctx)
+			}
+			return err
+		})
+	}))
+	if contains(t, report.Cut, "budget"); len(report.Failures) > 0 {
+		t.Error(simtest.Describe(&report.Failures[0]))
+	}
 }
 
 func TestMistakesWithMongoDBAreNamed(t *testing.T) {
