@@ -59,7 +59,7 @@ type World interface {
 	HasOpenEngine() bool
 	// Delivered reports whether an engine is open, and every delivery that is owed has ended.
 	Delivered() bool
-	// OwesDelivery reports whether a group has yet to finish an event, also while no engine is open.
+	// OwesDelivery reports whether a group has yet to finish an event, even if no engine is open.
 	OwesDelivery() bool
 	// Subscriptions lists what Subscribe has returned for so far.
 	Subscriptions() []Subscription
