@@ -39,7 +39,9 @@ func (r retirement) run(t *testing.T) (deliveries, attempts, handled int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stored := func(collection string) []bson.D { return w.Model().Documents(sim.Database, "orionjs.pulse."+collection) }
+	stored := func(collection string) []bson.D {
+		return w.Model().Documents(sim.Database, "orionjs.pulse."+collection)
+	}
 	handler := func(_ context.Context, event engine.Event[int]) error {
 		if handled++; event.Data == r.fails {
 			return engine.Permanent(errors.New("declined"))

@@ -195,7 +195,7 @@ func (b *recoveryChecker) checkEvent(s *State, subscription *Subscription, event
 		}
 	}
 	until := s.servedUntil(subscription.Group, subscription.Topic) // a group may be retired
-	if ended >= since || ended < 0 && until > since+bound { // otherwise the bound never applied
+	if ended >= since || ended < 0 && until > since+bound {        // otherwise the bound never applied
 		s.checked()
 	}
 	switch {

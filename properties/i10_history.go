@@ -150,7 +150,9 @@ func checkLeftoverGoes(s *State, ended leftoverEnd) {
 	if a.Gone || a.Expires != 0 || subscription == nil || subscription.keepsHistory <= 0 || s.LastFault >= ended.at {
 		return
 	}
-	closesSoon := func(e *Engine) bool { return e.until < ended.at+e.LockTimeout+s.stallTime(allProcesses, ended.at, s.Now) }
+	closesSoon := func(e *Engine) bool {
+		return e.until < ended.at+e.LockTimeout+s.stallTime(allProcesses, ended.at, s.Now)
+	}
 	if len(ended.by) > 0 && !slices.ContainsFunc(ended.by, closesSoon) {
 		s.Violate("expected attempt %d, which has outlasted delivery %s, to get an expiry; saw none", a.Number, a.DeliveryID)
 	}
