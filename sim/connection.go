@@ -37,7 +37,7 @@ func (c *connection) Wait(ctx context.Context, timeout time.Duration) error {
 func (c *connection) IsTurn() bool                                 { return c.inst.IsTurn() }
 func (c *connection) Hesitate(caller string, window time.Duration) { c.inst.Hesitate(caller, window) }
 func (c *connection) Ask(ctx context.Context, caller, name string, order func() string, run func()) error {
-	c.inst.RefuseHeirs("a MongoDB client")
+	defer c.inst.Lend("a MongoDB client")()
 	return c.inst.Ask(ctx, caller, name, order, run)
 }
 

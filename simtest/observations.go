@@ -50,8 +50,9 @@ type observations struct {
 	excused         excuses
 	accepted        acceptedTotals
 	sdk             sdkTotals
-	harmless        sync.Map // the keys of refusals in spite of which a run has passed
-	operations      sync.Map // by name: whether a call has succeeded
+	harmless        sync.Map  // the keys of refusals in spite of which a run has passed
+	operations      inSomeRun // by name: whether a call has succeeded
+	collections     inSomeRun // see plugin.World.Collections
 	pace            pace
 	profile         diagnose.Profile
 	start           diagnose.Start
@@ -72,11 +73,8 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 	for _, invariant := range w.guarantees {
 		o.guarantees.Store(invariant, true)
 	}
-	for name, succeeded := range w.succeeded {
-		if _, known := o.operations.LoadOrStore(name, succeeded); known && succeeded {
-			o.operations.Store(name, true)
-		}
-	}
+	o.operations.add(w.succeeded)
+	o.collections.add(w.plugin.Collections())
 	sharing := len(w.core.Journal().Processes) - len(w.programs)
 	if o.isApplication.Load() { // its client and its observer are not under test
 		sharing -= len(w.table.run.Subject.Helpers)
@@ -100,6 +98,41 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 	}
 	for _, host := range slices.Concat(hosts, loopback) {
 		o.unknownHosts.Add(notes.Of(host))
+	}
+}
+
+// inSomeRun tells for each name whether a fact about it has held in any run.
+type inSomeRun struct{ held sync.Map }
+
+func (r *inSomeRun) add(facts map[string]bool) {
+	for name, holds := range facts {
+		if _, known := r.held.LoadOrStore(name, holds); known && holds {
+			r.held.Store(name, true)
+		}
+	}
+}
+
+// never lists, in order, the names for which it has not.
+func (r *inSomeRun) never() string {
+	var names []string
+	for name, held := range r.held.Range {
+		if held == false {
+			names = append(names, name.(string))
+		}
+	}
+	slices.Sort(names)
+	return strings.Join(names, ", ")
+}
+
+// warnOfUntested names the operations that only ever returned errors, which Workload.Expected would
+// hide, and the collections that a check has read in vain, as under a misspelt name.
+func (o *observations) warnOfUntested(report *Report) {
+	if names := o.operations.never(); names != "" {
+		report.warn("no call of these operations succeeded in any run: " + names)
+	}
+	if names := o.collections.never(); names != "" {
+		report.warn("no run has used what simmongo reads: " + names + "; correct the name, " +
+			"or declare a collection that is meant to stay unused with simmongo.Insert and no documents")
 	}
 }
 

@@ -184,7 +184,7 @@ func (s subject) runSearch() (*Report, error) {
 		return nil, err
 	}
 	if len(report.failures) == 0 {
-		s.warnOfFailingOperations(report)
+		s.seen.warnOfUntested(report)
 		err = cmp.Or(s.reports.check(report, s.options.Shard != ""), s.checkEvaluated(report))
 	}
 	return report, err

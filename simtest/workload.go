@@ -284,17 +284,3 @@ func (r *scriptRunner) heal() bool {
 	}
 	return !r.closed && r.ctx.Err() == nil
 }
-
-// warnOfFailingOperations names those that only ever returned errors. Workload.Expected would hide
-// that the code behind them is not tested.
-func (s subject) warnOfFailingOperations(report *Report) {
-	var names []string
-	for name, succeeded := range s.seen.operations.Range {
-		if succeeded == false {
-			names = append(names, name.(string))
-		}
-	}
-	if slices.Sort(names); len(names) > 0 {
-		report.warn("no call of these operations succeeded in any run: " + strings.Join(names, ", "))
-	}
-}

@@ -112,7 +112,8 @@ type run struct {
 	subscriptions []plugin.Subscription
 	prefixes      []string
 	read          int
-	seeded        []string // the collections of Insert
+	seeded        []string    // the collections of Insert
+	checked       []namespace // those of Documents
 }
 
 func runOf(w *simtest.World) *run { return w.Plugin().(*run) }
@@ -130,6 +131,19 @@ func (w *run) Mistakes() (mistakes []string) {
 		}
 	}
 	return mistakes
+}
+
+// namespace is a collection with its database.
+type namespace struct{ database, collection string }
+
+func (w *run) Collections() map[string]bool {
+	used := map[string]bool{}
+	for _, n := range w.checked {
+		exists := slices.Contains(w.sim.Model().CollectionNames(n.database), n.collection)
+		isNamed := slices.Contains(w.clients.DatabasesOf(n.collection), n.database)
+		used[fmt.Sprintf("%q in the database %q", n.collection, n.database)] = exists || isNamed || slices.Contains(w.seeded, n.collection)
+	}
+	return used
 }
 
 func (w *run) Go(name string, main func(context.Context, plugin.Process) error) {
@@ -152,7 +166,12 @@ type process struct {
 	connecting sync.Mutex
 }
 
-func processOf(p *simtest.Process) *process { return p.Plugin().(*process) }
+func processOf(p *simtest.Process) *process {
+	if p == nil {
+		panic("simmongo: the process is nil; pass the one that its main function gets, and read in a check with simmongo.Documents")
+	}
+	return p.Plugin().(*process)
+}
 
 func (p *process) Expand(text string) string {
 	if !strings.Contains(text, ProgramURI) {

@@ -74,13 +74,15 @@ func Database(p *simtest.Process) *mongo.Database { return Client(p).Database(si
 
 // Documents returns the documents of a collection in [Database], in insertion order. It is
 // for checks: no fault affects it. It panics if a document does not decode into T. If that
-// database is not in use, and just one other has the collection, it reads that one.
+// database is not in use, and just one other has the collection, it reads that one. If no run of a
+// search uses the collection, the test passes only in part, since the check has seen nothing.
 func Documents[T any](w *simtest.World, collection string) []T {
 	return DocumentsIn[T](w, runOf(w).databaseOf(collection), collection)
 }
 
 // DocumentsIn is [Documents] for a database that the test names.
 func DocumentsIn[T any](w *simtest.World, database, collection string) []T {
+	runOf(w).checked = with(runOf(w).checked, namespace{database, collection})
 	var all []T
 	for _, document := range runOf(w).committed(database, collection) {
 		var one T
@@ -96,8 +98,9 @@ func DocumentsIn[T any](w *simtest.World, database, collection string) []T {
 	return all
 }
 
-// Insert seeds a collection in [Database] before the run, without faults. It panics if a
-// document cannot be inserted.
+// Insert seeds a collection in [Database] before the run, without faults. Each argument is one
+// document, and it panics if that cannot be inserted. Without documents it declares a collection
+// that [Documents] may read although no run uses it.
 func Insert(w *simtest.World, collection string, documents ...any) {
 	runOf(w).seeded = with(runOf(w).seeded, collection)
 	if runOf(w).test.IsSeeded() {
@@ -106,10 +109,10 @@ func Insert(w *simtest.World, collection string, documents ...any) {
 	for _, one := range documents {
 		var document bson.D
 		raw, err := bson.Marshal(one)
-		if err == nil {
-			err = bson.Unmarshal(raw, &document)
+		if err != nil {
+			panic(fmt.Sprintf("simmongo.Insert: %T does not encode as a document of %s; pass each as an argument of its own: %v", one, collection, err))
 		}
-		if err == nil {
+		if err = bson.Unmarshal(raw, &document); err == nil {
 			err = runOf(w).sim.Insert(collection, document)
 		}
 		if err != nil {

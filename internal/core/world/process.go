@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
@@ -66,6 +67,7 @@ type Instance struct {
 	// lockedOut is the call whose commit a fault keeps busy, or nil. Others run while it waits.
 	lockedOut *EmbeddedCall
 	poolRound int
+	loans     sync.Map // a set of *loan, which the goroutines of other processes change
 }
 
 // PoolRound counts the calls of Process.RetireConnections during the incarnation.
@@ -203,6 +205,7 @@ func (p *Process) Kill(reason string, restart time.Duration) {
 		return
 	}
 	p.dead, p.instance.dead = true, true
+	p.instance.refuseLoans()
 	p.killUserCode()
 	end := &journal.End{Reason: reason, Unhandled: reason == "done" && p.instance.os.DiedOfSIGTERM()}
 	w.Record(journal.Event{Kind: journal.ProcessDied, Process: p.index, Data: end})

@@ -350,15 +350,6 @@ func (inst *Instance) Ask(ctx context.Context, caller, name string, order func()
 	return inst.process.runOrdered(ctx, inst, caller, name, order, run)
 }
 
-// RefuseHeirs reports a misuse if the incarnation has ended, and a goroutine of another uses what
-// belongs to it. That call would block for the rest of the run, and the program would be blamed.
-func (inst *Instance) RefuseHeirs(what string) {
-	if caller := InstanceOf(simos.Current()); caller != nil && caller != inst && !inst.IsTurn() && inst.dead && !caller.dead {
-		inst.process.world.Kernel().Misuse(fmt.Sprintf("process %s uses %s that was made by an incarnation of %s which has ended",
-			caller.process.name, what, inst.process.name))
-	}
-}
-
 // pass is Ask for an injection point or a remark, which orders no goroutines. If ctx is done or
 // the run is over, it returns early.
 func (inst *Instance) pass(ctx context.Context, name, text string, run func()) {

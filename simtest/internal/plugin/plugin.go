@@ -55,6 +55,8 @@ type World interface {
 	HasUnusedURI() bool
 	// Mistakes describes the likely mistakes of the test that a run without faults has shown.
 	Mistakes() []string
+	// Collections names those that the test has read, and tells whether the run has used each.
+	Collections() map[string]bool
 
 	HasOpenEngine() bool
 	// Delivered reports whether an engine is open, and every delivery that is owed has ended.
@@ -106,6 +108,7 @@ func (none) Delivered() bool                  { return false }
 func (none) OwesDelivery() bool               { return false }
 func (none) Subscriptions() []Subscription    { return nil }
 func (none) Mistakes() []string               { return nil }
+func (none) Collections() map[string]bool     { return nil }
 func (none) IsRetrying() bool                 { return false }
 func (none) HasPendingRetry() bool            { return false }
 func (none) Expand(text string) string        { return text }

@@ -211,6 +211,24 @@ func TestMistakesWithMongoDBAreNamed(t *testing.T) {
 			})
 			w.Finally("nothing", func() error { return nil })
 		},
+		"process till uses a MongoDB client that was made by an incarnation of shop which has ended": func(w *simtest.World) {
+			made := make(chan *mongo.Database, 1)
+			w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
+				made <- simmongo.Database(p)
+				p.Wait(ctx)
+				return nil
+			})
+			w.Client("till", func(ctx context.Context, _ *simtest.Process) error { return count(ctx, <-made) })
+			w.Finally("nothing", func() error { return nil })
+		},
+		`no run has used what simmongo reads: "stocks" in the database "app"`: func(w *simtest.World) {
+			w.Go("shop", func(ctx context.Context, p *simtest.Process) error { return count(ctx, simmongo.Database(p)) })
+			w.Finally("it is empty", isEmpty(w, "stocks"))
+		},
+		"[]bson.M does not encode as a document of stock": func(w *simtest.World) {
+			simmongo.Insert(w, "stock", []bson.M{{"_id": "lamp"}})
+		},
+		"simmongo: the process is nil": func(*simtest.World) { simmongo.Database(nil) },
 		`has seeded stock in the database "app", but the processes use it in "shop"`: func(w *simtest.World) {
 			simmongo.Insert(w, "stock", bson.M{"_id": "lamp"})
 			w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
@@ -219,11 +237,53 @@ func TestMistakesWithMongoDBAreNamed(t *testing.T) {
 			w.Finally("nothing", func() error { return nil })
 		},
 	} {
-		report, err := simtest.Explore(simtest.Options{}, build)
-		got := fmt.Sprint(err)
-		if err == nil {
-			got = report.Warning
+		contains(t, complaintAbout(build), want)
+	}
+}
+
+// complaintAbout returns the panic, the error or the warning of a search.
+func complaintAbout(build func(*simtest.World)) (complaint string) {
+	defer func() {
+		if value := recover(); value != nil {
+			complaint = fmt.Sprint(value)
 		}
-		contains(t, got, want)
+	}()
+	report, err := simtest.Explore(simtest.Options{}, build)
+	if err != nil {
+		return err.Error()
+	}
+	return report.Warning
+}
+
+func isEmpty(w *simtest.World, collection string) func() error {
+	return func() error {
+		if found := simmongo.Documents[bson.D](w, collection); len(found) > 0 {
+			return fmt.Errorf("%s has %v", collection, found)
+		}
+		return nil
+	}
+}
+
+func TestAnEmptyCollectionIsNoMistakeIfSomeRunUsesIt(t *testing.T) {
+	twins.NeedRuntime(t)
+	report, err := simtest.Explore(simtest.Options{}, func(w *simtest.World) {
+		simmongo.Insert(w, "declared")
+		w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
+			database := simmongo.Database(p)
+			_, err := database.Collection("queried").DeleteMany(ctx, bson.D{})
+			if err != nil {
+				_, err = database.Collection("after a fault").DeleteMany(ctx, bson.D{})
+			}
+			return err
+		})
+		for _, collection := range []string{"declared", "queried", "after a fault"} {
+			w.Finally(collection+" is empty", isEmpty(w, collection))
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if report.Status != simtest.Passed {
+		t.Errorf("the status is %v, because of %q", report.Status, report.Reasons)
 	}
 }
