@@ -4,7 +4,6 @@ package world
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -24,24 +23,19 @@ func (inst *Instance) Lend(what string) (end func()) {
 		return func() {}
 	}
 	call := &loan{caller, what}
-	inst.loans.Store(call, nil)
+	inst.loans.Add(call)
 	if inst.dead {
 		inst.refuseLoans()
 	}
-	return func() { inst.loans.Delete(call) }
+	return func() { inst.loans.Remove(call) }
 }
 
-// refuseLoans reports the calls of living borrowers, once the incarnation has ended. It names the
-// first in the order of their texts, so that a replay names the same.
+// refuseLoans reports the calls of living borrowers, once the incarnation has ended.
 func (inst *Instance) refuseLoans() {
-	var misuses []string
-	for key := range inst.loans.Range {
-		if call := key.(*loan); !call.borrower.dead {
-			misuses = append(misuses, fmt.Sprintf("process %s uses %s that was made by an incarnation of %s which has ended",
+	for _, call := range inst.loans.List() {
+		if !call.borrower.dead {
+			inst.process.world.Kernel().Misuse(fmt.Sprintf("process %s uses %s that was made by an incarnation of %s which has ended",
 				call.borrower.process.name, call.what, inst.process.name))
 		}
-	}
-	if len(misuses) > 0 {
-		inst.process.world.Kernel().Misuse(slices.Min(misuses))
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
@@ -67,7 +66,7 @@ type Instance struct {
 	// lockedOut is the call whose commit a fault keeps busy, or nil. Others run while it waits.
 	lockedOut *EmbeddedCall
 	poolRound int
-	loans     sync.Map // a set of *loan, which the goroutines of other processes change
+	loans     bubble.Pending[*loan]
 }
 
 // PoolRound counts the calls of Process.RetireConnections during the incarnation.
