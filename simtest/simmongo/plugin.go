@@ -133,19 +133,6 @@ func (w *run) Mistakes() (mistakes []string) {
 	return mistakes
 }
 
-// namespace is a collection with its database.
-type namespace struct{ database, collection string }
-
-func (w *run) Collections() map[string]bool {
-	used := map[string]bool{}
-	for _, n := range w.checked {
-		exists := slices.Contains(w.sim.Model().CollectionNames(n.database), n.collection)
-		isNamed := slices.Contains(w.clients.DatabasesOf(n.collection), n.database)
-		used[fmt.Sprintf("%q in the database %q", n.collection, n.database)] = exists || isNamed || slices.Contains(w.seeded, n.collection)
-	}
-	return used
-}
-
 func (w *run) Go(name string, main func(context.Context, plugin.Process) error) {
 	w.sim.Go(name, func(ctx context.Context, started *sim.Process) error {
 		return main(ctx, &process{clients: w.clients, sim: started, contact: w.Core().Process(name).Instance()})

@@ -77,21 +77,28 @@ func Database(p *simtest.Process) *mongo.Database { return Client(p).Database(si
 // database is not in use, and just one other has the collection, it reads that one. If no run of a
 // search uses the collection, the test passes only in part, since the check has seen nothing.
 func Documents[T any](w *simtest.World, collection string) []T {
-	return DocumentsIn[T](w, runOf(w).databaseOf(collection), collection)
+	return read[T](runOf(w), namespace{collection: collection})
 }
 
 // DocumentsIn is [Documents] for a database that the test names.
 func DocumentsIn[T any](w *simtest.World, database, collection string) []T {
-	runOf(w).checked = with(runOf(w).checked, namespace{database, collection})
+	return read[T](runOf(w), namespace{database, collection})
+}
+
+func read[T any](w *run, n namespace) []T {
+	w.checked = with(w.checked, n)
+	if n.database == "" {
+		n.database = w.databaseOf(n.collection)
+	}
 	var all []T
-	for _, document := range runOf(w).committed(database, collection) {
+	for _, document := range w.committed(n.database, n.collection) {
 		var one T
 		raw, err := bson.Marshal(document)
 		if err == nil {
 			err = bson.Unmarshal(raw, &one)
 		}
 		if err != nil {
-			panic(fmt.Sprintf("simmongo: a document of %s does not decode into %T: %v", collection, one, err))
+			panic(fmt.Sprintf("simmongo: a document of %s does not decode into %T: %v", n.collection, one, err))
 		}
 		all = append(all, one)
 	}
@@ -112,7 +119,8 @@ func Insert(w *simtest.World, collection string, documents ...any) {
 		if err != nil {
 			panic(fmt.Sprintf("simmongo.Insert: %T does not encode as a document of %s; pass each as an argument of its own: %v", one, collection, err))
 		}
-		if err = bson.Unmarshal(raw, &document); err == nil {
+		err = bson.Unmarshal(raw, &document)
+		if err == nil {
 			err = runOf(w).sim.Insert(collection, document)
 		}
 		if err != nil {

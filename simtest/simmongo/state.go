@@ -3,6 +3,7 @@ package simmongo
 // The documents and indexes of a run, in whichever database its programs have chosen.
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -92,4 +93,25 @@ func (w *run) databaseOf(collection string) string {
 		w.test.Warn(fmt.Sprintf("simmongo.Documents has read nothing: the databases %q all have %s; choose one with simmongo.DocumentsIn", all, collection))
 	}
 	return sim.Database
+}
+
+// namespace is a collection that a check reads. Without a database, databaseOf chooses one at each
+// read, so it can change while the program creates its collections.
+type namespace struct{ database, collection string }
+
+func (w *run) Collections() map[string]bool {
+	used, existing := map[string]bool{}, w.sim.Model().DatabaseNames()
+	for _, n := range w.checked {
+		named, database := w.clients.DatabasesOf(n.collection), cmp.Or(n.database, sim.Database)
+		candidates := []string{database}
+		if n.database == "" && !slices.Contains(existing, sim.Database) {
+			candidates = slices.Concat(existing, named)
+		}
+		uses := func(candidate string) bool {
+			return slices.Contains(named, candidate) || slices.Contains(w.sim.Model().CollectionNames(candidate), n.collection)
+		}
+		name := fmt.Sprintf("%q in the database %q", n.collection, database)
+		used[name] = used[name] || slices.Contains(w.seeded, n.collection) || slices.ContainsFunc(candidates, uses)
+	}
+	return used
 }

@@ -287,3 +287,23 @@ func TestAnEmptyCollectionIsNoMistakeIfSomeRunUsesIt(t *testing.T) {
 		t.Errorf("the status is %v, because of %q", report.Status, report.Reasons)
 	}
 }
+
+func TestACollectionInTheProgramsOwnDatabaseMayBeReadBeforeItExists(t *testing.T) {
+	twins.NeedRuntime(t)
+	report, err := simtest.Explore(simtest.Options{}, func(w *simtest.World) {
+		w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
+			database := simmongo.Client(p).Database("shop")
+			_, deleteErr := database.Collection("queried").DeleteMany(ctx, bson.D{})
+			_, insertErr := database.Collection("orders").InsertOne(ctx, bson.D{})
+			return errors.Join(deleteErr, insertErr)
+		})
+		w.Until(func() bool { return len(simmongo.Documents[bson.D](w, "orders")) > 0 })
+		w.Finally("it is empty", isEmpty(w, "queried"))
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if report.Status != simtest.Passed {
+		t.Errorf("the status is %v, because of %q", report.Status, report.Reasons)
+	}
+}
