@@ -13,7 +13,7 @@ builds:
     id: simrun
     main: ./cmd/simrun
     env: [CGO_ENABLED=0]
-    flags: [-trimpath, -modfile=.ci/newest.mod] # go.mod has the lowest versions
+    flags: [-trimpath]
     goos: [linux, darwin]
     goarch: [amd64, arm64]
     mod_timestamp: "{{ .CommitTimestamp }}" # the same source gives the same bytes

@@ -4,7 +4,7 @@
 #   docker run --rm -v "${PWD}:/src" -v fencepost-go:/go fencepost-test
 # Debian 12 has MariaDB 10.11. The MariaDB 11.8 of Debian 13 refuses some lost updates that MySQL
 # allows, so their bugs would pass.
-FROM golang:1.26-bookworm
+FROM golang:1.27-bookworm
 RUN apt-get update \
     && apt-get install -y --no-install-recommends mariadb-server-core postgresql redis-server \
     && rm -rf /var/lib/apt/lists/*

@@ -27,7 +27,7 @@ func TestARuntimeThatIsMissingByAccidentIsAnError(t *testing.T) {
 		accident        bool
 	}{
 		{"mkdir /cache: not a directory", "", true},
-		{"it supports go1.26 and go1.27, not go1.99", "", true},
+		{"it supports go1.27, not go1.99", "", true},
 		{"mkdir /cache: not a directory", "off", false},
 		{"it cannot be combined with -asan", "", false},
 		{"", "", false}, // nobody asked for it

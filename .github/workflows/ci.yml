@@ -40,7 +40,7 @@ jobs:
     runs-on: ubuntu-latest
     # Above the timeout of each go test command, so that a test that hangs prints its stacks.
     timeout-minutes: 60
-    container: golang:1.26
+    container: golang:1.27
     strategy:
       fail-fast: false
       matrix:
@@ -48,7 +48,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v2 # installs MongoDB
+      - uses: mamba-org/setup-micromamba@v2 # installs MongoDB and Node.js
       - uses: actions/cache/restore@v5
         with:
           path: |
@@ -87,7 +87,7 @@ jobs:
   # It needs the network, and a new advisory can fail it without any change.
   govulncheck:
     runs-on: ubuntu-latest
-    container: golang:1.26
+    container: golang:1.27
     steps:
       - uses: actions/checkout@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
@@ -98,7 +98,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 300 # likewise, for the step with the largest sum
     container:
-      image: golang:1.26
+      image: golang:1.27
       options: --privileged # the tests start containers of their own
     strategy:
       fail-fast: false

@@ -17,7 +17,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           # The newest patch. go.mod names the oldest, which lacks the later security fixes.
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - uses: goreleaser/goreleaser-action@v6
         with:

@@ -47,11 +47,11 @@ func TestMergedRandomShardsMatchASingleSearch(t *testing.T) {
 		t.Errorf("the planted bug was not found: %v", err)
 	}
 	for args, want := range map[string]string{
-		"merge":                                   "merge takes the files",
-		"merge 0.json 1.json":                     "shard 2/3 is missing",
-		"merge 0.json 0.json":                     "are the same shard",
-		"merge nothing.json":                      "nothing.json",
-		"explore --shard 3/3":                     "with I from 0 to N-1",
+		"merge":               "merge takes the files",
+		"merge 0.json 1.json": "shard 2/3 is missing",
+		"merge 0.json 0.json": "are the same shard",
+		"merge nothing.json":  "nothing.json",
+		"explore --shard 3/3": "with I from 0 to N-1",
 		"explore --shard 0/2 --strategy coverage": "which learns from every run",
 		"explore --shard 0/2 --budget 3s":         "use --runs",
 		"explore --shard 0/2 --report out":        "are for simrun merge",

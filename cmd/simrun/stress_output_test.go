@@ -72,7 +72,7 @@ func TestAFailureIsStreamedAndAnInterruptionLosesNothing(t *testing.T) {
 
 func TestGotestsumReadsTheEventsOfStress(t *testing.T) {
 	long.Only(t)
-	gotestsum, err := exec.Command("go", "-C", "../..", "tool", "-modfile=.ci/newest.mod", "-n", "gotestsum").Output()
+	gotestsum, err := exec.Command("go", "-C", "../..", "tool", "-modfile=.ci/tools.mod", "-n", "gotestsum").Output()
 	if err != nil {
 		t.Fatal(err)
 	}

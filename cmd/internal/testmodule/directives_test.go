@@ -10,21 +10,17 @@ import (
 	"testing"
 )
 
-func TestSettingsOfALaterGoAreNotWritten(t *testing.T) {
-	m := module{application: &application{settings: [][]string{{"laterkey=0", "randseednop=0"}}}, out: io.Discard}
-	if text := string(m.withSettings(nil)); strings.Contains(text, "laterkey") || !strings.Contains(text, "randseednop=0") {
-		t.Error(text)
+func TestTheGoCommandAcceptsTheSettingsOfAnOldModule(t *testing.T) {
+	root := withFiles(t, map[string]string{"go.mod": "module example.com/shop\n\ngo 1.18\n", "main.go": emptyMain})
+	app, err := readApplication(t.Context(), root)
+	if err != nil {
+		t.Fatal(err)
 	}
-	if !strings.HasPrefix(runtime.Version(), "go1.26") {
-		return
+	goMod := string(module{application: app, out: io.Discard}.withSettings([]byte("module m\n\ngo 1.27.0\n")))
+	if strings.Contains(goMod, oldPatterns) || !strings.Contains(goMod, "panicnil=1") {
+		t.Error(goMod)
 	}
-	goMod := "module m\n\ngo 1.26.0\n"
-	for _, key := range keysOfOldest {
-		if key != "fips140" { // which is no number
-			goMod += "godebug " + key + "=0\n"
-		}
-	}
-	mustGo(t, withFiles(t, map[string]string{"go.mod": goMod}), "list", "-m")
+	mustGo(t, withFiles(t, map[string]string{"go.mod": goMod, "main.go": emptyMain}), "list", ".")
 }
 
 func TestExcludeAndToolchainAreCopied(t *testing.T) {
@@ -32,7 +28,7 @@ func TestExcludeAndToolchainAreCopied(t *testing.T) {
 	for toolchain, isCopied := range map[string]bool{running: true, "go1.24.1": false} {
 		root := withFiles(t, map[string]string{
 			"go.mod":            "module example.com/shop\n\ngo 1.24\n\ntoolchain " + toolchain + "\n\nexclude example.com/tax v1.2.3\n",
-			"simulation/go.mod": "module example.com/shop/simulation\n\ngo 1.26.0\n",
+			"simulation/go.mod": "module example.com/shop/simulation\n\ngo 1.27.0\n",
 		})
 		app, err := readApplication(t.Context(), root)
 		if err != nil {

@@ -30,11 +30,11 @@ const mattn = "github.com/mattn/go-sqlite3"
 
 const standInGoMod = "module " + mattn + `
 
-go 1.26.0
+go 1.27.0
 
 require (
-	modernc.org/libc v1.77.1
-	modernc.org/sqlite v1.60.1
+	modernc.org/libc v1.83.7
+	modernc.org/sqlite v1.64.0
 )
 `
 

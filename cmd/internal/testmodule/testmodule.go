@@ -180,7 +180,7 @@ func keepOrder(path string, old []byte) error {
 func (m module) update(ctx context.Context) error {
 	text, err := os.ReadFile(m.file("go.mod"))
 	if errors.Is(err, fs.ErrNotExist) {
-		text = fmt.Appendf(nil, "module %s/%s\n\ngo 1.26.0\n\n%s\n", m.path, Folder, ownSource())
+		text = fmt.Appendf(nil, "module %s/%s\n\ngo 1.27.0\n\n%s\n", m.path, Folder, ownSource())
 		if m.isWithoutWorkspace {
 			text = append([]byte(withoutWorkspace), text...)
 		}

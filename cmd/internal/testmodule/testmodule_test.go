@@ -116,6 +116,7 @@ func TestNothingIsLostAfterAnError(t *testing.T) {
 }
 
 const shippedProgram = `//go:debug x509negativeserial=1
+//go:debug httpmuxgo121=1
 package main
 
 import (
@@ -178,7 +179,7 @@ func TestProgramRunsAsItShips(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(own, "dice_test.go"), []byte(testOfShipped), 0o666); err != nil {
 		t.Fatal(err)
 	}
-	if out := mustGo(t, own, "tool", "simtest", "-v"); !strings.Contains(out, "the test lacks: "+shipped.AsyncTimers+",gotypesalias=0,tls3des=1,x509keypairleaf=0\n") {
+	if out := mustGo(t, own, "tool", "simtest", "-v"); !strings.Contains(out, "the test lacks: "+oldPatterns+"\n") {
 		t.Error(out)
 	}
 }

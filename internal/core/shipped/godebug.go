@@ -9,9 +9,6 @@ import (
 // A binary gets its GODEBUG defaults from its main module and its main package. For a program in a
 // test, those would be the test's.
 
-// AsyncTimers is a setting that no test can have, since testing/synctest forbids it.
-const AsyncTimers = "asynctimerchan=1"
-
 // ofMachine matches the settings that concern the go command or the real machine.
 var ofMachine = regexp.MustCompile(`^(\w+maxprocs|decoratemappings|gotestjsonbuildtext|multipathtcp|netedns0|tracebacklabels|win\w+)=`)
 

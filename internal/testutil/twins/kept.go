@@ -21,10 +21,6 @@ type Recorder struct {
 func (r *Recorder) Error(values ...any)                 { fmt.Fprintln(&r.Errors, values...) }
 func (r *Recorder) Errorf(format string, values ...any) { fmt.Fprintf(&r.Errors, format, values...) }
 
-// NeedsOtherVersion has, by file name, the kept plans that depend on another version of a library
-// under test than this build has. The lowest or the newest has it. Set it in an init function.
-var NeedsOtherVersion = map[string]string{}
-
 // KeptPlanFails requires, in a package that keeps plans, that each of the test's plans still finds
 // its bug. Releases wrote them: never regenerate one.
 func KeptPlanFails(t *testing.T, invariant string, build func(*simtest.World)) {
@@ -35,10 +31,6 @@ func KeptPlanFails(t *testing.T, invariant string, build func(*simtest.World)) {
 	check := &Recorder{TB: t}
 	simtest.Check(check, defaults, build)
 	for _, path := range KeptPlans(t) {
-		if needs := NeedsOtherVersion[filepath.Base(path)]; needs != "" {
-			t.Logf("%s is not required to find its bug: it was found with %s", path, needs)
-			continue
-		}
 		if strings.Contains(check.Errors.String(), path+" fails again: ") {
 			foundItsBug.Store(path, true)
 		}

@@ -115,12 +115,6 @@ func (b bankService) Check(context.Context, *health.HealthCheckRequest) (*health
 	return &health.HealthCheckResponse{}, nil
 }
 
-func init() {
-	if grpc.Version < "1.85" {
-		twins.NeedsOtherVersion["0a6e86b3.txt"] = "gRPC 1.85"
-	}
-}
-
 func TestGRPCBetweenProcesses(t *testing.T) {
 	overGRPC := protocol{
 		serve: func(charge func()) error {

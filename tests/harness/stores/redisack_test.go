@@ -27,6 +27,7 @@ type ackWorker struct {
 
 func (a ackWorker) world(w *simtest.World) {
 	rdb := redistest.NewMemory()
+	rdb.Client = rdb.WithTimeout(3 * time.Second) // as long as the freeze of a kept plan
 	must(rdb.Server.Push("waiting", "t1", "t2"))
 	w.Finally("no task stays active", func() error {
 		if left, _ := rdb.Server.List("active"); len(left) > 0 {
@@ -62,12 +63,6 @@ func (a ackWorker) world(w *simtest.World) {
 			}
 		}
 	})
-}
-
-func init() {
-	if redis.Version() != "9.7.3" { // the newest waits 5 s for a reply, which outlasts the plan's freeze
-		twins.NeedsOtherVersion["2d0370f9.txt"] = "go-redis 9.7 and its read timeout of 3 s"
-	}
 }
 
 func TestRedisAck(t *testing.T) {

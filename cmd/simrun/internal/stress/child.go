@@ -67,11 +67,8 @@ func (c *child) command(ctx context.Context) *exec.Cmd {
 	command := exec.CommandContext(ctx, c.binary, append(arguments, c.Args...)...)
 	command.Dir = c.dir
 	command.WaitDelay = time.Second
-	// A module for Go 1.22 or older would get timers that virtual time cannot serve.
-	debug := strings.TrimPrefix(os.Getenv("GODEBUG")+",asynctimerchan=0", ",")
 	command.Env = append(command.Environ(),
 		core.Variable+"="+c.requestFile(),
-		"GODEBUG="+debug,
 		"GORACE="+raceOptions(),
 		"TMPDIR="+c.folder, // a binary that is killed leaves its copies of files there
 		fmt.Sprint("GOMAXPROCS=", c.cores),

@@ -1,6 +1,6 @@
 module example.com/aimed
 
-go 1.26
+go 1.27
 
 require example.com/limiter v0.0.0
 

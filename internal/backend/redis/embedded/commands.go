@@ -19,9 +19,9 @@ func init() { // some of them call commands in turn
 	for _, group := range []map[string]handler{
 		connectionCommands, keyCommands, collectionCommands, streamCommands, groupCommands, {
 			"MULTI": (*conn).multi, "EXEC": (*conn).exec, "DISCARD": (*conn).discard, "WATCH UNWATCH": (*conn).watch,
-			"EVAL EVAL_RO EVALSHA EVALSHA_RO": (*conn).eval,
-			"SCRIPT":                          (*conn).script,
-			"SCAN SSCAN HSCAN ZSCAN":          (*conn).scan,
+			"EVAL EVAL_RO EVALSHA EVALSHA_RO":               (*conn).eval,
+			"SCRIPT":                                        (*conn).script,
+			"SCAN SSCAN HSCAN ZSCAN":                        (*conn).scan,
 			"SUBSCRIBE PSUBSCRIBE UNSUBSCRIBE PUNSUBSCRIBE": (*conn).subscribe,
 		},
 	} {

@@ -155,7 +155,7 @@ func (b *build) buildAskProgram(ctx context.Context, root, folder string) (progr
 		return "", err
 	}
 	files := map[string]string{
-		"go.mod":  "module " + harness + "\n\ngo 1.26\n",
+		"go.mod":  "module " + harness + "\n\ngo 1.27\n",
 		"main.go": fmt.Sprintf(askProgram, path.Join(harness, overlay)),
 	}
 	for name, text := range files {

@@ -1,14 +1,13 @@
 package overlay
 
 // mapEdits make the order of a range depend on the seed, and not on addresses or the CPU.
-func mapEdits(release string) map[string][]edit {
+func mapEdits() map[string][]edit {
 	const folder = "internal/runtime/maps/"
 	// These two note each new key of a table, for sim_order.go.
 	placed := replace("t.used++", "§; t.sim.last = t.simPlace(g, i)").repeated(anyTimes)
 	added := edit{`(t\.simPlace\(g, i\)\n\s*m\.used\+\+)`, "${1}; t.simAdded(typ, m)", anyTimes}
 	// A small map moves to its first table.
 	grown := edit{`tab\.uncheckedPutSlot\w*\(.*\)`, "${0}; tab.simAdded(typ, m)", anyTimes}
-	inserting := []edit{placed, added}
 
 	// A map that was filled before the simulation must have the same layout in every program.
 	fixedKeys := replace("bootstrapRand()", "(uint64(i+1) * 0x9e3779b97f4a7c15)").repeated(2)
@@ -41,27 +40,15 @@ func mapEdits(release string) map[string][]edit {
 			replace("return &entry[K, V]{", "§ simStamp: simStamp(),"),
 			{`(?s)(\nfunc \(ht \*HashTrieMap\[K, V\]\) Range\(.*?ht\.init\(\))`, "${1}; if ht.simRange(yield) { return }", 1},
 		},
-	}
-	if release == "go1.26" {
-		importMaps := imports("simmaps", "internal/runtime/maps")
-		all["runtime/alg.go"] = []edit{fixedKeys, portable, importMaps, prologue("alginit", "simmaps.SimInitHash()")}
-		all["runtime/hash64.go"] = []edit{
-			importMaps,
-			prologue("memhashFallback", "return simmaps.SimHash(p, seed, s)"),
-			prologue("memhash32Fallback", "return simmaps.SimHashWord(uint64(r4(p)), seed)"),
-			prologue("memhash64Fallback", "return simmaps.SimHashWord(uint64(r8(p)), seed)"),
-		}
-	} else {
-		inserting = append(inserting, grown)
-		all[folder+"runtime_alg.go"] = []edit{fixedKeys, portable, prologue("AlgInit", "SimInitHash()")}
-		all[folder+"runtime_hash64.go"] = []edit{
+		folder + "runtime_alg.go": {fixedKeys, portable, prologue("AlgInit", "SimInitHash()")},
+		folder + "runtime_hash64.go": {
 			prologue("memHashFallback", "return SimHash(p, seed, s)"),
 			prologue("memHash32Fallback", "return SimHashWord(uint64(k), seed)"),
 			prologue("memHash64Fallback", "return SimHashWord(k, seed)"),
-		}
+		},
 	}
 	for _, name := range []string{"runtime.go", "runtime_fast32.go", "runtime_fast64.go"} { // a string has no address
-		all[folder+name] = inserting
+		all[folder+name] = []edit{placed, added, grown}
 	}
 	return all
 }

@@ -19,8 +19,7 @@ var added embed.FS
 
 // stdFiles returns the overlay of a toolchain: contents by path.
 func stdFiles(goroot, goVersion string) (map[string]string, error) {
-	release, err := supported(goVersion)
-	if err != nil {
+	if err := checkRelease(goVersion); err != nil {
 		return nil, err
 	}
 	root := filepath.Join(goroot, "src")
@@ -30,12 +29,12 @@ func stdFiles(goroot, goVersion string) (map[string]string, error) {
 		filepath.Join(root, "sync", "atomic", "sim.go"):      preemptibleAtomics(),
 		filepath.Join(root, "sync", "atomic", "sim_race.go"): watchedAtomics(),
 	}
-	all := stdEdits(release)
+	all := stdEdits()
 	maps.Copy(all, systemEdits())
 	maps.Copy(all, networkEdits())
 	maps.Copy(all, statementEdits())
 	additions := []map[string][]edit{
-		mapEdits(release), guardEdits(), raceEdits(), linknameEdits(),
+		mapEdits(), guardEdits(), raceEdits(), linknameEdits(),
 		stressEdits(), switchEdits(), machineEdits(), costlyEdits(),
 	}
 	for _, more := range additions {
@@ -46,7 +45,7 @@ func stdFiles(goroot, goVersion string) (map[string]string, error) {
 	for name, edits := range all {
 		text, err := patch(root, name, edits)
 		if err != nil {
-			return nil, fmt.Errorf("it does not fit %s: %w. %s", goVersion, err, pinAdvice(release))
+			return nil, fmt.Errorf("it does not fit %s: %w. %s", goVersion, err, pinAdvice)
 		}
 		files[filepath.Join(root, name)] = text
 	}
@@ -107,8 +106,8 @@ func linknameEdits() map[string][]edit {
 		// These two would bypass the hook for system calls, through the vDSO.
 		"runtime/vgetrandom_linux.go": {prologue("vgetrandom", "if SimIntercepts() { return -1, false }")},
 		"syscall/asm_linux_amd64.s":   {replace("TEXT ·gettimeofday(", "TEXT ·realGettimeofday(")},
-		"syscall/syscall_linux_amd64.go": { // since Go 1.27 it has the directive that ours has
-			{`(?:(//)go:linkname gettimeofday(\n))?func gettimeofday\(`, "${1}${2}func realGettimeofday(", 1},
+		"syscall/syscall_linux_amd64.go": { // its directive moves to our function
+			replace("//go:linkname gettimeofday\nfunc gettimeofday(", "//\nfunc realGettimeofday("),
 		},
 	}
 	for _, platform := range []string{"linux_amd64", "windows_386", "windows_amd64", "windows_arm64"} {
@@ -117,7 +116,7 @@ func linknameEdits() map[string][]edit {
 	return all
 }
 
-func stdEdits(release string) map[string][]edit {
+func stdEdits() map[string][]edit {
 	const preempt = "simPreemptChannel(sys.GetCallerPC())"
 	// sync/sim.go wraps the renamed methods.
 	renameLocks := edit{`(func \(\w+ \*(?:RW)?Mutex\) )((?:Try)?R?(?:Lock|Unlock)\()`, "${1}real${2}", 0}
@@ -125,7 +124,7 @@ func stdEdits(release string) map[string][]edit {
 	keepTurn := replace("\tGosched()", "\tmcall(gosched_m)").repeated(anyTimes)
 	seeded := replace("runtime_rand runtime.rand", "runtime_rand runtime.SimRand")
 	const readsSeededBytes = "if simrt.SimOn() { simrt.SimReadRandom(b); return }"
-	all := map[string][]edit{
+	return map[string][]edit{
 		"runtime/runtime2.go": {
 			replace("bubble  *synctestBubble", "§; sim simState"), // a goroutine's process and turn
 			// Two new ways to wait. Both count as idle, or the bubble would never move on.
@@ -173,6 +172,9 @@ func stdEdits(release string) map[string][]edit {
 			prologue("mallocgcLarge", "simAllocating(size)"),
 			// A neighbour in a shared block would keep a leaked mutex reachable.
 			prologue("mallocgc", "if simOwnBlock(size, typ) { size = maxTinySize }"),
+		},
+		"runtime/malloc_generated.go": { // the compiler bypasses mallocgc for tiny objects
+			prologue("mallocgcTinySC2", "if simOwnBlock(size, typ) { return mallocgc(maxTinySize, typ, true) }"),
 		},
 		// Runs touch a large heap at random, so with small pages they miss the TLB all the time.
 		"runtime/mem_linux.go": {{`(?s)(\nfunc sysMapOS\(.*?)(if debug.disablethp != 0)`, "${1}sysHugePageOS(v, n); ${2}", 1}},
@@ -282,6 +284,11 @@ func stdEdits(release string) map[string][]edit {
 		"math/rand/v2/rand.go":    {seeded, prologue("New", "src = simWrap(src)")},
 		"hash/maphash/maphash.go": {importRuntime, replace("s = randUint64()", "s = simrt.SimSeed(randUint64())")},
 
+		// Each process orders its own UUIDs.
+		"uuid/uuid.go": {{`(if |<= |= |\t)(v7last\w+)( [=>+{])`, `${1}*simOwn("${2}", &${2})${3}`, 5}},
+		// The wording of an error would be drawn once for each start of the test binary.
+		"encoding/json/v2/errors.go": {replace(`{"cannot": {}, "unable to": {}}`, `{"cannot": {}}`)},
+
 		// A simulation never reads the operating system's random bytes.
 		"crypto/internal/sysrand/rand.go": {importRuntime, prologue("Read", readsSeededBytes)},
 
@@ -306,10 +313,4 @@ func stdEdits(release string) map[string][]edit {
 			prologue("ProxyFromEnvironment", "if simProcess() { return nil, nil }"),
 		},
 	}
-	if release != "go1.26" { // the compiler bypasses mallocgc
-		all["runtime/malloc_generated.go"] = []edit{
-			prologue("mallocgcTinySC2", "if simOwnBlock(size, typ) { return mallocgc(maxTinySize, typ, true) }"),
-		}
-	}
-	return all
 }

@@ -17,7 +17,7 @@ var rewriterSource embed.FS
 
 // useRewriter builds the rewriter once for each toolchain, and has the go command run it.
 func (b *build) useRewriter() error {
-	files := map[string]string{"go.mod": "module rewriter\n\ngo 1.26\n"}
+	files := map[string]string{"go.mod": "module rewriter\n\ngo 1.27\n"}
 	names, err := fs.Glob(rewriterSource, "rewriter/*.go")
 	if err != nil {
 		return err

@@ -118,11 +118,11 @@ func (p *Process) Interfaces() ([]net.Interface, []net.Addr) {
 	const up = net.FlagUp | net.FlagRunning
 	hardware := net.HardwareAddr{2, 0, 0, 0, byte(p.host >> 8), byte(p.host)}
 	return []net.Interface{
-			{Index: 1, MTU: 65536, Name: "lo", Flags: up | net.FlagLoopback},
-			{Index: 2, MTU: 1500, Name: "eth0", Flags: up | net.FlagBroadcast, HardwareAddr: hardware},
-		}, []net.Addr{
-			&net.IPNet{IP: ipOf(0), Mask: net.CIDRMask(8, 32)}, &net.IPNet{IP: ipOf(p.host), Mask: net.CIDRMask(16, 32)},
-		}
+		{Index: 1, MTU: 65536, Name: "lo", Flags: up | net.FlagLoopback},
+		{Index: 2, MTU: 1500, Name: "eth0", Flags: up | net.FlagBroadcast, HardwareAddr: hardware},
+	}, []net.Addr{
+		&net.IPNet{IP: ipOf(0), Mask: net.CIDRMask(8, 32)}, &net.IPNet{IP: ipOf(p.host), Mask: net.CIDRMask(16, 32)},
+	}
 }
 
 func (k *Kernel) ephemeral(host int) *net.TCPAddr {

@@ -18,7 +18,7 @@ const UntestedStorage = "storage went untested: "
 var SimulatesFiles = simdisk.Supported
 
 const onlyOnLinux = "Files are simulated only on Linux, on amd64 and arm64. Run the test in a container, from the root " +
-	`of your module: docker run --rm -v "${PWD}:/src" -w /src -v fencepost-go:/go -e XDG_CACHE_HOME=/go/cache golang:1.26 go test ./...`
+	`of your module: docker run --rm -v "${PWD}:/src" -w /src -v fencepost-go:/go -e XDG_CACHE_HOME=/go/cache golang:1.27 go test ./...`
 
 // Changing is called before package os changes a file. A program expects a disk of its own, and
 // would change the test's folder. A process of World.Go was given its paths by the test.

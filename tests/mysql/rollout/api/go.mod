@@ -1,7 +1,7 @@
 module shop.example/api
 
-go 1.26.0
+go 1.27.0
 
-require github.com/go-sql-driver/mysql v1.9.3
+require github.com/go-sql-driver/mysql v1.11.0
 
-require filippo.io/edwards25519 v1.1.0 // indirect
+require filippo.io/edwards25519 v1.2.0 // indirect
