@@ -32,7 +32,7 @@ func TestAPanicOfAGoroutineShowsThePlan(t *testing.T) {
 	child.Env = append(os.Environ(), panics+"=1")
 	out, err := child.CombinedOutput()
 	if output := string(out); err == nil || !strings.Contains(output, "panic: nobody recovers") ||
-		!strings.Contains(output, `"simtest.Options.Plan": "`+plan) {
+		!strings.Contains(output, `simtest.Options.Plan: "`+plan) {
 		t.Errorf("%v, %s", err, output)
 	}
 }

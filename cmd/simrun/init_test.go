@@ -56,6 +56,10 @@ func (q *Queue[T]) Add(ctx context.Context, value T) error {
 func (q *Queue[T]) Len() (int, bool)     { return len(q.items), true }
 func (q *Queue[T]) Export(conn net.Conn) {}
 
+func (q *Queue[T]) Capacity[N int | uint]() N          { return N(cap(q.items)) }
+func (q *Queue[T]) Apply[U any](item T, f func(T) U) U { return f(item) }
+func (q *Queue[T]) Load[F ~float64]() F                { return F(len(q.items)) }
+
 // Take blocks until there is an item.
 func (q *Queue[T]) Take() T { return <-q.items }
 
@@ -216,7 +220,8 @@ func TestInitDoesNotMisuseALibrary(t *testing.T) {
 func TestInitWritesATestThatFindsABug(t *testing.T) {
 	inModuleOf(t, library)
 	expect := expecting(t)
-	expect(exitHolds, "init ./queue.Queue", "queue/queue_workload_test.go; operations: 2", "gap: Export needs a value for conn", "gap: Take may block")
+	expect(exitHolds, "init ./queue.Queue", "queue/queue_workload_test.go; operations: 4", "gap: Export needs a value for conn", "gap: Take may block",
+		"gap: Load needs type arguments other than string and int")
 	expect(exitHolds, "init ./queue.Remote", "queue.Dial needs a value for address")
 	expect(exitUsage, "init ./queue.Queue", "queue_workload_test.go exists")
 	expect(exitUsage, "init ./queue.Stack", "has no type Stack")
@@ -228,5 +233,5 @@ func TestInitWritesATestThatFindsABug(t *testing.T) {
 	expect(exitViolated, "test ./queue", "send on closed channel")
 	writeLibrary(t, strings.Replace(library, "\tq.mutex.Unlock()\n\tif closed", "\tdefer q.mutex.Unlock()\n\tif closed", 1))
 	expect(exitHolds, "test -v ./...", "--- PASS: TestQueueWorkload", "--- SKIP: TestRemoteWorkload", "--- PASS: TestSyncMapWorkload",
-		"never calls queue.Queue.Export, queue.Queue.Take, queue.Dial", "no setting varies queue.Config.MinSize")
+		"never calls queue.Queue.Export, queue.Queue.Load, queue.Queue.Take, queue.Dial", "no setting varies queue.Config.MinSize")
 }

@@ -207,7 +207,7 @@ func openPipeline(b bug, workers ...[]string) func(*simtest.World) queuetest.Ser
 		w.Go("relay", func(ctx context.Context, _ *simtest.Process) error {
 			for db := newRedis(server.Addr()); pause(ctx, time.Second); {
 				if b != relayLosesJobs {
-					db.RPopLPush(ctx, "outbox", "jobs")
+					db.LMove(ctx, "outbox", "jobs", "right", "left")
 				} else if id := db.RPop(ctx, "outbox").Val(); id != "" {
 					db.LPush(ctx, "jobs", id)
 				}

@@ -42,7 +42,7 @@ func TestAGuardLeavesAServerThatHasBecomeAReplica(t *testing.T) {
 		t.Fatal(err)
 	}
 	host, port, _ := net.SplitHostPort(second)
-	if err := testserver.RedisClient(t, first).SlaveOf(t.Context(), host, port).Err(); err != nil {
+	if err := testserver.RedisClient(t, first).ReplicaOf(t.Context(), host, port).Err(); err != nil {
 		t.Fatal(err)
 	}
 	primary.Store(&second)

@@ -153,8 +153,8 @@ func runningStacks(goroutines []string) map[string]string {
 // of a retry loop.
 var arguments = regexp.MustCompile(`0x[0-9a-f]+|goroutine [0-9]+`)
 
-// goroutineHeader matches a line such as "goroutine 7 [chan receive, 2 minutes]:".
-var goroutineHeader = regexp.MustCompile(`^goroutine \d+ \[([^,\]]+)[^\]]*\]:`)
+// goroutineHeader matches "goroutine 7 [chan receive, 2 minutes]". The run's labels follow that.
+var goroutineHeader = regexp.MustCompile(`^goroutine \d+ \[([^,\]]+)[^\]]*\]`)
 
 // waitingTask returns the stack of a goroutine that is blocked on something outside the simulation:
 // the coroutine of the scheduled task, or user code whose wait virtual time cannot end.

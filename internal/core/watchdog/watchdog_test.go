@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/bubble"
 	"github.com/fencepost-sim/fencepost/sim"
 )
@@ -26,7 +27,7 @@ func TestWatchdogFindsBlockedTask(t *testing.T) {
 	})
 	go func() {
 		defer close(done)
-		w.Run()
+		WithPlanLabels(faults.Plan{}, 1, func() { w.Run() })
 	}()
 	where := findStuck(done, 20*time.Millisecond, &Clock{})
 	close(elsewhere)
@@ -52,7 +53,7 @@ func TestWatchdogFindsMutexWait(t *testing.T) {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			bubble.Run(wait)
+			WithPlanLabels(faults.Plan{}, 1, func() { bubble.Run(wait) })
 		}()
 		where := findStuck(done, 20*time.Millisecond, &Clock{})
 		mutex.Unlock()

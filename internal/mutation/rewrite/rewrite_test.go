@@ -27,7 +27,7 @@ func (p pair[T]) first(_ int, rest ...T) (found T, err error) {
 	return
 }
 
-func (pair[T]) name(string, int) string { return "pair" }
+func (pair[T]) name[U any](string, int) string { return "pair" }
 
 func sum[T int | float64](values ...T) (total T) {
 	for _, v := range values {
@@ -50,7 +50,7 @@ func main() {
 	p := pair[int]{1, 2}
 	one, _ := p.first(0)
 	two, _ := p.first(0, 5)
-	show(one, two, p.name("", 0), sum(1, 2, 3))
+	show(one, two, p.name[bool]("", 0), sum(1, 2, 3))
 }
 `
 
@@ -59,7 +59,7 @@ func module(t *testing.T) (root string) {
 	t.Helper()
 	root = t.TempDir()
 	for name, text := range map[string]string{
-		"go.mod": "module sample\n\ngo 1.26\n", "cmd/main.go": sample, "cmd/main_test.go": testOfSample,
+		"go.mod": "module sample\n\ngo 1.27\n", "cmd/main.go": sample, "cmd/main_test.go": testOfSample,
 	} {
 		path := filepath.Join(root, filepath.FromSlash(name))
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {

@@ -95,6 +95,11 @@ func TestEachFormatIsReadByItsOwnRules(t *testing.T) {
 		"a race on a map": {
 			"fatal error: concurrent map writes\n\ngoroutine 8 [running]:\nexample.com/pool.TestPool.func1()\n\t/pool_test.go:9 +0x28\n",
 			[]string{"TestPool: panic at pool_test.go:9: concurrent map writes", "TestPool: data race at pool_test.go:9: "}},
+		"a deadlock of a goroutine with labels": {
+			"fatal error: all goroutines are asleep - deadlock!\n\ngoroutine 7 [chan receive]:\ntesting.(*T).Parallel(0x1)\n\t/go/src/testing/testing.go:1 +0x1\n" +
+				"example.com/pool.TestLen(0x1)\n\t/pool_test.go:3 +0x1\n\n" +
+				"goroutine 8 [select] {task: poll}:\nexample.com/pool.TestPool(0x1)\n\t/pool_test.go:9 +0x28\n",
+			[]string{"TestPool: hang at :0: "}},
 		"a timeout of several tests": {
 			"panic: test timed out after 10m0s\n\trunning tests:\n\t\tTestA (2s)\n\t\tTestPool (9m0s)\n\t\tTestPool/row (8m0s)\n", []string{"TestPool/row: hang at :0: "}},
 	} {

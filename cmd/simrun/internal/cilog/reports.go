@@ -46,6 +46,7 @@ var (
 	crashBegins = regexp.MustCompile(`(?:^|[\s\]])(?:panic|fatal error): (.*?)(?: \[recovered.*\])?\s*$`)
 	lateCall    = regexp.MustCompile(`in goroutine after (Test\S*) has completed`)
 	runningTest = regexp.MustCompile(`\s(Test\S*) \(([\d.hms]+)\)\s*$`)
+	stackBegins = regexp.MustCompile(`goroutine .*\](?: \{.*\})?:\s*$`) // the braces hold its labels
 	frameCall   = regexp.MustCompile(`(\S+)\([^()]*\)\s*$`)
 	frameLine   = regexp.MustCompile(`(\S+\.go):(\d+)(?: \+0x[0-9a-f]+.*)?\s*$`)
 	testFrame   = regexp.MustCompile(`^[^(]*\.(Test\w*)(?:\.|$)`)
@@ -104,7 +105,7 @@ func (p *reader) reportLine(line string) bool {
 		p.endReport()
 	case r.kind == finding.ARace && raceAccess.MatchString(line):
 		r.wanted = len(r.sites) + 1
-	case strings.Contains(line, "goroutine ") && strings.HasSuffix(strings.TrimSpace(line), "]:"):
+	case stackBegins.MatchString(line):
 		r.waitsForTurn = false
 	case r.kind == finding.AHang && r.function == "" && runningTest.MatchString(line):
 		m := runningTest.FindStringSubmatch(line)

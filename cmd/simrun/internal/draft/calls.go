@@ -42,13 +42,19 @@ func (g *generator) fill(d *Draft, subject *types.TypeName) error {
 	d.Hint = tableHint(methods, len(g.databases) > 0)
 	closer := closerOf(methods)
 	for _, m := range methods {
-		name, signature, doc := m.Name(), m.Signature(), g.docs[m.Origin().Pos()]
-		call, err := g.call("subject."+name, signature, drawn)
+		name, doc := m.Name(), g.docs[m.Origin().Pos()]
+		method, err := g.instance("subject", m)
+		if err != nil {
+			d.Gaps = append(d.Gaps, fmt.Sprint(name, " needs ", err))
+			continue
+		}
+		signature := method.Signature
+		call, err := g.call(method.name, signature, drawn)
 		waits := blocks.MatchString(doc) && !strings.Contains(call, "(ctx")
 		switch {
 		case strings.Contains(doc, "Deprecated:"):
 		case m == closer:
-			call, _ = g.call("subject."+name, signature, fixed)
+			call, _ = g.call(method.name, signature, fixed)
 			d.Close = returning(strings.Replace(call, "(ctx", "(context.Background()", 1), signature)
 		case slices.Contains(closers, name) && needsNothing(m) || name == "Close":
 			d.Gaps = append(d.Gaps, name+" may end the value too, but a workload has one Close")

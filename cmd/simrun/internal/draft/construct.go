@@ -116,8 +116,8 @@ func (g *generator) constructors(t types.Type) []function {
 		methods := methodsOf(f.Results().At(0).Type())
 		if builder, err := g.call(f.name, f.Signature, set); err == nil && closerOf(methods) == nil {
 			for _, m := range methods {
-				if makes.MatchString(m.Name()) {
-					all = append(all, function{builder + "." + m.Name(), m.Signature()})
+				if instance, err := g.instance(builder, m); err == nil && makes.MatchString(m.Name()) {
+					all = append(all, instance)
 				}
 			}
 		}
@@ -145,18 +145,27 @@ func (g *generator) functions(p *types.Package, names []string) (all []function)
 		if !is || !f.Exported() || strings.Contains(g.docs[f.Pos()], "Deprecated:") {
 			continue
 		}
-		signature, err := instantiate(f.Type())
-		if err != nil {
-			continue
+		if instance, err := g.instance(g.qualify(p), f); err == nil {
+			all = append(all, instance)
 		}
-		if name = g.qualify(p) + "." + name; f.Signature().TypeParams().Len() > 0 {
-			var arguments []string
-			for _, argument := range typeArguments(f.Signature().TypeParams()) {
-				arguments = append(arguments, g.name(argument))
-			}
-			name += "[" + strings.Join(arguments, ", ") + "]"
-		}
-		all = append(all, function{name, signature.(*types.Signature)})
 	}
 	return all
+}
+
+// instance returns a function or a method as a draft calls it, with type arguments if it is
+// generic. The qualifier is its package or its receiver.
+func (g *generator) instance(qualifier string, f *types.Func) (function, error) {
+	signature, err := instantiate(f.Type())
+	if err != nil {
+		return function{}, err
+	}
+	name := qualifier + "." + f.Name()
+	if parameters := f.Signature().TypeParams(); parameters.Len() > 0 {
+		var arguments []string
+		for _, argument := range typeArguments(parameters) {
+			arguments = append(arguments, g.name(argument))
+		}
+		name += "[" + strings.Join(arguments, ", ") + "]"
+	}
+	return function{name, signature.(*types.Signature)}, nil
 }
