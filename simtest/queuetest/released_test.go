@@ -5,10 +5,9 @@ package queuetest_test
 // Plans that release 0.9 has kept, from its table and from its general search.
 
 import (
-	"path/filepath"
-	"strings"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/queuetest"
 )
@@ -32,13 +31,6 @@ func TestReleasedPlans(t *testing.T) {
 		"batch":   service(outboxClaims, openOutbox(clearsBatch)),
 		"cursor":  service(outboxClaims, openLog(skipsLateRows)),
 	} {
-		t.Run(name, func(t *testing.T) {
-			plans, _ := filepath.Glob(filepath.Join("testdata", "simtest", "TestReleasedPlans-"+name, "*.txt"))
-			r := &recorder{TB: t}
-			check(r)
-			if failed := strings.Count(r.text.String(), "fails again: "); failed != len(plans) || failed == 0 {
-				t.Fatalf("%d of %d plans fail again:\n%s", failed, len(plans), &r.text)
-			}
-		})
+		t.Run(name, func(t *testing.T) { twins.KeptPlansFailAgain(t, check) })
 	}
 }

@@ -130,7 +130,7 @@ func TestFlowUsesEarlierAnswersAndItsErrorIsAnOutcome(t *testing.T) {
 		}
 	}
 	wantOutcomes(t, only(faults.Crash), program(true).open)
-	report, err := servicetest.Explore(simtest.Options{Plan: "scene in-order\nlose-request process=api point=redis.set"}, program(false).open)
+	report, err := servicetest.Explore(simtest.Options{Plan: "scene in-order\nlose-request process=api point=redis.set occurrence=2"}, program(false).open)
 	if err != nil || len(report.Failures) != 1 {
 		t.Fatal(report, err)
 	}

@@ -365,7 +365,7 @@ func (i *interrupter) Write(text []byte) (int, error) {
 func TestAnInterruptLeavesAModuleThatWorksOrTheOldOne(t *testing.T) {
 	const uuid = "github.com/google/uuid"
 	root := withFiles(t, map[string]string{
-		"go.mod":  "module example.com/shop\n\ngo 1.22\n\nrequire " + uuid + " v1.5.0\n",
+		"go.mod":  "module example.com/shop\n\ngo 1.21\n\nrequire " + uuid + " v1.5.0\n",
 		"main.go": "package main\n\nimport _ \"" + uuid + "\"\n\nfunc main() {}\n",
 	})
 	own := filepath.Join(root, Folder)

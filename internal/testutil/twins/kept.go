@@ -73,6 +73,7 @@ func replayKept(t *testing.T, invariant string, build func(*simtest.World)) simt
 }
 
 // KeptPlans lists the files that name the test, or lie in its folder since it was renamed.
+// It leaves out, and logs, those that need another build.
 func KeptPlans(t testing.TB) (paths []string) {
 	all, _ := filepath.Glob("testdata/simtest/*/*.txt") // the pattern is valid
 	for _, path := range all {
@@ -81,9 +82,29 @@ func KeptPlans(t testing.TB) (paths []string) {
 			t.Fatal(err)
 		}
 		inFolder := filepath.Base(filepath.Dir(path)) == strings.ReplaceAll(t.Name(), "/", "-")
-		if inFolder || strings.Contains(string(text), "\n# test: "+t.Name()+"\n") {
+		switch {
+		case !inFolder && !strings.Contains(string(text), "\n# test: "+t.Name()+"\n"):
+		case needsOlderRedis(path):
+			t.Logf("%s is not checked here: .ci/run older-plans runs it with go-redis 9.7", path)
+		default:
 			paths = append(paths, path)
 		}
 	}
 	return paths
+}
+
+// KeptPlansFailAgain requires that the errors of a check name each of the test's plans.
+func KeptPlansFailAgain(t *testing.T, check func(testing.TB)) {
+	t.Helper()
+	recorder := &Recorder{TB: t}
+	check(recorder)
+	plans := KeptPlans(t)
+	if len(plans) == 0 {
+		t.Error("the test has no kept plan")
+	}
+	for _, path := range plans {
+		if !strings.Contains(recorder.Errors.String(), path+" fails again: ") {
+			t.Errorf("%s does not find its bug:\n%s", path, &recorder.Errors)
+		}
+	}
 }

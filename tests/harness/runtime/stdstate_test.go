@@ -42,8 +42,8 @@ func TestOrderedUUIDsReplayAndAscendInEachProcess(t *testing.T) {
 		}
 	}
 	// Two machines share no counter, so code must not rely on an order between them.
-	if a, b := first["a"][0], first["b"][0]; a == b || [8]byte(a[:8]) != [8]byte(b[:8]) {
-		t.Errorf("in one instant, a begins with %v and b with %v", a, b)
+	if a, b := first["a"][19], first["b"][0]; a.Compare(b) < 0 {
+		t.Errorf("a microsecond after a has counted up to %v, b goes on with %v", a, b)
 	}
 }
 

@@ -3,31 +3,26 @@
 package overlay
 
 import (
-	"errors"
-	"io/fs"
 	"path"
 	"strings"
 	"testing"
 )
 
-func TestTheLowestAndNewestLibrariesTakeTheirPatches(t *testing.T) {
+func TestTheLibrariesTakeTheirPatches(t *testing.T) {
 	t.Chdir("../../../..")
-	for modfile, mayLackFiles := range map[string]bool{"go.mod": true, ".ci/newest.mod": false} {
-		for _, l := range libraries {
-			inside := path.Join(l.module, path.Dir(l.file)) // a package, because listing one downloads its module
-			if strings.HasPrefix(l.module, driverV1) {
-				inside = l.module + "/bson"
-			}
-			requirements := "-modfile=" + modfile
-			if path.Base(l.module) == "kfake" { // only simkafka's own module requires it
-				requirements = "-C=simtest/simkafka"
-			}
-			root, err := goOutput("list", requirements, "-find", "-f", "{{.Module.Dir}}", inside)
-			must(t, err)
-			_, err = patch(strings.TrimSpace(string(root)), l.file, l.edits)
-			if err != nil && !(mayLackFiles && errors.Is(err, fs.ErrNotExist)) {
-				t.Errorf("%s of %s: %v", l.module, modfile, err)
-			}
+	for _, l := range libraries {
+		inside := path.Join(l.module, path.Dir(l.file)) // a package, because listing one downloads its module
+		if strings.HasPrefix(l.module, driverV1) {
+			inside = l.module + "/bson"
+		}
+		folder := "."
+		if path.Base(l.module) == "kfake" { // only simkafka's own module requires it
+			folder = "simtest/simkafka"
+		}
+		root, err := goOutput("list", "-C="+folder, "-find", "-f", "{{.Module.Dir}}", inside)
+		must(t, err)
+		if _, err := patch(strings.TrimSpace(string(root)), l.file, l.edits); err != nil {
+			t.Errorf("%s: %v", l.module, err)
 		}
 	}
 }
